@@ -1,12 +1,11 @@
-//! Sources of settings, later ones take precedence: defaults, file, environment, flags.
+//! Loads the configuration from its sources, of which later ones take precedence: defaults, file, environment, flags.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
+use std::{fmt, io};
 
-use crate::error::Source;
 use crate::fields::{FIELDS, PREFIX, SettingField};
-use crate::nearest::nearest;
 use crate::section::{SectionLayout, plain};
-use crate::{Config, ConfigError, Section};
+use crate::{Config, Section};
 
 /// The table of the file that holds the numbers of the services.
 const SETTINGS: &str = "settings";
@@ -259,6 +258,84 @@ fn wrong(source: &Source, name: &str, value: &toml::Value, expected: String) -> 
         found: plain(value),
         expected,
     }
+}
+
+// Errors of the configuration, with advice.
+
+/// Where a setting came from.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub enum Source {
+    /// This file.
+    File(PathBuf),
+    /// An environment variable.
+    Environment,
+    /// A flag of the command line.
+    Flag,
+}
+
+impl fmt::Display for Source {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::File(path) => write!(f, "{}", path.display()),
+            Self::Environment => write!(f, "environment"),
+            Self::Flag => write!(f, "command line"),
+        }
+    }
+}
+
+/// Why a configuration is refused. Nothing of it is applied.
+#[derive(Debug, thiserror::Error)]
+pub enum ConfigError {
+    /// The file cannot be read.
+    #[error("{path}: cannot be read: {error}")]
+    Unreadable {
+        /// Which file.
+        path: PathBuf,
+        /// What the system said.
+        #[source]
+        error: io::Error,
+    },
+    /// The file is no TOML.
+    #[error("{path}: {message}")]
+    Syntax {
+        /// Which file.
+        path: PathBuf,
+        /// Where and what, in several lines.
+        message: String,
+    },
+    /// There is no such setting.
+    #[error("{source}: there is no setting {name}; did you mean {nearest}?")]
+    Unknown {
+        /// Where it stands.
+        r#source: Source,
+        /// What it is called there.
+        name: String,
+        /// The known name most like it.
+        nearest: String,
+    },
+    /// A setting cannot have this value.
+    #[error("{source}: {name} is {found:?}; expected {expected}")]
+    Value {
+        /// Where it stands.
+        r#source: Source,
+        /// What it is called there.
+        name: String,
+        /// The value found.
+        found: String,
+        /// Which values it may have.
+        expected: String,
+    },
+}
+
+// The known word most like a mistyped one.
+
+/// Finds the candidate that the fewest edits turn into `word`; the first of equals.
+///
+/// # Panics
+///
+/// When there is none.
+pub fn nearest<'a>(word: &str, candidates: impl Iterator<Item = &'a str>) -> &'a str {
+    candidates.min_by_key(|it| strsim::levenshtein(word, it)).expect("something is known")
 }
 
 #[cfg(test)]

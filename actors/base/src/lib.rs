@@ -23,6 +23,5 @@ pub mod suspension;
 pub mod text;
 pub mod url;
 pub mod version;
-pub mod waiting;
 pub mod write_check;
 pub mod zone;

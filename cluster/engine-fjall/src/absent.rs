@@ -15,9 +15,8 @@ use fjall::{AbstractTree, Keyspace, Readable, Snapshot, UserKey};
 
 use crate::fault::guarded;
 use crate::gaps::Interval;
-use crate::shared::FjallState;
+use crate::shared::{EngineGroup, FjallState, GroupReadView, IntactGroup};
 use crate::store::key_of;
-use crate::visible::{EngineGroup, GroupReadView, IntactGroup};
 
 /// One of so many misses looks up the next key. That reads a block of each run, in vain where keys are random.
 const MISSES_PER_SEEK: u64 = 128;

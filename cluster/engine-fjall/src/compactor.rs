@@ -8,9 +8,12 @@
 //! are removed without blocking others.
 
 use std::collections::VecDeque;
+use std::convert::Infallible;
 use std::mem::replace;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
+use std::sync::mpsc::{Receiver, TryRecvError};
+use std::thread::park_timeout;
 use std::time::Duration;
 
 use fjall::compaction::Leveled;
@@ -20,7 +23,6 @@ use crate::fault::{failed, guarded};
 use crate::options::{RUNS_HURRIED, TABLE_BYTES};
 use crate::reclaim::{ReclaimStep, Reclaimer};
 use crate::shared::FjallState;
-use crate::watcher::PollTimer;
 
 /// Pause before replaced tables are removed, and between the steps that free space.
 const REST: Duration = Duration::from_millis(100);
@@ -124,6 +126,25 @@ impl Tables {
         while self.held.front().is_some_and(|(id, _)| *id < oldest) {
             self.held.pop_front();
         }
+    }
+}
+
+// Polling of the background threads that watch tables. It stops while none is written.
+
+/// Longest pause: replaced tables can be removed when their last reader ends, which sends no notification.
+const PARKED_MAX: Duration = Duration::from_secs(5);
+
+/// The pauses of one thread, with the channel that closes when the engine does.
+pub(crate) struct PollTimer(pub(crate) Receiver<Infallible>);
+
+impl PollTimer {
+    /// Pauses for an interval, or without one until the thread is woken. Returns whether the engine is still open.
+    pub(crate) fn pause(&self, interval: Option<Duration>) -> bool {
+        let is_open = || self.0.try_recv() == Err(TryRecvError::Empty);
+        if is_open() {
+            park_timeout(interval.unwrap_or(PARKED_MAX));
+        }
+        is_open()
     }
 }
 

@@ -16,18 +16,16 @@ use engine::{
 use entity::transaction::Range;
 use fjall::AbstractTree;
 
-use crate::background::in_background;
 use crate::buffer::applied_bytes;
+use crate::compactor::{self, PollTimer};
 use crate::install::FjallInstall;
-use crate::keeper::{self, EngineJob};
+use crate::keeper::{self, EngineJob, in_background};
 use crate::open::open;
 use crate::options::{Options, TABLE_BYTES};
-use crate::shared::FjallState;
+use crate::shared::{EngineGroup, FjallState};
 use crate::snapshot::snapshot;
 use crate::store::mark_of_group;
-use crate::visible::EngineGroup;
-use crate::watcher::PollTimer;
-use crate::{compactor, writeback};
+use crate::writeback;
 
 /// The applied state of all groups of a node, in a folder. Dropped, it flushes, ends its threads and
 /// lets go of the folder, unless a snapshot or install of it is still there.
@@ -226,7 +224,7 @@ mod tests {
     use testkit::{TIMEOUT, matching, wait_until};
 
     use super::*;
-    use crate::found::generations;
+    use crate::open::generations;
     use crate::options::INSTALL_BATCH_BYTES;
     use crate::store::write;
 

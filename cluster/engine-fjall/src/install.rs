@@ -12,11 +12,9 @@ use engine::keyspace::{Keyspace as KeyspaceId, keyspace_of};
 use engine::{EngineError, GroupId, Install, Mark, Row, check};
 
 use crate::keeper::EngineJob;
-use crate::mark::StoredMark;
 use crate::options::INSTALL_BATCH_BYTES;
-use crate::shared::FjallState;
-use crate::store::{key_of, mark_of_group, mark_of_rows};
-use crate::visible::EngineGroup;
+use crate::shared::{EngineGroup, FjallState};
+use crate::store::{StoredMark, key_of, mark_of_group, mark_of_rows};
 
 /// A new generation that is being installed.
 pub(crate) struct FjallInstall {

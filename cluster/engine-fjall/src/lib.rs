@@ -9,52 +9,35 @@
 //! the other. After a crash the oldest of the three holds; what is newer, the replay writes again.
 //!
 //! - [`engine`]: the engine.
-//! - `open`: opens a folder; `inspect`, `found`: checks and recovery of its groups.
-//! - `read_only`: opens a folder without changing it.
-//! - `apply`, `recent`, `buffer`, `filter`: memtables; `flush`: flush to tables.
-//! - `passing`: short-lived rows, most of which are never written to a table.
-//! - `visible`: read views; `merge`: merge iterator; `scan`, `gaps`: range scans that skip runs of tombstones.
+//! - `open`: opens a folder
+//! - `recent`, `buffer`: memtables
+//! - `merge`: merge iterator; `scan`, `gaps`: range scans that skip runs of tombstones.
 //! - `absent`: reads of single rows, which skip keys that no table has.
 //! - `store`: the three keyspaces.
-//! - `mark`: encoding of a mark on disk.
 //! - `snapshot`, `install`: group snapshots, read and installed.
-//! - `keeper`: background jobs; `compactor`: compaction; `background`, `pace`, `writeback`: throttling of both;
-//!   `watcher`: their polling.
+//! - `keeper`: background jobs; `compactor`: compaction; `writeback`: throttling of both
 //! - `reclaim`: frees the space of removed rows that compaction does not reach.
 //! - [`options`]: limits, and the division of memory.
 
 mod absent;
-mod apply;
-mod background;
 mod buffer;
 mod compactor;
 pub mod engine;
 mod fault;
-mod filter;
-mod flush;
-mod found;
 mod gaps;
-mod inspect;
 mod install;
 mod keeper;
-mod mark;
 mod merge;
 mod open;
 pub mod options;
-mod pace;
-mod passing;
-mod read_only;
 mod recent;
 mod reclaim;
 mod scan;
 mod shared;
 mod snapshot;
 mod store;
-mod visible;
-mod watcher;
 mod writeback;
 
 pub use engine::FjallEngine;
-pub use inspect::set_aside;
+pub use open::{ReadOnlyEngine, set_aside};
 pub use options::Options;
-pub use read_only::ReadOnlyEngine;

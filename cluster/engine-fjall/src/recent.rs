@@ -9,8 +9,7 @@ use engine::Change as Applied;
 use engine::keyspace::{Keyspace as KeyspaceId, Span};
 use entity::transaction::Order;
 
-use crate::buffer::{KeyBounds, Memtable, newest};
-use crate::filter::KeyHash;
+use crate::buffer::{KeyBounds, KeyHash, Memtable, newest};
 use crate::gaps::Interval;
 use crate::merge::RowOrTombstone;
 use crate::options::BUFFER_BYTES_MAX;

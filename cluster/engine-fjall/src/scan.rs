@@ -24,9 +24,8 @@ use crate::fault::guarded;
 use crate::gaps::{EmptyIntervals, Interval};
 use crate::merge::{RowOrTombstone, merged};
 use crate::recent::copied;
-use crate::shared::FjallState;
+use crate::shared::{EngineGroup, FjallState, GroupReadView, IntactGroup};
 use crate::store::{Generation, GenerationRange, TableRowIter, TableStore};
-use crate::visible::{EngineGroup, GroupReadView, IntactGroup};
 
 /// Fewest buffered removals in a row that are worth a gap: passing them costs as much as one more seek.
 const REMOVALS_MIN: usize = 16;

@@ -1,23 +1,26 @@
-//! Shared state of the engine, its installs and its background jobs.
+//! Shared state of the engine: read views, short-lived rows, and the applying of changes to them.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
 use std::sync::mpsc::Sender;
 use std::sync::{Arc, MutexGuard, OnceLock, PoisonError, RwLockReadGuard, RwLockWriteGuard};
 use std::thread::{Thread, sleep};
 
-use engine::{EngineError, GroupId, Pressure};
+use engine::keyspace::{PREFIXES, passing, split_prefix};
+use engine::{Applied, EngineError, GroupId, Mark, Pressure, State, check};
+use fjall::{Keyspace, Snapshot, UserKey};
 
-use crate::fault::unreadable_rows;
-use crate::inspect::suspect;
+use crate::fault::{guarded, unreadable_rows};
+use crate::gaps::EmptyIntervals;
 use crate::keeper::EngineJob;
+use crate::open::suspect;
 use crate::options::{
     Options, RUNS_MAX, RUNS_RISING, SPACE_CHECKED_BYTES, WAITING_HURRIED, WAITING_MAX,
     WAITING_RISING,
 };
-use crate::passing::ShortLivedRows;
+use crate::recent::UnflushedChanges;
 use crate::store::{PAUSE, TableStore};
-use crate::visible::{EngineGroup, GroupReadView, IntactGroup, ReadView};
 
 #[expect(clippy::disallowed_types, reason = "an engine is shared by threads")]
 pub(crate) type Lock<T> = std::sync::Mutex<T>;
@@ -215,5 +218,189 @@ impl FjallState {
 
     pub(crate) fn visible_mut(&self) -> RwLockWriteGuard<'_, ReadView> {
         self.visible.write().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+// Read views: all groups with a consistent view of their rows.
+
+/// Every group, and a view of the tables.
+pub(crate) struct ReadView {
+    pub(crate) groups: BTreeMap<GroupId, EngineGroup>,
+    pub(crate) view: Arc<Snapshot>,
+}
+
+/// A group while the engine is open.
+#[derive(Debug)]
+pub(crate) enum EngineGroup {
+    Sound(IntactGroup),
+    Damaged {
+        what: String,
+        /// The generation to sweep once it is replaced, if there is one.
+        generation: Option<u32>,
+    },
+}
+
+/// A group whose rows can be trusted.
+#[derive(Debug)]
+pub(crate) struct IntactGroup {
+    pub(crate) mark: Mark,
+    /// The highest index that is known to be durable.
+    pub(crate) durable: u64,
+    /// What is newer than the view.
+    pub(crate) recent: UnflushedChanges,
+    /// Intervals without a row, in memory or in tables.
+    pub(crate) gaps: EmptyIntervals,
+    /// Intervals without a row in tables.
+    pub(crate) table_gaps: Arc<EmptyIntervals>,
+    /// Intervals without a key in the tables of the state. Apart, so that many small ones evict no gap of a scan.
+    pub(crate) absent: EmptyIntervals,
+}
+
+/// What a reader sees of a group.
+pub(crate) struct GroupReadView<T> {
+    pub(crate) mark: Mark,
+    /// What was found in memory.
+    pub(crate) newer: T,
+    /// All that is not in memory.
+    pub(crate) older: Arc<Snapshot>,
+}
+
+impl ReadView {
+    /// How much of all groups is in memory, in bytes.
+    pub(crate) fn bytes(&self) -> u64 {
+        let recent = |live: &EngineGroup| match live {
+            EngineGroup::Sound(sound) => sound.recent.bytes() as u64,
+            EngineGroup::Damaged { .. } => 0,
+        };
+        self.groups.values().map(recent).sum()
+    }
+
+    /// A group that can be trusted; none if it is not there.
+    pub(crate) fn sound(&self, group: GroupId) -> Result<Option<&IntactGroup>, EngineError> {
+        match self.groups.get(&group) {
+            None => Ok(None),
+            Some(EngineGroup::Sound(sound)) => Ok(Some(sound)),
+            Some(EngineGroup::Damaged { what, .. }) => {
+                Err(EngineError::Damaged { group, what: what.clone() })
+            }
+        }
+    }
+}
+
+impl EngineGroup {
+    pub(crate) fn sound(mark: Mark, durable: u64) -> Self {
+        let (recent, gaps, table_gaps, absent) = Default::default();
+        Self::Sound(IntactGroup { mark, durable, recent, gaps, table_gaps, absent })
+    }
+
+    pub(crate) fn state(&self) -> State {
+        match self {
+            Self::Sound(sound) => State::Sound(sound.mark.clone()),
+            Self::Damaged { what, .. } => State::Damaged(what.clone()),
+        }
+    }
+
+    pub(crate) fn generation(&self) -> Option<u32> {
+        match self {
+            Self::Sound(sound) => Some(sound.mark.generation),
+            Self::Damaged { generation, .. } => *generation,
+        }
+    }
+}
+
+// Short-lived rows (replies, envelopes, wake-ups), which a shard also keeps in memory.
+//
+// They are few at a time, and most of them end while they are still in memory. A removal is written to a table only if
+// there is something to remove.
+
+/// Stored keys of the short-lived rows that are in tables, of all generations. None if they could not be read: then
+/// every removal is written.
+#[derive(Debug)]
+pub(crate) struct ShortLivedRows(Option<BTreeSet<UserKey>>);
+
+impl ShortLivedRows {
+    /// Those of some generations that are there when a folder is opened.
+    pub(crate) fn read(state: &Keyspace, generations: impl Iterator<Item = u32>) -> Self {
+        let read = || {
+            let mut keys = BTreeSet::new();
+            for generation in generations {
+                for start in shards(state, generation)? {
+                    let [from, to] = passing().map(|key| [&start, &key[..]].concat());
+                    for row in state.range(from..to) {
+                        keys.insert(row.key()?);
+                    }
+                }
+            }
+            Ok(keys)
+        };
+        Self(guarded(read).ok())
+    }
+
+    /// Whether a change has to be written to the tables. If so, it is recorded as written.
+    pub(crate) fn takes(&mut self, key: &UserKey, is_there: bool) -> bool {
+        let [from, to] = passing();
+        let is_passing = key
+            .get(size_of::<u32>()..)
+            .map(|it| split_prefix(it).1)
+            .is_some_and(|key| from[..] <= *key && *key < to[..]);
+        let Some(known) = self.0.as_mut().filter(|_| is_passing) else { return true };
+        if is_there {
+            known.insert(key.clone());
+        }
+        is_there || known.remove(key)
+    }
+}
+
+/// What the stored keys of each shard in a generation begin with.
+fn shards(state: &Keyspace, generation: u32) -> fjall::Result<Vec<Vec<u8>>> {
+    let generation = generation.to_be_bytes();
+    let start = |prefix: u16| [&generation[..], &prefix.to_be_bytes()].concat();
+    let (mut starts, mut next) = (vec![generation.to_vec()], PREFIXES.start);
+    while next < PREFIXES.end
+        && let Some(row) = state.range(start(next)..start(PREFIXES.end)).next()
+    {
+        let key = row.key()?;
+        let prefix =
+            key[generation.len()..].first_chunk().map_or(next, |it| u16::from_be_bytes(*it));
+        starts.push(start(prefix));
+        next = prefix + 1;
+    }
+    Ok(starts)
+}
+
+// Applies batches of changes: they are gathered in memory and visible at once.
+
+impl FjallState {
+    /// Makes changes visible, all of them or none. Returns how many bytes there are in memory.
+    pub(crate) fn gather(&self, batch: Vec<(GroupId, Applied)>) -> Result<u64, EngineError> {
+        let visible = self.visible();
+        for (group, applied) in &batch {
+            let mark = visible.sound(*group)?.map(|sound| &sound.mark);
+            check::applied(*group, applied, mark);
+        }
+        drop(visible);
+        // Only a reader can have changed it: it may have found damage.
+        let mut visible = self.visible_mut();
+        for (group, _) in &batch {
+            visible.sound(*group)?;
+        }
+        for (group, Applied { changes, applied, detail }) in batch {
+            let sound = self.sound_or_new(&mut visible, group);
+            sound.mark = Mark { applied, detail, ..sound.mark };
+            sound.split_gaps(&changes);
+            sound.recent.gather(changes);
+        }
+        Ok(visible.bytes())
+    }
+
+    /// A group of which it is known that it is not damaged.
+    fn sound_or_new<'a>(&self, visible: &'a mut ReadView, group: GroupId) -> &'a mut IntactGroup {
+        let new = || {
+            EngineGroup::sound(Mark { generation: self.begin_generation(), ..Mark::default() }, 0)
+        };
+        match visible.groups.entry(group).or_insert_with(new) {
+            EngineGroup::Sound(sound) => sound,
+            EngineGroup::Damaged { .. } => unreachable!("group {group} was looked at a moment ago"),
+        }
     }
 }

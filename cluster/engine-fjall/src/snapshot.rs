@@ -12,9 +12,8 @@ use entity::transaction::Order;
 use crate::buffer::{Memtable, newest};
 use crate::fault::guarded;
 use crate::recent::copied;
-use crate::shared::FjallState;
+use crate::shared::{EngineGroup, FjallState};
 use crate::store::{Generation, GenerationRange};
-use crate::visible::EngineGroup;
 
 /// The rows of a group as they were when it was made.
 struct FjallSnapshot {

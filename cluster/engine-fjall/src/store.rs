@@ -1,26 +1,30 @@
-//! The three keyspaces.
+//! The three keyspaces of the database, the marks stored in them, and the throttling of their flushes and merges.
 //!
 //! Of fjall only the tables are used: their files, how they are read and how they are merged. Rows come to them in the
 //! order of their keys and durable at once, all of a keyspace or none. fjall's own way leads through a journal, which
-//! is of no use here (see [`crate::inspect`]), and through memtables, in which every row is searched for its place.
+//! is of no use here (see [`crate::open`]), and through memtables, in which every row is searched for its place.
 
-use std::ops::Bound::{self, Excluded, Included, Unbounded};
+use std::ops::Bound;
+use std::ops::Bound::{Excluded, Included, Unbounded};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::thread::sleep;
 use std::time::Duration;
 
 use bytes::Bytes;
 use engine::keyspace::Keyspace as KeyspaceId;
-use engine::{EngineError, GroupId, Row};
+use engine::{EngineError, GroupId, Mark, Row};
 use entity::transaction::Order;
+use fjall::compaction::filter::{
+    CompactionFilter, CompactionFilterResult, Context, Factory, ItemAccessor, Verdict,
+};
 use fjall::{
     AbstractTree, Database, Keyspace, PersistMode, Readable, Snapshot, UserKey, UserValue,
 };
 
 use crate::buffer::KeyBounds;
 use crate::fault::{failed, guarded};
-use crate::mark::StoredMark;
 use crate::merge::{RowOrTombstone, merged, present};
-use crate::pace::WriteThrottle;
 
 /// Poll interval while waiting for background work.
 pub(crate) const PAUSE: Duration = Duration::from_millis(1);
@@ -189,4 +193,211 @@ fn between(generation: u32, (from, to): KeyBounds<'_>) -> (Bound<Vec<u8>>, Bound
     let end =
         || generation.checked_add(1).map_or(Unbounded, |next| Excluded(next.to_be_bytes().into()));
     (from, if to == Unbounded { end() } else { to.map(key) })
+}
+
+// Throttling of flushes and merges: they pause often, so that other threads get the processor.
+//
+// Being nicer than others is not enough: as long as a thread has something to do, its core is not idle, and Linux does
+// not move anything there that waits at another core. With two cores a flush without rests took a fifth of the machine
+// from request threads, however nice it was; `SCHED_IDLE` does not help either.
+
+/// Rows that are worked on between two rests: some tenths of a millisecond.
+const STEP_ROWS: usize = 400;
+
+/// So many bytes of a value are as much work as a further row.
+const ROW_BYTES: usize = 512;
+
+/// How long a rest is: with them a flush takes about six times as long.
+const REST: Duration = Duration::from_millis(2);
+
+/// A compaction filter that keeps all rows and pauses between them: it is the only hook into lsm-tree's merges.
+struct ThrottlingFilter {
+    pace: Arc<WriteThrottle>,
+    rows: usize,
+}
+
+/// Creates the throttling filter for each merge of a keyspace.
+pub(crate) struct ThrottlingFilterFactory(pub(crate) Arc<WriteThrottle>);
+
+impl Factory for ThrottlingFilterFactory {
+    fn name(&self) -> &'static str {
+        "pace"
+    }
+
+    fn make_filter(&self, _: &Context) -> Box<dyn CompactionFilter> {
+        Box::new(ThrottlingFilter { pace: Arc::clone(&self.0), rows: 0 })
+    }
+}
+
+impl CompactionFilter for ThrottlingFilter {
+    fn filter_item(&mut self, item: ItemAccessor<'_>, _: &Context) -> CompactionFilterResult {
+        self.pace.count(&mut self.rows, item.value()?.len());
+        Ok(Verdict::Keep)
+    }
+}
+
+/// Throttle of background writes, which is turned off when they fall behind.
+#[derive(Debug, Default)]
+pub(crate) struct WriteThrottle {
+    is_hurried: AtomicBool,
+}
+
+impl WriteThrottle {
+    /// Turns the throttle off or on.
+    pub(crate) fn hurry(&self, is_hurried: bool) {
+        self.is_hurried.store(is_hurried, Ordering::Relaxed);
+    }
+
+    /// Pauses, unless the throttle is off.
+    pub(crate) fn rest(&self) {
+        if !self.is_hurried.load(Ordering::Relaxed) {
+            sleep(REST);
+        }
+    }
+
+    /// Pauses after every few rows, unless the throttle is off.
+    pub(crate) fn rest_between(
+        &self,
+        rows: impl Iterator<Item = TableWrite>,
+    ) -> impl Iterator<Item = TableWrite> {
+        let mut count = 0;
+        rows.inspect(move |(_, value)| {
+            self.count(&mut count, value.as_ref().map_or(0, |it| it.len()));
+        })
+    }
+
+    /// Adds a row with a value of this length to those since the last rest, and rests after a whole step.
+    pub(crate) fn count(&self, rows: &mut usize, bytes: usize) {
+        *rows += 1 + bytes / ROW_BYTES;
+        if *rows >= STEP_ROWS {
+            *rows = 0;
+            self.rest();
+        }
+    }
+}
+
+// Encoding of a mark on disk.
+//
+// | bytes | what |
+// |---|---|
+// | 1 | version of this form |
+// | 4, 4 | group, generation |
+// | 8, 8 | applied; of that, durable when the mark was written |
+// | rest | detail |
+// | 4 | crc32c of all before |
+//
+// Numbers are big-endian. It stands in meta under the group, in state and streams under the
+// generation alone: a row's key is never empty, so none can be in its place.
+
+const VERSION: u8 = 1;
+
+/// Bytes before the detail.
+const HEAD_BYTES: usize = 25;
+
+/// Bytes after the detail.
+const CHECKSUM_BYTES: usize = 4;
+
+/// A mark as it is stored.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub(crate) struct StoredMark {
+    pub(crate) group: GroupId,
+    pub(crate) mark: Mark,
+    /// Up to which index the group was durable, in all keyspaces, when this was written. A folder
+    /// that comes back older was damaged.
+    pub(crate) durable: u64,
+}
+
+impl StoredMark {
+    pub(crate) fn encode(&self) -> Vec<u8> {
+        let Mark { generation, applied, detail } = &self.mark;
+        let mut bytes = Vec::with_capacity(HEAD_BYTES + detail.len() + CHECKSUM_BYTES);
+        bytes.push(VERSION);
+        bytes.extend_from_slice(&self.group.to_be_bytes());
+        bytes.extend_from_slice(&generation.to_be_bytes());
+        bytes.extend_from_slice(&applied.to_be_bytes());
+        bytes.extend_from_slice(&self.durable.to_be_bytes());
+        bytes.extend_from_slice(detail);
+        bytes.extend_from_slice(&crc32c::crc32c(&bytes).to_be_bytes());
+        bytes
+    }
+
+    /// None if the bytes are not what was written.
+    pub(crate) fn decode(bytes: &[u8]) -> Option<Self> {
+        let (content, checksum) = bytes.split_last_chunk::<CHECKSUM_BYTES>()?;
+        if crc32c::crc32c(content) != u32::from_be_bytes(*checksum) {
+            return None;
+        }
+        let (head, detail) = content.split_first_chunk::<HEAD_BYTES>()?;
+        let (version, head) = head.split_first()?;
+        let (group, head) = head.split_first_chunk()?;
+        let (generation, head) = head.split_first_chunk()?;
+        let (applied, head) = head.split_first_chunk()?;
+        let (durable, _) = head.split_first_chunk()?;
+        (*version == VERSION).then(|| Self {
+            group: GroupId::from_be_bytes(*group),
+            mark: Mark {
+                generation: u32::from_be_bytes(*generation),
+                applied: u64::from_be_bytes(*applied),
+                detail: Bytes::copy_from_slice(detail),
+            },
+            durable: u64::from_be_bytes(*durable),
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn stored() -> StoredMark {
+        let mark = Mark { generation: 7, applied: 1 << 40, detail: Bytes::from_static(b"detail") };
+        StoredMark { group: 9, mark, durable: 3 }
+    }
+
+    #[test]
+    fn a_mark_comes_back() {
+        assert_eq!(StoredMark::decode(&stored().encode()), Some(stored()));
+        let bare = StoredMark { mark: Mark::default(), ..stored() };
+        assert_eq!(StoredMark::decode(&bare.encode()), Some(bare));
+    }
+
+    #[test]
+    fn the_form_stays() {
+        let bytes = stored().encode();
+        let numbers = [
+            &[1][..],
+            &[0, 0, 0, 9],
+            &[0, 0, 0, 7],
+            &[0, 0, 1, 0, 0, 0, 0, 0],
+            &[0, 0, 0, 0, 0, 0, 0, 3],
+            b"detail",
+        ];
+        assert_eq!(bytes[..HEAD_BYTES + 6], numbers.concat());
+        assert_eq!(bytes.len(), HEAD_BYTES + 6 + CHECKSUM_BYTES);
+    }
+
+    #[test]
+    fn arbitrary_input_is_the_one_form_of_a_mark_or_none() {
+        let bytes = stored().encode();
+        let seeds = [&bytes[..], &bytes[..bytes.len() - CHECKSUM_BYTES]];
+        fuzz::target("engine-mark").seeds(seeds).run(|bytes| {
+            let checksum = crc32c::crc32c(bytes).to_be_bytes();
+            for bytes in [bytes, &[bytes, &checksum].concat()] {
+                if let Some(stored) = StoredMark::decode(bytes) {
+                    assert_eq!(stored.encode(), bytes);
+                }
+            }
+        });
+    }
+
+    #[test]
+    fn a_damaged_mark_is_none() {
+        let bytes = stored().encode();
+        for at in 0..bytes.len() {
+            let mut damaged = bytes.clone();
+            damaged[at] ^= 0x10;
+            assert_eq!(StoredMark::decode(&damaged), None, "byte {at}");
+            assert_eq!(StoredMark::decode(&bytes[..at]), None, "cut at {at}");
+        }
+    }
 }

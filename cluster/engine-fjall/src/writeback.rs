@@ -11,8 +11,8 @@ use std::time::Duration;
 
 use fjall::AbstractTree;
 
+use crate::compactor::PollTimer;
 use crate::shared::FjallState;
-use crate::watcher::PollTimer;
 
 /// Poll interval for newly written table data.
 const POLL_INTERVAL: Duration = Duration::from_millis(10);

@@ -4,7 +4,6 @@
 
 mod actor;
 mod data;
-mod limits;
 
 use proc_macro::TokenStream;
 

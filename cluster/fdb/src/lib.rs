@@ -9,14 +9,12 @@
 
 mod cache;
 mod commit;
-pub mod health;
 mod layout;
 mod ledger;
 mod log;
 pub mod model;
 pub mod port;
-mod reads;
-mod store;
+pub mod store;
 
 pub use ledger::FdbLedger;
 pub use store::{Fdb, RegisterError};

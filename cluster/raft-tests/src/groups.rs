@@ -9,7 +9,7 @@ use engine::MemoryDisk;
 use entity::Time;
 use probe::{Mutant, assert_kills};
 use raft::group::{Group, GroupError, Outcome};
-use raft::proposal::Member;
+use raft::type_config::Member;
 use tasks::{ClockDrift, NodeContext};
 use tokio::sync::oneshot;
 use wal::Options;

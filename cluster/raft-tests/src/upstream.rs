@@ -6,8 +6,8 @@ use engine::MemoryDisk;
 use openraft::StorageError;
 use openraft::testing::log::{StoreBuilder, Suite};
 use raft::machine::GroupStateMachine;
-use raft::proposal::OpenraftTypes;
 use raft::storage::GroupLogStorage;
+use raft::type_config::OpenraftTypes;
 use tasks::{NodeContext, Offload};
 use wal::memory::MemoryFolder;
 

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use tasks::{Moment, Shared};
 
-use crate::proposal::{LogId, Members, Vote};
+use crate::type_config::{LogId, Members, Vote};
 
 /// Acknowledgements that this leader has received from the members of its group. Clones share
 /// state.
@@ -122,7 +122,7 @@ mod tests {
     use tasks::{ClockDrift, NodeContext};
 
     use super::*;
-    use crate::proposal::LeaderId;
+    use crate::type_config::LeaderId;
 
     fn vote(term: u64) -> Vote {
         Vote { leader_id: LeaderId { term, node_id: 1 }, committed: true }

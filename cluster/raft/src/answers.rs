@@ -6,7 +6,7 @@ use bytes::Bytes;
 use openraft::raft::{AppendEntriesRequest, AppendError, VoteRequest};
 
 use crate::group::Group;
-use crate::proposal::OpenraftTypes;
+use crate::type_config::OpenraftTypes;
 use crate::wire::{AppendOutcome, RaftRequest, RaftResponse};
 
 type Result<T> = std::result::Result<T, Box<dyn Error + Send + Sync>>;
@@ -64,7 +64,7 @@ impl Group {
         &self,
         append: AppendEntriesRequest<OpenraftTypes>,
     ) -> Result<AppendOutcome> {
-        let is_presence_check = crate::presence::is_check(&append);
+        let is_presence_check = crate::group::is_check(&append);
         Ok(match self.raft().append_entries(append).await? {
             Ok(_) => {
                 // openraft waits only for the entries that an append names.

@@ -6,7 +6,7 @@ use std::{fmt, io};
 use bytes::{Buf, BufMut, Bytes};
 use openraft::{EntryPayload, LogId as RaftLogId};
 
-use crate::proposal::{Entry, LeaderId, LogId, Members, Membership, Proposal, Vote};
+use crate::type_config::{Entry, LeaderId, LogId, Members, Membership, Proposal, Vote};
 
 /// Bytes that cannot be decoded.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]

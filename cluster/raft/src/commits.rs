@@ -16,7 +16,7 @@ use futures::stream::{self, Fuse, StreamExt};
 use openraft::raft::AppendEntriesRequest;
 use tokio::sync::watch;
 
-use crate::proposal::{LogId, OpenraftTypes};
+use crate::type_config::{LogId, OpenraftTypes};
 use tasks::{NodeContext, Shared};
 
 /// Longest delay of a commit notification when nothing is lost or late. Far longer than the gap between
@@ -101,7 +101,7 @@ mod tests {
     use tokio::time::Instant;
 
     use super::*;
-    use crate::proposal::{Entry, LeaderId, Vote};
+    use crate::type_config::{Entry, LeaderId, Vote};
     use tasks::ClockDrift;
 
     /// An append behind an entry, with so many more; all up to an index have committed.

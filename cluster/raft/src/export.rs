@@ -14,8 +14,8 @@ use tasks::Shared;
 
 use crate::group::Group;
 use crate::machine::AppliedState;
-use crate::proposal::ApplyVerdict;
 use crate::rows::ShardRows;
+use crate::type_config::ApplyVerdict;
 
 /// Decoded parts of a log that are kept.
 const SPANS_MAX: usize = 4;

@@ -1,5 +1,6 @@
-//! Member of a Raft group: replication and log compaction.
+//! Member of a Raft group: replication, log compaction, leadership, membership changes, read index, quiescence and status.
 
+use std::cmp::Ordering;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,9 +13,17 @@ use entity::{Release, Time};
 use futures::FutureExt;
 use openraft::alias::WatchReceiverOf;
 use openraft::async_runtime::WatchReceiver;
-use openraft::errors::{ClientWriteError, ForwardReason, ForwardToLeader, RaftError};
+use openraft::errors::{
+    ClientWriteError, ForwardReason, ForwardToLeader, LinearizableReadError, RaftError,
+};
+use openraft::impls::EmptyNode;
 use openraft::metrics::RaftServerMetrics;
-use openraft::raft::ClientWriteResult;
+use openraft::raft::linearizable_read::Linearizer;
+use openraft::raft::{AppendEntriesRequest, ClientWriteResult, ReadPolicy};
+use openraft::{ChangeMembers, RaftMetrics, ServerState};
+use tasks::{Moment, NodeContext, Offload};
+use tokio::sync::watch;
+use tokio::time::timeout;
 
 use crate::acks::Acks;
 use crate::codec::Malformed;
@@ -23,16 +32,14 @@ use crate::export::LogSpanCache;
 use crate::machine::{AppliedState, ApplyCallback, GroupStateMachine};
 use crate::network::{MemberClient, MemberClients};
 use crate::peers::Peers;
-use crate::proposal::{
-    ApplyVerdict, LogId, Member, OpenraftTypes, Proposal, ProposalCallback, Raft,
-};
-use crate::quiescence::Quiescence;
 use crate::returning::VoteGate;
 use crate::snapshot::SnapshotReceiver;
-pub use crate::status::{Ballot, Status};
 use crate::storage::GroupLogStorage;
 use crate::timing::Timing;
-use tasks::{Moment, NodeContext, Offload};
+use crate::type_config::{
+    ApplyVerdict, LogId, Member, OpenraftTypes, Proposal, ProposalCallback, Raft, Vote,
+};
+use crate::wire::{AppendOutcome, RaftRequest, RaftResponse};
 
 /// Parts and settings of a member.
 pub struct GroupSetup {
@@ -265,7 +272,7 @@ impl Group {
         self.log_end(self.0.raft.trigger().snapshot().await.map_err(|it| it.to_string()));
     }
 
-    pub(crate) fn log_end(&self, done: Result<(), String>) {
+    fn log_end(&self, done: Result<(), String>) {
         if let Err(error) = done {
             tracing::warn!(group = self.0.group, %error, "replication stopped");
         }
@@ -355,7 +362,7 @@ impl Group {
     }
 
     /// Whether its timers run.
-    pub(crate) fn quiescence(&self) -> &Quiescence {
+    fn quiescence(&self) -> &Quiescence {
         &self.0.quiescence
     }
 
@@ -458,3 +465,404 @@ impl fmt::Display for GroupError {
 }
 
 impl std::error::Error for GroupError {}
+
+// Leadership of a group: the current leader, its term, elections, and loss of the quorum.
+
+/// Time without contact to its quorum after which a leader is useless. Twice the longest election
+/// timeout: another eligible member has had time to be elected.
+const QUORUM_TIMEOUT: Duration = Duration::from_secs(4);
+
+/// Poll interval for contact with the quorum.
+const PERIOD: Duration = Duration::from_millis(500);
+
+/// Consecutive polls that must agree: a node that was suspended has heard from no member either.
+const POLLS: u32 = 4;
+
+impl Group {
+    /// Whether this member leads, as far as it knows. Never serve a read on this alone: no quorum confirms it.
+    pub fn believes_to_lead(&self) -> bool {
+        self.leading_term().is_some()
+    }
+
+    /// The term in which this member leads, as far as it knows.
+    pub fn leading_term(&self) -> Option<u64> {
+        let metrics = self.raft().server_metrics();
+        let known = metrics.borrow_watched();
+        (known.state == ServerState::Leader).then(|| known.vote.leader_id().term)
+    }
+
+    /// Waits until this member does not lead in `term` any more. It may lead again by then.
+    pub async fn leadership_ended(&self, term: u64) {
+        let mut changes = self.changes();
+        while self.leading_term() == Some(term) && changes.next().await {}
+    }
+
+    /// Waits until this member leads and no quorum answers it. The members that still hear it elect no other
+    /// leader, so it has to step down.
+    pub async fn quorum_lost(&self) {
+        let mut polls = 0;
+        while polls < POLLS {
+            self.context().sleep(PERIOD).await;
+            if self.is_quiesced() {
+                self.active().await;
+                polls = 0;
+            }
+            polls = if self.is_unheard() { polls + 1 } else { 0 };
+        }
+        probe::sometimes!(Forsaken);
+    }
+
+    /// Calls an election, unless a leader is alive as far as the quorum knows.
+    pub async fn elect(&self) {
+        if !self.gate().is_open() {
+            return;
+        }
+        self.activate().await;
+        self.log_end(self.raft().trigger().elect(true).await.map_err(|it| it.to_string()));
+    }
+
+    /// Calls an election without a pre-vote, overriding the leader's lease: the caller knows that it is down. If it is
+    /// alive after all, it only loses leadership; safety is not affected.
+    pub async fn force_election(&self) {
+        if !self.gate().is_open() {
+            return;
+        }
+        self.activate().await;
+        self.log_end(self.raft().trigger().elect(false).await.map_err(|it| it.to_string()));
+    }
+
+    /// How the log of another member compares with the one here. None if it does not answer.
+    pub async fn compare_log(&self, other: Member) -> Option<Ordering> {
+        // A report about the member itself: one about this member could make a new leader resend entries.
+        let report = self.client(other).ask_report(other.id(), None).await?;
+        Some(report.last.cmp(&self.last_log_id().ok()?))
+    }
+
+    /// Hands leadership to another voter. The caller has seen that it is alive and has the whole log,
+    /// and that nothing is in flight: the group has no leader until the election ends.
+    pub async fn transfer(&self, to: Member) {
+        self.activate().await;
+        let handed = self.raft().trigger().transfer_leader(to.id()).await;
+        self.log_end(handed.map_err(|it| it.to_string()));
+    }
+
+    /// Whether this member may stand for election, or `None` if it knows no voters yet. A voter may stand until its
+    /// removal has committed.
+    pub(crate) fn is_eligible(&self) -> Option<bool> {
+        let metrics = self.raft().metrics();
+        let known = metrics.borrow_watched();
+        let both = [&known.membership_config, &known.committed_membership_config];
+        let mut voters = both.into_iter().flat_map(|it| it.membership().voter_ids()).peekable();
+        voters.peek().is_some().then(|| voters.any(|it| it == self.member().id()))
+    }
+
+    fn is_unheard(&self) -> bool {
+        let metrics = self.raft().metrics();
+        let known = metrics.borrow_watched();
+        let is_alone = known.membership_config.membership().voter_ids().count() <= 1;
+        let heard = known.last_quorum_acked.map(openraft::metrics::SerdeInstant::into_inner);
+        !is_alone && heard.is_some_and(|at| self.context().now() - at.moment() > QUORUM_TIMEOUT)
+    }
+
+    /// The leader, as far as this member knows.
+    pub fn leader(&self) -> Option<Member> {
+        self.raft().server_metrics().borrow_watched().current_leader.map(Member::of)
+    }
+
+    /// The node of the leader, as far as this member knows.
+    pub fn leader_node(&self) -> Option<NodeId> {
+        self.leader().map(|it| NodeId(it.node))
+    }
+}
+
+// Membership changes of a Raft group.
+
+/// A member that lacks no more entries has caught up.
+const CAUGHT_UP_ENTRIES: u64 = 64;
+
+impl Group {
+    /// For a leader: the members that catch up from a snapshot, and the index behind which each needs the log.
+    pub fn catching_up(&self) -> Vec<(Member, u64)> {
+        let status = self.status();
+        let of = |(member, matched): &(Member, u64)| {
+            let has_caught_up =
+                *matched >= status.purged && matched + CAUGHT_UP_ENTRIES >= status.last;
+            Some((*member, self.acks().snapshot_of(member.id(), has_caught_up)?.max(*matched)))
+        };
+        status.matched.iter().filter_map(of).collect()
+    }
+
+    /// Makes `member` a learner. Returns once that has committed; it may lag far behind then.
+    ///
+    /// # Errors
+    ///
+    /// When this member does not lead, or another change is under way.
+    pub async fn add_learner(&self, member: Member) -> Result<(), GroupError> {
+        let added = self.raft().add_learner(member.id(), EmptyNode {}, false).await;
+        added.map(drop).map_err(|error| GroupError::Raft(error.to_string()))
+    }
+
+    /// Makes `voters` the voters and `learners` the learners, and removes all others. All of them are
+    /// members already.
+    ///
+    /// # Errors
+    ///
+    /// When this member does not lead, one of them is no learner yet, or another change is under way.
+    pub async fn change_voters(
+        &self,
+        voters: &BTreeSet<Member>,
+        learners: &BTreeSet<Member>,
+    ) -> Result<(), GroupError> {
+        let ids: BTreeSet<u64> = voters.iter().map(|it| it.id()).collect();
+        let failed = |error: &dyn fmt::Display| GroupError::Raft(error.to_string());
+        let changed = self.raft().change_membership(ids, true).await;
+        changed.map_err(|error| failed(&error))?;
+        let status = self.status();
+        let is_left = |it: &&Member| !voters.contains(it) && !learners.contains(it);
+        let gone: BTreeSet<u64> =
+            status.learners.iter().filter(is_left).map(|it| it.id()).collect();
+        if gone.is_empty() {
+            return Ok(());
+        }
+        let removed = self.raft().change_membership(ChangeMembers::RemoveNodes(gone), true).await;
+        removed.map(drop).map_err(|error| failed(&error))
+    }
+}
+
+// Replication check: whether a member follows its leader and acknowledges entries.
+
+/// Timeout for a member's answer: its log may be waiting for an fsync.
+const ANSWER_TIMEOUT: Duration = Duration::from_millis(500);
+
+impl Group {
+    /// Whether a member follows this leader now, and its log is durable. It sends an empty append, because a node may
+    /// answer probes while its replica is stuck.
+    pub async fn is_followed_by(&self, member: Member) -> bool {
+        let vote = self.raft().metrics().borrow_watched().vote;
+        let (prev_log_id, entries, leader_commit) = (None, Vec::new(), None);
+        let nothing = AppendEntriesRequest { vote, prev_log_id, entries, leader_commit };
+        let (client, question) = (self.client(member), RaftRequest::Append(nothing));
+        // The time in the queue of a slow link counts too: the leader has more to do.
+        let limit = self.context().true_time(ANSWER_TIMEOUT);
+        let answer = timeout(limit, client.ask(&question, ANSWER_TIMEOUT)).await;
+        matches!(answer, Ok(Ok(RaftResponse::Append(AppendOutcome::Success))))
+    }
+}
+
+/// Whether an append is that of [`Group::is_followed_by`].
+pub(crate) fn is_check(append: &AppendEntriesRequest<OpenraftTypes>) -> bool {
+    append.prev_log_id.is_none() && append.entries.is_empty() && append.leader_commit.is_none()
+}
+
+// Read index: proof by a quorum that a member led when a read began.
+
+type ReadIndex = Result<
+    Linearizer<OpenraftTypes>,
+    RaftError<OpenraftTypes, LinearizableReadError<OpenraftTypes>>,
+>;
+
+impl Group {
+    /// Whether no activation after `activation` had begun when this was called, as a quorum
+    /// confirms. Waits while the quorum cannot be reached and this member still leads, and as long
+    /// as `is_wanted` says so.
+    pub async fn confirm(&self, activation: u64, is_wanted: impl Fn() -> bool) -> bool {
+        while is_wanted() {
+            match self.read_index().await {
+                Ok(read) => {
+                    let is_here = read.await_ready(self.raft()).await.is_ok();
+                    return is_here && self.head().fence.activation == activation;
+                }
+                Err(RaftError::APIError(LinearizableReadError::QuorumNotEnough(_))) => {}
+                Err(RaftError::APIError(LinearizableReadError::ForwardToLeader(to)))
+                    if to.reason == ForwardReason::LeaseExpired => {}
+                Err(_) => return false,
+            }
+            self.context().sleep(probe::knob!(LeasePause, LEASE_PAUSE)).await;
+        }
+        false
+    }
+
+    /// Whether a quorum confirms that this member leads. What was committed before is applied then.
+    pub async fn is_confirmed(&self) -> bool {
+        let Ok(read) = self.read_index().await else { return false };
+        read.await_ready(self.raft()).await.is_ok()
+    }
+
+    /// Waits until a quorum has accepted something that was sent after this was called.
+    async fn read_index(&self) -> ReadIndex {
+        self.raft().get_read_linearizer(ReadPolicy::ReadIndex).await
+    }
+}
+
+// Quiescence: an idle group has no heartbeats and no timers. The nodes vouch for it instead, in one message for all groups.
+//
+// Only timers stop. A quiesced member handles appends, votes and reads as ever, so safety does not depend on any of this.
+
+/// Whether a member runs its timers.
+#[derive(Debug, Default)]
+pub(crate) struct Quiescence(watch::Sender<QuiescenceState>);
+
+#[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
+enum QuiescenceState {
+    #[default]
+    Active,
+    /// It leads, and sends no heartbeats.
+    Leading,
+    /// It follows, and calls no election before this moment.
+    Following(Moment),
+}
+
+impl Group {
+    /// Stops the heartbeats of a leader whose followers do not expect any.
+    pub fn quiesce_leader(&self) {
+        probe::sometimes!(GroupQuiesced);
+        self.enter(|_| QuiescenceState::Leading);
+    }
+
+    /// Suspends a follower's election timer for a while.
+    pub fn quiesce_follower(&self, duration: Duration) {
+        self.enter(|_| QuiescenceState::Following(self.context().now() + duration));
+    }
+
+    /// Starts the timers again, unless it is a follower whose time is not over. A leader sends a heartbeat at once.
+    pub async fn end_quiescence(&self) {
+        let now = self.context().now();
+        let stays = |it| matches!(it, QuiescenceState::Following(until) if now < until);
+        if self.enter(|it| if stays(it) { it } else { QuiescenceState::Active })
+            == QuiescenceState::Leading
+        {
+            self.log_end(self.raft().trigger().heartbeat().await.map_err(|it| it.to_string()));
+        }
+    }
+
+    /// Starts the timers again. A leader renews its lease first, without which it takes no proposal.
+    pub async fn activate(&self) {
+        if self.enter(|_| QuiescenceState::Active) == QuiescenceState::Leading {
+            // Boxed: few proposals come here.
+            Box::pin(self.is_confirmed()).await;
+        }
+    }
+
+    /// Waits until the timers run.
+    pub async fn active(&self) {
+        // The sender is a part of the member.
+        self.quiescence()
+            .0
+            .subscribe()
+            .wait_for(|it| *it == QuiescenceState::Active)
+            .await
+            .map(drop)
+            .ok();
+    }
+
+    /// Whether the timers are stopped.
+    pub fn is_quiesced(&self) -> bool {
+        *self.quiescence().0.borrow() != QuiescenceState::Active
+    }
+
+    /// Whether it leads, and sends no heartbeats.
+    pub(crate) fn is_quiesced_leader(&self) -> bool {
+        *self.quiescence().0.borrow() == QuiescenceState::Leading
+    }
+
+    /// Starts or stops the election timer after the [gate](Group::gate) has changed.
+    pub(crate) fn update_timers(&self) {
+        let state = self.quiescence().0.borrow();
+        self.switch_timers(*state);
+    }
+
+    /// Call it while the state is locked, or an older state could overwrite a newer one.
+    fn switch_timers(&self, state: QuiescenceState) {
+        let timers = self.raft().runtime_config();
+        timers.tick(state == QuiescenceState::Active);
+        timers.elect(state == QuiescenceState::Active && self.gate().is_open());
+    }
+
+    /// Changes the state, and returns the one before.
+    fn enter(&self, next: impl FnOnce(QuiescenceState) -> QuiescenceState) -> QuiescenceState {
+        let mut before = QuiescenceState::Active;
+        self.quiescence().0.send_if_modified(|state| {
+            (before, *state) = (*state, next(*state));
+            let is_change =
+                (before == QuiescenceState::Active) != (*state == QuiescenceState::Active);
+            if is_change {
+                self.switch_timers(*state);
+            }
+            is_change
+        });
+        before
+    }
+}
+
+// Status of a group member: term, leader, log positions, replication lag.
+
+/// Status of a group member.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub struct Status {
+    pub group: GroupId,
+    pub member: Member,
+    pub leads: bool,
+    /// The leader, as far as this member knows.
+    pub leader: Option<Member>,
+    pub term: u64,
+    /// Its vote as stored on disk: term, candidate, and whether a quorum has elected that candidate.
+    pub vote: Ballot,
+    /// Index of the last entry of its log.
+    pub last: u64,
+    /// Index of the last entry that it knows to be committed.
+    pub committed: u64,
+    /// Index of the last entry applied.
+    pub applied: u64,
+    /// Index up to which the last snapshot goes.
+    pub snapshot: u64,
+    /// Index up to which the log is purged.
+    pub purged: u64,
+    /// The voters; in the middle of a change those before and those after it.
+    pub voters: BTreeSet<Member>,
+    /// The voters once the change that is under way has ended.
+    pub goal: BTreeSet<Member>,
+    pub learners: BTreeSet<Member>,
+    /// Whether a change of members is under way.
+    pub is_changing: bool,
+    /// For a leader: up to which index each other member has the log.
+    pub matched: Vec<(Member, u64)>,
+    /// The fatal error that has stopped it.
+    pub failure: Option<String>,
+}
+
+/// A vote, in the order in which a member may give them: a term, a member's [id](Member::id), and whether a quorum
+/// has elected that one.
+pub type Ballot = (u64, u64, bool);
+
+impl Status {
+    pub(crate) fn of(group: GroupId, member: Member, metrics: &RaftMetrics<OpenraftTypes>) -> Self {
+        let index = |id: Option<LogId>| id.map_or(0, |it| it.index());
+        let members = metrics.membership_config.membership();
+        let configs = members.get_joint_config();
+        let matched = metrics.replication.iter().flatten();
+        Self {
+            group,
+            member,
+            leads: metrics.state == ServerState::Leader,
+            leader: metrics.current_leader.map(Member::of),
+            term: metrics.current_term,
+            vote: ballot(&metrics.vote),
+            last: metrics.last_log_index.unwrap_or(0),
+            committed: index(metrics.local_committed),
+            applied: index(metrics.last_applied),
+            snapshot: index(metrics.snapshot),
+            purged: index(metrics.purged),
+            voters: members.voter_ids().map(Member::of).collect(),
+            goal: configs.last().into_iter().flatten().copied().map(Member::of).collect(),
+            learners: members.non_write_voter_ids().map(Member::of).collect(),
+            is_changing: configs.len() > 1
+                || metrics.membership_config != metrics.committed_membership_config,
+            matched: matched.map(|(id, it)| (Member::of(*id), index(*it))).collect(),
+            failure: metrics.running_state.as_ref().err().map(ToString::to_string),
+        }
+    }
+}
+
+fn ballot(vote: &Vote) -> Ballot {
+    (vote.leader_id.term, vote.leader_id.node_id, vote.committed)
+}

@@ -19,10 +19,10 @@ use crate::codec::{
     Malformed, finish, get_log_id, get_membership, get_option, number, put_log_id, put_membership,
     put_option,
 };
-use crate::proposal::{
+use crate::snapshot::SnapshotRows;
+use crate::type_config::{
     ApplyVerdict, Entry, LogId, Member, Membership, OpenraftTypes, Proposal, Snapshot, SnapshotMeta,
 };
-use crate::snapshot::SnapshotRows;
 use tasks::{NodeContext, Offload};
 
 /// Most entries that are applied as one.
@@ -385,7 +385,7 @@ impl RaftSnapshotBuilder<OpenraftTypes> for GroupStateMachine {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::proposal::LeaderId;
+    use crate::type_config::LeaderId;
 
     #[test]
     fn engines_know_what_shards_keep_in_memory() {

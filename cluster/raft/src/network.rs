@@ -23,11 +23,10 @@ use tasks::{NodeContext, Shared};
 use crate::acks::Acks;
 use crate::commits::{self, AwaitedCommits};
 use crate::group::ClusterRelease;
-use crate::peers::{NoAnswer, Peers, Topic};
-use crate::proposal::{LogId, Member, OpenraftTypes, Snapshot, Vote};
+use crate::peers::{NoAnswer, Peers, RequestWatchdog, Topic};
 use crate::returning::RejoinReport;
 use crate::snapshot::{self, SnapshotRows};
-use crate::watchdog::RequestWatchdog;
+use crate::type_config::{LogId, Member, OpenraftTypes, Snapshot, Vote};
 use crate::wire::{AppendOutcome, RaftRequest, RaftResponse};
 
 /// Most appends in flight to one member. They queue for the follower's disk; without a limit they get tiny, and cost

@@ -7,10 +7,11 @@ use std::time::Duration;
 
 use bytes::{Buf, BufMut, Bytes};
 use cluster::transport::{Class, Lane, NodeId, Transport};
-use tokio::sync::oneshot;
-use tokio::time::timeout;
-
+use futures::StreamExt;
+use futures::stream::FuturesUnordered;
 use tasks::{NodeContext, Shared};
+use tokio::sync::{Mutex, oneshot};
+use tokio::time::timeout;
 
 /// Topic of a message: selects its handler at the receiver.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -156,7 +157,7 @@ impl Peers {
     }
 
     /// Sends a request that the other node answers at once: a quorum read of no groups.
-    pub(crate) fn ping(&self, to: NodeId, lane: Lane) -> PeerCallGuard<'_> {
+    fn ping(&self, to: NodeId, lane: Lane) -> PeerCallGuard<'_> {
         self.begin(to, lane, Topic::LogEnds, &[])
     }
 
@@ -347,10 +348,63 @@ impl Drop for InProgress {
     }
 }
 
+// Timeouts for requests that may queue on a slow link.
+//
+// The transport delivers a request even after its sender has given up. A fixed timeout would therefore queue copies of a
+// request behind the original, and make every later answer late as well. Lanes are in order, so a ping that is sent behind
+// a request tells when the request has left the queue, and only from then on does time count against it.
+
+/// Watches the requests of one client. Clones share state.
+#[derive(Clone, Default)]
+pub(crate) struct RequestWatchdog {
+    /// Only the oldest request is watched: the others queue behind it.
+    turn: Arc<Mutex<()>>,
+}
+
+impl RequestWatchdog {
+    /// Waits until a request that was just sent is overdue: it has arrived or is lost, and is not answered within half of
+    /// `limit`; or the node answers nothing for `limit`.
+    pub(crate) async fn overdue(&self, peers: &Peers, to: NodeId, lane: Lane, limit: Duration) {
+        let context = peers.context();
+        if lane == Lane::CONTROL || probe::mutant!(AppendTimeoutFixed) {
+            return context.sleep(limit).await;
+        }
+        context.sleep(limit / 2).await;
+        let _turn = self.turn.lock().await;
+        // Boxed: few requests come here.
+        if Box::pin(await_delivery(peers, to, lane, limit)).await {
+            context.sleep(limit / 2).await;
+        }
+    }
+}
+
+/// Waits until all that was sent on a lane has arrived or is lost. Returns false if the node stops answering before.
+async fn await_delivery(peers: &Peers, to: NodeId, lane: Lane, limit: Duration) -> bool {
+    let (mut pings, mut round) = (FuturesUnordered::new(), 0_u64);
+    loop {
+        round += 1;
+        // A ping may be lost as well. Repeats back off exponentially, since they all stay in the queue.
+        if round.is_power_of_two() {
+            pings.push(peers.ping(to, lane).answer());
+        }
+        let mut liveness = peers.ping(to, Lane::CONTROL);
+        let period =
+            async { tokio::join!(liveness.within(limit), peers.context().sleep(limit / 2)).0 };
+        tokio::select! {
+            biased;
+            Some(_) = pings.next() => return true,
+            answer = period => if answer.is_none() {
+                return false;
+            },
+        }
+    }
+}
+
 #[cfg(test)]
 mod tests {
-    use super::*;
     use tasks::ClockDrift;
+
+    use super::*;
 
     /// Keeps the last message.
     #[derive(Default)]

@@ -28,7 +28,7 @@ use crate::codec::{get_log_id, get_option, number, put_log_id, put_option};
 use crate::group::Group;
 use crate::network::address;
 use crate::peers::{Peers, Topic};
-use crate::proposal::{LogId, Member, Members};
+use crate::type_config::{LogId, Member, Members};
 
 /// Timeout for an answer, beyond the round trips.
 const TIMEOUT: Duration = Duration::from_millis(250);

@@ -23,7 +23,7 @@ use tasks::Shared;
 
 use crate::group::Group;
 use crate::network::REPORT_TIMEOUT;
-use crate::proposal::{LeaderId, LogId, Member, Members};
+use crate::type_config::{LeaderId, LogId, Member, Members};
 
 /// How long a member waits for others before it votes without having heard enough of them. Longer than a node takes to
 /// start again.

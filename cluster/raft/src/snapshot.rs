@@ -16,7 +16,7 @@ use tokio::sync::Mutex;
 
 use crate::machine::AppliedState;
 use crate::network::{MemberClient, strange};
-use crate::proposal::{OpenraftTypes, Snapshot, Vote};
+use crate::type_config::{OpenraftTypes, Snapshot, Vote};
 use crate::wire::{RaftRequest, RaftResponse};
 use tasks::Offload;
 

@@ -16,8 +16,8 @@ use wal::GroupLog;
 
 use crate::codec::entry;
 use crate::machine::AppliedState;
-use crate::proposal::{Entry, LogId, Proposal};
 use crate::rows::ShardRows;
+use crate::type_config::{Entry, LogId, Proposal};
 
 /// Rows that are read at once, in bytes.
 const ROWS_BYTES: usize = 1 << 20;

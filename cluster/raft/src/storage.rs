@@ -13,7 +13,7 @@ use wal::{Appender, GroupId, GroupLog, Write};
 use crate::codec::{
     Malformed, entry, entry_bytes, entry_log_id, finish, get_log_id, get_vote, put_log_id, put_vote,
 };
-use crate::proposal::{Entry, LogId, OpenraftTypes, Vote};
+use crate::type_config::{Entry, LogId, OpenraftTypes, Vote};
 use tasks::Shared;
 
 /// Bytes of entries that one read yields, more or less; one entry at least.

@@ -7,8 +7,8 @@ use crate::codec::{
     Malformed, byte, entry, entry_bytes_most, finish, get_bytes, get_flag, get_log_id, get_option,
     get_vote, number, put_bytes, put_entry, put_log_id, put_option, put_sized, put_vote,
 };
-use crate::proposal::{Entry, LogId, OpenraftTypes, Vote};
 use crate::returning::RejoinReport;
+use crate::type_config::{Entry, LogId, OpenraftTypes, Vote};
 
 type Result<T> = std::result::Result<T, Malformed>;
 
@@ -275,7 +275,7 @@ mod tests {
     use openraft::EntryPayload;
 
     use super::*;
-    use crate::proposal::{LeaderId, Members, Proposal};
+    use crate::type_config::{LeaderId, Members, Proposal};
 
     fn vote() -> Vote {
         Vote { leader_id: LeaderId { term: 3, node_id: 1 << 32 }, committed: true }

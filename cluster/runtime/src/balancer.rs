@@ -6,8 +6,7 @@ use std::time::Duration;
 
 use cluster::executor::Load;
 use cluster::meta::ClusterMetadata;
-use cluster::meta::homes::NeedGroups;
-use cluster::meta::leaders::PreferLeader;
+use cluster::meta::groups::{NeedGroups, PreferLeader};
 use cluster::meta::splits::SplitAbovePerSecond;
 use cluster::sharing::GroupId;
 use cluster::slots::{META, ShardId};
@@ -209,7 +208,7 @@ mod tests {
         roster.nodes.remove(&NodeId(0));
         roster.cluster.copies = 3;
         roster.homes = (0..4)
-            .map(|it| (ShardId(it), cluster::meta::homes::ShardGroupPlacement::first(0)))
+            .map(|it| (ShardId(it), cluster::meta::groups::ShardGroupPlacement::first(0)))
             .collect();
         assert_eq!(next_transfer(&roster, &loads(&[(1, 9_000); 4]), |_| true), None);
         assert_eq!(crowded(&roster, &loads(&[(1, 9_000), (1, 90_000)])), None);

@@ -2,29 +2,42 @@
 //! assigned. It hands over when another node should lead.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::future::pending;
 use std::panic::resume_unwind;
 use std::pin::{Pin, pin};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
 
-use cluster::meta::Member;
-use cluster::sharing::is_shared;
-use cluster::slots::{META, ShardId};
+use cluster::executor::{ExecutorInput, ExecutorOutput, ExecutorSetup};
+use cluster::meta::backups::RestoreStage;
+use cluster::meta::groups::ShardGroupPlacement;
+use cluster::meta::{ClusterMetadata, Member};
+use cluster::sharing::{GroupId, is_shared};
+use cluster::slots::{Directory, META, ShardId};
 use entity::Release;
 use futures::StreamExt;
+use futures::future::join_all;
 use futures::stream::FuturesUnordered;
+use raft::export::ShardReplica;
 use raft::group::Group;
 use raft::ledger::RaftLedger;
 use raft::shared_log::SharedLog;
+use tokio::sync::mpsc;
 use tokio::task::JoinHandle;
+use tokio::time::timeout;
 
 use crate::host::HostParts;
 use crate::hosted::LedGroup;
 use crate::ledgers::Ledgers;
+use crate::migration::pull;
 use crate::replica::LIFE_PAUSE;
 use crate::router::Router;
-use crate::tenant::Tenant;
-use crate::{balancer, driver, leave, membership, splitter, suspension};
+use crate::shard::{
+    ActivationEnd, ShardActivation, ShardInbox, ShardInput, ShardOutput, reject_all,
+};
+use crate::wire::Message;
+use crate::{balancer, driver, leave, membership, splitter};
 
 /// A term in which this node leads a group.
 pub(crate) struct Leadership<'a> {
@@ -184,8 +197,8 @@ impl Leadership<'_> {
         let prolong = || parts.leave.prolong(group.context().now());
         tokio::select! {
             biased;
-            () = suspension::suspend(&parts.router, group, prolong) => {}
-            () = leave::hurry(&parts.leave, group) => suspension::warn_of_loss(group),
+            () = suspend(&parts.router, group, prolong) => {}
+            () = leave::hurry(&parts.leave, group) => warn_of_loss(group),
         }
         self.is_winding_down.store(true, Ordering::Relaxed);
         tokio::select! {
@@ -220,4 +233,238 @@ async fn lead_cluster(parts: &HostParts) {
 async fn outdated(router: &Router, group: &Group, release: Release) {
     let is_later = |it: Release| it > release && release != Release::NEWEST;
     router.wait_for(|it| is_later(it.releases()) || it.is_dissolved(group.id())).await;
+}
+
+// Tenant: a shard in a group that this node leads. It is served, or takes a step of a [migration](crate::migration), as the
+// roster says.
+
+/// A shard, and a group that may have rows of it.
+pub(crate) struct Tenant {
+    pub(crate) parts: Arc<HostParts>,
+    pub(crate) group: Group,
+    pub(crate) term: u64,
+    pub(crate) shard: ShardId,
+    pub(crate) ledgers: Ledgers,
+    pub(crate) is_winding_down: Arc<AtomicBool>,
+}
+
+/// What the leader of a group does about a shard.
+#[derive(Clone, Copy, Eq, PartialEq)]
+enum TenantRole {
+    Serve,
+    Seal,
+    Fill { source: GroupId },
+    Clear,
+    Wait,
+}
+
+impl Tenant {
+    /// Follows the roster. Returns when the node may have lost the shard.
+    pub(crate) async fn run(&self) {
+        let router = &self.parts.router;
+        loop {
+            let (role, epoch) = self.role(&router.roster());
+            let playing = async {
+                match role {
+                    TenantRole::Serve => self.serve().await?,
+                    TenantRole::Seal => Box::pin(self.seal(epoch)).await?,
+                    TenantRole::Fill { source } => Box::pin(self.fill(source, epoch + 1)).await?,
+                    TenantRole::Clear => Box::pin(self.clear(epoch)).await?,
+                    TenantRole::Wait => {}
+                }
+                pending::<Option<()>>().await
+            };
+            let change = async {
+                router.wait_for(|it| self.role(it) != (role, epoch)).await;
+                suspend_for_migration(self, epoch).await;
+            };
+            // With a waker of its own: it is not polled with every turn of the shard.
+            let mut changed = FuturesUnordered::from_iter([change]);
+            tokio::select! {
+                biased;
+                _ = changed.next() => {}
+                _ = playing => return,
+            }
+        }
+    }
+
+    /// The role, and the epoch of the shard's home.
+    fn role(&self, roster: &ClusterMetadata) -> (TenantRole, u32) {
+        let (ShardGroupPlacement { group, epoch, former, migration }, own) =
+            (roster.home(self.shard), self.group.id());
+        let role = match migration {
+            _ if self.shard != META && roster.restore == RestoreStage::Rows => TenantRole::Wait,
+            Some(it) if it.to == own => TenantRole::Fill { source: group },
+            Some(it) if it.is_sealing && group == own => TenantRole::Seal,
+            _ if group == own => TenantRole::Serve,
+            // A dedicated group is removed as a whole.
+            _ if !is_shared(own) || former.is_some_and(|it| it.0 == own) => TenantRole::Wait,
+            _ => TenantRole::Clear,
+        };
+        (role, epoch)
+    }
+
+    /// Runs the executor. It ends only by failing.
+    async fn serve(&self) -> Option<()> {
+        crate::skew::confirmation(&self.parts, Some(&self.group)).await;
+        let (inbox, items) = ShardInbox::new();
+        let mut open = OpenInbox { tenant: self, items };
+        self.set_inbox(Some(inbox.clone()));
+        tracing::info!(shard = self.shard.0, term = self.term, "became leader of shard");
+        while self.life().live(self.ledgers.open(self.shard, 0), &mut open.items).await
+            == ActivationEnd::Split
+        {}
+        None
+    }
+
+    fn set_inbox(&self, inbox: Option<ShardInbox>) {
+        self.parts.router.with_group(self.group.id(), |hosted| {
+            if let Some(led) = &mut hosted.led {
+                led.inboxes.remove(&self.shard);
+                led.inboxes.extend(inbox.map(|it| (self.shard, it)));
+            }
+        });
+    }
+
+    /// The parts for one activation of the shard.
+    fn life(&self) -> ShardActivation {
+        let (parts, shard, roster) = (&self.parts, self.shard, self.parts.router.roster());
+        let setup = ExecutorSetup {
+            shard,
+            incarnation: roster.incarnation(),
+            registry: Arc::clone(&parts.registry),
+            // Before the cluster is founded there is only the meta group, which asks no other shard.
+            directory: roster.directory().unwrap_or_else(|| Arc::new(Directory::even(1))),
+            release: roster.releases(),
+            chance: self.group.context().seed(),
+            knobs: parts.knobs.clone(),
+        };
+        let (shards, follower) = (parts.router.clone(), parts.follower.clone());
+        let outlet = Arc::new(move |said| match said {
+            ShardOutput::Output(output) => pass_on(&shards, shard, output),
+            ShardOutput::Frame(node, frame) if node == shards.peers().me() => {
+                follower.take(shard, frame);
+            }
+            ShardOutput::Frame(node, frame) => shards.send_frame(node, shard, frame),
+        });
+        ShardActivation {
+            setup,
+            rosters: parts.router.rosters(),
+            group: self.group.clone(),
+            clock: parts.clock.clone(),
+            outlet,
+            disk: Arc::clone(&parts.disk),
+            tracer: Arc::clone(parts.router.tracer()),
+            handlers: parts.handlers.clone(),
+            monitor: parts.monitor.clone(),
+            costs: Arc::clone(&parts.costs),
+            is_winding_down: Arc::clone(&self.is_winding_down),
+        }
+    }
+}
+
+/// The input queue of a serving shard. On drop it is unregistered from the router, and its inputs are refused.
+struct OpenInbox<'a> {
+    tenant: &'a Tenant,
+    items: mpsc::Receiver<ShardInput>,
+}
+
+impl Drop for OpenInbox<'_> {
+    fn drop(&mut self) {
+        self.tenant.set_inbox(None);
+        reject_all(&mut self.items);
+    }
+}
+
+/// Forwards a shard's output to other shards.
+fn pass_on(router: &Router, from: ShardId, output: ExecutorOutput) {
+    match output {
+        ExecutorOutput::Envelope { to, envelope } => {
+            let message = envelope.clone();
+            router.hand(to, ExecutorInput::Envelope(envelope), || Message::Envelope(to, message));
+        }
+        ExecutorOutput::Acknowledge { to, number } => {
+            let incarnation = router.roster().incarnation();
+            let input = ExecutorInput::Acknowledged { incarnation, by: from, number };
+            router.hand(to, input, || Message::Acknowledged { to, by: from, incarnation, number });
+        }
+        ExecutorOutput::Published(_)
+        | ExecutorOutput::Changed(_)
+        | ExecutorOutput::Answer { .. }
+        | ExecutorOutput::Ended => {}
+    }
+}
+
+// Suspension of volatile entities: shards save them before a planned end of their activations.
+
+/// Longest wait without progress. Entities that are not saved by then start empty.
+const STALL_MAX: Duration = Duration::from_mins(1);
+
+/// Poll interval. Each poll renews the suspension.
+const PERIOD: Duration = Duration::from_millis(10);
+
+/// Waits until the shards of a group have saved their volatile entities. Calls `on_unsaved` whenever one reports that it
+/// has not.
+pub(crate) async fn suspend(router: &Router, group: &Group, on_unsaved: impl Fn()) {
+    let pending = move |has_saved_all: bool| {
+        if has_saved_all {
+            return None;
+        }
+        on_unsaved();
+        Some(0)
+    };
+    keep_suspended(router, group, None, pending).await;
+}
+
+/// Waits until a shard has saved them, and the target of its migration has copied that. Behind the seal, all other entities
+/// would wait for the copy too.
+async fn suspend_for_migration(tenant: &Tenant, epoch: u32) {
+    let (Tenant { parts, group, shard, .. }, mut last_index) = (tenant, 0);
+    let replica = ShardReplica { group: group.clone(), shard: *shard, epoch };
+    let pending = |has_saved_all: bool| {
+        if has_saved_all {
+            return parts.log_holds.read_by(*shard, pull::SERVICE).filter(|it| *it < last_index);
+        }
+        last_index = replica.position().map_or(last_index, |it| it.index);
+        Some(0)
+    };
+    keep_suspended(&parts.router, group, Some(*shard), pending).await;
+}
+
+/// Renews a suspension until `pending` returns none, or progress stops. `pending` is told whether all entities are saved,
+/// and returns the progress of whatever else it waits for.
+async fn keep_suspended(
+    router: &Router,
+    group: &Group,
+    only: Option<ShardId>,
+    mut pending: impl FnMut(bool) -> Option<u64>,
+) {
+    let (context, mut has_saved_all) = (group.context(), false);
+    let (mut before, mut deadline) = ((0, 0), context.now() + STALL_MAX);
+    while context.now() < deadline {
+        let time_left = context.true_time(deadline - context.now());
+        let Ok(reports) = timeout(time_left, renew(router, group, only)).await else { break };
+        has_saved_all = reports.iter().all(|it| it.0);
+        let Some(other) = pending(has_saved_all) else { return };
+        let progress = (reports.iter().map(|it| it.1).sum::<u64>(), other);
+        if progress != before {
+            (before, deadline) = (progress, context.now() + STALL_MAX);
+        }
+        context.sleep(PERIOD).await;
+    }
+    if !has_saved_all {
+        warn_of_loss(group);
+    }
+}
+
+/// Calls [`ShardInbox::suspend`] on the shards of a group, or only on one.
+async fn renew(router: &Router, group: &Group, only: Option<ShardId>) -> Vec<(bool, u64)> {
+    let led = router.with_group(group.id(), |it| Some(it.led.as_ref()?.inboxes.clone()));
+    let mut inboxes = led.flatten().unwrap_or_default();
+    inboxes.retain(|shard, _| *shard != META && only.is_none_or(|it| it == *shard));
+    join_all(inboxes.values().map(ShardInbox::suspend)).await.into_iter().flatten().collect()
+}
+
+fn warn_of_loss(group: &Group) {
+    tracing::warn!(group = group.id(), "saving volatile entities timed out; some will start empty");
 }

@@ -10,8 +10,8 @@ use cluster::transport::{Lane, NodeId};
 use futures::future::join_all;
 use raft::group::{Group, GroupError, Status};
 
+use crate::detector::NodeHealth;
 use crate::disk::Disk;
-use crate::health::NodeHealth;
 use crate::leave;
 use crate::router::Router;
 use crate::wire::NodeHeartbeat;
@@ -152,7 +152,7 @@ async fn step(shards: &Router, group: &Group, status: &Status) -> Result<bool, G
         (next.clone(), next != status.voters)
     };
     if begins && !next.contains(&group.member()) && are_there(shards, group, &next).await {
-        crate::suspension::suspend(shards, group, || ()).await;
+        crate::leadership::suspend(shards, group, || ()).await;
         // That may have taken minutes.
         if shards.roster().group_members(group.id()) != wanted {
             return Ok(false);

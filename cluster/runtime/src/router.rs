@@ -1,30 +1,36 @@
 //! Request router: finds the leader of a shard and retries until it answers or the deadline passes.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::mem::take;
+use std::ops::RangeBounds;
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
 use cluster::executor::ExecutorInput;
 use cluster::meta::ClusterMetadata;
-use cluster::request::{Answer, Failure, Request};
+use cluster::recovery::ADVICE;
+use cluster::request::{Answer, Failure, Request, Verb};
 use cluster::sharing::GroupId;
 use cluster::slots::{META, ShardId};
 use cluster::transport::{Lane, NodeId};
-use entity::{Address, Time};
+use entity::limits::ANSWER_BYTES_MAX;
+use entity::registry::Outcome;
+use entity::{Address, Time, data};
+use futures::{StreamExt, TryStreamExt, stream};
 use raft::group::{Group, Status};
-use raft::peers::{NoAnswer, Peers, Topic};
-use tasks::{Moment, Shared};
+use raft::peers::{NoAnswer, PeerRequest, Peers, Topic};
+use tasks::{Moment, NodeContext, Shared};
 use tokio::sync::{oneshot, watch};
+use tokio::time::timeout;
 
-use crate::detector::SILENCE_MAX;
-use crate::follow::message::{Frame, Watch, Watched};
-use crate::health::NodeHealth;
+use crate::asker::{self, ReplyHandle};
+use crate::client::REQUEST_DEADLINE;
+use crate::detector::{NodeHealth, SILENCE_MAX};
+use crate::follow::subscribers::{Frame, Watch, Watched};
 use crate::hosted::HostedGroup;
 pub use crate::hosted::HostedShard;
-use crate::leaders::LeaderCache;
-use crate::long_answers::HeldAnswers;
-use crate::open::PendingRequests;
 use crate::pause;
 use crate::reads::Reads;
 use crate::shard::{ShardInbox, ShardInput};
@@ -39,7 +45,7 @@ pub const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(1);
 const REDIRECTS_MAX: u32 = 3;
 
 /// The lane for all traffic except replication. Its number is far above every group's.
-pub(crate) const LANE: Lane = Lane::usual(1 << 31);
+const LANE: Lane = Lane::usual(1 << 31);
 
 /// Routes requests and messages to the leader of any shard. Clones share state.
 #[derive(Clone)]
@@ -145,7 +151,7 @@ impl Router {
         members.map(|it| self.round_trip(NodeId(it.node))).max().unwrap_or_default()
     }
 
-    pub(crate) fn held_answers(&self) -> &HeldAnswers {
+    fn held_answers(&self) -> &HeldAnswers {
         &self.0.held
     }
 
@@ -172,7 +178,7 @@ impl Router {
         self.0.leaders.time(shard)
     }
 
-    pub(crate) fn learn_time(&self, shard: ShardId, time: Time) {
+    fn learn_time(&self, shard: ShardId, time: Time) {
         self.0.leaders.learn_time(shard, time);
     }
 
@@ -311,7 +317,7 @@ impl Router {
         let reply = match self.target(shard, self.guess()) {
             RouteTarget::Here(_) => {
                 let answer = self.watch_here(shard, me, watch);
-                let answer = tokio::time::timeout(context.true_time(ATTEMPT_TIMEOUT), answer);
+                let answer = timeout(context.true_time(ATTEMPT_TIMEOUT), answer);
                 answer.await.map_err(|_late| NoAnswer)?
             }
             RouteTarget::There(node) => {
@@ -355,7 +361,7 @@ impl Router {
     }
 
     /// Decodes the reply of a node that may lead a group, and updates the leader cache from it.
-    pub(crate) fn reply_of_leader(
+    fn reply_of_leader(
         &self,
         group: GroupId,
         node: NodeId,
@@ -443,5 +449,616 @@ impl Router {
         if inbox.send(ShardInput::Input(input)).is_err() {
             tracing::debug!(shard = shard.0, "shard queue full");
         }
+    }
+}
+
+// One attempt to have the leader of a shard answer some requests.
+//
+// An attempt lasts for as long as the leader is known to work on it, up to the caller's deadline. A repeat of a slow
+// request would only queue behind the original, and add to the load that made it slow.
+
+/// Poll interval for the quorum, once the time for retries is over.
+const QUORUM_PERIOD: Duration = Duration::from_millis(200);
+
+impl Router {
+    /// Asks the likely leader. `attempt` counts the earlier attempts.
+    pub(crate) async fn attempt(
+        &self,
+        shard: ShardId,
+        requests: Vec<Request>,
+        attempt: u32,
+        deadline: Moment,
+    ) -> Result<Vec<Answer>, NoAnswer> {
+        match self.target(shard, attempt) {
+            RouteTarget::Here(inbox) => self.ask_here(shard, &inbox, requests, deadline).await,
+            RouteTarget::There(node) => self.ask_there(shard, node, requests, deadline).await,
+            RouteTarget::Nowhere => Ok(vec![Answer::Failure(Failure::Moved); requests.len()]),
+        }
+    }
+
+    /// Awaits an attempt that is wanted beyond the `deadline` of retries. It goes on while a quorum of the shard is up,
+    /// and the time for which a leader has worked on it does not count against that deadline.
+    async fn await_long(
+        &self,
+        shard: ShardId,
+        attempt: impl Future<Output = Result<Vec<Answer>, NoAnswer>>,
+        deadline: &mut Moment,
+        wanted_until: Moment,
+    ) -> Result<Vec<Answer>, NoAnswer> {
+        let context = self.peers().context();
+        let (began, mut attempt) = (context.now(), pin!(attempt));
+        loop {
+            let limit = context.true_time(QUORUM_PERIOD.max(*deadline - context.now()));
+            if let Ok(answers) = timeout(limit, &mut attempt).await {
+                // Without a confirmation an attempt ends after one timeout.
+                let took = context.now() - began;
+                if took > attempt_timeout() * 3 / 2 && self.is_quorum_up(shard) {
+                    *deadline = wanted_until.min(*deadline + took);
+                }
+                return answers;
+            }
+            if !self.is_quorum_up(shard) {
+                return Err(NoAnswer);
+            }
+        }
+    }
+
+    fn is_quorum_up(&self, shard: ShardId) -> bool {
+        let members = self.roster().members(shard);
+        2 * members.iter().filter(|it| self.is_down(NodeId(it.node))).count() < members.len()
+    }
+
+    async fn ask_here(
+        &self,
+        shard: ShardId,
+        inbox: &ShardInbox,
+        requests: Vec<Request>,
+        deadline: Moment,
+    ) -> Result<Vec<Answer>, NoAnswer> {
+        let (context, (sender, mut reply)) = (self.peers().context(), oneshot::channel());
+        // The caller may have given up.
+        let respond = |answers, time| sender.send((answers, time)).unwrap_or_default();
+        self.ask_inbox(shard, inbox, requests, deadline - context.now(), respond);
+        loop {
+            let limit = attempt_timeout().min(deadline - context.now());
+            if let Ok(reply) = timeout(context.true_time(limit), &mut reply).await {
+                let (answers, time) = reply.map_err(|_dropped| NoAnswer)?;
+                self.learn_time(shard, time);
+                return Ok(answers);
+            }
+            if self.inbox(shard).as_ref() != Some(inbox) || !self.may_wait(deadline) {
+                return Err(NoAnswer);
+            }
+        }
+    }
+
+    async fn ask_there(
+        &self,
+        shard: ShardId,
+        node: NodeId,
+        requests: Vec<Request>,
+        deadline: Moment,
+    ) -> Result<Vec<Answer>, NoAnswer> {
+        let (count, group) = (requests.len(), self.group_of(shard));
+        let time_left = Some(deadline - self.peers().context().now());
+        let message = Message::Requests(shard, requests, time_left);
+        let asked = self.exchange(group, node, message, deadline).await;
+        let mut reply = self.reply_of_leader(group, node, asked)?;
+        if let Reply::Held(answers, time, held) = reply {
+            reply = Reply::Answers(Box::pin(self.pull(node, answers, held)).await?, time);
+        }
+        if let Reply::NotHere(_) = reply {
+            return Ok(vec![Answer::Failure(Failure::Moved); count]);
+        }
+        if let Reply::Answers(answers, time) = reply
+            && answers.len() == count
+        {
+            self.learn_time(shard, time);
+            self.learn(shard, Some(node));
+            return Ok(answers);
+        }
+        self.learn(shard, None);
+        Err(NoAnswer)
+    }
+
+    /// Sends a message and waits for its answer. Halfway through each timeout it inquires, and only a confirmation earns
+    /// another timeout: a lost message is noticed as early as without inquiries.
+    async fn exchange(
+        &self,
+        group: GroupId,
+        node: NodeId,
+        message: Message,
+        deadline: Moment,
+    ) -> Result<Bytes, NoAnswer> {
+        let mut asked = self.peers().begin(node, LANE, Topic::Node, &message.encode());
+        let half = || (attempt_timeout() / 2).min(deadline - self.peers().context().now());
+        loop {
+            if let Some(answer) = asked.within(half()).await {
+                return answer;
+            }
+            asked.inquire();
+            if let Some(answer) = asked.within(half()).await {
+                return answer;
+            }
+            // A deposed leader that is cut off from its group may not know it yet.
+            let leader = self.group(group).and_then(|it| it.leader_node());
+            let is_deposed = leader.is_some_and(|it| it != node);
+            if !asked.is_in_progress() || is_deposed || !self.may_wait(deadline) {
+                return Err(NoAnswer);
+            }
+        }
+    }
+
+    fn may_wait(&self, deadline: Moment) -> bool {
+        self.peers().context().now() < deadline && !probe::mutant!(SlowRequestRepeated)
+    }
+
+    /// Handles another node's requests to a shard that this node may lead. It spawns no task, as there may be many
+    /// thousands per second.
+    pub(crate) fn answer(
+        &self,
+        shard: ShardId,
+        requests: Vec<Request>,
+        time_left: Option<Duration>,
+        question: PeerRequest,
+    ) {
+        let in_progress = self.peers().work_on(question);
+        let Some(inbox) = self.inbox(shard) else {
+            let group = self.hosted(shard).and_then(|it| it.group);
+            let reply = Reply::NotHere(group.and_then(|it| it.leader_node()));
+            return in_progress.answer(&reply.encode());
+        };
+        let router = self.clone();
+        let respond =
+            move |answers, time| in_progress.answer(&router.reply_with(answers, time).encode());
+        self.ask_inbox(shard, &inbox, requests, time_left.unwrap_or(REQUEST_DEADLINE), respond);
+    }
+
+    /// Enqueues requests for a shard that this node leads.
+    fn ask_inbox(
+        &self,
+        shard: ShardId,
+        inbox: &ShardInbox,
+        requests: Vec<Request>,
+        time_left: Duration,
+        respond: impl FnOnce(Vec<Answer>, Time) + Send + 'static,
+    ) {
+        let context = self.peers().context().clone();
+        let (began, trace) = (context.now(), requests.first().map_or_default(|it| it.trace));
+        let reply_handles = ReplyHandle::all(requests.len(), move |answers, time| {
+            let took = context.now() - began;
+            for answer in &answers {
+                asker::log(shard, trace, answer, took);
+            }
+            respond(answers, time);
+        });
+        // A request that begins at the last moment would be answered too late.
+        let begin_by = began + time_left * 3 / 4;
+        for (request, reply_handle) in requests.into_iter().zip(reply_handles) {
+            // If the request is refused, its reply handle answers the caller.
+            inbox.send(ShardInput::Request(request, reply_handle, begin_by)).ok();
+        }
+    }
+}
+
+fn attempt_timeout() -> Duration {
+    probe::knob!(AttemptPatience, ATTEMPT_TIMEOUT)
+}
+
+// Pending requests to a shard: retries across several attempts, and the outcome of each.
+
+/// Requests to one shard, retried until each has a final outcome or the deadline passes.
+pub(crate) struct PendingRequests(Vec<PendingRequestEntry>);
+
+struct PendingRequestEntry {
+    request: Request,
+    answer: Option<Answer>,
+    /// Whether an attempt may still have an effect, or has had one without an answer.
+    in_doubt: bool,
+}
+
+impl PendingRequests {
+    pub(crate) fn new(requests: Vec<Request>) -> Self {
+        let entry = |request| PendingRequestEntry { request, answer: None, in_doubt: false };
+        Self(requests.into_iter().map(entry).collect())
+    }
+
+    /// The requests that need another attempt.
+    fn unsettled(&self) -> impl Iterator<Item = &Request> {
+        self.0.iter().filter(|it| !it.is_settled()).map(|it| &it.request)
+    }
+
+    /// Whether nothing is left to try.
+    fn is_settled(&self) -> bool {
+        self.0.iter().all(PendingRequestEntry::is_settled)
+    }
+
+    /// Records the answers to the unsettled requests that `is_asked` selects, in order. None if the outcome of the
+    /// attempt is unknown.
+    pub(crate) fn answered(
+        &mut self,
+        is_asked: impl Fn(&Request) -> bool,
+        answers: Option<Vec<Answer>>,
+    ) {
+        let open = self.0.iter_mut().filter(|it| !it.is_settled() && is_asked(&it.request));
+        match answers {
+            Some(answers) => open.zip(answers).for_each(|(entry, answer)| entry.answered(answer)),
+            None => open.for_each(|entry| entry.in_doubt = true),
+        }
+    }
+
+    /// Returns the final answers, in order.
+    pub(crate) fn end(self) -> Vec<Answer> {
+        probe::sometimes!(TimeUp, !self.is_settled());
+        self.0.into_iter().map(PendingRequestEntry::end).collect()
+    }
+}
+
+impl PendingRequestEntry {
+    fn answered(&mut self, answer: Answer) {
+        self.in_doubt |= answer == Answer::Failure(Failure::Unknown);
+        self.answer = Some(answer);
+    }
+
+    /// Whether another attempt could not change the result.
+    fn is_settled(&self) -> bool {
+        match &self.answer {
+            None | Some(Answer::Failure(Failure::Moved | Failure::Unknown)) => false,
+            // An earlier attempt may still be queued on a node that accepted it.
+            Some(Answer::Failure(Failure::Overloaded)) => !self.in_doubt,
+            Some(Answer::Outcome(_) | Answer::Failure(_)) => true,
+        }
+    }
+
+    fn end(self) -> Answer {
+        let is_command = matches!(self.request.verb, Verb::Command(_));
+        let answer = self.answer.unwrap_or(Answer::Failure(Failure::Moved));
+        let Answer::Failure(failure) = answer else { return answer };
+        Answer::Failure(if self.in_doubt && is_command && !is_always_so(&failure) {
+            // What failed now may have succeeded before, or may succeed yet.
+            Failure::Unknown
+        } else if failure == Failure::Unknown {
+            Failure::Moved
+        } else {
+            failure
+        })
+    }
+}
+
+/// Whether a failure is deterministic, so that every attempt would get it.
+fn is_always_so(failure: &Failure) -> bool {
+    match failure {
+        Failure::NoSuchShard
+        | Failure::Malformed
+        | Failure::KeyReused
+        | Failure::Repeated(_)
+        | Failure::TooLong { .. } => true,
+        Failure::Moved
+        | Failure::Overloaded
+        | Failure::Unknown
+        | Failure::Expired
+        | Failure::TooManyKeys
+        | Failure::Limit(_)
+        | Failure::Unreadable
+        | Failure::Panicked
+        | Failure::Quarantined
+        | Failure::StorageFull => false,
+    }
+}
+
+// Leader cache: the last known leader of each group, learned from answers and messages of other nodes.
+
+/// TTL of a cached leader without confirmation: a leader that goes down sends no notice.
+const BELIEVED: Duration = Duration::from_secs(1);
+
+/// Cache of the leader of each group, and of the time of each shard.
+#[derive(Default)]
+pub(crate) struct LeaderCache {
+    nodes: Shared<BTreeMap<GroupId, Option<(NodeId, Moment)>>>,
+    times: Shared<BTreeMap<ShardId, Time>>,
+}
+
+impl LeaderCache {
+    /// The leader of a group, if a node has named it lately.
+    pub(crate) fn of(&self, group: GroupId, context: &NodeContext) -> Option<NodeId> {
+        let (node, at) = self.nodes.with(|it| *it.get(&group)?)?;
+        let is_known = context.now() - at < probe::knob!(BelievedFor, BELIEVED);
+        (is_known && !probe::buggify!(LeaderForgotten)).then_some(node)
+    }
+
+    /// Records a node's hint about the leader of a group, which may be empty. Returns whether the cached leader
+    /// changed.
+    pub(crate) fn learn(
+        &self,
+        group: GroupId,
+        leader: Option<NodeId>,
+        context: &NodeContext,
+    ) -> bool {
+        let before = self.of(group, context);
+        let known = leader.map(|it| (it, context.now()));
+        self.nodes.with(|all| all.insert(group, known));
+        leader.is_some() && leader != before
+    }
+
+    /// The latest time of a shard that an answer has reported.
+    pub(crate) fn time(&self, shard: ShardId) -> Time {
+        self.times.with(|known| known.get(&shard).copied().unwrap_or_default())
+    }
+
+    /// Records the time of a shard from one of its answers. It may fall: a new leader goes on from the last record.
+    fn learn_time(&self, shard: ShardId, time: Time) {
+        // Requests that never reached the executor are answered without a time.
+        if time != Time::default() {
+            self.times.with(|known| known.insert(shard, time));
+        }
+    }
+}
+
+// Answers that are too long for a message. The leader holds their bytes, and the node that has asked pulls them in parts,
+// on the lane of bulk data.
+
+/// Most bytes of the answers in one message.
+const INLINE_BYTES_MAX: usize = 2 * ANSWER_BYTES_MAX;
+
+/// A node that holds so many bytes takes no further long answers.
+const HELD_BYTES_MAX: usize = 1 << 30;
+
+/// Bytes of a part.
+const PART_BYTES: usize = 256 << 10;
+
+/// Parts that are on their way at once.
+const PARTS_AT_ONCE: usize = 4;
+
+/// Timeout for a part, and how often it is asked for.
+const PART_TIMEOUT: Duration = Duration::from_secs(2);
+const PART_ATTEMPTS: u32 = 3;
+
+const ANSWER_PART_LANE: Lane = Lane::bulk(0);
+
+/// Buffered answers by [`LongAnswerHandle::id`], and whether a part was requested recently.
+pub(crate) type HeldAnswers = Shared<BTreeMap<u64, (Vec<Bytes>, bool)>>;
+
+/// Handle of answers that the leader buffers for pulling.
+#[data]
+pub struct LongAnswerHandle {
+    id: u64,
+    /// The length of each outcome.
+    lengths: Vec<u32>,
+}
+
+/// Request for one part of buffered answers.
+#[data]
+#[derive(Copy)]
+pub struct AnswerPart {
+    id: u64,
+    outcome: u32,
+    offset: u32,
+}
+
+impl Router {
+    /// The reply that carries answers to another node.
+    fn reply_with(&self, mut answers: Vec<Answer>, time: Time) -> Reply {
+        let bytes: usize = outcomes(&mut answers).map(|it| it.len()).sum();
+        if bytes <= INLINE_BYTES_MAX {
+            return Reply::Answers(answers, time);
+        }
+        let (router, id) = (self.clone(), self.peers().context().seed());
+        let held: Vec<_> = outcomes(&mut answers).map(|it| it.slice(..)).collect();
+        let lengths =
+            held.iter().map(|it| it.len().try_into().expect("within the limit")).collect();
+        let is_held = self.held_answers().with(|all| {
+            let total: usize = all.values().flat_map(|it| &it.0).map(Bytes::len).sum();
+            if total < HELD_BYTES_MAX {
+                all.insert(id, (held, true));
+            }
+            total < HELD_BYTES_MAX
+        });
+        if !is_held {
+            drop_longest(&mut answers);
+            return Reply::Answers(answers, time);
+        }
+        outcomes(&mut answers).for_each(Bytes::clear);
+        // The other node may have gone.
+        self.peers().context().spawn(async move {
+            while router
+                .held_answers()
+                .with(|all| all.get_mut(&id).is_some_and(|it| take(&mut it.1)))
+            {
+                router.peers().context().sleep(PART_ATTEMPTS * PART_TIMEOUT).await;
+            }
+            router.held_answers().with(|all| all.remove(&id));
+        });
+        Reply::Held(answers, time, LongAnswerHandle { id, lengths })
+    }
+
+    /// Answers a [`Message::Part`]. What is not held any more is empty.
+    pub(crate) fn send_part(&self, part: AnswerPart, question: Option<PeerRequest>) {
+        let Some(question) = question else {
+            return drop(self.held_answers().with(|all| all.remove(&part.id)));
+        };
+        let outcome = self.held_answers().with(|all| {
+            let (outcomes, is_used) = all.get_mut(&part.id)?;
+            *is_used = true;
+            outcomes.get(part.outcome as usize).cloned()
+        });
+        let rest =
+            outcome.as_ref().and_then(|it| it.get(part.offset as usize..)).unwrap_or_default();
+        self.peers().answer(question, &rest[..rest.len().min(PART_BYTES)]);
+    }
+
+    /// Pulls the bytes of answers from the node that buffers them.
+    pub(crate) async fn pull(
+        &self,
+        node: NodeId,
+        mut answers: Vec<Answer>,
+        LongAnswerHandle { id, lengths }: LongAnswerHandle,
+    ) -> Result<Vec<Answer>, NoAnswer> {
+        let mut wanted = Vec::new();
+        for (outcome, length) in (0..).zip(&lengths) {
+            wanted.extend((0..*length).step_by(PART_BYTES).map(|offset| AnswerPart {
+                id,
+                outcome,
+                offset,
+            }));
+        }
+        let mut pulled: Vec<_> =
+            lengths.iter().map(|it| Vec::with_capacity(*it as usize)).collect();
+        let parts = stream::iter(wanted).map(|it| self.pull_part(node, it)).buffered(PARTS_AT_ONCE);
+        let ended = parts
+            .map_ok(|(outcome, bytes)| pulled[outcome as usize].extend_from_slice(&bytes))
+            .try_collect::<()>()
+            .await;
+        let done = Message::Part(AnswerPart { id, outcome: 0, offset: 0 });
+        self.peers().notify(node, ANSWER_PART_LANE, Topic::Node, &done.encode());
+        outcomes(&mut answers).zip(pulled).for_each(|(to, bytes)| *to = bytes.into());
+        ended.map(|()| answers)
+    }
+
+    async fn pull_part(&self, node: NodeId, part: AnswerPart) -> Result<(u32, Bytes), NoAnswer> {
+        let message = Message::Part(part).encode();
+        for _ in 0..PART_ATTEMPTS {
+            match self
+                .peers()
+                .ask(node, ANSWER_PART_LANE, PART_TIMEOUT, Topic::Node, &message)
+                .await
+            {
+                Ok(bytes) if !bytes.is_empty() => return Ok((part.outcome, bytes)),
+                Err(NoAnswer) if !self.is_down(node) => {}
+                Ok(_) | Err(NoAnswer) => break,
+            }
+        }
+        Err(NoAnswer)
+    }
+}
+
+/// Keeps the shortest answers that fit into a message. The asking node retries the others.
+fn drop_longest(answers: &mut [Answer]) {
+    let length = |answer: &Answer| match answer {
+        Answer::Outcome(outcome) => outcome.bytes().len(),
+        Answer::Failure(_) => 0,
+    };
+    let mut by_length: Vec<_> = answers.iter_mut().map(|it| (length(it), it)).collect();
+    by_length.sort_by_key(|it| it.0);
+    let mut total = 0;
+    for (bytes, answer) in by_length {
+        total += bytes;
+        if total > INLINE_BYTES_MAX {
+            // A command has committed, and `Overloaded` would say that nothing has happened.
+            *answer = Answer::Failure(Failure::Unknown);
+        }
+    }
+}
+
+fn outcomes(answers: &mut [Answer]) -> impl Iterator<Item = &mut Bytes> {
+    answers.iter_mut().filter_map(|it| match it {
+        Answer::Outcome(Outcome::Reply(bytes) | Outcome::Refusal(bytes)) => Some(bytes),
+        Answer::Failure(_) => None,
+    })
+}
+
+// Diagnosis of a lost quorum, for the messages that operators read.
+
+impl Router {
+    /// Says which nodes are down and what to do, if one of these shards has no majority of voters that are up. It asks no
+    /// other node.
+    pub fn lost_quorum(&self, shards: impl RangeBounds<ShardId>) -> Option<String> {
+        let (roster, mut names) = (self.roster(), BTreeSet::new());
+        for shard in roster.shards().filter(|it| shards.contains(it)) {
+            // While a shard moves, its assignment is ahead of its voters.
+            let voters: Vec<_> = match self.hosted(shard).and_then(|it| it.group) {
+                Some(group) => group.status().voters.iter().map(|it| NodeId(it.node)).collect(),
+                None => roster.members(shard).iter().map(|it| NodeId(it.node)).collect(),
+            };
+            let down = || voters.iter().filter(|it| self.is_down(**it));
+            if 2 * down().count() >= voters.len() {
+                names.extend(down().filter_map(|it| Some(&roster.nodes.get(it)?.name[..])));
+            }
+        }
+        let names = Vec::from_iter(names).join(", ");
+        (!names.is_empty()).then(|| {
+            format!(
+                "There is no quorum, because these nodes do not answer: {names}. Start them with their data folders, \
+                 or mend the network. {ADVICE}"
+            )
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use cluster::request::{RequestId, Trace};
+    use entity::Caller;
+
+    use super::*;
+
+    fn command() -> Request {
+        let id = RequestId::Inside { sender: 1, number: 1, birth: Time(1), acknowledged: 0 };
+        Request {
+            to: Address { kind: 1, key: Vec::new() },
+            caller: Caller::Anyone,
+            verb: Verb::Command(id),
+            tag: 1,
+            body: Bytes::new(),
+            trace: Trace::default(),
+        }
+    }
+
+    fn end(attempts: Vec<Option<Failure>>) -> (bool, Answer) {
+        let mut open = PendingRequests::new(vec![command()]);
+        for attempt in attempts {
+            assert!(!open.is_settled(), "another attempt makes no sense");
+            open.answered(|_| true, attempt.map(|it| vec![Answer::Failure(it)]));
+        }
+        let is_settled = open.is_settled();
+        (is_settled, open.end().remove(0))
+    }
+
+    #[test]
+    fn a_request_that_never_arrived_is_safe_to_retry() {
+        let moved = Answer::Failure(Failure::Moved);
+        assert_eq!(end(vec![]), (false, moved.clone()));
+        assert_eq!(end(vec![Some(Failure::Moved)]), (false, moved));
+        assert_eq!(
+            end(vec![Some(Failure::Moved), Some(Failure::Overloaded)]),
+            (true, Answer::Failure(Failure::Overloaded))
+        );
+    }
+
+    #[test]
+    fn a_request_that_may_have_arrived_has_an_unknown_outcome() {
+        let unknown = Answer::Failure(Failure::Unknown);
+        for last in [Failure::Moved, Failure::Overloaded, Failure::Unknown] {
+            assert_eq!(end(vec![None, Some(last)]), (false, unknown.clone()));
+        }
+        for last in [Failure::TooManyKeys, Failure::Panicked, Failure::Expired] {
+            assert_eq!(end(vec![None, Some(last.clone())]), (true, unknown.clone()));
+            assert_eq!(end(vec![Some(Failure::Unknown), Some(last)]), (true, unknown.clone()));
+        }
+    }
+
+    #[test]
+    fn what_is_always_so_is_said_even_in_doubt() {
+        let malformed = Answer::Failure(Failure::Malformed);
+        assert_eq!(end(vec![None, Some(Failure::Malformed)]), (true, malformed));
+    }
+
+    #[test]
+    fn an_outcome_settles_it() {
+        let mut open = PendingRequests::new(vec![command(), command()]);
+        open.answered(|_| true, None);
+        let done = Answer::Outcome(Outcome::Reply(Bytes::new()));
+        open.answered(|_| true, Some(vec![done.clone(), Answer::Failure(Failure::Moved)]));
+        assert_eq!(open.unsettled().count(), 1);
+        assert_eq!(open.end(), [done, Answer::Failure(Failure::Unknown)]);
+    }
+
+    #[test]
+    fn a_full_node_drops_only_the_answers_that_do_not_fit() {
+        let reply = |bytes: usize| Answer::Outcome(Outcome::Reply(vec![0_u8; bytes].into()));
+        let [moved, unknown] = [Failure::Moved, Failure::Unknown].map(Answer::Failure);
+        let mut answers =
+            [reply(INLINE_BYTES_MAX), reply(2), moved.clone(), reply(ANSWER_BYTES_MAX)];
+        drop_longest(&mut answers);
+        assert_eq!(answers, [unknown, reply(2), moved, reply(ANSWER_BYTES_MAX)]);
     }
 }

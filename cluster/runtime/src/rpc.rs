@@ -18,7 +18,7 @@ use tasks::Shared;
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::timeout;
 
-use crate::health::NodeHealth;
+use crate::detector::NodeHealth;
 use crate::router::{ATTEMPT_TIMEOUT, Router};
 
 /// Most requests that wait for a service. More are refused.

@@ -24,13 +24,11 @@ use tokio::sync::{mpsc, oneshot, watch};
 
 use crate::asker::ReplyHandle;
 use crate::clock::{Clock, Slew};
-use crate::costs::{Costs, Sampler};
+use crate::costs::{Costs, Sampler, ShardWorkers};
 use crate::disk::Disk;
-use crate::follow::audience::Subscribers;
-use crate::follow::message::{Frame, Watch, Watched};
+use crate::follow::subscribers::{Frame, Subscribers, Watch, Watched};
 use crate::ledgers::OpenLedger;
 use crate::tracer::Tracer;
-use crate::workers::ShardWorkers;
 
 /// Capacity of a shard's input queue. Above it requests are refused, and envelopes are resent later.
 pub const INBOX_MAX: usize = 8_192;

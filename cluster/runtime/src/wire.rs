@@ -12,10 +12,10 @@ use entity::registry::Outcome;
 use entity::transaction::Limit;
 use entity::{Address, Caller, Data, DataError, Id, Release, Time, data};
 
-use crate::follow::message::{Frame, Watch, Watched};
-pub use crate::long_answers::{AnswerPart, LongAnswerHandle};
+use crate::follow::subscribers::{Frame, Watch, Watched};
 use crate::mailboxes::Delivery;
 use crate::report::NodeReport;
+pub use crate::router::{AnswerPart, LongAnswerHandle};
 
 /// A message between nodes.
 #[derive(Clone, Debug, Eq, PartialEq)]

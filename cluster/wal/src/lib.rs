@@ -18,9 +18,9 @@
 //! | [`memory`]   | files in memory, with crashes and faults                |
 //! | [`thread`]   | writer thread                                           |
 
+mod api;
 pub mod appender;
 pub mod disk;
-mod face;
 pub mod folder;
 pub mod group;
 #[cfg(test)]
@@ -33,9 +33,9 @@ mod segments;
 mod shared;
 pub mod thread;
 
-pub use appender::{Appender, Writer, open};
-pub use face::{
+pub use api::{
     Damage, DurableCallback, ENTRY_BYTES_MAX, GroupId, LOST, LogError, Options, Recovered, Write,
 };
+pub use appender::{Appender, Writer, open};
 pub use group::GroupLog;
 pub use recover::salvage;

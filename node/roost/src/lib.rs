@@ -62,10 +62,7 @@
 #[cfg(feature = "mimalloc")]
 mod allocator;
 mod app;
-mod command_line;
 mod grammar;
-mod help;
-mod operator_commands;
 mod plugins;
 
 pub use app::App;

@@ -6,16 +6,30 @@ use std::io;
 use std::iter::once_with;
 
 use base::{api_keys, audit, jobs, limits, realtime, sagas};
+use clap::Subcommand;
+use client::operate::backup::{Backups, Resume};
+use client::operate::consumers::Consumers;
+use client::operate::entities::Entities;
+use client::operate::finalize::Finalize;
+use client::operate::jobs::Queues;
+use client::operate::keys::{AuditLog, Credentials, Keys};
+use client::operate::login::{Login, Logout};
+use client::operate::moves::Nodes;
+use client::operate::options::Token;
+use client::operate::shards::Shards;
+use client::operate::splits::Regions;
+use client::operate::status::Status;
 use config::{Config, SettingError};
 use entity::route::Access;
 use entity::setting::Settings;
 use entity::{Method, Permission, Service};
 use gateway::Plugin;
 use gateway::part::{Configured, Mount, OpenError};
+use gateway::plugin::BoxError;
 use gateway::site::{Registration, SITE, Site};
 use outbound::Egress;
 
-use crate::operator_commands;
+use crate::grammar::nouns::NOUNS;
 
 /// Adds roost's accounts: open registration, passwords, sessions and a second factor.
 #[inline]
@@ -55,7 +69,7 @@ pub(crate) fn first() -> Plugin {
 pub(crate) fn last() -> [Plugin; 3] {
     [
         Plugin::new("backup").after("blob-maintenance").part::<backup::Backup>(),
-        operator_commands::add_to(Plugin::new("operator").part::<operator::Operator>()),
+        add_to(Plugin::new("operator").part::<operator::Operator>()),
         Plugin::new("channels").part::<centrifugo::Centrifugo>(),
     ]
 }
@@ -90,4 +104,54 @@ pub(crate) fn restrict_registration(
         }
     }
     Ok(())
+}
+
+// The commands that operators of every application have.
+
+fn add_to(plugin: Plugin) -> Plugin {
+    plugin
+        .commands(OperatorCommand::run)
+        .nouns(NOUNS)
+        .verbs("audit-log", AuditLog::run)
+        .verbs("backups", Backups::run)
+        .verbs("credentials", Credentials::run)
+        .verbs("entities", Entities::run)
+        .verbs("event-consumers", Consumers::run)
+        .verbs("nodes", Nodes::run)
+        .verbs("queues", Queues::run)
+        .verbs("regions", Regions::run)
+        .verbs("shards", Shards::run)
+}
+
+#[derive(Debug, Subcommand)]
+enum OperatorCommand {
+    /// Finalizes an upgrade: raises the cluster's storage release. Cannot be undone.
+    Finalize(Finalize),
+    /// Lists, creates and revokes keys.
+    Keys(Keys),
+    /// Stores the address of a cluster and a key, for all later commands.
+    Login(Login),
+    /// Removes what `roost login` has stored.
+    Logout(Logout),
+    /// Ends the pause of a cluster that was restored with --paused.
+    Resume(Resume),
+    /// Shows the nodes, shards and backups of a cluster, and names what is unsafe.
+    Status(Status),
+    /// Prints the operator token.
+    Token(Token),
+}
+
+impl OperatorCommand {
+    async fn run(self) -> Result<(), BoxError> {
+        match self {
+            Self::Finalize(finalize) => finalize.run().await?,
+            Self::Keys(keys) => keys.run().await?,
+            Self::Login(login) => login.run().await?,
+            Self::Logout(Logout) => Logout::run()?,
+            Self::Resume(resume) => resume.run().await?,
+            Self::Status(status) => status.run().await?,
+            Self::Token(token) => token.run()?,
+        }
+        Ok(())
+    }
 }

@@ -5,8 +5,8 @@ use std::ffi::OsString;
 use std::path::Path;
 use std::time::Duration;
 
+use chaos::cli::{ChaosPlan, run};
 use chaos::faults::FAULTS;
-use chaos::run::{ChaosPlan, run};
 use chaos::wires;
 use testkit::{folder, program, skip, variable};
 use tokio::sync::watch;

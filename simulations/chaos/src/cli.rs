@@ -1,22 +1,23 @@
-//! The command line.
+//! The command line: runs each fault on a cluster of its own.
 
 use std::collections::BTreeSet;
 use std::env::{args_os, current_exe};
 use std::fs;
 use std::io::{self, Write};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use clap::{Args, Parser, Subcommand};
 use tokio::runtime::Builder;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::watch;
+use tokio::time::Instant;
+use workload::chance::Rng;
 
+use crate::cluster_under_test::{ChaosEnvironment, ChaosFault};
 use crate::error::ChaosError;
-use crate::fault::ChaosFault;
 use crate::faults::FAULTS;
-use crate::report::FaultReportRow;
-use crate::run::{self, ChaosPlan};
+use crate::report::{ChaosReport, FaultReportRow, FaultResult};
 use crate::wires;
 
 /// Lets things go wrong around real processes of roost, under load, and checks what is left.
@@ -120,7 +121,7 @@ impl Run {
         );
         eprintln!("chaos: seed {}", plan.seed);
         let mut on_row = |row: &FaultReportRow| eprintln!("{row}");
-        let report = run::run(&plan, &stopped, &mut on_row)?;
+        let report = run(&plan, &stopped, &mut on_row)?;
         say(&report.to_string())?;
         if let Some(file) = &self.report {
             let named = ChaosError::io(file.display().to_string());
@@ -171,4 +172,70 @@ fn list() -> Result<(), ChaosError> {
 
 fn say(text: &str) -> Result<(), ChaosError> {
     io::stdout().write_all(text.as_bytes()).map_err(ChaosError::io("the output"))
+}
+
+// One fault after the other, each happening to a cluster of its own.
+
+/// What is to be run.
+#[derive(Clone, Debug)]
+pub struct ChaosPlan {
+    /// The program.
+    pub roost: PathBuf,
+    /// Where nodes store what they store. What is left of it in the end is of faults that found something.
+    pub folder: PathBuf,
+    /// The faults to inject, each once.
+    pub faults: Vec<&'static ChaosFault>,
+    /// How long any of it is repeated after that.
+    pub duration: Duration,
+    /// What all choices follow from. What the machine does with them does not.
+    pub seed: u64,
+}
+
+/// Runs a plan until it is done or `stopped` turns true. Calls `on_row` with each fault's result.
+///
+/// # Errors
+///
+/// [`ChaosError::Io`] and [`ChaosError::Stopped`]; what does not hold is a part of the report.
+pub fn run(
+    plan: &ChaosPlan,
+    stopped: &watch::Receiver<bool>,
+    on_row: &mut dyn FnMut(&FaultReportRow),
+) -> Result<ChaosReport, ChaosError> {
+    let runtime = Builder::new_multi_thread().worker_threads(2).enable_all().build();
+    let runtime = runtime.map_err(ChaosError::io("threads"))?;
+    let (began, mut report) = (Instant::now(), ChaosReport { seed: plan.seed, rows: Vec::new() });
+    let mut chance = Rng::of(plan.seed, "chaos");
+    for round in 0.. {
+        let fault = match plan.faults.get(round) {
+            Some(fault) => *fault,
+            None if began.elapsed() < plan.duration => *chance.pick(&plan.faults),
+            None => break,
+        };
+        let came = if let Err(why) = (fault.possible)() {
+            FaultResult::Skipped(why)
+        } else {
+            let folder = plan.folder.join(format!("{}-{round}", fault.name));
+            clear(&folder)?;
+            let (roost, stopped) = (&*plan.roost, stopped.clone());
+            let stage = ChaosEnvironment { roost, folder: &folder, runtime: &runtime, stopped };
+            let happened = stage.play(fault, Rng::of(chance.draw(), fault.name))?;
+            if happened.is_sound() {
+                clear(&folder)?;
+            }
+            FaultResult::Happened(happened)
+        };
+        let row = FaultReportRow { fault: fault.name, came };
+        on_row(&row);
+        report.add(row);
+    }
+    Ok(report)
+}
+
+fn clear(folder: &Path) -> Result<(), ChaosError> {
+    match fs::remove_dir_all(folder) {
+        Err(error) if error.kind() != io::ErrorKind::NotFound => {
+            Err(ChaosError::Io(folder.display().to_string(), error))
+        }
+        Ok(()) | Err(_) => Ok(()),
+    }
 }

@@ -8,7 +8,7 @@ use std::env;
 use entity::Service;
 use entity::registry::Registry;
 use entity::service::registry;
-use simulations::golden::file::perform;
+use simulations::golden::script::perform;
 use simulations::golden::service::{check, folder_of};
 
 fn services() -> Registry {

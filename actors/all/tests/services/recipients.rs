@@ -2,19 +2,19 @@
 
 use std::time::Duration;
 
-use actors::accounts::api::SetStanding;
 use actors::accounts::api::Standing::{Active, Suspended};
 use actors::accounts::api::{
-    Digest, EndAllSessions, EndSession, RotateSession, SESSION_TTL, SessionId, StartSession, UserId,
+    Digest, EndAllSessions, EndSession, RotateSession, SESSION_TTL, SessionId, SetStanding,
+    StartSession, UserId,
 };
 use actors::chat::api::{Append, ConversationId, CreateConversation, Invite, Join, NOTIFY_AFTER};
 use actors::follows::api::{AcceptAll, FollowerId, RequestFollow};
-use actors::notifications::add_address::AddAddress;
 use actors::notifications::api::{
     ACTORS_MAX, Address, Delivery, DispatcherId, InboxId, JoinAllTopic, Language, ListDeliveries,
     ListNotifications, ListTargets, Notice, Notify, Sendable, StrangerPushes, SubscriberId,
     sendable,
 };
+use actors::notifications::targets::AddAddress;
 use actors::page::PageLimit;
 use actors::posts::api::{AuthorId, SetSuspended};
 use entity::{Caller, Id, Operation, Release};

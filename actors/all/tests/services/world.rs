@@ -351,7 +351,7 @@ impl World {
                     requests.iter().map(|it| self.answer(&it.to, caller, it.tag, &it.body));
                 Done::Reached(answers.map(Some).collect())
             }
-            Step::AskView(base::waiting::DELIVERY_VIEW, _) if !self.is_stuck => {
+            Step::AskView(base::outcome::DELIVERY_VIEW, _) if !self.is_stuck => {
                 self.settle();
                 Done::Viewed(Some(true.encoded(Release::NEWEST)))
             }

@@ -2,11 +2,13 @@
 
 use std::time::Duration;
 
-use entity::{Id, Time, contract, data, event};
+use entity::{Id, Time, contract, data, event, refusals};
 
-pub use crate::accounts::admission::{Admission, AdmitSession, AdmitWithPassword, Proof};
-pub use crate::accounts::credentials::{
-    ChangePasswordAndLogIn, ChangePasswordKeeping, ForceClose, PasswordChanged,
+pub use crate::accounts::account::{
+    Admission, AdmitSession, AdmitWithPassword, ChangePasswordAndLogIn, ChangePasswordKeeping,
+    EndAllSessions, ExpireSession, ForceClose, InspectAccount, InspectedAccount, LockChanged,
+    OpenPending, PasswordChanged, Proof, ReadStanding, RejectAccount, RotateSession, SHORT_TTL_MAX,
+    SessionsEnded, SetStanding, Standing, StandingChanged, StartShortSession,
 };
 pub use crate::accounts::external::{
     ClaimExternalId, ClaimWithProfile, Claimed, CloseExternal, ExternalId, FindExternalUser,
@@ -17,7 +19,6 @@ pub use crate::accounts::handle::{
     Confirm, FindHolder, FindOwner, HandleOwner, Lapse, ReleaseHandle, Reserve,
 };
 pub use crate::accounts::handle_name::HandleName;
-pub use crate::accounts::lock::LockChanged;
 pub use crate::accounts::log_in::LoggedIn;
 pub use crate::accounts::migration::AnnounceLock;
 pub use crate::accounts::password::{PASSWORD_CHARS_MAX, PASSWORD_CHARS_MIN, Password};
@@ -26,30 +27,17 @@ pub use crate::accounts::profile::{
     LINK_LABEL_CHARS_MAX, LINK_URL_CHARS_MAX, PROFILE_LINKS_MAX, PatchProfile, ProfileLink,
     PutProfile, ReadProfile, UserProfile,
 };
-pub use crate::accounts::refusals::{
-    AdmissionError, ChangeHandleError, CredentialsError, EndSessionError, ExternalUserError,
-    FactorCodeError, FindOwnerError, IssuerError, LogInError, OpenError, OwnSessionError,
-    PasswordError, PasswordWrongError, ProfileError, PutProfileError, RegisterError, ResetError,
-    SecondFactorError, StartSessionError, TakenError, VerifySessionError,
-};
 pub use crate::accounts::register::{
     FirstSteps, Register, RegistrationMode, ValidatedRegistration,
 };
-pub use crate::accounts::rejection::RejectAccount;
-pub use crate::accounts::reserved_list::{
+pub use crate::accounts::reserved::{
     AddReservedHandle, IsReservedHandle, ListReservedHandles, RemoveReservedHandle,
     ReservedHandlesPage, ReservedListId,
 };
+use crate::accounts::second_factor::ISSUER_CHARS_MAX;
 pub use crate::accounts::second_factor::{
     BeginSecondFactor, CodeDigest, CodeOutcome, FactorCode, IssueRecoveryCodes, RECOVERY_CODES_MAX,
     ReadSecondFactor, RemoveSecondFactor, SecondFactorView,
-};
-pub use crate::accounts::sessions::{
-    EndAllSessions, ExpireSession, RotateSession, SHORT_TTL_MAX, SessionsEnded, StartShortSession,
-};
-pub use crate::accounts::standing::{
-    InspectAccount, InspectedAccount, OpenPending, ReadStanding, SetStanding, Standing,
-    StandingChanged,
 };
 pub use crate::accounts::token::{Digest, Secret, TOKEN_PREFIX, Token};
 pub use crate::accounts::users::{AllUsers, UserIds};
@@ -484,4 +472,153 @@ pub struct SessionView {
     pub created_at: Time,
     /// When it ends by itself.
     pub expires_at: Time,
+}
+
+// Errors of accounts: HTTP status, stable code, and message.
+
+refusals! {
+    /// Why an account is not opened.
+    pub OpenError {
+        OtherHandle => 409 "account_other_handle" "The account was opened with another handle; use another Idempotency-Key.",
+        PasswordHashSize { bytes: u64 } => 422 "account_password_hash_size" "The hash has {bytes} bytes; at most {PASSWORD_HASH_BYTES_MAX} fit.",
+    }
+
+    /// Why no session starts.
+    pub StartSessionError {
+        NotActive => 409 "account_not_active" "The account is not active; register it first.",
+        // Released as a number of bytes: its name in JSON stays.
+        LabelSize { #[serde(rename = "bytes")] chars: u64 } => 422 "session_label_size" "The label has {chars} characters; use at most {LABEL_CHARS_MAX}.",
+    }
+
+    /// Why a session is not ended.
+    pub EndSessionError {
+        Unknown => 404 "session_unknown" "There is no such session; it may have ended already.",
+    }
+
+    /// Why the caller's session is not refreshed or ended.
+    pub OwnSessionError {
+        Missing => 409 "session_missing" "These credentials belong to no session; a JWT is renewed and revoked by its issuer.",
+        NotRefreshable => 409 "session_not_refreshable" "This token is short-lived or was replaced already; get a new one where it came from.",
+        #[retired]
+        NotFinalized => 409 "cluster_not_finalized" "The cluster was being upgraded; send a new request.",
+    }
+
+    /// Why a request about a user of an application is refused.
+    pub ExternalUserError {
+        HandleDiffers => 409 "external_handle_differs" "The user exists with another handle; leave out `handle`, or change it with PUT /v2/me/handle.",
+        Ttl { seconds_max: u64 } => 422 "token_ttl" "A token lasts 1 to {seconds_max} seconds; change `ttl_seconds`.",
+        #[retired]
+        NotFinalized => 409 "cluster_not_finalized" "The cluster was being upgraded; send a new request.",
+    }
+
+    /// Why a token proves nothing. It is not told which part of it is wrong.
+    pub VerifySessionError {
+        Invalid => 401 "token_invalid" "The token has expired or was revoked; log in again.",
+    }
+
+    /// Why there is nothing to tell of an account.
+    pub ProfileError {
+        Unknown => 404 "user_unknown" "There is no such user.",
+    }
+
+    /// Why a profile stays as it is.
+    pub PutProfileError {
+        NotActive => 409 "account_not_active" "The account is not active; register it first.",
+        DisplayNameSize { chars: u64 } => 422 "profile_name_size" "The name has {chars} characters; use at most {DISPLAY_NAME_CHARS_MAX}.",
+        AboutSize { chars: u64 } => 422 "profile_about_size" "The text has {chars} characters; use at most {ABOUT_CHARS_MAX}.",
+        LinkCount { count: u64 } => 422 "profile_link_count" "There are {count} links; give at most {PROFILE_LINKS_MAX}.",
+        LinkLabelMissing => 422 "profile_link_label" "A link has no label; give it a short name.",
+        LinkLabelSize { chars: u64 } => 422 "profile_link_label_size" "The label of a link has {chars} characters; use at most {LINK_LABEL_CHARS_MAX}.",
+        LinkUrl => 422 "profile_link_url" "A link is no address of a web page; write it as https://example.org/page.",
+        LinkUrlSize { chars: u64 } => 422 "profile_link_url_size" "The address of a link has {chars} characters; use at most {LINK_URL_CHARS_MAX}.",
+        Blank => 422 "profile_text_blank" "A text has no visible character; write something, or leave it out.",
+        LineBreak => 422 "profile_line_break" "A name, label or address has a line break; write it on one line.",
+        ControlCharacter => 422 "profile_control_character" "A text has a control character that is not shown; leave it out.",
+        Avatar => 409 "profile_avatar" "The file is no picture that can be shown, or it is still being processed; look at its state.",
+        #[retired]
+        NotFinalized => 409 "cluster_not_finalized" "The cluster was being upgraded; send a new request.",
+        Outdated => 412 "version_outdated" "It has changed since you read it; read it again.",
+    }
+
+    /// Why a handle is not to be had.
+    pub TakenError {
+        Taken => 409 "handle_taken" "The handle is taken; choose another one.",
+    }
+
+    /// Why a handle has no owner.
+    pub FindOwnerError {
+        Unknown => 404 "handle_unknown" "There is no user with this handle.",
+    }
+
+    /// Why no session started.
+    pub LogInError {
+        CredentialsWrong => 401 "credentials_wrong" "Wrong handle or password.",
+    }
+
+    /// Why the right password starts no session.
+    pub AdmissionError {
+        Pending => 403 "account_pending" "The account waits for the approval of a moderator; try again later.",
+        Suspended => 403 "account_suspended" "The account is suspended; contact the operator of the site.",
+        SecondFactorRequired => 403 "second_factor_required" "The account has a second factor; log in with `code`, from the authenticator app or a recovery code.",
+    }
+
+    /// Why a code of the second factor is not accepted.
+    pub FactorCodeError {
+        Wrong => 403 "second_factor_wrong" "The code is wrong or was used already; enter the next one.",
+        Locked { seconds: u64 } => 403 "second_factor_locked" "Too many codes were wrong; wait {seconds} seconds, or use a recovery code.",
+        KeyLost => 403 "second_factor_key_lost" "The site cannot check codes of your app any more; use a recovery code, or ask its operator.",
+    }
+
+    /// Why the second factor stays as it is.
+    pub SecondFactorError {
+        NotActive => 409 "account_not_active" "The account is not active; register it first.",
+        On => 409 "second_factor_on" "The account has a second factor already; turn it off first.",
+        Off => 409 "second_factor_off" "The account has no second factor; set one up first.",
+        #[retired]
+        NotFinalized => 409 "cluster_not_finalized" "The cluster was being upgraded; send a new request.",
+    }
+
+    /// Why an authenticator app cannot call the site so.
+    pub IssuerError {
+        Size { chars: u64 } => 422 "second_factor_issuer_size" "The issuer has {chars} characters; use 1 to {ISSUER_CHARS_MAX}.",
+    }
+
+    /// Why no account may have a password.
+    pub PasswordError {
+        PasswordSize { chars: u64 } => 422 "password_size" "The password has {chars} characters; use {PASSWORD_CHARS_MIN} to {PASSWORD_CHARS_MAX}.",
+        PasswordControl => 422 "password_control_character" "The password has a control character, such as a tab or a line end; leave it out.",
+    }
+
+    /// Why an account with a token does not do what needs its password as well.
+    pub PasswordWrongError {
+        PasswordWrong => 403 "password_wrong" "The password is wrong.",
+    }
+
+    /// Why an account keeps its password.
+    pub CredentialsError {
+        Changed => 409 "password_changed" "The password was changed meanwhile; try again with the new one.",
+        PasswordHashSize { bytes: u64 } => 422 "account_password_hash_size" "The hash has {bytes} bytes; at most {PASSWORD_HASH_BYTES_MAX} fit.",
+    }
+
+    /// Why a reset code sets no password. It is not told which part is wrong.
+    pub ResetError {
+        ResetCodeWrong => 401 "reset_code_wrong" "The code is wrong for this handle, was used, or has expired; ask for a new one.",
+    }
+
+    /// Why an account keeps its handle.
+    pub ChangeHandleError {
+        NotActive => 409 "account_not_active" "The account is not active; register it first.",
+        Running => 409 "handle_change_running" "The handle is being changed; try again in a moment.",
+        Limit => 409 "handle_change_limit" "The handle was changed {HANDLE_CHANGES_MAX} times in 30 days; change it later.",
+        HandleReserved => 422 "handle_reserved" "The handle is reserved, because it could be taken for that of the operators or for an address; choose another one.",
+        HandleTaken => 409 "handle_taken" "The handle is taken; choose another one.",
+        Unfinished => 503 "handle_change_unfinished" "The handle is not changed yet; repeat with the same Idempotency-Key.",
+    }
+
+    /// Why an account was not registered.
+    pub RegisterError {
+        HandleReserved => 422 "handle_reserved" "The handle is reserved, because it could be taken for that of the operators or for an address; choose another one.",
+        HandleTaken => 409 "handle_taken" "The handle is taken; choose another one.",
+        Opening => 503 "account_opening" "The account is not open yet; repeat with the same Idempotency-Key.",
+    }
 }

@@ -1,19 +1,30 @@
-//! External ids: the entity that leads from an application's id of a user to the account, and the account's side of it.
+//! External ids: the entity that maps an application's user id to an account, and the operations of the application's
+//! server.
 //!
 //! The entity opens the account by a message, so concurrent or interrupted requests leave exactly one.
 
 use std::fmt;
 use std::str::FromStr;
+use std::time::Duration;
 
 use entity::digest::{hex, sha256};
-use entity::{Answer, Context, Entity, Handle, Key, Never, Table, data};
+use entity::route::present;
+use entity::{
+    Answer, Command, Context, Entity, Handle, Id, Key, Never, Operating, Operation, ProblemClass,
+    Refusal, Stop, Table, Time, data,
+};
 
 use crate::accounts::api::{
-    ExternalIds, ExternalUserError, HandleName, Open, Opened, PasswordHash, ProfileError, UserId,
+    AccountStatus, AdmissionError, EndAllSessions, ExternalIds, ExternalUserError, HandleName,
+    InspectAccount, InspectedAccount, LABEL_CHARS_MAX, LoggedIn, Open, Opened, PasswordHash,
+    PatchProfile, ProfileError, PutProfile, PutProfileError, RegisterError, SHORT_TTL_MAX, Secret,
+    Standing, StartSession, StartSessionError, StartShortSession, Status, Token, UserId,
+    UserProfile,
 };
 use crate::accounts::profile::written;
 use crate::accounts::{Account, NameRow, Names};
 use crate::custom::Custom;
+use crate::outcome::{PARTLY_DONE, partly_done, poll};
 use crate::text::text;
 
 /// Longest external id, in bytes. It has to fit the key of an entity.
@@ -262,5 +273,292 @@ impl Key for ExternalId {
 
     fn decode(from: &mut &[u8]) -> Option<Self> {
         String::decode(from)?.parse().ok()
+    }
+}
+
+// Operations of an application's server on its own users.
+
+/// The scope of keys that manage an application's users and act for them.
+pub const USERS_SCOPE: &str = "users";
+
+/// How long a token lasts unless the server chooses.
+const TOKEN_TTL_SECONDS: u32 = 3_600;
+
+/// Creates an account without a password under the application's own id, or changes the named fields of that account.
+#[data]
+pub struct PutExternalUser {
+    /// The application's own id of the user.
+    pub external_id: ExternalId,
+    /// The handle of the account. Without it, a new account gets a generated one.
+    pub handle: Option<HandleName>,
+    /// Name that is shown beside the handle, at most 50 characters on one line.
+    #[serde(default, deserialize_with = "present", skip_serializing_if = "Option::is_none")]
+    pub display_name: Option<Option<String>>,
+    /// The application's own fields. They are public, and the user can change them.
+    #[serde(default, deserialize_with = "present", skip_serializing_if = "Option::is_none")]
+    pub custom: Option<Option<Custom>>,
+}
+
+/// An account under an application's own id.
+#[data]
+pub struct ExternalUser {
+    /// The application's own id of the user.
+    external_id: ExternalId,
+    /// The account.
+    user: UserId,
+    /// Its handle.
+    handle: HandleName,
+    /// When it became active.
+    created_at: Time,
+    /// Name that is shown beside the handle.
+    display_name: Option<String>,
+    /// The file with the user's picture.
+    avatar: Option<Id>,
+    /// The application's own fields.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    custom: Option<Custom>,
+    /// Whether it may be used.
+    standing: Standing,
+}
+
+/// Reads the account of an external id.
+#[data]
+pub(super) struct ReadExternalUser {
+    /// The application's own id of the user.
+    external_id: ExternalId,
+}
+
+/// Deletes the account of an external id with all its data. A repeat changes nothing.
+#[data]
+pub(super) struct DeleteExternalUser {
+    /// The application's own id of the user.
+    external_id: ExternalId,
+}
+
+/// Issues a short-lived token for a user of the application.
+#[data]
+pub(super) struct IssueUserToken {
+    /// The application's own id of the user.
+    external_id: ExternalId,
+    /// How long it lasts. The default is an hour.
+    #[schemars(range(min = 1, max = 86_400))]
+    ttl_seconds: Option<u32>,
+    /// What the list of sessions calls it, at most 100 characters.
+    #[schemars(length(max = LABEL_CHARS_MAX))]
+    label: Option<String>,
+}
+
+/// Revokes all tokens that were issued for a user of the application.
+#[data]
+pub(super) struct RevokeUserTokens {
+    /// The application's own id of the user.
+    external_id: ExternalId,
+}
+
+impl Operation for PutExternalUser {
+    type Reply = ExternalUser;
+
+    fn problems() -> Vec<ProblemClass> {
+        let of_account = [RegisterError::PROBLEMS, PutProfileError::PROBLEMS].concat();
+        [ReadExternalUser::problems(), of_account, vec![PARTLY_DONE]].concat()
+    }
+
+    fn run(&self, cx: &mut Operating<'_>) -> Result<ExternalUser, Stop> {
+        let Self { external_id, handle, display_name, custom } = self.clone();
+        let profile = InitialProfile {
+            display_name: display_name.clone().flatten(),
+            custom: custom.clone().flatten(),
+        };
+        check_name(profile.display_name.as_deref())?;
+
+        let mut account = if let Some(account) = external_id.find(cx)? {
+            account
+        } else {
+            if let Some(handle) = &handle
+                && handle.is_reserved(cx)?
+            {
+                return Err(RegisterError::HandleReserved.into());
+            }
+            let Claimed { user, opened } = external_id.open(handle.as_ref(), &profile, cx)?;
+            let account = cx.ask(&user, &InspectAccount {})?;
+            if opened == Opened::Now {
+                return Ok(ExternalUser::new(external_id, account.map_err(partly_done)?));
+            }
+            account?
+        };
+        if handle.is_some_and(|it| it != account.profile.handle) {
+            return Err(ExternalUserError::HandleDiffers.into());
+        }
+        let patch = PatchProfile { display_name, custom, ..PatchProfile::default() };
+        if patch != PatchProfile::default() {
+            account.profile = cx.call(&account.profile.user, &patch)??;
+        }
+        Ok(ExternalUser::new(external_id, account))
+    }
+}
+
+impl Operation for ReadExternalUser {
+    type Reply = ExternalUser;
+
+    fn problems() -> Vec<ProblemClass> {
+        [ExternalUserError::PROBLEMS, ProfileError::PROBLEMS].concat()
+    }
+
+    fn run(&self, cx: &mut Operating<'_>) -> Result<ExternalUser, Stop> {
+        let account = self.external_id.find(cx)?.ok_or(ProfileError::Unknown)?;
+        Ok(ExternalUser::new(self.external_id.clone(), account))
+    }
+}
+
+impl Operation for DeleteExternalUser {
+    type Reply = ();
+
+    fn problems() -> Vec<ProblemClass> {
+        Vec::new()
+    }
+
+    fn run(&self, cx: &mut Operating<'_>) -> Result<(), Stop> {
+        if let Some(user) = self.external_id.find(cx)?.map(|it| it.profile.user)
+            && cx.call(&user, &CloseExternal {})??
+        {
+            // The account sends this too, but the next request may come sooner.
+            cx.call(&self.external_id, &ReleaseExternalId(user))??;
+        }
+        Ok(())
+    }
+}
+
+impl Operation for IssueUserToken {
+    type Reply = LoggedIn;
+
+    fn problems() -> Vec<ProblemClass> {
+        [&ReadExternalUser::problems()[..], AdmissionError::PROBLEMS, StartSessionError::PROBLEMS]
+            .concat()
+    }
+
+    fn run(&self, cx: &mut Operating<'_>) -> Result<LoggedIn, Stop> {
+        let (ttl_seconds, seconds_max) =
+            (self.ttl_seconds.unwrap_or(TOKEN_TTL_SECONDS), SHORT_TTL_MAX.as_secs());
+        if !(1..=seconds_max).contains(&u64::from(ttl_seconds)) {
+            return Err(ExternalUserError::Ttl { seconds_max }.into());
+        }
+        let secret = Secret(cx.secret()?);
+        let UserProfile { user, handle, .. } = self.external_id.admitted(cx)?;
+
+        let start =
+            StartSession { digest: secret.digest(), label: self.label.clone().unwrap_or_default() };
+        let session = cx.call(&user, &StartShortSession { start, ttl_seconds })??;
+        let created_at = session.expires_at() - Duration::from_secs(ttl_seconds.into());
+        Ok(LoggedIn { created_at, ..LoggedIn::new(handle, Token { user, session, secret }) })
+    }
+}
+
+impl Operation for RevokeUserTokens {
+    type Reply = ();
+
+    fn problems() -> Vec<ProblemClass> {
+        ProfileError::PROBLEMS.to_vec()
+    }
+
+    fn run(&self, cx: &mut Operating<'_>) -> Result<(), Stop> {
+        let account = self.external_id.find(cx)?.ok_or(ProfileError::Unknown)?;
+        Ok(cx.call(&account.profile.user, &EndAllSessions {})??)
+    }
+}
+
+impl ExternalId {
+    /// Reads the profile of its account, if that may be used.
+    ///
+    /// # Errors
+    ///
+    /// [`ProfileError`], [`AdmissionError`]
+    pub fn admitted(&self, cx: &mut Operating<'_>) -> Result<UserProfile, Stop> {
+        let account = self.find(cx)?.ok_or(ProfileError::Unknown)?;
+        match account.standing {
+            Standing::Active => Ok(account.profile),
+            Standing::Pending => Err(AdmissionError::Pending.into()),
+            Standing::Suspended => Err(AdmissionError::Suspended.into()),
+        }
+    }
+
+    /// Finds its account, or opens one with a display name.
+    ///
+    /// # Errors
+    ///
+    /// [`ExternalUserError`], [`RegisterError`]
+    pub fn provision(&self, name: Option<&str>, cx: &mut Operating<'_>) -> Result<UserId, Stop> {
+        if let Some(account) = self.find(cx)? {
+            return Ok(account.profile.user);
+        }
+        // A name that does not fit a profile must not lock its user out.
+        let display_name = name.filter(|it| check_name(Some(it)).is_ok()).map(str::to_owned);
+        Ok(self.open(None, &InitialProfile { display_name, custom: None }, cx)?.user)
+    }
+
+    fn find(&self, cx: &mut Operating<'_>) -> Result<Option<InspectedAccount>, Stop> {
+        let Ok(user) = cx.ask(self, &FindExternalUser {})? else { return Ok(None) };
+        Ok(cx.ask(&user, &InspectAccount {})?.ok())
+    }
+
+    /// Claims the id, and waits until its account is active. A new account gets the profile.
+    fn open(
+        &self,
+        handle: Option<&HandleName>,
+        profile: &InitialProfile,
+        cx: &mut Operating<'_>,
+    ) -> Result<Claimed, Stop> {
+        let claim = ClaimExternalId { handle: handle.cloned() };
+        if *profile == InitialProfile::default() {
+            return self.claim(&claim, cx);
+        }
+        let both = ClaimWithProfile { claim: claim.clone(), profile: profile.clone() };
+        if let Some(claimed) = cx.if_supported(|cx| self.claim(&both, cx))? {
+            return Ok(claimed);
+        }
+        let claimed = self.claim(&claim, cx)?;
+        if claimed.opened == Opened::Now {
+            let (display_name, custom) =
+                (Some(profile.display_name.clone()), Some(profile.custom.clone()));
+            let patch = PatchProfile { display_name, custom, ..PatchProfile::default() };
+            cx.call(&claimed.user, &patch)?.map_err(partly_done)?;
+        }
+        Ok(claimed)
+    }
+
+    fn claim<C>(&self, claim: &C, cx: &mut Operating<'_>) -> Result<Claimed, Stop>
+    where
+        C: Command<Kind = ExternalIds, Reply = Claimed, Error = ExternalUserError>,
+    {
+        // The first round may meet the account of another request, whose handle was taken.
+        for _ in 0..2 {
+            let Claimed { user, opened } = cx.call(self, claim)??;
+            let status = poll(cx, |cx| {
+                let status = cx.ask(&user, &Status {})??;
+                Ok(matches!(status, AccountStatus::Active | AccountStatus::Refused)
+                    .then_some(status))
+            })?;
+            if status.ok_or(RegisterError::Opening)? == AccountStatus::Active {
+                return Ok(Claimed { user, opened });
+            }
+            cx.call(self, &ReleaseExternalId(user))??;
+            if opened == Opened::Now {
+                break;
+            }
+        }
+        Err(RegisterError::HandleTaken.into())
+    }
+}
+
+fn check_name(name: Option<&str>) -> Result<(), PutProfileError> {
+    PutProfile { display_name: name.map(str::to_owned), ..PutProfile::default() }.check()
+}
+
+impl ExternalUser {
+    fn new(
+        external_id: ExternalId,
+        InspectedAccount { profile, standing }: InspectedAccount,
+    ) -> Self {
+        let UserProfile { user, handle, created_at, display_name, avatar, custom, .. } = profile;
+        Self { external_id, user, handle, created_at, display_name, avatar, custom, standing }
     }
 }

@@ -1,11 +1,19 @@
-//! Handle entity: reserves a name for one account.
+//! Handle entity, which reserves a name for one account, and the change of an account's handle.
 
-use entity::{Answer, Context, Entity, Handle, Never, Time, data};
+use entity::{
+    Answer, Context, Entity, Handle, Never, Operating, Operation, ProblemClass, Refusal, Stop,
+    Table, Time, data,
+};
 
+use crate::accounts::Account;
 use crate::accounts::api::{
-    FindOwnerError, HandleName, HandleOwned, HandleReserved, Handles, RESERVATION_TTL, TakenError,
+    AccountProfile, ChangeHandle, ChangeHandleError, FindOwnerError, HANDLE_CHANGES_MAX,
+    HANDLE_KEPT, HandleChange, HandleChangeEnded, HandleChanged, HandleName, HandleOwned,
+    HandleReserved, Handles, Profile, ProfileError, RESERVATION_TTL, SwitchHandle, TakenError,
     UserId,
 };
+use crate::outcome::{PARTLY_DONE, partly_done};
+use crate::sagas::api::{Saga, SagaId, SagaState, await_end};
 
 /// Reserves the handle for [`RESERVATION_TTL`] and tells the account [`HandleReserved`]. A repeat
 /// by the same account begins that time anew.
@@ -168,5 +176,165 @@ impl Holder {
             Self::Owned { account: holder } => *holder == account,
         };
         is_free.then_some(()).ok_or(TakenError::Taken)
+    }
+}
+
+// Account entity: changes of its handle.
+
+/// The changes of the handle, by their sagas, as long as they count.
+pub enum HandleChanges {}
+
+impl Table for HandleChanges {
+    const NAME: &'static str = "handle_changes";
+    const TAG: u8 = 2;
+    type Key = SagaId;
+    type Row = HandleChangeRow;
+}
+
+/// One change of the handle.
+#[data]
+pub struct HandleChangeRow {
+    /// The handle that the account gives up.
+    pub from: HandleName,
+    /// The handle that it is to have.
+    pub to: HandleName,
+    /// Until when `from` is kept for the account, and the change counts.
+    pub kept_until: Time,
+    /// How far it is.
+    pub stage: Stage,
+}
+
+/// How far a change of the handle is.
+#[data]
+#[derive(Copy)]
+pub enum Stage {
+    /// The account has the old handle, and may own the new one as well.
+    Claiming,
+    /// The account has the new handle, and may own the old one as well.
+    Releasing,
+    /// It is over.
+    Over,
+}
+
+impl Handle<ChangeHandle> for Account {
+    fn handle(
+        &mut self,
+        change: ChangeHandle,
+        cx: &mut Context<'_, Self>,
+    ) -> Result<HandleChange, ChangeHandleError> {
+        let Self::Active { handle: from, .. } = self else {
+            return Err(ChangeHandleError::NotActive);
+        };
+        let (from, to) = (from.clone(), change.handle);
+        if from == to {
+            return Ok(HandleChange::Unchanged);
+        }
+        let now = cx.now();
+        let (changes, past): (Vec<_>, Vec<_>) =
+            changes(cx).into_iter().partition(|(_, it)| now < it.kept_until);
+        check(&changes)?;
+
+        for (saga, _) in past {
+            cx.remove::<HandleChanges>(&saga);
+        }
+        // A handle that the account gave up before stays kept for it when the saga is compensated.
+        let before = changes.iter().rev().find(|(_, it)| it.from == to);
+        let before = before.map_or(Time(0), |(_, it)| it.kept_until);
+        let (account, kept_until) = (cx.key(), now + HANDLE_KEPT);
+        let saga = Saga::new("accounts.change_handle", cx.release())
+            .step(&to, &Confirm { account }, &ReleaseHandle { account, until: before })
+            .pivot(&account, &SwitchHandle {})
+            .then(&from, &ReleaseHandle { account, until: kept_until })
+            .then(&account, &HandleChangeEnded {})
+            .begin_or(&HandleChangeEnded {}, cx);
+        let row = HandleChangeRow { from, to, kept_until, stage: Stage::Claiming };
+        cx.put::<HandleChanges>(&saga, &row);
+        Ok(HandleChange::Begun(saga))
+    }
+}
+
+impl Handle<SwitchHandle> for Account {
+    fn handle(
+        &mut self,
+        _: SwitchHandle,
+        cx: &mut Context<'_, Self>,
+    ) -> Result<(), ChangeHandleError> {
+        let (Self::Active { handle, .. }, Some((saga, change))) = (self, running(cx)) else {
+            return Err(ChangeHandleError::NotActive);
+        };
+
+        *handle = change.to.clone();
+        let row = HandleChangeRow { stage: Stage::Releasing, ..change.clone() };
+        cx.put::<HandleChanges>(&saga, &row);
+
+        let HandleChangeRow { from, to, .. } = change;
+        cx.publish(&HandleChanged { user: cx.key(), from, to });
+        Ok(())
+    }
+}
+
+impl Handle<HandleChangeEnded> for Account {
+    fn handle(&mut self, _: HandleChangeEnded, cx: &mut Context<'_, Self>) -> Result<(), Never> {
+        let Some((saga, change)) = running(cx) else { return Ok(()) };
+        match change.stage {
+            // What was refused does not count.
+            Stage::Claiming => cx.remove::<HandleChanges>(&saga),
+            Stage::Releasing | Stage::Over => {
+                cx.put::<HandleChanges>(&saga, &HandleChangeRow { stage: Stage::Over, ..change });
+            }
+        }
+        Ok(())
+    }
+}
+
+/// All changes that are known, oldest first.
+pub(super) fn changes(cx: &Context<'_, Account>) -> Vec<(SagaId, HandleChangeRow)> {
+    cx.scan_all::<HandleChanges>(HANDLE_CHANGES_MAX + 1)
+}
+
+/// The change that is not over. There is one at most.
+fn running(cx: &Context<'_, Account>) -> Option<(SagaId, HandleChangeRow)> {
+    changes(cx).into_iter().find(|(_, it)| it.stage != Stage::Over)
+}
+
+fn check(changes: &[(SagaId, HandleChangeRow)]) -> Result<(), ChangeHandleError> {
+    if changes.iter().any(|(_, it)| it.stage != Stage::Over) {
+        return Err(ChangeHandleError::Running);
+    }
+    (changes.len() < HANDLE_CHANGES_MAX).then_some(()).ok_or(ChangeHandleError::Limit)
+}
+
+// Change of the caller's handle.
+
+/// Gives the account another handle. The old one is kept for the account for 30 days, then it is free.
+///
+/// At most 3 changes within 30 days. Taking an old handle back is one of them.
+#[data]
+pub struct PutHandle {
+    /// The handle it is to have: 3 to 30 characters of a-z, 0-9 and `_`. Capital letters become small.
+    pub handle: HandleName,
+}
+
+impl Operation for PutHandle {
+    type Reply = AccountProfile;
+
+    fn problems() -> Vec<ProblemClass> {
+        [ChangeHandleError::PROBLEMS, ProfileError::PROBLEMS, &[PARTLY_DONE]].concat()
+    }
+
+    fn run(&self, cx: &mut Operating<'_>) -> Result<AccountProfile, Stop> {
+        let user = UserId(cx.account()?);
+        if self.handle.is_reserved(cx)? && cx.ask(&user, &Profile {})??.handle != self.handle {
+            return Err(ChangeHandleError::HandleReserved.into());
+        }
+        let change = cx.call(&user, &ChangeHandle { handle: self.handle.clone() })??;
+        if let HandleChange::Begun(saga) = change {
+            match await_end(saga, cx)? {
+                Some(SagaState::Compensated) => return Err(ChangeHandleError::HandleTaken.into()),
+                Some(_) => {}
+                None => return Err(ChangeHandleError::Unfinished.into()),
+            }
+        }
+        cx.ask(&user, &Profile {})?.map_err(partly_done)
     }
 }

@@ -2,7 +2,7 @@
 
 use entity::{Context, Handle, Never, data};
 
-use crate::accounts::lock::lock_changed;
+use crate::accounts::account::lock_changed;
 use crate::accounts::{Account, Names};
 
 /// Publishes the lock of the account, if it has one.

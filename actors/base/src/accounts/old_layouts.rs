@@ -3,7 +3,7 @@
 use entity::{Id, Time, data};
 
 use crate::accounts::api::{Digest, HandleName, PatchProfile, ProfileLink, UserId, UserProfile};
-use crate::accounts::totp::TotpKey;
+use crate::accounts::second_factor::TotpKey;
 use crate::accounts::{NameRow, SecondFactor};
 use crate::custom::Custom;
 use crate::released::Patched;

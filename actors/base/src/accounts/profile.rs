@@ -1,16 +1,20 @@
-//! Account entity: the profile, what users say of themselves.
+//! Profiles: their tables in the account entity, their validation, and the operation that reads the caller's own.
 
 use entity::route::present;
-use entity::{Answer, Context, Handle, Id, Table, Time, data};
+use entity::{
+    Answer, Context, Handle, Id, Operating, Operation, ProblemClass, Refusal, Stop, Table, Time,
+    data,
+};
 
 use crate::accounts::Account;
-use crate::accounts::api::{AccountProfile, HandleName, Profile, ProfileError, Standing, UserId};
-use crate::accounts::lock::lock_changed;
+use crate::accounts::account::{lock_changed, standing};
+use crate::accounts::api::{
+    AccountProfile, HandleName, Profile, ProfileError, PutProfileError, Standing, UserId,
+};
 use crate::accounts::old_layouts::{NameRowV1, PatchProfileV1, UserProfileV1};
-use crate::accounts::profile_text::{check_line, check_paragraphs, check_url};
-use crate::accounts::refusals::PutProfileError;
-use crate::accounts::standing::standing;
 use crate::custom::Custom;
+use crate::text::is_blank;
+use crate::url::normalize;
 use crate::version::{field, is_outdated};
 
 /// Longest name that is shown beside the handle, in characters.
@@ -357,4 +361,68 @@ impl ProfileLink {
 /// A text without the space around it; none if nothing is left. A form sends an empty field for a text that was removed.
 pub(super) fn written(text: Option<String>) -> Option<String> {
     text.map(|it| it.trim().to_owned()).filter(|it| !it.is_empty())
+}
+
+// Checks of the texts in a profile.
+
+/// Checks a text of one line. An empty one is fine.
+fn check_line(
+    text: &str,
+    chars_max: usize,
+    too_long: impl Fn(u64) -> PutProfileError,
+) -> Result<(), PutProfileError> {
+    check(text, chars_max, too_long)?;
+    if text.contains(is_line_end) { Err(PutProfileError::LineBreak) } else { Ok(()) }
+}
+
+/// Checks the text of users about themselves.
+fn check_paragraphs(text: &str) -> Result<(), PutProfileError> {
+    check(text, ABOUT_CHARS_MAX, |chars| PutProfileError::AboutSize { chars })
+}
+
+/// Checks the address of a link.
+fn check_url(url: &str) -> Result<(), PutProfileError> {
+    let too_long = |chars| PutProfileError::LinkUrlSize { chars };
+    check_line(url, LINK_URL_CHARS_MAX, too_long)?;
+    normalize(url).map(drop).map_err(|_why| PutProfileError::LinkUrl)
+}
+
+fn check(
+    text: &str,
+    chars_max: usize,
+    too_long: impl Fn(u64) -> PutProfileError,
+) -> Result<(), PutProfileError> {
+    let chars = text.chars().count();
+    if chars > chars_max {
+        return Err(too_long(chars as u64));
+    }
+    if !text.is_empty() && is_blank(text) {
+        return Err(PutProfileError::Blank);
+    }
+    let is_unseen = |it: char| it.is_control() && !is_line_end(it) && it != '\t';
+    if text.contains(is_unseen) { Err(PutProfileError::ControlCharacter) } else { Ok(()) }
+}
+
+/// Whether a character ends a line: also those that only Unicode knows.
+fn is_line_end(it: char) -> bool {
+    matches!(it, '\n' | '\r' | '\u{B}' | '\u{C}' | '\u{85}' | '\u{2028}' | '\u{2029}')
+}
+
+// Profile of the calling user.
+
+/// Asks who the token's account is.
+#[data]
+pub struct Me {}
+
+impl Operation for Me {
+    type Reply = AccountProfile;
+
+    fn problems() -> Vec<ProblemClass> {
+        ProfileError::PROBLEMS.to_vec()
+    }
+
+    fn run(&self, cx: &mut Operating<'_>) -> Result<AccountProfile, Stop> {
+        let user = UserId(cx.account()?);
+        Ok(cx.ask(&user, &Profile {})??)
+    }
 }

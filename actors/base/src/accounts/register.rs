@@ -10,9 +10,8 @@ use crate::accounts::api::{
 };
 use crate::accounts::log_in::{LoggedIn, start_session};
 use crate::accounts::password::PasswordMatch;
-use crate::outcome::{PARTLY_DONE, partly_done};
+use crate::outcome::{PARTLY_DONE, partly_done, poll};
 use crate::sagas::api::{ReadSaga, Saga, SagaId, SagaState, Step};
-use crate::waiting::poll;
 
 /// Registers a user and logs them in.
 #[data]

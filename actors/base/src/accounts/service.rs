@@ -9,24 +9,20 @@ use crate::accounts::api::{
     ReadExternalId, ReadProfile, ReadSecondFactor, RemoveReservedHandle, SessionsEnded,
     StandingChanged,
 };
-use crate::accounts::change_handle::PutHandle;
-use crate::accounts::change_password::PutPassword;
-use crate::accounts::delete_account::DeleteAccount;
-use crate::accounts::external::ExternalLink;
-use crate::accounts::external_users::{
-    DeleteExternalUser, IssueUserToken, PutExternalUser, ReadExternalUser, RevokeUserTokens,
-    USERS_SCOPE,
+use crate::accounts::external::{
+    DeleteExternalUser, ExternalLink, IssueUserToken, PutExternalUser, ReadExternalUser,
+    RevokeUserTokens, USERS_SCOPE,
 };
-use crate::accounts::log_in::LogIn;
-use crate::accounts::manage_second_factor::{
+use crate::accounts::handle::PutHandle;
+use crate::accounts::log_in::{ListOwnSessions, LogIn, LogOut, RefreshSession, SESSION_PATHS};
+use crate::accounts::password::{DeleteAccount, MakeResetCode, PutPassword, ResetPassword};
+use crate::accounts::profile::Me;
+use crate::accounts::register::Register;
+use crate::accounts::reserved::ReservedList;
+use crate::accounts::second_factor::{
     ClearSecondFactor, ConfirmSecondFactor, RenewRecoveryCodes, SetUpSecondFactor,
     TurnOffSecondFactor,
 };
-use crate::accounts::me::Me;
-use crate::accounts::own_session::{ListOwnSessions, LogOut, RefreshSession, SESSION_PATHS};
-use crate::accounts::register::Register;
-use crate::accounts::reserved_list::ReservedList;
-use crate::accounts::reset_password::{MakeResetCode, ResetPassword};
 use crate::accounts::users::Users;
 use crate::accounts::{Account, Holder, searchable};
 

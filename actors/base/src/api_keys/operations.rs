@@ -5,9 +5,9 @@ use entity::{Id, Operating, Stop, Time, data};
 
 use crate::accounts::api::Digest;
 use crate::api_keys::api::{
-    API_KEY_PREFIX, AddKey, AddScopedKey, ApiKey, KeyringId, ScopedKey, SigningSecret,
+    API_KEY_PREFIX, AddKey, AddScopedKey, ApiKey, CLIENT_SEPARATOR, KeyringId, SCOPED_SEPARATOR,
+    ScopedKey, SigningSecret,
 };
-use crate::api_keys::syntax::{CLIENT_SEPARATOR, SCOPED_SEPARATOR};
 
 /// Random bytes in a secret.
 const RANDOM_BYTES: usize = 24;

@@ -1,8 +1,6 @@
 //! Contract of id generators: commands, queries, and limits.
 
-use entity::{Id, Time, contract, data};
-
-pub use crate::ids::refusals::{DecodeError, TakeError};
+use entity::{Id, Time, contract, data, refusals};
 
 contract! {
     /// The family of generators, by their numbers: 0 to [`GENERATORS_MAX`] - 1.
@@ -61,4 +59,19 @@ pub struct Take {
 pub struct Taken {
     /// The first one. The others follow without a gap.
     pub first: Place,
+}
+
+// Errors of ids: HTTP status, stable code, and message.
+
+refusals! {
+    /// Why no places are given out.
+    pub TakeError {
+        Count { count: u64 } => 422 "id_count" "{count} ids were asked for; ask for 1 to {IDS_MAX} at once.",
+        Ahead => 429 "ids_too_fast" "More ids were made than a clock has room for. Wait for a second.",
+    }
+
+    /// Why an id is not decoded.
+    pub DecodeError {
+        Unknown => 422 "id_unknown" "This is neither a 64-bit id of roost, nor a ULID in capitals, nor a UUID of version 7.",
+    }
 }

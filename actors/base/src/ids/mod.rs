@@ -4,20 +4,10 @@
 //! neither a clock that goes back nor a new leader makes it repeat one. A state restored from a backup does not know the
 //! places given out since, but the clock is past them: a generator runs at most
 //! [`AHEAD_MILLIS_MAX`](api::AHEAD_MILLIS_MAX) ahead of it. Everything else is arithmetic.
-//!
-//! - [`api`]: contract of generators, with all `refusals`
-//! - [`format`](mod@format): places as texts, and back
-//! - `generator`: the entity
-//! - [`make_ids`], [`decode_id`]: operations
-//! - [`service`]: service definition
-//! - `workload`: simulation workload
 
 pub mod api;
-pub mod decode_id;
-pub mod format;
 mod generator;
-pub mod make_ids;
-mod refusals;
+pub mod operations;
 mod service;
 #[cfg(feature = "simulated")]
 pub mod workload;

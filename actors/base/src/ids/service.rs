@@ -3,8 +3,7 @@
 use entity::{Method, Route, Service};
 
 use crate::ids::Generator;
-use crate::ids::decode_id::DecodeId;
-use crate::ids::make_ids::MakeIds;
+use crate::ids::operations::{DecodeId, MakeIds};
 
 /// The entity and the routes of ids.
 // Inline, so that its generic code is compiled only for applications that add this service.

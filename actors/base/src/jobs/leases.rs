@@ -12,10 +12,9 @@ use crate::jobs::api::{
 use crate::jobs::endings::JobState;
 use crate::jobs::partition::{
     Attempts, Blocked, Cx, Due, Groups, Job, Jobs, PRIORITIES, Partition, Queued, Ready, Running,
-    RunningJob, Waiting, WaitingJob,
+    RunningJob, Waiting, WaitingJob, after,
 };
 use crate::jobs::pieces::long_payload;
-use crate::jobs::sweep::after;
 
 /// Most bytes of jobs in a [`Taken`]: a reply has 64,000. The longest job fits.
 const TAKEN_BYTES_MAX: usize = 60_000;

@@ -1,16 +1,18 @@
 //! Owner entity: the queues of an account, or of the system, with their settings.
 
+use std::time::Duration;
+
 use entity::registry::Rows;
 use entity::{Answer, Context, Entity, Handle, Never, Table, Time, data};
 
 use crate::accounts::api::UserId;
 use crate::closing::go_on;
 use crate::jobs::api::{
-    ChangeQueue, CloseQueue, Configure, LABELS_BYTES_MAX, ListQueues, NoteQueue, OpenQueue,
-    QUEUES_MAX, QueueClosed, QueueError, QueueId, QueueList, QueueOwnerId, QueueOwners,
-    QueueSettings, QueueView, ReadQueue, SettingsError,
+    Configure, LABELS_BYTES_MAX, LEASE_SECONDS_MAX, QUEUES_MAX, QueueError, QueueId, QueueOwnerId,
+    QueueOwners, SettingsError,
 };
 use crate::jobs::queue::first_of;
+use crate::page::PageLimit;
 
 /// The context of its handlers.
 type Cx<'a> = Context<'a, QueueOwner>;
@@ -179,4 +181,171 @@ fn set(queue: QueueId, row: OwnedQueue, cx: &mut Cx<'_>) -> QueueView {
     let (settings, changed_at) = (Some(row.settings.clone()), row.changed_at);
     cx.send_many(queue.partitions(), &Configure { settings, changed_at });
     row.view(queue)
+}
+
+// Commands and queries of the owners of queues.
+
+/// Creates a queue of an account. A repeat with the same settings changes nothing.
+///
+/// The partition learns of it by a message. [`CreateQueue`](crate::jobs::own_queues::CreateQueue) waits for that.
+#[data]
+pub struct OpenQueue {
+    /// Its name.
+    pub queue: QueueId,
+    /// How it hands out jobs.
+    pub settings: QueueSettings,
+    /// The metadata of a protocol adapter: names and values, at most 16,000 bytes together.
+    pub labels: Vec<(String, String)>,
+}
+
+/// Replaces settings and labels of a queue.
+#[data]
+pub struct ChangeQueue {
+    /// Which one.
+    pub queue: QueueId,
+    /// The new settings.
+    pub settings: QueueSettings,
+    /// The new labels: at most 16,000 bytes together.
+    pub labels: Vec<(String, String)>,
+}
+
+/// Deletes a queue of an account with all its jobs.
+#[data]
+pub struct CloseQueue {
+    /// Which one.
+    pub queue: QueueId,
+}
+
+/// A queue that was deleted.
+#[data]
+#[derive(Copy)]
+pub struct QueueClosed {
+    /// The time of the last change.
+    pub changed_at: Time,
+}
+
+/// Notes that the system has a queue: its first job has come. A repeat changes nothing.
+#[data]
+pub struct NoteQueue {
+    /// Which one.
+    pub queue: QueueId,
+}
+
+/// Asks for the queues of an owner, in the order of their names.
+#[data]
+pub struct ListQueues {
+    /// The prefix of their names: at most 80 bytes. All when empty.
+    #[serde(default)]
+    pub prefix: String,
+    /// Begins behind this one, with the first when not given.
+    pub cursor: Option<QueueId>,
+    /// Most queues wanted.
+    #[serde(default)]
+    pub limit: PageLimit,
+}
+
+/// Queues of an owner.
+#[data]
+pub struct QueueList {
+    /// At most as many as were wanted.
+    pub queues: Vec<QueueId>,
+    /// The cursor of the next page, if there is one.
+    pub next: Option<QueueId>,
+}
+
+/// Asks for the settings of a queue.
+#[data]
+pub struct ReadQueue {
+    /// Which one.
+    pub queue: QueueId,
+}
+
+/// A queue as its owner sees it.
+#[data]
+pub struct QueueView {
+    /// Its name.
+    pub queue: QueueId,
+    /// How it hands out jobs.
+    pub settings: QueueSettings,
+    /// The metadata of a protocol adapter: at most 16,000 bytes together.
+    pub labels: Vec<(String, String)>,
+    /// When it was created.
+    pub created_at: Time,
+    /// When it was changed last.
+    pub changed_at: Time,
+}
+
+// Settings of a queue: attempts, back-off, leases, limits, retention.
+
+/// Settings of a queue. The default is that of the queues of the system.
+#[data]
+pub struct QueueSettings {
+    /// Attempts before a job is a dead letter; without a limit when not given.
+    pub attempts_max: Option<u32>,
+    /// How long a failed job waits.
+    pub backoff: Backoff,
+    /// How long a lease lasts that is given without a time, in seconds.
+    pub lease_seconds: u32,
+    /// How long a job waits that is enqueued without a time, in seconds.
+    pub delay_seconds: u32,
+    /// How many jobs of the whole queue may run at once; without a limit when not given.
+    pub running_max: Option<u32>,
+    /// How many jobs of a group may run at once. With 1 they run in their order.
+    pub running_per_group_max: u32,
+    /// After how many seconds a job is deleted that is not done; never when not given.
+    pub retention_seconds: Option<u32>,
+    /// Which queue gets dead letters; they stay in this one when not given.
+    pub dead_letters: Option<QueueId>,
+}
+
+/// Exponential back-off with full jitter: attempt `n` fails, and the next one begins after a random time of at most
+/// `first_seconds` * 2^(n-1), and of at most `max_seconds`.
+#[data]
+#[derive(Copy)]
+pub struct Backoff {
+    /// Longest time after the first failure, in seconds.
+    pub first_seconds: u32,
+    /// Longest time after any, in seconds.
+    pub max_seconds: u32,
+}
+
+impl Default for QueueSettings {
+    fn default() -> Self {
+        Self {
+            attempts_max: Some(10),
+            backoff: Backoff { first_seconds: 2, max_seconds: 600 },
+            lease_seconds: 30,
+            delay_seconds: 0,
+            running_max: None,
+            running_per_group_max: 1,
+            retention_seconds: None,
+            dead_letters: None,
+        }
+    }
+}
+
+impl QueueSettings {
+    /// Checks the limits.
+    pub fn check(&self) -> Result<(), SettingsError> {
+        let seconds = self.lease_seconds;
+        if seconds > LEASE_SECONDS_MAX {
+            return Err(SettingsError::Lease { seconds });
+        }
+        let limits = [
+            self.attempts_max,
+            self.running_max,
+            self.retention_seconds,
+            Some(self.running_per_group_max),
+        ];
+        if limits.contains(&Some(0)) { Err(SettingsError::Zero) } else { Ok(()) }
+    }
+}
+
+impl Backoff {
+    /// How long a job waits whose attempts have failed so many times, by 64 random bits.
+    pub fn after(self, failures: u32, bits: u64) -> Duration {
+        let [min, max] =
+            [self.first_seconds, self.max_seconds].map(|it| Duration::from_secs(it.into()));
+        entity::Backoff::new(min, max).fully_jittered(failures.saturating_sub(1), bits)
+    }
 }

@@ -1,19 +1,25 @@
-//! Partition entity: the jobs of a part of a queue, in the order in which they are taken.
+//! Partition entity: stores the jobs of one part of a queue in the order in which they are taken.
 //!
 //! Each job has one row with its payload, and one that says where it is. What is taken, due or blocked next is found at
 //! the beginning of a table: no command reads the jobs that wait behind it.
 
+use std::time::Duration;
+
 use entity::registry::{Items, Rows};
-use entity::{Context, Entity, Stream, Table, Time, data};
+use entity::{Answer, Context, Entity, Handle, Id, Never, Stream, Table, Time, data};
 
 use crate::jobs::api::{
-    Counts, JobId, Partitions, Priority, Progress, QueueEvent, QueueId, QueueSettings, WorkerId,
+    Configure, Counts, ENQUEUED_MAX, Enqueue, EnqueueError, Enqueued, EnqueuedJob, JobError, JobId,
+    JobList, JobStage, JobView, LeaseView, ListJobs, ListedJobs, Look, NewJob, NoteQueue,
+    PREVIEW_BYTES_MAX, PartitionView, Partitions, Pause, Priority, Progress, QueueError,
+    QueueEvent, QueueId, QueueOwnerId, QueueSettings, ReadJob, ReadPartition, Start, StartSweep,
+    Sweep, SweepError, SweepView, Unique, WorkerId,
 };
-use crate::jobs::control::AppliedControls;
+use crate::jobs::endings::JobState;
 use crate::jobs::permits::Permits;
-use crate::jobs::pieces::{Pieces, Unclaimed};
-use crate::jobs::repeats::Takes;
-use crate::jobs::sweep::RunningSweep;
+use crate::jobs::pieces::{Pieces, Unclaimed, claim_pieces};
+use crate::jobs::repeats::{TAKE_PREFIX, Takes};
+use crate::page::page;
 
 /// The context of its handlers.
 pub(super) type Cx<'a> = Context<'a, Partition>;
@@ -336,7 +342,7 @@ impl Partition {
     }
 
     /// Makes a job ready to be taken.
-    pub(super) fn add_ready(&mut self, sequence: u64, queued: Queued, cx: &mut Cx<'_>) {
+    fn add_ready(&mut self, sequence: u64, queued: Queued, cx: &mut Cx<'_>) {
         let lane = &mut self.lanes[queued.priority as usize];
         lane.from = if lane.count == 0 { sequence } else { lane.from.min(sequence) };
         lane.count += 1;
@@ -359,4 +365,663 @@ impl Partition {
         }
         cx.remove::<Ready>(&(priority as u8, sequence));
     }
+}
+
+// Enqueueing: a job gets its number, and waits for its time or for a worker.
+
+impl Handle<Enqueue> for Partition {
+    fn handle(&mut self, enqueue: Enqueue, cx: &mut Cx<'_>) -> Result<Enqueued, EnqueueError> {
+        let count = enqueue.jobs.len();
+        if !(1..=ENQUEUED_MAX).contains(&count) {
+            return Err(EnqueueError::Count { count: count as u64 });
+        }
+        enqueue.jobs.iter().try_for_each(NewJob::check)?;
+        if !self.is_open(cx) {
+            return Err(EnqueueError::Unknown);
+        }
+
+        let was = self.takeable(cx);
+        if self.sequence == 0 && cx.key().queue().account().is_none() {
+            let queue = cx.key().queue().clone();
+            cx.send(&QueueOwnerId::SYSTEM, &NoteQueue { queue });
+        }
+        let jobs = enqueue.jobs.into_iter().map(|it| self.enqueue(it, cx)).collect();
+        self.announce(was, cx);
+        Ok(Enqueued { jobs })
+    }
+}
+
+impl Partition {
+    fn enqueue(&mut self, new: NewJob, cx: &mut Cx<'_>) -> EnqueuedJob {
+        if let Some(first) = first_of(&new, cx) {
+            return first;
+        }
+        self.sequence += 1;
+        let (id, sequence) = (new.id, self.sequence);
+        if let Some(unique) = &new.unique {
+            self.reserve(unique, id, cx);
+        }
+        let start = self.starts_at(new.start, cx.now());
+        let NewJob { payload, priority, group, source, .. } = new;
+        let unique = new.unique.map(|it| it.key);
+        let enqueued_at = cx.now();
+        let job = Job { payload, priority, group, unique, sequence, enqueued_at, source };
+        self.jobs_from = self.jobs_from.min(id);
+        cx.put::<Jobs>(&id, &job);
+        claim_pieces(id, &job.payload, cx);
+        if start > cx.now() {
+            self.delay(id, Attempts::default(), start, cx);
+        } else {
+            self.offer(id, &job, cx);
+        }
+        if let Some(seconds) = self.settings.retention_seconds {
+            self.schedule_wake_up(enqueued_at + Duration::from_secs(seconds.into()) + GATHERED, cx);
+        }
+        EnqueuedJob { job: id, sequence, is_duplicate: false }
+    }
+
+    fn starts_at(&self, start: Start, now: Time) -> Time {
+        let after = |seconds: u32| now + Duration::from_secs(seconds.into());
+        match start {
+            Start::Usual => after(self.settings.delay_seconds),
+            Start::After(seconds) => after(seconds),
+            Start::At(time) => time.max(now),
+        }
+    }
+
+    /// Lets a job wait for its time.
+    pub(super) fn delay(&mut self, id: JobId, past: Attempts, until: Time, cx: &mut Cx<'_>) {
+        self.counts.delayed += 1;
+        cx.put::<Waiting>(&id, &WaitingJob { past, until: Some(until) });
+        self.set_due(id, until, cx);
+    }
+
+    fn reserve(&mut self, unique: &Unique, job: JobId, cx: &mut Cx<'_>) {
+        if let Some(before) = cx.get::<Uniques>(&unique.key) {
+            cx.remove::<UniquesDue>(&(before.until, unique.key.clone()));
+        }
+        let until = cx.now() + Duration::from_secs(unique.seconds.into());
+        let row = UniqueJob { job, sequence: self.sequence, until };
+        cx.put::<Uniques>(&unique.key, &row);
+        self.forget_key_at(unique.key.clone(), until, cx);
+    }
+
+    /// Schedules the removal of a deduplication key, or of the key of a take.
+    pub(super) fn forget_key_at(&mut self, key: String, until: Time, cx: &mut Cx<'_>) {
+        self.uniques_from = self.uniques_from.min(until);
+        cx.put::<UniquesDue>(&(until, key), &());
+        self.schedule_wake_up(until + GATHERED, cx);
+    }
+}
+
+/// The job that a new one is a duplicate of.
+fn first_of(new: &NewJob, cx: &Cx<'_>) -> Option<EnqueuedJob> {
+    let first = |job, sequence| EnqueuedJob { job, sequence, is_duplicate: true };
+    if let Some(job) = cx.get::<Jobs>(&new.id) {
+        return Some(first(new.id, job.sequence));
+    }
+    let found = cx.get::<Uniques>(&new.unique.as_ref()?.key)?;
+    let is_valid =
+        cx.now() < found.until && cx.get::<Purged>(&()).is_none_or(|it| it < found.sequence);
+    is_valid.then(|| first(found.job, found.sequence))
+}
+
+// Timers of a partition: delays, leases, deduplication windows and retention.
+//
+// There is one wake-up for the earliest of them, not one for each job.
+
+/// Most windows of deduplication keys that one [`Look`] ends.
+const UNIQUES_MAX: usize = 100;
+
+/// Most jobs that one [`Look`] deletes because of their age. It has to read them whole.
+const AGED_MAX: usize = 20;
+
+/// Least time between two looks of a busy partition: jobs that are due one after the other share a record.
+const PACE: Duration = Duration::from_millis(5);
+
+/// A time that is not further away is waited for in one go.
+const NEAR: Duration = Duration::from_secs(2);
+
+/// Ended windows of deduplication keys, and jobs past their retention, are removed together: they do no harm.
+pub(super) const GATHERED: Duration = Duration::from_secs(10);
+
+impl Handle<Look> for Partition {
+    fn handle(&mut self, _: Look, cx: &mut Cx<'_>) -> Result<(), Never> {
+        let was = self.takeable(cx);
+        self.looks_at = self.looks_at.filter(|it| *it > cx.now());
+        self.handle_due(cx);
+        self.forget_uniques(cx);
+        self.delete_aged(cx);
+        self.sweep_on(cx);
+        self.announce(was, cx);
+        if let Some(next) = self.next_due(cx) {
+            self.schedule_wake_up(next.max(cx.now() + PACE), cx);
+        }
+        Ok(())
+    }
+}
+
+impl Partition {
+    /// Looks at a time, at the latest.
+    ///
+    /// Wake-ups are never cancelled. So one for a time far away only leads half the way there: however many jobs come,
+    /// each due before the others, few wake-ups wait.
+    pub(super) fn schedule_wake_up(&mut self, due: Time, cx: &mut Cx<'_>) {
+        if self.looks_at.is_some_and(|it| it <= due) {
+            return;
+        }
+        let left = due.since(cx.now());
+        let at = if left > NEAR { cx.now() + left / 2 } else { due };
+        self.looks_at = Some(at);
+        cx.wake_at(at, &Look {});
+    }
+
+    /// Looks at a job at a time.
+    pub(super) fn set_due(&mut self, id: JobId, at: Time, cx: &mut Cx<'_>) {
+        self.due_from = self.due_from.min(at);
+        cx.put::<Due>(&(at, id), &());
+        self.schedule_wake_up(at, cx);
+    }
+
+    fn handle_due(&mut self, cx: &mut Cx<'_>) {
+        let limit = self.moved_max();
+        let rows = cx.scan::<Due>(&(self.due_from, JobId::MIN), limit);
+        self.due_from = behind(&rows, limit, Time::MAX, |it| it.0);
+        for ((at, id), ()) in rows {
+            if at > cx.now() {
+                self.due_from = self.due_from.min(at);
+                return;
+            }
+            cx.remove::<Due>(&(at, id));
+            match self.find(id, cx) {
+                JobState::Running(running) if running.until > cx.now() => {
+                    let until = running.until;
+                    cx.put::<Running>(&id, &RunningJob { due_at: until, ..running });
+                    self.set_due(id, until, cx);
+                }
+                JobState::Running(running) => self.expire(id, running, cx),
+                JobState::Delayed(waiting) => {
+                    let job = cx.get::<Jobs>(&id).expect("a delayed job is there");
+                    self.undelay(id, &waiting, cx);
+                    if waiting.past == Attempts::default() {
+                        self.offer(id, &job, cx);
+                    } else {
+                        self.requeue(id, &job, waiting.past, cx);
+                    }
+                }
+                JobState::Queued(_) | JobState::Dead(_) => {
+                    unreachable!("only what waits for a time is due")
+                }
+            }
+        }
+    }
+
+    fn forget_uniques(&mut self, cx: &mut Cx<'_>) {
+        let rows = cx.scan::<UniquesDue>(&(self.uniques_from, String::new()), UNIQUES_MAX);
+        let had_keys = !rows.is_empty();
+        self.uniques_from = behind(&rows, UNIQUES_MAX, Time::MAX, |it| it.0);
+        for ((until, key), ()) in rows {
+            if until > cx.now() {
+                self.uniques_from = self.uniques_from.min(until);
+                return;
+            }
+            cx.remove::<UniquesDue>(&(until, key.clone()));
+            cx.remove::<Uniques>(&key);
+            if key.starts_with(TAKE_PREFIX) {
+                cx.remove::<Takes>(&key);
+            }
+        }
+        if had_keys && self.uniques_from == Time::MAX && cx.get::<Purged>(&()).is_some() {
+            cx.remove::<Purged>(&());
+        }
+    }
+
+    fn delete_aged(&mut self, cx: &mut Cx<'_>) {
+        let Some(retention) = self.retention() else { return };
+        let rows = cx.scan::<Jobs>(&self.jobs_from, AGED_MAX);
+        self.jobs_from = behind(&rows, AGED_MAX, JobId::MAX, |it| *it);
+        for (id, job) in rows {
+            if job.enqueued_at + retention > cx.now() {
+                self.jobs_from = self.jobs_from.min(id);
+                return;
+            }
+            self.delete(id, &job, cx);
+        }
+    }
+
+    fn retention(&self) -> Option<Duration> {
+        self.settings.retention_seconds.map(|it| Duration::from_secs(it.into()))
+    }
+
+    /// When there is something to do next.
+    fn next_due(&self, cx: &Cx<'_>) -> Option<Time> {
+        let job = cx.scan::<Due>(&(self.due_from, JobId::MIN), 1).pop();
+        let unique = cx.scan::<UniquesDue>(&(self.uniques_from, String::new()), 1).pop();
+        let aged = self.retention().and_then(|retention| {
+            let (_, job) = cx.scan::<Jobs>(&self.jobs_from, 1).pop()?;
+            Some(job.enqueued_at + retention + GATHERED)
+        });
+        let job = job.map(|((at, _), ())| at);
+        let unique = unique.map(|((until, _), ())| until + GATHERED);
+        let sweep = self.sweep.as_ref().map(|_| cx.now());
+        [job, unique, aged, sweep].into_iter().flatten().min()
+    }
+}
+
+/// Where a table begins when all of `rows` are removed from its front; `end` if it has no others.
+///
+/// It follows from the rows, not from the time: a handler that reads elsewhere each time it runs again never ends.
+fn behind<K, R, B>(rows: &[(K, R)], limit: usize, end: B, begin: impl Fn(&K) -> B) -> B {
+    rows.last().filter(|_| rows.len() == limit).map_or(end, |(key, _)| begin(key))
+}
+
+// Groups: how many jobs of one may run at once, and which come next.
+
+/// Most jobs of a group that become ready at once. The others follow when one of these ends.
+const UNBLOCKED_MAX: usize = 100;
+
+impl Partition {
+    /// Makes a job ready, or lets it wait behind others of its group.
+    pub(super) fn offer(&mut self, id: JobId, job: &Job, cx: &mut Cx<'_>) {
+        let queued = Queued { job: id, priority: job.priority, since: cx.now() };
+        let Some(name) = &job.group else { return self.add_ready(job.sequence, queued, cx) };
+        let mut group = cx.get::<Groups>(name).unwrap_or_default();
+        let is_next = group.blocked == 0 || job.sequence < group.from;
+        if is_next && self.room_in(group) > 0 {
+            group.ready += 1;
+            self.add_ready(job.sequence, queued, cx);
+        } else {
+            group.from =
+                if group.blocked == 0 { job.sequence } else { group.from.min(job.sequence) };
+            group.blocked += 1;
+            self.counts.blocked += 1;
+            cx.put::<Blocked>(&(name.clone(), job.sequence), &queued);
+            // Of jobs that were taken together the last one comes back to an empty place. That is for the first one.
+            self.make_ready(name, &mut group, 1, cx);
+        }
+        cx.put::<Groups>(name, &group);
+    }
+
+    /// How many more of its jobs may become ready.
+    fn room_in(&self, group: Group) -> u32 {
+        self.settings.running_per_group_max.saturating_sub(group.running + group.ready)
+    }
+
+    /// Changes the counts of a job's group, if it has one, without letting others follow.
+    pub(super) fn count_in_group(job: &Job, cx: &mut Cx<'_>, count: impl FnOnce(&mut Group)) {
+        if let Some(name) = &job.group {
+            let mut group = cx.get::<Groups>(name).unwrap_or_default();
+            count(&mut group);
+            cx.put::<Groups>(name, &group);
+        }
+    }
+
+    /// Lets the next jobs of a job's group be taken, as far as there is room.
+    pub(super) fn follow(&mut self, job: &Job, cx: &mut Cx<'_>) {
+        let Some(name) = &job.group else { return };
+        let mut group = cx.get::<Groups>(name).unwrap_or_default();
+        self.make_ready(name, &mut group, UNBLOCKED_MAX, cx);
+        if group == (Group { from: group.from, ..Group::default() }) {
+            cx.remove::<Groups>(name);
+        } else {
+            cx.put::<Groups>(name, &group);
+        }
+    }
+
+    /// Makes the first blocked jobs of a group ready, as far as there is room: at most `limit`.
+    fn make_ready(&mut self, name: &str, group: &mut Group, limit: usize, cx: &mut Cx<'_>) {
+        let count = u64::from(self.room_in(*group)).min(group.blocked);
+        let count = usize::try_from(count).unwrap_or(usize::MAX).min(limit);
+        if count == 0 {
+            return;
+        }
+        for ((_, sequence), queued) in cx.scan::<Blocked>(&(name.to_owned(), group.from), count) {
+            // Numbers before it that are missing belong to other groups.
+            group.from = sequence;
+            self.unblock(name, sequence, group, cx);
+            group.ready += 1;
+            self.add_ready(sequence, Queued { since: cx.now(), ..queued }, cx);
+        }
+    }
+
+    /// Removes a job from those that wait behind others.
+    pub(super) fn unblock(
+        &mut self,
+        name: &str,
+        sequence: u64,
+        group: &mut Group,
+        cx: &mut Cx<'_>,
+    ) {
+        group.blocked -= 1;
+        if group.from == sequence {
+            group.from += 1;
+        }
+        self.counts.blocked -= 1;
+        cx.remove::<Blocked>(&(name.to_owned(), sequence));
+    }
+
+    /// Since when the job waits that has been ready for longest.
+    pub(super) fn oldest_ready_at(&self, cx: &Cx<'_>) -> Option<Time> {
+        let first = |(priority, lane): (usize, &Lane)| {
+            let from = (u8::try_from(priority).expect("a few"), lane.from);
+            cx.scan::<Ready>(&from, usize::from(lane.count > 0)).pop()
+        };
+        self.lanes.iter().enumerate().filter_map(first).map(|(_, it)| it.since).min()
+    }
+}
+
+// Answers of a partition: its counts, and its jobs for people.
+
+impl Answer<ReadPartition> for Partition {
+    fn answer(&self, _: ReadPartition, view: &Cx<'_>) -> Result<PartitionView, QueueError> {
+        if !self.is_open(view) {
+            return Err(QueueError::Unknown);
+        }
+        let sweep = self.sweep.clone();
+        Ok(PartitionView {
+            settings: self.settings.clone(),
+            is_paused: self.is_paused,
+            counts: Counts { ready: self.ready(), ..self.counts },
+            oldest_ready_at: self.oldest_ready_at(view),
+            sweep: sweep.map(|it| SweepView { sweep: it.sweep, handled: it.handled }),
+        })
+    }
+}
+
+impl Answer<ReadJob> for Partition {
+    fn answer(&self, read: ReadJob, view: &Cx<'_>) -> Result<JobView, JobError> {
+        let job = view.get::<Jobs>(&read.job).ok_or(JobError::Unknown)?;
+        Ok(self.show(read.job, job, view))
+    }
+}
+
+impl Answer<ListJobs> for Partition {
+    fn answer(&self, list: ListJobs, view: &Cx<'_>) -> Result<JobList, Never> {
+        let (from, limit) = (list.cursor.map_or(JobId::MIN, after), list.limit.items());
+        // Behind the last row may be many that were removed.
+        let rows = |count: u64| usize::try_from(count).unwrap_or(usize::MAX).min(limit + 1);
+        let ids = match list.of {
+            ListedJobs::Running => ids(view.scan::<Running>(&from, rows(self.counts.running))),
+            ListedJobs::Dead => ids(view.scan::<Dead>(&from, rows(self.counts.dead))),
+        };
+        let (ids, next) = page(ids, limit);
+        let jobs = ids.into_iter().map(|(id, ())| {
+            let job = view.get::<Jobs>(&id).expect("it is in a list");
+            self.show(id, job, view).in_list()
+        });
+        Ok(JobList { jobs: jobs.collect(), next })
+    }
+}
+
+fn ids<R>(rows: Vec<(JobId, R)>) -> Vec<(JobId, ())> {
+    rows.into_iter().map(|(id, _)| (id, ())).collect()
+}
+
+impl Partition {
+    fn show(&self, id: JobId, job: Job, view: &Cx<'_>) -> JobView {
+        let (stage, past) = match self.find(id, view) {
+            JobState::Queued(past) => {
+                let place = job.group.clone().map(|it| (it, job.sequence));
+                let is_blocked = place.is_some_and(|it| view.get::<Blocked>(&it).is_some());
+                (if is_blocked { JobStage::Blocked } else { JobStage::Ready }, past)
+            }
+            JobState::Delayed(it) => (JobStage::Delayed(it.until.unwrap_or_default()), it.past),
+            JobState::Running(it) => {
+                let RunningJob { past, worker, since, until, is_cancelled, .. } = it;
+                (JobStage::Running(LeaseView { since, until, worker, is_cancelled }), past)
+            }
+            JobState::Dead(it) => (JobStage::Dead(it.since), it.past),
+        };
+        JobView {
+            job: id,
+            stage,
+            attempts: past.count,
+            payload: job.payload,
+            priority: job.priority,
+            group: job.group,
+            progress: past.progress,
+            checkpoint: past.checkpoint,
+            error: past.error,
+        }
+    }
+}
+
+impl JobView {
+    /// Shortens it for a list.
+    fn in_list(mut self) -> Self {
+        self.payload.truncate(self.payload.floor_char_boundary(PREVIEW_BYTES_MAX));
+        Self { checkpoint: None, ..self }
+    }
+}
+
+// Controls of a whole queue: pause and sweep. The first partition decides, and tells the others.
+
+/// Pauses, resumes or sweeps all partitions of a queue. It goes to the first one, and yields the number of the control.
+#[data(release = 5)]
+pub enum ControlQueue {
+    /// Whether they hand out nothing.
+    Pause(bool),
+    /// The bulk action.
+    Sweep(Sweep),
+}
+
+/// Carries out a control that the first partition has accepted.
+#[data(release = 5)]
+pub struct ApplyControl {
+    /// Its number among those of the queue, from 1.
+    pub number: u64,
+    /// The control.
+    pub control: ControlQueue,
+}
+
+/// Asks whether a partition has carried out the controls up to a number.
+#[data(release = 5)]
+pub struct IsControlApplied(pub u64);
+
+/// The number of the last control that was carried out; one row at most.
+pub enum AppliedControls {}
+
+impl Table for AppliedControls {
+    const NAME: &'static str = "applied_controls";
+    const TAG: u8 = 17;
+    type Key = ();
+    type Row = u64;
+}
+
+impl Handle<ControlQueue> for Partition {
+    fn handle(&mut self, control: ControlQueue, cx: &mut Cx<'_>) -> Result<u64, SweepError> {
+        if let ControlQueue::Sweep(sweep) = &control {
+            self.check_sweep(sweep, cx)?;
+        }
+
+        let number = cx.get::<AppliedControls>(&()).unwrap_or(0) + 1;
+        let (apply, own) = (ApplyControl { number, control }, cx.key());
+        let Ok(()) = self.handle(apply.clone(), cx);
+
+        cx.send_many(own.queue().partitions().filter(|it| *it != own), &apply);
+        Ok(number)
+    }
+}
+
+impl Handle<ApplyControl> for Partition {
+    fn handle(&mut self, apply: ApplyControl, cx: &mut Cx<'_>) -> Result<(), Never> {
+        cx.put::<AppliedControls>(&(), &apply.number);
+        match apply.control {
+            ControlQueue::Pause(is_paused) => self.handle(Pause { is_paused }, cx),
+            ControlQueue::Sweep(sweep) => {
+                let sweep = self.new_sweep(sweep, cx);
+                self.handle(sweep, cx)
+            }
+        }
+    }
+}
+
+impl Answer<IsControlApplied> for Partition {
+    fn answer(&self, asked: IsControlApplied, view: &Cx<'_>) -> Result<bool, Never> {
+        Ok(view.get::<AppliedControls>(&()).unwrap_or(0) >= asked.0)
+    }
+}
+
+// Sweeps: something is done with all jobs of a partition, some at a time.
+
+/// Most jobs that one command sweeps. It has to read them whole.
+const SWEPT_MAX: usize = 40;
+
+/// Most bytes of jobs that one command moves, each with a copy that may come back. What one command does has to fit
+/// into half a record.
+const MOVED_BYTES_MAX: usize = 150_000;
+
+/// Before a sweep is tried again that has met another one.
+const BUSY_RETRY: Duration = Duration::from_secs(1);
+
+/// A sweep under way.
+#[data]
+pub struct RunningSweep {
+    pub(super) sweep: Sweep,
+    /// Jobs before this one are done with.
+    from: JobId,
+    /// Number of the last job that it concerns.
+    until: u64,
+    pub(super) handled: u64,
+}
+
+impl Handle<StartSweep> for Partition {
+    fn handle(&mut self, start: StartSweep, cx: &mut Cx<'_>) -> Result<(), SweepError> {
+        self.check_sweep(&start.sweep, cx)?;
+        let sweep = self.new_sweep(start.sweep, cx);
+        let Ok(()) = self.handle(sweep, cx);
+        Ok(())
+    }
+}
+
+/// Runs a sweep that was accepted. While another one runs, the partition sends it to itself again.
+impl Handle<RunningSweep> for Partition {
+    fn handle(&mut self, sweep: RunningSweep, cx: &mut Cx<'_>) -> Result<(), Never> {
+        if self.sweep.is_some() {
+            cx.wake_at(cx.now() + BUSY_RETRY, &sweep);
+        } else {
+            self.sweep = Some(sweep);
+            self.schedule_wake_up(cx.now(), cx);
+        }
+        Ok(())
+    }
+}
+
+impl Handle<Configure> for Partition {
+    fn handle(&mut self, configure: Configure, cx: &mut Cx<'_>) -> Result<(), Never> {
+        if configure.changed_at <= self.changed_at {
+            return Ok(());
+        }
+        let was = self.takeable(cx);
+        self.changed_at = configure.changed_at;
+        self.is_created = configure.settings.is_some();
+        if !self.is_created {
+            self.sweep = Some(self.new_sweep(Sweep::Purge, cx));
+        }
+        self.settings = configure.settings.unwrap_or_default();
+        self.schedule_wake_up(cx.now(), cx);
+        self.grant_permits(cx);
+        self.announce(was, cx);
+        Ok(())
+    }
+}
+
+impl Handle<Pause> for Partition {
+    fn handle(&mut self, pause: Pause, cx: &mut Cx<'_>) -> Result<(), Never> {
+        let was = self.takeable(cx);
+        self.is_paused = pause.is_paused;
+        self.announce(was, cx);
+        Ok(())
+    }
+}
+
+impl Partition {
+    fn check_sweep(&self, sweep: &Sweep, cx: &Cx<'_>) -> Result<(), SweepError> {
+        if self.sweep.is_some() {
+            return Err(SweepError::Busy);
+        }
+        if *sweep == Sweep::Move(Some(cx.key().queue().clone())) {
+            return Err(SweepError::Itself);
+        }
+        Ok(())
+    }
+
+    /// A sweep of the jobs that are there now. A purge voids their deduplication keys at once.
+    fn new_sweep(&self, sweep: Sweep, cx: &mut Cx<'_>) -> RunningSweep {
+        if sweep == Sweep::Purge
+            && !cx.scan::<UniquesDue>(&(self.uniques_from, String::new()), 1).is_empty()
+        {
+            cx.put::<Purged>(&(), &self.sequence);
+        }
+        let (from, until) = (JobId::MIN, self.sequence);
+        RunningSweep { sweep, from, until, handled: 0 }
+    }
+
+    /// Sweeps some more jobs.
+    fn sweep_on(&mut self, cx: &mut Cx<'_>) {
+        let Some(mut running) = self.sweep.take() else { return };
+        let is_over = match &running.sweep {
+            Sweep::Purge | Sweep::Move(_) => self.sweep_jobs(&mut running, cx),
+            Sweep::RetryDead | Sweep::DiscardDead => self.sweep_dead(&mut running, cx),
+        };
+        if !is_over {
+            self.sweep = Some(running);
+        }
+    }
+
+    fn sweep_jobs(&mut self, running: &mut RunningSweep, cx: &mut Cx<'_>) -> bool {
+        let (rows, mut bytes) = (cx.scan::<Jobs>(&running.from, SWEPT_MAX), 0);
+        let is_last = rows.len() < SWEPT_MAX;
+        for (id, job) in rows {
+            bytes += job.payload.len();
+            if bytes > MOVED_BYTES_MAX {
+                return false;
+            }
+            running.from = after(id);
+            let is_swept = job.sequence <= running.until
+                && match &running.sweep {
+                    Sweep::Move(to) => {
+                        let to = to.clone().or(job.source.clone());
+                        to.is_some_and(|to| self.hand_over(&to, id, &job, cx))
+                    }
+                    Sweep::Purge | Sweep::RetryDead | Sweep::DiscardDead => {
+                        self.delete(id, &job, cx);
+                        true
+                    }
+                };
+            running.handled += u64::from(is_swept);
+        }
+        is_last
+    }
+
+    /// Hands a job that waits over to another queue. Yields whether it does.
+    fn hand_over(&mut self, to: &QueueId, id: JobId, job: &Job, cx: &mut Cx<'_>) -> bool {
+        if matches!(self.find(id, cx), JobState::Running(_) | JobState::Dead(_)) {
+            return false;
+        }
+        self.withdraw(id, job, cx);
+        Self::send_to(to, id, job, None, cx);
+        true
+    }
+
+    fn sweep_dead(&mut self, running: &mut RunningSweep, cx: &mut Cx<'_>) -> bool {
+        let rows = cx.scan::<Dead>(&running.from, SWEPT_MAX);
+        let is_last = rows.len() < SWEPT_MAX;
+        for (id, dead) in rows {
+            running.from = after(id);
+            running.handled += 1;
+            let job = cx.get::<Jobs>(&id).expect("a dead letter is there");
+            if running.sweep == Sweep::RetryDead {
+                self.revive(id, &job, dead, cx);
+            } else {
+                self.delete(id, &job, cx);
+            }
+        }
+        is_last
+    }
+}
+
+/// The first id behind another one.
+pub(super) fn after(job: JobId) -> JobId {
+    JobId(Id(job.0.0.saturating_add(1)))
 }

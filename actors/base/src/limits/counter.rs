@@ -1,12 +1,12 @@
-//! Counter entity: counts the requests of one subject under one rule, on all nodes together.
+//! Counter entity, which counts the requests of one subject under one rule for the cluster, and each node's local copy of
+//! it.
 
 use std::time::Duration;
 
 use entity::{Context, Entity, Handle, Never, Time, data};
 
-use crate::limits::allowance::phase;
 use crate::limits::api::{CounterId, Counters, PARTS, Settle, Settled};
-use crate::limits::meter::{Meter, Quota};
+use crate::limits::meter::{Meter, Quota, RateLimitVerdict};
 use crate::limits::rule::Algorithm;
 
 /// Most nodes whose demand is compared. More have no part of their own, and are treated as one that is new.
@@ -124,4 +124,199 @@ impl Demand {
         let at = told_at.clamp(now - SILENCE_MAX, now);
         Self { node, at, over_micros, wanted: rate(wanted), spent: rate(spent), running }
     }
+}
+
+// A node's copy of a counter, from which it decides at once.
+//
+// Between two reports a node does not see what the others let through. It assumes that all of them spend in
+// proportion to their demand: with a third of it, each unit spent here stands for three. So the nodes together keep
+// to the limit, and a node that gets all requests may use all of it. What is let through too much becomes a debt of
+// the counter.
+
+/// Interval of reports about a counter that is nearly used up.
+pub const PERIOD: Duration = Duration::from_millis(100);
+
+/// Longest delay before usage is reported.
+pub const PERIOD_MAX: Duration = Duration::from_secs(2);
+
+/// A report is urgent when this part of what is left may have been spent since the last one.
+const URGENT_PART: u64 = 8;
+
+/// This part of the capacity is not worth a report: clients far below their limits cause none.
+const NEGLIGIBLE_PART: u64 = 1_024;
+
+/// A node's copy of a counter.
+#[derive(Clone, Debug)]
+pub struct Allowance {
+    quota: Quota,
+    meter: Meter,
+    /// The time of the counter when it was told, and that of the node.
+    told: (Time, Time),
+    /// Of [`PARTS`].
+    part: u32,
+    /// Units that others had spent then and not told yet.
+    others: u64,
+    /// Since the last report. Some units were spent before the counter was told and are not in `others`.
+    spent: u64,
+    spent_before: u64,
+    spent_times: (Time, Time),
+    wanted: u64,
+    since: Time,
+    /// Units of a report that is not answered yet.
+    reported: Option<u64>,
+    /// Requests that are served now, and those of the last report.
+    running: u32,
+    running_told: u32,
+}
+
+impl Allowance {
+    /// Nothing is known of the counter: all of it may be spent here.
+    pub fn new(id: CounterId, quota: Quota, now: Time) -> Self {
+        let meter = Meter::new(&quota);
+        let (others, wanted, reported, running, running_told) = Default::default();
+        let (spent, spent_before, spent_times) = Default::default();
+        let told = (now + phase(id, &quota), now);
+        let (part, since) = (PARTS, now);
+        Self {
+            quota,
+            meter,
+            told,
+            part,
+            others,
+            spent,
+            spent_before,
+            spent_times,
+            wanted,
+            since,
+            reported,
+            running,
+            running_told,
+        }
+    }
+
+    /// The quota of the rule.
+    pub fn quota(&self) -> &Quota {
+        &self.quota
+    }
+
+    /// Decides about a request. It counts once it is taken.
+    pub fn ask(&self, now: Time, units: u64) -> RateLimitVerdict {
+        let (mut meter, time) = (self.meter.clone(), self.time(now));
+        meter.spend(&self.quota, time, self.assumed());
+        meter.ask(&self.quota, time, units)
+    }
+
+    /// Decides about a request, and takes its units if they are there.
+    pub fn take(&mut self, now: Time, units: u64) -> RateLimitVerdict {
+        if self.spent == 0 && self.wanted == 0 {
+            self.since = now;
+        }
+        let verdict = self.ask(now, units);
+        self.wanted += units;
+        if verdict.is_allowed {
+            let first = if self.spent == 0 { now } else { self.spent_times.0 };
+            self.spent_times = (first, now);
+            self.spent += units;
+            self.running += u32::from(self.is_parallel());
+        }
+        verdict
+    }
+
+    /// A request that was taken has been served.
+    pub fn end(&mut self) {
+        self.running = self.running.saturating_sub(1);
+    }
+
+    /// When the counter is to be told; `None` while there is nothing to tell, or a report is on its way.
+    pub fn due_at(&self, now: Time, remaining: u64) -> Option<Time> {
+        if self.reported.is_some() {
+            return None;
+        }
+        if self.is_parallel() {
+            let is_news = self.running != self.running_told;
+            let period = if is_news { PERIOD } else { PERIOD_MAX };
+            return (is_news || self.running > 0).then(|| self.told.1 + period);
+        }
+        let assumed = self.scaled(self.spent);
+        if self.wanted > 0 && assumed * URGENT_PART >= remaining {
+            return Some((self.told.1 + PERIOD).min(now + PERIOD));
+        }
+        let is_news = assumed * NEGLIGIBLE_PART >= self.quota.capacity() && self.spent > 0;
+        is_news.then(|| self.since + PERIOD_MAX)
+    }
+
+    /// Tells the counter what was spent. Call [`Allowance::settled`] or [`Allowance::failed`] next.
+    pub fn report(&mut self, node: u32, now: Time) -> Settle {
+        let over = now.since(self.since);
+        let (first, last) = self.spent_times;
+        let spent_at = self.time(first + last.since(first) / 2);
+        let settle = Settle {
+            node,
+            quota: self.quota,
+            known: self.meter.clone(),
+            spent: if self.is_parallel() { 0 } else { self.spent },
+            spent_at,
+            wanted: self.wanted,
+            over_micros: u64::try_from(over.as_micros()).unwrap_or(u64::MAX),
+            told_at: self.time(now),
+            running: self.running,
+        };
+        self.reported = Some(settle.spent);
+        (self.spent, self.spent_before, self.wanted, self.since) = (0, 0, 0, now);
+        self.running_told = self.running;
+        settle
+    }
+
+    /// The counter has answered, probably in the middle between the report, which was sent at `asked`, and now.
+    pub fn settled(&mut self, asked: Time, now: Time, settled: Settled) {
+        let Settled { time, meter, part, others, .. } = settled;
+        self.reported = None;
+        if meter.fits(&self.quota) {
+            (self.meter, self.part, self.others) = (meter, part.max(1), others);
+            self.told = (time, asked + now.since(asked) / 2);
+            self.spent_before = self.spent / 2;
+        }
+    }
+
+    /// The counter has not answered: until it does, the whole limit holds for this node alone.
+    pub fn failed(&mut self, now: Time, is_without_effect: bool) {
+        let (reported, time) = (self.reported.take().unwrap_or_default(), self.time(now));
+        if is_without_effect {
+            self.spent += reported;
+        } else {
+            self.meter.spend(&self.quota, time, reported);
+        }
+        (self.part, self.others, self.told) = (PARTS, 0, (time, now));
+    }
+
+    /// The time of the counter.
+    fn time(&self, now: Time) -> Time {
+        self.told.0 + now.since(self.told.1) - self.told.1.since(now)
+    }
+
+    /// Units that all nodes together have probably spent since the counter was told.
+    fn assumed(&self) -> u64 {
+        if self.is_parallel() {
+            let begun = u64::from(self.running.saturating_sub(self.running_told));
+            return u64::from(self.running) + self.scaled(begun) - begun;
+        }
+        let spent = self.spent - self.spent_before + self.reported.unwrap_or_default();
+        self.others + self.spent_before + self.scaled(spent)
+    }
+
+    /// The units that all nodes spend while this one spends `units`.
+    fn scaled(&self, units: u64) -> u64 {
+        units.saturating_mul(PARTS.into()) / u64::from(self.part)
+    }
+
+    fn is_parallel(&self) -> bool {
+        self.quota.algorithm == Algorithm::Parallel
+    }
+}
+
+/// How far the windows of a counter are from those of others: they do not all begin at once, and neither do the
+/// clients that wait for it.
+pub fn phase(CounterId(id): CounterId, quota: &Quota) -> Duration {
+    let low = u64::try_from(id.0 & u128::from(u64::MAX)).expect("64 bits");
+    Duration::from_micros(low % (u64::from(quota.window_seconds.max(1)) * 1_000_000))
 }

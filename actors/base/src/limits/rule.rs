@@ -1,4 +1,4 @@
-//! Rule of a rate limit: its fields, and which values they may have.
+//! Rules of rate limits: fields, validation, route patterns, and the default rules.
 
 use std::fmt;
 use std::str::FromStr;
@@ -8,7 +8,6 @@ use entity::{Key, data};
 use crate::limits::api::SetLimitError;
 use crate::limits::meter::Quota;
 use crate::limits::network::Network;
-use crate::limits::pattern::RoutePattern;
 use crate::text::text;
 
 /// Longest name of a rule, in characters: clients see it in headers.
@@ -249,5 +248,184 @@ impl SetLimit {
             | Algorithm::SlidingCounter
             | Algorithm::Parallel => Err(SetLimitError::Burst { burst }),
         }
+    }
+}
+
+// Route patterns: `POST /v2/sessions`, `/v2/me/*`.
+
+/// Longest pattern, in bytes.
+pub const PATTERN_BYTES_MAX: usize = 128;
+
+/// Methods that a pattern may begin with.
+const METHODS: [&str; 5] = ["DELETE", "GET", "PATCH", "POST", "PUT"];
+
+/// Routes: perhaps a method, then a path as `/openapi.json` has it. A `*` at its end stands for any rest.
+#[data]
+#[derive(Ord, PartialOrd)]
+#[serde(try_from = "String", into = "String")]
+#[schemars(extend("pattern" = "^((DELETE|GET|PATCH|POST|PUT) )?/[!-~]*$", "maxLength" = 128, "examples" = ["POST /v2/sessions"]))]
+pub struct RoutePattern(String);
+
+/// The text is no pattern.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub struct NoPattern;
+
+impl fmt::Display for NoPattern {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("expected a route such as POST /v2/sessions, or /v2/me/*")
+    }
+}
+
+impl std::error::Error for NoPattern {}
+
+impl FromStr for RoutePattern {
+    type Err = NoPattern;
+
+    fn from_str(text: &str) -> Result<Self, NoPattern> {
+        let path = text
+            .split_once(' ')
+            .map_or(text, |(method, path)| if METHODS.contains(&method) { path } else { "" });
+        let is_path = path.starts_with('/') && path.bytes().all(|it| it.is_ascii_graphic());
+        let is_end = path.find('*').is_none_or(|it| it + 1 == path.len());
+        let is_pattern = is_path && is_end && text.len() <= PATTERN_BYTES_MAX;
+        is_pattern.then(|| Self(text.to_owned())).ok_or(NoPattern)
+    }
+}
+
+impl fmt::Display for RoutePattern {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.pad(&self.0)
+    }
+}
+
+text!(RoutePattern);
+
+impl RoutePattern {
+    /// Whether it stands for a route.
+    pub fn fits(&self, method: &str, path: &str) -> bool {
+        let pattern = match self.0.split_once(' ') {
+            Some((only, _)) if only != method => return false,
+            Some((_, pattern)) => pattern,
+            None => &self.0,
+        };
+        match pattern.strip_suffix('*') {
+            Some(beginning) => path.starts_with(beginning),
+            None => path == pattern,
+        }
+    }
+}
+
+// Default rules of rate limits. `config/roost.toml` shows them, and a test compares both.
+
+/// Networks of this machine: development clusters, benchmarks and imports run there.
+const LOOPBACK: [&str; 2] = ["127.0.0.0/8", "::1/128"];
+
+/// The rules of [`safe_rules`] that limit a member. They do not count what a server does for its users with a key.
+pub const MEMBER_RULES: [&str; 3] = [SAFE_RULES[0], SAFE_RULES[1], SAFE_RULES[2]];
+
+/// The names of [`safe_rules`].
+pub const SAFE_RULES: [&str; 4] =
+    ["member_posts", "member_messages", "member_follows", "new_accounts"];
+
+/// Rules that hold unless the settings or operators say otherwise.
+pub fn defaults() -> Vec<SetLimit> {
+    vec![
+        SetLimit { exempt: loopback(), ..rule("default", 600_000, 60, &[Part::Address]) },
+        // Together with the address: a client elsewhere cannot lock the owner out.
+        log_ins("logins", 30, 300, &[Part::Handle, Part::Address]),
+        log_ins("logins_by_address", 3_000, 300, &[Part::Address]),
+        SetLimit {
+            routes: routes(&["POST /v2/accounts"]),
+            exempt: loopback(),
+            ..rule("registrations", 30, 3_600, &[Part::Address])
+        },
+        // A stolen token must not be enough to find out the password.
+        SetLimit {
+            routes: routes(&[
+                "PUT /v2/me/password",
+                "POST /v2/me/deletion",
+                "POST /v2/me/identities",
+                "PUT /v2/me/mail-address",
+                "POST /v2/me/mail-address/removal",
+                "POST /v2/me/second-factor",
+                "POST /v2/me/second-factor/recovery-codes",
+                "POST /v2/me/second-factor/removal",
+            ]),
+            ..rule("passwords", 30, 300, &[Part::Account])
+        },
+        SetLimit {
+            routes: routes(&["POST /v2/drive/unlock"]),
+            ..rule("link_passwords", 30, 300, &[Part::Address])
+        },
+        SetLimit {
+            routes: routes(&["POST /v2/reset-links"]),
+            ..rule("reset_links", 30, 3_600, &[Part::Address])
+        },
+        SetLimit {
+            routes: routes(&["POST /v2/previews"]),
+            ..rule("previews", 300, 300, &[Part::Account])
+        },
+    ]
+}
+
+/// Rules that hold once the settings name them, as the safe defaults do. No person is that fast.
+pub fn safe_rules() -> Vec<SetLimit> {
+    let [posts, messages, follows, accounts] = SAFE_RULES;
+    let of_member = |name, limit, window_seconds, all: &[&str]| SetLimit {
+        routes: routes(all),
+        ..rule(name, limit, window_seconds, &[Part::Account])
+    };
+    vec![
+        of_member(posts, 300, 3_600, &["POST /v2/posts", "PATCH /v2/posts/{post}"]),
+        of_member(
+            messages,
+            600,
+            600,
+            &[
+                "POST /v2/conversations/{conversation}/messages",
+                "PATCH /v2/conversations/{conversation}/messages/{seq}",
+            ],
+        ),
+        of_member(follows, 2_000, 86_400, &["PUT /v2/me/following/{user}"]),
+        // Each account may fill its quota of storage.
+        SetLimit {
+            burst: Some(10),
+            routes: routes(&["POST /v2/accounts"]),
+            exempt: loopback(),
+            ..rule(accounts, 24, 86_400, &[Part::Address])
+        },
+    ]
+}
+
+fn loopback() -> Vec<Network> {
+    LOOPBACK.map(|it| it.parse().expect("a network")).to_vec()
+}
+
+fn log_ins(name: &str, limit: u32, window_seconds: u32, by: &[Part]) -> SetLimit {
+    let routes = routes(&[
+        "POST /v2/sessions",
+        "POST /v2/password-resets",
+        "POST /v2/reset-links/redemption",
+    ]);
+    SetLimit { routes, ..rule(name, limit, window_seconds, by) }
+}
+
+fn routes(all: &[&str]) -> Vec<RoutePattern> {
+    all.iter().map(|it| it.parse().expect("a route")).collect()
+}
+
+fn rule(name: &str, limit: u32, window_seconds: u32, by: &[Part]) -> SetLimit {
+    let (routes, costs, exempt) = Default::default();
+    SetLimit {
+        name: name.parse().expect("a name"),
+        algorithm: Algorithm::TokenBucket,
+        limit,
+        window_seconds,
+        burst: None,
+        by: by.to_vec(),
+        routes,
+        costs,
+        exempt,
+        mode: Mode::Enforce,
     }
 }

@@ -4,7 +4,7 @@ use entity::route::Of;
 use entity::{Method, Permission, Route, Service};
 
 use crate::limits::api::{DeleteLimit, SetLimit};
-use crate::limits::list_limits::ListLimits;
+use crate::limits::rules::ListLimits;
 use crate::limits::{Counter, RuleBook, Tally};
 
 /// Entities and routes of rate limits.

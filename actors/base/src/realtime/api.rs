@@ -2,9 +2,7 @@
 
 use std::time::Duration;
 
-use entity::{Id, Offset, contract, data};
-
-pub use crate::realtime::refusals::LeaseError;
+use entity::{Id, Offset, contract, data, refusals};
 
 contract! {
     /// The family of channels with their publications.
@@ -215,4 +213,13 @@ pub struct PresencePage {
     pub clients: Vec<ClientInfo>,
     /// Where the others begin, if there are more.
     pub next: Option<PagePresence>,
+}
+
+// Errors of realtime: HTTP status, stable code, and message.
+
+refusals! {
+    /// Why a presence set is not updated.
+    pub LeaseError {
+        Expired => 409 "presence_lease_expired" "The lease has expired; enter all subscribers under a new one.",
+    }
 }

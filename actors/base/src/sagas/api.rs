@@ -5,13 +5,10 @@ use std::str::FromStr;
 use std::time::Duration;
 
 use data_encoding::HEXLOWER_PERMISSIVE;
-use entity::{Id, Key, Time, contract, data};
+use entity::{Id, Key, Time, contract, data, refusals};
 
 use crate::page::PageLimit;
-pub use crate::sagas::ending::await_end;
-pub use crate::sagas::refusals::{BeginError, UnknownSagaError};
-pub use crate::sagas::saga::Saga;
-pub use crate::sagas::step::{Step, StepCommand};
+pub use crate::sagas::saga::{Saga, Step, StepCommand, await_end};
 
 contract! {
     /// The family of coordinators. A saga belongs to the one that its id leads to.
@@ -230,4 +227,21 @@ pub enum SagaState {
     Done,
     /// A step was refused, and those before it are undone.
     Compensated,
+}
+
+// Errors of sagas: HTTP status, stable code, and message.
+
+refusals! {
+    /// Why a saga does not begin.
+    pub BeginError {
+        NameSize { bytes: u64 } => 422 "saga_name_size" "The name has {bytes} bytes; use 1 to {NAME_BYTES_MAX}.",
+        StepCount { count: u64 } => 422 "saga_step_count" "There are {count} steps; use 1 to {STEPS_MAX}.",
+        StepOrder => 422 "saga_step_order" "A step that may be refused follows one that cannot be undone; put it first.",
+        Full => 503 "saga_full" "{RUNNING_MAX} sagas run on this coordinator; repeat later.",
+    }
+
+    /// Why there is nothing to tell of a saga.
+    pub UnknownSagaError {
+        Unknown => 404 "saga_unknown" "There is no such saga, or it ended long ago.",
+    }
 }

@@ -1,12 +1,16 @@
-//! Coordinator entity: runs sagas, and keeps the outcome of the last ones.
+//! Coordinator entity: runs sagas, and keeps the outcomes of the latest ones for operators.
 
 use entity::registry::Rows;
-use entity::{Answer, Context, Entity, Handle, Never, Table, Time, data};
+use entity::{
+    Answer, Context, Entity, Handle, Never, Operating, Operation, ProblemClass, Refusal, Stop,
+    Table, Time, data,
+};
 
+use crate::page::{PageLimit, page};
 use crate::sagas::api::{
-    Advance, Begin, BeginError, Confirm, Coordinators, ENDED_MAX, ListRunning, NAME_BYTES_MAX,
-    RUNNING_MAX, ReadSaga, ReceiptId, RunningSagas, STEPS_MAX, STUCK_REFUSALS, SagaId, SagaState,
-    SagaView, Sign, Step, StepCommand, UnknownSagaError,
+    Advance, Begin, BeginError, Confirm, CoordinatorId, Coordinators, ENDED_MAX, ListRunning,
+    NAME_BYTES_MAX, RUNNING_MAX, ReadSaga, ReceiptId, Receipts, RunningSagas, STEPS_MAX,
+    STUCK_REFUSALS, SagaId, SagaState, SagaView, Sign, Step, StepCommand, UnknownSagaError,
 };
 use crate::sagas::progress::{NextSagaAction, Progress};
 
@@ -225,5 +229,83 @@ impl Begin {
         let mut behind = self.steps.iter().skip_while(|it| !is_final(it)).skip(1);
         let is_in_order = behind.all(|it| matches!(it, Step::Ensure { .. }));
         is_in_order.then_some(()).ok_or(BeginError::StepOrder)
+    }
+}
+
+// Receipt entity: tells a coordinator that the messages before it were handled.
+
+/// A receipt. It has no state: what counts is its place behind the command of a step.
+#[data]
+#[derive(Default)]
+pub struct Receipt {}
+
+impl Entity for Receipt {
+    type Kind = Receipts;
+    type Tables = ();
+}
+
+impl Handle<Confirm> for Receipt {
+    fn handle(&mut self, confirm: Confirm, cx: &mut Context<'_, Self>) -> Result<(), Never> {
+        let Confirm { saga, attempt } = confirm;
+        cx.send(&saga.coordinator(), &Advance { saga, attempt, sign: Sign::Handled });
+        Ok(())
+    }
+}
+
+// Operations for operators: the sagas that run, and one saga.
+
+/// Lists the sagas that run, oldest first: those that are stuck come before the others.
+#[data]
+pub struct ListSagas {
+    /// Begins behind this saga, with the first one when not given.
+    pub cursor: Option<SagaId>,
+    /// Most sagas wanted: 1 to 100, 20 when not given.
+    #[serde(default)]
+    pub limit: PageLimit,
+}
+
+/// Some of the sagas that run.
+#[data]
+pub struct SagasPage {
+    /// Oldest first, at most as many as wanted.
+    pub items: Vec<SagaView>,
+    /// Where to go on (`cursor`), when there are more.
+    pub next: Option<SagaId>,
+}
+
+/// Asks for one saga. The outcome of a saga is kept until a thousand others have ended on its coordinator.
+#[data]
+pub struct FindSaga {
+    /// Which one.
+    pub saga: SagaId,
+}
+
+impl Operation for ListSagas {
+    type Reply = SagasPage;
+
+    fn problems() -> Vec<ProblemClass> {
+        Vec::new()
+    }
+
+    fn run(&self, cx: &mut Operating<'_>) -> Result<SagasPage, Stop> {
+        let wanted = ListRunning { after: self.cursor, limit: self.limit };
+        let all = (0..=u8::MAX).map(|it| (CoordinatorId(it), wanted.clone()));
+        let found = cx.ask_many(all)?.into_iter().flatten();
+        let mut found: Vec<_> = found.flat_map(|it| it.sagas).map(|it| (it.saga, it)).collect();
+        found.sort_by_key(|(saga, _)| *saga);
+        let (sagas, next) = page(found, self.limit.items());
+        Ok(SagasPage { items: sagas.into_iter().map(|(_, it)| it).collect(), next })
+    }
+}
+
+impl Operation for FindSaga {
+    type Reply = SagaView;
+
+    fn problems() -> Vec<ProblemClass> {
+        UnknownSagaError::PROBLEMS.to_vec()
+    }
+
+    fn run(&self, cx: &mut Operating<'_>) -> Result<SagaView, Stop> {
+        Ok(cx.ask(&self.saga.coordinator(), &ReadSaga { saga: self.saga })??)
     }
 }

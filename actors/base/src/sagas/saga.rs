@@ -1,8 +1,10 @@
-//! Declaration of a saga: its steps in order, each with its compensation.
+//! Declaration of a saga: its steps with their compensations, and waiting for its end.
 
-use entity::{Address, Command, Context, Entity, Key, Kind, Release};
+use entity::operation::Request;
+use entity::{Address, Command, Context, Entity, Key, Kind, Operating, Release, Stop, data};
 
-use crate::sagas::api::{Begin, SagaId, Step, StepCommand};
+use crate::outcome::poll;
+use crate::sagas::api::{Begin, ReadSaga, SagaId, SagaState};
 
 /// A saga that a handler declares and begins.
 ///
@@ -101,4 +103,81 @@ impl Saga {
             name: format!("{} {to}: {command_name}", C::Kind::NAME),
         }
     }
+}
+
+// Steps of a saga: encoded commands, and their compensations.
+
+/// A step of a saga.
+#[data]
+pub enum Step {
+    /// The step that the entity which begins the saga has performed in the same transaction.
+    Begun {
+        /// Undoes it.
+        compensation: StepCommand,
+    },
+    /// A refusal of the command ends the saga: the steps before it are compensated.
+    Try {
+        /// What is to be done.
+        command: StepCommand,
+        /// Undoes it; none for the last step that may be refused.
+        compensation: Option<StepCommand>,
+    },
+    /// The command is repeated until it is accepted.
+    Ensure {
+        /// What is to be done.
+        command: StepCommand,
+    },
+}
+
+/// A command to one entity, encoded.
+#[data]
+pub struct StepCommand {
+    /// To which entity.
+    pub to: Address,
+    /// Tag of the command.
+    pub tag: u16,
+    /// The encoded command, at most 64,000 bytes.
+    pub body: Vec<u8>,
+    /// For people: kind, key and command, at most 400 bytes.
+    pub name: String,
+}
+
+impl Step {
+    /// The command that does the step.
+    pub(crate) fn command(&self) -> Option<&StepCommand> {
+        match self {
+            Self::Begun { .. } => None,
+            Self::Try { command, .. } | Self::Ensure { command } => Some(command),
+        }
+    }
+
+    /// The command that undoes it.
+    pub(crate) fn compensation(&self) -> Option<&StepCommand> {
+        match self {
+            Self::Begun { compensation } => Some(compensation),
+            Self::Try { compensation, .. } => compensation.as_ref(),
+            Self::Ensure { .. } => None,
+        }
+    }
+}
+
+impl StepCommand {
+    /// The command as it is sent.
+    pub(crate) fn request(&self) -> Request {
+        Request { to: self.to.clone(), tag: self.tag, body: self.body.clone().into() }
+    }
+}
+
+// End of a saga, for operations that wait for it.
+
+/// Waits until a saga is done or compensated; none when that takes longer than a second or two.
+pub fn await_end(saga: SagaId, cx: &mut Operating<'_>) -> Result<Option<SagaState>, Stop> {
+    poll(cx, |cx| {
+        // The message that begins it may still be on its way.
+        let found = cx.ask(&saga.coordinator(), &ReadSaga { saga })?.ok();
+        Ok(found.map(|it| it.state).filter(|it| match it {
+            SagaState::Done | SagaState::Compensated => true,
+            SagaState::Running | SagaState::Decided | SagaState::Compensating => false,
+        }))
+    })
 }

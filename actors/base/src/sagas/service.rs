@@ -2,7 +2,7 @@
 
 use entity::{Method, Permission, Route, Service};
 
-use crate::sagas::list_sagas::{FindSaga, ListSagas};
+use crate::sagas::coordinator::{FindSaga, ListSagas};
 use crate::sagas::{Coordinator, Receipt};
 
 /// Entities and routes of sagas.

@@ -6,12 +6,16 @@
 use std::time::Duration;
 
 use entity::registry::Rows;
-use entity::{Answer, Context, Entity, Handle, Never, Table, Time, data};
+use entity::{
+    Answer, Caller, Context, Entity, Handle, Never, Operating, Operation, ProblemClass, Refusal,
+    Stop, Table, Time, data,
+};
 
 use crate::accounts::api::UserId;
 use crate::closing::go_on;
 use crate::jobs::api::{
-    Enqueue, JobId, NewJob, PAYLOAD_BYTES_MAX, PREVIEW_BYTES_MAX, QueueId, QueueOwnerId, Unique,
+    Enqueue, JobId, NewJob, PAYLOAD_BYTES_MAX, PREVIEW_BYTES_MAX, QueueError, QueueId,
+    QueueOwnerId, ReadQueue, Unique,
 };
 use crate::page::page;
 use crate::schedules::api::{
@@ -116,7 +120,7 @@ pub struct Schedule {
 
 impl SetSchedule {
     /// The queue that it means when `owner` says it.
-    pub(super) fn queue_of(&self, owner: QueueOwnerId) -> Result<QueueId, ScheduleError> {
+    fn queue_of(&self, owner: QueueOwnerId) -> Result<QueueId, ScheduleError> {
         let queue = if owner == QueueOwnerId::SYSTEM {
             self.queue.parse().ok().filter(|it: &QueueId| it.account().is_none())
         } else {
@@ -387,5 +391,27 @@ impl Answer<PreviewSchedule> for ScheduleOwner {
         let timing = Timing::read(it.start, &it.zone, it.rule.as_deref(), &[])?;
         let first = timing.first_after(view.now())?;
         Ok(SchedulePreview { upcoming: timing.runs(Some(first), NEXT_RUNS, &it.zone) })
+    }
+}
+
+// Operation that sets a schedule: its queue has to be there.
+
+impl Operation for SetSchedule {
+    type Reply = ScheduleView;
+
+    fn problems() -> Vec<ProblemClass> {
+        [ScheduleError::PROBLEMS, QueueError::PROBLEMS].concat()
+    }
+
+    fn run(&self, cx: &mut Operating<'_>) -> Result<ScheduleView, Stop> {
+        let is_operator = matches!(cx.caller(), Caller::Operator);
+        let owner = if is_operator { QueueOwnerId::SYSTEM } else { QueueOwnerId(cx.account()?) };
+        self.check(owner)?;
+        let queue = self.queue_of(owner)?;
+        // A queue of the system is there as soon as it has a job.
+        if queue.account().is_some() {
+            cx.ask(&owner, &ReadQueue { queue })??;
+        }
+        Ok(cx.call(&owner, self)??)
     }
 }

@@ -9,9 +9,10 @@ use entity::{Answer, Caller, Never, Offset, data};
 use crate::chat::api::{
     ChatRole, ConversationError, ConversationKind, DEPARTURES_MAX, NoMemberError, Seq,
 };
-use crate::chat::conversation::{Conversation, Cx};
+use crate::chat::conversation::{
+    Conversation, Cx, Departures, FormerMembers, Invitations, Member, Members,
+};
 use crate::chat::members::role_of;
-use crate::chat::tables::{Departures, FormerMembers, Invitations, Member, Members};
 
 /// What a user may do in a conversation. Each level includes the ones before it.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]

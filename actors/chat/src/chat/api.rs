@@ -6,10 +6,10 @@ use entity::{Id, Offset, Time, contract, data};
 use social::posts::api::Mention;
 
 pub use crate::chat::access::{DepartedUsers, FindLastReadable, ListDepartures};
-pub use crate::chat::deletion::{DeleteConversation, PurgeConversation};
-pub use crate::chat::details::{
-    ConversationDetails, ConversationPicture, CreateWithCustom, ReadDetails, UpdateConversation,
-    read_details,
+pub use crate::chat::conversation::{
+    ConversationDetails, ConversationPicture, CreateWithCustom, DeleteConversation,
+    InspectConversation, InspectedConversation, PurgeConversation, ReadDetails, ResetConversation,
+    UpdateConversation, read_details,
 };
 pub use crate::chat::directory::{
     ListedChannels, NoteListing, PublicChannels, PublicChannelsPage, ReadChannelListing,
@@ -19,40 +19,35 @@ pub use crate::chat::events::{
     ConversationDeleted, ConversationWritten, MessageDeleted, MessageMissed, MessageWritten,
     UserInvited,
 };
-pub use crate::chat::history::{FindMessage, FoundMessage, PageMessages, StoredMessages};
 pub use crate::chat::inbox::{
-    CheckRoom, ConversationIds, IsMember, ListedConversations, PageListed, listed_conversations,
+    CheckRoom, ConversationIds, InboxPage, IsMember, ListPosition, ListedConversations,
+    NoteChatBlock, NoteFollowedSender, NotePosition, NoteSender, PageInbox, PageListed,
+    ReportPosition, UnreadTotals, listed_conversations,
 };
-pub use crate::chat::index::{
-    InboxPage, ListPosition, NotePosition, PageInbox, ReportPosition, UnreadTotals,
-};
-pub use crate::chat::inspection::{InspectConversation, InspectedConversation, ResetConversation};
-pub use crate::chat::inviters::{EndInvitationFrom, FindInviters, PossibleInviters};
 pub use crate::chat::limits::*;
-pub use crate::chat::messages::{AppendWithCustom, ChangeMessage};
+pub use crate::chat::members::{
+    AdmitFollowers, CreateConversation, EndInvitationFrom, EndPending, FindInviters, Outreach,
+    OutreachError, PossibleInviters, ReachFollowers, RevokeInvitations,
+};
+pub use crate::chat::messages::{
+    AppendWithCustom, ChangeMessage, ChatPins, FindMessage, FoundMessage, InspectMessage,
+    InspectedMessage, PageMessages, PinMessage, PinnedMessages, RestoreMessage, StoredMessages,
+    TakeDownMessage, UnpinMessage,
+};
 pub use crate::chat::migration::{MessageFiles, MessageFilesPage, PageMessageFiles};
 pub use crate::chat::names::{AnnounceName, NotePeerName};
-pub use crate::chat::notices::RewordInvitations;
 use crate::chat::old_layouts::DeliverChangeV1;
-pub use crate::chat::pending::{
-    AdmitFollowers, EndPending, Outreach, OutreachError, ReachFollowers, RevokeInvitations,
-};
-pub use crate::chat::pins::{ChatPins, PinMessage, PinnedMessages, UnpinMessage};
 pub use crate::chat::read::{find_messages, read_message};
 pub use crate::chat::refusals::{
     ConversationError, InboxFullError, ListingError, MessageError, NoMemberError, PinMessageError,
 };
+pub use crate::chat::reminders::RewordInvitations;
 pub use crate::chat::searchable::{ReadableConversations, visible_messages};
-pub use crate::chat::start::CreateConversation;
 pub use crate::chat::suspension::{
     FollowStanding, NoteChatSuspension, StandingStep, WithdrawOffers,
 };
-pub use crate::chat::take_down::{
-    InspectMessage, InspectedMessage, RestoreMessage, TakeDownMessage,
-};
 pub use crate::chat::values::*;
 pub use crate::chat::view::MessageView;
-pub use crate::chat::waiting::{NoteChatBlock, NoteFollowedSender, NoteSender};
 
 contract! {
     /// The family of conversations.

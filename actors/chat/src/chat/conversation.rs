@@ -1,22 +1,37 @@
-//! One conversation: its state, how it begins, and its settings.
+//! Conversation entity: its state, tables, settings and details, the fan-out of its changes, and its deletion.
+
+use std::time::Duration;
 
 use base::accounts::api::UserId;
+use base::custom::Custom;
+use base::outcome::{PARTLY_DONE, partly_done};
+use base::text::is_blank;
+use base::version::{field, is_outdated};
+use entity::limits::SCAN_ROWS_MAX;
 use entity::registry::{Items, Rows};
-use entity::{Answer, Context, Entity, Handle, Time, data};
+use entity::route::present;
+use entity::{
+    Answer, Context, Data, Entity, Handle, Never, Operating, Operation, ProblemClass, Refusal,
+    Stop, Stream, Table, Time, data,
+};
+use files::media::api::{FileId, FileUse, LibraryId, ReadFile, attach_files, detach_files};
 
 use crate::chat::access::{ConversationAccess, caller};
 use crate::chat::api::{
-    ChatChange, ChatRole, ConversationError, ConversationId, ConversationKind, Conversations,
-    CreateConversation, EditConversation, INVITED_MAX, Invite, MuteConversation, NAME_CHARS_MAX,
-    NoMemberError, Seq, StartDirect, Summarize, Summary,
+    CHANGES_MAX, ChatActivity, ChatChange, ChatInboxId, ChatMessage, ChatRole, ConversationDeleted,
+    ConversationError, ConversationId, ConversationKind, ConversationWritten, Conversations,
+    CreateConversation, DEPARTURES_MAX, DeliverChange, EditConversation, EraseUser, INVITED_MAX,
+    Invite, MessageDeleted, MuteConversation, NAME_CHARS_MAX, NoMemberError, Seq, StartDirect,
+    Summarize, Summary, TOPIC_CHARS_MAX,
 };
-use crate::chat::details::{fits, store_details};
-use crate::chat::members::role_of;
-use crate::chat::tables::{
-    Activities, Admins, Bans, Changes, ClientIds, Deletions, Departures, Details, FormerMembers,
-    HeldInvitations, Invitations, Inviters, Listing, Member, Members, Messages, Notified, Pins,
-    Reactions, SuspendedCount, Suspensions, TakenDown, Threads, Uncounted,
-};
+use crate::chat::directory::delist;
+use crate::chat::file_uses;
+use crate::chat::members::{InviteToConversation, role_of};
+use crate::chat::messages::with_content;
+use crate::chat::old_layouts::{MemberV1, UpdateConversationV1};
+use crate::chat::read::{ConversationView, ReadConversation};
+use crate::chat::suspension::{Suspension, forget_suspension};
+use crate::chat::write::check_peer;
 
 /// A conversation. Until it is created it is a group that has no member, and so can get none.
 #[data]
@@ -191,4 +206,806 @@ impl CreateConversation {
 
 fn check_name(name: &str) -> Result<(), ConversationError> {
     if fits(name, NAME_CHARS_MAX) { Ok(()) } else { Err(ConversationError::Name) }
+}
+
+// Tables and streams of a conversation.
+
+/// A member of a conversation.
+#[data(version = 2, release = 5, previous = MemberV1)]
+pub(super) struct Member {
+    pub(super) role: ChatRole,
+    pub(super) since: Time,
+    pub(super) read: Seq,
+    /// Unread messages that mention the member, in their order.
+    pub(super) mentions: Vec<Seq>,
+    /// The latest message that the member was notified of.
+    pub(super) notified: Seq,
+    pub(super) typed_at: Time,
+    pub(super) is_muted: bool,
+    /// The member's own answers in threads behind `read`, in their order. They are not unread.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(super) answers: Vec<Seq>,
+}
+
+/// The reactions of one user to one message.
+#[data]
+#[derive(Default)]
+pub(super) struct Emojis(pub(super) Vec<String>);
+
+/// Users who were notified of a message.
+#[data]
+#[derive(Default)]
+pub(super) struct NotifiedUsers(pub(super) Vec<UserId>);
+
+/// Members, admins and the owner, and the receiver of a request.
+pub(super) enum Members {}
+
+impl Table for Members {
+    const NAME: &'static str = "members";
+    const TAG: u8 = 1;
+    type Key = UserId;
+    type Row = Member;
+}
+
+/// Invited users, and since when.
+pub(super) enum Invitations {}
+
+impl Table for Invitations {
+    const NAME: &'static str = "invitations";
+    const TAG: u8 = 2;
+    type Key = UserId;
+    type Row = Time;
+}
+
+/// Banned users, and since when.
+pub(super) enum Bans {}
+
+impl Table for Bans {
+    const NAME: &'static str = "bans";
+    const TAG: u8 = 3;
+    type Key = UserId;
+    type Row = Time;
+}
+
+/// All messages, deleted ones included.
+pub(super) enum Messages {}
+
+impl Table for Messages {
+    const NAME: &'static str = "messages";
+    const TAG: u8 = 4;
+    type Key = Seq;
+    type Row = ChatMessage;
+}
+
+/// Messages by author and the id that the author's client gave them.
+pub(super) enum ClientIds {}
+
+impl Table for ClientIds {
+    const NAME: &'static str = "client_ids";
+    const TAG: u8 = 5;
+    type Key = (UserId, String);
+    type Row = Seq;
+}
+
+/// Messages by the first one of their thread.
+pub(super) enum Threads {}
+
+impl Table for Threads {
+    const NAME: &'static str = "threads";
+    const TAG: u8 = 6;
+    type Key = (Seq, Seq);
+    type Row = ();
+}
+
+/// Reactions by user and message.
+pub(super) enum Reactions {}
+
+impl Table for Reactions {
+    const NAME: &'static str = "reactions";
+    const TAG: u8 = 7;
+    type Key = (UserId, Seq);
+    type Row = Emojis;
+}
+
+/// Nodes of a Fenwick tree that counts deleted messages; see `unread`.
+pub(super) enum Deletions {}
+
+impl Table for Deletions {
+    const NAME: &'static str = "deletions";
+    const TAG: u8 = 8;
+    type Key = u64;
+    type Row = u64;
+}
+
+/// Whose notifications to withdraw when a message is deleted.
+pub(super) enum Notified {}
+
+impl Table for Notified {
+    const NAME: &'static str = "notified";
+    const TAG: u8 = 9;
+    type Key = Seq;
+    type Row = NotifiedUsers;
+}
+
+/// Members who are admins: the first one succeeds an owner who leaves.
+pub(super) enum Admins {}
+
+impl Table for Admins {
+    const NAME: &'static str = "admins";
+    const TAG: u8 = 10;
+    type Key = UserId;
+    type Row = ();
+}
+
+/// Changes of a large conversation.
+pub enum Changes {}
+
+impl Stream for Changes {
+    const NAME: &'static str = "changes";
+    const TAG: u8 = 11;
+    const ITEMS_MAX: u64 = CHANGES_MAX;
+    type Item = DeliverChange;
+}
+
+/// Typing notices and read receipts of a small conversation.
+pub enum Activities {}
+
+impl Stream for Activities {
+    const NAME: &'static str = "activities";
+    const TAG: u8 = 12;
+    /// Few: they are outdated within seconds.
+    const ITEMS_MAX: u64 = 16;
+    type Item = ChatActivity;
+}
+
+/// The content of messages that are taken down.
+pub(super) enum TakenDown {}
+
+impl Table for TakenDown {
+    const NAME: &'static str = "taken_down";
+    const TAG: u8 = 13;
+    type Key = Seq;
+    type Row = ChatMessage;
+}
+
+/// The inviter of each invited user. Older invitations have no row.
+pub(super) enum Inviters {}
+
+impl Table for Inviters {
+    const NAME: &'static str = "inviters";
+    const TAG: u8 = 14;
+    type Key = UserId;
+    type Row = UserId;
+}
+
+/// Pinned messages.
+pub(super) enum Pins {}
+
+impl Table for Pins {
+    const NAME: &'static str = "pins";
+    const TAG: u8 = 15;
+    type Key = Seq;
+    type Row = ();
+}
+
+/// One row if the conversation is in the directory of public channels.
+pub(super) enum Listing {}
+
+impl Table for Listing {
+    const NAME: &'static str = "listing";
+    const TAG: u8 = 16;
+    type Key = ();
+    type Row = ();
+}
+
+/// The users who last left a large conversation, or were removed from it.
+pub(super) enum Departures {}
+
+impl Stream for Departures {
+    const NAME: &'static str = "departures";
+    const TAG: u8 = 17;
+    const ITEMS_MAX: u64 = DEPARTURES_MAX as u64;
+    type Item = UserId;
+}
+
+/// One row if the conversation has been given details, or is a direct one. Older direct ones lack it.
+pub(super) enum Details {}
+
+impl Table for Details {
+    const NAME: &'static str = "details";
+    const TAG: u8 = 18;
+    type Key = ();
+    type Row = ConversationDetails;
+}
+
+/// Suspended users who have or had a role.
+pub(super) enum Suspensions {}
+
+impl Table for Suspensions {
+    const NAME: &'static str = "suspensions";
+    const TAG: u8 = 19;
+    type Key = UserId;
+    type Row = Suspension;
+}
+
+/// Messages that [`Deletions`] counts because their authors are suspended.
+pub(super) enum Uncounted {}
+
+impl Table for Uncounted {
+    const NAME: &'static str = "uncounted";
+    const TAG: u8 = 20;
+    type Key = Seq;
+    type Row = ();
+}
+
+/// Invited users and their inviters, while those are suspended.
+pub(super) enum HeldInvitations {}
+
+impl Table for HeldInvitations {
+    const NAME: &'static str = "held_invitations";
+    const TAG: u8 = 21;
+    type Key = UserId;
+    type Row = UserId;
+}
+
+/// How many users are in both [`Members`] and [`Suspensions`]. There is no row for zero.
+pub(super) enum SuspendedCount {}
+
+impl Table for SuspendedCount {
+    const NAME: &'static str = "suspended_count";
+    const TAG: u8 = 22;
+    type Key = ();
+    type Row = u32;
+}
+
+/// Users who have left a group or channel or were removed from it, with the last message that they could read.
+pub(super) enum FormerMembers {}
+
+impl Table for FormerMembers {
+    const NAME: &'static str = "former_members";
+    const TAG: u8 = 30;
+    type Key = UserId;
+    type Row = Seq;
+}
+
+// Details of a conversation: its topic, category, picture and custom fields, and the time of its creation.
+//
+// They are a row with a query of its own, because every message rewrites the head, and every list reads all summaries.
+
+/// Creates a group or a channel with custom fields.
+#[data]
+pub struct CreateWithCustom {
+    /// The conversation.
+    pub create: CreateConversation,
+    /// The application's own fields.
+    pub custom: Custom,
+}
+
+/// Changes a conversation, and returns it. What is not given stays as it is. For admins; both users of a direct
+/// conversation may change its `custom`.
+#[data(version = 2, release = 5, previous = UpdateConversationV1)]
+pub struct UpdateConversation {
+    /// Which one.
+    pub conversation: ConversationId,
+    /// What it is called, at most 100 characters.
+    #[serde(default, deserialize_with = "present", skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "String", length(min = 1, max = NAME_CHARS_MAX))]
+    pub name: Option<String>,
+    /// Whether only admins write.
+    #[serde(default, deserialize_with = "present", skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "bool")]
+    pub is_read_only: Option<bool>,
+    /// What it is about, at most 500 characters; `null` removes it.
+    #[serde(default, deserialize_with = "present", skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = TOPIC_CHARS_MAX))]
+    pub topic: Option<Option<String>>,
+    /// The heading under which lists group it with others, at most 100 characters; `null` removes it.
+    #[serde(default, deserialize_with = "present", skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = NAME_CHARS_MAX))]
+    pub category: Option<Option<String>>,
+    /// A picture of the caller that is ready; `null` removes it.
+    #[serde(default, deserialize_with = "present", skip_serializing_if = "Option::is_none")]
+    pub picture: Option<Option<FileId>>,
+    /// Replaces all of the application's own fields; `null` removes them.
+    #[serde(default, deserialize_with = "present", skip_serializing_if = "Option::is_none")]
+    pub custom: Option<Option<Custom>>,
+    /// The `ETag` that it has to have.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub if_match: Option<String>,
+}
+
+/// Asks for the details of a conversation. Users who see its name get them.
+#[data]
+pub struct ReadDetails {}
+
+/// The details of a conversation.
+#[data]
+#[derive(Default)]
+pub struct ConversationDetails {
+    /// When it was created.
+    pub created_at: Time,
+    /// What it is about.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub topic: Option<String>,
+    /// The heading under which lists group it with others.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub category: Option<String>,
+    /// Its picture.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub picture: Option<ConversationPicture>,
+    /// The application's own fields.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub custom: Option<Custom>,
+}
+
+/// The picture of a group or a channel. Users who see its name get it at `/media/OWNER/FILE/avatar`.
+#[data]
+#[derive(Copy)]
+pub struct ConversationPicture {
+    /// Who has uploaded it.
+    pub owner: UserId,
+    /// Which file of that user.
+    pub file: FileId,
+}
+
+impl ConversationPicture {
+    /// The number under which libraries record this use of a file. No message has it.
+    pub const SEQ: u64 = 0;
+}
+
+impl Operation for UpdateConversation {
+    type Reply = ConversationView;
+
+    fn problems() -> Vec<ProblemClass> {
+        [InviteToConversation::problems(), vec![PARTLY_DONE]].concat()
+    }
+
+    fn run(&self, cx: &mut Operating<'_>) -> Result<ConversationView, Stop> {
+        let conversation = self.conversation;
+        check_peer(conversation, cx)?;
+        if let Some(file) = self.picture.flatten() {
+            let library = LibraryId(UserId(cx.account()?));
+            if !cx
+                .ask(&library, &ReadFile { file })?
+                .is_ok_and(|it| it.is_shown() && it.picture.is_some())
+            {
+                return Err(ConversationError::Picture.into());
+            }
+        }
+        cx.call(&conversation, self)??;
+        ReadConversation { conversation }.run(cx).map_err(partly_done)
+    }
+}
+
+impl Handle<CreateWithCustom> for Conversation {
+    fn handle(&mut self, with: CreateWithCustom, cx: &mut Cx<'_>) -> Result<(), ConversationError> {
+        if self.version == 0 {
+            store_details(|it| it.custom = Some(with.custom), cx);
+            self.handle(with.create, cx)?;
+        }
+        Ok(())
+    }
+}
+
+impl Handle<UpdateConversation> for Conversation {
+    fn handle(
+        &mut self,
+        update: UpdateConversation,
+        cx: &mut Cx<'_>,
+    ) -> Result<(), ConversationError> {
+        let (actor, _) = self.calling_reader(cx)?;
+        let current = || {
+            let ConversationDetails { topic, category, picture, custom, .. } = details(cx);
+            vec![
+                field("name", &self.name),
+                field("is_read_only", &self.is_read_only),
+                field("topic", &topic),
+                field("category", &category),
+                field("picture", &picture),
+                field("custom", &custom),
+            ]
+        };
+        if is_outdated(update.if_match.as_deref(), current) {
+            return Err(ConversationError::Outdated);
+        }
+        let UpdateConversation { name, is_read_only, topic, category, picture, custom, .. } =
+            update;
+        let is_for_groups = topic.is_some() || category.is_some() || picture.is_some();
+        if is_for_groups {
+            self.require(ConversationAccess::Moderate, cx)?;
+        }
+        if topic.iter().flatten().any(|it| !fits(it, TOPIC_CHARS_MAX)) {
+            return Err(ConversationError::Topic);
+        }
+        if category.iter().flatten().any(|it| !fits(it, NAME_CHARS_MAX)) {
+            return Err(ConversationError::Category);
+        }
+
+        // The event of the edit needs the new fields. If the edit is refused, the transaction stores nothing.
+        if is_for_groups || custom.is_some() {
+            let own = |file| ConversationPicture { owner: actor, file };
+            let change = |it: &mut ConversationDetails| {
+                it.topic = topic.unwrap_or(it.topic.take());
+                it.category = category.unwrap_or(it.category.take());
+                it.picture = picture.map_or(it.picture, |file| file.map(own));
+                it.custom = custom.unwrap_or(it.custom.take());
+            };
+            store_details(change, cx);
+        }
+
+        if self.kind == ConversationKind::Direct && name.is_none() && is_read_only.is_none() {
+            self.notify_all(&ChatChange::Settings, None, cx);
+            self.publish_settings(actor, cx);
+        } else {
+            self.handle(EditConversation { name, is_read_only }, cx)?;
+        }
+        Ok(())
+    }
+}
+
+impl Answer<ReadDetails> for Conversation {
+    fn answer(&self, _: ReadDetails, cx: &Cx<'_>) -> Result<ConversationDetails, NoMemberError> {
+        if self.access(caller(cx)?, cx) < ConversationAccess::Preview {
+            return Err(NoMemberError::Unknown);
+        }
+        Ok(details(cx))
+    }
+}
+
+impl Conversation {
+    /// Publishes [`ConversationWritten`].
+    fn publish_settings(&self, actor: UserId, cx: &mut Cx<'_>) {
+        let Self { kind, is_read_only, .. } = *self;
+        let (conversation, name) = (cx.key(), self.name.clone());
+        let ConversationDetails { topic, category, picture, custom, .. } = details(cx);
+        cx.publish(&ConversationWritten {
+            conversation,
+            actor,
+            kind,
+            name,
+            is_read_only,
+            topic,
+            category,
+            picture,
+            custom,
+        });
+    }
+}
+
+/// Whether a text has a visible character, and is not too long.
+pub(super) fn fits(text: &str, chars_max: usize) -> bool {
+    !is_blank(text) && text.chars().count() <= chars_max
+}
+
+/// Changes the details, and fixes the time of creation.
+fn store_details(change: impl FnOnce(&mut ConversationDetails), cx: &mut Cx<'_>) {
+    let mut row = details(cx);
+    let before = row.picture;
+    change(&mut row);
+    cx.put::<Details>(&(), &row);
+
+    if before != row.picture {
+        let by = FileUse::Message { conversation: cx.key().0, seq: ConversationPicture::SEQ };
+        if let Some(old) = before {
+            detach_files(old.owner, vec![old.file], by, cx);
+        }
+        if let Some(new) = row.picture {
+            attach_files(new.owner, vec![new.file], by, cx);
+        }
+    }
+}
+
+/// The details of each conversation. A user may have left a moment ago.
+///
+/// # Errors
+///
+/// [`Stop`]
+pub fn read_details(
+    all: &[(ConversationId, Summary)],
+    cx: &mut Operating<'_>,
+) -> Result<Vec<ConversationDetails>, Stop> {
+    let found = cx.ask_many(all.iter().map(|it| (it.0, ReadDetails {})))?;
+    let details = all.iter().zip(found).map(|((id, summary), found)| {
+        found.unwrap_or_else(|_| unstored(*id, || summary.active_at))
+    });
+    Ok(details.collect())
+}
+
+fn details(cx: &Cx<'_>) -> ConversationDetails {
+    let earliest = || {
+        let joined = cx.scan_all::<Members>(2).into_iter().map(|(_, it)| it.since);
+        joined.chain(cx.get::<Messages>(&Seq(1)).map(|it| it.created_at)).fold(cx.now(), Ord::min)
+    };
+    cx.get::<Details>(&()).unwrap_or_else(|| unstored(cx.key(), earliest))
+}
+
+/// The details of a conversation without a row. Only the id of a direct one holds no time.
+fn unstored(id: ConversationId, of_direct: impl FnOnce() -> Time) -> ConversationDetails {
+    let created_at = if id.is_direct() { of_direct() } else { id.0.time() };
+    ConversationDetails { created_at, ..ConversationDetails::default() }
+}
+
+// Deletion of a group or channel. All access ends at once; its rows are then removed page by page.
+
+/// Most rows of a table that one command removes. Each user gets four messages.
+const PAGE: usize = 100;
+
+/// Pause between two pages, which leaves the shard to other conversations.
+const DELETION_PAUSE: Duration = Duration::from_millis(20);
+
+/// Deletes a group or a channel with all its messages, for all members. For the owner.
+#[data]
+pub struct DeleteConversation {
+    /// Which one.
+    pub conversation: ConversationId,
+}
+
+/// Removes the next rows of a deleted conversation.
+#[data]
+pub struct PurgeConversation {}
+
+impl Operation for DeleteConversation {
+    type Reply = ();
+
+    fn problems() -> Vec<ProblemClass> {
+        ConversationError::PROBLEMS.to_vec()
+    }
+
+    fn run(&self, cx: &mut Operating<'_>) -> Result<(), Stop> {
+        Ok(cx.call(&self.conversation, self)??)
+    }
+}
+
+impl Handle<DeleteConversation> for Conversation {
+    fn handle(&mut self, _: DeleteConversation, cx: &mut Cx<'_>) -> Result<(), ConversationError> {
+        self.require(ConversationAccess::Own, cx)?;
+
+        self.name = None;
+        store_details(|it| it.picture = None, cx);
+        cx.remove::<Details>(&());
+
+        delist(cx);
+        cx.publish(&ConversationDeleted { conversation: cx.key() });
+        cx.wake_at(cx.now(), &PurgeConversation {});
+        Ok(())
+    }
+}
+
+impl Handle<PurgeConversation> for Conversation {
+    fn handle(&mut self, purge: PurgeConversation, cx: &mut Cx<'_>) -> Result<(), Never> {
+        if self.exists() {
+            return Ok(());
+        }
+        // Messages go last: other handlers expect those that the other tables name.
+        if self.remove_users(cx) > 0
+            || remove_references(cx) > 0
+            || remove_messages::<TakenDown>(cx) > 0
+            || remove_messages::<Messages>(cx) > 0
+        {
+            cx.wake_at(cx.now() + DELETION_PAUSE, &purge);
+        }
+        Ok(())
+    }
+}
+
+impl Conversation {
+    fn remove_users(&mut self, cx: &mut Cx<'_>) -> usize {
+        let members = cx.scan_all::<Members>(PAGE).into_iter().map(|it| it.0);
+        let invited = cx.scan_all::<Invitations>(PAGE).into_iter().map(|it| it.0);
+        let users: Vec<_> = members.chain(invited).take(PAGE).collect();
+        for user in &users {
+            self.set_role(*user, None, cx);
+        }
+        users.len()
+    }
+}
+
+fn remove_references(cx: &mut Cx<'_>) -> usize {
+    take::<Bans>(cx).len()
+        + take::<ClientIds>(cx).len()
+        + take::<Deletions>(cx).len()
+        + take::<FormerMembers>(cx).len()
+        + take::<HeldInvitations>(cx).len()
+        + take::<Notified>(cx).len()
+        + take::<Pins>(cx).len()
+        + take::<Reactions>(cx).len()
+        + take::<Suspensions>(cx).len()
+        + take::<Threads>(cx).len()
+        + take::<Uncounted>(cx).len()
+        + cx.forget::<Activities>(PAGE)
+        + cx.forget::<Changes>(PAGE)
+        + cx.forget::<Departures>(PAGE)
+}
+
+fn remove_messages<T: Table<Key = Seq, Row = ChatMessage>>(cx: &mut Cx<'_>) -> usize {
+    let rows = take::<T>(cx);
+    for (seq, message) in rows.iter().filter(|(_, it)| it.author.is_some()) {
+        file_uses::deleted(message, cx);
+        cx.publish(&MessageDeleted { conversation: cx.key(), seq: *seq });
+    }
+    rows.len()
+}
+
+/// Removes the first page of a table, and returns it.
+fn take<T: Table>(cx: &mut Cx<'_>) -> Vec<(T::Key, T::Row)> {
+    let rows = cx.scan_all::<T>(PAGE);
+    for (key, _) in &rows {
+        cx.remove::<T>(key);
+    }
+    rows
+}
+
+// Fan-out of the changes of a conversation: into the inbox of each member, or once into its own stream if it is large.
+
+/// Longest message that travels with its change, in bytes: one for each member fits into a record.
+const CARRIED_BYTES_MAX: usize = 1_024;
+
+impl Conversation {
+    /// Notifies all members of a change.
+    pub(super) fn notify_all(
+        &self,
+        change: &ChatChange,
+        new: Option<&ChatMessage>,
+        cx: &mut Cx<'_>,
+    ) {
+        let message = new.filter(|it| it.encoded(cx.release()).len() <= CARRIED_BYTES_MAX).cloned();
+        let (conversation, change) = (cx.key(), change.clone());
+        let mut told = DeliverChange { conversation, change, reader: None, counts: None, message };
+        if self.is_large {
+            cx.append_enriched::<Changes>(&told.stored(), &told);
+        }
+        for (user, member) in self.members_if_small(cx) {
+            (told.reader, told.counts) = (Some(user), Some(self.counts(&member, cx)));
+            cx.send(&ChatInboxId(user), &told);
+        }
+    }
+
+    /// Notifies the devices of one user of a change.
+    pub(super) fn notify(&self, user: UserId, change: ChatChange, cx: &mut Cx<'_>) {
+        let counts = cx.get::<Members>(&user).map(|it| self.counts(&it, cx));
+        let (conversation, reader) = (cx.key(), Some(user));
+        let told = DeliverChange { conversation, change, reader, counts, message: None };
+        cx.send(&ChatInboxId(user), &told);
+    }
+
+    /// Sends some members of a large conversation their counts. In a small one they come with each change.
+    pub(super) fn report_counts(&self, users: impl IntoIterator<Item = UserId>, cx: &mut Cx<'_>) {
+        for user in users {
+            if self.is_large && cx.get::<Members>(&user).is_some() {
+                self.notify(user, ChatChange::Counts, cx);
+            }
+        }
+    }
+
+    /// All members of a small conversation, none of a large one.
+    pub(super) fn members_if_small(&self, cx: &Cx<'_>) -> Vec<(UserId, Member)> {
+        if self.is_large || self.members == 0 {
+            return Vec::new();
+        }
+        cx.scan_all::<Members>(self.members as usize)
+    }
+}
+
+impl DeliverChange {
+    /// The form in which a stream stores it.
+    pub(super) fn stored(&self) -> Self {
+        Self { message: None, change: self.change.clone(), ..*self }
+    }
+}
+
+// Removal of a deleted account from a conversation, with its messages and reactions.
+
+/// Pause between two removals: each is told to all members.
+const REMOVAL_PAUSE: Duration = Duration::from_millis(20);
+
+impl Handle<EraseUser> for Conversation {
+    fn handle(&mut self, erase: EraseUser, cx: &mut Cx<'_>) -> Result<(), Never> {
+        let user = erase.user;
+        if self.pair.contains(&user) {
+            store_details(|it| it.custom = None, cx);
+        }
+        if cx.get::<Details>(&()).and_then(|it| it.picture).is_some_and(|it| it.owner == user) {
+            store_details(|it| it.picture = None, cx);
+        }
+        self.pair.retain(|it| *it != user);
+        self.remove(user, cx);
+        cx.remove::<Bans>(&user);
+        if cx.get::<FormerMembers>(&user).is_some() {
+            cx.remove::<FormerMembers>(&user);
+        }
+        forget_suspension(user, cx);
+
+        let written = cx.scan::<ClientIds>(&(user, String::new()), 1).pop();
+        let reacted = cx.scan::<Reactions>(&(user, Seq(0)), 1).pop();
+        let message = |seq, cx: &Cx<'_>| with_content(seq, cx).expect("messages keep their place");
+        if let Some((name, seq)) = written.filter(|(key, _)| key.0 == user) {
+            cx.remove::<ClientIds>(&name);
+            self.delete(&message(seq, cx), cx);
+        } else if let Some(((_, seq), mut emojis)) = reacted.filter(|(key, _)| key.0 == user) {
+            let emoji = emojis.0.pop().expect("a row goes with its last reaction");
+            self.remove_reaction(user, message(seq, cx), emoji, cx);
+        } else {
+            return Ok(());
+        }
+        cx.wake_at(cx.now() + REMOVAL_PAUSE, &erase);
+        Ok(())
+    }
+}
+
+// Review of a group's or channel's name, topic, category and picture by the moderators of the site.
+//
+// These handlers check no membership: no route of chat leads here.
+
+/// The name after a reset. It reads the same in every language.
+const RESET_NAME: &str = "…";
+
+/// Most pages of members in which the owner is sought. Bounds the work of a query in a large channel.
+const PAGES_MAX: usize = 10;
+
+/// Asks for a group or channel as a moderator sees it. A direct conversation is unknown.
+#[data]
+pub struct InspectConversation {}
+
+/// A group or channel as a moderator sees it.
+#[data]
+pub struct InspectedConversation {
+    /// Its owner, or [`UserId::MIN`] if none was found.
+    pub owner: UserId,
+    /// Its name, and its topic and category if it has them.
+    pub texts: Vec<String>,
+    /// Its picture.
+    pub picture: Option<ConversationPicture>,
+    /// The application's own fields.
+    pub custom: Option<Custom>,
+    /// Whether it is as [`ResetConversation`] leaves it.
+    pub is_reset: bool,
+}
+
+/// Replaces the name with a placeholder, removes topic, category, picture and custom fields, and delists a channel.
+#[data]
+pub struct ResetConversation {}
+
+impl Answer<InspectConversation> for Conversation {
+    fn answer(
+        &self,
+        _: InspectConversation,
+        cx: &Cx<'_>,
+    ) -> Result<InspectedConversation, NoMemberError> {
+        let name = self.name.clone().ok_or(NoMemberError::Unknown)?;
+        let details = cx.get::<Details>(&()).unwrap_or_default();
+        let texts: Vec<_> =
+            [name].into_iter().chain(details.topic).chain(details.category).collect();
+        let (picture, custom) = (details.picture, details.custom);
+        let is_reset = texts == [RESET_NAME] && picture.is_none() && custom.is_none();
+        Ok(InspectedConversation { owner: owner(cx), texts, picture, custom, is_reset })
+    }
+}
+
+impl Handle<ResetConversation> for Conversation {
+    fn handle(&mut self, _: ResetConversation, cx: &mut Cx<'_>) -> Result<(), NoMemberError> {
+        RESET_NAME.clone_into(self.name.as_mut().ok_or(NoMemberError::Unknown)?);
+        store_details(
+            |it| (it.topic, it.category, it.picture, it.custom) = (None, None, None, None),
+            cx,
+        );
+
+        delist(cx);
+        self.reword_invitations(UserId::MIN, cx);
+        self.notify_all(&ChatChange::Settings, None, cx);
+        self.publish_settings(owner(cx), cx);
+        Ok(())
+    }
+}
+
+fn owner(cx: &Cx<'_>) -> UserId {
+    let mut from = UserId::MIN;
+    for _ in 0..PAGES_MAX {
+        let members = cx.scan::<Members>(&from, SCAN_ROWS_MAX);
+        if let Some((user, _)) = members.iter().find(|(_, it)| it.role == ChatRole::Owner) {
+            return *user;
+        }
+        let Some((last, _)) = members.last() else { break };
+        from = last.next();
+    }
+    UserId::MIN
 }

@@ -12,10 +12,9 @@ use crate::chat::api::{
     ChannelDirectories, ChannelDirectoryId, ConversationId, ConversationKind, ListingError,
     NoMemberError, Summarize,
 };
-use crate::chat::conversation::{Conversation, Cx};
+use crate::chat::conversation::{Conversation, Cx, Listing};
 use crate::chat::read::{ConversationView, show};
 use crate::chat::suspension::cancel_relisting;
-use crate::chat::tables::Listing;
 
 /// Puts a channel into the public list, or takes it out. For admins. A repeat changes nothing.
 #[data]

@@ -1,23 +1,36 @@
-//! Members of a conversation: invitations, roles and bans.
+//! Membership of a conversation: roles, bans, invitations and message requests, and the operations that change it.
 
-use base::accounts::api::UserId;
+use std::collections::BTreeSet;
+
+use base::accounts::api::{Profile, ProfileError, ReadStanding, UserId};
+use base::custom::Custom;
+use base::outcome::{PARTLY_DONE, partly_done};
 use base::page::page;
-use entity::{Answer, Handle, Id, Never, Time};
+use entity::{
+    Answer, Handle, Id, Never, Operating, Operation, Problem, ProblemClass, Refusal, Stop, Table,
+    Time, data,
+};
+use social::blocks::api::{BlockedError, BlockerId, FindHidden};
+use social::follows::api::{FindRelation, FollowerId};
 
 use crate::chat::access::{ConversationAccess, caller};
 use crate::chat::api::{
-    Ban, CHANNEL_MEMBERS_MAX, ChatChange, ChatInboxId, ChatRole, ConversationError,
-    ConversationKind, Evict, GROUP_MEMBERS_MAX, Invite, Join, LargeAboveMembers, LiftBan, NoteRole,
-    PageRoster, RemoveFromConversation, RoleChange, Roster, RosterEntry, RosterPage, Seq,
-    SetChatRole, UserInvited,
+    Append, AppendWithCustom, Ban, CHANNEL_MEMBERS_MAX, ChatChange, ChatInboxId, ChatMessage,
+    ChatRole, CheckRoom, ConversationError, ConversationId, ConversationKind, CreateWithCustom,
+    Evict, FindMessage, GROUP_MEMBERS_MAX, INVITED_MAX, InboxFullError, Invite, Join,
+    LargeAboveMembers, LiftBan, MessageError, NAME_CHARS_MAX, NoMemberError, NoteFollowedSender,
+    NoteRole, NoteSender, PageRoster, RemoveFromConversation, RoleChange, Roster, RosterEntry,
+    RosterPage, SentMessage, Seq, SetChatRole, StartDirect, UserInvited,
 };
-use crate::chat::conversation::{Conversation, Cx};
+use crate::chat::conversation::{
+    Admins, Bans, ClientIds, Conversation, Cx, Departures, FormerMembers, Invitations, Inviters,
+    Member, Members,
+};
 use crate::chat::directory::delist;
-use crate::chat::notices::follow_role;
+use crate::chat::read::{ConversationView, ReadConversation, show_own};
+use crate::chat::reminders::follow_role;
 use crate::chat::suspension::{active_heir, count_if_suspended, is_suspended};
-use crate::chat::tables::{
-    Admins, Bans, Departures, FormerMembers, Invitations, Inviters, Member, Members,
-};
+use crate::chat::view::{MessageView, Users};
 
 impl Handle<Invite> for Conversation {
     fn handle(
@@ -268,4 +281,496 @@ pub(super) fn role_of(user: UserId, cx: &Cx<'_>) -> Option<ChatRole> {
     member
         .or_else(|| cx.get::<Invitations>(&user).map(|_| ChatRole::Invited))
         .or_else(|| cx.get::<Bans>(&user).map(|_| ChatRole::Banned))
+}
+
+// Pending members of a conversation: invited users, and the receiver of a message request.
+//
+// The receiver of a request is a row of `Members` with the role `Invited`: they read like a member, but the sender learns
+// nothing of that. Their inbox limits how many invitations and requests wait; see `waiting`.
+
+/// Most invitations that one command looks at.
+const SCANNED_MAX: usize = 500;
+
+/// Most invitations that one command revokes: all members are sent each change.
+const REVOKED_MAX: usize = 4;
+
+/// Says that pending users follow the caller: a request needs no acceptance, and strangers do not displace an invitation.
+#[data]
+pub struct AdmitFollowers {
+    /// Who, at most 100.
+    pub users: Vec<UserId>,
+}
+
+/// An invitation or a message, and [`AdmitFollowers`], in one transaction. Yields the message, if it is one.
+#[data(release = 5)]
+pub struct ReachFollowers {
+    /// The invitation or message.
+    pub outreach: Outreach,
+    /// The followers of the caller among those whom it reaches.
+    pub admit: AdmitFollowers,
+}
+
+/// A command that may make users pending.
+#[data]
+pub enum Outreach {
+    /// A new conversation.
+    Create(CreateConversation),
+    /// A new conversation with custom fields.
+    CreateWithCustom(CreateWithCustom),
+    /// An invitation.
+    Invite(Invite),
+    /// A message.
+    Append(Append),
+    /// A message with custom fields.
+    AppendWithCustom(AppendWithCustom),
+}
+
+/// The refusal of an [`Outreach`].
+#[data]
+pub enum OutreachError {
+    /// Of a new conversation or an invitation.
+    Conversation(ConversationError),
+    /// Of a message.
+    Message(MessageError),
+}
+
+impl Refusal for OutreachError {
+    const PROBLEMS: &'static [ProblemClass] = &{
+        const FIRST: &[ProblemClass] = ConversationError::PROBLEMS;
+        let mut all = [FIRST[0]; FIRST.len() + MessageError::PROBLEMS.len()];
+        let (first, second) = all.split_at_mut(FIRST.len());
+        first.copy_from_slice(FIRST);
+        second.copy_from_slice(MessageError::PROBLEMS);
+        all
+    };
+
+    fn problem(&self) -> Problem {
+        match self {
+            Self::Conversation(it) => it.problem(),
+            Self::Message(it) => it.problem(),
+        }
+    }
+}
+
+/// Ends the invitation or the request of a user. Changes nothing if the user has accepted it meanwhile.
+#[data]
+pub struct EndPending {
+    /// Whose.
+    pub user: UserId,
+}
+
+/// Revokes the invitations that a removed member has made, page by page.
+#[data]
+pub struct RevokeInvitations {
+    /// The removed member.
+    pub inviter: UserId,
+    /// The first invited user to look at.
+    pub from: UserId,
+}
+
+impl Handle<AdmitFollowers> for Conversation {
+    fn handle(&mut self, admit: AdmitFollowers, cx: &mut Cx<'_>) -> Result<(), NoMemberError> {
+        let (sender, _) = self.calling_reader(cx)?;
+        for user in admit.users {
+            if self.kind == ConversationKind::Direct {
+                self.accept(user, cx);
+            } else if cx.get::<Inviters>(&user) == Some(sender) {
+                cx.send(&ChatInboxId(user), &NoteFollowedSender { conversation: cx.key() });
+            }
+        }
+        Ok(())
+    }
+}
+
+impl Handle<ReachFollowers> for Conversation {
+    fn handle(
+        &mut self,
+        ReachFollowers { outreach, admit }: ReachFollowers,
+        cx: &mut Cx<'_>,
+    ) -> Result<Option<ChatMessage>, OutreachError> {
+        let invited = |it: Result<(), _>| it.map(|()| None).map_err(OutreachError::Conversation);
+        let written = |it: Result<_, _>| it.map(Some).map_err(OutreachError::Message);
+        let sent = match outreach {
+            Outreach::Create(it) => invited(self.handle(it, cx)),
+            Outreach::CreateWithCustom(it) => invited(self.handle(it, cx)),
+            Outreach::Invite(it) => invited(self.handle(it, cx)),
+            Outreach::Append(it) => written(self.handle(it, cx)),
+            Outreach::AppendWithCustom(it) => written(self.handle(it, cx)),
+        }?;
+        // A caller who is no member stays a stranger.
+        let (Ok(()) | Err(NoMemberError::Unknown)) = self.handle(admit, cx);
+        let find = |it: SentMessage| self.answer(FindMessage { seq: it.seq }, cx);
+        sent.map(find).transpose().map_err(OutreachError::Message)
+    }
+}
+
+impl Handle<EndPending> for Conversation {
+    fn handle(&mut self, EndPending { user }: EndPending, cx: &mut Cx<'_>) -> Result<(), Never> {
+        self.end_pending(user, cx);
+        Ok(())
+    }
+}
+
+impl Handle<RevokeInvitations> for Conversation {
+    fn handle(&mut self, revoke: RevokeInvitations, cx: &mut Cx<'_>) -> Result<(), Never> {
+        self.revoke_invitations(revoke.inviter, revoke.from, cx);
+        Ok(())
+    }
+}
+
+impl Conversation {
+    /// Makes a user pending: invited to a group or channel, or the receiver of a request.
+    pub(super) fn add_pending(&mut self, user: UserId, sender: UserId, cx: &mut Cx<'_>) {
+        self.set_role(user, Some(ChatRole::Invited), cx);
+        if self.kind != ConversationKind::Direct {
+            cx.put::<Inviters>(&user, &sender);
+        }
+        cx.send(&ChatInboxId(user), &NoteSender { conversation: cx.key(), sender });
+    }
+
+    /// Brings both users of a direct conversation in for a message. It is a request to a user who has never written here.
+    pub(super) fn address_pair(&mut self, author: UserId, cx: &mut Cx<'_>) {
+        for user in self.pair.clone() {
+            if user == author {
+                self.accept(user, cx);
+            } else if role_of(user, cx).is_none() {
+                let written = cx.scan::<ClientIds>(&(user, String::new()), 1).pop();
+                if written.is_some_and(|(key, _)| key.0 == user) {
+                    self.set_role(user, Some(ChatRole::Member), cx);
+                } else {
+                    self.add_pending(user, author, cx);
+                }
+            }
+        }
+    }
+
+    pub(super) fn end_pending(&mut self, user: UserId, cx: &mut Cx<'_>) {
+        if role_of(user, cx) == Some(ChatRole::Invited) {
+            self.set_role(user, None, cx);
+        }
+    }
+
+    /// Accepts the request that waits for a user, if there is one.
+    pub(super) fn accept(&mut self, user: UserId, cx: &mut Cx<'_>) {
+        if self.kind == ConversationKind::Direct && role_of(user, cx) == Some(ChatRole::Invited) {
+            self.set_role(user, Some(ChatRole::Member), cx);
+        }
+    }
+
+    pub(super) fn revoke_invitations(&mut self, inviter: UserId, from: UserId, cx: &mut Cx<'_>) {
+        let (users, next) = made_by::<Inviters>(inviter, from, cx);
+        for user in users {
+            self.remove(user, cx);
+        }
+        if let Some(from) = next {
+            cx.wake_at(cx.now(), &RevokeInvitations { inviter, from });
+        }
+    }
+}
+
+/// The next few users whom a member has invited, and where to go on.
+pub(super) fn made_by<T: Table<Key = UserId, Row = UserId>>(
+    inviter: UserId,
+    from: UserId,
+    cx: &Cx<'_>,
+) -> (Vec<UserId>, Option<UserId>) {
+    let rows = cx.scan::<T>(&from, SCANNED_MAX);
+    let mut made = rows.iter().filter(|it| it.1 == inviter).map(|it| it.0);
+    let users = made.by_ref().take(REVOKED_MAX).collect();
+    (users, made.next().or(rows.get(SCANNED_MAX - 1).map(|it| it.0.next())))
+}
+
+/// Those of some users who follow the caller.
+fn followers_among(users: &[UserId], cx: &mut Operating<'_>) -> Result<Vec<UserId>, Stop> {
+    let user = UserId(cx.account()?);
+    let relations = cx.ask_many(users.iter().map(|it| (FollowerId(*it), FindRelation { user })))?;
+    let related = users.iter().zip(relations);
+    Ok(related.filter_map(|(user, Ok(it))| it.is_following.then_some(*user)).collect())
+}
+
+impl Outreach {
+    /// Sends it to a conversation, and admits those of the users whom it reaches that follow the caller. Yields the message,
+    /// if it is one.
+    pub(super) fn send(
+        self,
+        conversation: ConversationId,
+        reached: &[UserId],
+        cx: &mut Operating<'_>,
+    ) -> Result<Option<MessageView>, Stop> {
+        let admit = AdmitFollowers { users: followers_among(reached, cx)? };
+        let has_followers = !admit.users.is_empty();
+        let is_message = matches!(self, Self::Append(_) | Self::AppendWithCustom(_));
+        let authors = is_message.then_some(UserId(cx.account()?)).into_iter().collect();
+        let both = |cx: &mut Operating<'_>| {
+            cx.require::<ReachFollowers>()?;
+            let author = Users::find(&authors, cx)?;
+            let reach = ReachFollowers { outreach: self.clone(), admit: admit.clone() };
+            Ok(cx.call(&conversation, &reach)??.map(|it| author.show(it, |_| false)))
+        };
+        if (has_followers || is_message)
+            && let Some(sent) = cx.if_supported(both)?
+        {
+            return Ok(sent);
+        }
+        let sent = match &self {
+            Self::Create(it) => cx.call(&conversation, it)?.map(|()| None)?,
+            Self::CreateWithCustom(it) => cx.call(&conversation, it)?.map(|()| None)?,
+            Self::Invite(it) => cx.call(&conversation, it)?.map(|()| None)?,
+            Self::Append(it) => Some(cx.call(&conversation, it)??),
+            Self::AppendWithCustom(it) => Some(cx.call(&conversation, it)??),
+        };
+        if has_followers {
+            // A caller who has left meanwhile stays a stranger; the invitation or message stands.
+            let (Ok(()) | Err(NoMemberError::Unknown)) = cx.call(&conversation, &admit)?;
+        }
+        sent.map(|it| show_own(conversation, it.seq, cx).map_err(partly_done)).transpose()
+    }
+}
+
+// Invitations across a block: who may have made an invitation, and the check when it is listed, read or accepted.
+//
+// Older data lacks inviters and blocks. Such invitations count as made by each member of that time.
+
+/// Asks who may have invited the caller. Refused if the caller has no invitation.
+#[data]
+pub struct FindInviters {}
+
+/// Users who may have made an invitation.
+#[data]
+pub struct PossibleInviters {
+    /// At most [`GROUP_MEMBERS_MAX`].
+    pub users: Vec<UserId>,
+}
+
+/// Ends the invitation of a user if another one may have made it.
+#[data]
+pub struct EndInvitationFrom {
+    /// Who is invited.
+    pub user: UserId,
+    /// The other side of a block.
+    pub inviter: UserId,
+}
+
+impl Answer<FindInviters> for Conversation {
+    fn answer(&self, _: FindInviters, cx: &Cx<'_>) -> Result<PossibleInviters, NoMemberError> {
+        let users = possible_inviters(caller(cx)?, cx).ok_or(NoMemberError::Unknown)?;
+        Ok(PossibleInviters { users })
+    }
+}
+
+impl Handle<EndInvitationFrom> for Conversation {
+    fn handle(&mut self, end: EndInvitationFrom, cx: &mut Cx<'_>) -> Result<(), Never> {
+        if possible_inviters(end.user, cx).is_some_and(|it| it.contains(&end.inviter)) {
+            self.end_pending(end.user, cx);
+        }
+        Ok(())
+    }
+}
+
+/// Those of some conversations in which the caller's invitation is from the other side of a block.
+pub(super) fn invited_across_block(
+    conversations: &[ConversationId],
+    cx: &mut Operating<'_>,
+) -> Result<BTreeSet<ConversationId>, Stop> {
+    if conversations.is_empty() {
+        return Ok(BTreeSet::new());
+    }
+    let caller = BlockerId(UserId(cx.account()?));
+    let answers = cx.ask_reachable(conversations.iter().map(|it| (*it, FindInviters {})))?;
+    let answered = conversations.iter().zip(answers);
+    let (invitations, questions): (Vec<_>, Vec<_>) = answered
+        .filter_map(|(id, it)| Some((*id, (caller, FindHidden { users: it?.ok()?.users }))))
+        .unzip();
+    let answered = invitations.into_iter().zip(cx.ask_many(questions)?);
+    let across = answered.filter_map(|(id, Ok(hidden))| {
+        hidden.users.iter().any(|it| it.is_blocked || it.is_blocking).then_some(id)
+    });
+    Ok(across.collect())
+}
+
+/// None if the user is not invited. Of a channel, which needs no invitation, it looks at as many members as a group has.
+fn possible_inviters(user: UserId, cx: &Cx<'_>) -> Option<Vec<UserId>> {
+    let invited_at = cx.get::<Invitations>(&user)?;
+    if let Some(inviter) = cx.get::<Inviters>(&user) {
+        return Some(vec![inviter]);
+    }
+    let members = cx.scan_all::<Members>(GROUP_MEMBERS_MAX as usize).into_iter();
+    Some(members.filter(|(_, it)| it.since <= invited_at).map(|it| it.0).collect())
+}
+
+// Operations that start conversations, and bring users in or keep them out.
+
+/// Creates a group or a channel. The caller is its owner.
+#[data]
+pub struct NewConversation {
+    /// `group` or `channel`; a group when not given.
+    #[serde(default)]
+    pub kind: ConversationKind,
+    /// What it is called, at most 100 characters.
+    #[schemars(length(min = 1, max = NAME_CHARS_MAX))]
+    pub name: String,
+    /// Whether only admins write.
+    #[serde(default)]
+    pub is_read_only: bool,
+    /// Users to invite, at most 100.
+    #[serde(default)]
+    #[schemars(length(max = INVITED_MAX))]
+    pub invited: Vec<UserId>,
+    /// The application's own fields.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub custom: Option<Custom>,
+}
+
+/// Creates a group or a channel without custom fields.
+#[data]
+pub struct CreateConversation {
+    /// `group` or `channel`; a group when not given.
+    #[serde(default)]
+    pub kind: ConversationKind,
+    /// What it is called, at most 100 characters.
+    #[schemars(length(min = 1, max = NAME_CHARS_MAX))]
+    pub name: String,
+    /// Whether only admins write.
+    #[serde(default)]
+    pub is_read_only: bool,
+    /// Users to invite, at most 100.
+    #[serde(default)]
+    #[schemars(length(max = INVITED_MAX))]
+    pub invited: Vec<UserId>,
+}
+
+/// Opens the one conversation of the caller and another user, who sees it with the first message: as a request,
+/// unless they follow the caller. A repeat changes nothing.
+#[data]
+pub struct OpenDirectConversation {
+    /// The other user.
+    pub user: UserId,
+}
+
+/// Invites a user to a group or a channel. A repeat changes nothing.
+#[data]
+pub struct InviteToConversation {
+    /// To which.
+    pub conversation: ConversationId,
+    /// Whom.
+    pub user: UserId,
+}
+
+/// Accepts an invitation or a message request, or joins a channel. Earlier messages of a group or channel can be read, and
+/// count as read. A repeat changes nothing.
+#[data]
+pub struct JoinConversation {
+    /// Which one.
+    pub conversation: ConversationId,
+}
+
+/// Removes a user with a lower role, who cannot come back until the ban is lifted. For admins. A repeat changes nothing.
+#[data]
+pub struct BanFromConversation {
+    /// From which.
+    pub conversation: ConversationId,
+    /// Whom.
+    pub user: UserId,
+}
+
+impl Operation for NewConversation {
+    type Reply = ConversationView;
+
+    fn problems() -> Vec<ProblemClass> {
+        [&InviteToConversation::problems(), InboxFullError::PROBLEMS, &[PARTLY_DONE]].concat()
+    }
+
+    fn run(&self, cx: &mut Operating<'_>) -> Result<ConversationView, Stop> {
+        let Self { kind, name, is_read_only, invited, custom } = self.clone();
+        let create = CreateConversation { kind, name, is_read_only, invited };
+        create.check()?;
+        let conversation = ConversationId(cx.request()?);
+        check_reachable(&self.invited, cx)?;
+        check_room(conversation, cx)?;
+        let outreach = match custom {
+            Some(custom) => Outreach::CreateWithCustom(CreateWithCustom { create, custom }),
+            None => Outreach::Create(create),
+        };
+        outreach.send(conversation, &self.invited, cx)?;
+        ReadConversation { conversation }.run(cx).map_err(partly_done)
+    }
+}
+
+impl Operation for OpenDirectConversation {
+    type Reply = ConversationView;
+
+    fn problems() -> Vec<ProblemClass> {
+        NewConversation::problems()
+    }
+
+    fn run(&self, cx: &mut Operating<'_>) -> Result<ConversationView, Stop> {
+        let conversation = ConversationId::direct(UserId(cx.account()?), self.user);
+        check_reachable(&[self.user], cx)?;
+        check_room(conversation, cx)?;
+        cx.call(&conversation, &StartDirect { user: self.user })??;
+        ReadConversation { conversation }.run(cx).map_err(partly_done)
+    }
+}
+
+impl Operation for InviteToConversation {
+    type Reply = ();
+
+    fn problems() -> Vec<ProblemClass> {
+        [ConversationError::PROBLEMS, ProfileError::PROBLEMS, BlockedError::PROBLEMS].concat()
+    }
+
+    fn run(&self, cx: &mut Operating<'_>) -> Result<(), Stop> {
+        check_reachable(&[self.user], cx)?;
+        Outreach::Invite(Invite { user: self.user })
+            .send(self.conversation, &[self.user], cx)
+            .map(drop)
+    }
+}
+
+impl Operation for JoinConversation {
+    type Reply = ();
+
+    fn problems() -> Vec<ProblemClass> {
+        [ConversationError::PROBLEMS, InboxFullError::PROBLEMS].concat()
+    }
+
+    fn run(&self, cx: &mut Operating<'_>) -> Result<(), Stop> {
+        check_room(self.conversation, cx)?;
+        for conversation in invited_across_block(&[self.conversation], cx)? {
+            let user = UserId(cx.account()?);
+            cx.call(&conversation, &EndPending { user })??;
+        }
+        Ok(cx.call(&self.conversation, &Join {})??)
+    }
+}
+
+impl Operation for BanFromConversation {
+    type Reply = ();
+
+    fn problems() -> Vec<ProblemClass> {
+        [ConversationError::PROBLEMS, ProfileError::PROBLEMS].concat()
+    }
+
+    fn run(&self, cx: &mut Operating<'_>) -> Result<(), Stop> {
+        // A suspended account has no profile, and can be banned before it returns.
+        cx.ask(&self.user, &ReadStanding {})??;
+        Ok(cx.call(&self.conversation, &Ban { user: self.user })??)
+    }
+}
+
+/// Checks that users exist, and that no block stands between them and the caller.
+fn check_reachable(users: &[UserId], cx: &mut Operating<'_>) -> Result<(), Stop> {
+    for profile in cx.ask_many(users.iter().map(|it| (*it, Profile {})))? {
+        profile?;
+    }
+    let caller = BlockerId(UserId(cx.account()?));
+    let hidden = cx.ask(&caller, &FindHidden { users: users.to_vec() })??.users;
+    if hidden.iter().any(|it| it.is_blocked || it.is_blocking) {
+        return Err(BlockedError::Blocked.into());
+    }
+    Ok(())
+}
+
+fn check_room(conversation: ConversationId, cx: &mut Operating<'_>) -> Result<(), Stop> {
+    Ok(cx.ask(&ChatInboxId(UserId(cx.account()?)), &CheckRoom { conversation })??)
 }

@@ -1,28 +1,35 @@
-//! Messages of a conversation: send, edit, delete, react.
+//! Messages of a conversation: send, edit, delete, react, page, pin and take down.
 
 use base::accounts::api::UserId;
 use base::custom::Custom;
+use base::page::{PageLimit, page};
 use base::text::is_blank;
 use base::version::{field, is_outdated};
+use entity::limits::ANSWER_BYTES_MAX;
 use entity::route::present;
-use entity::{Handle, data};
+use entity::{
+    Answer, Data, Handle, Operating, Operation, ProblemClass, Refusal, Stop, Table, data,
+};
 use social::posts::api::Mention;
 
 use crate::chat::access::{ConversationAccess, caller};
 use crate::chat::api::{
     AddReaction, Append, BODY_CHARS_MAX, CLIENT_ID_CHARS_MAX, ChatChange, ChatInboxId, ChatMessage,
-    DeleteMessage, EmojiCount, MessageDeleted, MessageError, MessageWritten, NEW_REACTIONS_MAX,
-    NoteWritten, REACTIONS_MAX, ReactionChange, RemoveChatReaction, Rewrite, SentMessage, Seq,
+    ConversationId, ConversationKind, DeleteMessage, EmojiCount, MessageDeleted, MessageError,
+    MessageWritten, NEW_REACTIONS_MAX, NoMemberError, NoteWritten, PINS_MAX, PinMessageError,
+    REACTIONS_MAX, ReactionChange, RemoveChatReaction, Rewrite, SentMessage, Seq,
 };
-use crate::chat::conversation::{Conversation, Cx};
+use crate::chat::conversation::{
+    ClientIds, Conversation, Cx, Emojis, Messages, Pins, Reactions, TakenDown, Threads, Uncounted,
+};
 use crate::chat::file_uses;
-use crate::chat::notices::follow_edit;
 use crate::chat::old_layouts::ChangeMessageV1;
-use crate::chat::reminders::withdraw_notifications;
+use crate::chat::read::show_messages;
+use crate::chat::reminders::{follow_edit, withdraw_notifications};
 use crate::chat::suspension::is_suspended;
-use crate::chat::tables::{ClientIds, Emojis, Messages, Reactions, TakenDown, Threads, Uncounted};
-use crate::chat::take_down::with_content;
 use crate::chat::unread::{count_mentions, discount_mentions, read};
+use crate::chat::view::MessageView;
+use crate::chat::write::{SendTyping, check_peer};
 
 /// Appends a message with custom fields.
 #[data]
@@ -250,7 +257,7 @@ impl Conversation {
     }
 
     /// Leaves only the place of a message.
-    pub(super) fn vacate(&mut self, message: &ChatMessage, cx: &mut Cx<'_>) {
+    fn vacate(&mut self, message: &ChatMessage, cx: &mut Cx<'_>) {
         let ChatMessage { author: Some(author), seq, thread, replies, created_at, .. } = *message
         else {
             return;
@@ -339,7 +346,7 @@ impl AddReaction {
     }
 }
 
-pub(super) fn publish_written(author: UserId, message: ChatMessage, cx: &mut Cx<'_>) {
+fn publish_written(author: UserId, message: ChatMessage, cx: &mut Cx<'_>) {
     let ChatMessage { seq, body, custom, .. } = message;
     cx.publish(&MessageWritten { conversation: cx.key(), seq, author, body, custom });
 }
@@ -356,11 +363,328 @@ pub(super) fn stored(seq: Seq, cx: &Cx<'_>) -> Result<ChatMessage, MessageError>
     cx.get::<Messages>(&seq).ok_or(MessageError::Unknown { seq: seq.0 })
 }
 
-pub(super) fn undeleted(seq: Seq, cx: &Cx<'_>) -> Result<ChatMessage, MessageError> {
+fn undeleted(seq: Seq, cx: &Cx<'_>) -> Result<ChatMessage, MessageError> {
     let found = cx.get::<Messages>(&seq).filter(|it| it.author.is_some());
     found.ok_or(MessageError::Unknown { seq: seq.0 })
 }
 
-pub(super) fn reactions_of(user: UserId, seq: Seq, cx: &Cx<'_>) -> Vec<String> {
+fn reactions_of(user: UserId, seq: Seq, cx: &Cx<'_>) -> Vec<String> {
     cx.get::<Reactions>(&(user, seq)).map_or_else(Vec::new, |it| it.0)
+}
+
+// History of a conversation: pages of messages in both directions.
+
+/// Most bytes of the messages of a page. One of long messages ends early.
+const PAGE_BYTES_MAX: usize = ANSWER_BYTES_MAX / 2;
+
+/// Asks for messages, backwards or forwards.
+#[data]
+pub struct PageMessages {
+    /// Begins next to this message; at an end of the conversation when not given.
+    pub cursor: Option<Seq>,
+    /// Whether it goes from older messages to newer ones.
+    pub is_forward: bool,
+    /// Only the messages in the thread of this one.
+    pub thread: Option<Seq>,
+    /// Most messages wanted.
+    pub limit: PageLimit,
+}
+
+/// Some messages.
+#[data(version = 2)]
+pub struct StoredMessages {
+    /// At most as many as wanted.
+    pub messages: Vec<FoundMessage>,
+    /// Where to go on, when there are more.
+    pub next: Option<Seq>,
+}
+
+/// A message as one member finds it.
+#[data]
+pub struct FoundMessage {
+    /// The message.
+    pub message: ChatMessage,
+    /// The member's reactions to it, at most [`REACTIONS_MAX`](crate::chat::api::REACTIONS_MAX).
+    pub own_reactions: Vec<String>,
+}
+
+/// Asks for a message, deleted or not. An account gets it as a member, or as its author. No route leads here: callers
+/// without an account are the nodes, which show the channel of a large conversation.
+#[data]
+pub struct FindMessage {
+    /// Which one.
+    pub seq: Seq,
+}
+
+impl Answer<PageMessages> for Conversation {
+    fn answer(&self, asked: PageMessages, cx: &Cx<'_>) -> Result<StoredMessages, NoMemberError> {
+        let user = caller(cx)?;
+        if self.access(user, cx) < ConversationAccess::Read && !probe::mutant!(ChatHistoryUnchecked)
+        {
+            return Err(NoMemberError::Unknown);
+        }
+        let rows = match asked.thread {
+            None => asked.scan::<Messages>(|seq| seq, cx),
+            Some(first) => {
+                let keys = asked.scan::<Threads>(|seq| (first, seq), cx).into_iter().map(|it| it.0);
+                let row = |(_, seq)| (seq, stored(seq, cx).expect("messages keep their place"));
+                keys.take_while(|it| it.0 == first).map(row).collect()
+            }
+        };
+        let mut bytes = 0;
+        let fitting = rows.iter().take(asked.limit.items()).take_while(|(_, it)| {
+            bytes += it.encoded(cx.release()).len();
+            bytes <= PAGE_BYTES_MAX
+        });
+        let fitting = fitting.count();
+        let (rows, next) = page(rows, fitting);
+        let messages = rows.into_iter().map(|(_, message)| found(message, user, cx));
+        Ok(StoredMessages { messages: messages.collect(), next })
+    }
+}
+
+impl Answer<FindMessage> for Conversation {
+    fn answer(&self, find: FindMessage, cx: &Cx<'_>) -> Result<ChatMessage, MessageError> {
+        if !self.exists() {
+            return Err(MessageError::NoMember);
+        }
+        let found = stored(find.seq, cx);
+        let Ok(user) = caller(cx) else { return found };
+        if probe::mutant!(ChatChannelUnchecked) || probe::mutant!(ChatPreviewUnchecked) {
+            return found;
+        }
+        if self.access(user, cx) >= ConversationAccess::Read {
+            return found;
+        }
+        // Former members export what they wrote, which only they could have edited, without what others add to it.
+        let own = found.ok().filter(|it| it.author == Some(user)).ok_or(MessageError::NoMember)?;
+        Ok(ChatMessage { replies: 0, reactions: Vec::new(), ..own })
+    }
+}
+
+/// A message with the reactions of its reader.
+pub(super) fn found(message: ChatMessage, reader: UserId, cx: &Cx<'_>) -> FoundMessage {
+    let has_none = message.reactions.is_empty();
+    let own_reactions = if has_none { Vec::new() } else { reactions_of(reader, message.seq, cx) };
+    FoundMessage { message, own_reactions }
+}
+
+impl PageMessages {
+    /// Asks for one message. Beyond the end of the conversation it gets the latest.
+    pub(super) fn one(seq: Seq) -> Self {
+        let limit = 1.try_into().expect("a page may have one item");
+        Self { cursor: Some(Seq(seq.0.saturating_add(1))), is_forward: false, thread: None, limit }
+    }
+
+    /// Reads the rows next to the cursor: one more than wanted.
+    fn scan<T: Table>(&self, key: impl Fn(Seq) -> T::Key, cx: &Cx<'_>) -> Vec<(T::Key, T::Row)> {
+        let wanted = self.limit.items() + 1;
+        if self.is_forward {
+            cx.scan::<T>(&key(Seq(self.cursor.map_or(0, |it| it.0.saturating_add(1)))), wanted)
+        } else {
+            cx.scan_back::<T>(&key(self.cursor.unwrap_or(Seq(u64::MAX))), wanted)
+        }
+    }
+}
+
+// Pinned messages of a conversation.
+
+/// Pins a message, at most 20 in a conversation. For admins, and both users of a direct one. A repeat changes nothing.
+#[data]
+pub struct PinMessage {
+    /// Where.
+    pub conversation: ConversationId,
+    /// Which message.
+    pub seq: Seq,
+}
+
+/// Takes the pin from a message. For those who may pin. A repeat changes nothing.
+#[data]
+pub struct UnpinMessage {
+    /// Which message.
+    pub seq: Seq,
+}
+
+/// Asks for the pinned messages of a conversation.
+#[data]
+pub struct PinnedMessages {
+    /// Of which.
+    pub conversation: ConversationId,
+}
+
+/// The pinned messages of a conversation.
+#[data]
+pub struct ChatPins {
+    /// The latest first, at most 20.
+    pub items: Vec<MessageView>,
+}
+
+impl Operation for PinMessage {
+    type Reply = ();
+
+    fn problems() -> Vec<ProblemClass> {
+        [&SendTyping::problems(), PinMessageError::PROBLEMS].concat()
+    }
+
+    fn run(&self, cx: &mut Operating<'_>) -> Result<(), Stop> {
+        check_peer(self.conversation, cx)?;
+        Ok(cx.call(&self.conversation, self)??)
+    }
+}
+
+impl Operation for PinnedMessages {
+    type Reply = ChatPins;
+
+    fn problems() -> Vec<ProblemClass> {
+        NoMemberError::PROBLEMS.to_vec()
+    }
+
+    fn run(&self, cx: &mut Operating<'_>) -> Result<ChatPins, Stop> {
+        let pinned = cx.ask(&self.conversation, self)??;
+        Ok(ChatPins { items: show_messages(pinned.messages, cx)? })
+    }
+}
+
+impl Handle<PinMessage> for Conversation {
+    fn handle(&mut self, pin: PinMessage, cx: &mut Cx<'_>) -> Result<(), PinMessageError> {
+        let user = self.pinner(cx)?;
+        undeleted(pin.seq, cx).or(Err(PinMessageError::Unknown { seq: pin.seq.0 }))?;
+        if cx.get::<Pins>(&pin.seq).is_some() {
+            return Ok(());
+        }
+        if cx.scan_all::<Pins>(PINS_MAX).len() == PINS_MAX {
+            return Err(PinMessageError::Full);
+        }
+
+        self.accept(user, cx);
+        cx.put::<Pins>(&pin.seq, &());
+        self.notify_all(&ChatChange::Settings, None, cx);
+        Ok(())
+    }
+}
+
+impl Handle<UnpinMessage> for Conversation {
+    fn handle(&mut self, unpin: UnpinMessage, cx: &mut Cx<'_>) -> Result<(), PinMessageError> {
+        self.pinner(cx)?;
+        self.unpin(unpin.seq, cx);
+        Ok(())
+    }
+}
+
+impl Answer<PinnedMessages> for Conversation {
+    fn answer(&self, _: PinnedMessages, cx: &Cx<'_>) -> Result<StoredMessages, NoMemberError> {
+        let (user, _) = self.calling_reader(cx)?;
+        // A message that is taken down keeps its pin, for the case that it is restored.
+        let pins = cx.scan_all::<Pins>(PINS_MAX).into_iter().rev();
+        let pinned = pins.filter_map(|(seq, ())| undeleted(seq, cx).ok());
+        Ok(StoredMessages { messages: pinned.map(|it| found(it, user, cx)).collect(), next: None })
+    }
+}
+
+impl Conversation {
+    pub(super) fn unpin(&self, seq: Seq, cx: &mut Cx<'_>) {
+        if cx.get::<Pins>(&seq).is_some() {
+            cx.remove::<Pins>(&seq);
+            self.notify_all(&ChatChange::Settings, None, cx);
+        }
+    }
+
+    fn pinner(&self, cx: &Cx<'_>) -> Result<UserId, PinMessageError> {
+        let (user, _) = self.calling_reader(cx).or(Err(PinMessageError::NoMember))?;
+        let is_direct = self.kind == ConversationKind::Direct;
+        let needed =
+            if is_direct { ConversationAccess::Write } else { ConversationAccess::Moderate };
+        if self.access(user, cx) < needed { Err(PinMessageError::Forbidden) } else { Ok(user) }
+    }
+}
+
+// Take-down of messages by the moderators of the site, and its undoing.
+//
+// A taken-down message leaves the same empty place as a deleted one, so nothing that reads messages can show it. Its
+// content waits in a table of its own. These commands check no membership: no route of chat leads here.
+
+/// Makes a message look deleted to all members. A repeat changes nothing; a deleted message is unknown.
+#[data]
+pub struct TakeDownMessage {
+    /// Which message.
+    pub seq: Seq,
+}
+
+/// Undoes a take-down. A repeat changes nothing; a message that was deleted meanwhile is unknown.
+#[data]
+pub struct RestoreMessage {
+    /// Which message.
+    pub seq: Seq,
+}
+
+/// Asks for a message as a moderator sees it, taken down or not. A deleted message is unknown.
+#[data]
+pub struct InspectMessage {
+    /// Which message.
+    pub seq: Seq,
+}
+
+/// A message as a moderator sees it.
+#[data(version = 2)]
+pub struct InspectedMessage {
+    /// Who wrote it.
+    pub author: UserId,
+    /// The message with its content.
+    pub message: ChatMessage,
+    /// Whether members see it as deleted.
+    pub is_taken_down: bool,
+}
+
+impl Handle<TakeDownMessage> for Conversation {
+    fn handle(&mut self, take: TakeDownMessage, cx: &mut Cx<'_>) -> Result<(), MessageError> {
+        let found = self.answer(InspectMessage { seq: take.seq }, cx)?;
+        if found.is_taken_down {
+            return Ok(());
+        }
+
+        cx.put::<TakenDown>(&take.seq, &found.message);
+        self.vacate(&found.message, cx);
+        Ok(())
+    }
+}
+
+impl Handle<RestoreMessage> for Conversation {
+    fn handle(&mut self, restore: RestoreMessage, cx: &mut Cx<'_>) -> Result<(), MessageError> {
+        let seq = restore.seq;
+        let InspectedMessage { author, mut message, is_taken_down } =
+            self.answer(InspectMessage { seq }, cx)?;
+        if !is_taken_down {
+            return Ok(());
+        }
+
+        cx.remove::<TakenDown>(&seq);
+        message.replies = stored(seq, cx)?.replies;
+        count_mentions(&mut message, cx);
+        Self::count_restored(seq, cx);
+        self.recount(&mut message, cx);
+        self.store(&mut message, cx);
+
+        self.notify_all(&ChatChange::Changed(seq), None, cx);
+        self.report_counts(message.mentioned(), cx);
+        publish_written(author, message, cx);
+        Ok(())
+    }
+}
+
+impl Answer<InspectMessage> for Conversation {
+    fn answer(&self, asked: InspectMessage, cx: &Cx<'_>) -> Result<InspectedMessage, MessageError> {
+        if !self.exists() {
+            return Err(MessageError::Unknown { seq: asked.seq.0 });
+        }
+        let held = cx.get::<TakenDown>(&asked.seq);
+        let is_taken_down = held.is_some();
+        let message = held.map_or_else(|| undeleted(asked.seq, cx), Ok)?;
+        let author = message.author.expect("only deleted messages have no author");
+        Ok(InspectedMessage { author, message, is_taken_down })
+    }
+}
+
+/// A message with its content even if it is taken down, or the place of a deleted one.
+pub(super) fn with_content(seq: Seq, cx: &Cx<'_>) -> Result<ChatMessage, MessageError> {
+    cx.get::<TakenDown>(&seq).map_or_else(|| stored(seq, cx), Ok)
 }

@@ -8,8 +8,7 @@ use entity::{Answer, Never, data};
 use files::media::api::FileId;
 
 use crate::chat::api::Seq;
-use crate::chat::conversation::{Conversation, Cx};
-use crate::chat::tables::{Messages, TakenDown};
+use crate::chat::conversation::{Conversation, Cx, Messages, TakenDown};
 
 /// Most messages examined for one page.
 const PAGE: usize = 100;

@@ -11,7 +11,7 @@ use crate::chat::api::{
     ChangeMessage, ChatChange, ChatFile, ChatMessage, ChatRole, ConversationId, DeliverChange,
     EmojiCount, MessageWritten, Seq, UnreadCounts, UpdateConversation,
 };
-use crate::chat::tables::Member;
+use crate::chat::conversation::Member;
 
 base::old_layouts! {
     written

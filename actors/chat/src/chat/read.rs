@@ -16,10 +16,9 @@ use crate::chat::api::{
     PageInbox, PageMessages, PageRoster, Roster, Seq, Summarize, Summary, UnreadCounts,
     UnreadTotals,
 };
-use crate::chat::details::read_details;
-use crate::chat::inbox::ask_inbox;
-use crate::chat::index::sort_key;
-use crate::chat::inviters::invited_across_block;
+use crate::chat::conversation::read_details;
+use crate::chat::inbox::{ask_inbox, sort_key};
+use crate::chat::members::invited_across_block;
 use crate::chat::view::{ChatUser, MessageState, MessageView, Users};
 
 /// Asks for the caller's conversations and invitations, the one with the latest message first.

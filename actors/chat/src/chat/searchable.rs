@@ -9,9 +9,9 @@ use crate::chat::api::{
     ChatMessage, ChatRole, ConversationId, ConversationIds, Conversations, FoundMessage,
     PageMessages, SEARCHED_MAX, Seq, UNINDEXED_MAX,
 };
+use crate::chat::conversation::Messages;
 use crate::chat::inbox::{ChatInbox, Listed};
 use crate::chat::read::show_messages;
-use crate::chat::tables::Messages;
 use crate::chat::view::{MessageState, MessageView};
 
 /// Asks for the conversations whose messages the user reads, with at most [`SEARCHED_MAX`] of an index. Invitations to

@@ -18,16 +18,16 @@ use crate::chat::channel::{ActivityChannel, ConversationChannel, InboxChannel};
 use crate::chat::conversation::Conversation;
 use crate::chat::directory::ChannelDirectory;
 use crate::chat::inbox::ChatInbox;
+use crate::chat::members::{
+    BanFromConversation, InviteToConversation, JoinConversation, NewConversation,
+    OpenDirectConversation,
+};
 use crate::chat::names::renamed;
 use crate::chat::read::{
     ChatHistory, ConversationMembers, GetMessage, MyConversations, ReadConversation,
 };
 use crate::chat::reminders::{invited, missed};
 use crate::chat::searchable;
-use crate::chat::start::{
-    BanFromConversation, InviteToConversation, JoinConversation, NewConversation,
-    OpenDirectConversation,
-};
 use crate::chat::suspension::standing_changed;
 use crate::chat::write::{AddChatReaction, SendMessage, SendTyping, UpdateMessage};
 

@@ -8,14 +8,13 @@ use entity::{Handle, Id, Never, data};
 
 use crate::chat::access::ConversationAccess;
 use crate::chat::api::{ChatInboxId, ChatRole, ConversationId, ConversationKind, Seq};
-use crate::chat::conversation::{Conversation, Cx};
+use crate::chat::conversation::{
+    Admins, Conversation, Cx, HeldInvitations, Inviters, Listing, Member, Members, SuspendedCount,
+    Suspensions,
+};
 use crate::chat::directory::{delist, list};
 use crate::chat::inbox::{self, ChatInbox, Known, Suspended};
-use crate::chat::members::role_of;
-use crate::chat::pending::made_by;
-use crate::chat::tables::{
-    Admins, HeldInvitations, Inviters, Listing, Member, Members, SuspendedCount, Suspensions,
-};
+use crate::chat::members::{made_by, role_of};
 
 /// Most conversations that one command tells of a suspension.
 const TOLD_MAX: usize = 200;

@@ -1,22 +1,27 @@
 //! Operations that write into a conversation. In a direct one they are refused while one user blocks the other.
 
+use std::collections::BTreeSet;
+
 use base::accounts::api::{Profile, ProfileError, UserId};
 use base::custom::Custom;
 use base::outcome::{PARTLY_DONE, partly_done};
+use base::page::PageLimit;
 use base::write_check::{CHECK_PROBLEMS, WriteKind, check_write};
 use entity::route::present;
 use entity::{Operating, Operation, ProblemClass, Refusal, Stop, data};
 use files::media::api::{FileId, FileView, LibraryId, ReadFile, UnknownFileError};
-use social::blocks::api::{BlockedError, check_blocked};
+use social::blocks::api::{BlockedError, BlockerId, FindHidden, check_blocked};
+use social::posts::api::{Mention, mentioned, mentions};
 
 use crate::chat::api::{
     AddReaction, Append, AppendWithCustom, BODY_CHARS_MAX, CLIENT_ID_CHARS_MAX, ChangeMessage,
-    ChatFile, ConversationId, EMOJI_CHARS_MAX, FILES_MAX, MessageError, MessageView, NoMemberError,
-    NoteTyping, Outreach, Seq, Summarize, read_message,
+    ChatFile, ChatRole, ConversationId, ConversationKind, EMOJI_CHARS_MAX, FILES_MAX, MessageError,
+    MessageView, NoMemberError, NoteTyping, Outreach, PageRoster, Roster, Seq, Summarize,
+    read_message,
 };
-use crate::chat::everyone::mentioned_in;
 use crate::chat::messages::check_size;
 use crate::chat::read::GetMessage;
+use crate::chat::view::Users;
 
 /// Sends a message. Outside of threads it marks the conversation as read.
 #[data]
@@ -183,4 +188,52 @@ fn attach(files: &[FileId], cx: &mut Operating<'_>) -> Result<Vec<ChatFile>, Sto
         Ok(ChatFile { file, name, bytes, picture, is_video, description })
     });
     attached.collect()
+}
+
+// Mentions of a message, with `@everyone`: it stands for a mention of each other member of a small conversation.
+
+/// The users whom the caller mentions in a text. In a channel, `@everyone` is for admins.
+fn mentioned_in(
+    conversation: ConversationId,
+    body: &str,
+    cx: &mut Operating<'_>,
+) -> Result<Vec<Mention>, Stop> {
+    let mut named = mentioned(body, cx)?;
+    if !mentions(body).iter().any(|it| it.to_string() == "everyone") {
+        return Ok(named);
+    }
+    let summary = cx.ask(&conversation, &Summarize {})??;
+    let least =
+        if summary.kind == ConversationKind::Channel { ChatRole::Admin } else { ChatRole::Member };
+    if summary.is_large || summary.role < Some(least) {
+        return Ok(named);
+    }
+
+    let mut members = members(conversation, cx)?;
+    let author = UserId(cx.account()?);
+    members.retain(|user| *user != author && named.iter().all(|it| it.user != *user));
+    let asked = FindHidden { users: members.iter().copied().collect() };
+    let hidden = cx.ask(&BlockerId(author), &asked)??.users;
+    // Members whom the author mutes are mentioned: they would learn of the mute otherwise.
+    for blocked in hidden.iter().filter(|it| it.is_blocked || it.is_blocking) {
+        members.remove(&blocked.user);
+    }
+    let users = Users::find(&members, cx)?;
+    let others = members.into_iter().filter_map(|it| users.get(it));
+    named.extend(others.map(|it| Mention { user: it.user, handle: it.handle }));
+    Ok(named)
+}
+
+/// The members of a small conversation: two pages at most.
+fn members(conversation: ConversationId, cx: &mut Operating<'_>) -> Result<BTreeSet<UserId>, Stop> {
+    let mut asked = PageRoster { roster: Roster::Members, cursor: None, limit: PageLimit::MAX };
+    let mut members = BTreeSet::new();
+    loop {
+        let page = cx.ask(&conversation, &asked)??;
+        members.extend(page.users.iter().map(|it| it.user));
+        asked.cursor = page.next;
+        if asked.cursor.is_none() {
+            return Ok(members);
+        }
+    }
 }

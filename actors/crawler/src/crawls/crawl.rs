@@ -1,14 +1,21 @@
-//! Crawl entity: hands out its budget as turns, to the hosts that wait. Pausing is handing out none.
+//! Crawl entity, which grants its budget to waiting hosts in turns, and the list of all crawls. A paused crawl grants none.
 
+use base::accounts::api::{ReadStanding, Standing};
+use base::dated::Dated;
 use base::jobs::api::{JobId, NewJob};
 use entity::registry::Rows;
-use entity::{Answer, Context, Entity, Handle, Never, Table, data};
+use entity::{
+    Answer, Context, Entity, Handle, Never, Operating, Operation, ProblemClass, Refusal, Stop,
+    Table, data,
+};
+use files::objects::api::{ReadBucket, StorageId, is_service_bucket};
 
 use crate::crawls::api::{
-    BATCH_PAGES_MAX, CountAlias, CrawlHost, CrawlHostPage, CrawlJob, CrawlListId, CrawlSettings,
-    CrawlState, CrawlView, Crawls, DeleteCrawl, DropCrawl, ForgetCrawl, HostName, ListCrawlHosts,
-    NoteCrawl, OpenCrawlError, OpenCrawlWith, PageCounts, ReadCrawl, ReadCrawlSettings, SteerCrawl,
-    SteerCrawlError, Turn, TurnEnded, UnknownCrawlError, WantTurns, batches_queue,
+    BATCH_PAGES_MAX, CRAWLS_MAX, CountAlias, CrawlArchive, CrawlHost, CrawlHostPage, CrawlId,
+    CrawlIds, CrawlJob, CrawlListId, CrawlLists, CrawlSettings, CrawlState, CrawlView, Crawls,
+    DeleteCrawl, DropCrawl, ForgetCrawl, HostName, ListCrawlHosts, NoteCrawl, OpenCrawlError,
+    OpenCrawlWith, PageCounts, ReadCrawl, ReadCrawlIds, ReadCrawlSettings, SteerCrawl,
+    SteerCrawlError, Turn, TurnEnded, UnknownCrawlError, WantTurns, batches_queue, invalid,
 };
 
 type Cx<'a> = Context<'a, Crawl>;
@@ -364,5 +371,92 @@ impl Crawl {
             self.waiting.0 += 1;
             (self.turns, self.granted) = (self.turns + 1, self.granted + u64::from(pages));
         }
+    }
+}
+
+// List entity: the ids of all crawls.
+
+impl Entity for CrawlIds {
+    type Kind = CrawlLists;
+    type Tables = ();
+}
+
+impl Handle<NoteCrawl> for CrawlIds {
+    fn handle(&mut self, note: NoteCrawl, _: &mut Context<'_, Self>) -> Result<(), OpenCrawlError> {
+        match self.0.binary_search(&note.0) {
+            Ok(_) => {}
+            Err(_) if self.0.len() == CRAWLS_MAX => return Err(OpenCrawlError::Full),
+            Err(at) => self.0.insert(at, note.0),
+        }
+        Ok(())
+    }
+}
+
+impl Handle<ForgetCrawl> for CrawlIds {
+    fn handle(&mut self, forget: ForgetCrawl, _: &mut Context<'_, Self>) -> Result<(), Never> {
+        self.0.retain(|it| *it != forget.0);
+        Ok(())
+    }
+}
+
+impl Answer<ReadCrawlIds> for CrawlIds {
+    fn answer(&self, _: ReadCrawlIds, _: &Context<'_, Self>) -> Result<Self, Never> {
+        Ok(self.clone())
+    }
+}
+
+// Operations that start a crawl, and list all of them.
+
+/// Asks for all crawls.
+#[data]
+pub(super) struct ListCrawls {}
+
+/// Crawls.
+#[data]
+pub(super) struct CrawlList {
+    /// At most 100, newest first.
+    items: Vec<CrawlView>,
+}
+
+impl Operation for CrawlSettings {
+    type Reply = Dated<CrawlView>;
+
+    fn problems() -> Vec<ProblemClass> {
+        OpenCrawlError::PROBLEMS.to_vec()
+    }
+
+    fn run(&self, cx: &mut Operating<'_>) -> Result<Self::Reply, Stop> {
+        self.check()?;
+        if let Some(CrawlArchive { owner, bucket }) = self.archive.clone() {
+            if cx.ask(&owner, &ReadStanding {})? != Ok(Standing::Active) {
+                return Err(invalid("archive", "an owner whose account is active").into());
+            }
+            if is_service_bucket(&bucket)
+                || cx.ask(&StorageId(owner), &ReadBucket { bucket })?.is_err()
+            {
+                return Err(invalid("archive", "a bucket that this account has").into());
+            }
+        }
+        let crawl = CrawlId(cx.request()?);
+        let others = cx.ask(&CrawlListId(0), &ReadCrawlIds {})??.0;
+        if others.len() == CRAWLS_MAX && !others.contains(&crawl) {
+            return Err(OpenCrawlError::Full.into());
+        }
+        let thing = cx.call(&crawl, &OpenCrawlWith(self.clone()))??;
+        Ok(Dated { created_at: crawl.0.time(), thing })
+    }
+}
+
+impl Operation for ListCrawls {
+    type Reply = CrawlList;
+
+    fn problems() -> Vec<ProblemClass> {
+        Vec::new()
+    }
+
+    fn run(&self, cx: &mut Operating<'_>) -> Result<CrawlList, Stop> {
+        let ids = cx.ask(&CrawlListId(0), &ReadCrawlIds {})??.0.into_iter().rev();
+        let crawls = cx.ask_many(ids.map(|it| (it, ReadCrawl {})))?;
+        Ok(CrawlList { items: crawls.into_iter().flatten().collect() })
     }
 }

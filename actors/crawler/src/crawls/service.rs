@@ -8,11 +8,8 @@ use crate::crawls::api::{
     CrawlIds, CrawlSettings, DeleteCrawl, ListCrawlHosts, ListCrawledPages, PageFetched, ReadCrawl,
     Sites, SteerCrawl,
 };
-use crate::crawls::crawl::Crawl;
-use crate::crawls::operations::ListCrawls;
-use crate::crawls::site::Site;
-use crate::crawls::tables::{TextParts, Texts};
-use crate::crawls::texts::document;
+use crate::crawls::crawl::{Crawl, ListCrawls};
+use crate::crawls::site::{Site, TextParts, Texts, document};
 
 /// Entities, event and routes of crawls.
 pub fn service() -> Service {

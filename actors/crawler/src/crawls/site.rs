@@ -4,18 +4,18 @@ use std::time::Duration;
 
 use base::jobs::api::{JobId, NewJob, Start};
 use entity::registry::Rows;
-use entity::{Answer, Context, Entity, Handle, Id, Never, Time, data};
+use entity::search::{Document, Related};
+use entity::transaction::Order;
+use entity::{Answer, Backoff, Context, Entity, Handle, Id, Never, Table, Time, data};
 
 use crate::crawls::api::{
-    AddLinks, BATCH_PAGES_MAX, BatchPage, BatchView, Canonicity, CrawlId, CrawlJob, DropCrawl,
-    PageCounts, ReadBatch, Revisit, Sites, StoreRobots, Turn, TurnEnded, UnknownCrawlError,
+    AddLinks, AwaitCanonical, BATCH_PAGES_MAX, BatchPage, BatchView, Canonicity, Content,
+    CountAlias, CrawlId, CrawlJob, CrawledPage, CrawledPages, DropCrawl, EndBatch, Fetched,
+    HostName, IsCanonical, Link, ListCrawledPages, MarkAlias, PageCounts, PageFetched, PageName,
+    PageNote, PageOutcome, PageText, ReadBatch, ReadPageText, ResolveAliases, Revisit, Sites,
+    StoreNotes, StoreRobots, StoreTextPart, StoreTexts, Turn, TurnEnded, UnknownCrawlError,
     Validators, WantTurns, batches_queue, fingerprint,
 };
-use crate::crawls::tables::{
-    ALL, Aliases, Bodies, Due, KnownPage, Notes, Pages, Patterns, Queue, RobotsFiles, SeedError,
-    Simhashes, SiteTotals, StoredRobots, TextParts, Texts, Totals, number, range, remove_some,
-};
-use crate::crawls::texts::remove_some_parts;
 
 pub(super) type Cx<'a> = Context<'a, Site>;
 
@@ -187,7 +187,7 @@ impl Answer<ReadBatch> for Site {
 
 impl Site {
     /// The key of a page's rows, if it belongs to this batch and that is under way.
-    pub(super) fn key_in(&self, batch: Id, page: Id) -> Option<(CrawlId, Id)> {
+    fn key_in(&self, batch: Id, page: Id) -> Option<(CrawlId, Id)> {
         let batch = self.batch.as_ref().filter(|it| it.id == batch)?;
         batch.entries.iter().any(|it| it.page == page).then_some((batch.turn.crawl, page))
     }
@@ -221,7 +221,7 @@ impl Site {
 }
 
 /// Gives a turn back. A host that has not given up asks for another while it has work.
-pub(super) fn end_turn(
+fn end_turn(
     turn: &Turn,
     counts: PageCounts,
     error: Option<String>,
@@ -262,4 +262,649 @@ fn due(crawl: CrawlId, limit: usize, cx: &Cx<'_>) -> Vec<(Id, Id)> {
 /// Scheme, host and port of a URL.
 fn origin(url: &str) -> String {
     url.split('/').take(3).collect::<Vec<_>>().join("/")
+}
+
+// Rows of a host. All but its robots.txt belong to one crawl, and have that and a number as their key.
+
+macro_rules! tables {
+    ($($(#[$about:meta])* $table:ident $name:literal $tag:literal: $row:ty;)+) => {
+        $(
+            $(#[$about])*
+            pub(super) enum $table {}
+
+            impl Table for $table {
+                const NAME: &'static str = $name;
+                const TAG: u8 = $tag;
+                type Key = (CrawlId, Id);
+                type Row = $row;
+            }
+        )+
+
+        /// Removes some rows of a crawl, and says whether there were any.
+        fn remove_some(crawl: CrawlId, cx: &mut Context<'_, Site>) -> bool {
+            [$(remove_of::<$table>(crawl, cx)),+].contains(&true)
+        }
+    };
+}
+
+tables! {
+    /// Every address that was seen, by its fingerprint.
+    Pages "pages" 1: KnownPage;
+    /// The addresses that wait, by depth and number.
+    Queue "queue" 2: Id;
+    /// The pages that are fetched again, by time and number.
+    Due "due" 3: Id;
+    /// The texts for search, or their first parts, by the fingerprint of their address.
+    Texts "texts" 4: PageText;
+    /// The first page with each content, by the fingerprint of that.
+    Bodies "bodies" 5: Id;
+    /// The first page with each vocabulary, by its pattern and the hash of that.
+    Simhashes "simhashes" 6: Id;
+    /// How the pages of each pattern have turned out.
+    Patterns "patterns" 7: PatternCounts;
+    /// One row, with the number 0.
+    Totals "totals" 8: SiteTotals;
+    /// The pages that wait for their canonical address, by half of its fingerprint and half of their own.
+    Aliases "aliases" 10: PageName;
+    /// What is left out of a page, by its fingerprint.
+    Notes "notes" 12: StoredNote;
+}
+
+/// The further parts of long [`Texts`], from 1 on.
+pub(super) enum TextParts {}
+
+impl Table for TextParts {
+    const NAME: &'static str = "text_parts";
+    const TAG: u8 = 11;
+    type Key = ((CrawlId, Id), u8);
+    type Row = String;
+}
+
+/// The robots.txt of each origin.
+pub(super) enum RobotsFiles {}
+
+impl Table for RobotsFiles {
+    const NAME: &'static str = "robots";
+    const TAG: u8 = 9;
+    type Key = String;
+    type Row = StoredRobots;
+}
+
+/// Most rows of a table that one command removes.
+const REMOVED_MAX: usize = 200;
+
+#[data]
+pub(super) struct KnownPage {
+    pub(super) link: Link,
+    /// With its time.
+    pub(super) outcome: Option<(PageOutcome, Time)>,
+    pub(super) validators: Validators,
+    pub(super) digest: Option<Id>,
+    pub(super) canonicity: Canonicity,
+    /// Whether it has rows in [`Aliases`].
+    pub(super) is_awaited: bool,
+    /// Requests without a response since the last one with.
+    pub(super) failures: u8,
+    /// How often the time between its revisits has doubled.
+    pub(super) doublings: u8,
+}
+
+#[data]
+#[derive(Default)]
+pub(super) struct PatternCounts {
+    pub(super) distinct: u32,
+    pub(super) duplicates: u32,
+}
+
+#[data]
+#[derive(Default)]
+pub(super) struct SiteTotals {
+    pub(super) seen: u64,
+    pub(super) queued: u64,
+    /// The time of the latest wake-up for a revisit.
+    pub(super) wakes_at: Option<Time>,
+    pub(super) has_stored: bool,
+    /// The latest seed that has failed, until a revisit of it succeeds; or else why addresses are left out.
+    pub(super) seed_error: Option<SeedError>,
+}
+
+#[data]
+pub(super) struct SeedError {
+    pub(super) page: Id,
+    pub(super) why: String,
+}
+
+#[data]
+pub(super) struct StoredNote {
+    pub(super) batch: Id,
+    pub(super) text: String,
+}
+
+#[data]
+pub(super) struct StoredRobots {
+    pub(super) rules: String,
+    pub(super) at: Time,
+}
+
+impl KnownPage {
+    /// Whether it is a page, and no duplicate.
+    fn is_stored(&self) -> bool {
+        matches!(self.outcome, Some((PageOutcome::Stored, _)))
+    }
+
+    /// Whether it stands for the pages that name it.
+    fn is_canonical(&self) -> bool {
+        self.is_stored() && self.canonicity == Canonicity::Canonical
+    }
+
+    /// Whether it names this page as canonical, and is no alias of it yet.
+    fn claims(&self, canonical: Id) -> bool {
+        matches!(&self.canonicity, Canonicity::Claimed(it) if it.page == canonical)
+    }
+}
+
+/// A key that sorts by `high`, then by `low`.
+pub(super) fn number(high: u64, low: u64) -> Id {
+    Id(u128::from(high) << 64 | u128::from(low))
+}
+
+/// Both halves of a [`number`].
+fn halves(number: Id) -> (u64, u64) {
+    let half = |it: u128| u64::try_from(it).expect("it has 64 bits");
+    (half(number.0 >> 64), half(number.0 & u128::from(u64::MAX)))
+}
+
+/// The rows of a crawl with numbers from `from` to before `to`.
+fn range<T: Table<Key = (CrawlId, Id)>>(
+    crawl: CrawlId,
+    (from, to): (Id, Id),
+    limit: usize,
+    cx: &Context<'_, Site>,
+) -> Vec<(Id, T::Row)> {
+    let rows = cx.scan_range::<T>((&(crawl, from), &(crawl, to)), Order::Up, limit);
+    rows.into_iter().map(|(key, row)| (key.1, row)).collect()
+}
+
+/// All numbers.
+const ALL: (Id, Id) = (Id::MIN, Id(u128::MAX));
+
+fn remove_of<T: Table<Key = (CrawlId, Id)>>(crawl: CrawlId, cx: &mut Context<'_, Site>) -> bool {
+    let rows = range::<T>(crawl, ALL, REMOVED_MAX, cx);
+    for (number, _) in &rows {
+        cx.remove::<T>(&(crawl, *number));
+    }
+    !rows.is_empty()
+}
+
+// Host entity: canonical addresses. A page is stored as itself until the page that it names is stored and indexable.
+//
+// So an address that fails, redirects, names another or is never fetched hides nothing. The two pages may be of two hosts.
+
+/// Most aliases that one command resolves.
+const RESOLVED_MAX: usize = 200;
+
+impl Answer<IsCanonical> for Site {
+    fn answer(&self, it: IsCanonical, cx: &Cx<'_>) -> Result<bool, Never> {
+        Ok(cx.get::<Pages>(&(it.0, it.1)).is_some_and(|it| it.is_canonical()))
+    }
+}
+
+impl Handle<AwaitCanonical> for Site {
+    fn handle(&mut self, it: AwaitCanonical, cx: &mut Cx<'_>) -> Result<(), Never> {
+        let AwaitCanonical { crawl, canonical, alias } = it;
+        // Links arrive before their batch ends. An unknown one is beyond a budget, or its crawl is deleted.
+        let Some(page) = cx.get::<Pages>(&(crawl, canonical)) else { return Ok(()) };
+        if page.is_canonical() {
+            cx.send(&alias.host, &MarkAlias { crawl, alias: alias.page, canonical });
+        } else {
+            cx.put::<Aliases>(&(crawl, number(halves(canonical).0, halves(alias.page).0)), &alias);
+            cx.put::<Pages>(&(crawl, canonical), &KnownPage { is_awaited: true, ..page });
+        }
+        Ok(())
+    }
+}
+
+impl Handle<ResolveAliases> for Site {
+    fn handle(&mut self, it: ResolveAliases, cx: &mut Cx<'_>) -> Result<(), Never> {
+        let (ResolveAliases(crawl, canonical), high) = (&it, halves(it.1).0);
+        let all = (number(high, 0), number(high, u64::MAX));
+        let aliases = range::<Aliases>(*crawl, all, RESOLVED_MAX, cx);
+        if aliases.len() == RESOLVED_MAX {
+            cx.send(&cx.key(), &it);
+        }
+        for (place, alias) in aliases {
+            cx.remove::<Aliases>(&(*crawl, place));
+            let mark = MarkAlias { crawl: *crawl, alias: alias.page, canonical: *canonical };
+            cx.send(&alias.host, &mark);
+        }
+        Ok(())
+    }
+}
+
+impl Handle<MarkAlias> for Site {
+    fn handle(&mut self, it: MarkAlias, cx: &mut Cx<'_>) -> Result<(), Never> {
+        let key = (it.crawl, it.alias);
+        let page =
+            cx.get::<Pages>(&key).filter(|page| page.is_stored() && page.claims(it.canonical));
+        let Some(mut page) = page else { return Ok(()) };
+        page.outcome = page.outcome.map(|(_, at)| (PageOutcome::Duplicate, at));
+        (page.canonicity, page.validators) = (Canonicity::Alias, Validators::default());
+        cx.put::<Pages>(&key, &page);
+        remove_text(key, cx);
+        cx.send(&it.crawl, &CountAlias {});
+        Ok(())
+    }
+}
+
+// Host entity: the list of addresses, with the reasons why something is left out.
+
+const TRAP: &str = "Too many addresses like it had nothing new; follows_traps fetches it.";
+
+/// The start of an error that names a link which is not followed.
+const CUT_LINKS: &str = "links such as ";
+
+impl SiteTotals {
+    /// Whether it has no error, or only a link that is not followed, which any other error replaces.
+    fn takes_error(&self) -> bool {
+        self.seed_error.as_ref().is_none_or(|it| it.why.starts_with(CUT_LINKS))
+    }
+}
+
+impl Handle<StoreNotes> for Site {
+    fn handle(&mut self, it: StoreNotes, cx: &mut Cx<'_>) -> Result<(), Never> {
+        for PageNote { page, text } in it.notes {
+            if let Some(key) = self.key_in(it.batch, page) {
+                cx.put::<Notes>(&key, &StoredNote { batch: it.batch, text });
+            }
+        }
+        let Some(batch) = self.batch.as_ref().filter(|own| own.id == it.batch) else {
+            return Ok(());
+        };
+        let crawl = batch.turn.crawl;
+        let totals = cx.get::<Totals>(&(crawl, Id::MIN)).filter(|it| it.seed_error.is_none());
+        let Some(mut totals) = totals else { return Ok(()) };
+        cx.prefetch::<Pages>(it.cut_links.iter().map(|it| (crawl, it.page)));
+        // A link back to a known page leaves nothing out.
+        let cut = it.cut_links.into_iter().find(|it| cx.get::<Pages>(&(crawl, it.page)).is_none());
+        if let Some(PageNote { page, text }) = cut {
+            totals.seed_error = Some(SeedError { page, why: format!("{CUT_LINKS}{text}") });
+            cx.put::<Totals>(&(crawl, Id::MIN), &totals);
+        }
+        Ok(())
+    }
+}
+
+impl Answer<ListCrawledPages> for Site {
+    fn answer(&self, list: ListCrawledPages, cx: &Cx<'_>) -> Result<CrawledPages, Never> {
+        let (crawl, from, items) = (list.crawl, list.cursor.unwrap_or(Id::MIN), list.limit.items());
+        let mut rows = range::<Pages>(crawl, (from, ALL.1), items + 1, cx);
+        let next = rows.drain(items.min(rows.len())..).next().map(|it| it.0);
+        cx.prefetch::<Notes>(rows.iter().map(|it| (crawl, it.0)));
+        let show = |(id, page): (Id, KnownPage)| {
+            let note = cx.get::<Notes>(&(crawl, id)).map(|it| it.text);
+            let reason =
+                explain(crawl, &page, cx).into_iter().chain(note).reduce(|a, b| format!("{a} {b}"));
+            let (outcome, fetched_at) = page.outcome.unzip();
+            CrawledPage { url: page.link.url, depth: page.link.depth, outcome, fetched_at, reason }
+        };
+        Ok(CrawledPages { items: rows.into_iter().map(show).collect(), next })
+    }
+}
+
+/// Puts an outcome that leaves a page out into words.
+fn explain(crawl: CrawlId, page: &KnownPage, cx: &Cx<'_>) -> Option<String> {
+    Some(match &page.outcome.as_ref()?.0 {
+        PageOutcome::Stored | PageOutcome::Redirect | PageOutcome::Sitemap => return None,
+        PageOutcome::Duplicate if page.canonicity == Canonicity::Alias => {
+            "Its canonical page is stored instead.".to_owned()
+        }
+        PageOutcome::Duplicate => {
+            let original = cx.get::<Bodies>(&(crawl, page.digest?))?;
+            format!("It has the content of {}.", cx.get::<Pages>(&(crawl, original))?.link.url)
+        }
+        PageOutcome::Disallowed => "robots.txt forbids it.".to_owned(),
+        PageOutcome::Trap => TRAP.to_owned(),
+        PageOutcome::Failed(why) => format!("It has failed: {why}."),
+    })
+}
+
+// Host entity: the end of a batch. All its results count at once, so no page is stored twice.
+
+/// Requests for a page without a response, after which it has failed.
+const PAGE_FAILURES_MAX: u8 = 3;
+
+/// Batches in a row that fail, after which the host gives up.
+const HOST_FAILURES_MAX: u8 = 7;
+
+/// Longest `Retry-After` that is waited for. A host that asks for more is given up.
+const RETRY_AFTER_MAX: Duration = Duration::from_hours(1);
+
+/// The pauses between batches that fail.
+const HOST_BACKOFF: Backoff = Backoff::new(Duration::from_secs(1), RETRY_AFTER_MAX);
+
+/// How often the time between the revisits of a page doubles while it does not change.
+const DOUBLINGS_MAX: u8 = 5;
+
+/// The failures by which a site withdraws a page. After any other one, a stored page stays.
+const WITHDRAWALS: [&str; 5] =
+    ["status 401", "status 403", "status 404", "status 410", "status 451"];
+
+/// Longest error of a host, in characters.
+const ERROR_CHARS_MAX: usize = 300;
+
+impl Handle<EndBatch> for Site {
+    fn handle(&mut self, end: EndBatch, cx: &mut Cx<'_>) -> Result<(), Never> {
+        let EndBatch { batch, mut results, pause_ms, failure } = end;
+        let Some(Batch { turn, entries, .. }) = self.batch.take_if(|it| it.id == batch) else {
+            return Ok(());
+        };
+        self.pause_ms = pause_ms;
+        if !results.is_empty() {
+            self.failures = 0;
+        }
+        let mut goes_on = true;
+        if let Some(failure) = &failure {
+            let asked = Duration::from_secs(failure.retry_seconds.unwrap_or(0).into());
+            let pause = asked.max(HOST_BACKOFF.delay(self.failures.into()));
+            self.failures = (self.failures + 1).min(HOST_FAILURES_MAX);
+            goes_on = !failure.is_permanent
+                && self.failures < HOST_FAILURES_MAX
+                && pause <= RETRY_AFTER_MAX;
+            self.not_before = (!failure.is_permanent).then(|| cx.now() + pause);
+            if let Some(entry) = entries.get(results.len()).filter(|_| failure.is_of_page) {
+                let mut page = known(turn.crawl, entry.page, cx);
+                page.failures += 1;
+                cx.put::<Pages>(&(turn.crawl, entry.page), &page);
+                if page.failures >= PAGE_FAILURES_MAX {
+                    results.push(Fetched::Other(PageOutcome::Failed(failure.why.clone())));
+                }
+            }
+        }
+
+        let mut counts = PageCounts::default();
+        let mut totals = cx.get::<Totals>(&(turn.crawl, Id::MIN)).unwrap_or_default();
+        for (entry, result) in entries.iter().zip(results) {
+            let (link, outcome) = store(&turn, batch, *entry, result, cx);
+            totals.note(entry.page, &link, &outcome);
+            *match outcome {
+                _ if entry.is_revisit => &mut counts.revisits,
+                PageOutcome::Stored => &mut counts.stored,
+                PageOutcome::Duplicate => &mut counts.duplicates,
+                PageOutcome::Redirect => &mut counts.redirects,
+                PageOutcome::Sitemap => &mut counts.sitemaps,
+                PageOutcome::Failed(_) => &mut counts.failed,
+                PageOutcome::Disallowed | PageOutcome::Trap => &mut counts.skipped,
+            } += 1;
+        }
+        if entries.is_empty() {
+            // Its crawl is deleted, and its job may have added links since.
+            cx.send(&cx.key(), &DropCrawl(turn.crawl));
+        } else {
+            totals.queued -= counts.fetched() + counts.skipped;
+            settle(&turn, totals, cx);
+            end_turn(&turn, counts, failure.map(|it| it.why), goes_on, cx);
+        }
+        self.begin(cx);
+        Ok(())
+    }
+}
+
+impl SiteTotals {
+    /// Notes whether the host has yielded a page, why a seed has not, and its first trap.
+    fn note(&mut self, page: Id, link: &Link, outcome: &PageOutcome) {
+        self.has_stored |= *outcome == PageOutcome::Stored;
+        self.seed_error.take_if(|it| it.page == page);
+        if *outcome == PageOutcome::Trap && self.takes_error() {
+            let why = format!("addresses such as {:.200} are taken for a trap", link.url);
+            self.seed_error = Some(SeedError { page, why });
+        }
+        let why = match outcome {
+            _ if link.depth > 0 || link.is_sitemap => return,
+            PageOutcome::Failed(why) => why.as_str(),
+            PageOutcome::Disallowed => "robots.txt forbids it",
+            PageOutcome::Stored
+            | PageOutcome::Duplicate
+            | PageOutcome::Redirect
+            | PageOutcome::Sitemap
+            | PageOutcome::Trap => return,
+        };
+        let why = format!("seed {:.100}: {why}", link.url).chars().take(ERROR_CHARS_MAX).collect();
+        self.seed_error = Some(SeedError { page, why });
+    }
+}
+
+/// Stores the result of a page, and takes it off its queue.
+fn store(
+    turn: &Turn,
+    batch: Id,
+    entry: BatchEntry,
+    result: Fetched,
+    cx: &mut Cx<'_>,
+) -> (Link, PageOutcome) {
+    let (crawl, key) = (turn.crawl, (turn.crawl, entry.page));
+    let mut page = known(crawl, entry.page, cx);
+    let was_stored = page.is_stored();
+    let before = page.outcome.take().map(|it| it.0);
+    if entry.is_revisit
+        && result != Fetched::NotModified
+        && cx.get::<Notes>(&key).is_some_and(|it| it.batch != batch)
+    {
+        cx.remove::<Notes>(&key);
+    }
+    let (outcome, is_changed) = match result {
+        Fetched::NotModified => (before.unwrap_or(PageOutcome::Failed("status 304".into())), false),
+        Fetched::Content(content) => {
+            let is_changed = page.digest != Some(content.digest);
+            let is_duplicate = content.canonicity == Canonicity::Alias
+                || is_duplicate(crawl, entry.page, &content, cx);
+            if is_duplicate || !content.has_text {
+                remove_text(key, cx);
+            }
+            if !entry.is_revisit {
+                let is_repeat = is_duplicate || has_known_words(key, &page.link, &content, cx);
+                count_pattern(crawl, &page, is_repeat, cx);
+            }
+            if !is_duplicate && (is_changed || !was_stored) {
+                let (url, title) = (page.link.url.clone(), content.title);
+                cx.publish(&PageFetched { crawl, url, title, batch });
+            }
+            // A duplicate is fetched whole at a revisit: its original may have gone.
+            page.validators = if is_duplicate { Validators::default() } else { content.validators };
+            (page.digest, page.canonicity) = (Some(content.digest), content.canonicity);
+            (if is_duplicate { PageOutcome::Duplicate } else { PageOutcome::Stored }, is_changed)
+        }
+        Fetched::Other(PageOutcome::Failed(why))
+            if was_stored && !WITHDRAWALS.contains(&why.as_str()) =>
+        {
+            let text = format!("The last revisit has failed: {why}.");
+            cx.put::<Notes>(&key, &StoredNote { batch, text });
+            // The next revisit fetches it whole, which renews the note.
+            page.validators = Validators::default();
+            (PageOutcome::Stored, false)
+        }
+        Fetched::Other(outcome) => {
+            remove_text(key, cx);
+            (page.digest, page.validators, page.canonicity) = Default::default();
+            (outcome, false)
+        }
+    };
+
+    dequeue(crawl, entry, &mut page, is_changed, cx);
+    if let Some(seconds) = turn.revisit_seconds.filter(|_| outcome != PageOutcome::Trap) {
+        let at = cx.now() + Duration::from_secs(u64::from(seconds) << page.doublings);
+        cx.put::<Due>(&(crawl, number(at.0, halves(entry.place).1)), &entry.page);
+    }
+    (page.outcome, page.failures) = (Some((outcome.clone(), cx.now())), 0);
+    link_aliases(crawl, entry, &mut page, cx);
+    cx.put::<Pages>(&key, &page);
+    (page.link, outcome)
+}
+
+/// Takes a page off its queue. A page that a revisit finds changed is revisited sooner, any other later.
+fn dequeue(
+    crawl: CrawlId,
+    entry: BatchEntry,
+    page: &mut KnownPage,
+    is_changed: bool,
+    cx: &mut Cx<'_>,
+) {
+    if entry.is_revisit {
+        cx.remove::<Due>(&(crawl, entry.place));
+        let doublings =
+            if is_changed { page.doublings.saturating_sub(1) } else { page.doublings + 1 };
+        page.doublings = doublings.min(DOUBLINGS_MAX);
+    } else {
+        cx.remove::<Queue>(&(crawl, entry.place));
+    }
+}
+
+/// Has a new page wait for the canonical one that it names, or ends the wait of those that name this one.
+fn link_aliases(crawl: CrawlId, entry: BatchEntry, page: &mut KnownPage, cx: &mut Cx<'_>) {
+    // Revisits are not counted as stored, and the job of each one asks anew.
+    if let Canonicity::Claimed(named) = &page.canonicity
+        && page.is_stored()
+        && !entry.is_revisit
+    {
+        let alias = PageName { host: cx.key(), page: entry.page };
+        cx.send(&named.host, &AwaitCanonical { crawl, canonical: named.page, alias });
+    } else if page.is_awaited && page.is_canonical() {
+        page.is_awaited = false;
+        cx.send(&cx.key(), &ResolveAliases(crawl, entry.page));
+    }
+}
+
+/// Whether another stored page of the host has this content. If none has, this one is noted.
+fn is_duplicate(crawl: CrawlId, page: Id, content: &Content, cx: &mut Cx<'_>) -> bool {
+    // A page that names this one as canonical gives way to it.
+    let is_original = |other: Id| {
+        let other = known(crawl, other, cx);
+        other.is_stored()
+            && other.digest == Some(content.digest)
+            && !(content.canonicity == Canonicity::Canonical && other.claims(page))
+    };
+    match cx.get::<Bodies>(&(crawl, content.digest)) {
+        Some(first) if first == page => return false,
+        Some(first) if is_original(first) => return true,
+        Some(_) | None => {}
+    }
+    cx.put::<Bodies>(&(crawl, content.digest), &page);
+    false
+}
+
+/// Whether an earlier page of its pattern has the same words. If none has, this one is noted.
+fn has_known_words(
+    (crawl, page): (CrawlId, Id),
+    link: &Link,
+    content: &Content,
+    cx: &mut Cx<'_>,
+) -> bool {
+    let Some(hash) = content.simhash else { return false };
+    let key = (crawl, number(link.pattern, hash));
+    let is_known = cx.get::<Simhashes>(&key).is_some();
+    if !is_known {
+        cx.put::<Simhashes>(&key, &page);
+    }
+    is_known
+}
+
+fn count_pattern(crawl: CrawlId, page: &KnownPage, is_repeat: bool, cx: &mut Cx<'_>) {
+    let key = (crawl, number(0, page.link.pattern));
+    let mut counts = cx.get::<Patterns>(&key).unwrap_or_default();
+    *if is_repeat { &mut counts.duplicates } else { &mut counts.distinct } += 1;
+    cx.put::<Patterns>(&key, &counts);
+}
+
+/// Stores the totals, and has the host woken for its next revisit.
+fn settle(turn: &Turn, mut totals: SiteTotals, cx: &mut Cx<'_>) {
+    let next = turn.revisit_seconds.and_then(|seconds| {
+        let at = Time(halves(range::<Due>(turn.crawl, ALL, 1, cx).first()?.0).0);
+        // A host that has given up with pages due tries again a period later.
+        Some(if at > cx.now() { at } else { cx.now() + Duration::from_secs(seconds.into()) })
+    });
+    if let Some(at) = next.filter(|at| totals.wakes_at != Some(*at)) {
+        totals.wakes_at = Some(at);
+        cx.wake_at(at, &Revisit(turn.crawl));
+    }
+    cx.put::<Totals>(&(turn.crawl, Id::MIN), &totals);
+}
+
+// Host entity: the texts of pages for search. A long one spans several rows, and is one document.
+
+/// Further parts that fit into an answer. Snippets come from these.
+const ANSWER_PARTS_MAX: usize = 19;
+
+/// Most parts that one command removes of a deleted crawl.
+const REMOVED_PARTS_MAX: usize = 32;
+
+impl Handle<StoreTexts> for Site {
+    fn handle(&mut self, it: StoreTexts, cx: &mut Cx<'_>) -> Result<(), Never> {
+        for part in it.texts {
+            self.handle(StoreTextPart { batch: it.batch, index: 0, count: 1, part }, cx)?;
+        }
+        Ok(())
+    }
+}
+
+impl Handle<StoreTextPart> for Site {
+    fn handle(&mut self, it: StoreTextPart, cx: &mut Cx<'_>) -> Result<(), Never> {
+        let Some(key) = self.key_in(it.batch, fingerprint(it.part.url.as_bytes())) else {
+            return Ok(());
+        };
+        if it.index == 0 {
+            remove_parts(key, it.count, cx);
+            cx.put::<Texts>(&key, &it.part);
+        } else {
+            cx.put::<TextParts>(&(key, it.index), &it.part.text);
+        }
+        Ok(())
+    }
+}
+
+impl Answer<ReadPageText> for Site {
+    fn answer(&self, it: ReadPageText, cx: &Cx<'_>) -> Result<PageText, UnknownCrawlError> {
+        let key = (it.0, it.1);
+        let mut page = cx.get::<Texts>(&key).ok_or(UnknownCrawlError::Unknown)?;
+        let parts =
+            cx.scan_range::<TextParts>((&(key, 1), &(key, u8::MAX)), Order::Up, ANSWER_PARTS_MAX);
+        page.text.extend(parts.into_iter().map(|it| it.1));
+        Ok(page)
+    }
+}
+
+/// Takes a page out of search. Removing a text that is not there would be work for the index of each replica too.
+fn remove_text(key: (CrawlId, Id), cx: &mut Cx<'_>) {
+    if cx.get::<Texts>(&key).is_some() {
+        cx.remove::<Texts>(&key);
+        remove_parts(key, 1, cx);
+    }
+}
+
+/// Removes some parts of a crawl, and says whether there were any.
+fn remove_some_parts(crawl: CrawlId, cx: &mut Cx<'_>) -> bool {
+    let (from, to) = (((crawl, ALL.0), 0), ((crawl, ALL.1), u8::MAX));
+    let parts = cx.scan_range::<TextParts>((&from, &to), Order::Up, REMOVED_PARTS_MAX);
+    for (key, _) in &parts {
+        cx.remove::<TextParts>(key);
+    }
+    !parts.is_empty()
+}
+
+fn remove_parts(page: (CrawlId, Id), from: u8, cx: &mut Cx<'_>) {
+    let parts =
+        cx.scan_range::<TextParts>((&(page, from), &(page, u8::MAX)), Order::Up, u8::MAX.into());
+    for (key, _) in parts {
+        cx.remove::<TextParts>(&key);
+    }
+}
+
+/// A page in the search index.
+#[expect(clippy::unnecessary_wraps, reason = "it is the mapping of a searchable table")]
+pub(super) fn document(
+    _: HostName,
+    _: (CrawlId, Id),
+    page: PageText,
+    _: &Related,
+) -> Option<Document> {
+    let PageText { title, text, at, .. } = page;
+    Some(Document { kind: "page", at, text: [title, text].join("\n"), ..Document::default() })
 }

@@ -1,9 +1,7 @@
 //! Contract of previews: commands, queries, and limits.
 
 use base::jobs::api::QueueId;
-use entity::{Id, Setting, contract, data};
-
-pub use crate::previews::refusals::PreviewError;
+use entity::{Id, Setting, contract, data, refusals};
 
 contract! {
     /// The family of previews, one for each address and context.
@@ -115,4 +113,15 @@ pub enum PreviewState {
     Ready,
     /// The page has failed, or has no title.
     Empty,
+}
+
+// Errors of previews: HTTP status, stable code, and message.
+
+refusals! {
+    /// Why there is no preview.
+    pub PreviewError {
+        Unknown => 404 "preview_unknown" "This address has no preview yet; an account can ask for one.",
+        Url => 422 "preview_url" "Give a URL of HTTP or HTTPS, of at most 2,048 characters.",
+        Off => 409 "previews_off" "This site shows no previews.",
+    }
 }

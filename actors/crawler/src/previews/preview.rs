@@ -3,12 +3,19 @@
 use std::time::Duration;
 
 use base::jobs::api::{JobId, NewJob};
+use base::outcome::poll;
 use entity::registry::Rows;
-use entity::{Answer, Context, Entity, Handle, Never, Table, Time, data};
+use entity::reply::Content;
+use entity::{
+    Answer, Context, Entity, Handle, Never, Operating, Operation, ProblemClass, Refusal, Stop,
+    Table, Time, data,
+};
 
+use crate::crawls::api::fingerprint;
 use crate::previews::api::{
-    ExpirePreview, LinkPreview, PreviewError, PreviewJob, PreviewPicture, PreviewState, Previews,
-    PreviewsEnabled, ReadPreview, ReadPreviewPicture, StorePreview, WantPreview, previews_queue,
+    ExpirePreview, LinkPreview, PreviewError, PreviewId, PreviewJob, PreviewPicture, PreviewState,
+    Previews, PreviewsEnabled, ReadPreview, ReadPreviewPicture, StorePreview, WantPreview,
+    previews_queue,
 };
 
 type Cx<'a> = Context<'a, Preview>;
@@ -104,4 +111,110 @@ impl Preview {
 
 fn check_enabled(cx: &Cx<'_>) -> Result<(), PreviewError> {
     (cx.setting::<PreviewsEnabled>() == 1).then_some(()).ok_or(PreviewError::Off)
+}
+
+// Operations on previews, which find them by their URL and context.
+//
+// Only callers with the same context share a preview, so no other caller learns that a link was shown, not even from the
+// time that an answer takes.
+
+/// Asks for the preview of a link, if it has been fetched.
+#[data]
+pub(super) struct ShowPreview {
+    /// The link, at most 2,048 characters.
+    url: String,
+    /// The `context` with which it was fetched.
+    context: Option<String>,
+}
+
+/// Has the preview of a link fetched unless it was, and waits for it for about a second.
+#[data]
+pub(super) struct FetchPreview {
+    /// The link, at most 2,048 characters.
+    url: String,
+    /// A text that only the readers of the link know, such as the id of its post. Callers with the same one share the
+    /// preview. Without it, the preview is the caller's own.
+    context: Option<String>,
+}
+
+/// Asks for the picture of a preview.
+#[data]
+pub(super) struct ShowPreviewPicture {
+    /// Which preview.
+    preview: PreviewId,
+}
+
+impl Operation for ShowPreview {
+    type Reply = LinkPreview;
+
+    fn problems() -> Vec<ProblemClass> {
+        PreviewError::PROBLEMS.to_vec()
+    }
+
+    fn run(&self, cx: &mut Operating<'_>) -> Result<LinkPreview, Stop> {
+        let (preview, _) = name(&self.url, self.context.as_deref(), cx)?;
+        Ok(shown(preview, cx.ask_many_recent([(entity_of(preview), ReadPreview {})])?.remove(0)?))
+    }
+}
+
+impl Operation for FetchPreview {
+    type Reply = LinkPreview;
+
+    fn problems() -> Vec<ProblemClass> {
+        PreviewError::PROBLEMS.to_vec()
+    }
+
+    fn run(&self, cx: &mut Operating<'_>) -> Result<LinkPreview, Stop> {
+        let (preview, url) = name(&self.url, self.context.as_deref(), cx)?;
+        let entity = entity_of(preview);
+        cx.call(&entity, &WantPreview { url })??;
+        let read = |cx: &mut Operating<'_>| Ok(shown(preview, cx.ask(&entity, &ReadPreview {})??));
+        let fetched =
+            poll(cx, |cx| Ok(Some(read(cx)?).filter(|it| it.state != PreviewState::Fetching)))?;
+        fetched.map_or_else(|| read(cx), Ok)
+    }
+}
+
+impl Operation for ShowPreviewPicture {
+    type Reply = Content;
+
+    fn problems() -> Vec<ProblemClass> {
+        [PreviewError::Unknown, PreviewError::Off].map(|it| it.problem().class).to_vec()
+    }
+
+    fn run(&self, cx: &mut Operating<'_>) -> Result<Content, Stop> {
+        let asked = [(entity_of(self.preview), ReadPreviewPicture {})];
+        let picture = cx.ask_many_recent(asked)?.remove(0)?;
+        Ok(Content { bytes: picture.0 })
+    }
+}
+
+/// The entity of a preview. Addresses cannot name one directly, since older entities have the plain hash of their URL as
+/// their key, and would tell that it was shown.
+fn entity_of(preview: PreviewId) -> PreviewId {
+    PreviewId(fingerprint(format!("entity {preview}").as_bytes()))
+}
+
+/// Gives a stored preview the address of its picture.
+fn shown(preview: PreviewId, stored: LinkPreview) -> LinkPreview {
+    let picture = stored.picture.is_some().then(|| format!("/v2/previews/{preview}/picture"));
+    LinkPreview { picture, ..stored }
+}
+
+/// The preview of a link, and its URL without the fragment.
+fn name(
+    url: &str,
+    context: Option<&str>,
+    cx: &mut Operating<'_>,
+) -> Result<(PreviewId, String), Stop> {
+    let url = url.split('#').next().unwrap_or_default();
+    let url = base::url::normalize(url).or(Err(PreviewError::Url))?;
+    let readers = match (context.filter(|it| !it.is_empty()), cx.account()) {
+        (Some(context), _) => format!("context {}", fingerprint(context.as_bytes())),
+        (None, Ok(account)) => format!("account {account}"),
+        (None, Err(_)) => "visitor".to_owned(),
+    };
+    // The address of the picture has the id, so no client may be able to compute that.
+    let signature = cx.sign(&format!("preview {readers} {url}"))?;
+    Ok((PreviewId(fingerprint(signature.as_bytes())), url))
 }

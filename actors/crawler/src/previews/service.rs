@@ -3,8 +3,7 @@
 use entity::{Method, Route, Service};
 
 use crate::previews::api::PreviewsEnabled;
-use crate::previews::operations::{FetchPreview, ShowPreview, ShowPreviewPicture};
-use crate::previews::preview::Preview;
+use crate::previews::preview::{FetchPreview, Preview, ShowPreview, ShowPreviewPicture};
 
 /// For how many seconds a browser keeps a picture.
 const PICTURE_SECONDS: u32 = 24 * 60 * 60;

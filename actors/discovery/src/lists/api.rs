@@ -2,10 +2,9 @@
 
 use base::accounts::api::UserId;
 use base::page::PageLimit;
-use entity::{Id, Time, contract, data};
+use entity::{Id, Time, contract, data, refusals};
 
-pub use crate::lists::blocks::RemoveFromLists;
-pub use crate::lists::refusals::{AddMemberError, SaveListError, UnknownListError};
+pub use crate::lists::owner::RemoveFromLists;
 
 contract! {
     /// The family of users as those who keep lists, one per user.
@@ -177,4 +176,27 @@ pub struct AllMembers {
 pub struct MemberIds {
     /// In the order of their ids, at most [`MEMBERS_MAX`].
     pub users: Vec<UserId>,
+}
+
+// Errors of lists: HTTP status, stable code, and message.
+
+refusals! {
+    /// Why a list is not created, or not given another name.
+    pub SaveListError {
+        NameSize { chars: u64 } => 422 "list_name_size" "The name has {chars} characters; use 1 to {NAME_CHARS_MAX}.",
+        NameBlank => 422 "list_name_blank" "The name has no visible character; write something.",
+        Full => 409 "lists_full" "You have {LISTS_MAX} lists, which is the limit; delete one first.",
+        Unknown => 404 "list_unknown" "You have no such list; `GET /v2/me/lists` has them all.",
+    }
+
+    /// Why a user is not added to a list.
+    pub AddMemberError {
+        Unknown => 404 "list_unknown" "You have no such list; `GET /v2/me/lists` has them all.",
+        Full => 409 "list_full" "The list has {MEMBERS_MAX} members, which is the limit; remove one first.",
+    }
+
+    /// Why there is nothing to say of a list.
+    pub UnknownListError {
+        Unknown => 404 "list_unknown" "You have no such list; `GET /v2/me/lists` has them all.",
+    }
 }

@@ -6,13 +6,13 @@ use base::page::page;
 use base::text::is_blank;
 use entity::registry::Rows;
 use entity::{Answer, Context, Entity, Handle, Never, Table, Time, data};
-use social::blocks::api::undo_if_blocked;
+use social::blocks::api::{UserBlocked, undo_if_blocked};
 
 use crate::lists::api::{
     AddMember, AddMemberError, AllMembers, CreateList, CreatedList, DeleteAllLists, DeleteList,
-    LISTS_MAX, ListId, ListOverview, ListOwners, ListView, MEMBERS_MAX, Member, MemberIds,
-    MemberIdsPage, MyLists, NAME_CHARS_MAX, PageMembers, RemoveMember, RenameList, SaveListError,
-    UnknownListError,
+    LISTS_MAX, ListId, ListOverview, ListOwnerId, ListOwners, ListView, MEMBERS_MAX, Member,
+    MemberIds, MemberIdsPage, MyLists, NAME_CHARS_MAX, PageMembers, RemoveMember, RenameList,
+    SaveListError, UnknownListError,
 };
 
 /// A user as the owner of lists. All of it is in tables.
@@ -200,4 +200,26 @@ fn members(
     let rows = view.scan::<Members>(&(list, from), limit);
     let of_list = rows.into_iter().take_while(|((it, _), _)| *it == list);
     of_list.map(|((_, user), since)| Member { user, since }).collect()
+}
+
+// Owner entity: a block takes each of the two users off the lists of the other.
+
+/// Takes a user off all lists. A repeat changes nothing.
+#[data]
+pub struct RemoveFromLists {
+    /// Whom.
+    pub user: UserId,
+}
+
+impl Handle<RemoveFromLists> for ListOwner {
+    fn handle(&mut self, remove: RemoveFromLists, cx: &mut Context<'_, Self>) -> Result<(), Never> {
+        for (list, _) in cx.scan_all::<Lists>(LISTS_MAX) {
+            self.handle(RemoveMember { list, user: remove.user }, cx)?;
+        }
+        Ok(())
+    }
+}
+
+pub(super) fn blocked(it: &UserBlocked) -> Vec<(ListOwnerId, RemoveFromLists)> {
+    it.sides().map(|(owner, user)| (ListOwnerId(owner), RemoveFromLists { user })).into()
 }

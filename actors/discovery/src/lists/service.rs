@@ -6,10 +6,8 @@ use entity::{Method, Route, Service};
 
 use crate::lists::ListOwner;
 use crate::lists::api::{DeleteAllLists, DeleteList, ListOwnerId, RemoveMember, RenameList};
-use crate::lists::blocks::blocked;
-use crate::lists::list_feed::ListFeed;
-use crate::lists::members::{AddToList, ListMembers, ShowLists};
-use crate::lists::new_list::NewList;
+use crate::lists::operations::{AddToList, ListFeed, ListMembers, NewList, ShowLists};
+use crate::lists::owner::blocked;
 
 /// Entities, subscriptions, routes of lists.
 pub fn service() -> Service {

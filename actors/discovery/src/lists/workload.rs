@@ -16,7 +16,7 @@ use crate::lists::api::{
     AddMember, AllMembers, CreateList, CreatedList, DeleteList, ListId, ListOwnerId, MyLists,
     RemoveMember,
 };
-use crate::lists::list_feed::ListFeed;
+use crate::lists::operations::ListFeed;
 
 /// The first user of this workload. All of them are authors, the first ones keep lists.
 const USERS_FROM: u128 = 11_000_000;

@@ -3,17 +3,14 @@
 use std::time::Duration;
 
 use base::accounts::api::UserId;
-use entity::{Id, Time, contract, data, event};
+use entity::{Id, Time, contract, data, event, refusals};
 use files::media::api::FileId;
 use social::posts::api::{PostId, PostRef};
 
-pub use crate::recommendations::audience::{Audience, BucketWeight, Taste};
 pub use crate::recommendations::chart::ReturnToChart;
 pub use crate::recommendations::heat::Heat;
-pub use crate::recommendations::refusals::{
-    DismissError, RecommendError, RecordViewsError, SetDiscoverabilityError,
-};
-pub use crate::recommendations::suspension::{
+pub use crate::recommendations::viewed_post::{Audience, BucketWeight, Taste};
+pub use crate::recommendations::viewer::{
     CorrectHeat, MarkViewer, NoteVideoView, SuspendVideoViews, SuspendViews,
 };
 
@@ -341,4 +338,32 @@ pub struct HotPost {
     pub of: PostRef,
     /// Its views.
     pub heat: Heat,
+}
+
+// Refusals of views and recommendations.
+
+refusals! {
+    /// Why no view of a report is recorded.
+    pub RecordViewsError {
+        Count { count: u64 } => 422 "view_count" "There are {count} views; report 1 to {VIEWS_MAX}.",
+        Authors => 422 "view_authors" "Two views name different authors of one post.",
+        Age => 422 "view_age" "A view is too old; give an age of at most {AGE_SECONDS_MAX} seconds.",
+        WatchTime => 422 "view_watch_time" "Give a watch time only with a video, and at most {WATCHED_MS_MAX} milliseconds.",
+    }
+
+    /// Why nothing is recommended.
+    pub RecommendError {
+        PeopleAfter => 422 "recommendation_after" "Only posts and videos come after a post; leave out `after`.",
+    }
+
+    /// Why the user's choice is not stored.
+    pub SetDiscoverabilityError {
+        #[retired]
+        NotFinalized => 409 "cluster_not_finalized" "The cluster is being upgraded; this change is possible once the operator has finalized it.",
+    }
+
+    /// Why something is not dismissed.
+    pub DismissError {
+        Full => 409 "dismissals_full" "You have dismissed {DISMISSED_MAX} people and posts; take one back first.",
+    }
 }

@@ -14,11 +14,11 @@ use social::reactions::api::{ListOwn, Reaction, ReactorId};
 use crate::recommendations::api::{
     ChartId, Heat, ListChart, ListCovisits, ReadAudience, Taste, ViewedPostId,
 };
-use crate::recommendations::reader::{CHECKED_MAX, ReaderProfile, ScoredCandidate, summed};
 use crate::recommendations::recommend::{
-    Acquaintance, Recommend, Recommendation, RecommendationKind, RecommendationReason as Reason,
+    Acquaintance, CHECKED_MAX, ReaderProfile, Recommend, Recommendation, RecommendationKind,
+    RecommendationReason as Reason, ScoredCandidate, summed,
 };
-use crate::recommendations::record::videos;
+use crate::recommendations::viewer::videos;
 
 /// Score of the first post of the trends. That of a chart has 1.
 const TRENDING_SCORE: f64 = 0.5;

@@ -16,9 +16,8 @@ use crate::recommendations::api::{
 };
 use crate::recommendations::chart::Chart;
 use crate::recommendations::recommend::Recommend;
-use crate::recommendations::record::RecordViews;
 use crate::recommendations::viewed_post::ViewedPost;
-use crate::recommendations::viewer::Viewer;
+use crate::recommendations::viewer::{RecordViews, Viewer};
 
 /// Entities, event, subscriptions and routes of recommendations.
 pub fn service() -> Service {

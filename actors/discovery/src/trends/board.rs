@@ -6,10 +6,9 @@ use entity::registry::Rows;
 use entity::{Answer, Context, Entity, Handle, Never, Table, data};
 
 use crate::trends::api::{
-    Boards, LEADERS_MAX, Leader, LeaderList, ListLeaders, Rank, Standing, Unrank,
+    Boards, LEADERS_MAX, Leader, LeaderList, ListLeaders, Rank, Score, Standing, Subject, Unrank,
+    VOTE_POINTS,
 };
-use crate::trends::score::{Score, VOTE_POINTS};
-use crate::trends::subject::Subject;
 
 /// A board.
 #[data]

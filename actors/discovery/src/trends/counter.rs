@@ -5,10 +5,9 @@ use entity::registry::Rows;
 use entity::{Answer, Context, Entity, Handle, Never, Table, Time, data};
 
 use crate::trends::api::{
-    AddVote, Counters, REPORT_INTERVAL, Rank, ReadStanding, RemoveVote, Standing, TellStanding,
-    Unrank, UseTag, Withdraw,
+    AddVote, Counters, REPORT_INTERVAL, Rank, ReadStanding, RemoveVote, Score, Standing,
+    TREND_POINTS_MIN, TellStanding, Unrank, UseTag, Withdraw, day,
 };
-use crate::trends::score::{Score, TREND_POINTS_MIN, day};
 
 /// Old rows that are removed by one vote: more than it adds, so a hashtag keeps those of a few days at most.
 const FORGOTTEN_MAX: usize = 2;

@@ -6,8 +6,7 @@ use entity::{Method, Route, Service};
 use social::posts::api::{PostDeleted, PostId, PostPublished, PostRef, tags};
 use social::reactions::api::{PostLiked, PostShared, PostUnliked, PostUnshared};
 
-use crate::trends::api::{AddVote, RemoveVote, UseTag, Withdraw};
-use crate::trends::subject::Subject;
+use crate::trends::api::{AddVote, RemoveVote, Subject, UseTag, Withdraw};
 use crate::trends::trending::{TrendingPosts, TrendingTags};
 use crate::trends::{Board, Counter};
 

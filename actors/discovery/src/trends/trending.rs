@@ -14,9 +14,7 @@ use social::posts::api::{
     PostCard, PostRef, ReadUsage, TagName, TagUsage, USAGE_AUTHORS_MAX, Visibility, cards,
 };
 
-use crate::trends::api::{BoardId, Leader, ListLeaders};
-use crate::trends::score::{VOTE_POINTS, aged};
-use crate::trends::subject::Subject;
+use crate::trends::api::{BoardId, Leader, ListLeaders, Subject, VOTE_POINTS, aged};
 
 /// Fewest votes behind a trend.
 const VOTES_MIN: u32 = 2;

@@ -6,11 +6,8 @@ use entity::{Caller, Offset, Operating, Stop, data};
 use social::blocks::api::check_blocked;
 
 use crate::drive::api::{DriveEntry, DriveError, DriveId, DrivePath, ShareKey};
-use crate::drive::links::admit;
-use crate::drive::pins::Pins;
-use crate::drive::sharing::Members;
-use crate::drive::state::{Cx, ROOT};
-use crate::drive::tree::{DriveNode, locate};
+use crate::drive::sharing::{Members, Pins, admit};
+use crate::drive::tree::{Cx, DriveNode, ROOT, locate};
 
 /// [`DriveScope::since`] of callers who get no earlier revisions.
 const NEVER: Offset = Offset(u64::MAX);

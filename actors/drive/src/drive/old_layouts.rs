@@ -6,7 +6,7 @@ use crate::drive::api::{
     BlockHash, CommitDriveFiles, Committed, CommittedFile, CreateDriveFolder, DriveEntry,
     DrivePath, EntryId, MoveDriveEntry, NewFile, PutFile, Revision, RevisionId, ShareKey, Touch,
 };
-use crate::drive::state::{Entry, Renamed};
+use crate::drive::tree::{Entry, Renamed};
 
 base::old_layouts! {
     pub struct CommitDriveFilesV1 for CommitDriveFiles { files: Vec<NewFileV1> => list }

@@ -2,7 +2,11 @@
 
 use std::time::Duration;
 
-use entity::{Answer, Handle, Id, Never, Offset, Table, Time, Upgrade, data};
+use base::accounts::api::UserId;
+use entity::{
+    Answer, Handle, Id, Never, Offset, Operating, Operation, ProblemClass, Stop, Table, Time,
+    Upgrade, data,
+};
 
 use crate::drive::access::DriveScope;
 use crate::drive::api::{
@@ -10,10 +14,9 @@ use crate::drive::api::{
     HISTORY_KEPT, REVISIONS_KEPT, REVISIONS_MAX, Revision, RevisionId, Role, ShareKey,
 };
 use crate::drive::blocks::refer;
-use crate::drive::locks::LockReach;
-use crate::drive::pins::pin_if_announced;
-use crate::drive::state::{Cx, Drive, Entry};
-use crate::drive::tree::{DriveNode, child, locate, rows_of};
+use crate::drive::sharing::pin_if_announced;
+use crate::drive::tree::{Cx, Drive, DriveNode, Entry, child, locate, rows_of};
+use crate::drive::webdav::LockReach;
 
 const DAY: Duration = Duration::from_hours(24);
 
@@ -298,5 +301,57 @@ impl Answer<FindRevision> for Drive {
             node.entry.file = Some(find_readable(&scope, &node, revision, cx)?);
         }
         Ok(scope.show(&node, cx))
+    }
+}
+
+// `GET /files/list_revisions`, which belongs to the protocol of `/files` and has its own names for the fields.
+
+/// Asks for the revisions of a file, as `GET /v2/drive/revisions` does.
+#[data]
+pub(super) struct ListFileRevisions {
+    /// A shared folder or file, if it is not about one's own drive.
+    share: Option<ShareKey>,
+    /// The file.
+    path: DrivePath,
+}
+
+/// The revisions of a file.
+#[data]
+pub(super) struct FileRevisions {
+    /// The current one first, at most 100.
+    revisions: Vec<FileRevision>,
+}
+
+/// What a file held from some time on.
+#[data]
+struct FileRevision {
+    /// Which one.
+    revision: RevisionId,
+    /// Its content.
+    content: BlockHash,
+    /// How long it is, in bytes.
+    size: u64,
+    /// When the content was changed, as its client says.
+    modified_at: Time,
+    /// When it was stored.
+    stored_at: Time,
+    /// Who stored it.
+    author: UserId,
+}
+
+impl Operation for ListFileRevisions {
+    type Reply = FileRevisions;
+
+    fn problems() -> Vec<ProblemClass> {
+        ListDriveRevisions::problems()
+    }
+
+    fn run(&self, cx: &mut Operating<'_>) -> Result<FileRevisions, Stop> {
+        let list = ListDriveRevisions { share: self.share, path: self.path.clone() };
+        let revisions = list.run(cx)?.items.into_iter().map(|it| {
+            let Revision { revision, content, size, modified_at, created_at, author } = it;
+            FileRevision { revision, content, size, modified_at, stored_at: created_at, author }
+        });
+        Ok(FileRevisions { revisions: revisions.collect() })
     }
 }

@@ -9,9 +9,8 @@ use entity::{Answer, Gather, Handle, Never, Table, data};
 use crate::drive::access::DriveScope;
 use crate::drive::api::{DriveEntry, DriveError, DriveId, EntryId, LISTED_MAX, Role, ShareKey};
 use crate::drive::sharing::{Members, Shares};
-use crate::drive::state::{Cx, Drive, Entry};
 use crate::drive::trash::STEP_ENTRIES;
-use crate::drive::tree::{DriveNode, children, locate, rows_of};
+use crate::drive::tree::{Cx, Drive, DriveNode, Entry, children, locate, rows_of};
 
 /// Has a row once [`LabelShares`] has run.
 pub(super) enum Labelled {}

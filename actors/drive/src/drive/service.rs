@@ -22,11 +22,10 @@ use crate::drive::api::{
     UnshareDriveFolder, open_drive,
 };
 use crate::drive::changes::DriveChannel;
-use crate::drive::file_revisions::ListFileRevisions;
-use crate::drive::links::{CreateDriveLink, UnlockDriveLink};
+use crate::drive::revisions::ListFileRevisions;
 use crate::drive::searchable::document;
-use crate::drive::sharing::{LeaveDriveShare, ListDriveShares};
-use crate::drive::state::{Drive, Entries};
+use crate::drive::sharing::{CreateDriveLink, LeaveDriveShare, ListDriveShares, UnlockDriveLink};
+use crate::drive::tree::{Drive, Entries};
 
 /// Entity, subscriptions, routes and channel of the drive.
 pub fn service() -> Service {

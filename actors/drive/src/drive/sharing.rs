@@ -1,21 +1,30 @@
-//! Shared folders and files: their members in the drive of the owner, and a note of each in the drive of the member.
+//! Sharing of files and folders: members, links, and the revisions that are pinned for them.
 
-use base::accounts::api::{Profile, UserId};
+use std::collections::BTreeMap;
+use std::fmt;
+use std::str::FromStr;
+
+use base::accounts::api::{Password, PasswordError, PasswordHash, Profile, UserId};
 use base::page::{PageLimit, fill, page};
+use base::text::text;
+use entity::digest::sha256;
+use entity::sealing::Credentials;
 use entity::{
     Answer, Handle, Id, Never, Offset, Operating, Operation, ProblemClass, Refusal, Stop, Table,
-    data,
+    Time, data,
 };
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use social::blocks::api::{BlockedError, check_blocked, hidden};
 use social::notifications::api::{InboxId, Notice, Notify};
 
 use crate::drive::access::DriveScope;
 use crate::drive::api::{
-    ChangeLog, DriveError, DriveId, DrivePath, EntryId, LINKS_MAX, MEMBERS_MAX, Role, ShareKey,
+    BlockHash, COMMITTED_MAX, ChangeLog, DriveError, DriveId, DrivePath, EntryId, LINKS_MAX,
+    MEMBERS_MAX, Revision, RevisionId, Role, open_drive,
 };
-use crate::drive::links::Links;
-use crate::drive::state::{Cx, Drive};
-use crate::drive::tree::{DriveNode, rows_of};
+use crate::drive::blocks::{check_batch, refer};
+use crate::drive::tree::{Cx, Drive, DriveNode, ROOT, locate, rows_of};
+use crate::drive::webdav::LockReach;
 
 /// The members of each shared folder.
 pub(super) enum Members {}
@@ -322,7 +331,7 @@ impl Answer<ReadShare> for Drive {
 }
 
 /// Notes in an entry whether it has members or links.
-pub(super) fn mark_shared(entry: EntryId, cx: &mut Cx<'_>) {
+fn mark_shared(entry: EntryId, cx: &mut Cx<'_>) {
     let Some(mut node) = DriveNode::get(entry, cx) else { return };
     let was_shared = node.entry.is_shared;
     node.entry.is_shared =
@@ -356,4 +365,562 @@ fn remove_member(entry: EntryId, user: UserId, cx: &mut Cx<'_>) {
 fn notice(owner: UserId, entry: EntryId) -> Notice {
     let link = Some(format!("/drive?share={}", ShareKey::of(owner, entry)));
     Notice { actor: Some(owner), link, ..Notice::new("drive_share", entry.to_string()) }
+}
+
+// Keys of shared folders and links.
+
+/// Leads into the drive of another account: to a folder that is shared with the caller, or to what a link shows. Paths
+/// then begin there.
+#[data(secret)]
+#[derive(Copy)]
+#[serde(try_from = "String", into = "String")]
+#[schemars(inline, extend(
+    "pattern" = "^[0-7][0-9a-hjkmnp-tv-z]{25}(\\.[0-7][0-9a-hjkmnp-tv-z]{25}){1,3}$",
+    "examples" = ["0000000000000g000000000001.0000000000000g000000000002"],
+))]
+pub struct ShareKey {
+    /// Whose drive.
+    pub owner: UserId,
+    /// What is shared.
+    pub entry: EntryId,
+    /// The secret of a link.
+    pub link: Option<Id>,
+    /// The secret that the password of the link yields.
+    pub proof: Option<Id>,
+}
+
+/// The text is no key.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub struct NoShareKey;
+
+impl ShareKey {
+    /// The key of a folder for its members.
+    pub fn of(owner: UserId, entry: EntryId) -> Self {
+        Self { owner, entry, link: None, proof: None }
+    }
+}
+
+impl FromStr for ShareKey {
+    type Err = NoShareKey;
+
+    fn from_str(text: &str) -> Result<Self, NoShareKey> {
+        let ids: Option<Vec<Id>> = text.splitn(4, '.').map(|it| it.parse().ok()).collect();
+        let Some([owner, entry, secrets @ ..]) = ids.as_deref() else { return Err(NoShareKey) };
+        let (link, proof) = (secrets.first().copied(), secrets.get(1).copied());
+        Ok(Self { owner: UserId(*owner), entry: EntryId(*entry), link, proof })
+    }
+}
+
+impl fmt::Display for ShareKey {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}.{}", self.owner, self.entry)?;
+        self.link.iter().chain(&self.proof).try_for_each(|it| write!(f, ".{it}"))
+    }
+}
+
+impl fmt::Display for NoShareKey {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "expected the `share` of a shared folder or of a link")
+    }
+}
+
+impl std::error::Error for NoShareKey {}
+
+text!(ShareKey);
+
+// Links: a secret that lets anyone read a file or folder, perhaps with a password and until some time.
+
+/// The links of each entry, by the digest of their secret.
+pub(super) enum Links {}
+
+impl Table for Links {
+    const NAME: &'static str = "links";
+    const TAG: u8 = 10;
+    type Key = (EntryId, Id);
+    type Row = StoredLink;
+    const CREDENTIALS: Credentials<StoredLink> = Some(|row, visit| {
+        if let Some(link) = &mut row.link {
+            visit("drive link", link);
+        }
+        visit("its proof of the password", &mut row.proof);
+    });
+
+    fn conceal_key((entry, key): (EntryId, Id), row: &mut StoredLink) -> (EntryId, Id) {
+        if row.link.is_some() {
+            return (entry, key);
+        }
+        row.link = Some(key.to_string());
+        (entry, digest_of(key))
+    }
+}
+
+/// A link with its [`LinkSecrets`]. Its ids are texts, which do not parse while they are locked.
+#[data(secret, version = 2, previous = LinkSecrets)]
+pub(super) struct StoredLink {
+    /// Its secret. Older rows lack it: there it is in the key.
+    link: Option<String>,
+    password: Option<PasswordHash>,
+    proof: String,
+    expires_at: Option<Time>,
+}
+
+/// What guards a link.
+#[data(secret)]
+pub struct LinkSecrets {
+    /// The hash of its password, if it has one.
+    pub password: Option<PasswordHash>,
+    /// What the password yields.
+    pub proof: Id,
+    /// When it stops working, if ever.
+    pub expires_at: Option<Time>,
+}
+
+/// Creates a link by which anyone reads a file, or a folder with all that is in it.
+#[data]
+pub(super) struct CreateDriveLink {
+    /// The file or folder.
+    path: DrivePath,
+    /// What visitors have to know as well.
+    password: Option<Password>,
+    /// When it stops working; never when not given.
+    expires_at: Option<Time>,
+}
+
+/// Adds a link.
+#[data(secret)]
+pub struct AddLink {
+    /// The file or folder.
+    pub path: DrivePath,
+    /// Its secret.
+    pub link: Id,
+    /// What guards it.
+    pub secrets: LinkSecrets,
+}
+
+/// A link.
+#[data]
+pub struct DriveLink {
+    /// What visitors send with each request.
+    pub share: ShareKey,
+    /// Whether they have to unlock it first.
+    pub has_password: bool,
+    /// When it stops working, if ever.
+    pub expires_at: Option<Time>,
+}
+
+/// Asks for the links to a file or folder of one's own.
+#[data]
+pub struct ListDriveLinks {
+    /// The file or folder.
+    pub path: DrivePath,
+}
+
+/// The links to a file or folder.
+#[data]
+pub struct DriveLinks {
+    /// At most 100.
+    pub items: Vec<DriveLink>,
+}
+
+/// Deletes a link of one's own: it stops working at once. A repeat changes nothing.
+#[data]
+#[derive(Copy)]
+pub struct DeleteDriveLink {
+    /// Which one.
+    pub share: ShareKey,
+}
+
+/// Exchanges the password of a link for a `share` that works without it.
+#[data]
+pub(super) struct UnlockDriveLink {
+    /// The link.
+    share: ShareKey,
+    /// Its password.
+    password: Password,
+}
+
+/// Asks what guards a link that has not expired.
+#[data]
+#[derive(Copy)]
+pub struct ReadLinkSecrets {
+    /// The link.
+    pub share: ShareKey,
+}
+
+impl Operation for CreateDriveLink {
+    type Reply = DriveLink;
+
+    fn problems() -> Vec<ProblemClass> {
+        [DriveError::PROBLEMS, PasswordError::PROBLEMS].concat()
+    }
+
+    fn run(&self, cx: &mut Operating<'_>) -> Result<DriveLink, Stop> {
+        let own = DriveId(UserId(cx.account()?));
+        self.password.as_ref().map(Password::check).transpose()?;
+        let password = self.password.as_ref().map(|it| it.hash(cx)).transpose()?;
+        let secret = cx.secret()?;
+        let [link, proof] = [0, 1].map(|at| Id(u128::from_be_bytes(secret.as_chunks().0[at])));
+        let secrets = LinkSecrets { password, proof, expires_at: self.expires_at };
+        Ok(cx.call(&own, &AddLink { path: self.path.clone(), link, secrets })??)
+    }
+}
+
+impl Operation for UnlockDriveLink {
+    type Reply = DriveLink;
+
+    fn problems() -> Vec<ProblemClass> {
+        DriveError::PROBLEMS.to_vec()
+    }
+
+    fn run(&self, cx: &mut Operating<'_>) -> Result<DriveLink, Stop> {
+        let drive = open_drive(Some(self.share), cx)?;
+        let secrets = cx.ask(&drive, &ReadLinkSecrets { share: self.share })??;
+        if let Some(hash) = &secrets.password
+            && !self.password.matches(hash, cx)?
+        {
+            return Err(DriveError::LinkPassword.into());
+        }
+        Ok(secrets.show(ShareKey { proof: Some(secrets.proof), ..self.share }))
+    }
+}
+
+impl Handle<AddLink> for Drive {
+    fn handle(&mut self, add: AddLink, cx: &mut Cx<'_>) -> Result<DriveLink, DriveError> {
+        let entry = DriveScope::open(None, Role::Owner, cx)?.find_below(&add.path, cx)?.id;
+        if add.secrets.expires_at.is_some_and(|it| it <= cx.now()) {
+            return Err(DriveError::Expiry);
+        }
+        if rows_of::<Links>(entry, LINKS_MAX, cx).len() == LINKS_MAX {
+            return Err(DriveError::LinksFull);
+        }
+
+        let mut row = StoredLink::from(add.secrets.clone());
+        let key = Links::conceal_key((entry, add.link), &mut row);
+        cx.put::<Links>(&key, &row);
+        mark_shared(entry, cx);
+        Ok(add.secrets.show(ShareKey { link: Some(add.link), ..ShareKey::of(cx.key().0, entry) }))
+    }
+}
+
+impl Handle<DeleteDriveLink> for Drive {
+    fn handle(
+        &mut self,
+        DeleteDriveLink { share }: DeleteDriveLink,
+        cx: &mut Cx<'_>,
+    ) -> Result<(), Never> {
+        if let Some(link) = share.link {
+            let keys = link_keys(share.entry, cx);
+            for digest in [link, digest_of(link)].into_iter().filter(|it| keys.contains_key(it)) {
+                self.unpin((share.entry, digest), cx);
+            }
+            cx.remove::<Links>(&(share.entry, link));
+            cx.remove::<Links>(&(share.entry, digest_of(link)));
+            mark_shared(share.entry, cx);
+        }
+        Ok(())
+    }
+}
+
+impl Answer<ListDriveLinks> for Drive {
+    fn answer(&self, list: ListDriveLinks, cx: &Cx<'_>) -> Result<DriveLinks, DriveError> {
+        let entry = DriveScope::open(None, Role::Owner, cx)?.find(&list.path, cx)?.id;
+        let links = rows_of::<Links>(entry, LINKS_MAX, cx).into_iter();
+        let show = |(id, row): (Id, StoredLink)| DriveLink {
+            share: row.key((entry, id), cx),
+            has_password: row.password.is_some(),
+            expires_at: row.expires_at,
+        };
+        let mut links: Vec<_> = links.map(show).collect();
+        links.sort_by_key(|it| it.share.link);
+        Ok(DriveLinks { items: links })
+    }
+}
+
+impl Answer<ReadLinkSecrets> for Drive {
+    fn answer(&self, read: ReadLinkSecrets, cx: &Cx<'_>) -> Result<LinkSecrets, DriveError> {
+        find(read.share, cx)
+    }
+}
+
+impl LinkSecrets {
+    fn show(&self, share: ShareKey) -> DriveLink {
+        DriveLink { share, has_password: self.password.is_some(), expires_at: self.expires_at }
+    }
+}
+
+/// The links of an entry, by the digests of their secrets.
+fn link_keys(entry: EntryId, cx: &Cx<'_>) -> BTreeMap<Id, ShareKey> {
+    let links = rows_of::<Links>(entry, LINKS_MAX, cx).into_iter();
+    let digest = |id, row: &StoredLink| if row.link.is_some() { id } else { digest_of(id) };
+    links.map(|(id, row)| (digest(id, &row), row.key((entry, id), cx))).collect()
+}
+
+/// The digest of a link that is open now.
+pub(super) fn admit(key: ShareKey, cx: &Cx<'_>) -> Result<Id, DriveError> {
+    let link = find(key, cx)?;
+    let is_open = link.password.is_none() || key.proof == Some(link.proof);
+    key.link.filter(|_| is_open).map(digest_of).ok_or(DriveError::LinkPassword)
+}
+
+fn find(key: ShareKey, cx: &Cx<'_>) -> Result<LinkSecrets, DriveError> {
+    let secret = key.link.ok_or(DriveError::ShareUnknown)?;
+    let earlier = || cx.get::<Links>(&(key.entry, secret)).filter(|it| it.link.is_none());
+    let row = cx.get::<Links>(&(key.entry, digest_of(secret))).or_else(earlier);
+    let link = row.and_then(StoredLink::secrets).ok_or(DriveError::ShareUnknown)?;
+    link.expires_at.is_none_or(|it| cx.now() < it).then_some(link).ok_or(DriveError::LinkExpired)
+}
+
+fn digest_of(secret: Id) -> Id {
+    Id(u128::from_be_bytes(sha256(&secret.0.to_be_bytes()).as_chunks().0[0]))
+}
+
+impl StoredLink {
+    /// A locked link has its digest, which opens nothing, but is enough to delete it.
+    fn key(&self, (entry, id): (EntryId, Id), cx: &Cx<'_>) -> ShareKey {
+        let link = self.link.as_ref().and_then(|it| it.parse().ok()).unwrap_or(id);
+        ShareKey { link: Some(link), ..ShareKey::of(cx.key().0, entry) }
+    }
+
+    /// None if they are locked.
+    fn secrets(self) -> Option<LinkSecrets> {
+        let Self { password, proof, expires_at, .. } = self;
+        Some(LinkSecrets { password, proof: proof.parse().ok()?, expires_at })
+    }
+}
+
+impl From<LinkSecrets> for StoredLink {
+    fn from(LinkSecrets { password, proof, expires_at }: LinkSecrets) -> Self {
+        Self { link: None, password, proof: proof.to_string(), expires_at }
+    }
+}
+
+// Pins: when another file takes the place of a shared one, its links and members keep the revision that they had.
+//
+// Editors save by replacing a file, and people put other documents under old names in the same way. Nothing tells the two
+// apart, so the owner is asked, for each link and member.
+
+/// Most pins of a file.
+const PINS_MAX: usize = LINKS_MAX + MEMBERS_MAX;
+
+/// Effects after which a commit pins no further file. They are about 2,000 pins, half of the rows that a command may write.
+const BATCH_BYTES_MAX: usize = 250_000;
+
+/// Longest link of a notification, in bytes.
+const NOTICE_LINK_BYTES_MAX: usize = 300;
+
+/// The pinned revisions of each file, by the id of a member or the digest of a link. Each has a reference to its content.
+pub(super) enum Pins {}
+
+impl Table for Pins {
+    const NAME: &'static str = "pins";
+    const TAG: u8 = 16;
+    type Key = (EntryId, Id);
+    type Row = Revision;
+}
+
+/// The files whose next content may be another document.
+pub(super) enum Replaced {}
+
+impl Table for Replaced {
+    const NAME: &'static str = "replaced";
+    const TAG: u8 = 17;
+    type Key = EntryId;
+    type Row = ();
+}
+
+/// Announces that the next content of some files may be another document. The write that brings it pins their links and
+/// members to the revision before, and notifies the owner. A repeat changes nothing.
+#[data(release = 5)]
+pub struct PinDriveFiles {
+    /// A shared folder, if it is not about one's own drive.
+    pub share: Option<ShareKey>,
+    /// At most 100.
+    pub entries: Vec<EntryId>,
+}
+
+/// Asks for the links and members of one's own file that are pinned to a revision.
+#[data(release = 5)]
+pub struct ListDrivePins {
+    /// The file.
+    pub path: DrivePath,
+}
+
+/// The pins of a file.
+#[data]
+pub struct DrivePins {
+    /// At most 200.
+    pub items: Vec<DrivePin>,
+}
+
+/// A link or member that gets no later revisions of a file.
+#[data]
+#[derive(Copy)]
+pub struct DrivePin {
+    /// Names the pin within its file.
+    pub pin: Id,
+    /// The link, if it is one.
+    pub share: Option<ShareKey>,
+    /// The member, if it is one.
+    pub user: Option<UserId>,
+    /// What they get.
+    pub file: Revision,
+}
+
+/// Lets a pinned link or member have the current revision of one's own file, and later ones. A repeat changes nothing.
+#[data(release = 5)]
+pub struct DeleteDrivePin {
+    /// The file.
+    pub path: DrivePath,
+    /// The pin.
+    pub pin: Id,
+    /// Refuses unless this is the current revision.
+    pub base: RevisionId,
+}
+
+impl Handle<PinDriveFiles> for Drive {
+    fn handle(&mut self, it: PinDriveFiles, cx: &mut Cx<'_>) -> Result<(), DriveError> {
+        check_batch(it.entries.len(), COMMITTED_MAX)?;
+        let scope = DriveScope::open(it.share, Role::Editor, cx)?;
+        for entry in it.entries {
+            let path = locate(entry, scope.root.id, cx).ok_or(DriveError::Changed)?.path;
+            let node = scope.find_editable(&path, cx)?;
+            self.check_locks(&scope, &path, LockReach::Content, &[], cx)?;
+            node.entry.file.ok_or(DriveError::NotFile)?;
+            cx.put::<Replaced>(&entry, &());
+        }
+        Ok(())
+    }
+}
+
+impl Handle<DeleteDrivePin> for Drive {
+    fn handle(&mut self, it: DeleteDrivePin, cx: &mut Cx<'_>) -> Result<(), DriveError> {
+        let node = DriveScope::open(None, Role::Owner, cx)?.find(&it.path, cx)?;
+        let (key, current) = ((node.id, it.pin), node.entry.file.ok_or(DriveError::NotFile)?);
+        if cx.get::<Pins>(&key).is_none() {
+            return Ok(());
+        }
+        if current.revision != it.base {
+            return Err(DriveError::Changed);
+        }
+
+        self.unpin(key, cx);
+        // The owner has confirmed this revision, and none of those in between.
+        if let Some(member) = cx.get::<Members>(&key) {
+            let since = cx.last::<ChangeLog>();
+            cx.put::<Members>(&key, &Member { since, ..member });
+        }
+        Ok(())
+    }
+}
+
+impl Answer<ListDrivePins> for Drive {
+    fn answer(&self, list: ListDrivePins, cx: &Cx<'_>) -> Result<DrivePins, DriveError> {
+        let entry = DriveScope::open(None, Role::Owner, cx)?.find(&list.path, cx)?.id;
+        let links = link_keys(entry, cx);
+        let show = |(pin, file)| {
+            let share = links.get(&pin).copied();
+            DrivePin { pin, share, user: share.is_none().then_some(UserId(pin)), file }
+        };
+        Ok(DrivePins {
+            items: rows_of::<Pins>(entry, PINS_MAX, cx).into_iter().map(show).collect(),
+        })
+    }
+}
+
+impl Drive {
+    /// Removes the pins of a file that is gone.
+    pub(super) fn unpin_all(&mut self, entry: EntryId, cx: &mut Cx<'_>) {
+        for (holder, _) in rows_of::<Pins>(entry, PINS_MAX, cx) {
+            self.unpin((entry, holder), cx);
+        }
+        take_announcement(entry, cx);
+    }
+
+    /// Removes the pin of a link or member, if it has one.
+    fn unpin(&mut self, (entry, holder): (EntryId, Id), cx: &mut Cx<'_>) {
+        let Some(file) = cx.get::<Pins>(&(entry, holder)) else { return };
+        cx.remove::<Pins>(&(entry, holder));
+        self.release(file.content, cx);
+        if rows_of::<Pins>(entry, PINS_MAX, cx).iter().all(|it| it.1.revision != file.revision) {
+            cx.send(&InboxId(cx.key().0), &pinned_notice(entry, file.revision).withdrawn());
+        }
+    }
+}
+
+/// Whether another file may become the next revision of this one. Pins begin with release 5.
+pub(super) fn is_replaceable(node: &DriveNode, cx: &Cx<'_>) -> bool {
+    !node.entry.is_shared || cx.release().is_finalized()
+}
+
+/// Pins the links and members of a file that is about to get the content of another one.
+pub(super) fn pin_before(
+    node: &DriveNode,
+    content: BlockHash,
+    cx: &mut Cx<'_>,
+) -> Result<(), DriveError> {
+    let differs = node.entry.file.is_some_and(|it| it.content != content);
+    if differs { pin(node, cx) } else { Ok(()) }
+}
+
+/// Pins the links and members of a file that is about to get other content, if [`PinDriveFiles`] has announced that.
+pub(super) fn pin_if_announced(node: &DriveNode, cx: &mut Cx<'_>) -> Result<(), DriveError> {
+    if cx.get::<Replaced>(&node.id).is_none() {
+        return Ok(());
+    }
+    if cx.effects_bytes() > BATCH_BYTES_MAX {
+        return Err(DriveError::Batch { most: 1 });
+    }
+    pin(node, cx)
+}
+
+fn take_announcement(entry: EntryId, cx: &mut Cx<'_>) {
+    if cx.get::<Replaced>(&entry).is_some() {
+        cx.remove::<Replaced>(&entry);
+    }
+}
+
+fn pin(node: &DriveNode, cx: &mut Cx<'_>) -> Result<(), DriveError> {
+    let file = node.entry.file.ok_or(DriveError::NotFile)?;
+    take_announcement(node.id, cx);
+    if !node.entry.is_shared {
+        return Ok(());
+    }
+    if !is_replaceable(node, cx) {
+        return Err(DriveError::NotFinalized);
+    }
+    let members = rows_of::<Members>(node.id, MEMBERS_MAX, cx).into_iter().map(|it| it.0);
+    let mut holders: Vec<_> = link_keys(node.id, cx).into_keys().chain(members).collect();
+    let pinned = rows_of::<Pins>(node.id, PINS_MAX, cx);
+    holders.retain(|holder| pinned.iter().all(|it| it.0 != *holder));
+
+    for holder in &holders {
+        refer(file.content, cx)?;
+        cx.put::<Pins>(&(node.id, *holder), &file);
+    }
+    if !holders.is_empty() {
+        let link = locate(node.id, ROOT, cx).map(|it| page_of(&it.path));
+        let excerpt = node.entry.name.clone();
+        let notice = Notice { excerpt, link, ..pinned_notice(node.id, file.revision) };
+        cx.send(&InboxId(cx.key().0), &Notify { notice });
+    }
+    Ok(())
+}
+
+/// What the owner is told, without name and link.
+fn pinned_notice(entry: EntryId, revision: RevisionId) -> Notice {
+    Notice::new("drive_pin", format!("{entry}.{revision}"))
+}
+
+/// The app's page of a path, or of the nearest folder above it that a notification can link to.
+fn page_of(path: &DrivePath) -> String {
+    const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'.');
+    let mut page = "/drive?path=".to_owned();
+    for name in path.names() {
+        let encoded = utf8_percent_encode(name, ESCAPED).to_string();
+        if page.len() + 1 + encoded.len() > NOTICE_LINK_BYTES_MAX {
+            break;
+        }
+        page.extend(["/", &encoded]);
+    }
+    page
 }

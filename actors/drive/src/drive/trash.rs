@@ -14,13 +14,13 @@ use crate::drive::api::{
 };
 use crate::drive::blocks::STEP_BYTES;
 use crate::drive::changes::Touch;
-use crate::drive::guarded::Properties;
-use crate::drive::locks::LockReach;
 use crate::drive::revisions::Revisions;
 use crate::drive::sharing::unshare;
-use crate::drive::state::{Cx, Drive, Entries, Names, ROOT};
-use crate::drive::tree::{DriveNode, Location, child, children, locate, rows_of};
-use crate::drive::writing::free_copy;
+use crate::drive::tree::{
+    Cx, Drive, DriveNode, Entries, Location, Names, ROOT, child, children, free_copy, locate,
+    rows_of,
+};
+use crate::drive::webdav::{LockReach, Properties};
 
 /// Most entries that one command of a walk takes. Each may be a folder, which needs a wake-up.
 pub(super) const STEP_ENTRIES: usize = 50;

@@ -1,11 +1,31 @@
-//! Walks and edits of the tree. Every edit is appended to the change log here.
+//! Drive entity: the tables of its tree, and the commands and queries that read and edit it. Every edit is appended to the
+//! change log.
 
+use std::fmt;
+use std::str::FromStr;
+
+use base::closing::go_on;
+use base::page::{PageLimit, page};
+use entity::registry::{Items, Rows};
 use entity::transaction::Order;
-use entity::{Id, Offset, Table};
+use entity::{Answer, Context, Entity, Handle, Id, Never, Offset, Table, Time, data};
 
-use crate::drive::api::{DEPTH_MAX, DriveError, DrivePath, EntryId, PATH_BYTES_MAX, fold};
-use crate::drive::history::record;
-use crate::drive::state::{Cx, Entries, Entry, Names, ROOT};
+use crate::drive::access::DriveScope;
+use crate::drive::api::{
+    BlockHash, COMMITTED_MAX, ChangeCursor, ChangeLog, DEPTH_MAX, DiscardUnused, DriveEntry,
+    DriveError, DriveId, DrivePath, Drives, EmptyDriveTrash, EntryId, FindEntry, ForgetMember,
+    LISTED_MAX, PATH_BYTES_MAX, Purge, Revision, RevisionId, Role, ShareKey, fold,
+};
+use crate::drive::blocks::{Blocks, Packs, Unused, check_batch};
+use crate::drive::changes::{Marks, record};
+use crate::drive::old_layouts::{
+    CommitDriveFilesV1, CommittedV1, CreateDriveFolderV1, EntryV1, MoveDriveEntryV1, PutFileV1,
+};
+use crate::drive::revisions::{FileWrite, Revisions, put_current};
+use crate::drive::searchable::Labelled;
+use crate::drive::sharing::{Links, Members, Pins, Replaced, Shares};
+use crate::drive::trash::Trash;
+use crate::drive::webdav::{LockReach, Locks, Properties};
 
 /// An entry with its id.
 #[derive(Clone, Debug)]
@@ -165,4 +185,682 @@ pub(super) fn locate(mut id: EntryId, root: EntryId, cx: &Cx<'_>) -> Option<Loca
     }
     let path = names.iter().rev().fold(DrivePath::default(), |path, name| path.child(name));
     Some(Location { path, placed })
+}
+
+// Drive entity: its head, and the tables of its tree.
+
+/// What handlers of a drive get.
+pub(super) type Cx<'a> = Context<'a, Drive>;
+
+/// The root folder. It has no row.
+pub(super) const ROOT: EntryId = EntryId(Id::MIN);
+
+/// A drive.
+#[data]
+#[derive(Default)]
+pub(super) struct Drive {
+    /// When the first unused block is due, if there is any.
+    pub(super) sweeps_at: Option<Time>,
+    /// Unused blocks that would be kept until this time go at once.
+    pub(super) discarded_until: Time,
+    /// When the last lock ends.
+    pub(super) locked_until: Time,
+}
+
+impl Entity for Drive {
+    type Kind = Drives;
+    type Tables = (
+        Rows<Entries>,
+        Rows<Names>,
+        Rows<Revisions>,
+        Rows<Blocks>,
+        Rows<Unused>,
+        Rows<Packs>,
+        Rows<Trash>,
+        Rows<Members>,
+        Rows<Shares>,
+        Rows<Links>,
+        Rows<Locks>,
+        Rows<Properties>,
+        Items<ChangeLog>,
+        Rows<Marks>,
+        Rows<Labelled>,
+        Rows<Pins>,
+        Rows<Replaced>,
+    );
+}
+
+/// Files and folders, also those in the trash.
+pub(super) enum Entries {}
+
+impl Table for Entries {
+    const NAME: &'static str = "entries";
+    const TAG: u8 = 1;
+    type Key = EntryId;
+    type Row = Entry;
+}
+
+/// A file or folder.
+#[data(version = 2, previous = EntryV1)]
+#[derive(Default)]
+pub(super) struct Entry {
+    /// None for the root, and for an item of the trash.
+    pub(super) parent: Option<EntryId>,
+    pub(super) name: String,
+    pub(super) file: Option<Revision>,
+    /// The change that put it at its place, or into the trash.
+    pub(super) placed: Offset,
+    /// Most names of any path that there ever was below it. With `below_bytes` it lets a move check the limits of paths.
+    pub(super) below_names: u64,
+    /// Most bytes of such a path.
+    pub(super) below_bytes: u64,
+    pub(super) is_shared: bool,
+    pub(super) has_properties: bool,
+    /// Set if a file has got its name by a rename of `WebDAV`.
+    pub(super) renamed: Option<Renamed>,
+    pub(super) mode: Option<FileMode>,
+    /// Its labels for search: the entries with members on its path, the outermost first.
+    pub(super) shares: Vec<EntryId>,
+}
+
+/// The last rename of a file.
+#[data]
+pub(super) struct Renamed {
+    /// Its name before.
+    pub(super) from: String,
+    pub(super) at: Time,
+}
+
+/// The entries of each folder, by their folded names. A move changes one row of it.
+pub(super) enum Names {}
+
+impl Table for Names {
+    const NAME: &'static str = "names";
+    const TAG: u8 = 2;
+    type Key = (EntryId, String);
+    type Row = EntryId;
+}
+
+// Queries of the tree: one entry, pages of a folder, and pages of all entries.
+
+/// Bytes of paths after which a page ends early, so that it fits into an answer.
+pub(super) const PAGE_PATH_BYTES: usize = 300_000;
+
+/// Entries of a folder that a recursive listing reads at once. What is below the first of them may fill the page.
+const SIBLINGS_AHEAD: usize = 128;
+
+/// Asks for a file or folder.
+#[data]
+pub struct ReadDriveEntry {
+    /// A shared folder or link, if it is not about one's own drive.
+    pub share: Option<ShareKey>,
+    /// Where it is; the root when not given.
+    #[serde(default)]
+    pub path: DrivePath,
+}
+
+/// Lists a folder in the order of the names, without regard to their case.
+#[data]
+pub struct ListDriveEntries {
+    /// A shared folder or link, if it is not about one's own drive.
+    pub share: Option<ShareKey>,
+    /// The folder; the root when not given.
+    #[serde(default)]
+    pub path: DrivePath,
+    /// Whether each folder is followed by all that is below it.
+    #[serde(default)]
+    pub is_recursive: bool,
+    /// The `next` of the page before.
+    pub cursor: Option<DrivePath>,
+    /// Most entries wanted: 1 to 1,000, all of these when not given.
+    #[schemars(range(min = 1, max = LISTED_MAX))]
+    pub limit: Option<u16>,
+}
+
+/// A page of a folder.
+#[data(version = 2)]
+pub struct DriveEntries {
+    /// At most as many as wanted.
+    #[serde(rename = "items")]
+    pub entries: Vec<DriveEntry>,
+    /// Where to go on (`cursor`), when there may be more.
+    pub next: Option<DrivePath>,
+    /// What the caller may do here.
+    pub role: Role,
+    /// Where the changes behind this page begin. Keep that of the first page; visitors of a link get none.
+    pub changes: Option<ChangeCursor>,
+}
+
+/// Asks for the entries of one's own drive that are not in the trash, the oldest first.
+#[data]
+#[derive(Copy)]
+pub struct PageEntries {
+    /// The `next` of the page before.
+    pub after: Option<EntryId>,
+    /// Most entries wanted.
+    pub limit: PageLimit,
+}
+
+/// Some entries.
+#[data(version = 2)]
+pub struct EntryPage {
+    /// At most as many as wanted.
+    pub entries: Vec<DriveEntry>,
+    /// Where to go on, when there are more.
+    pub next: Option<EntryId>,
+}
+
+impl Answer<ReadDriveEntry> for Drive {
+    fn answer(&self, read: ReadDriveEntry, cx: &Cx<'_>) -> Result<DriveEntry, DriveError> {
+        let scope = DriveScope::open(read.share, Role::Visitor, cx)?;
+        Ok(scope.show(&scope.find(&read.path, cx)?, cx))
+    }
+}
+
+impl Answer<ListDriveEntries> for Drive {
+    fn answer(&self, list: ListDriveEntries, cx: &Cx<'_>) -> Result<DriveEntries, DriveError> {
+        let scope = DriveScope::open(list.share, Role::Visitor, cx)?;
+        let folder = scope.find(&list.path, cx)?;
+        if !folder.is_folder() {
+            return Err(DriveError::NotFolder);
+        }
+        let after = list.cursor.unwrap_or_default();
+        let mut walk = ListingWalk {
+            scope: &scope,
+            is_recursive: list.is_recursive,
+            entries: Vec::new(),
+            left: page_size(list.limit)?,
+            bytes: 0,
+        };
+        let path = scope.show(&folder, cx).path;
+        walk.folder(folder.id, &path, &after.names().collect::<Vec<_>>(), cx);
+
+        let end = walk.entries.last().filter(|_| walk.left == 0);
+        Ok(DriveEntries {
+            next: end.and_then(|it| it.path.within(&path)),
+            entries: walk.entries,
+            role: scope.role,
+            changes: (scope.role >= Role::Viewer).then(|| ChangeCursor::latest(cx)),
+        })
+    }
+}
+
+/// A page that is being filled, depth first.
+struct ListingWalk<'a> {
+    scope: &'a DriveScope,
+    is_recursive: bool,
+    entries: Vec<DriveEntry>,
+    left: usize,
+    bytes: usize,
+}
+
+impl ListingWalk<'_> {
+    /// Adds what a folder has behind the path with the names `after`.
+    fn folder(&mut self, folder: EntryId, path: &DrivePath, after: &[&str], cx: &Cx<'_>) {
+        let (name, below) = after.split_first().map_or(("", after), |(name, rest)| (name, rest));
+        if self.is_recursive
+            && !name.is_empty()
+            && let Some(node) = child(folder, name, cx).filter(DriveNode::is_folder)
+        {
+            self.folder(node.id, &path.child(&node.entry.name), below, cx);
+        }
+        let mut after = name.to_owned();
+        while self.left > 0 {
+            let wanted = if self.is_recursive { self.left.min(SIBLINGS_AHEAD) } else { self.left };
+            let nodes = children(folder, &after, wanted, cx);
+            for node in &nodes {
+                self.add(node, path, cx);
+            }
+            let Some(last) = nodes.into_iter().nth(wanted - 1) else { return };
+            after = last.entry.name;
+        }
+    }
+
+    /// Adds an entry of the folder at `above`, unless the page is full.
+    fn add(&mut self, node: &DriveNode, above: &DrivePath, cx: &Cx<'_>) {
+        if self.left == 0 {
+            return;
+        }
+        let path = above.child(&node.entry.name);
+        self.bytes += path.as_str().len();
+        self.left = if self.bytes > PAGE_PATH_BYTES { 0 } else { self.left - 1 };
+        self.entries.push(self.scope.show_at(node, path.clone()));
+        if self.is_recursive && node.is_folder() {
+            self.folder(node.id, &path, &[], cx);
+        }
+    }
+}
+
+impl Answer<PageEntries> for Drive {
+    fn answer(&self, list: PageEntries, cx: &Cx<'_>) -> Result<EntryPage, Never> {
+        let from = EntryId(Id(list.after.map_or(0, |it| it.0.0.saturating_add(1))));
+        let (rows, next) =
+            page(cx.scan::<Entries>(&from, list.limit.items() + 1), list.limit.items());
+        let entries = rows.into_iter().flat_map(|(entry, _)| self.answer(FindEntry { entry }, cx));
+        Ok(EntryPage { entries: entries.map(|it| it.entry).collect(), next })
+    }
+}
+
+/// The items of a page that a client asks for.
+pub(super) fn page_size(limit: Option<u16>) -> Result<usize, DriveError> {
+    let size = limit.map_or(LISTED_MAX, usize::from);
+    (1..=LISTED_MAX).contains(&size).then_some(size).ok_or(DriveError::Limit)
+}
+
+// Commands that write files, create folders and move entries. The first writer wins; the next gets a conflicted copy.
+
+/// Most conflicted copies of one name on one day.
+const COPIES_MAX: u32 = 1_000;
+
+/// Content for a path. Missing folders are created.
+#[data]
+pub struct NewFile {
+    /// Where.
+    pub path: DrivePath,
+    /// The hash of its only block, or of its top list.
+    pub content: BlockHash,
+    /// The revision that was edited; none for a new file. If the path has another one, it stays, and the content becomes
+    /// a conflicted copy beside it.
+    pub base: Option<RevisionId>,
+    /// When the content was changed; now when not given.
+    pub modified_at: Option<Time>,
+    /// Its permissions; those that the path has when not given.
+    pub mode: Option<FileMode>,
+    /// Refuses unless the path is in this folder: another one, with other links, may have taken its name during the upload.
+    pub folder: Option<EntryId>,
+}
+
+/// Writes files of one's own drive whose blocks and lists have been sent: all of them or none. A repeat changes nothing.
+#[data(version = 2, previous = CommitDriveFilesV1)]
+pub struct CommitDriveFiles {
+    /// At most 100.
+    pub files: Vec<NewFile>,
+}
+
+/// Files that were written.
+#[data(version = 2, previous = CommittedV1)]
+pub struct Committed {
+    /// In the order of the request.
+    pub files: Vec<CommittedFile>,
+    /// Behind this commit in the changes of the drive. Older stored replies lack it.
+    pub changes: Option<ChangeCursor>,
+}
+
+/// A file that was written.
+#[data]
+pub struct CommittedFile {
+    /// Which one.
+    pub entry: EntryId,
+    /// Its revision with the content.
+    pub revision: RevisionId,
+    /// The name of the conflicted copy, if the content has become one.
+    pub conflicted_name: Option<String>,
+}
+
+/// Writes a file whose bytes the node has received itself. So a member never names content by its hash.
+#[data(version = 2, previous = PutFileV1)]
+pub struct PutFile {
+    /// A shared folder, if it is not about one's own drive.
+    pub share: Option<ShareKey>,
+    /// The file.
+    pub file: NewFile,
+}
+
+/// Creates a folder, with those above it. One that is there stays as it is.
+#[data(version = 2, previous = CreateDriveFolderV1)]
+pub struct CreateDriveFolder {
+    /// A shared folder, if it is not about one's own drive.
+    pub share: Option<ShareKey>,
+    /// Where.
+    pub path: DrivePath,
+    /// Its permissions, if it is new.
+    pub mode: Option<FileMode>,
+    /// Refuses unless the path is in this folder.
+    pub folder: Option<EntryId>,
+}
+
+/// Renames or moves a file or folder, with its revisions, members and links. Missing folders are created.
+#[data(version = 2, previous = MoveDriveEntryV1)]
+pub struct MoveDriveEntry {
+    /// A shared folder, if it is not about one's own drive.
+    pub share: Option<ShareKey>,
+    /// Where it is.
+    pub from: DrivePath,
+    /// Its new path, which has to be free.
+    pub to: DrivePath,
+    /// The entry that has to be at `from`, if any is given.
+    pub entry: Option<EntryId>,
+    /// Refuses unless the new path is in this folder.
+    pub folder: Option<EntryId>,
+}
+
+impl Handle<CommitDriveFiles> for Drive {
+    fn handle(
+        &mut self,
+        commit: CommitDriveFiles,
+        cx: &mut Cx<'_>,
+    ) -> Result<Committed, DriveError> {
+        check_batch(commit.files.len(), COMMITTED_MAX)?;
+        let (scope, mut files) = (DriveScope::open(None, Role::Owner, cx)?, Vec::new());
+        for file in &commit.files {
+            let (DriveNode { id, entry }, is_copy) = self.write(&scope, file, cx)?;
+            let revision = entry.file.expect("a file was written").revision;
+            files.push(CommittedFile {
+                entry: id,
+                revision,
+                conflicted_name: is_copy.then_some(entry.name),
+            });
+        }
+        Ok(Committed { files, changes: Some(ChangeCursor::latest(cx)) })
+    }
+}
+
+impl Handle<PutFile> for Drive {
+    fn handle(&mut self, put: PutFile, cx: &mut Cx<'_>) -> Result<DriveEntry, DriveError> {
+        let scope = DriveScope::open(put.share, Role::Editor, cx)?;
+        let (node, _) = self.write(&scope, &put.file, cx)?;
+        Ok(scope.show(&node, cx))
+    }
+}
+
+impl Handle<CreateDriveFolder> for Drive {
+    fn handle(
+        &mut self,
+        create: CreateDriveFolder,
+        cx: &mut Cx<'_>,
+    ) -> Result<DriveEntry, DriveError> {
+        let scope = DriveScope::open(create.share, Role::Editor, cx)?;
+        check_folder(&scope, &create.path, create.folder, cx)?;
+        let is_new = scope.root.find(&create.path, cx).is_none();
+        if is_new {
+            self.check_locks(&scope, &create.path, LockReach::Name, &[], cx)?;
+        }
+        let mut folder = scope.root.make_folders(&create.path, cx)?;
+        folder.set_attributes(create.mode.filter(|_| is_new), None, cx)?;
+        Ok(scope.show(&folder, cx))
+    }
+}
+
+impl Handle<MoveDriveEntry> for Drive {
+    fn handle(&mut self, it: MoveDriveEntry, cx: &mut Cx<'_>) -> Result<DriveEntry, DriveError> {
+        let scope = DriveScope::open(it.share, Role::Editor, cx)?;
+        check_folder(&scope, &it.to, it.folder, cx)?;
+        if it.entry.is_some_and(|entry| scope.find(&it.from, cx).is_ok_and(|node| node.id != entry))
+        {
+            return Err(DriveError::Changed);
+        }
+        let node = self.relocate(&scope, (&it.from, &it.to), &[], cx)?;
+        Ok(scope.show(&node, cx))
+    }
+}
+
+impl Drive {
+    /// Writes a file, and says whether it has become a conflicted copy.
+    fn write(
+        &mut self,
+        scope: &DriveScope,
+        file: &NewFile,
+        cx: &mut Cx<'_>,
+    ) -> Result<(DriveNode, bool), DriveError> {
+        let parent = check_folder(scope, &file.path, file.folder, cx)?;
+        let found = match file.path.names().next_back() {
+            Some(name) => parent.and_then(|it| child(it, name, cx)),
+            None => Some(scope.root.clone()),
+        };
+        let reach = if found.is_some() { LockReach::Content } else { LockReach::Name };
+        self.check_locks(scope, &file.path, reach, &[], cx)?;
+
+        let has_content =
+            |it: &DriveNode| it.entry.file.is_some_and(|it| it.content == file.content);
+        let is_base = |it: &DriveNode| {
+            it.entry
+                .file
+                .is_some_and(|it| Some(it.revision) == file.base || probe::mutant!(LastWriterWins))
+        };
+        // A writer who has not seen the file does not open it to others, nor its conflicted copy.
+        let unseen = found.as_ref().filter(|it| !it.is_folder() && !is_base(it));
+        let mode = FileMode::stricter([file.mode, unseen.and_then(|it| it.entry.mode)]);
+        let written = FileWrite { content: file.content, modified_at: file.modified_at, mode };
+        let other = match found {
+            Some(it) if is_base(&it) || has_content(&it) => {
+                return Ok((self.overwrite(scope, it, written, cx)?, false));
+            }
+            // A file that is shared alone has no folder for a copy.
+            Some(_) if !scope.root.is_folder() => return Err(DriveError::Changed),
+            other => other,
+        };
+        let (above, _) = file.path.split().ok_or(DriveError::Root)?;
+        let folder = match parent {
+            Some(folder) => folder,
+            None => scope.root.make_folders(&above, cx)?.id,
+        };
+        let path = match &other {
+            Some(it) => free_copy(folder, &above.child(&it.entry.name), has_content, cx)?,
+            None => file.path.clone(),
+        };
+        let is_copy = other.is_some();
+        let name = path.names().next_back().expect("it is not the root");
+        Ok((self.store(scope, (folder, name), written, cx)?, is_copy))
+    }
+
+    /// Moves an entry to a free path, or gives it another spelling of its name.
+    pub(super) fn relocate(
+        &mut self,
+        scope: &DriveScope,
+        (from, to): (&DrivePath, &DrivePath),
+        tokens: &[Id],
+        cx: &mut Cx<'_>,
+    ) -> Result<DriveNode, DriveError> {
+        let mut node = scope.find_below(from, cx)?;
+        let (above, name) = to.split().ok_or(DriveError::Root)?;
+        if above.within(from).is_some() {
+            return Err(DriveError::IntoItself);
+        }
+        if scope.root.find(to, cx).is_some_and(|it| it.id != node.id) {
+            return Err(DriveError::Exists);
+        }
+        self.check_locks(scope, to, LockReach::Name, tokens, cx)?;
+        self.vacate(scope, from, tokens, cx)?;
+
+        let folder = scope.root.make_folders(&above, cx)?;
+        node.detach(cx);
+        node.attach(folder.id, name, cx)?;
+        Ok(node)
+    }
+}
+
+/// The folder of a path, if it exists. Refuses unless that is the expected one.
+fn check_folder(
+    scope: &DriveScope,
+    path: &DrivePath,
+    expected: Option<EntryId>,
+    cx: &Cx<'_>,
+) -> Result<Option<EntryId>, DriveError> {
+    let parent = path.split().and_then(|it| scope.root.find(&it.0, cx));
+    let parent = parent.filter(DriveNode::is_folder).map(|it| it.id);
+    if expected.is_some() && expected != parent { Err(DriveError::Changed) } else { Ok(parent) }
+}
+
+/// The first path for a conflicted copy that is free, or has an entry that `fits`.
+pub(super) fn free_copy(
+    folder: EntryId,
+    path: &DrivePath,
+    fits: impl Fn(&DriveNode) -> bool,
+    cx: &Cx<'_>,
+) -> Result<DrivePath, DriveError> {
+    for number in 1..=COPIES_MAX {
+        let copy = path.conflicted(cx.now(), number).or(Err(DriveError::PathSize))?;
+        if copy.split().and_then(|(_, name)| child(folder, name, cx)).is_none_or(|it| fits(&it)) {
+            return Ok(copy);
+        }
+    }
+    Err(DriveError::Exists)
+}
+
+// Attributes that change without the content: the mode of an entry, and the time of a file.
+
+/// The bits of a mode that travel. Set-user-id and its like do not.
+const PERMISSIONS: u32 = 0o777;
+
+/// Unix permissions as a decimal number: 420 is `rw-r--r--`. Devices apply them; they grant nothing in the drive.
+#[data]
+#[derive(Copy)]
+#[serde(try_from = "u32", into = "u32")]
+#[schemars(inline, extend("minimum" = 0, "maximum" = PERMISSIONS))]
+pub struct FileMode(u32);
+
+/// The number is no mode.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub struct NoFileMode;
+
+/// Sets modes and times without a new revision: all of them or none. A repeat changes nothing.
+#[data]
+pub struct SetDriveAttributes {
+    /// A shared folder or file, if it is not about one's own drive.
+    pub share: Option<ShareKey>,
+    /// At most 100.
+    pub entries: Vec<EntryAttributes>,
+}
+
+/// New attributes of a file or folder. Those that are not given stay.
+#[data]
+#[derive(Copy)]
+pub struct EntryAttributes {
+    /// The file or folder.
+    pub entry: EntryId,
+    /// Refuses unless it is a file with this revision.
+    pub base: Option<RevisionId>,
+    /// Its mode.
+    pub mode: Option<FileMode>,
+    /// When the content of a file was changed.
+    pub modified_at: Option<Time>,
+}
+
+impl Handle<SetDriveAttributes> for Drive {
+    fn handle(&mut self, set: SetDriveAttributes, cx: &mut Cx<'_>) -> Result<(), DriveError> {
+        check_batch(set.entries.len(), COMMITTED_MAX)?;
+        let scope = DriveScope::open(set.share, Role::Editor, cx)?;
+        for EntryAttributes { entry, base, mode, modified_at } in set.entries {
+            let path = locate(entry, scope.root.id, cx).ok_or(DriveError::Changed)?.path;
+            let mut node = scope.find_editable(&path, cx)?;
+            if base.is_some() && base != node.entry.file.map(|it| it.revision) {
+                return Err(DriveError::Changed);
+            }
+            self.check_locks(&scope, &path, LockReach::Content, &[], cx)?;
+            node.set_attributes(mode, modified_at, cx)?;
+        }
+        Ok(())
+    }
+}
+
+impl DriveNode {
+    /// Sets the attributes that are given.
+    pub(super) fn set_attributes(
+        &mut self,
+        mode: Option<FileMode>,
+        modified_at: Option<Time>,
+        cx: &mut Cx<'_>,
+    ) -> Result<(), DriveError> {
+        let before = (self.entry.mode, self.entry.file);
+        self.entry.mode = mode.or(self.entry.mode);
+        if let Some(at) = modified_at {
+            self.entry.file.as_mut().ok_or(DriveError::NotFile)?.modified_at = at;
+        }
+        if (self.entry.mode, self.entry.file) != before {
+            if let Some(file) = self.entry.file {
+                put_current(self.id, file, cx);
+            }
+            self.publish(cx);
+        }
+        Ok(())
+    }
+}
+
+impl FileMode {
+    /// The permissions in a mode as `stat` has it.
+    pub const fn new(mode: u32) -> Self {
+        Self(mode & PERMISSIONS)
+    }
+
+    /// The number for `chmod`.
+    pub const fn bits(self) -> u32 {
+        self.0
+    }
+
+    /// The mode of a file that two have become: it allows group and others only what both did.
+    pub(super) fn stricter(modes: [Option<Self>; 2]) -> Option<Self> {
+        modes.into_iter().flatten().reduce(|first, second| Self(first.0 & (second.0 | 0o700)))
+    }
+}
+
+impl TryFrom<u32> for FileMode {
+    type Error = NoFileMode;
+
+    fn try_from(bits: u32) -> Result<Self, NoFileMode> {
+        (bits <= PERMISSIONS).then_some(Self(bits)).ok_or(NoFileMode)
+    }
+}
+
+impl From<FileMode> for u32 {
+    fn from(mode: FileMode) -> Self {
+        mode.0
+    }
+}
+
+impl FromStr for FileMode {
+    type Err = NoFileMode;
+
+    fn from_str(text: &str) -> Result<Self, NoFileMode> {
+        text.parse::<u32>().or(Err(NoFileMode))?.try_into()
+    }
+}
+
+impl fmt::Display for NoFileMode {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "expected permissions as a decimal number from 0 to {PERMISSIONS}")
+    }
+}
+
+impl std::error::Error for NoFileMode {}
+
+// Removal of a drive, because its account was deleted.
+
+/// Most shared folders that one command leaves, and most rows of marks that it removes.
+const LEFT_MAX: usize = 100;
+
+/// Removes files, trash, members and links, and leaves the folders of others.
+#[data]
+#[derive(Copy)]
+pub struct CloseDrive {
+    /// Whether it is the last time: the first time it comes again later, for requests that were still under way.
+    pub is_last: bool,
+}
+
+impl Handle<CloseDrive> for Drive {
+    fn handle(&mut self, close: CloseDrive, cx: &mut Cx<'_>) -> Result<(), Never> {
+        let (user, shares) = (cx.key().0, cx.scan_all::<Shares>(LEFT_MAX));
+        for (entry, owner) in &shares {
+            cx.remove::<Shares>(entry);
+            cx.send(&DriveId(*owner), &ForgetMember { entry: *entry, user });
+        }
+        if cx.get::<Labelled>(&()).is_some() {
+            cx.remove::<Labelled>(&());
+        }
+        let marks = cx.scan_all::<Marks>(LEFT_MAX);
+        for (offset, _) in &marks {
+            cx.remove::<Marks>(offset);
+        }
+        // Every entry has been in the change log.
+        let changes = cx.forget::<ChangeLog>(LISTED_MAX);
+        if changes > 0 {
+            cx.wake_at(cx.now(), &Purge { folder: ROOT, after: String::new() });
+            cx.wake_at(cx.now(), &EmptyDriveTrash {});
+        }
+        if self.sweeps_at.is_some() {
+            cx.wake_at(cx.now(), &DiscardUnused {});
+        }
+        let has_removed = changes + shares.len() + marks.len() > 0;
+        go_on(has_removed, close.is_last, |is_last| CloseDrive { is_last }, cx);
+        Ok(())
+    }
 }

@@ -3,9 +3,8 @@
 use std::collections::BTreeMap;
 
 use base::jobs::api::QueueId;
-use entity::{Stream, Time, contract, data};
+use entity::{Stream, Time, contract, data, refusals};
 
-pub use crate::certificates::refusals::CertificateError;
 use crate::upstreams::api::CatalogId;
 
 contract! {
@@ -245,4 +244,18 @@ pub struct HostKeys {
     pub challenge: Option<CertifiedChain>,
     /// Orders that have failed in a row.
     pub failures: u32,
+}
+
+// Errors of certificates: HTTP status, stable code, and message.
+
+refusals! {
+    /// Why a certificate stays as it is.
+    pub CertificateError {
+        Host => 422 "certificate_host" "Name a host in lower case, without a port. It may begin with `*.`. Addresses are not supported.",
+        Size => 422 "certificate_size" "A chain with its key has at most {CHAIN_BYTES_MAX} bytes.",
+        Full => 409 "certificates_full" "There are at most {CERTIFICATES_MAX} certificates; delete one.",
+        RateLimited => 409 "certificate_rate_limited" "The authority has asked for a pause; the order is repeated at `renews_at`.",
+        #[retired]
+        NotFinalized => 409 "cluster_not_finalized" "The cluster was being upgraded; send a new request.",
+    }
 }

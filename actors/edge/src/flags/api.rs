@@ -1,12 +1,10 @@
 //! Contract of feature flags: commands, queries, and limits.
 
-use entity::{contract, data};
+use entity::{contract, data, refusals};
 
 pub use crate::flags::access::visible_flags;
-pub use crate::flags::evaluation::{Evaluation, EvaluationContext, Reason};
 use crate::flags::old_layouts::SetFlagV1;
-pub use crate::flags::operand::Operand;
-pub use crate::flags::refusals::FlagError;
+pub use crate::flags::targeting::{Evaluation, EvaluationContext, Operand, Reason};
 use crate::json::AnyJson;
 use crate::syntax::number;
 use crate::upstreams::api::CatalogId;
@@ -126,4 +124,18 @@ pub(super) fn on_and_off() -> Vec<FlagVariant> {
         value: AnyJson::of(&value),
     };
     [("on", true), ("off", false)].map(variant).into()
+}
+
+// Errors of feature flags: HTTP status, stable code, and message.
+
+refusals! {
+    /// Why there is no flag.
+    pub FlagError {
+        Unknown => 404 "flag_unknown" "There is no such flag.",
+        Invalid { field: String, expected: String } => 422 "flag_invalid" "The field {field} needs {expected}.",
+        Size => 422 "flag_size" "A flag has at most {FLAG_BYTES_MAX} bytes.",
+        Full => 409 "flags_full" "There are at most {FLAGS_MAX} flags, of {FLAGS_BYTES_MAX} bytes in all; delete one.",
+        #[retired]
+        NotFinalized => 409 "cluster_not_finalized" "The cluster was being upgraded; send a new request.",
+    }
 }

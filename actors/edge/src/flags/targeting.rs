@@ -1,10 +1,14 @@
-//! Validation and interpreter of targeting: `JsonLogic` with the extensions of flagd.
+//! Evaluation of flags: validation and interpreter of targeting, which is `JsonLogic` with the extensions of flagd.
 
+use std::cmp::Ordering;
+use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
-use crate::flags::evaluation::EvaluationContext;
-use crate::flags::extensions::{fractional, sem_ver};
-use crate::flags::operand::Operand::{self, Bool, List, Null, Number, Object, Text};
+use entity::digest::sha256;
+use serde::Deserialize;
+
+use crate::flags::api::{FlagCondition, FlagVariant, SetFlag};
+use crate::flags::targeting::Operand::{Bool, List, Null, Number, Object, Text};
 use crate::json::AnyJson;
 use crate::syntax::{Checked, need};
 
@@ -234,4 +238,313 @@ fn split<'a>(text: &'a str, position: &Operand) -> Option<(&'a str, &'a str)> {
     let count = usize::try_from(position.unsigned_abs()).ok()?;
     let count = if position < 0 { text.chars().count().saturating_sub(count) } else { count };
     Some(text.split_at(text.char_indices().nth(count).map_or(text.len(), |it| it.0)))
+}
+
+// Evaluation of a flag: the same variant for the same context, on every node.
+
+/// The subject of an evaluation.
+#[derive(Clone, Debug, Default)]
+pub struct EvaluationContext {
+    /// Names it.
+    pub targeting_key: Option<String>,
+    /// Its attributes, that key among them, each with its value or with the items of its list.
+    pub attributes: BTreeMap<String, Vec<AnyJson>>,
+    /// The context with its nesting, as targeting reads it.
+    pub whole: Operand,
+    /// The time of the evaluation, in seconds since 1970.
+    pub now_seconds: u32,
+}
+
+/// The result of an evaluation.
+#[derive(Clone, Copy, Debug)]
+pub struct Evaluation<'a> {
+    /// Which variant. Without one the program uses its own default.
+    pub variant: Option<&'a FlagVariant>,
+    /// Why.
+    pub reason: Reason,
+}
+
+/// Why a variant was chosen.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub enum Reason {
+    /// The flag has no rules.
+    Static,
+    /// No rule fits.
+    Default,
+    /// The targeting has failed, or has named no variant of the flag.
+    Error,
+    /// The flag is disabled.
+    Disabled,
+    /// A rule fits.
+    TargetingMatch,
+    /// A rule with a share fits.
+    Split,
+}
+
+impl SetFlag {
+    /// Chooses the variant. A context without a targeting key is in no share.
+    pub fn evaluate(&self, context: &EvaluationContext) -> Evaluation<'_> {
+        if self.is_disabled {
+            return Evaluation { variant: self.disabled_variant(), reason: Reason::Disabled };
+        }
+        let Some(expression) = &self.targeting else { return self.apply_rules(context) };
+        match evaluate(&self.key, expression, context) {
+            Some(Object(it)) if it.is_empty() => self.choose(&self.default_variant, Reason::Static),
+            Some(Null) => self.choose(&self.default_variant, Reason::Default),
+            Some(name) => self.choose(&name.to_text(), Reason::TargetingMatch),
+            None => Evaluation { variant: None, reason: Reason::Error },
+        }
+    }
+
+    /// The variant while the flag is turned off. Its value is never `true`.
+    fn disabled_variant(&self) -> Option<&FlagVariant> {
+        let default = self.variants.iter().find(|it| it.name == self.default_variant);
+        let off = || self.variants.iter().find(|it| it.value.text() == "false");
+        default
+            .filter(|it| it.value.text() != "true")
+            .or_else(off)
+            .filter(|_| self.targeting.is_none())
+    }
+
+    fn apply_rules(&self, context: &EvaluationContext) -> Evaluation<'_> {
+        // Salted by the flag, so that the same users are not the first to get everything.
+        let percentile = context.targeting_key.as_ref().map(|subject| {
+            let [a, b, c, d, ..] = sha256(format!("{}/{subject}", self.key).as_bytes());
+            u32::from_be_bytes([a, b, c, d]) % 100
+        });
+        let rule = self.rules.iter().find(|rule| {
+            rule.when.iter().all(|it| it.holds(context)) && percentile.unwrap_or(99) < rule.percent
+        });
+        let (name, reason) = match rule {
+            None if self.rules.is_empty() => (&self.default_variant, Reason::Static),
+            None => (&self.default_variant, Reason::Default),
+            Some(rule) if rule.percent < 100 => (&rule.variant, Reason::Split),
+            Some(rule) => (&rule.variant, Reason::TargetingMatch),
+        };
+        self.choose(name, reason)
+    }
+
+    fn choose(&self, name: &str, reason: Reason) -> Evaluation<'_> {
+        let variant = self.variants.iter().find(|it| it.name == name);
+        Evaluation { variant, reason: if variant.is_some() { reason } else { Reason::Error } }
+    }
+}
+
+impl FlagCondition {
+    fn holds(&self, context: &EvaluationContext) -> bool {
+        // Values are compared as canonical JSON, which keeps integers of 64 bits exact. There `7.0` is `7` with a suffix.
+        fn plain(value: &AnyJson) -> &str {
+            value.text().strip_suffix(".0").unwrap_or(value.text())
+        }
+        let mut values = context.attributes.get(&self.attribute).into_iter().flatten();
+        values.any(|value| self.one_of.iter().any(|it| plain(it) == plain(value)))
+    }
+}
+
+// The operators `sem_ver` and `fractional`, which flagd adds to `JsonLogic`. Each yields nothing for unfit arguments.
+
+/// A semantic version. The order of its fields gives the precedence of semver.org, item 11.
+#[derive(Eq, Ord, PartialEq, PartialOrd)]
+struct Version {
+    numbers: [u64; 3],
+    is_release: bool,
+    prerelease: Vec<Identifier>,
+}
+
+#[derive(Eq, Ord, PartialEq, PartialOrd)]
+enum Identifier {
+    Number(u64),
+    Word(String),
+}
+
+/// Compares two versions. `^` asks for the same major version, and `~` for the same minor version too.
+fn sem_ver(left: &Operand, operator: &Operand, right: &Operand) -> Option<bool> {
+    let (left, right) = (Version::parse(&left.to_text())?, Version::parse(&right.to_text())?);
+    match operator.as_text()? {
+        "^" => Some(left.numbers[0] == right.numbers[0]),
+        "~" => Some(left.numbers[..2] == right.numbers[..2]),
+        other => satisfies(left.cmp(&right), other),
+    }
+}
+
+/// Chooses among pairs of a variant and its weight. A subject gets the same one as in flagd.
+fn fractional(subject: &str, shares: &[Operand]) -> Option<Operand> {
+    let (mut ends, mut total) = (Vec::new(), 0_i32);
+    for share in shares {
+        let List(share) = share else { return None };
+        let (variant, weight) = match &share[..] {
+            [variant] => (variant, 1),
+            [variant, weight @ Number(_)] => (variant, weight.to_integer()?.max(0)),
+            _ => return None,
+        };
+        total = total.checked_add(i32::try_from(weight).ok()?)?;
+        ends.push((i64::from(total), variant));
+    }
+    let bucket = (i64::from(murmur3(subject.as_bytes())) * i64::from(total)) >> 32;
+    ends.into_iter().find(|it| bucket < it.0).map(|it| it.1.clone())
+}
+
+impl Version {
+    /// Also takes a `v` in front, and `1` or `1.2` for `1.0.0` or `1.2.0`.
+    fn parse(text: &str) -> Option<Self> {
+        let whole = text.strip_prefix(['v', 'V']).unwrap_or(text);
+        let text = whole.split_once('+').map_or(whole, |it| it.0);
+        let (core, suffix) = text.split_once('-').map_or((text, None), |it| (it.0, Some(it.1)));
+        let mut numbers = core.split('.').map(number).collect::<Option<Vec<_>>>()?;
+        if core == whole && numbers.len() < 3 {
+            numbers.resize(3, 0);
+        }
+        let identifiers = suffix.into_iter().flat_map(|it| it.split('.')).map(|text| {
+            if text.bytes().all(|it| it.is_ascii_digit()) {
+                return number(text).map(Identifier::Number);
+            }
+            let is_word = text.bytes().all(|it| it.is_ascii_alphanumeric() || it == b'-');
+            is_word.then(|| Identifier::Word(text.to_owned()))
+        });
+        let prerelease = identifiers.collect::<Option<_>>()?;
+        Some(Self { numbers: numbers.try_into().ok()?, is_release: suffix.is_none(), prerelease })
+    }
+}
+
+/// Reads a number without leading zeros.
+fn number(text: &str) -> Option<u64> {
+    text.parse::<u64>().ok().filter(|_| text == "0" || !text.starts_with('0'))
+}
+
+/// Austin Appleby's `MurmurHash3` with 32 bits and the seed 0.
+fn murmur3(bytes: &[u8]) -> u32 {
+    let mut hash = 0_u32;
+    for chunk in bytes.chunks(4) {
+        let word = chunk.iter().rfold(0_u32, |word, byte| (word << 8) | u32::from(*byte));
+        hash ^= word.wrapping_mul(0xcc9e_2d51).rotate_left(15).wrapping_mul(0x1b87_3593);
+        if chunk.len() == 4 {
+            hash = hash.rotate_left(13).wrapping_mul(5).wrapping_add(0xe654_6b64);
+        }
+    }
+    hash ^= u32::try_from(bytes.len()).unwrap_or(u32::MAX);
+    hash = (hash ^ (hash >> 16)).wrapping_mul(0x85eb_ca6b);
+    hash = (hash ^ (hash >> 13)).wrapping_mul(0xc2b2_ae35);
+    hash ^ (hash >> 16)
+}
+
+// Values of targeting expressions, with the conversions that `JsonLogic` takes from JavaScript.
+
+/// A value or an expression. All numbers are floats, so `7.0` is `7`.
+#[derive(Clone, Debug, Default, Deserialize, PartialEq)]
+#[serde(untagged)]
+pub enum Operand {
+    /// Also stands for what is missing.
+    #[default]
+    Null,
+    /// True or false.
+    Bool(bool),
+    /// A number.
+    Number(f64),
+    /// A string.
+    Text(String),
+    /// An array.
+    List(Vec<Operand>),
+    /// An object. In an expression it is one operator with its arguments.
+    Object(BTreeMap<String, Operand>),
+}
+
+impl Operand {
+    fn as_text(&self) -> Option<&str> {
+        if let Self::Text(text) = self { Some(text) } else { None }
+    }
+
+    /// Returns the items of a list, or else the value alone.
+    pub(super) fn items(&self) -> &[Self] {
+        if let Self::List(items) = self { items } else { std::slice::from_ref(self) }
+    }
+
+    /// Follows a path of keys and indexes, such as `user.groups.0`.
+    pub(super) fn at(&self, path: &str) -> Option<&Self> {
+        path.split_terminator('.').try_fold(self, |value, step| match value {
+            Self::List(items) => items.get(step.parse::<usize>().ok()?),
+            Self::Object(fields) => fields.get(step),
+            Self::Null | Self::Bool(_) | Self::Number(_) | Self::Text(_) => None,
+        })
+    }
+
+    fn is_truthy(&self) -> bool {
+        match self {
+            Self::Null => false,
+            Self::Bool(it) => *it,
+            Self::Number(it) => it.abs() > 0.0,
+            Self::Text(it) => !it.is_empty(),
+            Self::List(it) => !it.is_empty(),
+            Self::Object(it) => !it.is_empty(),
+        }
+    }
+
+    fn to_number(&self) -> Option<f64> {
+        match self {
+            Self::Null => Some(0.0),
+            Self::Bool(it) => Some(f64::from(*it)),
+            Self::Number(it) => Some(*it),
+            Self::Text(it) if it.trim().is_empty() => Some(0.0),
+            Self::Text(it) => it.trim().parse::<f64>().ok().filter(|it| it.is_finite()),
+            Self::List(_) | Self::Object(_) => None,
+        }
+    }
+
+    fn to_integer(&self) -> Option<i64> {
+        self.to_text().parse().ok()
+    }
+
+    fn to_text(&self) -> String {
+        match self {
+            Self::Null => String::new(),
+            Self::Bool(it) => it.to_string(),
+            Self::Number(it) => it.to_string(),
+            Self::Text(it) => it.clone(),
+            Self::List(it) => it.iter().map(Self::to_text).collect::<Vec<_>>().join(","),
+            Self::Object(_) => "[object Object]".to_owned(),
+        }
+    }
+
+    /// Compares two strings as strings, and other values as numbers. None if they cannot be compared.
+    fn compare(&self, operator: &str, other: &Self) -> Option<bool> {
+        let order = match (self, other) {
+            _ if matches!(operator, "===" | "!==") => {
+                return Some((self == other) == (operator == "==="));
+            }
+            (Self::Text(left), Self::Text(right)) => left.cmp(right),
+            (Self::Null, text @ Self::Text(_)) | (text @ Self::Text(_), Self::Null)
+                if matches!(operator, "==" | "!=") || text.to_number().is_none() =>
+            {
+                return Some(operator == "!=");
+            }
+            _ => self.to_number()?.partial_cmp(&other.to_number()?)?,
+        };
+        satisfies(order, operator)
+    }
+
+    /// Estimates its memory, in bytes.
+    pub(super) fn bytes(&self) -> usize {
+        /// Base size of every value, in bytes. It is fixed so that all platforms agree.
+        const OWN_BYTES: usize = 32;
+
+        let content: usize = match self {
+            Self::Null | Self::Bool(_) | Self::Number(_) => 0,
+            Self::Text(it) => it.len(),
+            Self::List(it) => it.iter().map(Self::bytes).sum(),
+            Self::Object(it) => it.iter().map(|(key, value)| key.len() + value.bytes()).sum(),
+        };
+        OWN_BYTES + content
+    }
+}
+
+/// Tells whether an order is what a comparison operator asks for.
+fn satisfies(order: Ordering, operator: &str) -> Option<bool> {
+    Some(match operator {
+        "=" | "==" => order.is_eq(),
+        "!=" => order.is_ne(),
+        "<" => order.is_lt(),
+        "<=" => order.is_le(),
+        ">" => order.is_gt(),
+        ">=" => order.is_ge(),
+        _ => return None,
+    })
 }

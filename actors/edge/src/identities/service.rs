@@ -6,8 +6,9 @@ use entity::{Method, Route, Service};
 
 use crate::identities::api::{IdentityList, IdentityOwnerId, ListIdentities, UnlinkAllIdentities};
 use crate::identities::identity::Identity;
-use crate::identities::operations::{LinkIdentity, LogInByIdentity};
-use crate::identities::passwordless::{IssueTemporaryPassword, ReadPasswordStatus, Unlink};
+use crate::identities::operations::{
+    IssueTemporaryPassword, LinkIdentity, LogInByIdentity, ReadPasswordStatus, Unlink,
+};
 
 /// Entities, subscriptions and routes of identities.
 pub fn service() -> Service {

@@ -1,19 +1,20 @@
 //! Contract of webhooks: commands, queries, and limits.
 
+use std::ops::RangeInclusive;
+
 use base::jobs::api::QueueId;
 use base::page::PageLimit;
-use entity::{Id, Offset, Time, contract, data};
+use data_encoding::BASE64;
+use entity::{Id, Offset, Time, contract, data, refusals};
 
 use crate::json::AnyJson;
-use crate::syntax::number;
+use crate::syntax::{Checked, from_invalid, need, number};
 use crate::upstreams::api::CatalogId;
 pub use crate::webhooks::catalog::WebhookChanges;
-pub use crate::webhooks::erasure::{
+pub use crate::webhooks::log::{
     ErasePayloads, ErasedPayloads, ListPayloadSources, PayloadSources, PayloadSourcesPage,
     RemovePayloads,
 };
-pub use crate::webhooks::refusals::WebhookError;
-pub use crate::webhooks::secret::WebhookSecret;
 
 contract! {
     /// The family of the one entity that has all webhooks and checks.
@@ -466,4 +467,53 @@ impl WebhookAttempt {
 
 fn three_days() -> Vec<u32> {
     vec![5, 60, 300, 1_800, 7_200, 18_000, 36_000, 50_400, 72_000, 86_400]
+}
+
+// Errors of webhooks: HTTP status, stable code, and message.
+
+refusals! {
+    /// Why a request about webhooks is refused.
+    pub WebhookError {
+        Unknown => 404 "webhook_unknown" "There is no such webhook.",
+        DeliveryUnknown => 404 "webhook_delivery_unknown" "The log of this webhook has no such delivery.",
+        Invalid { field: String, expected: String } => 422 "webhook_invalid" "The field {field} needs {expected}.",
+        Full => 409 "webhooks_full" "There are at most {WEBHOOKS_MAX} webhooks; delete one.",
+        Disabled => 409 "webhook_disabled" "The webhook is disabled; enable it first.",
+        Locked => 503 "credential_locked" "The secret of the webhook is locked; rotate it.",
+        #[retired]
+        NotFinalized => 409 "cluster_not_finalized" "The cluster was being upgraded; send a new request.",
+    }
+}
+
+from_invalid!(WebhookError);
+
+// Signing secrets, in the form of Standard Webhooks 1.0.
+
+const PREFIX: &str = "whsec_";
+
+/// Shortest and longest key, in bytes. Source: Standard Webhooks 1.0.
+const KEY_BYTES: RangeInclusive<usize> = 24..=64;
+
+/// The secret that signs the requests of a webhook.
+#[data(secret)]
+pub struct WebhookSecret {
+    /// `whsec_` and 24 to 64 bytes as base64.
+    pub secret: String,
+}
+
+impl WebhookSecret {
+    /// Makes the secret of a random key.
+    pub fn of(key: &[u8]) -> Self {
+        Self { secret: format!("{PREFIX}{}", BASE64.encode(key)) }
+    }
+
+    /// The key of the HMAC. A secret that is malformed or locked has none.
+    pub fn key(&self) -> Option<Vec<u8>> {
+        let key = BASE64.decode(self.secret.strip_prefix(PREFIX)?.as_bytes()).ok()?;
+        KEY_BYTES.contains(&key.len()).then_some(key)
+    }
+
+    pub(super) fn check(&self) -> Checked {
+        need(self.key().is_some(), "secret", "whsec_ and 24 to 64 random bytes as base64")
+    }
 }

@@ -3,24 +3,19 @@
 use base::accounts::api::UserId;
 use base::jobs::api::QueueId;
 use base::page::PageLimit;
-use entity::{Id, Time, contract, data, event};
+use entity::{Id, Time, contract, data, event, refusals};
 
-pub use crate::media::custom_size::{
-    AnySize, CustomSize, NoCustomSize, PictureShape, WIDTH_MAX, WIDTH_MIN,
+pub use crate::media::library::{
+    AttachFiles, DetachFiles, ExpireRetention, FileAudience, FileUse, FileUses, InspectFile,
+    InspectedFile, ReadUses, RestoreFile, RetainFiles, RetainedFiles, TakeDownFile, USES_MAX,
+    attach_files, detach_files,
 };
 pub use crate::media::migration::BackfillUse;
-pub use crate::media::refusals::{
-    AddFileError, DescribeFileError, FindFileError, SignPictureError, UnknownFileError,
+pub use crate::media::signing::{PictureAddress, SignPicture, ViewerKey};
+pub use crate::media::size::{
+    AnySize, CustomSize, FileObject, NoCustomSize, NoSize, PictureShape, Size, WIDTH_MAX,
+    WIDTH_MIN, is_picture_key,
 };
-pub use crate::media::retention::{ExpireRetention, RetainFiles, RetainedFiles};
-pub use crate::media::sign_picture::{PictureAddress, SignPicture};
-pub use crate::media::size::{FileObject, NoSize, Size, is_picture_key};
-pub use crate::media::take_down::{InspectFile, InspectedFile, RestoreFile, TakeDownFile};
-pub use crate::media::uses::{
-    AttachFiles, DetachFiles, FileAudience, FileUse, FileUses, ReadUses, USES_MAX, attach_files,
-    detach_files,
-};
-pub use crate::media::viewer_key::ViewerKey;
 
 contract! {
     /// The family of libraries: the uploaded files of a user, one library each.
@@ -375,4 +370,41 @@ pub struct Located {
     pub name: String,
     /// What it shows, if it is a picture. Whatever else users upload is not opened by browsers, but saved.
     pub picture: Option<Picture>,
+}
+
+// Errors of uploaded files: HTTP status, stable code, and message.
+
+refusals! {
+    /// Why a file is not added.
+    pub AddFileError {
+        Empty => 422 "file_empty" "The file is empty.",
+        FileSize { bytes: u64 } => 413 "file_size" "The file has {bytes} bytes; upload at most {FILE_BYTES_MAX}.",
+        Name { chars: u64 } => 422 "file_name" "The name has {chars} characters; use 1 to {NAME_CHARS_MAX}, without line breaks and other control characters.",
+        TooMany => 409 "file_count" "You have {FILES_MAX} files; delete some.",
+        TooManyWaiting => 429 "files_waiting" "{WAITING_MAX} of your files are still being processed; wait a moment.",
+    }
+
+    /// Why a file is not described.
+    pub DescribeFileError {
+        Unknown => 404 "file_unknown" "You have no such file; it may have been deleted.",
+        Size { chars: u64 } => 422 "file_description_size" "The description has {chars} characters; use at most {DESCRIPTION_CHARS_MAX}.",
+    }
+
+    /// Why there is nothing to do with a file.
+    pub UnknownFileError {
+        Unknown => 404 "file_unknown" "You have no such file; it may have been deleted.",
+    }
+
+    /// Why a file is not shown.
+    pub FindFileError {
+        Unknown => 404 "file_unknown" "There is no such file; it may have been deleted.",
+        Waiting => 404 "file_waiting" "The file is still being processed; try again in a moment.",
+        Refused => 404 "file_refused" "The file cannot be shown; its owner can read why.",
+        NoPicture => 404 "file_no_picture" "The file is no picture: it has no other size than `original`.",
+    }
+
+    /// Why the address of a picture is not signed.
+    pub SignPictureError {
+        Width { width: u32 } => 422 "picture_width" "The picture would be {width} pixels wide; ask for {WIDTH_MIN} to {WIDTH_MAX}.",
+    }
 }

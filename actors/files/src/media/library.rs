@@ -1,12 +1,15 @@
-//! Library entity: the uploaded files of one user.
+//! Library entity: the uploaded files of one user, with their uses, retention and take-down.
 
+use std::time::Duration;
+
+use base::accounts::api::UserId;
 use base::closing::go_on;
 use base::jobs::api::{JobId, NewJob};
 use base::page::page;
 use base::text::is_blank;
 use entity::registry::Rows;
 use entity::search::{Document, Readers, Related};
-use entity::{Answer, Context, Entity, Handle, Never, Table, Time, data};
+use entity::{Answer, Context, Entity, Handle, Id, Never, Table, Time, data};
 
 use crate::media::api::{
     AddFile, AddFileError, AnySize, CONTENT_TYPE_BYTES_MAX, CheckUpload, DESCRIPTION_CHARS_MAX,
@@ -14,12 +17,11 @@ use crate::media::api::{
     FileAdded, FileDeleted, FileId, FileList, FileObject, FileReady, FileRefused, FileState,
     FileView, FindFileError, Libraries, LibraryId, ListFiles, LocateFile, Located, MediaJob,
     NAME_CHARS_MAX, NoteProcessed, Outcome, Picture, REASON_BYTES_MAX, ReadFile, Size, Task,
-    UnknownFileError, VideoUploaded, WAITING_MAX, queue,
+    UnknownFileError, VideoUploaded, WAITING_MAX, cache_tag, queue,
 };
-use crate::media::retention::{
-    DeletedFiles, Retentions, is_retained, keep_if_retained, listed_or_retained,
-};
-use crate::media::uses::{FileUses, Uses};
+use crate::objects::api::{RetainObjects, StorageId};
+use crate::purges::api::{OrderPurge, PurgeLogId};
+use crate::videos::api::{RetainVideo, VideoId};
 
 /// Most files deleted by one command.
 const PAGE: usize = 100;
@@ -263,7 +265,7 @@ impl Answer<LocateFile> for Library {
 }
 
 /// Has the bytes of a deleted file removed, with all that was made of them.
-pub(super) fn destroy(file: FileId, cx: &mut Cx<'_>) {
+fn destroy(file: FileId, cx: &mut Cx<'_>) {
     cx.publish(&FileDeleted { owner: cx.key().0, file });
     enqueue(file, Task::Delete, cx);
 }
@@ -332,4 +334,361 @@ pub fn media_type(said: &str) -> String {
 fn cut(mut reason: String) -> String {
     reason.truncate(reason.floor_char_boundary(REASON_BYTES_MAX));
     reason
+}
+
+// Library entity: files that are retained as the evidence of a report.
+//
+// The owner can delete a retained file, or the account. The file then leaves the library, and only `LocateFile` finds it, which callers reach
+// through the access rule. Its bytes are deleted when its last retention ends.
+
+/// Keeps the bytes of files for a time, even if their owner deletes them. A repeat sets the time anew.
+#[data]
+pub struct RetainFiles {
+    /// At most as many as a post or message has.
+    pub files: Vec<FileId>,
+    /// Names the retention. A file may have several.
+    pub retention: Id,
+    /// How long it lasts from now on. Zero ends it.
+    pub seconds: u64,
+}
+
+/// The files that a retention includes.
+#[data]
+pub struct RetainedFiles {
+    /// At most those that were asked for: files that are deleted or not ready are left out.
+    pub files: Vec<FileId>,
+}
+
+/// Ends a retention whose time is over. The library sends this to itself.
+#[data]
+pub struct ExpireRetention {
+    /// The file.
+    pub file: FileId,
+    /// Which of its retentions.
+    pub retention: Id,
+}
+
+/// When each retention of a file ends.
+pub enum Retentions {}
+
+impl Table for Retentions {
+    const NAME: &'static str = "retentions";
+    const TAG: u8 = 3;
+    type Key = (FileId, Id);
+    type Row = Time;
+}
+
+/// The retained files that their owner has deleted.
+pub enum DeletedFiles {}
+
+impl Table for DeletedFiles {
+    const NAME: &'static str = "deleted_files";
+    const TAG: u8 = 4;
+    type Key = FileId;
+    type Row = StoredFile;
+}
+
+impl Handle<RetainFiles> for Library {
+    fn handle(&mut self, retain: RetainFiles, cx: &mut Cx<'_>) -> Result<RetainedFiles, Never> {
+        let RetainFiles { mut files, retention, seconds } = retain;
+        files.retain(|file| {
+            cx.get::<Retentions>(&(*file, retention)).is_some()
+                || cx.get::<Files>(file).is_some_and(|it| it.state == FileState::Ready)
+        });
+
+        let until = cx.now() + Duration::from_secs(seconds);
+        for &file in &files {
+            cx.put::<Retentions>(&(file, retention), &until);
+            cx.wake_at(until, &ExpireRetention { file, retention });
+            announce(file, cx);
+        }
+        Ok(RetainedFiles { files })
+    }
+}
+
+impl Handle<ExpireRetention> for Library {
+    fn handle(&mut self, expire: ExpireRetention, cx: &mut Cx<'_>) -> Result<(), Never> {
+        let ExpireRetention { file, retention } = expire;
+        if cx.get::<Retentions>(&(file, retention)).is_none_or(|until| until > cx.now()) {
+            return Ok(());
+        }
+
+        cx.remove::<Retentions>(&(file, retention));
+        announce(file, cx);
+        if !is_retained(file, cx) && cx.get::<DeletedFiles>(&file).is_some() {
+            cx.remove::<DeletedFiles>(&file);
+            destroy(file, cx);
+        }
+        Ok(())
+    }
+}
+
+/// Sets a deleted file aside if it is retained, and returns whether it is.
+fn keep_if_retained(file: FileId, stored: &StoredFile, cx: &mut Cx<'_>) -> bool {
+    let is_kept = is_retained(file, cx);
+    if is_kept {
+        cx.put::<DeletedFiles>(&file, stored);
+        cx.send(&PurgeLogId::ONLY, &OrderPurge::tag(cache_tag(file)));
+    }
+    is_kept
+}
+
+/// Notifies the storage and the video of a file whether it is retained.
+fn announce(file: FileId, cx: &mut Cx<'_>) {
+    let is_retained = is_retained(file, cx);
+    cx.send(&StorageId(cx.key().0), &RetainObjects { files: vec![file], is_retained });
+    if listed_or_retained(file, cx).is_some_and(|it| it.is_video) {
+        cx.send(&VideoId(file), &RetainVideo { is_retained });
+    }
+}
+
+pub(super) fn is_retained(file: FileId, cx: &Cx<'_>) -> bool {
+    cx.scan::<Retentions>(&(file, Id::MIN), 1).iter().any(|((it, _), _)| *it == file)
+}
+
+/// A file that is in the library, or deleted and retained.
+fn listed_or_retained(file: FileId, cx: &Cx<'_>) -> Option<StoredFile> {
+    cx.get::<Files>(&file).or_else(|| cx.get::<DeletedFiles>(&file))
+}
+
+// Library entity: take-down of a file by a moderator, and its undoing. The bytes stay stored.
+//
+// The library does not check the caller: the operation that sends these commands does.
+
+/// The `reason` of the file, as its owner sees it.
+const REASON: &str = "A moderator has taken this file down.";
+
+/// Stops serving a file in all its forms, except as evidence, and refuses to attach it. A repeat changes nothing.
+#[data]
+#[derive(Copy)]
+pub struct TakeDownFile {
+    /// Which one.
+    pub file: FileId,
+}
+
+/// Undoes [`TakeDownFile`]. A repeat changes nothing.
+#[data]
+#[derive(Copy)]
+pub struct RestoreFile {
+    /// Which one.
+    pub file: FileId,
+}
+
+/// Asks for a file on behalf of a moderator.
+#[data]
+#[derive(Copy)]
+pub struct InspectFile {
+    /// Which one.
+    pub file: FileId,
+}
+
+/// A file as a moderator sees it.
+#[data]
+pub struct InspectedFile {
+    /// The file.
+    pub file: FileView,
+    /// Whether it is taken down.
+    pub is_taken_down: bool,
+}
+
+impl Handle<TakeDownFile> for Library {
+    fn handle(&mut self, take: TakeDownFile, cx: &mut Cx<'_>) -> Result<(), UnknownFileError> {
+        let mut stored = cx.get::<Files>(&take.file).ok_or(UnknownFileError::Unknown)?;
+        if stored.is_refused() || stored.is_taken_down() {
+            return Ok(());
+        }
+
+        stored.reason = Some(REASON.to_owned());
+        cx.put::<Files>(&take.file, &stored);
+        cx.send(&PurgeLogId::ONLY, &OrderPurge::tag(cache_tag(take.file)));
+        Ok(())
+    }
+}
+
+impl Handle<RestoreFile> for Library {
+    fn handle(&mut self, restore: RestoreFile, cx: &mut Cx<'_>) -> Result<(), UnknownFileError> {
+        let mut stored = cx.get::<Files>(&restore.file).ok_or(UnknownFileError::Unknown)?;
+        if stored.is_taken_down() {
+            stored.reason = None;
+            cx.put::<Files>(&restore.file, &stored);
+        }
+        Ok(())
+    }
+}
+
+impl Answer<InspectFile> for Library {
+    fn answer(&self, asked: InspectFile, cx: &Cx<'_>) -> Result<InspectedFile, UnknownFileError> {
+        let stored = cx.get::<Files>(&asked.file).ok_or(UnknownFileError::Unknown)?;
+        let is_taken_down = stored.is_taken_down();
+        Ok(InspectedFile { file: view(asked.file, stored, cx), is_taken_down })
+    }
+}
+
+impl StoredFile {
+    /// A take-down is a reason without a refusal: the stored layout has no state for it.
+    fn is_taken_down(&self) -> bool {
+        self.reason.is_some() && !self.is_refused()
+    }
+
+    fn is_refused(&self) -> bool {
+        match self.state {
+            FileState::Waiting | FileState::Ready => false,
+            FileState::Infected | FileState::TooLargeToScan | FileState::Unreadable => true,
+        }
+    }
+}
+
+// Library entity: the posts and messages that show each file. The access rule for files asks these for their readers.
+
+/// Most uses of one file that are kept; the oldest are forgotten. Bounds the questions of one download.
+pub const USES_MAX: usize = 500;
+
+/// The uses of files. A file without a row is older than this table, and no use of it was found.
+pub enum Uses {}
+
+impl Table for Uses {
+    const NAME: &'static str = "uses";
+    const TAG: u8 = 2;
+    type Key = FileId;
+    type Row = FileUses;
+}
+
+/// A post or a message of the owner that shows a file.
+#[data]
+#[derive(Copy)]
+pub enum FileUse {
+    /// The post with this id.
+    Post(Id),
+    /// A chat message.
+    Message {
+        /// Its conversation.
+        conversation: Id,
+        /// Its number there.
+        seq: u64,
+    },
+}
+
+/// The known uses of a file.
+#[data]
+pub enum FileUses {
+    /// It was uploaded before uses were recorded, and none is known.
+    Untracked,
+    /// It was never attached.
+    Unattached,
+    /// It was attached, and these show it now: at most [`USES_MAX`], the oldest first.
+    Attached(Vec<FileUse>),
+    /// As `Attached`, but it was uploaded before uses were recorded: some are missing until the backfill is complete.
+    Backfilled(Vec<FileUse>),
+}
+
+/// The audience of a file that the caller may fetch.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub enum FileAudience {
+    /// Everyone: a public post or a profile shows it.
+    Public,
+    /// As `Public`, for a file that was uploaded before uses were recorded.
+    PublicBackfilled,
+    /// Everyone who has its address: the backfill of its uses is not complete.
+    Untracked,
+    /// Its owner, and the readers of a post or message that shows it.
+    Readers,
+}
+
+/// Records a use of files. A repeat changes nothing.
+#[data]
+pub struct AttachFiles {
+    /// The files of one post or message.
+    pub files: Vec<FileId>,
+    /// What shows them.
+    pub by: FileUse,
+}
+
+/// Removes a use of files. The files stay in the library. A repeat changes nothing.
+#[data]
+pub struct DetachFiles {
+    /// The files of one post or message.
+    pub files: Vec<FileId>,
+    /// What showed them.
+    pub by: FileUse,
+}
+
+/// Asks for the uses of a file. Refuses a file that is taken down.
+#[data]
+#[derive(Copy)]
+pub struct ReadUses {
+    /// Which one.
+    pub file: FileId,
+}
+
+/// Tells the library of `owner` that a new post or message shows `files`.
+pub fn attach_files<E: Entity>(
+    owner: UserId,
+    files: Vec<FileId>,
+    by: FileUse,
+    cx: &mut Context<'_, E>,
+) {
+    if !files.is_empty() {
+        cx.send(&LibraryId(owner), &AttachFiles { files, by });
+    }
+}
+
+/// Tells the library of `owner` that a post or message with `files` was deleted.
+pub fn detach_files<E: Entity>(
+    owner: UserId,
+    files: Vec<FileId>,
+    by: FileUse,
+    cx: &mut Context<'_, E>,
+) {
+    if !files.is_empty() {
+        cx.send(&LibraryId(owner), &DetachFiles { files, by });
+    }
+}
+
+/// Changes the uses of those `files` that still exist.
+pub(super) fn update(files: &[FileId], change: impl Fn(&mut Vec<FileUse>), cx: &mut Cx<'_>) {
+    for file in files {
+        let before = cx.get::<Uses>(file);
+        let (mut uses, row): (_, fn(_) -> _) = match before.clone() {
+            None if cx.get::<Files>(file).is_none() => continue,
+            None | Some(FileUses::Untracked) => (Vec::new(), FileUses::Backfilled),
+            Some(FileUses::Backfilled(uses)) => (uses, FileUses::Backfilled),
+            Some(FileUses::Unattached) => (Vec::new(), FileUses::Attached),
+            Some(FileUses::Attached(uses)) => (uses, FileUses::Attached),
+        };
+        change(&mut uses);
+        uses.drain(..uses.len().saturating_sub(USES_MAX));
+        let after = row(uses);
+        if before.as_ref() != Some(&after) {
+            cx.put::<Uses>(file, &after);
+        }
+    }
+}
+
+impl Handle<AttachFiles> for Library {
+    fn handle(&mut self, attach: AttachFiles, cx: &mut Cx<'_>) -> Result<(), Never> {
+        let add = |uses: &mut Vec<FileUse>| {
+            if !uses.contains(&attach.by) {
+                uses.push(attach.by);
+            }
+        };
+        update(&attach.files, add, cx);
+        Ok(())
+    }
+}
+
+impl Handle<DetachFiles> for Library {
+    fn handle(&mut self, detach: DetachFiles, cx: &mut Cx<'_>) -> Result<(), Never> {
+        update(&detach.files, |uses| uses.retain(|it| *it != detach.by), cx);
+        Ok(())
+    }
+}
+
+impl Answer<ReadUses> for Library {
+    fn answer(&self, asked: ReadUses, cx: &Cx<'_>) -> Result<FileUses, FindFileError> {
+        let stored = cx.get::<Files>(&asked.file).ok_or(FindFileError::Unknown)?;
+        if stored.is_taken_down() {
+            return Err(FindFileError::Refused);
+        }
+        Ok(cx.get::<Uses>(&asked.file).unwrap_or(FileUses::Untracked))
+    }
 }

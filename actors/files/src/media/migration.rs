@@ -3,8 +3,7 @@
 use entity::{Handle, Never, data};
 
 use crate::media::api::{FileId, FileUse};
-use crate::media::library::{Cx, Library};
-use crate::media::uses::update;
+use crate::media::library::{Cx, Library, update};
 
 /// Records a use that the backfill has found. One whose post or message was deleted meanwhile grants no access. A repeat
 /// changes nothing.

@@ -1,15 +1,24 @@
-//! Storage entity: buckets.
+//! Buckets of a storage: creation, options, lifecycle expiry, and import from a backup.
 
-use entity::{Answer, Handle, Never};
+use std::time::Duration;
+
+use base::accounts::api::{FindOwner, FindOwnerError, HandleName};
+use entity::{
+    Answer, Handle, Id, Never, Operating, Operation, ProblemClass, Refusal, Stop, Table, Time, data,
+};
 
 use crate::objects::api::{
-    BUCKETS_MAX, BucketError, BucketList, BucketRules, BucketView, CreateBucket, CreateBucketError,
-    DeleteBucket, DeleteBucketError, DeleteBucketWithUploads, ListBuckets, ReadBucket, UPLOADS_MAX,
-    is_service_bucket,
+    BUCKETS_MAX, Blob, BlobKind, BucketError, BucketList, BucketRules, BucketView, Content,
+    CorsRule, CreateBucket, CreateBucketError, DeleteBucket, DeleteBucketError,
+    DeleteBucketWithUploads, DeletedKey, ExpiryRule, GRACE, ImportBucketError, ListBuckets,
+    NewBody, Object, ReadBucket, SetOptionError, StorageId, StoredBlob, TextPair, UPLOADS_MAX,
+    Versioning, is_service_bucket,
 };
-use crate::objects::options::remove_bucket;
-use crate::objects::storage::{Cx, Storage};
-use crate::objects::tables::{Bucket, Buckets, ObjectKey, Objects, Uploads, VersionKey, Versions};
+use crate::objects::storage::{
+    Bucket, Buckets, Cx, Hashes, Joined, ObjectKey, Objects, OverQuota, PartKey, PartRow, Parts,
+    Storage, Unreferenced, UploadMinutes, Uploads, Version, VersionKey, Versions,
+};
+use crate::objects::versions::{earlier, is_latest_marker};
 
 /// Most characters of a bucket name, and fewest. Source: S3.
 const NAME_CHARS: std::ops::RangeInclusive<usize> = 3..=63;
@@ -51,7 +60,7 @@ pub fn is_name(name: &str) -> bool {
 }
 
 /// Checks that a bucket of a name can be added.
-pub(super) fn check_new_bucket(name: &str, cx: &Cx<'_>) -> Result<(), CreateBucketError> {
+fn check_new_bucket(name: &str, cx: &Cx<'_>) -> Result<(), CreateBucketError> {
     if !is_name(name) {
         return Err(CreateBucketError::Name);
     }
@@ -126,4 +135,739 @@ impl Bucket {
     fn view(self, name: String) -> BucketView {
         BucketView { name, created_at: self.created_at, rules: self.rules }
     }
+}
+
+// Storage entity: options of a bucket, each set by itself: versioning, CORS, lifecycle, policy, tags.
+
+/// Options that the row of a bucket has no field for, by the name of the bucket.
+pub enum Options {}
+
+impl Table for Options {
+    const NAME: &'static str = "options";
+    const TAG: u8 = 14;
+    type Key = String;
+    type Row = BucketOptions;
+}
+
+/// Options of a bucket besides its [`crate::objects::api::BucketRules`].
+#[data]
+#[derive(Default)]
+pub struct BucketOptions {
+    /// The names of its CORS rules in their order, at most 100; empty if no rule has one.
+    pub cors_names: Vec<Option<String>>,
+    /// At most 100 rules.
+    pub lifecycle: Vec<LifecycleRule>,
+    /// What everybody may read, as a bucket policy of S3: at most 20 KiB.
+    pub policy: Option<String>,
+    /// At most 50, each with a name of its own.
+    pub tags: Vec<TextPair>,
+}
+
+/// Deletes objects, versions or uploads by age.
+#[data]
+#[derive(Default)]
+pub struct LifecycleRule {
+    /// Names the rule, at most 255 characters.
+    pub name: String,
+    /// Whether it is applied.
+    pub is_enabled: bool,
+    /// What it is applied to.
+    pub filter: LifecycleFilter,
+    /// When present objects are deleted.
+    pub expiration: Option<Expiration>,
+    /// When earlier versions are removed.
+    pub noncurrent: Option<NoncurrentExpiration>,
+    /// Uploads are aborted so many days after they began.
+    pub upload_days: Option<u32>,
+}
+
+/// Selects objects: all of it has to hold.
+#[data]
+#[derive(Default)]
+pub struct LifecycleFilter {
+    /// The beginning of their keys, at most 1,024 bytes.
+    pub prefix: String,
+    /// Tags that they have, at most 10.
+    pub tags: Vec<TextPair>,
+    /// They are longer than this.
+    pub above_bytes: Option<u64>,
+    /// They are shorter than this.
+    pub below_bytes: Option<u64>,
+}
+
+/// When present objects are deleted, and delete markers that hide no version any more.
+#[data]
+#[derive(Copy)]
+pub enum Expiration {
+    /// So many days after they were stored.
+    Days(u32),
+    /// From this time on.
+    Date(Time),
+    /// Objects stay. Such markers are removed at once, or not at all.
+    Markers(bool),
+}
+
+/// When earlier versions are removed.
+#[data]
+#[derive(Copy)]
+pub struct NoncurrentExpiration {
+    /// So many days after a later version has replaced them.
+    pub days: u32,
+    /// So many of the latest ones stay, however old they are.
+    pub kept: Option<u32>,
+}
+
+/// Replaces one option of a bucket, and leaves the others.
+#[data]
+pub struct SetOption {
+    /// Its name, at most 63 characters.
+    pub bucket: String,
+    /// The option with its new value.
+    pub option: BucketOption,
+}
+
+/// An option of a bucket.
+#[data]
+pub enum BucketOption {
+    /// Whether replaced and deleted objects are kept.
+    Versioning(Versioning),
+    /// Which pages of other sites may use it, at most 100 rules.
+    Cors(Vec<NamedCorsRule>),
+    /// [`BucketOptions::lifecycle`], at most 100 rules.
+    Lifecycle(Vec<LifecycleRule>),
+    /// [`BucketOptions::policy`], at most 20 KiB.
+    Policy(Option<String>),
+    /// [`BucketOptions::tags`], at most 50.
+    Tags(Vec<TextPair>),
+}
+
+/// A CORS rule with its name.
+#[data]
+pub struct NamedCorsRule {
+    /// At most 255 characters.
+    pub name: Option<String>,
+    /// The rule.
+    pub rule: CorsRule,
+}
+
+/// Asks for the options of a bucket, with all its lifecycle rules.
+#[data]
+pub struct ReadOptions {
+    /// Its name, at most 63 characters.
+    pub bucket: String,
+}
+
+impl Handle<SetOption> for Storage {
+    fn handle(&mut self, set: SetOption, cx: &mut Cx<'_>) -> Result<(), SetOptionError> {
+        let SetOption { bucket: name, option } = set;
+        let mut bucket = find_bucket(&name, cx).ok_or(SetOptionError::Unknown)?;
+        let before = cx.get::<Options>(&name).unwrap_or_default();
+        let mut options = before.clone();
+        match option {
+            BucketOption::Versioning(versioning) => bucket.rules.versioning = versioning,
+            BucketOption::Cors(rules) => {
+                (options.cors_names, bucket.rules.cors) =
+                    rules.into_iter().map(|it| (it.name, it.rule)).unzip();
+                if options.cors_names.iter().all(Option::is_none) {
+                    options.cors_names.clear();
+                }
+            }
+            // Rules that only delete by prefix and age are stored in the row of the bucket.
+            BucketOption::Lifecycle(rules) => {
+                (bucket.rules.expiry, options.lifecycle) =
+                    match rules.iter().map(LifecycleRule::as_expiry).collect() {
+                        Some(expiry) => (expiry, Vec::new()),
+                        None => (Vec::new(), rules),
+                    };
+            }
+            BucketOption::Policy(policy) => options.policy = policy,
+            BucketOption::Tags(tags) => options.tags = tags,
+        }
+
+        cx.put::<Buckets>(&name, &bucket);
+        if options != before {
+            cx.put::<Options>(&name, &options);
+        }
+        if !enabled_rules(&name, &bucket, cx).is_empty() {
+            self.expire_at(cx.now() + PERIOD, cx);
+        }
+        Ok(())
+    }
+}
+
+impl Answer<ReadOptions> for Storage {
+    fn answer(&self, read: ReadOptions, view: &Cx<'_>) -> Result<BucketOptions, BucketError> {
+        let bucket = find_bucket(&read.bucket, view).ok_or(BucketError::Unknown)?;
+        Ok(options(&read.bucket, &bucket, view))
+    }
+}
+
+fn options(name: &str, bucket: &Bucket, cx: &Cx<'_>) -> BucketOptions {
+    let mut options = cx.get::<Options>(&name.to_owned()).unwrap_or_default();
+    options.lifecycle.extend(bucket.rules.expiry.iter().cloned().map(LifecycleRule::from));
+    options
+}
+
+/// The lifecycle rules of a bucket that are applied.
+fn enabled_rules(name: &str, bucket: &Bucket, cx: &Cx<'_>) -> Vec<LifecycleRule> {
+    options(name, bucket, cx).lifecycle.into_iter().filter(|it| it.is_enabled).collect()
+}
+
+/// Removes a bucket with its options.
+pub(super) fn remove_bucket(name: &String, cx: &mut Cx<'_>) {
+    cx.remove::<Buckets>(name);
+    if cx.get::<Options>(name).is_some() {
+        cx.remove::<Options>(name);
+    }
+}
+
+impl From<ExpiryRule> for LifecycleRule {
+    fn from(rule: ExpiryRule) -> Self {
+        let ExpiryRule { name, prefix, days, is_enabled } = rule;
+        let filter = LifecycleFilter { prefix, ..LifecycleFilter::default() };
+        let expiration = Some(Expiration::Days(days));
+        Self { name, is_enabled, filter, expiration, ..Self::default() }
+    }
+}
+
+impl LifecycleRule {
+    /// Converts it to an [`ExpiryRule`], if it only deletes by prefix and age.
+    fn as_expiry(&self) -> Option<ExpiryRule> {
+        let Some(Expiration::Days(days)) = self.expiration else { return None };
+        let (name, prefix) = (self.name.clone(), self.filter.prefix.clone());
+        let expiry = ExpiryRule { name, prefix, days, is_enabled: self.is_enabled };
+        (Self::from(expiry.clone()) == *self).then_some(expiry)
+    }
+}
+
+// Storage entity: deletion of objects, versions and uploads by age.
+
+/// How often expired objects are looked for where there are rules.
+const PERIOD: Duration = Duration::from_hours(1);
+
+/// Most objects or versions looked at by one command.
+const EXPIRY_PAGE: usize = 250;
+
+const DAY: Duration = Duration::from_hours(24);
+
+/// Deletes what has expired, page by page.
+#[data]
+#[derive(Default)]
+pub struct Expire {
+    /// Where the page begins: the bucket, at most 63 characters.
+    pub bucket: String,
+    /// The key in it, at most 1,024 bytes.
+    pub key: String,
+}
+
+/// Removes the versions and delete markers of a bucket that have expired, page by page.
+#[data]
+pub struct ExpireVersions {
+    /// The bucket, at most 63 characters.
+    pub bucket: String,
+    /// The last one of the page before.
+    pub after: Option<PassedVersion>,
+}
+
+/// A version that was looked at.
+#[data]
+pub struct PassedVersion {
+    /// The key of its object, at most 1,024 bytes.
+    pub key: String,
+    /// Its id.
+    pub version: Id,
+    /// When it replaced the version before it.
+    pub modified_at: Time,
+    /// How many noncurrent versions of the object were looked at, with it.
+    pub noncurrent: u32,
+}
+
+/// An upload to which no part comes for so long is aborted.
+pub(super) fn upload_ttl(cx: &Cx<'_>) -> Duration {
+    Duration::from_mins(cx.setting::<UploadMinutes>())
+}
+
+impl Storage {
+    /// Looks for what has expired at this time, or earlier.
+    pub(super) fn expire_at(&mut self, at: Time, cx: &mut Cx<'_>) {
+        if self.expires_at.is_none_or(|it| at < it) {
+            self.expires_at = Some(at);
+            cx.wake_at(at, &Expire::default());
+        }
+    }
+
+    /// Aborts uploads that have expired, and sets a wake-up for the next one.
+    fn expire_uploads(&mut self, cx: &mut Cx<'_>) {
+        let ttl = upload_ttl(cx);
+        let mut next = None::<Time>;
+        for (upload, row) in cx.scan_all::<Uploads>(UPLOADS_MAX) {
+            let at = row.changed_at + ttl;
+            if at <= cx.now() {
+                self.abort(upload, cx);
+            } else {
+                next = Some(next.map_or(at, |it| it.min(at)));
+            }
+        }
+        if let Some(next) = next {
+            self.expire_at(next, cx);
+        }
+    }
+
+    /// Aborts the uploads of a bucket that began too long ago.
+    fn abort_old_uploads(&mut self, bucket: &str, rules: &[LifecycleRule], cx: &mut Cx<'_>) {
+        for (upload, row) in cx.scan_all::<Uploads>(UPLOADS_MAX) {
+            let is_over = |rule: &LifecycleRule| {
+                row.place.key.starts_with(&rule.filter.prefix)
+                    && rule.upload_days.is_some_and(|it| cx.now().since(row.begun_at) >= DAY * it)
+            };
+            if row.place.bucket == bucket && rules.iter().any(is_over) {
+                self.abort(upload, cx);
+            }
+        }
+    }
+
+    /// Deletes expired objects of a bucket, and yields the key behind the last one that it looked at.
+    fn expire_objects(
+        &mut self,
+        bucket: &Bucket,
+        rules: &[LifecycleRule],
+        from: String,
+        cx: &mut Cx<'_>,
+    ) -> Option<String> {
+        let from = ObjectKey { bucket: bucket.number, key: from };
+        let mut rows = cx.scan::<Objects>(&from, EXPIRY_PAGE);
+        rows.retain(|(key, _)| key.bucket == bucket.number);
+        let last = rows
+            .last()
+            .filter(|_| rows.len() == EXPIRY_PAGE)
+            .map(|(key, _)| format!("{}\0", key.key));
+        for (key, object) in rows {
+            let is_over = |it: &LifecycleRule| {
+                it.filter.selects(&key.key, Some(&object)) && it.is_over(object.modified_at, cx)
+            };
+            if rules.iter().any(is_over) {
+                self.delete(bucket, DeletedKey { key: key.key, version: None }, cx);
+            }
+        }
+        last
+    }
+}
+
+impl Handle<Expire> for Storage {
+    fn handle(&mut self, expire: Expire, cx: &mut Cx<'_>) -> Result<(), Never> {
+        let Expire { bucket: name, key } = expire;
+        if name.is_empty() {
+            // An earlier wake-up has taken its place.
+            if self.expires_at.is_none_or(|it| it > cx.now()) {
+                return Ok(());
+            }
+            self.expires_at = None;
+            self.expire_uploads(cx);
+        }
+        let buckets = cx.scan::<Buckets>(&name, BUCKETS_MAX);
+        let with_rules = |(name, bucket): (String, Bucket)| {
+            let rules = enabled_rules(&name, &bucket, cx);
+            (!rules.is_empty()).then_some((name, bucket, rules))
+        };
+        let Some((found, bucket, rules)) = buckets.into_iter().find_map(with_rules) else {
+            // There were some.
+            if !name.is_empty() {
+                self.expire_at(cx.now() + PERIOD, cx);
+            }
+            return Ok(());
+        };
+        let from = if found == name { key } else { String::new() };
+        if from.is_empty() && rules.iter().any(|it| it.upload_days.is_some()) {
+            self.abort_old_uploads(&found, &rules, cx);
+        }
+        match self.expire_objects(&bucket, &rules, from, cx) {
+            Some(key) => cx.wake_at(cx.now(), &Expire { bucket: found, key }),
+            None => cx.wake_at(cx.now(), &ExpireVersions { bucket: found, after: None }),
+        }
+        Ok(())
+    }
+}
+
+impl Handle<ExpireVersions> for Storage {
+    fn handle(&mut self, expire: ExpireVersions, cx: &mut Cx<'_>) -> Result<(), Never> {
+        let ExpireVersions { bucket: name, mut after } = expire;
+        let (mut rows, mut rules) = (Vec::new(), Vec::new());
+        if let Some(bucket) = find_bucket(&name, cx) {
+            let object = |key: &str| ObjectKey { bucket: bucket.number, key: key.to_owned() };
+            let from = match &after {
+                Some(it) => VersionKey::behind(object(&it.key), it.version),
+                None => VersionKey::first(object("")),
+            };
+            (rows, rules) =
+                (cx.scan::<Versions>(&from, EXPIRY_PAGE), enabled_rules(&name, &bucket, cx));
+            rows.retain(|(key, _)| key.object.bucket == bucket.number);
+        }
+
+        // Later versions may have been deleted since the page before.
+        after = after.filter(|_| rows.first().is_some_and(|(key, _)| !is_latest_marker(key, cx)));
+        for (key, version) in &rows {
+            let later = match after.filter(|it| it.key == key.object.key) {
+                Some(it) => Some((it.modified_at, it.noncurrent)),
+                None => cx.get::<Objects>(&key.object).map(|it| (it.modified_at, 0)),
+            };
+            if rules.iter().any(|it| it.removes(key, version, later, cx)) {
+                self.remove_version(key, version, cx);
+            }
+            after = Some(PassedVersion {
+                key: key.object.key.clone(),
+                version: key.version(),
+                modified_at: version.modified_at(),
+                noncurrent: later.map_or(0, |(_, noncurrent)| noncurrent.saturating_add(1)),
+            });
+        }
+        if rows.len() == EXPIRY_PAGE {
+            cx.wake_at(cx.now(), &ExpireVersions { bucket: name, after });
+        } else {
+            cx.wake_at(cx.now(), &Expire::behind(&name));
+        }
+        Ok(())
+    }
+}
+
+impl Expire {
+    /// Goes on with the bucket behind this one.
+    fn behind(bucket: &str) -> Self {
+        Self { bucket: format!("{bucket}\0"), key: String::new() }
+    }
+}
+
+impl LifecycleRule {
+    /// Whether the time is over of what was stored then.
+    fn is_over(&self, modified_at: Time, cx: &Cx<'_>) -> bool {
+        match self.expiration {
+            Some(Expiration::Days(days)) => cx.now().since(modified_at) >= DAY * days,
+            Some(Expiration::Date(date)) => cx.now() >= date,
+            Some(Expiration::Markers(_)) | None => false,
+        }
+    }
+
+    /// Whether it removes a version. `later` is when that was replaced, and how many noncurrent versions are later;
+    /// without it, it is the delete marker that stands for its object.
+    fn removes(
+        &self,
+        key: &VersionKey,
+        version: &Version,
+        later: Option<(Time, u32)>,
+        cx: &Cx<'_>,
+    ) -> bool {
+        let object = if let Version::Object(object) = version { Some(object) } else { None };
+        if !self.filter.selects(&key.object.key, object) {
+            return false;
+        }
+        if let Some((replaced_at, later)) = later {
+            return self.noncurrent.is_some_and(|it| {
+                cx.now().since(replaced_at) >= DAY * it.days && later >= it.kept.unwrap_or(0)
+            });
+        }
+        let is_over = self.expiration == Some(Expiration::Markers(true))
+            || self.is_over(version.modified_at(), cx);
+        is_over && object.is_none() && earlier(&key.object, 2, cx).len() == 1
+    }
+}
+
+impl LifecycleFilter {
+    /// Whether it selects an object, or a delete marker, which has no tags and no bytes.
+    fn selects(&self, key: &str, object: Option<&Object>) -> bool {
+        let size = object.map_or(0, |it| it.size);
+        key.starts_with(&self.prefix)
+            && self.tags.iter().all(|tag| object.is_some_and(|it| it.tags.contains(tag)))
+            && self.above_bytes.is_none_or(|it| size > it)
+            && self.below_bytes.is_none_or(|it| size < it)
+    }
+}
+
+// Storage entity: import of a bucket from a backup.
+//
+// Its objects are stored under a number that no bucket has, and one command names that. The importer renews a lease
+// meanwhile; when that ends, the objects are removed.
+
+/// Most objects, and most versions, that one command removes.
+const REMOVAL_PAGE: usize = 100;
+
+/// Imports under way.
+pub enum Imports {}
+
+impl Table for Imports {
+    const NAME: &'static str = "imports";
+    const TAG: u8 = 20;
+    type Key = Id;
+    type Row = BucketImport;
+}
+
+/// An import under way.
+#[data]
+#[derive(Copy)]
+pub struct BucketImport {
+    /// The number of its bucket.
+    number: u32,
+    /// When its lease ends.
+    until: Time,
+}
+
+/// Takes a step in the import of a bucket. Each step can be repeated.
+#[data]
+pub struct ImportBucket {
+    /// Names the import. The blobs that are written for it have later ids.
+    pub id: Id,
+    /// The name that the bucket is to get, at most 63 characters.
+    pub bucket: String,
+    /// What is done.
+    pub step: BucketImportStep,
+}
+
+/// A step in the import of a bucket.
+#[data]
+pub enum BucketImportStep {
+    /// Checks the name, and takes a lease for so many seconds.
+    Begin(u32),
+    /// Has the lease end in so many seconds.
+    Renew(u32),
+    /// Adds items, at most as many as fit into a command.
+    Add(Vec<ImportedItem>),
+    /// Gives the bucket its name.
+    End(BucketRules, BucketOptions),
+    /// Removes objects and versions from this key on, page by page, if the lease has ended.
+    Expire(String),
+}
+
+/// A row of an imported bucket.
+#[data]
+pub enum ImportedItem {
+    /// An object, an earlier version, or a delete marker.
+    Version(Box<ImportedVersion>),
+    /// A part of an object that was added before.
+    Part(PartKey, PartRow, StoredBlob),
+}
+
+/// An object, an earlier version, or a delete marker of an imported bucket.
+#[data]
+pub struct ImportedVersion {
+    /// The key of the object, at most 1,024 bytes.
+    pub key: String,
+    /// Its id, unless it is the present object.
+    pub earlier: Option<Id>,
+    /// What the backup has. Content in parts names a new upload.
+    pub version: Version,
+    /// Its content, unless that is in parts.
+    pub body: Option<NewBody>,
+}
+
+impl Handle<ImportBucket> for Storage {
+    fn handle(&mut self, import: ImportBucket, cx: &mut Cx<'_>) -> Result<(), ImportBucketError> {
+        let ImportBucket { id, bucket, step } = import;
+        let expire = |from| ImportBucket {
+            id,
+            bucket: bucket.clone(),
+            step: BucketImportStep::Expire(from),
+        };
+        let lease = |number, seconds: u32, cx: &mut Cx<'_>| {
+            let until = cx.now() + Duration::from_secs(seconds.into());
+            cx.put::<Imports>(&id, &BucketImport { number, until });
+            cx.wake_at(until, &expire(String::new()));
+        };
+        match (step, cx.get::<Imports>(&id).map(|it| (it.number, it.until > cx.now()))) {
+            (BucketImportStep::Begin(seconds), None) => {
+                check_new_bucket(&bucket, cx)?;
+                self.buckets += 1;
+                lease(self.buckets, seconds, cx);
+            }
+            (BucketImportStep::Renew(seconds), Some((number, true))) => lease(number, seconds, cx),
+            (BucketImportStep::Add(items), Some((number, true))) => {
+                let before = self.used_bytes;
+                items.into_iter().try_for_each(|it| self.import(id, number, it, cx))?;
+                if self.used_bytes > before {
+                    let over = |it: OverQuota| ImportBucketError::Quota { quota_mib: it.quota_mib };
+                    self.check_room(0, cx).map_err(over)?;
+                }
+            }
+            (BucketImportStep::End(rules, options), Some((number, true))) => {
+                check_new_bucket(&bucket, cx)?;
+                cx.put::<Buckets>(&bucket, &Bucket { number, created_at: id.time(), rules });
+                cx.put::<Options>(&bucket, &options);
+                cx.remove::<Imports>(&id);
+            }
+            (BucketImportStep::Expire(key), Some((number, false))) => {
+                match self.remove_imported(ObjectKey { bucket: number, key }, cx) {
+                    Some(next) => cx.wake_at(cx.now(), &expire(next)),
+                    None => cx.remove::<Imports>(&id),
+                }
+            }
+            (BucketImportStep::Begin(_) | BucketImportStep::Expire(_), _) => {}
+            _ => {
+                let named = find_bucket(&bucket, cx).filter(|it| it.created_at == id.time());
+                named.ok_or(ImportBucketError::Ended)?;
+            }
+        }
+        Ok(())
+    }
+}
+
+impl Storage {
+    fn import(
+        &mut self,
+        id: Id,
+        bucket: u32,
+        item: ImportedItem,
+        cx: &mut Cx<'_>,
+    ) -> Result<(), ImportBucketError> {
+        let (key, earlier, mut version, body) = match item {
+            ImportedItem::Version(imported) => {
+                let ImportedVersion { key, earlier, version, body } = *imported;
+                (ObjectKey { bucket, key }, earlier, version, body)
+            }
+            ImportedItem::Part(key, row, stored) => {
+                if cx.get::<Parts>(&key).is_none() {
+                    let blob = self.import_blob(id, stored, cx)?.id;
+                    cx.put::<Parts>(&key, &PartRow { blob, ..row });
+                }
+                return Ok(());
+            }
+        };
+        let earlier = earlier.map(|it| VersionKey::new(key.clone(), it));
+        let is_there = match &earlier {
+            Some(earlier) => cx.get::<Versions>(earlier).is_some(),
+            None => cx.get::<Objects>(&key).is_some(),
+        };
+        if is_there {
+            return Ok(());
+        }
+        if let Version::Object(object) = &mut version {
+            object.content = match body {
+                Some(NewBody::Stored(stored)) => Content::Blob(self.import_blob(id, stored, cx)?),
+                Some(inline) => self.take(inline, BlobKind::Object, cx),
+                None => object.content,
+            };
+            if let Content::Parts(upload) = object.content {
+                cx.put::<Joined>(&upload, &1);
+            }
+            if earlier.is_none() {
+                self.objects += 1;
+                cx.put::<Objects>(&key, object);
+            }
+        }
+        if let Some(earlier) = earlier {
+            cx.put::<Versions>(&earlier, &version);
+        }
+        Ok(())
+    }
+
+    /// Refers to a blob that was written for an import, or that was in use when the importer looked.
+    fn import_blob(
+        &mut self,
+        import: Id,
+        stored: StoredBlob,
+        cx: &mut Cx<'_>,
+    ) -> Result<Blob, ImportBucketError> {
+        let id = stored.blob.id;
+        let has_bytes = id.0.time() >= import.time()
+            || cx.get::<Hashes>(&stored.hash).is_some()
+            || cx.get::<Unreferenced>(&id).is_some_and(|it| cx.now().since(it) < GRACE / 2);
+        if !has_bytes {
+            return Err(ImportBucketError::Ended);
+        }
+        Ok(self.take_blob(stored, BlobKind::Object, cx))
+    }
+
+    /// Removes a page of objects and one of versions, and returns the key from which more may be left.
+    fn remove_imported(&mut self, from: ObjectKey, cx: &mut Cx<'_>) -> Option<String> {
+        let (bucket, mut objects) = (from.bucket, cx.scan::<Objects>(&from, REMOVAL_PAGE));
+        objects.retain(|(key, _)| key.bucket == bucket);
+        for (key, object) in &objects {
+            cx.remove::<Objects>(key);
+            self.objects -= 1;
+            self.release(object.content, cx);
+        }
+        let mut versions = cx.scan::<Versions>(&VersionKey::first(from), REMOVAL_PAGE);
+        versions.retain(|(key, _)| key.object.bucket == bucket);
+        for (key, version) in &versions {
+            self.remove_version(key, version, cx);
+        }
+        let lasts = [objects.pop().map(|it| it.0), versions.pop().map(|it| it.0.object)];
+        lasts.into_iter().flatten().map(|it| it.key).min()
+    }
+}
+
+impl From<CreateBucketError> for ImportBucketError {
+    fn from(error: CreateBucketError) -> Self {
+        match error {
+            CreateBucketError::Name => Self::Name,
+            CreateBucketError::Exists => Self::Exists,
+            CreateBucketError::Full => Self::Full,
+        }
+    }
+}
+
+// Operations with which an operator lists, creates and deletes the buckets of an account.
+
+/// Lists the buckets of an account.
+#[data]
+pub struct ListAccountBuckets {
+    /// The handle of the account.
+    pub handle: HandleName,
+}
+
+/// Creates a bucket for an account.
+#[data]
+pub struct CreateAccountBucket {
+    /// The handle of the account.
+    pub handle: HandleName,
+    /// The name of the bucket, 3 to 63 characters.
+    pub bucket: String,
+}
+
+/// Deletes an empty bucket of an account.
+#[data]
+pub struct DeleteAccountBucket {
+    /// The handle of the account.
+    pub handle: HandleName,
+    /// The name of the bucket, at most 63 characters.
+    pub bucket: String,
+}
+
+impl Operation for ListAccountBuckets {
+    type Reply = BucketList;
+
+    fn problems() -> Vec<ProblemClass> {
+        FindOwnerError::PROBLEMS.to_vec()
+    }
+
+    fn run(&self, cx: &mut Operating<'_>) -> Result<BucketList, Stop> {
+        let storage = storage_of(&self.handle, cx)?;
+        Ok(cx.ask(&storage, &ListBuckets {})??)
+    }
+}
+
+impl Operation for CreateAccountBucket {
+    type Reply = ();
+
+    fn problems() -> Vec<ProblemClass> {
+        [FindOwnerError::PROBLEMS, CreateBucketError::PROBLEMS].concat()
+    }
+
+    fn run(&self, cx: &mut Operating<'_>) -> Result<(), Stop> {
+        let storage = storage_of(&self.handle, cx)?;
+        Ok(cx.call(&storage, &CreateBucket { bucket: self.bucket.clone() })??)
+    }
+}
+
+impl Operation for DeleteAccountBucket {
+    type Reply = ();
+
+    fn problems() -> Vec<ProblemClass> {
+        [FindOwnerError::PROBLEMS, DeleteBucketError::PROBLEMS].concat()
+    }
+
+    fn run(&self, cx: &mut Operating<'_>) -> Result<(), Stop> {
+        let storage = storage_of(&self.handle, cx)?;
+        Ok(cx.call(&storage, &DeleteBucket { bucket: self.bucket.clone() })??)
+    }
+}
+
+fn storage_of(handle: &HandleName, cx: &mut Operating<'_>) -> Result<StorageId, Stop> {
+    Ok(StorageId(cx.ask(handle, &FindOwner {})??.user))
 }

@@ -4,14 +4,12 @@ use base::accounts::api::{AccountClosed, PasswordChanged};
 use entity::route::Of;
 use entity::{Method, Permission, Route, Service};
 
+use crate::objects::access_keys::CreateAccessKey;
 use crate::objects::api::{
     BlobsHeld, CloseStorage, CreateBucket, DeleteAllKeys, DeleteBucket, DeleteKey, ListBuckets,
     ListKeys, ReadSpace, ReadStore, ReadUsage, StorageId,
 };
-use crate::objects::create_key::CreateAccessKey;
-use crate::objects::operator_buckets::{
-    CreateAccountBucket, DeleteAccountBucket, ListAccountBuckets,
-};
+use crate::objects::buckets::{CreateAccountBucket, DeleteAccountBucket, ListAccountBuckets};
 use crate::objects::{BlobStore, QuotaMib, ReadRecord, Storage, UploadMinutes};
 
 /// Entity, subscription, setting, and routes of object storage.

@@ -1,16 +1,21 @@
-//! Storage entity: buckets, objects, and uploads of one account.
+//! Storage entity of one account: its tables, its references to blobs, and its removal with the account.
 
+use std::time::Duration;
+
+use base::accounts::api::UserId;
+use base::closing::go_on;
+use base::jobs::api::{JobId, NewJob, QueueId};
 use entity::registry::Rows;
-use entity::{Answer, Context, Entity, Never, Setting, Time, data};
+use entity::sealing::Credentials;
+use entity::{Answer, Context, Entity, Handle, Id, Key, Never, Setting, Table, Time, data, event};
 
-use crate::objects::api::{ReadUsage, Storages, Usage};
-use crate::objects::import::Imports;
-use crate::objects::kinds::Kinds;
-use crate::objects::options::Options;
-use crate::objects::tables::{
-    Abandoned, AccessKeys, Blobs, Buckets, Closing, Hashes, Inline, Joined, Objects, Parts,
-    Retained, Unreferenced, Uploads, Versions,
+use crate::media::api::{BUCKET, FileId, is_picture_key};
+use crate::objects::api::{
+    AccessKey, BUCKETS_MAX, Blob, BlobForm, BlobId, BucketRules, Checksum, ChecksumKind, Content,
+    ContentHash, DeleteAllKeys, LISTED_MAX, NewBody, Object, ObjectHeaders, ObjectPlace, ReadUsage,
+    StorageId, Storages, StoreError, StoredBlob, TextPair, UploadId, Usage,
 };
+use crate::objects::buckets::{Imports, Options, find_bucket, remove_bucket};
 
 /// What handlers of a storage get.
 pub(super) type Cx<'a> = Context<'a, Storage>;
@@ -102,4 +107,802 @@ impl Answer<ReadUsage> for Storage {
         let Self { used_bytes, objects, .. } = *self;
         Ok(Usage { used_bytes, quota_bytes: view.setting::<QuotaMib>() << 20, objects })
     }
+}
+
+// Tables of a storage.
+
+/// Buckets by name.
+pub enum Buckets {}
+
+impl Table for Buckets {
+    const NAME: &'static str = "buckets";
+    const TAG: u8 = 1;
+    type Key = String;
+    type Row = Bucket;
+}
+
+/// A bucket. Its objects are found by its number.
+#[data]
+pub struct Bucket {
+    /// What the keys of its objects begin with.
+    pub number: u32,
+    pub(super) created_at: Time,
+    /// What holds for its objects.
+    pub rules: BucketRules,
+}
+
+/// Objects by bucket and key, each in its present version.
+pub enum Objects {}
+
+impl Table for Objects {
+    const NAME: &'static str = "objects";
+    const TAG: u8 = 2;
+    type Key = ObjectKey;
+    type Row = Object;
+}
+
+/// The files whose objects outlast the account, as the evidence of a report.
+pub enum Retained {}
+
+impl Table for Retained {
+    const NAME: &'static str = "retained";
+    const TAG: u8 = 15;
+    type Key = FileId;
+    type Row = ();
+}
+
+/// One row while the account is deleted and files are retained.
+pub enum Closing {}
+
+impl Table for Closing {
+    const NAME: &'static str = "closing";
+    const TAG: u8 = 16;
+    type Key = ();
+    type Row = ();
+}
+
+/// Names an object within a storage.
+#[data]
+#[derive(Ord, PartialOrd)]
+pub struct ObjectKey {
+    /// The number of the bucket.
+    pub(super) bucket: u32,
+    /// At most 1,024 bytes.
+    pub key: String,
+}
+
+impl Key for ObjectKey {
+    fn encode(&self, to: &mut Vec<u8>) {
+        self.bucket.encode(to);
+        self.key.encode(to);
+    }
+
+    fn decode(from: &mut &[u8]) -> Option<Self> {
+        Some(Self { bucket: Key::decode(from)?, key: Key::decode(from)? })
+    }
+}
+
+/// Earlier versions of objects, and delete markers.
+pub enum Versions {}
+
+impl Table for Versions {
+    const NAME: &'static str = "versions";
+    const TAG: u8 = 3;
+    type Key = VersionKey;
+    type Row = Version;
+}
+
+/// Names a version. Later ones come first.
+#[data]
+#[derive(Ord, PartialOrd)]
+pub struct VersionKey {
+    /// Its object.
+    pub object: ObjectKey,
+    /// The complement of its id.
+    complement: u128,
+}
+
+impl VersionKey {
+    /// The key of a version.
+    pub(super) fn new(object: ObjectKey, version: Id) -> Self {
+        Self { object, complement: !version.0 }
+    }
+
+    /// Before every version of an object.
+    pub(super) fn first(object: ObjectKey) -> Self {
+        Self { object, complement: 0 }
+    }
+
+    /// Before the versions of an object that are earlier than this one.
+    pub(super) fn behind(object: ObjectKey, version: Id) -> Self {
+        Self { object, complement: (!version.0).saturating_add(1) }
+    }
+
+    /// The version.
+    pub fn version(&self) -> Id {
+        Id(!self.complement)
+    }
+}
+
+impl Key for VersionKey {
+    fn encode(&self, to: &mut Vec<u8>) {
+        self.object.encode(to);
+        self.complement.encode(to);
+    }
+
+    fn decode(from: &mut &[u8]) -> Option<Self> {
+        Some(Self { object: Key::decode(from)?, complement: Key::decode(from)? })
+    }
+}
+
+/// What an object was.
+#[data]
+#[expect(clippy::large_enum_variant, reason = "most versions are objects")]
+pub enum Version {
+    /// It had this content.
+    Object(Object),
+    /// It was deleted.
+    Marker(Time),
+    /// It was deleted while versioning was suspended: clients call this marker `null`.
+    NullMarker(Time),
+}
+
+/// Contents of at most [`crate::objects::api::INLINE_BYTES_MAX`].
+pub enum Inline {}
+
+impl Table for Inline {
+    const NAME: &'static str = "inline";
+    const TAG: u8 = 4;
+    type Key = BlobId;
+    type Row = InlineBytes;
+}
+
+/// Short content.
+#[data]
+pub struct InlineBytes(pub Vec<u8>);
+
+/// Blobs that objects and parts refer to.
+pub enum Blobs {}
+
+impl Table for Blobs {
+    const NAME: &'static str = "blobs";
+    const TAG: u8 = 5;
+    type Key = BlobId;
+    type Row = BlobRow;
+}
+
+/// A blob, and how often it is referred to.
+#[data]
+#[derive(Copy)]
+pub struct BlobRow {
+    pub(super) size: u64,
+    pub(super) form: BlobForm,
+    pub(super) hash: ContentHash,
+    pub(super) references: u64,
+}
+
+impl BlobRow {
+    /// The blob, if it has this id.
+    pub fn stored(self, id: BlobId) -> StoredBlob {
+        StoredBlob { blob: Blob { id, size: self.size, form: self.form }, hash: self.hash }
+    }
+}
+
+/// Blobs by their hash: equal contents are stored once.
+pub enum Hashes {}
+
+impl Table for Hashes {
+    const NAME: &'static str = "hashes";
+    const TAG: u8 = 6;
+    type Key = ContentHash;
+    type Row = BlobId;
+}
+
+/// Blobs that nothing refers to any more, with the time since when. Their bytes are still there.
+pub enum Unreferenced {}
+
+impl Table for Unreferenced {
+    const NAME: &'static str = "unreferenced";
+    const TAG: u8 = 7;
+    type Key = BlobId;
+    type Row = Time;
+}
+
+/// Uploads under way.
+pub enum Uploads {}
+
+impl Table for Uploads {
+    const NAME: &'static str = "uploads";
+    const TAG: u8 = 8;
+    type Key = UploadId;
+    type Row = Upload;
+}
+
+/// An upload under way.
+#[data]
+pub struct Upload {
+    pub(super) place: ObjectPlace,
+    pub(super) headers: ObjectHeaders,
+    pub(super) metadata: Vec<TextPair>,
+    pub(super) tags: Vec<TextPair>,
+    pub(super) checksum: Option<ChecksumKind>,
+    pub(super) length: Option<u64>,
+    pub(super) begun_at: Time,
+    pub(super) changed_at: Time,
+    pub(super) offset: u64,
+    pub(super) turn: u32,
+    pub(super) changes: u32,
+}
+
+/// Parts of uploads, and of objects that were uploaded so.
+pub enum Parts {}
+
+impl Table for Parts {
+    const NAME: &'static str = "parts";
+    const TAG: u8 = 9;
+    type Key = PartKey;
+    type Row = PartRow;
+}
+
+/// Names a part.
+#[data]
+#[derive(Copy, Ord, PartialOrd)]
+pub struct PartKey {
+    /// Its upload.
+    pub upload: UploadId,
+    /// Its place there, from 1.
+    pub number: u16,
+}
+
+impl Key for PartKey {
+    fn encode(&self, to: &mut Vec<u8>) {
+        self.upload.encode(to);
+        self.number.encode(to);
+    }
+
+    fn decode(from: &mut &[u8]) -> Option<Self> {
+        Some(Self { upload: Key::decode(from)?, number: Key::decode(from)? })
+    }
+}
+
+/// A part.
+#[data]
+pub struct PartRow {
+    /// Its bytes.
+    pub blob: BlobId,
+    pub(super) size: u64,
+    pub(super) md5: [u8; 16],
+    pub(super) checksum: Option<Checksum>,
+    pub(super) at: Time,
+}
+
+/// Completed uploads, and how many objects and versions have their parts.
+pub enum Joined {}
+
+impl Table for Joined {
+    const NAME: &'static str = "joined";
+    const TAG: u8 = 10;
+    type Key = UploadId;
+    type Row = u64;
+}
+
+/// Uploads whose parts are to be removed.
+pub enum Abandoned {}
+
+impl Table for Abandoned {
+    const NAME: &'static str = "abandoned";
+    const TAG: u8 = 12;
+    type Key = UploadId;
+    type Row = ();
+}
+
+/// Access keys by number.
+pub enum AccessKeys {}
+
+impl Table for AccessKeys {
+    const NAME: &'static str = "access_keys";
+    const TAG: u8 = 11;
+    type Key = u32;
+    type Row = AccessKey;
+    const CREDENTIALS: Credentials<AccessKey> =
+        Some(|row, visit| visit("access key", &mut row.secret));
+}
+
+// References to stored bytes. Blobs that nothing refers to are removed after a grace period.
+//
+// The order is what keeps referenced bytes: a blob is written before the command that refers to it, and removed after the
+// command that forgot it. An id is never used for other bytes again, so a new upload of the same bytes is a new blob.
+
+/// For how long the bytes of a blob stay when nothing refers to it: longer than a download takes that has begun before.
+pub const GRACE: Duration = Duration::from_hours(1);
+
+/// The queue of jobs that remove bytes.
+pub const COLLECT_QUEUE: &str = "objects.collect";
+
+/// What a job of [`COLLECT_QUEUE`] is about.
+#[data]
+#[derive(Copy)]
+pub struct CollectJob {
+    /// Whose blobs.
+    pub storage: StorageId,
+}
+
+/// Gives back a blob that was written, and that no command has taken.
+#[data]
+#[derive(Copy)]
+pub struct Discard {
+    /// Which one.
+    pub blob: BlobId,
+}
+
+/// Has the bytes of unreferenced blobs removed.
+#[data]
+#[derive(Copy)]
+pub struct CollectBlobs {}
+
+/// Asks for blobs that nothing refers to.
+#[data]
+#[derive(Copy)]
+pub struct ListGarbage {
+    /// Since before this time. Choose it [`GRACE`] ago: what is read has begun before.
+    pub before: Time,
+}
+
+/// Blobs that nothing refers to.
+#[data]
+pub struct Garbage {
+    /// At most 1,000.
+    pub blobs: Vec<BlobId>,
+}
+
+/// Notes that the bytes of blobs are removed.
+#[data]
+pub struct RemovedBlobs {
+    /// Which ones, at most 1,000.
+    pub blobs: Vec<BlobId>,
+}
+
+/// Asks which blobs are known: bytes of others were written for commands that never came.
+#[data]
+pub struct AreKnown {
+    /// At most 1,000.
+    pub blobs: Vec<BlobId>,
+}
+
+/// What is known of blobs.
+#[data]
+pub struct KnownBlobs {
+    /// In the order of the question.
+    pub blobs: Vec<KnownBlob>,
+}
+
+/// What is known of a blob.
+#[data]
+#[derive(Copy)]
+pub enum KnownBlob {
+    /// Nothing.
+    Unknown,
+    /// Nothing refers to it any more.
+    Unreferenced,
+    /// Objects or parts refer to it.
+    Referenced(StoredBlob),
+}
+
+impl Storage {
+    /// Refers to new content.
+    pub(super) fn take(&mut self, body: NewBody, kind: BlobKind, cx: &mut Cx<'_>) -> Content {
+        match body {
+            NewBody::Inline(bytes) => {
+                let id = BlobId(cx.id());
+                self.used_bytes += bytes.len() as u64;
+                cx.put::<Inline>(&id, &InlineBytes(bytes));
+                Content::Inline(id)
+            }
+            NewBody::Stored(stored) => Content::Blob(self.take_blob(stored, kind, cx)),
+        }
+    }
+
+    /// Refers to a new blob, or to an equal one that is there: the new one is removed then.
+    pub(super) fn take_blob(
+        &mut self,
+        stored: StoredBlob,
+        kind: BlobKind,
+        cx: &mut Cx<'_>,
+    ) -> Blob {
+        let StoredBlob { blob, hash } = stored;
+        if let Some(equal) = cx.get::<Hashes>(&hash) {
+            if equal != blob.id {
+                self.forget(blob.id, cx);
+            }
+            return Self::refer(equal, cx);
+        }
+        let Blob { id, size, form } = blob;
+        self.used_bytes += size;
+        cx.put::<Hashes>(&hash, &id);
+        cx.put::<Blobs>(&id, &BlobRow { size, form, hash, references: 1 });
+        kind.note(id, cx);
+        // It may have been discarded by a client that had no answer to this command.
+        cx.remove::<Unreferenced>(&id);
+        blob
+    }
+
+    /// Refers to a blob once more.
+    fn refer(id: BlobId, cx: &mut Cx<'_>) -> Blob {
+        let mut row = cx.get::<Blobs>(&id).expect("hashes name blobs that are there");
+        row.references += u64::from(!probe::mutant!(ReferenceUncounted));
+        cx.put::<Blobs>(&id, &row);
+        find_blob(id, cx)
+    }
+
+    /// Refers to content once more.
+    pub(super) fn share(&mut self, content: Content, cx: &mut Cx<'_>) -> Content {
+        match content {
+            Content::Inline(id) => {
+                let InlineBytes(bytes) = cx.get::<Inline>(&id).expect("objects have their bytes");
+                self.take(NewBody::Inline(bytes), BlobKind::default(), cx)
+            }
+            Content::Blob(blob) => Content::Blob(Self::refer(blob.id, cx)),
+            Content::Parts(upload) => {
+                let references = cx.get::<Joined>(&upload).expect("objects have their parts");
+                cx.put::<Joined>(&upload, &(references + 1));
+                content
+            }
+        }
+    }
+
+    /// Refers to content no longer.
+    pub(super) fn release(&mut self, content: Content, cx: &mut Cx<'_>) {
+        match content {
+            Content::Inline(id) => {
+                let InlineBytes(bytes) = cx.get::<Inline>(&id).expect("objects have their bytes");
+                self.used_bytes -= bytes.len() as u64;
+                cx.remove::<Inline>(&id);
+            }
+            Content::Blob(blob) => self.release_blob(blob.id, cx),
+            Content::Parts(upload) => self.release_parts(upload, cx),
+        }
+    }
+
+    pub(super) fn release_blob(&mut self, id: BlobId, cx: &mut Cx<'_>) {
+        let mut row = cx.get::<Blobs>(&id).expect("it was referred to");
+        row.references -= 1;
+        if row.references > 0 {
+            return cx.put::<Blobs>(&id, &row);
+        }
+        self.used_bytes -= row.size;
+        cx.remove::<Blobs>(&id);
+        cx.remove::<Hashes>(&row.hash);
+        BlobKind::forget(id, cx);
+        self.forget(id, cx);
+    }
+
+    fn release_parts(&mut self, upload: UploadId, cx: &mut Cx<'_>) {
+        let references = cx.get::<Joined>(&upload).expect("objects have their parts");
+        if references > 1 {
+            return cx.put::<Joined>(&upload, &(references - 1));
+        }
+        cx.remove::<Joined>(&upload);
+        self.abandon(upload, cx);
+    }
+
+    /// Has the bytes of a blob removed after [`GRACE`].
+    fn forget(&mut self, id: BlobId, cx: &mut Cx<'_>) {
+        cx.put::<Unreferenced>(&id, &cx.now());
+        self.forgotten_at = cx.now();
+        if !self.collects {
+            self.collects = true;
+            cx.wake_at(cx.now() + GRACE, &CollectBlobs {});
+        }
+    }
+}
+
+/// A blob that is referred to.
+pub(super) fn find_blob(id: BlobId, cx: &Cx<'_>) -> Blob {
+    let row = cx.get::<Blobs>(&id).expect("it is referred to");
+    Blob { id, size: row.size, form: row.form }
+}
+
+impl Handle<Discard> for Storage {
+    fn handle(&mut self, discard: Discard, cx: &mut Cx<'_>) -> Result<(), Never> {
+        // The command may have taken it after all, although its answer did not arrive.
+        if cx.get::<Blobs>(&discard.blob).is_none() {
+            self.forget(discard.blob, cx);
+        }
+        Ok(())
+    }
+}
+
+impl Handle<CollectBlobs> for Storage {
+    fn handle(&mut self, _: CollectBlobs, cx: &mut Cx<'_>) -> Result<(), Never> {
+        let storage = cx.key();
+        let job = NewJob::new(JobId(cx.id()), &CollectJob { storage });
+        job.enqueue(cx, &QueueId::system(COLLECT_QUEUE));
+
+        // What was forgotten meanwhile has its own hour.
+        let due_at = self.forgotten_at + GRACE;
+        self.collects = due_at > cx.now();
+        if self.collects {
+            cx.wake_at(due_at, &CollectBlobs {});
+        }
+        Ok(())
+    }
+}
+
+impl Handle<RemovedBlobs> for Storage {
+    fn handle(&mut self, removed: RemovedBlobs, cx: &mut Cx<'_>) -> Result<(), Never> {
+        for blob in removed.blobs {
+            cx.remove::<Unreferenced>(&blob);
+        }
+        Ok(())
+    }
+}
+
+impl Answer<ListGarbage> for Storage {
+    fn answer(&self, list: ListGarbage, view: &Cx<'_>) -> Result<Garbage, Never> {
+        let rows = view.scan_all::<Unreferenced>(LISTED_MAX as usize);
+        let over = rows.into_iter().filter(|(_, since)| *since < list.before);
+        Ok(Garbage { blobs: over.map(|(blob, _)| blob).collect() })
+    }
+}
+
+impl Answer<AreKnown> for Storage {
+    fn answer(&self, asked: AreKnown, view: &Cx<'_>) -> Result<KnownBlobs, Never> {
+        let known = |id: &BlobId| match view.get::<Blobs>(id) {
+            Some(row) => KnownBlob::Referenced(row.stored(*id)),
+            None if view.get::<Unreferenced>(id).is_some() => KnownBlob::Unreferenced,
+            None => KnownBlob::Unknown,
+        };
+        Ok(KnownBlobs { blobs: asked.blobs.iter().map(known).collect() })
+    }
+}
+
+// Storage entity: the purposes of blobs.
+
+/// The purpose of each blob. Blobs of S3 objects have no row.
+pub enum Kinds {}
+
+impl Table for Kinds {
+    const NAME: &'static str = "kinds";
+    const TAG: u8 = 13;
+    type Key = BlobId;
+    type Row = BlobKind;
+}
+
+/// What a blob is for. That of equal contents is for what came first.
+#[data]
+#[derive(Copy, Default)]
+pub enum BlobKind {
+    /// Objects of S3.
+    #[default]
+    Object,
+    /// Uploaded pictures.
+    Picture,
+    /// Uploaded videos and other files, and the drive.
+    File,
+}
+
+/// Asks what blobs are for.
+#[data]
+pub struct ReadKinds {
+    /// Which ones, at most 1,000.
+    pub blobs: Vec<BlobId>,
+}
+
+/// What blobs are for.
+#[data]
+pub struct BlobKinds {
+    /// In the order of the question.
+    pub kinds: Vec<BlobKind>,
+}
+
+impl BlobKind {
+    /// What is stored at a place.
+    pub(super) fn of(place: &ObjectPlace) -> Self {
+        match &*place.bucket {
+            BUCKET if is_picture_key(&place.key) => Self::Picture,
+            BUCKET => Self::File,
+            _ => Self::Object,
+        }
+    }
+
+    /// Notes what a new blob is for.
+    pub(super) fn note(self, blob: BlobId, cx: &mut Cx<'_>) {
+        if self != Self::default() {
+            cx.put::<Kinds>(&blob, &self);
+        }
+    }
+
+    /// Forgets what a blob was for.
+    pub(super) fn forget(blob: BlobId, cx: &mut Cx<'_>) {
+        if cx.get::<Kinds>(&blob).is_some() {
+            cx.remove::<Kinds>(&blob);
+        }
+    }
+}
+
+impl Answer<ReadKinds> for Storage {
+    fn answer(&self, asked: ReadKinds, view: &Cx<'_>) -> Result<BlobKinds, Never> {
+        let kind = |it: &BlobId| view.get::<Kinds>(it).unwrap_or_default();
+        Ok(BlobKinds { kinds: asked.blobs.iter().map(kind).collect() })
+    }
+}
+
+// Storage entity: blobs that another service names, such as the blocks of the drive. They count in the quota.
+
+/// Takes one reference to each of some blobs that were written, and publishes [`BlobsHeld`].
+#[data]
+pub struct HoldBlobs {
+    /// With at most 900 blocks together.
+    pub packs: Vec<NewPack>,
+}
+
+/// A blob that was written, and the blocks that it consists of.
+#[data]
+pub struct NewPack {
+    /// The blob.
+    pub stored: StoredBlob,
+    /// In the order of their bytes.
+    pub blocks: Vec<PackedBlock>,
+}
+
+/// A part of a blob.
+#[data]
+#[derive(Copy)]
+pub struct PackedBlock {
+    /// The hash of its bytes.
+    pub hash: ContentHash,
+    /// How many there are.
+    pub size: u32,
+}
+
+/// The storage of an account holds blobs for its drive, until that releases them.
+#[data]
+pub struct BlobsHeld {
+    /// The account.
+    pub owner: UserId,
+    /// With at most 900 blocks together.
+    pub blobs: Vec<HeldBlob>,
+}
+
+event! { BlobsHeld "objects.blobs_held" }
+
+/// A blob that is held: the one that was written, or an equal one that was there.
+#[data]
+pub struct HeldBlob {
+    /// The blob.
+    pub blob: Blob,
+    /// In the order of their bytes.
+    pub blocks: Vec<PackedBlock>,
+}
+
+/// Gives back one reference to each of some blobs.
+#[data]
+pub struct ReleaseBlobs {
+    /// At most 900.
+    pub blobs: Vec<BlobId>,
+}
+
+impl Handle<HoldBlobs> for Storage {
+    fn handle(&mut self, hold: HoldBlobs, cx: &mut Cx<'_>) -> Result<(), StoreError> {
+        let mut blobs = Vec::new();
+        for NewPack { stored, blocks } in hold.packs {
+            if cx.get::<Hashes>(&stored.hash).is_none() {
+                let room = self.check_room(stored.blob.size, cx);
+                room.map_err(|OverQuota { quota_mib }| StoreError::Quota { quota_mib })?;
+            }
+            blobs.push(HeldBlob { blob: self.take_blob(stored, BlobKind::File, cx), blocks });
+        }
+        cx.publish(&BlobsHeld { owner: cx.key().0, blobs });
+        Ok(())
+    }
+}
+
+impl Handle<ReleaseBlobs> for Storage {
+    fn handle(&mut self, release: ReleaseBlobs, cx: &mut Cx<'_>) -> Result<(), Never> {
+        for blob in release.blobs {
+            if cx.get::<Blobs>(&blob).is_some() {
+                self.release_blob(blob, cx);
+            }
+        }
+        Ok(())
+    }
+}
+
+// Storage entity: removal of everything, because the account was deleted. Retained files go when their retention ends.
+
+/// Most objects, versions and uploads removed by one command.
+const PAGE: usize = 250;
+
+/// Removes buckets, objects, uploads and access keys, page by page.
+#[data]
+#[derive(Copy)]
+pub struct CloseStorage {
+    /// Whether it is the last time: the first time it comes again later, for requests that were still under way.
+    pub is_last: bool,
+}
+
+/// Exempts the objects of files from [`CloseStorage`], or ends that. A repeat changes nothing.
+#[data]
+pub struct RetainObjects {
+    /// At most as many as a post or message has.
+    pub files: Vec<FileId>,
+    /// Whether they are exempt from now on.
+    pub is_retained: bool,
+}
+
+impl Handle<RetainObjects> for Storage {
+    fn handle(&mut self, retain: RetainObjects, cx: &mut Cx<'_>) -> Result<(), Never> {
+        for file in &retain.files {
+            if retain.is_retained {
+                cx.put::<Retained>(file, &());
+            } else {
+                cx.remove::<Retained>(file);
+            }
+        }
+        if !retain.is_retained && cx.get::<Closing>(&()).is_some() {
+            cx.remove::<Closing>(&());
+            cx.wake_at(cx.now(), &CloseStorage { is_last: false });
+        }
+        Ok(())
+    }
+}
+
+impl Handle<CloseStorage> for Storage {
+    fn handle(&mut self, close: CloseStorage, cx: &mut Cx<'_>) -> Result<(), Never> {
+        self.handle(DeleteAllKeys {}, cx)?;
+        let has_retained = !cx.scan_all::<Retained>(1).is_empty();
+        if has_retained {
+            cx.put::<Closing>(&(), &());
+        }
+        for (name, _) in cx.scan_all::<Buckets>(BUCKETS_MAX) {
+            if !has_retained || name != BUCKET {
+                remove_bucket(&name, cx);
+            }
+        }
+        for (import, _) in cx.scan_all::<Imports>(PAGE) {
+            cx.remove::<Imports>(&import);
+        }
+        let uploads = cx.scan_all::<Uploads>(PAGE);
+        for (upload, _) in &uploads {
+            self.abort(*upload, cx);
+        }
+        let objects = removable_objects(cx);
+        for (key, object) in &objects {
+            cx.remove::<Objects>(key);
+            self.objects -= 1;
+            self.release(object.content, cx);
+        }
+        let versions = cx.scan_all::<Versions>(PAGE);
+        for (key, version) in &versions {
+            cx.remove::<Versions>(key);
+            if let Version::Object(object) = version {
+                self.release(object.content, cx);
+            }
+        }
+
+        let had_some = uploads.len() + objects.len() + versions.len() > 0;
+        go_on(had_some, close.is_last, |is_last| CloseStorage { is_last }, cx);
+        Ok(())
+    }
+}
+
+/// The first page of the objects that belong to no retained file. The keys of a file begin with its id and a slash.
+fn removable_objects(cx: &Cx<'_>) -> Vec<(ObjectKey, Object)> {
+    let Some(media) = find_bucket(BUCKET, cx) else { return cx.scan_all::<Objects>(PAGE) };
+    let (mut page, mut from) = (Vec::new(), ObjectKey { bucket: 0, key: String::new() });
+    while page.len() < PAGE
+        && let Some((key, object)) =
+            cx.scan::<Objects>(&from, 2).into_iter().find(|it| it.0 != from)
+    {
+        from.clone_from(&key);
+        if key.bucket == media.number
+            && let Some((id, _)) = key.key.split_once('/')
+            && id.parse().is_ok_and(|it| cx.get::<Retained>(&FileId(it)).is_some())
+        {
+            from.key = format!("{id}/{}", char::MAX);
+        } else {
+            page.push((key, object));
+        }
+    }
+    page
 }

@@ -1,14 +1,24 @@
-//! Storage entity: versions of objects, and deletion.
+//! Objects of a storage and their versions: put, copy, read, list and delete.
 
-use entity::{Handle, Time};
+use std::mem::take;
+use std::time::Duration;
+
+use entity::digest::{hex, sha256};
+use entity::{Answer, Context, Handle, Id, Time, data};
 
 use crate::objects::api::{
-    BucketError, DELETED_MAX, DeleteObjects, DeletedKey, DeletedObject, DeletedObjects, Object,
-    VersionName, Versioning,
+    BucketError, Condition, Content, CopyObject, CopyObjectError, DELETED_MAX, DeleteIfError,
+    DeleteObjects, DeletedKey, DeletedObject, DeletedObjects, FindObject, FoundObject,
+    KEY_BYTES_MAX, LISTED_MAX, ListObjects, ListVersions, ListedObject, ListedVersion,
+    METADATA_BYTES_MAX, NewBody, Object, ObjectList, ObjectNotes, ObjectPlace, ObjectPut,
+    PutObject, ReadObjectError, SERVICE_METADATA_BYTES_MAX, StoreError, TAGS_MAX, TagObject,
+    TextPair, VersionList, VersionName, Versioning, is_service_bucket,
 };
 use crate::objects::buckets::find_bucket;
-use crate::objects::storage::{Cx, Storage};
-use crate::objects::tables::{Bucket, ObjectKey, Objects, Version, VersionKey, Versions};
+use crate::objects::storage::{
+    BlobKind, Bucket, Cx, Inline, ObjectKey, Objects, OverQuota, Storage, Version, VersionKey,
+    Versions,
+};
 
 /// Versions that the first scan for the one called `null` reads, and each further one. Most objects have few.
 const SCANNED: [usize; 2] = [16, 1_000];
@@ -23,7 +33,7 @@ pub(super) enum ResolvedVersion {
 
 impl ResolvedVersion {
     /// The object, if it is one.
-    pub(super) fn into_object(self) -> Option<Object> {
+    fn into_object(self) -> Option<Object> {
         match self {
             Self::Present(object) | Self::Earlier { version: Version::Object(object), .. } => {
                 Some(object)
@@ -67,7 +77,7 @@ pub(super) fn earlier(key: &ObjectKey, limit: usize, cx: &Cx<'_>) -> Vec<(Versio
 }
 
 /// Finds a version; without a name the present one, or the marker that says that there is none.
-pub(super) fn find_version(
+fn find_version(
     key: &ObjectKey,
     name: Option<VersionName>,
     cx: &Cx<'_>,
@@ -103,7 +113,7 @@ fn find_null(key: &ObjectKey, cx: &Cx<'_>) -> Option<(VersionKey, Version)> {
 }
 
 /// Makes the present object an earlier version, or forgets it if the bucket keeps none.
-pub(super) fn archive(
+fn archive(
     storage: &mut Storage,
     bucket: &Bucket,
     key: &ObjectKey,
@@ -119,7 +129,7 @@ pub(super) fn archive(
 }
 
 /// Removes the version called `null`: another one takes its name.
-pub(super) fn drop_null(storage: &mut Storage, key: &ObjectKey, cx: &mut Cx<'_>) {
+fn drop_null(storage: &mut Storage, key: &ObjectKey, cx: &mut Cx<'_>) {
     if let Some((key, version)) = find_null(key, cx) {
         storage.remove_version(&key, &version, cx);
     }
@@ -211,4 +221,529 @@ impl Handle<DeleteObjects> for Storage {
         let objects = wanted.map(|it| self.delete(&bucket, it, cx)).collect();
         Ok(DeletedObjects { objects })
     }
+}
+
+// Storage entity: puts, copies, tags, and reads single objects.
+
+/// Whether a key can name an object.
+pub(super) fn is_key(key: &str) -> bool {
+    (1..=KEY_BYTES_MAX).contains(&key.len()) && !key.contains('\0')
+}
+
+/// Whether notes of a client are within their limits.
+pub(super) fn are_notes(place: &ObjectPlace, metadata: &[TextPair], tags: &[TextPair]) -> bool {
+    let bytes: usize = metadata.iter().map(|it| it.name.len() + it.text.len()).sum();
+    let is_service = is_service_bucket(&place.bucket);
+    let bytes_max = if is_service { SERVICE_METADATA_BYTES_MAX } else { METADATA_BYTES_MAX };
+    bytes <= bytes_max && tags.len() <= TAGS_MAX
+}
+
+impl Condition {
+    /// Whether an object is so.
+    pub(super) fn holds(&self, object: Option<&Object>) -> bool {
+        match self {
+            Self::Any => true,
+            Self::Absent => object.is_none(),
+            Self::Present => object.is_some(),
+            Self::Matches(etag) => object.is_some_and(|it| it.etag == *etag),
+            Self::Differs(etag) => object.is_none_or(|it| it.etag != *etag),
+        }
+    }
+}
+
+impl NewBody {
+    /// How many bytes it has.
+    pub fn size(&self) -> u64 {
+        match self {
+            Self::Inline(bytes) => bytes.len() as u64,
+            Self::Stored(stored) => stored.blob.size,
+        }
+    }
+}
+
+/// An object that takes its place in a bucket.
+pub(super) struct NewObject {
+    pub(super) content: Content,
+    pub(super) size: u64,
+    pub(super) etag: String,
+    pub(super) notes: ObjectNotes,
+    pub(super) tags: Vec<TextPair>,
+    pub(super) checksum: Option<crate::objects::api::Checksum>,
+}
+
+impl Storage {
+    /// Puts an object in the place of the one that is there, which may become an earlier version.
+    pub(super) fn replace(
+        &mut self,
+        bucket: &Bucket,
+        key: &ObjectKey,
+        new: NewObject,
+        cx: &mut Cx<'_>,
+    ) -> ObjectPut {
+        match cx.get::<Objects>(key) {
+            Some(before) => archive(self, bucket, key, before, cx),
+            None => self.objects += 1,
+        }
+        if bucket.rules.versioning == Versioning::Suspended {
+            drop_null(self, key, cx);
+        }
+        let NewObject { content, size, etag, notes, tags, checksum } = new;
+        let (version, modified_at) = (cx.id(), cx.now());
+        let is_versioned = bucket.rules.versioning == Versioning::On;
+        let ObjectNotes { headers, metadata } = notes;
+        let object = Object {
+            version,
+            is_versioned,
+            modified_at,
+            size,
+            etag,
+            content,
+            headers,
+            metadata,
+            tags,
+            checksum,
+        };
+        cx.put::<Objects>(key, &object);
+        ObjectPut { version: is_versioned.then_some(version), modified_at }
+    }
+}
+
+impl Handle<PutObject> for Storage {
+    fn handle(&mut self, put: PutObject, cx: &mut Cx<'_>) -> Result<ObjectPut, StoreError> {
+        let PutObject { place, body, etag, headers, metadata, tags, checksum, condition } = put;
+        if !is_key(&place.key) {
+            return Err(StoreError::Key);
+        }
+        if !are_notes(&place, &metadata, &tags) {
+            return Err(StoreError::Metadata);
+        }
+        let bucket = self.open_bucket(&place.bucket, cx).ok_or(StoreError::UnknownBucket)?;
+        let kind = BlobKind::of(&place);
+        let key = ObjectKey { bucket: bucket.number, key: place.key };
+        let is_free = matches!(condition, Condition::Any);
+        if !is_free && !condition.holds(cx.get::<Objects>(&key).as_ref()) {
+            return Err(StoreError::Condition);
+        }
+        let size = body.size();
+        let over = |it: OverQuota| StoreError::Quota { quota_mib: it.quota_mib };
+        self.check_room(size, cx).map_err(over)?;
+
+        let content = self.take(body, kind, cx);
+        let notes = ObjectNotes { headers, metadata };
+        let new = NewObject { content, size, etag, notes, tags, checksum };
+        Ok(self.replace(&bucket, &key, new, cx))
+    }
+}
+
+impl Handle<CopyObject> for Storage {
+    fn handle(&mut self, copy: CopyObject, cx: &mut Cx<'_>) -> Result<ObjectPut, CopyObjectError> {
+        let CopyObject { from, version, to, replaced, tags, etag } = copy;
+        if !is_key(&to.key) {
+            return Err(CopyObjectError::Key);
+        }
+        let source = find_bucket(&from.bucket, cx).ok_or(CopyObjectError::UnknownBucket)?;
+        let source = ObjectKey { bucket: source.number, key: from.key };
+        let superseded = || find_superseded(&source, cx).filter(|_| version.is_none());
+        let found = find_version(&source, version, cx)
+            .or_else(superseded)
+            .and_then(ResolvedVersion::into_object);
+        let object = found.ok_or(CopyObjectError::Unknown)?;
+        if etag.is_some_and(|it| it != object.etag) {
+            return Err(CopyObjectError::Changed);
+        }
+        let notes = ObjectNotes { headers: object.headers, metadata: object.metadata };
+        let (notes, tags) = (replaced.unwrap_or(notes), tags.unwrap_or(object.tags));
+        if !are_notes(&to, &notes.metadata, &tags) {
+            return Err(CopyObjectError::Metadata);
+        }
+        let bucket = self.open_bucket(&to.bucket, cx).ok_or(CopyObjectError::UnknownBucket)?;
+        if matches!(object.content, Content::Inline(_)) {
+            let over = |it: OverQuota| CopyObjectError::Quota { quota_mib: it.quota_mib };
+            self.check_room(object.size, cx).map_err(over)?;
+        }
+
+        // First the copy, then what was there: it may be the same object.
+        let content = self.share(object.content, cx);
+        let Object { size, etag, checksum, .. } = object;
+        let new = NewObject { content, size, etag, notes, tags, checksum };
+        Ok(self.replace(&bucket, &ObjectKey { bucket: bucket.number, key: to.key }, new, cx))
+    }
+}
+
+impl Handle<TagObject> for Storage {
+    fn handle(&mut self, tag: TagObject, cx: &mut Cx<'_>) -> Result<(), ReadObjectError> {
+        let TagObject { place, version, tags } = tag;
+        let bucket = find_bucket(&place.bucket, cx).ok_or(ReadObjectError::UnknownBucket)?;
+        let key = ObjectKey { bucket: bucket.number, key: place.key };
+        if tags.len() > TAGS_MAX {
+            return Err(ReadObjectError::Tags);
+        }
+        match find_version(&key, version, cx).ok_or(ReadObjectError::Unknown)? {
+            ResolvedVersion::Present(object) => cx.put::<Objects>(&key, &Object { tags, ..object }),
+            ResolvedVersion::Earlier { key, version: Version::Object(object) } => {
+                cx.put::<Versions>(&key, &Version::Object(Object { tags, ..object }));
+            }
+            ResolvedVersion::Earlier { .. } => {
+                return Err(ReadObjectError::IsMarker);
+            }
+        }
+        Ok(())
+    }
+}
+
+impl Answer<FindObject> for Storage {
+    fn answer(&self, find: FindObject, view: &Cx<'_>) -> Result<FoundObject, ReadObjectError> {
+        let FindObject { place, version } = find;
+        let bucket = find_bucket(&place.bucket, view).ok_or(ReadObjectError::UnknownBucket)?;
+        let key = ObjectKey { bucket: bucket.number, key: place.key };
+        let superseded = || find_superseded(&key, view).filter(|_| version.is_none());
+        let found = find_version(&key, version, view).or_else(superseded);
+        let found = found.ok_or(ReadObjectError::Unknown)?;
+        let marker =
+            if version.is_none() { ReadObjectError::Deleted } else { ReadObjectError::IsMarker };
+        let object = found.into_object().ok_or(marker)?;
+        let bytes = match object.content {
+            Content::Inline(id) => view.get::<Inline>(&id).map(|it| it.0),
+            Content::Blob(_) | Content::Parts(_) => None,
+        };
+        Ok(FoundObject { object, bytes })
+    }
+}
+
+// Storage entity: deletes and copies that depend on the object which they would remove.
+
+/// Deletes an object or a version, if it is still the one that was read.
+#[data]
+pub struct DeleteIfUnchanged {
+    /// The bucket, at most 63 characters.
+    pub bucket: String,
+    /// Which one.
+    pub object: DeletedKey,
+    /// Its [`crate::objects::api::Object::version`] when it was read.
+    pub read: Id,
+}
+
+/// Copies an object, if its destination is as a condition says.
+#[data]
+pub struct CopyIf {
+    /// The copy.
+    pub copy: CopyObject,
+    /// How the destination has to be before.
+    pub condition: Condition,
+}
+
+impl Handle<DeleteIfUnchanged> for Storage {
+    fn handle(
+        &mut self,
+        delete: DeleteIfUnchanged,
+        cx: &mut Cx<'_>,
+    ) -> Result<DeletedObject, DeleteIfError> {
+        let DeleteIfUnchanged { bucket, object, read } = delete;
+        let bucket = find_bucket(&bucket, cx).ok_or(DeleteIfError::UnknownBucket)?;
+        let key = ObjectKey { bucket: bucket.number, key: object.key.clone() };
+        let found = find_version(&key, object.version, cx).and_then(ResolvedVersion::into_object);
+        if found.is_none_or(|it| it.version != read) {
+            return Err(DeleteIfError::Changed);
+        }
+
+        Ok(self.delete(&bucket, object, cx))
+    }
+}
+
+impl Handle<CopyIf> for Storage {
+    fn handle(&mut self, copy: CopyIf, cx: &mut Cx<'_>) -> Result<ObjectPut, CopyObjectError> {
+        let CopyIf { copy, condition } = copy;
+        let bucket = find_bucket(&copy.to.bucket, cx).ok_or(CopyObjectError::UnknownBucket)?;
+        let key = ObjectKey { bucket: bucket.number, key: copy.to.key.clone() };
+        if !condition.holds(cx.get::<Objects>(&key).as_ref()) {
+            return Err(CopyObjectError::Condition);
+        }
+
+        self.handle(copy, cx)
+    }
+}
+
+// Storage entity: replaces an object by one with another key, while the old key stays readable for a time.
+//
+// Engines list a folder and read its files later. Every listing has one of the two objects, and each key keeps its bytes.
+
+/// The bucket in which superseded objects wait for their deletion.
+const BUCKET: &str = ".superseded";
+
+/// A superseded object is kept only if the quota has room for so many more of its size.
+const SPARE_OBJECTS: u64 = 4;
+
+/// Stores an object under a key that was never used, and unlists another one of its bucket.
+#[data]
+pub struct SupersedeObject {
+    /// The new object. Its condition applies to the old one.
+    pub put: PutObject,
+    /// The key of the old one, if there is one: at most 1,024 bytes.
+    pub old: Option<String>,
+    /// A prefix within which the new key has to be the last, at most 1,024 bytes. It fences writers that number their objects.
+    pub last_in: Option<String>,
+    /// For how long the old one can still be read by its key.
+    pub kept_seconds: u32,
+}
+
+impl Handle<SupersedeObject> for Storage {
+    fn handle(&mut self, it: SupersedeObject, cx: &mut Cx<'_>) -> Result<ObjectPut, StoreError> {
+        let SupersedeObject { put, old, last_in, kept_seconds } = it;
+        let bucket = find_bucket(&put.place.bucket, cx).ok_or(StoreError::UnknownBucket)?.number;
+        let old = old.map(|key| ObjectKey { bucket, key });
+        let object = old.as_ref().and_then(|it| cx.get::<Objects>(it));
+        let is_overtaken = last_in.is_some_and(|prefix| {
+            let later = cx.scan::<Objects>(&ObjectKey { bucket, key: put.place.key.clone() }, 1);
+            later.iter().any(|(it, _)| it.bucket == bucket && it.key.starts_with(&prefix))
+        });
+        if is_overtaken || !put.condition.holds(object.as_ref()) {
+            return Err(StoreError::Condition);
+        }
+
+        let stored = self.handle(PutObject { condition: Condition::Absent, ..put }, cx)?;
+        let Some((old, object)) = old.zip(object) else { return Ok(stored) };
+        let waiting = self.open_bucket(BUCKET, cx).expect("it is a service's").number;
+        let key = waiting_key(&old);
+        cx.remove::<Objects>(&old);
+        let objects = vec![DeletedKey { key: key.clone(), version: None }];
+        let delete = DeleteObjects { bucket: BUCKET.to_owned(), objects };
+        // The owner may have used the old key a second time.
+        self.handle(delete.clone(), cx).expect("the bucket was just opened");
+        cx.put::<Objects>(&ObjectKey { bucket: waiting, key }, &object);
+
+        let has_room = self.check_room(object.size * SPARE_OBJECTS, cx).is_ok();
+        let kept = Duration::from_secs(if has_room { kept_seconds.into() } else { 0 });
+        cx.wake_at(cx.now() + kept, &delete);
+        Ok(stored)
+    }
+}
+
+/// Finds an object that was superseded and is still kept.
+fn find_superseded(key: &ObjectKey, cx: &Cx<'_>) -> Option<ResolvedVersion> {
+    let bucket = find_bucket(BUCKET, cx)?.number;
+    cx.get::<Objects>(&ObjectKey { bucket, key: waiting_key(key) }).map(ResolvedVersion::Present)
+}
+
+/// A digest, because a prefix could make the key too long.
+fn waiting_key(of: &ObjectKey) -> String {
+    format!("{}/{}", of.bucket, hex(&sha256(of.key.as_bytes())))
+}
+
+// Storage entity: lists of objects.
+
+/// Most scans for one page. Each folder that has more objects than a scan reads costs one.
+const SCANS_MAX: usize = 16;
+
+/// Rows of a scan when there are folders: most of them may be skipped.
+const FOLDER_ROWS: usize = 200;
+
+/// Most bytes of keys in one page: an answer has to hold them, whatever they consist of.
+const PAGE_BYTES_MAX: usize = 500_000;
+
+impl ListedObject {
+    pub(super) fn new(key: String, object: &Object) -> Self {
+        let Object { size, modified_at, .. } = *object;
+        Self { key, size, etag: object.etag.clone(), modified_at }
+    }
+}
+
+/// Where a list begins: with the first key that has the prefix, or behind `after`.
+fn first_key(bucket: u32, prefix: &str, after: Option<&str>) -> ObjectKey {
+    // No key is between a text and the same with a zero byte behind it.
+    let behind = after.filter(|it| *it >= prefix).map(|it| format!("{it}\0"));
+    ObjectKey { bucket, key: behind.unwrap_or_else(|| prefix.to_owned()) }
+}
+
+/// The smallest text above all that begin with `folder`; `None` if there is none.
+pub fn above(folder: &str) -> Option<String> {
+    let mut text = folder.to_owned();
+    while let Some(last) = text.pop() {
+        let next = (last..=char::MAX).nth(1);
+        if let Some(next) = next {
+            text.push(next);
+            return Some(text);
+        }
+    }
+    None
+}
+
+/// The folder that a key belongs to: up to the first delimiter behind the prefix.
+pub fn folder<'a>(key: &'a str, list: &ListObjects) -> Option<&'a str> {
+    let delimiter = list.delimiter.as_deref().filter(|it| !it.is_empty())?;
+    let found = key[list.prefix.len()..].find(delimiter)?;
+    Some(&key[..list.prefix.len() + found + delimiter.len()])
+}
+
+/// A page as it fills.
+struct ObjectPageBuilder {
+    list: ObjectList,
+    left: usize,
+    bytes: usize,
+    /// The last entry.
+    last: Option<String>,
+}
+
+impl ObjectPageBuilder {
+    fn is_full(&self) -> bool {
+        self.left == 0 || self.bytes >= PAGE_BYTES_MAX
+    }
+
+    fn count(&mut self, entry: &str) {
+        self.left -= 1;
+        self.bytes += entry.len();
+        self.last = Some(entry.to_owned());
+    }
+}
+
+impl Answer<ListObjects> for Storage {
+    fn answer(&self, list: ListObjects, view: &Cx<'_>) -> Result<ObjectList, BucketError> {
+        let bucket = find_bucket(&list.bucket, view).ok_or(BucketError::Unknown)?;
+        let empty = ObjectList { objects: Vec::new(), folders: Vec::new(), next: None };
+        let left = list.limit.clamp(1, LISTED_MAX) as usize;
+        let mut page = ObjectPageBuilder { list: empty, left, bytes: 0, last: None };
+        let mut from = Some(first_key(bucket.number, &list.prefix, list.after.as_deref()));
+        // What comes behind a folder is not in it.
+        let listed = list.after.as_deref().filter(|it| it.starts_with(&list.prefix));
+        if let Some(folder) = listed.and_then(|it| folder(it, &list).filter(|found| *found == it)) {
+            from = above(folder).map(|key| ObjectKey { bucket: bucket.number, key });
+        }
+        for _ in 0..SCANS_MAX {
+            let Some(key) = take(&mut from) else { break };
+            from = fill(&mut page, &list, &key, view);
+            if page.is_full() {
+                break;
+            }
+        }
+        // A page without entries cannot say where it ends. It has looked at whole folders only, so it had some.
+        page.list.next = page.last.filter(|_| from.is_some());
+        Ok(page.list)
+    }
+}
+
+/// Reads some rows, and yields where to go on.
+fn fill(
+    page: &mut ObjectPageBuilder,
+    list: &ListObjects,
+    from: &ObjectKey,
+    view: &Context<'_, Storage>,
+) -> Option<ObjectKey> {
+    let limit = if list.delimiter.is_some() { FOLDER_ROWS } else { page.left + 1 };
+    let rows = view.scan::<Objects>(from, limit);
+    let (is_end, mut skipped) = (rows.len() < limit.min(LISTED_MAX as usize), None::<String>);
+    let mut reached = None;
+    for (key, object) in rows {
+        if key.bucket != from.bucket || !key.key.starts_with(&list.prefix) {
+            return None;
+        }
+        if skipped.as_ref().is_some_and(|it| key.key.starts_with(it)) {
+            reached = Some(key);
+            continue;
+        }
+        if page.is_full() {
+            return Some(key);
+        }
+        skipped = folder(&key.key, list).map(str::to_owned);
+        if let Some(folder) = &skipped {
+            page.count(folder);
+            page.list.folders.push(folder.clone());
+        } else {
+            page.count(&key.key);
+            page.list.objects.push(ListedObject::new(key.key.clone(), &object));
+        }
+        reached = Some(key);
+    }
+    if is_end {
+        return None;
+    }
+    let ObjectKey { bucket, key } = reached?;
+    // The rest of a folder that has begun is not read.
+    let key = match skipped.filter(|it| key.starts_with(it)) {
+        Some(folder) => above(&folder)?,
+        None => format!("{key}\0"),
+    };
+    Some(ObjectKey { bucket, key })
+}
+
+// Storage entity: lists of versions.
+
+/// Most versions in one answer: it has to hold them with the longest keys.
+const PAGE_MAX: u32 = 750;
+
+/// Asks for versions and delete markers: by key, the latest first. A page may end within the versions of a key.
+#[data]
+pub struct PageVersions {
+    /// Which ones; its limit counts versions.
+    pub list: ListVersions,
+    /// Lists the versions of the key [`ListVersions::after`] too, those before this one.
+    pub after_version: Option<VersionName>,
+}
+
+impl Answer<PageVersions> for Storage {
+    fn answer(&self, page: PageVersions, view: &Cx<'_>) -> Result<VersionList, BucketError> {
+        let bucket = find_bucket(&page.list.bucket, view).ok_or(BucketError::Unknown)?.number;
+        let limit = page.list.limit.clamp(1, PAGE_MAX) as usize;
+        let from = page.start(bucket, view);
+        let present = view.scan::<Objects>(&from.object, limit + 2).into_iter();
+        let present = present.map(|(key, it)| (VersionKey::new(key, it.version), it));
+        let present = present.map(|(key, it)| (key, Version::Object(it), true));
+        let earlier = view.scan::<Versions>(&from, limit + 1).into_iter();
+        let mut rows: Vec<_> = present.chain(earlier.map(|(key, it)| (key, it, false))).collect();
+        rows.retain(|(key, ..)| {
+            let object = &key.object;
+            *key >= from && object.bucket == bucket && object.key.starts_with(&page.list.prefix)
+        });
+        rows.sort_by(|one, other| one.0.cmp(&other.0));
+        let has_more = rows.len() > limit;
+
+        let mut versions: Vec<ListedVersion> = Vec::new();
+        for (key, version, is_present) in rows.into_iter().take(limit) {
+            let is_latest = match versions.last() {
+                Some(before) => before.object.key != key.object.key,
+                None => is_present || is_latest_marker(&key, view),
+            };
+            versions.push(listed(key, &version, is_latest));
+        }
+        let next = versions.last().filter(|_| has_more).map(|it| it.object.key.clone());
+        Ok(VersionList { versions, next })
+    }
+}
+
+impl PageVersions {
+    /// The first version that may be listed.
+    fn start(&self, bucket: u32, view: &Cx<'_>) -> VersionKey {
+        let ListVersions { prefix, after, .. } = &self.list;
+        let within = after.clone().filter(|it| it >= prefix).zip(self.after_version);
+        let Some((key, name)) = within else {
+            return VersionKey::first(first_key(bucket, prefix, after.as_deref()));
+        };
+        let object = ObjectKey { bucket, key };
+        match name {
+            VersionName::Id(id) => VersionKey::behind(object, id),
+            VersionName::Null => match find_version(&object, Some(name), view) {
+                Some(ResolvedVersion::Present(it)) => VersionKey::behind(object, it.version),
+                Some(ResolvedVersion::Earlier { key, .. }) => {
+                    VersionKey::behind(object, key.version())
+                }
+                // It was deleted, and its place with it. To repeat a version is better than to leave one out.
+                None => VersionKey::first(object),
+            },
+        }
+    }
+}
+
+/// Whether a row of [`Versions`] is the delete marker that stands for its object.
+pub(super) fn is_latest_marker(marker: &VersionKey, view: &Cx<'_>) -> bool {
+    let latest = find_version(&marker.object, None, view);
+    matches!(latest, Some(ResolvedVersion::Earlier { key, .. }) if key == *marker)
+}
+
+fn listed(key: VersionKey, version: &Version, is_latest: bool) -> ListedVersion {
+    let (name, key) = (version.name(&key), key.object.key);
+    let (object, is_marker) = match *version {
+        Version::Object(ref object) => (ListedObject::new(key, object), false),
+        Version::Marker(modified_at) | Version::NullMarker(modified_at) => {
+            (ListedObject { key, size: 0, etag: String::new(), modified_at }, true)
+        }
+    };
+    ListedVersion { object, version: name, is_latest, is_marker }
 }

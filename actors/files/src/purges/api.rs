@@ -1,8 +1,6 @@
 //! Contract of purges: commands, queries, and limits.
 
-use entity::{Time, contract, data};
-
-pub use crate::purges::refusals::PurgeError;
+use entity::{Time, contract, data, refusals};
 
 contract! {
     /// The family of the one entity that has the latest purges.
@@ -79,4 +77,15 @@ pub enum Target {
     Tag(String),
     /// All responses.
     All,
+}
+
+// Errors of purges: HTTP status, stable code, and message.
+
+refusals! {
+    /// Why nothing is purged.
+    pub PurgeError {
+        Target => 422 "purge_target" "Give one of `url`, `tag` and `all`: {{\"tag\": \"news\"}}.",
+        Size { bytes: u64 } => 422 "purge_size" "The address or tag has {bytes} bytes; use 1 to {TARGET_BYTES_MAX}.",
+        Url => 422 "purge_url" "The address begins with http://, https:// or a slash.",
+    }
 }

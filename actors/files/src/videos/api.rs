@@ -2,21 +2,15 @@
 
 use base::accounts::api::UserId;
 use base::jobs::api::QueueId;
-use entity::{Id, Time, contract, data, event};
+use entity::{Id, Time, contract, data, event, refusals};
 
 use crate::media::api::FileId;
-pub use crate::videos::address::address_until;
-pub use crate::videos::channel::VideoProgress;
 pub use crate::videos::plan::{
-    Plan, Rate, Rendition, SEGMENT_SECONDS, Source, SourceTrack, frames_of_chunk,
+    Made, Outcome, Plan, Previews, Rate, Rendition, SEGMENT_SECONDS, Segment, SegmentedTrack,
+    Source, SourceTrack, TaskId, VIDEO_TIMESCALE_SHIFT_SECONDS, frames_of_chunk,
 };
-pub use crate::videos::refusals::{ChangeVideoError, UnknownVideoError};
-pub use crate::videos::stall::ReportMinutes;
-pub use crate::videos::task::{
-    Made, Outcome, Previews, Segment, SegmentedTrack, TaskId, VIDEO_TIMESCALE_SHIFT_SECONDS,
-};
-pub use crate::videos::video::Changes;
-pub use crate::videos::watch_video::{WatchVideo, WatchedVideo};
+pub use crate::videos::video::{Changes, ReportMinutes};
+pub use crate::videos::watcher::{WatchVideo, WatchedVideo, address_until};
 
 contract! {
     /// The family of videos: each has its plan, and what became of its tasks.
@@ -467,4 +461,36 @@ impl VideoId {
     pub fn id(self) -> Id {
         self.0.0
     }
+}
+
+// Refusals of videos, each with its status, stable code and sentence.
+
+refusals! {
+    /// Why there is nothing to say of a video.
+    pub UnknownVideoError {
+        Unknown => 404 "video_unknown" "There is no such video; it may have been deleted, or still be scanned.",
+    }
+
+    /// Why a video is not changed.
+    pub ChangeVideoError {
+        Unknown => 404 "video_unknown" "You have no such video; it may have been deleted, or still be scanned.",
+        Rendition => 422 "video_rendition" "The video has no such rendition; they are counted from 0.",
+        Locked => 409 "video_locked" "Only the operator can change the processing of this video now; you can still delete it.",
+    }
+}
+
+// Items of the live channel of a video. Moderation declares the channel, together with the access rule.
+
+/// How far a video is.
+#[data]
+#[derive(Copy)]
+pub struct VideoProgress {
+    /// Whether something is still being made.
+    pub state: VideoState,
+    /// Whether it can be watched.
+    pub is_playable: bool,
+    /// Tasks that are done.
+    pub tasks_done: u32,
+    /// All tasks that are known.
+    pub tasks: u32,
 }

@@ -1,18 +1,29 @@
 //! Video entity: enqueues the tasks of one video, and counts what workers report.
 
-use base::accounts::api::UserId;
-use base::jobs::api::{JobId, NewJob, Priority};
-use entity::registry::{Items, Rows};
-use entity::{Context, Entity, Handle, Id, Never, Stream, Table, Time, data};
+use std::collections::BTreeMap;
+use std::time::Duration;
 
-use crate::videos::api::{
-    Made, NoteTask, Outcome, PROGRESS_MAX, Plan, REASON_BYTES_MAX, StartVideo, TASKS_AT_ONCE,
-    TRACKS_MAX, TaskId, TaskNoted, TaskState, VideoEnded, VideoId, VideoJob, VideoPlayable,
-    VideoState, Videos, Work, queue,
+use base::accounts::api::UserId;
+use base::closing::PAUSE;
+use base::jobs::api::{JobId, NewJob, Priority};
+use entity::limits::SCAN_ROWS_MAX;
+use entity::registry::{Items, Rows};
+use entity::{
+    Answer, Caller, Context, Entity, Handle, Id, Never, Setting, Stream, Table, Time, data,
 };
-use crate::videos::channel::VideoProgress;
-use crate::videos::rendering::Rendering;
-use crate::videos::viewers::Viewers;
+
+use crate::media::api::cache_tag;
+use crate::purges::api::{OrderPurge, PurgeLogId};
+use crate::videos::api::{
+    CancelVideo, ChangeVideoError, CheckProgress, CountView, DeleteVideo, ListTasks, LocatePart,
+    LocatedPart, Made, MarkView, NoteTask, Outcome, PROGRESS_MAX, Part, Plan, PlannedTask,
+    REASON_BYTES_MAX, ReadPlan, ReadTracks, ReadVideo, Rendition, RetainVideo, RetryVideo,
+    SegmentedTrack, SoundTrack, StartVideo, TASKS_AT_ONCE, TRACKS_MAX, TaskId, TaskList, TaskNoted,
+    TaskState, TaskView, TrackList, UnknownVideoError, VideoEnded, VideoId, VideoJob,
+    VideoPlayable, VideoProgress, VideoState, VideoTrack, VideoView, VideoViewed, Videos, Work,
+    queue,
+};
+use crate::videos::plan::CHUNKS_MAX;
 
 /// A video; nothing for a file that is none, or was deleted.
 #[data]
@@ -359,4 +370,519 @@ impl Details {
 fn job_id(video: VideoId, round: u16, task: TaskId) -> JobId {
     let name = u128::from(round) << 32 | u128::from(task.place());
     JobId(Id(video.id().0 ^ name))
+}
+
+// Video entity: owners and operators make what is missing again, or stop it.
+
+impl Handle<RetryVideo> for Video {
+    fn handle(
+        &mut self,
+        retry: RetryVideo,
+        cx: &mut Cx<'_>,
+    ) -> Result<VideoView, ChangeVideoError> {
+        let video = self.own(cx.caller())?;
+        if let Some(rendition) = retry.rendition {
+            if usize::from(rendition) >= video.renditions.len() {
+                return Err(ChangeVideoError::Rendition);
+            }
+            check_unlocked(cx)?;
+            video.make_anew(rendition, cx);
+        }
+        // Parts keep their addresses, and playlists of a ready video are cached for ever, also those that lack a track.
+        if retry.rendition.is_some() || (video.state == VideoState::Ready && video.reason.is_some())
+        {
+            cx.send(&PurgeLogId::ONLY, &OrderPurge::tag(cache_tag(cx.key().0)));
+        }
+        video.retry(retry.rendition, cx);
+        Ok(video.view(cx))
+    }
+}
+
+impl Handle<CancelVideo> for Video {
+    fn handle(&mut self, _: CancelVideo, cx: &mut Cx<'_>) -> Result<VideoView, ChangeVideoError> {
+        let video = self.own(cx.caller())?;
+        if video.is_under_way() {
+            if !video.is_playable() {
+                check_unlocked(cx)?;
+            }
+            video.stop(cx);
+            video.end(VideoState::Cancelled, cx);
+        }
+        Ok(video.view(cx))
+    }
+}
+
+impl Handle<RetainVideo> for Video {
+    fn handle(&mut self, retain: RetainVideo, cx: &mut Cx<'_>) -> Result<(), Never> {
+        if !retain.is_retained {
+            cx.remove::<Retention>(&());
+        } else if cx.get::<Retention>(&()).is_none() {
+            cx.put::<Retention>(&(), &());
+            // The owner may have cancelled it before this arrived.
+            if let Some(video) = self.details.as_deref_mut().filter(|it| !it.is_playable()) {
+                video.retry(None, cx);
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Refuses the owner of a retained video.
+fn check_unlocked(cx: &Cx<'_>) -> Result<(), ChangeVideoError> {
+    let is_locked = *cx.caller() != Caller::Operator && cx.get::<Retention>(&()).is_some();
+    if is_locked { Err(ChangeVideoError::Locked) } else { Ok(()) }
+}
+
+impl Video {
+    /// The video, for its owner and for operators.
+    fn own(&mut self, caller: &Caller) -> Result<&mut Details, ChangeVideoError> {
+        let video = self.details.as_deref_mut().filter(|it| it.is_of(caller));
+        video.ok_or(ChangeVideoError::Unknown)
+    }
+}
+
+impl Details {
+    /// Whether the caller may change the video: its owner, and operators.
+    fn is_of(&self, caller: &Caller) -> bool {
+        match caller {
+            Caller::Account(account) => self.owner == UserId(*account),
+            Caller::Operator => true,
+            Caller::Anyone | Caller::Entity(_) | Caller::Itself => false,
+        }
+    }
+
+    /// Has everything that is missing wait for its turn: of a rendition, or of the whole video.
+    fn retry(&mut self, rendition: Option<u8>, cx: &mut Cx<'_>) {
+        let plan = cx.get::<Plans>(&());
+        let state = if plan.is_some() { VideoState::Processing } else { VideoState::Waiting };
+        let tasks = plan.map_or(vec![TaskId::Probe], |it| it.tasks());
+        let mut begun = BTreeMap::from_iter(cx.scan_all::<Tasks>(SCAN_ROWS_MAX));
+        begun.retain(|_, it| it.state != TaskState::Failed);
+        let is_wanted = |task: &TaskId| match (task, rendition) {
+            (TaskId::Encode(of, _), Some(rendition)) => *of == rendition,
+            (_, wanted) => wanted.is_none(),
+        };
+        let missing = tasks.into_iter().filter(|it| is_wanted(it) && !begun.contains_key(it));
+        let missing: Vec<TaskId> = missing.collect();
+        if missing.is_empty() {
+            return;
+        }
+
+        for task in &missing {
+            cx.remove::<Tasks>(task);
+            cx.put::<Waiting>(task, &());
+        }
+        let left = cx.scan_all::<Tasks>(SCAN_ROWS_MAX);
+        if left.iter().all(|(_, it)| it.state != TaskState::Failed) {
+            self.reason = None;
+        }
+        self.state = state;
+        self.reported_at = cx.now();
+        self.round = self.round.wrapping_add(1);
+        self.go_on(cx);
+    }
+
+    /// Forgets the tasks that wait, are in the queue, or run.
+    fn stop(&mut self, cx: &mut Cx<'_>) {
+        for (task, ()) in cx.scan_all::<Waiting>(SCAN_ROWS_MAX) {
+            cx.remove::<Waiting>(&task);
+        }
+        for (task, begun) in cx.scan_all::<Tasks>(SCAN_ROWS_MAX) {
+            if begun.state == TaskState::Enqueued {
+                cx.remove::<Tasks>(&task);
+            }
+        }
+        self.tasks_enqueued = 0;
+    }
+}
+
+// Video entity: queries, for people, for workers, and for the gateway.
+
+impl Answer<ReadVideo> for Video {
+    fn answer(&self, _: ReadVideo, cx: &Cx<'_>) -> Result<VideoView, UnknownVideoError> {
+        Ok(self.known()?.view(cx))
+    }
+}
+
+impl Answer<ReadPlan> for Video {
+    fn answer(&self, asked: ReadPlan, cx: &Cx<'_>) -> Result<PlannedTask, UnknownVideoError> {
+        self.known()?;
+        let begun = cx.get::<Tasks>(&asked.task);
+        let is_wanted = begun.is_some_and(|it| it.state == TaskState::Enqueued);
+        Ok(PlannedTask { is_wanted, plan: cx.get::<Plans>(&()) })
+    }
+}
+
+impl Answer<ListTasks> for Video {
+    fn answer(&self, _: ListTasks, cx: &Cx<'_>) -> Result<TaskList, UnknownVideoError> {
+        let video = self.known()?;
+        if !video.is_of(cx.caller()) {
+            return Err(UnknownVideoError::Unknown);
+        }
+        let begun = BTreeMap::from_iter(cx.scan_all::<Tasks>(SCAN_ROWS_MAX));
+        let waiting = BTreeMap::from_iter(cx.scan_all::<Waiting>(SCAN_ROWS_MAX));
+        let planned = cx.get::<Plans>(&()).map_or(Vec::new(), |it| it.tasks());
+        let tasks = [TaskId::Probe].into_iter().chain(planned).map(|task| match begun.get(&task) {
+            Some(begun) => TaskView { task, state: begun.state, node: begun.node },
+            None if waiting.contains_key(&task) => {
+                TaskView { task, state: TaskState::Waiting, node: None }
+            }
+            // Given up with its rendition, or with the video.
+            None => TaskView { task, state: TaskState::Failed, node: None },
+        });
+        Ok(TaskList { tasks: tasks.collect() })
+    }
+}
+
+impl Answer<ReadTracks> for Video {
+    fn answer(&self, _: ReadTracks, cx: &Cx<'_>) -> Result<TrackList, UnknownVideoError> {
+        let video = self.known()?;
+        let plan = cx.get::<Plans>(&()).ok_or(UnknownVideoError::Unknown)?;
+        let duration_ms = plan.source.duration_ms;
+        let (mut renditions, mut sounds, mut captions) = (Vec::new(), Vec::new(), Vec::new());
+        if video.is_playable() {
+            let whole = video.whole(&plan).filter_map(|(number, rendition)| {
+                let track = joined(number, cx)?;
+                Some(VideoTrack { number, rendition, rate: plan.source.rate, track })
+            });
+            renditions = whole.collect();
+            for (number, source) in (0..).zip(&plan.source.sounds) {
+                if let Some(Made::Track(track)) = cx.get::<Results>(&TaskId::Sound(number)) {
+                    sounds.push(SoundTrack { number, source: source.clone(), track });
+                }
+            }
+            for (number, source) in (0..).zip(&plan.source.captions) {
+                if cx.get::<Results>(&TaskId::Captions(number)).is_some() {
+                    captions.push((number, source.clone()));
+                }
+            }
+        }
+        Ok(TrackList { duration_ms, renditions, sounds, captions })
+    }
+}
+
+impl Answer<LocatePart> for Video {
+    fn answer(&self, asked: LocatePart, cx: &Cx<'_>) -> Result<LocatedPart, UnknownVideoError> {
+        let owner = self.known()?.owner;
+        let (task, segment) = match asked.part {
+            Part::VideoHeader(rendition) => (TaskId::Encode(rendition, 0), None),
+            Part::VideoSegment(rendition, number) => {
+                let plan = cx.get::<Plans>(&()).ok_or(UnknownVideoError::Unknown)?;
+                let (chunk, segment) = chunk_of(&plan, number);
+                (TaskId::Encode(rendition, chunk), Some(segment))
+            }
+            Part::SoundHeader(track) => (TaskId::Sound(track), None),
+            Part::SoundSegment(track, number) => (TaskId::Sound(track), Some(number)),
+            Part::Captions(track) => (TaskId::Captions(track), None),
+            Part::Poster | Part::Previews => (TaskId::Pictures, None),
+        };
+        let made = cx.get::<Results>(&task).ok_or(UnknownVideoError::Unknown)?;
+        let (from, bytes) = match (made, segment) {
+            (Made::Track(track), None) => (0, track.header_bytes),
+            (Made::Track(track), Some(number)) => {
+                track.locate(number).ok_or(UnknownVideoError::Unknown)?
+            }
+            (Made::Pictures { poster_bytes, previews }, _) if asked.part == Part::Previews => {
+                (poster_bytes.into(), previews.bytes)
+            }
+            (Made::Pictures { poster_bytes: bytes, .. } | Made::Captions { bytes }, _) => {
+                (0, bytes)
+            }
+        };
+        let attempt = cx.get::<Attempts>(&task);
+        Ok(LocatedPart { owner, task, attempt, from, bytes: bytes.into() })
+    }
+}
+
+/// The chunk that has a segment, and the segment's number there. All chunks but the last have the same number of segments;
+/// a file that ends before its stated length has no more behind its end.
+fn chunk_of(plan: &Plan, segment: u32) -> (u16, u32) {
+    let last = plan.chunks.saturating_sub(1);
+    let chunk = u16::try_from(segment / plan.chunk_segments).unwrap_or(last).min(last);
+    (chunk, segment - u32::from(chunk) * plan.chunk_segments)
+}
+
+/// The chunks of a rendition as one track.
+fn joined(rendition: u8, cx: &Cx<'_>) -> Option<SegmentedTrack> {
+    let rows = cx.scan::<Results>(&TaskId::Encode(rendition, 0), CHUNKS_MAX.into());
+    let mut chunks = rows.into_iter().filter_map(|(task, made)| match (task, made) {
+        (TaskId::Encode(of, _), Made::Track(track)) if of == rendition => Some(track),
+        (_, Made::Track(_) | Made::Pictures { .. } | Made::Captions { .. }) => None,
+    });
+    let mut track = chunks.next()?;
+    track.segments.extend(chunks.flat_map(|it| it.segments));
+    Some(track)
+}
+
+impl SegmentedTrack {
+    /// The first byte of a segment, and its length.
+    fn locate(&self, number: u32) -> Option<(u64, u32)> {
+        let (before, rest) = self.segments.split_at_checked(usize::try_from(number).ok()?)?;
+        let from = before.iter().map(|it| u64::from(it.bytes)).sum::<u64>();
+        Some((u64::from(self.header_bytes) + from, rest.first()?.bytes))
+    }
+}
+
+impl Video {
+    fn known(&self) -> Result<&Details, UnknownVideoError> {
+        self.details.as_deref().ok_or(UnknownVideoError::Unknown)
+    }
+}
+
+impl Details {
+    /// The renditions that are whole, with their numbers.
+    fn whole(&self, plan: &Plan) -> impl Iterator<Item = (u8, Rendition)> {
+        let all = (0..).zip(&plan.renditions).zip(&self.renditions);
+        all.filter(|(_, it)| it.is_whole()).map(|((number, rendition), _)| (number, *rendition))
+    }
+
+    /// The video as clients see it.
+    pub(super) fn view(&self, cx: &Cx<'_>) -> VideoView {
+        let plan = cx.get::<Plans>(&());
+        let pictures = cx.get::<Results>(&TaskId::Pictures);
+        let renditions = plan.iter().flat_map(|it| self.whole(it)).map(|(_, it)| it).collect();
+        VideoView {
+            video: cx.key(),
+            owner: self.owner,
+            state: self.state,
+            is_playable: self.is_playable(),
+            reason: self.reason.clone(),
+            tasks_done: self.tasks_done,
+            tasks: self.tasks,
+            source: plan.map(|it| it.source),
+            renditions,
+            previews: pictures.and_then(|it| match it {
+                Made::Pictures { previews, .. } => Some(previews),
+                Made::Track(_) | Made::Captions { .. } => None,
+            }),
+            views: self.views,
+            created_at: self.created_at,
+        }
+    }
+}
+
+// Video entity: deletion with its file.
+
+/// Most rows of each table removed by one command.
+const PAGE: usize = 500;
+
+impl Handle<DeleteVideo> for Video {
+    fn handle(&mut self, _: DeleteVideo, cx: &mut Cx<'_>) -> Result<(), Never> {
+        if let Some(video) = self.details.take() {
+            let job = VideoJob { owner: video.owner, video: cx.key(), work: Work::Delete };
+            NewJob::new(JobId(cx.id()), &job).enqueue(cx, &queue());
+            // The purge for the deleted file may have come before this: caches may have asked for parts since.
+            cx.send(&PurgeLogId::ONLY, &OrderPurge::tag(cache_tag(cx.key().0)));
+        } else if *cx.caller() != Caller::Itself {
+            return Ok(());
+        }
+        let removed = [
+            remove_page::<Plans>(cx),
+            remove_page::<Waiting>(cx),
+            remove_page::<Tasks>(cx),
+            remove_page::<Results>(cx),
+            remove_page::<Attempts>(cx),
+            remove_page::<Viewers>(cx),
+            cx.forget::<Changes>(PAGE),
+        ];
+        if removed.contains(&PAGE) {
+            cx.wake_at(cx.now() + PAUSE, &DeleteVideo {});
+        }
+        Ok(())
+    }
+}
+
+/// Removes rows of a table, at most [`PAGE`], and yields how many there were.
+fn remove_page<T: Table>(cx: &mut Cx<'_>) -> usize {
+    let rows = cx.scan_all::<T>(PAGE);
+    for (key, _) in &rows {
+        cx.remove::<T>(key);
+    }
+    rows.len()
+}
+
+// Renditions that are being made: which chunks are missing, and whether all are of one encoder.
+
+/// Chunks of another encoder version after which a rendition is made anew with that version, unless one has fitted
+/// meanwhile: no node has the old one any more. Below the attempts of a job, so that one missing chunk is enough.
+const MISFITS_MAX: u8 = 8;
+
+/// How far a rendition is.
+#[data]
+pub struct Rendering {
+    /// Chunks that are not there.
+    pub(super) missing: u16,
+    /// Digest of the header that all chunks have, once there is one.
+    header: Option<[u8; 16]>,
+    /// Chunks with another header since the last one that fitted.
+    misfits: u8,
+}
+
+impl Rendering {
+    pub(super) fn new(chunks: u16) -> Self {
+        Self { missing: chunks, header: None, misfits: 0 }
+    }
+
+    pub(super) fn is_whole(&self) -> bool {
+        self.missing == 0
+    }
+}
+
+impl Details {
+    /// Whether players can go on from the other chunks of a rendition to the one that was made. All else fits always.
+    fn fits(&mut self, task: TaskId, outcome: &Outcome, cx: &mut Cx<'_>) -> bool {
+        let (TaskId::Encode(rendition, _), Outcome::Made(Made::Track(track))) = (task, outcome)
+        else {
+            return true;
+        };
+        let rendering = &mut self.renditions[usize::from(rendition)];
+        if rendering.header.is_some_and(|it| it != track.header_digest) {
+            rendering.misfits += 1;
+            if rendering.misfits < MISFITS_MAX {
+                return false;
+            }
+            self.make_anew(rendition, cx);
+        }
+        let rendering = &mut self.renditions[usize::from(rendition)];
+        (rendering.header, rendering.misfits) = (Some(track.header_digest), 0);
+        true
+    }
+
+    /// Forgets the chunks of a rendition that are there, and has them wait for their turn.
+    fn make_anew(&mut self, rendition: u8, cx: &mut Cx<'_>) {
+        let chunks = chunks::<Tasks>(rendition, cx);
+        let rendering = &mut self.renditions[usize::from(rendition)];
+        for (task, _) in chunks.into_iter().filter(|(_, it)| it.state == TaskState::Done) {
+            cx.remove::<Tasks>(&task);
+            cx.remove::<Results>(&task);
+            cx.put::<Waiting>(&task, &());
+            self.tasks_done -= 1;
+            rendering.missing += 1;
+        }
+        rendering.header = None;
+        self.round = self.round.wrapping_add(1);
+    }
+
+    /// Makes nothing more of a rendition. Its chunks stay, for another try.
+    fn give_up_rendition(&mut self, rendition: u8, cx: &mut Cx<'_>) {
+        for (task, ()) in chunks::<Waiting>(rendition, cx) {
+            cx.remove::<Waiting>(&task);
+        }
+        let begun = chunks::<Tasks>(rendition, cx).into_iter();
+        for (task, _) in begun.filter(|(_, it)| it.state == TaskState::Enqueued) {
+            cx.remove::<Tasks>(&task);
+            self.tasks_enqueued -= 1;
+        }
+    }
+}
+
+/// The rows of the chunks of a rendition.
+fn chunks<T: Table<Key = TaskId>>(rendition: u8, cx: &Cx<'_>) -> Vec<(TaskId, T::Row)> {
+    let mut rows = cx.scan::<T>(&TaskId::Encode(rendition, 0), CHUNKS_MAX.into());
+    rows.retain(|(task, _)| matches!(task, TaskId::Encode(it, _) if *it == rendition));
+    rows
+}
+
+// Video entity: its end when no task is reported for long.
+
+/// After how many minutes without a finished task a video is given up.
+#[derive(Debug)]
+pub enum ReportMinutes {}
+
+impl Setting for ReportMinutes {
+    const NAME: &'static str = "videos.report_minutes";
+    /// As long as the longest lease of a job.
+    const DEFAULT: u64 = 12 * 60;
+    const MIN: u64 = 10;
+    const MAX: u64 = 366 * 24 * 60;
+}
+
+/// Why a video is given up.
+const STALLED: &str = "No node has finished a task of the video for hours; try again.";
+
+impl Handle<CheckProgress> for Video {
+    fn handle(&mut self, _: CheckProgress, cx: &mut Cx<'_>) -> Result<(), Never> {
+        let Some(video) = &mut self.details else { return Ok(()) };
+        video.is_guarded = false;
+        if !video.is_under_way() {
+            return Ok(());
+        }
+        if cx.now() < video.reported_at + stall_timeout(cx) {
+            video.guard(cx);
+            return Ok(());
+        }
+        video.stop(cx);
+        video.reason = Some(STALLED.to_owned());
+        video.end(VideoState::Failed, cx);
+        Ok(())
+    }
+}
+
+impl Details {
+    /// Sets a wake-up that checks for stalled tasks, unless one is pending.
+    fn guard(&mut self, cx: &mut Cx<'_>) {
+        if !self.is_guarded {
+            self.is_guarded = true;
+            cx.wake_at(self.reported_at + stall_timeout(cx), &CheckProgress {});
+        }
+    }
+}
+
+fn stall_timeout(cx: &Cx<'_>) -> Duration {
+    Duration::from_mins(cx.setting::<ReportMinutes>())
+}
+
+// Video entity: its views. Each viewer counts once a day.
+
+/// Viewers of earlier days that each view removes. More than one, so that they become fewer.
+const FORGOTTEN: usize = 2;
+
+/// Today's viewers of the video, and some of earlier days, keyed by the day since 1970.
+pub enum Viewers {}
+
+impl Table for Viewers {
+    const NAME: &'static str = "viewers";
+    const TAG: u8 = 5;
+    type Key = (u32, UserId);
+    type Row = ();
+}
+
+impl Handle<CountView> for Video {
+    fn handle(&mut self, _: CountView, cx: &mut Cx<'_>) -> Result<(), Never> {
+        let Caller::Account(viewer) = *cx.caller() else { return Ok(()) };
+        let Some(video) = self.details.as_mut().filter(|it| it.is_playable()) else {
+            return Ok(());
+        };
+        let (today, viewer) = (day(cx.now()), UserId(viewer));
+        if cx.get::<Viewers>(&(today, viewer)).is_some() {
+            return Ok(());
+        }
+
+        for (key, ()) in cx.scan_all::<Viewers>(FORGOTTEN) {
+            if key.0 < today {
+                cx.remove::<Viewers>(&key);
+            }
+        }
+        cx.put::<Viewers>(&(today, viewer), &());
+        video.views += 1;
+
+        cx.publish(&VideoViewed { owner: video.owner, video: cx.key(), viewer });
+        Ok(())
+    }
+}
+
+impl Handle<MarkView> for Video {
+    fn handle(&mut self, mark: MarkView, _: &mut Cx<'_>) -> Result<(), Never> {
+        if let Some(video) = &mut self.details {
+            video.views = video.views.saturating_add_signed(if mark.is_suspended { -1 } else { 1 });
+        }
+        Ok(())
+    }
+}
+
+/// The day of a time, counted from 1970, in UTC.
+fn day(now: Time) -> u32 {
+    const DAY_SECONDS: u64 = 24 * 60 * 60;
+    let days = now.since(Time::default()).as_secs() / DAY_SECONDS;
+    u32::try_from(days).unwrap_or(u32::MAX)
 }

@@ -1,11 +1,13 @@
-//! Redirect operation: follows a short link and counts the visit.
+//! Operations that lead visitors to a short link: the redirect, which counts the visit, and the QR code.
 
 use base::accounts::api::{ReadStanding, Standing, UserId};
-use entity::reply::Redirect;
+use base::qr;
+use entity::reply::{Content, Redirect};
 use entity::{Operating, Operation, ProblemClass, Refusal, Stop, data};
 
-use crate::links::api::{CountVisits, Resolve, Resolved, Visit, VisitError};
+use crate::links::api::{CountVisits, Resolve, Resolved, TargetError, Visit, VisitError};
 use crate::links::code::LinkCode;
+use crate::links::target::Target;
 use crate::links::visit::{Tally, Visitor};
 
 /// Where links are found.
@@ -56,4 +58,38 @@ pub(super) fn check_owner(owner: Option<UserId>, cx: &mut Operating<'_>) -> Resu
     let standings = cx.ask_many_recent(owner.map(|it| (it, ReadStanding {})))?;
     let is_active = standings.into_iter().flatten().all(|it| it == Standing::Active);
     if is_active { Ok(()) } else { Err(VisitError::Unknown.into()) }
+}
+
+// QR code operation: renders a link as SVG.
+
+/// Draws a link as a QR code, in SVG.
+#[data]
+pub struct DrawLink {
+    /// Its code.
+    pub code: LinkCode,
+    /// Where visitors find roost, such as `https://example.org`; the host of the request over `http` when not given.
+    #[serde(default)]
+    pub origin: Option<String>,
+    /// The header `Host`.
+    #[serde(default)]
+    pub host: Option<String>,
+}
+
+impl Operation for DrawLink {
+    type Reply = Content;
+
+    fn problems() -> Vec<ProblemClass> {
+        [VisitError::PROBLEMS, TargetError::PROBLEMS].concat()
+    }
+
+    fn run(&self, cx: &mut Operating<'_>) -> Result<Content, Stop> {
+        check_owner(cx.ask(&self.code, &Resolve {})??.owner, cx)?;
+        let host = || format!("http://{}", self.host.as_deref().unwrap_or_default());
+        let origin = self.origin.clone().unwrap_or_else(host);
+        let address =
+            Target::read(&format!("{}{}", origin.trim_end_matches('/'), path(&self.code)))?;
+        // The code has the escapes of the address in it.
+        let svg = qr::svg(&address.0).ok_or(TargetError::Size { chars: address.0.len() as u64 })?;
+        Ok(Content { bytes: svg.into_bytes() })
+    }
 }

@@ -7,9 +7,8 @@ use entity::{Method, Route, Service};
 use crate::links::api::{
     AbandonAll, DeleteLink, LinkOwnerId, LinkVisited, ReadLink, ReadStatistics,
 };
-use crate::links::draw_link::DrawLink;
-use crate::links::my_links::{ChangeLink, MyLinks};
-use crate::links::redirect::{FollowLink, PATH};
+use crate::links::owner::{ChangeLink, MyLinks};
+use crate::links::redirect::{DrawLink, FollowLink, PATH};
 use crate::links::shorten::{Shorten, ShortenMany};
 use crate::links::{Link, Owner};
 

@@ -6,22 +6,22 @@ use base::sagas::api::SagaId;
 use entity::{Id, contract, data};
 use files::media::api::FileId;
 
-pub use crate::moderation::evidence::{
+pub use crate::moderation::cases::{
     AddReportWithEvidence, CaseEvidence, EVIDENCE_BYTES_MAX, EVIDENCE_TTL, EraseEvidence,
-    EraseOwner, EvidenceList, ExpireEvidence, IsEvidenceKept, ReadEvidence,
+    EraseOwner, EvidenceList, ExpireEvidence, IsEvidenceKept, OwnReport, OwnReports,
+    PageOwnReports, ReadEvidence,
+};
+pub use crate::moderation::desk::{
+    BarHashtag, BarredHashtag, BarredHashtagPage, ListBarredHashtags, UnbarHashtag,
 };
 pub use crate::moderation::file_access::{file_audience, video_audience};
 pub use crate::moderation::migration::{
     IsMigrated, MigrationId, NoteScanProgress, ReadScanProgress, ScanProgress,
 };
-pub use crate::moderation::own_reports::{OwnReport, OwnReports, PageOwnReports};
 pub use crate::moderation::refusals::{
     ActionError, ModeratorError, NotAdmittedError, ReportError, SiteInvitationError,
 };
 pub use crate::moderation::registration::{BeginRegistration, RegistrationBasis};
-pub use crate::moderation::tags::{
-    BarHashtag, BarredHashtag, BarredHashtagPage, ListBarredHashtags, UnbarHashtag,
-};
 pub use crate::moderation::values::*;
 
 contract! {

@@ -1,18 +1,30 @@
-//! Cases of the desk: the reports of each subject, and the queue.
+//! Cases: the reports of each subject, their evidence, and the queue of the moderators.
 
-use base::accounts::api::UserId;
-use base::page::page;
-use entity::{Answer, Handle, Id, Never, Table, data};
-use files::media::api::FileId;
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use base::accounts::api::{CLOSED_SETTLES_AFTER, ForceClose, Profile, ReadStanding, UserId};
+use base::closing::PAUSE;
+use base::page::{PageLimit, page};
+use chat::chat::api::{
+    ConversationId, FindLastReadable, FindMessage, InspectMessage, Seq, Summarize,
+};
+use entity::operation::NOT_FINALIZED;
+use entity::{
+    Answer, Handle, Id, Never, Operating, Operation, ProblemClass, Refusal, Stop, Table, Time, data,
+};
+use files::media::api::{FileId, LibraryId, RetainFiles};
+use files::objects::api::{RetainObjects, StorageId};
+use social::notifications::api::{InboxId, Notice, Notify};
+use social::posts::api::{AuthorId, PostView, ReadPost, Visibility, look_up};
 
 use crate::moderation::api::{
-    AddReport, CASE_REPORTS_MAX, COMMENT_CHARS_MAX, CasePage, CaseState, IsFileReported,
-    OPEN_REPORTS_MAX, PAGE_CASES_MAX, PageCases, ReportCase, ReportError, ReportSubject,
-    UserReport,
+    AddReport, CASE_REPORTS_MAX, COMMENT_CHARS_MAX, CasePage, CaseState, DeskId, IsFileReported,
+    MessageRef, OPEN_REPORTS_MAX, PAGE_CASES_MAX, PageCases, ReportCase, ReportError, ReportReason,
+    ReportSubject, UserReport, file_audience,
 };
-use crate::moderation::desk::{Cx, Desk};
-use crate::moderation::evidence::{copies, erase_copy};
-use crate::moderation::notices::withdraw_case;
+use crate::moderation::desk::{Cx, Desk, Moderators, unlist_case};
+use crate::moderation::inspect::{SubjectContent, inspect};
 use crate::moderation::values::{SUBJECT_KEY_MIN, SubjectKey};
 
 /// The cases by state, and by the time when they got it.
@@ -81,7 +93,7 @@ impl Handle<AddReport> for Desk {
 }
 
 /// Adds a report, and returns the id of its case.
-pub(super) fn add_report(add: AddReport, cx: &mut Cx<'_>) -> Result<Id, ReportError> {
+fn add_report(add: AddReport, cx: &mut Cx<'_>) -> Result<Id, ReportError> {
     let AddReport { reporter, subject, mut files, reason, comment } = add;
     let chars = comment.chars().count();
     if chars > COMMENT_CHARS_MAX {
@@ -178,7 +190,7 @@ pub(super) fn erase_evidence(case: &ReportCase, cx: &mut Cx<'_>) {
 }
 
 /// Ends the access of moderators to those `files` that neither the open case of a subject nor its evidence includes.
-pub(super) fn release_files(subject: ReportSubject, mut files: Vec<FileId>, cx: &mut Cx<'_>) {
+fn release_files(subject: ReportSubject, mut files: Vec<FileId>, cx: &mut Cx<'_>) {
     if let Some(open) = cx.get::<OpenCases>(&subject.key()) {
         files.retain(|it| !open.files.contains(it));
     }
@@ -196,4 +208,410 @@ fn open_case(subject: ReportSubject, cx: &Cx<'_>) -> Option<(OpenCaseRow, Report
     let row = cx.get::<OpenCases>(&subject.key())?;
     let case = cx.get::<Cases>(&CaseState::Open.key(row.id)).expect("written with its index");
     Some((row, case))
+}
+
+// Evidence of cases: a copy of the subject for each report, and the retention of its files.
+//
+// A copy is erased when its report is dismissed or its subject restored, when it expires, or when the operator erases
+// the account of its owner.
+// It outlasts all that the owner does, including the deletion of the account.
+
+/// How long a copy is kept after its report, unless that is dismissed.
+pub const EVIDENCE_TTL: Duration = Duration::from_hours(30 * 24);
+
+/// Most bytes of the texts of one copy. The longest post with a poll fits, and a row has room for custom fields too.
+pub const EVIDENCE_BYTES_MAX: usize = 52_000;
+
+/// Most copies in one answer. So many rows of the largest size fit.
+pub(super) const ANSWERED_MAX: usize = 15;
+
+/// Most copies that one command erases.
+const PAGE: usize = 20;
+
+/// Adds a report with a copy of its subject, and notifies the moderators.
+#[data]
+pub struct AddReportWithEvidence {
+    /// The report.
+    pub report: AddReport,
+    /// Names the copy, and the retention of its files.
+    pub id: Id,
+    /// The subject as it is reported.
+    pub content: SubjectContent,
+}
+
+/// Erases a copy whose time is over. The desk sends this to itself.
+#[data]
+pub struct ExpireEvidence {
+    /// What it is a copy of.
+    pub subject: ReportSubject,
+    /// Which copy.
+    pub id: Id,
+}
+
+/// Erases the copies of an account's content, page by page. Replies whether there were any.
+#[data]
+pub struct EraseEvidence {
+    /// The account.
+    pub owner: UserId,
+    /// Whether this is the final pass, which finds reports that were under way at the erasure.
+    pub is_last: bool,
+}
+
+/// Always answered with yes. Nodes of release 4 ask it before they report or erase.
+#[data]
+pub struct IsEvidenceKept {}
+
+/// Asks for the evidence of a subject.
+#[data]
+pub struct ReadEvidence {
+    /// The subject.
+    pub subject: ReportSubject,
+    /// Whether to leave out the items of a full first answer.
+    pub is_rest: bool,
+}
+
+/// The evidence of a case.
+#[data]
+pub struct EvidenceList {
+    /// Oldest first, at most 15. Successive equal copies are one item.
+    pub items: Vec<CaseEvidence>,
+}
+
+/// A subject as it was reported.
+#[data]
+pub struct CaseEvidence {
+    /// Its texts and files at that time.
+    pub content: SubjectContent,
+    /// When it was reported.
+    pub created_at: Time,
+    /// When this copy is erased, unless its report is dismissed.
+    pub expires_at: Time,
+}
+
+/// The copies of each subject.
+pub(super) enum Copies {}
+
+impl Table for Copies {
+    const NAME: &'static str = "copies";
+    const TAG: u8 = 11;
+    type Key = (SubjectKey, Id);
+    type Row = CaseEvidence;
+}
+
+/// The copies of each account's content, with their subjects.
+pub(super) enum CopiesByOwner {}
+
+impl Table for CopiesByOwner {
+    const NAME: &'static str = "copies_by_owner";
+    const TAG: u8 = 12;
+    type Key = (UserId, Id);
+    type Row = ReportSubject;
+}
+
+impl Handle<AddReportWithEvidence> for Desk {
+    fn handle(&mut self, add: AddReportWithEvidence, cx: &mut Cx<'_>) -> Result<(), ReportError> {
+        let AddReportWithEvidence { report, id, content } = add;
+        let (subject, owner) = (report.subject, content.owner);
+        let case = add_report(report, cx)?;
+
+        let (created_at, expires_at) = (cx.now(), cx.now() + EVIDENCE_TTL);
+        let copy = CaseEvidence { content, created_at, expires_at };
+        cx.put::<Copies>(&(subject.key(), id), &copy);
+        for user in owners(&copy.content) {
+            cx.put::<CopiesByOwner>(&(user, id), &subject);
+        }
+
+        cx.wake_at(expires_at, &ExpireEvidence { subject, id });
+        if let Some((library, retain)) = retention(&copy.content, id, EVIDENCE_TTL) {
+            cx.send(&library, &retain);
+        }
+        announce_case(case, owner, cx);
+        Ok(())
+    }
+}
+
+impl Handle<ExpireEvidence> for Desk {
+    fn handle(&mut self, expire: ExpireEvidence, cx: &mut Cx<'_>) -> Result<(), Never> {
+        erase_copy(expire.subject, expire.id, cx);
+        Ok(())
+    }
+}
+
+impl Handle<EraseEvidence> for Desk {
+    fn handle(&mut self, erase: EraseEvidence, cx: &mut Cx<'_>) -> Result<bool, Never> {
+        let mut rows = cx.scan::<CopiesByOwner>(&(erase.owner, Id::MIN), PAGE);
+        rows.retain(|((owner, _), _)| *owner == erase.owner);
+        for &((_, id), subject) in &rows {
+            erase_copy(subject, id, cx);
+        }
+
+        if rows.len() == PAGE {
+            cx.wake_at(cx.now() + PAUSE, &erase);
+        } else if !erase.is_last {
+            cx.wake_at(cx.now() + CLOSED_SETTLES_AFTER, &EraseEvidence { is_last: true, ..erase });
+        }
+        Ok(!rows.is_empty())
+    }
+}
+
+/// Erases the copies of an owner, and has the account deleted.
+#[data(release = 5)]
+pub struct EraseOwner {
+    /// The account.
+    pub owner: UserId,
+}
+
+impl Handle<EraseOwner> for Desk {
+    fn handle(&mut self, EraseOwner { owner }: EraseOwner, cx: &mut Cx<'_>) -> Result<(), Never> {
+        self.handle(EraseEvidence { owner, is_last: false }, cx)?;
+        cx.send(&owner, &ForceClose {});
+        Ok(())
+    }
+}
+
+impl Answer<IsEvidenceKept> for Desk {
+    fn answer(&self, _: IsEvidenceKept, _: &Cx<'_>) -> Result<bool, Never> {
+        Ok(true)
+    }
+}
+
+impl Answer<ReadEvidence> for Desk {
+    fn answer(&self, asked: ReadEvidence, cx: &Cx<'_>) -> Result<EvidenceList, Never> {
+        let mut items: Vec<_> = copies(asked.subject, cx).into_iter().map(|it| it.1).collect();
+        items.sort_by_key(|it| it.created_at);
+        items.dedup_by(|later, earlier| {
+            let is_equal = later.content == earlier.content;
+            if is_equal {
+                earlier.expires_at = later.expires_at;
+            }
+            is_equal
+        });
+        let rest = items.split_off(items.len().min(ANSWERED_MAX));
+        Ok(EvidenceList { items: if asked.is_rest { rest } else { items } })
+    }
+}
+
+/// The latest copies of a subject with their ids, oldest first: as many as a case has reports.
+pub(super) fn copies(subject: ReportSubject, cx: &Cx<'_>) -> Vec<(Id, CaseEvidence)> {
+    let rows =
+        cx.scan_back::<Copies>(&(subject.key(), Id::MAX), CASE_REPORTS_MAX).into_iter().rev();
+    rows.filter_map(|((key, id), copy)| (key == subject.key()).then_some((id, copy))).collect()
+}
+
+/// Erases a copy if it is still there, and ends the retention of its files.
+fn erase_copy(subject: ReportSubject, id: Id, cx: &mut Cx<'_>) {
+    let Some(copy) = cx.get::<Copies>(&(subject.key(), id)) else { return };
+    cx.remove::<Copies>(&(subject.key(), id));
+    for user in owners(&copy.content) {
+        cx.remove::<CopiesByOwner>(&(user, id));
+    }
+    if let Some((library, retain)) = retention(&copy.content, id, Duration::ZERO) {
+        cx.send(&library, &retain);
+    }
+    release_files(subject, copy.content.files.iter().map(|it| it.file).collect(), cx);
+    // No restoration removes the case of an account or a conversation, so it goes with its evidence.
+    let is_final = matches!(subject, ReportSubject::Account(_) | ReportSubject::Conversation(_));
+    if is_final && copies(subject, cx).is_empty() {
+        unlist_case(subject, cx);
+    }
+}
+
+/// The command that retains the files of a subject, if it has any. They all have one owner.
+fn retention(content: &SubjectContent, id: Id, ttl: Duration) -> Option<(LibraryId, RetainFiles)> {
+    let library = LibraryId(content.files.first()?.owner);
+    let files = content.files.iter().map(|it| it.file).collect();
+    Some((library, RetainFiles { files, retention: id, seconds: ttl.as_secs() }))
+}
+
+/// The accounts whose content a copy has. The picture of a conversation may be that of an admin.
+fn owners(content: &SubjectContent) -> BTreeSet<UserId> {
+    content.files.iter().map(|it| it.owner).chain([content.owner]).collect()
+}
+
+// Notifications of moderators about open cases. They name neither subject nor reporter, because they leave as mail and push.
+
+/// Most moderators that are notified. One command sends all their messages.
+const NOTIFIED_MAX: usize = 500;
+
+/// Notifies the moderators, except the owner of the subject. An inbox takes one notice of each case.
+fn announce_case(case: Id, owner: UserId, cx: &mut Cx<'_>) {
+    let others = inboxes(cx).into_iter().filter(|it| it.0 != owner);
+    cx.send_many(others, &Notify { notice: notice(case) });
+}
+
+/// Withdraws the notifications of a case that is closed.
+fn withdraw_case(case: Id, cx: &mut Cx<'_>) {
+    let all = inboxes(cx);
+    cx.send_many(all, &notice(case).withdrawn());
+}
+
+fn inboxes(cx: &Cx<'_>) -> Vec<InboxId> {
+    cx.scan_all::<Moderators>(NOTIFIED_MAX).into_iter().map(|it| InboxId(it.0)).collect()
+}
+
+/// All open cases are one line in an inbox.
+fn notice(case: Id) -> Notice {
+    let (group, link) = ("queue".to_owned(), Some("/moderation".to_owned()));
+    Notice { group, link, ..Notice::new("report", case.to_string()) }
+}
+
+// The reports that one user has made, for the export of the account.
+
+/// Most cases of each state that one query reads. Reports have no index by reporter.
+const SCANNED_MAX: usize = 200;
+
+/// Asks for the reports of a user in the cases that are kept.
+#[data]
+pub struct PageOwnReports {
+    /// The user.
+    pub reporter: UserId,
+    /// The `next` of the page before.
+    pub cursor: Option<Id>,
+    /// Most reports wanted.
+    pub limit: PageLimit,
+}
+
+/// Some reports of a user.
+#[data]
+pub struct OwnReports {
+    /// At most as many as wanted. There may be none although more follow.
+    pub reports: Vec<OwnReport>,
+    /// The cursor of the next page, if there is one.
+    pub next: Option<Id>,
+}
+
+/// A report that the user has made.
+#[data]
+pub struct OwnReport {
+    /// What was reported.
+    pub subject: ReportSubject,
+    /// Its category.
+    pub reason: ReportReason,
+    /// What the user wrote, at most 500 characters.
+    pub comment: String,
+    /// When it was reported.
+    pub created_at: Time,
+}
+
+impl Answer<PageOwnReports> for Desk {
+    fn answer(&self, asked: PageOwnReports, cx: &Cx<'_>) -> Result<OwnReports, Never> {
+        let (from, mut found, mut ends) = (asked.cursor.unwrap_or(Id::MIN), Vec::new(), Vec::new());
+        for state in [CaseState::Open, CaseState::TakenDown] {
+            let mut rows = cx.scan::<Cases>(&state.key(from), SCANNED_MAX + 1);
+            rows.retain(|(key, _)| *key == state.key(key.1));
+            ends.extend(rows.get(SCANNED_MAX).map(|((_, id), _)| *id));
+            for ((_, id), case) in rows {
+                let own = case.reports.into_iter().find(|it| it.reporter == asked.reporter);
+                found.extend(own.map(|it| {
+                    let (reason, comment, created_at) = (it.reason, it.comment, it.created_at);
+                    (id, OwnReport { subject: case.subject, reason, comment, created_at })
+                }));
+            }
+        }
+        found.sort_by_key(|it| it.0);
+        ends.extend(found.get(asked.limit.items()).map(|it| it.0));
+        let next = ends.into_iter().min();
+        found.retain(|(id, _)| next.is_none_or(|it| *id < it));
+        Ok(OwnReports { reports: found.into_iter().map(|it| it.1).collect(), next })
+    }
+}
+
+// Operation that reports a subject to the moderators.
+
+/// How long files are retained for a report that the desk has not accepted yet. The desk extends it.
+const PROVISIONAL_TTL: Duration = Duration::from_hours(1);
+
+/// Reports a post, message, file, account or conversation that the caller may see. Moderators are notified, and get a
+/// copy of it. Its owner is not told of the report.
+///
+/// An account has one open report for each subject, and at most 20 in all.
+#[data]
+pub struct SendReport {
+    /// What is reported.
+    pub subject: ReportSubject,
+    /// The category.
+    pub reason: ReportReason,
+    /// What moderators should know, at most 500 characters.
+    #[serde(default)]
+    #[schemars(length(max = COMMENT_CHARS_MAX))]
+    pub comment: String,
+}
+
+impl Operation for SendReport {
+    type Reply = ();
+
+    fn problems() -> Vec<ProblemClass> {
+        [ReportError::PROBLEMS, &[NOT_FINALIZED]].concat()
+    }
+
+    fn run(&self, cx: &mut Operating<'_>) -> Result<(), Stop> {
+        let (reporter, Self { subject, reason, comment }) = (UserId(cx.account()?), self.clone());
+        let is_conversation = matches!(subject, ReportSubject::Conversation(_));
+        let content = if may_report(reporter, subject, cx)? { inspect(subject, cx)? } else { None };
+        let content = content.filter(|it| !it.is_taken_down).ok_or(ReportError::SubjectUnknown)?;
+        let files = content.files.iter().map(|it| it.file).collect();
+        let report = AddReport { reporter, subject, files, reason, comment };
+        // The content of an erased account is removed page by page, and no copy may outlast it.
+        if !is_conversation && cx.ask(&content.owner, &ReadStanding {})?.is_err() {
+            return Err(ReportError::SubjectUnknown.into());
+        }
+        add_with_evidence(report, content, cx)
+    }
+}
+
+/// Retains the files first, so that no deletion after the answer can overtake it.
+fn add_with_evidence(
+    report: AddReport,
+    mut content: SubjectContent,
+    cx: &mut Operating<'_>,
+) -> Result<(), Stop> {
+    let id = cx.request()?;
+    if let Some((library, retain)) = retention(&content, id, PROVISIONAL_TTL) {
+        let retained = cx.call(&library, &retain)??.files;
+        content.files.retain(|it| retained.contains(&it.file));
+        // The library sends this too, but the deletion of the account could arrive sooner.
+        cx.call(&StorageId(library.0), &RetainObjects { files: retained, is_retained: true })??;
+    }
+    let mut bytes_left = EVIDENCE_BYTES_MAX;
+    for text in content.texts.iter_mut().chain(&mut content.other_texts) {
+        text.truncate(text.floor_char_boundary(bytes_left));
+        bytes_left -= text.len();
+    }
+    Ok(cx.call(&DeskId::ONLY, &AddReportWithEvidence { report, id, content })??)
+}
+
+/// Asks the access rule of the subject's service. A block does not protect from reports: public posts, mentions and direct
+/// messages can be reported across it.
+fn may_report(
+    reporter: UserId,
+    subject: ReportSubject,
+    cx: &mut Operating<'_>,
+) -> Result<bool, Stop> {
+    Ok(match subject {
+        ReportSubject::Post(it) => {
+            let is_addressed = |post: PostView| {
+                post.visibility == Visibility::Public
+                    || post.mentions.iter().any(|it| it.user == reporter)
+            };
+            cx.ask(&AuthorId(it.author), &ReadPost { post: it.post })?.is_ok_and(is_addressed)
+                || !look_up(&[it], cx)?.is_empty()
+        }
+        ReportSubject::Message(MessageRef { conversation, seq }) => {
+            let found = cx.ask(&conversation, &InspectMessage { seq })?;
+            let is_readable = cx.ask(&conversation, &FindMessage { seq })?.is_ok();
+            is_readable
+                || found.is_ok_and(|it| conversation == ConversationId::direct(it.author, reporter))
+                || last_readable(conversation, cx)? >= Some(seq)
+        }
+        ReportSubject::File(it) => file_audience(it.owner, it.file, cx)?.is_ok(),
+        ReportSubject::Account(user) => cx.ask(&user, &Profile {})?.is_ok(),
+        ReportSubject::Conversation(it) => {
+            cx.ask(&it, &Summarize {})?.is_ok() || last_readable(it, cx)?.is_some()
+        }
+    })
+}
+
+/// The last message that the caller could read as a member: removing a member does not protect from reports.
+fn last_readable(of: ConversationId, cx: &mut Operating<'_>) -> Result<Option<Seq>, Stop> {
+    Ok(cx.ask(&of, &FindLastReadable {})?.ok())
 }

@@ -4,16 +4,23 @@
 //! the moderators.
 
 use base::accounts::api::{InspectAccount, Profile, ReadProfile, UserId};
+use base::outcome::poll;
 use base::page::PageLimit;
-use base::waiting::poll;
 use chat::chat::api::{ConversationId, ConversationPicture, PageMessages, ReadDetails, Seq};
+use entity::channel::{Audience, View};
 use entity::export::schemars::JsonSchema;
-use entity::{Caller, Method, Operating, Operation, ProblemClass, Refusal, Route, Stop, data};
+use entity::{
+    Caller, Channel, ChannelType, Method, Operating, Operation, ProblemClass, Refusal, Route, Stop,
+    data,
+};
 use files::media::api::{
     FileAudience, FileId, FileUse, FileUses, FindFileError, LibraryId, PictureAddress, ReadUses,
     SignPicture, SignPictureError,
 };
-use files::videos::api::{ReadVideo, UnknownVideoError, VideoView, WatchVideo, WatchedVideo};
+use files::videos::api::{
+    Changes, ReadVideo, UnknownVideoError, VideoId, VideoProgress, VideoView, Videos, WatchVideo,
+    WatchedVideo,
+};
 use social::blocks::api::check_blocked;
 use social::posts::api::{AuthorId, InspectPost, PostId, PostRef, Visibility, look_up};
 
@@ -270,5 +277,41 @@ impl Operation for WatchAllowedVideo {
         let view = cx.ask(&self.0.video, &ReadVideo {})??;
         let audience = video_audience(&view, cx)?;
         WatchedVideo::for_caller(view, audience, cx)
+    }
+}
+
+// Live channel of a video's progress. It is here because it asks the access rule for files.
+
+/// The channel `video:VIDEO`.
+#[derive(Debug)]
+enum VideoChannel {}
+
+/// The channel, which clients know as one of videos.
+pub(super) fn video_channel() -> ChannelType {
+    let mut channel = ChannelType::of::<VideoChannel>();
+    channel.service = "videos";
+    channel
+}
+
+impl Channel for VideoChannel {
+    const NAME: &'static str = "video";
+    const KEY: &'static str = "video";
+    const ABOUT: &'static str = "How far a video is, each time that one of its tasks has ended.";
+    const AUDIENCE: Audience = Audience::Authorized;
+    const VIEW: View = View::Shared;
+    type Kind = Videos;
+    type Stream = Changes;
+    type Shown = VideoProgress;
+
+    fn show(items: &[VideoProgress], _: &mut Operating<'_>) -> Result<Vec<VideoProgress>, Stop> {
+        Ok(items.to_vec())
+    }
+
+    fn authorizes(video: &VideoId, cx: &mut Operating<'_>) -> Result<bool, Stop> {
+        // Clients subscribe right after the upload, before there is a video.
+        let Ok(view) = cx.ask_many_recent([(*video, ReadVideo {})])?.remove(0) else {
+            return Ok(true);
+        };
+        Ok(file_audience(view.owner, video.0, cx)?.is_ok())
     }
 }

@@ -8,17 +8,15 @@ use crate::moderation::api::{
     AccountListId, AddAccounts, BarHashtag, DeskId, ForgetModerator, ListBarredHashtags,
     ListSiteInvitations, NoteStanding, RemoveAccount, RevokeSiteInvitation, UnbarHashtag,
 };
+use crate::moderation::cases::SendReport;
 use crate::moderation::desk::Desk;
-use crate::moderation::erase_account::erasure_route;
-use crate::moderation::file_access::{picture_route, video_route};
-use crate::moderation::invite::CreateSiteInvitation;
-use crate::moderation::lists::{ListAllAccounts, ListCases, ListModerationLog};
+use crate::moderation::file_access::{picture_route, video_channel, video_route};
+use crate::moderation::invitations::CreateSiteInvitation;
 use crate::moderation::migration::Migration;
-use crate::moderation::moderate::Moderate;
-use crate::moderation::report::SendReport;
-use crate::moderation::review::{ReviewAccount, ReviewPosts};
-use crate::moderation::roles::{GrantModerator, ListModerators, ReadOwnRole, RevokeModerator};
-use crate::moderation::video_channel::video_channel;
+use crate::moderation::operations::{
+    GrantModerator, ListAllAccounts, ListCases, ListModerationLog, ListModerators, Moderate,
+    ReadOwnRole, ReviewAccount, ReviewPosts, RevokeModerator, erasure_route,
+};
 
 /// Entities, subscriptions and routes of moderation.
 pub fn service() -> Service {

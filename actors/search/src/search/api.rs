@@ -2,10 +2,9 @@
 
 use base::accounts::api::UserId;
 use base::page::PageLimit;
-use entity::{Setting, Time, contract, data, event};
+use entity::{Setting, Time, contract, data, event, refusals};
 
 pub use crate::search::popularity::MarkSearcher;
-pub use crate::search::refusals::{BlockSuggestionError, SearchError, SynonymError};
 
 contract! {
     /// The family of users as those who search, one per user.
@@ -328,4 +327,31 @@ pub struct ReadThesaurus {}
 pub struct SynonymTokens {
     /// At most [`SYNONYM_SETS_MAX`] lines, with a comma before and behind each synonym, and spaces between its tokens.
     pub lines: String,
+}
+
+// Refusals of search and suggestions.
+
+refusals! {
+    /// Why nothing is searched.
+    pub SearchError {
+        QueryEmpty => 422 "search_query_empty" "The query has no word to look for; give one, or an author, a tag or a conversation.",
+        QuerySize { chars: u64 } => 422 "search_query_size" "The query has {chars} characters; use at most {QUERY_CHARS_MAX}.",
+        Cursor => 422 "invalid_input" "The cursor is of another search; send the fields of the page before.",
+        Unavailable => 503 "search_unavailable" "No search index answers. Try again later, unless the operator has turned search off.",
+        Filter => 422 "search_filter" "A filter in the query is invalid. Write from:handle, has:media (or image, video, poll, link, file), or a day as in before:2026-01-31.",
+    }
+
+    /// Why a set of synonyms is not stored.
+    pub SynonymError {
+        Invalid => 422 "synonyms_invalid" "Give a name and 2 to {SYNONYMS_MAX} words or phrases, each of at most {SYNONYM_CHARS_MAX} characters.",
+        Full => 409 "synonyms_full" "There are {SYNONYM_SETS_MAX} sets of synonyms; delete one first.",
+        #[retired]
+        NotFinalized => 409 "synonyms_not_finalized" "Synonyms can be set after `roost finalize`.",
+    }
+
+    /// Why a text is not put on the blocklist.
+    pub BlockSuggestionError {
+        Text => 422 "blocked_suggestion_text" "Give a word or a phrase of at most {REMEMBERED_CHARS_MAX} characters.",
+        Full => 409 "blocked_suggestions_full" "The blocklist has {BLOCKED_MAX} entries; remove one first.",
+    }
 }

@@ -7,7 +7,7 @@ use crate::search::api::{
     BLOCKED_MAX, BlockSuggestion, BlockSuggestionError, BlockedPhrases, BlockedSuggestions,
     Blocklists, ListBlockedSuggestions, REMEMBERED_CHARS_MAX, ReadBlocklist, UnblockSuggestion,
 };
-use crate::search::searcher::normal_form;
+use crate::search::popularity::normal_form;
 use crate::search::text::{runs, tokens};
 
 /// The blocklist. All of it is in its table.

@@ -4,24 +4,29 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use base::accounts::api::{AccountProfile, Profile, UserId};
 use base::page::PageLimit;
-use chat::chat::api::NoMemberError;
+use chat::chat::api::{
+    ChatInboxId, ConversationId, NoMemberError, PageMessages, ReadableConversations,
+};
+use drive::drive::api::{DriveId, LabelShares, ReadableShares, ShareIds};
 use entity::operation::{NO_ACCOUNT, STEPS_MAX};
-use entity::{Data, Operating, Operation, ProblemClass, Refusal, Release, Stop};
+use entity::search::Readers;
+use entity::{Caller, Data, Operating, Operation, ProblemClass, Refusal, Release, Stop};
+use social::blocks::api::{AllHidden, BlockerId};
+use social::follows::api::{AllFollowed, FollowerId};
 use social::posts::api::{Authors, PostId, Visibility};
 
 use crate::search::api::{NoteSearches, QUERY_CHARS_MAX, SearchError, Searched, SearcherId};
-use crate::search::cursor::SearchCursor;
 use crate::search::hits::{LOAD_STEPS_MAX, Loaded, keys, load};
 use crate::search::index::{
-    FACETS, FRESH_MAX_AGE_MS, Hits, HitsOrSynonyms, IndexQuery, Keyword, Matcher, THESAURUS_VIEW,
-    VIEW, hit_id,
+    FACETS, FRESH_MAX_AGE_MS, Hits, HitsOrSynonyms, IndexQueries, IndexQuery, Keyword, Matcher,
+    THESAURUS_VIEW, VIEW, hit_id,
 };
 use crate::search::parse::{Matching, ParsedQuery};
 use crate::search::popularity::QUERY_KIND;
 use crate::search::request::{
-    AuthorCount, KindCount, Search, SearchFacets, SearchKind, SearchPage, SearchResult, TagCount,
+    AuthorCount, KindCount, Search, SearchCursor, SearchFacets, SearchKind, SearchPage,
+    SearchResult, TagCount,
 };
-use crate::search::scope::{CallerSearchScope, ask_index, caller};
 use crate::search::snippet::snippet;
 
 /// The kinds that only their owner or a member finds.
@@ -256,4 +261,96 @@ impl CheckedHits {
 /// The values of one facet, with their counts.
 fn values<'a>(found: &'a Hits, facet: &'static str) -> impl Iterator<Item = (&'a str, u64)> {
     found.facets.iter().filter_map(move |(it, count)| Some((it.strip_prefix(facet)?, *count)))
+}
+
+// Scope of a search: the audiences that its caller is in, and the users who are hidden from the caller.
+//
+// It narrows hits and counts within the index, and is at most a second old. The owner of each hit has the last word.
+
+/// The audiences that a caller may search, and the users who are hidden from the caller.
+#[derive(Clone, Debug, Default)]
+pub(super) struct CallerSearchScope {
+    pub is_private_only: bool,
+    pub readers: Vec<Readers>,
+    pub followed: Vec<UserId>,
+    pub hidden: Vec<UserId>,
+}
+
+/// The calling account.
+pub(super) fn caller(cx: &Operating<'_>) -> Option<UserId> {
+    if let Caller::Account(account) = cx.caller() { Some(UserId(*account)) } else { None }
+}
+
+impl CallerSearchScope {
+    /// The scope of public content, without hidden users.
+    pub(super) fn public(cx: &mut Operating<'_>) -> Result<Self, Stop> {
+        let Some(user) = caller(cx) else { return Ok(Self::default()) };
+        let (hidden, followed) =
+            ([(BlockerId(user), AllHidden {})], [(FollowerId(user), AllFollowed {})]);
+        let (mut hidden, mut followed) = cx.ask_both_recent(hidden, followed)?;
+        let (hidden, followed) = (hidden.remove(0)?.users, followed.remove(0)?.users);
+        Ok(Self { followed, hidden, ..Self::default() })
+    }
+
+    /// All that the caller may find.
+    pub(super) fn whole(cx: &mut Operating<'_>) -> Result<Self, Stop> {
+        let mut scope = Self::public(cx)?;
+        let Some(user) = caller(cx) else { return Ok(scope) };
+        let inbox = [(ChatInboxId(user), ReadableConversations {})];
+        let drive = [(DriveId(user), ReadableShares {})];
+        let (mut inboxes, mut drives) = cx.ask_both_recent(inbox, drive)?;
+        let conversations = inboxes.remove(0)?.conversations;
+        scope.readers.push(Readers::Account(user.0));
+        scope.readers.extend(scope.followed.iter().map(|it| Readers::FollowersOf(it.0)));
+        scope.readers.extend(conversations.iter().map(|it| Readers::MembersOf(it.0)));
+
+        let ShareIds { shares, needs_labels } = drives.remove(0)?;
+        if needs_labels {
+            cx.gather(&DriveId(user), LabelShares {});
+        }
+        scope.readers.extend(shares.iter().map(|it| Readers::MembersOf(it.0)));
+        Ok(scope)
+    }
+
+    /// One conversation, which the caller has to read.
+    pub(super) fn conversation(of: ConversationId, cx: &mut Operating<'_>) -> Result<Self, Stop> {
+        cx.account()?;
+        let limit = 1.try_into().expect("a page may have one item");
+        cx.ask(&of, &PageMessages { cursor: None, is_forward: false, thread: None, limit })??;
+        let readers = vec![Readers::MembersOf(of.0)];
+        Ok(Self { is_private_only: true, readers, ..Self::public(cx)? })
+    }
+
+    /// Runs a query on the public entries and on the private ones, as far as they are in the scope.
+    pub(super) fn ask(&self, query: &IndexQuery, cx: &mut Operating<'_>) -> Result<Hits, Stop> {
+        ask_index(VIEW, || self.queries(query.clone()), cx)
+    }
+
+    /// The queries that [`Self::ask`] runs.
+    pub(super) fn queries(&self, mut public: IndexQuery) -> IndexQueries {
+        if !self.hidden.is_empty() {
+            public.excluded.push(Matcher::any(self.hidden.iter().map(|it| Keyword::Author(it.0))));
+        }
+        if self.readers.is_empty() && !self.is_private_only {
+            return IndexQueries(vec![public]);
+        }
+        // The index does not know whether the author of a message is suspended: its facets name whom to check.
+        let mut private = IndexQuery { is_private: true, has_facets: true, ..public.clone() };
+        if !probe::mutant!(SearchUnscoped) {
+            private
+                .required
+                .push(Matcher::any(self.readers.iter().copied().map(Keyword::Readers)).into());
+        }
+        let public = (!self.is_private_only).then_some(public);
+        IndexQueries(public.into_iter().chain([private]).collect())
+    }
+}
+
+/// Asks a view of the index. The queries are built once, however often the operation runs again.
+fn ask_index<A: Data>(
+    view: &'static str,
+    queries: impl FnOnce() -> IndexQueries,
+    cx: &mut Operating<'_>,
+) -> Result<A, Stop> {
+    Ok(cx.ask_view(view, queries)?.ok_or(SearchError::Unavailable)?)
 }

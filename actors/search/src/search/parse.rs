@@ -1,17 +1,20 @@
 //! Query syntax: words, `"phrases"`, `-excluded`, `prefix*`, `#tags`, `OR` and filters. Other signs separate words.
 
 use std::collections::BTreeSet;
+use std::slice;
+use std::time::Duration;
 
-use entity::data;
+use base::accounts::api::{FindOwner, HandleName};
+use entity::{Operating, Stop, Time, data};
 use social::posts::api::TagName;
 
 use crate::search::api::SynonymTokens;
-use crate::search::filters::{Filters, name_and_value};
-use crate::search::index::{Clause, IndexQuery, Keyword, Matcher};
-use crate::search::ranking::{boosts, scored};
-use crate::search::text::hangul::without_particle;
-use crate::search::text::{name_key, runs};
-use crate::search::word::Word;
+use crate::search::index::{Clause, IndexQuery, Keyword, Matcher, PhraseTerm};
+use crate::search::text::hangul::{
+    dictionary_form, in_other_layout, is_consonant, keystrokes, may_end_noun, without_particle,
+};
+use crate::search::text::tokens::{regrouped, splits, variants, with_other_long_vowels};
+use crate::search::text::{Script, ScriptRun, literal, name_key, runs, tokens};
 
 /// Most words in which typing errors are tolerated. Each costs a pass over the dictionary.
 const FUZZY_WORDS_MAX: usize = 8;
@@ -274,4 +277,349 @@ fn without_minus(text: &str) -> Option<&str> {
 /// Whether a character is a quotation mark. Phones type the curly ones.
 pub fn is_quote(it: char) -> bool {
     matches!(it, '"' | '“' | '”' | '„' | '＂')
+}
+
+// Filters within a query: `from:`, `has:` and dates.
+
+/// Names of filters. Anything else before a colon is a word.
+const NAMES: [&str; 7] = ["after", "before", "during", "from", "has", "since", "until"];
+
+/// The filters of one query.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Filters {
+    /// Handles, or none for the caller, each with whether it is excluded.
+    authors: Vec<(Option<HandleName>, bool)>,
+    required: Vec<Matcher>,
+    excluded: Vec<Matcher>,
+    since: Option<Time>,
+    until: Option<Time>,
+    /// Whether there is one, valid or not.
+    pub is_given: bool,
+    /// Whether one has a value that means nothing.
+    pub is_invalid: bool,
+}
+
+/// Name and value of a part of a query, if it is a filter.
+fn name_and_value(part: &str) -> Option<(&'static str, &str)> {
+    let (name, value) = part.split_once(':').filter(|it| !it.1.is_empty())?;
+    Some((NAMES.into_iter().find(|it| it.eq_ignore_ascii_case(name))?, value))
+}
+
+impl Filters {
+    /// Adds a filter. None if it is invalid.
+    pub(super) fn add(&mut self, (name, value): (&str, &str), is_excluded: bool) -> Option<()> {
+        self.is_given = true;
+        let value = value.to_lowercase();
+        match (name, &*value) {
+            ("from", "me") => self.authors.push((None, is_excluded)),
+            ("from", handle) => {
+                let handle = handle.trim_start_matches(['@', '＠']).parse().ok()?;
+                self.authors.push((Some(handle), is_excluded));
+            }
+            ("has", what) => {
+                let any = match what {
+                    "media" => vec!["image", "video"],
+                    "file" | "image" | "link" | "poll" | "video" => vec![what],
+                    _ => return None,
+                };
+                let to = if is_excluded { &mut self.excluded } else { &mut self.required };
+                to.push(Matcher::any(any.into_iter().map(Keyword::Has)));
+            }
+            (_, day) => {
+                let start: Time =
+                    format!("{day}T00:00:00Z").parse().ok().filter(|_| !is_excluded)?;
+                let end = start + Duration::from_hours(24);
+                self.narrow(match name {
+                    "after" => (Some(end), None),
+                    "during" => (Some(start), Some(end)),
+                    "since" => (Some(start), None),
+                    _ => (None, Some(start)),
+                });
+            }
+        }
+        Some(())
+    }
+
+    /// Keeps what is within these times as well.
+    pub(super) fn narrow(&mut self, (since, until): (Option<Time>, Option<Time>)) {
+        self.since = self.since.max(since);
+        self.until = self.until.into_iter().chain(until).min();
+    }
+
+    /// Whether they are a search without any word.
+    pub(super) fn suffice(&self) -> bool {
+        !self.required.is_empty() || self.authors.iter().any(|it| !it.1)
+    }
+
+    /// Looks up the authors, in one step. A handle that nobody has matches nothing.
+    pub(super) fn resolve(&mut self, cx: &mut Operating<'_>) -> Result<(), Stop> {
+        let handles = self.authors.iter().filter_map(|it| Some((it.0.clone()?, FindOwner {})));
+        let (mut owners, mut wanted) = (cx.ask_many_recent(handles)?.into_iter(), None);
+        for (handle, is_excluded) in self.authors.drain(..) {
+            let account = match handle {
+                Some(_) => owners.next().and_then(Result::ok).map(|it| it.user.0),
+                None => Some(cx.account()?),
+            };
+            if is_excluded {
+                self.excluded.push(Matcher::any(account.map(Keyword::Author)));
+            } else {
+                wanted.get_or_insert_with(Vec::new).extend(account.map(Keyword::Author));
+            }
+        }
+        self.required.extend(wanted.map(Matcher::any));
+        Ok(())
+    }
+
+    /// Narrows a query, once they are [resolved](Self::resolve).
+    pub(super) fn apply(&self, mut query: IndexQuery) -> IndexQuery {
+        query.required.extend(self.required.iter().cloned().map(Into::into));
+        query.excluded.extend(self.excluded.iter().cloned());
+        IndexQuery { since: self.since, until: self.until, ..query }
+    }
+}
+
+// A word of a query, and the forms and spellings in which it matches.
+
+/// Shortest word in which a typing error is tolerated, and shortest with two, in keystrokes.
+const FUZZY_KEYS_MIN: [usize; 2] = [4, 9];
+
+/// Most runs of a word that has other spellings. More are an address or a path.
+const RESPELLED_RUNS_MAX: usize = 5;
+
+/// A term of a query, delimited by spaces or quotes.
+#[derive(Clone, Debug)]
+pub(super) struct Word {
+    pub typed: String,
+    /// One at least.
+    pub runs: Vec<ScriptRun>,
+    pub is_prefix: bool,
+    /// What may stand in its place: other spellings and synonyms, also of it and its neighbours together.
+    pub alternatives: Vec<Matcher>,
+}
+
+impl Word {
+    /// None if the text is only punctuation.
+    pub(super) fn of(text: &str) -> Option<Self> {
+        let (typed, is_prefix) = (text.trim_end_matches('*').to_owned(), text.ends_with('*'));
+        let word = Self { runs: runs(&typed), typed, is_prefix, alternatives: Vec::new() };
+        (!word.runs.is_empty()).then_some(word)
+    }
+
+    /// Adds its other spellings to the alternatives.
+    fn respell(&mut self) {
+        let own = &self.runs[..];
+        if own.len() > RESPELLED_RUNS_MAX {
+            return;
+        }
+        let replaced = variants(&self.typed, own).into_iter();
+        let mut all: Vec<_> =
+            replaced.map(|(at, it)| [&own[..at.start], &it, &own[at.end..]].concat()).collect();
+        all.extend(regrouped(own));
+        all.extend(with_other_long_vowels(&self.typed));
+        if let [one] = own {
+            let noun = without_particle(&one.word()).map_or_default(runs);
+            all.extend(own.iter().chain(&noun).flat_map(splits));
+        }
+        self.alternatives.extend(all.iter().map(|it| phrase(it)));
+    }
+
+    /// It and the next word as one. Korean is found within compounds anyway.
+    fn joined_with(&self, next: &Self) -> Option<Matcher> {
+        let ([one], [other]) = (&self.runs[..], &next.runs[..]) else { return None };
+        (one.script == Script::Spaced && one.joins(other))
+            .then(|| phrase(&[ScriptRun::joined(&[one.clone(), other.clone()])]))
+    }
+
+    fn add_clauses(&self, is_fuzzy: bool, to: &mut Vec<Clause>) {
+        let (last, first) = self.runs.split_last().expect("a word has a run");
+        let (text, prefix) = (last.word(), self.prefix());
+        let clause = |any: Vec<Matcher>| Clause([&any[..], &self.alternatives].concat());
+        // No phrase ends with a prefix, so its beginning is a clause of its own.
+        let is_split = prefix.is_some() && !first.is_empty();
+        if is_split {
+            to.push(clause(vec![phrase(first)]));
+        }
+        let runs = if is_split { slice::from_ref(last) } else { &self.runs };
+        // iOS and AWS are no plurals.
+        let is_acronym = runs.len() == 1 && self.typed.len() == 3 && self.typed.ends_with('S');
+        let own = if is_acronym { Matcher::Keywords(vec![text.clone()]) } else { phrase(runs) };
+        let mut any: Vec<_> = [own].into_iter().chain(prefix).collect();
+        if last.script == Script::Hangul {
+            any.extend(korean_forms(&runs[..runs.len() - 1], &text));
+            any.extend(self.verb().map(|it| Matcher::Keywords(vec![keystrokes(&it)])));
+        }
+        if is_fuzzy {
+            let is_word = runs.len() == 1 && matches!(last.script, Script::Spaced | Script::Hangul);
+            let forms = [Some(&*text), without_particle(&text)].into_iter().flatten();
+            any.extend(forms.filter(|_| is_word).filter_map(|it| fuzzy(keystrokes(it))));
+            let other = in_other_layout(&self.typed).filter(|it| it.chars().count() > 1);
+            let is_whole = |it: &String| it.is_ascii() && !self.is_prefix;
+            any.extend(other.map(|it| {
+                if is_whole(&it) { Matcher::Keywords(vec![it]) } else { Matcher::Prefix(it) }
+            }));
+        }
+        to.push(clause(any));
+    }
+
+    /// Its dictionary form, if it seems to be a Korean verb.
+    fn verb(&self) -> Option<String> {
+        if let [one] = &self.runs[..] { dictionary_form(&one.word()) } else { None }
+    }
+
+    /// Whether it also matches what is not [as typed](Self::as_typed).
+    fn has_other_forms(&self) -> bool {
+        let is_inflected =
+            |it: &ScriptRun| it.script == Script::Spaced || without_particle(&it.word()).is_some();
+        !self.alternatives.is_empty() || self.runs.iter().any(is_inflected) || self.verb().is_some()
+    }
+
+    /// Matches it in this very form. Where scripts are mixed, it takes [`Self::literals`] to tell English forms apart.
+    fn as_typed(&self) -> Matcher {
+        let is_spaced = self.runs.iter().all(|it| it.script == Script::Spaced);
+        self.literals().next().filter(|_| is_spaced).unwrap_or_else(|| phrase(&self.runs))
+    }
+
+    /// Matches what it finds in quotes, as one condition.
+    fn exclusion(&self) -> Matcher {
+        let all = [self.as_typed()].into_iter().chain(self.literals());
+        let mut all: Vec<_> = all
+            .filter_map(|it| if let Matcher::Phrase(terms) = it { Some(terms) } else { None })
+            .collect();
+        all.dedup();
+        if all.len() == 1 { Matcher::Phrase(all.remove(0)) } else { Matcher::Phrases(all) }
+    }
+
+    /// Its stretches of spaced words, unstemmed.
+    pub(super) fn literals(&self) -> impl Iterator<Item = Matcher> {
+        let stretches = self.runs.split(|it| it.script != Script::Spaced);
+        stretches.filter(|it| !it.is_empty()).map(|it| Matcher::tokens(it.iter().map(literal)))
+    }
+
+    /// The words that its last run begins. In other scripts every part of a word matches anyway.
+    pub(super) fn prefix(&self) -> Option<Matcher> {
+        let last = self.runs.last().filter(|_| self.is_prefix)?;
+        let has_words = matches!(last.script, Script::Spaced | Script::Hangul);
+        has_words.then(|| Matcher::Prefix(keystrokes(&last.word())))
+    }
+
+    /// Its stems and bigrams.
+    fn needed_tokens(&self) -> impl Iterator<Item = String> {
+        tokens(&self.runs).into_iter().filter(|it| !it.is_implied).map(|it| it.text)
+    }
+}
+
+/// A Korean word behind some other runs: without its particle, or as initial consonants.
+fn korean_forms(before: &[ScriptRun], word: &str) -> Option<Matcher> {
+    if before.is_empty() && word.chars().count() > 1 && word.chars().all(is_consonant) {
+        return Some(Matcher::Prefix(Keyword::Initials(&keystrokes(word)).to_string()));
+    }
+    // The particle of a foreign word is a run of its own.
+    if !before.is_empty() && without_particle(&format!("가나{word}")) == Some("가나") {
+        return Some(phrase(before));
+    }
+    let stem = without_particle(word)?;
+    // One syllable is a part of too many words, and what is left of 고양이 is a part of 고양시.
+    let is_whole = stem.chars().count() == 1 || may_end_noun(&word[stem.len()..]);
+    Some(if before.is_empty() && is_whole {
+        Matcher::Keywords(vec![keystrokes(stem)])
+    } else {
+        phrase(&[before, &runs(stem)].concat())
+    })
+}
+
+fn fuzzy(keys: String) -> Option<Matcher> {
+    let count = keys.chars().count();
+    let edits = FUZZY_KEYS_MIN.iter().map(|it| u8::from(count >= *it)).sum();
+    // Another number is no typing error.
+    (edits > 0 && !keys.contains(char::is_numeric)).then_some(Matcher::Fuzzy(keys, edits))
+}
+
+fn phrase(runs: &[ScriptRun]) -> Matcher {
+    let terms = tokens(runs).into_iter();
+    Matcher::Phrase(
+        terms.map(|it| PhraseTerm { text: it.text, is_implied: it.is_implied }).collect(),
+    )
+}
+
+// Ranking: the tokens that BM25 scores, and boosts for the word as typed, nearness, titles and names.
+
+/// Boost of a word in the form that was typed: about the BM25 of a rare word.
+const AS_TYPED_BOOST: u8 = 10;
+
+/// Distances between neighbouring words of the query, in words, and their boosts. The nearest get both.
+const NEAR_WORDS: [(u8, u8); 2] = [(0, 6), (3, 3)];
+
+/// The distance between n-grams, in tokens, and its boost. It allows a space and a particle of two syllables.
+const NEAR_GRAMS: [(u8, u8); 1] = [(6, 6)];
+
+/// Where any word may match, only so much: a word more has to count for more than the order of the others.
+const NEAR_LOOSE_WORDS: [(u8, u8); 1] = [(1, 1)];
+
+/// Boost of each word that is in the title, where all words match and where any does.
+const TITLE_WORD_BOOST: (u8, u8) = (8, 2);
+
+/// Boost of a title that is the query. It is below that of a handle.
+const WHOLE_TITLE_BOOST: u8 = 80;
+
+/// Most words that have boosts. Each boost is another list for the engine to read.
+const BOOSTED_WORDS_MAX: usize = 12;
+
+/// English words that say nothing of the subject. Those of questions are rare in answers, so BM25 would overrate them.
+const STOP_WORDS: [&str; 28] = [
+    "a", "an", "and", "are", "as", "at", "by", "did", "do", "does", "for", "how", "in", "is", "it",
+    "of", "on", "that", "the", "to", "was", "were", "what", "when", "where", "which", "who", "why",
+];
+
+/// The tokens that add their BM25, in their order.
+pub(super) fn scored(words: &[&Word], matching: Matching) -> Vec<String> {
+    let all = significant(words, matching).into_iter().flat_map(|it| tokens(&it.runs));
+    // Where all bigrams are required, unigrams add nothing but the longest lists of the index.
+    let all = all.filter(|it| matching != Matching::All || !it.is_implied);
+    Vec::from_iter(all.map(|it| it.text).collect::<BTreeSet<_>>())
+}
+
+/// The boosts for some words, which together are a name.
+pub(super) fn boosts(words: &[&Word], name: &str, matching: Matching) -> Vec<(Matcher, u8)> {
+    let (mut all, mut words) = (name_boosts(name), significant(words, matching));
+    words.truncate(BOOSTED_WORDS_MAX);
+    all.push((Matcher::any([Keyword::Title(name)]), WHOLE_TITLE_BOOST));
+    let is_loose = matching == Matching::Any;
+    for word in &words {
+        let boost = if is_loose { TITLE_WORD_BOOST.1 } else { TITLE_WORD_BOOST.0 };
+        let first = word.needed_tokens().next();
+        all.extend(first.map(|it| (Matcher::any([Keyword::InTitle(&it)]), boost)));
+        if !is_loose && word.has_other_forms() {
+            all.push((word.as_typed(), AS_TYPED_BOOST));
+        }
+    }
+    for pair in words.windows(2) {
+        let is_spaced = pair.iter().flat_map(|it| &it.runs).all(|it| it.script == Script::Spaced);
+        let levels: &[_] = match (is_spaced, is_loose) {
+            (true, false) => &NEAR_WORDS,
+            (true, true) => &NEAR_LOOSE_WORDS,
+            (false, false) => &NEAR_GRAMS,
+            (false, true) => &[],
+        };
+        let ends = pair[0].needed_tokens().last().into_iter();
+        let ends: Vec<_> = ends.chain(pair[1].needed_tokens().next()).collect();
+        all.extend(levels.iter().map(|it| (Matcher::Near(ends.clone(), it.0), it.1)));
+    }
+    all
+}
+
+/// Boosts for those whose handle or tag is a name, and for others with such a name.
+pub(super) fn name_boosts(key: &str) -> Vec<(Matcher, u8)> {
+    let (main, any) = (Keyword::MainName(key), Keyword::Name(key));
+    let boosts = [
+        (Matcher::any([main]), 200),
+        (Matcher::any([any]), 20),
+        (Matcher::Prefix(any.to_string()), 20),
+    ];
+    if key.is_empty() { Vec::new() } else { boosts.into() }
+}
+
+/// Leaves out stop words where any word may match.
+fn significant<'a>(words: &[&'a Word], matching: Matching) -> Vec<&'a Word> {
+    let is_stop = |word: &Word| word.runs.iter().all(|it| STOP_WORDS.contains(&&*it.word()));
+    words.iter().copied().filter(|it| matching != Matching::Any || !is_stop(it)).collect()
 }

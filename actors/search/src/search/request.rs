@@ -7,14 +7,14 @@ use base::accounts::api::{AccountProfile, UserId, UserProfile};
 use base::page::PageLimit;
 use base::text::text;
 use chat::chat::api::{ConversationId, MessageView};
+use data_encoding::BASE64URL_NOPAD;
 use drive::drive::api::{DriveEntry, ShareKey};
-use entity::{Time, data};
+use entity::{Data, Release, Time, data};
 use files::media::api::FileView;
 use social::posts::api::{PostCard, TagName};
 
 use crate::search::api::QUERY_CHARS_MAX;
-use crate::search::cursor::SearchCursor;
-use crate::search::index::SearchSort;
+use crate::search::index::{Place, SearchSort, Statistics};
 use crate::search::parse::Matching;
 use crate::search::snippet::SnippetPart;
 
@@ -174,7 +174,7 @@ pub enum SearchKind {
 }
 
 impl SearchKind {
-    pub(super) const ALL: [Self; 9] = [
+    const ALL: [Self; 9] = [
         Self::Post,
         Self::Comment,
         Self::Video,
@@ -231,3 +231,35 @@ impl fmt::Display for SearchKinds {
 }
 
 text!(SearchKinds);
+
+// Cursor of a search: the last hit of a page, and all that its rank has depended on.
+
+/// Where a page begins. Any node takes it.
+#[data]
+#[serde(try_from = "String", into = "String")]
+#[schemars(inline)]
+pub struct SearchCursor {
+    /// Tells the search from others.
+    pub(super) fingerprint: u64,
+    pub(super) matching: Matching,
+    pub(super) after: Place,
+    pub(super) now: Option<Time>,
+    pub(super) statistics: Option<Statistics>,
+}
+
+impl FromStr for SearchCursor {
+    type Err = &'static str;
+
+    fn from_str(text: &str) -> Result<Self, &'static str> {
+        let bytes = BASE64URL_NOPAD.decode(text.as_bytes()).ok();
+        bytes.and_then(|it| Self::decode(&it).ok()).ok_or("expected the `next` of the page before")
+    }
+}
+
+impl fmt::Display for SearchCursor {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.pad(&BASE64URL_NOPAD.encode(&self.encoded(Release::NEWEST)))
+    }
+}
+
+text!(SearchCursor);

@@ -11,9 +11,8 @@ use crate::search::api::{
     SuspendSearches, UnblockSuggestion, UserSearched,
 };
 use crate::search::blocklist::Blocklist;
-use crate::search::popularity::{QueryCounter, suggested};
+use crate::search::popularity::{QueryCounter, Searcher, suggested};
 use crate::search::request::Search;
-use crate::search::searcher::Searcher;
 use crate::search::suggest::Suggest;
 use crate::search::thesaurus::Thesaurus;
 

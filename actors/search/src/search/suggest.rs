@@ -8,12 +8,12 @@ use crate::search::api::{
     BlocklistId, ListSearches, QUERY_CHARS_MAX, ReadBlocklist, SUGGESTIONS_MAX, SearchError,
     SearcherId,
 };
+use crate::search::find::{CallerSearchScope, caller};
 use crate::search::hits::{hashtags, keys};
 use crate::search::index::{FRESH_MAX_AGE_MS, Hit, IndexQuery, Keyword, Matcher, SearchSort};
+use crate::search::parse::name_boosts;
 use crate::search::popularity::QUERY_KIND;
-use crate::search::ranking::name_boosts;
 use crate::search::request::SearchKind;
-use crate::search::scope::{CallerSearchScope, caller};
 use crate::search::text::hangul::{in_other_layout, initials, is_consonant};
 use crate::search::text::name_key;
 

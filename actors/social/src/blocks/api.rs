@@ -3,12 +3,11 @@
 use base::accounts::api::{AllUsers, UserId};
 use base::page::PageLimit;
 use entity::operation::ASKED_MAX;
-use entity::{Time, contract, data, event};
+use entity::{Time, contract, data, event, refusals};
 
 pub use crate::blocks::hidden::{
     RequireUnblocked, check_blocked, hidden, relation, undo_if_blocked, unless_blocked,
 };
-pub use crate::blocks::refusals::{BlockError, BlockedError};
 
 contract! {
     /// The family of users as those who block and mute others, one per user.
@@ -219,3 +218,18 @@ pub struct BarredUser {
 /// Asks for the ids of all whom the user blocks or mutes, and of the first [`BARRED_MAX`] who block the user.
 #[data]
 pub struct AllHidden {}
+
+// Errors of blocks: HTTP status, stable code, and message.
+
+refusals! {
+    /// Why a user is not blocked or muted.
+    pub BlockError {
+        Oneself => 422 "block_self" "You cannot block or mute yourself; name another user.",
+        Full => 409 "blocks_full" "You can block {BARRED_MAX} users and mute as many; take some back first.",
+    }
+
+    /// Why something cannot be done with what belongs to another user.
+    pub BlockedError {
+        Blocked => 403 "user_blocked" "One of you blocks the other: neither can react to, comment on, write to or follow the other.",
+    }
+}

@@ -1,16 +1,21 @@
 //! Blocker entity: whom one user blocks and mutes, and who blocks the user.
 
 use base::accounts::api::{AllUsers, UserId};
+use base::closing::go_on;
 use base::page::{PageLimit, page};
 use entity::registry::Rows;
-use entity::{Answer, Context, Entity, Handle, Never, Table, Time, data};
+use entity::{
+    Answer, Context, Entity, Handle, Never, Operating, Operation, ProblemClass, Stop, Table, Time,
+    data,
+};
 
 use crate::blocks::api::{
     AllHidden, BARRED_MAX, BarredPage, BarredUser, Block, BlockError, BlockedError, BlockerId,
     Blockers, FOUND_MAX, FindHidden, HiddenUser, HiddenUsers, ListBlocked, ListMuted, Mute,
-    NoteBlocked, NoteUnblocked, RequireUnblocked, Unblock, Unmute, UserBlocked, UserHidden,
-    UserShown, UserUnblocked,
+    NoteBlocked, NoteUnblocked, RequireUnblocked, Unblock, UnblockAll, Unmute, UserBlocked,
+    UserHidden, UserShown, UserUnblocked,
 };
+use crate::follows::api::{ListedUser, PeoplePage, people};
 
 /// A user as one who blocks and mutes others.
 #[data]
@@ -210,4 +215,89 @@ fn barred<T: Table<Key = UserId, Row = Time>>(
     let (rows, next) = page(view.scan::<T>(&from, limit.items() + 1), limit.items());
     let users = rows.into_iter().map(|(user, since)| BarredUser { user, since });
     BarredPage { users: users.collect(), next }
+}
+
+// Blocker entity: removal of all blocks and mutes of a deleted account.
+
+/// Most blocks of each kind removed by one command: each is told to several entities.
+const PAGE: usize = 50;
+
+impl Handle<UnblockAll> for Blocker {
+    fn handle(&mut self, all: UnblockAll, cx: &mut Context<'_, Self>) -> Result<(), Never> {
+        let closed = cx.key().0;
+        let blocked = cx.scan_all::<Blocked>(PAGE);
+        let muted = cx.scan_all::<Muted>(PAGE);
+        let blocked_by = cx.scan_all::<BlockedBy>(PAGE);
+        for (user, _) in &blocked {
+            self.handle(Unblock { user: *user }, cx)?;
+        }
+        for (user, _) in &muted {
+            self.handle(Unmute { user: *user }, cx)?;
+        }
+        for (by, ()) in &blocked_by {
+            self.handle(NoteUnblocked { by: *by }, cx)?;
+            cx.send(&BlockerId(*by), &Unblock { user: closed });
+        }
+
+        let had_some = !(blocked.is_empty() && muted.is_empty() && blocked_by.is_empty());
+        go_on(had_some, all.is_last, |is_last| UnblockAll { is_last }, cx);
+        Ok(())
+    }
+}
+
+// List operations: whom the user blocks, and whom the user mutes.
+
+/// Asks whom the user blocks, in the order of their ids.
+#[data]
+pub struct MyBlocks {
+    /// The `next` of the page before; begins with the first when not given.
+    pub cursor: Option<UserId>,
+    /// Most users wanted: 1 to 100, 20 when not given.
+    #[serde(default)]
+    pub limit: PageLimit,
+}
+
+/// Asks whom the user mutes, in the order of their ids.
+#[data]
+pub struct MyMutes {
+    /// The `next` of the page before; begins with the first when not given.
+    pub cursor: Option<UserId>,
+    /// Most users wanted: 1 to 100, 20 when not given.
+    #[serde(default)]
+    pub limit: PageLimit,
+}
+
+impl Operation for MyBlocks {
+    type Reply = PeoplePage;
+
+    fn problems() -> Vec<ProblemClass> {
+        Vec::new()
+    }
+
+    fn run(&self, cx: &mut Operating<'_>) -> Result<PeoplePage, Stop> {
+        let blocker = BlockerId(UserId(cx.account()?));
+        people(self.cursor, self.limit, cx, |cursor, limit, cx| {
+            Ok(listed(&cx.ask(&blocker, &ListBlocked { cursor, limit })??))
+        })
+    }
+}
+
+impl Operation for MyMutes {
+    type Reply = PeoplePage;
+
+    fn problems() -> Vec<ProblemClass> {
+        Vec::new()
+    }
+
+    fn run(&self, cx: &mut Operating<'_>) -> Result<PeoplePage, Stop> {
+        let blocker = BlockerId(UserId(cx.account()?));
+        people(self.cursor, self.limit, cx, |cursor, limit, cx| {
+            Ok(listed(&cx.ask(&blocker, &ListMuted { cursor, limit })??))
+        })
+    }
+}
+
+fn listed(page: &BarredPage) -> (Vec<ListedUser>, Option<UserId>) {
+    let users = page.users.iter().map(|it| ListedUser { user: it.user, since: Some(it.since) });
+    (users.collect(), page.next)
 }

@@ -9,7 +9,7 @@ use crate::blocks::api::{
     Block, BlockerId, Mute, Unblock, UnblockAll, Unmute, UserBlocked, UserHidden, UserShown,
     UserUnblocked,
 };
-use crate::blocks::my_barred::{MyBlocks, MyMutes};
+use crate::blocks::blocker::{MyBlocks, MyMutes};
 
 /// Entities, events, routes of blocks.
 pub fn service() -> Service {

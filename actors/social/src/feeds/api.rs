@@ -1,20 +1,21 @@
 //! Contract of feeds: commands, queries, and limits.
 
+use std::fmt;
+use std::str::FromStr;
 use std::time::Duration;
 
-use base::accounts::api::UserId;
+use base::accounts::api::{AccountProfile, HandleName, UserId};
+use base::custom::Custom;
 use base::page::PageLimit;
+use base::text::text;
 use entity::operation::ASKED_MAX;
-use entity::{Gather, Offset, Time, contract, data};
+use entity::{Gather, Id, Offset, Time, contract, data, refusals};
 
-pub use crate::feeds::closing::ForgetAuthors;
-pub use crate::feeds::cursor::Cursor;
-pub use crate::feeds::home_feed::HomePage;
-pub use crate::feeds::home_item::{HomeItem, Share};
-pub use crate::feeds::members_feed::{FeedPageRequest, members_feed};
+pub use crate::feeds::feed::ForgetAuthors;
+pub use crate::feeds::home_feed::{FeedPageRequest, HomePage, members_feed};
 use crate::feeds::old_layouts::DeliverV1;
-pub use crate::feeds::refusals::{FollowersPageError, HomeFeedError, SpreadError};
-use crate::posts::api::PostId;
+use crate::posts::api::{Attachment, Mention, PostId, PostRef, PostView, Visibility};
+use crate::reactions::api::Engagement;
 
 contract! {
     /// The family of feeds, one per user.
@@ -350,4 +351,181 @@ pub struct Backlog {}
 pub struct BacklogSize {
     /// At most [`TASKS_MAX`].
     pub tasks: u64,
+}
+
+// Errors of feeds: HTTP status, stable code, and message.
+
+refusals! {
+    /// Why nothing is spread.
+    pub SpreadError {
+        Full => 429 "fan_out_full" "{TASKS_MAX} pushes are waiting; redrive this one once they are done.",
+    }
+
+    /// Why a page of followers is of no use.
+    pub FollowersPageError {
+        NotAsked => 409 "fan_out_page_not_asked" "The fan-out expects another page of followers, or none.",
+    }
+
+    /// Why there is no page.
+    pub HomeFeedError {
+        CursorInvalid => 422 "invalid_input" "The cursor is not the `next` of a page; begin without one.",
+    }
+}
+
+// Pagination cursor of a feed.
+
+/// The text before the post's id.
+const PREFIX: &str = "18446744073709551615-";
+
+/// A reader's position: the last post of a page. The text is opaque to clients, and has 47 bytes.
+#[data]
+#[derive(Copy)]
+#[serde(try_from = "String", into = "String")]
+pub struct Cursor(pub PostId);
+
+impl Cursor {
+    /// The position that a request names, the newest when it names none.
+    pub(crate) fn read(text: Option<&str>) -> Result<Self, HomeFeedError> {
+        text.map_or(Ok(Self(PostId::MAX)), str::parse).or(Err(HomeFeedError::CursorInvalid))
+    }
+}
+
+/// The text is no cursor.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub struct NoCursor;
+
+impl fmt::Display for NoCursor {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "expected a cursor: the `next` of the page before")
+    }
+}
+
+impl std::error::Error for NoCursor {}
+
+impl FromStr for Cursor {
+    type Err = NoCursor;
+
+    fn from_str(text: &str) -> Result<Self, NoCursor> {
+        let cursor = Self(text.strip_prefix(PREFIX).ok_or(NoCursor)?.parse().or(Err(NoCursor))?);
+        // An id may have several texts; a cursor has one.
+        (cursor.to_string() == text).then_some(cursor).ok_or(NoCursor)
+    }
+}
+
+impl fmt::Display for Cursor {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{PREFIX}{}", self.0)
+    }
+}
+
+text!(Cursor);
+
+// Items of feeds: posts with what is needed to show them, and who has shared them.
+
+/// A post with what is needed to show it.
+#[data]
+pub struct HomeItem {
+    /// The post.
+    pub post: PostId,
+    /// Who published it.
+    pub author: UserId,
+    /// This repeats `author`, under the name that messages have for it.
+    pub author_id: UserId,
+    /// The author's handle.
+    pub handle: HandleName,
+    /// Name that is shown beside the handle, at most 50 characters, if the author has one.
+    pub display_name: Option<String>,
+    /// The file with the author's picture.
+    pub avatar: Option<Id>,
+    /// The application's own fields of the author's account.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub author_custom: Option<Custom>,
+    /// The text, at most 4096 characters.
+    pub body: String,
+    /// When it was published.
+    pub created_at: Time,
+    /// The post that it answers.
+    pub reply_to: Option<PostRef>,
+    /// When its text was changed last.
+    pub edited_at: Option<Time>,
+    /// What readers are told before they see the text, at most 200 characters.
+    pub warning: Option<String>,
+    /// Accounts that the text names, at most 50.
+    pub mentions: Vec<Mention>,
+    /// Who may read it.
+    pub visibility: Visibility,
+    /// The post that it quotes.
+    pub quote: Option<PostRef>,
+    /// What is attached to it, at most 4.
+    pub attachments: Vec<Attachment>,
+    /// The application's own fields.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub custom: Option<Custom>,
+    /// Who has brought it into the feed, if that was not its author.
+    pub share: Option<Share>,
+    /// Its counts, and what the reader has done with it. Ranked pages, lists and pages `with_engagement` have it.
+    pub engagement: Option<Engagement>,
+}
+
+/// A share: a post of one user that another one passes on to their followers.
+#[data]
+pub struct Share {
+    /// The share's own id. It is withdrawn under this one.
+    pub post: PostId,
+    /// Who shares.
+    pub user: UserId,
+    /// Their handle.
+    pub handle: HandleName,
+    /// Name that is shown beside the handle, at most 50 characters, if they have one.
+    pub display_name: Option<String>,
+}
+
+impl HomeItem {
+    /// A post with what is known of its author.
+    pub(super) fn new(view: PostView, author: AccountProfile) -> Self {
+        let AccountProfile {
+            user: author,
+            handle,
+            display_name,
+            avatar,
+            custom: author_custom,
+            ..
+        } = author;
+        let PostView { post, body, created_at, reply_to, edited_at, warning, mentions, .. } = view;
+        let PostView { visibility, quote, attachments, custom, .. } = view;
+        Self {
+            post,
+            author,
+            author_id: author,
+            handle,
+            display_name,
+            avatar,
+            author_custom,
+            body,
+            created_at,
+            reply_to,
+            edited_at,
+            warning,
+            mentions,
+            visibility,
+            quote,
+            attachments,
+            custom,
+            share: None,
+            engagement: None,
+        }
+    }
+
+    /// The id under which it came into the feed: that of the share, if it is one.
+    pub(super) fn entry(&self) -> PostId {
+        self.share.as_ref().map_or(self.post, |it| it.post)
+    }
+}
+
+impl Share {
+    /// A share with what is known of the user who shares.
+    pub(super) fn new(post: PostId, user: &AccountProfile) -> Self {
+        let AccountProfile { user, handle, display_name, .. } = user.clone();
+        Self { post, user, handle, display_name }
+    }
 }

@@ -7,11 +7,9 @@ use entity::channel::{Audience, View};
 use entity::{Channel, Id, Operating, Stop, data};
 
 use crate::blocks::api::hidden;
-use crate::feeds::api::Feeds;
+use crate::feeds::api::{Feeds, HomeItem};
 use crate::feeds::feed::{FeedItem, Pushed};
-use crate::feeds::home_item::HomeItem;
-use crate::feeds::hydrate::Hydrated;
-use crate::feeds::merge::FeedCandidate;
+use crate::feeds::home_feed::{FeedCandidate, Hydrated};
 use crate::posts::api::{PostId, PostRef, PostView, current_posts, has_private};
 
 /// The channel `feed:USER`.

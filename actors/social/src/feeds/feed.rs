@@ -1,20 +1,23 @@
 //! Feed entity: ids of posts for one user.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::iter;
 
 use base::accounts::api::UserId;
+use base::closing::go_on;
+use base::page::page;
+use entity::limits::SCAN_ROWS_MAX;
 use entity::registry::{Items, Rows};
-use entity::{Answer, Context, Entity, Handle, Never, Offset, Stream, Table, data};
+use entity::{Answer, Context, Entity, Handle, Id, Never, Offset, Stream, Table, Time, data};
 
 use crate::feeds::api::{
-    AuthorPulled, Deliver, DeliverEdit, DeliverShare, EXAMINED_MAX, FeedEntry, FeedId, FeedPage,
-    Feeds, ITEMS_MAX, Page, Withdraw,
+    AuthorFollowed, AuthorHidden, AuthorPulled, AuthorShown, AuthorUnfollowed, Deliver,
+    DeliverEdit, DeliverShare, EXAMINED_MAX, FeedEntry, FeedId, FeedPage, FeedPost, Feeds,
+    GapMeasured, ITEMS_MAX, MeasureGaps, Newest, NewestPosts, Page, SOURCES_MAX, SourceList,
+    Sources, Withdraw,
 };
-use crate::feeds::gaps::{self, GapEnds, Gaps, TakenIn};
-use crate::feeds::hidden::{HiddenAuthors, is_hidden};
 use crate::feeds::old_layouts::{FeedItemV1, FeedV1};
-use crate::feeds::window::{Arrivals, note_arrival};
-use crate::posts::api::PostId;
+use crate::posts::api::{AuthorId, MeasureGap, PostId};
 
 /// Items read at once: mostly a page is full after the first of them.
 const READ_ITEMS: usize = 101;
@@ -159,7 +162,7 @@ impl Handle<DeliverEdit> for Feed {
 impl Handle<AuthorPulled> for Feed {
     fn handle(&mut self, told: AuthorPulled, cx: &mut Context<'_, Self>) -> Result<(), Never> {
         cx.put::<PulledFrom>(&told.author, &());
-        gaps::open(told.author, cx);
+        open(told.author, cx);
         Ok(())
     }
 }
@@ -230,4 +233,594 @@ pub(super) fn is_shown(author: UserId, view: &Context<'_, Feed>) -> bool {
 
 pub(super) fn is_followed(author: UserId, view: &Context<'_, Feed>) -> bool {
     view.get::<FollowedAuthors>(&author).is_some()
+}
+
+// Window of a feed: the posts that were pushed lately, newest first.
+//
+// The stream of a feed is in the order of arrival, for clients that follow it. A page is in the order of
+// publishing, and a post can be late: its author's shard was without a leader, or its fan-out had much to do. So
+// the feed notes the time at every `BLOCK_ITEMS`th arrival. **A message is handled later than it was sent, by
+// the hybrid clock: whatever had arrived by then is older than that time.** Read backwards as far as such an
+// arrival, the stream has all pushed posts since.
+
+/// Items between two arrivals whose time is noted. A page of ordinary size needs two or three such blocks.
+const BLOCK_ITEMS: u64 = 32;
+
+/// Most blocks read at once: as many as one scan may have rows.
+const BLOCKS_MAX: usize = 31;
+
+/// When items of the stream arrived, some of them.
+pub enum Arrivals {}
+
+impl Table for Arrivals {
+    const NAME: &'static str = "arrivals";
+    const TAG: u8 = 4;
+    type Key = Offset;
+    type Row = Time;
+}
+
+/// Notes the time at which an item arrived, if it is one of those that count, and has new gaps measured.
+fn note_arrival(offset: Offset, cx: &mut Context<'_, Feed>) {
+    // Now and then: until a gap is measured it grows with each post, and pages ask its author for what the stream has.
+    if offset.0 % BLOCK_ITEMS == 1 && has_unknown(cx) {
+        cx.send(&cx.key(), &MeasureGaps {});
+    }
+    if !offset.0.is_multiple_of(BLOCK_ITEMS) {
+        return;
+    }
+    cx.put::<Arrivals>(&offset, &cx.now());
+    if let Some(outdated @ 1..) = offset.0.checked_sub(ITEMS_MAX + BLOCK_ITEMS) {
+        cx.remove::<Arrivals>(&Offset(outdated));
+    }
+}
+
+/// What was pushed.
+#[derive(Debug)]
+pub(super) struct Window {
+    /// Posts that are shown, with their authors.
+    pub(super) posts: BTreeMap<PostId, UserId>,
+    /// These are all that were pushed and are as new as this one or newer.
+    pub(super) since: PostId,
+}
+
+impl Window {
+    /// Reads the posts older than `before`: the newest `count` at least, if there are as many.
+    pub(super) fn read(before: PostId, count: usize, view: &Context<'_, Feed>) -> Self {
+        let last = view.last::<Pushed>();
+        let end = end(last, view);
+        if before <= end {
+            return Self { posts: BTreeMap::new(), since: end };
+        }
+        let mut reading = WindowScan::new(before, last);
+        let mut blocks = 1;
+        loop {
+            let arrivals = view.scan_back::<Arrivals>(&reading.unread, blocks);
+            let oldest = arrivals.into_iter().rfind(|(offset, _)| is_whole(*offset, last));
+            let since = oldest.as_ref().map_or(end, |(_, time)| published_before(*time));
+            match oldest {
+                Some((offset, _)) => reading.read_to(offset, view),
+                None if end == PostId::MIN => reading.read_to(Offset(0), view),
+                None => {}
+            }
+            if oldest.is_none() || reading.posts.range(since..).count() >= count {
+                return Self { posts: reading.posts.split_off(&since), since };
+            }
+            blocks = (2 * blocks).min(BLOCKS_MAX);
+        }
+    }
+}
+
+/// How far the stream has been read backwards.
+#[derive(Debug)]
+struct WindowScan {
+    /// Only posts older than this one are wanted.
+    before: PostId,
+    /// Items up to this one have not been read.
+    unread: Offset,
+    posts: BTreeMap<PostId, UserId>,
+    /// Posts whose withdrawal was read: it stands behind them in the stream.
+    withdrawn: BTreeSet<PostId>,
+    /// Whether the posts of an author are shown.
+    authors: BTreeMap<UserId, bool>,
+}
+
+impl WindowScan {
+    fn new(before: PostId, unread: Offset) -> Self {
+        let (posts, withdrawn, authors) = (BTreeMap::new(), BTreeSet::new(), BTreeMap::new());
+        Self { before, unread, posts, withdrawn, authors }
+    }
+
+    /// Reads the items behind `until`.
+    fn read_to(&mut self, until: Offset, view: &Context<'_, Feed>) {
+        while until < self.unread {
+            let behind = Offset(self.unread.0 + 1);
+            let count = usize::try_from(self.unread.0 - until.0).unwrap_or(usize::MAX);
+            let count = count.min(SCAN_ROWS_MAX);
+            for (_, item) in view.read_back::<Pushed>(behind, count) {
+                self.take(&item, view);
+            }
+            self.unread = Offset(self.unread.0 - count as u64);
+        }
+    }
+
+    fn take(&mut self, item: &FeedItem, view: &Context<'_, Feed>) {
+        match *item {
+            FeedItem::Withdrawn { post, .. } => {
+                self.withdrawn.insert(post);
+            }
+            FeedItem::Edited { .. } => {}
+            FeedItem::Post { author, post, .. } => {
+                let is_wanted = post < self.before && !self.withdrawn.contains(&post);
+                let shown = || is_shown(author, view);
+                if is_wanted && *self.authors.entry(author).or_insert_with(shown) {
+                    self.posts.insert(post, author);
+                }
+            }
+        }
+    }
+}
+
+/// All that was pushed and is as new as this post or newer is still there. [`PostId::MIN`] when nothing was ever
+/// dropped.
+fn end(last: Offset, view: &Context<'_, Feed>) -> PostId {
+    let Some(dropped @ 1..) = last.0.checked_sub(ITEMS_MAX) else { return PostId::MIN };
+    let oldest = view.scan::<Arrivals>(&Offset(dropped), 1).pop();
+    oldest.map_or(PostId::MAX, |(_, time)| published_before(time))
+}
+
+/// Whether everything that arrived behind an item is still there.
+fn is_whole(offset: Offset, last: Offset) -> bool {
+    last.0 <= offset.0 + ITEMS_MAX
+}
+
+/// Every post that had arrived at this time is older than this one.
+fn published_before(time: Time) -> PostId {
+    PostId(Id::of_record(time, 0, 0))
+}
+
+// Gaps of a feed: which posts of the followed authors its stream may lack.
+//
+// An author pushes posts from the moment at which it knows the follower: some time after the follow, or long after
+// it if a node is down. What was published before is the author's gap, and pages ask the author for it.
+//
+// **Every post of a followed author is in the stream, or on its way there, unless it is in the author's gap or older
+// than the [window](super::window).** Nothing is known of a new follow, so its gap has no end. The next page that is
+// read, or one of the next arrivals, lets the feed ask how far the gap reaches (`MeasureGaps`), and the author answers
+// with its newest post of that time (`GapMeasured`). Follow, unfollow and question take the same link, so the author
+// answers while it knows the follower because of that very follow, or not at all.
+//
+// **A page takes from an author only what is in the gap** (`newest_taken`), so what it has shown is in later pages too.
+// A later post would be missing from a page that does not ask the author, until its delivery has arrived.
+
+/// Most authors asked by one command, and most follows of an earlier release that it takes in.
+const MEASURED_MAX: usize = 250;
+
+/// Gaps of the followed authors.
+pub enum Gaps {}
+
+impl Table for Gaps {
+    const NAME: &'static str = "gaps";
+    const TAG: u8 = 5;
+    type Key = UserId;
+    type Row = Gap;
+}
+
+/// The gaps by their ends: a page asks the authors whose gaps reach into it. Those without a post are not here.
+pub enum GapEnds {}
+
+impl Table for GapEnds {
+    const NAME: &'static str = "gap_ends";
+    const TAG: u8 = 6;
+    type Key = (PostId, UserId);
+    type Row = ();
+}
+
+/// Up to which author the follows of an earlier release, which have no gaps, have been taken in.
+pub enum TakenIn {}
+
+impl Table for TakenIn {
+    const NAME: &'static str = "taken_in";
+    const TAG: u8 = 7;
+    type Key = ();
+    type Row = UserId;
+}
+
+/// Which posts of an author the stream may lack.
+#[data]
+#[derive(Copy)]
+pub enum Gap {
+    /// Any: the author is to be asked.
+    Unknown,
+    /// Any: the author has been asked.
+    Asked {
+        /// When. The answer repeats it, and counts for this follow alone.
+        at: Time,
+    },
+    /// Those up to this one.
+    Until {
+        /// The newest one; [`PostId::MIN`] when there is none.
+        post: PostId,
+    },
+    /// Any: the author leaves posts to be pulled.
+    Pulled,
+}
+
+/// Sentinel for an open gap that needs no query. It sorts behind every post, and before the ends of gaps that need one.
+const ENDLESS: PostId = PostId(Id(Id::MAX.0 - 1));
+
+impl Gap {
+    fn end(self) -> PostId {
+        match self {
+            Self::Unknown => PostId::MAX,
+            Self::Asked { .. } | Self::Pulled => ENDLESS,
+            Self::Until { post } => post,
+        }
+    }
+}
+
+impl Handle<MeasureGaps> for Feed {
+    fn handle(&mut self, _: MeasureGaps, cx: &mut Context<'_, Self>) -> Result<(), Never> {
+        let has_taken_all_in = take_in(cx);
+        let has_asked_all = ask(cx);
+        if !has_taken_all_in || !has_asked_all {
+            cx.send(&cx.key(), &MeasureGaps {});
+        }
+        Ok(())
+    }
+}
+
+impl Handle<GapMeasured> for Feed {
+    fn handle(&mut self, told: GapMeasured, cx: &mut Context<'_, Self>) -> Result<(), Never> {
+        let GapMeasured { author, asked, newest } = told;
+        if cx.get::<Gaps>(&author) == Some(Gap::Asked { at: asked }) {
+            set(author, Some(newest.map_or(Gap::Unknown, |post| Gap::Until { post })), cx);
+        }
+        Ok(())
+    }
+}
+
+/// The gap of an author who is followed from now on.
+pub(super) fn begin(author: UserId, cx: &mut Context<'_, Feed>) {
+    if cx.get::<TakenIn>(&()).is_none() && !has_old_follows(cx) {
+        cx.put::<TakenIn>(&(), &LAST);
+    }
+    let gap = unmeasured(author, cx);
+    let is_forgotten = probe::mutant!(GapForgotten);
+    set(author, Some(if is_forgotten { Gap::Until { post: PostId::MIN } } else { gap }), cx);
+}
+
+/// An author who is followed no more has no gap.
+fn remove_gap(author: UserId, cx: &mut Context<'_, Feed>) {
+    set(author, None, cx);
+}
+
+/// An author has posts to pull.
+pub(super) fn open(author: UserId, cx: &mut Context<'_, Feed>) {
+    if cx.get::<Gaps>(&author).is_some() {
+        set(author, Some(Gap::Pulled), cx);
+    }
+}
+
+/// The newest post that a page may take from an author whose gap has this end; none if it may take any.
+///
+/// A gap that is not measured yet will reach at least to the time of the question: the author handles it later, by the
+/// hybrid clock. If it has not been asked yet, that time is now or later.
+fn newest_taken(end: PostId, author: UserId, view: &Context<'_, Feed>) -> Option<PostId> {
+    if probe::mutant!(GapOverread) {
+        return Some(PostId::MAX);
+    }
+    if end < ENDLESS {
+        return Some(end);
+    }
+    let time = match view.get::<Gaps>(&author)? {
+        Gap::Unknown => view.now(),
+        Gap::Asked { at } => at,
+        Gap::Until { .. } | Gap::Pulled => return None,
+    };
+    Some(PostId(Id::of_record(time, u32::MAX, 0)))
+}
+
+/// Whether there are follows of an earlier release that have no gaps yet.
+fn has_old_follows(view: &Context<'_, Feed>) -> bool {
+    let taken_in = view.get::<TakenIn>(&()).unwrap_or(UserId::MIN);
+    taken_in != LAST && !view.scan::<FollowedAuthors>(&taken_in.next(), 1).is_empty()
+}
+
+/// Whether there are authors to be asked how far their gaps reach.
+fn has_unknown(view: &Context<'_, Feed>) -> bool {
+    !unknown(1, view).is_empty()
+}
+
+/// Behind every user.
+const LAST: UserId = UserId(Id::MAX);
+
+fn unmeasured(author: UserId, view: &Context<'_, Feed>) -> Gap {
+    if view.get::<PulledFrom>(&author).is_some() { Gap::Pulled } else { Gap::Unknown }
+}
+
+fn unknown(count: usize, view: &Context<'_, Feed>) -> Vec<UserId> {
+    let ends = view.scan::<GapEnds>(&(PostId::MAX, UserId::MIN), count);
+    ends.into_iter().map(|((_, author), ())| author).collect()
+}
+
+/// Asks authors how far their gaps reach. Tells whether there are no others.
+fn ask(cx: &mut Context<'_, Feed>) -> bool {
+    let (authors, at) = (unknown(MEASURED_MAX, cx), cx.now());
+    for author in &authors {
+        set(*author, Some(Gap::Asked { at }), cx);
+        let question = MeasureGap { follower: cx.key().0, asked: at };
+        let refused = GapMeasured { author: *author, asked: at, newest: None };
+        cx.send_or(&AuthorId(*author), &question, &refused);
+    }
+    authors.len() < MEASURED_MAX
+}
+
+/// Gives follows of an earlier release their gaps. Tells whether there are no others.
+fn take_in(cx: &mut Context<'_, Feed>) -> bool {
+    if !has_old_follows(cx) {
+        return true;
+    }
+    let taken_in = cx.get::<TakenIn>(&()).unwrap_or(UserId::MIN);
+    let follows = cx.scan::<FollowedAuthors>(&taken_in.next(), MEASURED_MAX);
+    for (author, ()) in &follows {
+        if cx.get::<Gaps>(author).is_none() {
+            set(*author, Some(unmeasured(*author, cx)), cx);
+        }
+    }
+    let is_done = follows.len() < MEASURED_MAX;
+    let last = follows.last().filter(|_| !is_done).map_or(LAST, |(author, ())| *author);
+    cx.put::<TakenIn>(&(), &last);
+    is_done
+}
+
+fn set(author: UserId, gap: Option<Gap>, cx: &mut Context<'_, Feed>) {
+    if let Some(before) = cx.get::<Gaps>(&author) {
+        cx.remove::<GapEnds>(&(before.end(), author));
+    }
+    let Some(gap) = gap else { return cx.remove::<Gaps>(&author) };
+    cx.put::<Gaps>(&author, &gap);
+    if gap.end() != PostId::MIN {
+        cx.put::<GapEnds>(&(gap.end(), author), &());
+    }
+}
+
+// Hidden authors of a feed: those whom the user blocks or mutes, and those who block the user.
+//
+// **A hidden author counts as one who is not followed**: they are not among the `FollowedAuthors`, have no gap, and
+// what they push is dropped. Whether the user follows them is kept here until they are shown again. That is like a new
+// follow: pages ask the author for what the feed has missed.
+
+/// Authors who are hidden from this feed.
+pub enum HiddenAuthors {}
+
+impl Table for HiddenAuthors {
+    const NAME: &'static str = "hidden_authors";
+    const TAG: u8 = 8;
+    type Key = UserId;
+    type Row = HiddenAuthor;
+}
+
+/// What is kept of a hidden author.
+#[data]
+#[derive(Copy)]
+pub struct HiddenAuthor {
+    /// Whether the user follows them.
+    pub is_followed: bool,
+}
+
+impl Handle<AuthorFollowed> for Feed {
+    fn handle(&mut self, told: AuthorFollowed, cx: &mut Context<'_, Self>) -> Result<(), Never> {
+        if is_hidden(told.author, cx) {
+            let is_followed = !probe::mutant!(HiddenFollowLost);
+            cx.put::<HiddenAuthors>(&told.author, &HiddenAuthor { is_followed });
+        } else {
+            add(told.author, cx);
+        }
+        Ok(())
+    }
+}
+
+impl Handle<AuthorUnfollowed> for Feed {
+    fn handle(&mut self, told: AuthorUnfollowed, cx: &mut Context<'_, Self>) -> Result<(), Never> {
+        if is_hidden(told.author, cx) {
+            cx.put::<HiddenAuthors>(&told.author, &HiddenAuthor { is_followed: false });
+        }
+        remove(told.author, cx);
+        Ok(())
+    }
+}
+
+impl Handle<AuthorHidden> for Feed {
+    fn handle(&mut self, told: AuthorHidden, cx: &mut Context<'_, Self>) -> Result<(), Never> {
+        if !is_hidden(told.author, cx) {
+            let is_followed = is_followed(told.author, cx);
+            cx.put::<HiddenAuthors>(&told.author, &HiddenAuthor { is_followed });
+            remove(told.author, cx);
+        }
+        self.has_hidden = true;
+        Ok(())
+    }
+}
+
+impl Handle<AuthorShown> for Feed {
+    fn handle(&mut self, told: AuthorShown, cx: &mut Context<'_, Self>) -> Result<(), Never> {
+        let Some(hidden) = cx.get::<HiddenAuthors>(&told.author) else { return Ok(()) };
+        cx.remove::<HiddenAuthors>(&told.author);
+        self.has_hidden = !cx.scan_all::<HiddenAuthors>(1).is_empty();
+        if hidden.is_followed {
+            add(told.author, cx);
+        }
+        Ok(())
+    }
+}
+
+/// Whether the user is not to see an author.
+pub(super) fn is_hidden(author: UserId, view: &Context<'_, Feed>) -> bool {
+    view.get::<HiddenAuthors>(&author).is_some()
+}
+
+/// Shows the posts of an author from now on.
+fn add(author: UserId, cx: &mut Context<'_, Feed>) {
+    if !is_followed(author, cx) {
+        begin(author, cx);
+        cx.put::<FollowedAuthors>(&author, &());
+    }
+}
+
+/// Passes over the posts of an author from now on.
+pub(super) fn remove(author: UserId, cx: &mut Context<'_, Feed>) {
+    cx.remove::<FollowedAuthors>(&author);
+    remove_gap(author, cx);
+}
+
+// Newest posts of a feed: those of its stream, and the authors who have to be asked for others.
+
+/// Gaps read at once: mostly the first one ends before the page.
+const READ_GAPS: usize = 32;
+
+impl Answer<Newest> for Feed {
+    fn answer(&self, wanted: Newest, view: &Context<'_, Self>) -> Result<NewestPosts, Never> {
+        let before = wanted.before;
+        // One more tells whether the page is the last one.
+        let count = wanted.limit.items() + 1;
+        let Window { posts, since } = Window::read(before, count, view);
+        let has_old_follows = has_old_follows(view);
+        let mut reach = PageReach { before, count, since, newest: BTreeSet::new() };
+        let reaching = if before <= since {
+            // Of what is older than the window, the feed knows nothing.
+            reach.since = PostId::MIN;
+            None
+        } else {
+            posts.keys().rev().take(count).for_each(|post| reach.take(*post));
+            (!has_old_follows).then(|| reach.gaps(view)).flatten()
+        };
+        let end = |&(end, author): &(PostId, UserId)| {
+            Some(FeedPost { author, post: newest_taken(end, author, view)? })
+        };
+        let ends = reaching.iter().flatten().filter_map(end).collect();
+        let authors = reaching.map(|it| it.into_iter().map(|(_, author)| author).collect());
+        let sources = authors.map(|authors| SourceList { authors, next: None });
+        let posts = posts.range(reach.since..).rev().take(count);
+        Ok(NewestPosts {
+            before,
+            since: reach.since,
+            posts: posts.map(|(post, author)| FeedPost { author: *author, post: *post }).collect(),
+            sources: sources.unwrap_or_else(|| everyone(None, view)),
+            ends,
+            is_unmeasured: has_old_follows || has_unknown(view),
+        })
+    }
+}
+
+impl Answer<Sources> for Feed {
+    fn answer(&self, wanted: Sources, view: &Context<'_, Self>) -> Result<SourceList, Never> {
+        Ok(everyone(Some(wanted.after), view))
+    }
+}
+
+/// How far back a page reaches.
+struct PageReach {
+    before: PostId,
+    /// Posts that fill it.
+    count: usize,
+    /// Its end, as far as is known: it moves up with each post that is found.
+    since: PostId,
+    /// The newest posts known, as many as fill it at most.
+    newest: BTreeSet<PostId>,
+}
+
+impl PageReach {
+    fn take(&mut self, post: PostId) {
+        self.newest.insert(post);
+        if self.newest.len() > self.count {
+            self.newest.pop_first();
+        }
+        if self.newest.len() == self.count {
+            self.since = self.since.max(*self.newest.first().expect("a page has a post"));
+        }
+    }
+
+    /// The ends and authors of the gaps that reach into the page; none when they are too many. Each gap ends with a post,
+    /// which fills the page as well, so there are few of them even if nobody whom the user follows has published since.
+    fn gaps(&mut self, view: &Context<'_, Feed>) -> Option<Vec<(PostId, UserId)>> {
+        let mut gaps = Vec::new();
+        for (end, author) in gap_ends(view) {
+            if end < self.since {
+                break;
+            }
+            if gaps.len() == SOURCES_MAX {
+                return None;
+            }
+            gaps.push((end, author));
+            if end < self.before.min(ENDLESS) {
+                self.take(end);
+            }
+        }
+        gaps.retain(|(end, _)| self.since <= *end);
+        Some(gaps)
+    }
+}
+
+/// Gaps with a post, the latest end first, read only as far as they are taken.
+fn gap_ends(view: &Context<'_, Feed>) -> impl Iterator<Item = (PostId, UserId)> {
+    let mut before = (PostId::MAX, UserId(Id::MAX));
+    let steps = iter::from_fn(move || {
+        let ends = view.scan_back::<GapEnds>(&before, READ_GAPS);
+        before = ends.last()?.0;
+        Some(ends)
+    });
+    steps.flatten().map(|(end, ())| end)
+}
+
+/// Everybody whom the user follows, and the user, page by page.
+fn everyone(after: Option<UserId>, view: &Context<'_, Feed>) -> SourceList {
+    let from = after.map_or(UserId::MIN, UserId::next);
+    let (follows, next) = page(view.scan::<FollowedAuthors>(&from, SOURCES_MAX), SOURCES_MAX - 1);
+    let own = after.is_none().then_some(view.key().0);
+    let authors = own.into_iter().chain(follows.into_iter().map(|(author, ())| author)).collect();
+    SourceList { authors, next }
+}
+
+// Feed entity: removal of the feed of a deleted account.
+
+/// Most rows of each table removed by one command.
+const PAGE: usize = 250;
+
+/// Forgets all authors and posts, page by page, because the account was deleted.
+#[data]
+#[derive(Copy)]
+pub struct ForgetAuthors {
+    /// Whether it is the last time: the first time it comes again later, for requests that were still under way.
+    pub is_last: bool,
+}
+
+impl Handle<ForgetAuthors> for Feed {
+    fn handle(&mut self, forget: ForgetAuthors, cx: &mut Context<'_, Self>) -> Result<(), Never> {
+        let followed = cx.scan_all::<FollowedAuthors>(PAGE);
+        let hidden = cx.scan_all::<HiddenAuthors>(PAGE);
+        let pulled = cx.scan_all::<PulledFrom>(PAGE);
+        let arrivals = cx.scan_all::<Arrivals>(PAGE);
+        for (author, ()) in &followed {
+            remove(*author, cx);
+        }
+        for (author, _) in &hidden {
+            cx.remove::<HiddenAuthors>(author);
+        }
+        for (author, ()) in &pulled {
+            cx.remove::<PulledFrom>(author);
+        }
+        for (offset, _) in &arrivals {
+            cx.remove::<Arrivals>(offset);
+        }
+
+        let posts = cx.forget::<Pushed>(PAGE);
+
+        let rows = followed.len() + hidden.len() + pulled.len() + arrivals.len() + posts;
+        if rows == 0 {
+            cx.remove::<TakenIn>(&());
+            *self = Self::default();
+        }
+        go_on(rows > 0, forget.is_last, |is_last| ForgetAuthors { is_last }, cx);
+        Ok(())
+    }
 }

@@ -1,18 +1,24 @@
-//! Home feed operation: a page of posts of all authors that the user follows.
+//! Reading a feed: merges pushed and pulled posts into a page and hydrates it, for the home feed and for any set of
+//! authors.
 
-use base::accounts::api::UserId;
+use std::collections::{BTreeMap, BTreeSet};
+
+use base::accounts::api::{AccountProfile, Profile, UserId};
 use base::page::PageLimit;
 use entity::operation::STEPS_MAX;
-use entity::{Operating, Operation, ProblemClass, Refusal, Stop, data};
+use entity::{Id, Never, Operating, Operation, ProblemClass, Refusal, Stop, data};
 
-use crate::feeds::api::{Cursor, FeedId, HomeFeedError, MeasureGaps, Newest, SOURCES_MAX, Sources};
-use crate::feeds::home_item::HomeItem;
-use crate::feeds::hydrate::{HYDRATION_STEPS_MAX, Hydrated};
-use crate::feeds::merge::{FeedCandidate, Merge};
+use crate::blocks::api::hidden;
+use crate::feeds::api::{
+    Cursor, FeedId, HomeFeedError, HomeItem, MeasureGaps, Newest, NewestPosts, SOURCES_MAX, Share,
+    Sources,
+};
 use crate::feeds::rank::rank;
-use crate::feeds::sources::{ask, positions, posts_of_each};
 use crate::follows::api::FOLLOWING_MAX;
-use crate::posts::api::PostId;
+use crate::posts::api::{
+    AuthorId, PostId, PostIds, PostIdsPage, PostRef, PostView, look_up, look_up_for_feed,
+};
+use crate::reactions::api::engagement;
 
 /// Most steps that one round of a request takes: the feed names all whom a user may follow, list by list, and each
 /// list of authors is asked; some authors are asked again; then texts and names are read.
@@ -132,4 +138,266 @@ impl UncheckedPage {
         let (candidates, next) = merge.page();
         Ok(Self { candidates, next, steps })
     }
+}
+
+// Feed of any users: posts that they have published themselves, whether the reader follows them or not.
+
+/// Most rounds of a page. Each replaces what turned out to be deleted, or a share, in the one before.
+const ROUNDS_MAX: usize = 5;
+
+/// Which part of a feed is wanted.
+#[derive(Clone, Copy, Debug)]
+pub struct FeedPageRequest<'a> {
+    /// The `next` of the page before.
+    pub cursor: Option<&'a str>,
+    /// Most items.
+    pub limit: PageLimit,
+}
+
+/// Reads posts of some users, at most [`SOURCES_MAX`](crate::feeds::api::SOURCES_MAX), newest first: without shares, and
+/// without users whom the reader is not to see.
+///
+/// # Errors
+///
+/// [`Stop::Suspended`], then perhaps [`HomeFeedError`](crate::feeds::api::HomeFeedError).
+pub fn members_feed(
+    mut users: BTreeSet<UserId>,
+    wanted: FeedPageRequest<'_>,
+    cx: &mut Operating<'_>,
+) -> Result<HomePage, Stop> {
+    let mut cursor = Some(Cursor::read(wanted.cursor)?);
+    let hidden = hidden(&users, cx)?;
+    users.retain(|it| !hidden.contains(it));
+    let mut hydrated = Hydrated::default();
+    for _ in 0..ROUNDS_MAX {
+        let Some(Cursor(before)) = cursor else { break };
+        let Some(limit) = wanted.limit.left(hydrated.items.len()) else { break };
+        let mut merge = Merge::empty(limit.items());
+        let asked = users.iter().map(|it| (*it, before)).collect();
+        ask(&mut merge, asked, posts_of_each(users.len(), limit), cx)?;
+        let unfinished = merge.unfinished();
+        ask(&mut merge, unfinished, limit, cx)?;
+        let (candidates, next) = merge.page();
+        hydrated.add_own(&candidates, cx)?;
+        cursor = next.map(Cursor);
+    }
+    Ok(HomePage { items: hydrated.counted(cx)?, next: cursor })
+}
+
+// Hydration: loads the texts of posts by their ids, and the posts that shares pass on.
+
+/// Most steps of one [`Hydrated::add`]: posts and whether they may be read; shared posts, blocks and follows for
+/// them, whose authors are hidden; names.
+const HYDRATION_STEPS_MAX: usize = 7;
+
+/// Items that are complete, and what making them brought to light.
+#[derive(Debug, Default)]
+pub(crate) struct Hydrated {
+    /// In the order of the candidates.
+    pub(crate) items: Vec<HomeItem>,
+    /// Posts that are known without a query.
+    known: BTreeMap<PostId, PostView>,
+    profiles: BTreeMap<UserId, AccountProfile>,
+}
+
+impl Hydrated {
+    /// No items yet, but some posts.
+    pub(crate) fn knowing(posts: impl Iterator<Item = PostView>) -> Self {
+        Self { known: posts.map(|it| (it.post, it)).collect(), ..Self::default() }
+    }
+
+    /// Adds the candidates that can be shown. A deleted post cannot, nor can one whose author has no account, nor a
+    /// share of either, or of a post by a hidden author.
+    pub(crate) fn add(
+        &mut self,
+        candidates: &[FeedCandidate],
+        cx: &mut Operating<'_>,
+    ) -> Result<(), Stop> {
+        let mut posts = self.look_up(candidates, cx)?;
+        let shared: Vec<PostRef> = posts.values().filter_map(|it| it.share_of).collect();
+        let authors: BTreeSet<UserId> = shared.iter().map(|it| it.author).collect();
+        let (originals, hidden) = if probe::mutant!(ShareUnchecked) {
+            (look_up_for_feed(&shared, [], cx)?.0, BTreeSet::new())
+        } else {
+            (look_up(&shared, cx)?, hidden(&authors, cx)?)
+        };
+        let authors = authors.into_iter().filter(|it| !self.profiles.contains_key(it));
+        let profiles = cx.ask_many_recent(authors.map(|author| (author, Profile {})))?;
+        self.learn_profiles(profiles.into_iter().flatten());
+        let items = candidates.iter().filter_map(|FeedCandidate { author, post }| {
+            let view = posts.remove(post)?;
+            let Some(of) = view.share_of else { return self.item(*author, view) };
+            let view = originals.get(&of.post).filter(|_| !hidden.contains(&of.author))?;
+            let share = Share::new(*post, self.profiles.get(author)?);
+            Some(HomeItem { share: Some(share), ..self.item(of.author, view.clone())? })
+        });
+        let items: Vec<_> = items.collect();
+        self.items.extend(items);
+        Ok(())
+    }
+
+    /// Adds the candidates that the caller may read without following their authors, but for shares.
+    fn add_own(
+        &mut self,
+        candidates: &[FeedCandidate],
+        cx: &mut Operating<'_>,
+    ) -> Result<(), Stop> {
+        let mut posts = look_up(&refs(candidates.iter()), cx)?;
+        posts.retain(|_, it| it.share_of.is_none());
+        let own = candidates.iter().filter(|it| posts.contains_key(&it.post));
+        let own: Vec<_> = own.copied().collect();
+        self.known = posts;
+        self.add(&own, cx)
+    }
+
+    /// Keeps the latest item of each post: several users may have shared it.
+    fn leave_out_repeats(&mut self) {
+        let mut seen = BTreeSet::new();
+        self.items.retain(|it| seen.insert(it.post));
+    }
+
+    /// The items with their counts, and what the reader has done with them.
+    pub(crate) fn counted(self, cx: &mut Operating<'_>) -> Result<Vec<HomeItem>, Stop> {
+        let posts: Vec<PostId> = self.items.iter().map(|it| it.post).collect();
+        let found = engagement(&posts, cx)?;
+        let counted = |it: HomeItem| HomeItem { engagement: found.get(&it.post).copied(), ..it };
+        Ok(self.items.into_iter().map(counted).collect())
+    }
+
+    fn look_up(
+        &mut self,
+        candidates: &[FeedCandidate],
+        cx: &mut Operating<'_>,
+    ) -> Result<BTreeMap<PostId, PostView>, Stop> {
+        let unknown = candidates.iter().filter(|it| !self.known.contains_key(&it.post));
+        let mut authors: BTreeSet<UserId> = candidates.iter().map(|it| it.author).collect();
+        authors.retain(|it| !self.profiles.contains_key(it));
+        let (mut posts, profiles) = look_up_for_feed(&refs(unknown), authors, cx)?;
+        self.learn_profiles(profiles);
+        posts.append(&mut self.known);
+        Ok(posts)
+    }
+
+    fn item(&self, author: UserId, view: PostView) -> Option<HomeItem> {
+        Some(HomeItem::new(view, self.profiles.get(&author)?.clone()))
+    }
+
+    fn learn_profiles(&mut self, profiles: impl IntoIterator<Item = AccountProfile>) {
+        self.profiles.extend(profiles.into_iter().map(|it| (it.user, it)));
+    }
+}
+
+fn refs<'a>(candidates: impl Iterator<Item = &'a FeedCandidate>) -> Vec<PostRef> {
+    candidates.map(|it| PostRef { author: it.author, post: it.post }).collect()
+}
+
+// Merge of pushed posts and authors' own lists into one page, newest first.
+
+/// A post that belongs on the page, if it still exists.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub struct FeedCandidate {
+    /// Who published it.
+    pub(crate) author: UserId,
+    /// Which post.
+    pub post: PostId,
+}
+
+/// Posts of one page from several sources. One that two of them have counts once.
+#[derive(Debug)]
+pub struct Merge {
+    /// Most posts on the page.
+    items_max: usize,
+    /// The sources have no posts for the page that are older than this one.
+    since: PostId,
+    posts: BTreeMap<PostId, UserId>,
+    /// Authors who have more posts, older than this one of theirs.
+    cuts: BTreeMap<UserId, PostId>,
+}
+
+impl Merge {
+    /// Begins with what the feed knows.
+    pub fn new(newest: &NewestPosts, items_max: usize) -> Self {
+        let posts = newest.posts.iter().map(|it| (it.post, it.author)).collect();
+        Self { items_max, since: newest.since, posts, cuts: BTreeMap::new() }
+    }
+
+    /// Begins with nothing: all posts come from authors.
+    pub(crate) fn empty(items_max: usize) -> Self {
+        let (posts, cuts) = (BTreeMap::new(), BTreeMap::new());
+        Self { items_max, since: PostId::MIN, posts, cuts }
+    }
+
+    /// Adds some of an author's posts, which go on where the ones before were cut.
+    pub fn add(&mut self, author: UserId, page: PostIdsPage) {
+        self.posts.extend(page.posts.into_iter().map(|post| (post, author)));
+        match page.next {
+            Some(cut) => self.cuts.insert(author, cut),
+            None => self.cuts.remove(&author),
+        };
+    }
+
+    /// Authors who may have further posts for the page, and where those begin.
+    pub fn unfinished(&self) -> Vec<(UserId, PostId)> {
+        let last = self.posts.range(self.since..).rev().nth(self.items_max - 1);
+        let end = last.map_or(self.since, |(post, _)| *post);
+        let cuts = self.cuts.iter().filter(|(_, cut)| end < **cut);
+        cuts.map(|(author, cut)| (*author, *cut)).collect()
+    }
+
+    /// The page, and the position behind it; none behind the last post of all.
+    pub fn page(self) -> (Vec<FeedCandidate>, Option<PostId>) {
+        // What is older than the cut of an author may have posts of that author in between.
+        let since = self.cuts.into_values().fold(self.since, PostId::max);
+        let mut known = self.posts.range(since..).rev();
+        let taken = known.by_ref().take(self.items_max);
+        let taken: Vec<_> =
+            taken.map(|(post, author)| FeedCandidate { author: *author, post: *post }).collect();
+        let next = match (known.next(), taken.last()) {
+            (Some(_), Some(last)) => Some(last.post),
+            _ => Some(since).filter(|it| *it != PostId::MIN),
+        };
+        (taken, next)
+    }
+}
+
+// Authors' own lists as sources of a page: how many posts each author is asked for.
+
+/// Posts that the authors are asked for at once, all together: as many as fill pages, not memory.
+const ASKED_POSTS: usize = 2_000;
+
+/// Posts that each author is asked for at least. Who has more for the page is asked again.
+const ASKED_POSTS_MIN: usize = 4;
+
+/// How many posts each of some authors is asked for at first.
+fn posts_of_each(authors: usize, limit: PageLimit) -> PageLimit {
+    let posts = ASKED_POSTS / authors.max(1);
+    let posts = posts.clamp(ASKED_POSTS_MIN, limit.items().max(ASKED_POSTS_MIN));
+    u32::try_from(posts).ok().and_then(|it| PageLimit::try_from(it).ok()).unwrap_or(limit)
+}
+
+/// From which position on each of some sources of a page is asked.
+pub(crate) fn positions(authors: &[UserId], newest: &NewestPosts) -> Vec<(UserId, PostId)> {
+    let behind = |PostId(Id(end))| PostId(Id(end.saturating_add(1))).min(newest.before);
+    let ends: BTreeMap<_, _> = newest.ends.iter().map(|it| (it.author, behind(it.post))).collect();
+    authors.iter().map(|it| (*it, ends.get(it).copied().unwrap_or(newest.before))).collect()
+}
+
+/// Asks authors for posts, each from a position on. Tells how many steps that took.
+pub(crate) fn ask(
+    merge: &mut Merge,
+    asked: Vec<(UserId, PostId)>,
+    limit: PageLimit,
+    cx: &mut Operating<'_>,
+) -> Result<usize, Stop> {
+    if asked.is_empty() {
+        return Ok(0);
+    }
+    let questions = asked
+        .iter()
+        .map(|(author, before)| (AuthorId(*author), PostIds { before: *before, limit }));
+    let pages: Result<Vec<_>, Never> = cx.ask_many(questions)?.into_iter().collect();
+    for ((author, _), page) in asked.into_iter().zip(pages?) {
+        merge.add(author, page);
+    }
+    Ok(1)
 }

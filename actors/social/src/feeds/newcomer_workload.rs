@@ -9,8 +9,7 @@ use entity::Id;
 use workload::{Call, Done, Rng, holds};
 
 use crate::feeds::api::{FeedId, MeasureGaps, Newest, NewestPosts};
-use crate::feeds::merge::Merge;
-use crate::feeds::sources::positions;
+use crate::feeds::home_feed::{Merge, positions};
 use crate::follows::api::{Follow, FollowerId};
 use crate::posts::api::{AuthorId, PostId, PostIds, PostIdsPage};
 

@@ -5,12 +5,10 @@ use entity::channel::{Audience, View};
 use entity::{Channel, Id, Offset, Operating, Operation, ProblemClass, Stop, data};
 
 use crate::blocks::api::hidden;
-use crate::feeds::api::{FeedId, Feeds, Page};
+use crate::feeds::api::{FeedId, Feeds, HomeItem, Page};
 use crate::feeds::channel::{FeedEvent, posts, show};
 use crate::feeds::feed::{FeedItem, Pushed};
-use crate::feeds::home_item::HomeItem;
-use crate::feeds::hydrate::Hydrated;
-use crate::feeds::merge::FeedCandidate;
+use crate::feeds::home_feed::{FeedCandidate, Hydrated};
 use crate::posts::api::differing_readers;
 
 /// Most rounds of a page. Each replaces what the reader does not see of the one before.

@@ -12,7 +12,7 @@ use base::accounts::api::UserId;
 use base::page::PageLimit;
 use entity::{Operating, Stop, Time};
 
-use crate::feeds::home_item::HomeItem;
+use crate::feeds::api::HomeItem;
 use crate::reactions::api::{ListOwn, Reaction, ReactorId};
 
 /// Ranking bonus for twice as many reactions and comments: people look at a feed a few times a day.

@@ -1,13 +1,11 @@
 //! Contract of follows: commands, queries, and limits.
 
-use base::accounts::api::AllUsers;
-use base::accounts::api::UserId;
+use base::accounts::api::{AllUsers, UserId};
 use base::page::PageLimit;
-use entity::{Id, Time, contract, data, event};
+use entity::{Id, Time, contract, data, event, refusals};
 
+pub use crate::follows::follower::{MarkFollowed, SweepFollows};
 pub use crate::follows::people::{ListedUser, PeoplePage, Person, people, with_profiles};
-pub use crate::follows::refusals::{FollowError, UnknownRequestError};
-pub use crate::follows::suspension::{MarkFollowed, SweepFollows};
 
 contract! {
     /// The family of followers, one per user.
@@ -276,4 +274,21 @@ pub struct AllFollowed {}
 pub struct FindRejecters {
     /// At most 1,000.
     pub users: Vec<UserId>,
+}
+
+// Errors of follows: HTTP status, stable code, and message.
+
+refusals! {
+    /// Why a user is not followed.
+    pub FollowError {
+        Oneself => 422 "follow_self" "You cannot follow yourself; follow another user.",
+        Full => 409 "following_full" "You can follow at most {FOLLOWING_MAX} users; unfollow some first.",
+        Blocked => 403 "user_blocked" "One of you blocks the other: neither can follow the other.",
+        Requested => 409 "follow_requests_full" "{REQUESTED_MAX} of your requests are not answered yet; take some back first.",
+    }
+
+    /// Why a request to follow is not accepted.
+    pub UnknownRequestError {
+        Unknown => 404 "follow_request_unknown" "There is no such request; it may have been taken back.",
+    }
 }

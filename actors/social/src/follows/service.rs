@@ -9,10 +9,10 @@ use crate::follows::api::{
     AcceptRequest, FollowerId, NoteBlock, NoteUnblock, RejectRequest, Unfollow, UnfollowAll,
     UserFollowed, UserUnfollowed,
 };
-use crate::follows::follow_user::FollowUser;
-use crate::follows::lists::{FollowRequests, MyFollowing, UserFollowers, UserFollowing};
-use crate::follows::relationship::Relationship;
-use crate::follows::remove_follower::RemoveOwnFollower;
+use crate::follows::operations::{
+    FollowRequests, FollowUser, MyFollowing, Relationship, RemoveOwnFollower, UserFollowers,
+    UserFollowing,
+};
 use crate::follows::{Follower, FollowsChannel};
 
 /// Entities, events, routes, channels of follows.

@@ -16,9 +16,10 @@ use crate::notifications::api::{
     COMMENT, Category, Delivery, HearAuthor, InboxId, Language, ListNotifications, ListedLine,
     MENTION, NotificationId, NotificationList, Sendable, SubscriberId, sendable,
 };
-use crate::notifications::channel::{NotificationEvent, NotificationsChannel};
 use crate::notifications::inbox::InboxChange;
-use crate::notifications::my_notifications::MyNotifications;
+use crate::notifications::my_notifications::{
+    MyNotifications, NotificationEvent, NotificationsChannel,
+};
 use crate::posts::api::{
     AuthorId, Delete, EditPost, Mention, PostId, PostRef, PublishPost, Published, Visibility,
 };

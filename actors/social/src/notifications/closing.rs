@@ -6,16 +6,15 @@ use entity::{Context, Handle, Never, data};
 
 use crate::notifications::all_topic::LeftAllTopic;
 use crate::notifications::api::{
-    AUTHORS_MAX, DropAll, IgnoreAuthor, Leave, SubscriberId, TOPICS_MAX, TopicName,
+    AUTHORS_MAX, CATEGORIES_MAX, DropAll, IgnoreAuthor, Leave, SubscriberId, TOPICS_MAX, TopicName,
 };
-use crate::notifications::copies::{UNLISTED_MAX, Unlisted};
-use crate::notifications::dispatcher::{Dispatcher, NotifiedCategories, Preferences};
-use crate::notifications::hidden_actors::HiddenActors;
-use crate::notifications::inbox::{Changes, Inbox, Items, KeyOrder, Keys};
-use crate::notifications::lanes::DeliveryLane;
+use crate::notifications::dispatcher::{
+    DeliveryLane, Dispatcher, FollowedUsers, NotifiedCategories, Preferences, StrangerBudgets,
+};
+use crate::notifications::inbox::{
+    Changes, HiddenActors, Inbox, Items, KeyOrder, Keys, UNLISTED_MAX, Unlisted,
+};
 use crate::notifications::mail_address::remove_mail_address;
-use crate::notifications::preferences::CATEGORIES_MAX;
-use crate::notifications::strangers::{FollowedUsers, StrangerBudgets};
 use crate::notifications::subscriber::{Authors, JoinedTopics, Subscriber};
 use crate::notifications::targets::{remove_target, targets};
 use crate::notifications::topic::{Announcements, Members, Topic};

@@ -1,18 +1,26 @@
-//! Dispatcher entity: preferences of one user, devices and addresses, and what is sent there.
+//! Dispatcher entity: one user's preferences, delivery channels, and the outcomes of deliveries.
 
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use base::accounts::api::UserId;
+use base::jobs::api::{CancelJob, JobId, NewJob, Priority};
 use entity::registry::Rows;
-use entity::{Answer, Context, Entity, Handle, Never, Table, Time, data};
+use entity::{Answer, Context, Entity, Handle, Id, Key, Never, Setting, Table, Time, data};
 
+use crate::follows::api::{CopyFollows, FollowerId};
 use crate::notifications::api::{
-    Amend, Category, Dispatch, Dispatchers, DropAll, Hide, InboxId, Line, Look, MailChoice,
-    NotificationId, PreferencesError, ReadPreferences, SetPreferences, Urgency,
+    Address, Amend, CATEGORIES, CATEGORIES_MAX, Category, CategoryPreference, Channel,
+    DELIVERIES_MAX, DeliveryList, DeliveryState, DeliveryView, Dispatch, Dispatchers, DropAll,
+    FindTemplates, Hide, ITEMS_MAX, InboxId, Language, ListDeliveries, Look, MailChoice,
+    NoteDelivery, NoteOpened, PreferencesError, ReadPreferences, SetPreferences, Subject, TargetId,
+    Urgency, digest,
 };
-use crate::notifications::lanes::{DeliveryLane, LaneState};
+use crate::notifications::inbox::{Inbox, Item, Items, Places};
 use crate::notifications::mail_address::MailAddresses;
-use crate::notifications::outcomes::{Awaited, Deliveries};
-use crate::notifications::preferences::{CATEGORIES, CATEGORIES_MAX, CategoryPreference};
-use crate::notifications::strangers::{FollowedUsers, StrangerBudgets, classify};
-use crate::notifications::targets::{SentCodes, Targets};
+use crate::notifications::targets::{SentCodes, Target, Targets, remove_target, targets};
+use crate::notifications::template::SUMMARY;
 
 pub(super) type Cx<'a> = Context<'a, Dispatcher>;
 
@@ -166,7 +174,7 @@ impl Answer<ReadPreferences> for Dispatcher {
 
 impl Dispatcher {
     /// Looks when the next thing is due, unless it looks before that anyway.
-    pub(super) fn schedule_wake_up(&mut self, cx: &mut Cx<'_>) {
+    fn schedule_wake_up(&mut self, cx: &mut Cx<'_>) {
         let lanes = self.lanes.iter().filter_map(|it| it.due);
         let Some(due) = lanes.chain(self.next_unopened(cx)).min() else { return };
         if self.looks.last().is_none_or(|it| *it > due) {
@@ -199,4 +207,966 @@ fn complete(mut preferences: SetPreferences, cx: &Cx<'_>) -> SetPreferences {
     }
     preferences.categories.sort_by(|one, other| one.category.cmp(&other.category));
     preferences
+}
+
+// Delivery lanes of a dispatcher: devices, mail, text messages, and the daily digest.
+//
+// A notification waits in its lane until that may send: at once, after the quiet hours, when the limit of an hour has
+// passed, or at the time of the digest. Everything that waits goes out as one delivery. Strangers have an hourly limit
+// of their own.
+
+/// Messages to the devices of a user within an hour. More are gathered until it is over.
+const PUSHES_PER_HOUR: u32 = 20;
+
+/// Mails to a user within an hour, without digests and codes. More are gathered until it is over.
+const MAILS_PER_HOUR: u32 = 5;
+
+/// Text messages to a user within an hour, without codes. More are gathered until it is over.
+const TEXTS_PER_HOUR: u32 = 3;
+
+/// How long a delivery is worth sending: providers that are down may take it a day later.
+const DELIVERY_TTL: Duration = Duration::from_hours(24);
+
+/// Most notifications that wait in a lane with their texts; strangers fill half. Others are only counted.
+const HELD_MAX: usize = 200;
+
+/// The period of the limits.
+const HOUR: Duration = Duration::from_hours(1);
+
+/// A way of delivery, with its own queue and hourly limit.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub(super) enum DeliveryLane {
+    /// All devices.
+    Push,
+    /// Mail, one message each.
+    Mail,
+    /// Text messages.
+    Sms,
+    /// Mail, once a day.
+    Digest,
+}
+
+/// What waits in a lane, and what it has sent lately.
+#[data]
+#[derive(Copy, Default)]
+pub struct LaneState {
+    /// When it sends what waits.
+    pub(super) due: Option<Time>,
+    /// Rows that wait.
+    held: u32,
+    /// How many more notifications do: there was no room for their texts.
+    more: u32,
+    /// When the hour began that it counts.
+    hour: Time,
+    /// How much it has sent since then.
+    sent: u32,
+}
+
+impl DeliveryLane {
+    pub(super) const ALL: [Self; 4] = [Self::Push, Self::Mail, Self::Sms, Self::Digest];
+
+    /// The lanes in the order in which a notification tries them.
+    pub(super) const CHAIN: [Self; 3] = [Self::Push, Self::Mail, Self::Sms];
+
+    /// The lane that has a number.
+    pub(super) fn numbered(number: u8) -> Self {
+        Self::ALL[usize::from(number)]
+    }
+
+    pub(super) fn number(self) -> u8 {
+        self as u8
+    }
+
+    fn index(self) -> usize {
+        self as usize
+    }
+
+    fn leads_to(self, target: &Target) -> bool {
+        let is_of = match target.address.channel() {
+            Channel::WebPush | Channel::Apns | Channel::Fcm => self == Self::Push,
+            Channel::Mail => matches!(self, Self::Mail | Self::Digest),
+            Channel::Sms => self == Self::Sms,
+        };
+        is_of && target.is_usable()
+    }
+
+    fn has_targets(self, cx: &Cx<'_>) -> bool {
+        targets(cx).iter().any(|(_, it)| self.leads_to(it))
+    }
+
+    /// Whether a user wants a category here. What is urgent does not wait for a digest.
+    fn is_wanted(self, preference: &CategoryPreference, urgency: Urgency) -> bool {
+        match (self, preference.mail) {
+            (Self::Push, _) => preference.push,
+            (Self::Sms, _) => preference.sms,
+            (Self::Mail, MailChoice::Now) | (Self::Digest, MailChoice::Digest) => true,
+            (Self::Mail, MailChoice::Digest) => urgency == Urgency::Urgent,
+            (Self::Mail | Self::Digest, MailChoice::Off) | (Self::Digest, MailChoice::Now) => false,
+        }
+    }
+
+    fn per_hour(self) -> u32 {
+        match self {
+            Self::Push => PUSHES_PER_HOUR,
+            Self::Mail => MAILS_PER_HOUR,
+            Self::Sms => TEXTS_PER_HOUR,
+            Self::Digest => u32::MAX,
+        }
+    }
+}
+
+impl LaneState {
+    /// When a lane may send again: for a stranger, or for everything else.
+    fn opens_at(
+        &self,
+        lane: DeliveryLane,
+        stranger: Option<UserId>,
+        preferences: &SetPreferences,
+        cx: &Cx<'_>,
+    ) -> Time {
+        let now = cx.now();
+        if lane == DeliveryLane::Digest {
+            return self
+                .due
+                .filter(|it| *it <= now)
+                .unwrap_or_else(|| preferences.next_digest(now));
+        }
+        let spent = match stranger {
+            Some(stranger) => spent_until(lane, stranger, cx),
+            None => (self.sent >= lane.per_hour()).then(|| self.hour + HOUR),
+        };
+        let open = spent.map_or(now, |it| it.max(now));
+        preferences.quiet_until(open).unwrap_or(open)
+    }
+
+    /// The lines that wait in the lane.
+    fn lines(&self, lane: DeliveryLane, cx: &Cx<'_>) -> Vec<Line> {
+        if self.held == 0 {
+            return Vec::new();
+        }
+        let rows = cx.scan::<Held>(&(lane.number(), NotificationId::MIN), self.held as usize);
+        rows.into_iter().map(|(_, line)| line).collect()
+    }
+
+    fn count(&mut self, now: Time) {
+        if now >= self.hour + HOUR {
+            (self.hour, self.sent) = (now, 0);
+        }
+        self.sent += 1;
+    }
+}
+
+impl Dispatcher {
+    /// Sends a notification on all lanes at once, whatever the hour.
+    fn send_everywhere(&mut self, line: &Line, preferences: &SetPreferences, cx: &mut Cx<'_>) {
+        let preference = preferences.of(&line.category);
+        for lane in DeliveryLane::CHAIN {
+            if lane.is_wanted(&preference, Urgency::Urgent) {
+                let parcel = DeliveryBatch::urgent(lane, line.clone());
+                self.send(&parcel, None, preferences, cx);
+            }
+        }
+    }
+
+    /// Gives a notification to the first lane behind `after` that the user wants and that leads anywhere.
+    fn pass_on(
+        &mut self,
+        after: Option<DeliveryLane>,
+        line: &Line,
+        preferences: &SetPreferences,
+        cx: &mut Cx<'_>,
+    ) {
+        if let Some(lane) = next_lane(after, line, preferences, cx) {
+            self.hold(lane, line, preferences, cx);
+        }
+    }
+
+    /// Lets a notification wait in a lane. What waits there already is replaced.
+    pub(super) fn hold(
+        &mut self,
+        via: DeliveryLane,
+        line: &Line,
+        preferences: &SetPreferences,
+        cx: &mut Cx<'_>,
+    ) {
+        let key = (via.number(), line.notification);
+        let is_new = cx.get::<Held>(&key).is_none();
+        let (state, stranger) = (&mut self.lanes[via.index()], stranger(line, cx));
+        let room = if stranger.is_some() { HELD_MAX / 2 } else { HELD_MAX };
+        if is_new && state.held as usize >= room {
+            state.more += 1;
+        } else {
+            state.held += u32::from(is_new);
+            cx.put::<Held>(&key, line);
+        }
+        let opens_at = state.opens_at(via, stranger, preferences, cx);
+        state.due = Some(state.due.map_or(opens_at, |it| it.min(opens_at)));
+    }
+
+    /// Sets when a lane sends what waits in it: as soon as one notification may go. Yields the stranger whose budget
+    /// that takes, if it takes one.
+    fn set_due(
+        &mut self,
+        lane: DeliveryLane,
+        preferences: &SetPreferences,
+        cx: &Cx<'_>,
+    ) -> Option<UserId> {
+        let state = &mut self.lanes[lane.index()];
+        let senders = state.lines(lane, cx).into_iter().map(|it| stranger(&it, cx));
+        let first = senders.map(|it| (state.opens_at(lane, it, preferences, cx), it)).min();
+        state.due = first.map(|(opens_at, _)| opens_at);
+        first.and_then(|(_, stranger)| stranger)
+    }
+
+    /// Changes what waits in a lane, or takes it out.
+    pub(super) fn amend(
+        &mut self,
+        via: DeliveryLane,
+        notification: NotificationId,
+        line: Option<&Line>,
+        cx: &mut Cx<'_>,
+    ) {
+        let key = (via.number(), notification);
+        if cx.get::<Held>(&key).is_none() {
+            return;
+        }
+        if let Some(line) = line {
+            cx.put::<Held>(&key, line);
+            return;
+        }
+        cx.remove::<Held>(&key);
+        let state = &mut self.lanes[via.index()];
+        state.held -= 1;
+        if state.held == 0 {
+            (state.more, state.due) = (0, None);
+        }
+    }
+
+    /// Sends what waits in lanes whose time has come, each as one.
+    fn send_due(&mut self, preferences: &SetPreferences, cx: &mut Cx<'_>) {
+        for lane in DeliveryLane::ALL {
+            if self.lanes[lane.index()].due.is_none_or(|it| it > cx.now()) {
+                continue;
+            }
+            // The hours may have changed since, or something was sent.
+            let stranger = self.set_due(lane, preferences, cx);
+            if self.lanes[lane.index()].due.is_some_and(|it| it <= cx.now()) {
+                let more = self.lanes[lane.index()].more;
+                let parcel = DeliveryBatch::of(lane, self.take_held(lane, cx), more);
+                let stranger = stranger.filter(|_| lane != DeliveryLane::Digest);
+                self.send(&parcel, stranger, preferences, cx);
+            }
+        }
+    }
+
+    /// Takes everything out of a lane: the latest first, and those of strangers last.
+    fn take_held(&mut self, lane: DeliveryLane, cx: &mut Cx<'_>) -> Vec<Line> {
+        let state = &mut self.lanes[lane.index()];
+        let mut lines = state.lines(lane, cx);
+        (state.held, state.more, state.due) = (0, 0, None);
+        for line in &lines {
+            cx.remove::<Held>(&(lane.number(), line.notification));
+        }
+        lines.sort_by_cached_key(|it| {
+            (stranger(it, cx).is_some(), Reverse((it.at, it.notification)))
+        });
+        lines
+    }
+
+    /// Enqueues a job for each device or address that a lane leads to, from the budget of a stranger or the usual one.
+    fn send(
+        &mut self,
+        parcel: &DeliveryBatch,
+        stranger: Option<UserId>,
+        preferences: &SetPreferences,
+        cx: &mut Cx<'_>,
+    ) {
+        let targets = targets(cx).into_iter().filter(|(_, it)| parcel.lane.leads_to(it));
+        let targets: Vec<_> = targets.collect();
+        for (_, target) in &targets {
+            let delivery = parcel.delivery(target, preferences, cx);
+            self.enqueue(&delivery, parcel.lane, cx);
+        }
+        if !targets.is_empty() {
+            match stranger {
+                Some(stranger) => spend(parcel.lane, stranger, cx),
+                None => self.lanes[parcel.lane.index()].count(cx.now()),
+            }
+            let count = u32::try_from(targets.len()).unwrap_or(u32::MAX);
+            self.await_opening(parcel, count, preferences, cx);
+        }
+    }
+
+    /// Enqueues the job of a delivery, in the record that sends it.
+    pub(super) fn enqueue(&mut self, delivery: &Delivery, lane: DeliveryLane, cx: &mut Cx<'_>) {
+        let priority = match delivery.urgency {
+            Urgency::Normal => Priority::Normal,
+            Urgency::Urgent => Priority::Urgent,
+        };
+        let job = NewJob::new(JobId(delivery.delivery.0), delivery);
+        let job = NewJob { priority, payload: cx.seal(Delivery::PURPOSE, job.payload), ..job };
+        job.enqueue(cx, &delivery.address.channel().queue());
+        self.note_sent(delivery, lane, cx);
+    }
+}
+
+/// Notifications that a lane sends in one delivery.
+pub(super) struct DeliveryBatch {
+    pub(super) lane: DeliveryLane,
+    pub(super) lines: Vec<Line>,
+    more: u32,
+    pub(super) urgency: Urgency,
+}
+
+impl DeliveryBatch {
+    /// As many notifications as fit into one delivery, in their order. Others are counted.
+    fn of(lane: DeliveryLane, mut lines: Vec<Line>, more: u32) -> Self {
+        let left = u32::try_from(lines.len().saturating_sub(LINES_MAX)).unwrap_or(u32::MAX);
+        lines.truncate(LINES_MAX);
+        Self { lane, lines, more: more.saturating_add(left), urgency: Urgency::Normal }
+    }
+
+    /// One notification that does not wait.
+    pub(super) fn urgent(via: DeliveryLane, line: Line) -> Self {
+        Self { lane: via, lines: vec![line], more: 0, urgency: Urgency::Urgent }
+    }
+
+    /// The delivery for one device or address.
+    pub(super) fn delivery(
+        &self,
+        target: &Target,
+        preferences: &SetPreferences,
+        cx: &mut Cx<'_>,
+    ) -> Delivery {
+        let user = cx.key().0;
+        let collapse = match &self.lines[..] {
+            [only] if self.more == 0 => only.notification.to_string(),
+            _ => "summary".to_owned(),
+        };
+        Delivery {
+            delivery: DeliveryId(cx.id()),
+            user,
+            target: target.address.target(),
+            address: target.address.clone(),
+            lines: self.lines.clone(),
+            more: self.more,
+            language: preferences.language.clone(),
+            urgency: self.urgency,
+            collapse,
+            expires_at: cx.now() + DELIVERY_TTL,
+            unsubscribe: target.unsubscribe(user),
+        }
+    }
+}
+
+/// The lane behind `after` that a notification tries next.
+fn next_lane(
+    after: Option<DeliveryLane>,
+    line: &Line,
+    preferences: &SetPreferences,
+    cx: &Cx<'_>,
+) -> Option<DeliveryLane> {
+    let preference = preferences.of(&line.category);
+    let from = after.map_or(0, |it| it.index() + 1);
+    let mut rest = DeliveryLane::CHAIN.into_iter().skip(from);
+    rest.find(|it| it.is_wanted(&preference, Urgency::Normal) && it.has_targets(cx))
+}
+
+// Outcomes of deliveries: states that users see, and the fallback to the next lane.
+//
+// A notification tries devices, then mail, then text messages, as far as the user wants them. It goes on when every
+// delivery of a lane has failed for good, or was not opened for `FALLBACK_AFTER`.
+
+/// How long a notification may stay unopened before the next lane sends it.
+const FALLBACK_AFTER: Duration = Duration::from_mins(30);
+
+/// Most notifications of which a dispatcher awaits that they are opened; strangers fill half. Others stay where they were sent.
+const AWAITED_MAX: u32 = 100;
+
+/// Longest reason of a failure that is kept, in characters.
+const REASON_CHARS_MAX: usize = 200;
+
+/// What became of a delivery.
+#[data]
+pub enum Outcome {
+    /// The provider has taken it.
+    Sent,
+    /// The provider knows that the device or address is gone for good (404, 410): it is removed.
+    TargetGone,
+    /// It has failed for good.
+    Failed {
+        /// Why: the first 200 characters are kept, at most.
+        reason: String,
+    },
+}
+
+/// The latest deliveries.
+pub enum Deliveries {}
+
+impl Table for Deliveries {
+    const NAME: &'static str = "deliveries";
+    const TAG: u8 = 6;
+    type Key = DeliveryId;
+    type Row = SentDelivery;
+}
+
+/// A delivery that was enqueued.
+#[data]
+pub struct SentDelivery {
+    target: TargetId,
+    channel: Channel,
+    #[serde(rename = "medium")]
+    lane: u8,
+    notifications: Vec<NotificationId>,
+    state: DeliveryState,
+    queued_at: Time,
+}
+
+/// Notifications that go to the next lane unless they are opened.
+pub enum Awaited {}
+
+impl Table for Awaited {
+    const NAME: &'static str = "awaited";
+    const TAG: u8 = 5;
+    type Key = NotificationId;
+    type Row = Unopened;
+}
+
+/// A notification that was sent and not opened.
+#[data]
+pub struct Unopened {
+    line: Line,
+    /// The lane that has sent it.
+    #[serde(rename = "medium")]
+    lane: u8,
+    /// Deliveries of that lane that have not failed.
+    living: u32,
+    /// When the next lane sends it.
+    due: Time,
+}
+
+impl SentDelivery {
+    fn new(delivery: &Delivery, lane: DeliveryLane) -> Self {
+        Self {
+            target: delivery.target,
+            channel: delivery.address.channel(),
+            lane: lane.number(),
+            notifications: delivery.lines.iter().map(|it| it.notification).collect(),
+            state: DeliveryState::Queued,
+            queued_at: delivery.delivery.0.time(),
+        }
+    }
+
+    fn view(self, delivery: DeliveryId) -> DeliveryView {
+        let Self { target, channel, notifications, state, queued_at, .. } = self;
+        DeliveryView { delivery, target, channel, notifications, state, created_at: queued_at }
+    }
+}
+
+impl Unopened {
+    pub(super) fn with(self, line: Line) -> Self {
+        Self { line, ..self }
+    }
+
+    pub(super) fn keep(&self, cx: &mut Cx<'_>) {
+        cx.put::<Awaited>(&self.line.notification, self);
+    }
+}
+
+impl Handle<NoteDelivery> for Dispatcher {
+    fn handle(&mut self, note: NoteDelivery, cx: &mut Cx<'_>) -> Result<(), Never> {
+        let Some(sent) = cx.get::<Deliveries>(&note.delivery) else { return Ok(()) };
+        if !matches!(sent.state, DeliveryState::Queued | DeliveryState::Opened) {
+            return Ok(());
+        }
+
+        let failure = match note.outcome {
+            Outcome::Sent => None,
+            Outcome::TargetGone => {
+                remove_target(sent.target, cx);
+                Some("the device or address is gone".to_owned())
+            }
+            Outcome::Failed { reason } => Some(reason.chars().take(REASON_CHARS_MAX).collect()),
+        };
+        let is_opened = sent.state == DeliveryState::Opened;
+        let state = match &failure {
+            _ if is_opened => DeliveryState::Opened,
+            Some(reason) => DeliveryState::Failed(reason.clone()),
+            None => DeliveryState::Sent,
+        };
+        cx.put::<Deliveries>(&note.delivery, &SentDelivery { state, ..sent.clone() });
+
+        if failure.is_some() {
+            self.note_failed(&sent, cx);
+        }
+        Ok(())
+    }
+}
+
+impl Handle<NoteOpened> for Dispatcher {
+    fn handle(&mut self, opened: NoteOpened, cx: &mut Cx<'_>) -> Result<(), Never> {
+        for (id, sent) in cx.scan_all::<Deliveries>(DELIVERIES_MAX) {
+            let has_failed = matches!(sent.state, DeliveryState::Failed(_));
+            if sent.notifications.contains(&opened.notification) && !has_failed {
+                cx.put::<Deliveries>(&id, &SentDelivery { state: DeliveryState::Opened, ..sent });
+            }
+        }
+        for lane in DeliveryLane::ALL {
+            self.amend(lane, opened.notification, None, cx);
+        }
+        self.forget(opened.notification, cx);
+        Ok(())
+    }
+}
+
+impl Answer<ListDeliveries> for Dispatcher {
+    fn answer(&self, _: ListDeliveries, cx: &Cx<'_>) -> Result<DeliveryList, Never> {
+        let rows = cx.scan_all::<Deliveries>(DELIVERIES_MAX).into_iter().rev();
+        Ok(DeliveryList { items: rows.map(|(id, sent)| sent.view(id)).collect() })
+    }
+}
+
+impl Dispatcher {
+    /// Keeps a delivery for the user to look up. The oldest one is forgotten if there are too many.
+    fn note_sent(&mut self, delivery: &Delivery, lane: DeliveryLane, cx: &mut Cx<'_>) {
+        cx.put::<Deliveries>(&delivery.delivery, &SentDelivery::new(delivery, lane));
+        self.deliveries += 1;
+        if self.deliveries as usize > DELIVERIES_MAX {
+            self.deliveries -= 1;
+            for (oldest, _) in cx.scan_all::<Deliveries>(1) {
+                cx.remove::<Deliveries>(&oldest);
+            }
+        }
+    }
+
+    /// Forgets all deliveries. Those that no provider has are not sent any more, and are no dead letters.
+    pub(super) fn cancel_deliveries(&mut self, cx: &mut Cx<'_>) {
+        for (id, sent) in cx.scan_all::<Deliveries>(DELIVERIES_MAX) {
+            cx.remove::<Deliveries>(&id);
+            if sent.state != DeliveryState::Sent {
+                let job = JobId(id.0);
+                let partition = sent.channel.queue().partition_of(&job.to_bytes());
+                // The queue does not know one that has just been done.
+                cx.send_or(&partition, &CancelJob { job }, &Look {});
+            }
+        }
+        self.deliveries = 0;
+    }
+
+    /// Awaits that what a lane has sent is opened, if another lane could send it.
+    fn await_opening(
+        &mut self,
+        parcel: &DeliveryBatch,
+        living: u32,
+        preferences: &SetPreferences,
+        cx: &mut Cx<'_>,
+    ) {
+        if parcel.urgency == Urgency::Urgent {
+            return;
+        }
+        for line in &parcel.lines {
+            let is_new = cx.get::<Awaited>(&line.notification).is_none();
+            let room = if stranger(line, cx).is_some() { AWAITED_MAX / 2 } else { AWAITED_MAX };
+            let has_room = !is_new || self.awaited < room;
+            if has_room && next_lane(Some(parcel.lane), line, preferences, cx).is_some() {
+                let due = cx.now() + FALLBACK_AFTER;
+                Unopened { line: line.clone(), lane: parcel.lane.number(), living, due }.keep(cx);
+                self.awaited += u32::from(is_new);
+            }
+        }
+    }
+
+    /// When the next notification has been unopened for too long.
+    fn next_unopened(&self, cx: &Cx<'_>) -> Option<Time> {
+        if self.awaited == 0 {
+            return None;
+        }
+        cx.scan_all::<Awaited>(AWAITED_MAX as usize).iter().map(|(_, it)| it.due).min()
+    }
+
+    /// Gives what has been unopened for too long to the next lane.
+    fn pass_on_unopened(&mut self, preferences: &SetPreferences, cx: &mut Cx<'_>) {
+        if self.awaited == 0 {
+            return;
+        }
+        for (id, unopened) in cx.scan_all::<Awaited>(AWAITED_MAX as usize) {
+            if unopened.due <= cx.now() {
+                self.forget(id, cx);
+                let lane = DeliveryLane::numbered(unopened.lane);
+                self.pass_on(Some(lane), &unopened.line, preferences, cx);
+            }
+        }
+    }
+
+    /// Gives the notifications of a failed delivery to the next lane, unless another device has them.
+    fn note_failed(&mut self, sent: &SentDelivery, cx: &mut Cx<'_>) {
+        for notification in &sent.notifications {
+            let unopened = cx.get::<Awaited>(notification).filter(|it| it.lane == sent.lane);
+            if let Some(mut unopened) = unopened {
+                unopened.living = unopened.living.saturating_sub(1);
+                if unopened.living == 0 {
+                    unopened.due = cx.now();
+                }
+                unopened.keep(cx);
+            }
+        }
+        let preferences = preferences(cx);
+        self.pass_on_unopened(&preferences, cx);
+        self.send_due(&preferences, cx);
+        self.schedule_wake_up(cx);
+    }
+
+    /// No longer awaits that a notification is opened.
+    pub(super) fn forget(&mut self, notification: NotificationId, cx: &mut Cx<'_>) {
+        if cx.get::<Awaited>(&notification).is_some() {
+            cx.remove::<Awaited>(&notification);
+            self.awaited -= 1;
+        }
+    }
+
+    /// No longer awaits that anything is opened.
+    fn forget_all(&mut self, cx: &mut Cx<'_>) {
+        if self.awaited > 0 {
+            for (id, _) in cx.scan_all::<Awaited>(AWAITED_MAX as usize) {
+                cx.remove::<Awaited>(&id);
+            }
+            self.awaited = 0;
+        }
+    }
+}
+
+// Limits for strangers: accounts that the user neither follows nor has answered in chat.
+//
+// What strangers do has its own hourly budget in each lane and its own share of a full inbox, so it neither delays nor
+// displaces other notifications. The dispatcher keeps a copy of the user's follows to tell them apart.
+
+/// Notifications that one stranger keeps in a full inbox. Above that, the oldest of them falls out first.
+pub const STRANGER_ITEMS_MAX: usize = 20;
+
+/// Notifications that all strangers together keep in a full inbox. Above that, the oldest of them falls out first.
+pub const STRANGERS_ITEMS_MAX: usize = ITEMS_MAX / 2;
+
+/// Declares the hourly limit of a lane for all strangers together.
+macro_rules! hourly_limits {
+    ($($(#[$doc:meta])+ $setting:ident $name:literal = $default:literal;)+) => { $(
+        $(#[$doc])+
+        #[derive(Debug)]
+        pub enum $setting {}
+
+        impl Setting for $setting {
+            const NAME: &'static str = $name;
+            const DEFAULT: u64 = $default;
+            const MIN: u64 = 1;
+            // The row of a budget names the stranger of each message.
+            const MAX: u64 = 1_000;
+        }
+    )+ };
+}
+
+hourly_limits! {
+    /// Messages to the devices of a user that strangers cause within an hour.
+    StrangerPushes "notifications.stranger_pushes_per_hour" = 20;
+    /// Mails to a user that strangers cause within an hour.
+    StrangerMails "notifications.stranger_mails_per_hour" = 5;
+    /// Text messages to a user that strangers cause within an hour.
+    StrangerTexts "notifications.stranger_texts_per_hour" = 3;
+}
+
+/// Tells a dispatcher that its user follows some users or has answered them in chat, or has ceased to follow them.
+#[data]
+pub struct NoteFollows {
+    /// Whom, at most 1,000.
+    pub users: Vec<UserId>,
+    /// Whether they are followed from now on.
+    pub is_followed: bool,
+}
+
+/// Tells an inbox that a notification is by a followed user, and does not count among those of strangers.
+#[data]
+pub struct KeepNotification {
+    /// Which one.
+    pub notification: NotificationId,
+}
+
+/// Whom the user follows or has answered. The user's own id is in it once the follows from before this table were asked for.
+pub enum FollowedUsers {}
+
+impl Table for FollowedUsers {
+    const NAME: &'static str = "followed_users";
+    const TAG: u8 = 7;
+    type Key = UserId;
+    type Row = ();
+}
+
+/// What strangers have had sent, by the number of the lane.
+pub enum StrangerBudgets {}
+
+impl Table for StrangerBudgets {
+    const NAME: &'static str = "stranger_budgets";
+    const TAG: u8 = 8;
+    type Key = u8;
+    type Row = StrangerBudget;
+}
+
+/// The messages that a lane has sent for strangers within an hour.
+#[data]
+#[derive(Default)]
+pub struct StrangerBudget {
+    /// When the hour began.
+    hour: Time,
+    /// The stranger of each message: at most the hourly limit of the lane.
+    senders: Vec<UserId>,
+}
+
+/// The places of notifications that only strangers have caused, with the stranger if it is one alone.
+pub enum StrangerItems {}
+
+impl Table for StrangerItems {
+    const NAME: &'static str = "stranger_items";
+    const TAG: u8 = 9;
+    type Key = Id;
+    type Row = StrangerItem;
+}
+
+/// A notification of strangers.
+#[data]
+#[derive(Copy)]
+pub struct StrangerItem {
+    /// Its only actor. A group of several is charged to none of them.
+    actor: Option<UserId>,
+}
+
+impl Handle<NoteFollows> for Dispatcher {
+    fn handle(&mut self, note: NoteFollows, cx: &mut Cx<'_>) -> Result<(), Never> {
+        for user in &note.users {
+            if note.is_followed {
+                cx.put::<FollowedUsers>(user, &());
+            } else {
+                cx.remove::<FollowedUsers>(user);
+            }
+        }
+        Ok(())
+    }
+}
+
+impl Handle<KeepNotification> for Inbox {
+    fn handle(&mut self, keep: KeepNotification, cx: &mut Context<'_, Self>) -> Result<(), Never> {
+        if let Some(place) = cx.get::<Places>(&keep.notification) {
+            unmark(place, cx);
+        }
+        Ok(())
+    }
+}
+
+/// The latest actor of a notification, if that is a stranger.
+pub(super) fn stranger(line: &Line, cx: &Cx<'_>) -> Option<UserId> {
+    line.actors.first().copied().filter(|it| cx.get::<FollowedUsers>(it).is_none())
+}
+
+/// Tells the inbox when a new notification is by a followed user. The first one has all follows copied.
+fn classify(line: &Line, cx: &mut Cx<'_>) {
+    if line.actors.is_empty() {
+        return;
+    }
+    let user = cx.key().0;
+    if stranger(line, cx).is_none() {
+        cx.send(&InboxId(user), &KeepNotification { notification: line.notification });
+    } else if cx.get::<FollowedUsers>(&user).is_none() {
+        cx.put::<FollowedUsers>(&user, &());
+        cx.send(&FollowerId(user), &CopyFollows { after: None });
+    }
+}
+
+/// Until when a lane sends nothing for a stranger: all of them have its hourly limit together, and each half of it.
+fn spent_until(lane: DeliveryLane, stranger: UserId, cx: &Cx<'_>) -> Option<Time> {
+    let StrangerBudget { hour, senders } = cx.get::<StrangerBudgets>(&lane.number())?;
+    let limit = match lane {
+        DeliveryLane::Push => cx.setting::<StrangerPushes>(),
+        DeliveryLane::Mail => cx.setting::<StrangerMails>(),
+        DeliveryLane::Sms => cx.setting::<StrangerTexts>(),
+        DeliveryLane::Digest => return None,
+    };
+    let own = senders.iter().filter(|it| **it == stranger).count();
+    (senders.len() as u64 >= limit || own as u64 >= limit.div_ceil(2)).then(|| hour + HOUR)
+}
+
+/// Counts a message that a lane has sent for a stranger.
+pub(super) fn spend(lane: DeliveryLane, stranger: UserId, cx: &mut Cx<'_>) {
+    let now = cx.now();
+    let running = cx.get::<StrangerBudgets>(&lane.number()).filter(|it| now < it.hour + HOUR);
+    let mut budget = running.unwrap_or(StrangerBudget { hour: now, senders: Vec::new() });
+    budget.senders.push(stranger);
+    cx.put::<StrangerBudgets>(&lane.number(), &budget);
+}
+
+/// Counts a notification with actors among those of strangers, until the dispatcher says otherwise.
+pub(super) fn mark(place: Id, item: &Item, cx: &mut Context<'_, Inbox>) {
+    let actor = match item.line().actors[..] {
+        [] => return,
+        [only] => Some(only),
+        _ => None,
+    };
+    cx.put::<StrangerItems>(&place, &StrangerItem { actor });
+}
+
+/// No longer counts a notification among those of strangers.
+pub(super) fn unmark(place: Id, cx: &mut Context<'_, Inbox>) {
+    if cx.get::<StrangerItems>(&place).is_some() {
+        cx.remove::<StrangerItems>(&place);
+    }
+}
+
+/// The notification that falls out of a full inbox: the oldest of the stranger who has most, or of all strangers, if
+/// they are above their share; else the oldest of all.
+pub(super) fn displaced(cx: &mut Context<'_, Inbox>) -> Option<(Id, Item)> {
+    let rows = cx.scan_all::<StrangerItems>(ITEMS_MAX + 1);
+    let mut by_actor = BTreeMap::<UserId, (usize, Id)>::new();
+    for (place, actor) in rows.iter().filter_map(|(place, it)| Some((*place, it.actor?))) {
+        by_actor.entry(actor).or_insert((0, place)).0 += 1;
+    }
+    let of_one = by_actor.into_values().max().filter(|(count, _)| *count > STRANGER_ITEMS_MAX);
+    let of_all = rows.first().filter(|_| rows.len() > STRANGERS_ITEMS_MAX).map(|it| it.0);
+    if let Some(place) = of_one.map(|it| it.1).or(of_all) {
+        match cx.get::<Items>(&place) {
+            Some(item) => return Some((place, item)),
+            // Older data has marks of notifications that are gone.
+            None => unmark(place, cx),
+        }
+    }
+    cx.scan_all::<Items>(1).pop()
+}
+
+// Deliveries: payloads of the jobs that workers send to devices and addresses.
+
+/// Most notifications in one delivery. With the longest texts they fit into a job. Others are only counted.
+pub const LINES_MAX: usize = 10;
+
+/// Most actors that are named in a line.
+pub const NAMED_MAX: usize = 3;
+
+/// Names a notification within its inbox: a digest of its category and its group.
+#[data]
+#[derive(Copy, Ord, PartialOrd)]
+#[schemars(inline)]
+pub struct NotificationId(pub Id);
+
+/// Names a delivery. Its job has the same id.
+#[data]
+#[derive(Copy, Ord, PartialOrd)]
+#[schemars(inline)]
+pub struct DeliveryId(pub Id);
+
+entity::key! { NotificationId(Id) DeliveryId(Id) }
+
+impl NotificationId {
+    /// Before every notification.
+    pub const MIN: Self = Self(Id::MIN);
+
+    /// The notification that a group is shown as.
+    pub fn of(category: &Category, group: &str) -> Self {
+        Self(digest(&[category.as_str(), group]))
+    }
+}
+
+/// What a worker sends to one device or address. It is the payload of a job.
+///
+/// The worker brings it up to date with [`sendable`](crate::notifications::api::sendable), looks up its
+/// [templates](Delivery::templates), makes a message of it with
+/// [`compose`](crate::notifications::api::compose), sends that, and reports with
+/// [`NoteDelivery`](crate::notifications::api::NoteDelivery).
+#[data]
+pub struct Delivery {
+    /// Which one.
+    pub delivery: DeliveryId,
+    /// For whom.
+    pub user: UserId,
+    /// To which device or address.
+    pub target: TargetId,
+    /// Where it is reached.
+    pub address: Address,
+    /// What it tells, the latest first and strangers last: 1 to [`LINES_MAX`].
+    pub lines: Vec<Line>,
+    /// How many more notifications there are.
+    pub more: u32,
+    /// The user's language.
+    pub language: Language,
+    /// Whether the device may save energy first.
+    pub urgency: Urgency,
+    /// A device shows only the last message with the same text: at most 32 characters of base64url.
+    pub collapse: String,
+    /// When it is not worth sending any more.
+    pub expires_at: Time,
+    /// The path that ends these mails, for `List-Unsubscribe`: at most 200 bytes. Only mails have one.
+    pub unsubscribe: Option<String>,
+}
+
+/// A notification as a list or a message shows it.
+#[data]
+pub struct Line {
+    /// Which one.
+    pub notification: NotificationId,
+    /// What it is about.
+    pub category: Category,
+    /// Who has done it, the latest first: at most [`NAMED_MAX`].
+    pub actors: Vec<UserId>,
+    /// How many others have.
+    pub others: u32,
+    /// The post that it concerns.
+    pub subject: Option<Subject>,
+    /// The beginning of a text: at most 200 characters.
+    pub excerpt: String,
+    /// Where it leads in the app: at most 300 bytes. To the subject or the actor when not given.
+    pub link: Option<String>,
+    /// When the latest of it happened.
+    pub at: Time,
+}
+
+impl Delivery {
+    /// The purpose for which its payload is sealed. It may hold a reset link, a code, or the secret of a subscription.
+    pub const PURPOSE: &str = "delivery";
+
+    /// A mail with one notification to a made-up user, for previews and tests.
+    pub fn example(line: Line, language: Language) -> Self {
+        Self {
+            delivery: DeliveryId(Id(1)),
+            user: UserId(Id(9)),
+            target: TargetId(Id(1)),
+            address: Address::Mail { address: "ann@example.org".to_owned() },
+            lines: vec![line],
+            more: 0,
+            language,
+            urgency: Urgency::Normal,
+            collapse: String::new(),
+            expires_at: Time::MAX,
+            unsubscribe: None,
+        }
+    }
+
+    /// Whether it comes too late. The worker then reports that it has failed.
+    pub fn is_expired(&self, now: Time) -> bool {
+        self.expires_at <= now
+    }
+
+    /// The notification that it tells of, unless there are several.
+    pub fn notification(&self) -> Option<NotificationId> {
+        match &self.lines[..] {
+            [only] if self.more == 0 => Some(only.notification),
+            _ => None,
+        }
+    }
+
+    /// The question for the operator's templates that the message needs.
+    pub fn templates(&self) -> FindTemplates {
+        let own = self.lines.iter().map(|it| it.category.clone());
+        let categories: BTreeSet<_> = own.chain([Category::new(SUMMARY)]).collect();
+        let categories = categories.into_iter().collect();
+        FindTemplates { categories, language: self.language.clone() }
+    }
+}
+
+impl Line {
+    /// The accounts whose handles are needed to show it.
+    pub fn people(&self) -> impl Iterator<Item = UserId> {
+        self.actors.iter().copied().chain(self.subject.map(|it| it.author))
+    }
 }

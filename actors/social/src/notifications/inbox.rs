@@ -1,23 +1,24 @@
 //! Inbox entity: the notifications of one user, grouped, with unread counts.
 
-use base::page::page;
-use entity::registry::{self, Rows};
-use entity::{Answer, Context, Entity, Handle, Id, Never, Stream, Table, data};
+use std::collections::{BTreeMap, BTreeSet};
 
-use crate::notifications::absent_actors::is_uncounted;
+use base::accounts::api::{Profile, UserId};
+use base::page::page;
+use entity::operation::ASKED_MAX;
+use entity::registry::{self, Rows};
+use entity::{
+    Answer, Context, Entity, Handle, Id, Never, Operating, Stop, Stream, Table, Time, data,
+};
+
 use crate::notifications::api::{
-    Amend, ArchiveNotification, CHANGES_MAX, Category, Dispatch, DispatcherId, DropAll, Hide,
-    ITEMS_MAX, InboxCounts, Inboxes, KEYS_MAX, Line, ListNotifications, ListedLine, MarkAllRead,
-    MarkOpened, MarkRead, MarkSeen, NoteOpened, Notice, NoticeError, NotificationError,
-    NotificationId, NotificationList, Notify, Withdraw,
+    ACTORS_MAX, Amend, ArchiveNotification, CHANGES_MAX, Category, Dispatch, DispatcherId, DropAll,
+    Hide, ITEMS_MAX, InboxCounts, InboxId, Inboxes, KEYS_MAX, Line, ListNotifications, ListedLine,
+    MarkAllRead, MarkOpened, MarkRead, MarkSeen, NoteOpened, Notice, NoticeError,
+    NotificationError, NotificationId, NotificationList, Notify, Subject, Withdraw, digest,
 };
-use crate::notifications::copies::{
-    QuotedComments, Unlisted, add_unlisted, amend_unlisted, quoted_comment,
-};
-use crate::notifications::hidden_actors::{HiddenActors, is_hidden};
-use crate::notifications::item::{Item, key_of};
+use crate::notifications::dispatcher::{NAMED_MAX, StrangerItems, displaced, mark, unmark};
 use crate::notifications::notice::excerpt;
-use crate::notifications::strangers::{StrangerItems, displaced, mark, unmark};
+use crate::posts::api::PostId;
 
 type Cx<'a> = Context<'a, Inbox>;
 
@@ -406,4 +407,603 @@ impl Inbox {
 pub(super) fn find(notification: NotificationId, cx: &Cx<'_>) -> Option<(Id, Item)> {
     let place = cx.get::<Places>(&notification)?;
     Some((place, cx.get::<Items>(&place).expect("every place has an item")))
+}
+
+// Items of an inbox: notices of one group, shown as one line.
+
+/// A notification: what is new in a group since the user has read it last.
+#[data]
+pub struct Item {
+    pub(super) notification: NotificationId,
+    category: Category,
+    /// Who has done it, the latest first: at most [`ACTORS_MAX`].
+    actors: Vec<Actor>,
+    /// How many others have.
+    others: u32,
+    /// How many notices are in it.
+    notices: u32,
+    /// Number of the first notice in it. Earlier ones of the group were read.
+    pub(super) from: u64,
+    /// The key of the notice that is shown.
+    pub(super) shown: Id,
+    subject: Option<Subject>,
+    excerpt: String,
+    link: Option<String>,
+    at: Time,
+    pub(super) is_read: bool,
+}
+
+/// A user who has done something, perhaps several times.
+#[data]
+#[derive(Copy)]
+pub struct Actor {
+    user: UserId,
+    times: u32,
+}
+
+/// The key of a notice, as an inbox remembers it.
+fn key_of(category: &Category, key: &str) -> Id {
+    digest(&["key", category.as_str(), key])
+}
+
+impl Item {
+    /// The item of a group with one notice, which has a number in its inbox.
+    pub fn new(notice: Notice, number: u64, at: Time) -> Self {
+        let notification = NotificationId::of(&notice.category, &notice.group);
+        let shown = key_of(&notice.category, &notice.key);
+        let Notice { category, actor, subject, excerpt, link, .. } = notice;
+        let actors = actor.map(|user| Actor { user, times: 1 }).into_iter().collect();
+        let (others, notices, from, is_read) = (0, 1, number, false);
+        Self {
+            notification,
+            category,
+            actors,
+            others,
+            notices,
+            from,
+            shown,
+            subject,
+            excerpt,
+            link,
+            at,
+            is_read,
+        }
+    }
+
+    /// The group with another notice, which is shown from now on.
+    #[must_use]
+    pub fn with(self, notice: Notice, at: Time) -> Self {
+        let latest = Self::new(notice, self.from, at);
+        let (mut actors, mut others) = (self.actors, self.others);
+        if let Some(Actor { user, .. }) = latest.actors.first().copied() {
+            let known = actors.iter().position(|it| it.user == user).map(|it| actors.remove(it));
+            actors.insert(0, Actor { user, times: known.map_or(0, |it| it.times) + 1 });
+        }
+        if actors.len() > ACTORS_MAX {
+            actors.pop();
+            others += 1;
+        }
+        Self { actors, others, notices: self.notices + 1, ..latest }
+    }
+
+    /// The group without a notice, which had a number in its inbox. `None` if nothing is left.
+    pub fn without(mut self, withdrawn: &Withdraw, number: u64) -> Option<Self> {
+        // An actor who was hidden since has left with all notices.
+        let has_left = withdrawn.actor.is_some_and(|it| self.others == 0 && !self.names(it));
+        if number < self.from || has_left {
+            return Some(self);
+        }
+        self.notices -= 1;
+        if self.notices == 0 {
+            return None;
+        }
+        if let Some(user) = withdrawn.actor {
+            match self.actors.iter_mut().find(|it| it.user == user) {
+                Some(actor) => actor.times -= 1,
+                None => self.others = self.others.saturating_sub(1),
+            }
+            self.actors.retain(|it| it.times > 0);
+        }
+        if self.shown == key_of(&withdrawn.category, &withdrawn.key) {
+            self.excerpt.clear();
+            self.link = None;
+        }
+        Some(self)
+    }
+
+    /// The group with one fewer or one more of the actors that it only counts. `None` if `user` is not among these.
+    fn recounted(self, user: UserId, is_suspended: bool) -> Option<Self> {
+        let step = if is_suspended { -1 } else { 1 };
+        let is_counted = (self.others > 0 || self.actors.len() == ACTORS_MAX) && !self.names(user);
+        let others = self.others.checked_add_signed(step).filter(|_| is_counted)?;
+        let notices = self.notices.checked_add_signed(step).filter(|it| *it > 0)?;
+        Some(Self { others, notices, ..self })
+    }
+
+    /// The group with another excerpt for a notice, if it shows that one.
+    pub(super) fn reworded(mut self, key: Id, excerpt: &str) -> Self {
+        if self.quotes(key) {
+            excerpt.clone_into(&mut self.excerpt);
+        }
+        self
+    }
+
+    /// Whether it shows the excerpt of a notice. That of a withdrawn one is empty.
+    pub(super) fn quotes(&self, key: Id) -> bool {
+        self.shown == key && !self.excerpt.is_empty()
+    }
+
+    /// The actors who are told apart, the latest first.
+    pub(super) fn actors(&self) -> Vec<UserId> {
+        self.actors.iter().map(|it| it.user).collect()
+    }
+
+    /// Whether a user is one of the actors who are told apart.
+    pub(super) fn names(&self, user: UserId) -> bool {
+        self.actors.iter().any(|it| it.user == user)
+    }
+
+    /// The group without all that one of its actors has done. `None` if nothing is left.
+    pub fn without_actor(mut self, user: UserId) -> Option<Self> {
+        let at = self.actors.iter().position(|it| it.user == user);
+        let Some(at) = at else { return Some(self) };
+        self.notices = self.notices.saturating_sub(self.actors.remove(at).times);
+        if self.notices == 0 {
+            return None;
+        }
+        // What is shown is by the latest actor.
+        if at == 0 {
+            self.excerpt.clear();
+            self.link = None;
+        }
+        Some(self)
+    }
+
+    /// The notification as a list or a message shows it.
+    pub fn line(&self) -> Line {
+        let named = self.actors.iter().take(NAMED_MAX).map(|it| it.user).collect::<Vec<_>>();
+        let others = u32::try_from(self.actors.len() - named.len()).unwrap_or(u32::MAX);
+        Line {
+            notification: self.notification,
+            category: self.category.clone(),
+            actors: named,
+            others: self.others.saturating_add(others),
+            subject: self.subject,
+            excerpt: self.excerpt.clone(),
+            link: self.link.clone(),
+            at: self.at,
+        }
+    }
+}
+
+// Inbox entity: keeps notifications in step with the texts that they quote, and finds their current state.
+//
+// Changes in the live channel and jobs of workers hold old copies of a notification. Both are shown from what
+// `FindNotifications` answers instead.
+
+/// Category of comments. The subject of such a notice is the answered post, and its key is the id of the comment.
+pub const COMMENT: &str = "comment";
+
+/// Most notifications that are kept only to be sent. Older ones are not tracked.
+pub(super) const UNLISTED_MAX: usize = 200;
+
+/// Replaces the excerpt of a notice whose text was edited, if a notification shows it. Nothing is sent again.
+#[data]
+pub struct Reword {
+    /// The category of the notice.
+    pub category: Category,
+    /// Its key: at most 200 bytes.
+    pub key: String,
+    /// Its group: at most 200 bytes.
+    pub group: String,
+    /// The beginning of the new text: the first 200 characters are kept.
+    pub excerpt: String,
+}
+
+/// Removes whole groups, because what they concern is deleted or closed to the user. Unknown ones are skipped.
+#[data]
+pub struct WithdrawGroups {
+    /// The groups, at most 10.
+    pub groups: Vec<NotificationId>,
+}
+
+/// Asks for the current state of notifications.
+#[data]
+pub struct FindNotifications {
+    /// Which ones, at most 100.
+    pub notifications: Vec<NotificationId>,
+}
+
+/// Notifications as they are now.
+#[data]
+#[derive(Default)]
+pub struct FoundNotifications {
+    /// Those that still exist, at most 100.
+    pub items: Vec<FoundLine>,
+    /// Those that were never listed and are withdrawn, at most 100.
+    pub withdrawn: Vec<NotificationId>,
+    /// The categories that are sent but not listed, at most 64.
+    pub unlisted: Vec<Category>,
+}
+
+impl FoundNotifications {
+    /// Whether the inbox has no record of a line that may still hold: older inboxes lack what they did not list.
+    pub(super) fn is_untracked(&self, line: &Line) -> bool {
+        self.unlisted.contains(&line.category)
+            && !self.withdrawn.contains(&line.notification)
+            && !self.items.iter().any(|it| it.listed.line.notification == line.notification)
+    }
+}
+
+/// A notification with the reference to its text.
+#[data]
+pub struct FoundLine {
+    /// The notification.
+    pub listed: ListedLine,
+    /// The comment of its latest actor that it quotes. Older notifications have none.
+    pub comment: Option<PostId>,
+}
+
+/// The comments that notifications quote, by the key of the notice that is shown.
+pub enum QuotedComments {}
+
+impl Table for QuotedComments {
+    const NAME: &'static str = "quoted_comments";
+    const TAG: u8 = 7;
+    type Key = Id;
+    type Row = PostId;
+}
+
+/// Notifications of categories that the user wants sent but not listed, numbered in order of arrival.
+pub enum Unlisted {}
+
+impl Table for Unlisted {
+    const NAME: &'static str = "unlisted";
+    const TAG: u8 = 8;
+    type Key = u64;
+    type Row = UnlistedItem;
+}
+
+/// One notice that is not listed.
+#[data]
+pub struct UnlistedItem {
+    /// The group that it would be in.
+    group: NotificationId,
+    comment: Option<PostId>,
+    pub(super) item: Item,
+    /// A withdrawn one is kept without its text, so that waiting jobs leave it out.
+    is_withdrawn: bool,
+}
+
+impl Handle<Reword> for Inbox {
+    fn handle(&mut self, reword: Reword, cx: &mut Cx<'_>) -> Result<(), Never> {
+        let (key, text) = (key_of(&reword.category, &reword.key), excerpt(&reword.excerpt));
+        amend_unlisted(cx, |it| Some(it.item.clone().reworded(key, &text)));
+        let notification = NotificationId::of(&reword.category, &reword.group);
+        let Some((place, item)) = find(notification, cx) else { return Ok(()) };
+
+        let reworded = item.clone().reworded(key, &text);
+        if reworded != item {
+            let line = self.leave(place, &item, Some(reworded), cx);
+            cx.send(&DispatcherId(cx.key().0), &Amend { notification, line });
+        }
+        Ok(())
+    }
+}
+
+impl Handle<WithdrawGroups> for Inbox {
+    fn handle(&mut self, withdraw: WithdrawGroups, cx: &mut Cx<'_>) -> Result<(), Never> {
+        amend_unlisted(cx, |it| (!withdraw.groups.contains(&it.group)).then(|| it.item.clone()));
+        for notification in withdraw.groups {
+            if let Some((place, item)) = find(notification, cx) {
+                let line = self.leave(place, &item, None, cx);
+                cx.send(&DispatcherId(cx.key().0), &Amend { notification, line });
+            }
+        }
+        Ok(())
+    }
+}
+
+impl Answer<FindNotifications> for Inbox {
+    fn answer(&self, asked: FindNotifications, cx: &Cx<'_>) -> Result<FoundNotifications, Never> {
+        let (mut items, mut missing) = (Vec::new(), BTreeSet::new());
+        for notification in asked.notifications {
+            match find(notification, cx) {
+                Some((place, item)) => items.push(FoundLine {
+                    listed: self.listed(place, &item),
+                    comment: cx.get::<QuotedComments>(&item.shown),
+                }),
+                None => {
+                    missing.insert(notification);
+                }
+            }
+        }
+        let mut withdrawn = Vec::new();
+        let rows =
+            if missing.is_empty() { Vec::new() } else { cx.scan_all::<Unlisted>(UNLISTED_MAX) };
+        // The latest row counts: a withdrawn notice may have come again.
+        for (_, UnlistedItem { comment, item, is_withdrawn, .. }) in rows.into_iter().rev() {
+            if !missing.remove(&item.notification) {
+                continue;
+            }
+            if is_withdrawn {
+                withdrawn.push(item.notification);
+            } else {
+                let listed = ListedLine { line: item.line(), is_seen: false, is_read: false };
+                items.push(FoundLine { listed, comment });
+            }
+        }
+        Ok(FoundNotifications { items, withdrawn, unlisted: self.hidden.clone() })
+    }
+}
+
+/// The comment that a notice quotes.
+fn quoted_comment(notice: &Notice) -> Option<PostId> {
+    (notice.category.as_str() == COMMENT).then(|| notice.key.parse().ok()).flatten()
+}
+
+/// Keeps a notice that is not listed, as a notification of its own: a group would never be read, and grow for ever.
+fn add_unlisted(notice: Notice, number: u64, cx: &mut Cx<'_>) -> Item {
+    let (group, comment) =
+        (NotificationId::of(&notice.category, &notice.group), quoted_comment(&notice));
+    let item = Item::new(Notice { group: notice.key.clone(), ..notice }, number, cx.now());
+    let next = cx.scan_back::<Unlisted>(&u64::MAX, 1).first().map_or(0, |(last, _)| last + 1);
+    cx.put::<Unlisted>(
+        &next,
+        &UnlistedItem { group, comment, item: item.clone(), is_withdrawn: false },
+    );
+    if let Some(oldest) = next.checked_sub(UNLISTED_MAX as u64) {
+        cx.remove::<Unlisted>(&oldest);
+    }
+    item
+}
+
+/// Replaces each notification that is not listed by what is left of it, and tells the dispatcher of changes.
+fn amend_unlisted(cx: &mut Cx<'_>, left: impl Fn(&UnlistedItem) -> Option<Item>) {
+    let rows = cx.scan_all::<Unlisted>(UNLISTED_MAX).into_iter();
+    for (number, row) in rows.filter(|(_, it)| !it.is_withdrawn) {
+        let (notification, left) = (row.item.notification, left(&row));
+        let line = left.as_ref().map(Item::line);
+        match left {
+            Some(item) if item == row.item => continue,
+            Some(item) => cx.put::<Unlisted>(&number, &UnlistedItem { item, ..row }),
+            None => {
+                let item = row.item.clone().reworded(row.item.shown, "");
+                cx.put::<Unlisted>(&number, &UnlistedItem { item, is_withdrawn: true, ..row });
+            }
+        }
+        cx.send(&DispatcherId(cx.key().0), &Amend { notification, line });
+    }
+}
+
+// Inbox entity: users whom its owner is not to see, because of a block or a mute.
+
+/// Tells that the user is not to see another one: what they have done leaves the inbox, and nothing new comes.
+#[data]
+pub struct HideActor {
+    /// Whom.
+    pub user: UserId,
+}
+
+/// Tells that the user is to see another one again. What has left the inbox does not come back.
+#[data]
+pub struct ShowActor {
+    /// Whom.
+    pub user: UserId,
+}
+
+/// Users whose notices are not taken.
+pub enum HiddenActors {}
+
+impl Table for HiddenActors {
+    const NAME: &'static str = "hidden_actors";
+    const TAG: u8 = 6;
+    type Key = UserId;
+    type Row = ();
+}
+
+impl Handle<HideActor> for Inbox {
+    fn handle(&mut self, hide: HideActor, cx: &mut Context<'_, Self>) -> Result<(), Never> {
+        cx.put::<HiddenActors>(&hide.user, &());
+        amend_unlisted(cx, |it| it.item.clone().without_actor(hide.user));
+        let items = cx.scan_all::<Items>(ITEMS_MAX).into_iter();
+        for (place, item) in items.filter(|(_, item)| item.names(hide.user)) {
+            let left = item.clone().without_actor(hide.user);
+            let line = self.leave(place, &item, left, cx);
+            let amend = Amend { notification: item.notification, line };
+            cx.send(&DispatcherId(cx.key().0), &amend);
+        }
+        Ok(())
+    }
+}
+
+impl Handle<ShowActor> for Inbox {
+    fn handle(&mut self, show: ShowActor, cx: &mut Context<'_, Self>) -> Result<(), Never> {
+        cx.remove::<HiddenActors>(&show.user);
+        Ok(())
+    }
+}
+
+/// Whether the owner of the inbox is not to see a user.
+pub(super) fn is_hidden(user: UserId, cx: &Context<'_, Inbox>) -> bool {
+    cx.get::<HiddenActors>(&user).is_some()
+}
+
+// Notifications by suspended and deleted accounts are left out when they are read, so they come back as they were.
+//
+// A large group only counts its oldest actors, so their services report a suspension with `MarkActor`.
+
+/// Most actors that are checked at once. It covers a page of 30 full groups.
+const CHECKED_MAX: usize = 2 * ASKED_MAX;
+
+/// Asks for the actors of some notifications, and of all that are unread.
+#[data]
+pub struct ListActors {
+    /// Which ones, at most 100.
+    pub notifications: Vec<NotificationId>,
+}
+
+/// The actors of notifications.
+#[data]
+pub struct ActorLists {
+    /// Those that were asked for come first. At most [`ITEMS_MAX`].
+    items: Vec<ActorList>,
+}
+
+/// The actors of one notification.
+#[data]
+pub struct ActorList {
+    notification: NotificationId,
+    place: Id,
+    /// The latest first, at most 64.
+    actors: Vec<UserId>,
+    is_read: bool,
+    is_seen: bool,
+}
+
+/// Leaves a suspended actor out of a group that only counts them, or counts them again. A repeat changes nothing.
+#[data(release = 5)]
+pub struct MarkActor {
+    /// Names what the actor has done.
+    pub notice: Withdraw,
+    /// Whether the suspension begins.
+    pub is_suspended: bool,
+}
+
+/// Reports to the inbox of `reader` that the actor of a notice is suspended, or no longer is.
+pub fn mark_actor<E: Entity>(
+    reader: UserId,
+    notice: Notice,
+    is_suspended: bool,
+    cx: &mut Context<'_, E>,
+) {
+    cx.send(&InboxId(reader), &MarkActor { notice: notice.withdrawn(), is_suspended });
+}
+
+impl Handle<MarkActor> for Inbox {
+    fn handle(&mut self, mark: MarkActor, cx: &mut Context<'_, Self>) -> Result<(), Never> {
+        let MarkActor { notice, is_suspended } = mark;
+        let told = cx.get::<Keys>(&key_of(&notice.category, &notice.key));
+        let found = find(NotificationId::of(&notice.category, &notice.group), cx);
+        let (Some(told), Some((place, item)), Some(actor)) = (told, found, notice.actor) else {
+            return Ok(());
+        };
+        if told.number < item.from
+            || told.is_withdrawn
+            || is_hidden(actor, cx)
+            || is_uncounted(actor, &item, cx) == is_suspended
+        {
+            return Ok(());
+        }
+        let Some(item) = item.recounted(actor, is_suspended) else { return Ok(()) };
+
+        let key = suspension_key(actor, &item);
+        let number = self.remember(key, cx.get::<Keys>(&key), cx);
+        cx.put::<Keys>(&key, &ToldKey { number, is_withdrawn: !is_suspended });
+        cx.put::<Items>(&place, &item);
+        Ok(())
+    }
+}
+
+/// Whether a group has ceased to count an actor, because of a suspension.
+fn is_uncounted(actor: UserId, item: &Item, cx: &Context<'_, Inbox>) -> bool {
+    let mark = cx.get::<Keys>(&suspension_key(actor, item));
+    mark.is_some_and(|it| !it.is_withdrawn && it.number >= item.from)
+}
+
+/// A suspension is remembered like a notice, once for all notices of its actor in a group.
+fn suspension_key(actor: UserId, item: &Item) -> Id {
+    digest(&["suspended", &item.notification.to_string(), &actor.to_string()])
+}
+
+impl Answer<ListActors> for Inbox {
+    fn answer(&self, asked: ListActors, cx: &Context<'_, Self>) -> Result<ActorLists, Never> {
+        let wanted = BTreeSet::from_iter(asked.notifications);
+        let mut unread = cx.scan::<Items>(&self.read_until, ITEMS_MAX);
+        unread.retain(|(_, it)| !it.is_read && !wanted.contains(&it.notification));
+        let rows = wanted.iter().filter_map(|it| find(*it, cx)).chain(unread);
+        let items = rows.map(|(place, item)| {
+            let (is_read, is_seen) = (self.is_read(place, &item), self.is_seen(place, &item));
+            let (notification, actors) = (item.notification, item.actors());
+            ActorList { notification, place, actors, is_read, is_seen }
+        });
+        Ok(ActorLists { items: items.collect() })
+    }
+}
+
+/// Which actors of the caller's notifications have no profile.
+pub(super) struct Absences {
+    lists: BTreeMap<NotificationId, ActorList>,
+    absent: BTreeSet<UserId>,
+}
+
+impl Absences {
+    /// Checks some notifications and all unread ones. It finds none if the inbox does not answer.
+    pub(super) fn of(found: &[FoundLine], cx: &mut Operating<'_>) -> Result<Self, Stop> {
+        let notifications = found.iter().map(|it| it.listed.line.notification).collect();
+        let question = (InboxId(UserId(cx.account()?)), ListActors { notifications });
+        let answer = cx.ask_reachable([question])?.pop().flatten();
+        let lists = answer.map_or_else(Vec::new, |Ok(it)| it.items);
+        // One actor with a profile keeps a notification, so mostly the latest one decides.
+        let named = found.iter().flat_map(|it| &it.listed.line.actors);
+        let latest = lists.iter().filter_map(|it| it.actors.first());
+        let mut absent = without_profile(named.chain(latest), cx)?;
+        let affected = lists.iter().filter(|it| it.actors.iter().any(|user| absent.contains(user)));
+        // Groups that are shown also count their unnamed actors.
+        let large = lists.iter().take(found.len()).filter(|it| it.actors.len() > NAMED_MAX);
+        let more = without_profile(affected.chain(large).flat_map(|it| &it.actors), cx)?;
+        absent.extend(more);
+        Ok(Self { lists: lists.into_iter().map(|it| (it.notification, it)).collect(), absent })
+    }
+
+    /// A notification without its absent actors. `None` if it has no others.
+    pub(super) fn apply(&self, mut found: FoundLine) -> Option<FoundLine> {
+        let line = &mut found.listed.line;
+        let is_absent = |it: &UserId| self.absent.contains(it);
+        let list = self.lists.get(&line.notification).filter(|it| it.actors.iter().any(is_absent));
+        let Some(list) = list else { return Some(found) };
+        let mut left: Vec<_> = list.actors.iter().copied().filter(|it| !is_absent(it)).collect();
+        if line.actors.first() != Some(left.first()?) {
+            (line.excerpt, line.link) = (String::new(), None);
+        }
+        let unnamed = |all: &[UserId]| all.iter().skip(NAMED_MAX).map(|_| 1).sum::<u32>();
+        line.others = (line.others + unnamed(&left)).saturating_sub(unnamed(&list.actors));
+        left.truncate(NAMED_MAX);
+        line.actors = left;
+        Some(found)
+    }
+
+    /// The counts without the notifications of absent actors, if there are such.
+    pub(super) fn counts(&self) -> Option<InboxCounts> {
+        let (mut counts, mut has_hidden) = (InboxCounts::default(), false);
+        for list in self.lists.values().filter(|it| !it.is_read) {
+            if !list.actors.is_empty() && list.actors.iter().all(|it| self.absent.contains(it)) {
+                has_hidden = true;
+            } else {
+                counts.unread += 1;
+                counts.unseen += u32::from(!list.is_seen);
+            }
+        }
+        has_hidden.then_some(counts)
+    }
+
+    /// The cursor of the page behind a notification.
+    pub(super) fn place(&self, found: &FoundLine) -> Option<Id> {
+        self.lists.get(&found.listed.line.notification).map(|it| it.place)
+    }
+}
+
+/// Checks the first [`CHECKED_MAX`] distinct users, through the read cache.
+fn without_profile<'a>(
+    users: impl Iterator<Item = &'a UserId>,
+    cx: &mut Operating<'_>,
+) -> Result<BTreeSet<UserId>, Stop> {
+    let mut distinct = BTreeSet::new();
+    let users: Vec<_> =
+        users.copied().filter(|it| distinct.insert(*it)).take(CHECKED_MAX).collect();
+    let mut profiles = Vec::new();
+    for batch in users.chunks(ASKED_MAX) {
+        profiles.extend(cx.ask_many_recent(batch.iter().map(|it| (*it, Profile {})))?);
+    }
+    Ok(users.into_iter().zip(profiles).filter(|it| it.1.is_err()).map(|it| it.0).collect())
 }

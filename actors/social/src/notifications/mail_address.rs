@@ -17,9 +17,8 @@ use entity::{
 use crate::notifications::api::{
     Address, Delivery, DeliveryId, DispatcherId, Line, Notice, TargetId, Urgency,
 };
-use crate::notifications::dispatcher::{Cx, Dispatcher, preferences};
-use crate::notifications::item::Item;
-use crate::notifications::lanes::DeliveryLane;
+use crate::notifications::dispatcher::{Cx, DeliveryLane, Dispatcher, preferences};
+use crate::notifications::inbox::Item;
 use crate::notifications::targets::Targets;
 
 /// The category of mails with a reset link.

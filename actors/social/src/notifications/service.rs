@@ -10,7 +10,6 @@ use files::videos::api::{VideoEnded, VideoState};
 use crate::blocks::api::{UserBlocked, UserHidden, UserShown};
 use crate::follows::api::{UserFollowed, UserUnfollowed};
 use crate::notifications::access::POST;
-use crate::notifications::add_address::{AddAddress, ConfirmAddress};
 use crate::notifications::api::{
     Announce, ArchiveNotification, COMMENT, Category, CeaseToSend, DeleteTemplate, DispatcherId,
     EmptyInbox, EndDevices, EndTopic, HideActor, IgnoreAuthor, InboxId, JoinAllTopic, JoinTopic,
@@ -19,21 +18,16 @@ use crate::notifications::api::{
     ReadPreferences, RemoveTarget, SetPreferences, SetTemplate, ShowActor, Subject, SubscriberId,
     Told, TopicId, VoidResetLinks, WithdrawGroups,
 };
-use crate::notifications::broadcast::{Broadcast, ReadBroadcasts};
-use crate::notifications::channel::NotificationsChannel;
-use crate::notifications::device::Device;
-use crate::notifications::dispatcher::Dispatcher;
-use crate::notifications::hear_of::HearOf;
+use crate::notifications::dispatcher::{Dispatcher, StrangerMails, StrangerPushes, StrangerTexts};
 use crate::notifications::inbox::Inbox;
 use crate::notifications::mail_address::{MailIndex, ResetByMail};
-use crate::notifications::my_notifications::MyNotifications;
+use crate::notifications::my_notifications::{MyNotifications, NotificationsChannel};
 use crate::notifications::notice::excerpt;
-use crate::notifications::preview::PreviewTemplate;
 use crate::notifications::reset_by_mail;
-use crate::notifications::strangers::{StrangerMails, StrangerPushes, StrangerTexts};
-use crate::notifications::subscriber::Subscriber;
-use crate::notifications::template_book::TemplateBook;
-use crate::notifications::topic::Topic;
+use crate::notifications::subscriber::{HearOf, Subscriber};
+use crate::notifications::targets::{AddAddress, ConfirmAddress, Device};
+use crate::notifications::template::{PreviewTemplate, TemplateBook};
+use crate::notifications::topic::{Broadcast, ReadBroadcasts, Topic};
 use crate::notifications::unsubscribe::{self, AskToUnsubscribe, Unsubscribe};
 use crate::posts::api::{PostDeleted, PostId, PostPublished, PostTakenDown, Visibility};
 

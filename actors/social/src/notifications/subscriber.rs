@@ -2,11 +2,14 @@
 
 use std::collections::BTreeSet;
 
-use base::accounts::api::UserId;
+use base::accounts::api::{Profile, ProfileError, UserId};
 use entity::registry::Rows;
-use entity::{Answer, Context, Entity, Handle, Never, Table, data};
+use entity::{
+    Answer, Context, Entity, Handle, Never, Operating, Operation, ProblemClass, Refusal, Stop,
+    Table, data,
+};
 
-use crate::blocks::api::undo_if_blocked;
+use crate::blocks::api::{BlockedError, undo_if_blocked, unless_blocked};
 use crate::notifications::all_topic::{LeftAllTopic, NoteLeftAllTopic, is_in_all_topic};
 use crate::notifications::api::{
     AUTHORS_MAX, AuthorError, AuthorList, HearAuthor, IgnoreAuthor, Join, JoinTopic, Leave,
@@ -113,5 +116,35 @@ impl Answer<ListTopics> for Subscriber {
         let all = is_in_all_topic(cx).then(TopicName::all);
         let topics: BTreeSet<_> = rows.map(|(topic, ())| topic).chain(all).collect();
         Ok(TopicList { items: topics.into_iter().collect() })
+    }
+}
+
+// Operation that lets a user hear of an author's posts at once.
+
+/// Notifies the user of each post of an author. It does not matter whether they follow the author. A repeat changes
+/// nothing.
+#[data]
+pub struct HearOf {
+    /// Which author.
+    pub user: UserId,
+}
+
+impl Operation for HearOf {
+    type Reply = ();
+
+    fn problems() -> Vec<ProblemClass> {
+        [ProfileError::PROBLEMS, BlockedError::PROBLEMS, AuthorError::PROBLEMS].concat()
+    }
+
+    fn run(&self, cx: &mut Operating<'_>) -> Result<(), Stop> {
+        let subscriber = SubscriberId(UserId(cx.account()?));
+        let author = cx.ask(&self.user, &Profile {})??.user;
+        let (hear, ignore) = (HearAuthor { user: author }, IgnoreAuthor { user: author });
+        unless_blocked(
+            author,
+            cx,
+            |cx| Ok(cx.call(&subscriber, &hear)??),
+            |cx| Ok(cx.call(&subscriber, &ignore)??),
+        )
     }
 }

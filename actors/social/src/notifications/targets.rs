@@ -1,20 +1,27 @@
-//! Devices and addresses of a dispatcher. Mail addresses and phone numbers are confirmed by a code.
+//! Devices and addresses of a user: validation, registration, and confirmation by a code.
 
 use std::time::Duration;
 
-use base::accounts::api::{LABEL_CHARS_MAX, Secret, SessionsEnded, UserId};
+use base::accounts::api::{
+    LABEL_CHARS_MAX, ListSessions, Secret, SessionId, SessionList, SessionsEnded, UserId,
+    VerifySessionError,
+};
+use base::jobs::api::QueueId;
 use entity::digest::sha256;
 use entity::sealing::{Credentials, is_sealed};
-use entity::{Answer, Handle, Id, Never, Table, Time, data};
+use entity::{
+    Answer, Context, Entity, Handle, Id, Never, Operating, Operation, ProblemClass, Refusal, Stop,
+    Table, Time, data,
+};
 
 use crate::notifications::api::{
-    AddTarget, Address, CODE_TTL, Channel, Claim, CodeOutcome, Delivery, GiveUp, ListTargets,
-    MailTarget, Notice, ReadMailTarget, RemoveTarget, StopMail, TARGETS_MAX, TargetError, TargetId,
-    TargetList, TargetMoved, TargetView, TryCode, UnknownTargetError, UnsubscribeError,
+    AddTarget, CODE_TTL, Claim, CodeError, CodeOutcome, Delivery, Devices, DispatcherId, GiveUp,
+    ListTargets, MailTarget, Notice, ReadMailTarget, RemoveTarget, StopMail, TARGETS_MAX,
+    TargetError, TargetList, TargetMoved, TargetView, TryCode, UnknownTargetError,
+    UnsubscribeError, digest,
 };
-use crate::notifications::dispatcher::{Cx, Dispatcher, preferences};
-use crate::notifications::item::Item;
-use crate::notifications::lanes::{DeliveryBatch, DeliveryLane};
+use crate::notifications::dispatcher::{Cx, DeliveryBatch, DeliveryLane, Dispatcher, preferences};
+use crate::notifications::inbox::Item;
 use crate::notifications::old_layouts::TargetV2;
 use crate::notifications::template::CODE;
 use crate::notifications::unsubscribe::{PATH, UnsubscribeToken};
@@ -307,4 +314,347 @@ pub(super) fn remove_target(id: TargetId, cx: &mut Cx<'_>) {
     if target.address.of_person().is_none() {
         cx.send(&id, &GiveUp { registration: target.registration });
     }
+}
+
+// Device entity: the account that has registered a device last.
+
+/// The account of a device. It has none until one registers it.
+#[data]
+#[derive(Default)]
+pub struct Device {
+    user: Option<UserId>,
+    /// The latest registration, whose account has the device. Its id says when it was.
+    registration: Id,
+}
+
+impl Entity for Device {
+    type Kind = Devices;
+    type Tables = ();
+}
+
+impl Handle<Claim> for Device {
+    fn handle(&mut self, claim: Claim, cx: &mut Context<'_, Self>) -> Result<(), Never> {
+        let latest = Self { user: Some(claim.user), registration: claim.registration };
+        // Claims of two accounts may overtake each other.
+        let (latest, other) = if claim.registration > self.registration {
+            (latest, self.clone())
+        } else {
+            (self.clone(), latest)
+        };
+        if let Some(user) = other.user
+            && latest.user != Some(user)
+        {
+            let (target, registration) = (cx.key(), other.registration);
+            cx.send(&DispatcherId(user), &TargetMoved { target, registration });
+        }
+        *self = latest;
+        Ok(())
+    }
+}
+
+impl Handle<GiveUp> for Device {
+    fn handle(&mut self, given: GiveUp, _: &mut Context<'_, Self>) -> Result<(), Never> {
+        if self.registration == given.registration {
+            self.user = None;
+        }
+        Ok(())
+    }
+}
+
+// Operations that register a device or an address, and confirm it.
+
+/// Registers a device or an address for notifications. Mail addresses and phone numbers get a code, and nothing else
+/// until it is confirmed. A device is removed when the session that has registered it last is ended.
+#[data]
+pub struct AddAddress {
+    /// Where the user is reached.
+    pub address: Address,
+    /// What the user knows it by, at most 100 characters. Empty when not given.
+    #[serde(default)]
+    #[schemars(length(max = LABEL_CHARS_MAX))]
+    pub label: String,
+    /// The session of the request, which the gateway fills in.
+    #[schemars(skip)]
+    pub session: Option<SessionId>,
+}
+
+/// Confirms an address with the code that was sent there.
+#[data]
+pub struct ConfirmAddress {
+    /// Which one.
+    pub target: TargetId,
+    /// The code: 6 digits.
+    pub code: String,
+}
+
+impl Operation for AddAddress {
+    type Reply = TargetView;
+
+    fn problems() -> Vec<ProblemClass> {
+        TargetError::PROBLEMS.to_vec()
+    }
+
+    fn run(&self, cx: &mut Operating<'_>) -> Result<TargetView, Stop> {
+        let user = UserId(cx.account()?);
+        let Self { address, label, session } = self.clone();
+        let address = address.normalized()?;
+        let session = session.filter(|_| address.of_person().is_none());
+        let add = AddTarget { address, label, secret: Secret(cx.secret()?) };
+        if let Some(session) = session
+            && let Some(view) = cx.if_supported(|cx| add_device(user, session, add.clone(), cx))?
+        {
+            return Ok(view);
+        }
+        Ok(cx.call(&DispatcherId(user), &add)??)
+    }
+}
+
+fn add_device(
+    user: UserId,
+    session: SessionId,
+    add: AddTarget,
+    cx: &mut Operating<'_>,
+) -> Result<TargetView, Stop> {
+    cx.require::<AddSessionDevice>()?;
+    let SessionList { sessions } = cx.ask(&user, &ListSessions {})??;
+    let own = sessions.iter().find(|it| it.session == session);
+    let session_created_at = own.ok_or(VerifySessionError::Invalid)?.created_at;
+    let view = cx.call(&DispatcherId(user), &AddSessionDevice { add, session_created_at })??;
+
+    // A log-out between the two steps has found no device.
+    let SessionList { sessions } = cx.ask(&user, &ListSessions {})??;
+    if sessions.iter().all(|it| it.created_at != session_created_at) {
+        // A refusal says that it is removed already.
+        cx.call(&DispatcherId(user), &RemoveTarget { target: view.target })?.ok();
+    }
+    Ok(view)
+}
+
+impl Operation for ConfirmAddress {
+    type Reply = ();
+
+    fn problems() -> Vec<ProblemClass> {
+        CodeError::PROBLEMS.to_vec()
+    }
+
+    fn run(&self, cx: &mut Operating<'_>) -> Result<(), Stop> {
+        let dispatcher = DispatcherId(UserId(cx.account()?));
+        let (target, code) = (self.target, self.code.trim().to_owned());
+        let Ok(outcome) = cx.call(&dispatcher, &TryCode { target, code })?;
+        match outcome {
+            CodeOutcome::Confirmed => Ok(()),
+            CodeOutcome::Wrong => Err(CodeError::Wrong.into()),
+            CodeOutcome::Over => Err(CodeError::Over.into()),
+            CodeOutcome::Unknown => Err(CodeError::Unknown.into()),
+        }
+    }
+}
+
+// Addresses of devices and people, checked as far as that is possible without asking a provider.
+
+/// Longest address of a push service, in bytes.
+pub const ENDPOINT_BYTES_MAX: usize = 2_048;
+
+/// Longest token of a device, in bytes. Those of FCM have some 160, and may grow.
+pub const TOKEN_BYTES_MAX: usize = 4_096;
+
+/// Longest mail address, in bytes. Source: RFC 5321, 4.5.3.1.3, without the angle brackets.
+const MAIL_BYTES_MAX: usize = 254;
+
+/// Longest local part of a mail address, in bytes. Source: RFC 5321, 4.5.3.1.1.
+const LOCAL_BYTES_MAX: usize = 64;
+
+/// Longest label of a domain, in bytes. Source: RFC 1035, 2.3.4.
+const LABEL_BYTES_MAX: usize = 63;
+
+/// Where a user is reached.
+#[data]
+pub enum Address {
+    /// A browser, with the fields of its `PushSubscription`.
+    WebPush {
+        /// The address that its push service has given, with `https`: at most 2,048 bytes.
+        endpoint: String,
+        /// Its public key: 65 bytes in base64url.
+        p256dh: String,
+        /// Its secret: 16 bytes in base64url.
+        auth: String,
+    },
+    /// An app on a device of Apple.
+    Apns {
+        /// The device token: up to 200 hexadecimal digits.
+        token: String,
+        /// The bundle id of the app: at most 155 bytes.
+        topic: String,
+    },
+    /// An app that is registered with Firebase Cloud Messaging.
+    Fcm {
+        /// The registration token: at most 4,096 bytes.
+        token: String,
+    },
+    /// A mailbox.
+    Mail {
+        /// Its address: at most 254 bytes.
+        address: String,
+    },
+    /// A phone that gets text messages.
+    Phone {
+        /// Its number as E.164 has it: `+` and 7 to 15 digits.
+        number: String,
+    },
+}
+
+/// Names a device or an address of a user: a digest of the address.
+#[data]
+#[derive(Copy, Ord, PartialOrd)]
+#[schemars(inline)]
+pub struct TargetId(pub Id);
+
+entity::key! { TargetId(Id) }
+
+impl TargetId {
+    /// Behind every target.
+    pub const MAX: Self = Self(Id::MAX);
+}
+
+/// How a device or an address is reached.
+#[data]
+#[derive(Copy, Ord, PartialOrd)]
+pub enum Channel {
+    /// Web Push.
+    WebPush,
+    /// Apple's push service.
+    Apns,
+    /// Firebase Cloud Messaging.
+    Fcm,
+    /// Mail.
+    Mail,
+    /// Text messages.
+    Sms,
+}
+
+impl Channel {
+    /// The queue of its deliveries.
+    pub fn queue(self) -> QueueId {
+        QueueId::system(match self {
+            Self::WebPush => "notifications.web_push",
+            Self::Apns => "notifications.apns",
+            Self::Fcm => "notifications.fcm",
+            Self::Mail => "notifications.mail",
+            Self::Sms => "notifications.sms",
+        })
+    }
+}
+
+impl Address {
+    /// How it is reached.
+    pub fn channel(&self) -> Channel {
+        match self {
+            Self::WebPush { .. } => Channel::WebPush,
+            Self::Apns { .. } => Channel::Apns,
+            Self::Fcm { .. } => Channel::Fcm,
+            Self::Mail { .. } => Channel::Mail,
+            Self::Phone { .. } => Channel::Sms,
+        }
+    }
+
+    /// The mail address or phone number.
+    pub fn of_person(&self) -> Option<&str> {
+        match self {
+            Self::Mail { address } => Some(address),
+            Self::Phone { number } => Some(number),
+            Self::WebPush { .. } | Self::Apns { .. } | Self::Fcm { .. } => None,
+        }
+    }
+
+    /// Its id. A browser that makes new keys for an endpoint keeps it.
+    pub fn target(&self) -> TargetId {
+        TargetId(match self {
+            Self::WebPush { endpoint, .. } => digest(&["web_push", endpoint]),
+            Self::Apns { token, topic } => digest(&["apns", token, topic]),
+            Self::Fcm { token } => digest(&["fcm", token]),
+            Self::Mail { address } => digest(&["mail", address]),
+            Self::Phone { number } => digest(&["phone", number]),
+        })
+    }
+
+    /// The address in the form in which it is kept: domains and tokens have small letters.
+    pub fn normalized(self) -> Result<Self, TargetError> {
+        match &self {
+            Self::WebPush { endpoint, p256dh, auth } => check_web_push(endpoint, p256dh, auth)?,
+            Self::Apns { token, topic } => return apns(token, topic),
+            Self::Fcm { token } => check_fcm(token)?,
+            Self::Mail { address } => return mail(address),
+            Self::Phone { number } => check_phone(number)?,
+        }
+        Ok(self)
+    }
+}
+
+fn check_web_push(endpoint: &str, p256dh: &str, auth: &str) -> Result<(), TargetError> {
+    let rest = endpoint.strip_prefix("https://").unwrap_or_default();
+    let host = rest.split(['/', '?', '#']).next().unwrap_or_default();
+    let is_visible = endpoint.bytes().all(|it| it.is_ascii_graphic());
+    if host.is_empty() || host.contains('@') || !is_visible || endpoint.len() > ENDPOINT_BYTES_MAX {
+        return Err(TargetError::Endpoint);
+    }
+    // An uncompressed point of the curve P-256. Source: RFC 8291, 3.1.
+    if !base64url(p256dh).is_some_and(|it| it.len() == 65 && it[0] == 4) {
+        return Err(TargetError::WebPushKey);
+    }
+    let is_secret = base64url(auth).is_some_and(|it| it.len() == 16);
+    is_secret.then_some(()).ok_or(TargetError::WebPushAuth)
+}
+
+fn apns(token: &str, topic: &str) -> Result<Address, TargetError> {
+    let is_token = (64..=200).contains(&token.len()) && token.len().is_multiple_of(2);
+    if !is_token || !token.bytes().all(|it| it.is_ascii_hexdigit()) {
+        return Err(TargetError::ApnsToken);
+    }
+    let is_character = |it: u8| it.is_ascii_alphanumeric() || matches!(it, b'.' | b'-');
+    if !(1..=155).contains(&topic.len()) || !topic.bytes().all(is_character) {
+        return Err(TargetError::ApnsTopic);
+    }
+    Ok(Address::Apns { token: token.to_ascii_lowercase(), topic: topic.to_owned() })
+}
+
+fn check_fcm(token: &str) -> Result<(), TargetError> {
+    let is_token = (1..=TOKEN_BYTES_MAX).contains(&token.len());
+    let is_visible = token.bytes().all(|it| it.is_ascii_graphic());
+    (is_token && is_visible).then_some(()).ok_or(TargetError::FcmToken)
+}
+
+/// Mailboxes of the internet only: names without a full stop and address literals lead into the operator's network.
+fn mail(address: &str) -> Result<Address, TargetError> {
+    let (local, domain) = address.rsplit_once('@').ok_or(TargetError::Mail)?;
+    let is_atom = |it: &str| {
+        let is_text = |it: u8| it.is_ascii_alphanumeric() || b"!#$%&'*+-/=?^_`{|}~".contains(&it);
+        !it.is_empty() && it.bytes().all(is_text)
+    };
+    let is_local = local.len() <= LOCAL_BYTES_MAX && local.split('.').all(is_atom);
+    let is_label = |it: &str| {
+        let is_inner = |it: u8| it.is_ascii_alphanumeric() || it == b'-';
+        (1..=LABEL_BYTES_MAX).contains(&it.len())
+            && it.bytes().all(is_inner)
+            && !it.starts_with('-')
+            && !it.ends_with('-')
+    };
+    let top = domain.rsplit_once('.').map_or("", |it| it.1);
+    let is_domain =
+        domain.split('.').all(is_label) && top.starts_with(|it: char| it.is_alphabetic());
+    if !is_local || !is_domain || address.len() > MAIL_BYTES_MAX {
+        return Err(TargetError::Mail);
+    }
+    Ok(Address::Mail { address: format!("{local}@{}", domain.to_ascii_lowercase()) })
+}
+
+fn check_phone(number: &str) -> Result<(), TargetError> {
+    let digits = number.strip_prefix('+').unwrap_or_default();
+    let is_number = (7..=15).contains(&digits.len()) && !digits.starts_with('0');
+    let is_plain = digits.bytes().all(|it| it.is_ascii_digit());
+    (is_number && is_plain).then_some(()).ok_or(TargetError::Phone)
+}
+
+/// Reads base64url. Padding may be missing, as browsers leave it out.
+fn base64url(text: &str) -> Option<Vec<u8>> {
+    data_encoding::BASE64URL_NOPAD.decode(text.trim_end_matches('=').as_bytes()).ok()
 }

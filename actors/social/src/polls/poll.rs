@@ -1,22 +1,25 @@
-//! One poll.
+//! Poll entity: its votes, and the event and notices of its end.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
 
 use base::accounts::api::UserId;
+use base::page::page;
 use base::suspension::{Marked, MarkedCount};
 use base::text::is_blank;
 use entity::registry::{Items, Rows};
-use entity::{Answer, Caller, Context, Entity, Handle, Never, Stream, Table, Time, data};
+use entity::{Answer, Caller, Context, Entity, Handle, Never, Stream, Table, Time, data, event};
 
+use crate::notifications::api::{InboxId, Notice, Notify, Subject};
 use crate::polls::access::{Origin, PollOrigin};
 use crate::polls::api::{
-    AnnounceEnd, CHANGES_MAX, CHOICES_MAX, CHOICES_MIN, Choice, Close, LASTING_SECONDS_MAX,
-    NoteOpened, NoteVoted, Open, OpenError, PollView, Polls, PollsterId, Results, TEXT_CHARS_MAX,
+    CHANGES_MAX, CHOICES_MAX, CHOICES_MIN, Choice, Close, LASTING_SECONDS_MAX, NoteOpened,
+    NoteVoted, Open, OpenError, PollId, PollView, Polls, PollsterId, Results, TEXT_CHARS_MAX,
     UnknownPollError, Vote, VoteError,
 };
 use crate::polls::channel::PollEvent;
 use crate::polls::open_poll::OpenPoll;
+use crate::posts::api::PostRef;
 
 /// A poll. It has no choices until it is opened.
 #[data]
@@ -152,4 +155,62 @@ impl OpenPoll {
             seconds => Err(OpenError::Lasting { seconds }),
         }
     }
+}
+
+// The event of a poll's end, in pages of voters.
+
+/// Most voters in one [`PollEnded`]: receivers send a message to each.
+pub const ENDED_VOTERS_MAX: usize = 250;
+
+event! {
+    PollEnded "polls.ended"
+}
+
+/// The time of a poll is over. A poll with many voters has several of these events.
+#[data]
+pub struct PollEnded {
+    /// The poll.
+    pub poll: PollId,
+    /// Who has opened it.
+    pub owner: UserId,
+    /// The owner's latest post that shows it.
+    pub post: Option<PostRef>,
+    /// Some of the voters, at most [`ENDED_VOTERS_MAX`].
+    pub voters: Vec<UserId>,
+}
+
+/// Publishes the end of the poll for the next voters. The poll sends this to itself.
+#[data]
+pub struct AnnounceEnd {
+    /// Begins behind this voter, with the first when not given.
+    pub after: Option<UserId>,
+}
+
+impl Handle<AnnounceEnd> for Poll {
+    fn handle(&mut self, announce: AnnounceEnd, cx: &mut Context<'_, Self>) -> Result<(), Never> {
+        let Some(PollOrigin { owner: Some(owner), mut posts }) = cx.get::<Origin>(&()) else {
+            return Ok(());
+        };
+        let from = announce.after.map_or(UserId::MIN, UserId::next);
+        let (rows, next) = page(cx.scan::<Votes>(&from, ENDED_VOTERS_MAX + 1), ENDED_VOTERS_MAX);
+
+        let (poll, voters) = (cx.key(), rows.into_iter().map(|(voter, _)| voter).collect());
+        cx.publish(&PollEnded { poll, owner, post: posts.pop(), voters });
+        if next.is_some() {
+            cx.send(&poll, &AnnounceEnd { after: next });
+        }
+        Ok(())
+    }
+}
+
+// Notices of polls: the owner and the voters hear of the end.
+
+/// The owner is the actor for the voters, so that blocks and mutes apply. The key tells the owner once, however many
+/// events a poll has. The notice has no text: a voter may have lost access to the question.
+pub(super) fn ended(it: &PollEnded) -> Vec<(InboxId, Notify)> {
+    let subject = it.post.map(|it| Subject { author: it.author, post: it.post });
+    let own = Notice { subject, ..Notice::new("poll_ended", it.poll.to_string()) };
+    let notice = Notice { actor: Some(it.owner), ..own.clone() };
+    let voters = it.voters.iter().map(|voter| (InboxId(*voter), Notify { notice: notice.clone() }));
+    voters.chain([(InboxId(it.owner), Notify { notice: own })]).collect()
 }

@@ -5,8 +5,8 @@ use entity::route::Of;
 use entity::{Method, Route, Service};
 
 use crate::polls::api::{CloseAllPolls, MyPolls, PollEnded, PollsterId};
-use crate::polls::notices::ended;
 use crate::polls::open_poll::OpenPoll;
+use crate::polls::poll::ended;
 use crate::polls::take_part::{ReadPoll, VoteInPoll};
 use crate::polls::{Poll, PollChannel, Pollster};
 

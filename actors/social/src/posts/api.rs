@@ -1,47 +1,39 @@
 //! Contract of posts: commands, queries, and limits.
 
-pub use crate::posts::markup::{MENTIONS_MAX, TAG_CHARS_MAX, TAGS_MAX, TagName, mentions, tags};
 use base::accounts::api::{HandleName, UserId};
 use base::custom::Custom;
 use base::page::{PAGE_ITEMS_MAX, PageLimit};
 use entity::limits::ANSWER_BYTES_MAX;
-use entity::{Id, Time, contract, data};
+use entity::{Id, Time, contract, data, event, refusals};
 use files::media::api::DESCRIPTION_CHARS_MAX;
 
 pub use crate::posts::access::{IsFollowed, IsFollowedBy, Reader, look_up, read_post};
 pub(crate) use crate::posts::access::{blocked_answers, differing_readers, has_private};
-pub use crate::posts::attach::NewAttachment;
 pub use crate::posts::attachment::{AttachedPicture, Attachment, Visibility};
-pub use crate::posts::backfill::{MeasureGap, PostIds, PostIdsPage};
+pub use crate::posts::author::{
+    AddShare, ExportPosts, FindFollowers, FollowerList, MeasureGap, PostIds, PostIdsPage,
+    RemoveShare,
+};
 pub use crate::posts::card::{PostCard, cards, current_cards};
 pub(crate) use crate::posts::card::{current_posts, look_up_for_feed};
 pub use crate::posts::edit::{ChangePost, NarrowPost};
-pub use crate::posts::events::{
-    PostCommented, PostDeleted, PostEdited, PostMentioned, PostNarrowed, PostPublished,
-    PostRestored, PostTakenDown,
-};
-pub use crate::posts::followers::{FindFollowers, FollowerList};
 pub use crate::posts::index::{BucketId, FindAuthor, NoteAuthor};
-pub use crate::posts::lock::{SetLocked, SweepLock};
+pub use crate::posts::markup::{MENTIONS_MAX, TAG_CHARS_MAX, TAGS_MAX, TagName, mentions, tags};
 pub use crate::posts::migration::{
     AttachmentsPage, IndexPosts, IndexedPage, PageAttachments, PostAttachments, ReadIndexedSlots,
 };
-pub use crate::posts::new_post::{PublishWithCustom, mentioned};
-use crate::posts::old_layouts::PostViewV2;
-pub use crate::posts::pins::{Pin, Pinned, Unpin};
-pub use crate::posts::read::ExportPosts;
-pub use crate::posts::refusals::{
-    FindAuthorError, LookupError, PinError, PublishError, UnknownPostError,
+pub use crate::posts::new_post::{
+    NewAttachment, PublicFeed, PublishWithCustom, PullAboveFollowers, mentioned,
 };
-pub use crate::posts::settings::{PublicFeed, PullAboveFollowers};
-pub use crate::posts::shares::{AddShare, RemoveShare};
-pub use crate::posts::suspension::{MarkFollower, SetSuspended, SweepAuthor};
+use crate::posts::old_layouts::{PostEditedV1, PostPublishedV2, PostViewV2};
+pub use crate::posts::pins::{Pin, Pinned, Unpin};
 pub use crate::posts::tag::{
     AddToTag, BarTag, ReadUsage, RemoveFromTag, TagUsage, TaggedPage, TaggedPosts,
     USAGE_AUTHORS_MAX,
 };
-pub use crate::posts::take_down::{
-    InspectPost, InspectPosts, InspectedPost, RestorePost, TakeDownPost,
+pub use crate::posts::visibility::{
+    InspectPost, InspectPosts, InspectedPost, MarkFollower, RestorePost, SetLocked, SetSuspended,
+    SweepAuthor, SweepLock, TakeDownPost,
 };
 
 contract! {
@@ -459,4 +451,165 @@ pub struct AuthorCounts {
     pub followers: u32,
     /// Posts that are not deleted, without comments on posts of others.
     pub posts: u32,
+}
+
+// Errors of posts: HTTP status, stable code, and message.
+
+refusals! {
+    /// Why a post is not published, or not edited.
+    pub PublishError {
+        // Released as a number of bytes: its name in JSON stays.
+        BodySize { #[serde(rename = "bytes")] chars: u64 } => 422 "post_body_size" "The body has {chars} characters; use 1 to {BODY_CHARS_MAX}.",
+        BodyBlank => 422 "post_body_blank" "The body has no visible character; write something.",
+        WarningSize { chars: u64 } => 422 "post_warning_size" "The content warning has {chars} characters; use 1 to {WARNING_CHARS_MAX}, or none.",
+        WarningBlank => 422 "post_warning_blank" "The content warning has no visible character; write something, or give none.",
+        MentionCount { count: u64 } => 422 "post_mention_count" "The post mentions {count} accounts; mention at most {MENTIONS_MAX}.",
+        Unknown => 404 "post_unknown" "There is no such post; it may have been deleted.",
+        #[retired]
+        NotFinalized => 409 "cluster_not_finalized" "The cluster was being upgraded; send a new request.",
+        EditsFull => 409 "post_edits_full" "The post was edited {EDITS_MAX} times; publish a new one.",
+        AttachmentCount { count: u64 } => 422 "post_attachment_count" "The post has {count} attachments; attach at most {ATTACHMENTS_MAX}.",
+        NotPublic => 409 "post_not_public" "The post is not public: it cannot be quoted.",
+        PictureCount { count: u64 } => 422 "post_picture_count" "{count} pictures and videos are attached; attach 1 to {PICTURES_MAX}, all in one list.",
+        NoPicture => 409 "post_no_picture" "A file is no picture or video that can be shown, or it is still being processed; look at its state.",
+        AudienceWidened => 409 "post_audience_widened" "An edit can only narrow who reads a post; publish a new one for more readers.",
+        Outdated => 412 "version_outdated" "It has changed since you read it; read it again.",
+    }
+
+    /// Why a post is not pinned.
+    pub PinError {
+        Unknown => 404 "post_unknown" "You have no such post; it may have been deleted. Comments cannot be pinned.",
+        Full => 409 "pins_full" "You have pinned {PINS_MAX} posts; unpin one first.",
+    }
+
+    /// Why there is nothing to do with a post.
+    pub UnknownPostError {
+        Unknown => 404 "post_unknown" "There is no such post; it may have been deleted.",
+    }
+
+    /// Why the index has no author for a post.
+    pub FindAuthorError {
+        Unknown => 404 "post_unknown" "There is no such post; it may have been deleted.",
+    }
+
+    /// Why nothing is looked up.
+    pub LookupError {
+        Count { count: u64 } => 422 "post_lookup_count" "{count} posts are too many; ask for at most {LOOKUP_MAX} at once.",
+    }
+}
+
+// Events of posts.
+
+event! {
+    PostPublished "posts.published"
+    PostDeleted "posts.deleted"
+    PostCommented "posts.commented"
+    PostMentioned "posts.mentioned"
+    PostEdited "posts.edited"
+    PostNarrowed "posts.narrowed"
+    PostTakenDown "posts.taken_down"
+    PostRestored "posts.restored"
+}
+
+/// A post was published.
+#[data(version = 3, previous = PostPublishedV2)]
+pub struct PostPublished {
+    /// Who published it.
+    pub author: UserId,
+    /// The post.
+    pub post: PostId,
+    /// Who may read it. What is not public is not in the event.
+    pub visibility: Visibility,
+    /// Its text: 1 to [`BODY_CHARS_MAX`] characters; empty if it is not public.
+    pub body: String,
+    /// What readers are told before they see the text: at most [`WARNING_CHARS_MAX`] characters.
+    pub warning: Option<String>,
+    /// The post that it answers, if it is a comment.
+    pub reply_to: Option<PostRef>,
+    /// Accounts that the text names, at most [`MENTIONS_MAX`].
+    pub mentions: Vec<UserId>,
+    /// The application's own fields, if it is public.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub custom: Option<Custom>,
+}
+
+/// A post was answered by another one.
+#[data]
+pub struct PostCommented {
+    /// Whose post was answered.
+    pub author: UserId,
+    /// The post that was answered.
+    pub post: PostId,
+    /// Who answers.
+    pub actor: UserId,
+    /// The answer, a post of the actor.
+    pub comment: PostId,
+    /// The beginning of its text, at most [`EXCERPT_CHARS_MAX`] characters. Empty if the author of the post that was
+    /// answered may not read it: then they are not told.
+    pub excerpt: String,
+}
+
+/// A post was deleted.
+#[data]
+pub struct PostDeleted {
+    /// Who had published it.
+    pub author: UserId,
+    /// The post.
+    pub post: PostId,
+}
+
+/// An edit has given a post a smaller audience.
+#[data(release = 5)]
+pub struct PostNarrowed {
+    /// Who has published it.
+    pub author: UserId,
+    /// The post.
+    pub post: PostId,
+    /// Who may read it from now on.
+    pub visibility: Visibility,
+}
+
+/// A moderator has hidden a post. It may be restored, or deleted.
+#[data]
+pub struct PostTakenDown {
+    /// Who had published it.
+    pub author: UserId,
+    /// The post.
+    pub post: PostId,
+}
+
+/// A post that was taken down is shown again.
+#[data]
+pub struct PostRestored {
+    /// Who has published it.
+    pub author: UserId,
+    /// The post.
+    pub post: PostId,
+}
+
+/// A post mentions accounts that it has not mentioned before.
+#[data]
+pub struct PostMentioned {
+    /// Who mentions them.
+    pub author: UserId,
+    /// The post.
+    pub post: PostId,
+    /// The accounts, at most [`MENTIONS_MAX`].
+    pub users: Vec<UserId>,
+    /// The beginning of the text, at most [`EXCERPT_CHARS_MAX`] characters.
+    pub excerpt: String,
+}
+
+/// The text, the content warning or the custom fields of a public post were changed.
+#[data(version = 2, previous = PostEditedV1)]
+pub struct PostEdited {
+    /// Who changed it.
+    pub author: UserId,
+    /// The post.
+    pub post: PostId,
+    /// The new text: 1 to [`BODY_CHARS_MAX`] characters.
+    pub body: String,
+    /// The application's own fields.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub custom: Option<Custom>,
 }

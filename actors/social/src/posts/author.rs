@@ -1,31 +1,39 @@
 //! Author entity: the posts of one user, and their delivery to followers.
 
+use std::cmp::Reverse;
+
 use base::accounts::api::UserId;
+use base::closing::go_on;
 use base::custom::Custom;
-use base::page::page;
-use base::suspension::{Marked, MarkedCount, Suspension, unmark};
+use base::page::{PageLimit, page};
+use base::suspension::{Marked, MarkedCount, Suspension, is_suspended, marked_count, unmark};
+use base::text::is_blank;
 use entity::registry::{Items, Rows};
-use entity::{Command, Context, Entity, Handle, Never, Stream, Table, data};
+use entity::{Answer, Command, Context, Entity, Handle, Never, Stream, Table, Time, data};
+use files::media::api::{FileId, FileUse, attach_files, detach_files};
 
 use crate::feeds::api::{
-    AnnouncePulled, AuthorPulled, BODY_DELIVERED_MAX, Deliver, DeliverEdit, FanOutId, FanOuts,
-    FeedId, Feeds, FollowersPage, Spread, SpreadEdit, SpreadWithdrawn, Withdraw,
+    AnnouncePulled, AuthorPulled, BODY_DELIVERED_MAX, Deliver, DeliverEdit, DeliverShare, FanOutId,
+    FanOuts, FeedId, Feeds, FollowersPage, GapMeasured, Spread, SpreadEdit, SpreadShare,
+    SpreadWithdrawn, Withdraw,
 };
+use crate::follows::api::{FollowerId, Unfollow};
+use crate::polls::api::{NoteAttached, PollId};
 use crate::posts::api::{
-    AddFollower, Authors, Delete, FOLLOWERS_INLINE_MAX, FOLLOWERS_PAGE_MAX, ListFollowers,
-    POSTED_MAX, PostCommented, PostDeleted, PostId, PostRef, PublicFeed, Publish, PublishError,
-    PublishPost, PublishWithCustom, Published, PullAboveFollowers, RemoveFollower,
-    UnknownPostError,
+    ATTACHMENTS_MAX, AddFollower, AttachedPicture, Attachment, AuthorCounts, Authors,
+    BODY_CHARS_MAX, Comments, Counts, Delete, EXCERPT_CHARS_MAX, FOLLOWERS_INLINE_MAX,
+    FOLLOWERS_PAGE_MAX, Found, LOOKUP_MAX, ListFollowers, Lookup, LookupError, MENTION_BYTES_MAX,
+    MENTIONS_MAX, Mention, PICTURE_BYTES_MAX, POSTED_MAX, PostCommented, PostDeleted, PostId,
+    PostPublished, PostRef, PostView, Posts, PostsPage, PublicFeed, Publish, PublishError,
+    PublishPost, PublishWithCustom, Published, PullAboveFollowers, Pulled, PulledPage, ReadPost,
+    RemoveAll, RemoveFollower, TEXTS_BYTES_MAX, UnknownPostError, Visibility, WARNING_CHARS_MAX,
 };
 use crate::posts::edit::{Newcomers, Revisions, forget_revisions, notify_mentioned, retag};
-use crate::posts::file_uses;
 use crate::posts::index::note_author;
-use crate::posts::lock::{Locked, is_locked};
 use crate::posts::notices::withdraw_notices;
+use crate::posts::old_layouts::PostV2;
 use crate::posts::pins::Pins;
-use crate::posts::post::Post;
-use crate::posts::shares::{SharedPosts, Shares};
-use crate::posts::take_down::{TakenDown, stored};
+use crate::posts::visibility::{Locked, TakenDown, is_locked, stored, viewer};
 
 /// A user as an author of posts.
 #[data]
@@ -192,7 +200,7 @@ impl Handle<Delete> for Author {
         let row = row.ok_or(UnknownPostError::Unknown)?;
 
         forget_revisions(post, &row, cx);
-        file_uses::deleted(post, &row, cx);
+        deleted(post, &row, cx);
         note_author(post, None, cx);
         self.remove(post, &row, cx);
         cx.publish(&PostDeleted { author, post });
@@ -262,7 +270,7 @@ impl Author {
         }
 
         note_author(post, Some(author), cx);
-        file_uses::published(post, &row, cx);
+        published(post, &row, cx);
         cx.publish(&row.published(PostRef { author, post }));
         notify_mentioned(PostRef { author, post }, row.mentioned(), &row, cx);
         retag(PostRef { author, post }, "", row.public_body(), cx);
@@ -408,4 +416,562 @@ pub(super) fn public_feed(post: &Post, cx: &Context<'_, Author>) -> Option<FeedI
 fn notify<C: Command<Kind = Feeds>>(what: &C, cx: &mut Context<'_, Author>) {
     let followers = cx.scan_all::<Followers>(FOLLOWERS_INLINE_MAX as usize);
     cx.send_many(followers.into_iter().map(|(follower, ())| FeedId(follower)), what);
+}
+
+// A post as its author stores it.
+
+/// One post; its id says when it was published.
+#[data(version = 3, previous = PostV2)]
+pub struct Post {
+    /// The text.
+    pub body: String,
+    /// What most posts do not have.
+    pub details: Option<Box<Details>>,
+}
+
+/// What a post may have besides a text.
+#[data]
+#[derive(Default)]
+pub struct Details {
+    /// The post that it answers.
+    pub reply_to: Option<PostRef>,
+    /// When its text was changed last.
+    pub edited_at: Option<Time>,
+    /// What readers are told before they see the text.
+    pub warning: Option<String>,
+    /// Accounts that the text names.
+    pub mentions: Vec<Mention>,
+    /// How often its text was changed.
+    pub edits: u32,
+    /// Who may read it.
+    pub visibility: Visibility,
+    /// The post that it quotes.
+    pub quote: Option<PostRef>,
+    /// What is attached to it.
+    pub attachments: Vec<Attachment>,
+    /// The application's own fields.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub custom: Option<Custom>,
+}
+
+impl Post {
+    /// The post as readers get it.
+    pub(super) fn view(self, post: PostId) -> PostView {
+        let view = PostView::new(post, self.body);
+        let Some(details) = self.details else { return view };
+        let Details { reply_to, edited_at, warning, mentions, .. } = *details;
+        let Details { visibility, quote, attachments, custom, .. } = *details;
+        PostView {
+            reply_to,
+            edited_at,
+            warning,
+            mentions,
+            visibility,
+            quote,
+            attachments,
+            custom,
+            ..view
+        }
+    }
+
+    /// Who may read it.
+    pub(super) fn visibility(&self) -> Visibility {
+        self.details.as_ref().map_or(Visibility::Public, |it| it.visibility)
+    }
+
+    /// Whether everyone may read it.
+    pub(super) fn is_public(&self) -> bool {
+        self.visibility() == Visibility::Public
+    }
+
+    /// Its text, if everyone may read it.
+    pub(super) fn public_body(&self) -> &str {
+        if self.is_public() { &self.body } else { "" }
+    }
+
+    /// The event of its publication.
+    pub(super) fn published(&self, of: PostRef) -> PostPublished {
+        let PostRef { author, post } = of;
+        let (visibility, body) = (self.visibility(), self.public_body().to_owned());
+        let Details { reply_to, warning, custom, .. } =
+            self.details.as_deref().cloned().unwrap_or_default();
+        let (warning, mentions, custom) =
+            if self.is_public() { (warning, self.mentioned(), custom) } else { Default::default() };
+        PostPublished { author, post, visibility, body, warning, reply_to, mentions, custom }
+    }
+
+    /// Whether it comes into feeds: comments on posts of others, and posts for mentioned accounts, do not.
+    pub(super) fn is_in_feeds(&self, author: UserId) -> bool {
+        let is_comment = self.reply_to().is_some_and(|it| it.author != author);
+        !is_comment && self.visibility() != Visibility::Mentioned
+    }
+
+    /// The post that it answers.
+    pub(super) fn reply_to(&self) -> Option<PostRef> {
+        self.details.as_ref()?.reply_to
+    }
+
+    /// The polls that are attached to it.
+    pub(super) fn polls(&self) -> impl Iterator<Item = PollId> {
+        self.details.iter().flat_map(|it| &it.attachments).filter_map(|it| match it {
+            Attachment::Poll(poll) => Some(*poll),
+            Attachment::Files(_) => None,
+        })
+    }
+
+    /// Its mentions.
+    pub(super) fn mentions(&self) -> &[Mention] {
+        self.details.as_ref().map_or(&[], |it| &it.mentions)
+    }
+
+    /// The accounts that it mentions.
+    pub(super) fn mentioned(&self) -> Vec<UserId> {
+        self.mentions().iter().map(|it| it.user).collect()
+    }
+
+    /// The beginning of its text. What a warning hides is not shown elsewhere.
+    pub(super) fn excerpt(&self) -> String {
+        let warning = self.details.as_ref().and_then(|it| it.warning.as_ref());
+        warning.unwrap_or(&self.body).chars().take(EXCERPT_CHARS_MAX).collect()
+    }
+
+    /// Roughly what its texts take in an answer, in bytes.
+    fn text_bytes(&self) -> usize {
+        let of_details = self.details.as_ref().map_or(0, |it| {
+            let warning = it.warning.as_ref().map_or(0, String::len);
+            let attachments: usize = it.attachments.iter().map(Attachment::text_bytes).sum();
+            let custom = it.custom.as_ref().map_or(0, |it| it.text().len());
+            warning + it.mentions.len() * MENTION_BYTES_MAX + attachments + custom
+        });
+        self.body.len() + of_details
+    }
+}
+
+impl PostView {
+    /// A post with nothing but this text. Its id says when it was published.
+    pub(crate) fn new(post: PostId, body: String) -> Self {
+        let created_at = post.0.time();
+        let (reply_to, edited_at, warning, mentions) = Default::default();
+        let (visibility, quote, attachments, share_of) = Default::default();
+        Self {
+            post,
+            body,
+            created_at,
+            reply_to,
+            edited_at,
+            warning,
+            mentions,
+            visibility,
+            quote,
+            attachments,
+            share_of,
+            custom: None,
+        }
+    }
+}
+
+impl Attachment {
+    /// Roughly what its texts take in an answer, in bytes.
+    fn text_bytes(&self) -> usize {
+        let Self::Files(pictures) = self else { return 0 };
+        let description = |it: &AttachedPicture| it.description.as_ref().map_or(0, String::len);
+        pictures.iter().map(|it| PICTURE_BYTES_MAX + description(it)).sum()
+    }
+}
+
+impl PublishPost {
+    /// A public post with nothing but this text.
+    pub fn of(body: String) -> Self {
+        let (reply_to, warning, mentions, visibility) = Default::default();
+        let (quote, attachments) = Default::default();
+        Self { body, reply_to, warning, mentions, visibility, quote, attachments }
+    }
+
+    /// Checks the texts of a post.
+    pub fn check(&self) -> Result<(), PublishError> {
+        match self.body.chars().count() {
+            // Pictures speak for themselves.
+            0 if self.attachments.iter().any(|it| matches!(it, Attachment::Files(_))) => {}
+            1..=BODY_CHARS_MAX if is_blank(&self.body) => return Err(PublishError::BodyBlank),
+            1..=BODY_CHARS_MAX => {}
+            chars => return Err(PublishError::BodySize { chars: chars as u64 }),
+        }
+        let warning = self.warning.as_ref().map(|it| it.chars().count());
+        if let Some(chars) = warning.filter(|it| !(1..=WARNING_CHARS_MAX).contains(it)) {
+            return Err(PublishError::WarningSize { chars: chars as u64 });
+        }
+        if self.warning.as_ref().is_some_and(|it| is_blank(it)) {
+            return Err(PublishError::WarningBlank);
+        }
+        match (self.mentions.len(), self.attachments.len()) {
+            (0..=MENTIONS_MAX, 0..=ATTACHMENTS_MAX) => Ok(()),
+            (0..=MENTIONS_MAX, count) => Err(PublishError::AttachmentCount { count: count as u64 }),
+            (count, _) => Err(PublishError::MentionCount { count: count as u64 }),
+        }
+    }
+
+    /// Its stored row.
+    pub(super) fn row(self, custom: Option<Custom>) -> Post {
+        let Self { body, reply_to, warning, mentions, visibility, quote, attachments } = self;
+        let (edited_at, edits) = (None, 0);
+        let details = Details {
+            reply_to,
+            edited_at,
+            warning,
+            mentions,
+            edits,
+            visibility,
+            quote,
+            attachments,
+            custom,
+        };
+        let details = Some(details).filter(|it| *it != Details::default()).map(Box::new);
+        Post { body, details }
+    }
+}
+
+// Queries of the author entity.
+
+/// Asks for posts for an export, newest first, including those that a suspension or a take-down hides.
+#[data]
+pub struct ExportPosts {
+    /// The `next` of the page before.
+    pub before: Option<PostId>,
+    /// Most posts wanted. A page may have fewer although more follow.
+    pub limit: PageLimit,
+    /// True for the list of [`Posts`], and false for that of [`Comments`].
+    pub is_in_feeds: bool,
+}
+
+impl Answer<ExportPosts> for Author {
+    fn answer(&self, asked: ExportPosts, view: &Context<'_, Self>) -> Result<PostsPage, Never> {
+        let (before, limit) = (asked.before.unwrap_or(PostId::MAX), asked.limit.items());
+        let mut rows = if asked.is_in_feeds {
+            view.scan_back::<Archive>(&before, limit + 1)
+        } else {
+            view.scan_back::<CommentArchive>(&before, limit + 1)
+        };
+        rows.extend(view.scan_back::<TakenDown>(&before, limit + 1));
+        rows.sort_by_key(|it| Reverse(it.0));
+        let items_max = limit.min(fitting(&rows));
+        let (mut rows, next) = page(rows, items_max);
+        // Filtering before the cut could move the cursor past take-downs that were not scanned.
+        rows.retain(|(_, row)| row.is_in_feeds(view.key().0) == asked.is_in_feeds);
+        Ok(PostsPage { posts: rows.into_iter().map(|(post, row)| row.view(post)).collect(), next })
+    }
+}
+
+impl Answer<Lookup> for Author {
+    fn answer(&self, lookup: Lookup, view: &Context<'_, Self>) -> Result<Found, LookupError> {
+        let count = lookup.posts.len();
+        if count > LOOKUP_MAX {
+            return Err(LookupError::Count { count: count as u64 });
+        }
+        let is_shown = !is_suspended(view);
+        let shown = viewer(view);
+        let own = |post| stored(post, view).map(|row| shown((post, row)));
+        let read = |post| own(post).or_else(|| read_share(post, view));
+        let posts = lookup.posts.into_iter().map(|post| read(post).filter(|_| is_shown));
+        Ok(Found { posts: posts.collect() })
+    }
+}
+
+impl Answer<ReadPost> for Author {
+    fn answer(
+        &self,
+        wanted: ReadPost,
+        view: &Context<'_, Self>,
+    ) -> Result<PostView, UnknownPostError> {
+        let row = stored(wanted.post, view).filter(|_| !is_suspended(view));
+        Ok(viewer(view)((wanted.post, row.ok_or(UnknownPostError::Unknown)?)))
+    }
+}
+
+impl Answer<Posts> for Author {
+    fn answer(&self, posts: Posts, view: &Context<'_, Self>) -> Result<PostsPage, Never> {
+        Ok(newest::<Archive>(posts.before, posts.limit, view))
+    }
+}
+
+impl Answer<Comments> for Author {
+    fn answer(&self, comments: Comments, view: &Context<'_, Self>) -> Result<PostsPage, Never> {
+        Ok(newest::<CommentArchive>(comments.before, comments.limit, view))
+    }
+}
+
+impl Answer<Pulled> for Author {
+    fn answer(&self, pulled: Pulled, view: &Context<'_, Self>) -> Result<PulledPage, Never> {
+        let before = pulled.before.unwrap_or(PostId::MAX);
+        let items_max = pulled.limit.items();
+        let (rows, next) = page(view.scan_back::<PulledPosts>(&before, items_max + 1), items_max);
+        Ok(PulledPage { posts: rows.into_iter().map(|(post, ())| post).collect(), next })
+    }
+}
+
+impl Answer<Counts> for Author {
+    fn answer(&self, _: Counts, view: &Context<'_, Self>) -> Result<AuthorCounts, Never> {
+        let followers = self.follower_count - marked_count(view);
+        Ok(AuthorCounts { followers, posts: self.post_count })
+    }
+}
+
+/// A page of a table of posts, newest first.
+fn newest<T: Table<Key = PostId, Row = Post>>(
+    before: Option<PostId>,
+    limit: PageLimit,
+    view: &Context<'_, Author>,
+) -> PostsPage {
+    if is_suspended(view) {
+        return PostsPage { posts: Vec::new(), next: None };
+    }
+    let rows = view.scan_back::<T>(&before.unwrap_or(PostId::MAX), limit.items() + 1);
+    let items_max = limit.items().min(fitting(&rows));
+    let (rows, next) = page(rows, items_max);
+    PostsPage { posts: rows.into_iter().map(viewer(view)).collect(), next }
+}
+
+/// How many rows, from the first one on, have texts that fit into one answer.
+fn fitting(rows: &[(PostId, Post)]) -> usize {
+    let mut bytes = 0;
+    let fits = |(_, row): &&(PostId, Post)| {
+        bytes += row.text_bytes();
+        bytes <= TEXTS_BYTES_MAX
+    };
+    rows.iter().take_while(fits).count()
+}
+
+// Author entity: its followers, page by page.
+
+/// Asks who follows the author, in the order of their ids.
+#[data]
+pub struct FindFollowers {
+    /// Begins behind this follower, with the first one when not given.
+    pub after: Option<UserId>,
+    /// Most followers wanted: 1 to 100, 20 when not given.
+    #[serde(default)]
+    pub limit: PageLimit,
+}
+
+/// Some of an author's followers.
+#[data]
+pub struct FollowerList {
+    /// In the order of their ids, at most as many as wanted.
+    pub followers: Vec<UserId>,
+    /// Where to go on (`after`), when there are more.
+    pub next: Option<UserId>,
+}
+
+impl Answer<FindFollowers> for Author {
+    fn answer(&self, find: FindFollowers, view: &Context<'_, Self>) -> Result<FollowerList, Never> {
+        let from = find.after.map_or(UserId::MIN, UserId::next);
+        let items_max = find.limit.items();
+        let (rows, next) = page(view.scan::<Followers>(&from, items_max + 1), items_max);
+        Ok(FollowerList { followers: rows.into_iter().map(|(user, ())| user).collect(), next })
+    }
+}
+
+// Posts and shares by their time, for feeds of followers: what there was before the author knew the follower is not
+// pushed.
+
+/// Asks which posts a follower's feed may lack. The feed gets a [`GapMeasured`]: all later posts are pushed.
+#[data]
+pub struct MeasureGap {
+    /// Whose feed.
+    pub follower: UserId,
+    /// When it asks.
+    pub asked: Time,
+}
+
+/// Asks for the author's posts and shares without their texts, newest first.
+#[data]
+pub struct PostIds {
+    /// Begins with the first post older than this one.
+    pub before: PostId,
+    /// Most posts wanted.
+    #[serde(default)]
+    pub limit: PageLimit,
+}
+
+/// Some of an author's posts and shares.
+#[data]
+pub struct PostIdsPage {
+    /// Newest first, at most as many as wanted.
+    pub posts: Vec<PostId>,
+    /// Where to go on (`before`), when there are more.
+    pub next: Option<PostId>,
+}
+
+impl Handle<MeasureGap> for Author {
+    fn handle(&mut self, asked: MeasureGap, cx: &mut Context<'_, Self>) -> Result<(), Never> {
+        let MeasureGap { follower, asked } = asked;
+        let is_known = cx.get::<Followers>(&follower).is_some();
+        let newest = is_known.then(|| newest_id(cx));
+        cx.send(&FeedId(follower), &GapMeasured { author: cx.key().0, asked, newest });
+        Ok(())
+    }
+}
+
+impl Answer<PostIds> for Author {
+    fn answer(&self, wanted: PostIds, view: &Context<'_, Self>) -> Result<PostIdsPage, Never> {
+        let items_max = wanted.limit.items();
+        let (rows, next) = page(before(&wanted.before, items_max + 1, view), items_max);
+        Ok(PostIdsPage { posts: rows.into_iter().map(|(post, ())| post).collect(), next })
+    }
+}
+
+/// The newest post or share, or [`PostId::MIN`].
+fn newest_id(view: &Context<'_, Author>) -> PostId {
+    before(&PostId::MAX, 1, view).first().map_or(PostId::MIN, |(post, ())| *post)
+}
+
+/// Posts and shares before a position, newest first.
+fn before(position: &PostId, count: usize, view: &Context<'_, Author>) -> Vec<(PostId, ())> {
+    let posts = view.scan_back::<Archive>(position, count).into_iter().map(|(post, _)| post);
+    let shares = view.scan_back::<Shares>(position, count).into_iter().map(|(share, _)| share);
+    let mut all: Vec<_> = posts.chain(shares).map(|it| (it, ())).collect();
+    all.sort_unstable_by_key(|(it, ())| Reverse(*it));
+    all.truncate(count);
+    all
+}
+
+// Shares: posts of others that an author passes on to followers. Feeds hold the id of the share, and show the post.
+
+/// Passes a post on to the author's followers, because the author shares it. A repeat changes nothing.
+#[data]
+pub struct AddShare {
+    /// Which post.
+    pub of: PostRef,
+}
+
+/// Takes a shared post back from the followers. A repeat changes nothing.
+#[data]
+pub struct RemoveShare {
+    /// Which post.
+    pub post: PostId,
+}
+
+/// The shared posts by the ids of the shares, which sort them among the author's own posts.
+pub enum Shares {}
+
+impl Table for Shares {
+    const NAME: &'static str = "shares";
+    const TAG: u8 = 8;
+    type Key = PostId;
+    type Row = PostRef;
+}
+
+/// The shares by the posts that they pass on.
+pub enum SharedPosts {}
+
+impl Table for SharedPosts {
+    const NAME: &'static str = "shared_posts";
+    const TAG: u8 = 9;
+    type Key = PostId;
+    type Row = PostId;
+}
+
+impl Handle<AddShare> for Author {
+    fn handle(&mut self, add: AddShare, cx: &mut Context<'_, Self>) -> Result<(), Never> {
+        let of = add.of;
+        if cx.get::<SharedPosts>(&of.post).is_some() {
+            return Ok(());
+        }
+
+        let (author, share) = (cx.key().0, PostId(cx.id()));
+        cx.put::<Shares>(&share, &of);
+        cx.put::<SharedPosts>(&of.post, &share);
+
+        let deliver = DeliverShare { author, post: share, of: of.author };
+        self.bring(share, &deliver, &SpreadShare { post: share, of: of.author }, cx);
+        Ok(())
+    }
+}
+
+impl Handle<RemoveShare> for Author {
+    fn handle(&mut self, remove: RemoveShare, cx: &mut Context<'_, Self>) -> Result<(), Never> {
+        let Some(share) = cx.get::<SharedPosts>(&remove.post) else { return Ok(()) };
+
+        cx.remove::<SharedPosts>(&remove.post);
+        cx.remove::<Shares>(&share);
+
+        self.withdraw_for_good(share, cx);
+        Ok(())
+    }
+}
+
+/// A share as feeds get it: it says which post to show.
+fn read_share(share: PostId, view: &Context<'_, Author>) -> Option<PostView> {
+    let share_of = view.get::<Shares>(&share);
+    share_of.map(|it| PostView { share_of: Some(it), ..PostView::new(share, String::new()) })
+}
+
+// Reports which files and polls a post shows, so that they are served to its readers only.
+
+/// Reports the files and polls of a new post.
+pub(super) fn published(post: PostId, row: &Post, cx: &mut Context<'_, Author>) {
+    cx.send_many(row.polls(), &NoteAttached { to: PostRef { author: cx.key().0, post } });
+    attach_files(cx.key().0, files(row), FileUse::Post(post.0), cx);
+}
+
+/// Reports the files of a deleted post.
+pub(super) fn deleted(post: PostId, row: &Post, cx: &mut Context<'_, Author>) {
+    detach_files(cx.key().0, files(row), FileUse::Post(post.0), cx);
+}
+
+/// The pictures and videos of a post.
+pub(super) fn files(row: &Post) -> Vec<FileId> {
+    let pictures = row.details.iter().flat_map(|it| &it.attachments).flat_map(|it| match it {
+        Attachment::Poll(_) => &[],
+        Attachment::Files(pictures) => &pictures[..],
+    });
+    pictures.map(|it| it.file).collect()
+}
+
+// Author entity: removal of the followers and posts of a deleted account.
+
+/// Most followers or shares removed by one command: each is told to several entities.
+const PAGE: usize = 50;
+
+/// Most posts removed by one command: each may be told to 30 tags and 50 mentioned accounts.
+const POSTS_PAGE: usize = 10;
+
+impl Handle<RemoveAll> for Author {
+    fn handle(&mut self, all: RemoveAll, cx: &mut Context<'_, Self>) -> Result<(), Never> {
+        // Followers come first: then no feed has to be told of the posts.
+        let followers = cx.scan_all::<Followers>(PAGE);
+        for (follower, ()) in &followers {
+            self.handle(RemoveFollower { follower: *follower }, cx)?;
+            cx.send(&FollowerId(*follower), &Unfollow { user: cx.key().0 });
+        }
+        let posts = if followers.is_empty() { some_posts(cx) } else { Vec::new() };
+        for post in &posts {
+            self.handle(Delete { post: *post }, cx).expect("it was just read");
+        }
+        let shares = match (&followers[..], &posts[..]) {
+            ([], []) => cx.scan_all::<SharedPosts>(PAGE),
+            _ => Vec::new(),
+        };
+        for (post, _) in &shares {
+            self.handle(RemoveShare { post: *post }, cx)?;
+        }
+
+        let had_some = !followers.is_empty() || !posts.is_empty() || !shares.is_empty();
+        if !had_some && all.is_last && is_locked(cx) {
+            cx.remove::<Locked>(&());
+        }
+        go_on(had_some, all.is_last, |is_last| RemoveAll { is_last }, cx);
+        Ok(())
+    }
+}
+
+/// Some of the posts that are left; comments when there are no others.
+fn some_posts(cx: &Context<'_, Author>) -> Vec<PostId> {
+    let mut posts = cx.scan_all::<Archive>(POSTS_PAGE);
+    if posts.is_empty() {
+        posts = cx.scan_all::<CommentArchive>(POSTS_PAGE);
+    }
+    if posts.is_empty() {
+        posts = cx.scan_all::<TakenDown>(POSTS_PAGE);
+    }
+    posts.into_iter().map(|(post, _)| post).collect()
 }

@@ -15,15 +15,13 @@ use crate::posts::api::{
     Revision, UnknownPostError, Visibility,
 };
 use crate::posts::author::{
-    Archive, Author, CommentArchive, Followers, PostChange, Posted, public_feed,
+    Archive, Author, CommentArchive, Details, Followers, Post, PostChange, Posted, public_feed,
 };
-use crate::posts::lock::is_locked;
 use crate::posts::markup::{mentions, tags};
 use crate::posts::notices::reword_notices;
 use crate::posts::old_layouts::ChangePostV1;
 use crate::posts::pins::Pins;
-use crate::posts::post::{Details, Post};
-use crate::posts::take_down::stored;
+use crate::posts::visibility::{is_locked, stored};
 
 /// What posts were before their edits, by post and number of the edit.
 pub enum Revisions {}

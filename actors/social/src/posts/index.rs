@@ -1,7 +1,7 @@
 //! Index from the id of a post to its author, who stores the post. Authors keep it up to date with messages.
 
 use base::accounts::api::UserId;
-use base::waiting::await_delivery;
+use base::outcome::await_delivery;
 use entity::registry::Rows;
 use entity::{Answer, Context, Entity, Handle, Never, Operating, Stop, Table, data};
 

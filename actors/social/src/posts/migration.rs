@@ -7,12 +7,9 @@ use files::media::api::FileId;
 
 use crate::polls::api::PollId;
 use crate::posts::api::PostId;
-use crate::posts::author::{Archive, Author, CommentArchive};
-use crate::posts::file_uses::files;
+use crate::posts::author::{Archive, Author, CommentArchive, Post, files};
 use crate::posts::index::{Bucket, note_author};
-use crate::posts::post::Post;
-use crate::posts::suspension::begin_sweeps;
-use crate::posts::take_down::TakenDown;
+use crate::posts::visibility::{TakenDown, begin_sweeps};
 
 /// Most posts examined for one page.
 const PAGE: usize = 100;

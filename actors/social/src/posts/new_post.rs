@@ -6,16 +6,17 @@ use base::accounts::api::{FindOwner, HandleOwner, Profile, UserId};
 use base::custom::Custom;
 use base::write_check::{CHECK_PROBLEMS, WriteKind, check_write};
 use entity::export::serde::Serialize;
-use entity::{Operating, ProblemClass, Refusal, Stop, data};
-use files::media::api::UnknownFileError;
+use entity::{Operating, ProblemClass, Refusal, Setting, Stop, data};
+use files::media::api::{FileId, FileView, LibraryId, ReadFile, UnknownFileError};
+use files::videos::api::{ReadVideo, VideoId, VideoState, VideoView};
 
 use crate::blocks::api::BlockedError;
-use crate::polls::api::{PollView, Results, UnknownPollError};
+use crate::polls::api::{PollId, PollView, Results, UnknownPollError, check_attachable};
 use crate::posts::api::{
-    ATTACHMENTS_MAX, Attachment, AuthorId, BODY_CHARS_MAX, MENTIONS_MAX, Mention, NewAttachment,
-    PostRef, PostView, PublishError, PublishPost, Reader, Visibility, WARNING_CHARS_MAX, read_post,
+    ATTACHMENTS_MAX, AttachedPicture, Attachment, AuthorId, BODY_CHARS_MAX, FOLLOWERS_INLINE_MAX,
+    MENTIONS_MAX, Mention, PICTURES_MAX, PostRef, PostView, PublishError, PublishPost, Reader,
+    Visibility, WARNING_CHARS_MAX, read_post,
 };
-use crate::posts::attach::attach;
 use crate::posts::markup::mentions;
 use crate::reactions::api::check_root;
 
@@ -134,4 +135,129 @@ pub fn mentioned(text: &str, cx: &mut Operating<'_>) -> Result<Vec<Mention>, Sto
         Reader::of(cx).blocked(owners.iter().map(|it| it.user).collect::<BTreeSet<_>>(), cx)?;
     let reached = owners.into_iter().filter(|it| !blocked.contains(&it.user));
     Ok(reached.map(|HandleOwner { user, handle }| Mention { user, handle }).collect())
+}
+
+// Attachments of a new post: checks, and the copy that feeds show.
+
+/// Blurred preview of a video that is not loaded yet: black.
+const BLACK: &str = "000000";
+
+/// Something that an author attaches to a post.
+#[data]
+pub enum NewAttachment {
+    /// A poll.
+    Poll(PollId),
+    /// Own pictures that are ready and videos whose size is known, 1 to 4 in the order in which they are shown.
+    Files(Vec<FileId>),
+}
+
+/// Checks what an author attaches, and copies what feeds show of it.
+pub(super) fn attach(
+    wanted: &[NewAttachment],
+    author: UserId,
+    cx: &mut Operating<'_>,
+) -> Result<Vec<Attachment>, Stop> {
+    check(wanted)?;
+    let polls = wanted.iter().filter_map(|it| match it {
+        NewAttachment::Poll(poll) => Some(*poll),
+        NewAttachment::Files(_) => None,
+    });
+    for poll in polls {
+        check_attachable(poll, cx)?;
+    }
+    let files = wanted.iter().flat_map(|it| match it {
+        NewAttachment::Poll(_) => &[],
+        NewAttachment::Files(files) => &files[..],
+    });
+    let files = cx.ask_many(files.map(|file| (LibraryId(author), ReadFile { file: *file })))?;
+    let files: Vec<FileView> = files.into_iter().collect::<Result<_, _>>()?;
+    if !files.iter().all(FileView::is_shown) {
+        return Err(PublishError::NoPicture.into());
+    }
+    let videos = files.iter().filter(|it| it.is_video).map(|it| (VideoId(it.file), ReadVideo {}));
+    let mut videos = cx.ask_many(videos)?.into_iter();
+    let shown = files.into_iter().map(|file| {
+        if file.is_video { video(file, videos.next().and_then(Result::ok)) } else { picture(file) }
+    });
+    let mut shown: Vec<AttachedPicture> = shown.collect::<Result<_, _>>()?;
+    // There is one attachment of files at most.
+    let attached = wanted.iter().map(|it| match it {
+        NewAttachment::Poll(poll) => Attachment::Poll(*poll),
+        NewAttachment::Files(_) => Attachment::Files(std::mem::take(&mut shown)),
+    });
+    Ok(attached.collect())
+}
+
+/// Checks the numbers of attachments and of pictures.
+pub fn check(wanted: &[NewAttachment]) -> Result<(), PublishError> {
+    if wanted.len() > ATTACHMENTS_MAX {
+        return Err(PublishError::AttachmentCount { count: wanted.len() as u64 });
+    }
+    let counts = wanted.iter().filter_map(|it| match it {
+        NewAttachment::Poll(_) => None,
+        NewAttachment::Files(files) => Some(files.len()),
+    });
+    let counts: Vec<usize> = counts.collect();
+    match &counts[..] {
+        [] | [1..=PICTURES_MAX] => Ok(()),
+        counts => Err(PublishError::PictureCount { count: counts.iter().sum::<usize>() as u64 }),
+    }
+}
+
+fn picture(file: FileView) -> Result<AttachedPicture, PublishError> {
+    let FileView { file, picture, description, .. } = file;
+    let picture = picture.ok_or(PublishError::NoPicture)?;
+    Ok(AttachedPicture {
+        file,
+        width: picture.width,
+        height: picture.height,
+        blurhash: picture.blurhash,
+        is_animated: picture.is_animated,
+        description,
+        duration_ms: None,
+    })
+}
+
+/// A video can be attached before it can be watched, as soon as its size is known.
+///
+/// # Errors
+///
+/// [`PublishError`] while its size is unknown, or if it will never play.
+pub fn video(file: FileView, video: Option<VideoView>) -> Result<AttachedPicture, PublishError> {
+    let is_hopeless = |it: &VideoView| it.state == VideoState::Failed && !it.is_playable;
+    let video = video.filter(|it| !is_hopeless(it)).ok_or(PublishError::NoPicture)?;
+    let source = video.source.ok_or(PublishError::NoPicture)?;
+    Ok(AttachedPicture {
+        file: file.file,
+        width: source.width,
+        height: source.height,
+        blurhash: BLACK.to_owned(),
+        is_animated: false,
+        description: file.description,
+        duration_ms: Some(source.duration_ms),
+    })
+}
+
+// Settings of posts.
+
+/// Whether posts come into the public feed, which is shown to everyone: 1 for yes, 0 for no.
+#[derive(Debug)]
+pub enum PublicFeed {}
+
+/// Above this many followers, posts are not pushed into their feeds but pulled when they look.
+#[derive(Debug)]
+pub enum PullAboveFollowers {}
+
+impl Setting for PublicFeed {
+    const NAME: &'static str = "posts.public_feed";
+    const DEFAULT: u64 = 0;
+    const MIN: u64 = 0;
+    const MAX: u64 = 1;
+}
+
+impl Setting for PullAboveFollowers {
+    const NAME: &'static str = "posts.pull_above_followers";
+    const DEFAULT: u64 = 10_000;
+    const MIN: u64 = FOLLOWERS_INLINE_MAX as u64;
+    const MAX: u64 = 10_000_000;
 }

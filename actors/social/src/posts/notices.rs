@@ -6,9 +6,8 @@ use entity::Context;
 
 use crate::notifications::api::{InboxId, MENTION, Notice, Notify, Subject, announce_post};
 use crate::posts::api::{PostCommented, PostId, PostMentioned, PostRef};
-use crate::posts::author::{Author, Followers};
+use crate::posts::author::{Author, Followers, Post};
 use crate::posts::edit::notify_mentioned;
-use crate::posts::post::Post;
 use crate::reactions::api::RestoreNotice;
 
 pub(super) fn commented(it: &PostCommented) -> Vec<(InboxId, Notify)> {

@@ -9,7 +9,7 @@ use crate::posts::api::{
     Attachment, ChangePost, Mention, PostEdited, PostId, PostPublished, PostRef, PostView,
     Visibility,
 };
-use crate::posts::post::{Details, Post};
+use crate::posts::author::{Details, Post};
 
 base::old_layouts! {
     written

@@ -2,22 +2,23 @@
 
 use base::accounts::api::{AccountProfile, Profile, ProfileError, UserId};
 use base::custom::Custom;
+use base::outcome::UNDELIVERED;
 use base::page::PageLimit;
-use base::waiting::UNDELIVERED;
 use base::write_check::{CHECK_PROBLEMS, WriteKind, check_write};
 use entity::route::present;
-use entity::{Operating, Operation, ProblemClass, Refusal, Stop, data};
+use entity::{Never, Operating, Operation, ProblemClass, Query, Refusal, Stop, data};
 
 use crate::blocks::api::BlockedError;
+use crate::follows::api::{Counts as FollowerCounts, FollowerId};
 use crate::posts::api::{
-    AuthorId, BODY_CHARS_MAX, ChangePost, Comments, FindAuthorError, History, Mention, NarrowPost,
-    Pinned, PostCard, PostHistory, PostId, PostRef, PostView, Posts, PostsPage, PublishError,
-    Reader, UnknownPostError, Visibility, WARNING_CHARS_MAX, mentioned, read_post,
+    Attachment, AuthorCounts, AuthorId, Authors, BODY_CHARS_MAX, ChangePost, Comments, Counts,
+    FindAuthorError, History, Mention, NarrowPost, Pinned, PostCard, PostHistory, PostId, PostRef,
+    PostView, Posts, PostsPage, PublishError, Reader, UnknownPostError, Visibility,
+    WARNING_CHARS_MAX, mentioned, read_post,
 };
 use crate::posts::card::make_cards;
 use crate::posts::index::locate;
 use crate::posts::new_post::NewPost;
-use crate::posts::pages::PostPageRequest;
 use crate::reactions::api::{Engagement, check_root, engagement_of};
 
 /// Publishes a post or a comment, and returns it. A post comes into the feeds of its author and of all followers. An answer
@@ -236,4 +237,103 @@ fn check_editable(own: PostRef, cx: &mut Operating<'_>) -> Result<PostView, Stop
 /// The posts of a deleted account are gone, even before its author entity knows.
 fn profile(author: UserId, cx: &mut Operating<'_>) -> Result<AccountProfile, Stop> {
     Ok(cx.ask(&author, &Profile {})?.or(Err(UnknownPostError::Unknown))?)
+}
+
+// Pages of an author's posts, as far as the caller may read them.
+
+/// Most pages read to fill one for a reader who may not see all. Behind them the answer has fewer posts than wanted.
+pub(super) const PAGES_READ_MAX: usize = 10;
+
+/// Request for a page of an author's posts.
+pub(super) struct PostPageRequest {
+    pub(super) author: UserId,
+    pub(super) before: Option<PostId>,
+    pub(super) limit: PageLimit,
+}
+
+impl PostPageRequest {
+    /// Reads the page. What the caller may not read is left out, and made up for by older posts.
+    pub(super) fn read<Q>(
+        self,
+        question: fn(Option<PostId>, PageLimit) -> Q,
+        cx: &mut Operating<'_>,
+    ) -> Result<PostsPage, Stop>
+    where
+        Q: Query<Kind = Authors, Reply = PostsPage, Error = Never>,
+    {
+        let Self { author, before, limit } = self;
+        let mut reader = Reader::of(cx);
+        reader.check_blocked(author, cx)?;
+        let mut page = PostsPage { posts: Vec::new(), next: before };
+        for _ in 0..PAGES_READ_MAX {
+            let Some(left) = limit.left(page.posts.len()) else { break };
+            let read = cx.ask(&AuthorId(author), &question(page.next, left))??;
+            let count = read.posts.len();
+            let readable = reader.readable(author, read.posts, cx)?;
+            let is_complete = readable.len() == count;
+            page.posts.extend(readable);
+            page.next = read.next;
+            if is_complete || page.next.is_none() {
+                break;
+            }
+        }
+        Ok(page)
+    }
+
+    /// Reads the posts with pictures or videos. They may be rare, so it scans full pages, and may return more than wanted.
+    fn read_media(self, cx: &mut Operating<'_>) -> Result<PostsPage, Stop> {
+        let Self { author, before, limit } = self;
+        let mut reader = Reader::of(cx);
+        reader.check_blocked(author, cx)?;
+        let mut page = PostsPage { posts: Vec::new(), next: before };
+        for _ in 0..PAGES_READ_MAX {
+            let question = Posts { before: page.next, limit: PageLimit::MAX };
+            let PostsPage { mut posts, next } = cx.ask(&AuthorId(author), &question)??;
+            posts.retain(|it| it.attachments.iter().any(|it| matches!(it, Attachment::Files(_))));
+            page.posts.extend(reader.readable(author, posts, cx)?);
+            page.next = next;
+            if page.posts.len() >= limit.items() || next.is_none() {
+                break;
+            }
+        }
+        Ok(page)
+    }
+}
+
+// Counts of a user: posts, followers, and followed users.
+
+/// Asks how many followers and posts a user has, and how many users they follow. A follower counts once posts come to
+/// them. Suspended accounts do not count.
+#[data]
+pub struct UserCounts {
+    /// Whose.
+    pub user: UserId,
+}
+
+/// The counts of a user.
+#[data]
+#[derive(Copy)]
+pub struct CountsOfUser {
+    /// Users who follow the user.
+    pub followers: u32,
+    /// Users whom the user follows.
+    pub following: u32,
+    /// Posts that are not deleted, without comments on posts of others.
+    pub posts: u32,
+}
+
+impl Operation for UserCounts {
+    type Reply = CountsOfUser;
+
+    fn problems() -> Vec<ProblemClass> {
+        [ProfileError::PROBLEMS, BlockedError::PROBLEMS].concat()
+    }
+
+    fn run(&self, cx: &mut Operating<'_>) -> Result<CountsOfUser, Stop> {
+        cx.ask(&self.user, &Profile {})??;
+        Reader::of(cx).check_blocked(self.user, cx)?;
+        let AuthorCounts { followers, posts } = cx.ask(&AuthorId(self.user), &Counts {})??;
+        let following = cx.ask(&FollowerId(self.user), &FollowerCounts {})??.following;
+        Ok(CountsOfUser { followers, following, posts })
+    }
 }

@@ -5,7 +5,7 @@ use entity::{Answer, Context, Handle, Never, Table, data};
 
 use crate::posts::api::{PINS_MAX, PinError, PostId, PostsPage};
 use crate::posts::author::{Archive, Author};
-use crate::posts::lock::viewer;
+use crate::posts::visibility::viewer;
 
 /// Pins a post: the author's page shows it first. A repeat changes nothing.
 #[data]

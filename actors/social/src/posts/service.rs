@@ -13,9 +13,10 @@ use crate::posts::api::{
 };
 use crate::posts::index::Bucket;
 use crate::posts::notices::{commented, mentioned};
-use crate::posts::operations::{CreatePost, GetPost, ListPosts, UpdatePost, UserPostHistory};
-use crate::posts::tag_posts::TagPosts;
-use crate::posts::user_counts::UserCounts;
+use crate::posts::operations::{
+    CreatePost, GetPost, ListPosts, UpdatePost, UserCounts, UserPostHistory,
+};
+use crate::posts::tag::TagPosts;
 use crate::posts::{Archive, Author, CommentArchive, PostsChannel, Tag, searchable};
 use crate::reactions::api::{PostShared, PostUnshared};
 

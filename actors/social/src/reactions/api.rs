@@ -4,16 +4,12 @@ use std::time::Duration;
 
 use base::accounts::api::UserId;
 use base::page::{PAGE_ITEMS_MAX, PageLimit};
-use entity::{Id, Key, contract, data, event};
+use entity::{Id, Key, contract, data, event, refusals};
 
 use crate::posts::api::{PostId, PostRef};
-pub use crate::reactions::ancestors::check_root;
-pub(crate) use crate::reactions::engagement::engagement_of;
-pub use crate::reactions::engagement::{Engagement, engagement};
-pub use crate::reactions::refusals::{
-    OwnError, PostDeletedError, ReactError, ReactorsError, RemoveCommentError,
-};
-pub use crate::reactions::suspension::{MarkReactor, SweepReactions};
+pub(crate) use crate::reactions::operations::engagement_of;
+pub use crate::reactions::operations::{Engagement, check_root, engagement};
+pub use crate::reactions::reactor::{MarkReactor, SweepReactions};
 pub use crate::reactions::thread::{
     Authorship, FindAuthor, FindReacted, NoteTakenDown, Reacted, ReadPlace, RemoveFromThread,
     RestoreNotice, Restrict, ThreadItem, ThreadPlace, Unrestrict,
@@ -441,4 +437,35 @@ pub struct OwnPage {
     pub posts: Vec<PostRef>,
     /// Where to go on (`before`), when there are more.
     pub next: Option<Id>,
+}
+
+// Errors of reactions: HTTP status, stable code, and message.
+
+refusals! {
+    /// Why a user's reaction is not taken.
+    pub ReactError {
+        Full => 409 "reactions_full" "You have {REACTIONS_MAX} reactions of this kind; take some back first.",
+        NotPublic => 409 "post_not_public" "Only some accounts may read this post; share a public one.",
+    }
+
+    /// Why a post takes no reaction.
+    pub PostDeletedError {
+        Deleted => 404 "post_unknown" "There is no such post; it may have been deleted.",
+    }
+
+    /// Why reactions of a user are not looked up.
+    pub OwnError {
+        Count { count: u64 } => 422 "reactions_post_count" "{count} posts are too many; ask for at most {FOUND_MAX} at once.",
+    }
+
+    /// Why a comment is not removed.
+    pub RemoveCommentError {
+        NotOwn => 403 "post_not_own" "Only the author of a post removes comments below it.",
+        Unknown => 404 "comment_unknown" "There is no such comment below this post.",
+    }
+
+    /// Why it is not told who has reacted.
+    pub ReactorsError {
+        Private => 403 "reactions_private" "Bookmarks are private; ask for likes or shares.",
+    }
 }

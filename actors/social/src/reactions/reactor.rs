@@ -2,19 +2,21 @@
 
 use std::collections::BTreeSet;
 
+use base::accounts::api::UserId;
+use base::closing::go_on;
 use base::page::page;
-use base::suspension::Suspension;
+use base::suspension::{Mark, Suspension, Sweep, forget_suspension};
 use entity::registry::Rows;
 use entity::{Answer, Context, Entity, Handle, Id, Never, Table, data};
 
+use crate::notifications::api::{InboxId, Notice, Notify, Subject, Withdraw, mark_actor};
 use crate::posts::api::{PostId, PostRef};
 use crate::reactions::api::{
     AddReaction, FOUND_MAX, FindOwn, FindReacted, ForgetPost, ListOwn, OwnError, OwnFound, OwnPage,
-    OwnReaction, REACTIONS_MAX, React, ReactError, Reacted, Reaction, Reactors, RemoveReaction,
-    Unreact,
+    OwnReaction, PostLiked, PostShared, PostUnliked, PostUnshared, REACTIONS_MAX, React,
+    ReactError, Reacted, Reaction, Reactors, RemoveReaction, Unreact, UnreactAll,
 };
-use crate::reactions::post::Place;
-use crate::reactions::totals::Totals;
+use crate::reactions::post::{Latest, Place, ReactedPost, Totals, Users};
 
 /// Rows read at once to find reactions to the posts of a page. These are neighbours in time, so mostly it takes one
 /// read.
@@ -152,4 +154,109 @@ impl Reactor {
 /// The place of a reaction to a post in the order of time, if there is one.
 fn find(post: PostId, reaction: Reaction, cx: &Context<'_, Reactor>) -> Option<Id> {
     cx.get::<Given>(&(post, reaction)).map(|Place { id }| id)
+}
+
+// Reactor entity: removal of all reactions of a deleted account.
+
+/// Most reactions taken back by one command: each is told to its post.
+const PAGE: usize = 100;
+
+impl Handle<UnreactAll> for Reactor {
+    fn handle(&mut self, all: UnreactAll, cx: &mut Context<'_, Self>) -> Result<(), Never> {
+        let given = cx.scan_all::<GivenLatest>(PAGE);
+        for ((reaction, _), of) in &given {
+            let unreact = Unreact { user: of.author, post: of.post, reaction: *reaction };
+            self.handle(unreact, cx)?;
+        }
+
+        forget_suspension(cx);
+        go_on(!given.is_empty(), all.is_last, |is_last| UnreactAll { is_last }, cx);
+        Ok(())
+    }
+}
+
+// The likes and shares of a suspended account keep their rows in `Users`, but leave `Latest` and the totals.
+
+/// Tells the posts to which the user has reacted of a suspension, or of its end.
+#[data]
+pub struct SweepReactions {
+    /// How far it has come.
+    pub sweep: Sweep,
+}
+
+/// Leaves a user's like and share out of the counts, or counts them again. It publishes no event.
+#[data]
+pub struct MarkReactor {
+    /// Whom it concerns.
+    pub mark: Mark,
+}
+
+impl Handle<SweepReactions> for Reactor {
+    fn handle(&mut self, all: SweepReactions, cx: &mut Context<'_, Self>) -> Result<(), Never> {
+        let (key, next) = (|id| (PostId(id), Reaction::Like), |sweep| SweepReactions { sweep });
+        let mut rows = all.sweep.page::<Given, _, _>(key, |(post, _)| post.0, next, cx);
+        let mark = all.sweep.mark(cx.key().0);
+        for &((_, reaction), Place { id }) in &rows {
+            let Some(of) = cx.get::<GivenLatest>(&(reaction, id)) else { continue };
+            let category = match reaction {
+                Reaction::Like => "like",
+                Reaction::Share => "share",
+                Reaction::Bookmark => continue,
+            };
+            let notice = notice(category, of.author, of.post, mark.user);
+            mark_actor(of.author, notice, mark.is_suspended, cx);
+        }
+        rows.dedup_by_key(|((post, _), _)| *post);
+        cx.send_many(rows.into_iter().map(|((post, _), _)| post), &MarkReactor { mark });
+        Ok(())
+    }
+}
+
+impl Handle<MarkReactor> for ReactedPost {
+    fn handle(&mut self, reactor: MarkReactor, cx: &mut Context<'_, Self>) -> Result<(), Never> {
+        let (Mark { user, is_suspended }, before) = (reactor.mark, self.totals);
+        for reaction in [Reaction::Like, Reaction::Share] {
+            let Some(Place { id }) = cx.get::<Users>(&(reaction, user)) else { continue };
+            if is_suspended {
+                self.uncount(reaction, id, cx);
+            } else if cx.get::<Latest>(&(reaction, id)).is_none() {
+                *self.totals.of(reaction) += 1;
+                cx.put::<Latest>(&(reaction, id), &user);
+            }
+        }
+        if self.totals != before && !self.is_deleted {
+            self.counted(cx);
+        }
+        Ok(())
+    }
+}
+
+// Notices of reactions: authors hear of likes and shares of their posts, one line per post.
+
+pub(super) fn liked(it: &PostLiked) -> Vec<(InboxId, Notify)> {
+    vec![(InboxId(it.author), Notify { notice: notice("like", it.author, it.post, it.actor) })]
+}
+
+pub(super) fn unliked(it: &PostUnliked) -> Vec<(InboxId, Withdraw)> {
+    vec![(InboxId(it.author), notice("like", it.author, it.post, it.actor).withdrawn())]
+}
+
+pub(super) fn shared(it: &PostShared) -> Vec<(InboxId, Notify)> {
+    vec![(InboxId(it.author), Notify { notice: notice("share", it.author, it.post, it.actor) })]
+}
+
+pub(super) fn unshared(it: &PostUnshared) -> Vec<(InboxId, Withdraw)> {
+    vec![(InboxId(it.author), notice("share", it.author, it.post, it.actor).withdrawn())]
+}
+
+/// A fan who changes their mind again and again is told of once: that is what the key is for.
+pub(super) fn notice(
+    category: &'static str,
+    author: UserId,
+    post: PostId,
+    actor: UserId,
+) -> Notice {
+    let subject = Some(Subject { author, post });
+    let key = format!("{post} {actor}");
+    Notice { group: post.to_string(), actor: Some(actor), subject, ..Notice::new(category, key) }
 }

@@ -8,18 +8,14 @@ use crate::posts::api::{
     PostCommented, PostDeleted, PostNarrowed, PostPublished, PostRef, PostRestored, PostTakenDown,
     Visibility,
 };
-use crate::reactions::ancestors::Ancestors;
 use crate::reactions::api::{
     CloseReactions, NoteTakenDown, OpenComment, PostLiked, PostShared, PostUnliked, PostUnshared,
     ReactorId, Restrict, Unreact, UnreactAll,
 };
-use crate::reactions::engagement::PostEngagement;
-use crate::reactions::notices::{liked, shared, unliked, unshared};
-use crate::reactions::own_reactions::OwnReactions;
-use crate::reactions::post_comments::PostComments;
-use crate::reactions::react::ReactToPost;
-use crate::reactions::reactors::PostReactors;
-use crate::reactions::remove_comment::RemoveComment;
+use crate::reactions::operations::{
+    Ancestors, OwnReactions, PostComments, PostEngagement, PostReactors, ReactToPost, RemoveComment,
+};
+use crate::reactions::reactor::{liked, shared, unliked, unshared};
 use crate::reactions::{PostChannel, ReactedPost, Reactor};
 
 /// Entities, events, routes, channels of reactions.

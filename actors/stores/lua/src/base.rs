@@ -2,8 +2,7 @@
 
 use std::iter;
 
-use crate::arguments::{Arguments, RESULTS_MAX, Results, one};
-use crate::machine::{Fault, Machine, Outcome};
+use crate::machine::{Arguments, Fault, Machine, Outcome, RESULTS_MAX, Results, one};
 use crate::value::{Native, TableId, Value};
 use crate::{collector, compile, number};
 

@@ -5,8 +5,7 @@
 
 use std::mem;
 
-use crate::arguments::{Arguments, Results, one};
-use crate::machine::{Closure, Machine, Outcome, Upvalue};
+use crate::machine::{Arguments, Closure, Machine, Outcome, Results, Upvalue, one};
 use crate::value::{TableId, Value};
 
 /// Least growth of the memory between two collections. Most scripts end before the first.

@@ -4,8 +4,7 @@
 
 use std::{iter, mem};
 
-use crate::arguments::{Arguments, Results, one};
-use crate::machine::{Closure, Fault, Frame, Machine, Outcome, Upvalue};
+use crate::machine::{Arguments, Closure, Fault, Frame, Machine, Outcome, Results, Upvalue, one};
 use crate::value::{Native, Value};
 
 pub(crate) static FUNCTIONS: &[Native] = &[

@@ -3,8 +3,7 @@
 use std::rc::Rc;
 
 use crate::api::Function;
-use crate::arguments::{Arguments, Results};
-use crate::machine::{Machine, Outcome};
+use crate::machine::{Arguments, Machine, Outcome, Results};
 use crate::programs::Program;
 use crate::redis::{self, refuse};
 use crate::value::{Native, TableId, Text, Value};

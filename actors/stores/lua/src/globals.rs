@@ -2,8 +2,7 @@
 
 use std::f64::consts::PI;
 
-use crate::arguments::one;
-use crate::machine::{Fault, Machine, Outcome};
+use crate::machine::{Fault, Machine, Outcome, one};
 use crate::value::{Native, TableId, Value};
 use crate::{base, coroutines, functions, json, math, msgpack, redis, strings, structs, tables};
 

@@ -10,12 +10,12 @@
 //! - `meter`: the budgets, and bytes that count against them
 //! - `value`, `number`, `table`: what scripts compute with
 //! - `machine`: the state of a run, calls and errors
-//! - `arena`, `collector`: numbered objects, and their garbage collection
-//! - `execute`, `operators`: instructions
-//! - `globals`, `arguments`: which libraries there are, and what their functions are given
-//! - `base`, `coroutines`, `math`, `tables`, `strings`, `format`, `search`, `pattern`: Lua's own libraries
+//! - `collector`: numbered objects, and their garbage collection
+//! - `execute`: instructions
+//! - `globals`: which libraries there are, and what their functions are given
+//! - `base`, `coroutines`, `math`, `tables`, `strings`, `search`, `pattern`: Lua's own libraries
 //! - `redis`, `convert`, `functions`: commands, their replies, and the registration of functions
-//! - `json`, `json_decoder`, `msgpack`, `structs`: `cjson`, `cmsgpack` and `struct`
+//! - `json`, `msgpack`, `structs`: `cjson`, `cmsgpack` and `struct`
 
 #![expect(
     clippy::cast_possible_truncation,
@@ -31,25 +31,20 @@
 )]
 
 pub mod api;
-mod arena;
-mod arguments;
 mod base;
 mod collector;
 mod compile;
 mod convert;
 mod coroutines;
 mod execute;
-mod format;
 mod functions;
 mod globals;
 mod json;
-mod json_decoder;
 mod machine;
 mod math;
 mod meter;
 mod msgpack;
 mod number;
-mod operators;
 mod pattern;
 mod programs;
 mod redis;

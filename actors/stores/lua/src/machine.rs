@@ -2,11 +2,10 @@
 
 use std::cell::Cell;
 use std::mem;
+use std::ops::{Index, IndexMut};
 use std::rc::Rc;
 
 use crate::api::{Host, Stop};
-use crate::arena::Arena;
-use crate::arguments::{Arguments, Results};
 use crate::collector::Collector;
 use crate::compile::Code;
 use crate::coroutines::{ActiveCoroutine, Coroutine};
@@ -432,5 +431,140 @@ impl Machine<'_> {
     /// An error that has its code already: a table with the field `err`.
     pub(crate) fn error_reply(&mut self, text: &str) -> Fault {
         self.string(text).and_then(|it| self.tagged("err", it)).map_or_else(|it| it, Fault::Error)
+    }
+}
+
+// Numbered objects of one type, which count as memory of the run. The number of a freed one is given out again.
+
+pub(crate) struct Arena<T> {
+    /// Each with whether the collector has reached it.
+    slots: Vec<(Option<T>, bool)>,
+    free: Vec<usize>,
+    /// What an object takes besides its slot. Code that changes an object settles the difference with the meter.
+    bytes: fn(&T) -> usize,
+}
+
+impl<T> Arena<T> {
+    const SLOT_BYTES: usize = size_of::<(Option<T>, bool)>();
+
+    pub(crate) fn new(bytes: fn(&T) -> usize) -> Self {
+        Self { slots: Vec::new(), free: Vec::new(), bytes }
+    }
+
+    /// Adds an object that is never freed, and whose slot is not counted.
+    fn with_root(mut self, object: T) -> Self {
+        self.slots.push((Some(object), false));
+        self
+    }
+
+    pub(crate) fn add(&mut self, object: T, meter: &Meter) -> Result<usize, Stop> {
+        meter.reserve(Self::SLOT_BYTES + (self.bytes)(&object))?;
+        let id = self.free.pop().unwrap_or_else(|| {
+            self.slots.push((None, false));
+            self.slots.len() - 1
+        });
+        self.slots[id].0 = Some(object);
+        Ok(id)
+    }
+
+    /// Marks an object as reachable, and tells whether that is new.
+    pub(crate) fn mark(&mut self, id: usize) -> bool {
+        !mem::replace(&mut self.slots[id].1, true)
+    }
+
+    pub(crate) fn is_marked(&self, id: usize) -> bool {
+        self.slots[id].1
+    }
+
+    /// Frees the objects without a mark, and clears the marks. Yields the number of slots.
+    pub(crate) fn sweep(&mut self, meter: &Meter) -> usize {
+        for (id, (slot, is_marked)) in self.slots.iter_mut().enumerate() {
+            if let Some(object) = slot.take_if(|_| !mem::take(is_marked)) {
+                meter.release(Self::SLOT_BYTES + (self.bytes)(&object));
+                self.free.push(id);
+            }
+        }
+        self.slots.len()
+    }
+}
+
+impl<T> Index<usize> for Arena<T> {
+    type Output = T;
+
+    fn index(&self, id: usize) -> &T {
+        self.slots[id].0.as_ref().expect("what is reachable is not freed")
+    }
+}
+
+impl<T> IndexMut<usize> for Arena<T> {
+    fn index_mut(&mut self, id: usize) -> &mut T {
+        self.slots[id].0.as_mut().expect("what is reachable is not freed")
+    }
+}
+
+// The arguments of a function of a library, checked with the words of Lua. Indexes count from 0.
+
+/// Most results of one call, as in Lua.
+pub(crate) const RESULTS_MAX: usize = 8_000;
+
+pub(crate) type Results = Outcome<Vec<Value>>;
+
+pub(crate) struct Arguments {
+    /// Of the function.
+    pub(crate) name: &'static str,
+    pub(crate) values: Vec<Value>,
+}
+
+#[expect(clippy::unnecessary_wraps, reason = "it is what functions of libraries end with")]
+pub(crate) fn one(value: impl Into<Value>) -> Results {
+    Ok(vec![value.into()])
+}
+
+impl Arguments {
+    pub(crate) fn get(&self, index: usize) -> Value {
+        self.values.get(index).cloned().unwrap_or_default()
+    }
+
+    pub(crate) fn any(&self, vm: &Machine<'_>, index: usize) -> Outcome<Value> {
+        self.values.get(index).cloned().ok_or_else(|| self.bad(vm, index, "value expected"))
+    }
+
+    pub(crate) fn number(&self, vm: &Machine<'_>, index: usize) -> Outcome<f64> {
+        vm.charge(1)?;
+        vm.to_number(&self.get(index)).ok_or_else(|| self.expected(vm, index, "number"))
+    }
+
+    /// Within ±2⁶², so that sums of two do not overflow.
+    pub(crate) fn integer(&self, vm: &Machine<'_>, index: usize) -> Outcome<i64> {
+        Ok((self.number(vm, index)? as i64).clamp(1 - (1 << 62), (1 << 62) - 1))
+    }
+
+    pub(crate) fn integer_or(&self, vm: &Machine<'_>, index: usize, or: i64) -> Outcome<i64> {
+        if self.get(index).is_nil() { Ok(or) } else { self.integer(vm, index) }
+    }
+
+    pub(crate) fn text(&self, vm: &Machine<'_>, index: usize) -> Outcome<Text> {
+        vm.to_text(&self.get(index))?.ok_or_else(|| self.expected(vm, index, "string"))
+    }
+
+    pub(crate) fn table(&self, vm: &Machine<'_>, index: usize) -> Outcome<TableId> {
+        match self.get(index) {
+            Value::Table(table) => Ok(table),
+            _ => Err(self.expected(vm, index, "table")),
+        }
+    }
+
+    pub(crate) fn function(&self, vm: &Machine<'_>, index: usize) -> Outcome<Value> {
+        let function = Some(self.get(index)).filter(Value::is_function);
+        function.ok_or_else(|| self.expected(vm, index, "function"))
+    }
+
+    pub(crate) fn expected(&self, vm: &Machine<'_>, index: usize, kind: &str) -> Fault {
+        let found = self.values.get(index).map_or("no value", Value::type_name);
+        self.bad(vm, index, &format!("{kind} expected, got {found}"))
+    }
+
+    pub(crate) fn bad(&self, vm: &Machine<'_>, index: usize, why: &str) -> Fault {
+        vm.error(format!("bad argument #{} to '{}' ({why})", index + 1, self.name))
     }
 }

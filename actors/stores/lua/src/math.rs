@@ -1,7 +1,6 @@
 //! The libraries `math` and `bit`.
 
-use crate::arguments::{Arguments, Results, one};
-use crate::machine::{Machine, Outcome};
+use crate::machine::{Arguments, Machine, Outcome, Results, one};
 use crate::value::{Native, Value};
 
 pub(crate) static FUNCTIONS: &[Native] = &[

@@ -1,7 +1,6 @@
 //! The library `cmsgpack`. It has neither the binary nor the extension types.
 
-use crate::arguments::{Arguments, RESULTS_MAX, Results, one};
-use crate::machine::{Machine, Outcome};
+use crate::machine::{Arguments, Machine, Outcome, RESULTS_MAX, Results, one};
 use crate::meter::Buffer;
 use crate::table::array_index;
 use crate::value::{Native, TableId, Value};

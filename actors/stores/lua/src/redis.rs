@@ -4,8 +4,7 @@ use resp::number::format_double;
 use resp::{Protocol, Reply};
 
 use crate::api::{Function, Host, sha1_hex};
-use crate::arguments::{Arguments, Results, one};
-use crate::machine::{Fault, Machine, Outcome};
+use crate::machine::{Arguments, Fault, Machine, Outcome, Results, one};
 use crate::meter::STEP_BYTES;
 use crate::value::{Native, TableId, Value};
 use crate::{convert, globals};

@@ -2,8 +2,7 @@
 
 use std::ops::Range;
 
-use crate::arguments::{Arguments, Results, one};
-use crate::machine::{Closure, Machine, Outcome};
+use crate::machine::{Arguments, Closure, Machine, Outcome, Results, one};
 use crate::meter::Buffer;
 use crate::pattern::{Capture, Pattern};
 use crate::strings::offset;

@@ -1,7 +1,6 @@
 //! The library `struct`, with the sizes and the byte order of x86-64 on every machine.
 
-use crate::arguments::{Arguments, RESULTS_MAX, Results, one};
-use crate::machine::{Machine, Outcome};
+use crate::machine::{Arguments, Machine, Outcome, RESULTS_MAX, Results, one};
 use crate::value::{Native, Value};
 
 /// Widest integer, as in Redis. Only its lowest eight bytes count.

@@ -1,7 +1,6 @@
 //! The library `table`.
 
-use crate::arguments::{Arguments, Results, one};
-use crate::machine::{Machine, Outcome};
+use crate::machine::{Arguments, Machine, Outcome, Results, one};
 use crate::value::{Native, TableId, Value};
 
 pub(crate) static FUNCTIONS: &[Native] = &[

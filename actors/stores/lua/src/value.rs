@@ -6,8 +6,7 @@ use std::ops::Deref;
 use std::ptr;
 use std::rc::Rc;
 
-use crate::arguments::Arguments;
-use crate::machine::{Machine, Outcome};
+use crate::machine::{Arguments, Machine, Outcome};
 use crate::meter::{Buffer, Meter, STEP_BYTES};
 
 /// Most bytes of a script's string that an error repeats.

@@ -1,11 +1,9 @@
 //! RESP, the protocol of Redis, in its versions 2 and 3. No I/O.
 //!
 //! - [`request`]: calls, and their incremental parser
-//! - `inline`: calls that are typed as a line
 //! - [`reply`]: replies, and their encoding in both versions
 //! - [`number`]: numbers as Redis reads and writes them
 
-mod inline;
 pub mod number;
 pub mod reply;
 pub mod request;

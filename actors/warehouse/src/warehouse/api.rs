@@ -4,11 +4,10 @@ use base::accounts::api::UserId;
 use base::jobs::api::QueueId;
 use base::schedules::api::ScheduleName;
 use base::zone::Zone;
-use entity::{Time, contract, data};
+use entity::{Time, contract, data, refusals};
 
 pub use crate::warehouse::layout::{BATCH_BUCKET, Day, LastFile, next_file};
 pub use crate::warehouse::migration::ForgetCaptureKeys;
-pub use crate::warehouse::refusals::{ReportError, WarehouseError};
 
 contract! {
     /// The family of the one warehouse.
@@ -303,4 +302,24 @@ pub struct SqlReport {
     pub ran_at: Option<Time>,
     /// Why that has failed, at most 1,000 bytes.
     pub error: Option<String>,
+}
+
+// Errors of the warehouse: HTTP status, stable code, and message.
+
+refusals! {
+    /// Why the warehouse stays as it is, or does not answer.
+    pub WarehouseError {
+        Invalid { field: String, expected: String } => 422 "warehouse_invalid" "The field {field} needs {expected}.",
+        Moved => 409 "warehouse_elsewhere" "The warehouse is in another bucket; turn it off first.",
+        #[retired]
+        NotFinalized => 409 "cluster_not_finalized" "The cluster was being upgraded; send a new request.",
+        Off => 409 "warehouse_off" "The warehouse is off; give it a bucket at /v2/operator/warehouse.",
+    }
+
+    /// Why a report stays as it is.
+    pub ReportError {
+        Unknown => 404 "sql_report_unknown" "There is no such report.",
+        Invalid { field: String, expected: String } => 422 "sql_report_invalid" "The field {field} needs {expected}.",
+        Full => 409 "sql_reports_full" "There are at most {REPORTS_MAX} reports; delete one.",
+    }
 }

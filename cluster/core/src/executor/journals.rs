@@ -18,7 +18,7 @@ use entity::registry::{HandlerResult, Outcome};
 use entity::transaction::{Effects, Limit, Order, Part, Range, RowRequest};
 use entity::{Address, Durability, Time};
 
-use super::ephemeral::EphemeralRows;
+use super::entities::EphemeralRows;
 use super::interface::Admission;
 use super::shard::Executor;
 use super::stored::encode;

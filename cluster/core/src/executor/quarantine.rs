@@ -13,7 +13,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use bytes::Bytes;
 use entity::{Address, Caller, Time};
 
-use super::mailboxes::bytes_of;
+use super::messages::bytes_of;
 use super::monitor::HandlerFault;
 use super::run::CommandRun;
 use super::shard::Executor;

@@ -8,11 +8,10 @@ use entity::Key;
 use entity::sealing::{Resealed, Sealer, purpose_of};
 use entity::transaction::{Order, Part, Range, Read, RowRequest};
 
-use super::operate::ShardRequestError;
-use super::overlay::UncommittedValue;
+use super::operator::ShardRequestError;
 use super::shard::Executor;
 use super::stored::KeyedReply;
-use super::view::FetchedRows;
+use super::view::{FetchedRows, UncommittedValue};
 use crate::credentials::{LockedCredential, LockedCredentials, cursor};
 use crate::ledger::{FetchResult, Ledger};
 use crate::limits::BATCH_BYTES;

@@ -1,17 +1,25 @@
-//! One run of a handler, from a command to its result.
+//! Runs one handler, either on the shard's thread or detached from it.
+
+use std::cell::Cell;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
-use entity::registry::{ChangedState, EntityActivation, HandlerResult, Outcome};
-use entity::transaction::{Effects, Read, RowRequest, RowSource, TransactionScope};
-use entity::{Address, Caller, Durability, Time};
+use entity::kind::APPLICATION_TAGS;
+use entity::registry::{ChangedState, EntityActivation, HandlerResult, Outcome, Registry};
+use entity::transaction::{Effects, Range, Read, RowRequest, RowSource, TransactionScope};
+use entity::{Address, Caller, Durability, Release, Time};
 
-use super::entities::EntityHash;
-use super::monitor::HandlerRun;
-use super::operate::ShardRequestError;
+use super::entities::{CachedEntity, EntityHash};
+use super::monitor::{FaultCause, HandlerFault, HandlerRun, Monitor};
+use super::operator::ShardRequestError;
 use super::shard::Executor;
-use super::view::{CommittedSource, DurableRows, FetchedRows, ShardReader};
+use super::view::{CommittedSource, DurableRows, FetchedRows, Overlay, ShardReader};
 use crate::ledger::Ledger;
+use crate::limits::{DETACH_OVERHEAD, HANDLER_SLOW};
 use crate::request::Failure;
+use crate::slots::META;
 use crate::storage;
 
 /// A command to run, whether it came from a request, a message or a timer.
@@ -199,5 +207,344 @@ pub(super) fn absolute(address: &Address, want: RowRequest) -> RowRequest {
     match want {
         RowRequest::Row(key) => RowRequest::Row(storage::join(&prefix, &key).to_vec()),
         RowRequest::Rows(range) => RowRequest::Rows(storage::join_range(&prefix, &range)),
+    }
+}
+
+// Detached runs: slow handlers run on another thread, so that only their own entity waits for them.
+//
+// A run that becomes slow is aborted at its next yield point, and restarted detached. Earlier runs predict whether
+// later ones are slow. A detached run takes the entity out of the executor, with a copy of its uncommitted rows.
+// Nothing else changes that entity meanwhile, so the result is accepted like any other.
+
+/// Interface to a stopwatch and to worker threads. Without it all work is charged the same, and runs within the steps.
+pub trait Workers: Send {
+    /// The time since some fixed moment.
+    fn elapsed(&self) -> Duration;
+
+    /// Starts a [run](DetachedRun::run) on another thread, which [returns it](Executor::finish) at its end.
+    fn start(&self, detached: DetachedRun);
+
+    /// Notes that a step begins to run handlers.
+    fn begin_step(&mut self) {}
+
+    /// The part of `took` that a handler of this step has really used. The thread may have been preempted.
+    fn own_time(&self, took: Duration) -> Duration {
+        took
+    }
+
+    /// Notes the time that a handler has taken within a step. The port measures detached runs itself.
+    fn charge(&mut self, to: &Address, caller: &Caller, took: Duration);
+
+    /// Notes how long a request has waited for its turn.
+    fn note_wait(&self, _waited: Duration) {}
+}
+
+/// A detached run of a handler, with all of its inputs except the committed rows.
+pub struct DetachedRun {
+    to: Address,
+    caller: Caller,
+    handler: HandlerId,
+    body: Bytes,
+    now: Time,
+    effects: Effects,
+    resident: CachedEntity,
+    durability: Durability,
+    overlay: Overlay,
+    fetched: FetchedRows,
+    registry: Arc<Registry>,
+    monitor: Option<Arc<dyn Monitor>>,
+    shard: u32,
+    release: Release,
+}
+
+/// A detached run that has ended, with a fault if the monitor has ended it.
+pub struct FinishedRun(DetachedRun, HandlerResult, Option<HandlerFault>);
+
+#[derive(Clone, Copy, Eq, Ord, PartialEq, PartialOrd)]
+struct HandlerId {
+    kind: u16,
+    tag: u16,
+    is_query: bool,
+}
+
+/// The state of an executor's detached runs.
+#[derive(Default)]
+pub(super) struct DetachedRuns {
+    workers: Option<Box<dyn Workers>>,
+    /// The handlers whose last run was slow, for whatever entity.
+    slow: BTreeSet<HandlerId>,
+    /// The results that wait for the next attempt of their work.
+    pub(super) results: BTreeMap<Address, (HandlerResult, Effects)>,
+    /// The time that handlers have taken within this step.
+    pub(super) spent: Duration,
+}
+
+/// The rows of a run on the shard's thread, which has a time slice.
+struct TimeSlicedRows<'a>(&'a dyn RowSource, &'a dyn Fn() -> bool);
+
+impl RowSource for TimeSlicedRows<'_> {
+    fn get(&self, key: &[u8]) -> Read<Option<Bytes>> {
+        self.0.get(key)
+    }
+
+    fn scan(&self, range: &Range) -> Read<Vec<(Bytes, Bytes)>> {
+        self.0.scan(range)
+    }
+
+    fn prefetch(&self, keys: &mut dyn Iterator<Item = Vec<u8>>) {
+        self.0.prefetch(keys);
+    }
+
+    fn should_yield(&self) -> bool {
+        self.1()
+    }
+}
+
+impl HandlerId {
+    fn of(self, entity: &Address, at: Time, is_detached: bool) -> HandlerRun<'_> {
+        HandlerRun { entity, tag: self.tag, is_query: self.is_query, at, is_detached }
+    }
+
+    fn run(
+        self,
+        entity: &dyn EntityActivation,
+        scope: &TransactionScope<'_>,
+        effects: &mut Effects,
+        body: &[u8],
+    ) -> HandlerResult {
+        if self.is_query {
+            entity.ask(scope, self.tag, body)
+        } else {
+            entity.run(scope, effects, self.tag, body)
+        }
+    }
+}
+
+impl DetachedRun {
+    /// The entity whose handler runs.
+    pub fn address(&self) -> &Address {
+        &self.to
+    }
+
+    /// The caller of the handler.
+    pub fn caller(&self) -> &Caller {
+        &self.caller
+    }
+
+    /// Runs the handler, over the committed rows of the shard. Those may change meanwhile.
+    pub fn run(mut self, committed: &dyn RowSource) -> FinishedRun {
+        let committed = CommittedSource::Rows(committed);
+        let rows = &ShardReader { overlay: &self.overlay, fetched: &self.fetched, committed };
+        let scope = TransactionScope {
+            key: &self.to.key,
+            durability: self.durability,
+            caller: &self.caller,
+            now: self.now,
+            shard: self.shard,
+            release: self.release,
+            settings: &self.registry.settings,
+            events: &self.registry.events,
+            state: match self.durability {
+                Durability::Durable => &DurableRows { rows, entity: &self.to },
+                Durability::Ephemeral => &self.resident.rows,
+            },
+        };
+        let watched = self.handler.of(&self.to, self.now, true);
+        let (ran, is_overdue) = watched.watch_handler(self.monitor.as_deref(), &scope, |scope| {
+            self.handler.run(&*self.resident.live, scope, &mut self.effects, &self.body)
+        });
+        let fault = is_overdue.then(|| watched.fault(FaultCause::Timeout));
+        if !matches!(ran, HandlerResult::Done { outcome: Outcome::Reply(_), .. }) {
+            // There may be millions, which would take the shard's thread long to free.
+            self.effects.rows.clear();
+        }
+        FinishedRun(self, ran, fault)
+    }
+}
+
+impl DetachedRuns {
+    pub(super) fn begin_step(&mut self) {
+        self.spent = Duration::ZERO;
+        if let Some(workers) = &mut self.workers {
+            workers.begin_step();
+        }
+    }
+
+    pub(super) fn elapsed(&self) -> Duration {
+        self.workers.as_ref().map_or(Duration::ZERO, |it| it.elapsed())
+    }
+
+    pub(super) fn note_wait(&self, waited: Duration) {
+        if let Some(workers) = &self.workers {
+            workers.note_wait(waited);
+        }
+    }
+
+    /// Records the duration of a run. After a slow one, the entity stays detached until the overhead of detaching adds
+    /// up to that duration. So a wrong prediction at most doubles the time already lost.
+    fn note(&mut self, handler: HandlerId, resident: &mut CachedEntity, took: Duration) {
+        if took < HANDLER_SLOW {
+            self.slow.remove(&handler);
+            resident.detached_runs_left = resident.detached_runs_left.saturating_sub(1);
+        } else {
+            self.slow.insert(handler);
+            let runs = took.as_micros() / DETACH_OVERHEAD.as_micros();
+            resident.detached_runs_left =
+                resident.detached_runs_left.max(runs.try_into().unwrap_or(u16::MAX));
+        }
+    }
+
+    fn charge(&mut self, to: &Address, caller: &Caller, took: Duration) {
+        if let Some(workers) = &mut self.workers {
+            workers.charge(to, caller, took);
+        }
+    }
+}
+
+impl Executor {
+    /// Measures handlers from now on, and detaches the slow ones.
+    pub fn set_workers(&mut self, workers: Box<dyn Workers>) {
+        self.detaching.workers = Some(workers);
+    }
+
+    /// Takes back a detached run of this executor, which has taken so long.
+    pub fn finish(
+        &mut self,
+        FinishedRun(mut detached, mut ran, fault): FinishedRun,
+        took: Duration,
+    ) {
+        if !self.is_serving() {
+            return;
+        }
+        if let Some(fault) = fault {
+            // Roost's own handlers always end, but a client of a store can make one take minutes.
+            let is_request = !matches!(detached.caller, Caller::Entity(_) | Caller::Itself);
+            if is_request && !APPLICATION_TAGS.contains(&detached.to.kind) {
+                ran = HandlerResult::Panicked(fault.cause.to_string());
+            } else {
+                self.note_fault(&fault);
+            }
+        }
+        if took >= HANDLER_SLOW || !matches!(ran, HandlerResult::Miss(_)) {
+            self.detaching.note(detached.handler, &mut detached.resident, took);
+        }
+        self.entities.put(self.entities.place(&detached.to), detached.resident);
+        self.detaching.results.insert(detached.to.clone(), (ran, detached.effects));
+        self.queue.reattached(detached.to, self.flight.committed, took);
+    }
+
+    /// Runs a handler of a loaded entity. None if the run is detached; the next call yields its result.
+    pub(super) fn run_handler(
+        &mut self,
+        ledger: &dyn Ledger,
+        run: &CommandRun<'_>,
+        fetched: &FetchedRows,
+        now: Time,
+        is_query: bool,
+    ) -> Option<(HandlerResult, Effects)> {
+        if let Some(result) = self.detaching.results.remove(run.to) {
+            return Some(result);
+        }
+        let handler = HandlerId { kind: run.to.kind, tag: run.command, is_query };
+        if !(self.is_slow(run, handler) && self.may_detach(run))
+            && let Some(result) = self.run_in_place(ledger, run, handler, fetched, now)
+        {
+            return Some(result);
+        }
+        let detached = self.detach(run, handler, fetched, now);
+        self.detaching.workers.as_ref().expect("or nothing is slow").start(detached);
+        None
+    }
+
+    /// Runs a handler on the shard's thread. None if the run has yielded.
+    fn run_in_place(
+        &mut self,
+        ledger: &dyn Ledger,
+        run: &CommandRun<'_>,
+        handler: HandlerId,
+        fetched: &FetchedRows,
+        now: Time,
+    ) -> Option<(HandlerResult, Effects)> {
+        let (mut effects, has_yielded) = (self.no_effects(now), Cell::new(false));
+        let may_yield = self.may_detach(run) && !probe::mutant!(YieldIgnored);
+        let (began, workers) = (self.detaching.elapsed(), self.detaching.workers.take());
+        // Reading the CPU time takes a system call, so it is read only for runs that are long enough to matter.
+        let time_from = |least| {
+            let workers = workers.as_ref()?;
+            let took = workers.elapsed().saturating_sub(began);
+            (took >= least).then(|| workers.own_time(took))
+        };
+        let should_yield = || {
+            has_yielded
+                .update(|it| it || may_yield && time_from(HANDLER_SLOW) >= Some(HANDLER_SLOW));
+            has_yielded.get()
+        };
+        let monitor = self.monitor.take();
+        let (ran, _) = self.with_entity(ledger, run, fetched, now, |entity, scope| {
+            let scope =
+                TransactionScope { state: &TimeSlicedRows(scope.state, &should_yield), ..*scope };
+            handler.of(run.to, now, false).watch_handler(monitor.as_deref(), &scope, |scope| {
+                handler.run(entity, scope, &mut effects, run.body)
+            })
+        });
+        self.monitor = monitor;
+        let took = time_from(Duration::ZERO).unwrap_or_default();
+        self.detaching.workers = workers;
+        self.detaching.spent += took;
+        self.detaching.charge(run.to, run.caller, took);
+        if took >= HANDLER_SLOW {
+            let resident = self.entities.get(run.place, run.to).expect("its handler ran");
+            self.detaching.note(handler, resident, took);
+        }
+        (!has_yielded.get()).then_some((ran, effects))
+    }
+
+    fn no_effects(&self, now: Time) -> Effects {
+        Effects { chance: self.setup.chance ^ now.0, ..Effects::default() }
+    }
+
+    fn is_slow(&mut self, run: &CommandRun<'_>, handler: HandlerId) -> bool {
+        if self.detaching.workers.is_none() || self.setup.shard == META {
+            return false;
+        }
+        self.detaching.slow.contains(&handler)
+            || self.entities.get(run.place, run.to).is_some_and(|it| it.detached_runs_left > 0)
+            || probe::buggify!(HandlerSlow)
+    }
+
+    fn may_detach(&self, run: &CommandRun<'_>) -> bool {
+        // Resealing writes the rows of entities without waiting for their turn.
+        self.setup.shard != META
+            && (self.resealing.is_done || !self.family(run.to.kind).has_credentials())
+            && !probe::mutant!(SlowHandlerHoldsShard)
+    }
+
+    fn detach(
+        &mut self,
+        run: &CommandRun<'_>,
+        handler: HandlerId,
+        fetched: &FetchedRows,
+        now: Time,
+    ) -> DetachedRun {
+        let mut overlay = self.overlay.copy_of(&storage::entity_prefix(run.to));
+        if probe::mutant!(DetachedMissesUncommitted) {
+            overlay = Overlay::default();
+        }
+        DetachedRun {
+            to: run.to.clone(),
+            caller: run.caller.clone(),
+            handler,
+            body: Bytes::copy_from_slice(run.body),
+            now,
+            effects: self.no_effects(now),
+            resident: self.entities.take(run.place, run.to).expect("it was brought in"),
+            durability: self.durability(run.to),
+            overlay,
+            fetched: fetched.clone(),
+            registry: Arc::clone(&self.setup.registry),
+            monitor: self.monitor.clone(),
+            shard: self.setup.shard.0,
+            release: self.setup.release,
+        }
     }
 }

@@ -8,7 +8,7 @@ use entity::registry::Outcome;
 use entity::transaction::Effects;
 use entity::{Address, Data, Offset, Release, Time};
 
-use super::queue::WorkItem;
+use super::scheduler::WorkItem;
 use super::shard::Executor;
 use crate::request::{Answer, Failure, Verb};
 use crate::stream::{Publication, StreamId};

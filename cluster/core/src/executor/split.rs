@@ -14,21 +14,23 @@ use std::mem::take;
 use std::sync::Arc;
 use std::time::Duration;
 
-use entity::transaction::RowRequest;
-use entity::{Key, Time, data};
+use bytes::Bytes;
+use entity::transaction::{Order, Range, RowRequest};
+use entity::{Address, Key, Kind, Time, data};
 
-use super::control::{Control, LinkWaitReason};
+use super::idempotency::ReplyCache;
 use super::interface::{Admission, ExecutorSetup};
-use super::operate::is_for_shard;
-use super::replies::ReplyCache;
+use super::operator::is_for_shard;
+use super::scheduler::WorkItem;
 use super::shard::Executor;
 use super::stored::encode;
-use super::walk::RangeScan;
+use crate::envelope::Parcel;
 use crate::ledger::{FetchResult, Ledger};
 use crate::limits::{
     HANDOVER_BYTES_MAX, SPLIT_BACKLOG_BYTES_MAX, SPLIT_BYTES_PER_SECOND, SPLIT_CLOSING_MAX,
-    SPLIT_STEP_BYTES, SPLIT_WINDOW, SUSPENSION_TTL,
+    SPLIT_PAGE_ROWS, SPLIT_STEP_BYTES, SPLIT_WINDOW, SUSPENSION_TTL,
 };
+use crate::operator::Shards;
 use crate::record::Write;
 use crate::slots::{Directory, META, SLOTS, ShardId, Slot};
 use crate::storage;
@@ -206,20 +208,20 @@ impl Executor {
     }
 
     /// Routes by these splits from the open record on.
-    pub(super) fn reroute(&mut self, parents: &[ShardId]) {
+    fn reroute(&mut self, parents: &[ShardId]) {
         self.splits.routing.parents = parents.to_vec();
         self.setup.directory = self.stored_directory();
         self.store_routing();
     }
 
-    pub(super) fn store_routing(&mut self) {
+    fn store_routing(&mut self) {
         let row = encode(&self.splits.routing, self.setup.release);
         self.batch.write(storage::routing(), Some(row));
         self.batch.commands += 1;
     }
 
     /// Stores the shard's new slots, and ends the activation.
-    pub(super) fn change_slots(&mut self) {
+    fn change_slots(&mut self) {
         let slots = self.setup.directory.range(self.setup.shard);
         self.batch.write(storage::slots(), Some((slots.start, slots.end).to_bytes().into()));
         self.splits.have_slots_changed = true;
@@ -390,5 +392,241 @@ impl Executor {
             }
         }
         true
+    }
+}
+
+// Control messages between shards. They travel on links like those of entities: durable, once, in order.
+//
+// Messages from one entity to another keep their order although a split changes their route:
+//
+// | who has moved | earlier messages | later ones wait behind |
+// |---|---|---|
+// | the receiver | are forwarded by the parent | `Control::Hold`, until `Control::Switch` has come the old way |
+// | the sender | are in the outbox of the parent | `Control::After` |
+
+/// A message from a shard to a shard.
+#[data]
+pub(crate) enum Control {
+    /// To a new shard: a copy begins, so it must remove the rows of an earlier attempt.
+    Clear,
+    /// To a new shard: copied rows. `None` removes a row.
+    Rows(Vec<(Vec<u8>, Option<Vec<u8>>)>),
+    /// To a new shard: it owns the slots from here on.
+    Adopt {
+        /// The splits that the parent routes by.
+        parents: Vec<ShardId>,
+        /// The last envelope of each of the parent's links that is not acknowledged.
+        sent: Vec<(ShardId, u64)>,
+    },
+    /// The link waits until an envelope of another shard has been handled.
+    After { shard: ShardId, number: u64 },
+    /// To a new shard: the link waits for a [`Control::Release`] of its sender.
+    Hold,
+    /// To a parent: the sender sends it nothing more for this child.
+    Switch { child: ShardId },
+    /// To a child: all messages that `sender` had sent through the parent have been forwarded.
+    Release { sender: ShardId },
+}
+
+/// The event that a blocked link waits for.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub(super) enum LinkWaitReason {
+    /// The end of [`Control::Clear`].
+    Clearing,
+    /// The next message of the link from a shard.
+    Link(ShardId),
+    /// The [`Control::Release`] of a sender.
+    Release(ShardId),
+    /// The handover, and so the next activation.
+    Handover,
+    /// Room in the mailboxes.
+    Mailbox,
+}
+
+impl Executor {
+    /// Puts a control message into the open record.
+    fn send_control(&mut self, to: ShardId, control: &Control) {
+        let from = Address { kind: Shards::TAG, key: self.setup.shard.to_bytes() };
+        let (body, targets) = (encode(control, self.setup.release).to_vec(), vec![to.to_bytes()]);
+        let parcel = Parcel { from, kind: Shards::TAG, command: 0, body, targets, refused: None };
+        self.batch.send(to, parcel);
+        self.batch.commands += 1;
+    }
+
+    /// Handles a control message, or returns the event that its link must wait for.
+    pub(super) fn control(
+        &mut self,
+        from: ShardId,
+        control: Control,
+    ) -> Result<(), LinkWaitReason> {
+        match control {
+            Control::Clear => return self.clear().then_some(()).ok_or(LinkWaitReason::Clearing),
+            Control::Rows(rows) => {
+                for (key, row) in rows {
+                    self.batch.write(key.into(), row.map(Into::into));
+                }
+            }
+            Control::Adopt { parents, sent } => {
+                self.reroute(&parents);
+                self.change_slots();
+                for (to, number) in sent {
+                    self.send_control(to, &Control::After { shard: from, number });
+                }
+            }
+            Control::After { shard, number } => {
+                if self.inbox.handled(shard) < number && !probe::mutant!(MovedSenderOvertakes) {
+                    return Err(LinkWaitReason::Link(shard));
+                }
+            }
+            Control::Hold if probe::mutant!(ForwardedOvertaken) => {}
+            Control::Hold => {
+                let released = &mut self.splits.routing.released;
+                let at = released.iter().position(|it| *it == from);
+                released.remove(at.ok_or(LinkWaitReason::Release(from))?);
+                self.store_routing();
+            }
+            // A restore may have cut the sender after the handover, and this shard before it.
+            Control::Switch { child } if child.0 >= self.setup.directory.count() => {
+                return Err(LinkWaitReason::Handover);
+            }
+            Control::Switch { child } => {
+                self.send_control(child, &Control::Release { sender: from });
+            }
+            Control::Release { sender } => {
+                self.splits.routing.released.push(sender);
+                self.resume_links(LinkWaitReason::Release(sender));
+                self.store_routing();
+            }
+        }
+        Ok(())
+    }
+
+    /// Requeues the links that wait for this event.
+    pub(super) fn resume_links(&mut self, awaited: LinkWaitReason) {
+        for (link, _) in self.splits.waiting.extract_if(.., |_, it| *it == awaited) {
+            self.queue.push(WorkItem::Link(link));
+        }
+    }
+}
+
+// Scan of key ranges under concurrent writes: yields every row, and again whenever it has changed.
+
+/// A scan under way.
+#[derive(Debug)]
+pub(super) struct RangeScan {
+    /// First key and end of each range, in order.
+    ranges: Vec<(Bytes, Bytes)>,
+    /// All keys before this one have been read.
+    cursor: Bytes,
+    /// The last record whose writes were not noted. Nothing is read before it has committed.
+    begins_after: u64,
+    /// Ticket and range of the read under way.
+    fetch: Option<(u64, Range)>,
+    /// The newest values that were not taken yet, with the record that has written them.
+    rows: BTreeMap<Bytes, (u64, Write)>,
+    bytes: usize,
+}
+
+impl RangeScan {
+    pub(super) fn new(mut ranges: Vec<(Bytes, Bytes)>, begins_after: u64) -> Self {
+        ranges.sort();
+        let (cursor, rows) = (Bytes::new(), BTreeMap::new());
+        Self { ranges, cursor, begins_after, fetch: None, rows, bytes: 0 }
+    }
+
+    /// Notes what a record writes.
+    pub(super) fn note(&mut self, sequence: u64, writes: &[Write]) {
+        for write in writes {
+            if self.ranges.iter().any(|(from, to)| (from..to).contains(&&write.key)) {
+                self.bytes += write.bytes();
+                let before = self.rows.insert(write.key.clone(), (sequence, write.clone()));
+                self.bytes -= before.map_or(0, |(_, it)| it.bytes());
+            }
+        }
+    }
+
+    /// The range to read now, under `ticket`, if one is due.
+    fn next_fetch(&mut self, ticket: u64, committed: u64) -> Option<Range> {
+        if self.fetch.is_some() || committed < self.begins_after || self.has_ready() {
+            return None;
+        }
+        let (from, to) = self.ranges.iter().find(|(_, to)| *to > self.cursor)?;
+        let (from, to) = (from.max(&self.cursor).to_vec(), to.to_vec());
+        let limit = probe::knob!(SplitPageRows, SPLIT_PAGE_ROWS);
+        let range = Range { from, to, order: Order::Up, limit };
+        // This read or a later one finds what has committed.
+        let read_later = self.rows.extract_if(.., |_, (sequence, _)| *sequence <= committed);
+        self.bytes -= read_later.map(|(_, (_, it))| it.bytes()).sum::<usize>();
+        self.fetch = Some((ticket, range.clone()));
+        Some(range)
+    }
+
+    /// Whether a ticket is that of the read under way.
+    pub(super) fn awaits(&self, ticket: u64) -> bool {
+        self.fetch.as_ref().is_some_and(|(it, _)| *it == ticket)
+    }
+
+    /// Adds the rows of a fetch. A write that was noted meanwhile is at least as new, and wins.
+    pub(super) fn fetched(&mut self, rows: Vec<(Bytes, Bytes)>) {
+        let Some((_, range)) = self.fetch.take() else { return };
+        let last = rows.last().filter(|_| rows.len() == range.limit);
+        self.cursor = last.map_or(range.to.into(), |(key, _)| storage::join(key, &[0]));
+        for (key, row) in rows {
+            if !self.rows.contains_key(&key) {
+                self.note(0, &[Write { key, value: Some(row) }]);
+            }
+        }
+    }
+
+    /// Takes about `bytes_max` of rows. Rows that the scan may still read stay, because that read could return an older
+    /// value.
+    pub(super) fn take(&mut self, bytes_max: usize) -> Vec<Write> {
+        let (mut taken, before) = (Vec::new(), self.bytes);
+        while self.has_ready() && before - self.bytes < bytes_max {
+            let (_, (_, write)) = self.rows.pop_first().expect("one is ready");
+            self.bytes -= write.bytes();
+            taken.push(write);
+        }
+        taken
+    }
+
+    fn has_ready(&self) -> bool {
+        self.rows.first_key_value().is_some_and(|(key, _)| *key < self.cursor)
+    }
+
+    /// Whether all ranges have been read.
+    fn is_read(&self) -> bool {
+        self.ranges.last().is_none_or(|(_, to)| *to <= self.cursor)
+    }
+
+    /// Bytes of the rows that were not taken yet.
+    pub(super) fn bytes(&self) -> usize {
+        self.bytes
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use entity::Release;
+    use entity::digest::sha256;
+
+    use super::*;
+
+    #[test]
+    fn stored_bytes_do_not_change() {
+        let (shard, child) = (ShardId(1), ShardId(2));
+        let controls = [
+            Control::Clear,
+            Control::Rows(vec![(vec![1], Some(vec![2])), (vec![3], None)]),
+            Control::Adopt { parents: vec![shard], sent: vec![(child, 7)] },
+            Control::After { shard, number: 7 },
+            Control::Hold,
+            Control::Switch { child },
+            Control::Release { sender: shard },
+        ];
+        let routing = Routing { parents: vec![shard], released: vec![child], has_leftovers: true };
+        let mut rows = controls.map(|it| encode(&it, Release::NEWEST)).to_vec();
+        rows.push(encode(&routing, Release::NEWEST));
+        assert_eq!(sha256(&rows.concat())[..8], [57, 154, 125, 124, 71, 224, 87, 254]);
     }
 }

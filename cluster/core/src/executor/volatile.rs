@@ -12,10 +12,10 @@ use bytes::Bytes;
 use entity::transaction::Part;
 use entity::{Address, Time};
 
-use super::ephemeral::EphemeralRows;
+use super::entities::EphemeralRows;
+use super::idempotency::ReplyLocation;
 use super::interface::Admission;
 use super::journals::{JournalStage, Rows};
-use super::replies::ReplyLocation;
 use super::shard::Executor;
 use crate::journal::{JournalState, unpack};
 use crate::limits::{JOURNAL_STEP_PARTS, SUSPENSION_TTL};

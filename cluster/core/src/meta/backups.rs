@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use entity::{Context, Handle, Id, Table, Time, data};
 
+use super::api::{BackupError, MetaError};
 use super::entity::{Meta, is_node};
-use super::refusals::{BackupError, MetaError};
 use crate::transport::NodeId;
 
 type Cx<'a> = Context<'a, Meta>;

@@ -1,33 +1,29 @@
-//! Meta entity: nodes, shard assignments, and the cluster's release.
+//! Meta entity: nodes, shard assignments, the cluster's release, and the operator commands that change them.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use entity::limits::SCAN_ROWS_MAX;
 use entity::registry::Rows;
-use entity::{Answer, Caller, Context, Entity, Handle, Never, Table, data};
+use entity::{Answer, Caller, Context, Entity, Handle, Never, Problem, ProblemClass, Table, data};
 
 use super::api::{
-    ADDRESS_BYTES_MAX, Assign, Assignment, BeginLife, COPIES_MAX, Cluster, CountLives, Describe,
-    Description, FOUNDERS_MAX, Finalize, Found, INCARNATIONS_MAX, Join, Member, Metas,
-    NAME_BYTES_MAX, NODES_MAX, NodeRecord, Resume, Retire, SHARDS_MAX, TakeIncarnations,
-    WEIGHT_MAX,
+    ADDRESS_BYTES_MAX, Assign, AssignError, Assignment, BeginLife, BlobStores, COPIES_MAX, Cluster,
+    CountLives, Describe, Description, Drain, FOUNDERS_MAX, Finalize, FinalizeError, Found,
+    FoundError, INCARNATIONS_MAX, Join, JoinError, LifeError, Member, MetaError, Metas, MoveError,
+    NAME_BYTES_MAX, NODES_MAX, NodeRecord, PinShard, RemoveNode, Resume, ResumeError, Retire,
+    RetireError, SHARDS_MAX, SetBlobStores, SetDrain, SetWeight, TakeIncarnations, WEIGHT_MAX,
 };
 use super::application::{Catalogs, Programs};
 use super::backups::{Backups, Restores};
-use super::grouping::groups_for;
-use super::homes::{GroupCount, GroupsNeeded, Homes, ShardGroupPlacement};
-use super::leaders::{Leaders, Regions};
-use super::moves::{Drains, Pins, Stores, forget, holds_shards};
-use super::pause::Pauses;
-use super::refusals::{
-    AssignError, FinalizeError, FoundError, JoinError, LifeError, MetaError, ResumeError,
-    RetireError,
+use super::groups::{
+    GroupCount, GroupsNeeded, Homes, Leaders, Regions, ShardGroupPlacement, groups_for, home,
 };
+use super::roster::ClusterMetadata;
 use super::splits::Splits;
 use super::starts::{STARTS_KEPT, Start};
 use crate::placement::{PlacementCandidate, spread};
 use crate::sharing::{GroupId, is_shared};
-use crate::slots::META;
+use crate::slots::{META, ShardId};
 use crate::transport::NodeId;
 
 /// State of the meta entity. Nodes and assignments are in its tables.
@@ -411,5 +407,204 @@ impl Answer<Describe> for Meta {
 impl Answer<CountLives> for Meta {
     fn answer(&self, _: CountLives, _: &Context<'_, Self>) -> Result<u32, Never> {
         Ok(self.last_life)
+    }
+}
+
+// Operator commands that move data: weights, drains, removals, pinned shards, and the blob store.
+
+type Cx<'a> = Context<'a, Meta>;
+
+/// The nodes that are drained, by number.
+pub enum Drains {}
+
+impl Table for Drains {
+    const NAME: &'static str = "drains";
+    const TAG: u8 = 5;
+    type Key = u32;
+    type Row = Drain;
+}
+
+/// The node of each pinned shard.
+pub enum Pins {}
+
+impl Table for Pins {
+    const NAME: &'static str = "pins";
+    const TAG: u8 = 6;
+    type Key = u32;
+    type Row = NodeId;
+}
+
+/// The blob stores, in the row 0.
+pub enum Stores {}
+
+impl Table for Stores {
+    const NAME: &'static str = "stores";
+    const TAG: u8 = 7;
+    type Key = u32;
+    type Row = BlobStores;
+}
+
+pub(super) fn check_move(cx: &Cx<'_>) -> Result<(), MoveError> {
+    if is_node(cx) { Ok(()) } else { Err(MoveError::Forbidden) }
+}
+
+impl Handle<SetWeight> for Meta {
+    fn handle(&mut self, set: SetWeight, cx: &mut Cx<'_>) -> Result<(), MoveError> {
+        check_move(cx)?;
+        let SetWeight { node: NodeId(node), weight } = set;
+        let record = cx.get::<Nodes>(&node).ok_or(MoveError::Node)?;
+        if weight > WEIGHT_MAX {
+            return Err(MoveError::Weight);
+        }
+        if weight == 0
+            && takes_shards(node, &record, cx)
+            && others(node, cx) < self.cluster.copies.into()
+        {
+            return Err(MoveError::Copies);
+        }
+
+        cx.put::<Nodes>(&node, &NodeRecord { weight, ..record });
+        Ok(())
+    }
+}
+
+impl Handle<SetDrain> for Meta {
+    fn handle(&mut self, set: SetDrain, cx: &mut Cx<'_>) -> Result<(), MoveError> {
+        check_move(cx)?;
+        let NodeId(node) = set.node;
+        cx.get::<Nodes>(&node).ok_or(MoveError::Node)?;
+        let Some(drain) = set.drain else {
+            cx.remove::<Drains>(&node);
+            return Ok(());
+        };
+        if cx.get::<Drains>(&node).is_none() {
+            if drain.is_complete {
+                return Err(MoveError::NotEmpty);
+            }
+            let is_busy = cx.scan_all::<Drains>(NODES_MAX).iter().any(|it| holds_shards(it.0, cx));
+            if is_busy && !probe::mutant!(DrainsOverlap) {
+                return Err(MoveError::Draining);
+            }
+            if others(node, cx) == 0 {
+                return Err(MoveError::Last);
+            }
+        }
+
+        cx.put::<Drains>(&node, &drain);
+        Ok(())
+    }
+}
+
+impl Handle<RemoveNode> for Meta {
+    fn handle(&mut self, remove: RemoveNode, cx: &mut Cx<'_>) -> Result<(), MoveError> {
+        check_move(cx)?;
+        let NodeId(node) = remove.node;
+        if cx.get::<Nodes>(&node).is_none() {
+            return Ok(());
+        }
+        let is_drained = cx.get::<Drains>(&node).is_some_and(|it| it.is_complete);
+        if (!is_drained || holds_shards(node, cx)) && !probe::mutant!(RemovalUnchecked) {
+            return Err(MoveError::NotEmpty);
+        }
+
+        forget(node, cx);
+        Ok(())
+    }
+}
+
+impl Handle<PinShard> for Meta {
+    fn handle(&mut self, pin: PinShard, cx: &mut Cx<'_>) -> Result<(), MoveError> {
+        check_move(cx)?;
+        home(ShardId(pin.shard), cx).ok_or(MoveError::Shard)?;
+        let Some(node) = pin.node else {
+            cx.remove::<Pins>(&pin.shard);
+            return Ok(());
+        };
+        let record = cx.get::<Nodes>(&node.0).ok_or(MoveError::Node)?;
+        if !takes_shards(node.0, &record, cx) {
+            return Err(MoveError::Unavailable);
+        }
+
+        cx.put::<Pins>(&pin.shard, &node);
+        Ok(())
+    }
+}
+
+impl Handle<SetBlobStores> for Meta {
+    fn handle(&mut self, set: SetBlobStores, cx: &mut Cx<'_>) -> Result<(), MoveError> {
+        check_move(cx)?;
+        if cx.get::<Stores>(&0) != set.before {
+            return Err(MoveError::Changed);
+        }
+
+        cx.put::<Stores>(&0, &set.after);
+        Ok(())
+    }
+}
+
+fn takes_shards(node: u32, record: &NodeRecord, cx: &Cx<'_>) -> bool {
+    record.weight > 0 && cx.get::<Drains>(&node).is_none()
+}
+
+/// The number of other nodes that accept shards.
+fn others(node: u32, cx: &Cx<'_>) -> usize {
+    let nodes = cx.scan_all::<Nodes>(NODES_MAX);
+    let is_other =
+        |(other, it): &&(u32, NodeRecord)| *other != node && takes_shards(*other, it, cx);
+    nodes.iter().filter(is_other).count()
+}
+
+fn holds_shards(node: u32, cx: &Cx<'_>) -> bool {
+    all::<Assignments>(cx).iter().flat_map(|it| &it.1.members).any(|it| it.node == node)
+}
+
+/// Removes all rows of a node. Pins to it no longer apply, because its number is never reused.
+pub(super) fn forget(node: u32, cx: &mut Cx<'_>) {
+    cx.remove::<Nodes>(&node);
+    cx.remove::<Followers>(&node);
+    cx.remove::<LastStarts>(&node);
+    if cx.get::<Programs>(&node).is_some() {
+        cx.remove::<Programs>(&node);
+    }
+    if cx.get::<Drains>(&node).is_some() {
+        cx.remove::<Drains>(&node);
+    }
+}
+
+// Pause of the cluster, for drills: it answers requests, but runs no wake-up, job or function, and sends no alert.
+
+const PAUSED: ProblemClass = ProblemClass { status: 503, code: "cluster_paused" };
+
+/// Whether the cluster is paused, in the row 0.
+pub enum Pauses {}
+
+impl Table for Pauses {
+    const NAME: &'static str = "pauses";
+    const TAG: u8 = 13;
+    type Key = u32;
+    type Row = SetPause;
+}
+
+/// Pauses or resumes the cluster.
+#[data]
+#[derive(Copy)]
+pub struct SetPause {
+    /// Whether schedules and other timers, queues, functions, crawls and the notifications of alerts wait.
+    pub is_paused: bool,
+}
+
+impl Handle<SetPause> for Meta {
+    fn handle(&mut self, set: SetPause, cx: &mut Context<'_, Self>) -> Result<(), MoveError> {
+        check_move(cx)?;
+        cx.put::<Pauses>(&0, &set);
+        Ok(())
+    }
+}
+
+impl ClusterMetadata {
+    /// Fails if the cluster is paused. Call it before work that acts on external systems.
+    pub fn check_not_paused(&self) -> Result<(), Problem> {
+        let why = "The cluster is paused. An operator ends that with `roost resume`.";
+        if self.is_paused { Err(PAUSED.because(why)) } else { Ok(()) }
     }
 }

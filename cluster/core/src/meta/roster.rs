@@ -14,11 +14,13 @@ use super::api::{
 };
 use super::application::Catalogs;
 use super::backups::{BackupState, Backups, RestoreStage, Restores, SetRestore};
-use super::entity::{Assignments, FIRST_LIFE, Followers, LastStarts, Meta, Nodes};
-use super::homes::{GroupsNeeded, Homes, NeedGroups, ShardGroupPlacement};
-use super::leaders::{Leaders, PreferRegion, Regions};
-use super::moves::{Drains, Pins, Stores};
-use super::pause::{Pauses, SetPause};
+use super::entity::{
+    Assignments, Drains, FIRST_LIFE, Followers, LastStarts, Meta, Nodes, Pauses, Pins, SetPause,
+    Stores,
+};
+use super::groups::{
+    GroupsNeeded, Homes, Leaders, NeedGroups, PreferRegion, Regions, ShardGroupPlacement,
+};
 use super::splits::{Split, Splits};
 use super::starts::Start;
 use crate::operator::Shards;

@@ -2,11 +2,10 @@
 
 use entity::{Context, Handle, Setting, Table, data, refusals};
 
-use super::api::{Assignment, Member, SHARDS_MAX};
+use super::api::{Assignment, Member, MetaError, SHARDS_MAX};
 use super::backups::Backups;
 use super::entity::{Assignments, Meta, all, is_node};
-use super::homes::home;
-use super::refusals::MetaError;
+use super::groups::home;
 use crate::slots::{Directory, ShardId};
 
 type Cx<'a> = Context<'a, Meta>;

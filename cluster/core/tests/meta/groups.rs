@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use cluster::meta::api::{Found, Join, PinShard, SHARDS_MAX};
-use cluster::meta::homes::{Migrate, MigrateError, MigrationStep};
+use cluster::meta::groups::{Migrate, MigrateError, MigrationStep};
 use cluster::slots::{META, ShardId};
 use cluster::transport::NodeId;
 

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use cluster::executor::{Executor, ExecutorInput, ExecutorLimits, ExecutorOutput, ExecutorSetup};
 use cluster::memory::MemoryShard;
 use cluster::meta::api::{Describe, Description, Found};
-use cluster::meta::homes::GroupCount;
+use cluster::meta::groups::GroupCount;
 use cluster::meta::{ClusterMetadata, Meta, MetaKey, Metas, NodeRecord};
 use cluster::request::{Answer, Request, RequestId, Trace, Verb};
 use cluster::slots::{Directory, META};

@@ -5,15 +5,12 @@ use std::fs;
 use std::path::Path;
 
 use cluster::meta::api::{
-    Assign, BeginLife, Drain, FOUNDERS_MAX, Finalize, Found, INCARNATIONS_MAX, Join,
-    NAME_BYTES_MAX, NODES_MAX, PinShard, RemoveNode, Resume, Retire, SHARDS_MAX, SetDrain,
-    SetWeight, TakeIncarnations, WEIGHT_MAX,
+    Assign, AssignError, BackupError, BeginLife, Drain, FOUNDERS_MAX, Finalize, FinalizeError,
+    Found, FoundError, INCARNATIONS_MAX, Join, JoinError, LifeError, MetaError, MoveError,
+    NAME_BYTES_MAX, NODES_MAX, PinShard, RemoveNode, Resume, ResumeError, Retire, RetireError,
+    SHARDS_MAX, SetDrain, SetWeight, TakeIncarnations, WEIGHT_MAX,
 };
 use cluster::meta::backups::{BackupState, EndBackup, LeaseBackup, RestoreStage, SetRestore};
-use cluster::meta::refusals::{
-    AssignError, BackupError, FinalizeError, FoundError, JoinError, LifeError, MetaError,
-    MoveError, ResumeError, RetireError,
-};
 use cluster::meta::splits::{BeginSplit, EndSplit, SplitError};
 use cluster::meta::{ClusterMetadata, Member, MetaKey, Metas, NodeRecord, Starts};
 use cluster::slots::{Directory, META, ShardId};

@@ -6,7 +6,7 @@ use cluster::transport::NodeId;
 use tokio::time::timeout;
 
 use super::world::{ROUND, place, simulate};
-use crate::dialer::connect_any;
+use crate::endpoint::connect_any;
 use crate::identity::name;
 
 #[test]

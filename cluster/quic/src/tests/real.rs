@@ -14,8 +14,7 @@ use testkit::{TIMEOUT, skip, until};
 use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
 use tokio::time::timeout;
 
-use crate::endpoint::{Quic, QuicSetup, Requester, system_socket};
-use crate::hello::CloseReason;
+use crate::endpoint::{CloseReason, Quic, QuicSetup, Requester, system_socket};
 use crate::identity::{Identity, UNASSIGNED};
 use crate::limits::{DATAGRAM_BYTES_MAX, SOCKET_BYTES};
 use crate::tls;

@@ -8,7 +8,7 @@ use quinn::{Connecting, Connection, ConnectionError, Endpoint, EndpointConfig, T
 
 use super::identities::identity;
 use super::world::World;
-use crate::hello::{ConnectionPurpose, Hello};
+use crate::endpoint::{ConnectionPurpose, Hello};
 use crate::identity::{Identity, name};
 use crate::tls;
 

@@ -8,7 +8,7 @@ use tokio::time::{Instant, sleep, timeout};
 use super::identities::identity;
 use super::stranger::Stranger;
 use super::world::{Node, ROUND, WORD_PERIOD, place, simulate};
-use crate::hello::{ConnectionPurpose, Hello};
+use crate::endpoint::{ConnectionPurpose, Hello};
 use crate::limits::{HELLO_MAX, PAUSE_MAX, STRANGERS_MAX};
 
 const SEEDS: std::ops::Range<u64> = 0..3;

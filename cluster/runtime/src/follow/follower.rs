@@ -16,9 +16,8 @@ use tasks::Shared;
 use tokio::sync::{Notify, mpsc, oneshot};
 
 use super::cache::{CacheFillTicket, CachedQueryKey, EntityAnswerCache, QueryCacheLookup};
-use super::message::{Frame, Watch};
-use super::readers::{Event, Urgency};
-use super::source::FollowedShard;
+use super::source::{Event, FollowedShard, Urgency};
+use super::subscribers::{Frame, Watch};
 use crate::pause;
 use crate::router::Router;
 

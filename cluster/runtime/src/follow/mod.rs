@@ -6,19 +6,10 @@
 //! the shard like every question, so it also proves that the leader was still the leader after the node
 //! had asked: a frame that was lost, a leader that was replaced and one that is cut off are all noticed
 //! within a second, by the clock of the node alone. A shard that only background work follows is asked every three seconds.
-//!
-//! - [`message`]: messages between leader and subscribers
-//! - `audience`: subscribers of a shard, on its leader
-//! - `source`: subscription to one shard
-//! - `readers`: readers of one of its streams
-//! - [`follower`]: all subscriptions of a node
-//! - `cache`: read cache for entity answers
 
-pub(crate) mod audience;
 pub(crate) mod cache;
 pub mod follower;
-pub mod message;
-mod readers;
 pub(crate) mod source;
+pub mod subscribers;
 
-pub use readers::Event;
+pub use source::Event;

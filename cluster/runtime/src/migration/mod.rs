@@ -7,13 +7,7 @@
 //!
 //! Each step is a record in the log of one group, behind a claim of the shard. So a new leader goes on where the last one
 //! ended, one with an old roster does no harm, and no replica depends on another group.
-//!
-//! - `planner`: begins migrations, on the leader of the meta group
-//! - `size`: whether a shard fits on the disks of its target
-//! - `steps`: what the leaders of source and target do
-//! - `pull`: reading from the replicas of the source
 
 pub(crate) mod planner;
 pub(crate) mod pull;
-mod size;
 mod steps;

@@ -5,7 +5,7 @@ use std::time::Duration;
 use cluster::backup::Position;
 use cluster::limits::{SPLIT_BYTES_PER_SECOND, SPLIT_STEP_BYTES};
 use cluster::meta::ClusterMetadata;
-use cluster::meta::homes::{Migrate, MigrationStep};
+use cluster::meta::groups::{Migrate, MigrationStep};
 use cluster::record::{Fence, Record, Write};
 use cluster::sharing::{
     GroupId, ROWS_END, Residence, ResidenceStage, ShardCopyProgress, epoch_and_index,
@@ -17,9 +17,9 @@ use entity::limits::EFFECTS_BYTES_MAX;
 use entity::{Data, Release, Time};
 
 use super::pull::{Pull, Pulled};
+use crate::leadership::Tenant;
 use crate::ledgers::OpenLedger;
 use crate::meta;
-use crate::tenant::Tenant;
 
 /// Pause after a pull that has brought nothing. It grows by as much each time, up to [`PAUSE_MAX`].
 const PAUSE: Duration = Duration::from_millis(1);

@@ -1,22 +1,27 @@
 //! Chooses between the nearest replica of a shard and its leader, and serves the replicas of this node.
 
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
 use cluster::executor::{Monitor, ReplicaSnapshot};
+use cluster::meta::backups::RestoreStage;
+use cluster::operator::ReadState;
 use cluster::request::{Answer, Failure, Request};
+use cluster::sharing::GroupId;
 use cluster::slots::{META, ShardId};
 use cluster::transport::NodeId;
-use entity::Time;
+use entity::{Durability, Time};
 use raft::export::ShardReplica;
 use raft::group::Group;
-use tasks::{Moment, Stopwatch};
+use tasks::{Moment, Shared, Stopwatch};
+use tokio::time::timeout;
 
 use super::consistency::{Consistency, Reads};
-use super::freshness::Freshness;
-use super::local::LaggingMembers;
-use super::slow::{RUN_MAX, SlowQueries};
+use crate::calls::ask_directly;
 use crate::host::HostParts;
+use crate::router::Router;
 use crate::wire::{Message, Reply};
 
 const SERVICE: &str = "replicas.read";
@@ -152,7 +157,7 @@ async fn read(
 }
 
 /// Asks the rows that a member has of a shard, if the shard runs in its group. A strong read brings the time of the leader.
-pub(super) async fn read_group(
+async fn read_group(
     parts: &HostParts,
     group: &Group,
     (shard, requests): (ShardId, &[Request]),
@@ -197,4 +202,257 @@ pub(super) async fn read_group(
         Some(ReplicaReadResult { answers: answers.collect::<Option<_>>()?, time })
     };
     group.read_applied(ask).await?
+}
+
+// Strong reads from the replicas of this node, once a [quorum read](raft::quorum_reads) has shown that they lack nothing.
+
+/// Longest wait for the local replica, beyond the round trips.
+const TIMEOUT: Duration = Duration::from_millis(100);
+
+/// How long reads go to leaders after that timeout.
+const LAGGING_FOR: Duration = Duration::from_secs(1);
+
+/// Most queries of one shard. No entry is applied while they run.
+const QUERIES_MAX: usize = 128;
+
+/// Until when the member of each group is not read, because it was late.
+#[derive(Default)]
+pub(crate) struct LaggingMembers(Shared<BTreeMap<GroupId, Moment>>);
+
+/// A member that has caught up with its group during an operation.
+///
+/// Its log orders all that its shards do, so further steps can read them without another round. That ends when the operation
+/// learns anything from elsewhere: it might see an effect there, and miss the cause here.
+#[derive(Default)]
+pub struct CaughtUp(Shared<Option<(Group, Time)>>);
+
+impl CaughtUp {
+    /// The next read has to catch up again.
+    pub fn forget(&self) {
+        self.0.with(Option::take);
+    }
+
+    /// Answers queries to shards that are all in one group on this node. None if their leaders have to.
+    pub(crate) async fn ask(
+        &self,
+        parts: &HostParts,
+        asked: &[(ShardId, &[Request])],
+    ) -> Option<Vec<Vec<Answer>>> {
+        let (known, roster) = (self.0.with(Option::take), parts.router.roster());
+        let id = roster.group_of(asked.first()?.0);
+        let known = known.filter(|it| it.0.id() == id);
+        // The executor of one shard is as quick, because it has its entities in memory.
+        let pays = known.is_some() || asked.len() > 1 || probe::buggify!(SingleShardReadLocally);
+        let is_open = parts.fdb.is_none() && roster.restore != RestoreStage::Rows;
+        let is_stored = |Request { to, .. }: &Request| {
+            let family = parts.registry.kind(to.kind).filter(|it| (it.is_key)(&to.key));
+            family.is_some_and(|it| it.durability(&to.key) == Durability::Durable)
+        };
+        let is_here = |(shard, requests): &(ShardId, &[Request])| {
+            roster.group_of(*shard) == id
+                && requests.len() <= QUERIES_MAX
+                && requests.iter().all(is_stored)
+                && !parts.replica_reader.2.has_any(requests, parts.router.peers().context().now())
+        };
+        if !pays || !is_open || id == META.0 || !asked.iter().all(is_here) {
+            return None;
+        }
+        let (context, LaggingMembers(lagging)) =
+            (parts.router.peers().context(), &parts.replica_reader.1);
+        if lagging.with(|it| it.get(&id).is_some_and(|until| context.now() < *until)) {
+            return None;
+        }
+        let limit = context.true_time(TIMEOUT + 3 * parts.router.round_trip_max(id));
+        timeout(limit, Box::pin(self.read(parts, id, known, asked))).await.unwrap_or_else(|_late| {
+            lagging.with(|it| it.insert(id, context.now() + LAGGING_FOR));
+            None
+        })
+    }
+
+    async fn read(
+        &self,
+        parts: &HostParts,
+        id: GroupId,
+        known: Option<(Group, Time)>,
+        asked: &[(ShardId, &[Request])],
+    ) -> Option<Vec<Vec<Answer>>> {
+        let (group, now) = if let Some(known) = known {
+            known
+        } else {
+            let group = parts.router.group(id)?;
+            let now = parts.quorum_reads.catch_up(&group, parts.clock.now()).await?;
+            (group, now)
+        };
+        let mut answers = Vec::with_capacity(asked.len());
+        for (shard, requests) in asked {
+            answers.push(read_group(parts, &group, (*shard, requests), Some(now)).await?.answers);
+        }
+        probe::sometimes!(ReadLocally);
+        self.0.with(|it| *it = Some((group, now)));
+        Some(answers)
+    }
+}
+
+// Slow queries go to the leader, which runs them beside their shard. A replica applies no entry while it runs one.
+
+/// The time from which a query is slow.
+const SLOW: Duration = Duration::from_millis(10);
+
+/// The time after which a replica breaks its queries off.
+const RUN_MAX: Duration = Duration::from_millis(100);
+
+/// A slow query gets at most one part in so many of a replica's time.
+const PAUSE_FACTOR: u32 = 200;
+
+/// Longest time for which it goes to the leader.
+const PAUSE_MAX: Duration = Duration::from_mins(1);
+
+/// Until when leaders answer each query, by kind and tag.
+#[derive(Default)]
+pub(crate) struct SlowQueries(Shared<BTreeMap<(u16, u16), Moment>>);
+
+impl SlowQueries {
+    /// Notes a run on a replica of this node.
+    fn note(&self, query: &Request, began: Moment, took: Duration) {
+        if took >= SLOW {
+            let until = began + PAUSE_MAX.min(PAUSE_FACTOR * took);
+            self.0.with(|it| it.insert((query.to.kind, query.tag), until));
+        }
+    }
+
+    fn has_any(&self, queries: &[Request], now: Moment) -> bool {
+        self.0.with(|slow| queries.iter().any(|it| slow.get(&(it.to.kind, it.tag)) > Some(&now)))
+    }
+}
+
+// Freshness of replicas: what the leader of a shard has said of its last record, and when.
+
+/// Interval between polls of a leader.
+const PERIOD: Duration = Duration::from_millis(250);
+
+/// Time without reads after which a leader is asked no more.
+const IDLE_MAX: Duration = Duration::from_secs(30);
+
+/// Answers that are kept of a shard. A replica that is behind all of them is dated by the time of day.
+const ANSWERS_MAX: usize = 64;
+
+/// Polls leaders for the time of their last record, to bound the staleness of replicas. Clones share state.
+#[derive(Clone, Default)]
+pub(super) struct Freshness(Arc<Shared<BTreeMap<ShardId, ShardFreshness>>>);
+
+pub(super) struct ShardFreshness {
+    /// Oldest first, each of another record.
+    answers: VecDeque<FreshnessSample>,
+    /// Whether the last poll was unanswered.
+    pub(super) is_leaderless: bool,
+    read_at: Moment,
+}
+
+#[derive(Clone, Copy)]
+struct FreshnessSample {
+    /// Time of the last record.
+    time: Time,
+    /// When the first answer with this time came: the record had committed by then.
+    known: Moment,
+    /// When the last poll with this answer was sent: no later record had committed by then.
+    asked: Moment,
+}
+
+impl Freshness {
+    /// Calls a closure with the state of a shard, and starts polling its leader.
+    pub(super) fn of<R>(
+        &self,
+        router: &Router,
+        shard: ShardId,
+        look: impl FnOnce(&ShardFreshness) -> R,
+    ) -> R {
+        let context = router.peers().context();
+        let read_at = context.now();
+        let (found, is_new) = self.0.with(|all| {
+            let is_new = !all.contains_key(&shard);
+            let new = ShardFreshness { answers: VecDeque::new(), is_leaderless: false, read_at };
+            let polled = all.entry(shard).or_insert(new);
+            polled.read_at = read_at;
+            (look(polled), is_new)
+        });
+        if is_new {
+            context.spawn(self.clone().poll(router.clone(), shard));
+        }
+        found
+    }
+
+    /// Whether a shard has had no record since the one of this time. Asks its leader, unless its last answer says otherwise.
+    async fn is_last_record(&self, router: &Router, shard: ShardId, time: Time) -> bool {
+        let is_quiet =
+            |it: &ShardFreshness| it.answers.back().is_some_and(|last| last.time == time);
+        let asking = Reads::outside(ask_directly(router, &shard, &ReadState {}));
+        self.of(router, shard, is_quiet) && asking.await.is_some_and(|it| it.time == time)
+    }
+
+    async fn poll(self, router: Router, shard: ShardId) {
+        let context = router.peers().context();
+        loop {
+            let asked = context.now();
+            let state = ask_directly(&router, &shard, &ReadState {}).await;
+            let known = context.now();
+            let is_idle = self.0.with(|all| {
+                let polled = all.get_mut(&shard).expect("only this task removes it");
+                polled.note(state.map(|it| FreshnessSample { time: it.time, known, asked }));
+                known - polled.read_at > IDLE_MAX && all.remove(&shard).is_some()
+            });
+            if is_idle {
+                return;
+            }
+            context.sleep(PERIOD).await;
+        }
+    }
+}
+
+impl ShardFreshness {
+    fn note(&mut self, answer: Option<FreshnessSample>) {
+        self.is_leaderless = answer.is_none();
+        let Some(answer) = answer else { return };
+        match self.answers.back_mut() {
+            Some(last) if last.time == answer.time => last.asked = answer.asked,
+            Some(_) | None => self.answers.push_back(answer),
+        }
+        if self.answers.len() > ANSWERS_MAX {
+            self.answers.pop_front();
+        }
+    }
+
+    /// A moment before which every commit is in a replica whose last record has this time.
+    fn complete_until(&self, time: Time) -> Option<Moment> {
+        let is_applied = |it: &&FreshnessSample| it.time <= time || probe::mutant!(AgeUnderstated);
+        self.answers.iter().rfind(is_applied).map(|it| it.asked)
+    }
+
+    /// A moment by which all records of such a replica had committed, if one before now is known.
+    fn committed_by(&self, time: Time) -> Option<Moment> {
+        self.answers.iter().find(|it| it.time >= time).map(|it| it.known)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use cluster::request::Verb;
+    use entity::{Address, Caller};
+    use tasks::{ClockDrift, NodeContext};
+
+    use super::*;
+
+    #[tokio::test]
+    async fn only_the_slow_query_goes_to_the_leader_and_only_for_a_while() {
+        let (slow, now) =
+            (SlowQueries::default(), NodeContext::new(1, ClockDrift::default()).now());
+        let queries = [1, 2].map(|tag| {
+            let (key, body, trace) = Default::default();
+            let to = Address { kind: 7, key };
+            Request { to, caller: Caller::Anyone, verb: Verb::Query, tag, body, trace }
+        });
+        slow.note(&queries[0], now, SLOW / 2);
+        slow.note(&queries[1], now, SLOW);
+        assert!(slow.has_any(&queries, now + SLOW) && !slow.has_any(&queries[..1], now));
+        assert!(!slow.has_any(&queries, now + PAUSE_FACTOR * SLOW));
+    }
 }

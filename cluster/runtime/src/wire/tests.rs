@@ -3,7 +3,7 @@
 use entity::Offset;
 
 use super::*;
-use crate::follow::message::Item;
+use crate::follow::subscribers::Item;
 
 fn requests() -> Message {
     let (key, checkpoint) = ("key".to_owned(), Some(Box::new(Bytes::from_static(b"asked"))));

@@ -25,11 +25,10 @@ use crate::adapter::AdapterRequest;
 use crate::admission::{Credentials, Pass, Target};
 use crate::body::check_type;
 use crate::idempotency::{IdempotencyKey, fingerprint, sent_key};
-use crate::openapi::{idempotency_key, security};
+use crate::openapi::{idempotency_key, of_adapter, security};
 use crate::part::Mount;
 use crate::problem::{INVALID_INPUT, NOT_FOUND, NOT_READY, OUTCOME_UNKNOWN, late, respond};
 use crate::replay::Replay;
-use crate::responses::of_adapter;
 use crate::router::filter;
 
 /// An action, as the `OpenAPI` document describes it. One that writes takes an `Idempotency-Key`.

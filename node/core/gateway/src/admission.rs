@@ -9,7 +9,7 @@ use std::sync::Arc;
 use axum::extract::MatchedPath;
 use axum::http::{Extensions, HeaderMap, Method, Uri};
 use base::accounts::api::{SessionId, Token};
-use base::accounts::own_session::SESSION_PATHS;
+use base::accounts::log_in::SESSION_PATHS;
 use base::limits::network::Network;
 use cluster::request::Trace;
 use entity::digest::sha256;

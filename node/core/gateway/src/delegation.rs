@@ -9,7 +9,7 @@ use axum::response::Response;
 use base::accounts::api::{
     AdmissionError, ExternalId, FindOwner, FindOwnerError, HandleName, ProfileError,
 };
-use base::accounts::external_users::USERS_SCOPE;
+use base::accounts::external::USERS_SCOPE;
 use entity::route::{Access, Input};
 use entity::{Caller, Permission, Problem, ProblemClass, Refusal, Route};
 use serde_json::{Value, json};
@@ -21,9 +21,9 @@ use crate::audit::AuditActor;
 use crate::driver::RequestScope;
 use crate::keys::{ApiKey, key_id, scope_missing};
 use crate::middleware::Arrival;
+use crate::openapi::add_problems;
 use crate::part::Mount;
 use crate::problem::{INVALID_INPUT, SCOPE_MISSING, UNAUTHENTICATED};
-use crate::responses::add_problems;
 
 pub(crate) const HEADER: &str = "roost-act-as";
 

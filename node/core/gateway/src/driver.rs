@@ -9,24 +9,28 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use base::outcome::after_change;
-use base::waiting::DELIVERY_VIEW;
+use base::outcome::{DELIVERY_VIEW, Delivery, PAUSE_MAX, PAUSE_MIN, after_change};
 use base::write_check;
 use boot::secret::Secret;
 use boot::world::SECRET_BYTES;
 use bytes::Bytes;
+use cluster::meta::api::SHARDS_MAX;
+use cluster::operator::TrackMessages;
 use cluster::request::{Answer, Failure, RequestId, Trace};
+use cluster::slots::{META, ShardId};
 use config::Config;
 use entity::operation::{Done, Operating, Request, STEPS_MAX, Step, Stop, not_finalized};
 use entity::registry::Outcome;
-use entity::{Caller, Data, Id, Problem, Release};
+use entity::{Backoff, Caller, Data, Id, Problem, Release};
 use futures::FutureExt;
+use runtime::calls::ask;
 use runtime::client::Client;
+use runtime::meta;
 use runtime::reads::CaughtUp;
-use tokio::time::{Instant, sleep, timeout_at};
+use tokio::sync::Mutex;
+use tokio::time::{Instant, sleep, timeout, timeout_at};
 
 use crate::batcher::CommandBatcher;
-use crate::delivery::{ShardCount, await_delivery};
 use crate::idempotency::IdempotencyKey;
 use crate::idempotency_entity;
 use crate::in_place::{InPlace, StartedStep};
@@ -438,6 +442,71 @@ pub(crate) fn after(problem: Problem, calls: usize) -> Problem {
         1.. if denies => Failure::Unknown.problem(),
         1.. if class.status == 413 => after_change(problem),
         _ => problem,
+    }
+}
+
+// The gateway's side of `base::outcome::await_delivery`.
+
+/// Longest wait for messages: longer than a shard usually has no leader.
+const WAIT_MAX: Duration = Duration::from_secs(2);
+
+/// How long messages are given if the leader has the previous release, and cannot track them.
+const UNTRACKED_WAIT: Duration = Duration::from_millis(200);
+
+/// The number of shards as the meta group has last told it, and when it was asked. Clones share state.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct ShardCount(Arc<Mutex<Option<(Instant, u32)>>>);
+
+impl ShardCount {
+    /// The answer to a question that is asked after this call. Any visitor can cause one, so a node asks one at a time,
+    /// for all callers that wait.
+    async fn current(&self, client: &Client) -> Option<u32> {
+        let arrived_at = Instant::now();
+        let mut last = self.0.lock().await;
+        if last.is_none_or(|(asked_at, _)| asked_at <= arrived_at) {
+            let asked_at = Instant::now();
+            *last = Some((asked_at, meta::cluster(client.router()).await?.shards));
+        }
+        last.map(|(_, count)| count)
+    }
+}
+
+/// Answers an encoded [`Delivery`] once the messages are handled. None if that is not known in time.
+async fn await_delivery(client: Client, shards: &ShardCount, question: &[u8]) -> Option<Bytes> {
+    let Delivery { shard, key } = Delivery::decode(question).ok()?;
+    timeout(WAIT_MAX, track(&client, shards, ShardId(shard), key)).await.ok()??;
+    Some(true.encoded(Release::NEWEST))
+}
+
+async fn track(
+    client: &Client,
+    shards: &ShardCount,
+    mut shard: ShardId,
+    key: Vec<u8>,
+) -> Option<()> {
+    if shard == META || !client.router().roster().has(shard) {
+        // No handler has made the id, unless this node has missed a split.
+        let is_forged = shard.0 >= SHARDS_MAX || shard.0 >= shards.current(client).await?;
+        return is_forged.then_some(());
+    }
+
+    let (mut query, mut retries) = (TrackMessages { key, previous: None }, 0);
+    loop {
+        let answer = ask(client, &shard, &query).await;
+        if answer == Err(Failure::Malformed) {
+            sleep(UNTRACKED_WAIT).await;
+            return Some(());
+        }
+        let Ok(tracked) = answer.ok()?;
+        if !tracked.is_done() {
+            query.previous = Some(tracked);
+            sleep(Backoff::new(PAUSE_MIN, PAUSE_MAX).delay(retries)).await;
+            retries += 1;
+        } else if let Some(next) = tracked.next {
+            (shard, query.previous) = (next, None);
+        } else {
+            return Some(());
+        }
     }
 }
 

@@ -17,7 +17,7 @@ use crate::fields::{ParameterType, RouteFields, shape};
 use crate::idempotency::{SentKey, fingerprint, fingerprint_at, sent_key};
 use crate::keys::{API_KEY_HEADER, is_key};
 use crate::limiter::Visitor;
-use crate::open_schemas::open;
+use crate::openapi::open;
 use crate::paging::Paging;
 use crate::problem::{BODY_UNEXPECTED, INVALID_INPUT, NOT_FOUND, UNKNOWN_FIELD};
 use crate::versions::VersionFields;

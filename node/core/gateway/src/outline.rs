@@ -4,8 +4,7 @@ use entity::route::Access;
 use entity::{Method, ProblemClass};
 use serde_json::{Value, json};
 
-use crate::openapi::{Description, security};
-use crate::responses::of_adapter;
+use crate::openapi::{Description, of_adapter, security};
 
 /// An operation of an adapter.
 #[derive(Clone, Debug)]

@@ -16,13 +16,12 @@ use crate::adapter::AdapterRequest;
 use crate::admission::{Credentials, Pass};
 use crate::compression::Compression;
 use crate::middleware::Untraced;
-use crate::openapi::security;
+use crate::openapi::{of_page, security};
 use crate::paging::{PageSelection, Paging};
 use crate::part::Mount;
 use crate::problem::{
     DUPLICATE_PARAMETER, INTERNAL, INVALID_INPUT, MALFORMED_QUERY, late, respond,
 };
-use crate::responses::of_page;
 
 /// A page, as the `OpenAPI` document describes it.
 #[derive(Clone, Debug)]

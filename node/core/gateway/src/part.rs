@@ -19,8 +19,8 @@ use tokio::sync::watch;
 
 use crate::Gateway;
 use crate::adapter::{Adapter, AdapterHandler, AdapterRequest, adapt};
-use crate::claim::{Claim, HostClaim};
 use crate::connections::ConnectionTracker;
+use crate::front::{Claim, HostClaim};
 use crate::job_runner::Worker;
 use crate::keys::ScopeDeclarations;
 use crate::openapi::Description;

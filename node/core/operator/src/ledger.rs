@@ -1,7 +1,7 @@
 //! Figures of `FoundationDB` as this node sees it, for the console and for Prometheus.
 
 use fdb::Fdb;
-use fdb::health::Health;
+use fdb::store::Health;
 use gateway::metrics::{add, as_float};
 use gateway::part::Mount;
 use prometheus::proto::MetricFamily;

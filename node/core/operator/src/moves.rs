@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use client::placement::{NodePlacement, ShardPlacement};
+use client::status::{NodePlacement, ShardPlacement};
 use cluster::meta::ClusterMetadata;
 use cluster::meta::api::{Drain, MoveError, PinShard, RemoveNode, SetDrain, SetWeight, WEIGHT_MAX};
 use cluster::slots::{META, ShardId};

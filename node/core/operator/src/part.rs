@@ -3,14 +3,19 @@
 use std::sync::Arc;
 
 use blob_store::BlobSource;
+use cluster::meta::api::MoveError;
+use cluster::meta::entity::SetPause;
 use config::{Config, SettingError};
-use entity::Permission;
+use entity::Method::{Get, Put};
+use entity::{Permission, Problem, Refusal};
 use futures::StreamExt;
+use gateway::action::{Action, Nothing, change_meta};
 use gateway::part::{Mount, OpenError, Part};
 use gateway::status::StatusChannel;
+use runtime::client::Client;
 
 use crate::console::{CHANNEL, ClusterStatus, StatusPoller};
-use crate::{index, ledger, load, moves, pages, pause, placement, shards};
+use crate::{index, ledger, load, moves, pages, placement, shards};
 
 /// Health checks, metrics and the routes of operators. It shows the figures of the parts before it, and provides the
 /// console's [`StatusChannel`].
@@ -31,7 +36,7 @@ impl Part for Operator {
         }
         shards::add(node);
         crate::entities::add(node);
-        pause::add(node);
+        add(node);
         crate::resealing::add(node);
         load::measure(&node.gateway.client);
         index::add(node);
@@ -51,4 +56,26 @@ impl Part for Operator {
         });
         Ok(())
     }
+}
+
+// Routes for the pause of the cluster, with which a drill begins.
+
+pub(crate) fn add(node: &mut Mount<'_>) {
+    let client = &Arc::new(node.gateway.client.clone());
+    let (path, problems) = ("/v2/operator/pause", MoveError::PROBLEMS);
+    let action = |name, method, summary| Action { name, method, path, summary, problems };
+
+    let permission = Permission::of("cluster").metrics().essential().naming(&["is_paused"]);
+    node.permit(permission, &["ReadPause", "SetPause"]);
+    let summary = "Shows whether the cluster is paused.";
+    node.action(&action("ReadPause", Get, summary), client, |client, _, Nothing {}| async move {
+        Ok(SetPause { is_paused: client.router().roster().is_paused })
+    });
+    let summary = "Pauses or resumes all timers, jobs, functions and notifications of alerts.";
+    node.action(&action("SetPause", Put, summary), client, set);
+}
+
+async fn set(client: Arc<Client>, _: String, set: SetPause) -> Result<SetPause, Problem> {
+    change_meta(&client, &set, |it| it.is_paused == set.is_paused).await?;
+    Ok(set)
 }

@@ -3,9 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use client::placement::{NodePlacement, ShardCandidate, ShardPlacement, ShardRole};
+use client::status::{NodePlacement, ShardCandidate, ShardPlacement, ShardRole};
 use cluster::meta::ClusterMetadata;
-use cluster::meta::homes::GroupCount;
+use cluster::meta::groups::GroupCount;
 use cluster::placement::{PlacementCandidate, rank};
 use cluster::recovery::ADVICE;
 use cluster::sharing::GroupId;

@@ -3,12 +3,12 @@
 use std::cmp::Reverse;
 use std::sync::Arc;
 
-use client::placement::{
+use client::status::{
     ClassWait, Cost, CostSubject, HotEntity, LeaderRegion, ShardLoad, ShardLoads, SplitProgress,
 };
 use cluster::executor::Load;
 use cluster::meta::api::MoveError;
-use cluster::meta::leaders::PreferRegion;
+use cluster::meta::groups::PreferRegion;
 use cluster::meta::splits::{BeginSplit, SplitError};
 use cluster::operator::ReadState;
 use cluster::slots::ShardId;

@@ -1,29 +1,34 @@
 //! HTTP client of a node. Connections are kept, and redirects are not followed.
 
+use std::collections::BTreeMap;
 use std::error::Error;
+use std::net::{IpAddr, SocketAddr};
+use std::path::PathBuf;
 use std::sync::Arc;
+use std::task::{Context, Poll};
 use std::time::{Duration, UNIX_EPOCH};
+use std::{fmt, io, vec};
 
 use bytes::Bytes;
 use entity::Time;
-use futures::future::BoxFuture;
+use futures::future::{BoxFuture, FutureExt};
 use http_body_util::{BodyExt, Full};
 use hyper::body::{Body, Incoming};
 use hyper::header::{HeaderValue, USER_AGENT};
+use hyper::rt::Executor;
 use hyper::{Request, Response, Uri, Version};
 use hyper_rustls::{HttpsConnector, HttpsConnectorBuilder, MaybeHttpsStream};
 use hyper_util::client::legacy::connect::HttpConnector;
+use hyper_util::client::legacy::connect::dns::Name;
 use hyper_util::client::legacy::{Builder, Client};
 use hyper_util::rt::{TokioIo, TokioTimer};
 use rustls::ClientConfig;
-use tasks::NodeContext;
-use tokio::net::TcpStream;
-use tokio::time::timeout;
+use tasks::{NodeContext, Shared};
+use tokio::net::{TcpStream, UnixStream};
+use tokio::time::{Instant, timeout};
 use tower_service::Service;
 
-use crate::connect::{ForbiddenAddress, Lookup, NodeTaskExecutor, Resolver, cached, system_lookup};
 use crate::guard::EgressGuard;
-use crate::unix::UnixSocket;
 
 /// How long a connection without requests is kept: Node.js, Apache and uvicorn close it after 5 seconds, perhaps under a request.
 const IDLE_MAX: Duration = Duration::from_secs(4);
@@ -249,5 +254,138 @@ fn cause(error: &(dyn Error + 'static)) -> FetchError {
         _ if error.is::<ForbiddenAddress>() => FetchError::Forbidden,
         Some(source) => cause(source),
         None => FetchError::Connection(error.to_string()),
+    }
+}
+
+// Resolver and executor for the connections of HTTP clients.
+
+/// How long the addresses of a name are kept. The resolver of the system does not tell their own time.
+const NAME_TTL: Duration = Duration::from_mins(1);
+
+/// Most names that are kept.
+const NAMES_MAX: usize = 10_000;
+
+/// Finds the addresses of a host.
+pub type Lookup = Arc<dyn Fn(String) -> BoxFuture<'static, io::Result<Vec<IpAddr>>> + Send + Sync>;
+
+/// Resolves names, and leaves out addresses that are not permitted: no connection goes there.
+#[derive(Clone)]
+pub struct Resolver {
+    /// Finds the addresses.
+    pub lookup: Lookup,
+    /// Without one, all are permitted.
+    pub guard: Option<Arc<EgressGuard>>,
+}
+
+/// All addresses of a host are private or otherwise special.
+#[derive(Debug)]
+pub struct ForbiddenAddress;
+
+/// Connections are tasks of the node.
+#[derive(Clone)]
+pub struct NodeTaskExecutor(pub NodeContext);
+
+/// The resolver of this machine.
+pub fn system_lookup() -> Lookup {
+    Arc::new(|host| {
+        let lookup = async move { tokio::net::lookup_host((host, 0)).await };
+        lookup.map(|found| Ok(found?.map(|it| it.ip()).collect())).boxed()
+    })
+}
+
+/// Resolves a name once in [`NAME_TTL`]. The guard sees the addresses at each connection all the same.
+fn cached(lookup: Lookup) -> Lookup {
+    let known = Arc::new(Shared::<BTreeMap<String, (Vec<IpAddr>, Instant)>>::default());
+    Arc::new(move |host| {
+        let (lookup, known) = (Arc::clone(&lookup), Arc::clone(&known));
+        Box::pin(async move {
+            let is_fresh = |it: &(_, Instant)| it.1.elapsed() < NAME_TTL;
+            if let Some((addresses, _)) = known.with(|it| it.get(&host).cloned()).filter(is_fresh) {
+                return Ok(addresses);
+            }
+            let addresses = lookup(host.clone()).await?;
+            known.with(|all| {
+                if all.len() == NAMES_MAX {
+                    all.clear();
+                }
+                all.insert(host, (addresses.clone(), Instant::now()));
+            });
+            Ok(addresses)
+        })
+    })
+}
+
+impl Service<Name> for Resolver {
+    type Response = vec::IntoIter<SocketAddr>;
+    type Error = Box<dyn Error + Send + Sync>;
+    type Future = BoxFuture<'static, Result<Self::Response, Self::Error>>;
+
+    fn poll_ready(&mut self, _: &mut Context<'_>) -> Poll<Result<(), Self::Error>> {
+        Poll::Ready(Ok(()))
+    }
+
+    fn call(&mut self, name: Name) -> Self::Future {
+        let (found, guard) = ((self.lookup)(name.as_str().to_owned()), self.guard.clone());
+        let resolve = async move {
+            let mut found = found.await?;
+            found.retain(|it| guard.as_ref().is_none_or(|guard| guard.permits(*it)));
+            if found.is_empty() {
+                return Err(ForbiddenAddress.into());
+            }
+            // The connector knows the port.
+            let found: Vec<_> = found.into_iter().map(|it| SocketAddr::new(it, 0)).collect();
+            Ok(found.into_iter())
+        };
+        resolve.boxed()
+    }
+}
+
+impl fmt::Display for ForbiddenAddress {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("the endpoint leads to a private or otherwise special address")
+    }
+}
+
+impl Error for ForbiddenAddress {}
+
+impl<F> Executor<F> for NodeTaskExecutor
+where
+    F: Future<Output: Send> + Send + 'static,
+{
+    fn execute(&self, future: F) {
+        self.0.spawn(future);
+    }
+}
+
+// Unix sockets as servers. Only operators may name them: no guard applies.
+
+/// Connects to one socket, whichever host a request names.
+#[derive(Clone, Debug)]
+pub struct UnixSocket(PathBuf);
+
+impl UnixSocket {
+    /// The socket of a URL of the form `unix:/path`.
+    pub fn of(url: &str) -> Option<Self> {
+        url.strip_prefix("unix:").map(|it| Self(it.into()))
+    }
+
+    /// Opens a connection. It fails at once if the server's backlog is full.
+    pub fn connect(&self) -> BoxFuture<'static, io::Result<TokioIo<UnixStream>>> {
+        let path = self.0.clone();
+        Box::pin(async move { UnixStream::connect(path).await.map(TokioIo::new) })
+    }
+}
+
+impl Service<Uri> for UnixSocket {
+    type Response = TokioIo<UnixStream>;
+    type Error = io::Error;
+    type Future = BoxFuture<'static, io::Result<Self::Response>>;
+
+    fn poll_ready(&mut self, _: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Poll::Ready(Ok(()))
+    }
+
+    fn call(&mut self, _: Uri) -> Self::Future {
+        self.connect()
     }
 }

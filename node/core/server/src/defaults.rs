@@ -5,7 +5,7 @@ use gateway::limiter::SAFE_RULES;
 use gateway::safety::{SAFETY, Safety, is_local};
 use gateway::site::SITE;
 
-use crate::program::Program;
+use crate::launch::Program;
 
 /// The configuration with the safe defaults, if they hold. `is_founded_safe` is what the data folder says.
 pub(crate) fn safe(

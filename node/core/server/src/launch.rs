@@ -1,9 +1,11 @@
-//! Start of a node from its configuration.
+//! The program of a node, and its start from the configuration.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File, TryLockError};
 use std::io;
 use std::net::UdpSocket;
 use std::num::NonZero;
+use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::thread::available_parallelism;
@@ -19,22 +21,31 @@ use boot::bootstrap::{
     PrepareRestore, announce, meet,
 };
 use boot::open_files::OpenFileBudget;
+use boot::probe::{self, Probe};
 use boot::secret::{OperatorToken, Secret, SecretError};
 use boot::{sealing_keys, world};
+use cluster::events::{EventsKeptHours, EventsKeptMib};
 use cluster::executor::ExecutorLimits;
-use cluster::meta::Member;
+use cluster::meta::groups::GroupCount;
+use cluster::meta::splits::{SplitAboveMib, SplitAbovePerSecond};
+use cluster::meta::{Member, Meta};
 use cluster::placement::{PlacementCandidate, place};
 use cluster::slots::META;
 use cluster::transport::NodeId;
-use config::{Config, SettingError};
-use entity::Release;
-use entity::application::ApplicationError;
+use config::{Config, ConfigError, Section, SettingError};
+use entity::application::{Application, ApplicationError};
 use entity::registry::Registry;
 use entity::sealing::Sealer;
+use entity::service::try_registry;
+use entity::setting::{SettingType, Settings};
+use entity::{Release, Service};
 use futures::future::join;
 use gateway::certificates::HostCertificates;
 use gateway::job_runner::Pool;
-use gateway::part::OpenError;
+use gateway::part::{Configured, OpenError};
+use gateway::plugin::{CompositionError, Contents, check_unique};
+use gateway::safety::{SAFETY, Safety};
+use gateway::site::{SITE, Site};
 use gateway::{CommandBatcher, ConnectionTracker, Gateway, Opened, Ports, Setup};
 use quic::identity::IdentityError;
 use raft::timing::Timing;
@@ -42,7 +53,6 @@ use runtime::client::Client;
 use tokio::time::sleep;
 use wal::disk::{DiskFolder, RESERVE_BYTES};
 
-use crate::program::Program;
 use crate::{defaults, ledger};
 
 /// Poll interval for readiness.
@@ -459,4 +469,141 @@ fn plan(
         watch: Arc::new(|_| {}),
         on_failure: Arc::new(die),
     }
+}
+
+// The program of a node: the services and plugins of an application, put together.
+
+/// Everything that the nodes of an application run.
+pub struct Program {
+    /// None for roost's own program, whose releases are those of the runtime.
+    pub(crate) application: Option<Application>,
+    pub(crate) services: Vec<Service>,
+    pub(crate) plugins: Contents,
+    /// Makes the part that supplies users under `dev`, in an application that has none.
+    pub development_users: Option<fn() -> Configured>,
+    /// Whether `dev` has started this node.
+    pub(crate) is_development: bool,
+    /// Whether an operator has started this node, and no `dev`, test or benchmark.
+    pub(crate) is_production: bool,
+}
+
+impl Program {
+    /// Joins the application's own services with those of its plugins and of operators.
+    ///
+    /// # Errors
+    ///
+    /// Two services, routes or sections of settings have the same name.
+    pub fn new(
+        application: Option<Application>,
+        mut services: Vec<Service>,
+        mut plugins: Contents,
+    ) -> Result<Self, CompositionError> {
+        // The application's own value of a service wins: it may have added routes.
+        let mut seen: BTreeSet<_> = services.iter().map(|it| (it.name, it.origin)).collect();
+        let brought = plugins.services.drain(..).flatten();
+        services.extend(brought.filter(|it| seen.insert((it.name, it.origin))));
+        // The order of subscribers and of routes does not depend on the order of plugins.
+        services.sort_by_key(|it| it.name);
+        services.push(operators());
+        plugins.sections.extend([gateway::LIMITS, SAFETY, SITE]);
+        check_unique("service", services.iter().map(|it| it.name))?;
+        check_unique("section of settings", plugins.sections.iter().map(|it| it.name))?;
+        let routes = services.iter().flat_map(|it| &it.routes);
+        let routes: Vec<_> = routes.map(|it| format!("{} {}", it.method.name(), it.path)).collect();
+        check_unique("route", routes.iter().map(String::as_str))?;
+        Ok(Self {
+            application,
+            services,
+            plugins,
+            development_users: None,
+            is_development: false,
+            is_production: false,
+        })
+    }
+
+    /// All its services.
+    pub fn services(&self) -> &[Service] {
+        &self.services
+    }
+
+    /// Reads the configuration from a file and the environment.
+    ///
+    /// # Errors
+    ///
+    /// [`ConfigError`]; a section of a plugin that the application lacks is unknown.
+    pub fn load(&self, file: Option<&Path>) -> Result<Config, ConfigError> {
+        config::load(file, &self.plugins.sections)
+    }
+
+    /// Registers the kinds, and reads the settings of services and parts. It touches no data.
+    ///
+    /// # Errors
+    ///
+    /// A service is missing, kinds conflict, or a setting is refused.
+    pub fn configure(
+        &mut self,
+        config: &Config,
+    ) -> Result<(Registry, Vec<Configured>), LaunchError> {
+        let mut registry = try_registry(&self.services)?;
+        gateway::register(&mut registry);
+        if let Some(application) = &self.application {
+            registry.declare(application.clone())?;
+        }
+        if self.is_development {
+            registry.omit_transient_layouts();
+        }
+        apply(&config.settings, &self.services, &mut registry.settings)?;
+        if config.foundationdb.is_some() {
+            GroupCount::dedicate(&mut registry.settings);
+        }
+        Site::read(config)?;
+        Safety::read(config)?;
+        for configure in &self.plugins.configure {
+            configure(config, &mut self.services, &mut registry.settings)?;
+        }
+        let mut parts: Vec<_> =
+            self.plugins.parts.iter().map(|read| read(config)).collect::<Result<_, _>>()?;
+        parts.extend(self.development_users.filter(|_| self.is_development).map(|make| make()));
+        Ok((registry, parts))
+    }
+}
+
+/// The service that operators have on every node.
+fn operators() -> Service {
+    let routes = cluster::operator::routes().into_iter().chain(cluster::meta::api::routes());
+    let service = Service::new("operator").entity::<Meta>().entity::<Probe>();
+    let service = service.setting::<EventsKeptHours>().setting::<EventsKeptMib>();
+    let service =
+        service.setting::<SplitAboveMib>().setting::<SplitAbovePerSecond>().setting::<GroupCount>();
+    routes.chain(probe::routes()).fold(service, Service::route)
+}
+
+// Settings of the services: the numbers in the table `[settings]`.
+
+const SECTION: Section = Section::table("settings");
+
+/// Applies what the configuration says to the settings of these services.
+///
+/// # Errors
+///
+/// No service has a setting, or its value is out of range.
+pub(crate) fn apply(
+    wanted: &BTreeMap<String, u64>,
+    services: &[Service],
+    settings: &mut Settings,
+) -> Result<(), SettingError> {
+    let known: Vec<&SettingType> = services.iter().flat_map(|it| &it.settings).collect();
+    for (name, value) in wanted {
+        let unknown = || {
+            let known = known.iter().map(|it| it.name).collect::<Vec<_>>().join(", ");
+            SECTION.refuse(format!("no service has a setting {name}; there are: {known}"))
+        };
+        let setting = known.iter().find(|it| it.name == name).ok_or_else(unknown)?;
+        let range = |allowed: RangeInclusive<u64>| {
+            let (min, max) = allowed.into_inner();
+            SECTION.refuse(format!("{name} is {value}; expected a number from {min} to {max}"))
+        };
+        (setting.set)(settings, *value).map_err(range)?;
+    }
+    Ok(())
 }

@@ -1,4 +1,4 @@
-//! Archive: a backup target, with the layout of [`crate::object`]. This file reads it; `writing` changes it.
+//! Archive: a backup target, with the layout of [`crate::manifest`]. This file reads it; `writing` changes it.
 
 #[cfg(test)]
 mod tests;
@@ -29,8 +29,9 @@ use tasks::Shared;
 
 use self::writing::ArchiveWriter;
 use crate::encryption::{Identities, KeyPair};
-use crate::manifest::Manifest;
-use crate::object::{BLOBS, CHUNKS, ENCRYPTED, MANIFESTS, Object, Stamp, chain_folder, chains};
+use crate::manifest::{
+    BLOBS, CHUNKS, ENCRYPTED, MANIFESTS, Manifest, Object, Stamp, chain_folder, chains,
+};
 use crate::problems::{
     DAMAGED, IDENTITY_INVALID, IDENTITY_MISSING, IDENTITY_WRONG, NEWER, NOT_FOUND, TARGET_FAILED,
 };

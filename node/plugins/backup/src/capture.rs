@@ -3,17 +3,25 @@
 //! No shard waits for it. The snapshots are of different moments, and the log behind each brings it to the cut.
 
 use std::collections::BTreeSet;
-use std::io;
 use std::mem::take;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::sync::atomic::AtomicU64;
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
+use std::{fs, io};
 
 use blob_store::{BlobName, BlobSource, BlobStore};
+use boot::secret::Secret;
+use bytes::Bytes;
 use cluster::backup::earliest_cut;
+use cluster::meta::ClusterMetadata;
 use cluster::operator::Tick;
-use cluster::record::{Record, Write};
+use cluster::record::{Fence, Record, Write};
 use cluster::slots::{META, ShardId};
+use cluster::transport::NodeId;
+use entity::digest::hex;
+use entity::limits::ROW_BYTES_MAX;
 use entity::{Problem, Time};
 use futures::future::try_join_all;
 use futures::stream::FuturesUnordered;
@@ -21,16 +29,15 @@ use futures::{StreamExt, TryStreamExt};
 use runtime::backup::export::{Export, ExportError};
 use runtime::calls::call;
 use runtime::client::Client;
+use serde::{Deserialize, Serialize};
+use serde_json::{Deserializer, Map, Value};
 use tasks::Shared;
 use tokio::time::{Instant, sleep_until};
 
 use crate::archive::{Archive, BLOBS_AT_ONCE, CHUNKS_AT_ONCE, append};
 use crate::chain::{Chain, Increment};
-use crate::chunker::{CHUNK_BYTES_MAX, Chunker};
-use crate::extras::Extras;
-use crate::manifest::{Manifest, ShardBackup};
-use crate::object::Object;
-use crate::problems::{LOG_PURGED, retry, store_missing, unavailable};
+use crate::manifest::{Manifest, Object, ShardBackup};
+use crate::problems::{DAMAGED, LOG_PURGED, retry, store_missing, unavailable};
 use crate::rows::{blob_of, is_reply};
 
 /// Interval at which the logs are copied during a long backup, so that replicas need not keep much of them.
@@ -321,5 +328,208 @@ fn unread(error: ExportError) -> Problem {
         ExportError::Purged => LOG_PURGED.because(
             "The cluster writes faster than the target takes its log, or its nodes have restarted. Try again.",
         ),
+    }
+}
+
+// Content-defined chunking of rows.
+
+/// Mean size of a chunk of a snapshot, in bytes. A changed row has its chunk written again.
+const CHUNK_BYTES: usize = 512 << 10;
+
+/// A chunk ends when it has so many bytes.
+const CHUNK_BYTES_MAX: usize = 4 << 20;
+
+/// A chunk ends behind a row that its key selects, so chunks whose rows have not changed
+/// are the same in the next snapshot.
+#[derive(Default)]
+pub(crate) struct Chunker {
+    rows: Vec<Write>,
+    bytes: usize,
+    pub(crate) chunks: Vec<Vec<u8>>,
+}
+
+impl Chunker {
+    pub(crate) fn add(&mut self, row: Write) {
+        let is_selected = crc32c::crc32c(&row.key) as usize % CHUNK_BYTES < row.bytes();
+        self.bytes += row.bytes();
+        self.rows.push(row);
+        if is_selected || self.bytes >= CHUNK_BYTES_MAX {
+            self.end_chunk();
+        }
+    }
+
+    pub(crate) fn end_chunk(&mut self) {
+        if take(&mut self.bytes) > 0 {
+            let (mut chunk, writes) = (Vec::new(), take(&mut self.rows));
+            append(&mut chunk, &Record { fence: Fence::default(), time: Time(0), writes }.encode());
+            self.chunks.push(chunk);
+        }
+    }
+}
+
+// Extras: what a backup has beside the rows of shards and the blobs.
+//
+// They are JSON, cut into the rows of chunks, so they are encrypted and checked like any others.
+
+/// The files of a data folder with alerting, and with entries of the audit log that wait for a quorum.
+const ALERTS: &str = "alerts.json";
+const AUDIT: &str = "audit.jsonl";
+
+/// The weight of a node unless another is set.
+const USUAL_WEIGHT: u32 = 100;
+
+/// State that is in no shard.
+#[derive(Default, Deserialize, Serialize)]
+#[serde(default)]
+pub(crate) struct Extras {
+    /// Rules, silences and sealed receivers: a line for each node, which a node merges when it starts.
+    alerts: String,
+    audit: String,
+    /// A digest of the cluster secret, if that is known.
+    secret: Option<String>,
+    /// What a restore cannot bring back, for the operator.
+    pub(crate) left_out: Vec<String>,
+    /// The files that could not be read, in sentences.
+    #[serde(skip)]
+    pub(crate) damage: Vec<String>,
+}
+
+impl Extras {
+    /// Those of a cluster, as some of its data folders have them.
+    pub(crate) fn of(
+        roster: &ClusterMetadata,
+        folders: &[PathBuf],
+        secret: Option<&Secret>,
+    ) -> Self {
+        let mut it =
+            Self { secret: secret.map(digest), left_out: placement(roster), ..Self::default() };
+        it.alerts = it.gather(folders, ALERTS, |bytes| {
+            let mut lines = Vec::new();
+            for state in Deserializer::from_slice(bytes).into_iter::<Map<_, _>>() {
+                let mut state = state?;
+                // Pending and firing alerts are about the old nodes.
+                state.insert("alerts".to_owned(), Map::new().into());
+                lines.push(Value::Object(state).to_string());
+            }
+            // No node writes an empty file.
+            if lines.is_empty() {
+                Err(io::ErrorKind::UnexpectedEof.into())
+            } else {
+                Ok(lines.join("\n"))
+            }
+        });
+        it
+    }
+
+    /// Adds the entries of the audit log that stopped nodes have not committed.
+    pub(crate) fn with_audit_log(mut self, folders: &[PathBuf]) -> Self {
+        self.audit = self.gather(folders, AUDIT, |it| Ok(String::from_utf8_lossy(it).into()));
+        self
+    }
+
+    /// Joins the lines of the files of a name. An unreadable one is noted: it must not cost the whole backup.
+    fn gather(
+        &mut self,
+        folders: &[PathBuf],
+        name: &str,
+        read: fn(&[u8]) -> io::Result<String>,
+    ) -> String {
+        let mut all = String::new();
+        for path in folders.iter().map(|it| it.join(name)) {
+            match fs::read(&path).and_then(|it| read(&it)) {
+                Ok(text) => all.extend(text.lines().flat_map(|it| [it, "\n"])),
+                Err(error) if error.kind() == io::ErrorKind::NotFound => {}
+                Err(error) => {
+                    tracing::error!(?path, %error, "a file is unreadable; the backup lacks it");
+                    self.damage.push(format!("{} cannot be read: {error}.", path.display()));
+                    self.left_out.push(format!("{}, which was unreadable", path.display()));
+                }
+            }
+        }
+        all
+    }
+
+    /// Writes them, and returns the names of their chunks.
+    pub(crate) async fn store(&self, archive: &Archive) -> Result<Vec<String>, Problem> {
+        let (mut chunker, mut names) = (Chunker::default(), Vec::new());
+        for piece in serde_json::to_vec(self).expect("they are texts").chunks(ROW_BYTES_MAX) {
+            chunker.add(Write { key: "extras".into(), value: Some(Bytes::copy_from_slice(piece)) });
+        }
+        chunker.end_chunk();
+        for chunk in chunker.chunks {
+            names.push(archive.put_chunk(&chunk).await?.0);
+        }
+        Ok(names)
+    }
+
+    /// Reads what [`Extras::store`] has written. Older backups have no such chunks.
+    pub(crate) async fn load(archive: &Archive, chunks: &[String]) -> Result<Self, Problem> {
+        if chunks.is_empty() {
+            let all = "alert rules, silences, receivers, weights, drains, pins and the region: older backups have none";
+            return Ok(Self { left_out: vec![all.to_owned()], ..Self::default() });
+        }
+        let mut json = Vec::new();
+        for name in chunks {
+            let writes = archive.chunk(name).await?.into_iter().flat_map(|it| it.writes);
+            json.extend(writes.filter_map(|it| it.value).flatten());
+        }
+        serde_json::from_slice(&json)
+            .map_err(|error| DAMAGED.because(format!("The alert rules are unreadable: {error}.")))
+    }
+
+    /// Whether the old cluster had this secret. None if the backup does not say.
+    pub(crate) fn has_secret(&self, secret: &Secret) -> Option<bool> {
+        self.secret.as_ref().map(|it| *it == digest(secret))
+    }
+
+    /// Puts the files into the data folder of a node whose parts have not opened yet.
+    pub(crate) fn unpack(&self, folder: &Path) -> io::Result<()> {
+        for (name, text) in [(ALERTS, &self.alerts), (AUDIT, &self.audit)] {
+            if !text.is_empty() {
+                boot::file::replace(&folder.join(name), text.as_bytes())?;
+            }
+        }
+        Ok(())
+    }
+}
+
+fn digest(secret: &Secret) -> String {
+    hex(&secret.derive("restore"))
+}
+
+/// What operators have set for the nodes of a cluster.
+fn placement(roster: &ClusterMetadata) -> Vec<String> {
+    let name = |node: &NodeId| roster.nodes.get(node).map_or("a removed node", |it| &it.name);
+    let weights = roster.nodes.values().filter(|it| it.weight != USUAL_WEIGHT);
+    let weights = weights.map(|it| format!("the weight {} of {}", it.weight, it.name));
+    let drains = roster.drains.keys().map(|it| format!("the drain of {}", name(it)));
+    let pins =
+        roster.pins.iter().map(|(shard, it)| format!("the pin of shard {shard} to {}", name(it)));
+    let region = roster.region.iter().map(|it| format!("the preferred region {it}"));
+    let blobs = roster.blob_stores.map(|_| "the move of the blobs to another store".to_owned());
+    weights.chain(drains).chain(pins).chain(region).chain(blobs).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn chunks(keys: impl Iterator<Item = u32>) -> BTreeSet<Vec<u8>> {
+        let mut chunker = Chunker::default();
+        for key in keys {
+            chunker.add(Write {
+                key: key.to_be_bytes().to_vec().into(),
+                value: Some(vec![7; 1_000].into()),
+            });
+        }
+        chunker.end_chunk();
+        chunker.chunks.into_iter().collect()
+    }
+
+    #[test]
+    fn a_new_row_changes_one_chunk() {
+        let (before, after) = (chunks((0..20_000).filter(|it| *it != 5)), chunks(0..20_000));
+        assert!((20..80).contains(&before.len()), "{} chunks", before.len());
+        assert_eq!(after.difference(&before).count(), 1);
     }
 }

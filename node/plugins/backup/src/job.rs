@@ -18,19 +18,16 @@ use runtime::client::Client;
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::archive::{Archive, unless_damaged};
-use crate::capture::{Capture, CaptureContext, ReadThrottle};
-use crate::chain::Chain;
-use crate::extras::Extras;
+use crate::capture::{Capture, CaptureContext, Extras, ReadThrottle};
+use crate::chain::{Chain, collect_garbage, expire};
 use crate::local;
 use crate::manifest::Manifest;
 use crate::offline::summaries;
 use crate::problems::{
     INCOMPLETE, LOG_PURGED, RETENTION_FAILED, TARGET_FAILED, UNAVAILABLE, retry, unavailable,
 };
-use crate::retention::{collect_garbage, expire};
 use crate::settings::Settings;
-use crate::verification::{Damage, verify};
-use crate::warnings::BackupFindings;
+use crate::verification::{BackupFindings, Damage, verify};
 
 const DAY: Duration = Duration::from_hours(24);
 

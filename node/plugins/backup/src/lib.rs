@@ -3,39 +3,31 @@
 mod archive;
 mod capture;
 mod chain;
-mod chunker;
-mod deletions;
 #[cfg(any(test, feature = "encryption"))]
 mod encryption;
-mod extras;
 mod job;
 mod local;
 mod manifest;
-mod moment;
-mod object;
 mod offline;
 mod part;
 mod problems;
 pub mod recover;
 mod restore;
-mod retention;
 mod rows;
 mod settings;
 mod thread;
 #[cfg(not(any(test, feature = "encryption")))]
 mod unencrypted;
 mod verification;
-mod warnings;
 
 pub use archive::{Archive, BLOBS_AT_ONCE, unless_damaged};
 pub use blob_store::BlobSource;
 pub use encryption::KeyPair;
 pub use local::LOCAL;
-pub use moment::{ProgressReporter, RestorePoint};
 pub use offline::{ChainSummary, OfflineTarget, TargetContents};
 pub use part::Backup;
 pub use problems::{DAMAGED, FOLDER_FAILED, NOT_FOUND, SOURCE_UNKNOWN, retry, unavailable};
-pub use restore::{RestoreRequest, Restorer, copy_blob};
+pub use restore::{ProgressReporter, RestorePoint, RestoreRequest, Restorer, copy_blob};
 pub use settings::{HAS_ENCRYPTION, Settings, check_target};
 pub use thread::run_apart;
 #[cfg(not(any(test, feature = "encryption")))]

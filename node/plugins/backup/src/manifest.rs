@@ -1,15 +1,15 @@
-//! Manifest: the description of one backup. It is never encrypted, and holds nothing secret.
+//! Layout of a backup target: object paths, and the manifest of each backup, which is never encrypted and holds nothing
+//! secret.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use blob_store::BlobName;
 use cluster::backup::Position;
 use cluster::slots::ShardId;
 use entity::application::Catalog;
 use entity::{Id, Time};
+use object_store::path::Path;
 use serde::{Deserialize, Serialize};
-
-use crate::object::Inventory;
 
 /// What one backup adds to its chain. The first of a chain has a snapshot of each shard; the others continue its logs.
 #[derive(Clone, Debug, Default, Deserialize, Serialize)]
@@ -39,7 +39,7 @@ pub(crate) struct Manifest {
     /// Bytes of the snapshots of its chain, and of its log so far.
     pub(crate) snapshot_bytes: u64,
     pub(crate) log_bytes: u64,
-    /// The chunks of its [`Extras`](crate::extras::Extras). Older manifests have none.
+    /// The chunks of its [`Extras`](crate::capture::Extras). Older manifests have none.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) extras: Vec<String>,
     /// The identity of its cluster. The archive sets this field and those below.
@@ -80,5 +80,114 @@ impl ShardBackup {
     /// In the order in which they are applied.
     pub(crate) fn chunks(&self) -> impl Iterator<Item = &String> {
         self.snapshot.iter().chain(&self.log)
+    }
+}
+
+// Objects of a backup target: their paths, and the stamps by which a listing shows that one has changed.
+//
+// | path                   | is                                                                                  |
+// |------------------------|-------------------------------------------------------------------------------------|
+// | `cluster-id`           | the cluster that writes here                                                        |
+// | `verified`             | the time of the last scheduled verification, as JSON                                |
+// | `ends`                 | the first and last moment of each chain, as JSON: it shows a chain that was cut     |
+// | `backups/FROM/UNTIL`   | a manifest as JSON; both times in microseconds. Those with one `FROM` are a chain   |
+// | `backups/FROM/UNTIL.N` | a further page of its `Inventory`, as JSON                                        |
+// | `rows/HASH`            | a chunk: sealed records, each behind its length as four bytes, compressed with LZ4  |
+// | `blobs/ACCOUNT/ID`     | a blob, as the blob store has it                                                    |
+// | `encrypted/ID/`        | `rows` and `blobs` as files of age, for one set of recipients; `HASH` is keyed      |
+//
+// Every object but the first ends with the BLAKE3 hash of its path, without `encrypted/ID/`, and of its stored bytes.
+
+pub(crate) const MANIFESTS: &str = "backups";
+pub(crate) const CHUNKS: &str = "rows";
+pub(crate) const BLOBS: &str = "blobs";
+pub(crate) const ENCRYPTED: &str = "encrypted";
+
+/// An object that a backup consists of.
+#[derive(Clone, Debug, Deserialize, Eq, Ord, PartialEq, PartialOrd, Serialize)]
+#[serde(into = "String", try_from = "String")]
+pub(crate) enum Object {
+    Manifest { from: Time, until: Time },
+    Page { from: Time, until: Time, number: usize },
+    Chunk(String),
+    Blob(BlobName),
+}
+
+/// A digest of the size of an object and of its entity tag or modification time. An object with another stamp is read: a
+/// copy of a target has other stamps, and is sound.
+#[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq, Serialize)]
+pub(crate) struct Stamp(pub(crate) u32);
+
+/// Objects, with the stamps that they had when they were read back. Older backups have recorded no stamps.
+pub(crate) type Inventory = BTreeMap<Object, Option<Stamp>>;
+
+impl Object {
+    /// None for a folder marker, and for a file of another program.
+    pub(crate) fn of(path: &Path) -> Option<Self> {
+        let time = |text: &str| text.parse().ok().map(Time);
+        match path.as_ref().split_once('/')? {
+            (MANIFESTS, name) => {
+                let (from, name) = name.split_once('/')?;
+                let from = time(from)?;
+                Some(match name.split_once('.') {
+                    Some((until, number)) => {
+                        Self::Page { from, until: time(until)?, number: number.parse().ok()? }
+                    }
+                    None => Self::Manifest { from, until: time(name)? },
+                })
+            }
+            (CHUNKS, hash) => {
+                blake3::Hash::from_hex(hash).is_ok().then(|| Self::Chunk(hash.to_owned()))
+            }
+            _ => BlobName::of(path).map(Self::Blob),
+        }
+    }
+
+    pub(crate) fn path(&self) -> Path {
+        let folder = self.folder();
+        match self {
+            Self::Manifest { until, .. } => format!("{folder}/{}", until.0).into(),
+            Self::Page { until, number, .. } => format!("{folder}/{}.{number}", until.0).into(),
+            Self::Chunk(hash) => Path::from_iter([CHUNKS, hash]),
+            Self::Blob(name) => name.path(),
+        }
+    }
+
+    /// The folder whose listing shows it.
+    pub(crate) fn folder(&self) -> String {
+        match self {
+            Self::Manifest { from, .. } | Self::Page { from, .. } => chain_folder(*from),
+            Self::Chunk(_) => CHUNKS.to_owned(),
+            Self::Blob(_) => BLOBS.to_owned(),
+        }
+    }
+}
+
+pub(crate) fn chain_folder(from: Time) -> String {
+    format!("{MANIFESTS}/{}", from.0)
+}
+
+/// The chains among objects by their first moment, each with the last moments of its manifests in order.
+pub(crate) fn chains(listed: &BTreeMap<Object, Stamp>) -> BTreeMap<Time, Vec<Time>> {
+    let mut chains = BTreeMap::<_, Vec<_>>::new();
+    for object in listed.keys() {
+        if let Object::Manifest { from, until } = object {
+            chains.entry(*from).or_default().push(*until);
+        }
+    }
+    chains
+}
+
+impl From<Object> for String {
+    fn from(object: Object) -> Self {
+        object.path().into()
+    }
+}
+
+impl TryFrom<String> for Object {
+    type Error = &'static str;
+
+    fn try_from(path: String) -> Result<Self, Self::Error> {
+        Self::of(&path.into()).ok_or("the path names no object of a backup")
     }
 }

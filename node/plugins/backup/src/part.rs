@@ -30,9 +30,9 @@ use crate::job::{BackupJob, BackupReport, BackupTrigger, StartBackup, TargetCach
 use crate::local;
 use crate::settings::{SECTION, Settings, check_target};
 use crate::thread::run_apart;
-use crate::verification::{Damage, verify};
-use crate::warnings::{
-    BackupFindings, BackupWarning, ManualBackup, manual_failure, unless_recent, warning,
+use crate::verification::{
+    BackupFindings, BackupWarning, Damage, ManualBackup, manual_failure, unless_recent, verify,
+    warning,
 };
 
 const PATH: &str = "/v2/operator/backups";

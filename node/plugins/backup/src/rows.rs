@@ -39,7 +39,7 @@ fn of_kind(kind: u16, key: &[u8]) -> Option<&[u8]> {
 mod tests {
     use entity::{Kind, Table};
     use files::objects::api::{BlobStores, Storages};
-    use files::objects::tables::Blobs;
+    use files::objects::storage::Blobs;
 
     use super::*;
 

@@ -14,10 +14,9 @@ use gateway::adapter::{Adapter, AdapterRequest};
 use gateway::problem::{INVALID_INPUT, RANGE_NOT_SATISFIABLE};
 use serde::Deserialize;
 
-use crate::parameters::DriveQuery;
-use crate::part::DriveState;
-use crate::session::DriveSession;
-use crate::storing::incomplete;
+use crate::content::incomplete;
+use crate::plugin::DriveState;
+use crate::session::{DriveQuery, DriveSession};
 
 pub(crate) const SEND: Adapter =
     Adapter { name: "SendDriveBlocks", method: MethodFilter::POST, path: "/v2/drive/blocks" };

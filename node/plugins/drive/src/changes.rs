@@ -15,7 +15,7 @@ use gateway::problem::INVALID_INPUT;
 use runtime::follow::Event;
 use tokio::time::{Instant, sleep_until};
 
-use crate::part::DriveState;
+use crate::plugin::DriveState;
 use crate::session::{DriveSession, json};
 
 pub(crate) const POLL: Adapter =

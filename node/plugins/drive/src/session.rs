@@ -1,5 +1,8 @@
-//! Sessions: a caller who was let in, and the drive or share that the request is about.
+//! Session of a request: the authenticated caller, the drive or share that it addresses, and its query string.
 
+use std::collections::BTreeMap;
+use std::fmt::Display;
+use std::str::FromStr;
 use std::sync::Arc;
 
 use axum::http::header::CONTENT_TYPE;
@@ -11,12 +14,13 @@ use entity::{Command, Problem, Query};
 use files::objects::api::StorageId;
 use gateway::adapter::AdapterRequest;
 use gateway::admission::Pass;
+use gateway::problem::INVALID_INPUT;
+use gateway::query::parameters;
 use media::clamd::Clamd;
 use serde::Serialize;
 
 use crate::login::DriveCredentials;
-use crate::parameters::DriveQuery;
-use crate::part::DriveState;
+use crate::plugin::DriveState;
 
 /// A request that was let in. Each of its steps passes the access rule again, and has a deadline of its own.
 pub(crate) struct DriveSession {
@@ -120,4 +124,38 @@ impl DriveSession {
 pub(crate) fn json(reply: &impl Serialize) -> Response {
     let body = serde_json::to_string(reply).expect("plain data has a JSON form");
     ([(CONTENT_TYPE, "application/json")], body).into_response()
+}
+
+// Query strings of the adapters.
+
+/// The parameters of a request.
+pub(crate) struct DriveQuery(BTreeMap<String, String>);
+
+impl DriveQuery {
+    /// Reads them, and refuses any but those with these names.
+    pub(crate) fn of(request: &AdapterRequest, names: &[&str]) -> Result<Self, Problem> {
+        Self::parse(request.head.uri.query().unwrap_or_default(), names)
+    }
+
+    /// As [`DriveQuery::of`], from the text of a query string or a form.
+    pub(crate) fn parse(text: &str, names: &[&str]) -> Result<Self, Problem> {
+        let all = parameters(text)?;
+        match all.keys().find(|it| !names.contains(&it.as_str())) {
+            None => Ok(Self(all)),
+            Some(other) => {
+                Err(INVALID_INPUT
+                    .because(format!("Unknown parameter {other:?}; there are {names:?}.")))
+            }
+        }
+    }
+
+    pub(crate) fn get<T: FromStr<Err: Display>>(&self, name: &str) -> Result<Option<T>, Problem> {
+        let wrong = |error| INVALID_INPUT.because(format!("Invalid parameter {name:?}: {error}."));
+        self.0.get(name).map(|it| it.parse().map_err(wrong)).transpose()
+    }
+
+    pub(crate) fn need<T: FromStr<Err: Display>>(&self, name: &str) -> Result<T, Problem> {
+        self.get(name)?
+            .ok_or_else(|| INVALID_INPUT.because(format!("The parameter {name:?} is missing.")))
+    }
 }

@@ -19,7 +19,7 @@ use gateway::adapter::{Adapter, AdapterRequest};
 use gateway::part::Mount;
 use gateway::picture_memory::PictureMemory;
 use gateway::problem::{INTERNAL, INVALID_INPUT, OVERLOADED, respond};
-use images::limits::FILE_BYTES_MAX;
+use images::error::FILE_BYTES_MAX;
 use images::{
     DecodedImage, ImageError, Picture, PictureOutputFormat, ResizeSpec, decoding_bytes, second_try,
 };
@@ -30,11 +30,9 @@ use proxy::EdgeCache;
 use tokio::sync::Semaphore;
 use tokio::time::timeout;
 
-use crate::content::find_file;
-use crate::parameters::DriveQuery;
-use crate::part::DriveState;
-use crate::reading::has_extension;
-use crate::session::DriveSession;
+use crate::content::{find_file, has_extension};
+use crate::plugin::DriveState;
+use crate::session::{DriveQuery, DriveSession};
 
 pub(crate) const THUMBNAIL: Adapter =
     Adapter { name: "ShowDriveThumbnail", method: MethodFilter::GET, path: "/v2/drive/thumbnail" };

@@ -7,19 +7,20 @@ use entity::{Operating, Problem, Stop};
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
-use crate::dead::{ListDeadLetterSourceQueues, ListMessageMoveTasks, StartMessageMoveTask};
-use crate::errors::{PARAMETER, UNSUPPORTED};
-use crate::lease::{
-    ChangeMessageVisibility, ChangeMessageVisibilityBatch, DeleteMessage, DeleteMessageBatch,
+use crate::errors::{
+    BATCH_COUNT, BATCH_EMPTY, BATCH_ID, BATCH_IDS, PARAMETER, UNSUPPORTED, known, query_code,
 };
 use crate::names::SqsEndpoint;
 use crate::queues::{
-    CreateQueue, DeleteQueue, GetQueueAttributes, GetQueueUrl, ListQueues, PurgeQueue,
-    SetQueueAttributes,
+    CreateQueue, DeleteQueue, GetQueueAttributes, GetQueueUrl, ListDeadLetterSourceQueues,
+    ListMessageMoveTasks, ListQueueTags, ListQueues, PurgeQueue, SetQueueAttributes,
+    StartMessageMoveTask, TagQueue, UntagQueue,
 };
-use crate::receive::ReceiveMessage;
+use crate::receive::{
+    ChangeMessageVisibility, ChangeMessageVisibilityBatch, DeleteMessage, DeleteMessageBatch,
+    ReceiveMessage,
+};
 use crate::send::{SendMessage, SendMessageBatch};
-use crate::tags::{ListQueueTags, TagQueue, UntagQueue};
 
 /// A request of a client, which runs as an operation does: again and again until everything is known.
 pub(crate) trait SqsCall: Send + Sync {
@@ -109,6 +110,72 @@ fn parse<C: SqsCall + DeserializeOwned + 'static>(
     Ok(Box::new(serde_json::from_slice::<C>(body)?))
 }
 
+// Entries of batches: each succeeds or fails by itself.
+
+/// Most entries of a batch. Source: the quotas of SQS.
+const ENTRIES_MAX: usize = 10;
+
+/// Longest id of an entry, in bytes. Source: the quotas of SQS.
+const ID_BYTES_MAX: usize = 80;
+
+/// Results of the entries of a batch.
+#[derive(Debug, Default)]
+pub(crate) struct BatchResults {
+    successful: Vec<Value>,
+    failed: Vec<Value>,
+}
+
+impl BatchResults {
+    /// The entry has succeeded. `result` has its id.
+    pub(crate) fn succeed(&mut self, result: Value) {
+        self.successful.push(compact(result));
+    }
+
+    /// The entry has failed.
+    pub(crate) fn fail(&mut self, id: &str, problem: &Problem) {
+        let class = known(problem.class);
+        self.failed.push(json!({
+            "Id": id,
+            "Code": query_code(class),
+            "Message": problem.detail,
+            "SenderFault": class.status < 500,
+        }));
+    }
+
+    /// The body of the reply.
+    pub(crate) fn body(self) -> Value {
+        let Self { successful, failed } = self;
+        json!({ "Successful": successful, "Failed": failed })
+    }
+}
+
+/// Checks the ids of all entries.
+pub(crate) fn check<'a>(ids: impl Iterator<Item = &'a String>) -> Result<(), Stop> {
+    let mut ids: Vec<&String> = ids.collect();
+    let is_id = |it: &&String| {
+        let is_character = |it: u8| it.is_ascii_alphanumeric() || matches!(it, b'-' | b'_');
+        (1..=ID_BYTES_MAX).contains(&it.len()) && it.bytes().all(is_character)
+    };
+    let problem = if ids.is_empty() {
+        BATCH_EMPTY.because("The batch has no entries.")
+    } else if ids.len() > ENTRIES_MAX {
+        BATCH_COUNT.because(format!("The batch has more than {ENTRIES_MAX} entries."))
+    } else if !ids.iter().all(is_id) {
+        let detail =
+            format!("The id of an entry has 1 to {ID_BYTES_MAX} letters, digits, - and _.");
+        BATCH_ID.because(detail)
+    } else {
+        let count = ids.len();
+        ids.sort();
+        ids.dedup();
+        if ids.len() == count {
+            return Ok(());
+        }
+        BATCH_IDS.because("Two entries of the batch have the same id.")
+    };
+    Err(Stop::Refused(problem))
+}
+
 #[cfg(test)]
 mod tests {
     use entity::{Caller, Id};
@@ -164,5 +231,25 @@ mod tests {
                 Err(Stop::Refused(problem)) => assert_eq!(problem.class.status, 400, "{problem:?}"),
             }
         });
+    }
+
+    #[test]
+    fn ids_of_entries_are_checked() {
+        let many: Vec<String> = (0..11).map(|it| it.to_string()).collect();
+        let cases = [
+            (&many[..10], None),
+            (&many[..], Some(BATCH_COUNT)),
+            (&[], Some(BATCH_EMPTY)),
+            (&["a".to_owned(), "a".to_owned()], Some(BATCH_IDS)),
+            (&["a b".to_owned()], Some(BATCH_ID)),
+            (&[String::new()], Some(BATCH_ID)),
+        ];
+        for (ids, expected) in cases {
+            let found = match check(ids.iter()) {
+                Err(Stop::Refused(problem)) => Some(problem.class),
+                _ => None,
+            };
+            assert_eq!(found, expected, "{ids:?}");
+        }
     }
 }

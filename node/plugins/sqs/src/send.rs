@@ -9,12 +9,11 @@ use entity::{Id, Operating, Problem, Refusal, Stop};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use crate::attributes::QueueAttributes;
-use crate::batch::{BatchResults, check};
-use crate::call::{SqsCall, SqsReply};
+use crate::call::{BatchResults, SqsCall, SqsReply, check};
 use crate::errors::{BATCH_LENGTH, MISSING_PARAMETER, PARAMETER};
 use crate::message::{self, Heading, MESSAGE_BYTES_MAX, SqsMessageContent, body_digest, digest};
 use crate::names::{SqsEndpoint, at, is_fifo, message_id, recent};
+use crate::queues::QueueAttributes;
 
 /// For how long a deduplication id counts, in seconds. Source: the guide of SQS.
 const DEDUPLICATED_SECONDS: u32 = 5 * 60;

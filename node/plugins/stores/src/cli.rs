@@ -4,9 +4,8 @@ use std::io::stdout;
 use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
-use client::operate::asking::{ClientOptions, OperateError};
 use client::operate::moves::word;
-use client::operate::progress::{hint, print, read};
+use client::operate::options::{ClientOptions, OperateError, hint, print, read};
 use client::operate::table::{Table, bytes, or_dash};
 use http::Method;
 use serde::Deserialize;

@@ -14,17 +14,15 @@ use stores::stores::api::Mode;
 use stores::stores::commands::dispatch::{BLOCKS, Command};
 use tokio::time::{Instant, sleep_until, timeout};
 
-use crate::clients::ClientListing;
 use crate::errors::RedisCallError;
-use crate::monitor::{MonitorQueue, next_lines};
+use crate::hub::Subscriber;
 use crate::part::RedisServer;
-use crate::pipeline::{Pipeline, ReplyMode};
-use crate::session::{StoreGrant, revoked};
+use crate::pipeline::{Pipeline, ReplyMode, Transaction, WatchedKey};
+use crate::session::{ClientListing, StoreGrant, revoked};
 use crate::socket::BufferedSocket;
+use crate::statistics::{MonitorQueue, next_lines};
 use crate::store::OpenStore;
-use crate::subscriptions::Subscriber;
 use crate::tracking::ClientTracking;
-use crate::transaction::{Transaction, WatchedKey};
 
 /// How long a client may take to authenticate.
 const AUTHENTICATION_MAX: Duration = Duration::from_mins(1);

@@ -1,30 +1,29 @@
-//! Lane: the batches of one node to one partition, one at a time.
+//! Lane: sends the batches of one node to one partition, one at a time, and holds its blocked calls.
 //!
 //! Two commands under way could overtake each other, and one for each connection would take a Raft record each. Blocked
 //! calls wait here too, so that nothing is popped for a client that has gone, and they try again before later commands.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use entity::{Data, Problem};
+use futures::{StreamExt, TryStreamExt, stream};
 use gateway::problem::Effect;
 use resp::request::{Call, split_call};
 use resp::{Protocol, Reply};
 use runtime::follow::Event;
 use stores::stores::Signals;
 use stores::stores::api::{
-    Batch, BatchError, Blob, Blocked, Limit, Mode, Outcome, PartitionId, REPLY_BYTES_MAX, Ran,
-    Read, Ready, Run, RunFreeing, Signal, Store, Unit,
+    Batch, BatchError, Binary, Blob, Blocked, Limit, Mode, Outcome, PartitionId, REPLY_BYTES_MAX,
+    Ran, Read, ReadChunk, Ready, Run, RunFreeing, Signal, Stage, Store, Unit,
 };
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::{Instant, sleep, sleep_until};
 
-use crate::errors::{self, Error, TRY_AGAIN};
-use crate::statistics::nanos_of_outcomes;
-use crate::store::{DEADLINE, StoreBackend, next_event, run_long};
-use crate::waiters::{BlockedCall, BlockedCalls};
-use crate::work::PendingUnit;
+use crate::errors::{self, Error, OUTCOME_UNKNOWN, TRY_AGAIN};
+use crate::statistics::{UnitTrace, nanos_of_outcomes};
+use crate::store::{DEADLINE, StoreBackend, next_event, run_long, run_until};
 
 /// Most bytes of the units of a batch, within the limit of a command.
 const BATCH_BYTES_MAX: usize = 60_000;
@@ -108,7 +107,7 @@ impl LaneJob {
         )
     }
 
-    pub(crate) fn is_abandoned(&self) -> bool {
+    fn is_abandoned(&self) -> bool {
         self.interest.strong_count() == 0
     }
 
@@ -458,5 +457,204 @@ impl PartitionLane {
         }
         // The batch may have had signals, which this lane would take for known.
         self.wake(&[Signal::ALL]);
+    }
+}
+
+// Work: a unit on its way to a partition. Consecutive calls of one command in a pipeline share a unit, so that they are
+// queued, encoded and answered together.
+
+/// Most bytes of the calls that share a unit.
+const JOINED_BYTES_MAX: usize = 8_000;
+
+/// A unit that is to run.
+pub(crate) struct PendingUnit {
+    pub(crate) unit: Unit,
+    /// Number of the replies that it owes.
+    pub(crate) count: usize,
+    /// Whether it is sent as a command.
+    pub(crate) writes: bool,
+    /// Why it does not run. That is told when the units before it have.
+    pub(crate) error: Option<Error>,
+    pub(crate) trace: UnitTrace,
+}
+
+impl PendingUnit {
+    /// Appends a call, and returns whether there was room for it.
+    pub(crate) fn join(&mut self, call: &[u8]) -> bool {
+        let has_room = self.unit.calls.bytes() + call.len() <= JOINED_BYTES_MAX;
+        if has_room {
+            self.unit.calls.inline.0.extend_from_slice(call);
+            (self.unit.mode, self.count) = (Mode::Pipeline, self.count + 1);
+        }
+        has_room
+    }
+
+    /// Removes the first calls, which have run.
+    fn advance(&mut self, count: usize) {
+        let bytes: usize = self.unit.pieces().take(count).map(<[u8]>::len).sum();
+        self.unit.calls.inline.0.drain(..bytes);
+        self.count -= count;
+    }
+
+    /// Gives each call a unit of its own, if they share one.
+    fn separate(self) -> Vec<Self> {
+        if self.count == 1 {
+            return vec![self];
+        }
+        let single = |call| Self {
+            unit: Unit { calls: Blob::inline(call), mode: Mode::Single, ..self.unit },
+            count: 1,
+            writes: self.writes,
+            error: self.error.clone(),
+            trace: self.trace.clone(),
+        };
+        self.unit.pieces().map(single).collect()
+    }
+}
+
+// Blocked calls of one partition on one node. Those for a key are woken in the order in which they have blocked.
+
+/// What a job has while its call is blocked, or tries again.
+pub(crate) struct BlockedCall {
+    /// Its place in the order.
+    pub(crate) number: u64,
+    pub(crate) marks: Vec<u64>,
+    pub(crate) until: Option<Instant>,
+    pub(crate) _counted: Arc<()>,
+}
+
+/// The jobs that wait for a signal.
+#[derive(Default)]
+pub(crate) struct BlockedCalls {
+    parked: BTreeMap<u64, LaneJob>,
+    by_mark: BTreeSet<(u64, u64)>,
+    by_time: BTreeSet<(Instant, u64)>,
+}
+
+impl BlockedCalls {
+    pub(crate) fn is_empty(&self) -> bool {
+        self.parked.is_empty()
+    }
+
+    fn park(&mut self, job: LaneJob) {
+        let BlockedCall { number, marks, until, .. } =
+            job.wait.as_ref().expect("only blocked jobs wait");
+        self.by_mark.extend(marks.iter().map(|it| (*it, *number)));
+        self.by_time.extend(until.map(|it| (it, *number)));
+        self.parked.insert(*number, job);
+    }
+
+    /// Takes out the jobs that signals are for, in their order.
+    pub(crate) fn wake(&mut self, signals: &[Signal]) -> Vec<LaneJob> {
+        let mut woken = BTreeMap::new();
+        for Signal { mark, count } in signals {
+            let marks = if *mark == Signal::ALL.mark {
+                (0, 0)..=(u64::MAX, u64::MAX)
+            } else {
+                (*mark, 0)..=(*mark, u64::MAX)
+            };
+            let waiting = self.by_mark.range(marks).take((*count).try_into().unwrap_or(usize::MAX));
+            for number in waiting.map(|it| it.1).collect::<Vec<_>>() {
+                woken.extend(self.take(number).map(|it| (number, it)));
+            }
+        }
+        woken.into_values().collect()
+    }
+
+    /// When the first timeout is.
+    fn next_timeout(&self) -> Option<Instant> {
+        self.by_time.first().map(|it| it.0)
+    }
+
+    /// Takes out a job whose timeout has passed.
+    fn take_timed_out(&mut self, now: Instant) -> Option<LaneJob> {
+        self.take(self.by_time.first().filter(|it| it.0 <= now)?.1)
+    }
+
+    /// Drops the jobs whose clients have gone.
+    fn drop_abandoned(&mut self) {
+        let abandoned = self.parked.iter().filter(|it| it.1.is_abandoned()).map(|it| *it.0);
+        for number in abandoned.collect::<Vec<_>>() {
+            self.take(number);
+        }
+    }
+
+    fn take(&mut self, number: u64) -> Option<LaneJob> {
+        let job = self.parked.remove(&number)?;
+        let BlockedCall { marks, until, .. } = job.wait.as_ref()?;
+        for mark in marks {
+            self.by_mark.remove(&(*mark, number));
+        }
+        until.inspect(|it| _ = self.by_time.remove(&(*it, number)));
+        Some(job)
+    }
+}
+
+// Calls and replies that are too long for a command: they travel as chunks of their partition. Each step has a deadline
+// of its own, so a slow network does not make a long value impossible.
+
+/// Chunks that are written at once. The small records of all other clients stand behind them in the log.
+const WRITTEN_AT_ONCE: usize = 4;
+
+/// Chunks that are read in one message.
+const AT_ONCE: usize = 16;
+
+impl StoreBackend {
+    /// Stores the chunks of some calls, and yields the blob that names them.
+    pub(crate) async fn stage(&self, partition: PartitionId, calls: &[u8]) -> Result<Blob, Error> {
+        let mut chunks = Vec::new();
+        let mut blob = Blob::of_calls(calls, &mut |bytes| {
+            chunks.push(Stage(Binary(bytes.to_vec())));
+            Some(chunks.len() as u64 - 1)
+        });
+        let staging: Vec<_> =
+            chunks.into_iter().map(|it| self.stage_chunk(partition, it)).collect();
+        let ids: Vec<u64> = stream::iter(staging).buffered(WRITTEN_AT_ONCE).try_collect().await?;
+        for chunk in &mut blob.chunks {
+            chunk.id = ids[usize::try_from(chunk.id).expect("an index")];
+        }
+        Ok(blob)
+    }
+
+    /// Tries until its deadline: a shard takes no commands while it writes a large one to its tables.
+    async fn stage_chunk(&self, partition: PartitionId, chunk: Stage) -> Result<u64, Error> {
+        let deadline = Instant::now() + DEADLINE;
+        loop {
+            let staged =
+                run_until(&self.pass, deadline, |cx| Ok(cx.call(&partition, &chunk)??)).await;
+            match staged {
+                Err(error) if error == TRY_AGAIN && Instant::now() < deadline => {
+                    sleep(RETRY_PAUSE).await;
+                }
+                staged => return staged,
+            }
+        }
+    }
+
+    /// Appends the bytes of a blob. It fails when a volatile partition has lost them; the command has run then.
+    pub(crate) async fn fetch(
+        &self,
+        partition: PartitionId,
+        blob: &Blob,
+        to: &mut Vec<u8>,
+    ) -> Result<(), Error> {
+        let (start, mut pieces) = (to.len(), blob.pieces().collect::<Vec<_>>().into_iter());
+        to.reserve(blob.bytes());
+        for chunks in blob.chunks.chunks(AT_ONCE) {
+            let read = run_until(&self.pass, Instant::now() + DEADLINE, |cx| {
+                let read = cx.ask_many(chunks.iter().map(|it| (partition, ReadChunk(it.id))))?;
+                Ok(read.into_iter().collect::<Result<Vec<_>, _>>()?)
+            });
+            let Ok(read) = read.await else {
+                to.truncate(start);
+                return Err(OUTCOME_UNKNOWN.to_owned());
+            };
+            for (Binary(chunk), (inline, _)) in read.iter().zip(&mut pieces) {
+                to.extend_from_slice(inline);
+                to.extend_from_slice(chunk);
+            }
+        }
+        pieces.for_each(|(inline, _)| to.extend_from_slice(inline));
+        Ok(())
     }
 }

@@ -15,7 +15,7 @@ use tokio::time::{Instant, sleep};
 use crate::errors::{Error, OUTCOME_UNKNOWN};
 use crate::hub::Inbox;
 use crate::store::{DEADLINE, OpenStore, StoreBackend, run_until};
-use crate::tracker::{ClientCaches, InvalidationTracker};
+use crate::tracking::{ClientCaches, InvalidationTracker};
 
 /// Time between two sweeps of a volatile partition whose keys are observed. It cannot wake itself.
 pub(crate) const SWEEP_PERIOD: Duration = Duration::from_millis(200);

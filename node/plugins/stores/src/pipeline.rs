@@ -8,19 +8,23 @@ use std::time::Duration;
 use futures::FutureExt;
 use gateway::admission::Pass;
 use gateway::limiter::Scope;
-use resp::request::Call;
+use resp::number::parse_integer;
+use resp::reply::write_array_head;
+use resp::request::{CALL_BYTES_MAX, Call};
 use resp::{Protocol, Reply};
-use stores::stores::api::{Blob, INLINE_BYTES_MAX, Mode, Outcome, PartitionId, Unit};
-use stores::stores::commands::dispatch::{Command, NO_SCRIPT};
+use stores::stores::api::{
+    Blob, INLINE_BYTES_MAX, Limit, Mode, Outcome, PartitionId, Unit, WATCHED_MAX, slot_of,
+};
+use stores::stores::commands::dispatch::{ALL_PARTITIONS, CHANNELS, Command, NO_SCRIPT, database};
+use stores::stores::commands::{scan, slots};
 use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep_until, timeout, timeout_at};
 
 use crate::connection::RedisConnection;
 use crate::errors::{self, Error, OUTCOME_UNKNOWN, RedisCallError, TRY_AGAIN};
-use crate::lane::{LaneJob, LaneRequest, Outcomes};
+use crate::lane::{LaneJob, LaneRequest, Outcomes, PendingUnit};
 use crate::socket::OUTPUT_BYTES_MAX;
 use crate::store::{DEADLINE, enter};
-use crate::work::PendingUnit;
 
 /// Longest wait for a reader while messages or invalidations pile up for it.
 const STALL_MAX: Duration = Duration::from_secs(10);
@@ -62,7 +66,7 @@ type Sent = Vec<(PartitionId, oneshot::Receiver<Outcomes>)>;
 
 impl Pipeline {
     /// Whether calls wait to be sent to another partition than this one.
-    pub(crate) fn has_other_than(&self, partition: PartitionId) -> bool {
+    fn has_other_than(&self, partition: PartitionId) -> bool {
         self.works.keys().any(|it| *it != partition)
     }
 }
@@ -81,7 +85,7 @@ impl RedisConnection {
         self.pipeline.owed.push(PendingReply::Known(bytes));
     }
 
-    pub(crate) fn is_muted(&self) -> bool {
+    fn is_muted(&self) -> bool {
         self.pipeline.replies != ReplyMode::On
     }
 
@@ -401,4 +405,408 @@ enum FlushCondition {
     Taken,
     /// So many bytes are reserved.
     Room(usize),
+}
+
+// Routing of calls: to the connection's own commands, to one partition, or to all.
+
+const CROSS_SLOT: &str = "CROSSSLOT Keys in request don't hash to the same slot";
+
+/// Where the keys of a call or a transaction are.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct KeyPlacement(Option<u16>);
+
+/// Whether the connection answers a call, also in a transaction.
+fn is_own(command: &Command, words: &[&[u8]]) -> bool {
+    !command.is_stored()
+        || command.name == "info"
+        || command.name == "cluster" && !slots::reads_keys(words[1])
+}
+
+impl KeyPlacement {
+    /// Adds the keys of a call, or the slot that it names.
+    fn add_call(
+        &mut self,
+        first: PartitionId,
+        command: &Command,
+        words: &[&[u8]],
+    ) -> Result<(), Error> {
+        let slot =
+            words.get(2).filter(|_| command.name == "cluster").and_then(|it| slots::parse_slot(it));
+        match slot {
+            Some(slot) => self.add_slot(slot),
+            None => self.add(first, || command.keys_of(words)),
+        }
+    }
+
+    /// Adds keys, which have to be in the slot of those before in a sharded store.
+    pub(crate) fn add<'a>(
+        &mut self,
+        first: PartitionId,
+        keys: impl FnOnce() -> Vec<&'a [u8]>,
+    ) -> Result<(), Error> {
+        if first.count == 1 {
+            return Ok(());
+        }
+        keys().into_iter().try_for_each(|key| self.add_slot(slot_of(key)))
+    }
+
+    fn add_slot(&mut self, slot: u16) -> Result<(), Error> {
+        if *self.0.get_or_insert(slot) == slot { Ok(()) } else { Err(CROSS_SLOT.to_owned()) }
+    }
+
+    /// The partition of the keys, or the first one without any.
+    pub(crate) fn partition(self, first: PartitionId) -> PartitionId {
+        self.0.map_or(first, |slot| first.of_slot(slot))
+    }
+}
+
+impl RedisConnection {
+    /// The partition that a call is sent to. None: it has been answered.
+    pub(crate) async fn route(
+        &mut self,
+        command: &'static Command,
+        words: &[&[u8]],
+    ) -> Result<Option<PartitionId>, RedisCallError> {
+        self.observe(command, words);
+        if is_own(command, words) || matches!(command.name, "ping" | "echo" | "select" | "unwatch")
+        {
+            return Box::pin(self.run_own(command, words)).await.map(|()| None);
+        }
+        let lists_nothing = self.is_on_cluster_port()
+            || self.accepts_replica
+                && command.name == "pubsub"
+                && Box::pin(self.is_on_replica()).await?;
+        if lists_nothing && let Some(reply) = empty_reply(command, words) {
+            self.reply(&reply);
+            return Ok(None);
+        }
+        let (first, mut place) = (self.store().first, KeyPlacement::default());
+        Ok(match command.name {
+            "function" if first.count > 1 && self.server.cluster_port.get().is_some() => {
+                Box::pin(self.manage_functions(command, words)).await.map(|()| None)?
+            }
+            "scan" => Some(first.sibling(scan::partition_of(words[1]).unwrap_or(0) % first.count)),
+            _ if command.has(ALL_PARTITIONS) && first.count > 1 => {
+                Box::pin(self.broadcast(command, words)).await.map(|()| None)?
+            }
+            _ if command.has(CHANNELS) => {
+                // A subscriber must find what was written before the message.
+                if self.pipeline.has_other_than(first.hub()) {
+                    self.settle().await?;
+                }
+                Some(first.hub())
+            }
+            _ => place.add_call(first, command, words).map(|()| Some(place.partition(first)))?,
+        })
+    }
+
+    /// Runs a call on some partitions, and yields their replies in RESP, or the first error.
+    async fn replies(
+        &mut self,
+        partitions: impl IntoIterator<Item = PartitionId>,
+        words: &[&[u8]],
+        writes: bool,
+    ) -> Result<Vec<Vec<u8>>, RedisCallError> {
+        let (backend, call) = (Arc::clone(&self.store().backend), Call::of(words).into_bytes());
+        let (mut replies, mut total_bytes) = (Vec::new(), 0);
+        for (partition, outcome) in self.ask(partitions, (&call, Mode::Single), writes).await? {
+            let (Outcome::Reply(reply), mut bytes) = (outcome, Vec::new()) else {
+                return Err(OUTCOME_UNKNOWN.into());
+            };
+            total_bytes += reply.bytes();
+            if total_bytes > OUTPUT_BYTES_MAX {
+                return Err(format!("ERR command too large: the replies of all partitions have at most {OUTPUT_BYTES_MAX} bytes").into());
+            }
+            backend.fetch(partition, &reply, &mut bytes).await?;
+            if let Some(error) = bytes.strip_prefix(b"-") {
+                return Err(String::from_utf8_lossy(error).trim_end().into());
+            }
+            replies.push(bytes);
+        }
+        Ok(replies)
+    }
+
+    /// Runs a call on every partition, and merges the replies. It is not atomic.
+    async fn broadcast(
+        &mut self,
+        command: &Command,
+        words: &[&[u8]],
+    ) -> Result<(), RedisCallError> {
+        let first = self.store().first;
+        let mut replies = self.replies(first.siblings(), words, command.may_write()).await?;
+        let number = |reply: &Vec<u8>| header(&mut &reply[..]);
+        let mut merged = Vec::new();
+        match command.name {
+            "dbsize" => Reply::Integer(replies.iter().filter_map(number).sum())
+                .write(self.protocol, &mut merged),
+            "keys" => {
+                let mut arrays: Vec<_> = replies.iter().map(Vec::as_slice).collect();
+                let count: i64 = arrays.iter_mut().filter_map(header).sum();
+                write_array_head(count.try_into().expect("a sum of lengths"), &mut merged);
+                merged.append(&mut arrays.concat());
+            }
+            "randomkey" => {
+                let random = self.server.gateway.driver.ports.secret()[0];
+                replies.rotate_left((random % first.count).into());
+                let found = replies.iter().position(|it| number(it) >= Some(0));
+                merged = replies.swap_remove(found.unwrap_or(0));
+            }
+            // Replies differ only in the digits of `SCRIPT EXISTS`, where a 0 of any partition counts.
+            "script" => {
+                let least = |at| replies.iter().filter_map(|it| it.get(at)).min();
+                merged.extend((0..replies[0].len()).filter_map(least));
+            }
+            _ => merged = replies.swap_remove(0),
+        }
+        if !self.is_muted() {
+            self.socket.output.append(&mut merged);
+        }
+        Ok(())
+    }
+
+    /// `FUNCTION` where cluster clients send it to several primaries. Each applies it to the whole store, so a library that
+    /// is deleted already, or loaded with the same source, is no error.
+    async fn manage_functions(
+        &mut self,
+        command: &Command,
+        words: &[&[u8]],
+    ) -> Result<(), RedisCallError> {
+        let error = match self.broadcast(command, words).await {
+            Err(RedisCallError::Refused(error)) => error,
+            done @ (Ok(()) | Err(RedisCallError::Closed)) => return done,
+        };
+        let library =
+            error.strip_prefix("ERR Library '").and_then(|it| it.strip_suffix("' already exists"));
+        let reply = match (library, words) {
+            (Some(name), [_, _, source]) => {
+                let list =
+                    [b"function", &b"list"[..], b"withcode", b"libraryname", name.as_bytes()];
+                let (first, mut code) = (self.store().first, Vec::new());
+                Reply::bulk(source).write(self.protocol, &mut code);
+                let listed = self.replies(first.siblings(), &list, false).await?;
+                listed.iter().all(|it| it.ends_with(&code)).then(|| Reply::bulk(name))
+            }
+            _ => (error == "ERR Library not found").then(Reply::ok),
+        };
+        self.reply(&reply.ok_or(error)?);
+        Ok(())
+    }
+}
+
+/// What an empty store replies to a call that begins to list or count keys or subscribers.
+fn empty_reply(command: &Command, words: &[&[u8]]) -> Option<Reply> {
+    match command.name {
+        "dbsize" => Some(Reply::Integer(0)),
+        "keys" => Some(Reply::Array(Vec::new())),
+        "scan" if words[1] == b"0" => {
+            Some(Reply::Array(vec!["0".into(), Reply::Array(Vec::new())]))
+        }
+        "pubsub" => match (&*words[1].to_ascii_lowercase(), &words[2..]) {
+            (b"channels" | b"shardchannels", [] | [_]) => Some(Reply::Array(Vec::new())),
+            (b"numsub" | b"shardnumsub", names) => {
+                Some(Reply::array(names.iter().flat_map(|it| [Reply::bulk(it), Reply::Integer(0)])))
+            }
+            (b"numpat", []) => Some(Reply::Integer(0)),
+            _ => None,
+        },
+        _ => None,
+    }
+}
+
+/// Takes the first line of a reply, and yields its number: an integer, or the length of a string or an array.
+fn header(reply: &mut &[u8]) -> Option<i64> {
+    let line = reply.split_off(..=reply.iter().position(|it| *it == b'\n')?)?;
+    parse_integer(line[1..].trim_ascii_end())
+}
+
+// Transactions. The connection gathers their calls, and sends them as one unit. `WATCH` remembers the stamps of keys, which
+// `EXEC` compares, so it outlives a change of the leader.
+
+/// Most deferred calls of a transaction. Bounds the replies that are held until all have run.
+const DEFERRED_MAX: usize = 100;
+
+/// The calls since `MULTI`.
+#[derive(Default)]
+pub(crate) struct Transaction {
+    calls: Vec<u8>,
+    pub(crate) count: u32,
+    place: KeyPlacement,
+    writes: bool,
+    /// What its last `SELECT` chooses.
+    database: Option<u8>,
+    is_aborted: bool,
+    deferred: Vec<DeferredCall>,
+    deferred_bytes: usize,
+}
+
+/// A call such as `INFO`, which the connection answers when the transaction has committed.
+struct DeferredCall {
+    command: &'static Command,
+    call: Call,
+    /// Random bytes that the partition echoes where the reply belongs.
+    marker: Vec<u8>,
+}
+
+/// A watched key.
+pub(crate) struct WatchedKey {
+    database: u8,
+    key: Vec<u8>,
+    stamp: u64,
+}
+
+impl Transaction {
+    pub(crate) fn bytes(&self) -> usize {
+        self.calls.len() + self.deferred_bytes
+    }
+
+    pub(crate) fn abort(&mut self) {
+        *self = Self { is_aborted: true, ..Self::default() };
+    }
+}
+
+impl RedisConnection {
+    /// Adds a call to the transaction.
+    pub(crate) fn enqueue(
+        &mut self,
+        command: &'static Command,
+        words: &[&[u8]],
+    ) -> Result<(), RedisCallError> {
+        let (first, is_own) = (self.store().first, is_own(command, words));
+        if is_own && !is_deferrable(command, words)
+            || command.has(ALL_PARTITIONS) && first.count > 1
+        {
+            return Err("ERR Command not allowed inside a transaction".into());
+        }
+        self.observe(command, words);
+        let transaction = self.transaction.get_or_insert_default();
+        let mut call = Call::of(words);
+        if is_own {
+            if transaction.deferred.len() == DEFERRED_MAX {
+                return Err(format!(
+                    "ERR a transaction has at most {DEFERRED_MAX} commands about the server"
+                )
+                .into());
+            }
+            let marker = self.server.gateway.driver.ports.secret().to_vec();
+            let own = std::mem::replace(&mut call, Call::of(&[&b"echo"[..], &marker[..]]));
+            transaction.deferred.push(DeferredCall { command, call: own, marker });
+            transaction.deferred_bytes +=
+                words.iter().map(|it| it.len() + size_of::<u32>()).sum::<usize>();
+        } else {
+            transaction.place.add_call(first, command, words)?;
+        }
+        transaction.calls.append(&mut call.into_bytes());
+        transaction.count += 1;
+        if transaction.bytes() > CALL_BYTES_MAX {
+            return Err(errors::of_limit(Limit::CallBytes).into());
+        }
+        transaction.writes |= command.may_write();
+        if command.name == "select" {
+            transaction.database = database(words[1], first.count).ok().or(transaction.database);
+        }
+        self.reply(&Reply::Status("QUEUED".to_owned()));
+        Ok(())
+    }
+
+    pub(crate) fn multi(&mut self) -> Reply {
+        if self.transaction.is_some() {
+            return Reply::Error("ERR MULTI calls can not be nested".to_owned());
+        }
+        self.transaction = Some(Transaction::default());
+        Reply::ok()
+    }
+
+    pub(crate) fn discard(&mut self) -> Result<Reply, RedisCallError> {
+        self.transaction.take().ok_or("ERR DISCARD without MULTI")?;
+        Ok(self.unwatch())
+    }
+
+    pub(crate) fn unwatch(&mut self) -> Reply {
+        self.watches.clear();
+        Reply::ok()
+    }
+
+    pub(crate) async fn watch(&mut self, words: &[&[u8]]) -> Result<Reply, RedisCallError> {
+        let (first, keys, mut place) = (self.store().first, &words[1..], KeyPlacement::default());
+        if self.transaction.is_some() {
+            return Ok(Reply::Error("ERR WATCH inside MULTI is not allowed".to_owned()));
+        }
+        if self.watches.len() + keys.len() > WATCHED_MAX {
+            return Err(format!("ERR a connection watches at most {WATCHED_MAX} keys").into());
+        }
+        place.add(first, || keys.to_vec())?;
+        let (partition, call) = (place.partition(first), Call::of(words).into_bytes());
+        let outcome = self.ask([partition], (&call, Mode::Single), false).await?.remove(0).1;
+        let Outcome::Watched(stamps) = outcome else { return Err(OUTCOME_UNKNOWN.into()) };
+        let watch = |(key, stamp): (&&[u8], _)| WatchedKey {
+            database: self.database,
+            key: key.to_vec(),
+            stamp,
+        };
+        self.watches.extend(keys.iter().zip(stamps).map(watch));
+        Ok(Reply::ok())
+    }
+
+    pub(crate) async fn exec(&mut self) -> Result<(), RedisCallError> {
+        let Transaction { calls, mut place, writes, database, is_aborted, deferred, .. } =
+            self.transaction.take().ok_or("ERR EXEC without MULTI")?;
+        let (first, watches) = (self.store().first, std::mem::take(&mut self.watches));
+        if is_aborted {
+            return Err("EXECABORT Transaction discarded because of previous errors.".into());
+        }
+        place.add(first, || watches.iter().map(|it| &it.key[..]).collect())?;
+        let encode = |it: &WatchedKey| {
+            Call::of(&[&[it.database][..], &it.key, &it.stamp.to_be_bytes()]).into_bytes()
+        };
+        let calls = [watches.iter().flat_map(encode).collect(), calls].concat();
+        let mode =
+            Mode::Transaction { watches: watches.len().try_into().expect("within their limit") };
+        let partition = place.partition(first);
+        if database.is_none() && deferred.is_empty() {
+            return self.submit(partition, calls, mode, writes).await;
+        }
+        let mut outcome = self.ask([partition], (&calls, mode), writes).await?.remove(0).1;
+        if let Outcome::Reply(reply) = &mut outcome
+            && !matches!(&reply.inline.0[..], b"*-1\r\n" | b"_\r\n")
+        {
+            self.database = database.unwrap_or(self.database);
+            if !deferred.is_empty() {
+                let (backend, mut bytes) = (Arc::clone(&self.store().backend), Vec::new());
+                backend.fetch(partition, reply, &mut bytes).await?;
+                *reply = Blob::inline(Box::pin(self.run_deferred(deferred, &bytes)).await?);
+            }
+        }
+        self.write(partition, Some(Ok(outcome))).await
+    }
+
+    /// Yields the reply of `EXEC` with those of the deferred calls in place of their markers.
+    async fn run_deferred(
+        &mut self,
+        deferred: Vec<DeferredCall>,
+        mut rest: &[u8],
+    ) -> Result<Vec<u8>, RedisCallError> {
+        let mut whole = Vec::new();
+        for DeferredCall { command, call, marker } in deferred {
+            let mut echo = Vec::new();
+            Reply::Bulk(marker).write(self.protocol, &mut echo);
+            let at = rest.windows(echo.len()).position(|it| it == echo).ok_or(OUTCOME_UNKNOWN)?;
+            whole.extend_from_slice(&rest[..at]);
+            rest = &rest[at + echo.len()..];
+            let reply = match self.measured_reply(command, &call.words()).await {
+                Err(RedisCallError::Refused(error)) => Reply::Error(error),
+                other @ (Ok(_) | Err(RedisCallError::Closed)) => other?,
+            };
+            reply.write(self.protocol, &mut whole);
+        }
+        whole.extend_from_slice(rest);
+        Ok(whole)
+    }
+}
+
+/// Whether one of the connection's own calls may run after its transaction: it does not change how the others run.
+fn is_deferrable(command: &Command, words: &[&[u8]]) -> bool {
+    match command.name {
+        "client" => !matches!(&*words[1].to_ascii_lowercase(), b"caching" | b"reply" | b"tracking"),
+        name => matches!(name, "cluster" | "command" | "config" | "info" | "slowlog" | "wait"),
+    }
 }

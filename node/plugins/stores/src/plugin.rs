@@ -1,9 +1,15 @@
-//! The plugin of this crate.
+//! The Redis plugin, and its ports under `roost dev`.
+
+use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 
 use cluster::limits::IDEMPOTENCY_KEY_TTL;
+use config::SettingError;
 use gateway::Plugin;
+use gateway::part::Part;
+use gateway::plugin::DevCluster;
 use stores::stores::api::{CommandMemoryMib, DECISION_TTL};
 
+use crate::RedisPort;
 use crate::cli::Stores;
 
 // A repeat of a transaction has to find its decision. Services cannot see the limits of the cluster.
@@ -19,8 +25,57 @@ pub fn plugin() -> Plugin {
             CommandMemoryMib::fit_budget(config.memory_mib.unwrap_or(u64::MAX), settings);
             Ok(())
         })
-        .dev(crate::dev::assign_ports)
-        .dev_help(crate::dev::HELP)
-        .part::<crate::RedisPort>()
+        .dev(assign_ports)
+        .dev_help(HELP)
+        .part::<RedisPort>()
         .command("stores", about, Stores::run)
+}
+
+// Redis ports of `roost dev`: on unless the configuration turns them off, with the open store `default`.
+
+/// Ports of the first node, in the order of trying: that of Redis, and one for machines that run Redis.
+const FIRST_PORTS: [u16; 2] = [6379, 16_379];
+
+/// For the help of `dev`.
+const HELP: &str = "Redis clients reach the first node at 127.0.0.1:6379, or at 16379 if that port is taken. \
+    The other nodes use the ports above. The setting `listen` in [stores] chooses another address.";
+
+/// Gives each node the port above that of the node before it.
+fn assign_ports(cluster: &mut DevCluster<'_>) -> Result<(), SettingError> {
+    let RedisPort { listen, open_store, mut cluster_port, .. } = of_first_node(cluster)?;
+    let Some(mut listen) = listen else { return Ok(()) };
+    if open_store.is_some() && listen.port() > 0 {
+        cluster.hints.push(("key-value store", format!("redis-cli -p {}", listen.port())));
+    }
+    let store = open_store.map_or_default(|it| it.to_string());
+    for variables in &mut cluster.variables {
+        let second = cluster_port.map_or("\"\"".to_owned(), |it| it.to_string());
+        let value = format!(
+            "{{listen = \"{listen}\", advertise = \"\", cluster_port = {second}, open_store = \"{store}\"}}"
+        );
+        variables.push(["ROOST_STORES".to_owned(), value]);
+        if listen.port() > 0 {
+            listen.set_port(listen.port().saturating_add(1));
+        }
+        cluster_port = cluster_port.map(|it| if it > 0 { it.saturating_add(1) } else { it });
+    }
+    Ok(())
+}
+
+/// Where all usual ports are taken, and where the system chooses the HTTP ports, it chooses these.
+fn of_first_node(cluster: &DevCluster<'_>) -> Result<RedisPort, SettingError> {
+    let (config, nodes) = (cluster.config, cluster.variables.len());
+    let mut first = RedisPort::read(config)?;
+    let is_set = |name: &str| config.tables.get("stores").is_some_and(|it| it.contains_key(name));
+    let address = |port| SocketAddr::from((Ipv4Addr::LOCALHOST, port));
+    let are_free =
+        |first: &u16| (*first..).take(nodes).all(|it| TcpListener::bind(address(it)).is_ok());
+    if !is_set("listen") {
+        let port = FIRST_PORTS.into_iter().filter(|_| config.listen.port() > 0).find(are_free);
+        first.listen = Some(address(port.unwrap_or(0)));
+    }
+    if !is_set("open_store") {
+        first.open_store = "default".parse().ok();
+    }
+    Ok(first)
 }

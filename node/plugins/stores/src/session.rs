@@ -1,5 +1,6 @@
-//! The commands that a connection answers itself: authentication and its protocol.
+//! Commands that a connection answers itself: `AUTH`, `HELLO`, `CLIENT`, `INFO`, `COMMAND` and `CONFIG`.
 
+use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 
@@ -7,20 +8,27 @@ use entity::{Id, Operating, Stop};
 use gateway::keys::{ApiKey, is_key};
 use gateway::limiter::Scope;
 use resp::number::parse_integer;
+use resp::request::ARGUMENT_BYTES_MAX;
 use resp::{Protocol, Reply};
-use stores::stores::api::{AddStore, AddStoreError, CATALOG, STORE_DATA, Store, StoreName};
-use stores::stores::commands::dispatch::{Command, NO_PERMISSION, arity_error, database, shown};
-use stores::stores::commands::info::{VERSION, mode};
+use stores::stores::api::{
+    AddStore, AddStoreError, Budget, CATALOG, DATABASES, ReadUsage, STORE_DATA, Store, StoreName,
+};
+use stores::stores::commands::dispatch::{
+    BLOCKS, Command, GROWS, Keys, NO_PERMISSION, NO_SCRIPT, WRITES, arity_error, database, shown,
+    subcommand_error,
+};
+use stores::stores::commands::info::{Info, VERSION, eviction_policy, mode};
+use stores::stores::commands::{glob, table};
 use tokio::sync::watch;
 use tokio::time::Instant;
 
-use crate::clients::checked_name;
 use crate::connection::RedisConnection;
 use crate::errors::{self, Error, RedisCallError};
 use crate::keyring::only_store;
+use crate::slowlog::{self, ENTRIES_MAX};
 use crate::statistics::{CallOrigin, StoreStatistics};
 use crate::store::{DEADLINE, OpenStore, enter, find, run_until};
-use crate::{info, slowlog, tracking};
+use crate::{observer, tracking};
 
 const WRONG_PASSWORD: &str = "WRONGPASS invalid username-password pair or user is disabled.";
 
@@ -150,8 +158,8 @@ impl RedisConnection {
             ("client", _) => self.client(words)?,
             ("info", sections) => self.info(sections).await?,
             ("config", _) => self.config(words).await?,
-            ("command", _) => info::command(words)?,
-            ("wait", counts) => info::wait(self.store(), counts)?,
+            ("command", _) => describe_commands(words)?,
+            ("wait", counts) => wait(self.store(), counts)?,
             ("cluster" | "readonly" | "readwrite", _) => self.cluster(words).await?,
             ("monitor", _) => self.check_writable().map(|()| self.start_monitor())?,
             ("slowlog", _) => self.slowlog(words)?,
@@ -164,7 +172,7 @@ impl RedisConnection {
         self.grant.as_ref().expect("other commands need authentication")
     }
 
-    pub(crate) fn check_writable(&self) -> Result<(), Error> {
+    fn check_writable(&self) -> Result<(), Error> {
         if self.granted().is_read_only { Err(NO_PERMISSION.to_owned()) } else { Ok(()) }
     }
 
@@ -286,5 +294,380 @@ impl RedisConnection {
             ("role", "master".into()),
             ("modules", Reply::Array(Vec::new())),
         ]))
+    }
+}
+
+// Names and listings of connections: `CLIENT INFO`, `LIST` and their relatives.
+
+/// Longest name of a client or of its library, in bytes.
+const NAME_BYTES_MAX: usize = 1_000;
+
+/// A connection, as `CLIENT LIST` shows it.
+pub(crate) struct ClientListing {
+    addresses: (SocketAddr, SocketAddr),
+    opened_at: Instant,
+    active_at: Instant,
+    /// Its own, that of its library, and the version of that.
+    pub(crate) names: [String; 3],
+    state: ClientSnapshot,
+}
+
+/// The state in which a connection last began to wait.
+#[derive(Clone, Copy, Default)]
+struct ClientSnapshot {
+    database: u8,
+    protocol: Protocol,
+    /// Channels, patterns and shard channels.
+    subscriptions: [usize; 3],
+    /// The calls of its transaction.
+    queued: Option<u32>,
+    /// See [`Socket::buffer_bytes`](crate::socket::Socket::buffer_bytes).
+    buffer_bytes: [usize; 4],
+}
+
+impl ClientListing {
+    pub(crate) fn new(from: SocketAddr, to: SocketAddr) -> Self {
+        let (now, (names, state)) = (Instant::now(), Default::default());
+        Self { addresses: (from, to), opened_at: now, active_at: now, names, state }
+    }
+
+    fn is_subscribed(&self) -> bool {
+        self.state.subscriptions != [0; 3]
+    }
+
+    /// Replies are in one buffer, so the list of further ones is always empty.
+    fn line(&self, id: u64) -> String {
+        let Self { addresses: (from, to), names: [name, library, version], state, .. } = self;
+        let [age, idle] = [self.opened_at, self.active_at].map(|it| it.elapsed().as_secs());
+        let ClientSnapshot { database, subscriptions: [channels, patterns, shards], .. } = state;
+        let [input, free, partial, output] = state.buffer_bytes;
+        let (queued, all) = (state.queued.map_or(-1, i64::from), input + free + partial + output);
+        let protocol = if state.protocol == Protocol::Resp3 { 3 } else { 2 };
+        format!(
+            "id={id} addr={from} laddr={to} name={name} age={age} idle={idle} db={database} sub={channels} psub={patterns} \
+             ssub={shards} multi={queued} qbuf={input} qbuf-free={free} argv-mem={partial} obl={output} oll=0 omem={output} \
+             tot-mem={all} resp={protocol} lib-name={library} lib-ver={version}\n"
+        )
+    }
+}
+
+fn checked_name(word: &[u8]) -> Result<String, Error> {
+    let is_plain = word.len() <= NAME_BYTES_MAX && word.iter().all(u8::is_ascii_graphic);
+    let name = is_plain.then(|| String::from_utf8_lossy(word).into_owned());
+    Ok(name.ok_or("ERR Client names cannot contain spaces, newlines or special characters.")?)
+}
+
+impl RedisConnection {
+    /// Updates what listings show of this connection.
+    pub(crate) fn publish_state(&self) {
+        let state = ClientSnapshot {
+            database: self.database,
+            protocol: self.protocol,
+            subscriptions: self.subscriber.counts(),
+            queued: self.transaction.as_ref().map(|it| it.count),
+            buffer_bytes: self.socket.buffer_bytes(),
+        };
+        self.listed.with(|it| (it.state, it.active_at) = (state, Instant::now()));
+    }
+
+    fn set_name(&self, which: usize, name: String) -> Reply {
+        if which == 0 {
+            self.granted().origin.name.with(|it| it.clone_from(&name));
+        }
+        self.listed.with(|it| it.names[which] = name);
+        Reply::ok()
+    }
+
+    pub(crate) fn client(&self, words: &[&[u8]]) -> Result<Reply, Error> {
+        let option = words.get(2).map_or_default(|it| it.to_ascii_lowercase());
+        Ok(match (&*words[1].to_ascii_lowercase(), &*option, &words[2..]) {
+            (b"id", _, []) => self.id.into(),
+            (b"getname", _, []) => {
+                let name = self.listed.with(|it| it.names[0].clone());
+                Some(&name).filter(|it| !it.is_empty()).map(Reply::bulk).into()
+            }
+            (b"setname", _, [name]) => self.set_name(0, checked_name(name)?),
+            (b"setinfo", b"lib-name", [_, name]) => self.set_name(1, checked_name(name)?),
+            (b"setinfo", b"lib-ver", [_, name]) => self.set_name(2, checked_name(name)?),
+            (b"info", _, []) => self.list_clients(|id, _| id == self.id),
+            (b"list", _, []) => self.list_clients(|_, _| true),
+            (b"list", b"id", [_, _, ..]) => {
+                let ids: Option<Vec<_>> = words[3..].iter().map(|it| parse_integer(it)).collect();
+                let mut ids = ids.ok_or("ERR Invalid client ID")?;
+                ids.sort_unstable();
+                self.list_clients(|id, _| ids.binary_search(&id.cast_signed()).is_ok())
+            }
+            (b"list", b"type", [_, kind]) => match &*kind.to_ascii_lowercase() {
+                b"normal" => self.list_clients(|_, it| !it.is_subscribed()),
+                b"pubsub" => self.list_clients(|_, it| it.is_subscribed()),
+                b"master" | b"replica" | b"slave" => self.list_clients(|_, _| false),
+                _ => return Err(format!("ERR Unknown client type '{}'", shown(kind))),
+            },
+            (b"list", _, _) => return Err("ERR syntax error".to_owned()),
+            (b"setinfo", _, [name, _]) => {
+                return Err(format!("ERR Unrecognized option '{}'", shown(name)));
+            }
+            _ => return Err(subcommand_error(words)),
+        })
+    }
+
+    fn list_clients(&self, is_wanted: impl Fn(u64, &ClientListing) -> bool) -> Reply {
+        self.publish_state();
+        let all = self.store().clients.with(|all| all.clone());
+        let lines = all
+            .into_iter()
+            .filter_map(|(id, client)| client.with(|it| is_wanted(id, it).then(|| it.line(id))));
+        Reply::Verbatim(*b"txt", lines.collect::<String>().into_bytes())
+    }
+}
+
+// Introspection commands: `INFO`, `COMMAND` and `WAIT`.
+
+/// Longest pattern for the names of commands. It bounds the time of matching.
+const PATTERN_BYTES_MAX: usize = 1_000;
+
+impl RedisConnection {
+    /// Keys and memory are those of the whole store; clients and commands are those of this node.
+    pub(crate) async fn info(&mut self, wanted: &[&[u8]]) -> Result<Reply, Error> {
+        let store = Arc::clone(self.store());
+        let (mut info, deadline) = (Info::new(store.first, wanted), Instant::now() + DEADLINE);
+        if self.is_on_cluster_port() {
+            info.add_usage(&[], None);
+        } else {
+            let asked = || store.first.siblings().map(|it| (it, ReadUsage {}));
+            let usages =
+                run_until(&store.backend.pass, deadline, |cx| cx.ask_many(asked())).await?;
+            info.add_usage(&usages.into_iter().flatten().collect::<Vec<_>>(), budget(&store));
+        }
+        let uptime = self.server.started.elapsed().as_secs();
+        info.add("Server", [("arch_bits", usize::BITS), ("tcp_port", u32::from(self.to.port()))]);
+        info.add("Server", [("uptime_in_seconds", uptime), ("uptime_in_days", uptime / 86_400)]);
+        let clients = [
+            ("connected_clients", store.clients.with(|it| it.len())),
+            ("blocked_clients", Arc::strong_count(&store.backend.blocked) - 1),
+            ("maxclients", self.server.connections_max),
+        ];
+        info.add("Clients", clients);
+        store.report_observers(&mut info);
+        self.statistics().report(&mut info);
+        Ok(info.into())
+    }
+}
+
+fn describe_commands(words: &[&[u8]]) -> Result<Reply, Error> {
+    let subcommand = words.get(1).map_or(b"info".to_vec(), |it| it.to_ascii_lowercase());
+    match (&*subcommand, words.get(2..).unwrap_or_default()) {
+        (b"info", []) => Ok(Reply::array(table::COMMANDS.iter().map(describe))),
+        (b"info", names) => Ok(Reply::array(names.iter().map(|it| table::find(it).map(describe)))),
+        (b"count", []) => Ok(table::COMMANDS.len().into()),
+        (b"list", []) => Ok(Reply::array(table::COMMANDS.iter().map(|it| it.name))),
+        (b"list", [by, filter, value]) if by.eq_ignore_ascii_case(b"filterby") => {
+            list_by(filter, value)
+        }
+        (b"list", _) => Err("ERR syntax error".to_owned()),
+        (b"getkeys", call @ [_, ..]) => match &Command::of(call)
+            .or(Err("ERR Invalid arguments specified for command"))?
+            .keys_of(call)[..]
+        {
+            [] => Err("ERR The command has no key arguments".to_owned()),
+            keys => Ok(Reply::array(keys.iter().map(Reply::bulk))),
+        },
+        _ => Err(subcommand_error(words)),
+    }
+}
+
+/// `COMMAND LIST FILTERBY`
+fn list_by(filter: &[u8], value: &[u8]) -> Result<Reply, Error> {
+    match &*filter.to_ascii_lowercase() {
+        b"pattern" if value.len() > PATTERN_BYTES_MAX => {
+            Err(format!("ERR a pattern has at most {PATTERN_BYTES_MAX} bytes"))
+        }
+        b"pattern" => {
+            let pattern = value.to_ascii_lowercase();
+            let names = table::COMMANDS.iter().map(|it| it.name);
+            Ok(Reply::array(names.filter(|it| glob::matches(&pattern, it.as_bytes(), u64::MAX).0)))
+        }
+        b"module" => Ok(Reply::Array(Vec::new())),
+        b"aclcat" => Err("ERR a store has no ACL categories".to_owned()),
+        _ => Err("ERR syntax error".to_owned()),
+    }
+}
+
+fn describe(command: &Command) -> Reply {
+    let (first, last, step, is_movable) = match command.keys {
+        Keys::Range(first, last, step) => (first, last, step, false),
+        Keys::StoredCounted | Keys::Sort | Keys::Radius => (1, 1, 1, true),
+        Keys::Counted(_) | Keys::Streams => (0, 0, 0, true),
+    };
+    let flags = [
+        ("write", command.has(WRITES)),
+        ("readonly", !command.may_write() && (first > 0 || is_movable)),
+        ("denyoom", command.has(GROWS)),
+        ("noscript", command.has(NO_SCRIPT)),
+        ("blocking", command.has(BLOCKS)),
+        ("movablekeys", is_movable),
+    ];
+    let flags = Reply::Set(
+        flags.into_iter().filter(|it| it.1).map(|it| Reply::Status(it.0.to_owned())).collect(),
+    );
+    let places = [first.into(), last.into(), step.into()].map(Reply::Integer);
+    // Categories, tips, specifications of keys, subcommands.
+    let further = std::iter::repeat_n(Reply::Set(Vec::new()), 4);
+    Reply::array(
+        [command.name.into(), Reply::Integer(command.arity.into()), flags]
+            .into_iter()
+            .chain(places)
+            .chain(further),
+    )
+}
+
+/// An acknowledged write is on a majority already, so it replies at once how many followers that takes.
+pub(crate) fn wait(store: &OpenStore, counts: &[&[u8]]) -> Result<Reply, Error> {
+    counts
+        .iter()
+        .try_for_each(|it| parse_integer(it).map(drop))
+        .ok_or("ERR value is not an integer or out of range")?;
+    let roster = store.backend.gateway.client.router().roster();
+    Ok(if store.first.is_volatile { 0 } else { roster.copies().min(roster.nodes.len()) / 2 }.into())
+}
+
+// `CONFIG`: the settings of Redis that a store shows, and the few that clients may change.
+
+const NOTIFICATIONS: &str = "notify-keyspace-events";
+const SLOWLOG_THRESHOLD: &str = "slowlog-log-slower-than";
+const SLOWLOG_LENGTH: &str = "slowlog-max-len";
+const TRACKED_KEYS: &str = "tracking-table-max-keys";
+
+/// Most steps for matching a pattern against the name of a setting.
+const MATCH_STEPS_MAX: u64 = 10_000;
+
+/// Settings of Redis that tune its encodings in memory, with their defaults. They change no reply, so any number is taken,
+/// and shown again for as long as the node has a connection to the store.
+const ENCODINGS: [(&str, &str); 17] = [
+    ("hash-max-listpack-entries", "128"),
+    ("hash-max-listpack-value", "64"),
+    ("hash-max-ziplist-entries", "128"),
+    ("hash-max-ziplist-value", "64"),
+    ("hll-sparse-max-bytes", "3000"),
+    ("list-compress-depth", "0"),
+    ("list-max-listpack-size", "-2"),
+    ("list-max-ziplist-size", "-2"),
+    ("set-max-intset-entries", "512"),
+    ("set-max-listpack-entries", "128"),
+    ("set-max-listpack-value", "64"),
+    ("stream-node-max-bytes", "4096"),
+    ("stream-node-max-entries", "100"),
+    ("zset-max-listpack-entries", "128"),
+    ("zset-max-listpack-value", "64"),
+    ("zset-max-ziplist-entries", "128"),
+    ("zset-max-ziplist-value", "64"),
+];
+
+/// The memory of a volatile store.
+pub(crate) fn budget(store: &OpenStore) -> Option<Budget> {
+    store.backend.store.borrow().as_ref().and_then(|it| it.budget)
+}
+
+impl RedisConnection {
+    pub(crate) async fn config(&mut self, words: &[&[u8]]) -> Result<Reply, Error> {
+        match (&*words[1].to_ascii_lowercase(), words[2..].as_chunks()) {
+            (b"get", _) if words.len() > 2 => return self.get_settings(&words[2..]).await,
+            (b"set", (pairs @ [_, ..], [])) => self.set_settings(pairs).await?,
+            (b"resetstat", ([], [])) => {
+                self.check_writable()?;
+                self.statistics().reset();
+            }
+            _ => return Err(subcommand_error(words)),
+        }
+        Ok(Reply::ok())
+    }
+
+    /// All that the node knows without asking a partition.
+    fn settings(&self) -> Vec<(&'static str, String)> {
+        let (store, slow_log) = (self.store(), &self.statistics().slow_log);
+        let mut all = vec![
+            ("appendonly", if store.first.is_volatile { "no" } else { "yes" }.to_owned()),
+            ("databases", if store.first.count > 1 { 1 } else { DATABASES }.to_string()),
+            ("maxclients", self.server.connections_max.to_string()),
+            ("maxmemory", budget(store).map_or(0, |it| it.bytes).to_string()),
+            ("maxmemory-policy", eviction_policy(budget(store)).to_owned()),
+            ("proto-max-bulk-len", ARGUMENT_BYTES_MAX.to_string()),
+            ("save", String::new()),
+            (SLOWLOG_THRESHOLD, slow_log.threshold_micros.load(Relaxed).to_string()),
+            (SLOWLOG_LENGTH, slow_log.entries_max.load(Relaxed).to_string()),
+            ("timeout", "0".to_owned()),
+            (TRACKED_KEYS, store.observers.caches.with(|it| it.reads_max()).to_string()),
+        ];
+        all.extend(store.config.with(|set| {
+            ENCODINGS
+                .map(|(name, default)| (name, set.get(name).map_or(default, |it| it).to_owned()))
+        }));
+        all
+    }
+
+    async fn get_settings(&mut self, patterns: &[&[u8]]) -> Result<Reply, Error> {
+        let is_wanted = |name: &str| {
+            patterns.iter().any(|it| {
+                glob::matches(&it.to_ascii_lowercase(), name.as_bytes(), MATCH_STEPS_MAX).0
+            })
+        };
+        let (mut settings, store) = (self.settings(), Arc::clone(self.store()));
+        settings.retain(|it| is_wanted(it.0));
+        if is_wanted(NOTIFICATIONS) {
+            settings.push((NOTIFICATIONS, observer::notifications(&store).await?));
+        }
+        Ok(Reply::fields(settings.into_iter().map(|(name, it)| (name, Reply::bulk(it)))))
+    }
+
+    /// Sets all or none. Any setting takes the value that it has.
+    async fn set_settings(&mut self, pairs: &[[&[u8]; 2]]) -> Result<(), Error> {
+        let (settings, store) = (self.settings(), Arc::clone(self.store()));
+        let (mut numbers, mut notifications) = (Vec::new(), None);
+        for [name, value] in pairs {
+            match settings.iter().find(|it| name.eq_ignore_ascii_case(it.0.as_bytes())) {
+                Some((_, current)) if current.as_bytes() == *value => {}
+                Some((name, _)) => numbers.push((*name, self.checked_number(name, value)?)),
+                None if name.eq_ignore_ascii_case(NOTIFICATIONS.as_bytes()) => {
+                    notifications = Some(*value);
+                }
+                None => {
+                    return Err(format!(
+                        "ERR Unknown option or number of arguments for CONFIG SET - '{}'",
+                        shown(name)
+                    ));
+                }
+            }
+        }
+        if let Some(value) = notifications {
+            self.check_writable()?;
+            observer::set_notifications(&store, value).await?;
+        }
+        let slow_log = &self.statistics().slow_log;
+        for (name, number) in numbers {
+            match name {
+                SLOWLOG_THRESHOLD => slow_log.threshold_micros.store(number, Relaxed),
+                SLOWLOG_LENGTH => slow_log.entries_max.store(number, Relaxed),
+                TRACKED_KEYS => {
+                    store.observers.caches.with(|it| it.set_reads_max(number.unsigned_abs()));
+                }
+                _ => drop(store.config.with(|set| set.insert(name, number.to_string()))),
+            }
+        }
+        Ok(())
+    }
+
+    fn checked_number(&self, name: &str, value: &[u8]) -> Result<i64, Error> {
+        let failed = format!("ERR CONFIG SET failed (possibly related to argument '{name}')");
+        let (least, most) = match name {
+            SLOWLOG_THRESHOLD => self.check_writable().map(|()| (-1, i64::MAX))?,
+            SLOWLOG_LENGTH => self.check_writable().map(|()| (0, ENTRIES_MAX))?,
+            TRACKED_KEYS => self.check_writable().map(|()| (0, i64::MAX))?,
+            _ if ENCODINGS.iter().any(|it| it.0 == name) => (i64::MIN, i64::MAX),
+            _ => return Err(format!("{failed} - can't set immutable config")),
+        };
+        let number = parse_integer(value).filter(|it| (least..=most).contains(it));
+        number.ok_or_else(|| {
+            format!("{failed} - argument must be between {least} and {most} inclusive")
+        })
     }
 }

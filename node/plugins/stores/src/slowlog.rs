@@ -16,8 +16,7 @@ use tokio::time::Instant;
 
 use crate::connection::RedisConnection;
 use crate::errors::Error;
-use crate::monitor::redacted;
-use crate::statistics::CallOrigin;
+use crate::statistics::{CallOrigin, redacted};
 
 /// Highest `slowlog-max-len`. An entry takes up to 6 KB.
 pub(crate) const ENTRIES_MAX: i64 = 10_000;

@@ -19,10 +19,10 @@ use tokio::sync::{mpsc, watch};
 use tokio::task::yield_now;
 use tokio::time::{Instant, sleep, timeout_at};
 
-use crate::clients::ClientListing;
 use crate::errors::{self, Error, TRY_AGAIN};
 use crate::observer::KeyspaceObservers;
 use crate::part::RedisServer;
+use crate::session::ClientListing;
 use crate::{hub, lane};
 
 /// Longest time until a command is answered, unless its partition is at work. redis-py sends it again after 5 seconds without a reply.

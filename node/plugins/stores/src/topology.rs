@@ -1,17 +1,24 @@
-//! The ports of all nodes.
+//! Redis Cluster topology: the ports of all nodes, and the `CLUSTER` command.
 //!
 //! A cluster client sends `SCAN` to all primaries and adds up, while a plain client expects the whole store from one node. Both
 //! send the same bytes, so `CLUSTER` names one primary at its usual port, and the others at their cluster ports, which list nothing.
 //! Each list of primaries then adds up, however old it is and whichever nodes it lacks.
 
 use std::collections::BTreeMap;
+use std::iter::once;
 use std::net::IpAddr;
+use std::ops::Range;
 use std::sync::Arc;
 
-use entity::{Data, Problem, Release, data};
+use entity::{Address, Data, Key, Kind, Problem, Release, data};
 use gateway::action::Nothing;
+use resp::Reply;
+use stores::stores::api::{Partitions, SLOTS, slot_of};
+use stores::stores::commands::dispatch::subcommand_error;
+use stores::stores::commands::slots::NO_CLUSTER;
 
 use crate::connection::RedisConnection;
+use crate::errors::{Error, RedisCallError, TRY_AGAIN};
 use crate::part::RedisServer;
 
 const SERVICE: &str = "redis.port";
@@ -97,7 +104,7 @@ pub(crate) async fn list_ports(
 }
 
 /// The cluster ports of the nodes that have one and answer.
-pub(crate) async fn cluster_ports(server: &RedisServer) -> BTreeMap<u32, ClusterPort> {
+async fn cluster_ports(server: &RedisServer) -> BTreeMap<u32, ClusterPort> {
     if server.cluster_port.get().is_none() {
         return BTreeMap::new();
     }
@@ -115,5 +122,257 @@ impl RedisConnection {
     /// Whether the client gets lists of keys, counts of subscribers and keyspace notifications from another primary.
     pub(crate) fn is_on_cluster_port(&self) -> bool {
         self.store().first.count > 1 && self.server.cluster_port.get() == Some(&self.to.port())
+    }
+}
+
+// `CLUSTER`: the nodes as the primaries of a Redis Cluster. Every node serves every slot, so clients are never redirected;
+// they are told the leader of each slot, which saves a hop. Without cluster ports they are told of one primary, because several
+// would each list all keys. The other nodes are then its replicas, so that clients know whom to ask when it fails.
+
+/// A node as clients are told of it. One without slots is a replica of the first.
+struct RedisClusterNode {
+    node: u32,
+    host: String,
+    port: u16,
+    slots: Vec<Range<u32>>,
+}
+
+impl RedisConnection {
+    /// `CLUSTER`, `READONLY` and `READWRITE`. Reads stay linearizable.
+    pub(crate) async fn cluster(&mut self, words: &[&[u8]]) -> Result<Reply, Error> {
+        if self.store().first.count == 1 {
+            return Err(NO_CLUSTER.to_owned());
+        }
+        let Some(subcommand) = words.get(1).map(|it| it.to_ascii_lowercase()) else {
+            self.accepts_replica = words[0].eq_ignore_ascii_case(b"readonly");
+            return Ok(Reply::ok());
+        };
+        let (me, text) =
+            (self.server.node(), |text: String| Reply::Verbatim(*b"txt", text.into_bytes()));
+        Ok(match (&*subcommand, &words[2..]) {
+            (b"keyslot", [key]) => Reply::Integer(slot_of(key).into()),
+            (b"myid" | b"myshardid", []) => Reply::bulk(id_of(me)),
+            (b"slots", []) => slots(&self.members().await?),
+            (b"shards", []) => shards(&self.members().await?),
+            (b"nodes", []) => text(lines(&self.members().await?, me)),
+            (b"info", []) => {
+                let members = self.members().await?;
+                text(format!(
+                    "cluster_state:ok\r\ncluster_slots_assigned:{SLOTS}\r\ncluster_slots_ok:{SLOTS}\r\ncluster_known_nodes:{}\r\ncluster_size:{}\r\n",
+                    members.len(),
+                    members.len() - replicas(&members).count()
+                ))
+            }
+            _ => return Err(subcommand_error(words)),
+        })
+    }
+
+    /// Whether this node is named as a replica. Cluster clients add its subscribers to those of the primary, which counts all.
+    /// `READONLY` alone does not tell, because some clients also send it to primaries.
+    pub(crate) async fn is_on_replica(&mut self) -> Result<bool, RedisCallError> {
+        self.settle().await?;
+        let members = self.members().await?;
+        Ok(replicas(&members).any(|it| it.node == self.server.node()))
+    }
+
+    /// The nodes that answer, in the order of their numbers. Of the primaries, only the first has its usual port.
+    async fn members(&mut self) -> Result<Vec<RedisClusterNode>, Error> {
+        let (server, first) = (&*self.server, self.store().first);
+        let (nodes, ports) = futures::join!(reports(server), cluster_ports(server));
+        let own = nodes.iter().position(|it| it.0 == server.node()).ok_or(TRY_AGAIN)?;
+        let mut members = Vec::new();
+        for (node, report) in &nodes {
+            let (host, port) = split(&report.address).ok_or(TRY_AGAIN)?;
+            members.push(RedisClusterNode {
+                node: *node,
+                host: host.to_owned(),
+                port,
+                slots: Vec::new(),
+            });
+        }
+        let lacks_ports = nodes.len() > 1 && nodes.iter().any(|it| !ports.contains_key(&it.0));
+        if lacks_ports {
+            server.cluster_port_warning.call_once(|| {
+                tracing::warn!(
+                    "cluster clients are sent to one node until all nodes set stores.cluster_port"
+                );
+            });
+        }
+        if lacks_ports || self.lists_by_tag() {
+            members[0].slots.push(0..u32::from(SLOTS));
+            return Ok(members);
+        }
+        for member in &mut members[1..] {
+            member.port = ports[&member.node].port;
+        }
+        let roster = server.gateway.client.router().roster();
+        for partition in first.siblings() {
+            let shard =
+                roster.shard_for(&Address { kind: Partitions::TAG, key: partition.to_bytes() });
+            let leader = shard
+                .ok()
+                .and_then(|shard| nodes.iter().position(|it| it.1.leads.contains(&shard.0)));
+            members[leader.unwrap_or(own)].slots.push(partition.slots());
+        }
+        give_each_a_slot(&mut members);
+        Ok(members)
+    }
+
+    /// Whether the client's library sends `SCAN` and `KEYS` only to the primary of the pattern's hash tag. The primary that
+    /// lists the keys must then have all slots: if another listed them too, other clients would get them twice.
+    fn lists_by_tag(&self) -> bool {
+        self.listed.with(|it| it.names[1].starts_with("jedis"))
+    }
+}
+
+/// Clients know only primaries with slots, and the node that lists the keys may lead no partition. It gets slot 0, whose
+/// primary redis-py asks by default.
+fn give_each_a_slot(primaries: &mut [RedisClusterNode]) {
+    let lowest = primaries[1..].iter_mut().flat_map(|it| &mut it.slots).find(|it| it.start == 0);
+    if let Some(slots) = lowest {
+        slots.start = 1;
+        primaries[0].slots.insert(0, 0..1);
+    }
+    while let Some(idle) = primaries.iter().position(|it| it.slots.is_empty()) {
+        let donor =
+            primaries.iter_mut().flat_map(|it| &mut it.slots).find(|it| it.end - it.start > 1);
+        let slot = donor.and_then(Range::next_back).expect("there are more slots than nodes");
+        primaries[idle].slots.push(slot..slot + 1);
+    }
+}
+
+fn id_of(node: u32) -> String {
+    format!("{node:040x}")
+}
+
+/// The first and the last slot of a range.
+fn bounds(slots: &Range<u32>) -> [Reply; 2] {
+    [slots.start, slots.end - 1].map(|it| Reply::Integer(it.into()))
+}
+
+/// There are replicas only beside a single primary.
+fn replicas(members: &[RedisClusterNode]) -> impl Iterator<Item = &RedisClusterNode> {
+    members.iter().filter(|it| it.slots.is_empty())
+}
+
+/// `CLUSTER SLOTS`
+fn slots(members: &[RedisClusterNode]) -> Reply {
+    let mut ranges: Vec<_> =
+        members.iter().flat_map(|it| it.slots.iter().map(move |slots| (slots, it))).collect();
+    ranges.sort_by_key(|it| it.0.start);
+    Reply::array(ranges.into_iter().map(|(slots, primary)| {
+        let nodes = once(primary).chain(replicas(members)).map(RedisClusterNode::endpoint);
+        Reply::array(bounds(slots).into_iter().chain(nodes))
+    }))
+}
+
+/// `CLUSTER SHARDS`
+fn shards(members: &[RedisClusterNode]) -> Reply {
+    Reply::array(members.iter().filter(|it| !it.slots.is_empty()).map(|primary| {
+        let slots = Reply::array(primary.slots.iter().flat_map(bounds));
+        let nodes = once(primary).chain(replicas(members)).map(RedisClusterNode::fields);
+        Reply::fields([("slots", slots), ("nodes", Reply::array(nodes))])
+    }))
+}
+
+/// `CLUSTER NODES` on node `me`.
+fn lines(members: &[RedisClusterNode], me: u32) -> String {
+    members.iter().map(|it| it.line(me, members[0].node)).collect()
+}
+
+impl RedisClusterNode {
+    fn endpoint(&self) -> Reply {
+        let Self { node, host, port, .. } = self;
+        Reply::array([Reply::bulk(host), Reply::Integer((*port).into()), Reply::bulk(id_of(*node))])
+    }
+
+    fn fields(&self) -> Reply {
+        Reply::fields([
+            ("id", Reply::bulk(id_of(self.node))),
+            ("port", Reply::Integer(self.port.into())),
+            ("ip", Reply::bulk(&self.host)),
+            ("endpoint", Reply::bulk(&self.host)),
+            ("role", Reply::bulk(if self.slots.is_empty() { "replica" } else { "master" })),
+            ("replication-offset", Reply::Integer(0)),
+            ("health", "online".into()),
+        ])
+    }
+
+    fn line(&self, me: u32, first: u32) -> String {
+        let Self { node, host, port, slots } = self;
+        let slots: Vec<_> =
+            slots.iter().map(|it| format!(" {}-{}", it.start, it.end - 1)).collect();
+        let myself = if *node == me { "myself," } else { "" };
+        let role = if slots.is_empty() {
+            format!("slave {}", id_of(first))
+        } else {
+            "master -".to_owned()
+        };
+        format!(
+            "{} {host}:{port}@0 {myself}{role} 0 0 {node} connected{}\n",
+            id_of(*node),
+            slots.concat()
+        )
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn nodes_without_slots_are_replicas_of_the_first() {
+        let mut members = [1, 2].map(|node| RedisClusterNode {
+            node,
+            host: "h".to_owned(),
+            port: 7,
+            slots: Vec::new(),
+        });
+        members[0].slots.push(0..9);
+        let [one, two] = [1, 2].map(id_of);
+        assert_eq!(
+            lines(&members, 2),
+            format!(
+                "{one} h:7@0 master - 0 0 1 connected 0-8\n{two} h:7@0 myself,slave {one} 0 0 2 connected\n"
+            )
+        );
+        let range =
+            [Reply::Integer(0), Reply::Integer(8), members[0].endpoint(), members[1].endpoint()];
+        assert_eq!(slots(&members), Reply::array([Reply::array(range)]));
+    }
+
+    #[test]
+    fn the_first_primary_keeps_slot_zero_when_it_leads_all() {
+        let mut primaries = [vec![0..4, 4..8], Vec::new()].map(|slots| RedisClusterNode {
+            node: 0,
+            host: String::new(),
+            port: 0,
+            slots,
+        });
+        give_each_a_slot(&mut primaries);
+        assert_eq!(primaries.map(|it| it.slots[0].clone()), [0..3, 3..4]);
+    }
+
+    #[test]
+    fn the_first_primary_gets_slot_zero() {
+        let mut primaries = [vec![2..4, 6..8], vec![0..2, 4..6]].map(|slots| RedisClusterNode {
+            node: 0,
+            host: String::new(),
+            port: 0,
+            slots,
+        });
+        give_each_a_slot(&mut primaries);
+        assert_eq!(primaries.map(|it| it.slots), [vec![0..1, 2..4, 6..8], vec![1..2, 4..6]]);
+    }
+
+    #[test]
+    fn nodes_that_lead_nothing_get_one_slot() {
+        let mut primaries = [Vec::new(), vec![0..2, 2..9], Vec::new()]
+            .map(|slots| RedisClusterNode { node: 0, host: String::new(), port: 0, slots });
+        give_each_a_slot(&mut primaries);
+        assert_eq!(
+            primaries.map(|it| format!("{:?}", it.slots)),
+            ["[0..1]", "[1..2, 2..8]", "[8..9]"]
+        );
     }
 }

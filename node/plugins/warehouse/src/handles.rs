@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use entity::Problem;
 
 use crate::bucket::{DayFile, WarehouseBucket};
-use crate::erased::ErasedAccountCache;
+use crate::identity::ErasedAccountCache;
 use crate::loader::append;
 use crate::parquet_io::ColumnType::Text;
 use crate::parquet_io::{Cell, ColumnType, Table};

@@ -24,11 +24,10 @@ use warehouse::warehouse::api::{
 };
 
 use crate::engine::Engine;
-use crate::erased::ErasedCache;
-use crate::intake::EventIntake;
-use crate::latency::LatencyRecorder;
+use crate::identity::{self, ErasedCache};
+use crate::intake::{EventIntake, LatencyRecorder};
 use crate::refresh::{self, RefreshTracker};
-use crate::{bucket, capture, consumer, identity, loader, query, remote_config, report, snapshot};
+use crate::{bucket, capture, consumer, loader, query, remote_config, report, snapshot};
 
 const SECTION: Section = Section::table("warehouse");
 

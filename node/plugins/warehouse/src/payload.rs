@@ -3,6 +3,7 @@
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::io::Read;
+use std::sync::LazyLock;
 use std::time::Duration;
 
 use axum::http::{HeaderMap, header};
@@ -12,13 +13,13 @@ use bytes::Bytes;
 use entity::{Id, Problem, ProblemClass, Time};
 use flate2::read::{MultiGzDecoder, ZlibDecoder};
 use gateway::problem::{BODY_TOO_LARGE, MALFORMED_JSON, UNSUPPORTED_MEDIA_TYPE};
+use regex::bytes::{Captures, Regex};
 use serde::Deserialize;
 use serde_json::value::RawValue;
 use warehouse::warehouse::api::Day;
 
 use crate::event::{EventRow, OWN_IDS};
 use crate::parquet_io::Row;
-use crate::repair::repaired;
 
 /// Longest body, also after inflating, in bytes. The clients of `PostHog` fill 5 MiB with events.
 pub(crate) const BODY_BYTES_MAX: usize = 6 << 20;
@@ -346,6 +347,39 @@ fn inflated(decoder: impl Read) -> Result<Cow<'static, [u8]>, Problem> {
     Ok(json.into())
 }
 
+// Repair of what clients send as JSON and engines do not read: half a surrogate pair, and Python's `NaN` and `Infinity`.
+
+/// Most bodies have none of these, and are not taken apart.
+static SUSPECT: LazyLock<Regex> =
+    LazyLock::new(|| Regex::new(r"\\u[dD][89a-fA-F]|NaN|Infinity").expect("it is valid"));
+
+/// A string, or a number that JSON does not have.
+static TOKEN: LazyLock<Regex> = LazyLock::new(|| {
+    Regex::new(r#"(?s-u)"(?:[^"\\]|\\.)*"?|NaN|-?Infinity"#).expect("it is valid")
+});
+
+/// A pair of surrogates, one alone, or another escape.
+static ESCAPE: LazyLock<Regex> = LazyLock::new(|| {
+    let pattern = r"(?s-u)\\u(?i:d[89ab][0-9a-f]{2})\\u(?i:d[c-f][0-9a-f]{2})|\\u(?i:d[89a-f][0-9a-f]{2})|\\.";
+    Regex::new(pattern).expect("it is valid")
+});
+
+/// Puts U+FFFD for a surrogate alone, and `null` for the numbers.
+fn repaired(json: &[u8]) -> Cow<'_, [u8]> {
+    if !SUSPECT.is_match(json) {
+        return json.into();
+    }
+    let escape =
+        |it: &Captures<'_>| if it[0].len() == 6 { br"\ufffd".to_vec() } else { it[0].to_vec() };
+    TOKEN.replace_all(json, |it: &Captures<'_>| {
+        if it[0][0] == b'"' {
+            ESCAPE.replace_all(&it[0], escape).into_owned()
+        } else {
+            b"null".to_vec()
+        }
+    })
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -387,5 +421,20 @@ mod tests {
                 assert!((first_day..=Day(10)).contains(&day_of(row)));
             }
         });
+    }
+
+    #[test]
+    fn only_what_is_no_json_changes() {
+        let cases = [
+            (
+                r#"["\ud83d", "\uDE00\ud83d\ud83d\ude00"]"#,
+                r#"["\ufffd", "\ufffd\ufffd\ud83d\ude00"]"#,
+            ),
+            (r#"{"a": NaN, "b": [-Infinity]}"#, r#"{"a": null, "b": [null]}"#),
+            (r#"["NaN \" NaN", "\\ud83d \u00e9 é"]"#, r#"["NaN \" NaN", "\\ud83d \u00e9 é"]"#),
+        ];
+        for (json, expected) in cases {
+            assert_eq!(String::from_utf8_lossy(&repaired(json.as_bytes())), expected);
+        }
     }
 }

@@ -9,13 +9,12 @@ use warehouse::warehouse::api::{
 };
 
 use crate::bucket::{DayFile, WarehouseBucket};
-use crate::erased::ErasedAccountCache;
 use crate::event::actor_of;
-use crate::identity::ErasedIds;
+use crate::identity::{self, ErasedAccountCache, ErasedIds};
 use crate::parquet_io::{Cell, Table};
 use crate::part::WarehouseNode;
 use crate::snapshot::SNAPSHOTS;
-use crate::{handles, identity, results};
+use crate::{handles, results};
 
 /// An object that is written after each erasure. Engines skip such a name.
 const ERASURE_MARK: &str = "identities/_ERASED";

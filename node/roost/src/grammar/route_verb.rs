@@ -3,20 +3,17 @@
 use std::fs;
 use std::io::{self, Write};
 
+use clap::builder::{PossibleValuesParser, StringValueParser, TypedValueParser};
 use clap::{Arg, ArgAction, ArgMatches, Args, Command, FromArgMatches, value_parser};
-use client::operate::asking::ClientOptions;
-use client::operate::progress::{hint, print};
-use client::operate::table::escaped;
+use client::operate::options::{ClientOptions, hint, print};
+use client::operate::table::{Table, escaped, or_dash};
 use entity::Route;
 use entity::route::Access;
 use gateway::nouns::{Verb, VerbOutput};
-use gateway::subcommands::BoxError;
+use gateway::plugin::BoxError;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use schemars::generate::SchemaSettings;
 use serde_json::{Map, Value, json};
-
-use super::output::{consequences, record, table, text};
-use super::schema::{PASSWORD, flag, items, summary};
 
 /// Items of one request: the most that every list allows.
 const PAGE_ITEMS_MAX: usize = 100;
@@ -283,4 +280,142 @@ fn read_object(file: &str) -> Result<Map<String, Value>, BoxError> {
 fn read_text(file: &str) -> io::Result<String> {
     let text = if file == "-" { io::read_to_string(io::stdin()) } else { fs::read_to_string(file) };
     Ok(text?.trim_start_matches('\u{feff}').to_owned())
+}
+
+// Flags from the JSON schemas of fields. The node validates the values; a flag only gives them their JSON type.
+
+/// Flags of every verb. A field with such a name gets the prefix `field-`.
+const RESERVED: &str = "ca-file config help input json to token-file yes";
+
+/// The field whose flag names a file, since other users of a machine can see its command lines.
+const PASSWORD: &str = "password";
+
+/// The flag for a field, whose values are [`Value`]s.
+pub(super) fn flag(id: &'static str, field: &str, schema: &Value) -> Arg {
+    let flag = Arg::new(id).help(summary(schema));
+    let text = StringValueParser::new().map(Value::String);
+    if field == PASSWORD {
+        return flag.long("password-file").value_name("FILE").value_parser(text);
+    }
+    let name = field.replace('_', "-");
+    let prefix = if RESERVED.split(' ').any(|it| it == name) { "field-" } else { "" };
+    let mut flag = flag.long(&*format!("{prefix}{name}").leak());
+    if items(schema).is_some() {
+        flag = flag.action(ArgAction::Append).help(summary(schema) + " [may be repeated]");
+    }
+    let schema = items(schema).unwrap_or(schema);
+    let json = |it: &str| serde_json::from_str::<Value>(it);
+    if let Some(choices) = choices(schema) {
+        flag.value_name("CHOICE")
+            .value_parser(PossibleValuesParser::new(choices).map(Value::String))
+    } else if admits(schema, "string") {
+        flag.value_name("TEXT").value_parser(text)
+    } else if admits(schema, "boolean") {
+        let flag = flag.num_args(0..=1).require_equals(true).default_missing_value("true");
+        flag.value_name("BOOL").value_parser(|it: &str| it.parse().map(Value::Bool))
+    } else if admits(schema, "integer") || admits(schema, "number") {
+        let number = |it: &str| it.parse().map(Value::Number).or(Err("expected a number"));
+        flag.value_name("NUMBER").allow_negative_numbers(true).value_parser(number)
+    } else {
+        flag.value_name("JSON").value_parser(json)
+    }
+}
+
+/// The first paragraph of the description, as clap shows doc comments.
+pub(super) fn summary(schema: &Value) -> String {
+    let text = schema["description"].as_str().and_then(|it| it.split("\n\n").next());
+    let text = text.unwrap_or_default().trim_end_matches('.').replace('\n', " ");
+    let text = text.replace("[`", "`").replace("`]", "`");
+    text.replace("Asks for ", "Shows ").replace("Asks ", "Shows ")
+}
+
+/// The schema of the items, if this is a list.
+fn items(schema: &Value) -> Option<&Value> {
+    branches(schema).into_iter().find_map(|it| it.get("items"))
+}
+
+/// The alternatives of a schema, without the one that `Option` adds.
+fn branches(schema: &Value) -> Vec<&Value> {
+    match ["allOf", "anyOf", "oneOf"].iter().find_map(|it| schema[it].as_array()) {
+        Some(all) => all.iter().filter(|it| it["type"] != "null").flat_map(branches).collect(),
+        None => vec![schema],
+    }
+}
+
+fn admits(schema: &Value, name: &str) -> bool {
+    branches(schema).iter().all(|it| listed(&it["type"]).iter().any(|it| it == name))
+}
+
+/// All values, if they are a closed set of texts.
+fn choices(schema: &Value) -> Option<Vec<&'static str>> {
+    let mut choices = Vec::new();
+    for branch in branches(schema) {
+        let values = listed(branch.get("enum").or(branch.get("const"))?);
+        for value in values.iter().filter(|it| !it.is_null()) {
+            choices.push(&*value.as_str()?.to_owned().leak());
+        }
+    }
+    Some(choices)
+}
+
+fn listed(value: &Value) -> &[Value] {
+    value.as_array().map_or(std::slice::from_ref(value), Vec::as_slice)
+}
+
+// The replies of routes as text.
+
+/// Most characters of a cell in a list, since all cells of a column are padded. `--json` has the rest.
+const CELL_CHARS_MAX: usize = 64;
+
+/// A line for each field.
+fn record(reply: &Value) -> String {
+    let Some(fields) = reply.as_object() else {
+        return if reply.is_null() { "Done.".to_owned() } else { escaped(&text(reply)) };
+    };
+    let mut table = Table::new(&["field", "value"]);
+    for (name, value) in fields {
+        if let Some(inner) = value.as_object() {
+            for (part, value) in inner {
+                table.row(vec![format!("{name}.{part}"), or_dash(&text(value))]);
+            }
+        } else {
+            table.row(vec![name.clone(), or_dash(&text(value))]);
+        }
+    }
+    table.to_string()
+}
+
+/// A row for each item. An item without fields is its own cell.
+pub(super) fn table(items: &[Value], columns: &str) -> String {
+    let head: Vec<_> = columns.split(' ').filter_map(|it| it.rsplit('.').next()).collect();
+    let mut table = Table::new(&head);
+    for item in items {
+        let cell = |column: &str| {
+            let path = column.split('.').filter(|_| item.is_object());
+            let whole = or_dash(&text(path.fold(item, |it, name| &it[name])));
+            let mark = if whole.chars().count() > CELL_CHARS_MAX { "…" } else { "" };
+            format!("{whole:.CELL_CHARS_MAX$}{mark}")
+        };
+        table.row(columns.split(' ').map(cell).collect());
+    }
+    table.to_string()
+}
+
+/// The first page of what a call has set going, under a title.
+pub(super) fn consequences(page: &Value, columns: &str, title: &str) -> String {
+    let Some(items) = page["items"].as_array().filter(|it| !it.is_empty()) else {
+        return record(&Value::Null);
+    };
+    let more = if page["next"].is_null() { "" } else { "There are more.\n" };
+    format!("{title}\n{}{more}", table(items, columns))
+}
+
+/// A value without the quotes and brackets of JSON.
+pub(super) fn text(value: &Value) -> String {
+    match value {
+        Value::Null => String::new(),
+        Value::String(text) => text.clone(),
+        Value::Array(items) => items.iter().map(text).collect::<Vec<_>>().join(","),
+        Value::Bool(_) | Value::Number(_) | Value::Object(_) => value.to_string(),
+    }
 }

@@ -2,7 +2,7 @@
 //!
 //! Covers: `accounts`.
 
-use actors::accounts::totp::{TotpKey, step};
+use actors::accounts::second_factor::{TotpKey, step};
 use data_encoding::BASE32_NOPAD;
 use rig::{Answer, Rig, User, ask, rig};
 use serde_json::{Value, json};

@@ -112,8 +112,8 @@ mod progress {
 
 mod failover {
     use bench::figure::Figure;
+    use bench::served::connection::ProbeOutcome;
     use bench::served::failover::{FailoverObservations, figures};
-    use bench::served::way::ProbeOutcome;
     use cluster::slots::ShardId;
     use tokio::time::Instant;
 
@@ -167,7 +167,7 @@ mod failover {
 mod latency {
     use std::time::Duration;
 
-    use bench::served::latency::Latencies;
+    use bench::served::load::Latencies;
 
     #[test]
     fn shares_are_rounded_up() {
@@ -201,7 +201,7 @@ mod pace {
     use std::sync::Arc;
     use std::time::Duration;
 
-    use bench::served::pace::SendSchedule;
+    use bench::served::load::SendSchedule;
     use tokio::task::JoinSet;
     use tokio::time::{Instant, sleep};
 

@@ -138,7 +138,7 @@ mod jobs {
 }
 
 mod moment {
-    use client::operate::moment::{parse, shown};
+    use client::operate::keys::{parse, shown};
     use entity::Time;
 
     #[test]
@@ -159,7 +159,7 @@ mod moment {
 }
 
 mod proof {
-    use client::operate::proof::local_url;
+    use client::operate::options::local_url;
 
     #[test]
     fn the_settings_lead_only_to_a_node_on_this_machine() {

@@ -123,7 +123,7 @@ mod fields {
 }
 
 mod purges {
-    use proxy::purges::addresses;
+    use proxy::edge_cache::addresses;
 
     #[test]
     fn urls_are_addresses_of_the_cache() {
@@ -149,7 +149,7 @@ mod settings {
     fn read(tables: &[&str]) -> Result<Vec<SetUpstream>, String> {
         let config =
             tables.iter().fold(Config::default(), |it, text| it.with_table("upstreams", text));
-        proxy::settings::read(&config).map_err(|error| error.to_string())
+        proxy::plugin::read(&config).map_err(|error| error.to_string())
     }
 
     #[test]
@@ -185,7 +185,7 @@ mod settings {
 mod shared_invalidations {
     use entity::Offset;
     use proxy::http_cache::Purge;
-    use proxy::shared::invalidations::KnownInvalidations;
+    use proxy::shared::tier::KnownInvalidations;
 
     #[test]
     fn entries_are_invalid_if_a_later_purge_concerns_them_or_is_unknown() {
@@ -237,7 +237,7 @@ mod shared_settings {
 
 mod shared_slot {
     use boot::secret::Secret;
-    use proxy::shared::slot::SlotDeriver;
+    use proxy::shared::tier::SlotDeriver;
 
     #[test]
     fn a_value_belongs_to_one_label_and_one_secret() {

@@ -4,7 +4,7 @@ use std::fs;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 
-use actors::accounts::totp::{TotpKey, step};
+use actors::accounts::second_factor::{TotpKey, step};
 use boot::assembly::DataDirIdentity;
 use boot::world;
 use data_encoding::BASE32_NOPAD;

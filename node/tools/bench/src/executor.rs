@@ -11,9 +11,11 @@ use cluster::sender::{CommandIdAllocator, PendingCommandId};
 use cluster::slots::{Directory, ShardId};
 use entity::kind::Kind;
 use entity::registry::Registry;
-use entity::{Address, Caller, Command, Data, Key, Query, Release};
+use entity::{
+    Address, Caller, Command, Context, Data, Entity, Handle, Key, Never, Query, Release, contract,
+    data,
+};
 
-use super::counter::{Add, Counter, Counters, Look};
 use super::figure::{Figure, as_float};
 
 /// What is measured.
@@ -172,5 +174,54 @@ fn setup(knobs: ExecutorLimits) -> ExecutorSetup {
         release: Release::NEWEST,
         chance: 1,
         knobs,
+    }
+}
+
+// Counter entity, the smallest one with state, as load for benchmarks.
+
+contract! {
+    /// The family of counters.
+    pub(super) Counters(u64) "bench.counter" = 60_000 {
+        commands {
+            1: Add -> u64,
+        }
+        queries {
+            1: Look -> u64,
+        }
+    }
+}
+
+/// The smallest entity that keeps something.
+#[data]
+#[derive(Default)]
+pub(super) struct Counter {
+    sum: u64,
+}
+
+impl Entity for Counter {
+    type Kind = Counters;
+    type Tables = ();
+}
+
+/// Adds `n`.
+#[data]
+pub(super) struct Add {
+    pub(super) n: u64,
+}
+
+impl Handle<Add> for Counter {
+    fn handle(&mut self, add: Add, _: &mut Context<'_, Self>) -> Result<u64, Never> {
+        self.sum += add.n;
+        Ok(self.sum)
+    }
+}
+
+/// Asks for the sum.
+#[data]
+pub(super) struct Look {}
+
+impl entity::Answer<Look> for Counter {
+    fn answer(&self, _: Look, _: &Context<'_, Self>) -> Result<u64, Never> {
+        Ok(self.sum)
     }
 }

@@ -4,9 +4,7 @@
 //! - `figure`: what was measured
 //! - `progress`: what is done now and how far it is, for people
 //! - `warnings`: what goes wrong meanwhile
-//! - `stopping`: clean-up after an interruption
 //! - `scratch`: a folder that is thrown away afterwards
-//! - `counter`: what it is measured with
 //! - `executor`: one shard alone, with a ledger in memory
 //! - `cluster`: several nodes with all they have, but for a network
 //! - [`served`]: a running cluster, as its clients see it
@@ -17,7 +15,6 @@
 
 mod args;
 pub mod cluster;
-mod counter;
 pub mod executor;
 pub mod figure;
 pub mod import;
@@ -26,7 +23,6 @@ mod push;
 pub mod recovery;
 mod scratch;
 pub mod served;
-mod stopping;
 mod thumbnails;
 mod warnings;
 

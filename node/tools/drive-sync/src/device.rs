@@ -1,32 +1,43 @@
 //! A synchronized folder, and the passes that make it agree with the drive.
 
-use std::collections::BTreeMap;
-use std::fs;
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs::{self, DirBuilder, File, Permissions};
+use std::io::{self, ErrorKind};
 use std::iter::from_fn;
-use std::mem::take;
-use std::path::PathBuf;
+use std::mem::{replace, take};
+use std::os::unix::fs::{DirBuilderExt, MetadataExt, PermissionsExt};
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, UNIX_EPOCH};
 
 use boot::world;
 use client::access::ClusterAccess;
-use drive::drive::api::{DrivePath, ShareKey};
-use drive::drive::reconcile::{Base, Excluded, Scope, Side, SyncAction, SyncStep, key};
+use drive::drive::api::{
+    COMMITTED_MAX, CreateDriveFolder, DrivePath, EntryAttributes, EntryId, FileMode,
+    MoveDriveEntry, SetDriveAttributes, ShareKey,
+};
+use drive::drive::reconcile::{
+    Attributes, Base, Excluded, Item, Scope, Side, SyncAction, SyncStep, Tree, key, subtree,
+};
+use entity::{Id, Time};
+use futures::future::join_all;
+use futures::{FutureExt, StreamExt, TryStreamExt, stream};
 use indicatif::ProgressBar;
+use reqwest::Method;
+use rustix::fs::{CWD, RenameFlags, renameat_with};
+use serde::de::IgnoredAny;
 use tokio::sync::mpsc::Receiver;
+use tokio::sync::watch;
 use tokio::time::{Instant, sleep};
 
 use crate::error::at;
-use crate::holds::{FILLING_PAUSE, HeldPaths, filling_folders};
-use crate::marks::check_marks;
-use crate::patterns::IgnorePatterns;
-use crate::remote::DriveClient;
-use crate::scan::LocalScan;
-use crate::scoped::UnscannedTree;
-use crate::settled::SettledTree;
-use crate::state::{StateFolder, SyncState};
+use crate::patterns::{self, GIT, IgnorePatterns, is_litter, is_patterns, is_state};
+use crate::remote::{DriveClient, RemoteEntryBody};
+use crate::scan::{LocalScan, database_of, identity, item_of};
+use crate::state::{FileStamp, SettledTree, StateFolder, SyncState, check_marks, is_marked};
 use crate::trash::LocalTrash;
-use crate::{SyncError, TransferStats, patterns};
+use crate::upload::singly_if_refused;
+use crate::{SyncError, TransferStats};
 
 /// Most passes of one run. A pass follows one level of nested moves, and either side may change meanwhile.
 const PASSES_MAX: usize = 100;
@@ -411,4 +422,599 @@ impl SyncedFolder {
         }
         Ok(())
     }
+}
+
+// Actions of a pass. Each checks first that what it replaces or deletes is still what the pass has seen.
+
+/// Deletions, moves and new folders that are sent at once. None of them depends on another.
+const REQUESTS_AHEAD: usize = 32;
+
+/// A path with the mode and time that it gets.
+pub(crate) type TargetMetadata = (DrivePath, Attributes);
+
+impl SyncedFolder {
+    /// Folders get their modes before any file arrives in them.
+    async fn act(&mut self, actions: Vec<SyncAction>, scan: &LocalScan) -> Result<(), SyncError> {
+        let (mut writes, mut adjusted) = ([Vec::new(), Vec::new()], Vec::new());
+        let (mut folders, mut others) = (Vec::new(), Vec::new());
+        let has_new_folders =
+            actions.iter().any(|it| (it.side, &it.step) == (Side::Local, &SyncStep::MakeFolder));
+        for action in actions {
+            match (action.side, &action.step) {
+                (side, SyncStep::Write(to)) => writes[side].push((action.path, *to)),
+                (Side::Remote, SyncStep::Adjust(to)) => adjusted.push((action.path, *to)),
+                (Side::Remote, SyncStep::MakeFolder) => folders.push(action.path),
+                (Side::Remote, _) => others.push(action),
+                (Side::Local, _) if self.holds.failed.covers(&key(&action.path)) => {}
+                (Side::Local, _) => {
+                    let done = self.act_locally(&action, scan);
+                    self.record(&action, done)?;
+                }
+            }
+        }
+        // After a kill, a new folder is only told from one of the user by its identity.
+        if has_new_folders {
+            self.save()?;
+        }
+        for actions in others.chunks(REQUESTS_AHEAD) {
+            let done = join_all(actions.iter().map(|it| self.move_or_delete(it))).await;
+            actions.iter().zip(done).try_for_each(|(action, done)| self.record(action, done))?;
+        }
+        for batch in adjusted.chunks(COMMITTED_MAX) {
+            for ((path, _), done) in singly_if_refused(batch, |it| self.adjust(it)).await {
+                self.settle(path, done)?;
+            }
+        }
+        let created = self.create_folders(folders, scan).await?;
+        for targets in &mut writes {
+            targets.retain(|it| !self.holds.failed.covers(&key(&it.0)));
+        }
+        let [down, up] = writes;
+        self.download(down, scan).await?;
+        self.upload(up, &created, scan).await
+    }
+
+    pub(crate) fn record(
+        &mut self,
+        SyncAction { path, step, .. }: &SyncAction,
+        done: Result<(), SyncError>,
+    ) -> Result<(), SyncError> {
+        if self.settle(path, done)?.is_some() {
+            if *step == SyncStep::Delete {
+                self.state.base.forget(path);
+                self.summary.deleted += 1;
+            }
+            self.summary.moved +=
+                usize::from(step.destination().is_some_and(|it| !it.is_conflicted()));
+        }
+        Ok(())
+    }
+
+    /// Creates folders in the drive level by level, and yields their entries by key.
+    async fn create_folders(
+        &mut self,
+        mut paths: Vec<DrivePath>,
+        scan: &LocalScan,
+    ) -> Result<BTreeMap<String, Id>, SyncError> {
+        let (mut created, depth) = (BTreeMap::new(), |it: &DrivePath| it.names().count());
+        paths.sort_by_cached_key(depth);
+        for level in paths.chunk_by(|one, other| depth(one) == depth(other)) {
+            let known = level.iter().filter_map(|it| Some((it, self.folder_of(it, &created)?)));
+            let sent = known.map(|(path, folder)| {
+                let mode = folder_mode(&scan.tree, path);
+                self.create_folder(path, mode, Some(folder)).map(move |done| match done {
+                    Err(error) if error.is_general() => Err(error),
+                    done => Ok((path, done)),
+                })
+            });
+            let answers: Vec<_> =
+                stream::iter(sent).buffer_unordered(REQUESTS_AHEAD).try_collect().await?;
+            for (path, done) in answers {
+                // A shared folder that has taken the name meanwhile gets no file of this one.
+                let own = self.settle(path, done)?.filter(|it| !it.is_shared);
+                created.extend(own.map(|it| (key(path), it.id)));
+            }
+        }
+        Ok(created)
+    }
+
+    pub(crate) async fn create_folder(
+        &self,
+        path: &DrivePath,
+        mode: Option<FileMode>,
+        folder: Option<EntryId>,
+    ) -> Result<RemoteEntryBody, SyncError> {
+        let (share, path) = (self.state.share, self.absolute(path)?);
+        self.remote.post("folders", &CreateDriveFolder { share, path, mode, folder }).await
+    }
+
+    /// The entry of the folder in which a path has to arrive. None if its creation was overtaken; the next pass takes that up.
+    pub(crate) fn folder_of(
+        &self,
+        path: &DrivePath,
+        created: &BTreeMap<String, Id>,
+    ) -> Option<EntryId> {
+        let above = key(&path.split()?.0);
+        let known =
+            self.state.remote.get(&above).and_then(|it| it.id).or(created.get(&above).copied());
+        if above.is_empty() { self.state.root_entry } else { known }.map(EntryId)
+    }
+
+    async fn adjust(&self, batch: &[TargetMetadata]) -> Result<Vec<()>, SyncError> {
+        let entries = batch.iter().map(|(path, Attributes { mode, modified_at })| {
+            let seen = &self.state.remote[&key(path)];
+            let entry = EntryId(seen.id.expect("every entry has an id"));
+            EntryAttributes { entry, base: seen.revision, mode: *mode, modified_at: *modified_at }
+        });
+        let set = SetDriveAttributes { share: self.state.share, entries: entries.collect() };
+        self.remote.post_json("attributes", &set).await.map(|_| vec![(); batch.len()])
+    }
+
+    async fn move_or_delete(
+        &self,
+        SyncAction { path, step, .. }: &SyncAction,
+    ) -> Result<(), SyncError> {
+        let (seen, path) = (&self.state.remote[&key(path)], self.absolute(path)?);
+        if let Some(to) = step.destination() {
+            let folder = self.folder_of(to, &BTreeMap::new());
+            let (share, to, entry) = (self.state.share, self.absolute(to)?, seen.id.map(EntryId));
+            let request = MoveDriveEntry { share, from: path, to, entry, folder };
+            return self.remote.post_json("moves", &request).await.map(drop);
+        }
+        let base = seen.revision.map(|it| it.to_string());
+        let since = self.state.cursor.filter(|_| base.is_none()).map(|it| it.to_string());
+        let given = [("path", Some(path.to_string())), ("base", base), ("since", since)];
+        self.query(Method::DELETE, "entry", &given).await.map(|IgnoredAny| ())
+    }
+
+    fn act_locally(
+        &mut self,
+        SyncAction { path, step, .. }: &SyncAction,
+        scan: &LocalScan,
+    ) -> Result<(), SyncError> {
+        let (file, own) = (scan.file(path), scan.tree.get(&key(path)));
+        scan.check_identity(path)?;
+        scan.check_folder_of(step.destination().unwrap_or(path))?;
+        match step {
+            SyncStep::MakeFolder => {
+                let mode = folder_mode(&self.state.remote, path);
+                let first = if mode.is_some() { 0o700 } else { 0o777 };
+                with_write_access(&[&file], || DirBuilder::new().mode(first).create(&file))
+                    .map_err(at(&file))?;
+                // It may have the inode of a marked folder that this pass has deleted.
+                self.state.marks.remove(&identity(&fs::metadata(&file).map_err(at(&file))?));
+                self.accept(path, &file, Attributes { mode, modified_at: None })?;
+            }
+            SyncStep::Adjust(attributes) => {
+                if own.is_some_and(Item::is_file) {
+                    scan.check_unchanged(path)?;
+                }
+                return self.accept(path, &file, *attributes);
+            }
+            SyncStep::Delete => self.delete(path, scan)?,
+            SyncStep::Move(to) => {
+                scan.writers.release(&file)?;
+                rename(&file, &scan.file(to))?;
+            }
+            SyncStep::Write(_) => unreachable!("downloads go in batches"),
+        }
+        sync_folder_of(&file)
+    }
+
+    /// Gives a local item the attributes of that in the drive, and notes what has come of it.
+    fn accept(&mut self, path: &DrivePath, file: &Path, to: Attributes) -> Result<(), SyncError> {
+        let set = |it: File| set_attributes(&it, to).and_then(|()| it.metadata());
+        let found = File::open(file).and_then(set).map_err(at(file))?;
+        if let Some(theirs) = self.state.remote.get(&key(path)) {
+            self.state
+                .base
+                .accept(&Item { content: theirs.content, ..item_of(path, &found) }, theirs);
+        }
+        Ok(())
+    }
+}
+
+fn folder_mode(tree: &Tree, path: &DrivePath) -> Option<FileMode> {
+    tree.get(&key(path)).filter(|it| !it.is_file())?.mode
+}
+
+/// Sets time and mode. The owner keeps the rights that synchronizing needs, and a folder its special bits.
+pub(crate) fn set_attributes(file: &File, to: Attributes) -> io::Result<()> {
+    if let Some(time) = to.modified_at {
+        file.set_modified(UNIX_EPOCH + time.since(Time(0)))?;
+    }
+    let Some(mode) = to.mode else { return Ok(()) };
+    let found = file.metadata()?;
+    let kept = if found.is_dir() { 0o500 | (found.mode() & 0o7000) } else { 0o400 };
+    let set = |mode| file.set_permissions(Permissions::from_mode(mode));
+    match set(mode.bits() | kept) {
+        Err(error) if error.kind() == ErrorKind::Unsupported => Ok(()),
+        // A file system without modes, such as FAT, takes only the one that it shows.
+        Err(error) if error.kind() == ErrorKind::PermissionDenied => set(found.mode()),
+        done => done,
+    }
+}
+
+/// Moves a file or folder to a path that is free, or is another spelling of its own.
+pub(crate) fn rename(from: &Path, to: &Path) -> Result<(), SyncError> {
+    // Some file systems lack the flag, and some take another spelling for a name that exists.
+    let if_free = || Ok(renameat_with(CWD, from, CWD, to, RenameFlags::NOREPLACE)?);
+    if with_write_access(&[from, to], if_free).is_ok() {
+        return Ok(());
+    }
+    let inode = |path| Ok::<_, SyncError>(FileStamp::at(path)?.map(|it| it.inode));
+    if inode(to)?.is_some() && inode(to)? != inode(from)? {
+        return Err(SyncError::Changing);
+    }
+    with_write_access(&[from, to], || fs::rename(from, to)).map_err(at(to))
+}
+
+/// Changes names. Read-only folders at and right above them are writable for their owner meanwhile.
+pub(crate) fn with_write_access(
+    paths: &[&Path],
+    change: impl Fn() -> io::Result<()>,
+) -> io::Result<()> {
+    match change() {
+        Err(error) if error.kind() == ErrorKind::PermissionDenied => {}
+        done => return done,
+    }
+    let open = |path: &Path| {
+        let found =
+            fs::symlink_metadata(path).ok().filter(|it| it.is_dir() && it.mode() & 0o200 == 0)?;
+        let folder = File::open(path).ok()?;
+        folder.set_permissions(Permissions::from_mode(found.mode() | 0o200)).ok()?;
+        Some((folder, found.permissions()))
+    };
+    let opened: Vec<_> =
+        paths.iter().flat_map(|it| it.ancestors().take(2)).filter_map(open).collect();
+    let done = change();
+    opened.into_iter().try_for_each(|(folder, mode)| folder.set_permissions(mode)).and(done)
+}
+
+/// Makes a change of a name durable, so that the state is never newer than the files.
+pub(crate) fn sync_folder_of(file: &Path) -> Result<(), SyncError> {
+    let folder = file.parent().expect("it is below the synchronized folder");
+    File::open(folder).and_then(|it| it.sync_all()).map_err(at(folder))
+}
+
+// Holds: the paths that a run leaves out while it goes on with the rest. The summary names each with its reason.
+
+/// Fewest deleted files that need a confirmation, if they are more than half of all.
+const DELETES_MIN: usize = 5;
+
+/// Most actions of a run at one path. A log that keeps growing reaches it.
+const ACTIONS_MAX: u8 = 6;
+
+/// How long a watch waits for a shared file that is gone. An editor may be about to put the new file there.
+const SAVE_GAP_MAX: Duration = Duration::from_secs(10);
+
+/// Time without a write after which a new folder counts as complete.
+const FILLING_PAUSE: Duration = Duration::from_millis(200);
+
+/// Age from which it does so in any case, as beside a log that keeps growing.
+const FILLING_MAX: Duration = Duration::from_mins(10);
+
+/// What a run remembers from pass to pass.
+#[derive(Debug, Default)]
+pub(crate) struct HeldPaths {
+    /// The keys at which an action has failed or is held.
+    pub(crate) failed: Excluded,
+    /// The keys of the deletions that wait for a confirmation.
+    pub(crate) deletes: BTreeSet<String>,
+    /// Since when each shared file has been missing from its name, by key.
+    pub(crate) vanished: BTreeMap<String, Instant>,
+    /// The user's answer about those.
+    is_confirmed: Option<bool>,
+    /// The keys of what was moved to a place that is left out.
+    strayed: Excluded,
+    /// How many actions were planned at each key.
+    planned: BTreeMap<String, u8>,
+}
+
+impl HeldPaths {
+    /// Counts an upload, so that a run sends a file at most twice.
+    pub(crate) fn note_upload(&mut self, path: &DrivePath) {
+        *self.planned.entry(key(path)).or_default() += ACTIONS_MAX / 2;
+    }
+}
+
+impl SyncedFolder {
+    /// Leaves a path out for the rest of the run.
+    pub(crate) fn leave_out(&mut self, path: &DrivePath, why: &SyncError) {
+        self.holds.failed.held.insert(key(path));
+        self.summary.is_waiting |= why.is_transient();
+        self.summary.failed.insert(path.to_string(), why.to_string());
+    }
+
+    /// Adds what else the next plan has to leave alone to the exclusions of a scan.
+    fn exclude(&mut self, scan: &mut LocalScan) {
+        let is_strayed = |key: &String, id| {
+            scan.strays.contains(&id)
+                && !scan.excluded.covers(key)
+                && scan.tree.get(key).is_none_or(|it| it.id != Some(id))
+        };
+        let strayed =
+            self.state.base.local_ids().filter(|it| it.1.is_some_and(|id| is_strayed(it.0, id)));
+        self.holds.strayed.held = strayed.map(|it| it.0.clone()).collect();
+        for item in self.holds.strayed.held.iter().filter_map(|it| self.state.remote.get(it)) {
+            scan.failed.insert(item.path.to_string(), SyncError::Strayed);
+        }
+        scan.excluded.held.extend(self.holds.strayed.held.union(&self.holds.failed.held).cloned());
+        let mut scanned = scan.tree.iter().peekable();
+        for (key, item) in &self.state.remote {
+            // What the scan has taken has passed the patterns already.
+            while scanned.next_if(|it| it.0 < key).is_some() {}
+            if scanned
+                .next_if(|it| it.1.path == item.path && it.1.is_file() == item.is_file())
+                .is_some()
+            {
+                continue;
+            }
+            let verdict = scan.patterns.verdict(&item.path, !item.is_file());
+            if verdict.is_ignored() || is_state(&item.path) {
+                let note = verdict.note().filter(|_| !scan.excluded.covers(key));
+                scan.skipped.extend(note.map(|it| (item.path.to_string(), it)));
+                scan.excluded.ignored.insert(key.clone());
+                let name = item.path.names().next_back().filter(|it| *it == GIT || is_litter(it));
+                scan.excluded.expendable.extend(name.map(|_| key.clone()));
+            } else if scan.patterns.is_undecided(&item.path) {
+                scan.excluded.held.insert(key.clone());
+            }
+        }
+    }
+
+    /// Removes the actions that have to wait.
+    pub(crate) fn hold(&mut self, actions: &mut Vec<SyncAction>, scan: &LocalScan) {
+        self.hold_deletes(actions, scan);
+        for path in filling_folders(actions, scan) {
+            self.leave_out(path, &SyncError::Changing);
+        }
+        actions.retain(|action @ SyncAction { side, path, step }| {
+            let (key, deletes) = (key(path), (*side, step) == (Side::Remote, &SyncStep::Delete));
+            let count =
+                *self.holds.planned.entry(key.clone()).and_modify(|it| *it += 1).or_insert(1);
+            if count > ACTIONS_MAX {
+                self.leave_out(path, &SyncError::Changing);
+            } else if deletes && self.holds.strayed.is_within(&key) {
+                self.leave_out(path, &SyncError::Strayed);
+            } else if self.may_be_saving(action, scan) {
+                let why = "it has just gone, perhaps in the middle of a save; the drive follows in some seconds";
+                self.summary.skipped.insert(path.to_string(), why.to_owned());
+                self.summary.is_waiting = true;
+                self.holds.failed.held.insert(key.clone());
+            } else if matches!((side, step), (Side::Local, SyncStep::Write(_)))
+                && path.split().is_some_and(|it| database_of(&scan.file(&it.0), it.1).is_some())
+            {
+                let why = "the log of another device's database, which would damage this one";
+                self.summary.skipped.insert(path.to_string(), why.to_owned());
+                self.holds.failed.held.insert(key.clone());
+            }
+            // A scan misses what is moved or saved meanwhile, so a second one has to confirm a deletion.
+            !(self.holds.failed.covers(&key) || (deletes && count == 1))
+        });
+    }
+
+    /// Whether an action of a watch would end the links of a file between the two steps of a save by renaming.
+    fn may_be_saving(
+        &mut self,
+        SyncAction { side, path, step }: &SyncAction,
+        scan: &LocalScan,
+    ) -> bool {
+        let ends =
+            *step == SyncStep::Delete || step.destination().is_some_and(DrivePath::is_temporary);
+        if self.renames.is_none() || *side != Side::Remote || !ends {
+            return false;
+        }
+        let key = key(path);
+        let is_shared = self.state.remote.get(&key).is_some_and(|it| it.is_shared && it.is_file());
+        if !is_shared || scan.tree.contains_key(&key) {
+            return false;
+        }
+        let since = self.vanished.get(&key).copied().unwrap_or_else(Instant::now);
+        self.holds.vanished.entry(key).or_insert(since).elapsed() < SAVE_GAP_MAX
+    }
+
+    /// The time left of the first wait for the second step of a save that ends after `since`.
+    pub(crate) fn save_gap_left(&self, since: Instant) -> Option<Duration> {
+        let ends = self.vanished.values().map(|it| *it + SAVE_GAP_MAX);
+        Some(ends.filter(|it| *it > since).min()?.saturating_duration_since(Instant::now()))
+    }
+
+    /// Holds the deletion of most files. It stays held however many files are added later, and later deletions go on.
+    fn hold_deletes(&mut self, actions: &[SyncAction], scan: &LocalScan) {
+        let before = Excluded { held: self.state.held_deletes.clone(), ..Excluded::default() };
+        let (old, new): (Vec<_>, Vec<_>) = actions
+            .iter()
+            .filter(|it| it.step == SyncStep::Delete)
+            .partition(|it| before.covers(&key(&it.path)) || before.is_within(&key(&it.path)));
+        if old.is_empty() && new.is_empty() {
+            return;
+        }
+        // Programs such as git move a file by writing it anew, which loses nothing.
+        let trees = [&scan.tree, &self.state.remote];
+        let written = actions.iter().filter(|it| matches!(it.step, SyncStep::Write(_)));
+        let sources = written.filter_map(|it| [trees[1], trees[0]][it.side].get(&key(&it.path)));
+        let mut copies = BTreeMap::<_, usize>::new();
+        sources.filter(|it| it.size > 0).for_each(|it| *copies.entry(it.content).or_default() += 1);
+        let files = |actions: &[&SyncAction]| {
+            let mut counts = BTreeMap::<_, usize>::new();
+            let items = actions.iter().flat_map(|it| trees[it.side].range(subtree(&key(&it.path))));
+            items
+                .filter(|it| it.1.is_file())
+                .for_each(|it| *counts.entry(it.1.content).or_default() += 1);
+            counts
+                .iter()
+                .map(|(it, count)| count.saturating_sub(*copies.get(it).unwrap_or(&0)))
+                .sum::<usize>()
+        };
+        let all = self.state.base.files();
+        let is_most =
+            files(&new) >= DELETES_MIN && files(&new) > all.saturating_sub(files(&old)) / 2;
+        let held = if is_most { [old, new].concat() } else { old };
+        let deleted = files(&held);
+        let ask = || self.remote.progress.suspend(|| (self.options.confirm)(deleted, all));
+        if deleted == 0 || *self.holds.is_confirmed.get_or_insert_with(ask) {
+            return;
+        }
+        for SyncAction { path, .. } in held {
+            self.leave_out(path, &SyncError::Deletes(deleted, all));
+            self.holds.deletes.insert(key(path));
+            self.is_dirty |= self.state.held_deletes.insert(key(path));
+        }
+    }
+}
+
+/// The new folders that a program is still filling, as by a copy. Their `.roostignore` may come last.
+fn filling_folders<'a>(actions: &'a [SyncAction], scan: &LocalScan) -> Vec<&'a DrivePath> {
+    let created = |it: &Item| {
+        let nanos = it.id.filter(|_| !it.is_id_reused).map_or(0, |it| it.0 >> u64::BITS);
+        Duration::from_nanos(u64::try_from(nanos).expect("it is the upper half"))
+    };
+    let is_recent = |at: Duration| at + FILLING_PAUSE > scan.began && at < scan.began + FILLING_MAX;
+    let is_filling = |path: &&DrivePath| {
+        let (own, below) = (key(path), format!("{path}/"));
+        let mut failed =
+            scan.failed.range(below.clone()..).take_while(|it| it.0.starts_with(&below));
+        scan.tree.get(&own).is_some_and(|it| created(it).abs_diff(scan.began) < FILLING_MAX)
+            && (scan.tree.range(subtree(&own)).any(|it| is_recent(created(it.1)))
+                || scan.files.range(subtree(&own)).any(|it| is_recent(it.1.stamp.changed_at()))
+                || failed.any(|it| matches!(it.1, SyncError::Changing)))
+    };
+    let new =
+        actions.iter().filter(|it| (it.side, &it.step) == (Side::Remote, &SyncStep::MakeFolder));
+    new.map(|it| &it.path).filter(is_filling).collect()
+}
+
+// Scoped passes of a watch. They scan, plan and save only the paths that events, the drive or the last run have named.
+//
+// Each path is scanned before anything is done to it, so a lost event delays a change and destroys nothing. If a decision
+// depends on the rest of the tree, the pass is given up, and the run goes on with whole scans.
+
+/// Largest new file that is downloaded without looking for its blocks in the whole folder.
+const NEW_BYTES_MAX: u64 = 16 << 20;
+
+/// What the file system has reported since a run began.
+#[derive(Debug, Default)]
+pub(crate) struct WatchEvents {
+    pub(crate) scope: Scope,
+    /// Whether some folder cannot be watched.
+    pub(crate) has_gaps: bool,
+}
+
+/// What scoped passes know about the rest of the tree.
+#[derive(Debug, Default)]
+pub(crate) struct UnscannedTree {
+    pub(crate) events: Option<watch::Receiver<WatchEvents>>,
+    /// What the last run has left unsettled.
+    pub(crate) unsettled: Scope,
+    skipped: BTreeMap<String, String>,
+    conflicts: Vec<String>,
+}
+
+impl SyncedFolder {
+    /// Scans and plans the scope. If that needs the whole tree, it yields none and leaves the base as it was.
+    fn compare_scope(
+        &mut self,
+        renames: &[Rename],
+    ) -> Result<Option<(LocalScan, Vec<SyncAction>)>, SyncError> {
+        if let Some(events) = &self.outside.events {
+            self.scope.include(&events.borrow().scope);
+        }
+        if self.scope.is_whole() || self.scope.roots().any(|it| is_patterns(name_of(it))) {
+            return Ok(None);
+        }
+        let patterns = self.patterns.with_given(&self.options.ignored)?;
+        let mut scan =
+            LocalScan::of(self.scope.clone(), &self.options.folder, patterns, &self.state)?;
+        self.store.check()?;
+        self.is_dirty |= scan.has_read;
+        self.state.hashed.extend(scan.files.values().map(|it| (it.stamp.inode, it.clone())));
+        if scan.patterns.is_changed
+            || !scan.mounts.is_subset(&self.state.remembered.mounts)
+            || self.is_known_outside(&scan)
+        {
+            return Ok(None);
+        }
+
+        let parts = (self.state.base.part(&self.scope), self.scope.part(&self.state.remote));
+        let base = replace(&mut self.state.base, parts.0);
+        let remote = replace(&mut self.state.remote, parts.1);
+        self.follow(renames, &scan);
+        self.exclude(&mut scan);
+        let actions = self.is_self_contained(&scan).then(|| self.plan(&mut scan));
+        let part = replace(&mut self.state.base, base);
+        self.state.remote = remote;
+        let Some(actions) = actions.filter(|it| !self.needs_whole_tree(it, &scan)) else {
+            return Ok(None);
+        };
+
+        self.state.base.replace(&self.scope, part);
+        Ok(Some((scan, actions)))
+    }
+
+    /// Whether the base has a scanned item outside of the scope: it has a hard link there, or was moved from there.
+    fn is_known_outside(&mut self, scan: &LocalScan) -> bool {
+        let ids: BTreeSet<_> = scan.tree.values().map(|it| it.id).collect();
+        self.state.base.local_ids().any(|(key, id)| ids.contains(&*id) && !scan.scope.touches(key))
+    }
+
+    /// Whether no link depends on what has happened outside of the scope.
+    fn is_self_contained(&self, scan: &LocalScan) -> bool {
+        let remote = &self.state.remote;
+        let is_doubtful = |(key, own): (&String, &Item)| {
+            remote.get(key).is_some_and(|it| it.is_shared) && !is_marked(own, scan, &self.state)
+        };
+        self.state.base.is_anchored(&self.scope, [&scan.tree, remote], &scan.excluded)
+            && !scan.tree.iter().any(is_doubtful)
+    }
+
+    /// Conflicted copies need a free name, patterns may concern any file, and any file may have the blocks of a new one.
+    fn needs_whole_tree(&self, actions: &[SyncAction], scan: &LocalScan) -> bool {
+        let reaches_out = |SyncAction { side, path, step }: &SyncAction| {
+            let key = key(path);
+            let is_large = self.state.remote.get(&key).is_some_and(|it| it.size > NEW_BYTES_MAX);
+            // A pattern may no longer fit a folder whose letter case changes.
+            let is_folder = scan.tree.get(&key).is_some_and(|it| !it.is_file());
+            step.destination().is_some_and(|it| is_folder || it.is_conflicted())
+                || path
+                    .names()
+                    .chain(step.destination().into_iter().flat_map(DrivePath::names))
+                    .any(is_patterns)
+                || (*side == Side::Local && is_large && !scan.tree.contains_key(&key))
+        };
+        // Events may have named only a part of a mass deletion, and its hold has to count all of it.
+        let deletes =
+            actions.iter().filter(|it| it.side == Side::Remote && it.step == SyncStep::Delete);
+        deletes.count() >= DELETES_MIN
+            || actions.iter().any(reaches_out)
+            || (actions.is_empty() && self.has_written_trash())
+    }
+
+    /// Completes the summary with the notes about the rest of the tree, and keeps what the next run has to look at again.
+    fn carry_over(&mut self, mut unsettled: Scope) {
+        let Self { outside, summary, scope, .. } = self;
+        let key_of = |path: &str| path.parse::<DrivePath>().map_or_default(|it| key(&it));
+        let is_outside = |path: &str| !scope.touches(&key_of(path));
+        summary
+            .skipped
+            .extend(take(&mut outside.skipped).into_iter().filter(|it| is_outside(&it.0)));
+        summary
+            .conflicts
+            .extend(take(&mut outside.conflicts).into_iter().filter(|it| is_outside(it)));
+        summary.conflicts.sort();
+        summary.conflicts.dedup();
+        outside.skipped.clone_from(&summary.skipped);
+        outside.conflicts.clone_from(&summary.conflicts);
+        for path in summary.failed.keys() {
+            unsettled.add(&key_of(path));
+        }
+        if summary.has_held_deletes {
+            unsettled.widen();
+        }
+        outside.unsettled = unsettled;
+    }
+}
+
+fn name_of(key: &str) -> &str {
+    key.rsplit('\0').next().unwrap_or_default()
 }

@@ -24,14 +24,12 @@ use serde::Deserialize;
 use serde_json::json;
 use tokio::task::spawn_blocking;
 
-use crate::act::{TargetMetadata, rename, set_attributes, sync_folder_of};
-use crate::discard::{DiscardedFile, discard};
+use crate::device::{TargetMetadata, rename, set_attributes, sync_folder_of};
 use crate::error::at;
-use crate::in_use::FilesOpenForWriting;
 use crate::remote::{DriveClient, with_query};
-use crate::scan::{LocalScan, cut, item_of};
+use crate::scan::{FilesOpenForWriting, LocalScan, cut, item_of};
 use crate::state::{FileStamp, HashedFile};
-use crate::trash::LocalTrash;
+use crate::trash::{DiscardedFile, LocalTrash, discard};
 use crate::upload::{AHEAD, batches, read_block, singly_if_refused};
 use crate::{SyncError, SyncedFolder};
 

@@ -16,8 +16,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::SyncError;
 use crate::error::at;
-use crate::state::FOLDER;
-use crate::status::{load, store};
+use crate::state::{FOLDER, load, store};
 
 /// The patterns of all command lines. Like [`FOLDERS_FILE`] it is apart from the state, so that it outlasts its loss.
 const GIVEN_FILE: &str = "ignored.json";

@@ -19,12 +19,10 @@ use serde::Deserialize;
 use tokio::sync::mpsc;
 use tokio::task::spawn_blocking;
 
-use crate::act::TargetMetadata;
+use crate::device::TargetMetadata;
 use crate::error::at;
-use crate::pull::RemoteEntryBody;
-use crate::read_ahead::read_ahead;
-use crate::remote::{DriveClient, decode, with_query};
-use crate::scan::LocalScan;
+use crate::remote::{DriveClient, RemoteEntryBody, decode, with_query};
+use crate::scan::{LocalScan, read_ahead};
 use crate::{SyncError, SyncedFolder};
 
 /// Bytes of blocks after which a request or a batch ends.

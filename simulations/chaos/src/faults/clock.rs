@@ -8,10 +8,9 @@ use serde_json::json;
 
 use crate::client::{ChaosAttempt, ChaosRequest};
 use crate::cluster::{NODES, NetworkMode, StartOverrides};
+use crate::cluster_under_test::{ChaosFault, ClusterUnderTest, SERVED_MAX};
 use crate::error::ChaosError;
-use crate::fault::ChaosFault;
 use crate::machine;
-use crate::scene::{ClusterUnderTest, SERVED_MAX};
 
 /// What is done to the clock, as libfaketime takes it, for people, and whether it is right then.
 const CLOCKS: [(&str, &str, bool); 7] = [

@@ -3,10 +3,9 @@
 use std::time::Duration;
 
 use crate::cluster::{NODES, NetworkMode};
+use crate::cluster_under_test::{ChaosFault, ClusterUnderTest};
 use crate::error::ChaosError;
-use crate::fault::ChaosFault;
 use crate::machine;
-use crate::scene::ClusterUnderTest;
 use crate::wires::BlackholeRoutes;
 
 /// How long a cut lasts: more than a node needs to notice it, and to say so.

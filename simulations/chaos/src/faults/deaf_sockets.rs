@@ -8,13 +8,12 @@ use tokio::net::{TcpSocket, TcpStream};
 use tokio::time::{Instant, timeout};
 
 use super::slow_clients::UPGRADE;
-use crate::author::ChaosUser;
 use crate::client::ChaosClient;
 use crate::cluster::{NODES, NetworkMode};
+use crate::cluster_under_test::{ChaosFault, ClusterUnderTest};
 use crate::error::ChaosError;
-use crate::fault::ChaosFault;
+use crate::load::ChaosUser;
 use crate::machine;
-use crate::scene::ClusterUnderTest;
 use crate::wires::NamespaceClient;
 
 /// How many of each kind come to each node.

@@ -4,10 +4,9 @@ use std::net::TcpStream;
 use std::time::Duration;
 
 use crate::cluster::{NODES, NetworkMode, StartOverrides};
+use crate::cluster_under_test::{ChaosFault, ClusterUnderTest};
 use crate::error::ChaosError;
-use crate::fault::ChaosFault;
 use crate::machine;
-use crate::scene::ClusterUnderTest;
 
 /// How many files a node may have open, connections among them.
 const FILES_MAX: u32 = 256;

@@ -6,11 +6,10 @@ use std::path::Path;
 use std::time::Duration;
 
 use crate::cluster::NetworkMode;
+use crate::cluster_under_test::{ChaosFault, ClusterUnderTest};
 use crate::error::ChaosError;
-use crate::fault::ChaosFault;
 use crate::machine;
-use crate::scene::ClusterUnderTest;
-use crate::tracing::StraceGuard;
+use crate::strace::StraceGuard;
 
 /// How long a node may take to end after the error.
 const END_MAX: Duration = Duration::from_secs(10);

@@ -11,11 +11,10 @@ use serde_json::json;
 
 use crate::client::{ChaosAttempt, ChaosRequest};
 use crate::cluster::{NODES, NetworkMode};
+use crate::cluster_under_test::{ChaosFault, ClusterUnderTest, SERVED_MAX};
 use crate::disk::SmallFileSystem;
 use crate::error::ChaosError;
-use crate::fault::ChaosFault;
 use crate::machine;
-use crate::scene::{ClusterUnderTest, SERVED_MAX};
 
 /// How large a disk is, in MiB: what the log keeps for such days, what a node wants to have free, and room.
 const DISK_MIB: u32 = 256;

@@ -3,9 +3,8 @@
 use std::time::Duration;
 
 use crate::cluster::{NODES, NetworkMode};
+use crate::cluster_under_test::{ChaosFault, ClusterUnderTest};
 use crate::error::ChaosError;
-use crate::fault::ChaosFault;
-use crate::scene::ClusterUnderTest;
 
 /// How long a node stays away.
 const AWAY: Duration = Duration::from_secs(4);

@@ -4,7 +4,7 @@ use super::{
     clock, cut, deaf_sockets, descriptors, fsync, full, kill, memory, pause, rolling, slow_clients,
     slow_disk, strangers, weather,
 };
-use crate::fault::ChaosFault;
+use crate::cluster_under_test::ChaosFault;
 
 /// All faults, in the order in which they happen.
 pub const FAULTS: [&ChaosFault; 14] = [

@@ -5,10 +5,9 @@ use std::net::{SocketAddr, TcpStream};
 use std::time::Duration;
 
 use crate::cluster::{NetworkMode, StartOverrides};
+use crate::cluster_under_test::{ChaosFault, ClusterUnderTest};
 use crate::error::ChaosError;
-use crate::fault::ChaosFault;
 use crate::machine;
-use crate::scene::ClusterUnderTest;
 
 /// Memory that a node may have besides what it has when it begins, in MiB.
 const MORE_MIB: u64 = 96;

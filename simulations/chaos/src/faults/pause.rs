@@ -5,9 +5,8 @@ use std::time::Duration;
 use rustix::process::Signal;
 
 use crate::cluster::NetworkMode;
+use crate::cluster_under_test::{ChaosFault, ClusterUnderTest};
 use crate::error::ChaosError;
-use crate::fault::ChaosFault;
-use crate::scene::ClusterUnderTest;
 
 /// For how long: less than it takes to notice, about as long, and far above every timeout.
 const PAUSES: [Duration; 3] =

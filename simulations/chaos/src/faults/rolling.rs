@@ -5,9 +5,8 @@ use std::time::Duration;
 use rustix::process::Signal;
 
 use crate::cluster::{NODES, NetworkMode};
+use crate::cluster_under_test::{ChaosFault, ClusterUnderTest};
 use crate::error::ChaosError;
-use crate::fault::ChaosFault;
-use crate::scene::ClusterUnderTest;
 
 /// How long a node may take to end.
 const END_MAX: Duration = Duration::from_secs(20);

@@ -8,9 +8,8 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use crate::cluster::{NODES, NetworkMode};
+use crate::cluster_under_test::{ChaosFault, ClusterUnderTest};
 use crate::error::ChaosError;
-use crate::fault::ChaosFault;
-use crate::scene::ClusterUnderTest;
 
 /// How many of each kind come to each node.
 const CLIENTS: usize = 150;

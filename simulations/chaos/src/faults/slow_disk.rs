@@ -3,11 +3,10 @@
 use std::time::Duration;
 
 use crate::cluster::NetworkMode;
+use crate::cluster_under_test::{ChaosFault, ClusterUnderTest};
 use crate::error::ChaosError;
-use crate::fault::ChaosFault;
 use crate::machine;
-use crate::scene::ClusterUnderTest;
-use crate::tracing::StraceGuard;
+use crate::strace::StraceGuard;
 
 /// How long the disk is slow.
 const DURATION: Duration = Duration::from_secs(15);

@@ -7,9 +7,8 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use crate::cluster::{NODES, NetworkMode};
+use crate::cluster_under_test::{ChaosFault, ClusterUnderTest};
 use crate::error::ChaosError;
-use crate::fault::ChaosFault;
-use crate::scene::ClusterUnderTest;
 use crate::stranger::{ForeignQuicClient, first_datagram};
 
 /// How long noise goes on.

@@ -5,10 +5,9 @@ use std::time::Duration;
 use workload::chance::Odds;
 
 use crate::cluster::NetworkMode;
+use crate::cluster_under_test::{ChaosFault, ClusterUnderTest};
 use crate::error::ChaosError;
-use crate::fault::ChaosFault;
 use crate::relay::{FAIR, NetworkFaults};
-use crate::scene::ClusterUnderTest;
 
 /// How long each weather lasts.
 const DURATION: Duration = Duration::from_secs(10);

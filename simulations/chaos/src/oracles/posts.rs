@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::verdict::OracleVerdict;
-use crate::ledger::AuthorHistory;
+use crate::load::AuthorHistory;
 
 /// Judges what one author wrote.
 pub(crate) fn judge(wall: &AuthorHistory) -> OracleVerdict {

@@ -5,7 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::verdict::OracleVerdict;
-use crate::ledger::{ProbeAction, ProbeOperation, ProbeOperationOutcome};
+use crate::load::{ProbeAction, ProbeOperation, ProbeOperationOutcome};
 
 /// Judges all operations on one probe. The last one is a question that was asked when all others were over.
 pub(crate) fn judge(operations: &[&ProbeOperation]) -> OracleVerdict {

@@ -6,8 +6,8 @@ use std::{fs, io};
 use clap::Args;
 
 use super::{arguments, jobs};
+use crate::mutants::spec::MutantTrial;
 use crate::mutants::spec::{self, Simulation};
-use crate::mutants::trial::MutantTrial;
 
 /// The folder for the scenarios of failed trials.
 const FOUND: &str = "target/sim";

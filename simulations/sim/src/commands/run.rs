@@ -9,9 +9,8 @@ use clap::Args;
 use probe::Mutant;
 
 use super::{arguments, jobs};
-use crate::case::{SeedCase, WorldKind};
+use crate::case::{SeedCase, SeedTotals, WorldKind};
 use crate::scenario::Scenario;
-use crate::tally::SeedTotals;
 
 /// Runs one seed after another, and prints those that find something.
 #[derive(Args, Clone, Debug)]

@@ -12,22 +12,8 @@
 //! crash                                     another node takes over
 //!   two spaces                              transcript: written, never read
 //! ```
-//!
-//! In reading order:
-//!
-//! - [`script`]: lines to acts
-//! - [`stage`]: one shard that performs them
-//! - [`transcript`]: records to lines, decoded through the registry
-//! - [`names`]: `$ann` for what is long
-//! - [`mod@file`]: a file of both, compared or rewritten
-//! - [`wire`]: stored and sent bytes, with [`samples`] made from schemas
-//! - [`service`]: all that a service is held to
 
-pub mod file;
-pub mod names;
-pub mod samples;
 pub mod script;
 pub mod service;
-pub mod stage;
 pub mod transcript;
 pub mod wire;

@@ -1,6 +1,19 @@
-//! Lines of a script.
+//! Golden scripts: their files, their syntax, and their execution on one shard.
 
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::time::Duration;
+use std::{fs, io};
+
+use cluster::request::Answer;
+use entity::registry::{Entry, Outcome, Registry};
+use entity::{Address, Caller, Id, Time};
+use serde_json::Value;
+use simulator::single_shard::SingleShard;
+use workload::Call;
+
+use super::transcript;
 
 /// One line of a script.
 #[derive(Clone, Debug, Eq, PartialEq)]
@@ -153,6 +166,251 @@ fn duration(text: &str) -> Option<Duration> {
     Some(Duration::from_secs(count * seconds))
 }
 
+// Short names for long texts.
+
+/// Shortest text that is printed back under its name, in characters: that of an id. A shorter one
+/// may occur by chance.
+const PRINTED_CHARS_MIN: usize = 26;
+
+/// What scripts write as `$name`.
+#[derive(Clone, Debug, Default, Eq, PartialEq)]
+pub struct ScriptVariables {
+    texts: BTreeMap<String, String>,
+}
+
+impl ScriptVariables {
+    /// Gives a text a name. The last text of a name counts.
+    pub fn bind(&mut self, name: &str, text: &str) {
+        self.texts.insert(name.to_owned(), text.to_owned());
+    }
+
+    /// The text with every `$name` replaced.
+    ///
+    /// # Errors
+    ///
+    /// A name that nothing has.
+    pub fn replace(&self, text: &str) -> Result<String, String> {
+        let mut parts = text.split('$');
+        let mut replaced = parts.next().unwrap_or_default().to_owned();
+        for part in parts {
+            let is_end = |it: char| !it.is_ascii_alphanumeric() && it != '_';
+            let (name, rest) = part.split_at(part.find(is_end).unwrap_or(part.len()));
+            replaced += self.texts.get(name).ok_or(format!("nothing is named ${name}"))?;
+            replaced += rest;
+        }
+        Ok(replaced)
+    }
+
+    /// The text with names for what has one.
+    pub fn restore(&self, text: &str) -> String {
+        let long = self.texts.iter().filter(|(_, it)| it.len() >= PRINTED_CHARS_MIN);
+        let mut long: Vec<_> = long.collect();
+        // A token begins with an id: the longer text comes first.
+        long.sort_by_key(|(name, text)| (usize::MAX - text.len(), *name));
+        let restore = |line: String, (name, text): &(&String, &String)| {
+            line.replace(text.as_str(), &format!("${name}"))
+        };
+        long.iter().fold(text.to_owned(), restore)
+    }
+}
+
+// One shard that performs a script.
+
+/// What every line of a script takes.
+const LINE_DURATION: Duration = Duration::from_millis(1);
+
+/// One shard, and the names that a script has given.
+pub struct ScriptRunner {
+    /// The shard.
+    pub shard: SingleShard,
+    /// Short names.
+    pub names: ScriptVariables,
+    users: u128,
+}
+
+impl ScriptRunner {
+    /// An empty shard.
+    pub fn new(registry: Registry) -> Self {
+        Self {
+            shard: SingleShard::new(Arc::new(registry)),
+            names: ScriptVariables::default(),
+            users: 0,
+        }
+    }
+
+    /// Performs an act, and yields the answer in readable form if it has one.
+    ///
+    /// # Errors
+    ///
+    /// What is wrong with the act.
+    pub fn perform(&mut self, act: &ScriptAction) -> Result<Option<String>, String> {
+        self.shard.now = self.shard.now + LINE_DURATION;
+        match act {
+            ScriptAction::User(name) => {
+                self.users += 1;
+                self.names.bind(name, &Id(self.users).to_string());
+            }
+            ScriptAction::Request(asked) => return self.request(asked).map(Some),
+            ScriptAction::Pass(duration) => self.shard.pass(*duration),
+            ScriptAction::Crash => self.shard.restart(),
+        }
+        Ok(None)
+    }
+
+    fn request(&mut self, asked: &ScriptRequest) -> Result<String, String> {
+        let (request, names) = (self.encode(asked)?, (request_names(asked)));
+        let outcome = match self.shard.send(request) {
+            Answer::Outcome(outcome) => outcome,
+            Answer::Failure(failure) => return Ok(format!("failure {}", failure.class().code)),
+        };
+        let text = entry(&self.shard.registry, &names)?.1.layouts.show_outcome(&outcome);
+        if let Some(binding) = &asked.binding {
+            let reply = text.strip_prefix("ok ").ok_or("a refusal has nothing to be named")?;
+            self.names.bind(&binding.name, &bound(binding, reply)?);
+        }
+        Ok(text)
+    }
+
+    fn encode(&self, asked: &ScriptRequest) -> Result<Call, String> {
+        let (family, entry) = entry(&self.shard.registry, &request_names(asked))?;
+        let key = self.names.replace(&asked.key)?;
+        let key = (family.key_of)(&key).ok_or(format!("`{key}` is no key of {}", family.name))?;
+        let caller = match &asked.caller {
+            ScriptCaller::Operator => Caller::Operator,
+            ScriptCaller::Anyone => Caller::Anyone,
+            ScriptCaller::Account(text) => {
+                let id = self.names.replace(text)?.parse();
+                Caller::Account(id.map_err(|error| format!("`{text}`: {error}"))?)
+            }
+        };
+        let body = entry.layouts.request.encode(&self.names.replace(&asked.json)?)?;
+        let to = Address { kind: family.tag, key };
+        Ok(Call {
+            to,
+            caller,
+            tag: entry.tag,
+            body,
+            is_command: matches!(asked.way, ScriptRequestKind::Call),
+        })
+    }
+}
+
+/// Lets a test run routes and channels on what a script has stored.
+impl workload::Asked for ScriptRunner {
+    fn answer(&mut self, call: Call) -> Result<Outcome, String> {
+        match self.shard.send(call) {
+            Answer::Outcome(outcome) => Ok(outcome),
+            Answer::Failure(failure) => Err(failure.to_string()),
+        }
+    }
+
+    fn is_at_rest(&self) -> bool {
+        self.shard.status().wake_ups == 0
+    }
+
+    fn now(&self) -> Time {
+        self.shard.now
+    }
+}
+
+/// What names a request in the registry: kind, way, command or query.
+struct RequestNames<'a>(&'a str, ScriptRequestKind, &'a str);
+
+fn request_names(asked: &ScriptRequest) -> RequestNames<'_> {
+    RequestNames(&asked.kind, asked.way, &asked.name)
+}
+
+fn entry<'a>(
+    registry: &'a Registry,
+    RequestNames(kind, way, name): &RequestNames<'_>,
+) -> Result<(&'a entity::registry::KindDescriptor, &'a Entry), String> {
+    let mut kinds = registry.kinds();
+    let family = kinds.find(|it| it.name == *kind).ok_or(format!("no kind is named {kind}"))?;
+    let entries = match way {
+        ScriptRequestKind::Call => &family.commands,
+        ScriptRequestKind::Ask => &family.queries,
+    };
+    let entry = entries.iter().find(|it| it.name == *name);
+    Ok((family, entry.ok_or(format!("{kind} has no {name} in its contract"))?))
+}
+
+/// The text that a reply gives a name to.
+fn bound(binding: &VariableBinding, reply: &str) -> Result<String, String> {
+    let reply: Value = serde_json::from_str(reply).map_err(|error| error.to_string())?;
+    let value = match &binding.field {
+        Some(field) => &reply[field.as_str()],
+        None => &reply,
+    };
+    let text = value.as_str().ok_or(format!("${} would be no string: {value}", binding.name))?;
+    Ok(text.to_owned())
+}
+
+// A file that holds a script and its transcript.
+
+/// What is shown of two texts that differ, in lines.
+const SHOWN_LINES: usize = 12;
+
+/// Every script in `folder`, in the order of their names.
+///
+/// # Errors
+///
+/// When the folder cannot be read.
+pub fn scripts(folder: &Path) -> io::Result<Vec<PathBuf>> {
+    let files = fs::read_dir(folder)?.map(|it| Ok(it?.path()));
+    let mut found = files.collect::<io::Result<Vec<_>>>()?;
+    found.retain(|it| it.extension().is_some_and(|it| it == "txt"));
+    found.sort();
+    Ok(found)
+}
+
+/// Performs a script, and yields it with the transcript that belongs to it.
+///
+/// # Errors
+///
+/// The number of a line, and what is wrong with it.
+pub fn perform(text: &str, registry: Registry) -> Result<String, String> {
+    let mut stage = ScriptRunner::new(registry);
+    let mut written = String::new();
+    for (index, text) in text.lines().enumerate() {
+        let at = |error: String| format!("line {}: {error}", index + 1);
+        let Some(line) = line(text).map_err(at)? else { continue };
+        written += text;
+        written += "\n";
+        if let ScriptLine::Act(act) = line {
+            for line in performed(&mut stage, &act).map_err(at)? {
+                written.extend(["  ", &stage.names.restore(&line), "\n"]);
+            }
+        }
+    }
+    Ok(written)
+}
+
+fn performed(stage: &mut ScriptRunner, act: &ScriptAction) -> Result<Vec<String>, String> {
+    let answer = stage.perform(act)?;
+    let mut lines: Vec<_> = answer.map(|it| format!("= {it}")).into_iter().collect();
+    for record in stage.shard.take_records() {
+        lines.extend(transcript::lines(&stage.shard.registry, &record)?);
+    }
+    Ok(lines)
+}
+
+/// The first lines in which two texts differ, for people; `None` when they are equal.
+pub fn difference(is: &str, should_be: &str) -> Option<String> {
+    if is == should_be {
+        return None;
+    }
+    let (is, should_be): (Vec<_>, Vec<_>) = (is.lines().collect(), should_be.lines().collect());
+    let same = is.iter().zip(&should_be).take_while(|(one, other)| one == other).count();
+    let above = same.saturating_sub(3)..same;
+    let mut shown = format!("they differ from line {} on:\n", same + 1);
+    for (mark, lines) in [(" ", &is[above]), ("-", &should_be[same..]), ("+", &is[same..])] {
+        for line in lines.iter().take(SHOWN_LINES) {
+            shown.extend([mark, " ", line, "\n"]);
+        }
+    }
+    Some(shown)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -209,5 +467,23 @@ mod tests {
         for text in ["go", "pass", "pass 3", "pass 3w", "call a.b $ann Do", "user", "as $ann"] {
             assert!(line(text).is_err(), "{text}");
         }
+    }
+
+    #[test]
+    fn names_are_replaced_and_restored() {
+        let mut names = ScriptVariables::default();
+        names.bind("a", &"x".repeat(26));
+        names.bind("b_1", "short");
+        let long = "x".repeat(26);
+        assert_eq!(names.replace("{\"$a\":$b_1}"), Ok(format!("{{\"{long}\":short}}")));
+        assert_eq!(names.replace("$c"), Err("nothing is named $c".into()));
+        assert_eq!(names.restore(&format!("({long}) short")), "($a) short");
+    }
+
+    #[test]
+    fn differences_are_found() {
+        assert_eq!(difference("a\nb\n", "a\nb\n"), None);
+        let shown = difference("a\nb\n", "a\nc\n").expect("they differ");
+        assert_eq!(shown, "they differ from line 2 on:\n  a\n- c\n+ b\n");
     }
 }

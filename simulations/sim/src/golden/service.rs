@@ -6,7 +6,7 @@ use std::{fs, io};
 use entity::Service;
 use entity::registry::Registry;
 
-use super::file::{difference, perform, scripts};
+use super::script::{difference, perform, scripts};
 use super::wire::compare;
 
 /// Where a service keeps what it is held to, below its own folder.

@@ -1,4 +1,4 @@
-//! All of it: machines, a network, clients.
+//! A simulated cluster of whole nodes: machines, network and clients.
 
 use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
@@ -9,40 +9,42 @@ use std::time::Duration;
 use bytes::Bytes;
 use centrifugo::Centrifugo;
 use cluster::meta::api::Found;
-use cluster::meta::homes::GroupCount;
+use cluster::meta::groups::GroupCount;
 use cluster::meta::{Member, NodeRecord};
 use cluster::placement::{PlacementCandidate, place};
+use cluster::record::Record;
 use cluster::sharing::GroupId;
-use cluster::slots::META;
+use cluster::slots::{META, ShardId};
 use cluster::transport::NodeId;
 use engine::State;
-use fdb::model::Model;
+use fdb::Fdb;
+use fdb::model::{FdbFaults, Model};
+use fdb::port::Error;
 use raft::group::Group;
-use raft::machine::AppliedChange;
+use raft::machine::{AppliedChange, AppliedRaftEntry};
+use raft::type_config::ApplyVerdict;
 use runtime::meta;
 use runtime::node::Node;
 use tasks::Shared;
-use tokio::time::Instant;
+use tokio::sync::Notify;
+use tokio::time::{Instant, sleep};
+use workload::{Call, Done};
 
-use super::bustle::LivelockDetector;
-use super::database::CALM;
+use super::fault_injection::true_time;
+use super::invariants::AppliedEntryChecker;
 use super::laws::{AppliedPosition, RaftInvariants};
 use super::load::{KeyedCall, NodeWorldCounts, WorkloadDrivers};
 use super::machine::{SharedNodeSetup, SimulatedMachine, SimulatedNode};
-use super::mishap::true_time;
-use super::moves::SimulatedOperator;
-use super::net::SimulatedNetwork;
+use super::moves::{SPLITS_MAX, SimulatedOperator};
+use super::network::SimulatedNetwork;
 use super::plan::NodeSeedPlan;
 use super::privacy::PrivacySite;
 use super::readers::{self, ReaderObservations};
-use super::recorder::{TimelineRecorder, lane};
-use super::sockets::door::SimulatedGateway;
-use super::sockets::state::SocketWorkload;
-use super::watch::AppliedEntryChecker;
+use super::sockets::workload_state::{SimulatedGateway, SocketWorkload};
 use crate::case::ObservationOptions;
 use crate::chance::Rng;
 use crate::finding::{Finding, Oracle};
-use crate::timeline::Colour;
+use crate::timeline::{Colour, Operation, Timeline};
 use crate::workloads::catalogue;
 use crate::world::trace::TraceHash;
 
@@ -323,7 +325,7 @@ impl NodeWorld {
     /// Sees whether something is left of a node whose power was cut.
     pub(super) async fn mourn(&self, node: NodeId) {
         let Some(killed) = self.killed.borrow_mut().remove(&node) else { return };
-        tokio::time::sleep(Duration::from_micros(1)).await;
+        sleep(Duration::from_micros(1)).await;
         let left = killed.context.tasks();
         if left > 0 {
             let what = format!("{left} tasks of node {} have survived it", node.0);
@@ -364,5 +366,218 @@ impl NodeWorld {
             self.blame(Oracle::Readers.finds(what));
         }
         self.witness.with(|witness| witness.violation.is_some())
+    }
+}
+
+// How busy a world is. Nodes that keep each other busy for ever would never let it end.
+
+/// Most that happens within a second: messages that arrive, and looks at a clock, of which every turn of
+/// a shard takes one. 700 seeds came to 8,000.
+pub const BUSTLE_MAX: u64 = 200_000;
+
+/// Counts what happens within a second.
+pub struct LivelockDetector {
+    began: Instant,
+    /// A second, and how much has happened in it.
+    second: Shared<(u64, u64)>,
+    overrun: Notify,
+}
+
+impl LivelockDetector {
+    /// A world that is quiet. Call it inside the runtime.
+    pub fn begin() -> Self {
+        Self { began: Instant::now(), second: Shared::default(), overrun: Notify::new() }
+    }
+
+    /// Something happens.
+    pub fn count(&self) {
+        let now = self.began.elapsed().as_secs();
+        let count = self.second.with(|(second, count)| {
+            *count = if *second == now { *count + 1 } else { 1 };
+            *second = now;
+            *count
+        });
+        if count > BUSTLE_MAX {
+            self.overrun.notify_one();
+        }
+    }
+
+    /// Waits until more happens than may.
+    pub async fn overrun(&self) {
+        self.overrun.notified().await;
+    }
+}
+
+// Keeps what happens, to be drawn. It only looks: what happens is the same with it and without.
+
+/// Poll interval for the leaders.
+const PERIOD: Duration = Duration::from_millis(5);
+
+/// What is kept so far, if anything is wanted.
+#[derive(Debug, Default)]
+pub struct TimelineRecorder(Option<RefCell<RecordedTimeline>>);
+
+#[derive(Debug, Default)]
+struct RecordedTimeline {
+    timeline: Timeline,
+    looked: Duration,
+    /// The leader of each shard, with term and activation.
+    leaders: BTreeMap<ShardId, (NodeId, u64, u64)>,
+}
+
+impl TimelineRecorder {
+    /// Keeps something, or nothing.
+    pub fn new(is_wanted: bool) -> Self {
+        Self(is_wanted.then(RefCell::default))
+    }
+
+    /// What was kept.
+    pub fn take(&self) -> Timeline {
+        self.0.as_ref().map_or_default(|it| it.borrow().timeline.clone())
+    }
+}
+
+impl NodeWorld {
+    /// Keeps something.
+    pub(super) fn draw(&self, work: impl FnOnce(&mut Timeline, Duration)) {
+        if let Some(kept) = &self.recorder.0 {
+            work(&mut kept.borrow_mut().timeline, self.parts.began.elapsed());
+        }
+    }
+
+    /// A fault happens on a node.
+    pub(super) fn draw_fault(&self, node: NodeId, text: String) {
+        self.draw(|it, now| it.mark(&lane(node), now, Colour::Fault, text));
+    }
+
+    /// A client has learned what became of a call.
+    pub(super) fn draw_call(
+        &self,
+        workload: &'static str,
+        client: usize,
+        from: Duration,
+        call: &Call,
+        done: &Done,
+    ) {
+        self.draw(|it, now| {
+            let (entity, text) = (call.to.clone(), format!("{call} {done}"));
+            let to = Some(now);
+            it.operations.push(Operation { workload, client, entity, from, to, text });
+        });
+    }
+
+    /// Polls the leaders for the timeline.
+    fn draw_leaders(&self) {
+        let Some(kept) = &self.recorder.0 else { return };
+        let (kept, now) = (&mut *kept.borrow_mut(), self.parts.began.elapsed());
+        if now < kept.looked + PERIOD {
+            return;
+        }
+        kept.looked = now;
+        for shard in self.group_ids().map(ShardId) {
+            let leader = self.groups(shard.0).into_iter().find(Group::believes_to_lead);
+            let found = leader.map(|it| {
+                (
+                    NodeId(it.member().node),
+                    it.leading_term().unwrap_or(0),
+                    it.head().fence.activation,
+                )
+            });
+            let before = kept.leaders.get(&shard).copied();
+            if before == found {
+                continue;
+            }
+            let name = if shard == META { "meta".to_owned() } else { format!("group {}", shard.0) };
+            if let Some((node, ..)) = before {
+                kept.timeline.end(&lane(node), now, Colour::Leads, &name);
+            }
+            kept.leaders.remove(&shard);
+            if let Some(leading @ (node, term, activation)) = found {
+                kept.leaders.insert(shard, leading);
+                let text = format!("{name} term {term} activation {activation}");
+                kept.timeline.begin(&lane(node), now, Colour::Leads, text.clone());
+                if before.is_none_or(|it| it.2 != activation) {
+                    kept.timeline.mark(&lane(node), now, Colour::Activation, text);
+                }
+            }
+        }
+    }
+}
+
+/// The lane of a node.
+pub(super) fn lane(node: NodeId) -> String {
+    format!("n{}", node.0)
+}
+
+// `FoundationDB` as the ledger: a model that all nodes reach, also across a partition, and what goes wrong with it.
+
+const PREFIX: &str = "world";
+
+/// A sound database.
+pub(super) const CALM: FdbFaults = FdbFaults {
+    read: Duration::from_millis(1),
+    commit: Duration::from_millis(2),
+    failures: 0,
+    page_rows: None,
+    outage: None,
+};
+
+impl SharedNodeSetup {
+    /// The database as a node has it. Its cache is too small for most seeds.
+    pub(super) fn fdb(&self) -> Option<Fdb> {
+        let cache_bytes = Rng::of(self.plan.seed, "database: cache").magnitude(2_000..=2_000_000);
+        let database = Arc::new(self.database.clone()?);
+        Some(Fdb::new(database, PREFIX, ("1", PREFIX), cache_bytes.try_into().expect("small")))
+    }
+}
+
+impl NodeWorld {
+    /// Registers the cluster, and has the oracles of records see what lands.
+    async fn open_database(&self) {
+        let (Some(model), Some(fdb)) = (&self.parts.database, self.parts.fdb()) else { return };
+        fdb.register(true).await.expect("it is empty and sound");
+        let (witness, sockets) =
+            (Arc::clone(&self.witness), self.sockets.as_ref().map(|it| it.watch()));
+        let landed = move |ShardId(group), index, records: Vec<Record>| {
+            let step = |verdict, record| AppliedRaftEntry {
+                index,
+                reign: (0, 0),
+                verdict,
+                record,
+                voters: Vec::new(),
+            };
+            let mut steps: Vec<_> =
+                records.into_iter().map(|it| step(ApplyVerdict::Accepted, Some(it))).collect();
+            steps.extend(steps.is_empty().then(|| step(ApplyVerdict::Claimed, None)));
+            sockets
+                .as_ref()
+                .inspect(|it| it(&AppliedChange { group, applied: index, steps: Some(&steps) }));
+            witness.with(|witness| {
+                let judged = steps.iter().try_for_each(|it| witness.took_effect(group, it));
+                judged.unwrap_or_else(|finding| witness.blame(finding));
+            });
+        };
+        model.watch(PREFIX, self.parts.plan.shards + SPLITS_MAX, Box::new(landed));
+    }
+
+    /// Changes the weather again and again while things go wrong.
+    pub(super) fn trouble_database(self: &Rc<Self>) {
+        let Some(model) = self.parts.database.clone() else { return };
+        let (world, mut chance) =
+            (Rc::clone(self), Rng::of(self.parts.plan.seed, "database: weather"));
+        tokio::task::spawn_local(async move {
+            while world.phase.get() == NodeWorldPhase::Faults {
+                let outage = *chance.pick(&[Error::TIMED_OUT, Error::LOCKED, Error::THROTTLED[0]]);
+                model.set(FdbFaults {
+                    read: Duration::from_micros(chance.magnitude(200..=20_000)),
+                    commit: Duration::from_micros(chance.magnitude(1_000..=50_000)),
+                    failures: *chance.pick(&[0, 10, 50, 200]),
+                    page_rows: *chance.pick(&[None, Some(1), Some(3), Some(20)]),
+                    outage: (chance.below(8) == 0).then_some(outage),
+                });
+                world.note("weather", &[], &[]);
+                sleep(Duration::from_millis(chance.magnitude(200..=15_000))).await;
+            }
+        });
     }
 }

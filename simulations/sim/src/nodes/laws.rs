@@ -12,7 +12,7 @@
 //! | chain of members    | a change goes through both sets of voters, one change at a time          |
 //!
 //! State machine safety, and that what is committed never changes, is seen entry by entry in
-//! [`super::watch`]; that equal histories make equal rows, in [`super::ending`].
+//! [`super::invariants`]; that equal histories make equal rows, in [`super::final_checks`].
 
 mod lost;
 
@@ -24,7 +24,7 @@ use cluster::transport::NodeId;
 use entity::Key;
 use raft::group::{Ballot, Group, Status};
 use raft::machine::{AppliedRaftEntry, voters_in};
-use raft::proposal::Member;
+use raft::type_config::Member;
 use tasks::Moment;
 use wal::{Appender, GroupLog};
 

@@ -17,7 +17,7 @@ use runtime::client::Client;
 use workload::{Call, Done};
 
 use super::cluster::{NodeWorld, NodeWorldPhase};
-use super::mishap::true_time;
+use super::fault_injection::true_time;
 use crate::chance::{Odds, Rng};
 use crate::finding::{Oracle, Wrong};
 use crate::workloads::counter::Counters;

@@ -22,8 +22,8 @@ use wal::folder::Folder;
 use wal::memory::MemoryFolder;
 use wal::{Appender, Options, Writer};
 
-use super::bustle::LivelockDetector;
-use super::net::{SimulatedNetwork, SimulatedSocket};
+use super::cluster::LivelockDetector;
+use super::network::{SimulatedNetwork, SimulatedSocket};
 use super::plan::NodeSeedPlan;
 use crate::chance::Rng;
 use crate::world::cluster::BEGINNING;

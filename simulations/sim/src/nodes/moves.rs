@@ -8,7 +8,7 @@ use std::time::Duration;
 use cluster::meta::api::{
     Drain, MoveError, PinShard, RemoveNode, Resume, ResumeError, SetDrain, SetWeight, WEIGHT_MAX,
 };
-use cluster::meta::homes::{Migrate, MigrationStep};
+use cluster::meta::groups::{Migrate, MigrationStep};
 use cluster::meta::splits::BeginSplit;
 use cluster::meta::{ClusterMetadata, MetaKey, Starts};
 use cluster::sharing::is_shared;
@@ -18,8 +18,8 @@ use entity::Data;
 use workload::{Call, Done};
 
 use super::cluster::{NodeWorld, NodeWorldPhase};
-use super::faults::FaultClass;
 use super::machine::SimulatedMachine;
+use super::plan::FaultClass;
 use crate::chance::Rng;
 use crate::finding::Oracle;
 

@@ -19,7 +19,7 @@ use tokio::time::{Instant, sleep, timeout};
 
 use super::cluster::{NodeWorld, NodeWorldPhase};
 use super::plan::OPERATIONS;
-use super::sockets::door::{config, ports};
+use super::sockets::workload_state::{config, ports};
 use crate::chance::Rng;
 use crate::finding::Oracle;
 use crate::workloads::counter::{Add, Total};

@@ -16,7 +16,7 @@ use runtime::follow::Event;
 use tasks::{NodeContext, Shared};
 use tokio::time::Instant;
 
-use super::mishap::true_time;
+use super::fault_injection::true_time;
 use crate::chance::Rng;
 use crate::workloads::counter::{Add, Counters, Log, Total, Totals};
 

@@ -12,12 +12,11 @@ use tokio::runtime::{Builder, RngSeed};
 use tokio::task::{JoinHandle, LocalSet};
 use workload::View;
 
-use super::bustle::BUSTLE_MAX;
-use super::cluster::{NodeWorld, NodeWorldPhase};
-use super::ending::SettledClusterClient;
+use super::cluster::{BUSTLE_MAX, NodeWorld, NodeWorldPhase};
+use super::final_checks::SettledClusterClient;
 use super::plan::NodeSeedPlan;
 use super::readers;
-use super::sockets::state::SocketCounts;
+use super::sockets::workload_state::SocketCounts;
 use crate::case::ObservationOptions;
 use crate::chance::Rng;
 use crate::finding::{Finding, Oracle, Under, Wrong};

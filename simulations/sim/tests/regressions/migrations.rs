@@ -1,7 +1,7 @@
 //! Scripts for migrations of a shard between Raft groups, and for quorum reads.
 
 use cluster::backup::Position;
-use cluster::meta::homes::{Migrate, MigrationStep, ShardGroupPlacement};
+use cluster::meta::groups::{Migrate, MigrationStep, ShardGroupPlacement};
 use cluster::sharing::GroupId;
 use cluster::slots::{META, ShardId};
 use cluster::transport::NodeId;

@@ -28,7 +28,7 @@ use runtime::router::Router;
 use simulations::case::ObservationOptions;
 use simulations::nodes::cluster::NodeWorld;
 use simulations::nodes::machine::{SimulatedMachine, SimulatedNode};
-use simulations::nodes::net::SimulatedSocket;
+use simulations::nodes::network::SimulatedSocket;
 use simulations::nodes::plan::NodeSeedPlan;
 use simulations::scenario::Scenario;
 use simulations::workloads::counter::Add;

@@ -17,7 +17,7 @@ use entity::setting::Settings;
 use entity::{Command, Id, Release, Time};
 use probe::{Mutant, assert_kills};
 use simulations::chance::Rng;
-use simulations::golden::file::perform;
+use simulations::golden::script::perform;
 use simulations::world::cluster::BEGINNING;
 use simulations::world::shard::SimulatedShard;
 use workload::{Asked, Call, Done, View, Workload};

@@ -8,8 +8,8 @@ use std::process::Command;
 
 use probe::Mutant;
 use simulations::case::WorldKind;
+use simulations::mutants::spec::MutantTrial;
 use simulations::mutants::spec::{self, FOLDER};
-use simulations::mutants::trial::MutantTrial;
 use simulations::world::sabotage::Sabotage;
 
 use crate::parts::{Part, test_in_parts};

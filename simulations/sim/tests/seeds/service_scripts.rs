@@ -21,9 +21,7 @@ use entity::service::registry;
 use entity::{Caller, Channel, Id};
 use probe::{Mutant, assert_kills};
 use serde_json::{Value, from_value, json};
-use simulations::golden::file::{difference, perform};
-use simulations::golden::script::{self, ScriptLine};
-use simulations::golden::stage::ScriptRunner;
+use simulations::golden::script::{self, ScriptLine, ScriptRunner, difference, perform};
 use workload::{Asked, Call, View};
 
 const ANN: Id = Id(1);

@@ -5,8 +5,7 @@ use std::num::NonZeroU64;
 use simulations::case::{ObservationOptions, SeedCase, WorldKind};
 use simulations::nodes::plan::{NodeSeedPlan, SOCKETS};
 use simulations::nodes::run::run;
-use simulations::nodes::sockets::plan::CLASSES;
-use simulations::nodes::sockets::state::SocketCounts;
+use simulations::nodes::sockets::workload_state::{CLASSES, SocketCounts};
 use simulations::scenario::Scenario;
 use testkit::{by_day_or_night, is_night};
 

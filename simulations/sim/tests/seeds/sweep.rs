@@ -3,8 +3,7 @@
 use std::collections::BTreeSet;
 
 use simulations::case::{ObservationOptions, WorldKind};
-use simulations::executors::{ExecutorSeedPlan, run};
-use simulations::sweep::SweepSummary;
+use simulations::executors::{ExecutorSeedPlan, SweepSummary, run};
 use simulations::workloads::catalogue::FIRST;
 
 use crate::services::sweep_case;

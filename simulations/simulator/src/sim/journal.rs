@@ -1,25 +1,34 @@
 //! Journal of a test: the handlers that ran, those that took effect, and the faults between them.
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
+use std::panic::{AssertUnwindSafe, catch_unwind, set_hook, take_hook};
 use std::rc::Rc;
+use std::sync::mpsc::{Receiver, Sender, channel};
+use std::sync::{Arc, Once};
 
+use base::sagas::api::{Coordinators, Receipts};
+use bytes::Bytes;
 use cluster::envelope::DeadLetter;
 use cluster::record::Record;
 use cluster::request::Failure;
 use cluster::slots::ShardId;
 use cluster::storage::{self, Class};
-use entity::registry::Outcome;
-use entity::{Caller, Data, Time};
+use entity::registry::{
+    ChangedState, EntityActivation, Entry, HandlerResult, Interceptor, KindDescriptor, Outcome,
+    Registry, Show,
+};
+use entity::sealing::Sealer;
+use entity::setting::Settings;
+use entity::transaction::{Effects, Message, TransactionScope, WakeUp};
+use entity::{Address, Caller, Data, Kind, Release, Service, Setting, Time};
 use workload::{Call, Done};
 
 use super::history::History;
-use super::recorder::RecordedHandlerRun;
-use super::services::RecordedRegistry;
-use super::steps::{self, handler};
 use crate::describe;
 use crate::finding::{Finding, Oracle};
+use crate::world::run::text;
 
 /// Most steps in the message of a failure.
 pub(super) const STEPS_SHOWN: usize = 40;
@@ -66,10 +75,7 @@ impl HandlerJournal {
     pub(crate) fn collect(&mut self, shard: ShardId, activation: impl Fn() -> u64) {
         while let Ok(run) = self.program.runs.try_recv() {
             if let Some(other) = &run.other {
-                self.report(
-                    Oracle::Determinism,
-                    steps::impurity(&self.program.registry, &run, other),
-                );
+                self.report(Oracle::Determinism, impurity(&self.program.registry, &run, other));
             }
             if run.call.is_command {
                 self.uncommitted.entry((shard, activation())).or_default().push(self.runs.len());
@@ -96,7 +102,7 @@ impl HandlerJournal {
             writes.filter(|it| storage::class_of(&it.key) == Some(Class::DeadLetter as u8));
         for row in letters.filter_map(|it| it.value.as_ref()) {
             let letter = DeadLetter::decode(row).expect("written by the executor");
-            let text = steps::printable(&describe::dead_letter(&self.program.registry, &letter));
+            let text = printable(&describe::dead_letter(&self.program.registry, &letter));
             if self.may_refuse.as_ref().is_some_and(|it| !it.contains(&letter.to.kind)) {
                 let advice = "Accept it, send it with `cx.send_or`, or call `.allow_dead_letters::<Receiver>()`.";
                 self.report(
@@ -154,7 +160,7 @@ impl HandlerJournal {
         let (first, second) = (&self.runs[at], &other.runs[at]);
         if first.call == second.call && first.now == second.now {
             let output = second.other.as_deref().unwrap_or(&second.output);
-            return Some(steps::impurity(&self.program.registry, first, output));
+            return Some(impurity(&self.program.registry, first, output));
         }
         let what = "a workload is not deterministic: the same seed led to other calls\n\
             Draw from its `Rng` only, keep no state outside the history, and use `BTreeMap` for `HashMap`.";
@@ -165,14 +171,14 @@ impl HandlerJournal {
     /// The last steps and faults, under a heading.
     pub(super) fn show(&self, steps_max: usize) -> String {
         let registry = &self.program.registry;
-        let runs = self.steps.iter().filter(|it| !steps::is_internal(&self.runs[**it]));
+        let runs = self.steps.iter().filter(|it| !is_internal(&self.runs[**it]));
         let faults = self.faults.iter().map(|(index, text)| (*index, Some(text)));
         let mut all: Vec<_> = faults.chain(runs.map(|it| (*it, None))).collect();
         all.sort_by_key(|it| it.0);
         let shown = &all[all.len().saturating_sub(steps_max)..];
         let mut lines = vec![format!("Steps (the last {} of {}):", shown.len(), all.len())];
         lines.extend(shown.iter().map(|&(index, fault)| {
-            fault.cloned().unwrap_or_else(|| steps::step(registry, &self.runs[index]))
+            fault.cloned().unwrap_or_else(|| step(registry, &self.runs[index]))
         }));
         lines.join("\n  ")
     }
@@ -183,11 +189,325 @@ impl HandlerJournal {
             let lost = run.output.messages.iter().find(|it| registry.kind(it.kind).is_none())?;
             Some(format!("sends to the kind with id {}, {ADD_SERVICE}", lost.kind))
         })?;
-        let (name, input) = (handler(registry, &run.call), steps::input(registry, &run.call));
+        let (name, input) = (handler(registry, &run.call), input(registry, &run.call));
         Some(format!("the handler {name} {what}\n  input: {input}"))
     }
 
     fn report(&mut self, oracle: Oracle, what: String) {
         self.violation.get_or_insert(oracle.finds(what));
+    }
+}
+
+// Records the input and output of every handler, and runs it a second time to see that it is deterministic.
+
+/// One run of a handler.
+#[derive(Debug, Eq, PartialEq)]
+pub(crate) struct RecordedHandlerRun {
+    pub(super) call: Call,
+    pub(super) now: Time,
+    pub(crate) output: HandlerOutput,
+    /// The output of the second run, if it differs.
+    pub(super) other: Option<Box<HandlerOutput>>,
+}
+
+/// Everything that a handler did.
+#[derive(Debug, Eq, PartialEq)]
+pub(crate) struct HandlerOutput {
+    /// Its reply or refusal, or how it failed.
+    pub(super) result: Result<Outcome, String>,
+    pub(super) head: Option<Bytes>,
+    pub(super) rows: BTreeMap<Vec<u8>, Option<Bytes>>,
+    pub(super) messages: Vec<Message>,
+    pub(crate) wake_ups: Vec<WakeUp>,
+    pub(super) events: Vec<(u16, Bytes)>,
+}
+
+/// Sends the runs of all entities to a journal.
+#[derive(Debug)]
+pub(super) struct HandlerRecorder(pub(super) Sender<RecordedHandlerRun>);
+
+struct RecordedEntity {
+    kind: u16,
+    entity: Box<dyn EntityActivation>,
+    runs: Sender<RecordedHandlerRun>,
+}
+
+impl Interceptor for HandlerRecorder {
+    fn wrap(&self, kind: u16, entity: Box<dyn EntityActivation>) -> Box<dyn EntityActivation> {
+        Box::new(RecordedEntity { kind, entity, runs: self.0.clone() })
+    }
+}
+
+impl EntityActivation for RecordedEntity {
+    fn run(
+        &self,
+        scope: &TransactionScope<'_>,
+        effects: &mut Effects,
+        command: u16,
+        body: &[u8],
+    ) -> HandlerResult {
+        let call = Call { is_command: true, ..self.query(scope, command, body) };
+        let mut ran =
+            self.record(call, scope, effects, &|it| self.entity.run(scope, it, command, body));
+        if let HandlerResult::Done { changed, .. } = &mut ran {
+            let wrap = |live| HandlerRecorder(self.runs.clone()).wrap(self.kind, live);
+            *changed = changed.take().map(|it| ChangedState { live: wrap(it.live), ..it });
+        }
+        ran
+    }
+
+    fn ask(&self, scope: &TransactionScope<'_>, query: u16, body: &[u8]) -> HandlerResult {
+        let call = self.query(scope, query, body);
+        self.record(call, scope, &mut Effects::default(), &|_| self.entity.ask(scope, query, body))
+    }
+
+    fn head(&self, release: Release) -> Bytes {
+        self.entity.head(release)
+    }
+}
+
+impl RecordedEntity {
+    fn query(&self, scope: &TransactionScope<'_>, tag: u16, body: &[u8]) -> Call {
+        let (to, caller) =
+            (Address { kind: self.kind, key: scope.key.to_vec() }, scope.caller.clone());
+        Call { to, caller, tag, body: Bytes::copy_from_slice(body), is_command: false }
+    }
+
+    fn record(
+        &self,
+        call: Call,
+        scope: &TransactionScope<'_>,
+        effects: &mut Effects,
+        handler: &dyn Fn(&mut Effects) -> HandlerResult,
+    ) -> HandlerResult {
+        let mut again = effects.clone();
+        let first = handler(effects);
+        if let Some(output) = HandlerOutput::of(&first, effects.clone()) {
+            let second = output.result.is_ok().then(|| handler(&mut again));
+            let other =
+                second.and_then(|it| HandlerOutput::of(&it, again)).filter(|it| *it != output);
+            let run =
+                RecordedHandlerRun { call, now: scope.now, output, other: other.map(Box::new) };
+            self.runs.send(run).expect("the journal lives as long as its cluster");
+        }
+        first
+    }
+}
+
+impl HandlerOutput {
+    /// None if the handler missed a row, and will run again.
+    fn of(ran: &HandlerResult, effects: Effects) -> Option<Self> {
+        let (result, changed) = match ran {
+            HandlerResult::Done { outcome, changed } => (Ok(outcome.clone()), changed.as_ref()),
+            HandlerResult::Miss(_) => return None,
+            HandlerResult::Limit(limit) => {
+                let (code, advice) = (limit.class().code, Failure::Limit(*limit));
+                (Err(format!("exceeded a limit: {code}: {advice}")), None)
+            }
+            HandlerResult::Panicked(text) => (Err(format!("panicked: {}", located(text))), None),
+            HandlerResult::Malformed => {
+                (Err("had an invalid input, row key or value".to_owned()), None)
+            }
+        };
+        let is_accepted = matches!(result, Ok(Outcome::Reply(_)));
+        let Effects { rows, messages, wake_ups, events, .. } =
+            if is_accepted { effects } else { Effects::default() };
+        Some(Self {
+            result,
+            head: changed.map(|it| it.head.clone()),
+            rows,
+            messages,
+            wake_ups,
+            events,
+        })
+    }
+}
+
+// Runs of handlers as text, for the message of a failure.
+
+/// Most characters that are shown of one value.
+const VALUE_CHARS_MAX: usize = 300;
+
+/// Most effects that are shown of one run.
+const EFFECTS_MAX: usize = 12;
+
+/// The name of a handler: `kind.Command`.
+pub(super) fn handler(registry: &Registry, call: &Call) -> String {
+    registry.operation(call.to.kind, call.tag, !call.is_command)
+}
+
+/// Whether it is the bookkeeping of a saga, whose steps show in the entities that take part.
+fn is_internal(run: &RecordedHandlerRun) -> bool {
+    [Coordinators::TAG, Receipts::TAG].contains(&run.call.to.kind)
+}
+
+pub(super) fn step(registry: &Registry, run: &RecordedHandlerRun) -> String {
+    format!(
+        "{} {} => {}",
+        run.now,
+        input(registry, &run.call),
+        output(registry, &run.call, &run.output)
+    )
+}
+
+fn impurity(registry: &Registry, run: &RecordedHandlerRun, other: &HandlerOutput) -> String {
+    let (name, input) = (handler(registry, &run.call), input(registry, &run.call));
+    let [first, second] = [&run.output, other].map(|it| output(registry, &run.call, it));
+    format!(
+        "the handler {name} is not deterministic: two runs on the same state differ\n  \
+         input:  {input}\n  first:  {first}\n  second: {second}\n\
+         Use `cx.now()`, `cx.entropy()` and `cx.id()`, and no clock, `HashMap` order, global state or I/O."
+    )
+}
+
+pub(super) fn input(registry: &Registry, call: &Call) -> String {
+    let from = match &call.caller {
+        Caller::Anyone => "anonymous client".to_owned(),
+        Caller::Account(id) => format!("account {id}"),
+        Caller::Operator => "client".to_owned(),
+        Caller::Entity(sender) => describe::address(registry, sender),
+        Caller::Itself => "timer".to_owned(),
+    };
+    let (to, (_, entry)) = (describe::address(registry, &call.to), contract(registry, call));
+    printable(&format!("{from} -> {to}: {} {}", entry.name, entry.show(&call.body)))
+}
+
+/// Shortens a text, and escapes what would act on a terminal.
+fn printable(text: &str) -> String {
+    let escape = |it: char| if it.is_control() { it.escape_debug().to_string() } else { it.into() };
+    let rest = text.chars().nth(VALUE_CHARS_MAX).map(|_| "…".to_owned());
+    text.chars().take(VALUE_CHARS_MAX).map(escape).chain(rest).collect()
+}
+
+/// The outcome, and a line for each effect.
+fn output(registry: &Registry, call: &Call, output: &HandlerOutput) -> String {
+    let (family, entry) = contract(registry, call);
+    let mut lines = vec![match &output.result {
+        Ok(Outcome::Reply(it)) => format!("ok {}", json(entry.callable.map(|it| it.reply), it)),
+        Ok(Outcome::Refusal(it)) => {
+            format!("refused {}", (entry.problem)(it).expect("encoded by the entity").class.code)
+        }
+        Err(failure) => failure.clone(),
+    }];
+    let head = family.format.as_ref().map(|it| it.head);
+    lines.extend(output.head.iter().map(|it| format!("state {}", json(head, it))));
+    lines.extend(output.messages.iter().map(|it| {
+        if it.kind == Coordinators::TAG {
+            return "begins a saga".to_owned();
+        }
+        format!("sends {}", describe::command(registry, it.kind, it.command, &it.body))
+    }));
+    lines.extend(output.wake_ups.iter().map(|it| {
+        format!(
+            "timer at {}: {}",
+            it.at,
+            describe::command(registry, family.tag, it.command, &it.body)
+        )
+    }));
+    lines.extend(output.events.iter().filter_map(|(tag, body)| {
+        let event = registry.events.get(*tag)?;
+        Some(format!("event {} {}", event.name, json(Some(event.show), body)))
+    }));
+    lines.extend(output.rows.iter().filter_map(|(key, value)| row(family, key, value.as_deref())));
+    let rest = lines.get(EFFECTS_MAX).map(|_| "…".to_owned());
+    let lines = lines.iter().take(EFFECTS_MAX).map(|it| printable(it)).chain(rest);
+    lines.collect::<Vec<_>>().join("\n      ")
+}
+
+/// A write to a table or a stream; none if its kind hides its values.
+fn row(family: &KindDescriptor, key: &[u8], value: Option<&[u8]>) -> Option<String> {
+    family.format.as_ref()?.tables.iter().find_map(|table| {
+        let key = (table.key)(key.strip_prefix(table.range(&[], 0).from.as_slice())?);
+        let value = value.map_or_else(|| "removed".to_owned(), |it| json(Some(table.row), it));
+        Some(format!("{}[{key}] {value}", table.name))
+    })
+}
+
+fn contract<'a>(registry: &'a Registry, call: &Call) -> (&'a KindDescriptor, &'a Entry) {
+    let family = registry.kind(call.to.kind).expect("its handler has run");
+    let entry = if call.is_command { family.command(call.tag) } else { family.query(call.tag) };
+    (family, entry.expect("its handler has run"))
+}
+
+fn json(show: Option<Show>, bytes: &[u8]) -> String {
+    let shown = show.map(|show| show(bytes).unwrap_or_else(|error| error.to_string()));
+    shown.unwrap_or_else(|| format!("({} bytes)", bytes.len()))
+}
+
+// Catches panics without printing them: shrinking repeats a failed assertion many times.
+
+thread_local! {
+    static IS_QUIET: Cell<bool> = const { Cell::new(false) };
+    static LOCATION: RefCell<Option<String>> = const { RefCell::new(None) };
+}
+
+/// Runs `work`, and returns the message of its panic. Other threads print their panics as before.
+pub(super) fn catch<T>(work: impl FnOnce() -> T) -> Result<T, String> {
+    static HOOK: Once = Once::new();
+    HOOK.call_once(|| {
+        let print = take_hook();
+        set_hook(Box::new(move |panic| {
+            if IS_QUIET.get() {
+                LOCATION.set(panic.location().map(ToString::to_string));
+            } else {
+                print(panic);
+            }
+        }));
+    });
+    let was_quiet = IS_QUIET.replace(true);
+    let result = catch_unwind(AssertUnwindSafe(work));
+    IS_QUIET.set(was_quiet);
+    result.map_err(|panic| located(text(&*panic)))
+}
+
+/// Adds the source location of the last unprinted panic to its message.
+fn located(message: &str) -> String {
+    LOCATION.take().map_or_else(|| message.to_owned(), |at| format!("{message} (at {at})"))
+}
+
+// The services under test, and their registry.
+
+/// Services and their settings. Jobs and sagas are part of every application.
+pub(super) struct Services {
+    all: Vec<Service>,
+    settings: Settings,
+}
+
+/// A registry whose handlers are recorded.
+#[derive(Clone)]
+pub(super) struct RecordedRegistry {
+    pub(super) registry: Arc<Registry>,
+    pub(super) runs: Rc<Receiver<RecordedHandlerRun>>,
+}
+
+impl Services {
+    pub(super) fn new(service: Service) -> Self {
+        let all = vec![base::jobs::service(), base::sagas::service()];
+        let mut services = Self { all, settings: Settings::default() };
+        services.settings.sealer = Sealer::new(&[[1; 32]]);
+        services.add(service);
+        services
+    }
+
+    /// A service that is added twice counts once.
+    pub(super) fn add(&mut self, service: Service) {
+        if !self.all.iter().any(|it| it.name == service.name && it.origin == service.origin) {
+            self.all.push(service);
+        }
+    }
+
+    #[track_caller]
+    pub(super) fn set<S: Setting>(&mut self, value: u64) {
+        if let Err(allowed) = self.settings.set::<S>(value) {
+            panic!("the setting {} must be in {allowed:?}, but is {value}", S::NAME);
+        }
+    }
+
+    pub(super) fn program(&self) -> RecordedRegistry {
+        let (sender, runs) = channel();
+        let mut registry = entity::service::registry(&self.all);
+        registry.settings = self.settings.clone();
+        registry.interceptor = Some(Box::new(HandlerRecorder(sender)));
+        RecordedRegistry { registry: Arc::new(registry), runs: Rc::new(runs) }
     }
 }

@@ -50,12 +50,7 @@
 
 mod history;
 pub(crate) mod journal;
-mod panics;
-mod recorder;
-mod seed;
-mod services;
 mod simulation;
-mod steps;
 mod test_cluster;
 mod view;
 

@@ -12,8 +12,7 @@ use workload::{Asked, Call};
 
 use super::Rng;
 use super::history::{key, result, value};
-use super::journal::{HandlerJournal, STEPS_SHOWN};
-use super::services::Services;
+use super::journal::{HandlerJournal, STEPS_SHOWN, Services};
 use crate::single_shard::SingleShard;
 
 /// Virtual time that a command takes.

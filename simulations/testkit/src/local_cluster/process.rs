@@ -1,7 +1,9 @@
-//! A child process that does not outlive its owner.
+//! Node processes on this machine: their command line, reserved ports and lifetime.
 
 use std::ffi::OsStr;
 use std::fs::{self, File};
+use std::net::{Ipv4Addr, SocketAddr, TcpListener, UdpSocket};
+use std::ops::Range;
 use std::path::Path;
 use std::process::{Child, Command, ExitStatus, Stdio};
 use std::time::Duration;
@@ -72,4 +74,66 @@ pub fn memory_bytes(pid: Pid, field: &str) -> io::Result<u64> {
     let line = status.lines().find_map(|it| it.strip_prefix(field)?.strip_prefix(':'));
     let kib = line.and_then(|it| it.trim_end_matches("kB").trim().parse::<u64>().ok());
     kib.map(|it| it << 10).ok_or_else(|| io::Error::other(format!("a process reports no {field}")))
+}
+
+// The command line of a single node.
+
+/// Settings with which several nodes fit on any machine.
+pub const SMALL: [(&str, &str); 4] = [
+    ("ROOST_ARGON2_MEMORY_KIB", "8"),
+    ("ROOST_ROWS_MEMORY_MIB", "16"),
+    ("ROOST_DISK_FREE_MIN_MIB", "64"),
+    ("ROOST_THREADS", "1"),
+];
+
+/// The flags that every node needs.
+#[derive(Debug)]
+pub struct NodeFlags<'a> {
+    /// The name of the node.
+    pub name: &'a str,
+    /// The data folder. The file `secret` is beside it.
+    pub data: &'a Path,
+    /// The founders of the cluster.
+    pub peers: &'a [SocketAddr],
+    /// The address for other nodes.
+    pub bind: SocketAddr,
+    /// The address for clients.
+    pub listen: SocketAddr,
+}
+
+impl NodeFlags<'_> {
+    /// Makes a command of `roost` run this node, until its input is closed.
+    pub fn configure(&self, roost: &mut Command) {
+        let peers: Vec<_> = self.peers.iter().map(ToString::to_string).collect();
+        roost.args(["node", "--leashed", "--name", self.name, "--peers", &peers.join(",")]);
+        roost.args(["--bind", &self.bind.to_string(), "--listen", &self.listen.to_string()]);
+        roost.arg("--secret-file").arg(self.data.with_file_name("secret"));
+        roost.arg("--data").arg(self.data);
+    }
+}
+
+// Loopback ports that stay reserved before a node has bound them, and while it is down.
+
+/// Below the ephemeral ports, which the system may give to any socket.
+const RANGE: Range<u16> = 12_000..16_000;
+
+/// Reserved ports. Each is even, and a socket on the next one locks it against all processes until this is dropped.
+#[derive(Debug, Default)]
+pub struct ReservedPorts(Vec<UdpSocket>);
+
+impl ReservedPorts {
+    /// Reserves one more port, for TCP and UDP.
+    pub fn reserve(&mut self) -> io::Result<SocketAddr> {
+        for port in RANGE.step_by(2) {
+            let address = SocketAddr::from((Ipv4Addr::LOCALHOST, port));
+            if let Ok(lock) = UdpSocket::bind((address.ip(), port + 1))
+                && UdpSocket::bind(address).is_ok()
+                && TcpListener::bind(address).is_ok()
+            {
+                self.0.push(lock);
+                return Ok(address);
+            }
+        }
+        Err(io::Error::other(format!("no loopback port in {RANGE:?} is free")))
+    }
 }

@@ -6,8 +6,7 @@
 use std::fmt;
 
 use super::history::{History, Operation};
-use super::places::PLACES_MAX;
-use super::search::{LinearizationSearch, SearchAbort};
+use super::search::{LinearizationSearch, PLACES_MAX, SearchAbort};
 use super::specification::Specification;
 
 /// Most operations of a history that is checked.

@@ -244,7 +244,7 @@ mod second_factor {
         Admission, AdmitSession, BeginSecondFactor, CodeOutcome, Digest, FactorCode,
         FactorCodeError, IssueRecoveryCodes, Proof, StartSession,
     };
-    use base::accounts::totp::TotpKey;
+    use base::accounts::second_factor::TotpKey;
     use entity::digest::sha256;
     use entity::{Handle, Time};
 
@@ -367,8 +367,7 @@ mod token {
 
 mod totp {
     use base::accounts::api::{Password, PasswordHash, Profile};
-    use base::accounts::manage_second_factor::SetUpSecondFactor;
-    use base::accounts::totp::{TotpKey, step};
+    use base::accounts::second_factor::{SetUpSecondFactor, TotpKey, step};
     use entity::operation::Done;
     use entity::registry::Outcome;
     use entity::{Answer, Caller, Data, Id, Operating, Operation, Release, Time};

@@ -28,8 +28,7 @@ mod channel {
 
 mod cursor {
     use entity::Id;
-    use social::feeds::api::Cursor;
-    use social::feeds::cursor::NoCursor;
+    use social::feeds::api::{Cursor, NoCursor};
     use social::posts::api::PostId;
 
     #[test]
@@ -63,7 +62,7 @@ mod merge {
     use base::accounts::api::UserId;
     use entity::Id;
     use social::feeds::api::{FeedPost, NewestPosts, SourceList};
-    use social::feeds::merge::Merge;
+    use social::feeds::home_feed::Merge;
     use social::posts::api::{PostId, PostIdsPage};
 
     fn post(number: u128) -> PostId {

@@ -2,7 +2,7 @@
 
 mod format {
     use base::ids::api::{EPOCH, GeneratorId, Place, SEQUENCE_MAX};
-    use base::ids::format::{IdFields, IdFormat, read, write};
+    use base::ids::operations::{IdFields, IdFormat, read, write};
     use entity::Time;
 
     const SEED: [u8; 32] = [7; 32];

@@ -245,7 +245,7 @@ mod network {
 }
 
 mod pattern {
-    use base::limits::pattern::{NoPattern, RoutePattern};
+    use base::limits::rule::{NoPattern, RoutePattern};
 
     #[test]
     fn patterns_fit_routes() {

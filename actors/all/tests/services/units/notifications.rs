@@ -1,8 +1,8 @@
 //! Unit tests of the service `notifications`.
 
 mod address {
-    use social::notifications::address::{ENDPOINT_BYTES_MAX, TOKEN_BYTES_MAX};
     use social::notifications::api::{Address, TargetError};
+    use social::notifications::targets::{ENDPOINT_BYTES_MAX, TOKEN_BYTES_MAX};
 
     /// A point of the curve as browsers send it, with another first byte, and with another length.
     fn key(first: &str, chars: usize) -> String {
@@ -371,8 +371,7 @@ mod item {
 }
 
 mod names {
-    use social::notifications::api::{Category, Language};
-    use social::notifications::names::digest;
+    use social::notifications::api::{Category, Language, digest};
 
     #[test]
     fn names_are_checked() {

@@ -43,7 +43,7 @@ mod buckets {
 
 mod listing {
     use files::objects::api::ListObjects;
-    use files::objects::listing::{above, folder};
+    use files::objects::versions::{above, folder};
 
     #[test]
     fn texts_above_a_folder_are_found() {

@@ -7,7 +7,7 @@ mod attach {
     use files::videos::api::{Rate, Source, VideoId, VideoState, VideoView};
     use social::polls::api::PollId;
     use social::posts::api::{NewAttachment, PublishError};
-    use social::posts::attach::{check, video};
+    use social::posts::new_post::{check, video};
 
     #[test]
     fn attachments_are_counted() {

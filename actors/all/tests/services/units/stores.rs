@@ -128,7 +128,7 @@ mod table {
 }
 
 mod counts {
-    use stores::stores::partition::counts::{Branch, decode, encode};
+    use stores::stores::partition::ordered::{Branch, decode, encode};
 
     #[test]
     fn nodes_keep_their_layout() {

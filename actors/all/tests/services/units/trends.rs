@@ -3,7 +3,7 @@
 mod score {
     use std::time::Duration;
 
-    use discovery::trends::score::{Score, TREND_POINTS_MIN};
+    use discovery::trends::api::{Score, TREND_POINTS_MIN};
     use entity::Time;
 
     fn after(hours: u64) -> Time {
@@ -39,8 +39,7 @@ mod score {
 
 mod subject {
     use base::accounts::api::UserId;
-    use discovery::trends::api::Subject;
-    use discovery::trends::subject::NoSubject;
+    use discovery::trends::api::{NoSubject, Subject};
     use entity::Key;
     use social::posts::api::{PostId, PostRef};
 

@@ -1,7 +1,7 @@
 //! Unit tests of the service `videos`.
 
 mod coordinates {
-    use files::videos::coordinates::{has_coordinates, without_coordinates};
+    use files::videos::plan::{has_coordinates, without_coordinates};
 
     #[test]
     fn coordinates_are_told_from_other_numbers() {

@@ -9,7 +9,7 @@ use entity::{Id, Time};
 
 use crate::search::api::QUERY_CHARS_MAX;
 use crate::search::text::hangul::{dictionary_form, initials, keystrokes, without_particle};
-use crate::search::text::spelling::variants;
+use crate::search::text::tokens::variants;
 use crate::search::text::{Analysis, GAP, Script, ScriptRun, folded, name_key, runs, tokens};
 
 /// Prefixes of the keywords that facets count.

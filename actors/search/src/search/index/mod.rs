@@ -1,12 +1,7 @@
 //! Contract of the search index: its entries, queries and results. Engines analyse no text, and know no access rule.
-//!
-//! - `entry`: a document as tokens and keywords
-//! - `query`: what is asked, and what is found
-//! - `scan`: the meaning of a query, as a plain scan
 
 mod entry;
 mod query;
-mod scan;
 
 pub(super) use entry::word_keywords;
 pub use entry::{ANALYSIS, Entry, FACETS, Keyword, hit_id};

@@ -6,8 +6,7 @@ use crate::stores::api::{
     Audience, Binary, Blob, Budget, CountReads, KeyObservers, Outcome, Published, Ran, Signal,
     StoreUsage,
 };
-use crate::stores::partition::head::{Database, Listener, Partition};
-use crate::stores::partition::rows::{Collection, Consumer};
+use crate::stores::partition::rows::{Collection, Consumer, Database, Listener, Partition};
 
 base::old_layouts! {
     pub struct PartitionV1 for Partition {

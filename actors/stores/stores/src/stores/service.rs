@@ -4,10 +4,11 @@ use entity::route::Of;
 use entity::{Method, Permission, Route, Service};
 
 use crate::stores::api::{CommandMemoryMib, DeleteStore, STORE_DATA, STORES_SCOPE, SetBudget};
-use crate::stores::http::leases::{AcquireLease, ReleaseLease, RenewLease};
-use crate::stores::http::reads::{GetKey, ListEntries, WatchKeys};
-use crate::stores::http::writes::{DeleteEntry, PutKey, Transact};
-use crate::stores::manage::{CreateStore, ListStores, ShowStore};
+use crate::stores::catalog::{CreateStore, ListStores, ShowStore};
+use crate::stores::http::operations::{
+    AcquireLease, DeleteEntry, GetKey, ListEntries, PutKey, ReleaseLease, RenewLease, Transact,
+    WatchKeys,
+};
 use crate::stores::{Catalog, Coordinator, Partition};
 
 /// The catalog.

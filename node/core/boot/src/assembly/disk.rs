@@ -10,7 +10,7 @@ use runtime::disk::{BLOB_COPIES_FOLDER, Disk};
 use tasks::{NodeContext, Offload, Priority};
 use wal::Appender;
 
-use super::plan::OnFailure;
+use super::running::OnFailure;
 
 /// The folder of local backups within a data folder.
 pub const LOCAL_BACKUPS: &str = "local-backups";
@@ -25,7 +25,7 @@ const POLLS_PER_MEASUREMENT: u32 = 20;
 const PROBE_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Entries of the data folder that a restart needs.
-const ESSENTIAL: [&str; 3] = [super::stamp::FILE, "log", "rows"];
+const ESSENTIAL: [&str; 3] = [super::identity::FILE, "log", "rows"];
 
 /// Polls the data folder as long as the node runs, and marks the disk as full below its reserve.
 pub(super) async fn watch(

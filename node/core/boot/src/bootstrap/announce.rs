@@ -15,11 +15,9 @@ use quic::endpoint::Quic;
 use runtime::meta::{self, MetaError};
 use runtime::router::Router;
 
-use super::locate::locate;
+use super::join_handler::{JoinHandler, locate};
 use super::old_peers;
-use super::presence::{DiscoveryResponse, record};
-use super::reception::JoinHandler;
-use super::returning::{ReturnError, join_through, refusal_by_peers};
+use super::presence::{DiscoveryResponse, ReturnError, join_through, record, refusal_by_peers};
 use crate::assembly::{DataDirIdentity, Founder};
 
 /// Retry interval for requests to the meta group.

@@ -13,9 +13,8 @@ use runtime::meta;
 use runtime::router::Router;
 
 use super::presence::{
-    BootstrapStage, DiscoveryRequest, DiscoveryResponse, PeerStatus, decode, encode,
+    BootstrapStage, DiscoveryRequest, DiscoveryResponse, PeerStatus, ReturnError, decode, encode,
 };
-use super::returning::ReturnError;
 
 /// Timeout for the answer of a peer, and the pause between two checks.
 const PERIOD: Duration = Duration::from_secs(1);

@@ -1,12 +1,21 @@
-//! Messages of peer discovery, between nodes that have no ids yet.
+//! Messages of peer discovery, and the check at a restart that a data folder is the newest one of its node.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
 
 use bytes::Bytes;
+use cluster::meta::api::ResumeError;
 use cluster::meta::{NodeRecord, Starts};
 use entity::application::Catalog;
+use entity::{Refusal, Release};
+use futures::StreamExt;
+use futures::future::join_all;
+use futures::stream::FuturesUnordered;
+use quic::endpoint::Quic;
 use serde::{Deserialize, Serialize};
 
-use super::returning::ReturnError;
-use crate::assembly::{Founder, FoundingParameters};
+use super::old_peers;
+use crate::assembly::{DataDirIdentity, Founder, FoundingParameters};
 
 /// A question to the node at an address.
 #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
@@ -104,6 +113,126 @@ pub(super) fn encode(said: &impl Serialize) -> Bytes {
 pub(super) fn decode<'a, T: Deserialize<'a>>(said: &'a [u8]) -> Result<T, String> {
     serde_json::from_slice(said)
         .map_err(|error| format!("the peer speaks another protocol: {error}"))
+}
+
+// Restart check: asks the other nodes whether this data folder is the newest one of its node, and not a
+// copy in use.
+
+/// Timeout for the answers of peers. Absent nodes are skipped: the meta group decides in the end.
+const ANSWER_MAX: Duration = Duration::from_millis(500);
+
+/// That timeout once no peer has answered. They may be busy, or wait for the last process of this node.
+const SLOW_ANSWER_MAX: Duration = Duration::from_secs(2);
+
+/// That timeout for a node that runs already, whose start it does not delay.
+const LATE_ANSWER_MAX: Duration = Duration::from_secs(5);
+
+/// Why a node does not go on with its folder.
+#[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize, thiserror::Error)]
+pub enum ReturnError {
+    /// The cluster refuses the folder.
+    #[error("{}: {}", .0.problem().class.code, .0.problem().detail)]
+    Refused(ResumeError),
+    /// Another process that says it is this node runs at this address.
+    #[error(
+        "node_doubled: another process that is this node runs at {0}. Stop it first, or \
+         start this one with another name and an empty folder."
+    )]
+    Doubled(String),
+    /// A node of an older program runs, in a cluster that is too old for a rolling upgrade.
+    #[error(
+        "upgrade_needs_stop: the node {name} runs release {release} of roost, and a rolling upgrade needs a cluster \
+         that is finalized at release {}. Stop all nodes, then start all with this program. See docs/upgrade.md.",
+        Release::OLDEST.0
+    )]
+    OldPeer {
+        /// The name of that node.
+        name: String,
+        /// The release of its program.
+        release: u16,
+    },
+}
+
+/// Asks all known nodes whether this folder is outdated, and then reports the start to the cluster. Without
+/// an answer, the start is reported later.
+pub(super) async fn come_back(
+    quic: &Quic,
+    stamp: &DataDirIdentity,
+    me: &PeerStatus,
+) -> Result<(), ReturnError> {
+    let founders = stamp.founding.iter().flat_map(|it| &it.founders).map(|it| &it.address);
+    let places: BTreeSet<_> = me.peers.iter().chain(founders).collect();
+    let mut places = Vec::from_iter(places);
+    if places.len() < 2 {
+        // The cluster is this node alone.
+        return Ok(());
+    }
+    // With a full disk the last start is that of another process, for which this one must not be taken.
+    let heard = Starts { heard: stamp.starts.count, ..stamp.starts.clone() };
+    for question in
+        [DiscoveryRequest::Return(heard), DiscoveryRequest::Resume(stamp.starts.clone())]
+    {
+        // The second one may need this node for a quorum.
+        let (is_check, question) =
+            (matches!(question, DiscoveryRequest::Return(_)), encode(&question));
+        let ask = |limit| join_all(places.iter().map(|it| quic.ask(it, question.clone(), limit)));
+        let mut answers = ask(ANSWER_MAX).await;
+        if is_check && answers.iter().flatten().all(|it| Some(it.0.0) == stamp.number) {
+            answers = ask(SLOW_ANSWER_MAX).await;
+        }
+        let mut there = Vec::new();
+        for (place, answer) in places.into_iter().zip(answers) {
+            let Ok((_, answer)) = answer else { continue };
+            there.push(place);
+            if let Ok(DiscoveryResponse::Resume(answer)) = decode(&answer) {
+                answer?;
+            }
+        }
+        places = there;
+        if is_check {
+            // Before the log and the rows are opened.
+            old_peers::check(&old_peers::running(quic, &places).await, Release::OLDEST)?;
+        }
+    }
+    Ok(())
+}
+
+/// Asks peers whether the folder of a running node is outdated or in use. If a copy of it is the node, the replies of the
+/// meta group go to the copy's address; these answers come back on the connection of the question.
+pub(super) async fn refusal_by_peers(
+    quic: &Quic,
+    stamp: &DataDirIdentity,
+    addresses: &[String],
+) -> Option<ReturnError> {
+    let question = encode(&DiscoveryRequest::Return(stamp.starts.clone()));
+    let asked = addresses.iter().map(|it| quic.ask(it, question.clone(), LATE_ANSWER_MAX));
+    let mut answers: FuturesUnordered<_> = asked.collect();
+    while let Some(answer) = answers.next().await {
+        if let Ok(Ok(DiscoveryResponse::Resume(Err(refusal)))) = answer.map(|it| decode(&it.1)) {
+            return Some(refusal);
+        }
+    }
+    None
+}
+
+/// Has a peer register the record of a running node. At a new address the node gets no replies, and so cannot find the
+/// leader of the meta group. The caller repeats this until the roster has the record.
+pub(super) async fn join_through(
+    quic: &Quic,
+    stamp: &DataDirIdentity,
+    me: &Founder,
+    peer: &str,
+) -> Option<DiscoveryResponse> {
+    let ask = |question: DiscoveryRequest| async move {
+        let (_, answer) = quic.ask(peer, encode(&question), LATE_ANSWER_MAX).await.ok()?;
+        decode::<DiscoveryResponse>(&answer).ok()
+    };
+    // The start comes first, so that an outdated copy does not take the address from the node.
+    let resumed = ask(DiscoveryRequest::Resume(stamp.starts.clone())).await?;
+    if resumed != DiscoveryResponse::Resume(Ok(())) {
+        return Some(resumed);
+    }
+    ask(DiscoveryRequest::Join(me.clone())).await
 }
 
 #[cfg(test)]

@@ -3,18 +3,10 @@
 //! Each thread keeps a note of the handler that it runs. If that handler crashes or hangs, the note is written to a file in
 //! the data folder, and the process ends. The next process reads the file before it runs any handler, and keeps each fault
 //! until the entity's shard has committed the quarantine. So one entity ends each replica of its shard at most once.
-//!
-//! - `monitor`: the thread, and the reports to shards and other nodes
-//! - `faults`: the file of faults, and the handlers that it disables
-//! - `note`: the note of a thread, and its layout in the file
-//! - `signals`: the signal handler for crashes
-//! - `hangs`: detection of handlers that do not return
 
-mod faults;
-mod hangs;
 mod monitor;
 mod note;
 mod signals;
 
-pub use faults::stored_faults;
 pub(crate) use monitor::Watchdog;
+pub use monitor::stored_faults;

@@ -7,9 +7,8 @@ use clap::{Args, Subcommand};
 use futures::future::LocalBoxFuture;
 use serde_json::{Value, json};
 
-use super::asking::{ClientOptions, OperateError};
 use super::moves::word;
-use super::progress::{hint, print, read};
+use super::options::{ClientOptions, OperateError, hint, print, read};
 use super::sql::cell;
 use super::table::Table;
 

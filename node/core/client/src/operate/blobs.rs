@@ -6,8 +6,7 @@ use runtime::report::BlobReport;
 use serde::Deserialize;
 use serde_json::json;
 
-use super::asking::{ClientOptions, OperateError};
-use super::progress::{Waiting, print, read};
+use super::options::{ClientOptions, OperateError, Waiting, print, read};
 use super::table::{Table, bytes, yes};
 
 const PATH: &str = "blob-store/location";

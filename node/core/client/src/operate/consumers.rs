@@ -7,8 +7,7 @@ use boot::world;
 use clap::Subcommand;
 use entity::Time;
 
-use super::asking::{ClientOptions, OperateError};
-use super::progress::hint;
+use super::options::{ClientOptions, OperateError, hint};
 use super::table::{Table, or_dash};
 use crate::status::ConsumerStatus;
 

@@ -5,9 +5,8 @@ use clap::{Args, Subcommand};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use super::asking::{ClientOptions, OperateError};
 use super::moves::word;
-use super::progress::{Waiting, hint, print, read};
+use super::options::{ClientOptions, OperateError, Waiting, hint, print, read};
 use super::table::Table;
 
 /// The verbs of `roost crawls` that show progress.

@@ -7,8 +7,7 @@ use clap::{Args, Subcommand};
 use reqwest::Method;
 use serde_json::{Value, json};
 
-use super::asking::{ClientOptions, OperateError};
-use super::progress::print;
+use super::options::{ClientOptions, OperateError, print};
 use super::table::{Table, escaped, or_dash};
 use crate::api::ApiError;
 

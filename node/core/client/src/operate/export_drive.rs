@@ -9,8 +9,7 @@ use clap::{Args, Subcommand};
 use futures::future::LocalBoxFuture;
 use serde_json::json;
 
-use super::asking::{ClientOptions, OperateError};
-use super::progress::print;
+use super::options::{ClientOptions, OperateError, print};
 use crate::transport;
 
 /// The verbs of `roost users` that save an archive.

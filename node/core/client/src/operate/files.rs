@@ -15,7 +15,7 @@ use serde_json::{Value, json};
 use tokio::fs::File;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
-use super::progress::print_hint;
+use super::options::print_hint;
 use super::table::{Table, bytes};
 use crate::access::{AccessError, ClusterAccess, LoginRole, account_token_file, read_token};
 use crate::api::ApiError;

@@ -7,7 +7,7 @@ use clap::Args;
 use entity::application::BUILTIN;
 use serde_json::json;
 
-use super::asking::{ClientOptions, OperateError};
+use super::options::{ClientOptions, OperateError};
 use crate::status::NodeStatus;
 
 /// Finalizes an upgrade: the cluster starts to write the storage layouts of the new release.

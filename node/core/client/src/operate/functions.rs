@@ -7,9 +7,8 @@ use axum::http::Method;
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};
 
-use super::asking::{ClientOptions, OperateError};
 use super::moves::word;
-use super::progress::{hint, print};
+use super::options::{ClientOptions, OperateError, hint, print};
 use super::table::{Table, or_dash};
 
 /// Shows and deploys functions, with their versions, secrets and calls.

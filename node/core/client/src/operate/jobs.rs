@@ -10,8 +10,7 @@ use clap::{Args, Subcommand};
 use entity::Time;
 use serde_json::{Value, json};
 
-use super::asking::{ClientOptions, OperateError};
-use super::progress::{hint, print_hint, read};
+use super::options::{ClientOptions, OperateError, hint, print_hint, read};
 use super::table::{Table, or_dash, yes};
 
 /// The verbs of `roost queues`.

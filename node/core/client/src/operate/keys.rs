@@ -1,19 +1,19 @@
-//! `roost keys`: lists, creates and revokes the keys of the keyring.
+//! `roost keys`, `audit-log` and `credentials`: the keyring, the audit log and sealed credentials.
 
 use std::io::{self, Write};
+use std::time::Duration;
 
 use axum::http::Method;
 use base::api_keys::api::key_id;
 use boot::world;
 use clap::{Args, Subcommand};
+use cluster::credentials::{LockedCredential, LockedCredentials};
 use entity::{Id, Time};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use super::asking::{ClientOptions, OperateError};
-use super::moment;
-use super::progress::{hint, print, read};
-use super::table::{Table, escaped};
+use super::options::{ClientOptions, OperateError, hint, print, read};
+use super::table::{Table, escaped, or_dash};
 
 /// Lists, creates and revokes keys.
 #[derive(Args, Clone, Debug)]
@@ -37,7 +37,7 @@ enum Command {
         #[arg(long, value_name = "SCOPE,...", value_delimiter = ',', required = true)]
         scope: Vec<String>,
         /// A duration such as 90d or 12h, a day, or an RFC 3339 time [default: never]
-        #[arg(long, value_name = "WHEN", value_parser = moment::future)]
+        #[arg(long, value_name = "WHEN", value_parser = future)]
         expires: Option<Time>,
         #[command(flatten)]
         asking: ClientOptions,
@@ -160,13 +160,234 @@ fn table(keys: Vec<KeyRow>) -> String {
     let mut table = Table::new(&["id", "name", "scopes", "expires", "last used", "created by"]);
     for it in keys {
         let expires = match it.expires_at {
-            Some(at) if at <= world::now() => format!("{} EXPIRED", moment::shown(at)),
-            Some(at) => moment::shown(at),
+            Some(at) if at <= world::now() => format!("{} EXPIRED", shown(at)),
+            Some(at) => shown(at),
             None => "never".to_owned(),
         };
-        let used = it.last_used_at.map_or("-".to_owned(), moment::shown);
+        let used = it.last_used_at.map_or("-".to_owned(), shown);
         let creator = it.created_by.unwrap_or_else(|| "-".to_owned());
         table.row(vec![it.id, it.name, it.scopes.join(","), expires, used, creator]);
     }
     table.to_string()
+}
+
+// `roost audit-log search`: searches the audit log.
+
+/// Most entries of a page that the route gives.
+const PAGE_MAX: usize = 100;
+
+/// The verbs of `roost audit-log`.
+#[derive(Clone, Debug, Subcommand)]
+pub enum AuditLog {
+    /// Searches the changes that operators have made, the newest first.
+    #[command(after_help = AUDIT_EXAMPLES)]
+    Search(Audit),
+}
+
+/// A search of the audit log.
+#[derive(Args, Clone, Debug)]
+pub struct Audit {
+    /// Text that occurs in a field of the entry, in any case.
+    text: Option<String>,
+    /// Only the changes by the key with this name or id.
+    #[arg(long, value_name = "KEY")]
+    who: Option<String>,
+    /// Only this operation, by its name in the API reference.
+    #[arg(long, value_name = "NAME")]
+    operation: Option<String>,
+    /// Only later changes: a duration before now such as 12h, a day (0:00 UTC), or an RFC 3339 time.
+    #[arg(long, value_name = "WHEN", value_parser = past)]
+    since: Option<Time>,
+    /// Only earlier changes; written like --since.
+    #[arg(long, value_name = "WHEN", value_parser = past)]
+    until: Option<Time>,
+    /// Most entries to print, 1 to 100,000.
+    #[arg(short = 'n', long, value_name = "COUNT", default_value_t = 100, value_parser = clap::value_parser!(u32).range(1..=100_000))]
+    limit: u32,
+    #[command(flatten)]
+    asking: ClientOptions,
+}
+
+const AUDIT_EXAMPLES: &str = "\
+Examples:
+  roost audit-log search --since 24h
+  roost audit-log search ann --operation MakeResetCode
+  roost audit-log search --who deploy -n 1000 --json";
+
+#[derive(Deserialize)]
+struct AuditLogRow {
+    created_at: Time,
+    who: String,
+    address: String,
+    operation: String,
+    result: String,
+    target: String,
+}
+
+impl AuditLog {
+    /// Does what the command says.
+    ///
+    /// # Errors
+    ///
+    /// [`OperateError`]
+    pub async fn run(self) -> Result<(), OperateError> {
+        let Self::Search(audit) = self;
+        audit.run().await
+    }
+}
+
+impl Audit {
+    async fn run(self) -> Result<(), OperateError> {
+        let (limit, mut entries, mut next) = (self.limit as usize, Vec::new(), None);
+        // A page may be empty although older entries match.
+        loop {
+            let path = self.path(next, PAGE_MAX.min(limit - entries.len()));
+            let page = self.asking.send(Method::GET, &path, None).await?;
+            entries.extend(read::<Vec<Value>>(&page["items"])?);
+            next = read(&page["next"])?;
+            if next.is_none() || entries.len() >= limit {
+                break;
+            }
+        }
+        let mut table = Table::new(&["time", "who", "from", "operation", "result", "target"]);
+        for entry in &entries {
+            let AuditLogRow { created_at, who, address, operation, result, target } = read(entry)?;
+            table.row(vec![shown(created_at), who, address, operation, result, or_dash(&target)]);
+        }
+        let text = if entries.is_empty() { "No entry matches.".into() } else { table.to_string() };
+        print(&self.asking, &json!({ "items": entries, "next": next }), &text);
+        if next.is_some() {
+            eprintln!("roost: older entries may match too; raise --limit, or use --until");
+        }
+        Ok(())
+    }
+
+    fn path(&self, cursor: Option<String>, limit: usize) -> String {
+        let parameters = [
+            ("text", self.text.clone()),
+            ("who", self.who.clone()),
+            ("operation", self.operation.clone()),
+            ("from", self.since.map(|it| it.to_string())),
+            ("to", self.until.map(|it| it.to_string())),
+            ("limit", Some(limit.to_string())),
+            ("cursor", cursor),
+        ];
+        let given = parameters.into_iter().filter_map(|(name, value)| Some((name, value?)));
+        let query = form_urlencoded::Serializer::new(String::new()).extend_pairs(given).finish();
+        format!("audit-log?{query}")
+    }
+}
+
+// Times on the command line: a duration from now, a day in UTC, or RFC 3339.
+
+pub(super) fn future(text: &str) -> Result<Time, &'static str> {
+    parse(text, |duration| world::now() + duration)
+}
+
+pub(super) fn past(text: &str) -> Result<Time, &'static str> {
+    parse(text, |duration| world::now() - duration)
+}
+
+/// A time to the second.
+pub fn shown(time: Time) -> String {
+    format!("{:.19}Z", time.to_string())
+}
+
+/// Reads a time, a date, or a duration, of which `from_now` makes a time.
+///
+/// # Errors
+///
+/// A message that names these forms.
+pub fn parse(text: &str, from_now: fn(Duration) -> Time) -> Result<Time, &'static str> {
+    let duration = humantime::parse_duration(text).ok();
+    let time = text.parse().or_else(|_| format!("{text}T00:00:00Z").parse()).ok();
+    time.or(duration.map(from_now))
+        .ok_or("expected a duration such as 90d or 12h, 2027-01-31, or 2027-01-31T12:00:00Z")
+}
+
+// `roost credentials status`: whether all credentials are sealed under the current key, and which ones no key opens.
+
+/// The verbs of `roost credentials`.
+#[derive(Clone, Debug, Subcommand)]
+pub enum Credentials {
+    /// Shows whether stored credentials are sealed; lists those that have to be issued anew.
+    #[command(after_help = CREDENTIALS_EXAMPLES)]
+    Status(ClientOptions),
+}
+
+const CREDENTIALS_EXAMPLES: &str = "\
+Examples:
+  roost credentials status
+  roost credentials status --json";
+
+impl Credentials {
+    /// Requests all pages of the list, and prints them.
+    ///
+    /// # Errors
+    ///
+    /// [`OperateError`]
+    pub async fn run(self) -> Result<(), OperateError> {
+        let Self::Status(asking) = self;
+        let (mut all, mut next) = (LockedCredentials::default(), Some("credentials".to_owned()));
+        while let Some(name) = next {
+            let page: LockedCredentials = read(&asking.send(Method::GET, &name, None).await?)?;
+            all.credentials.extend(page.credentials);
+            all.pending_shards.extend(page.pending_shards);
+            next = page.next.map(|it| format!("credentials?cursor={it}"));
+        }
+        all.pending_shards.sort_unstable();
+        all.pending_shards.dedup();
+        // Receivers of alerts are not in the shards, because they have to work without a quorum.
+        let receivers: Vec<Value> = match asking.send(Method::GET, "alert-receivers", None).await {
+            Err(OperateError::Refused(why)) if why.starts_with("scope_missing") => {
+                eprintln!("Receivers of alerts were not checked: {why}");
+                Vec::new()
+            }
+            answer => read(&answer?["items"])?,
+        };
+        for receiver in receivers.iter().filter(|it| it["is_locked"] == true) {
+            let [id, kind, key, name] = ["", "alerts", "", "receiver"].map(str::to_owned);
+            let row = receiver["name"].to_string();
+            all.credentials.push(LockedCredential { id, kind, key, row, name });
+        }
+        let json = json!(all);
+        for it in
+            all.credentials.iter_mut().filter(|it| !asking.json && it.key.parse::<Id>().is_ok())
+        {
+            // Most keys are accounts, whose users have to be told. Any other keeps its id.
+            let user = asking.request(Method::GET, format!("/v2/users/{}", it.key), None).await;
+            if matches!(user, Err(OperateError::Api(_))) {
+                break;
+            }
+            if let Some(handle) = user.unwrap_or_default()["handle"].as_str() {
+                it.key = format!("{} (@{handle})", it.key);
+            }
+        }
+        print(&asking, &json, &text(all));
+        Ok(())
+    }
+}
+
+fn text(all: LockedCredentials) -> String {
+    let mut parts = Vec::new();
+    if !all.credentials.is_empty() {
+        let mut table = Table::new(&["locked", "kind", "key", "row"]);
+        for LockedCredential { kind, key, row, name, .. } in all.credentials {
+            table.row(vec![name, kind, key, row]);
+        }
+        parts.push(format!(
+            "{table}\nNo key opens these. Add the old secret to sealing_secret_files, or issue \
+             them anew: see docs/secrets.md."
+        ));
+    }
+    if !all.pending_shards.is_empty() {
+        parts.push(format!(
+            "The shards {:?} are not yet sealed under the current key; ask again later.",
+            all.pending_shards
+        ));
+    }
+    if parts.is_empty() {
+        parts.push("All credentials are sealed under the current key.".to_owned());
+    }
+    parts.join("\n")
 }

@@ -11,9 +11,7 @@ use clap::Args;
 use console::Term;
 use serde_json::json;
 
-use super::asking::{OperateError, OperatorConnection};
-use super::progress::read;
-use super::proof::OperatorCredentials;
+use super::options::{OperateError, OperatorConnection, OperatorCredentials, read};
 use super::table::escaped;
 use crate::access::{self, AccessError, ClusterAccess, LoginRole};
 use crate::transport::{is_loopback, is_plain, origin};

@@ -11,8 +11,7 @@ use serde::Deserialize;
 use serde_json::Value;
 use tokio::time::sleep;
 
-use super::asking::{ClientOptions, OperateError};
-use super::progress::read;
+use super::options::{ClientOptions, OperateError, read};
 use super::table::escaped;
 use crate::api::ApiError;
 

@@ -4,11 +4,10 @@ use axum::http::Method;
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};
 
-use super::asking::{ClientOptions, OperateError};
-use super::progress::{Waiting, print, read};
+use super::options::{ClientOptions, OperateError, Waiting, print, read};
 use super::status::{Status, TWO_NODES};
 use super::table::{Table, or_dash};
-use crate::placement::{NodePlacement, ShardPlacement, ShardRole};
+use crate::status::{NodePlacement, ShardPlacement, ShardRole};
 
 /// Said of a move that is not waited for.
 const BEGUN: &str = "The move has begun.";

@@ -1,13 +1,13 @@
 //! Unsafe settings of a cluster, for `roost status`.
 
 use axum::http::Method;
-use base::limits::defaults::MEMBER_RULES;
+use base::limits::rule::MEMBER_RULES;
 use boot::assembly::LOCAL_BACKUPS;
 use futures::future::join_all;
 use serde::Serialize;
 use serde_json::Value;
 
-use super::asking::{ClientOptions, OperateError};
+use super::options::{ClientOptions, OperateError};
 
 /// The answers from which the risks follow.
 const PATHS: [&str; 4] = [

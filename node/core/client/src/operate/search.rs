@@ -8,7 +8,7 @@ use clap::{Args, Subcommand};
 use serde::Deserialize;
 use tokio::time::sleep;
 
-use super::asking::{ClientOptions, OperateError};
+use super::options::{ClientOptions, OperateError};
 use super::table::{Table, or_dash};
 
 /// Poll interval for a rebuild. Nodes have begun theirs after the first one.

@@ -5,8 +5,8 @@ use std::io::{self, Write};
 use clap::Subcommand;
 use cluster::slots::META;
 
-use super::asking::{ClientOptions, OperateError};
 use super::moves::{Explain, Move};
+use super::options::{ClientOptions, OperateError};
 use super::splits::{Split, show_hot};
 use super::table::{Table, or_dash, yes};
 use crate::status::{CopyStatus, ShardStatus};

@@ -4,11 +4,10 @@ use axum::http::Method;
 use clap::{Args, Subcommand};
 use serde_json::json;
 
-use super::asking::{ClientOptions, OperateError};
 use super::moves::word;
-use super::progress::{Waiting, print, read};
+use super::options::{ClientOptions, OperateError, Waiting, print, read};
 use super::table::{Table, bytes, or_dash};
-use crate::placement::{LeaderRegion, ShardLoads, SplitProgress};
+use crate::status::{LeaderRegion, ShardLoads, SplitProgress};
 
 /// The verbs of `roost regions`.
 #[derive(Clone, Debug, Subcommand)]

@@ -7,9 +7,8 @@ use clap::{Args, Subcommand};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use super::asking::{ClientOptions, OperateError};
 use super::moves::word;
-use super::progress::{hint, print, read};
+use super::options::{ClientOptions, OperateError, hint, print, read};
 use super::table::{Table, or_dash};
 
 /// Longest wait for a query. The node ends it sooner, after `timeout_seconds` of `[warehouse]`.

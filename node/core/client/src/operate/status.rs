@@ -7,9 +7,8 @@ use clap::Args;
 use cluster::recovery::ADVICE;
 use serde_json::{Value, json};
 
-use super::asking::{ClientOptions, OperateError};
 use super::backup::BackupStatusBody;
-use super::progress::read;
+use super::options::{ClientOptions, OperateError, read};
 use super::table::{Table, bytes, or_dash, yes};
 use super::{risks, shards};
 use crate::status::{NodeStatus, ShardStatus};

@@ -5,11 +5,10 @@ use clap::{Args, Subcommand};
 use entity::{Id, Time};
 use serde_json::{Value, json};
 
-use super::asking::{ClientOptions, OperateError};
 use super::functions::table;
-use super::moment::past;
+use super::keys::past;
 use super::moves::word;
-use super::progress::{hint, print};
+use super::options::{ClientOptions, OperateError, hint, print};
 
 const STATES: [&str; 3] = ["pending", "delivered", "failed"];
 

@@ -1,7 +1,8 @@
 //! Recorder of changes: it stores an entry in the replicated log, or else in the spool, or else in memory.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::io;
+use std::fs::{self, File};
+use std::io::{self, ErrorKind, Write};
 use std::net::IpAddr;
 use std::path::PathBuf;
 use std::sync::{Arc, OnceLock};
@@ -9,9 +10,11 @@ use std::time::Duration;
 
 use base::api_keys::api::KeyringId;
 use base::audit::api::{
-    ACCESS_LOG, AddAuditEntries, AuditEntry, BATCH_ENTRIES_MAX, CHANGE_LOG, UNKNOWN,
+    ACCESS_LOG, AddAuditEntries, AuditEntry, BATCH_ENTRIES_MAX, CHANGE_LOG, TARGET_BYTES_MAX,
+    UNKNOWN,
 };
 use cluster::request::Trace;
+use entity::inspection::HIDDEN;
 use entity::permission::Audit;
 use entity::route::Input;
 use entity::{Id, Permission, Problem, Time};
@@ -22,8 +25,6 @@ use tasks::Shared;
 use tokio::sync::Notify;
 use tokio::time::{sleep, timeout};
 
-use super::spool::AuditSpool;
-use super::target::target;
 use crate::keys::ApiKey;
 use crate::ports::Ports;
 use crate::problem::{NOT_READY, TOO_MANY_REQUESTS};
@@ -349,7 +350,7 @@ impl AuditRecorder {
         &self,
         work: impl FnOnce(&AuditSpool) -> io::Result<T> + Send + 'static,
     ) -> io::Result<T> {
-        let spool = Arc::clone(self.spool.get().ok_or(io::ErrorKind::Unsupported)?);
+        let spool = Arc::clone(self.spool.get().ok_or(ErrorKind::Unsupported)?);
         let done = self.ports.offload.run(move || spool.with(|it| work(it))).await.flatten();
         done.inspect_err(|error| tracing::warn!(%error, "reading or writing audit.jsonl failed"))
     }
@@ -402,5 +403,148 @@ impl Drop for PendingAuditEntry<'_> {
     fn drop(&mut self) {
         let AuditEntry { who, address, operation, target, request_id, result, .. } = &self.entry;
         tracing::info!(trace = %request_id, who, address, result, "change by an operator: {operation} {target}");
+    }
+}
+
+// The spool: a file with the entries that the replicated log has not taken yet, one line of JSON each. All of it blocks.
+
+/// Largest spool, in bytes: about 100,000 changes.
+const SPOOL_BYTES_MAX: u64 = 64 << 20;
+
+pub(super) struct AuditSpool(pub(super) PathBuf);
+
+impl AuditSpool {
+    /// Appends an entry, and syncs it.
+    pub(super) fn append(&self, entry: &AuditEntry) -> io::Result<()> {
+        let mut file = File::options().append(true).create(true).open(&self.0)?;
+        if file.metadata()?.len() >= SPOOL_BYTES_MAX {
+            return Err(ErrorKind::FileTooLarge.into());
+        }
+        // The file calls the time `at`, which is the only name that the previous release reads.
+        let line = serde_json::to_string(entry)?.replacen(r#""created_at":"#, r#""at":"#, 1);
+        // The line break comes first, so that it ends a line that a crash has cut short.
+        file.write_all(format!("\n{line}").as_bytes())?;
+        file.sync_all()?;
+        File::open(self.0.parent().expect("it is in the data folder"))?.sync_all()
+    }
+
+    /// Its size, in bytes.
+    pub(super) fn size(&self) -> io::Result<u64> {
+        match fs::metadata(&self.0) {
+            Err(error) if error.kind() == ErrorKind::NotFound => Ok(0),
+            found => Ok(found?.len()),
+        }
+    }
+
+    /// Reads all whole entries.
+    pub(super) fn read(&self) -> io::Result<Vec<AuditEntry>> {
+        let damaged = |error: &serde_json::Error| tracing::warn!(%error, path = ?self.0, "damaged audit entry skipped");
+        let bytes = fs::read(&self.0)?;
+        let lines = bytes.split(|it| *it == b'\n').filter(|it| !it.is_empty());
+        Ok(lines.filter_map(|it| serde_json::from_slice(it).inspect_err(damaged).ok()).collect())
+    }
+
+    /// Removes the file, unless it has grown beyond the size that was forwarded.
+    pub(super) fn remove(&self, size: u64) -> io::Result<()> {
+        if self.size()? == size { fs::remove_file(&self.0) } else { Ok(()) }
+    }
+}
+
+// Target of an audit entry: the parts of the path, and the fields that the route names. No other field is recorded.
+
+/// Longest value, in bytes: the scopes of a key fit.
+const VALUE_BYTES_MAX: usize = 600;
+
+/// Every key and token of roost ends with at least so many hexadecimal digits.
+const SECRET_DIGITS_MIN: usize = 40;
+
+/// Writes a prefix, then `name=value` for each part of the route's path and each named field.
+pub(super) fn target(
+    prefix: &str,
+    permission: &Permission,
+    path: &str,
+    input: &Input,
+    reply: &Value,
+) -> String {
+    let parts = path.split('/').filter_map(|it| it.strip_prefix('{')?.strip_suffix('}'));
+    let mut names: Vec<&str> = parts.filter(|_| !permission.hides_path).collect();
+    for name in permission.named {
+        if !names.contains(name) {
+            names.push(name);
+        }
+    }
+    let pair = |name: &str| {
+        let field = input.fields.get(name).or_else(|| reply.pointer(&format!("/{name}")));
+        let value =
+            input.path.get(name).map(|it| Value::from(it.as_str())).or_else(|| field.cloned());
+        Some(format!("{}={}", name.rsplit('/').next()?, shown(value.filter(|it| !it.is_null())?)))
+    };
+    let mut all = names.into_iter().filter_map(pair).collect::<Vec<_>>().join(" ");
+    all.insert_str(0, prefix);
+    all.truncate(all.trim_end().floor_char_boundary(TARGET_BYTES_MAX));
+    all
+}
+
+/// A value as one word.
+fn shown(mut value: Value) -> String {
+    redact(&mut value);
+    let mut text = value.as_str().map_or_else(|| value.to_string(), str::to_owned);
+    text.truncate(text.floor_char_boundary(VALUE_BYTES_MAX));
+    if text.bytes().all(|it| it.is_ascii_graphic()) { text } else { format!("{text:?}") }
+}
+
+/// Removes the user and the query of each URL, and a key that was sent in place of its id. All else stays.
+pub fn redact(value: &mut Value) {
+    match value {
+        Value::Array(items) => items.iter_mut().for_each(redact),
+        Value::Object(fields) => fields.values_mut().for_each(redact),
+        Value::String(text) => {
+            if let Some((scheme, rest)) = text.split_once("://").filter(|it| !it.0.contains('/')) {
+                let rest = if is_ambiguous(rest) { HIDDEN } else { rest };
+                let rest = rest.split_once('?').map_or(rest, |it| it.0);
+                let (host, path) = rest.split_at(rest.find('/').unwrap_or(rest.len()));
+                *text =
+                    format!("{scheme}://{}{path}", host.rsplit_once('@').map_or(host, |it| it.1));
+            }
+            let is_secret = |word: &&str| {
+                word.starts_with("roost")
+                    && word.bytes().rev().take_while(u8::is_ascii_hexdigit).count()
+                        >= SECRET_DIGITS_MIN
+                    && word.contains('_')
+            };
+            let words = text.split(|it: char| !it.is_ascii_alphanumeric() && !"_-".contains(it));
+            *text = words.filter(is_secret).fold(text.clone(), |text, it| text.replace(it, HIDDEN));
+        }
+        Value::Bool(_) | Value::Null | Value::Number(_) => {}
+    }
+}
+
+/// Whether a URL without its scheme may have a password with `/` or `?`, which cannot be told from a port and a path.
+fn is_ambiguous(url: &str) -> bool {
+    url.split_once(['/', '?']).is_some_and(|(host, rest)| host.contains(':') && rest.contains('@'))
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn values_lose_their_secrets_and_nothing_else() {
+        let cases = [
+            (json!("a b=c\n\u{1b}[2J"), r#""a b=c\n\u{1b}[2J""#),
+            (json!("https://a.example/b@c?token=d"), "https://a.example/b@c"),
+            (json!({ "s3": "s3://id:secret@bucket" }), r#"{"s3":"s3://bucket"}"#),
+            (json!("smtp://a@b.example:1/secret@host"), "smtp://(hidden)"),
+            (json!("s3://id:se?cret@bucket"), "s3://(hidden)"),
+            (json!("https://a.example:1/?token=b@c"), "https://(hidden)"),
+            (json!(["api:x://?", "all"]), r#"["api:x://","all"]"#),
+            (json!(format!("/a/roost_key_{}/b", "a".repeat(64))), "/a/(hidden)/b"),
+        ];
+        for (value, expected) in cases {
+            assert_eq!(shown(value), expected);
+        }
+        assert_eq!(shown("한".repeat(1_000).into()).len(), VALUE_BYTES_MAX + 2);
     }
 }

@@ -10,6 +10,7 @@ use base::jobs::api::{
     Take, TakenJob, WorkerId,
 };
 use cluster::request::Failure as NoAnswer;
+use cluster::trace::{Span, SpanKind};
 use futures::FutureExt;
 use runtime::calls::{address, ask, call};
 use runtime::client::Client;
@@ -20,7 +21,6 @@ use tokio::time::timeout;
 
 use crate::job_runner::handle::JobHandle;
 use crate::job_runner::partition::{LEASE_SECONDS, PartitionState};
-use crate::job_runner::span::JobSpan;
 use crate::job_runner::worker::{Failure, Job, Worker};
 
 /// Most jobs that are taken at once.
@@ -192,5 +192,46 @@ fn failed(failure: Failure) -> Ending {
             let seconds = |it: Duration| u32::try_from(it.as_secs()).unwrap_or(u32::MAX);
             Ending::Failed(FailedAttempt { error: cut(error), retry_seconds: after.map(seconds) })
         }
+    }
+}
+
+// Span of a job: it continues the trace of the command that has enqueued the job.
+
+/// The span of an attempt, if its trace is sampled.
+pub(crate) struct JobSpan {
+    client: Client,
+    span: Option<Span>,
+}
+
+impl JobSpan {
+    /// Begins it when the job was enqueued.
+    pub(crate) fn begin(client: &Client, partition: &PartitionId, job: &TakenJob) -> Self {
+        let shard = client.router().roster().shard_for(&address::<Partitions>(partition));
+        let cause = shard.ok().and_then(|it| client.tracer().cause_at(it, job.enqueued_at));
+        let span = cause.map(|trace| {
+            let name = format!("job {}", partition.queue().name());
+            let mut span = client.tracer().begin(trace, name, SpanKind::Consumer, job.enqueued_at);
+            span.waited_until(client.now());
+            span.number("roost.attempt", job.attempt);
+            span
+        });
+        let client = span.as_ref().map_or_else(|| client.clone(), |it| client.traced(it.context));
+        Self { client, span }
+    }
+
+    /// The client whose requests are children of it.
+    pub(crate) fn client(&self) -> Client {
+        self.client.clone()
+    }
+
+    /// Ends it.
+    pub(crate) fn end(self, ending: &Ending) {
+        let error = match ending {
+            Ending::Permanent(error) => Some(error.clone()),
+            Ending::Failed(attempt) => Some(attempt.error.clone()),
+            Ending::Done | Ending::Returned => None,
+        };
+        let ended = |span: Span| Span { end: self.client.now().max(span.start), error, ..span };
+        self.client.tracer().record(self.span.map(ended));
     }
 }

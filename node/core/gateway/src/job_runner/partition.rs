@@ -1,11 +1,20 @@
 //! State of a partition in the pool: whether it may have jobs, and which of them run here.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
 
 use base::jobs::api::{
-    Ending, Extension, FinishedJob, JobId, Lease, LeaseState, PartitionId, Progress,
+    Ending, Extension, FinishedJob, JobId, Lease, LeaseState, PartitionId, Partitions, Progress,
+    QueueEvent,
 };
+use base::jobs::partition::Events;
+use cluster::stream::StreamId;
+use entity::{Data, Stream};
+use runtime::calls::address;
+use runtime::client::Client;
+use runtime::follow::Event;
 use tasks::{Moment, Shared};
 use tokio::sync::{Notify, oneshot};
 use tokio::task::AbortHandle;
@@ -172,7 +181,7 @@ impl PartitionState {
     }
 
     /// A job is cancelled: if it runs here, it ends.
-    pub(crate) fn cancel(&self, job: JobId) {
+    fn cancel(&self, job: JobId) {
         self.jobs.with(|jobs| {
             let lease = jobs.running.keys().find(|it| it.job == job).copied();
             if let Some(lease) = lease {
@@ -241,5 +250,33 @@ impl PartitionJobs {
             Some(ending) => self.end(lease, ending),
             None => drop(self.running.remove(&lease)),
         }
+    }
+}
+
+// Listener of a partition: follows its events, so that the pool need not poll.
+
+/// Before a stream is followed again.
+const RETRY: Duration = Duration::from_millis(200);
+
+/// Listens until the node ends.
+pub(crate) async fn listen(client: Client, partition: Arc<PartitionState>) -> Result<(), String> {
+    let context = client.router().peers().context().clone();
+    let stream = StreamId { entity: address::<Partitions>(&partition.id), stream: Events::TAG };
+    loop {
+        // While the node does not know the cluster there is nothing to follow.
+        if let Ok(mut events) = client.follower().read_in_background(&stream) {
+            while let Some(event) = events.recv().await {
+                match event {
+                    Event::Item(_, item) => match QueueEvent::decode(&item) {
+                        Ok(QueueEvent::Cancelled(job)) => partition.cancel(job),
+                        Ok(QueueEvent::Ready) | Err(_) => partition.wake(),
+                    },
+                    // A missed item may have announced jobs.
+                    Event::Begin(_) | Event::Gap(_) => partition.wake(),
+                    Event::Silence => {}
+                }
+            }
+        }
+        context.sleep(RETRY).await;
     }
 }

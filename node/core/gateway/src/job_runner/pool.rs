@@ -18,8 +18,7 @@ use tokio::sync::{Semaphore, watch};
 use tokio::time::timeout;
 
 use crate::job_runner::feeder::Feeder;
-use crate::job_runner::listener::listen;
-use crate::job_runner::partition::PartitionState;
+use crate::job_runner::partition::{PartitionState, listen};
 use crate::job_runner::release::release;
 use crate::job_runner::reporter::report;
 use crate::job_runner::worker::Worker;

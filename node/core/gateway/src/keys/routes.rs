@@ -1,27 +1,31 @@
 //! Routes of the keyring. They are here, and not in its service, because they need the declarations of all parts.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use axum::response::Response;
-use base::api_keys::api::{ApiKey, CreateKey, DeleteApiKey, KeyringError, KeyringId};
+use base::api_keys::api::{
+    ApiKey, CAPTURE_SCOPE, ClientKey, CreateKey, DeleteApiKey, KeyringError, KeyringId,
+    ListApiKeys, ListClientKeys, ReadKeyUses, ReadScopedKeys,
+};
 use base::page::PageLimit;
+use config::{Config, SettingError};
 use entity::Method::{Delete, Get, Post};
 use entity::permission::ALL;
 use entity::route::Access;
-use entity::{Id, Permission, Problem, ProblemClass, Refusal, Time};
+use entity::{Id, Operating, Permission, Problem, ProblemClass, Refusal, Stop, Time};
 use schemars::JsonSchema;
 use serde::Serialize;
 use serde_json::json;
 
-use super::ScopeDeclarations;
-use super::listing::{KeyKind, KeyPage, ListedKey, page};
+use super::{KeyCache, ScopeDeclarations};
 use crate::action::{Action, Invocation, Nothing};
 use crate::adapter::AdapterRequest;
 use crate::admission::Pass;
 use crate::audit::OPERATOR_TOKEN;
 use crate::page::Page;
 use crate::paging::{PageSelection, own_parameters};
-use crate::part::Mount;
+use crate::part::{Mount, OpenError, Part};
 use crate::problem::{DUPLICATE_PARAMETER, INVALID_INPUT, MALFORMED_QUERY, NOT_FOUND, TIMEOUT};
 
 const KEYS: &str = "/v2/operator/keys";
@@ -189,4 +193,137 @@ fn scopes(declared: &ScopeDeclarations) -> Vec<ScopeView> {
     let forms = declared.forms.iter().map(|it| (it.name, BTreeSet::new()));
     let all = declared.scopes.clone().into_iter().chain(forms);
     all.map(|(name, operations)| ScopeView { name, operations }).collect()
+}
+
+// The list of keys, in the order of their ids.
+
+/// A page of keys.
+#[derive(JsonSchema, Serialize)]
+pub(super) struct KeyPage {
+    /// At most 100.
+    pub(super) items: Vec<ListedKey>,
+    /// Where to go on (`cursor`), when there are more.
+    next: Option<Id>,
+}
+
+/// A key without its secret.
+#[derive(Clone, Debug, JsonSchema, Serialize)]
+pub(super) struct ListedKey {
+    /// Names the key.
+    pub(super) id: Id,
+    /// Names its holder.
+    name: String,
+    /// Its permissions.
+    scopes: Vec<String>,
+    /// How it was created.
+    kind: KeyKind,
+    /// When it was created, if that is known.
+    created_at: Option<Time>,
+    /// The key that has created it, and with which it is revoked.
+    created_by: Option<Id>,
+    /// When it expires.
+    expires_at: Option<Time>,
+    /// When it was last used.
+    last_used_at: Option<Time>,
+}
+
+/// How a key was created. New keys have the kind `keyring`.
+#[derive(Clone, Copy, Debug, JsonSchema, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum KeyKind {
+    /// By `CreateKey`.
+    Keyring,
+    /// As a plain API key.
+    ApiKey,
+    /// As a key of one store.
+    StoreKey,
+    /// In the settings of the warehouse.
+    CaptureKey,
+}
+
+impl ListedKey {
+    pub(super) fn of(kind: KeyKind, key: ApiKey, created_by: Option<Id>) -> Self {
+        let ApiKey { id, name, scopes, expires_at } = key;
+        let created_at = Some(id.time()).filter(|it| *it != Time(0));
+        Self { id, name, scopes, kind, created_at, created_by, expires_at, last_used_at: None }
+    }
+
+    /// A key that a store or the warehouse has made.
+    pub(super) fn old(key: ApiKey) -> Self {
+        let kind =
+            if key.has_scope(CAPTURE_SCOPE) { KeyKind::CaptureKey } else { KeyKind::StoreKey };
+        Self::of(kind, key, None)
+    }
+}
+
+/// The page that begins at an id, of the keyring's keys and those `outside` it.
+pub(super) async fn page(
+    pass: &Pass,
+    cache: &KeyCache,
+    (from, limit): (Id, PageLimit),
+    outside: Vec<ApiKey>,
+) -> Result<KeyPage, Problem> {
+    let (inside, next_plain) = pass.run(|cx| of_keyring(from, limit, cx)).await?;
+    let all = outside.into_iter().map(ListedKey::old).chain(inside);
+    let all: BTreeMap<_, _> = all.map(|it| (it.id, it)).collect();
+    let next = all.keys().nth(limit.items()).copied().into_iter().chain(next_plain).min();
+    let mut items: Vec<_> = all.into_values().take(limit.items()).collect();
+
+    let read = ReadKeyUses { ids: items.iter().map(|it| it.id).collect() };
+    let uses = pass.run(|cx| Ok(cx.ask(&KeyringId::ONLY, &read)??.uses)).await?;
+    let uses: BTreeMap<_, _> = uses.into_iter().collect();
+    for key in &mut items {
+        let unreported = cache.uses.with(|it| it.get(&key.id).copied());
+        key.last_used_at = uses.get(&key.id).copied().max(unreported);
+    }
+    Ok(KeyPage { items, next })
+}
+
+/// The first keys of each table, and the id of the first plain API key that is not among them.
+fn of_keyring(
+    from: Id,
+    limit: PageLimit,
+    cx: &mut Operating<'_>,
+) -> Result<(Vec<ListedKey>, Option<Id>), Stop> {
+    let (keyring, list) = (&KeyringId::ONLY, ListApiKeys { limit, cursor: Some(from) });
+    let scoped = cx.ask(keyring, &ReadScopedKeys { known: None })??.keys;
+    let plain = cx.ask(keyring, &list)??;
+    let list = ListClientKeys(list);
+    let clients = cx.if_supported(|cx| Ok(cx.ask(keyring, &list)??))?.unwrap_or_default();
+
+    let creators: BTreeMap<_, _> = clients.creators.into_iter().collect();
+    let scoped = scoped.into_iter().filter(|it| it.key.id >= from).map(|it| {
+        let creator = creators.get(&it.key.id).copied();
+        ListedKey::of(KeyKind::Keyring, it.key, creator)
+    });
+    let client = |ClientKey { key, creator, is_adopted, .. }| {
+        if is_adopted { ListedKey::old(key) } else { ListedKey::of(KeyKind::Keyring, key, creator) }
+    };
+    let of_plain = |key: ApiKey| ListedKey::of(KeyKind::ApiKey, key.into_scoped(), None);
+    let keys = scoped.chain(clients.keys.into_iter().map(client));
+    Ok((keys.chain(plain.api_keys.into_iter().map(of_plain)).collect(), plain.next))
+}
+
+// The part with the routes and tasks of the keyring and the audit log. Both keep a file in the data folder.
+
+/// The keyring and the audit log on a node.
+#[derive(Debug)]
+pub struct Keys;
+
+impl Part for Keys {
+    fn read(_: &Config) -> Result<Self, SettingError> {
+        Ok(Self)
+    }
+
+    fn open(self, node: &mut Mount<'_>) -> Result<(), OpenError> {
+        add(node);
+        let (gateway, path) = (&node.gateway, node.config.data.join("keyring.bin"));
+        let (keys, offload) = (gateway.keys().clone(), gateway.driver.ports.offload.clone());
+        let (supervisor, recorder) = (gateway.client.supervisor(), Arc::clone(&gateway.recorder));
+        keys.read_file(&path);
+        supervisor.keep("keyring", move || keys.clone().maintain(path.clone(), offload.clone()));
+        recorder.open_spool(node.config.data.join("audit.jsonl"));
+        supervisor.keep("audit", move || Arc::clone(&recorder).forward());
+        Ok(())
+    }
 }

@@ -11,10 +11,9 @@ use super::ApiKey;
 use super::account_keys::AccountKeys;
 use crate::admission::Target;
 use crate::endpoint::Endpoint;
-use crate::openapi::Description;
+use crate::openapi::{Description, add_problems};
 use crate::part::Mount;
 use crate::problem::{SCOPE_MISSING, TOKEN_EXPIRED, TOKEN_INVALID};
-use crate::responses::add_problems;
 
 /// Scopes with parameters, which a part interprets.
 #[derive(Clone, Copy, Debug)]

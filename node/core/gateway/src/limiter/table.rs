@@ -157,7 +157,7 @@ mod tests {
         let id = CounterId(Id(7));
         assert!(table.take(id, &QUOTA, now, 1).is_allowed);
         assert_eq!(table.reports(1, now, 9), []);
-        let later = now + base::limits::allowance::PERIOD;
+        let later = now + base::limits::counter::PERIOD;
         let reports = table.reports(1, later, 9);
         assert_eq!(reports.iter().map(|(id, it)| (*id, it.spent)).collect::<Vec<_>>(), [(id, 1)]);
         assert!(table.is_settled());

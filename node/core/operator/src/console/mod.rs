@@ -4,16 +4,10 @@
 //! service declares it, and no stream is behind it. A node finds out how the cluster is doing as long as
 //! an operator is subscribed to it there, once for all of them. Each publication says everything, so there is nothing
 //! to recover: in terms of the protocol the channel is neither positioned nor recoverable.
-//!
-//! - `observer`: status poller, while an operator is subscribed
-//! - `status`: cluster status in the form that the console gets
-//! - `rates`: rates per second from counters
-//! - `health`: health summary: a level and a sentence
 
 mod health;
-mod observer;
-mod rates;
+mod poller;
 mod status;
 
-pub(crate) use observer::{CHANNEL, StatusPoller};
+pub(crate) use poller::{CHANNEL, StatusPoller};
 pub(crate) use status::ClusterStatus;

@@ -13,7 +13,7 @@ use client::operate::table::{Table, bytes, escaped};
 use entity::Problem;
 use indicatif::{ProgressBar, ProgressStyle};
 
-use crate::program::Program;
+use crate::launch::Program;
 
 /// Most damaged objects that the table is followed by. JSON has all.
 const SHOWN_MAX: usize = 20;

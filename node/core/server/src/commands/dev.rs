@@ -1,28 +1,37 @@
 //! `roost dev`: a cluster on this machine, each node a process of its own.
 
 use std::collections::BTreeMap;
+use std::convert::Infallible;
 use std::ffi::OsString;
+use std::fs::{self, File};
 use std::io::{self, Write};
-use std::net::SocketAddr;
+use std::net::{Ipv4Addr, SocketAddr, UdpSocket};
+use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
+use std::process::Stdio;
 use std::time::Duration;
 
 use boot::secret::{OperatorToken, Secret};
+use boot::watchdog::stored_faults;
 use clap::Args;
 use client::operate::status::TWO_NODES;
-use config::Config;
+use client::operate::table::escaped;
+use config::{Config, program};
 use gateway::plugin::DevCluster;
+use rcgen::generate_simple_self_signed;
+use rustix::process::{Pid, Signal, kill_process};
+use serde::{Deserialize, Serialize};
+use tokio::io::{AsyncBufRead, AsyncBufReadExt, AsyncWriteExt, BufReader, Split};
+use tokio::process::{Child, ChildStdin, ChildStdout, Command};
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
+use tokio::time::{sleep, timeout};
 
-use super::children::{ChildEvent, ChildSpec, RESTART_PAUSE, keep};
 use super::demo::{Demo, DemoTarget};
 use super::error::CommandError;
-use super::lag::ClockLag;
-use super::places::DevAddresses;
+use super::lag::{APPLIED, ClockLag, NodeLag};
 use super::process::{check, stop_signal};
-use super::tls::DevCertificateFiles;
-use crate::program::Program;
+use crate::launch::Program;
 
 /// Starts a local development cluster: each node is a process of its own that can be killed.
 ///
@@ -257,7 +266,7 @@ impl Dev {
         BannerInfo { token, tls, hints }: BannerInfo<'_>,
     ) -> io::Result<()> {
         let Some((pid, address)) = nodes.values().next() else { return Ok(()) };
-        writeln!(to, "{} serves {address}", config::program::name())?;
+        writeln!(to, "{} serves {address}", program::name())?;
         for (name, (pid, address)) in nodes {
             let log = self.data.join(format!("{name}.log"));
             writeln!(to, "  {name}: {address}, process {pid}, log {}", log.display())?;
@@ -280,5 +289,272 @@ impl Dev {
             writeln!(to, "Kill a node (kill -9 {pid}): the others go on, and it comes back.")?;
         }
         writeln!(to, "Ctrl-C stops all.")
+    }
+}
+
+// The processes of `roost dev`.
+
+/// Pause before a node that has ended is started again: long enough to see that the others go on.
+const RESTART_PAUSE: Duration = Duration::from_secs(3);
+
+/// How long a node may take to end after a stop request.
+const STOP_MAX: Duration = Duration::from_secs(30);
+
+/// Bytes of its log that are shown of a node that does not start.
+const SHOWN_BYTES: usize = 600;
+
+/// A node to be kept running.
+#[derive(Clone, Debug)]
+pub(super) struct ChildSpec {
+    pub(super) name: String,
+    /// Found once: after a new build the system no longer knows the path of this process.
+    pub(super) executable: PathBuf,
+    /// The arguments of the program.
+    pub(super) arguments: Vec<OsString>,
+    /// Environment variables that it gets besides those of this process, as name and value.
+    pub(super) variables: Vec<[String; 2]>,
+    /// Its data folder.
+    pub(super) data: PathBuf,
+    /// Where it logs to.
+    pub(super) log: PathBuf,
+}
+
+/// What became of a node.
+#[derive(Debug)]
+pub(super) enum ChildEvent {
+    /// It serves clients.
+    Serves { name: String, pid: u32, address: String },
+    /// It has ended, and is started again soon.
+    Ended { name: String, how: String },
+    /// It has ended before it served, and no handler was the cause: it is not started again.
+    Failed { name: String, said: String },
+}
+
+/// Keeps a node running until `stop` says so.
+async fn keep(
+    spec: ChildSpec,
+    mut lag: NodeLag,
+    events: mpsc::Sender<ChildEvent>,
+    mut stop: watch::Receiver<bool>,
+) -> io::Result<()> {
+    let name = || spec.name.clone();
+    loop {
+        let first_lag = *lag.wanted.borrow_and_update();
+        let known_faults = stored_faults(&spec.data);
+        let (mut child, mut said) = start(&spec, first_lag)?;
+        lag.applied.send_replace(first_lag);
+        // Held here: the process ends when it is let go, and waiting for it would let it go.
+        let mut leash = child.stdin.take().expect("it is piped");
+        let pid = child.id().unwrap_or_default();
+        let served = tokio::select! {
+            address = address(&mut said) => address?,
+            () = stop_requested(&mut stop) => return end(child).await,
+        };
+        let how = if let Some(address) = served {
+            check_sent(events.send(ChildEvent::Serves { name: name(), pid, address }).await)?;
+            tokio::select! {
+                status = child.wait() => status?,
+                // It ends only with an error, when the node has ended: the first branch reports that.
+                Ok(never) = forward(&spec.name, &mut lag, &mut leash, &mut said) => match never {},
+                () = stop_requested(&mut stop) => return end(child).await,
+            }
+        } else {
+            let status = child.wait().await?;
+            // After a new fault of a handler, the next start quarantines its entity.
+            if stored_faults(&spec.data).iter().all(|it| known_faults.contains(it)) {
+                let event = ChildEvent::Failed { name: name(), said: last_said(&spec.log) };
+                return check_sent(events.send(event).await);
+            }
+            status
+        };
+        drop(leash);
+        check_sent(events.send(ChildEvent::Ended { name: name(), how: how.to_string() }).await)?;
+        tokio::select! {
+            () = sleep(RESTART_PAUSE) => {}
+            () = stop_requested(&mut stop) => return Ok(()),
+        }
+    }
+}
+
+/// Sends each change of the lag to a node, and waits until the node has applied it. Shows what handlers print: a pipe
+/// that is not read would block them.
+async fn forward(
+    name: &str,
+    lag: &mut NodeLag,
+    to: &mut ChildStdin,
+    said: &mut Split<BufReader<ChildStdout>>,
+) -> io::Result<Infallible> {
+    let mut sent = None;
+    loop {
+        tokio::select! {
+            changed = lag.wanted.changed(), if sent.is_none() => {
+                changed.map_err(io::Error::other)?;
+                let wanted = *lag.wanted.borrow_and_update();
+                to.write_all(format!("{}\n", wanted.as_secs()).as_bytes()).await?;
+                sent = Some(wanted);
+            }
+            line = next_line(said) => {
+                let line = line?.ok_or(io::ErrorKind::UnexpectedEof)?;
+                if let Some(applied) = sent.take_if(|_| line == APPLIED) {
+                    lag.applied.send_replace(applied);
+                } else if line != TWO_NODES {
+                    // A closed output is no reason to stop reading.
+                    writeln!(io::stdout(), "{name}: {}", escaped(&line)).ok();
+                }
+            }
+        }
+    }
+}
+
+/// Reads a line of a node's output, which need not be UTF-8. It is cancel safe.
+async fn next_line(output: &mut Split<impl AsyncBufRead + Unpin>) -> io::Result<Option<String>> {
+    Ok(output.next_segment().await?.map(|it| String::from_utf8_lossy(&it).into_owned()))
+}
+
+async fn stop_requested(stop: &mut watch::Receiver<bool>) {
+    // A dropped sender counts as a stop request.
+    stop.wait_for(|it| *it).await.map(drop).ok();
+}
+
+/// Converts a failed send of an event, whose receiver is gone, into an I/O error.
+fn check_sent(sent: Result<(), mpsc::error::SendError<ChildEvent>>) -> io::Result<()> {
+    sent.map_err(io::Error::other)
+}
+
+fn start(spec: &ChildSpec, lag: Duration) -> io::Result<(Child, Split<BufReader<ChildStdout>>)> {
+    let log = File::options().create(true).append(true).open(&spec.log)?;
+    let mut child = Command::new(&spec.executable)
+        .args(&spec.arguments)
+        .args((!lag.is_zero()).then(|| format!("--lag-seconds={}", lag.as_secs())))
+        .envs(spec.variables.iter().map(|[name, value]| (name, value)))
+        // Its end tells the child that its parent is gone.
+        .stdin(Stdio::piped())
+        .stdout(Stdio::piped())
+        .stderr(log)
+        .kill_on_drop(true)
+        .spawn()?;
+    let said = child.stdout.take().expect("it is piped");
+    Ok((child, BufReader::new(said).split(b'\n')))
+}
+
+/// Where a node serves clients, as it says; none if it ends before.
+async fn address(said: &mut Split<BufReader<ChildStdout>>) -> io::Result<Option<String>> {
+    let greeting = format!("{} serves ", program::name());
+    while let Some(line) = next_line(said).await? {
+        if let Some(rest) = line.strip_prefix(&greeting) {
+            // A node with TLS also takes plain HTTP from this machine, where no browser warns of its certificate.
+            return Ok(rest.split(' ').next().map(|it| it.replacen("https://", "http://", 1)));
+        }
+    }
+    Ok(None)
+}
+
+async fn end(mut child: Child) -> io::Result<()> {
+    let pid = child.id().and_then(|it| Pid::from_raw(it.cast_signed()));
+    if let Some(pid) = pid {
+        // One that has ended needs no signal.
+        kill_process(pid, Signal::TERM).ok();
+    }
+    match timeout(STOP_MAX, child.wait()).await {
+        Ok(ended) => ended.map(drop),
+        Err(_late) => child.kill().await,
+    }
+}
+
+fn last_said(log: &Path) -> String {
+    let text = fs::read(log).unwrap_or_default();
+    let text = &text[text.len().saturating_sub(SHOWN_BYTES)..];
+    let text = String::from_utf8_lossy(text);
+    let last = text.lines().last().unwrap_or_default();
+    let last = last.trim_start_matches(&format!("{}: ", program::name()));
+    format!("{last} (see {})", log.display())
+}
+
+// Addresses of the nodes of `roost dev`: the same at every start, for the nodes remember them.
+
+/// Where it is kept, in the folder with the data of all nodes.
+const FILE: &str = "places.json";
+
+/// Where each node is found by the others.
+#[derive(Clone, Debug, Default, Deserialize, Serialize)]
+pub(super) struct DevAddresses {
+    /// By the place of the node among them.
+    pub(super) nodes: Vec<SocketAddr>,
+}
+
+impl DevAddresses {
+    /// Reads where the nodes of a folder are found, and finds places for new ones, until there are so
+    /// many.
+    pub(super) fn of(folder: &Path, nodes: usize) -> io::Result<Self> {
+        fs::create_dir_all(folder)?;
+        let file = folder.join(FILE);
+        let mut places = match fs::read(&file) {
+            Ok(text) => serde_json::from_slice::<Self>(&text)?,
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Self::default(),
+            Err(error) => return Err(error),
+        };
+        // Held until all are found: the system gives none of them twice.
+        let mut sockets = Vec::new();
+        while places.nodes.len() < nodes {
+            let socket = UdpSocket::bind((Ipv4Addr::LOCALHOST, 0))?;
+            places.nodes.push(socket.local_addr()?);
+            sockets.push(socket);
+        }
+        fs::write(&file, serde_json::to_vec_pretty(&places)?)?;
+        Ok(places)
+    }
+
+    /// As `roost node` takes them.
+    pub(super) fn peers(&self) -> String {
+        self.nodes.iter().map(ToString::to_string).collect::<Vec<_>>().join(",")
+    }
+}
+
+// A certificate for trying things out, which signs itself.
+
+/// Where certificate and key are.
+pub(super) struct DevCertificateFiles {
+    pub(super) certificate: PathBuf,
+    pub(super) key: PathBuf,
+}
+
+impl DevCertificateFiles {
+    /// The files of the configuration; otherwise those in `folder`, which are created if missing.
+    fn made(folder: &Path, config: &Config) -> io::Result<Self> {
+        if !config.tls_cert_file.as_os_str().is_empty() {
+            let (certificate, key) = (config.tls_cert_file.clone(), config.tls_key_file.clone());
+            return Ok(Self { certificate, key });
+        }
+        let files = Self { certificate: folder.join("tls.pem"), key: folder.join("tls-key.pem") };
+        if !(files.certificate.try_exists()? && files.key.try_exists()?) {
+            files.make(config.listen)?;
+        }
+        Ok(files)
+    }
+
+    fn make(&self, listen: SocketAddr) -> io::Result<()> {
+        let mut names = vec!["localhost".to_owned(), "127.0.0.1".to_owned(), "::1".to_owned()];
+        let own = listen.ip().to_string();
+        if !listen.ip().is_unspecified() && !names.contains(&own) {
+            names.push(own);
+        }
+        let made = generate_simple_self_signed(names).map_err(io::Error::other)?;
+        let mut key =
+            File::options().write(true).create(true).truncate(true).mode(0o600).open(&self.key)?;
+        key.write_all(made.signing_key.serialize_pem().as_bytes())?;
+        fs::write(&self.certificate, made.cert.pem())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn output_is_read_past_bytes_that_are_not_utf8() {
+        let mut output = BufReader::new(&b"a\xFFb\nnext\n"[..]).split(b'\n');
+        for expected in [Some("a\u{FFFD}b"), Some("next"), None] {
+            assert_eq!(next_line(&mut output).await.unwrap().as_deref(), expected);
+        }
     }
 }

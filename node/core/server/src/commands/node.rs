@@ -23,12 +23,10 @@ use tokio::task::spawn_blocking;
 
 use super::error::CommandError;
 use super::lag::{self, APPLIED, hold_writes};
-use super::log::{LogOutputs, log};
-use super::output::QueuedOutput;
+use super::log::{LogOutputs, QueuedOutput, log};
 use super::process::{check, ignore_hangups, resolve_memory_budget, stop_signal};
 use super::progress::RecoveryProgressBar;
-use crate::launch::{self, ServingNode, StartMode};
-use crate::program::Program;
+use crate::launch::{self, Program, ServingNode, StartMode};
 use gateway::Server;
 use operator::waiting;
 

@@ -8,8 +8,8 @@ use config::Config;
 use tokio::signal::unix::{SignalKind, signal};
 
 use super::error::CommandError;
-use super::log_filter::filter;
-use crate::program::Program;
+use super::log::filter;
+use crate::launch::Program;
 
 /// Checks what only a start would find otherwise.
 pub(super) fn check(config: &Config, program: &mut Program) -> Result<(), CommandError> {

@@ -21,7 +21,7 @@ use tokio::time::Instant;
 
 use super::node::Node;
 use super::progress::RecoveryProgressBar;
-use crate::program::Program;
+use crate::launch::Program;
 use crate::{defaults, launch, ledger};
 
 /// Interval of lines about the progress, where there is no terminal for a bar.

@@ -8,14 +8,13 @@ use cluster::record::{Fence, Write};
 use entity::transaction::Part;
 use entity::{Id, Kind, Table};
 use files::objects::api::Storages;
-use files::objects::tables::Blobs;
+use files::objects::storage::Blobs;
 
 use super::*;
-use crate::chain::Chain;
+use crate::chain::{Chain, collect_garbage, expire};
 use crate::encryption::{KeyPair, Recipients};
 use crate::manifest::ShardBackup;
 use crate::problems::{RECIPIENTS_MISSING, TARGET_FOREIGN};
-use crate::retention::{collect_garbage, expire};
 use crate::verification::{verify, with_alternative};
 
 const CLUSTER: Id = Id(9);

@@ -19,8 +19,9 @@ use tasks::Shared;
 
 use super::{Archive, hashed, hasher, single, unless_damaged, whole};
 use crate::encryption::Recipients;
-use crate::manifest::Manifest;
-use crate::object::{BLOBS, CHUNKS, ENCRYPTED, Inventory, MANIFESTS, Object, Stamp, chains};
+use crate::manifest::{
+    BLOBS, CHUNKS, ENCRYPTED, Inventory, MANIFESTS, Manifest, Object, Stamp, chains,
+};
 use crate::problems::{RECIPIENTS_MISSING, TARGET_FOREIGN};
 
 const CLUSTER_ID: &str = "cluster-id";

@@ -15,7 +15,7 @@ use entity::Problem;
 use fdb::Fdb;
 use futures::stream::{self, LocalBoxStream, StreamExt};
 
-use crate::extras::Extras;
+use crate::capture::Extras;
 use crate::problems::{CLUSTERS_DIFFER, SOURCE_AS_TARGET};
 
 /// What is left of a cluster.

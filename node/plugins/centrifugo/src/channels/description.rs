@@ -2,12 +2,12 @@
 
 use entity::ChannelType;
 use entity::channel::Audience;
-use gateway::open_schemas::open;
+use gateway::openapi::open;
 use gateway::status::StatusChannel;
 use schemars::SchemaGenerator;
 use serde_json::{Map, Value, json};
 
-use crate::knobs::RECOVERED_MAX;
+use crate::plugin::RECOVERED_MAX;
 use crate::socket;
 
 /// Describes the channels of services and the status channel. What their schemas refer to is left

@@ -1,32 +1,32 @@
-//! Channel hub: subscribes clients to channels by name, and reads their history.
+//! Channel hub: resolves and authorizes channels by name, subscribes clients, and reads history.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use base::realtime::api::{ChannelName, FindHistory, JoinOrLeave};
+use base::realtime::api::{ChannelLogs, ChannelName, FindHistory, JoinOrLeave, PresenceSets};
+use base::realtime::{PresenceChanges, Publications};
 use cluster::request::Trace;
 use cluster::stream::{PAGE_ITEMS_MAX, StreamId};
 use cluster::trace::{Span, SpanKind};
-use entity::channel::{Audience, SHOWN_MAX};
-use entity::{Address, Caller, ChannelType, Data, Id, Offset};
-use futures::StreamExt;
+use entity::channel::{Audience, SHOWN_MAX, View};
+use entity::operation::Stop;
+use entity::{Address, Caller, ChannelType, Data, Id, Key, Kind, Offset, Stream};
+use futures::{StreamExt, stream};
 use gateway::admission::Pass;
 use gateway::driver::{Driver, RequestScope};
 use gateway::status::StatusChannel;
 use runtime::client::Client;
 use runtime::follow::Event;
+use serde::Serialize;
 use tasks::Shared;
 use tokio::sync::mpsc;
-use tokio::time::{Instant, timeout};
+use tokio::time::{Instant, sleep, timeout};
 
-use super::authorization::Authorizer;
-use super::found::{ItemSource, ResolvedChannel};
 use super::outbox::{ChannelPush, SendQueue};
 use super::publication::{EncodedPush, Publication, PushContent};
-use super::showing::{Item, PublicationRenderer};
-use super::topic::{Topic, TopicJoin, TopicMembership};
-use crate::knobs::SessionLimits;
+use super::topic::{Item, PublicationRenderer, Topic, TopicJoin, TopicMembership};
+use crate::plugin::SessionLimits;
 
 /// Longest name of a channel, in bytes.
 pub(crate) const CHANNEL_BYTES_MAX: usize = 255;
@@ -441,4 +441,297 @@ fn stored((offset, item): &Item) -> Publication {
 fn join_or_leave(topic: &Topic, (offset, item): &Item) -> Option<ChannelPush> {
     let content = PushContent::Presence(JoinOrLeave::decode(item).ok()?.into());
     Some(ChannelPush::Presence(EncodedPush::new(&topic.name, *offset, content).into()))
+}
+
+// Channel that a client may read: its stream, and where its items come from.
+
+/// A channel that a client may read.
+#[derive(Debug)]
+pub(crate) struct ResolvedChannel {
+    /// None for the status of the cluster, which is no stream.
+    pub(super) stream: Option<(StreamId, ItemSource)>,
+    /// What has authorized whom, if that has to be reviewed.
+    pub(super) authorized: Option<(Arc<Authorizer>, Caller)>,
+    /// The account for which items are shown, if they depend on the reader.
+    pub(super) reader: Option<Id>,
+}
+
+/// What the items of a stream are.
+#[derive(Clone, Debug)]
+pub(super) enum ItemSource {
+    /// Items of a service, which renders them.
+    Service(Arc<ChannelType>),
+    /// Items of a service, which renders them for the one account that may follow the channel.
+    Owned(Arc<ChannelType>, Box<Id>),
+    /// Publications of a channel in a namespace.
+    Namespace(ChannelName),
+    /// Joins and leaves of such a channel.
+    Presence,
+}
+
+impl ResolvedChannel {
+    /// The channel of an entity, for a caller who may follow it.
+    fn of_service(
+        channel: &Arc<ChannelType>,
+        entity: Address,
+        caller: &Caller,
+        authorized: Option<(Arc<Authorizer>, Caller)>,
+    ) -> Self {
+        let is_owned = channel.audience == Audience::Owner;
+        let reader = match (channel.view, caller) {
+            (View::PerReader, _) if is_owned => Id::from_bytes(&entity.key),
+            (View::PerReader, Caller::Account(account)) => Some(*account),
+            (View::PerReader | View::Shared, _) => None,
+        };
+        let source = match reader.filter(|_| is_owned) {
+            Some(owner) => ItemSource::Owned(Arc::clone(channel), Box::new(owner)),
+            None => ItemSource::Service(Arc::clone(channel)),
+        };
+        let stream = Some((StreamId { entity, stream: channel.stream }, source));
+        Self { stream, authorized, reader }
+    }
+
+    /// The publications of a channel in a namespace.
+    pub(crate) fn publications(name: &ChannelName) -> Self {
+        Self::of::<ChannelLogs, Publications>(name, ItemSource::Namespace(name.clone()))
+    }
+
+    /// The joins and leaves of a channel in a namespace.
+    pub(crate) fn joins_and_leaves(name: &ChannelName) -> Self {
+        Self::of::<PresenceSets, PresenceChanges>(name, ItemSource::Presence)
+    }
+
+    fn of<K: Kind, S: Stream>(name: &ChannelName, source: ItemSource) -> Self {
+        let entity = Address { kind: K::TAG, key: name.to_bytes() };
+        let stream = Some((StreamId { entity, stream: S::TAG }, source));
+        Self { stream, authorized: None, reader: None }
+    }
+}
+
+// Authorization of subscribers by the service of a channel: when they subscribe, and every second from then on.
+
+/// Interval of the reviews of a topic's subscribers.
+const PERIOD: Duration = Duration::from_secs(1);
+
+/// How long the service may take for one subscriber, and for one review. The next review begins with those left over.
+const ASK_MAX: Duration = Duration::from_secs(2);
+
+/// Subscribers that are asked about at the same time.
+const AT_ONCE: usize = 1_024;
+
+/// How long a subscription lasts that cannot be verified: longer than a shard usually has no leader.
+const UNVERIFIED_MAX: Duration = Duration::from_secs(5);
+
+/// Asks a service who may follow the channel of one entity.
+#[derive(Debug)]
+pub(super) struct Authorizer {
+    pub(super) driver: Driver,
+    pub(super) channel: Arc<ChannelType>,
+    pub(super) entity: Address,
+}
+
+impl Authorizer {
+    /// Asks about one account.
+    ///
+    /// # Errors
+    ///
+    /// It may not follow, or that cannot be found out now.
+    pub(super) async fn check(&self, caller: Caller) -> Result<(), SubscribeError> {
+        let (deadline, trace) = (Instant::now() + ASK_MAX, Trace::default());
+        let drive = RequestScope { caller, key: None, deadline, trace, is_counted: false };
+        let asked = self.driver.run(&drive, |cx| match self.channel.authorizes(&self.entity, cx) {
+            Err(Stop::Refused(problem)) if problem.class.status < 500 => Ok(false),
+            answer => answer,
+        });
+        match asked.await {
+            Ok(true) => Ok(()),
+            Ok(false) => Err(SubscribeError::Forbidden),
+            Err(problem) => {
+                let channel = self.channel.name;
+                tracing::debug!(channel, problem.detail, "authorizing a subscriber failed");
+                Err(SubscribeError::NotNow)
+            }
+        }
+    }
+
+    /// Reviews the subscribers of a topic, as long as it has any that need authorization.
+    async fn review(self: Arc<Self>, topic: Arc<Topic>) {
+        // A review that keeps failing must not leave subscribers unverified.
+        topic.remove_unverified(UNVERIFIED_MAX);
+        loop {
+            sleep(PERIOD).await;
+            let due = topic.due_for_review();
+            if due.is_empty() {
+                return;
+            }
+            let verify = |(number, caller)| self.verify(&topic, number, caller);
+            // Members that are not reached before the timeout stay unverified.
+            timeout(ASK_MAX, stream::iter(due).for_each_concurrent(AT_ONCE, verify)).await.ok();
+            topic.remove_unverified(UNVERIFIED_MAX);
+        }
+    }
+
+    async fn verify(&self, topic: &Topic, number: u64, caller: Caller) {
+        match self.check(caller).await {
+            Ok(()) => topic.confirm(number),
+            Err(SubscribeError::Forbidden) => topic.deny(number),
+            Err(
+                SubscribeError::NotNow
+                | SubscribeError::NoPast
+                | SubscribeError::TooLarge
+                | SubscribeError::Unknown,
+            ) => {}
+        }
+    }
+}
+
+// History of a channel, read forwards or backwards from a position.
+
+/// Which part of the past of a channel.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub(crate) struct ChannelHistoryQuery {
+    /// Most items. 0: only where the channel is. Below 0: as many as there may be.
+    pub(crate) limit: i64,
+    /// Only publications past this position.
+    pub(crate) since: Option<ClientPosition>,
+    /// Newest first.
+    pub(crate) is_reverse: bool,
+}
+
+/// A part of the past of a channel.
+#[derive(Debug, Serialize)]
+pub(crate) struct HistoryPage {
+    pub(crate) epoch: String,
+    /// Of the last item that was ever published.
+    pub(crate) offset: Offset,
+    pub(crate) publications: Vec<Publication>,
+}
+
+/// What a client has seen of a channel.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub(crate) struct ClientPosition {
+    /// Of which history. Empty: of any.
+    pub(crate) epoch: String,
+    /// The last item.
+    pub(crate) offset: Offset,
+    /// Whether the client wants nothing where it cannot have all that came since: it has another way to
+    /// begin.
+    pub(crate) is_needed: bool,
+}
+
+/// The bit of `flag` that says so.
+const REJECT_UNRECOVERED: i64 = 2;
+
+impl ChannelHistoryQuery {
+    /// Reads it.
+    pub(crate) async fn read(
+        &self,
+        hub: &ChannelHub,
+        found: &ResolvedChannel,
+    ) -> Result<HistoryPage, Code> {
+        let Self { limit, since, is_reverse } = self;
+        let epoch = hub.epoch();
+        if since.as_ref().is_some_and(|it| !it.is_of(&epoch)) {
+            return Err(UNRECOVERABLE);
+        }
+        let limit = usize::try_from(*limit).unwrap_or(usize::MAX).min(hub.knobs().recovered_max);
+        let top = hub.past(found, Offset::MAX, 1).await?.last;
+        let from = match (since, is_reverse) {
+            (Some(since), false) => Offset(since.offset.0.saturating_add(1)),
+            (None, false) => Offset(1),
+            (since, true) => {
+                let end = since.as_ref().map_or(top.0 + 1, |it| it.offset.0);
+                Offset(end.saturating_sub(limit as u64).max(1))
+            }
+        };
+        let mut publications = Vec::new();
+        if limit > 0 && from <= top {
+            publications = hub.past(found, from, limit).await?.publications;
+        }
+        if *is_reverse {
+            let end = since.as_ref().map_or(Offset::MAX, |it| it.offset);
+            publications.retain(|it| it.offset < end);
+            publications.reverse();
+        }
+        Ok(HistoryPage { epoch, offset: top, publications })
+    }
+}
+
+impl ClientPosition {
+    /// What a client has seen. `flag` says how it wants to go on.
+    pub(crate) fn new(epoch: String, offset: u64, flag: i64) -> Self {
+        Self { epoch, offset: Offset(offset), is_needed: flag & REJECT_UNRECOVERED != 0 }
+    }
+
+    /// Whether it may be one of this history.
+    pub(crate) fn is_of(&self, epoch: &str) -> bool {
+        self.epoch.is_empty() || self.epoch == epoch
+    }
+}
+
+// Codes of the protocol, for clients and for the server API.
+
+/// Why a command was refused, as the protocol numbers it.
+pub(crate) type Code = (u16, &'static str);
+
+/// There is no channel of this name.
+pub(crate) const UNKNOWN_CHANNEL: Code = (102, "unknown channel");
+/// The channel is not for this client.
+pub(crate) const PERMISSION_DENIED: Code = (103, "permission denied");
+/// There is no route of this name.
+pub(crate) const METHOD_NOT_FOUND: Code = (104, "method not found");
+/// The client follows the channel already.
+pub(crate) const ALREADY_SUBSCRIBED: Code = (105, "already subscribed");
+/// The connection follows as many channels as it may.
+pub(crate) const LIMIT_EXCEEDED: Code = (106, "limit exceeded");
+/// A publication is beyond its limits.
+pub(crate) const PUBLICATION_TOO_LARGE: Code =
+    (106, "limit exceeded: a publication has at most 60,000 bytes and 32 tags");
+/// The history or the list of subscribers does not fit a reply.
+pub(crate) const REPLY_TOO_LARGE: Code = (106, "limit exceeded: a reply has at most 2 MiB");
+/// The fields of a request to the server API do not fit its method.
+pub(crate) const BAD_FIELDS: Code =
+    (107, "bad request: a field is missing, unknown, or has the wrong type");
+/// What is to be published is no JSON.
+pub(crate) const NO_JSON: Code =
+    (107, "bad request: the data have to be JSON, nested at most 32 deep");
+/// A subscriber wants only publications with certain tags.
+pub(crate) const NO_FILTERS: Code = (107, "bad request: tag filters are not supported");
+/// A command is for a kind of channel that has keys.
+pub(crate) const NO_MAPS: Code =
+    (107, "bad request: map and shared poll channels are not supported");
+/// What an rpc says does not fit any route.
+pub(crate) const BAD_DATA: Code =
+    (107, "bad request: the data have to be an object with the fields of the route");
+/// This is not served, or not for this channel.
+pub(crate) const NOT_AVAILABLE: Code = (108, "not available");
+/// The channel cannot be read now.
+pub(crate) const INTERNAL_ERROR: Code = (100, "internal server error");
+/// The session of the token is over: the client gets another one, and connects again.
+pub(crate) const TOKEN_EXPIRED: Code = (109, "token expired");
+/// The connection has reached its limit of concurrent requests.
+pub(crate) const TOO_MANY_REQUESTS: Code = (111, "too many requests");
+/// Items behind this position are not known.
+pub(crate) const UNRECOVERABLE: Code = (112, "unrecoverable position");
+
+/// Why a subscription ends that the client may no longer have.
+pub(crate) const UNSUBSCRIBED: Code = (2000, "server unsubscribe");
+/// Why a subscription ends of which items may have been missed.
+pub(crate) const INSUFFICIENT_STATE: Code = (2500, "insufficient state");
+/// Why a subscription ends whose token was not refreshed.
+pub(crate) const SUBSCRIPTION_EXPIRED: Code = (2501, "subscription expired");
+
+/// Why a connection ends by an order of the server API, unless that names another code.
+pub(crate) const FORCE_DISCONNECT: Code = (3503, "force disconnect");
+
+impl From<SubscribeError> for Code {
+    fn from(refused: SubscribeError) -> Self {
+        match refused {
+            SubscribeError::Unknown => UNKNOWN_CHANNEL,
+            SubscribeError::Forbidden => PERMISSION_DENIED,
+            SubscribeError::NoPast => NOT_AVAILABLE,
+            SubscribeError::TooLarge => REPLY_TOO_LARGE,
+            SubscribeError::NotNow => INTERNAL_ERROR,
+        }
+    }
 }

@@ -16,7 +16,7 @@ use runtime::mailboxes::{Delivery, Mailbox};
 use serde::{Deserialize, Serialize};
 use tasks::Shared;
 
-use crate::channels::codes::{Code, INTERNAL_ERROR};
+use crate::channels::hub::{Code, INTERNAL_ERROR};
 use crate::channels::{ChannelPush, OutboxClosed, SendQueue};
 
 /// The mailbox for orders. `/emulation` reaches only those whose names begin with the number of a node.

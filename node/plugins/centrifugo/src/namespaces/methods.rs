@@ -15,11 +15,11 @@ use serde_json::value::{RawValue, to_raw_value};
 
 use super::broker::{NamespacedChannel, json_line};
 use super::connections::{Close, Effect, Order};
-use crate::channels::codes::{
+use crate::channels::hub::{
     BAD_FIELDS, Code, FORCE_DISCONNECT, METHOD_NOT_FOUND, NO_JSON, UNKNOWN_CHANNEL,
 };
 use crate::channels::{ChannelHistoryQuery, ClientPosition, presence_json};
-use crate::part::RealtimeState;
+use crate::plugin::RealtimeState;
 
 /// Channels of a broadcast that are published to at the same time.
 const AT_ONCE: usize = 64;

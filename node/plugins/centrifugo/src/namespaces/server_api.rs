@@ -20,8 +20,8 @@ use serde_json::value::RawValue;
 use serde_json::{Value, json};
 
 use super::methods::{ServerApiCall, named, outcome, raw};
-use crate::channels::codes::BAD_FIELDS;
-use crate::part::RealtimeState;
+use crate::channels::hub::BAD_FIELDS;
+use crate::plugin::RealtimeState;
 
 /// Serves all methods.
 pub(crate) const SERVER_API: Adapter =

@@ -10,8 +10,8 @@ use gateway::problem::{NOT_READY, TOKEN_EXPIRED, TOKEN_INVALID};
 use tokio::time::{Instant, timeout_at};
 
 use super::disconnect::{Disconnect, EXPIRED, INVALID_TOKEN, NOT_NOW, SILENT};
-use super::upgrade::TOKEN_VERIFIED;
-use crate::part::RealtimeState;
+use super::transport::TOKEN_VERIFIED;
+use crate::plugin::RealtimeState;
 
 /// The authenticated caller, or why authentication failed.
 pub(super) type Verified = Result<Caller, SocketAuthError>;

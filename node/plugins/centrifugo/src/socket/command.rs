@@ -19,7 +19,7 @@ use serde::Deserialize;
 use serde_json::value::RawValue;
 use serde_json::{Map, Value};
 
-use crate::channels::codes::{BAD_DATA, Code, NO_MAPS};
+use crate::channels::hub::{BAD_DATA, Code, NO_MAPS};
 use crate::channels::{ChannelHistoryQuery, ClientPosition};
 
 /// A command from a client.

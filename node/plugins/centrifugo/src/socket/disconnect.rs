@@ -6,7 +6,7 @@ use std::error::Error as _;
 use tokio_tungstenite::tungstenite::error::{Error as Broken, ProtocolError};
 
 use crate::channels::OutboxClosed;
-use crate::channels::codes::FORCE_DISCONNECT;
+use crate::channels::hub::FORCE_DISCONNECT;
 
 /// Why a connection ends: a code that tells a client whether to come back (3000 to 3499) or not.
 #[derive(Clone, Debug, Eq, PartialEq)]

@@ -17,14 +17,14 @@ use super::disconnect::{
     BAD_REQUEST, CHANNEL_LIMIT, Disconnect, EXPIRED, INVALID_TOKEN, NOT_NOW, OTHER_CHANNELS,
 };
 use super::encoding::ReplyFrame;
-use super::grant::SubscriptionGrant;
 use super::reply::{Connected, Reply, refused};
 use super::session::RealtimeSession;
-use super::upgrade::SUBSCRIPTIONS_MAX;
+use super::subscription::SubscriptionGrant;
+use super::transport::SUBSCRIPTIONS_MAX;
 use crate::channels::ClientPosition;
-use crate::channels::codes::{SUBSCRIPTION_EXPIRED, TOKEN_EXPIRED, UNKNOWN_CHANNEL};
+use crate::channels::hub::{SUBSCRIPTION_EXPIRED, TOKEN_EXPIRED, UNKNOWN_CHANNEL};
 use crate::namespaces::{ClientRole, ConnectionRegistration, RealtimeClaims, TokenError};
-use crate::part::RealtimeState;
+use crate::plugin::RealtimeState;
 
 /// How long before its token expires a user is asked for the next one.
 const REFRESH_LEAD: Duration = Duration::from_secs(30);

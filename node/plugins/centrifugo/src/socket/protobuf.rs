@@ -16,8 +16,8 @@ use super::messages::{
     Subscribed, Token, Unsubscribe,
 };
 use super::reply::{self, Reply, VERSION};
-use super::upgrade::PING_PERIOD;
-use crate::channels::codes::{BAD_DATA, NO_MAPS};
+use super::transport::PING_PERIOD;
+use crate::channels::hub::{BAD_DATA, NO_MAPS};
 use crate::channels::{self, ClientPosition, EncodedPush, HistoryPage, PushContent};
 
 /// Takes a command from the front of a frame. Yields it with the bytes that it takes.

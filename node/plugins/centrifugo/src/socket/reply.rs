@@ -14,8 +14,8 @@ use serde_json::{Value, json};
 
 use super::disconnect::Disconnect;
 use super::subscription::SubscriptionCursor;
-use super::upgrade::PING_PERIOD;
-use crate::channels::codes::Code;
+use super::transport::PING_PERIOD;
+use crate::channels::hub::Code;
 use crate::channels::{HistoryPage, presence_json};
 
 /// A message to a client. The reply to a command has its id.

@@ -2,26 +2,29 @@
 
 use std::sync::Arc;
 
+use axum::http::{Method, Uri};
+use bytes::Bytes;
 use entity::{Caller, Problem};
 use futures::FutureExt;
 use gateway::admission::{Credentials, Entry};
 use gateway::endpoint::Endpoint;
+use gateway::idempotency::{IdempotencyKey, checked_key, fingerprint};
 use gateway::limiter::{Scope, Visitor};
 use gateway::middleware::{Arrival, Panicked, caught};
-use gateway::problem::{HTTP_ONLY, INTERNAL, OVERLOADED};
+use gateway::problem::{HTTP_ONLY, IDEMPOTENCY_KEY_INVALID, INTERNAL, OVERLOADED};
 use serde_json::value::RawValue;
+use serde_json::{Map, Value};
 
-use super::channel_commands::DeferredCommand;
 use super::client::{SocketAuthError, is_of_use};
-use super::command::{ClientCommand, RpcData};
+use super::command::{ClientCommand, KEY_FIELD, RpcData};
 use super::disconnect::{BAD_REQUEST, Disconnect};
 use super::encoding::{FrameCommands, ReplyFrame};
 use super::reply::{Reply, refused, replied};
-use super::rpc_key::key;
 use super::session::{CompletedRequest, RealtimeSession};
-use super::upgrade::RPCS_MAX;
-use crate::channels::codes::METHOD_NOT_FOUND;
-use crate::part::RealtimeState;
+use super::subscription::DeferredCommand;
+use super::transport::RPCS_MAX;
+use crate::channels::hub::METHOD_NOT_FOUND;
+use crate::plugin::RealtimeState;
 
 impl RealtimeSession {
     /// Does what a frame says, and adds what is to be said at once.
@@ -149,4 +152,27 @@ async fn serve(
     pass.set_key(key);
     let reply = pass.serve(endpoint, &input).await?;
     reply.into_json().ok_or_else(|| HTTP_ONLY.because("Bytes are sent over HTTP only."))
+}
+
+// `Idempotency-Key` of requests over a WebSocket.
+
+/// The key of the request, if it has one and could change something. The same request over HTTP is
+/// another one: clients do not repeat a request by other means.
+pub(super) fn key(
+    endpoint: &Endpoint,
+    caller: &Caller,
+    data: &mut Map<String, Value>,
+) -> Result<Option<IdempotencyKey>, Problem> {
+    let Some(text) = data.remove(KEY_FIELD) else { return Ok(None) };
+    let text = text.as_str().ok_or_else(|| {
+        IDEMPOTENCY_KEY_INVALID.because(format!("The field {KEY_FIELD} has to be a text."))
+    })?;
+    let text = checked_key(text)?;
+    if endpoint.route.method == entity::Method::Get {
+        return Ok(None);
+    }
+    let said = Bytes::from(Value::Object(data.clone()).to_string());
+    let uri = Uri::try_from(format!("/{}", endpoint.route.name)).expect("names are plain ASCII");
+    let fingerprint = fingerprint(&Method::CONNECT, &uri, &said);
+    Ok(Some(IdempotencyKey::new(caller, text, fingerprint)))
 }

@@ -17,18 +17,19 @@ use tokio::task::yield_now;
 use tokio::time::{Instant, sleep_until};
 
 use super::client::{SocketClient, is_of_use};
-use super::disconnect::{Disconnect, SHUTDOWN, SILENT};
+use super::disconnect::{Disconnect, NO_PONG, SHUTDOWN, SILENT, STALE};
 use super::encoding::ReplyFrame;
-use super::heartbeat::Heartbeat;
 use super::identity::ConnectionIdentity;
 use super::reply::Reply;
+use super::revocation::RevocationGuard;
 use super::subscription::{PushAction, Subscription};
-use super::upgrade::{FRAME_BYTES, RPC_BYTES, RPCS_MAX};
-use super::watchlist::RevocationGuard;
-use super::wire::{FrameSendResult, SessionTransport};
-use crate::channels::codes::INSUFFICIENT_STATE;
+use super::transport::{
+    CONNECT_MAX, FRAME_BYTES, FrameSendResult, PING_PERIOD, PONG_MAX, RPC_BYTES, RPCS_MAX,
+    SessionTransport,
+};
+use crate::channels::hub::INSUFFICIENT_STATE;
 use crate::channels::{ChannelPush, OutboxClosed, SendQueue};
-use crate::part::RealtimeState;
+use crate::plugin::RealtimeState;
 
 /// Time between two sockets that a stopping node sends away.
 const TURN: Duration = Duration::from_micros(250);
@@ -305,5 +306,76 @@ impl RealtimeSession {
         }
         self.realtime.gateway.client.node().counters().delivered(items);
         Ok(())
+    }
+}
+
+// Heartbeat of a connection: pings at a fixed interval, and how long the client may be silent after one.
+//
+// Clients rely on the interval: one that gets no ping for that long and some seconds reconnects, whatever else
+// comes.
+
+/// What a connection waits for, if nothing comes.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Heartbeat {
+    /// The client has to send `connect`.
+    Connecting {
+        /// Until then.
+        until: Instant,
+    },
+    /// The client is there.
+    Alive {
+        /// When it is pinged next.
+        ping_at: Instant,
+    },
+    /// The client was pinged, and has said nothing since.
+    Pinged {
+        /// When it has to have said something.
+        until: Instant,
+        /// When it is pinged next.
+        ping_at: Instant,
+    },
+}
+
+impl Heartbeat {
+    /// Of a connection that begins.
+    pub(super) fn new() -> Self {
+        Self::Connecting { until: Instant::now() + CONNECT_MAX }
+    }
+
+    /// Starts the pings, after the client's `connect`.
+    pub(super) fn connected(&mut self) {
+        *self = Self::Alive { ping_at: Instant::now() + PING_PERIOD };
+    }
+
+    /// The client has said something, which answers a ping as well.
+    pub(super) fn heard(&mut self) {
+        if let Self::Pinged { ping_at, .. } = *self {
+            *self = Self::Alive { ping_at };
+        }
+    }
+
+    /// When [`Heartbeat::due`] is to be called.
+    pub(super) fn due_at(&self) -> Instant {
+        match self {
+            Self::Connecting { until } | Self::Pinged { until, .. } => *until,
+            Self::Alive { ping_at } => *ping_at,
+        }
+    }
+
+    /// It is time for a ping.
+    ///
+    /// # Errors
+    ///
+    /// It is time to end the connection.
+    pub(super) fn due(&mut self) -> Result<(), Disconnect> {
+        match self {
+            Self::Connecting { .. } => Err(STALE),
+            Self::Pinged { .. } => Err(NO_PONG),
+            Self::Alive { .. } => {
+                let now = Instant::now();
+                *self = Self::Pinged { until: now + PONG_MAX, ping_at: now + PING_PERIOD };
+                Ok(())
+            }
+        }
     }
 }

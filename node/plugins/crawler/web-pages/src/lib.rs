@@ -4,11 +4,10 @@
 //! - `robots`, `sitemaps`: robots.txt and sitemaps.
 //! - `compression`, `charset`: from a response body to a string.
 //! - `page`: what is extracted from a document, by `html`, `text` or `pdf`. Only `pdf` does I/O: it starts a process.
-//! - `requisites`: the URLs in styles and `srcset`; `cards`: JSON-LD and oEmbed.
+//! - `requisites`: the URLs in styles and `srcset`
 //! - `fingerprints`: hashes for the detection of duplicates and traps.
 //! - `warc`: the archive of responses.
 
-mod cards;
 mod charset;
 mod compression;
 mod fingerprints;
@@ -22,8 +21,8 @@ mod text;
 mod urls;
 mod warc;
 
-pub use cards::oembed;
 pub use compression::decompress;
+pub use html::oembed;
 pub use page::{DocumentKind, LINKS_MAX, TEXT_BYTES_MAX, WebPage, kind, read};
 pub use pdf::{PDF_WORKER_ARGUMENT, pdf_text, serve_pdf};
 pub use robots::Robots;

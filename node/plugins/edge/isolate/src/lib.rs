@@ -4,9 +4,7 @@
 //! - `limits`: the bounds of a call
 //! - `pool`: the processes of one script
 //! - `process`: the node's end of one process, which trusts nothing that it reads
-//! - `place`: the share of a call in the concurrency of its script, and its deadline
-//! - `streams`: the streamed bodies of one call
-//! - `watchdog`: the node's own check of CPU time and memory
+//! - `permit`: the share of a call in the concurrency of its script, and its deadline
 //! - `wire`: the frames on the pipes
 //! - `worker`: the child process
 //! - `native`: the functions that the web APIs in `js/` are built on
@@ -14,11 +12,9 @@
 mod api;
 mod limits;
 mod native;
-mod place;
+mod permit;
 mod pool;
 mod process;
-mod streams;
-mod watchdog;
 mod wire;
 mod worker;
 

@@ -10,9 +10,8 @@ use tokio::time::{Instant, timeout};
 
 use crate::api::{Body, Call, Handlers, Host, LogLine, Response, Script, ScriptFailure};
 use crate::limits::{BACKGROUND_CALLS_PER_PLACE, WAITING_CALLS_MAX};
-use crate::place::CallProgress;
-use crate::process::{CallLog, IsolateProcess};
-use crate::streams::CallStreams;
+use crate::permit::CallProgress;
+use crate::process::{CallLog, CallStreams, IsolateProcess};
 use crate::wire::Content;
 
 /// The processes of one script, each running one call at a time. They start on demand, and die with the pool.

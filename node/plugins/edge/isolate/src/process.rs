@@ -1,29 +1,36 @@
 //! The node's end of a worker process. A script may have taken over the engine, so every frame is checked.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
+use std::fs::read_to_string;
+use std::future::{poll_fn, ready};
 use std::io::Cursor;
 use std::path::Path;
 use std::pin::pin;
 use std::process::Stdio;
 use std::sync::Arc;
+use std::task::Poll;
 use std::time::Duration;
 
-use futures::stream::FuturesUnordered;
-use futures::{FutureExt, StreamExt};
+use futures::future::BoxFuture;
+use futures::stream::{self, FuturesUnordered};
+use futures::{FutureExt, StreamExt, TryStreamExt};
 use serde::de::IgnoredAny;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::process::{Child, ChildStdin, ChildStdout};
-use tokio::time::{Instant, sleep_until};
+use tokio::sync::mpsc::error::TrySendError;
+use tokio::sync::mpsc::{Sender, channel};
+use tokio::time::{Instant, sleep, sleep_until};
 
 use crate::api::{
-    Binding, Body, Call, Handlers, Host, HostCall, LogLine, Response, Script, ScriptFailure,
+    Binding, Body, Call, Chunks, Handlers, Host, HostCall, HostReply, LogLine, Response, Script,
+    ScriptFailure,
 };
 use crate::limits::{
-    HOST_CALLS_IN_FLIGHT_MAX, HOST_CALLS_MAX, KEY_BYTES_MAX, LIST_KEYS_MAX, LOAD_CPU_MIN,
-    LOG_BYTES_MAX, LOG_LINES_MAX, METADATA_BYTES_MAX, TEXT_BYTES_MAX,
+    CHUNK_BYTES_MAX, HOST_CALLS_IN_FLIGHT_MAX, HOST_CALLS_MAX, KEY_BYTES_MAX, LIST_KEYS_MAX,
+    LOAD_CPU_MIN, LOG_BYTES_MAX, LOG_LINES_MAX, METADATA_BYTES_MAX, OPEN_BODIES_MAX,
+    TEXT_BYTES_MAX,
 };
-use crate::streams::CallStreams;
-use crate::watchdog::WorkerWatchdog;
+use crate::permit::CallProgress;
 use crate::wire::{self, Content, Output};
 use crate::worker::WORKER_ARGUMENT;
 
@@ -285,6 +292,238 @@ impl CallLog {
             self.lines.push(LogLine { level: "warn".to_owned(), text });
         }
         self.lines
+    }
+}
+
+// The node's own check of a worker's CPU time and memory.
+//
+// The engine checks only every 10,000 instructions, and one instruction can run a slow built-in function. Its heap limit
+// does not cover what native functions allocate.
+
+/// Poll interval for `/proc`, and the tolerance for the coarse ticks of CPU time.
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
+
+/// Unit of times in `/proc`. Source: `USER_HZ` of Linux.
+const TICK: Duration = Duration::from_millis(10);
+
+/// Resident memory that a worker may have besides twice its heap limit: its stack, and copies of the largest frame.
+const RESIDENT_BYTES_EXTRA: usize = 64 << 20;
+
+/// Watches one worker.
+pub(crate) struct WorkerWatchdog {
+    process_id: Option<u32>,
+    resident_bytes_max: usize,
+    measured_at: Instant,
+}
+
+impl WorkerWatchdog {
+    pub(crate) fn new(process_id: Option<u32>, heap_bytes: usize) -> Self {
+        let resident_bytes_max = heap_bytes.saturating_mul(2).saturating_add(RESIDENT_BYTES_EXTRA);
+        Self { process_id, resident_bytes_max, measured_at: Instant::now() }
+    }
+
+    /// Resolves once the worker is too large, or has surely used more than `cpu_max` since the result of `renewal` last changed.
+    /// Counting starts at the first poll of `/proc`, so short calls pay nothing.
+    pub(crate) async fn exceeded<T: PartialEq>(
+        &mut self,
+        cpu_max: Duration,
+        renewal: impl Fn() -> T,
+    ) -> ScriptFailure {
+        let mut start: Option<(T, Duration)> = None;
+        loop {
+            sleep(POLL_INTERVAL).await;
+            if self.is_oversized() {
+                return ScriptFailure::Memory;
+            }
+            let Some(used) = self.process_id.and_then(cpu_time) else { continue };
+            start.take_if(|it| it.0 != renewal());
+            if used.saturating_sub(start.get_or_insert((renewal(), used)).1 + POLL_INTERVAL)
+                > cpu_max
+            {
+                return ScriptFailure::Cpu;
+            }
+        }
+    }
+
+    /// Whether a measurement is due and finds too much resident memory.
+    fn is_oversized(&mut self) -> bool {
+        if self.measured_at.elapsed() < POLL_INTERVAL {
+            return false;
+        }
+        self.measured_at = Instant::now();
+        self.process_id.and_then(resident_bytes).is_some_and(|it| it > self.resident_bytes_max)
+    }
+}
+
+/// Omits the pages of the program, which all workers share.
+fn resident_bytes(process_id: u32) -> Option<usize> {
+    let status = read_to_string(format!("/proc/{process_id}/status")).ok()?;
+    let kib = status.split_once("\nRssAnon:")?.1.split_whitespace().next()?;
+    Some(kib.parse::<usize>().ok()? << 10)
+}
+
+fn cpu_time(process_id: u32) -> Option<Duration> {
+    let stat = read_to_string(format!("/proc/{process_id}/stat")).ok()?;
+    // `utime` and `stime` are the 12th and 13th field after the name, which may contain anything.
+    let fields = stat.rsplit_once(')')?.1.split_whitespace().skip(11).take(2);
+    fields.map(|it| Some(TICK * it.parse().ok()?)).sum()
+}
+
+// The node's end of the streamed bodies of one call. `js/bodies.js` is the other end.
+//
+// A worker asks for each chunk that it reads, and waits for a reply to each that it writes. A body that it passes on unread
+// never enters its process, and outlives the call.
+
+/// The id of the body of the client's request. That of a response is the id of its host call.
+const REQUEST_ID: u64 = 0;
+
+/// Chunks that a worker may write ahead of their reader.
+const CHUNKS_AHEAD_MAX: usize = 4;
+
+/// Most pending frames about sinks: a reply and a cancellation for each subrequest, and for the response.
+const NOTICES_MAX: usize = 2 * (HOST_CALLS_MAX + 1);
+
+const BROKEN: &str = "the script has not completed the body";
+const EVICTED: &str = "The body was cancelled, because too many responses were left unread";
+
+/// The streams of a call, by id. A method returns `None` if the worker has violated the protocol.
+pub(crate) struct CallStreams {
+    pub(crate) progress: Arc<CallProgress>,
+    sources: BTreeMap<u64, BodySource>,
+    /// The bodies that the worker writes. An empty chunk completes one.
+    sinks: BTreeMap<u64, Sender<Result<Vec<u8>, String>>>,
+    notices: FuturesUnordered<BoxFuture<'static, Vec<u8>>>,
+}
+
+/// A body that the worker may read.
+struct BodySource {
+    chunks: Chunks,
+    length: Option<u64>,
+    /// Whether the worker waits for a chunk.
+    is_wanted: bool,
+    /// Whether it is a response of which nothing was asked for, and which still holds its connection.
+    is_unread: bool,
+}
+
+impl CallStreams {
+    pub(crate) fn new(progress: Arc<CallProgress>) -> Self {
+        let (sources, sinks) = (BTreeMap::new(), BTreeMap::new());
+        Self { progress, sources, sinks, notices: FuturesUnordered::new() }
+    }
+
+    /// Returns the frame that begins a call, and keeps the stream of its request.
+    pub(crate) fn begin(&mut self, call: Call) -> Vec<u8> {
+        let frame = wire::call(&call);
+        if let Call::Fetch(request) = call {
+            self.offer(REQUEST_ID, self.paced_by_client(request.body));
+        }
+        frame
+    }
+
+    /// Returns the frame that answers a host call, and keeps the stream of its response.
+    pub(crate) fn reply(&mut self, id: u64, result: Result<HostReply, String>) -> Vec<u8> {
+        let frame = wire::reply(id, &result);
+        if let Ok(HostReply::Response(response)) = result {
+            self.offer(id, response.body);
+        }
+        frame
+    }
+
+    /// Returns the body of the response to the client.
+    pub(crate) fn response(&mut self, content: Content, bytes: Vec<u8>) -> Option<Body> {
+        self.progress.allow_background();
+        Some(match (content, self.body(content, bytes)?) {
+            (Content::Written(..), Body::Stream { chunks, length }) => {
+                Body::Stream { chunks: self.progress.deliver(chunks), length }
+            }
+            (_, body) => body,
+        })
+    }
+
+    /// Returns the body of a message from the worker, whose frame has `bytes`.
+    pub(crate) fn body(&mut self, content: Content, bytes: Vec<u8>) -> Option<Body> {
+        match content {
+            Content::Whole => Some(Body::Whole(bytes)),
+            Content::Relayed(id) => {
+                let BodySource { chunks, length, .. } = self.sources.remove(&id)?;
+                Some(Body::Stream { chunks, length })
+            }
+            Content::Written(id, length) => {
+                let (sender, receiver) = channel(CHUNKS_AHEAD_MAX);
+                self.sinks.insert(id, sender.clone());
+                self.notices
+                    .push(async move { sender.closed().map(|()| wire::gone(id)).await }.boxed());
+                let chunks = stream::try_unfold(receiver, |mut receiver| async move {
+                    let chunk = receiver.recv().await.ok_or(BROKEN)??;
+                    Ok((!chunk.is_empty()).then_some((chunk, receiver)))
+                });
+                Some(Body::Stream { chunks: chunks.boxed(), length })
+            }
+        }
+    }
+
+    pub(crate) fn read(&mut self, id: u64) -> Option<()> {
+        let source = self.sources.get_mut(&id)?;
+        (source.is_wanted, source.is_unread) = (true, false);
+        Some(())
+    }
+
+    pub(crate) fn write(&mut self, id: u64, chunk: Vec<u8>) -> Option<()> {
+        let (sender, is_last) = (self.sinks.get(&id)?.clone(), chunk.is_empty());
+        let fits = chunk.len() <= CHUNK_BYTES_MAX && self.notices.len() < NOTICES_MAX;
+        if !fits || matches!(sender.try_send(Ok(chunk)), Err(TrySendError::Full(_))) {
+            return None;
+        }
+        if !is_last {
+            let room = async move { sender.reserve().map(|_| wire::chunk(id, Ok(&[]))).await };
+            self.notices.push(room.boxed());
+        }
+        Some(())
+    }
+
+    pub(crate) fn cancel(&mut self, id: u64) {
+        self.sources.remove(&id);
+        if let Some(sender) = self.sinks.remove(&id) {
+            let told = async move { sender.send(Err(BROKEN.into())).map(|_| wire::gone(id)).await };
+            self.notices.push(told.boxed());
+        }
+    }
+
+    /// Returns the next frame for the worker, and is cancel-safe.
+    async fn next_frame(&mut self) -> Vec<u8> {
+        poll_fn(|cx| {
+            if let Poll::Ready(Some(frame)) = self.notices.poll_next_unpin(cx) {
+                return Poll::Ready(frame);
+            }
+            for (id, source) in self.sources.iter_mut().filter(|it| it.1.is_wanted) {
+                if let Poll::Ready(chunk) = source.chunks.poll_next_unpin(cx) {
+                    source.is_wanted = false;
+                    let chunk = chunk.unwrap_or(Ok(Vec::new()));
+                    return Poll::Ready(wire::chunk(*id, chunk.as_deref().map_err(String::as_str)));
+                }
+            }
+            Poll::Pending
+        })
+        .await
+    }
+
+    fn offer(&mut self, id: u64, body: Body) {
+        let Body::Stream { chunks, length } = body else { return };
+        let chunks = chunks.try_filter(|it| ready(!it.is_empty())).fuse().boxed();
+        let is_unread = id != REQUEST_ID;
+        self.sources.insert(id, BodySource { chunks, length, is_wanted: false, is_unread });
+        let mut unread = self.sources.values_mut().filter(|it| it.is_unread);
+        if let Some(oldest) = unread.nth_back(OPEN_BODIES_MAX) {
+            (oldest.chunks, oldest.is_unread) =
+                (stream::iter([Err(EVICTED.into())]).boxed(), false);
+        }
+    }
+
+    fn paced_by_client(&self, body: Body) -> Body {
+        let Body::Stream { chunks, length } = body else { return body };
+        let progress = Arc::clone(&self.progress);
+        progress.allow_background();
+        Body::Stream { chunks: chunks.inspect(move |_| progress.moved()).boxed(), length }
     }
 }
 

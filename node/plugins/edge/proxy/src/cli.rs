@@ -4,9 +4,8 @@ use std::net::IpAddr;
 
 use axum::http::Method;
 use clap::{Args, Subcommand};
-use client::operate::asking::{ClientOptions, OperateError};
 use client::operate::moves::word;
-use client::operate::progress::{hint, print, read};
+use client::operate::options::{ClientOptions, OperateError, hint, print, read};
 use client::operate::table::{Table, or_dash};
 use edge::upstreams::api::{ProxyRoute, SetUpstream, UNIX_SCHEME, UpstreamServer};
 use serde_json::{Value, json};

@@ -1,23 +1,37 @@
-//! The edge cache of a node.
+//! Edge cache of a node, with its disk space monitor, metrics and purges.
 
 use std::fmt;
+use std::path::PathBuf;
 use std::sync::Arc;
+use std::time::Duration;
 
 use axum::body::Body as AxumBody;
 use axum::extract::Request;
+use axum::http::Uri;
 use axum::response::Response;
 use boot::world;
+use cluster::stream::{PAGE_ITEMS_MAX, StreamId};
 use config::Config;
+use entity::{Address, Data, Key, Kind, Offset, Stream};
+use files::purges::Purges;
+use files::purges::api::{PURGES_MAX, Purge as Ordered, PurgeLogId, PurgeLogs, Target};
 use futures::FutureExt;
+use gateway::metrics::{add, as_float};
 use gateway::part::OpenError;
 use http_body_util::BodyExt;
+use prometheus::proto::MetricFamily;
+use prometheus::{GaugeVec, IntCounterVec, IntGauge, Opts, Registry};
 use runtime::client::Client;
+use runtime::follow::Event;
+use schemars::JsonSchema;
+use serde::Serialize;
+use tasks::NodeContext;
 
-use crate::disk_space::keep_free;
 use crate::http_cache::{
-    Body, CacheStats, DiskTierConfig, HttpCache, HttpCacheConfig, Origin, OriginError, SecondTier,
+    Body, CacheOutcome, CacheStats, DiskTierConfig, HttpCache, HttpCacheConfig, Origin,
+    OriginError, Purge, SecondTier,
 };
-use crate::purges::follow;
+use crate::routes::host_name;
 use crate::shared::{SharedCache, SharedCounts};
 
 /// The folder within the data folder that has large bodies.
@@ -160,4 +174,188 @@ impl fmt::Debug for EdgeCache {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("EdgeCache").field("cache", &self.cache).finish_non_exhaustive()
     }
+}
+
+// Disk space monitor of the edge cache: its files give way before the disk counts as nearly full.
+
+/// Poll interval for free disk space.
+const PERIOD: Duration = Duration::from_secs(1);
+
+/// What is left free above the minimum of the settings, as a part of it.
+const MARGIN_DIVISOR: u64 = 4;
+
+/// Deletes files of the cache while fewer than so many bytes are free, and some more, until the node ends.
+async fn keep_free(context: NodeContext, folder: PathBuf, free_bytes_min: u64, cache: HttpCache) {
+    let wanted = free_bytes_min + free_bytes_min / MARGIN_DIVISOR;
+    loop {
+        // The node itself reports a disk that cannot be measured.
+        if let Ok(found) = rustix::fs::statvfs(&folder) {
+            let free = found.f_bavail.saturating_mul(found.f_frsize);
+            cache.free_disk(wanted.saturating_sub(free));
+        }
+        context.sleep(PERIOD).await;
+    }
+}
+
+// Metrics of the edge cache, and its figures for the console.
+
+/// What the cache has done and has, for Prometheus.
+pub(crate) fn metrics(counts: &CacheStats, shared: Option<SharedCounts>) -> Vec<MetricFamily> {
+    let registry = Registry::new();
+    let requests = "Requests to the edge cache by result.";
+    let requests = Opts::new("roost_cache_requests_total", requests);
+    let requests = IntCounterVec::new(requests, &["result"]).expect("sound names");
+    for traffic in CacheOutcome::ALL {
+        requests.with_label_values(&[traffic.name()]).inc_by(counts.of(traffic));
+    }
+    add(&registry, requests);
+    let bytes = Opts::new("roost_cache_bytes", "Size of the edge cache by tier.");
+    let bytes = GaugeVec::new(bytes, &["tier"]).expect("sound names");
+    for (tier, size) in [("memory", counts.memory_bytes), ("disk", counts.disk_bytes)] {
+        bytes.with_label_values(&[tier]).set(as_float(size));
+    }
+    add(&registry, bytes);
+    if let Some(shared) = shared {
+        add_shared(&registry, shared);
+    }
+    registry.gather()
+}
+
+fn add_shared(registry: &Registry, counts: SharedCounts) {
+    let SharedCounts { is_up, hits, misses, writes, errors } = counts;
+    let operations = "Operations on the shared cache by result.";
+    let operations = Opts::new("roost_shared_cache_operations_total", operations);
+    let operations = IntCounterVec::new(operations, &["result"]).expect("sound names");
+    for (result, count) in [("hit", hits), ("miss", misses), ("written", writes), ("error", errors)]
+    {
+        operations.with_label_values(&[result]).inc_by(count);
+    }
+    add(registry, operations);
+    let up = IntGauge::new("roost_shared_cache_up", "Whether the node uses the shared cache.");
+    let up = up.expect("sound names");
+    up.set(is_up.into());
+    add(registry, up);
+}
+
+/// What the edge cache of a node has done since the node started, and has.
+#[derive(Clone, Copy, Debug, JsonSchema, Serialize)]
+pub(crate) struct CacheLine {
+    /// Requests that were answered with stored responses.
+    hits: u64,
+    /// Requests that went to an origin.
+    misses: u64,
+    /// Bytes in memory.
+    memory_bytes: u64,
+    /// Bytes in files.
+    disk_bytes: u64,
+    /// The shared cache, if there is one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    shared: Option<SharedCounts>,
+}
+
+impl CacheLine {
+    pub(crate) fn of(counts: &CacheStats, shared: Option<SharedCounts>) -> Self {
+        let sum = |all: &[CacheOutcome]| all.iter().map(|it| counts.of(*it)).sum();
+        Self {
+            hits: sum(&[
+                CacheOutcome::Hit,
+                CacheOutcome::Shared,
+                CacheOutcome::Stale,
+                CacheOutcome::Collapsed,
+            ]),
+            misses: sum(&[CacheOutcome::Miss, CacheOutcome::Bypass, CacheOutcome::Failed]),
+            memory_bytes: counts.memory_bytes,
+            disk_bytes: counts.disk_bytes,
+            shared,
+        }
+    }
+}
+
+// Follower of the purges that operators order: every node drops the responses as a purge arrives.
+
+/// Before the stream is followed again.
+const RETRY: Duration = Duration::from_millis(200);
+
+/// Drops what operators purge, until the node ends.
+///
+/// The shared cache learns of a purge first, or a request in between would bring the response back from there.
+pub(crate) async fn follow(client: Client, cache: HttpCache, shared: Option<Arc<SharedCache>>) {
+    let context = client.router().peers().context().clone();
+    let entity = Address { kind: PurgeLogs::TAG, key: PurgeLogId::ONLY.to_bytes() };
+    let stream = StreamId { entity, stream: Purges::TAG };
+    let mut known: Option<Offset> = None;
+    loop {
+        // While the node does not know the cluster there is nothing to follow.
+        if let Ok(mut events) = client.follower().read_changes(&stream) {
+            while let Some(event) = events.recv().await {
+                match event {
+                    Event::Item(at, item) => {
+                        known = Some(at);
+                        let purges = purges(&item);
+                        if let Some(shared) = &shared {
+                            shared.invalidations.with(|it| it.purge(at, &purges));
+                        }
+                        for purge in purges {
+                            cache.purge(purge);
+                        }
+                    }
+                    // Purges may have been missed since the last one that is known.
+                    Event::Begin(at) | Event::Gap(at) => {
+                        if known != Some(at)
+                            && let Some(shared) = &shared
+                        {
+                            let history = history(&client, &stream, at).await;
+                            shared.invalidations.with(|it| it.resume(at, &history));
+                        }
+                        // A node that starts has missed nothing if the log is empty.
+                        if known.unwrap_or(Offset(0)) != at {
+                            cache.purge(Purge::All);
+                        }
+                        known = Some(at);
+                    }
+                    Event::Silence => {}
+                }
+            }
+        }
+        context.sleep(RETRY).await;
+    }
+}
+
+/// The purges up to `last` that the log still has. With them a node can use shared entries from before its start.
+async fn history(client: &Client, stream: &StreamId, last: Offset) -> Vec<(Offset, Vec<Purge>)> {
+    let (mut history, mut from) = (Vec::new(), Offset(last.0.saturating_sub(PURGES_MAX) + 1));
+    while from <= last {
+        let page = client.follower().page(stream, from, PAGE_ITEMS_MAX).await;
+        let page = page.inspect_err(|failure| {
+            tracing::warn!(%failure, "reading the purge log failed; ignoring older shared cache entries");
+        });
+        let items = page.map_or_default(|it| it.items);
+        let Some((end, _)) = items.last() else { break };
+        from = Offset(end.0 + 1);
+        let items = items.iter().filter(|(at, _)| *at <= last);
+        history.extend(items.map(|(at, item)| (*at, purges(item))));
+    }
+    history
+}
+
+/// What an item of the log drops.
+fn purges(item: &[u8]) -> Vec<Purge> {
+    match Ordered::decode(item).map(|it| it.target) {
+        Ok(Target::Url(url)) => addresses(&url).into_iter().map(Purge::Address).collect(),
+        Ok(Target::Tag(tag)) => vec![Purge::Tag(tag)],
+        // What a later release has written may mean anything.
+        Ok(Target::All) | Err(_) => vec![Purge::All],
+    }
+}
+
+/// The addresses by which the cache stores responses of a URL: those of an upstream begin with its site, others with
+/// their paths.
+pub fn addresses(url: &str) -> Vec<String> {
+    let url = url.split('#').next().unwrap_or_default();
+    // Nothing is stored for what is no URL.
+    let Ok(uri) = url.parse::<Uri>() else { return Vec::new() };
+    let path = uri.path_and_query().map_or("/", |it| it.as_str());
+    let host = uri.authority().map(|it| host_name(it.as_str()));
+    let sites = host.iter().flat_map(|host| ["http", "https"].map(|it| site(it, host)));
+    sites.chain([String::new()]).map(|it| it + path).collect()
 }

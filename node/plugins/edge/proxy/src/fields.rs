@@ -19,7 +19,7 @@ use serde_json::value::{RawValue, to_raw_value};
 use serde_json::{Error, from_slice, from_str};
 use tokio::time::timeout;
 
-use crate::bodies::read_whole;
+use crate::backend::read_whole;
 use crate::http_cache::Body;
 
 /// Longest body, in bytes: it is held in memory.

@@ -31,8 +31,8 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
 use tokio::task::spawn_blocking;
 use tokio::time::{Instant, timeout, timeout_at};
 
+use crate::plugin::GATEWAY;
 use crate::routes::CompiledProxyRoute;
-use crate::settings::GATEWAY;
 use crate::spool::{Spool, SpoolSpace};
 use crate::waf::{BODY_BYTES_MAX, Exceptions, Excerpt, RuleSetFinding, Rules};
 

@@ -22,20 +22,17 @@ use jwt::Issuers;
 use tasks::Shared;
 use tokio::time::Instant;
 
-use crate::access::admit;
-use crate::backend::{ForwardFailure, UpstreamBackend, UpstreamContext, seconds};
+use crate::access::{Revocation, admit};
+use crate::backend::{ForwardFailure, ProxyRequestBody, UpstreamBackend, UpstreamContext, seconds};
 use crate::balancer::NoServer;
-use crate::bodies::ProxyRequestBody;
 use crate::compression::Negotiation;
 use crate::edge_cache::{EdgeCache, site, streaming};
 use crate::firewall::Firewall;
 use crate::http_cache::{Body, Origin, OriginError};
 use crate::mirror::mirror;
-use crate::release::ReleaseChoice;
-use crate::revocation::Revocation;
-use crate::routes::{CompiledProxyRoute, NoRoute, ProxyRoutingTable, host_name};
-use crate::tunnel::upgraded;
-use crate::{fields, headers, redirects, tunnel};
+use crate::routes::{CompiledProxyRoute, NoRoute, ProxyRoutingTable, ReleaseChoice, host_name};
+use crate::tunnel::{self, upgraded};
+use crate::{fields, headers, redirects};
 
 /// Names the networks that have forwarded a request (RFC 8586).
 const CDN_LOOP: HeaderName = HeaderName::from_static("cdn-loop");

@@ -9,9 +9,8 @@ use axum::http::{Request, Response};
 use http_body_util::BodyExt;
 use hyper::body::{Body as HttpBody, Bytes, Frame, SizeHint};
 
-use crate::backend::UpstreamBackend;
+use crate::backend::{ProxyRequestBody, UpstreamBackend};
 use crate::balancer::BalancingStrategy;
-use crate::bodies::ProxyRequestBody;
 use crate::http_cache::{Body, BodyError};
 use crate::routes::CompiledProxyRoute;
 

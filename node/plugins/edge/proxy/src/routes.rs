@@ -3,12 +3,25 @@
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::Duration;
 
 use axum::http::{HeaderMap, Method, Uri};
-use edge::upstreams::api::{HeaderMatch, ProxyRoute};
+use cluster::request::Answer;
+use cluster::stream::StreamId;
+use edge::upstreams::api::{
+    AbortCanary, AbortReason, Balancing, CatalogId, Catalogs, ClientKey, HeaderMatch,
+    IDENTITY_HEADERS, ListUpstreams, ProxyRoute, UpstreamChanges, UpstreamList,
+};
+use entity::operation::Request;
+use entity::registry::Outcome;
+use entity::{Address, Caller, Command, Data, Key, Kind, Query, Release, Stream};
+use gateway::changes::{Loaded, on_change};
 use percent_encoding::percent_decode_str;
+use runtime::client::Client;
 
 use crate::backend::UpstreamBackend;
+use crate::balancer::{BalancingStrategy, CanarySample, CanaryVerdict, hash};
+use crate::forward::ReverseProxy;
 use crate::traffic::RouteMetrics;
 
 /// Where an authority validates a host by HTTP-01. Source: RFC 8555, 8.3.
@@ -147,4 +160,111 @@ fn normalize(path: &str) -> Option<Cow<'_, str>> {
         .filter_map(|it| it.split(';').next())
         .filter(|it| !it.is_empty());
     segments.map(|it| (!matches!(it, "." | "..")).then(|| format!("/{it}"))).collect()
+}
+
+// Releases: which version of an upstream gets a request, and the verdict on a canary.
+
+/// Coprime to 100: a hundred requests in a row get each percentile once, well mixed.
+const STRIDE: u64 = 61;
+
+/// Where a request goes.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct ReleaseChoice {
+    pub(crate) selection: BalancingStrategy,
+    pub(crate) is_canary: bool,
+    pub(crate) is_mirrored: bool,
+}
+
+impl UpstreamBackend {
+    /// Decides by the headers that the server will see.
+    pub(crate) fn choose(&self, headers: &HeaderMap) -> ReleaseChoice {
+        let key = |key: &ClientKey| {
+            let named = match key {
+                ClientKey::Address => None,
+                ClientKey::User => IDENTITY_HEADERS.iter().find_map(|it| headers.get(*it)),
+                ClientKey::Header(name) => headers.get(name),
+            };
+            hash(named.or(headers.get("x-real-ip")).map_or(&[], |it| it.as_bytes()))
+        };
+        let (release, selection) = (&self.upstream.release, self.selection(key));
+        if release.canary.is_none() && release.mirror.is_none() {
+            return ReleaseChoice { selection, is_canary: false, is_mirrored: false };
+        }
+        let turn = self.trial.with(|it| {
+            it.requests += 1;
+            it.requests % 100 * STRIDE
+        });
+        let is_within = |number: u64, percent: u32| number % 100 < percent.into();
+        let is_canary = release.canary.as_ref().is_some_and(|it| {
+            it.header.as_ref().is_some_and(|it| has(headers, it))
+                || is_within(it.sticky.as_ref().map_or(turn, key), it.percent)
+        });
+        let is_mirrored = release.mirror.as_ref().is_some_and(|it| is_within(turn, it.percent));
+        ReleaseChoice { selection, is_canary, is_mirrored }
+    }
+
+    pub(crate) fn selection(&self, key: impl Fn(&ClientKey) -> u64) -> BalancingStrategy {
+        match &self.upstream.balancing {
+            Balancing::RoundRobin => BalancingStrategy::RoundRobin,
+            Balancing::LeastConnections => BalancingStrategy::LeastConnections,
+            Balancing::Hash(by) => BalancingStrategy::Hash(key(by)),
+        }
+    }
+
+    /// Counts a request, and has the canary removed if it is worse. If that fails, the next verdict tries again.
+    pub(crate) fn judge(self: &Arc<Self>, is_canary: bool, is_error: bool, took: Duration) {
+        let Some(canary) = &self.upstream.release.canary else { return };
+        let sample =
+            CanarySample { is_canary, is_error, is_slow: took.as_millis() > canary.slow_ms.into() };
+        let reason =
+            match self.trial.with(|it| it.analysis.observe(sample, canary.tolerance_percent)) {
+                None => return,
+                Some(CanaryVerdict::Errors) => AbortReason::Errors,
+                Some(CanaryVerdict::Latency) => AbortReason::Latency,
+            };
+        let abort =
+            AbortCanary { name: self.upstream.name.clone(), revision: self.revision, reason };
+        let request =
+            Request { to: catalog(), tag: AbortCanary::TAG, body: abort.encoded(Release::NEWEST) };
+        let client = self.node.client.clone();
+        self.node.client.supervisor().spawn("proxy.canaries", async move {
+            let is_done =
+                matches!(client.command(Caller::Anyone, None, request).await, Answer::Outcome(_));
+            tracing::warn!(upstream = abort.name, ?reason, is_done, "rolling back a canary");
+        });
+    }
+}
+
+// Follower of the upstreams that operators set. While they cannot be read, those that were known before hold.
+
+/// Applies each change, until the node ends.
+pub(crate) async fn follow(proxy: Arc<ReverseProxy>) {
+    let client = &proxy.node.client;
+    let stream = StreamId { entity: catalog(), stream: UpstreamChanges::TAG };
+    let load = || async {
+        let Some(UpstreamList { upstreams }) = read(client).await else { return Loaded::Failed };
+        let is_locked =
+            upstreams.iter().flat_map(|it| &it.upstream.routes).any(ProxyRoute::is_locked);
+        proxy.configure(upstreams);
+        if is_locked { Loaded::Locked } else { Loaded::Whole }
+    };
+    on_change(client, stream, load).await;
+}
+
+pub(crate) fn catalog() -> Address {
+    Address { kind: Catalogs::TAG, key: CatalogId::ONLY.to_bytes() }
+}
+
+async fn read(client: &Client) -> Option<UpstreamList> {
+    let body = ListUpstreams {}.encoded(Release::NEWEST);
+    let request = Request { to: catalog(), tag: ListUpstreams::TAG, body };
+    let answer = client.ask(Caller::Anyone, vec![request]).await.pop();
+    let list = match &answer {
+        Some(Answer::Outcome(Outcome::Reply(bytes))) => UpstreamList::decode(bytes).ok(),
+        _ => None,
+    };
+    if list.is_none() {
+        tracing::warn!(?answer, "reading the upstreams failed; the known ones stay");
+    }
+    list
 }

@@ -8,7 +8,6 @@ pub mod file_storage;
 mod frames;
 mod memory;
 pub mod reader;
-pub mod reads;
 pub mod switch;
 #[cfg(test)]
 mod tests;

@@ -9,7 +9,7 @@ use image::codecs::webp::WebPDecoder;
 use image::{AnimationDecoder, DynamicImage, Frame, Frames, ImageDecoder};
 
 use crate::canvas::Canvas;
-use crate::limits::{ANIMATION_PIXELS_MAX, FRAMES_MAX};
+use crate::error::{ANIMATION_PIXELS_MAX, FRAMES_MAX};
 use crate::{ImageError, InputFormat, container, picture, png};
 
 /// Shortest time that a frame is shown. What claims less gets [`FRAME_LASTS`], as in all browsers.

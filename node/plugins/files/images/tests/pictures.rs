@@ -13,7 +13,7 @@ use image::{
     AnimationDecoder, Delay, DynamicImage, ExtendedColorType, Frame, ImageEncoder, ImageFormat,
     Rgb, RgbImage, Rgba, RgbaImage,
 };
-use images::limits::{ANIMATION_PIXELS_MAX, FILE_BYTES_MAX, FRAMES_MAX};
+use images::error::{ANIMATION_PIXELS_MAX, FILE_BYTES_MAX, FRAMES_MAX};
 use images::{
     DecodedImage, ImageError, InputFormat, Picture, PictureOutputFormat, ResizeSpec, second_try,
 };

@@ -6,8 +6,7 @@ use std::io::Write;
 use ffmpeg_next::{Rescale, media};
 use transcode::{OutputFrameMessage, write_frame};
 
-use crate::failure::{MediaRefusal, OrderFailure};
-use crate::limits::CAPTIONS_BYTES_MAX;
+use crate::failure::{CAPTIONS_BYTES_MAX, MediaRefusal, OrderFailure};
 use crate::source::MediaInput;
 use crate::{codecs, foreign};
 

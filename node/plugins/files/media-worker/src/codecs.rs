@@ -2,8 +2,7 @@
 
 use ffmpeg_next::{Codec, Dictionary, codec, decoder, encoder, format, media};
 
-use crate::failure::{MediaRefusal, OrderFailure};
-use crate::limits::PIXELS_MAX;
+use crate::failure::{MediaRefusal, OrderFailure, PIXELS_MAX};
 use crate::source::{InputTrack, MediaInput};
 
 /// Encoder of H.264.

@@ -3,10 +3,9 @@
 use ffmpeg_next::format::Pixel;
 use ffmpeg_next::{Error, Rational, filter, format, frame, packet};
 
-use crate::failure::{MediaRefusal, OrderFailure};
+use crate::failure::{MediaRefusal, OrderFailure, PIXEL_STRETCH_MAX};
 use crate::foreign::{self, ColourDescription};
 use crate::jpeg;
-use crate::limits::PIXEL_STRETCH_MAX;
 
 /// Lowest picture whose colours are taken for those of BT.709 if the file does not say it, in pixels.
 const HD_HEIGHT_MIN: u32 = 720;

@@ -5,10 +5,9 @@ use std::io::{self, Write};
 use ffmpeg_next::{Rescale, frame};
 use transcode::{MadePictures, OutputFrameMessage, PicturesOrder, write_frame};
 
-use crate::decoding::TrackDecoder;
 use crate::failure::{MediaRefusal, OrderFailure};
 use crate::filters::{FilterChain, FrameFormat, FrameRotation};
-use crate::source::{InputTrack, MediaInput};
+use crate::source::{InputTrack, MediaInput, TrackDecoder};
 use crate::{foreign, jpeg};
 
 /// How far a file is decoded to get at a picture, in seconds. If its key frames are farther apart, the one before has to do.

@@ -4,14 +4,15 @@ use ffmpeg_next::format::stream::Disposition;
 use ffmpeg_next::{frame, media};
 use transcode::{Probed, ProbedTrack};
 
-use crate::decoding::TrackDecoder;
-use crate::failure::{MediaRefusal, OrderFailure};
+use crate::codecs;
+use crate::failure::{
+    LANGUAGE_BYTES_MAX, MediaRefusal, OrderFailure, PIXELS_MAX, SIDE_PIXELS_MIN, TITLE_CHARS_MAX,
+    TRACKS_MAX,
+};
 use crate::filters::{FrameRotation, shown_size};
 use crate::foreign::{self, ColourDescription};
-use crate::length::count_frames;
-use crate::limits::{LANGUAGE_BYTES_MAX, PIXELS_MAX, SIDE_PIXELS_MIN, TITLE_CHARS_MAX, TRACKS_MAX};
-use crate::source::{InputTrack, MediaInput};
-use crate::{codecs, rate};
+use crate::rate::{self, count_frames};
+use crate::source::{InputTrack, MediaInput, TrackDecoder};
 
 /// Reads what a file has. Its first picture is decoded: what files say of themselves is not always true.
 pub(crate) fn probe(mut source: MediaInput) -> Result<Probed, OrderFailure> {

@@ -1,21 +1,21 @@
 //! Carries out an order: reads standard input, writes frames to standard output.
 
-use std::fs::File;
+use std::fs::{self, File};
 use std::io::{self, BufWriter, Write};
 use std::os::fd::AsFd;
 use std::process::ExitCode;
 use std::sync::Arc;
 
+use confine::ProcessLimits;
 use ffmpeg_next::log;
 use transcode::{CHECK, Checked, Order, OutputFrameMessage, Refused, Report, write_frame};
 
 use crate::avif::avif;
 use crate::captions::captions;
 use crate::codecs;
-use crate::confine::confine;
 use crate::encode::encode;
-use crate::failure::OrderFailure;
-use crate::foreign::end_with_parent;
+use crate::failure::{ADDRESS_BYTES_MAX, CPU_SECONDS_MAX, OrderFailure};
+use crate::foreign::{self, end_with_parent};
 use crate::pictures::pictures;
 use crate::probe::probe;
 use crate::sound::sound;
@@ -93,4 +93,29 @@ fn made(order: &Order, file: File, out: &mut dyn Write) -> Result<Report, OrderF
         Order::Captions { stream } => captions(source()?, *stream, out).map(|()| Report::Captions),
         Order::Avif { width, height } => avif(&file, *width, *height, out).map(|()| Report::Avif),
     }
+}
+
+// Confines the process before it reads a byte of a file: whatever a file makes a decoder do, it gets at nothing.
+//
+// Only standard input, output and error are left, memory, and an end. Limits of resources are always there; namespaces,
+// `seccomp` and `landlock` where the kernel allows them.
+
+/// Confines the process for good, and returns what the kernel does not allow.
+fn confine(memory_bytes_max: Option<u64>) -> io::Result<Vec<&'static str>> {
+    let wanted = memory_bytes_max.and_then(|it| it.checked_add(mapped_bytes()?));
+    let address_bytes = wanted.unwrap_or(u64::MAX).min(ADDRESS_BYTES_MAX);
+    let mut lacking = Vec::new();
+    if !foreign::enter_namespaces() {
+        lacking.push("namespaces");
+    }
+    let limits = ProcessLimits { address_bytes, cpu_seconds: Some(CPU_SECONDS_MAX) };
+    lacking.extend(::confine::confine(limits)?);
+    Ok(lacking)
+}
+
+/// The address space in use. Shared libraries take hundreds of megabytes of it, and little memory.
+fn mapped_bytes() -> Option<u64> {
+    let status = fs::read_to_string("/proc/self/status").ok()?;
+    let size = status.lines().find_map(|it| it.strip_prefix("VmSize:"))?;
+    Some(size.split_whitespace().next()?.parse::<u64>().ok()? << 10)
 }

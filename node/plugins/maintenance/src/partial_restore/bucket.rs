@@ -10,8 +10,8 @@ use files::objects::api::{
     AreKnown, BlobId, BucketImportStep, Content, ImportBucket, ImportedItem, ImportedVersion,
     KnownBlob, NewBody, StorageId, Storages, StoredBlob, UploadId, Versioning,
 };
-use files::objects::options::Options;
-use files::objects::tables::{
+use files::objects::buckets::Options;
+use files::objects::storage::{
     Blobs, Bucket, Buckets, Inline, Objects, PartKey, Parts, Version, Versions,
 };
 use futures::{StreamExt, TryStreamExt, stream};
@@ -19,7 +19,7 @@ use runtime::calls::{address, ask};
 
 use crate::partial_restore::extract::{Extract, count, damaged};
 use crate::partial_restore::lease::{BATCH_BYTES, LEASE_SECONDS, answered, leased, send};
-use crate::partial_restore::part::StartRestore;
+use crate::partial_restore::plugin::StartRestore;
 
 /// Most bytes of the blobs of one command, unless it has only one: no row names them until it is sent.
 const BATCH_BLOB_BYTES: u64 = 256 << 20;

@@ -5,10 +5,9 @@ use std::collections::BTreeSet;
 use schemars::JsonSchema;
 use serde::Serialize;
 
+use crate::alert::{BUILT_IN, UP};
 use crate::monitor::Monitor;
-use crate::received::BUCKETS;
-use crate::rule::{BUILT_IN, UP};
-use crate::samples::flatten;
+use crate::samples::{BUCKETS, flatten};
 
 /// Metrics that are read at a scrape, and have series only at some times or on some nodes. Those of the built-in rules are
 /// known anyway.

@@ -29,8 +29,7 @@ use tokio::time::{Instant, sleep};
 use crate::figures::{SECOND, Series, wanted};
 use crate::history::{HistoryFile, Steps};
 use crate::monitor::{Monitor, encode, on_disk};
-use crate::received::{BUCKETS, Cardinality, METRICS_MAX, bucket_quantile};
-use crate::samples::Samples;
+use crate::samples::{BUCKETS, Cardinality, METRICS_MAX, Samples, bucket_quantile};
 
 /// The [service](runtime::rpc) that answers with the columns of a metric.
 const CHART: &str = "monitoring.chart";

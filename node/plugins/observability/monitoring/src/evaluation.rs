@@ -13,10 +13,11 @@ use futures::future::join_all;
 use gateway::metrics::as_float;
 use telemetry::LogFilter;
 
-use crate::alert::{Alert, AlertState, Observation};
+use crate::alert::{
+    Alert, AlertRule, AlertState, INSTANCE, Labels, LogCount, MetricQuery, Observation, Rows,
+    State, UP,
+};
 use crate::monitor::{Monitor, MonitorPeer, Report};
-use crate::rule::{AlertRule, INSTANCE, Labels, LogCount, MetricQuery, Rows, UP};
-use crate::state::State;
 
 /// The metric of the only rules that are evaluated without a majority of the nodes.
 const MAJORITY: &str = "roost_majority_reachable";
@@ -244,7 +245,7 @@ mod tests {
     use tokio::time::Instant;
 
     use super::*;
-    use crate::rule::BUILT_IN;
+    use crate::alert::BUILT_IN;
     use crate::samples::Samples;
 
     /// Nodes by letters: `.` is well, `x` down, `e` evacuated and down, `f` has a full disk, `s` a

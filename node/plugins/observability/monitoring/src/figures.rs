@@ -21,9 +21,9 @@ use schemars::JsonSchema;
 use serde::Serialize;
 use tokio::time::Instant;
 
+use crate::alert::Labels;
 use crate::history::{COLUMNS, Steps};
 use crate::monitor::{HISTORY, Monitor};
-use crate::rule::Labels;
 use crate::samples::Samples;
 
 const PATH: &str = "/v2/operator/metric-history";

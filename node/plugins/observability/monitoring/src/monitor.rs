@@ -20,15 +20,12 @@ use tokio::sync::{Mutex, Notify};
 use tokio::task::spawn_blocking;
 use tokio::time::{Instant, sleep, timeout};
 
+use crate::alert::{Rows, State, StateFile};
 use crate::charts::Charts;
 use crate::figures::{FigureMeter, SECOND};
 use crate::history::HistoryFile;
 use crate::notifier::Notifier;
-use crate::received::ReceivedMetrics;
-use crate::rule::Rows;
-use crate::samples::Samples;
-use crate::state::State;
-use crate::state_file::StateFile;
+use crate::samples::{ReceivedMetrics, Samples};
 
 /// The [service](runtime::rpc) that answers with the columns of some steps.
 pub(crate) const HISTORY: &str = "monitoring.history";

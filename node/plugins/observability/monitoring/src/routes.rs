@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use axum::response::Response;
-use config::nearest::nearest;
+use config::load::nearest;
 use entity::route::Access;
 use entity::{Method, Permission, Problem, ProblemClass};
 use gateway::action::{Action, Nothing};
@@ -15,13 +15,10 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::json;
 
-use crate::alert::Alert;
+use crate::alert::{Alert, AlertRule, AlertSilence, BUILT_IN, State, Table, is_name};
 use crate::catalog;
-use crate::group::AlertNotification;
 use crate::monitor::Monitor;
-use crate::receiver::AlertReceiver;
-use crate::rule::{AlertRule, BUILT_IN, is_name};
-use crate::state::{AlertSilence, State, Table};
+use crate::notifier::{AlertNotification, AlertReceiver};
 
 /// Most rules of operators, most silences, and most receivers. All nodes exchange all of them.
 const ENTRIES_MAX: usize = 50;

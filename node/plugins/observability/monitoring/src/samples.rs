@@ -1,14 +1,19 @@
-//! Latest metrics of this node, and the last hour of its counters.
+//! Metric samples of a node: its own, and those received by OTLP.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
+use entity::Time;
 use gateway::metrics::as_float;
 use prometheus::proto::{MetricFamily, MetricType};
+use schemars::JsonSchema;
+use serde::Serialize;
+use telemetry::Overflow;
+use telemetry::otlp::{MetricId, MetricKind, Point};
 use tokio::time::Instant;
 
-use crate::received::BUCKETS;
-use crate::rule::{Labels, WINDOW_SECONDS_MAX};
+use crate::alert::{Labels, WINDOW_SECONDS_MAX};
+use crate::figures::quantile;
 
 /// Series by metric and labels. Each has its changes, the latest last.
 #[derive(Debug, Default)]
@@ -95,6 +100,239 @@ pub(crate) fn flatten(families: &[MetricFamily]) -> impl Iterator<Item = (String
     })
 }
 
+// Metrics that other programs send by OTLP. Every node gets all data points, and makes series of them that are sampled
+// like its own: counters that only grow, whatever their temporality and however often their program restarts.
+
+/// Ends the name of the series that count the buckets of a histogram. No rule can name it.
+pub(crate) const BUCKETS: &str = ":buckets";
+
+/// The labels with the bounds of a bucket, and the one that tells streams with equal labels apart. No rule can name them.
+const BOUNDS: &str = ":bounds";
+const STREAM: &str = ":stream";
+
+/// Most metrics, counted once for each service.
+pub(crate) const METRICS_MAX: usize = 1_000;
+
+/// Most series of one of them, so that a label with unbounded values leaves room for the others.
+const METRIC_SERIES_MAX: usize = 4_000;
+
+/// Most series of all. Each takes a few kilobytes.
+const SERIES_MAX: usize = 20_000;
+
+/// How long a gauge lasts without a point: the lookback of Prometheus.
+const GAUGE_TTL: Duration = Duration::from_mins(5);
+
+/// How long a sum lasts without a point: the longest window of a rule.
+const SUM_TTL: Duration = Duration::from_hours(1);
+
+/// How many points of a stream are recognised when they are sent again.
+const REPEATS_MAX: usize = 16;
+
+/// All streams of data points.
+#[derive(Debug)]
+pub(crate) struct ReceivedMetrics {
+    opened_at: Time,
+    metrics: BTreeMap<MetricId, ReceivedMetricStreams>,
+    series_count: usize,
+    /// By resource: since when it sends without a break, and when it last did.
+    sources: BTreeMap<u64, (Time, Time)>,
+}
+
+#[derive(Debug, Default)]
+struct ReceivedMetricStreams {
+    /// By their hash and, if they are cumulative, their start: processes may have equal resources.
+    streams: BTreeMap<(u64, Time), MetricStream>,
+    series_count: usize,
+    /// Until when a rejection for lack of room counts as recent.
+    limited_until: Time,
+}
+
+#[derive(Debug, Default)]
+struct MetricStream {
+    labels: Labels,
+    expires_at: Time,
+    /// Of its latest points.
+    times: VecDeque<Time>,
+    /// For each series, what was last sent and what is sampled.
+    series: BTreeMap<Part, (f64, f64)>,
+}
+
+/// A series of a stream: the end of its name, and the bounds of a bucket.
+type Part = (&'static str, Option<String>);
+
+/// The series that a metric has now.
+#[derive(Debug, Default, JsonSchema, Serialize)]
+pub(crate) struct Cardinality {
+    /// How many series it has now. Each bucket that is not empty is one.
+    series_count: usize,
+    /// The names of its labels, each with the number of its values.
+    labels: BTreeMap<String, usize>,
+    /// Whether new series were rejected within five minutes, so that its figures are incomplete.
+    is_limited: bool,
+}
+
+impl ReceivedMetrics {
+    pub(crate) fn new(opened_at: Time) -> Self {
+        Self { opened_at, metrics: BTreeMap::new(), series_count: 0, sources: BTreeMap::new() }
+    }
+
+    /// Takes in points. Series that exist go on when there is no room for new ones.
+    pub(crate) fn add(&mut self, points: Vec<Point>, now: Time) -> Overflow {
+        let mut overflow = Overflow::default();
+        for point in points {
+            if !self.admit(&point, now) {
+                overflow = Overflow { count: overflow.count + 1, metric: point.metric.name };
+            }
+        }
+        overflow
+    }
+
+    fn admit(&mut self, point: &Point, now: Time) -> bool {
+        if self.metrics.len() >= METRICS_MAX && !self.metrics.contains_key(&point.metric) {
+            return false;
+        }
+        let metric = self.metrics.entry(point.metric.clone()).or_default();
+        let is_level = point.metric.kind == MetricKind::Gauge && !point.is_delta;
+        let key = (point.stream, if is_level || point.is_delta { Time(0) } else { point.start });
+        let (mut parts, known) = (parts(point), metric.streams.get(&key));
+        let has = |part: &Part| known.is_some_and(|it| it.series.contains_key(part));
+        let added = parts.keys().filter(|it| !has(it)).count();
+        let fits = metric.series_count + added <= METRIC_SERIES_MAX
+            && self.series_count + added <= SERIES_MAX;
+        if fits {
+            metric.series_count += added;
+            self.series_count += added;
+        } else {
+            metric.limited_until = now + GAUGE_TTL;
+            parts.retain(|it, _| has(it));
+            if parts.is_empty() {
+                return false;
+            }
+        }
+
+        // The first cumulative point is an increase only if this node would have seen an earlier one.
+        let source = self.sources.entry(point.source).or_insert((now, now));
+        source.1 = now;
+        let is_fresh = metric.limited_until <= now
+            && (point.start >= self.opened_at.max(now - SUM_TTL) || source.0 + GAUGE_TTL <= now);
+        let stream = metric.streams.entry(key).or_insert_with(|| {
+            let mut labels = point.labels.clone();
+            labels.insert(STREAM.to_owned(), format!("{:x}.{:x}", key.0, key.1.0));
+            let baseline = parts.iter().filter(|_| !is_fresh);
+            let series = baseline.map(|(part, it)| (part.clone(), (*it, 0.0))).collect();
+            MetricStream { labels, series, ..MetricStream::default() }
+        });
+        stream.expires_at = now + if is_level { GAUGE_TTL } else { SUM_TTL };
+        stream.advance(point, parts);
+        fits
+    }
+
+    /// Forgets the streams that have ended.
+    pub(crate) fn expire(&mut self, now: Time) {
+        self.sources.retain(|_, it| now < it.1 + GAUGE_TTL);
+        self.metrics.retain(|_, metric| {
+            metric.streams.retain(|_, it| now < it.expires_at);
+            metric.series_count = metric.streams.values().map(|it| it.series.len()).sum();
+            metric.series_count > 0 || now < metric.limited_until
+        });
+        self.series_count = self.metrics.values().map(|it| it.series_count).sum();
+    }
+
+    /// All series, with their names, labels and values.
+    pub(crate) fn series(&self) -> impl Iterator<Item = (String, Labels, f64)> {
+        let streams =
+            self.metrics.iter().flat_map(|(id, it)| it.streams.values().map(move |it| (id, it)));
+        streams.flat_map(|(id, stream)| {
+            stream.series.iter().map(move |((suffix, bounds), (_, value))| {
+                let mut labels = stream.labels.clone();
+                labels.extend(bounds.clone().map(|it| (BOUNDS.to_owned(), it)));
+                (format!("{}{suffix}", id.name), labels, *value)
+            })
+        })
+    }
+
+    pub(crate) fn metrics(&self) -> impl Iterator<Item = &MetricId> {
+        self.metrics.keys()
+    }
+
+    pub(crate) fn cardinality(&self, id: &MetricId, now: Time) -> Cardinality {
+        let Some(metric) = self.metrics.get(id) else { return Cardinality::default() };
+        let mut values = BTreeMap::<&str, BTreeSet<&str>>::new();
+        for (name, value) in metric.streams.values().flat_map(|it| &it.labels) {
+            values.entry(name).or_default().insert(value);
+        }
+        values.remove(STREAM);
+        let labels = values.into_iter().map(|(name, it)| (name.to_owned(), it.len())).collect();
+        Cardinality {
+            series_count: metric.series_count,
+            labels,
+            is_limited: now < metric.limited_until,
+        }
+    }
+}
+
+impl MetricStream {
+    fn advance(&mut self, point: &Point, parts: BTreeMap<Part, f64>) {
+        let is_outdated = !point.is_delta && self.times.back().is_some_and(|it| *it > point.time);
+        if is_outdated || self.times.contains(&point.time) {
+            return;
+        }
+        if self.times.len() == REPEATS_MAX {
+            self.times.pop_front();
+        }
+        self.times.push_back(point.time);
+        let count = self.series.get(&("", None)).or(self.series.get(&("_count", None)));
+        let is_reset = count.is_some_and(|it| it.0 > point.value);
+        // A bucket that is gone was merged into others, whose growth is then no increase.
+        let mut is_rescaled = false;
+        for (_, (sent, _)) in self.series.iter_mut().filter(|it| !parts.contains_key(it.0)) {
+            is_rescaled |= std::mem::take(sent) > 0.0;
+        }
+        for (part, value) in parts {
+            let is_bucket = part.1.is_some();
+            let (sent, sampled) = self.series.entry(part).or_default();
+            if point.metric.kind == MetricKind::Gauge && !point.is_delta {
+                *sampled = value;
+            } else if point.is_delta || is_reset {
+                *sampled += value;
+            } else if !(is_bucket && is_rescaled) {
+                *sampled += value - *sent;
+            }
+            *sent = value;
+        }
+    }
+}
+
+fn parts(point: &Point) -> BTreeMap<Part, f64> {
+    if point.metric.kind != MetricKind::Histogram {
+        return [(("", None), point.value)].into();
+    }
+    let mut parts = BTreeMap::from([(("_count", None), point.value), (("_sum", None), point.sum)]);
+    for [low, high, count] in &point.buckets {
+        *parts.entry((BUCKETS, Some(format!("{low:e} {high:e}")))).or_default() += count;
+    }
+    parts
+}
+
+/// A quantile of the observations in some series of buckets. None without observations.
+pub(crate) fn bucket_quantile(share: f64, series: &[(&Labels, f64)]) -> Option<f64> {
+    let buckets = series.iter().filter_map(|(labels, count)| {
+        let (low, high) = labels.get(BOUNDS)?.split_once(' ')?;
+        Some([high.parse().ok()?, low.parse().ok()?, *count])
+    });
+    let mut buckets: Vec<[f64; 3]> = buckets.collect();
+    let order = |a: &[f64; 3], b: &[f64; 3]| a[0].total_cmp(&b[0]).then(a[1].total_cmp(&b[1]));
+    buckets.sort_by(order);
+    let (mut cumulative, mut total) = (Vec::new(), 0.0);
+    for equal in buckets.chunk_by(|a, b| order(a, b).is_eq()) {
+        let [high, low, _] = equal[0];
+        cumulative.push((low, total));
+        total += equal.iter().map(|it| it[2]).sum::<f64>();
+        cumulative.push((high, total));
+    }
+    quantile(share, &cumulative)
+}
+
 #[cfg(test)]
 mod tests {
     use prometheus::Counter;
@@ -125,5 +363,52 @@ mod tests {
         }
         samples.take(&[], begun + Duration::from_hours(2));
         assert_eq!(samples.read("a_total", None).count(), 0);
+    }
+
+    fn at(second: u64) -> Time {
+        Time(1 << 50) + Duration::from_secs(second)
+    }
+
+    fn point(kind: MetricKind, (start, time, value): (u64, u64, u32)) -> Point {
+        let metric = MetricId { kind, ..MetricId::default() };
+        Point { metric, start: at(start), time: at(time), value: value.into(), ..Point::default() }
+    }
+
+    fn total(received: &ReceivedMetrics) -> String {
+        received.series().map(|it| it.2).sum::<f64>().to_string()
+    }
+
+    #[test]
+    fn each_increase_counts_once() {
+        use MetricKind::{Counter, Gauge};
+        // The node starts at 10. Points have a start, a time and a value.
+        let cases = [
+            ("cumulative", Counter, false, [(10, 20, 3), (10, 30, 5), (10, 40, 9)], "9"),
+            ("older than the node", Counter, false, [(0, 20, 90), (0, 30, 95), (0, 40, 96)], "6"),
+            ("out of order", Counter, false, [(10, 30, 5), (10, 20, 3), (10, 30, 5)], "5"),
+            ("two processes", Counter, false, [(10, 20, 3), (11, 21, 7), (10, 30, 4)], "11"),
+            ("reset", Counter, false, [(10, 20, 8), (10, 30, 2), (10, 40, 3)], "11"),
+            ("repeated delta", Counter, true, [(20, 30, 3), (0, 20, 5), (20, 30, 3)], "8"),
+            ("gauge", Gauge, false, [(0, 20, 8), (1, 40, 2), (2, 30, 5)], "2"),
+        ];
+        for (name, kind, is_delta, points, expected) in cases {
+            let mut received = ReceivedMetrics::new(at(10));
+            received.add(points.map(|it| Point { is_delta, ..point(kind, it) }).into(), at(40));
+            assert_eq!(total(&received), expected, "{name}");
+        }
+    }
+
+    #[test]
+    fn unbounded_labels_spare_known_series_and_other_metrics() {
+        let mut received = ReceivedMetrics::new(at(0));
+        let gauge = |stream| Point { stream, ..point(MetricKind::Gauge, (0, 1, 1)) };
+        assert_eq!(received.add((0..4_100).map(gauge).collect(), at(1)).count, 100);
+        let others = [MetricKind::Gauge, MetricKind::Counter].map(|it| point(it, (0, 2, 5)));
+        assert_eq!(received.add(others.into(), at(2)).count, 0);
+        assert_eq!(total(&received), "4009");
+        assert!(received.cardinality(&MetricId::default(), at(2)).is_limited);
+        received.expire(at(400));
+        assert_eq!(received.add(vec![gauge(9_999)], at(400)).count, 0);
+        assert_eq!(total(&received), "6");
     }
 }

@@ -1,11 +1,9 @@
 //! Traces and logs of all nodes, and of the operator's other programs. Each node stores what it records or receives in
 //! its own data folder, and a search asks all nodes: nothing needs a quorum.
 //!
-//! - `part`: the section `[telemetry]`, and what the part adds to a node
 //! - `recorder`: the stores of a node, and what it writes to them
 //! - `log_layer`: the log lines of this process
 //! - `intake`: OTLP over HTTP and gRPC
-//! - `metrics`: hands received metrics to all nodes
 //! - `export`: OTLP to another receiver
 //! - `store`: segment files with Bloom filters, and their search
 //! - `query`: filters, and the words of a record
@@ -22,9 +20,7 @@ mod intake;
 mod jaeger;
 mod jaeger_v3;
 mod log_layer;
-mod metrics;
 pub mod otlp;
-mod part;
 mod plugin;
 mod query;
 mod recorder;
@@ -34,8 +30,7 @@ mod service_map;
 mod store;
 
 pub use crate::otlp::Level;
+pub use intake::{METRICS, Overflow};
 pub use log_layer::LogLayer;
-pub use metrics::{METRICS, Overflow};
-pub use part::TelemetryPart;
-pub use plugin::plugin;
+pub use plugin::{TelemetryPart, plugin};
 pub use search::{LogFilter, Telemetry};

@@ -16,7 +16,7 @@ use prometheus::{Gauge, IntCounter, Registry};
 use runtime::client::Client;
 use search_view::SearchView;
 use search_view::port::SearchEngineIndex;
-use search_view::status::{IndexState, IndexStatus};
+use search_view::view::{IndexState, IndexStatus};
 
 use crate::embedded::EmbeddedIndex;
 use crate::external::ExternalIndex;

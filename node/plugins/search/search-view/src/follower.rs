@@ -2,19 +2,23 @@
 //!
 //! A rebuild needs no snapshot. It reads the log meanwhile, so a row that changes behind the scan is indexed again.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::time::Duration;
 
+use bytes::Bytes;
+use cluster::record::{Record, Write};
 use cluster::slots::SLOTS;
-use entity::search::Searchable;
-use entity::{Key, Time};
+use cluster::storage::{entity_of, join};
+use entity::search::{Related, Searchable, Source};
+use entity::transaction::{Order, Part, Range};
+use entity::{Data, Key, Time};
 use runtime::changes::ChangeFeed;
 use search::search::index::ANALYSIS;
 use tasks::Moment;
 
-use crate::documents::{DocumentBuilder, IndexingBudget};
 use crate::port::{Checkpoint, IndexBatch, IndexChange, IndexEdit, slot_of};
-use crate::status::IndexState;
+use crate::view::IndexState;
 
 /// The indexing of one shard.
 pub(crate) struct ShardIndexer {
@@ -160,4 +164,191 @@ impl ShardIndexer {
 fn add(documents: DocumentBuilder<'_>, stamp: Time, to: &mut IndexBatch) {
     let shard = documents.feed.shard();
     to.changes.extend(documents.edits.into_iter().map(|edit| IndexChange { shard, stamp, edit }));
+}
+
+// Makes the documents of a shard: from the writes of its records, and from scans of its rows.
+
+/// Rows that are read at once.
+const PAGE_ROWS: usize = 256;
+
+/// Rows with a continuation that are read at once. Each may bring megabytes.
+const CONTINUED_PAGE_ROWS: usize = 4;
+
+/// Work of one round, in bytes of rows. It bounds memory, whatever the number of shards.
+const ROUND_BYTES: usize = 4 << 20;
+
+/// What each read and each document counts besides its bytes.
+const STEP_BYTES: usize = 400;
+
+/// First key and end of a range of rows.
+pub(crate) type KeyRange = (Vec<u8>, Vec<u8>);
+
+/// The work that a round has done.
+#[derive(Debug, Default)]
+pub(crate) struct IndexingBudget(usize);
+
+impl IndexingBudget {
+    pub(crate) fn is_spent(&self) -> bool {
+        self.0 >= ROUND_BYTES
+    }
+}
+
+/// Reads one shard for one round.
+pub(crate) struct DocumentBuilder<'a> {
+    pub feed: &'a ChangeFeed,
+    pub searchables: &'a [Searchable],
+    pub budget: &'a mut IndexingBudget,
+    pub edits: Vec<IndexEdit>,
+}
+
+impl DocumentBuilder<'_> {
+    /// Makes the edits for some records. Yields the rows that have to be read again, because a related table has changed.
+    async fn apply(&mut self, records: Vec<Record>) -> io::Result<BTreeSet<KeyRange>> {
+        // By the entity's prefix and the number of a searchable.
+        let mut rows = BTreeMap::<(Bytes, usize), BTreeMap<Bytes, Option<Bytes>>>::new();
+        let mut entities = BTreeSet::new();
+        for Write { key, value } in records.into_iter().flat_map(|it| it.writes) {
+            // Keeps a round short on a shard that is busy with other things.
+            self.budget.0 += key.len();
+            let Some((_, kind, _, rest)) = entity_of(&key) else { continue };
+            let table = rest.get(1).copied().filter(|_| rest[0] == Part::Row as u8);
+            for (number, it) in self.searchables.iter().enumerate().filter(|it| it.1.kind == kind) {
+                let of = (key.slice(..key.len() - rest.len()), number);
+                let is_head = it.table.is_none() && rest == [Part::Head as u8];
+                if is_head || table.is_some_and(|table| it.related.contains(&table)) {
+                    entities.insert(of);
+                } else if table.is_some() && table == it.table {
+                    rows.entry(of).or_default().insert(key.clone(), value.clone());
+                }
+            }
+        }
+        for ((prefix, number), rows) in rows {
+            self.map(&self.searchables[number], &prefix, rows).await?;
+        }
+        let mut scans = BTreeSet::new();
+        for (prefix, number) in entities {
+            let searchable = &self.searchables[number];
+            match searchable.table {
+                Some(table) => scans.extend([table_range(&prefix, table)]),
+                None => self.map_entity(searchable, &prefix).await?,
+            }
+        }
+        Ok(scans)
+    }
+
+    /// Makes the edits for the first rows of a range. Yields where it goes on, unless that was all. It seeks past what is
+    /// not searchable.
+    pub(crate) async fn scan(&mut self, (from, to): &KeyRange) -> io::Result<Option<Vec<u8>>> {
+        let Some((first, _)) = self.read((from.clone(), to.clone()), Order::Up, 1).await?.pop()
+        else {
+            return Ok(None);
+        };
+        let malformed = || io::Error::other("a row has a malformed key");
+        let (slot, kind) =
+            first.get(..4).and_then(<(u16, u16)>::from_bytes).ok_or_else(malformed)?;
+        let mut of_kind: Vec<_> = self.searchables.iter().filter(|it| it.kind == kind).collect();
+        if of_kind.is_empty() {
+            let next = self.searchables.iter().map(|it| it.kind).filter(|it| *it > kind).min();
+            return Ok(Some(next.map_or((slot + 1, 0), |it| (slot, it)).to_bytes()));
+        }
+        let prefix = first.slice(..first.len() - entity_of(&first).ok_or_else(malformed)?.3.len());
+        of_kind.sort_by_key(|it| it.table);
+        for searchable in of_kind {
+            let Some(table) = searchable.table else {
+                if from[..] <= prefix[..] {
+                    self.map_entity(searchable, &prefix).await?;
+                }
+                continue;
+            };
+            let (start, end) = table_range(&prefix, table);
+            let range = (start.max(from.clone()), end.min(to.clone()));
+            let limit = searchable.continuation.map_or(PAGE_ROWS, |_| CONTINUED_PAGE_ROWS);
+            let rows = self.read(range, Order::Up, limit).await?;
+            if let Some(next) = rows.last().map(|it| join(&it.0, &[0]).to_vec()) {
+                let rows = rows.into_iter().map(|(key, row)| (key, Some(row)));
+                self.map(searchable, &prefix, rows.collect()).await?;
+                return Ok(Some(next));
+            }
+        }
+        Ok(Some(join(&prefix, &[u8::MAX]).to_vec()))
+    }
+
+    async fn map_entity(&mut self, searchable: &Searchable, prefix: &Bytes) -> io::Result<()> {
+        let key = join(prefix, &[Part::Head as u8]);
+        let range = (key.to_vec(), join(&key, &[0]).to_vec());
+        let head = self.read(range, Order::Up, 1).await?.pop().map(|it| it.1);
+        self.map(searchable, prefix, [(key, head)].into()).await
+    }
+
+    /// Runs the function of a service on rows of one entity.
+    async fn map(
+        &mut self,
+        searchable: &Searchable,
+        prefix: &Bytes,
+        rows: BTreeMap<Bytes, Option<Bytes>>,
+    ) -> io::Result<()> {
+        let own_key = |key: &Bytes| key.slice(key.len().min(prefix.len() + 2)..);
+        let mut related = Related::default();
+        for table in &searchable.related {
+            let last = self.read(table_range(prefix, *table), Order::Down, 1).await?;
+            related.0.extend(last.into_iter().map(|(key, row)| (*table, own_key(&key), row)));
+        }
+        let (_, _, entity, _) = entity_of(prefix).expect("it was cut from the key of an entity");
+        for (key, value) in rows {
+            self.budget.0 += STEP_BYTES + value.as_ref().map_or(0, Bytes::len);
+            let source =
+                Source { entity, key: &own_key(&key), value: value.as_deref(), related: &related };
+            // A slice would keep its whole record in memory.
+            let key = Bytes::copy_from_slice(&key);
+            match searchable.document(source) {
+                Ok(Some(mut document)) => {
+                    if let Some(table) = searchable.continuation {
+                        let start = join(&table_range(prefix, table).0, source.key);
+                        self.append_rows(&start, &mut document.text).await?;
+                    }
+                    self.edits.push(IndexEdit::Put(key, Box::new(document)));
+                }
+                Ok(None) if probe::mutant!(RemovalUnindexed) => {}
+                Ok(None) => self.edits.push(IndexEdit::Remove(key)),
+                Err(error) => tracing::warn!(%error, ?searchable, "row not indexed"),
+            }
+        }
+        Ok(())
+    }
+
+    /// Appends the texts of all rows whose keys begin with `start`.
+    async fn append_rows(&mut self, start: &[u8], text: &mut String) -> io::Result<()> {
+        let last = start.iter().rposition(|it| *it < u8::MAX).expect("it has the tag of rows");
+        let (mut from, to) = (start.to_vec(), join(&start[..last], &[start[last] + 1]).to_vec());
+        loop {
+            let rows = self.read((from, to.clone()), Order::Up, PAGE_ROWS).await?;
+            let Some((key, _)) = rows.last() else { return Ok(()) };
+            from = join(key, &[0]).to_vec();
+            for (_, row) in rows {
+                self.budget.0 += row.len();
+                text.push_str(&<String as Data>::decode(&row).map_err(io::Error::other)?);
+            }
+        }
+    }
+
+    async fn read(
+        &mut self,
+        (from, to): KeyRange,
+        order: Order,
+        limit: usize,
+    ) -> io::Result<Vec<(Bytes, Bytes)>> {
+        if from >= to {
+            return Ok(Vec::new());
+        }
+        self.budget.0 += STEP_BYTES;
+        // The engine answers at once: without this, a rebuild would keep its thread.
+        tokio::task::coop::consume_budget().await;
+        self.feed.rows(&Range { from, to, order, limit }).await
+    }
+}
+
+fn table_range(prefix: &[u8], table: u8) -> KeyRange {
+    let start = |part, table| join(prefix, &[part, table]).to_vec();
+    let row = Part::Row as u8;
+    (start(row, table), table.checked_add(1).map_or(start(row + 1, 0), |next| start(row, next)))
 }

@@ -7,22 +7,22 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use cluster::slots::ShardId;
+use cluster::slots::{META, ShardId};
 use cluster::transport::NodeId;
-use entity::{Data, Release};
+use entity::{Data, Release, Time, data};
+use futures::future::join_all;
+use runtime::calls::ask_recent;
+use runtime::changes::{ChangeFeed, next_change};
 use runtime::client::Client;
 use runtime::node::Node;
-use search::search::index::{THESAURUS_VIEW, VIEW};
+use search::search::api::{ReadThesaurus, SynonymTokens, ThesaurusId};
+use search::search::index::{HitsOrSynonyms, THESAURUS_VIEW, VIEW};
 use tasks::{Moment, NodeContext, Shared};
 use tokio::sync::Notify;
 
-use crate::aggregator::{self, PART_SERVICE};
-use crate::cache::QueryCache;
-use crate::follower::IndexingProgress;
-use crate::indexer;
-use crate::port::SearchEngineIndex;
-use crate::status::{IndexState, IndexStatus, IndexedShard};
-use crate::thesaurus::{self, ThesaurusCopy};
+use crate::aggregator::{self, PART_SERVICE, QueryCache};
+use crate::follower::{IndexingBudget, IndexingProgress, ShardIndexer};
+use crate::port::{IndexBatch, IndexChange, IndexEdit, SearchEngineIndex};
 
 /// Calls that yield the [`IndexStatus`] of a node. The second one orders a rebuild first.
 const STATUS_SERVICE: &str = "search.status";
@@ -76,9 +76,9 @@ impl SearchView {
         let (cache, thesaurus, orders, state) = Default::default();
         let view =
             Arc::new(Self { client: client.clone(), index, cache, thesaurus, orders, state });
-        view.keep("search.index", indexer::run);
+        view.keep("search.index", run);
         view.serve(VIEW, aggregator::answer);
-        view.serve(THESAURUS_VIEW, thesaurus::answer);
+        view.serve(THESAURUS_VIEW, answer);
         view.serve(PART_SERVICE, aggregator::answer_part);
         view.serve(STATUS_SERVICE, |it, _| ready(it.status().encoded(Release::NEWEST).into()));
         view.serve(REBUILD_SERVICE, |it, _| {
@@ -161,11 +161,7 @@ impl SearchView {
     }
 
     /// Takes the result of a round of the indexer.
-    pub(crate) fn report(
-        &self,
-        progress: BTreeMap<ShardId, IndexingProgress>,
-        error: Option<&io::Error>,
-    ) {
+    fn report(&self, progress: BTreeMap<ShardId, IndexingProgress>, error: Option<&io::Error>) {
         let error = error.map(ToString::to_string);
         self.state.with(|it| {
             if let Some(error) = error.as_ref().filter(|_| it.status.error.is_none()) {
@@ -178,12 +174,12 @@ impl SearchView {
     }
 
     /// Has the index count as incomplete until a round succeeds.
-    pub(crate) fn pause_answers(&self) {
+    fn pause_answers(&self) {
         self.state.with(|it| it.is_opening = true);
     }
 
     /// Whether the index is to be opened again, and whether it is to be rebuilt.
-    pub(crate) fn take_orders(&self) -> (bool, bool) {
+    fn take_orders(&self) -> (bool, bool) {
         let take = std::mem::take;
         self.state.with(|it| {
             it.is_opening |= it.has_query_failed;
@@ -191,7 +187,7 @@ impl SearchView {
         })
     }
 
-    pub(crate) fn count_changes(&self, count: usize) {
+    fn count_changes(&self, count: usize) {
         self.state.with(|it| it.status.changes += count as u64);
     }
 
@@ -245,4 +241,331 @@ impl SearchView {
             view.node().rpc().serve(service, |body| answer(Arc::clone(&view), body)).await;
         });
     }
+}
+
+// Indexer of a node: in each round it reads what is new in its shards, and writes that to the index at once.
+
+/// Longest time between two rounds while no log grows. A round also finds new shards, and shows that the index is current.
+const IDLE_PERIOD: Duration = Duration::from_millis(500);
+
+/// Interval between rounds while the logs grow.
+const POLL_PERIOD: Duration = Duration::from_millis(100);
+
+/// Shortest time between two writes, and the poll interval with `FoundationDB`. Each write makes a segment.
+const WRITE_PERIOD: Duration = Duration::from_millis(400);
+
+/// That time grows to so many times what a round has taken, up to a limit. A segment costs much however small it is, so a
+/// busy node makes fewer.
+const BUSY_PERIOD: (u32, Duration) = (8, Duration::from_millis(1_500));
+
+/// Interval of checks, of holds on the logs, and of checkpoints that have no documents with them.
+const UPKEEP_PERIOD: Duration = Duration::from_secs(5);
+
+/// Pause after a failure, and shortest time until an index that was opened is opened again.
+const RETRY_PAUSE: Duration = Duration::from_secs(1);
+
+struct Indexer {
+    view: Arc<SearchView>,
+    followers: BTreeMap<ShardId, ShardIndexer>,
+    is_open: bool,
+    /// Whether the last round has left nothing to do until a log grows.
+    is_idle: bool,
+    /// The shards of which the index had a checkpoint when it was opened, and that have no follower.
+    strays: Vec<ShardId>,
+    upkeep_at: Moment,
+    reopen_at: Moment,
+    /// When leaders may be asked for targets again.
+    targets_at: Moment,
+}
+
+/// Keeps the index of a node up to date, for as long as the node runs.
+async fn run(view: Arc<SearchView>) {
+    let context = view.context().clone();
+    let (followers, strays, now) = (BTreeMap::new(), Vec::new(), context.now());
+    let mut indexer = Indexer {
+        view,
+        followers,
+        is_open: false,
+        is_idle: false,
+        strays,
+        upkeep_at: now,
+        reopen_at: now,
+        targets_at: now,
+    };
+    loop {
+        let changed = next_change(indexer.view.node());
+        let round = indexer.round().await;
+        // Only this file yields that kind of error, before it has read anything.
+        indexer.is_open &=
+            round.as_ref().err().is_none_or(|it| it.kind() == io::ErrorKind::StorageFull);
+        let progress = indexer.followers.iter().map(|(shard, it)| (*shard, it.progress()));
+        indexer.view.report(progress.collect(), round.as_ref().err());
+        if std::mem::take(&mut indexer.is_idle) {
+            tokio::select! {
+                biased;
+                () = changed => {}
+                () = indexer.view.orders.notified() => {}
+                () = context.tick(IDLE_PERIOD) => {}
+            }
+        }
+        context.sleep_until(round.unwrap_or(context.now() + RETRY_PAUSE)).await;
+    }
+}
+
+impl Indexer {
+    /// Yields when the next round is due.
+    async fn round(&mut self) -> io::Result<Moment> {
+        let view = Arc::clone(&self.view);
+        let (feeds, now) = (self.feeds(), view.context().now());
+        let is_upkeep = now >= self.upkeep_at;
+        if is_upkeep {
+            self.upkeep_at = now + UPKEEP_PERIOD;
+            self.hold_logs(&feeds).await?;
+        }
+        self.follow(&feeds).await?;
+        if is_upkeep {
+            view.index.check().await?;
+        }
+        if view.node().disk().is_full() && !view.index.is_shared() {
+            return Err(io::Error::new(io::ErrorKind::StorageFull, "the disk is nearly full"));
+        }
+        let (mut budget, mut batch) = (IndexingBudget::default(), self.forget_strays());
+        let caught_up = self.read(&feeds, &mut budget, &mut batch).await?;
+
+        let is_quiet = batch.changes.is_empty();
+        if !is_quiet || is_upkeep || budget.is_spent() {
+            self.write(batch).await?;
+        }
+        for follower in self.followers.iter_mut().filter(|it| caught_up.contains(it.0)) {
+            follower.1.caught_up(now);
+        }
+        self.ask_for_targets(&feeds).await;
+        Ok(match (budget.is_spent(), is_quiet && view.node().fdb().is_none()) {
+            (true, _) => now,
+            (false, true) => {
+                self.is_idle = self
+                    .followers
+                    .iter()
+                    .all(|(shard, it)| caught_up.contains(shard) && it.target.is_some());
+                view.context().now() + view.context().until_tick(POLL_PERIOD)
+            }
+            (false, false) => {
+                now + (BUSY_PERIOD.0 * (view.context().now() - now))
+                    .clamp(WRITE_PERIOD, BUSY_PERIOD.1)
+            }
+        })
+    }
+
+    /// The shards that this node indexes.
+    fn feeds(&self) -> BTreeMap<ShardId, ChangeFeed> {
+        let (node, is_shared) = (self.view.node(), self.view.index.is_shared());
+        let me = node.router().peers().me();
+        let holder = if is_shared { "search".to_owned() } else { format!("search.{}", me.0) };
+        let hosted = node.router().all_hosted().into_iter();
+        let own = hosted.filter(|(shard, it)| *shard != META && (!is_shared || it.inbox.is_some()));
+        own.filter_map(|(shard, _)| Some((shard, ChangeFeed::of(node, shard, &holder)?))).collect()
+    }
+
+    /// Has the logs kept behind the checkpoints, also while the engine is away.
+    async fn hold_logs(&self, feeds: &BTreeMap<ShardId, ChangeFeed>) -> io::Result<()> {
+        let holds = feeds.iter().filter_map(|(shard, feed)| {
+            Some(feed.hold(self.followers.get(shard)?.stored.as_ref()?.position.index))
+        });
+        join_all(holds).await.into_iter().try_for_each(|it| it.map(drop))
+    }
+
+    /// Opens the index if need be, and gives each feed a follower.
+    async fn follow(&mut self, feeds: &BTreeMap<ShardId, ChangeFeed>) -> io::Result<()> {
+        let (has_failed, is_rebuild_ordered) = self.view.take_orders();
+        self.is_open &= !has_failed;
+        self.strays
+            .extend(self.followers.extract_if(.., |it, _| !feeds.contains_key(it)).map(|it| it.0));
+        for follower in self.followers.values_mut() {
+            follower.is_rebuild_ordered |= is_rebuild_ordered;
+        }
+        if self.is_open && self.followers.len() == feeds.len() {
+            return Ok(());
+        }
+        if !self.is_open {
+            self.view.pause_answers();
+            self.view.context().sleep_until(self.reopen_at).await;
+        }
+        let (mut stored, now) = (self.view.index.open().await?, self.view.context().now());
+        self.reopen_at = now + RETRY_PAUSE;
+        for shard in feeds.keys() {
+            let checkpoint = stored.remove(shard);
+            let follower = self
+                .followers
+                .entry(*shard)
+                .or_insert_with(|| ShardIndexer::new(checkpoint.clone(), now));
+            if !self.is_open || follower.stored != checkpoint {
+                (follower.checkpoint, follower.stored) = (checkpoint.clone(), checkpoint);
+            }
+        }
+        (self.is_open, self.strays) = (true, stored.into_keys().collect());
+        Ok(())
+    }
+
+    /// Removes the documents of shards that have left this node.
+    fn forget_strays(&mut self) -> IndexBatch {
+        let node = self.view.node();
+        let (roster, me, mut batch) =
+            (node.router().roster(), node.router().peers().me(), IndexBatch::default());
+        self.strays.retain(|_| !self.view.index.is_shared());
+        // A replica that is only starting has no feed yet.
+        let has_left = |it: &mut ShardId| {
+            roster.has(*it) && roster.members(*it).iter().all(|it| it.node != me.0)
+        };
+        for shard in self.strays.extract_if(.., has_left) {
+            batch.changes.push(IndexChange { shard, stamp: Time::MAX, edit: IndexEdit::Sweep });
+            batch.checkpoints.insert(shard, None);
+        }
+        batch
+    }
+
+    /// Reads the logs, the one that has waited longest first, and then rows. Yields the shards whose logs have no more.
+    async fn read(
+        &mut self,
+        feeds: &BTreeMap<ShardId, ChangeFeed>,
+        budget: &mut IndexingBudget,
+        batch: &mut IndexBatch,
+    ) -> io::Result<Vec<ShardId>> {
+        let searchables = &self.view.node().registry().searchables[..];
+        let mut all: Vec<_> = self.followers.values_mut().zip(feeds.values()).collect();
+        all.sort_by_key(|it| it.0.caught_up_at);
+        let mut caught_up = Vec::new();
+        for (follower, feed) in &mut all {
+            if follower.read_log((feed, searchables), budget, batch).await? {
+                caught_up.push(feed.shard());
+            }
+        }
+        for (follower, feed) in all {
+            follower.scan((feed, searchables), budget, batch).await?;
+        }
+        Ok(caught_up)
+    }
+
+    async fn write(&mut self, mut batch: IndexBatch) -> io::Result<()> {
+        let changed = self.followers.iter().filter(|(_, it)| it.checkpoint != it.stored);
+        batch.checkpoints.extend(changed.map(|(shard, it)| (*shard, it.checkpoint.clone())));
+        if batch.checkpoints.is_empty() && batch.changes.is_empty() {
+            return Ok(());
+        }
+        let count = batch.changes.len();
+        self.view.index.write(batch).await?;
+        self.view.count_changes(count);
+        for follower in self.followers.values_mut() {
+            (follower.stored, follower.is_rebuild_ordered) = (follower.checkpoint.clone(), false);
+        }
+        Ok(())
+    }
+
+    async fn ask_for_targets(&mut self, feeds: &BTreeMap<ShardId, ChangeFeed>) {
+        let began = self.view.context().now();
+        if began < self.targets_at {
+            return;
+        }
+        let all =
+            self.followers.values_mut().zip(feeds.values()).filter(|it| it.0.target.is_none());
+        join_all(all.map(async |(follower, feed)| follower.target = feed.leader_time().await))
+            .await;
+        // A shard without a leader takes a fifth of the time of the others at most.
+        let now = self.view.context().now();
+        self.targets_at = now + 4 * (now - began);
+    }
+}
+
+// The node's copy of the thesaurus, with which searches go on while the shard of that entity is unavailable.
+
+/// Longest time that a search waits for the entity.
+const TIMEOUT: Duration = Duration::from_secs(1);
+
+/// After a failure, only one search in this time asks the entity.
+const RETRY_PERIOD: Duration = Duration::from_secs(1);
+
+#[derive(Default)]
+pub(crate) struct ThesaurusCopy {
+    /// The last answer; none before the first.
+    tokens: Option<SynonymTokens>,
+    /// When the entity is asked again, if the last read has failed.
+    retry_at: Option<Moment>,
+}
+
+/// Answers an operation of this node; with no bytes if its queries were run, and no shard has answered.
+pub(crate) async fn answer(view: Arc<SearchView>, question: Bytes) -> Vec<u8> {
+    let synonyms = current(&view).await;
+    let answer = if synonyms.as_ref().is_some_and(|it| it.lines.is_empty()) {
+        aggregator::search(&view, &question).await.map(HitsOrSynonyms::Hits)
+    } else {
+        Some(HitsOrSynonyms::Synonyms(synonyms))
+    };
+    answer.map_or_default(|it| it.encoded(Release::NEWEST).into())
+}
+
+/// The thesaurus, or its last copy. None if the entity has never answered.
+async fn current(view: &SearchView) -> Option<SynonymTokens> {
+    let now = view.context().now();
+    let is_due = view.thesaurus.with(|it| {
+        let is_due = it.retry_at.is_none_or(|at| at <= now);
+        it.retry_at = it.retry_at.map(|at| if is_due { now + RETRY_PERIOD } else { at });
+        is_due
+    });
+    if is_due {
+        let answers = tokio::select! {
+            biased;
+            read = ask_recent(&view.client, [(ThesaurusId::ONLY, ReadThesaurus {})]) => read.ok(),
+            () = view.context().sleep(TIMEOUT) => None,
+        };
+        let read = answers.and_then(|mut it| it.pop()?.ok());
+        view.thesaurus.with(|it| match read {
+            Some(tokens) => *it = ThesaurusCopy { tokens: Some(tokens), retry_at: None },
+            None => it.retry_at = Some(view.context().now() + RETRY_PERIOD),
+        });
+    }
+    view.thesaurus.with(|it| it.tokens.clone())
+}
+
+// Status of the search index on one node.
+
+/// The search index, as one node sees it.
+#[data]
+#[derive(Default)]
+pub struct IndexStatus {
+    /// The shards that it indexes: its replicas, or with an external engine those that it leads.
+    pub shards: Vec<IndexedShard>,
+    /// Why it indexes nothing now.
+    pub error: Option<String>,
+    /// Documents that it has written or removed since it started.
+    pub changes: u64,
+    /// Failures of the engine since it started.
+    pub failures: u64,
+    /// Queries that it has taken since it started.
+    pub queries: u64,
+    /// Those of them that the cache has answered.
+    pub cached_queries: u64,
+}
+
+/// How far a shard is indexed.
+#[data]
+pub struct IndexedShard {
+    /// The shard.
+    pub shard: ShardId,
+    /// Whether it answers.
+    pub state: IndexState,
+    /// For how long it has not had all of its replica's log, in milliseconds.
+    pub lag_ms: u64,
+    /// How far a rebuild is, in per cent of the shard's slots.
+    pub rebuilt_percent: Option<u8>,
+}
+
+/// How complete the index of a shard is. Queries take the best one, and are partial unless that is current.
+#[data]
+#[derive(Copy, Ord, PartialOrd)]
+pub enum IndexState {
+    /// It lacks older things, until its rebuild ends.
+    Building,
+    /// It may lack more than the last three seconds.
+    Behind,
+    /// It has all but the last moments.
+    Current,
 }

@@ -18,10 +18,9 @@ use serde_json::{Value, json};
 use social::notifications::api::Urgency;
 use tasks::Shared;
 
-use crate::holds::ProviderBackoffs;
+use crate::backoff::ProviderBackoffs;
 use crate::http::{ProviderClient, ProviderResponse};
-use crate::message::{Message, fit};
-use crate::outcome::{NotSent, Sent};
+use crate::message::{Message, NotSent, Sent, fit};
 use crate::senders::SenderDependencies;
 use crate::settings::{Settings, needed, read_key, refuse};
 use config::SettingError;

@@ -16,11 +16,9 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 use social::notifications::api::Urgency;
 
-use crate::holds::ProviderBackoffs;
-use crate::http::{ProviderClient, ProviderResponse};
-use crate::message::{Message, fit};
-use crate::oauth::{AccessToken, form};
-use crate::outcome::{NotSent, Sent};
+use crate::backoff::ProviderBackoffs;
+use crate::http::{AccessToken, ProviderClient, ProviderResponse, form};
+use crate::message::{Message, NotSent, Sent, fit};
 use crate::senders::SenderDependencies;
 use crate::settings::{Settings, needed, read_file, refuse};
 use config::SettingError;

@@ -6,18 +6,21 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use config::SettingError;
+use entity::Time;
 use http_body_util::{BodyExt, Collected, Full, Limited};
-use hyper::header::{HeaderMap, RETRY_AFTER};
+use hyper::header::{CONTENT_TYPE, HeaderMap, RETRY_AFTER};
 use hyper::{Request, StatusCode};
 use hyper_util::client::legacy::connect::{CaptureConnection, capture_connection};
 use outbound::{ConnectionPool, Egress, EgressGuard, ForbiddenAddress, PoolOptions};
 use rustls::pki_types::CertificateDer;
+use serde::Deserialize;
+use tokio::sync::Mutex;
 use tokio::time::timeout;
 
-use crate::outcome::NotSent;
+use crate::message::NotSent;
 use crate::senders::SenderDependencies;
 use crate::settings::trusting;
-use config::SettingError;
 
 /// Longest answer that is read, in bytes. Services say in a few words what is wrong.
 const ANSWER_BYTES_MAX: usize = 16 << 10;
@@ -132,13 +135,75 @@ fn failure(error: &(dyn Error + 'static)) -> NotSent {
 /// How long a service wants to be left alone: seconds, or until a date.
 fn retry_after(headers: &HeaderMap, now_micros: u64) -> Option<Duration> {
     let header = headers.get(RETRY_AFTER).and_then(|it| it.to_str().ok());
-    outbound::retry_after(header, entity::Time(now_micros)).map(|it| it.min(RETRY_AFTER_MAX))
+    outbound::retry_after(header, Time(now_micros)).map(|it| it.min(RETRY_AFTER_MAX))
 }
 
 impl fmt::Debug for ProviderClient {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("Http")
     }
+}
+
+// Access tokens of OAuth 2.0 (RFC 6749): fetched when they are needed, and kept until shortly before they expire.
+
+/// How long before its end an access token is replaced.
+const MARGIN: Duration = Duration::from_mins(5);
+
+/// An access token and its end. Locked while one is fetched, so that others wait for it.
+#[derive(Default)]
+pub(crate) struct AccessToken(Mutex<Option<(String, Time)>>);
+
+/// What a token endpoint answers.
+#[derive(Deserialize)]
+struct Granted {
+    access_token: String,
+    expires_in: u32,
+}
+
+impl AccessToken {
+    /// The token. If there is none that lasts, the endpoint at `url` is sent the form that `grant` makes.
+    pub(crate) async fn get(
+        &self,
+        http: &ProviderClient,
+        url: &str,
+        now: Time,
+        grant: impl FnOnce() -> Result<String, NotSent>,
+    ) -> Result<String, NotSent> {
+        let mut token = self.0.lock().await;
+        if let Some((text, until)) = &*token
+            && now + MARGIN < *until
+        {
+            return Ok(text.clone());
+        }
+        let request = Request::post(url)
+            .header(CONTENT_TYPE, "application/x-www-form-urlencoded")
+            .body(Full::new(Bytes::from(grant()?)));
+        let request = request.map_err(|error| NotSent::Misconfigured(error.to_string()))?;
+        let answer = http.send(request).await?;
+        let Ok(granted) = serde_json::from_slice::<Granted>(&answer.body) else {
+            return Err(match answer.status.as_u16() {
+                429 | 500.. => answer.later(None),
+                // Errors do not quote the grant.
+                400.. => NotSent::Misconfigured(format!("no access token: {answer}")),
+                // The body may have a token, which must not be logged.
+                status => NotSent::later(format!("no access token: status {status}")),
+            });
+        };
+        let until = now + Duration::from_secs(granted.expires_in.into());
+        *token = Some((granted.access_token.clone(), until));
+        Ok(granted.access_token)
+    }
+
+    /// Forgets a token that was refused, unless another one has taken its place.
+    pub(crate) async fn forget(&self, refused: &str) {
+        self.0.lock().await.take_if(|it| it.0 == refused);
+    }
+}
+
+/// Fields as a form. Empty ones are left out.
+pub(crate) fn form(fields: &[(&str, &str)]) -> String {
+    let given = fields.iter().filter(|it| !it.1.is_empty());
+    form_urlencoded::Serializer::new(String::new()).extend_pairs(given).finish()
 }
 
 #[cfg(test)]

@@ -4,9 +4,8 @@ use config::SettingError;
 use lettre::transport::smtp::authentication::{Credentials, Mechanism};
 use rustls::pki_types::CertificateDer;
 
-use crate::http::ProviderClient;
-use crate::oauth::{AccessToken, form};
-use crate::outcome::NotSent;
+use crate::http::{AccessToken, ProviderClient, form};
+use crate::message::NotSent;
 use crate::senders::SenderDependencies;
 use crate::settings::{Settings, needed, read_line, refuse};
 

@@ -11,9 +11,8 @@ use mail_builder::headers::url::URL;
 use mail_builder::mime::MimePart;
 use rustls::pki_types::CertificateDer;
 
-use crate::holds::ProviderBackoffs;
-use crate::message::{Message, short_name};
-use crate::outcome::{NotSent, Sent};
+use crate::backoff::ProviderBackoffs;
+use crate::message::{Message, NotSent, Sent, short_name};
 use crate::relay::SmtpRelay;
 use crate::senders::SenderDependencies;
 use crate::settings::{Settings, needed, refuse};

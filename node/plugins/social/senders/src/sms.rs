@@ -13,10 +13,9 @@ use ring::hmac;
 use rustls::pki_types::CertificateDer;
 use serde_json::json;
 
-use crate::holds::ProviderBackoffs;
+use crate::backoff::ProviderBackoffs;
 use crate::http::{ProviderClient, ProviderResponse};
-use crate::message::{Message, short_name};
-use crate::outcome::{NotSent, Sent};
+use crate::message::{Message, NotSent, Sent, short_name};
 use crate::senders::SenderDependencies;
 use crate::settings::{Settings, needed, read_line, refuse};
 use config::SettingError;

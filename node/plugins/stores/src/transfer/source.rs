@@ -1,21 +1,23 @@
-//! Sources of keys, and batches of their items. A source is read once for each pass, so memory holds one batch or large key.
+//! Sources of keys: an RDB file or a server. A source is read once for each pass, so memory holds one batch.
 
 use std::fs::File;
 use std::io::{self, BufReader, Seek};
 use std::path::PathBuf;
 
+use indicatif::ProgressBar;
 use rdb::Value;
 use rdb::file::{Item, Key, Reader};
+use redis::{Cmd, Value as Reply, cmd};
 
 use crate::transfer::Error;
 use crate::transfer::report::PassReport;
-use crate::transfer::server::Server;
+use crate::transfer::server::{Fields, Server, ServerKind, milliseconds, refusal};
 
 /// Size of the calls that are sent together. A partition does this much in a small part of the time that it has for a reply.
 pub(crate) const BATCH_BYTES: usize = 1 << 20;
 
 /// What an element counts besides its bytes, because it becomes a row.
-pub(crate) const ELEMENT_BYTES: usize = 256;
+const ELEMENT_BYTES: usize = 256;
 
 pub(crate) enum KeySource {
     File(PathBuf, BufReader<File>),
@@ -91,4 +93,136 @@ pub(crate) fn runs<T>(items: &[T], weight: impl Fn(&T) -> usize) -> impl Iterato
         bytes = if has_room { bytes } else { 0 };
         has_room
     })
+}
+
+// Reads the keys and function libraries of a server, by `SCAN` and `DUMP`: hosted Redis often forbids replication.
+
+/// Keys of one `SCAN`.
+const SCAN_COUNT: usize = 1_000;
+
+pub(crate) type Visit<'a> = &'a mut dyn FnMut(Item) -> Result<(), Error>;
+
+impl Server {
+    /// Visits all items. Redis may yield a key twice while it shrinks; a store never does.
+    pub(crate) fn visit(&mut self, bar: &ProgressBar, visit: Visit<'_>) -> Result<(), Error> {
+        self.libraries()?.into_iter().try_for_each(|it| visit(Item::Library(it)))?;
+        let databases = self.databases()?;
+        bar.set_length(databases.values().sum());
+        databases.into_keys().try_for_each(|database| {
+            self.scan_keys(database, b"", |it, names| {
+                it.read(database, &names, visit).map(|()| bar.inc(names.len() as u64))
+            })
+        })
+    }
+
+    /// Visits pages of the names that begin with a prefix.
+    pub(crate) fn scan_keys(
+        &mut self,
+        database: u64,
+        prefix: &[u8],
+        mut visit: impl FnMut(&mut Self, Vec<Vec<u8>>) -> Result<(), Error>,
+    ) -> Result<(), Error> {
+        self.select(database)?;
+        let (pattern, mut cursor) = ([prefix, b"*"].concat(), Some(0_u64));
+        while let Some(at) = cursor {
+            let (next, names) =
+                self.call(cmd("SCAN").arg((at, "MATCH", &pattern, "COUNT", SCAN_COUNT)))?;
+            visit(self, names)?;
+            cursor = (next != 0).then_some(next);
+        }
+        Ok(())
+    }
+
+    pub(crate) fn libraries(&mut self) -> Result<Vec<Vec<u8>>, Error> {
+        if self.kind == ServerKind::OldRedis {
+            return Ok(Vec::new());
+        }
+        let libraries: Vec<Fields> = self.call(cmd("FUNCTION").arg(("LIST", "WITHCODE")))?;
+        libraries.iter().map(|it| self.field(it, "library_code")).collect()
+    }
+
+    /// Visits those of some keys that exist, in order.
+    pub(crate) fn read(
+        &mut self,
+        database: u64,
+        names: &[Vec<u8>],
+        visit: Visit<'_>,
+    ) -> Result<(), Error> {
+        self.select(database)?;
+        let calls: Vec<_> =
+            names.iter().map(|it| cmd("MEMORY").arg("USAGE").arg(it).take()).collect();
+        // Sizes only shape the batches, so a server may refuse to tell them.
+        let sizes = self.pipeline(&calls)?.into_iter().map(|it| self.parse(it).unwrap_or(0));
+        let measured: Vec<(_, usize)> = names.iter().zip(sizes).collect();
+        for run in runs(&measured, |it| it.1) {
+            let keys = run.iter().map(|it| Key { database, name: it.0.clone(), expires_at: None });
+            let is_large = self.kind == ServerKind::Store && run[0].1 > BATCH_BYTES;
+            let items: Vec<_> = if is_large {
+                keys.map(|it| self.read_large(it)).collect::<Result<_, _>>()?
+            } else {
+                self.dump(keys.collect())?
+            };
+            items.into_iter().flatten().try_for_each(&mut *visit)?;
+        }
+        Ok(())
+    }
+
+    fn dump(&mut self, keys: Vec<Key>) -> Result<Vec<Option<Item>>, Error> {
+        let calls: Vec<_> = keys.iter().flat_map(|it| self.dump_calls(it)).collect();
+        let (mut replies, count) = (self.pipeline(&calls)?.into_iter(), calls.len() / keys.len());
+        let item = |key| {
+            let replies: Vec<_> = replies.by_ref().take(count).collect();
+            // The size was an estimate.
+            let is_large = self.kind == ServerKind::Store && refusal(&replies[0]).is_some();
+            if is_large { self.read_large(key) } else { self.dumped(key, replies) }
+        };
+        keys.into_iter().map(item).collect()
+    }
+
+    fn dump_calls(&self, key: &Key) -> Vec<Cmd> {
+        let call = |name| cmd(name).arg(&key.name).take();
+        match self.kind {
+            ServerKind::Store | ServerKind::Redis => vec![call("DUMP"), call("PEXPIRETIME")],
+            ServerKind::OldRedis => vec![call("DUMP"), call("PTTL"), cmd("TIME")],
+        }
+    }
+
+    /// Decodes the replies to [`Self::dump_calls`].
+    fn dumped(&self, key: Key, mut replies: Vec<Reply>) -> Result<Option<Item>, Error> {
+        let payload: Option<Vec<u8>> = self.parse(replies.remove(0))?;
+        let expiry = self.parse(replies.remove(0))?;
+        let origin = replies.pop().map_or(Ok(0), |it| self.parse(it).map(milliseconds))?;
+        Ok(expiring(key, origin, expiry).zip(payload).map(
+            |(key, payload)| match rdb::payload::value(&payload, usize::MAX) {
+                Ok(value) => Item::Key(key, value),
+                Err(error) => Item::Unsupported(key, error.to_string()),
+            },
+        ))
+    }
+
+    /// Reads a key in pages, so that other commands run in between. If it changes meanwhile, only `DUMP` can give one state of it.
+    fn read_large(&mut self, key: Key) -> Result<Option<Item>, Error> {
+        let calls = self.dump_calls(&key);
+        self.call::<()>(cmd("WATCH").arg(&key.name))?;
+        let value = self.read_pages(&key.name);
+        if let Err(error @ (Error::Connection(..) | Error::Unavailable(..))) = value {
+            return Err(error);
+        }
+        if let Some((expiry,)) = self.transaction(&[&calls[1]])? {
+            return Ok(expiring(key, 0, expiry).zip(value?).map(|it| Item::Key(it.0, it.1)));
+        }
+        match self.transaction(&[&calls[0], &calls[1]]) {
+            Err(Error::Refused(_, text)) => {
+                let reason = format!("it changes while it is read in pages, and DUMP gets: {text}");
+                Ok(Some(Item::Unsupported(key, reason)))
+            }
+            replies => self.dumped(key, replies?),
+        }
+    }
+}
+
+/// Gives a key the expiry of a reply, in which -1 means none and -2 that the key is gone.
+fn expiring(key: Key, origin: u64, reply: i64) -> Option<Key> {
+    (reply != -2)
+        .then(|| Key { expires_at: u64::try_from(reply).ok().map(|it| origin + it), ..key })
 }

@@ -14,7 +14,7 @@ use cluster::transport::{Lane, NodeId, Transport};
 use quic::identity::Authority;
 use tokio::sync::mpsc::{Receiver, Sender, channel};
 
-use super::tally::BenchCounters;
+use super::counters::BenchCounters;
 
 /// Most messages that wait between two nodes. More are dropped, as a network would.
 const MESSAGES_MAX: usize = 65_536;

@@ -6,8 +6,8 @@ use clap::Args;
 use client::api::Api;
 use tokio::sync::watch;
 
+use super::failover::NodeEndpoints;
 use super::files::parts;
-use super::nodes::NodeEndpoints;
 use super::operator::BenchOperatorClient;
 use super::phases::PhasedWriters;
 use super::restart::fill;

@@ -21,7 +21,7 @@ use tokio::net::TcpStream;
 use tokio::process::Command;
 use tokio::time::{Instant, sleep};
 
-use super::latency::Latencies;
+use super::load::Latencies;
 use super::program::locate;
 use super::spawned::SpawnedCluster;
 use super::target::{ServedError, Target, TargetCluster, register};

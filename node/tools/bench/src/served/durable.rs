@@ -10,16 +10,16 @@ use clap::{Args, ValueEnum};
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
+use super::connection::{
+    HttpLoadConnection, MultiplexedSocket, NO_ANSWER, ProbeOutcome, ProbeWrite, Wire,
+    WriteConnection,
+};
 use super::etcd::Etcd;
-use super::http::HttpLoadConnection;
-use super::latency::Latencies;
+use super::load::{Latencies, SendSchedule};
 use super::map::ReportedShardMap;
 use super::members::BaselineProcesses;
-use super::pace::SendSchedule;
-use super::socket::MultiplexedSocket;
 use super::spawned::SpawnedCluster;
 use super::target::{ServedError, Target, TargetCluster};
-use super::way::{NO_ANSWER, ProbeOutcome, ProbeWrite, Wire, WriteConnection};
 use crate::figure::{Figure, as_float};
 use crate::progress::BenchProgress;
 

@@ -17,9 +17,9 @@ use hyper_util::rt::TokioExecutor;
 use prost::Message;
 use tokio::time::timeout;
 
+use super::connection::{ANSWER_MAX, NO_ANSWER, ProbeOutcome, ProbeWrite, WriteConnection};
 use super::members::BaselineProcesses;
 use super::target::ServedError;
-use super::way::{ANSWER_MAX, NO_ANSWER, ProbeOutcome, ProbeWrite, WriteConnection};
 
 /// Client with one connection to each member. Clones share the connections.
 #[derive(Clone)]

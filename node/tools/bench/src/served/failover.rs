@@ -11,14 +11,13 @@ use cluster::slots::ShardId;
 use rustix::process::Signal;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, timeout};
 
-use super::latency::Latencies;
+use super::connection::{HttpLoadConnection, NO_ANSWER, ProbeOutcome, ProbeWrite, WriteConnection};
+use super::load::Latencies;
 use super::map::{ReportedShardMap, SettleCondition};
-use super::nodes::{NodeEndpoints, PAUSE};
 use super::spawned::SpawnedCluster;
 use super::target::{ServedError, Target, TargetCluster};
-use super::way::{ProbeOutcome, ProbeWrite};
 use crate::figure::{Figure, as_float};
 use crate::progress::BenchProgress;
 
@@ -292,4 +291,47 @@ fn by_code(
         *all.entry(&**code).or_default() += count;
     }
     all
+}
+
+// Nodes that come and go, as clients see them.
+
+/// How long a client waits for an answer before it asks another node, under the same key.
+const ATTEMPT_TIMEOUT: Duration = Duration::from_millis(250);
+
+/// Pause of a client before it tries again.
+pub(super) const PAUSE: Duration = Duration::from_millis(10);
+
+/// The nodes, wherever they are.
+#[derive(Clone, Debug)]
+pub(super) struct NodeEndpoints {
+    /// The operator's token.
+    pub(super) token: String,
+    /// Where they serve clients now.
+    pub(super) urls: watch::Receiver<Vec<String>>,
+}
+
+impl NodeEndpoints {
+    /// Sends a write to the node whose turn it is. `ways` are those that the client has used before.
+    pub(super) async fn attempt(
+        &self,
+        ways: &mut BTreeMap<String, WriteConnection>,
+        turn: u64,
+        write: &ProbeWrite,
+    ) -> ProbeOutcome {
+        let url = {
+            let urls = self.urls.borrow();
+            let at = turn.checked_rem(urls.len() as u64).and_then(|it| usize::try_from(it).ok());
+            at.and_then(|at| urls.get(at)).cloned()
+        };
+        let Some(url) = url else { return ProbeOutcome::Again("no_node".to_owned()) };
+        let new = || WriteConnection::Http(HttpLoadConnection::new(&url, &self.token));
+        let way = ways.entry(url.clone()).or_insert_with(new);
+        match timeout(ATTEMPT_TIMEOUT, way.write(write)).await {
+            Ok(outcome) => outcome,
+            Err(_late) => {
+                ways.remove(&url);
+                ProbeOutcome::Again(NO_ANSWER.to_owned())
+            }
+        }
+    }
 }

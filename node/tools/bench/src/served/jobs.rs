@@ -10,7 +10,7 @@ use client::api::{Api, Call};
 use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
 
-use super::latency::Latencies;
+use super::load::Latencies;
 use super::spawned::SpawnedCluster;
 use super::target::{ServedError, Target, TargetCluster};
 use crate::figure::{Figure, as_float};

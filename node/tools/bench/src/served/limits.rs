@@ -11,10 +11,9 @@ use serde_json::json;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 
-use super::pace::SendSchedule;
-use super::socket::MultiplexedSocket;
+use super::connection::{MultiplexedSocket, ProbeOutcome};
+use super::load::SendSchedule;
 use super::target::{ServedError, Target, TargetCluster};
-use super::way::ProbeOutcome;
 use crate::figure::{Figure, as_float};
 use crate::progress::BenchProgress;
 

@@ -9,8 +9,8 @@ use boot::world::TimeUsage;
 use testkit::local_cluster::{OwnedProcess, ReservedPorts};
 use tokio::time::{Instant, sleep, timeout_at};
 
+use super::connection::{NO_ANSWER, ProbeOutcome, ProbeWrite, WriteConnection};
 use super::target::ServedError;
-use super::way::{NO_ANSWER, ProbeOutcome, ProbeWrite, WriteConnection};
 use crate::scratch::BenchFolder;
 
 /// Longest wait for one step of the start.

@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
 
 use super::durable::Durable;
-use super::latency::Latencies;
+use super::load::Latencies;
 use super::operator::BenchOperatorClient;
 use super::target::{ServedError, Target};
 use crate::figure::{Figure, as_float};

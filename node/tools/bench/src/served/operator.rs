@@ -6,7 +6,7 @@ use std::time::Duration;
 use axum::http::Method;
 use boot::world;
 use client::api::{Api, ApiError, Call};
-use client::placement::NodePlacement;
+use client::status::NodePlacement;
 use cluster::slots::ShardId;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};

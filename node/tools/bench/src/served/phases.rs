@@ -1,4 +1,4 @@
-//! Writes that go on through several phases of a benchmark, with figures for each kind of phase. No write is retried.
+//! Writes that continue through the phases of a benchmark, and the benchmarks of drains and splits.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -6,16 +6,16 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use boot::world;
+use clap::Args;
 use cluster::slots::ShardId;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
-use super::http::HttpLoadConnection;
-use super::latency::Latencies;
+use super::connection::{HttpLoadConnection, ProbeOutcome, ProbeWrite};
+use super::load::{Latencies, SendSchedule};
 use super::map::ReportedShardMap;
-use super::pace::SendSchedule;
-use super::target::{ServedError, TargetCluster};
-use super::way::{ProbeOutcome, ProbeWrite};
+use super::operator::BenchOperatorClient;
+use super::target::{ServedError, Target, TargetCluster};
 use crate::figure::{Figure, as_float};
 use crate::progress::BenchProgress;
 
@@ -190,4 +190,85 @@ pub fn pause(samples: &[WriteSample], shard: ShardId, phase: &Range<Instant>) ->
         last = Some(ended);
     }
     longest
+}
+
+// Nodes are drained while clients write at a fixed rate: failed requests, and how long each shard pauses.
+
+/// Concurrent clients: enough that a shard that pauses does not hold up the writes to the others.
+const DRAIN_IN_FLIGHT: u16 = 512;
+
+/// Drains and undrains one node after the other. Clients keep writing to all nodes, and retry nothing.
+#[derive(Args, Clone, Debug)]
+pub(crate) struct Drain {
+    #[command(flatten)]
+    target: Target,
+    /// Requests per second, at fixed times.
+    #[arg(long, value_name = "NUMBER", default_value_t = 5_000,
+          value_parser = clap::value_parser!(u64).range(1..=100_000))]
+    rate: u64,
+    /// Number of drains.
+    #[arg(long, value_name = "NUMBER", default_value_t = 3,
+          value_parser = clap::value_parser!(u8).range(1..=100))]
+    rounds: u8,
+    /// Duration of the measurement before each drain, to compare with.
+    #[arg(long, value_name = "SECONDS", default_value_t = 3,
+          value_parser = clap::value_parser!(u64).range(1..=3_600))]
+    seconds: u64,
+}
+
+impl Drain {
+    /// Measures.
+    pub(crate) async fn run(&self, progress: &BenchProgress) -> Result<Vec<Figure>, ServedError> {
+        let (cluster, _spawned) = self.target.spawn("its nodes are drained", progress).await?;
+        let mut phases =
+            PhasedWriters::start(&cluster, Some(self.rate), DRAIN_IN_FLIGHT, progress).await;
+        let nodes = cluster.map.names.values().zip(cluster.map.urls.values());
+        for (round, (name, url)) in (1..=self.rounds).zip(nodes.cycle()) {
+            progress.within(format!("round {round} of {}, {name}: ", self.rounds));
+            let operator = BenchOperatorClient::new(url, &cluster.token)?;
+            phases.calm(Duration::from_secs(self.seconds)).await;
+            phases.during("drain", operator.drain(name)).await?;
+            phases.during("undrain", operator.undrain(name)).await?;
+        }
+        Ok(phases.figures("drain").await)
+    }
+}
+
+// Shards are split while clients write at a fixed rate: failed requests, and how long a request waits.
+
+/// Concurrent clients: enough that a shard that pauses does not hold up the writes to the others.
+const SPLIT_IN_FLIGHT: u16 = 512;
+
+/// Splits each shard once. Clients keep writing to all nodes, and retry nothing.
+#[derive(Args, Clone, Debug)]
+pub(crate) struct Split {
+    #[command(flatten)]
+    target: Target,
+    /// Requests per second, at fixed times.
+    #[arg(long, value_name = "NUMBER", default_value_t = 2_000,
+          value_parser = clap::value_parser!(u64).range(1..=100_000))]
+    rate: u64,
+    /// Duration of the measurement before each split, to compare with.
+    #[arg(long, value_name = "SECONDS", default_value_t = 3,
+          value_parser = clap::value_parser!(u64).range(1..=3_600))]
+    seconds: u64,
+}
+
+impl Split {
+    /// Measures.
+    pub(crate) async fn run(&self, progress: &BenchProgress) -> Result<Vec<Figure>, ServedError> {
+        let (cluster, _spawned) = self.target.spawn("its shards are split", progress).await?;
+        let mut phases =
+            PhasedWriters::start(&cluster, Some(self.rate), SPLIT_IN_FLIGHT, progress).await;
+        let nodes = cluster.map.names.values().zip(cluster.map.urls.values());
+        for (shard, (name, url)) in cluster.map.leaders.keys().zip(nodes.cycle()) {
+            progress.within(format!("shard {}: ", shard.0));
+            phases.calm(Duration::from_secs(self.seconds)).await;
+            let operator = BenchOperatorClient::new(url, &cluster.token)?;
+            phases.during("split", operator.split(*shard)).await?;
+            // The new shard joins a shared group, which must not count as calm.
+            phases.during("migration", operator.rebalanced(name)).await?;
+        }
+        Ok(phases.figures("split").await)
+    }
 }

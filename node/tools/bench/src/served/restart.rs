@@ -15,13 +15,12 @@ use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 
-use super::latency::Latencies;
+use super::connection::{ProbeOutcome, ProbeWrite, WriteConnection};
+use super::failover::{NodeEndpoints, PAUSE};
+use super::load::{Latencies, SendSchedule};
 use super::map::{ReplicaPositions, ReportedShardMap, SettleCondition};
-use super::nodes::{NodeEndpoints, PAUSE};
-use super::pace::SendSchedule;
 use super::spawned::SpawnedCluster;
 use super::target::{ServedError, Target};
-use super::way::{ProbeOutcome, ProbeWrite, WriteConnection};
 use crate::figure::{Figure, as_float};
 use crate::progress::BenchProgress;
 

@@ -8,10 +8,9 @@ use axum::http::Method;
 use serde_json::json;
 use testkit::local_cluster::command;
 
-use super::http::HttpLoadConnection;
+use super::connection::{HttpLoadConnection, WriteConnection};
 use super::members::BaselineProcesses;
 use super::target::ServedError;
-use super::way::WriteConnection;
 
 /// Counters for each partition that are written before the measurement, so that all partitions have a leader.
 const FIRST_WRITES: u64 = 16;

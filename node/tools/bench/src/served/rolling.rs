@@ -12,13 +12,11 @@ use serde_json::json;
 use tokio::sync::watch;
 use tokio::time::Instant;
 
-use super::audience::SubscriberPool;
-use super::broadcast::By;
-use super::latency::Latencies;
+use super::load::{Latencies, SendSchedule};
 use super::map::{ReportedShardMap, SettleCondition};
-use super::pace::SendSchedule;
-use super::reader::ReceivedPosts;
+use super::realtime::{By, SubscriberPool};
 use super::spawned::SpawnedCluster;
+use super::subscriber::ReceivedPosts;
 use super::target::{ServedError, Target};
 use crate::figure::{Figure, as_float};
 use crate::progress::BenchProgress;

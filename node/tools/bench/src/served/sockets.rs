@@ -8,11 +8,10 @@ use tokio::task::JoinSet;
 use tokio::time::Instant;
 use tokio_rustls::TlsConnector;
 
-use super::latency::Latencies;
-use super::socket::MultiplexedSocket;
+use super::connection::{MultiplexedSocket, ProbeOutcome, ProbeWrite};
+use super::load::Latencies;
 use super::spawned::SpawnedCluster;
 use super::target::{ServedError, Target, TargetCluster};
-use super::way::{ProbeOutcome, ProbeWrite};
 use super::wire::trust;
 use crate::figure::{Figure, as_float};
 use crate::progress::BenchProgress;

@@ -7,7 +7,7 @@ use axum::http::Method;
 use boot::world;
 use clap::Args;
 use client::api::{Api, ApiError, Call};
-use client::operate::proof::{OperatorCredentials, ProofError};
+use client::operate::options::{OperatorCredentials, ProofError};
 use serde_json::json;
 
 use super::map::{ReportedShardMap, SettleCondition};

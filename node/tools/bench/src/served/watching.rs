@@ -9,7 +9,7 @@ use boot::world::TimeUsage;
 use testkit::local_cluster::{OwnedProcess, ReservedPorts, command, memory_bytes};
 use tokio::time::{Instant, sleep};
 
-use super::latency::Latencies;
+use super::load::Latencies;
 use super::program::{locate, roost};
 use crate::figure::as_float;
 use crate::scratch::BenchFolder;

@@ -7,7 +7,7 @@
 use std::collections::BTreeMap;
 
 use raft::group::Status;
-use raft::proposal::Member;
+use raft::type_config::Member;
 use wal::GroupLog;
 
 use super::{AppliedEntry, Reign, bytes_of, owner, reign_of};

@@ -13,7 +13,7 @@ use entity::Id;
 use serde_json::json;
 use workload::Call;
 
-use super::facts::{ModelPost, TextId, UserIndex, VISIBILITIES, text};
+use super::model::{ModelPost, TextId, UserIndex, VISIBILITIES, text};
 use super::site::PostIds;
 use super::writer::{PrivacyWriter, field, handle, parsed};
 

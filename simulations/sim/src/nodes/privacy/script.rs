@@ -5,10 +5,9 @@ use std::rc::Rc;
 
 use futures::future::join_all;
 
-use super::facts::UserIndex;
+use super::model::UserIndex;
 use super::posting::PostChoices;
-use super::readers::PrivacyReader;
-use super::site::PrivacySite;
+use super::site::{PrivacyReader, PrivacySite};
 use super::writer::PrivacyWriter;
 use crate::chance::Odds;
 use crate::nodes::cluster::NodeWorld;

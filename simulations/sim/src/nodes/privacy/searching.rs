@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use serde_json::Value;
 use tokio::time::sleep;
 
-use super::facts::{PrivacyModel, UserIndex, text};
+use super::model::{PrivacyModel, UserIndex, text};
 use super::site::{RETRY_PAUSE, USERS};
 use super::writer::PrivacyWriter;
 

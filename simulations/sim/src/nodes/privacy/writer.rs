@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
 use workload::{Call, holds};
 
-use super::facts::{PrivacyModel, ProtectedItem, TextId, UserIndex, text};
+use super::model::{PrivacyModel, ProtectedItem, TextId, UserIndex, text};
 use super::site::{ATTEMPTS_MAX, PrivacyRequest, PrivacySite, RETRY_PAUSE, USERS};
 use crate::chance::Rng;
 use crate::nodes::cluster::NodeWorld;

@@ -11,18 +11,17 @@ use entity::Time;
 use serde_json::Value;
 use tokio::time::{Instant, sleep, timeout};
 
-use super::deed::{ActionOutcome, ClientAction};
+use super::actions::{ActionOutcome, ClientAction, FollowedChannel};
+use super::checker::{ChannelObservations, DevicePosition, FullRead};
 use super::http;
 use super::pipe::{PipeBehavior, SimulatedPipe};
-use super::seen::{ChannelObservations, DevicePosition, FullRead};
-use super::state::SocketWorkload;
 use super::talk::DeviceConnection;
-use super::topic::FollowedChannel;
+use super::workload_state::SocketWorkload;
 use crate::chance::{Odds, Rng};
 use crate::finding::Oracle;
 use crate::nodes::cluster::{NodeWorld, NodeWorldPhase};
-use crate::nodes::faults::FaultClass;
-use crate::nodes::mishap::true_time;
+use crate::nodes::fault_injection::true_time;
+use crate::nodes::plan::FaultClass;
 
 /// How long a device waits for an answer to a request of HTTP.
 const ANSWER_MAX: Duration = Duration::from_secs(15);

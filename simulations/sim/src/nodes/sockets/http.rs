@@ -3,7 +3,7 @@
 use serde_json::Value;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
-use super::deed::ActionOutcome;
+use super::actions::ActionOutcome;
 use super::pipe::SimulatedPipe;
 
 /// Asks, and reads the answer. What breaks on the way may have happened or not: it is asked for again.

@@ -14,11 +14,10 @@ use tokio_tungstenite::tungstenite::protocol::CloseFrame;
 use tokio_tungstenite::{WebSocketStream, client_async};
 use workload::holds;
 
-use super::deed::{ActionOutcome, ClientAction};
+use super::actions::{ActionOutcome, ClientAction, FollowedChannel};
+use super::checker::{DevicePosition, DeviceSubscribeReply, SubscriptionContext};
 use super::device::SimulatedDevice;
 use super::pipe::SimulatedPipe;
-use super::seen::{DevicePosition, DeviceSubscribeReply, SubscriptionContext};
-use super::topic::FollowedChannel;
 use crate::nodes::cluster::NodeWorldPhase;
 
 /// How long the handshake may take, and a frame until it has left.

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use resp::Reply;
 use resp::number::parse_double;
 
-use super::args::{Answer, Args, Error, SYNTAX};
+use super::dispatch::{Answer, Args, Error, SYNTAX};
 use super::hashes::show_members;
 use super::sorted_sets::{bits_of, score_of, show_score};
 use super::{ranges, sets};

@@ -5,7 +5,7 @@ use std::ops::Range;
 use resp::Reply;
 use resp::number::parse_integer;
 
-use super::args::{Answer, Args, Error, SYNTAX};
+use super::dispatch::{Answer, Args, Error, SYNTAX};
 use super::strings::{OpenString, check_length};
 use crate::stores::partition::rows::Value;
 use crate::stores::partition::tx::Tx;

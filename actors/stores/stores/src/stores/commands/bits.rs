@@ -5,7 +5,7 @@ use std::ops::Range;
 
 use resp::Reply;
 
-use super::args::{Answer, Args, Error, SYNTAX};
+use super::dispatch::{Answer, Args, Error, SYNTAX};
 use super::strings::{OpenString, is_reversed, substring, write};
 use crate::stores::partition::pages::SEGMENT_BYTES;
 use crate::stores::partition::tx::Tx;

@@ -3,7 +3,7 @@
 use entity::transaction::Order;
 use resp::Reply;
 
-use super::args::{Answer, Args, Error, SYNTAX};
+use super::dispatch::{Answer, Args, Error, SYNTAX};
 use super::groups::{OpenGroup, name};
 use super::stream_info::consumers;
 use super::streams::{self, parse_bound, parse_id, show_id};

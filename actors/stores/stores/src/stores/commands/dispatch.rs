@@ -1,11 +1,13 @@
 //! Commands as values, and the one way by which a call of a client or of a script runs.
 
-use resp::Reply;
-use resp::number::parse_integer;
+use std::borrow::Cow;
 
-use super::args::{Answer, Args, Error};
-pub use super::args::{database, subcommand_error};
+use entity::transaction::Order;
+use resp::Reply;
+use resp::number::{parse_double, parse_integer};
+
 use super::table::find;
+use crate::stores::api::DATABASES;
 use crate::stores::partition::tx::Tx;
 
 /// It changes keys or is seen by others: read-only keys and scripts may not call it.
@@ -209,4 +211,242 @@ impl Tx<'_> {
     pub(super) fn check_writable(&self) -> Result<(), Error> {
         self.session.write_error.map_or(Ok(()), |it| Err(it.into()))
     }
+}
+
+// Arguments of a call, and its errors.
+
+pub(crate) const SYNTAX: &str = "ERR syntax error";
+pub(crate) const NOT_INTEGER: &str = "ERR value is not an integer or out of range";
+pub(crate) const NOT_FLOAT: &str = "ERR value is not a valid float";
+pub(crate) const NO_KEY: &str = "ERR no such key";
+
+/// Longer than every option, in bytes.
+const OPTION_BYTES_MAX: usize = 32;
+
+/// The subcommands that are served, for errors.
+const SUBCOMMANDS: [(&str, &str); 12] = [
+    (
+        "CLIENT",
+        "CACHING, GETNAME, GETREDIR, ID, INFO, LIST, REPLY, SETINFO, SETNAME, TRACKING, TRACKINGINFO",
+    ),
+    (
+        "CLUSTER",
+        "COUNTKEYSINSLOT, GETKEYSINSLOT, INFO, KEYSLOT, MYID, MYSHARDID, NODES, SHARDS, SLOTS",
+    ),
+    ("COMMAND", "COUNT, GETKEYS, INFO, LIST"),
+    ("CONFIG", "GET, RESETSTAT, SET"),
+    ("FUNCTION", "DELETE, DUMP, FLUSH, KILL, LIST, LOAD, RESTORE, STATS"),
+    ("MEMORY", "USAGE"),
+    ("OBJECT", "ENCODING, FREQ, IDLETIME, REFCOUNT"),
+    ("PUBSUB", "CHANNELS, NUMPAT, NUMSUB, SHARDCHANNELS, SHARDNUMSUB"),
+    ("SCRIPT", "EXISTS, FLUSH, KILL, LOAD"),
+    ("SLOWLOG", "GET, LEN, RESET"),
+    ("XGROUP", "CREATE, CREATECONSUMER, DELCONSUMER, DESTROY, SETID"),
+    ("XINFO", "CONSUMERS, GROUPS, STREAM"),
+];
+
+/// The error of a command: its code and its message.
+#[derive(Debug)]
+pub(crate) struct Error(pub(crate) Cow<'static, str>);
+
+/// What a command comes to.
+pub(crate) type Answer = Result<Reply, Error>;
+
+/// The words of a call, which are taken one after the other.
+pub(crate) struct Args<'a> {
+    /// The command, in small letters.
+    pub(crate) name: &'static str,
+    words: &'a [&'a [u8]],
+    /// Index of the next word.
+    pub(crate) at: usize,
+}
+
+impl From<&'static str> for Error {
+    fn from(text: &'static str) -> Self {
+        Self(text.into())
+    }
+}
+
+impl From<String> for Error {
+    fn from(text: String) -> Self {
+        Self(text.into())
+    }
+}
+
+impl<'a> Args<'a> {
+    pub(crate) fn new(name: &'static str, words: &'a [&'a [u8]]) -> Self {
+        Self { name, words, at: 1 }
+    }
+
+    /// How many are left.
+    pub(crate) fn left(&self) -> usize {
+        self.words.len() - self.at
+    }
+
+    pub(crate) fn take(&mut self) -> Result<&'a [u8], Error> {
+        Ok(self.take_many(1)?[0])
+    }
+
+    pub(crate) fn take_many(&mut self, count: usize) -> Result<&'a [&'a [u8]], Error> {
+        let words = self.words[self.at..].get(..count).ok_or(SYNTAX)?;
+        self.at += count;
+        Ok(words)
+    }
+
+    pub(crate) fn rest(&mut self) -> &'a [&'a [u8]] {
+        &self.words[std::mem::replace(&mut self.at, self.words.len())..]
+    }
+
+    /// All that are left, without taking them.
+    pub(crate) fn peek(&self) -> impl Iterator<Item = &'a [u8]> + use<'a> {
+        self.words[self.at..].iter().copied()
+    }
+
+    /// All that are left, which have to be one pair or more.
+    pub(crate) fn pairs(&mut self) -> Result<&'a [[&'a [u8]; 2]], Error> {
+        match self.rest().as_chunks() {
+            (pairs @ [_, ..], []) => Ok(pairs),
+            _ => Err(self.arity_error()),
+        }
+    }
+
+    /// The next word in small letters, if there is one.
+    pub(crate) fn option(&mut self) -> Option<String> {
+        let word = self.take().ok()?;
+        Some(
+            String::from_utf8_lossy(&word[..word.len().min(OPTION_BYTES_MAX)]).to_ascii_lowercase(),
+        )
+    }
+
+    /// Takes the next word if it is this option.
+    pub(crate) fn flag(&mut self, option: &str) -> bool {
+        let is_next =
+            self.words.get(self.at).is_some_and(|it| it.eq_ignore_ascii_case(option.as_bytes()));
+        self.at += usize::from(is_next);
+        is_next
+    }
+
+    /// Takes one of two options: the first means [`Order::Up`].
+    pub(crate) fn end_of(&mut self, up: &str, down: &str) -> Result<Order, Error> {
+        if self.flag(up) {
+            return Ok(Order::Up);
+        }
+        Ok(self.flag(down).then_some(Order::Down).ok_or(SYNTAX)?)
+    }
+
+    pub(crate) fn integer(&mut self) -> Result<i64, Error> {
+        self.integer_or(NOT_INTEGER)
+    }
+
+    pub(crate) fn integer_or(&mut self, error: &'static str) -> Result<i64, Error> {
+        Ok(parse_integer(self.take()?).ok_or(error)?)
+    }
+
+    /// An integer that is `least` or more.
+    pub(crate) fn at_least(&mut self, least: usize, error: &'static str) -> Result<usize, Error> {
+        let number = usize::try_from(self.integer_or(error)?).ok();
+        Ok(number.filter(|it| *it >= least).ok_or(error)?)
+    }
+
+    /// The count of a pop, if there is one.
+    pub(crate) fn pop_count(&mut self) -> Result<Option<usize>, Error> {
+        let count = (self.left() > 0)
+            .then(|| self.at_least(0, "ERR value is out of range, must be positive"));
+        count.transpose()
+    }
+
+    /// The count of a random choice, if there is one.
+    pub(crate) fn random_count(&mut self) -> Result<Option<i64>, Error> {
+        match (self.left() > 0).then(|| self.integer()).transpose()? {
+            Some(count) if count < -i64::MAX / 2 => Err("ERR value is out of range".into()),
+            count => Ok(count),
+        }
+    }
+
+    /// Arguments of `LMPOP` and `ZMPOP`: the keys, one of two ends, and the count.
+    pub(crate) fn multi_pop(
+        &mut self,
+        up: &str,
+        down: &str,
+    ) -> Result<(&'a [&'a [u8]], Order, usize), Error> {
+        let count = self.at_least(1, "ERR numkeys should be greater than 0")?;
+        let (keys, end) = (self.take_many(count)?, self.end_of(up, down)?);
+        let count = if self.flag("count") {
+            self.at_least(1, "ERR count should be greater than 0")?
+        } else {
+            1
+        };
+        self.end().map(|()| (keys, end, count))
+    }
+
+    pub(crate) fn double(&mut self) -> Result<f64, Error> {
+        Ok(parse_double(self.take()?).ok_or(NOT_FLOAT)?)
+    }
+
+    /// A timeout in seconds, as milliseconds.
+    #[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "it saturates")]
+    pub(crate) fn timeout_ms(&mut self) -> Result<u64, Error> {
+        match parse_double(self.take()?).filter(|it| *it < 1e15) {
+            Some(seconds) if seconds < 0.0 => Err("ERR timeout is negative".into()),
+            Some(seconds) => Ok((seconds * 1_000.0).ceil() as u64),
+            None => Err("ERR timeout is not a float or out of range".into()),
+        }
+    }
+
+    /// The number of a database, in a store of so many partitions.
+    pub(crate) fn database(&mut self, partitions: u8) -> Result<u8, Error> {
+        Ok(database(self.take()?, partitions)?)
+    }
+
+    /// Refuses further words.
+    pub(crate) fn end(&self) -> Result<(), Error> {
+        if self.left() == 0 { Ok(()) } else { Err(SYNTAX.into()) }
+    }
+
+    pub(crate) fn arity_error(&self) -> Error {
+        arity_error(self.name).into()
+    }
+
+    /// The error for a subcommand that is unknown or has the wrong number of arguments.
+    pub(crate) fn subcommand_error(&self) -> Error {
+        subcommand_error(self.words).into()
+    }
+}
+
+/// The number of a database, in a store of so many partitions.
+///
+/// # Errors
+///
+/// The error for the client.
+pub fn database(word: &[u8], partitions: u8) -> Result<u8, &'static str> {
+    let number = u8::try_from(parse_integer(word).ok_or(NOT_INTEGER)?).ok();
+    match number.filter(|it| *it < DATABASES).ok_or("ERR DB index is out of range")? {
+        1.. if partitions > 1 => Err("ERR SELECT is not allowed in cluster mode"),
+        number => Ok(number),
+    }
+}
+
+/// The error for a call whose subcommand is unknown or has the wrong number of arguments.
+pub fn subcommand_error(words: &[&[u8]]) -> String {
+    let name = shown(words[0]).to_uppercase();
+    let subcommand = shown(words.get(1).copied().unwrap_or_default());
+    let served = SUBCOMMANDS.iter().find(|it| it.0 == name).map_or("none", |it| it.1);
+    let is = |it: &str| subcommand.eq_ignore_ascii_case(it);
+    if is("help") && words.len() > 2 || served.split(", ").any(is) {
+        return arity_error(&format!("{name}|{subcommand}").to_lowercase());
+    }
+    format!("ERR unknown subcommand '{subcommand}'. {name} has {served}.")
+}
+
+/// The first index and the count of a range of so many elements. Negative indexes count from the end.
+pub(crate) fn span(start: i64, stop: i64, count: u64) -> (u64, u64) {
+    let index = |it: i64| i128::from(it) + if it < 0 { i128::from(count) } else { 0 };
+    let within = |it: i128| u64::try_from(it.clamp(0, count.into())).expect("clamped to a count");
+    let (start, end) = (within(index(start)), within(index(stop) + 1));
+    (start, end.saturating_sub(start))
+}
+
+/// A count as a size in memory.
+pub(crate) fn size(count: u64) -> usize {
+    count.try_into().unwrap_or(usize::MAX)
 }

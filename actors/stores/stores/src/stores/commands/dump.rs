@@ -1,12 +1,20 @@
 //! `DUMP` and `RESTORE`, with the payloads of Redis. Its `MIGRATE` sends `RESTORE`.
 
+use std::collections::BTreeMap;
+
 use entity::transaction::Order;
 use resp::Reply;
+use resp::request::{Call, split_call};
 
-use super::args::{Answer, Args, Error, SYNTAX, size};
-use super::{dump_streams, positions, sorted_sets};
+use super::dispatch::{Answer, Args, Error, SYNTAX, size};
+use super::groups::{self, OpenGroup};
+use super::{positions, sorted_sets, stream_info, streams};
+use crate::stores::api::{Binary, Blob};
 use crate::stores::partition::members::Member;
-use crate::stores::partition::rows::{Collection, Type, Value};
+use crate::stores::partition::rows::{
+    Collection, Consumer, Consumers, Delivery, Element, Elements, Group, Groups, Pending, Position,
+    Raw, Type, Value,
+};
 use crate::stores::partition::tx::{ROW_BYTES, Tx};
 
 /// The options of `RESTORE`.
@@ -107,7 +115,7 @@ fn read_value(tx: &mut Tx<'_>, value: &Value) -> rdb::Value {
             });
             rdb::Value::Hash(fields.collect())
         }
-        Type::Stream => rdb::Value::Stream(dump_streams::read_stream(tx, of)),
+        Type::Stream => rdb::Value::Stream(read_stream(tx, of)),
     }
 }
 
@@ -134,7 +142,7 @@ fn write_value(tx: &mut Tx<'_>, value: rdb::Value) -> Result<Value, Error> {
             set
         }
         rdb::Value::Hash(fields) => write_hash(tx, fields),
-        rdb::Value::Stream(stream) => dump_streams::write_stream(tx, stream)?,
+        rdb::Value::Stream(stream) => write_stream(tx, stream)?,
     })))
 }
 
@@ -145,4 +153,84 @@ fn write_hash(tx: &mut Tx<'_>, fields: Vec<rdb::Field>) -> Collection {
         tx.set_field_expiry(&mut hash, &field.name, field.expires_at);
     }
     hash
+}
+
+// Converts between the rows of a stream and its value in `DUMP` and `RESTORE`.
+
+fn read_stream(tx: &mut Tx<'_>, stream: &Collection) -> rdb::Stream {
+    let entries = streams::entries(tx, stream, (stream.low, stream.high), Order::Up, usize::MAX);
+    let groups = stream_info::groups(tx, stream);
+    let entries = entries.into_iter().map(|(id, element)| {
+        let bytes = tx.load(&element.value);
+        let words = split_call(&mut &bytes[..]).expect("stored as a call");
+        (id.0, words.into_iter().map(<[u8]>::to_vec).collect())
+    });
+    rdb::Stream {
+        entries: entries.collect(),
+        last_id: stream.high.0,
+        deleted_id: stream.deleted.0,
+        added: stream.added,
+        groups: groups.into_iter().map(|(name, it)| (name, read_group(tx, &it))).collect(),
+    }
+}
+
+fn read_group(tx: &mut Tx<'_>, group: &OpenGroup) -> rdb::Group {
+    let pending = group.select(tx, (Position(0), Position::MAX), usize::MAX, |_| true);
+    let pending = pending.into_iter().map(|(id, Delivery { consumer, at, count })| {
+        (id.0, rdb::Delivery { consumer: consumer.0, at, count })
+    });
+    let consumers = stream_info::consumers(tx, group);
+    rdb::Group {
+        last_id: group.it.last_delivered.0,
+        entries_read: group.it.entries_read,
+        consumers: consumers.into_iter().map(|(name, it)| (name, it.seen_at)).collect(),
+        pending: pending.collect(),
+    }
+}
+
+fn write_stream(tx: &mut Tx<'_>, from: rdb::Stream) -> Result<Collection, Error> {
+    for name in from.groups.iter().flat_map(|(name, it)| it.consumers.keys().chain([name])) {
+        groups::name(name)?;
+    }
+
+    let stream = Collection {
+        count: from.entries.len() as u64,
+        added: from.added,
+        high: Position(from.last_id),
+        deleted: Position(from.deleted_id),
+        ..tx.create(Type::Stream)
+    };
+    for (id, words) in from.entries {
+        let value = Blob::of_calls(&Call::of(&words).into_bytes(), &mut |it| Some(tx.chunk(it)));
+        tx.insert::<Elements>(&stream.item(Position(id)), &Element { value, ..Element::default() });
+    }
+    for (name, group) in &from.groups {
+        write_group(tx, stream, name, group);
+    }
+    Ok(stream)
+}
+
+fn write_group(tx: &mut Tx<'_>, stream: Collection, name: &[u8], from: &rdb::Group) {
+    let key = Raw::of(stream.id).with(name);
+    let group = Group {
+        id: tx.next_id(),
+        last_delivered: Position(from.last_id),
+        entries_read: from.entries_read,
+        consumers: from.consumers.len() as u64,
+        pending: from.pending.len() as u64,
+        low: Position(0),
+    };
+    tx.insert::<Groups>(&key, &group);
+    let (group, mut counts) = (OpenGroup::new(stream, (key, group)), BTreeMap::new());
+    for (id, it) in &from.pending {
+        let delivery =
+            Delivery { consumer: Binary(it.consumer.clone()), at: it.at, count: it.count };
+        tx.insert::<Pending>(&group.prefix().with(id.to_be_bytes()), &delivery);
+        *counts.entry(&it.consumer).or_insert(0) += 1;
+    }
+    for (name, &seen_at) in &from.consumers {
+        let pending = counts.remove(name).unwrap_or(0);
+        let consumer = Consumer { seen_at, active_at: Some(seen_at), pending };
+        tx.insert::<Consumers>(&group.prefix().with(name), &consumer);
+    }
 }

@@ -2,8 +2,7 @@
 
 use resp::Reply;
 
-use super::args::{Answer, Args, Error};
-use super::dispatch::shown;
+use super::dispatch::{Answer, Args, Error, shown};
 use crate::stores::partition::keyspace::KeyspaceEntry;
 use crate::stores::partition::tx::Tx;
 

@@ -7,8 +7,7 @@ use lua::{Function, Program, SourceKind};
 use resp::Reply;
 use resp::request::{ARGUMENT_BYTES_MAX, Call, split_call};
 
-use super::args::{Answer, Args, Error};
-use super::dispatch::{OUT_OF_MEMORY, shown};
+use super::dispatch::{Answer, Args, Error, OUT_OF_MEMORY, shown};
 use super::keys::flush_mode;
 use super::scripts::{NOT_BUSY, inputs, program, run};
 use crate::stores::partition::rows::{Collection, Type};

@@ -3,7 +3,7 @@
 use resp::Reply;
 use resp::number::trim_zeros;
 
-use super::args::{Answer, Args, Error, SYNTAX};
+use super::dispatch::{Answer, Args, Error, SYNTAX};
 use super::geohash::{self, Point};
 use super::sorted_sets::{add_pairs, score_of};
 use crate::stores::partition::rows::{Collection, Type};

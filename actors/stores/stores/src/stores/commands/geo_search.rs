@@ -3,13 +3,12 @@
 use entity::transaction::Order;
 use resp::Reply;
 
-use super::args::{Answer, Args, Error, SYNTAX};
+use super::dispatch::{Answer, Args, Error, SYNTAX};
 use super::geo::{point_of, show_distance, show_point, take_point, take_unit};
 use super::geohash::{self, Point, Shape};
 use super::ranges;
 use super::sorted_sets::{bits_of, score_of};
-use crate::stores::partition::holes::VisibleRows;
-use crate::stores::partition::ordered::NAME_AT;
+use crate::stores::partition::ordered::{NAME_AT, VisibleRows};
 use crate::stores::partition::rows::{Collection, Type};
 use crate::stores::partition::tx::Tx;
 

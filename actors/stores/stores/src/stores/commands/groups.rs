@@ -3,8 +3,7 @@
 use entity::transaction::Order;
 use resp::Reply;
 
-use super::args::{Answer, Args, Error, size};
-use super::dispatch::shown;
+use super::dispatch::{Answer, Args, Error, shown, size};
 use super::stream_info::{entries_up_to, exact_entries_read};
 use super::streams::{self, StreamReadOptions, parse_bound, parse_id, parse_ids, show_id};
 use crate::stores::api::{Binary, TOPIC_BYTES_MAX};

@@ -3,7 +3,7 @@
 use resp::Reply;
 use resp::number::parse_integer;
 
-use super::args::{Answer, Args, Error};
+use super::dispatch::{Answer, Args, Error};
 use super::expiry::ExpiryFormat;
 use crate::stores::partition::rows::{Collection, Type};
 use crate::stores::partition::tx::Tx;

@@ -3,7 +3,7 @@
 use resp::number::parse_double;
 use resp::{Protocol, Reply};
 
-use super::args::{Answer, Args, Error, NOT_FLOAT};
+use super::dispatch::{Answer, Args, Error, NOT_FLOAT};
 use super::strings::{add_float, add_integer};
 use crate::stores::partition::members::Member;
 use crate::stores::partition::rows::{Element, Type};

@@ -2,12 +2,12 @@
 //!
 //! `PFCOUNT` only reads, so it does not cache its count in the header. It uses one that an imported value has.
 
+use std::f64::consts::LN_2;
+use std::iter::{repeat_n, successors};
+
 use resp::Reply;
 
-use super::args::{Answer, Args, Error};
-use super::registers::{
-    DENSE_BYTES, REGISTERS, estimate, from_dense, from_sparse, place, to_dense, to_sparse,
-};
+use super::dispatch::{Answer, Args, Error};
 use super::strings::OpenString;
 use crate::stores::partition::rows::Value;
 use crate::stores::partition::tx::Tx;
@@ -145,4 +145,105 @@ pub(super) fn merge(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
     }
     target.save(tx, Some(&union));
     Ok(Reply::ok())
+}
+
+// The registers of a `HyperLogLog`, in the two encodings of Redis and with its hash, so that both count the same.
+//
+// The dense encoding has six bits for each register, the lowest bit first. The sparse one has runs: `00nnnnnn` and
+// `01nnnnnn nnnnnnnn` are n + 1 zeros, and `1vvvvvnn` is n + 1 times v + 1.
+
+/// Bits of a hash that choose the register.
+const INDEX_BITS: u32 = 14;
+
+/// How many there are.
+const REGISTERS: usize = 1 << INDEX_BITS;
+
+/// Bytes of the dense encoding: four registers share three bytes.
+const DENSE_BYTES: usize = REGISTERS / 4 * 3;
+
+/// The value for a hash whose other bits are all zeros.
+const VALUE_MAX: u32 = u64::BITS - INDEX_BITS + 1;
+
+/// The register of an element, and the value that it has at least once the element is added.
+pub(super) fn place(element: &[u8]) -> (usize, u8) {
+    let hash = murmur_64a(element);
+    let value = ((hash >> INDEX_BITS).trailing_zeros() + 1).min(VALUE_MAX);
+    let index = hash % REGISTERS as u64;
+    (index.try_into().expect("below a size"), value.try_into().expect("at most 51"))
+}
+
+/// Estimates how many elements were added. Source: Ertl, "New cardinality estimation algorithms for `HyperLogLog`
+/// sketches" (2017), the improved raw estimator. It needs only operations that every processor rounds alike.
+#[expect(clippy::cast_possible_truncation, reason = "it saturates")]
+pub(super) fn estimate(registers: &[u8]) -> i64 {
+    let (all, mut shares) = (f64::from(1 << INDEX_BITS), [0.0; 64]);
+    for value in registers {
+        shares[usize::from(*value)] += 1.0 / all;
+    }
+    let (empty, open) = (shares[0], 1.0 - shares[VALUE_MAX as usize]);
+    // Both series have converged within 64 terms; without any element the first one is so large that the estimate is 0.
+    let squares = successors(Some((empty * empty, 1.0)), |it| Some((it.0 * it.0, it.1 * 2.0)));
+    let sigma = squares.take(64).fold(empty, |sum, (power, weight)| sum + power * weight);
+    let roots = successors(Some((open.sqrt(), 0.5)), |it| Some((it.0.sqrt(), it.1 / 2.0)));
+    let terms = roots.take(64).map(|(root, weight)| (1.0 - root) * (1.0 - root) * weight);
+    let tau = terms.fold(1.0 - open, |rest, it| rest - it) / 3.0;
+    let middle = shares[1..VALUE_MAX as usize].iter().rfold(tau, |sum, it| sum.midpoint(*it));
+    (0.5 / LN_2 * all / (middle + sigma)).round() as i64
+}
+
+/// Decodes any number of groups of three bytes.
+fn from_dense(bytes: &[u8]) -> Vec<u8> {
+    let unpack =
+        |&[a, b, c]: &[u8; 3]| [a & 63, a >> 6 | (b & 15) << 2, b >> 4 | (c & 3) << 4, c >> 2];
+    bytes.as_chunks().0.iter().map(unpack).collect::<Vec<_>>().into_flattened()
+}
+
+fn to_dense(registers: &[u8]) -> Vec<u8> {
+    let pack = |&[a, b, c, d]: &[u8; 4]| [a | b << 6, b >> 2 | c << 4, c >> 4 | d << 2];
+    registers.as_chunks().0.iter().map(pack).collect::<Vec<_>>().into_flattened()
+}
+
+/// None unless the runs add up to all registers.
+fn from_sparse(bytes: &[u8]) -> Option<Vec<u8>> {
+    let (mut registers, mut done, mut bytes) = (vec![0; REGISTERS], 0, bytes.iter());
+    while let Some(&code) = bytes.next() {
+        let (value, more) = match code >> 6 {
+            0 => (0, usize::from(code)),
+            1 => (0, u16::from_be_bytes([code & 63, *bytes.next()?]).into()),
+            _ => ((code >> 2 & 31) + 1, usize::from(code & 3)),
+        };
+        registers.get_mut(done..=done + more)?.fill(value);
+        done += more + 1;
+    }
+    (done == REGISTERS).then_some(registers)
+}
+
+/// None if a value is too high for it.
+fn to_sparse(registers: &[u8]) -> Option<Vec<u8>> {
+    let mut bytes = Vec::new();
+    for run in registers.chunk_by(u8::eq) {
+        let more = run.len() - 1;
+        let [.., high, low] = more.to_be_bytes();
+        match run[0] {
+            0 if more < 64 => bytes.push(low),
+            0 => bytes.extend([0x40 | high, low]),
+            value @ 1..=32 => {
+                let code = 0x80 | (value - 1) << 2;
+                bytes.extend(repeat_n(code | 3, more / 4).chain([code | low & 3]));
+            }
+            _ => return None,
+        }
+    }
+    Some(bytes)
+}
+
+/// Austin Appleby's `MurmurHash64A`, with the seed that Redis gives it.
+fn murmur_64a(bytes: &[u8]) -> u64 {
+    let multiply = |it: u64| it.wrapping_mul(0xC6A4_A793_5BD1_E995);
+    let fold = |it: u64| it ^ it >> 47;
+    let state = bytes.chunks(8).fold(0xADC8_3B19 ^ multiply(bytes.len() as u64), |state, it| {
+        let word = it.iter().rfold(0, |word, byte| word << 8 | u64::from(*byte));
+        multiply(state ^ if it.len() == 8 { multiply(fold(multiply(word))) } else { word })
+    });
+    fold(multiply(fold(state)))
 }

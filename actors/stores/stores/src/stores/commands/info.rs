@@ -4,7 +4,7 @@ use std::fmt::{Display, Write};
 
 use resp::Reply;
 
-use super::args::{Answer, Args};
+use super::dispatch::{Answer, Args};
 use crate::stores::api::{
     Budget, DATABASES, Eviction, PartitionId, PartitionUsage, ReadUsage, StoreUsage,
 };

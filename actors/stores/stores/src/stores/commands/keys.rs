@@ -4,7 +4,7 @@ use entity::Table;
 use entity::transaction::Order;
 use resp::Reply;
 
-use super::args::{Answer, Args, Error, NO_KEY, SYNTAX};
+use super::dispatch::{Answer, Args, Error, NO_KEY, SYNTAX};
 use crate::stores::api::{DATABASES, Eviction, Signal};
 use crate::stores::partition::rows::{
     Collection, Consumers, Elements, Groups, ID_BYTES, Pending, Raw, Stored, Type, Value,

@@ -2,7 +2,7 @@
 
 use resp::Reply;
 
-use super::args::{Answer, Args, SYNTAX};
+use super::dispatch::{Answer, Args, SYNTAX};
 use super::strings::read;
 use crate::stores::partition::tx::Tx;
 

@@ -3,7 +3,7 @@
 use entity::transaction::Order;
 use resp::Reply;
 
-use super::args::{Answer, Args, Error, NO_KEY, SYNTAX, size, span};
+use super::dispatch::{Answer, Args, Error, NO_KEY, SYNTAX, size, span};
 use super::positions;
 use crate::stores::partition::keyspace::OpenCollection;
 use crate::stores::partition::ordered::Row;

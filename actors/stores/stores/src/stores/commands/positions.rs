@@ -4,8 +4,7 @@
 use entity::transaction::Order;
 
 use crate::stores::api::Blob;
-use crate::stores::partition::holes::VisibleRows;
-use crate::stores::partition::ordered::{GAP, Ordered, Row};
+use crate::stores::partition::ordered::{GAP, Ordered, Row, VisibleRows};
 use crate::stores::partition::rows::{Collection, Element, Position};
 use crate::stores::partition::tx::Tx;
 

@@ -6,7 +6,7 @@ use entity::transaction::Order;
 use resp::Reply;
 use resp::number::parse_integer;
 
-use super::args::{Answer, Args, Error, NOT_INTEGER, SYNTAX, size, span};
+use super::dispatch::{Answer, Args, Error, NOT_INTEGER, SYNTAX, size, span};
 use super::hashes::show_members;
 use super::sorted_sets::{bits_of, score_of, show_score};
 use crate::stores::api::Blob;

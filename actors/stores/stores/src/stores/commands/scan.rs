@@ -3,7 +3,7 @@
 use resp::Reply;
 use resp::number::format_double;
 
-use super::args::{Answer, Args, Error, SYNTAX};
+use super::dispatch::{Answer, Args, Error, SYNTAX};
 use super::glob;
 use super::sorted_sets::score_of;
 use crate::stores::partition::keyspace::indexed_key;

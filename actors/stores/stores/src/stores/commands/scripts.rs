@@ -5,8 +5,7 @@ use std::rc::Rc;
 use lua::{Host, Program, Run, SourceKind, Stop};
 use resp::{Protocol, Reply};
 
-use super::args::{Answer, Args, Error};
-use super::dispatch::{Command, NO_PERMISSION, OUT_OF_MEMORY, WRITES};
+use super::dispatch::{Answer, Args, Command, Error, NO_PERMISSION, OUT_OF_MEMORY, WRITES};
 use super::keys::flush_mode;
 use super::table::find;
 use crate::stores::api::Blob;

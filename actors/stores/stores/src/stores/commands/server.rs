@@ -2,7 +2,7 @@
 
 use resp::Reply;
 
-use super::args::{Answer, Args};
+use super::dispatch::{Answer, Args};
 use super::groups::name;
 use crate::stores::api::{Binary, Topic};
 use crate::stores::partition::tx::Tx;

@@ -3,7 +3,7 @@
 use resp::Reply;
 use resp::number::parse_integer;
 
-use super::args::{Answer, Args};
+use super::dispatch::{Answer, Args};
 use super::hashes::look_up;
 use crate::stores::partition::rows::Type;
 use crate::stores::partition::tx::Tx;

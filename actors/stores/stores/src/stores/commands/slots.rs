@@ -3,7 +3,7 @@
 use resp::Reply;
 use resp::number::parse_integer;
 
-use super::args::{Answer, Args};
+use super::dispatch::{Answer, Args};
 use crate::stores::api::{SLOTS, slot_of};
 use crate::stores::partition::tx::Tx;
 

@@ -4,7 +4,7 @@ use entity::transaction::Order;
 use resp::Reply;
 use resp::number::parse_double;
 
-use super::args::{Answer, Args, Error, SYNTAX};
+use super::dispatch::{Answer, Args, Error, SYNTAX};
 use super::positions;
 use super::sorted_sets::bits_of;
 use crate::stores::partition::keyspace::WRONG_TYPE;

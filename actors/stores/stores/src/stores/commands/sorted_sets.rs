@@ -4,7 +4,7 @@ use entity::transaction::Order;
 use resp::Reply;
 use resp::number::parse_double;
 
-use super::args::{Answer, Args, Error, NOT_FLOAT, SYNTAX};
+use super::dispatch::{Answer, Args, Error, NOT_FLOAT, SYNTAX};
 use super::hashes::{look_up, random, show_members};
 use super::lists::first_of;
 use crate::stores::api::Blob;

@@ -3,7 +3,7 @@
 use entity::transaction::Order;
 use resp::Reply;
 
-use super::args::{Answer, Args, NO_KEY};
+use super::dispatch::{Answer, Args, NO_KEY};
 use super::groups::OpenGroup;
 use super::streams::{self, edge, show_id};
 use crate::stores::partition::rows::{

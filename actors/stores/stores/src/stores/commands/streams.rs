@@ -4,7 +4,7 @@ use entity::transaction::Order;
 use resp::request::{Call, split_call};
 use resp::{Protocol, Reply};
 
-use super::args::{Answer, Args, Error, NO_KEY, SYNTAX, size};
+use super::dispatch::{Answer, Args, Error, NO_KEY, SYNTAX, size};
 use super::groups;
 use crate::stores::api::{Binary, Blob};
 use crate::stores::partition::rows::{Collection, Element, Elements, Position, Type};

@@ -6,7 +6,7 @@ use resp::Reply;
 use resp::number::{parse_double, parse_integer, trim_zeros};
 use resp::request::ARGUMENT_BYTES_MAX;
 
-use super::args::{Answer, Args, Error, NOT_FLOAT, NOT_INTEGER, SYNTAX, size, span};
+use super::dispatch::{Answer, Args, Error, NOT_FLOAT, NOT_INTEGER, SYNTAX, size, span};
 use super::expiry::{ExpiryFormat, set_expiry};
 use crate::stores::api::Blob;
 use crate::stores::partition::keyspace::{KeyspaceEntry, WRONG_TYPE};

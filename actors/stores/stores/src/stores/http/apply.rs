@@ -9,8 +9,9 @@ use crate::stores::api::{
     Fingerprint, Finish, Finished, INLINE_BYTES_MAX, KeyEntry, KeyError, PageEntries, Prepare,
     Vote, WATCH_KEYS_MAX, WrittenKey,
 };
-use crate::stores::partition::head::{Cx, Partition};
-use crate::stores::partition::rows::{ID_BYTES, Locks, Prepared, Raw, Record, Value, mix, short};
+use crate::stores::partition::rows::{
+    Cx, ID_BYTES, Locks, Partition, Prepared, Raw, Record, Value, mix, short,
+};
 use crate::stores::partition::tx::{Interrupt, Tx};
 
 /// A page of entries ends above this, in bytes: the pages of all partitions of a store may be in one message.

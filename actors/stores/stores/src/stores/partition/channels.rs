@@ -5,10 +5,8 @@ use std::collections::BTreeMap;
 
 use entity::{Command, Handle, Never, Stream};
 
-use super::head::{Cx, Listener, Partition};
-use super::notifications::KeyChange;
-use super::observers::Invalidations;
-use super::rows::{Collection, Messages, Signals, Type};
+use super::notifications::{Invalidations, KeyChange};
+use super::rows::{Collection, Cx, Listener, Messages, Partition, Signals, Type};
 use super::tx::Tx;
 use crate::stores::api::{
     Audience, Binary, Blob, LISTENER_TTL, Limit, Listen, ListenError, Listening, PartitionId,

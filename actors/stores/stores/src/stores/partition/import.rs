@@ -2,10 +2,9 @@
 
 use entity::{Data, Handle, Table, data};
 
-use super::head::{Cx, Partition};
 use super::rows::{
-    Chunks, Consumers, Creations, Deadlines, Elements, Garbage, Groups, HASH_BYTES, Hashes,
-    Holders, ID_BYTES, Keys, Locks, Part, Pending, Prepared, Raw, Refuse,
+    Chunks, Consumers, Creations, Cx, Deadlines, Elements, Garbage, Groups, HASH_BYTES, Hashes,
+    Holders, ID_BYTES, Keys, Locks, Part, Partition, Pending, Prepared, Raw, Refuse,
 };
 use super::tx::Tx;
 use crate::stores::api::{Binary, Finish, ImportStoreError};

@@ -2,15 +2,14 @@
 
 use entity::transaction::Order;
 
-use super::head::Database;
 use super::notifications::KeyEffect;
 use super::rows::{
-    Collection, Consumers, Creations, Deadlines, Elements, Groups, HASH_BYTES, Hashes, ID_BYTES,
-    Keys, Locks, NAME_BYTES_MAX, Pending, Raw, Record, Type, Value, hash, short,
+    Collection, Consumers, Creations, Database, Deadlines, Elements, Groups, HASH_BYTES, Hashes,
+    ID_BYTES, Keys, Locks, NAME_BYTES_MAX, Pending, Raw, Record, Type, Value, hash, short,
 };
 use super::tx::{Cursor, Interrupt, Tx};
 use crate::stores::api::{Binary, Blocked, KEY_BYTES_MAX, Limit, Signal, WATCHED_MAX};
-use crate::stores::commands::args::Error;
+use crate::stores::commands::dispatch::Error;
 
 /// Buckets of [`Creations`]. A key that is created in the bucket of a watched, missing key aborts the transaction too.
 const BUCKETS: u64 = 4_096;

@@ -12,7 +12,7 @@ use super::rows::{
 };
 use super::tx::{Cursor, Tx};
 use crate::stores::api::Blob;
-use crate::stores::commands::args::size;
+use crate::stores::commands::dispatch::size;
 
 /// A random member is drawn among so many that follow a random hash: those behind a wide gap would be preferred otherwise.
 const SAMPLE_ROWS: usize = 16;

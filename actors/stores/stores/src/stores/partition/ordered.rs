@@ -3,17 +3,20 @@
 //! A rank is a descent in the tree of `counts` and a scan of one span. A span that is too long, such as a whole older
 //! collection, is split by each insertion and by the first read that would have to scan it.
 
+use std::collections::BTreeMap;
+
 use entity::transaction::Order;
 
-use super::counts::{CountedTree, SPAN_ROWS, Span, SpanLookup};
-use super::holes::VisibleRows;
 use super::members::Member;
-use super::rows::{Collection, Element, Elements, ID_BYTES, Part, Position, Raw, Type, short};
-use super::tx::Tx;
-use crate::stores::commands::args::size;
+use super::rows::{
+    Collection, Element, Elements, ID_BYTES, NAME_BYTES_MAX, Part, Position, Raw, Type, short,
+};
+use super::tx::{Cursor, Tx};
+use crate::stores::api::Blob;
+use crate::stores::commands::dispatch::size;
 
 /// Where the score or position begins in the key of a row.
-pub(super) const KEY_AT: usize = ID_BYTES + 1;
+const KEY_AT: usize = ID_BYTES + 1;
 
 /// Where the name begins behind a score.
 pub(crate) const NAME_AT: usize = KEY_AT + 8;
@@ -45,7 +48,7 @@ pub(crate) struct Ordered {
 }
 
 impl Collection {
-    pub(super) fn is_ordered(&self) -> bool {
+    fn is_ordered(&self) -> bool {
         matches!(self.kind, Type::List | Type::SortedSet)
     }
 
@@ -267,13 +270,13 @@ impl Tx<'_> {
     }
 
     /// The key by which a member of a sorted set is found by its name. An item of a list has none.
-    pub(super) fn member_key_of(&self, key: &Raw) -> Option<Raw> {
+    fn member_key_of(&self, key: &Raw) -> Option<Raw> {
         let name = (key.0[ID_BYTES] == Part::Score as u8).then(|| &key.0[NAME_AT..])?;
         let part = Raw::of(key.number(0, ID_BYTES)).with([Part::Member as u8]);
         Some(part.with(self.hash_bytes(name)).with(name))
     }
 
-    pub(super) fn visible(
+    fn visible(
         &mut self,
         of: &Collection,
         range: (Raw, Raw),
@@ -387,4 +390,468 @@ impl Ordered {
 
 fn opposite(order: Order) -> Order {
     if order == Order::Up { Order::Down } else { Order::Up }
+}
+
+// Counted B-tree over the rows of a list or sorted set. Its leaves are spans: ranges of keys, with the number of their rows.
+//
+// A node is one row, which is read by its key: a scan would pass every version of a count that changes often. A tree of
+// one span is not stored, so a small collection has none, and an older large one is a single span that is not yet split.
+// Nodes are removed when they are empty and never merged, so the height is at most the logarithm of all insertions.
+
+/// Rows of a span that has been split off. A collection of no more rows has no tree, so this is part of the stored layout.
+const SPAN_ROWS: u64 = 64;
+
+/// Most branches of a node. A write stores one node of each level, with about ten bytes for a branch.
+const BRANCHES_MAX: usize = 32;
+
+/// Id of the root.
+const ROOT: u64 = 0;
+
+/// A tree, with the nodes that have been read. Changes end with [`CountedTree::save`].
+pub(super) struct CountedTree {
+    of: Collection,
+    nodes: BTreeMap<u64, CountedNode>,
+    /// The last id of a node. The root's row has it.
+    last_id: u64,
+    is_changed: bool,
+}
+
+/// Key or rank by which a span is looked up.
+#[derive(Clone, Copy)]
+pub(super) enum SpanLookup<'a> {
+    /// The key of a row, without its collection and part.
+    Key(&'a [u8]),
+    Rank(u64),
+}
+
+/// A span as it was found. It is valid until the tree changes.
+#[derive(Default)]
+pub(super) struct Span {
+    /// The nodes from the root on, each with the index of a branch.
+    path: Vec<(u64, usize)>,
+    /// Its lowest key.
+    pub(super) from: Vec<u8>,
+    /// That of the next span.
+    pub(super) to: Option<Vec<u8>>,
+    /// How many rows stand before it.
+    pub(super) start: u64,
+    pub(super) count: u64,
+}
+
+struct CountedNode {
+    stored: Option<Element>,
+    branches: Vec<Branch>,
+}
+
+/// An entry of a node of the tree.
+#[derive(Debug, Default, PartialEq)]
+pub struct Branch {
+    /// Its lowest key. The first branch begins where its node does instead.
+    pub from: Vec<u8>,
+    /// How many elements are below it.
+    pub count: u64,
+    /// None: it is a span.
+    pub child: Option<u64>,
+}
+
+impl CountedTree {
+    pub(super) fn open(tx: &mut Tx<'_>, of: &Collection) -> Self {
+        let may_be_stored = of.count > SPAN_ROWS && of.is_counted();
+        let stored = may_be_stored.then(|| tx.get::<Elements>(&node_key(of, ROOT))).flatten();
+        let whole = || vec![Branch { count: of.count, ..Branch::default() }];
+        let branches = stored.as_ref().map_or_else(whole, |it| decode(&it.value.inline.0));
+        assert_eq!(total(&branches), of.count, "a tree counts all rows of its collection");
+        let last_id = stored.as_ref().map_or(ROOT, |it| it.number);
+        Self {
+            of: *of,
+            nodes: [(ROOT, CountedNode { stored, branches })].into(),
+            last_id,
+            is_changed: false,
+        }
+    }
+
+    pub(super) fn find(&mut self, tx: &mut Tx<'_>, target: SpanLookup<'_>) -> Span {
+        let (mut span, mut next) = (Span::default(), Some(ROOT));
+        while let Some(id) = next {
+            let (branches, mut at) = (self.branches(tx, id), 0);
+            while let Some(following) = branches.get(at + 1) {
+                let end = span.start + branches[at].count;
+                if match target {
+                    SpanLookup::Key(key) => key < &following.from[..],
+                    SpanLookup::Rank(rank) => rank < end,
+                } {
+                    span.to = Some(following.from.clone());
+                    break;
+                }
+                (span.start, at) = (end, at + 1);
+            }
+            if at > 0 {
+                span.from.clone_from(&branches[at].from);
+            }
+            span.path.push((id, at));
+            (span.count, next) = (branches[at].count, branches[at].child);
+        }
+        span
+    }
+
+    /// Counts one more row in a span, which stays valid.
+    pub(super) fn increment(&mut self, tx: &mut Tx<'_>, span: &mut Span) {
+        self.is_changed = true;
+        span.count += 1;
+        for &(id, at) in &span.path {
+            self.branches(tx, id)[at].count += 1;
+        }
+    }
+
+    /// Counts fewer rows in a span. One that has become small joins the one before it.
+    fn subtract(&mut self, tx: &mut Tx<'_>, span: &Span, rows: u64) {
+        self.is_changed = true;
+        for &(id, at) in &span.path {
+            let branches = self.branches(tx, id);
+            branches[at].count -= rows;
+            let Branch { count, child, .. } = branches[at];
+            if at > 0 && child.is_none() && branches[at - 1].count + count <= SPAN_ROWS {
+                branches[at - 1].count += branches.remove(at).count;
+            } else if count == 0 {
+                branches.remove(at);
+            }
+        }
+        while let [Branch { child: Some(only), .. }] = self.branches(tx, ROOT)[..] {
+            *self.branches(tx, ROOT) = std::mem::take(self.branches(tx, only));
+        }
+        let root = self.branches(tx, ROOT);
+        root.resize_with(root.len().max(1), Branch::default);
+    }
+
+    /// Stops counting so many rows from a rank on.
+    fn subtract_ranks(&mut self, tx: &mut Tx<'_>, start: u64, mut count: u64) {
+        while count > 0 {
+            let span = self.find(tx, SpanLookup::Rank(start));
+            let rows = count.min(span.start + span.count - start);
+            self.subtract(tx, &span, rows);
+            count -= rows;
+        }
+    }
+
+    /// Begins a new span at a key, before which there are `rank` rows.
+    pub(super) fn split(&mut self, tx: &mut Tx<'_>, from: Vec<u8>, rank: u64) {
+        self.is_changed = true;
+        let span = self.find(tx, SpanLookup::Rank(rank));
+        let mut new = Branch { from, count: span.start + span.count - rank, child: None };
+        for &(id, at) in span.path.iter().rev() {
+            let branches = self.branches(tx, id);
+            branches[at].count -= new.count;
+            branches.insert(at + 1, new);
+            if branches.len() <= BRANCHES_MAX {
+                return;
+            }
+            let upper = branches.split_off(BRANCHES_MAX / 2);
+            new = self.add_node(upper);
+        }
+        let lower = std::mem::take(self.branches(tx, ROOT));
+        *self.branches(tx, ROOT) = vec![self.add_node(lower), new];
+    }
+
+    /// Writes the nodes that differ from their rows.
+    pub(super) fn save(mut self, tx: &mut Tx<'_>) {
+        if !self.is_changed {
+            return;
+        }
+        let root = self.branches(tx, ROOT);
+        let count = total(root);
+        if root.len() > 1 && count <= SPAN_ROWS {
+            self.subtract_ranks(tx, 0, count);
+        }
+        for (id, CountedNode { stored, branches }) in self.nodes {
+            let new = (branches.len() > usize::from(id == ROOT)).then(|| Element {
+                value: Blob::inline(encode(&branches)),
+                number: if id == ROOT { self.last_id } else { 0 },
+                ..Element::default()
+            });
+            if new != stored {
+                tx.replace::<Elements>(&node_key(&self.of, id), stored.as_ref(), new.as_ref());
+            }
+        }
+    }
+
+    fn branches(&mut self, tx: &mut Tx<'_>, id: u64) -> &mut Vec<Branch> {
+        let node = self.nodes.entry(id).or_insert_with(|| {
+            let row = tx.get::<Elements>(&node_key(&self.of, id)).expect("its parent names it");
+            CountedNode { branches: decode(&row.value.inline.0), stored: Some(row) }
+        });
+        &mut node.branches
+    }
+
+    /// Yields the branch that leads to it.
+    fn add_node(&mut self, mut branches: Vec<Branch>) -> Branch {
+        self.last_id += 1;
+        let (from, count) = (std::mem::take(&mut branches[0].from), total(&branches));
+        self.nodes.insert(self.last_id, CountedNode { stored: None, branches });
+        Branch { from, count, child: Some(self.last_id) }
+    }
+}
+
+fn node_key(of: &Collection, id: u64) -> Raw {
+    of.part(Part::Rank).with(id.to_be_bytes())
+}
+
+fn total(branches: &[Branch]) -> u64 {
+    branches.iter().map(|it| it.count).sum()
+}
+
+/// For each branch its count, its child or 0, and the length of its key, all in LEB128; then the key.
+pub fn encode(branches: &[Branch]) -> Vec<u8> {
+    let mut bytes = Vec::with_capacity(16 * branches.len());
+    for Branch { from, count, child } in branches {
+        for mut number in [*count, child.unwrap_or(0), from.len() as u64] {
+            while number >= 0x80 {
+                bytes.push(number.to_le_bytes()[0] | 0x80);
+                number >>= 7;
+            }
+            bytes.push(number.to_le_bytes()[0]);
+        }
+        bytes.extend_from_slice(from);
+    }
+    bytes
+}
+
+/// Reads what [`encode`] wrote.
+pub fn decode(mut bytes: &[u8]) -> Vec<Branch> {
+    let mut branches = Vec::with_capacity(BRANCHES_MAX + 1);
+    while !bytes.is_empty() {
+        let [count, child, length] = [(); 3].map(|()| {
+            let last = bytes.iter().position(|it| *it < 0x80).expect("a number has an end");
+            let digits;
+            (digits, bytes) = bytes.split_at(last + 1);
+            digits.iter().rfold(0, |number, it| number << 7 | u64::from(it & 0x7F))
+        });
+        let from;
+        (from, bytes) = bytes.split_at(length.try_into().expect("a key is short"));
+        branches.push(Branch { from: from.to_vec(), count, child: (child > 0).then_some(child) });
+    }
+    branches
+}
+
+// Holes: removed ranges of a list or sorted set, whose rows are hidden until the sweep has removed them.
+//
+// Holes do not overlap, and no visible row is within one: a new row splits the hole. The row of a hole has the end of its
+// range in the key, and the beginning in the value.
+
+/// In [`Collection::deleted`]. The sweep does not know the key of a collection, so the next write clears it.
+const MAY_HAVE_HOLES: u128 = 1 << 127;
+
+/// Reads the visible rows of a range of a list or sorted set.
+pub(crate) struct VisibleRows {
+    cursor: Cursor<Elements>,
+    order: Order,
+    /// The range, while there are holes in it.
+    checked: Option<(Raw, Raw)>,
+}
+
+impl VisibleRows {
+    /// Its reader expects to want so many rows.
+    pub(crate) fn new(
+        tx: &mut Tx<'_>,
+        of: &Collection,
+        range: (Raw, Raw),
+        order: Order,
+        rows: usize,
+    ) -> Self {
+        let checked = (of.may_have_holes() && tx.hole_in(&range).is_some()).then(|| range.clone());
+        Self { cursor: Cursor::new(range, order, rows), order, checked }
+    }
+
+    pub(crate) fn next(&mut self, tx: &mut Tx<'_>) -> Option<(Raw, Element)> {
+        loop {
+            let row = self.cursor.next(tx)?;
+            let Some((from, to)) = &self.checked else { return Some(row) };
+            let Some(hole) = tx.hole_at(&row.0) else { return Some(row) };
+            let rest = match self.order {
+                Order::Up => (hole.1, to.clone()),
+                Order::Down => (from.clone(), hole.0),
+            };
+            self.checked = tx.hole_in(&rest).map(|_| rest.clone());
+            self.cursor = Cursor::new(rest, self.order, 2);
+        }
+    }
+}
+
+impl Collection {
+    pub(crate) fn may_have_holes(&self) -> bool {
+        self.is_ordered() && self.deleted.0 & MAY_HAVE_HOLES != 0
+    }
+}
+
+/// Whether a range of garbage is that of the holes of a collection.
+pub(super) fn is_job((_, to): &(Raw, Raw)) -> bool {
+    to.0.get(ID_BYTES..) == Some(&[Part::Hole as u8 + 1])
+}
+
+impl Tx<'_> {
+    /// Hides a range whose first and last rows are visible.
+    fn hide(&mut self, of: &mut Collection, range: &(Raw, Raw)) {
+        let within = (hole_key(&range.0).with([0]), hole_key(&range.1));
+        for (key, row) in self.scan::<Elements>(within, Order::Up, usize::MAX) {
+            self.remove::<Elements>(&key, &row);
+        }
+        self.add_hole(range);
+        of.deleted.0 |= MAY_HAVE_HOLES;
+        self.schedule_holes(of);
+    }
+
+    /// Leaves the holes of a collection to the sweep.
+    pub(crate) fn schedule_holes(&mut self, of: &Collection) {
+        if of.may_have_holes() {
+            self.discard::<Elements>(of.part(Part::Hole));
+        }
+    }
+
+    /// Spares later commands the search for holes, if the sweep has removed all.
+    fn forget_swept_holes(&mut self, of: &mut Collection) {
+        if of.may_have_holes() && self.first_hole(of.part(Part::Hole).prefixed()).is_none() {
+            of.deleted.0 &= !MAY_HAVE_HOLES;
+        }
+    }
+
+    pub(super) fn is_hidden_member(&mut self, of: &Collection, name: &[u8], row: &Element) -> bool {
+        of.may_have_holes() && self.hole_at(&of.score_key(row.number, name)).is_some()
+    }
+
+    /// Makes way for a new row: splits the hole at its key, and removes the hidden element that it would overwrite.
+    fn uncover(&mut self, key: &Raw) {
+        let mut old = key.clone();
+        if let Some(member) = self.member_key_of(key).and_then(|it| self.get::<Elements>(&it)) {
+            old.0[KEY_AT..NAME_AT].copy_from_slice(&member.number.to_be_bytes());
+        }
+        if let Some(row) = self.get::<Elements>(&old) {
+            self.remove_hidden(&old, &row);
+        }
+        if let Some(hole) = self.hole_at(key) {
+            self.remove_hole(&hole);
+            self.add_hole(&(hole.0, key.clone()));
+            self.add_hole(&(key.clone().with([0]), hole.1));
+        }
+    }
+
+    /// Removes holes with their rows until the turn is long, and yields the key from which some are left.
+    pub(super) fn sweep_holes(&mut self, (mut from, to): (Raw, Raw)) -> Option<Raw> {
+        while !self.is_long() {
+            let hole = self.first_hole((from, to.clone()))?;
+            self.remove_hole(&hole);
+            let rest = self.remove_rows::<Elements>(hole.clone(), Self::remove_hidden);
+            from = hole_key(rest.as_ref().unwrap_or(&hole.1));
+            if let Some(rest) = rest {
+                self.add_hole(&(rest, hole.1));
+            }
+        }
+        Some(from)
+    }
+
+    /// The row of a member may be gone already, if the whole collection is being swept.
+    fn remove_hidden(&mut self, key: &Raw, row: &Element) {
+        self.remove::<Elements>(key, row);
+        if let Some(key) = self.member_key_of(key)
+            && let Some(member) = self.get::<Elements>(&key)
+        {
+            self.remove::<Elements>(&key, &member);
+        }
+    }
+
+    fn hole_at(&mut self, key: &Raw) -> Option<(Raw, Raw)> {
+        self.hole_in(&(key.clone(), key.clone().with([0])))
+    }
+
+    /// The first hole that overlaps a range of rows.
+    fn hole_in(&mut self, (from, to): &(Raw, Raw)) -> Option<(Raw, Raw)> {
+        let end = id_of(from).with([Part::Hole as u8 + 1]);
+        self.first_hole((hole_key(from).with([0]), end)).filter(|it| it.0 < *to)
+    }
+
+    /// The first hole whose own row is in a range.
+    fn first_hole(&mut self, range: (Raw, Raw)) -> Option<(Raw, Raw)> {
+        let (key, row) = self.scan::<Elements>(range, Order::Up, 1).pop()?;
+        Some((id_of(&key).with(row.value.inline.0), id_of(&key).with(&key.0[KEY_AT..])))
+    }
+
+    fn add_hole(&mut self, (from, to): &(Raw, Raw)) {
+        if from < to {
+            self.insert::<Elements>(&hole_key(to), &hole_row(from));
+        }
+    }
+
+    fn remove_hole(&mut self, (from, to): &(Raw, Raw)) {
+        self.remove::<Elements>(&hole_key(to), &hole_row(from));
+    }
+}
+
+fn id_of(key: &Raw) -> Raw {
+    Raw::of(key.number(0, ID_BYTES))
+}
+
+fn hole_key(to: &Raw) -> Raw {
+    id_of(to).with([Part::Hole as u8]).with(&to.0[ID_BYTES..])
+}
+
+fn hole_row(from: &Raw) -> Element {
+    Element { value: Blob::inline(&from.0[ID_BYTES..]), ..Element::default() }
+}
+
+// The order of long members of a sorted set that share their score and their first `NAME_BYTES_MAX` bytes.
+//
+// Their rows stand together, in the order of their digests. So each row is taken for a slot: the first slot stands for the
+// member that is first by its name, and so on. Ranks and counts work on slots, and need not know of ties.
+
+/// Where the digest of a long name begins in the key of a row.
+const DIGEST_AT: usize = NAME_AT + NAME_BYTES_MAX;
+
+/// The members that are tied with each other.
+pub(super) struct Ties {
+    /// The keys of their rows, in order.
+    pub(super) slots: Vec<Raw>,
+    /// Their rows, in the order of their names.
+    pub(super) rows: Vec<Row>,
+    names: Vec<Vec<u8>>,
+}
+
+impl Tx<'_> {
+    /// The members that are tied with that of a key, which need not be there. None for a short name or an item of a list.
+    pub(super) fn ties(&mut self, set: &Collection, key: &Raw) -> Option<Ties> {
+        let shared = Raw(key.0.get(..DIGEST_AT).filter(|_| key.0.len() > DIGEST_AT)?.to_vec());
+        let range = (shared.clone().with([0]), shared.prefixed().1);
+        let rows: Vec<Row> = self.visible(set, range, Order::Up, set.count).collect();
+        let slots = rows.iter().map(|it| it.0.clone()).collect();
+        let mut members: Vec<_> = rows.into_iter().map(|it| (self.load(&it.1.name), it)).collect();
+        members.sort_by(|one, other| one.0.cmp(&other.0));
+        let (names, rows) = members.into_iter().unzip();
+        Some(Ties { slots, rows, names })
+    }
+
+    /// Replaces each row by that of the member for which its slot stands.
+    fn untie(&mut self, set: &Collection, rows: &mut [Row]) {
+        let mut last: Option<Ties> = None;
+        for row in rows.iter_mut().filter(|it| it.0.0.len() > DIGEST_AT) {
+            if last.as_ref().is_none_or(|it| it.slots.binary_search(&row.0).is_err()) {
+                last = self.ties(set, &row.0);
+            }
+            let ties = last.as_ref().expect("its name is long");
+            *row = ties.rows[ties.slots.binary_search(&row.0).expect("it is there")].clone();
+        }
+    }
+
+    /// The bounds of a name among the members of one score: the slots of lower names are below the first key, and those of
+    /// higher names begin at the second.
+    pub(crate) fn slot(&mut self, set: &Collection, bits: u64, name: &[u8]) -> (Raw, Raw) {
+        let key = set.score_key(bits, name);
+        let Some(ties) = self.ties(set, &key).filter(|it| !it.slots.is_empty()) else {
+            return (key.clone(), key.with([0]));
+        };
+        let bound = |lower: usize| {
+            let behind_all = || ties.slots[lower - 1].clone().with([0]);
+            ties.slots.get(lower).cloned().unwrap_or_else(behind_all)
+        };
+        (
+            bound(ties.names.partition_point(|it| &it[..] < name)),
+            bound(ties.names.partition_point(|it| &it[..] <= name)),
+        )
+    }
 }

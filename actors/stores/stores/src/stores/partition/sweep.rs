@@ -1,17 +1,16 @@
-//! Sweep: removes expired keys, expired fields and garbage, a turn at a time. A durable partition wakes itself for the earliest of them.
-//! A volatile one has no wake-ups: it sweeps and evicts before each batch.
+//! Removal of expired keys, expired fields and garbage, one turn at a time, and eviction.
 
 use entity::transaction::Order;
 use entity::{Handle, Never, Table, Time};
 
-use super::field_expiry::FIELDS;
-use super::head::{Cx, Partition};
 use super::rows::{
-    Chunks, Consumers, Deadlines, Elements, Garbage, Groups, Holders, ID_BYTES, Keys, Pending, Raw,
-    Record, Refuse, Stored,
+    Chunks, Collection, Consumers, Cx, Deadlines, Element, Elements, Garbage, Groups, Holders,
+    ID_BYTES, Keys, Part, Partition, Pending, Position, Raw, Record, Refuse, Stored, Type, Value,
+    short,
 };
 use super::tx::{Cursor, Tx};
-use crate::stores::api::{Binary, DATABASES, DropPartition, Sweep};
+use crate::stores::api::{Binary, DATABASES, DropPartition, Eviction, Sweep};
+use crate::stores::commands::dispatch::size;
 
 /// Sweeps begin at multiples of this, in milliseconds, so that keys which expire one after the other share a record.
 const PERIOD_MS: u64 = 100;
@@ -89,7 +88,7 @@ impl Tx<'_> {
     }
 
     /// Removes the key that expires first, and says whether there was one.
-    pub(super) fn drop_next_to_expire(&mut self) -> bool {
+    fn drop_next_to_expire(&mut self) -> bool {
         let Some(first) = self.head.next_deadline else { return false };
         let next = self.scan::<Deadlines>(from_time(first), Order::Up, 1).pop();
         let next = next.map(|(deadline, ())| self.key_of_deadline(&deadline.0));
@@ -147,7 +146,7 @@ impl Tx<'_> {
             Groups::TAG => self.remove_rows::<Groups>(range, Self::remove::<Groups>),
             Consumers::TAG => self.remove_rows::<Consumers>(range, Self::remove::<Consumers>),
             Pending::TAG => self.remove_rows::<Pending>(range, Self::remove::<Pending>),
-            Elements::TAG if super::holes::is_job(&range) => self.sweep_holes(range),
+            Elements::TAG if super::ordered::is_job(&range) => self.sweep_holes(range),
             _ => self.remove_rows::<Elements>(range, Self::remove::<Elements>),
         };
         rest.map(|from| Refuse::Rows { table, from: Binary(from.0), to })
@@ -200,4 +199,261 @@ impl Tx<'_> {
 
 fn from_time(first: u64) -> (Raw, Raw) {
     (Raw::of(first), Raw::of(u64::MAX))
+}
+
+// Eviction from a volatile partition. LRU and LFU are approximate, as in Redis: the worst of a random sample goes.
+
+/// Keys among which one is evicted. Redis samples fewer, but keeps a pool of candidates from earlier samples.
+const SAMPLE_KEYS: usize = 12;
+
+/// Resolution of the time of a key's last use, in milliseconds.
+const TICK_MS: u64 = 100;
+
+/// A generation ends when one in so many keys has been created or removed. Only the first read of a key in each generation
+/// and minute writes its row, so the order of eviction is exact to about that share of the keys.
+const GENERATIONS: u64 = 16;
+
+/// Ticks without a use after which the count of uses is one less: a minute.
+const DECAY_TICKS: u32 = 600;
+
+/// The count of a new key, so that it has time to be used.
+const USES_MIN: u8 = 5;
+
+/// Each step of the count above [`USES_MIN`] takes so many uses more than the one before.
+const USES_PER_STEP: u64 = 10;
+
+impl Tx<'_> {
+    /// Evicts until the partition is within its budget or the turn is long. It is full if nothing can be evicted.
+    pub(crate) fn make_room(&mut self) {
+        let Some(budget) = self.head.budget else { return };
+        while self.is_above_budget() && !self.is_long() {
+            if self.collect() {
+                continue;
+            }
+            let has_evicted = match budget.eviction {
+                Eviction::Lru => self.evict(|idle, _| (0, idle)),
+                Eviction::Lfu => self.evict(|idle, uses| (u8::MAX - uses, idle)),
+                Eviction::Expiry => self.drop_next_to_expire(),
+            };
+            if !has_evicted {
+                self.is_full = true;
+                return;
+            }
+            self.head.usage.evicted_keys += 1;
+        }
+    }
+
+    fn is_above_budget(&self) -> bool {
+        self.head.usage.memory_bytes > self.budget_bytes()
+    }
+
+    /// Unlimited in a durable partition.
+    pub(crate) fn budget_bytes(&self) -> u64 {
+        self.head.budget.filter(|_| self.id.is_volatile).map_or(u64::MAX, |it| it.bytes)
+    }
+
+    /// Evicts the key of a sample with the highest rank, which follows from its idle ticks and its uses.
+    fn evict(&mut self, rank: fn(u32, u8) -> (u8, u32)) -> bool {
+        let mut rest =
+            self.random() % self.head.databases.iter().map(|it| it.keys).sum::<u64>().max(1);
+        let mut databases = self.head.databases.iter();
+        let chosen =
+            databases.find(|it| rest.checked_sub(it.keys).inspect(|it| rest = *it).is_none());
+        let Some(space) = chosen.map(|it| Raw::of(it.space)) else { return false };
+        let sample = self.sample_keys(space, SAMPLE_KEYS);
+        let worst = sample.iter().max_by_key(|it| rank(self.idle(&it.1), self.uses(&it.1)));
+        worst.inspect(|(key, record)| self.drop_key(key, record)).is_some()
+    }
+
+    /// Counts a use of a key, and says whether its row has to be written for that.
+    pub(super) fn touch(&mut self, record: &mut Record) -> bool {
+        let (idle, counted) = (self.idle(record), record.uses);
+        let uses = self.uses(record).max(USES_MIN - 1);
+        let odds = u64::from(uses.saturating_sub(USES_MIN)) * USES_PER_STEP + 1;
+        record.uses = uses.saturating_add(self.random().is_multiple_of(odds).into());
+        record.used_at = self.tick();
+        let is_lfu = self.head.budget.is_some_and(|it| it.eviction == Eviction::Lfu);
+        let generation_ticks = self.tick().wrapping_sub(self.head.generation_at);
+        idle >= generation_ticks.clamp(1, DECAY_TICKS) || is_lfu && record.uses != counted
+    }
+
+    /// Gives a key that has just been written the idle time or the count of uses that it had elsewhere.
+    pub(crate) fn set_use(&mut self, name: &[u8], idle_seconds: Option<u64>, uses: Option<u8>) {
+        if !self.id.is_volatile {
+            return;
+        }
+        let key = self.space().with(short(name));
+        let mut record = self.get::<Keys>(&key).expect("it has just been written");
+        let ticks = i32::try_from(idle_seconds.unwrap_or(0).saturating_mul(1_000 / TICK_MS));
+        record.used_at = self.tick().wrapping_sub(ticks.unwrap_or(i32::MAX).unsigned_abs());
+        record.uses = uses.unwrap_or(record.uses);
+        self.cx().put::<Keys>(&key, &record);
+    }
+
+    /// Counts a key that is created or removed.
+    pub(super) fn count_turnover(&mut self) {
+        self.head.turnover += u64::from(self.id.is_volatile);
+        if self.head.turnover * GENERATIONS > self.head.databases.iter().map(|it| it.keys).sum() {
+            (self.head.generation_at, self.head.turnover) = (self.tick(), 0);
+        }
+    }
+
+    #[expect(clippy::cast_possible_truncation, reason = "ticks wrap around, after 13 years")]
+    fn tick(&self) -> u32 {
+        (self.now / TICK_MS) as u32
+    }
+
+    fn idle(&self, record: &Record) -> u32 {
+        self.tick().wrapping_sub(record.used_at)
+    }
+
+    pub(crate) fn uses(&self, record: &Record) -> u8 {
+        record.uses.saturating_sub((self.idle(record) / DECAY_TICKS).try_into().unwrap_or(u8::MAX))
+    }
+}
+
+// Expiry of the fields of hashes. The times are elements of the hash, by name and by time, so they go wherever it goes. The
+// sweep knows only the earliest one of each key.
+
+/// Key prefix of the rows of [`Deadlines`] for the fields of a key. It is above every time.
+pub(super) const FIELDS: u64 = u64::MAX;
+
+/// So many expired fields are removed even in a turn that is long.
+const REMOVED_MIN: u64 = 128;
+
+impl Collection {
+    /// No field expires before this. None if no field has an expiry.
+    fn field_deadline(&self) -> Option<u64> {
+        Some(self.low.halves().1).filter(|it| self.kind == Type::Hash && *it > 0)
+    }
+
+    /// Whether it may have fields that have expired and are not removed yet.
+    pub(super) fn is_due(&self, now: u64) -> bool {
+        self.field_deadline().is_some_and(|it| it <= now)
+    }
+
+    fn deadline_key(&self, at: u64) -> Raw {
+        self.part(Part::Deadline).with(at.to_be_bytes())
+    }
+}
+
+impl Tx<'_> {
+    /// When a field expires, in milliseconds since 1970.
+    pub(crate) fn field_expiry(&mut self, hash: &Collection, name: &[u8]) -> Option<u64> {
+        hash.field_deadline()?;
+        Some(self.get::<Elements>(&hash.part(Part::Expiry).with(short(name)))?.number)
+    }
+
+    /// Sets or removes the expiry of a field that is there.
+    pub(crate) fn set_field_expiry(&mut self, hash: &mut Collection, name: &[u8], at: Option<u64>) {
+        let (old, new) = (self.field_expiry(hash, name), at.map(|it| it.max(1)));
+        if old != new {
+            self.replace_expiry(hash, &short(name), old, new);
+        }
+    }
+
+    /// Whether a field has expired together with more of them than one turn removes.
+    pub(super) fn has_field_expired(&mut self, hash: &Collection, name: &[u8]) -> bool {
+        hash.is_due(self.now) && self.field_expiry(hash, name).is_some_and(|it| it <= self.now)
+    }
+
+    /// The count of a collection, without the fields that have expired and are not removed yet.
+    pub(crate) fn live_count(&mut self, of: &Collection) -> u64 {
+        if !of.is_due(self.now) {
+            return of.count;
+        }
+        let range = (of.deadline_key(of.low.halves().1), of.deadline_key(self.now + 1));
+        let mut expired = Cursor::<Elements>::new(range, Order::Up, size(of.count));
+        of.count - std::iter::from_fn(|| expired.next(self)).count() as u64
+    }
+
+    /// The value of a key, unless that is a hash of which all fields have expired.
+    pub(crate) fn live_value(&mut self, name: &[u8]) -> Option<Value> {
+        self.entry(name).record.map(|it| it.value).filter(|value| match value {
+            Value::Collection(it) => !it.is_due(self.now) || self.live_count(it) > 0,
+            Value::String(_) => true,
+        })
+    }
+
+    /// Removes the expired fields of a key until the turn is long, and yields what is left of the key.
+    pub(super) fn expire_fields(&mut self, key: &Raw, old: Record) -> Option<Record> {
+        let mut hash = match &old.value {
+            Value::Collection(hash) if hash.is_due(self.now) => **hash,
+            Value::Collection(_) | Value::String(_) => return Some(old),
+        };
+        let has_changed = self.remove_due(&mut hash) > 0;
+        let version = if has_changed { self.next_id() } else { old.version };
+        let value = Value::Collection(Box::new(hash));
+        let new = (hash.count > 0).then(|| Record { value, version, ..old.clone() });
+        self.replace_key(key, Some(&old), new.as_ref());
+        if has_changed {
+            self.notify_row("hexpired", key, &old);
+        }
+        if new.is_none() {
+            self.notify_row("del", key, &old);
+        }
+        new
+    }
+
+    /// Keeps the row by which the sweep finds the fields of a key.
+    pub(super) fn index_field_deadline(
+        &mut self,
+        key: &Raw,
+        old: Option<&Record>,
+        new: Option<&Record>,
+    ) {
+        let [before, after] = [old, new].map(|record| match &record?.value {
+            Value::Collection(hash) => hash.field_deadline(),
+            Value::String(_) => None,
+        });
+        let row = |at: u64| Raw::of(FIELDS).with(at.to_be_bytes()).with(&key.0);
+        if let Some(at) = before.filter(|_| before != after) {
+            self.remove::<Deadlines>(&row(at), &());
+        }
+        if let Some(at) = after.filter(|_| before != after) {
+            self.insert::<Deadlines>(&row(at), &());
+        }
+        after.inspect(|it| self.note_deadline(*it));
+    }
+
+    /// Yields how many fields have gone.
+    fn remove_due(&mut self, hash: &mut Collection) -> u64 {
+        let range = (hash.deadline_key(hash.low.halves().1), hash.deadline_key(u64::MAX));
+        let (mut deadlines, mut removed) = (Cursor::<Elements>::new(range, Order::Up, 4), 0);
+        hash.low = loop {
+            let Some((deadline, _)) = deadlines.next(self) else { break Position(0) };
+            let (at, name) = (deadline.number(ID_BYTES + 1, 8), &deadline.0[ID_BYTES + 1 + 8..]);
+            if at > self.now || removed >= REMOVED_MIN && self.is_long() {
+                break Position(at.into());
+            }
+            let key = self.short_member_key(hash, name);
+            let field = self.get::<Elements>(&key).expect("an expiry goes with its field");
+            self.remove::<Elements>(&key, &field);
+            self.replace_expiry(hash, name, Some(at), None);
+            removed += 1;
+        };
+        hash.count -= removed;
+        removed
+    }
+
+    fn replace_expiry(
+        &mut self,
+        hash: &mut Collection,
+        short_name: &[u8],
+        old: Option<u64>,
+        new: Option<u64>,
+    ) {
+        let empty = Element::default();
+        let [before, after] =
+            [old, new].map(|at| Some(Element { number: at?, ..Element::default() }));
+        let key = hash.part(Part::Expiry).with(short_name);
+        self.replace::<Elements>(&key, before.as_ref(), after.as_ref());
+        if let Some(at) = old {
+            self.remove::<Elements>(&hash.deadline_key(at).with(short_name), &empty);
+        }
+        if let Some(at) = new {
+            self.insert::<Elements>(&hash.deadline_key(at).with(short_name), &empty);
+            hash.low = Position(hash.field_deadline().map_or(at, |it| it.min(at)).into());
+        }
+    }
 }

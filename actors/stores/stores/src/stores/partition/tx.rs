@@ -11,13 +11,12 @@ use entity::{Table, Time};
 use resp::Protocol;
 
 use super::channels::Outgoing;
-use super::head::{Cx, Partition};
-use super::rows::{Garbage, Raw, Refuse, Stored, hash, mix};
+use super::rows::{Cx, Garbage, Partition, Raw, Refuse, Stored, hash, mix};
 use super::sweep::FREEING_DUE;
 use crate::stores::api::{
-    Binary, Blob, Blocked, CountReads, Limit, PartitionId, Ready, SIGNALS_MAX, STEPS_MAX, Signal,
+    Binary, Blob, Blocked, CommandMemoryMib, CountReads, Limit, MemoryLimits, PartitionId, Ready,
+    SIGNALS_MAX, STEPS_MAX, Signal,
 };
-use crate::stores::limit::{CommandMemoryMib, MemoryLimits};
 
 /// Steps for reading a row by its key, and for each row that is scanned or written.
 const ROW_STEPS: (u64, u64) = (250, 80);

@@ -1,10 +1,8 @@
 //! Shared cache: Redis or Valkey as a second tier behind the edge caches of all nodes.
 
 mod connection;
-pub mod invalidations;
 pub mod settings;
-pub mod slot;
-mod tier;
+pub mod tier;
 mod topology;
 
 pub(crate) use settings::{SECTION, SharedCacheServer};

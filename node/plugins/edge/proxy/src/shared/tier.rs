@@ -10,10 +10,13 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use axum::http::{HeaderMap, Response};
 use boot::secret::Secret;
 use boot::world;
+use entity::digest::{hex, sha256};
 use entity::{Data, Offset, Release, data};
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use redis::{Cmd, cmd};
+use ring::aead::{Aad, CHACHA20_POLY1305, LessSafeKey, NONCE_LEN, Nonce, UnboundKey};
+use ring::hmac;
 use runtime::client::Client;
 use schemars::JsonSchema;
 use serde::Serialize;
@@ -21,13 +24,11 @@ use tasks::Shared;
 use tokio::sync::Semaphore;
 
 use super::connection::Connection;
-use super::invalidations::KnownInvalidations;
 use super::settings::SharedCacheServer;
-use super::slot::{CacheSlot, SlotDeriver};
 use crate::http_cache::rules::freshness::Exchange;
-use crate::http_cache::rules::tags::tags;
+use crate::http_cache::rules::invalidation::tags;
 use crate::http_cache::rules::vary::VarySelection;
-use crate::http_cache::{SecondTier, SecondTierLookup, WholeResponse};
+use crate::http_cache::{Purge, SecondTier, SecondTierLookup, WholeResponse};
 
 /// Longest body of an entry, in bytes. A longer one would hold up the other commands of the connection.
 const BODY_BYTES_MAX: usize = 1 << 20;
@@ -266,4 +267,142 @@ fn variant(request: &HeaderMap, response: &HeaderMap) -> String {
 fn ms(time: SystemTime) -> u64 {
     let since = time.duration_since(UNIX_EPOCH).unwrap_or_default();
     since.as_millis().try_into().unwrap_or(u64::MAX)
+}
+
+// Name and encryption of an entry of the shared cache. Both follow from the cluster secret and from what the entry is
+// for, so a value that is foreign, damaged, or copied from another key does not decrypt.
+
+/// Bytes of a digest in a name: 128 bits do not collide.
+const NAME_BYTES: usize = 16;
+
+/// Derives the slots of one cluster secret.
+pub struct SlotDeriver(hmac::Key);
+
+/// The place of one entry.
+pub struct CacheSlot {
+    /// Its key on the server.
+    pub name: String,
+    key: LessSafeKey,
+}
+
+impl SlotDeriver {
+    /// The slots of a cluster secret.
+    pub fn of(secret: &Secret) -> Self {
+        Self(hmac::Key::new(hmac::HMAC_SHA512, &secret.derive("shared cache")))
+    }
+
+    /// The slot of a label, which the server does not learn.
+    pub fn get(&self, label: &str) -> CacheSlot {
+        let digest = hmac::sign(&self.0, label.as_bytes());
+        let (key, rest) = digest.as_ref().split_at(CHACHA20_POLY1305.key_len());
+        let key = UnboundKey::new(&CHACHA20_POLY1305, key).expect("it has the length of a key");
+        CacheSlot {
+            name: format!("roost:{}", hex(&rest[..NAME_BYTES])),
+            key: LessSafeKey::new(key),
+        }
+    }
+}
+
+impl CacheSlot {
+    /// Encrypts and authenticates a value.
+    pub fn seal(&self, mut value: Vec<u8>) -> Vec<u8> {
+        let mut random = [0; NONCE_LEN];
+        world::fill(&mut random);
+        let nonce = Nonce::assume_unique_for_key(random);
+        let sealed = self.key.seal_in_place_append_tag(nonce, Aad::empty(), &mut value);
+        sealed.expect("entries are far below the limit of the cipher");
+        value.extend(random);
+        value
+    }
+
+    /// Decrypts a value in place. None unless it was sealed for this slot.
+    pub fn open<'a>(&self, sealed: &'a mut [u8]) -> Option<&'a [u8]> {
+        let (value, random) = sealed.split_last_chunk_mut()?;
+        let nonce = Nonce::assume_unique_for_key(*random);
+        Some(self.key.open_in_place(nonce, Aad::empty(), value).ok()?)
+    }
+}
+
+// Purges and changes that a node knows of, which every entry of the shared cache is checked against.
+//
+// Purges delete nothing on the server. An entry carries the position in the purge log that its node knew before the
+// fetch, and is invalid if a later purge concerns it. That holds whenever it was written, and whether or not the server
+// was reachable.
+//
+// Addresses and tags are kept by their hashes in tables of a fixed size. So nothing is forgotten, and a collision costs a miss.
+
+/// Buckets of a table: one for each 16 bits of a hash. A table takes 512 KiB.
+const BUCKETS: usize = 1 << u16::BITS;
+
+/// What is invalid.
+pub struct KnownInvalidations {
+    /// The last purge that is known. None before the log is followed.
+    position: Option<Offset>,
+    /// Entries from before this position are invalid: all was purged, or earlier purges are not known.
+    floor: Offset,
+    /// The last purge of each bucket of addresses and tags.
+    purged: Vec<u64>,
+    /// When this node last forwarded a change of each bucket of addresses, in milliseconds since 1970.
+    changed_ms: Vec<u64>,
+}
+
+impl KnownInvalidations {
+    /// Knows of no purge yet.
+    #[expect(clippy::new_without_default, reason = "nothing needs a default")]
+    pub fn new() -> Self {
+        let (purged, changed_ms) = (vec![0; BUCKETS], vec![0; BUCKETS]);
+        Self { position: None, floor: Offset(0), purged, changed_ms }
+    }
+
+    /// Goes on at a position of the log. `history` has the purges up to there, in order, as far as they could be read.
+    pub fn resume(&mut self, at: Offset, history: &[(Offset, Vec<Purge>)]) {
+        self.position = None;
+        for (offset, purges) in history {
+            self.purge(*offset, purges);
+        }
+        if self.position != Some(at) {
+            (self.position, self.floor) = (Some(at), at);
+        }
+    }
+
+    /// Notes an item of the log.
+    pub(crate) fn purge(&mut self, at: Offset, purges: &[Purge]) {
+        let before = Offset(at.0 - 1);
+        if self.position.replace(at).is_none_or(|it| it < before) {
+            self.floor = before;
+        }
+        for purge in purges {
+            match purge {
+                Purge::Address(name) | Purge::Tag(name) => self.purged[bucket(name)] = at.0,
+                Purge::All => self.floor = at,
+            }
+        }
+    }
+
+    /// The position for an entry that is fetched from now on.
+    pub fn position(&self) -> Option<Offset> {
+        self.position
+    }
+
+    /// Whether a purge behind the position of an entry may concern it.
+    pub fn is_purged(&self, position: Offset, address: &str, tags: &[String]) -> bool {
+        let mut names = tags.iter().map(String::as_str).chain([address]);
+        position < self.floor || names.any(|it| position.0 < self.purged[bucket(it)])
+    }
+
+    /// Notes that a request has changed what is at an address.
+    pub(super) fn change(&mut self, address: &str, now_ms: u64) {
+        let changed_ms = &mut self.changed_ms[bucket(address)];
+        *changed_ms = now_ms.max(*changed_ms);
+    }
+
+    /// Whether a request may have changed an address since a time.
+    fn is_changed(&self, address: &str, since_ms: u64) -> bool {
+        since_ms <= self.changed_ms[bucket(address)]
+    }
+}
+
+fn bucket(name: &str) -> usize {
+    let [low, high, ..] = sha256(name.as_bytes());
+    u16::from_le_bytes([low, high]).into()
 }

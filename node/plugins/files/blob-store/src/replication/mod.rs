@@ -2,17 +2,13 @@
 //!
 //! Blobs never change and their names are never used twice, so copies need no consensus.
 
-mod census;
 pub mod cluster;
-mod download;
 mod files;
-mod holder;
 mod name;
 mod node;
 mod repair;
 mod stopped;
 mod store;
-mod upload;
 mod wire;
 
 pub use node::{BlobReplicasConfig, Replicas};

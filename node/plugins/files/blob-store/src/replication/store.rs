@@ -18,8 +18,7 @@ use object_store::{
 };
 
 use crate::replication::name::Name;
-use crate::replication::node::Replicas;
-use crate::replication::upload::QuorumUpload;
+use crate::replication::node::{QuorumUpload, Replicas};
 use crate::replication::wire::{CHUNK_BYTES, Facts, Request, Response};
 
 /// An upload whose parts, but for the last, are whole blocks.

@@ -4,8 +4,8 @@ use std::fmt::Display;
 use std::str::FromStr;
 
 use entity::Time;
-use files::videos::address::signed_text;
 use files::videos::api::{Part, VideoId};
+use files::videos::watcher::signed_text;
 use gateway::signer::Signer;
 
 /// A path as players ask for it: `/video/{video}/{until}-{signature}/{rest}`.
@@ -125,7 +125,7 @@ fn number<T: FromStr + Display>(text: &str) -> Option<T> {
 mod tests {
     use std::time::Duration;
 
-    use files::videos::address::{address, address_until};
+    use files::videos::watcher::{address, address_until};
 
     use super::*;
     use boot::secret::Secret;

@@ -6,9 +6,8 @@ use entity::route::Access;
 use entity::{Method, Refusal};
 use files::media::api::{AddFileError, FILE_BYTES_MAX, FileView, FindFileError, NAME_CHARS_MAX};
 use files::objects::api::StoreError;
-use gateway::openapi::{Description, idempotency_key, security};
+use gateway::openapi::{Description, idempotency_key, of_adapter, security};
 use gateway::problem::{RANGE_NOT_SATISFIABLE, SIGNATURE_INVALID, UNAUTHENTICATED};
-use gateway::responses::of_adapter;
 use serde_json::{Value, json};
 
 use crate::uploads::original::ORIGINAL_PRIVATE;

@@ -17,7 +17,7 @@ use files::media::api::{
     AnySize, FileAudience, FileId, FileObject, FileState, FindFileError, LibraryId, Located,
     ReadFile, Size, cache_tag,
 };
-use files::media::find_file::FindFile;
+use files::media::size::FindFile;
 use gateway::adapter::{Adapter, AdapterRequest};
 use gateway::admission::Pass;
 use gateway::authentication::NOTHING;

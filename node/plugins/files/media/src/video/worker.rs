@@ -1,9 +1,10 @@
 //! Worker of the queue `videos.process`.
 
+use std::collections::BTreeMap;
 use std::io;
 use std::path::PathBuf;
 use std::pin::pin;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use std::task::Poll;
 use std::time::Duration;
 
@@ -14,23 +15,22 @@ use blobs::file_storage::is_quota;
 use entity::{Id, Problem};
 use files::media::api::FileObject;
 use files::videos::api::{
-    NoteTask, Outcome, ReadPlan, TaskId, TaskNoted, UnknownVideoError, VideoId, VideoJob, Work,
-    queue,
+    ListTasks, NoteTask, Outcome, ReadPlan, TaskId, TaskNoted, TaskState, UnknownVideoError,
+    VideoId, VideoJob, Work, queue,
 };
 use futures::stream::poll_fn;
 use futures::{FutureExt, StreamExt};
 use gateway::job_runner::{Failure, Job, JobHandle, Worker};
 use runtime::calls::{ask, call};
-use tasks::NodeContext;
+use tasks::{NodeContext, Shared};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::sleep;
 
-use crate::video::chunks::{ActiveChunks, other_renditions};
 use crate::video::copies::{SourceCache, UploadedSource};
 use crate::video::failure::AttemptError;
 use crate::video::order::{TIMEOUT_MAX, order};
 use crate::video::outcome::failed;
-use crate::video::output::TranscodeOutput;
-use crate::video::process::ProcessError;
+use crate::video::process::{ProcessError, TranscodeOutput};
 
 /// Attempts at a task whose process fails: a file that ends it does so every time. What the file has not caused is tried
 /// as often as the queue allows.
@@ -292,4 +292,40 @@ fn outcome(
         (_, Err(problem)) => Err(AttemptError::Storage(problem)),
         (None, Ok(_)) => unreachable!("what is stored has ended"),
     }
+}
+
+// Chunks that one process encodes in all missing renditions, so that they are decoded once. Only a cluster of one node
+// does so: in a larger one, several nodes finish sooner.
+
+/// The chunks that this node is encoding.
+#[derive(Default)]
+pub(crate) struct ActiveChunks(Shared<BTreeMap<(VideoId, u16), Weak<Semaphore>>>);
+
+impl ActiveChunks {
+    /// Waits until no other task encodes a chunk. That task has made this one's rendition too, unless it has failed.
+    pub(crate) async fn turn(&self, video: VideoId, chunk: u16) -> OwnedSemaphorePermit {
+        let turns = self.0.with(|chunks| {
+            chunks.retain(|_, it| it.strong_count() > 0);
+            chunks.get(&(video, chunk)).and_then(Weak::upgrade).unwrap_or_else(|| {
+                let turns = Arc::new(Semaphore::new(1));
+                chunks.insert((video, chunk), Arc::downgrade(&turns));
+                turns
+            })
+        });
+        turns.acquire_owned().await.expect("it is never closed")
+    }
+}
+
+/// The tasks that are still to encode the chunk of `task` in other renditions.
+async fn other_renditions(
+    video: VideoId,
+    task: TaskId,
+    handle: &JobHandle,
+) -> Result<Vec<TaskId>, AttemptError> {
+    let listed = ask(handle.client(), &video, &ListTasks {}).await;
+    // A deleted video has none.
+    let tasks = listed.map_err(AttemptError::NoAnswer)?.into_iter().flat_map(|it| it.tasks);
+    let open = tasks.filter(|it| matches!(it.state, TaskState::Waiting | TaskState::Enqueued));
+    let is_other = |other: &TaskId| matches!((task, *other), (TaskId::Encode(a, chunk), TaskId::Encode(b, of)) if a != b && chunk == of);
+    Ok(open.map(|it| it.task).filter(is_other).collect())
 }

@@ -12,7 +12,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
-use crate::otlp::repair::repaired;
+use crate::otlp::record::repaired;
 
 /// Most nested messages and strings of a batch. Two bytes on the wire can take 700 in memory, since a list of one span
 /// has room for four. A collector's largest batch, of 8,192 spans, has about half as many.

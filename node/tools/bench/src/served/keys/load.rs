@@ -10,7 +10,7 @@ use tokio::task::JoinSet;
 use tokio::time::Instant;
 
 use super::connection::{Connection, Endpoint};
-use crate::served::latency::Latencies;
+use crate::served::load::Latencies;
 
 /// A prime above every number of keys. Its multiples visit all keys, and neighbours are far apart.
 const STRIDE: u128 = 2_654_435_761;

@@ -15,7 +15,7 @@ use super::redis::{RedisProcesses, benchmark};
 use super::stores::Stores;
 use crate::figure::{Figure, as_float};
 use crate::progress::BenchProgress;
-use crate::served::latency::Sorted;
+use crate::served::load::Sorted;
 use crate::served::target::{ServedError, Target};
 
 /// Longest warm-up before a round.

@@ -1,23 +1,29 @@
 //! `roost-bench search`: its options, and its measurements.
 
 use std::num::NonZero;
-use std::path::PathBuf;
-use std::thread;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
+use std::{fs, thread};
 
+use axum::http::Method;
+use boot::world;
+use bytes::Bytes;
 use clap::{Args, ValueEnum};
+use client::api::Api;
+use client::transport::{self, Transport};
 use futures::future::try_join;
 use search_plugin::embedded::Baseline;
-use tokio::time::Instant;
+use serde::Deserialize;
+use serde_json::{Value, json};
+use tokio::time::{Instant, sleep};
 
-use super::relevance::JudgedSet;
-use super::rival::SearchBaseline;
-use super::site::{POSTS_IN_FLIGHT, SearchCluster};
-use super::texts::TextCorpus;
 use crate::figure::{Figure, as_float};
+use crate::import::input;
 use crate::progress::BenchProgress;
 use crate::served::load::{PreparedRequest, all, during};
-use crate::served::target::{ServedError, Target};
+use crate::served::operator::BenchOperatorClient;
+use crate::served::spawned::SpawnedCluster;
+use crate::served::target::{ServedError, Target, register};
 
 /// Accounts that share the posts and the searches.
 const ACCOUNTS: usize = 200;
@@ -283,4 +289,261 @@ impl Search {
         }
         Ok(figures)
     }
+}
+
+// Ranking: nDCG@10 on a set of documents and queries that people have judged.
+
+/// Queries that are sent at once.
+const RELEVANCE_IN_FLIGHT: usize = 4;
+
+#[derive(Deserialize)]
+pub(super) struct JudgedSet {
+    documents: Vec<String>,
+    /// Each with the numbers of its relevant documents.
+    queries: Vec<(String, Vec<usize>)>,
+}
+
+impl JudgedSet {
+    pub(super) fn read(file: &Path) -> Result<Self, ServedError> {
+        let wrong =
+            |error| ServedError::Other(format!("{} is no judged set: {error}", file.display()));
+        serde_json::from_slice(&fs::read(file)?).map_err(wrong)
+    }
+
+    /// With the documents as the only posts of a site, and no field of a search but its query.
+    async fn on_site(&self, site: &SearchCluster) -> Result<f64, ServedError> {
+        let posts = site.publish(&self.documents).await?;
+        site.settle().await?;
+        let queries: Vec<_> = self
+            .queries
+            .iter()
+            .map(|it| PreparedRequest::get("/v2/search?limit=10&", &it.0, ""))
+            .collect();
+        let number = |hit: &Value| posts.iter().position(|it| *it == hit["post"]["post"]);
+        self.ndcg(&all(&site.urls, RELEVANCE_IN_FLIGHT, &queries).await?, "/items", number)
+    }
+
+    async fn on_rival(&self, url: &str) -> Result<f64, ServedError> {
+        let rival = SearchBaseline::load(url, &self.documents).await?;
+        let queries: Vec<_> = self.queries.iter().map(|it| rival.search(&it.0, "or")).collect();
+        let answers = all(&rival.urls, RELEVANCE_IN_FLIGHT, &queries).await?;
+        rival.delete().await?;
+        self.ndcg(&answers, "/hits/hits", |hit| hit["_id"].as_str()?.parse().ok())
+    }
+
+    fn ndcg(
+        &self,
+        answers: &[Bytes],
+        list: &str,
+        number: impl Fn(&Value) -> Option<usize>,
+    ) -> Result<f64, ServedError> {
+        let discounts = || (2..12).map(|it| 1.0 / f64::from(it).log2());
+        let mut sum = 0.0;
+        for ((_, relevant), answer) in self.queries.iter().zip(answers) {
+            let answer: Value = serde_json::from_slice(answer)?;
+            let hits = answer.pointer(list).and_then(Value::as_array).into_iter().flatten();
+            let gains = hits
+                .zip(discounts())
+                .filter(|it| number(it.0).is_some_and(|it| relevant.contains(&it)));
+            sum += gains.map(|it| it.1).sum::<f64>()
+                / discounts().take(relevant.len().max(1)).sum::<f64>();
+        }
+        Ok(sum / as_float(self.queries.len() as u64))
+    }
+}
+
+// Elasticsearch or `OpenSearch`, used directly, with an index of its own that is deleted afterwards.
+
+/// Documents of one bulk request.
+const BULK_DOCUMENTS: usize = 10_000;
+
+pub(super) struct SearchBaseline {
+    pub urls: Vec<String>,
+    index: String,
+}
+
+impl SearchBaseline {
+    /// Makes an index of texts, with the analyzer for their language. Their numbers are their ids.
+    pub(super) async fn load(url: &str, texts: &[String]) -> Result<Self, ServedError> {
+        let rival = Self { urls: vec![url.to_owned()], index: format!("bench-{}", world::id()) };
+        let is_english = 2 * texts.iter().filter(|it| it.is_ascii()).count() > texts.len() / 2;
+        let field =
+            json!({ "type": "text", "analyzer": if is_english { "english" } else { "cjk" } });
+        let index = json!({ "settings": { "number_of_replicas": 0 }, "mappings": { "properties": { "body": field } } });
+        rival.send(Method::PUT, "", index.to_string()).await?;
+        let numbered: Vec<_> = texts.iter().enumerate().collect();
+        for bulk in numbered.chunks(BULK_DOCUMENTS) {
+            let lines = bulk
+                .iter()
+                .flat_map(|(id, it)| [json!({ "index": { "_id": id } }), json!({ "body": it })]);
+            rival
+                .send(Method::POST, "/_bulk", lines.map(|it| it.to_string() + "\n").collect())
+                .await?;
+        }
+        rival.send(Method::POST, "/_refresh", String::new()).await?;
+        Ok(rival)
+    }
+
+    /// The ten best of the texts that have all words (`and`) or any (`or`), and their number.
+    pub(super) fn search(&self, text: &str, operator: &str) -> PreparedRequest {
+        let query = json!({ "match": { "body": { "query": text, "operator": operator } } });
+        let body = json!({ "size": 10, "track_total_hits": true, "query": query }).to_string();
+        let path = format!("/{}/_search", self.index);
+        PreparedRequest { method: Method::POST, path, token: String::new(), body }
+    }
+
+    async fn delete(self) -> Result<(), ServedError> {
+        self.send(Method::DELETE, "", String::new()).await
+    }
+
+    async fn send(&self, method: Method, rest: &str, body: String) -> Result<(), ServedError> {
+        let path = format!("/{}{rest}", self.index);
+        let request = Transport::new(&self.urls, "")?.request(0, method, &path)?;
+        let request = request.header("content-type", "application/json").body(body);
+        let answer = transport::read(transport::send(request).await?).await?;
+        if serde_json::from_slice::<Value>(&answer)?["errors"] == true {
+            return Err(ServedError::Other(format!("the rival refuses documents at {path}")));
+        }
+        Ok(())
+    }
+}
+
+// A temporary cluster with accounts that post and search.
+
+/// Posts that are sent at once.
+pub(super) const POSTS_IN_FLIGHT: usize = 128;
+
+/// Poll interval for the index, and the most polls.
+const POLL: (Duration, u32) = (Duration::from_secs(1), 3_600);
+
+/// Pause between two searches for a new post.
+const DELAY_STEP: Duration = Duration::from_millis(20);
+
+pub(super) struct SearchCluster {
+    pub spawned: SpawnedCluster,
+    pub urls: Vec<String>,
+    operator: BenchOperatorClient,
+    tokens: Vec<String>,
+}
+
+impl SearchCluster {
+    pub(super) async fn start(
+        target: &Target,
+        accounts: usize,
+        progress: &BenchProgress,
+    ) -> Result<Self, ServedError> {
+        let (cluster, spawned) = target.spawn("it needs an empty index", progress).await?;
+        let (urls, mut tokens) = (spawned.urls(), Vec::new());
+        let api = Api::any(&urls)?;
+        for _ in 0..accounts {
+            tokens.push(register(&api, &cluster).await?);
+        }
+        Ok(Self {
+            operator: BenchOperatorClient::new(&urls[0], &cluster.token)?,
+            spawned,
+            urls,
+            tokens,
+        })
+    }
+
+    /// The token of the account whose turn it is.
+    pub(super) fn token(&self, turn: usize) -> &str {
+        &self.tokens[turn % self.tokens.len()]
+    }
+
+    pub(super) fn post(&self, turn: usize, text: &str) -> PreparedRequest {
+        let (path, body) = ("/v2/posts".to_owned(), json!({ "body": text }).to_string());
+        PreparedRequest { method: Method::POST, path, token: self.token(turn).to_owned(), body }
+    }
+
+    /// Publishes texts, and yields the ids of their posts.
+    pub(super) async fn publish(&self, texts: &[String]) -> Result<Vec<Value>, ServedError> {
+        let posts: Vec<_> =
+            texts.iter().enumerate().map(|(turn, it)| self.post(turn, it)).collect();
+        let answers = all(&self.urls, POSTS_IN_FLIGHT, &posts).await?;
+        answers.iter().map(|it| Ok(serde_json::from_slice::<Value>(it)?["post"].take())).collect()
+    }
+
+    /// The longest time from the answer to a post until a search finds it, of some in turn.
+    async fn longest_delay(&self, time: Duration) -> Result<Duration, ServedError> {
+        let (began, mut longest) = (Instant::now(), Duration::ZERO);
+        while began.elapsed() < time {
+            let word = format!("w{}", began.elapsed().as_micros());
+            self.publish(std::slice::from_ref(&word)).await?;
+            let (published, search) =
+                (Instant::now(), [PreparedRequest::get("/v2/search?matching=all&", &word, "")]);
+            while published.elapsed() < time
+                && serde_json::from_slice::<Value>(&all(&self.urls, 1, &search).await?[0])?["total"]
+                    == 0
+            {
+                sleep(DELAY_STEP).await;
+            }
+            longest = longest.max(published.elapsed());
+        }
+        Ok(longest)
+    }
+
+    /// Waits until all nodes have indexed what there is.
+    pub(super) async fn settle(&self) -> Result<(), ServedError> {
+        let mut before = Vec::new();
+        for _ in 0..POLL.1 {
+            sleep(POLL.0).await;
+            let status: Value = self.operator.get("search").await?;
+            let nodes = status["nodes"].as_array().into_iter().flatten();
+            let changes: Vec<_> = nodes.map(|it| it["index"]["changes"].as_u64()).collect();
+            if std::mem::replace(&mut before, changes) == before {
+                return Ok(());
+            }
+        }
+        Err(ServedError::Other("indexing does not end".to_owned()))
+    }
+}
+
+// Posts and queries that are made of real texts, the same in each run.
+
+/// Texts with one word at least.
+pub(super) struct TextCorpus(Vec<String>);
+
+impl TextCorpus {
+    /// Reads the column `post` of a table.
+    pub(super) fn read(file: &Path) -> Result<Self, ServedError> {
+        let mut texts = input::posts(file, usize::MAX)?;
+        texts.retain(|it| it.contains(char::is_alphanumeric));
+        if texts.is_empty() {
+            Err(ServedError::Other("the table has no texts".to_owned()))
+        } else {
+            Ok(Self(texts))
+        }
+    }
+
+    pub(super) fn len(&self) -> usize {
+        self.0.len()
+    }
+
+    /// The texts themselves, and then two of them joined.
+    pub(super) fn post(&self, number: usize) -> String {
+        self.0
+            .get(number)
+            .cloned()
+            .unwrap_or_else(|| format!("{} {}", self.any(2 * number), self.any(2 * number + 1)))
+    }
+
+    /// One word of a text, or two.
+    pub(super) fn query(&self, number: usize) -> String {
+        let words =
+            self.any(number).split(|it: char| !it.is_alphanumeric()).filter(|it| !it.is_empty());
+        let words: Vec<_> = words.collect();
+        let first = mixed(!number) % words.len();
+        words[first..words.len().min(first + 1 + number % 2)].join(" ")
+    }
+
+    fn any(&self, number: usize) -> &str {
+        &self.0[mixed(number) % self.0.len()]
+    }
+}
+
+fn mixed(number: usize) -> usize {
+    usize::from_le_bytes(
+        *blake3::hash(&number.to_le_bytes()).as_bytes().first_chunk().expect("a hash is longer"),
+    )
 }

@@ -12,8 +12,7 @@ use tokio::task::spawn_blocking;
 use tokio::time::{Instant, sleep, sleep_until};
 
 use super::deaf;
-use super::fixture::Fixture;
-use super::requests::SiteRequestKind;
+use super::requests::{Fixture, SiteRequestKind};
 use super::traffic::{ArrivalProcess, NOT_SENT, RequestSample, TrafficGenerator, TrafficSamples};
 use crate::figure::{Figure, as_count, as_float};
 use crate::progress::BenchProgress;

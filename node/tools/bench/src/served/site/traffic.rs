@@ -10,10 +10,9 @@ use tokio::time::{Instant, sleep, sleep_until, timeout, timeout_at};
 
 use super::requests::{Callers, SiteClient, SiteRequestKind};
 use crate::served::ServedError;
+use crate::served::connection::NO_ANSWER;
 use crate::served::files::failed;
-use crate::served::latency::{Latencies, Sorted};
-use crate::served::pace::SendSchedule;
-use crate::served::way::NO_ANSWER;
+use crate::served::load::{Latencies, SendSchedule, Sorted};
 
 /// Error code of a request for which no connection was free.
 pub(super) const NOT_SENT: &str = "not_sent";

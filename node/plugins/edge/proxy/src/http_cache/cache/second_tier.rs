@@ -8,8 +8,7 @@ use futures::future::BoxFuture;
 use http::HeaderMap;
 use http::response::Parts;
 
-use crate::http_cache::rules::freshness::{Exchange, Freshness};
-use crate::http_cache::rules::storing::storable;
+use crate::http_cache::rules::freshness::{Exchange, Freshness, storable};
 
 /// A store that is asked after a miss, before the origin. It has no errors: what fails is a miss.
 pub trait SecondTier: Send + Sync {

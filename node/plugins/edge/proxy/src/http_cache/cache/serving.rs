@@ -1,22 +1,39 @@
-//! The cache, from request to response.
+//! Request path of the cache: lookup, single-flight fetch from the origin, and responses built from stored entries.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::time::SystemTime;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::time::{Duration, SystemTime};
 use std::{fmt, io};
 
 use futures::future::{BoxFuture, join_all};
-use http::{Method, Request, Response};
+use http::header::{
+    ACCEPT_RANGES, AGE, AUTHORIZATION, CONTENT_LENGTH, CONTENT_RANGE, HeaderValue, RANGE,
+};
+use http::request::Parts;
+use http::response::Parts as ResponseParts;
+use http::{HeaderMap, Method, Request, Response, StatusCode};
+use http_body::Body as _;
+use tokio::sync::{oneshot, watch};
 
-use super::body::Body;
-use super::counts::{CacheCounters, CacheOutcome, CacheStats};
-use super::fetch::OriginRequest;
-use super::flights::InflightFetches;
-use super::index::{BodyTier, Purge};
-use super::second_tier::SecondTier;
-use super::store::{CacheStore, DiskTierConfig};
+use super::body::{Body, body, empty};
+use super::locked::Locked;
+use super::second_tier::{LocalOnly, SecondTier, SecondTierLookup, WholeResponse};
+use super::shared_body::{BufferedContent, SharedBody};
+use super::store::{
+    BodyRecorder, BodyTier, CacheEntry, CacheStore, DiskTierConfig, ENTRY_BYTES, Purge,
+};
+use crate::http_cache::rules::freshness::{
+    Directives, Exchange, Freshness, OriginFailure, storable,
+};
 use crate::http_cache::rules::headers::remove_of_connection;
-use crate::http_cache::rules::invalidation::{invalidates, named};
+use crate::http_cache::rules::invalidation::{invalidates, named, tags};
+use crate::http_cache::rules::ranges::{RangeSelection, part};
 use crate::http_cache::rules::status::{CacheHandling, ForwardReason};
+use crate::http_cache::rules::validation::{
+    ask_for_all, ask_if_modified, is_not_modified, updated,
+};
+use crate::http_cache::rules::vary::VarySelection;
 
 /// What is in front of: an async function from request to response.
 pub type Origin = Arc<
@@ -191,5 +208,755 @@ fn address(site: &str, path_and_query: &str) -> String {
 impl fmt::Debug for HttpCache {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "Cache({:?})", self.counts())
+    }
+}
+
+// Way of a GET or HEAD request: to a stored response, to the fetch of another request, or to the origin.
+
+/// Most times that a request waits for a fetch whose response may be for other request headers.
+const WAITS_MAX: usize = 3;
+
+type Served = Result<Response<Body>, OriginError>;
+
+/// What is stored for a request.
+struct CacheLookup {
+    entry: Option<Arc<CacheEntry>>,
+    /// What the responses of the address depend on, if none answers the request.
+    others: Option<VarySelection>,
+    /// Why it is forwarded, if it is.
+    why: ForwardReason,
+}
+
+impl CacheLookup {
+    fn key(&self, asked: &OriginRequest) -> FlightKey {
+        let selection = self.entry.as_ref().map(|it| &it.selection).or(self.others.as_ref());
+        (Arc::clone(&asked.key), selection.cloned())
+    }
+}
+
+/// What becomes of a request that is forwarded.
+enum ForwardPlan {
+    /// It goes to the origin as it is.
+    Pass,
+    /// It fetches a response that may be stored.
+    Fetch(Option<InflightFetch>),
+    /// It waits for another one that does.
+    Wait(watch::Receiver<Option<SharedFetchResult>>),
+}
+
+impl HttpCache {
+    pub(crate) async fn read(&self, asked: OriginRequest) -> Served {
+        for _ in 0..WAITS_MAX {
+            let found = self.find(&asked);
+            if let Some(entry) = self.servable(&asked, &found) {
+                return self.hit(&entry, &asked).await;
+            }
+            if Directives::of(&asked.head.headers).has("only-if-cached") {
+                return Ok(not_stored(found.why));
+            }
+            match self.way(&asked, &found) {
+                ForwardPlan::Pass => return self.pass(&asked, found.why).await,
+                ForwardPlan::Fetch(flight) => return self.fetch(asked, found, flight).await,
+                ForwardPlan::Wait(mut landing) => {
+                    let landed =
+                        landing.wait_for(Option::is_some).await.ok().and_then(|it| it.clone());
+                    if let Some(served) = self.share(&asked, landed, found).await {
+                        return served;
+                    }
+                }
+            }
+        }
+        let found = self.find(&asked);
+        self.fetch(asked, found, None).await
+    }
+
+    fn find(&self, asked: &OriginRequest) -> CacheLookup {
+        let find = |it: &mut super::store::CacheIndex| it.find(&asked.key, &asked.head.headers);
+        let (entry, others) = self.0.store.index.with(find);
+        let why = match (&entry, &others) {
+            (Some(_), _) => ForwardReason::Stale,
+            (None, Some(_)) => ForwardReason::VaryMiss,
+            (None, None) => ForwardReason::UriMiss,
+        };
+        CacheLookup { entry, others, why }
+    }
+
+    /// The stored response, if it is fresh, or may be served while it is validated in the background.
+    fn servable(&self, asked: &OriginRequest, found: &CacheLookup) -> Option<Arc<CacheEntry>> {
+        let (entry, now) = (found.entry.as_ref()?, (self.0.clock)());
+        if entry.freshness.is_fresh(now) {
+            return Some(Arc::clone(entry));
+        }
+        if !entry.freshness.serves_while_revalidating(now) {
+            return None;
+        }
+        if let SingleFlightRole::Lead(flight) = self.0.flights.enter(found.key(asked)) {
+            self.start(asked, Some(Arc::clone(entry)), Some(flight), None);
+        }
+        Some(Arc::clone(entry))
+    }
+
+    fn way(&self, asked: &OriginRequest, found: &CacheLookup) -> ForwardPlan {
+        let headers = &asked.head.headers;
+        let is_unshared = self.0.flights.is_unshared(&asked.key, (self.0.clock)());
+        if asked.head.method == Method::HEAD || is_unshared && headers.contains_key(RANGE) {
+            return ForwardPlan::Pass;
+        }
+        // What is asked for with credentials is hardly ever for others.
+        if is_unshared || headers.contains_key(AUTHORIZATION) {
+            return ForwardPlan::Fetch(None);
+        }
+        match self.0.flights.enter(found.key(asked)) {
+            SingleFlightRole::Lead(flight) => ForwardPlan::Fetch(Some(flight)),
+            SingleFlightRole::Wait(landing) => ForwardPlan::Wait(landing),
+        }
+    }
+
+    /// Answers with what another request has fetched. None if that is no answer to this one.
+    async fn share(
+        &self,
+        asked: &OriginRequest,
+        landed: Option<SharedFetchResult>,
+        found: CacheLookup,
+    ) -> Option<Served> {
+        match landed? {
+            SharedFetchResult::Stored(entry) if entry.selection.matches(&asked.head.headers) => {
+                if !entry.freshness.is_fresh((self.0.clock)()) {
+                    let found = CacheLookup { entry: Some(entry), ..found };
+                    return Some(self.fetch(asked.clone(), found, None).await);
+                }
+                let why = found.why;
+                let handling =
+                    CacheHandling::Forwarded { why, is_stored: true, is_collapsed: true };
+                Some(self.answer(&entry, asked, handling, CacheOutcome::Collapsed).await)
+            }
+            SharedFetchResult::Fallback(entry) if entry.selection.matches(&asked.head.headers) => {
+                Some(self.hit(&entry, asked).await)
+            }
+            SharedFetchResult::Failed(error) => Some(Err(error)),
+            SharedFetchResult::Stored(_)
+            | SharedFetchResult::Fallback(_)
+            | SharedFetchResult::Unshared => None,
+        }
+    }
+
+    /// Begins a fetch, and waits for its response.
+    async fn fetch(
+        &self,
+        asked: OriginRequest,
+        found: CacheLookup,
+        flight: Option<InflightFetch>,
+    ) -> Served {
+        let (client, fetched) = oneshot::channel();
+        self.start(&asked, found.entry, flight, Some(client));
+        let gone = |_| OriginError::Unreachable("the fetch was given up".to_owned());
+        let why = found.why;
+        match fetched.await.map_err(gone)? {
+            OriginFetchResult::Shared(SharedFetchResult::Stored(entry), _reading) => {
+                let handling =
+                    CacheHandling::Forwarded { why, is_stored: true, is_collapsed: false };
+                self.answer(&entry, &asked, handling, CacheOutcome::Miss).await
+            }
+            OriginFetchResult::Adopted(entry, _reading) => {
+                let remaining = entry.freshness.remaining_seconds((self.0.clock)());
+                let handling = CacheHandling::SharedHit { remaining };
+                self.answer(&entry, &asked, handling, CacheOutcome::Shared).await
+            }
+            OriginFetchResult::Shared(SharedFetchResult::Fallback(entry), _) => {
+                self.hit(&entry, &asked).await
+            }
+            OriginFetchResult::Shared(SharedFetchResult::Failed(error), _) => Err(error),
+            // The whole response is not what it wants.
+            OriginFetchResult::Own(response)
+                if response.status() == StatusCode::OK
+                    && asked.head.headers.contains_key(RANGE) =>
+            {
+                drop(response);
+                self.pass(&asked, why).await
+            }
+            OriginFetchResult::Own(response) => Ok(self.forwarded(response, why)),
+            OriginFetchResult::Shared(SharedFetchResult::Unshared, _) => {
+                self.pass(&asked, why).await
+            }
+        }
+    }
+
+    fn start(
+        &self,
+        asked: &OriginRequest,
+        stale: Option<Arc<CacheEntry>>,
+        flight: Option<InflightFetch>,
+        client: Option<oneshot::Sender<OriginFetchResult>>,
+    ) {
+        let shared = Arc::clone(&self.0);
+        let fetch = OriginFetch { shared, asked: asked.clone(), stale, flight, client };
+        (self.0.spawn)(Box::pin(fetch.run()));
+    }
+
+    /// Forwards a request as it is.
+    async fn pass(&self, asked: &OriginRequest, why: ForwardReason) -> Served {
+        let response = (asked.origin)(asked.request()).await?;
+        Ok(self.forwarded(response, why))
+    }
+
+    async fn hit(&self, entry: &CacheEntry, asked: &OriginRequest) -> Served {
+        let remaining = entry.freshness.remaining_seconds((self.0.clock)());
+        let traffic = if remaining > 0 { CacheOutcome::Hit } else { CacheOutcome::Stale };
+        self.answer(entry, asked, CacheHandling::Hit { remaining }, traffic).await
+    }
+
+    async fn answer(
+        &self,
+        entry: &CacheEntry,
+        asked: &OriginRequest,
+        handling: CacheHandling,
+        traffic: CacheOutcome,
+    ) -> Served {
+        let answer = |ahead_max| answer(entry, &asked.head, handling, (self.0.clock)(), ahead_max);
+        let mut response = answer(AHEAD_BYTES_MAX);
+        if response.is_none() {
+            let part = (asked.origin)(asked.request()).await?;
+            if part.status() == StatusCode::PARTIAL_CONTENT {
+                return Ok(self.forwarded(part, ForwardReason::UriMiss));
+            }
+            // An origin without ranges: the whole is on its way already.
+            response = answer(u64::MAX);
+        }
+        self.0.counters.count(traffic);
+        Ok(response.expect("nothing is too far ahead"))
+    }
+}
+
+/// The response to a client that wants none of the origin.
+fn not_stored(why: ForwardReason) -> Response<Body> {
+    let mut response = Response::new(empty());
+    *response.status_mut() = StatusCode::GATEWAY_TIMEOUT;
+    let handling = CacheHandling::Forwarded { why, is_stored: false, is_collapsed: false };
+    handling.add_to(response.headers_mut());
+    response
+}
+
+// A fetch: requests a response from the origin, and decides whether it is stored. It goes on when its client has gone.
+
+/// A request for a response that is not stored, or stale.
+#[derive(Clone)]
+pub(crate) struct OriginRequest {
+    pub(crate) key: Arc<str>,
+    pub(crate) head: Parts,
+    pub(crate) origin: Origin,
+    pub(crate) second_tier: Option<Arc<dyn SecondTier>>,
+}
+
+/// One fetch.
+pub(crate) struct OriginFetch {
+    pub(crate) shared: Arc<HttpCacheInner>,
+    pub(crate) asked: OriginRequest,
+    pub(crate) stale: Option<Arc<CacheEntry>>,
+    /// Those that wait for it.
+    pub(crate) flight: Option<InflightFetch>,
+    /// The client that has begun it. None in the background.
+    pub(crate) client: Option<oneshot::Sender<OriginFetchResult>>,
+}
+
+/// Result of a fetch, for the client that began it.
+pub(crate) enum OriginFetchResult {
+    /// A response that others may read as well. The receiver keeps it arriving until the client reads it.
+    Shared(SharedFetchResult, Option<watch::Receiver<BufferedContent>>),
+    /// A response of the second tier, with a receiver as for `HttpCacheInner`.
+    Adopted(Arc<CacheEntry>, watch::Receiver<BufferedContent>),
+    /// A response for this client only.
+    Own(Response<Body>),
+}
+
+/// A response that is about to be stored.
+struct PendingEntry {
+    entry: Arc<CacheEntry>,
+    tier: BodyTier,
+}
+
+/// A response of the origin that was stored.
+struct RecordedResponse {
+    head: ResponseParts,
+    exchange: Exchange,
+    track: Arc<SharedBody>,
+}
+
+impl OriginRequest {
+    /// The request as it goes to the origin.
+    pub(crate) fn request(&self) -> Request<Body> {
+        let mut head = self.head.clone();
+        remove_of_connection(&mut head.headers);
+        // No body is forwarded that it could be the length of.
+        head.headers.remove(CONTENT_LENGTH);
+        Request::from_parts(head, empty())
+    }
+}
+
+impl OriginFetch {
+    pub(crate) async fn run(mut self) {
+        let purge_count = self.shared.store.index.with(|it| it.purge_count());
+        // A fetch without a flight is hardly ever of a response for others: it is spared the round trip.
+        let lookup = match self.asked.second_tier.take().filter(|_| self.flight.is_some()) {
+            Some(tier) => {
+                tier.look_up(Arc::clone(&self.asked.key), self.asked.head.headers.clone()).await
+            }
+            None => SecondTierLookup::Unavailable,
+        };
+        let share = match lookup {
+            SecondTierLookup::Hit(found) => match self.adopt(&found, purge_count) {
+                Some(recording) => return recording.run(body(found.body)).await,
+                None => None,
+            },
+            SecondTierLookup::Miss(share) => Some(share),
+            SecondTierLookup::Unavailable => None,
+        };
+        if let Some(RecordedResponse { head, exchange, track }) = self.ask_origin(purge_count).await
+            && let Some(share) = share.filter(|_| head.extensions.get::<LocalOnly>().is_none())
+            && let Some(body) = track.whole()
+        {
+            share(WholeResponse { head, exchange, body }).await;
+        }
+    }
+
+    /// Stores a response of the second tier, and answers with it. None if it is stale or purged by now, or has no place.
+    fn adopt(&mut self, found: &WholeResponse, purge_count: u64) -> Option<BodyRecorder> {
+        let freshness = found.freshness().filter(|it| it.is_fresh((self.shared.clock)()))?;
+        let length = found.body.len() as u64;
+        let tier = self.shared.store.tier(length)?;
+        let ResponseParts { status, headers, .. } = &found.head;
+        let entry =
+            Arc::new(self.entry(*status, headers, freshness, SharedBody::new(Some(length)))?);
+        if !self.insert(&PendingEntry { entry: Arc::clone(&entry), tier }, purge_count) {
+            return None;
+        }
+        let recording = BodyRecorder::new(&self.shared.store, &entry.body, entry.number);
+        if let Some(client) = self.client.take() {
+            client
+                .send(OriginFetchResult::Adopted(
+                    Arc::clone(&entry),
+                    entry.body.content.subscribe(),
+                ))
+                .ok();
+        }
+        self.land(SharedFetchResult::Stored(entry), None);
+        Some(recording)
+    }
+
+    /// Asks the origin, and reads a response that may be stored to its end.
+    async fn ask_origin(mut self, purge_count: u64) -> Option<RecordedResponse> {
+        let mut request = self.asked.request();
+        // It may be begun by a client that wants the headers only.
+        *request.method_mut() = Method::GET;
+        ask_for_all(request.headers_mut());
+        let is_conditional = self
+            .stale
+            .as_ref()
+            .is_some_and(|it| ask_if_modified(request.headers_mut(), &it.headers));
+        let sent_at = (self.shared.clock)();
+        let response = match (self.asked.origin)(request).await {
+            Ok(response) => response,
+            Err(error) => {
+                let fallback = self.fallback(OriginFailure::Unreachable);
+                self.land(fallback.unwrap_or(SharedFetchResult::Failed(error)), None);
+                return None;
+            }
+        };
+        let exchange = Exchange { sent_at, received_at: (self.shared.clock)() };
+        let (mut head, body) = response.into_parts();
+        remove_of_connection(&mut head.headers);
+        if head.status == StatusCode::NOT_MODIFIED
+            && let Some(stale) = self.stale.take().filter(|_| is_conditional)
+        {
+            return self.refresh(&stale, &head.headers, exchange, purge_count);
+        }
+        if matches!(head.status.as_u16(), 500 | 502 | 503 | 504)
+            && let Some(fallback) = self.fallback(OriginFailure::ServerError)
+        {
+            self.land(fallback, None);
+            return None;
+        }
+        if let Some(length) = body.size_hint().exact().filter(|it| *it > 0) {
+            head.headers.entry(CONTENT_LENGTH).or_insert(length.into());
+        }
+        let storing = self.store(&head, exchange);
+        let storing = storing.filter(|it| self.insert(it, purge_count));
+        let Some(PendingEntry { entry, .. }) = storing else {
+            self.pass(head, body);
+            return None;
+        };
+        let recording = BodyRecorder::new(&self.shared.store, &entry.body, entry.number);
+        let (reading, track) = (entry.body.content.subscribe(), Arc::clone(&entry.body));
+        self.shared.flights.set_shared(&entry.key);
+        self.land(SharedFetchResult::Stored(entry), Some(reading));
+        recording.run(body).await;
+        Some(RecordedResponse { head, exchange, track })
+    }
+
+    /// The stale response, if it may be served after this failure.
+    fn fallback(&self, failure: OriginFailure) -> Option<SharedFetchResult> {
+        let now = (self.shared.clock)();
+        let stale = self.stale.as_ref().filter(|it| it.freshness.serves_in(failure, now))?;
+        Some(SharedFetchResult::Fallback(Arc::clone(stale)))
+    }
+
+    /// The response as an entry, if it may be stored and there is a place for it.
+    fn store(&self, head: &ResponseParts, exchange: Exchange) -> Option<PendingEntry> {
+        let freshness = storable(&self.asked.head.headers, head, exchange)?;
+        let length = head.headers.get(CONTENT_LENGTH).and_then(|it| it.to_str().ok()?.parse().ok());
+        let length = if head.status == StatusCode::NO_CONTENT { Some(0) } else { length };
+        let tier = self.shared.store.tier(length.unwrap_or(0))?;
+        let entry = self.entry(head.status, &head.headers, freshness, SharedBody::new(length))?;
+        let is_useful = entry.is_useful(exchange.received_at);
+        is_useful.then_some(PendingEntry { entry: Arc::new(entry), tier })
+    }
+
+    fn entry(
+        &self,
+        status: StatusCode,
+        headers: &HeaderMap,
+        freshness: Freshness,
+        body: Arc<SharedBody>,
+    ) -> Option<CacheEntry> {
+        let store = &self.shared.store;
+        let selection = VarySelection::of(&self.asked.head.headers, headers)?;
+        let bytes: usize = headers.iter().map(|(name, it)| name.as_str().len() + it.len()).sum();
+        let mut space = store.lease(BodyTier::Memory);
+        let bytes = (bytes + self.asked.key.len()) as u64;
+        if !store.grow(BodyTier::Memory, &mut space, ENTRY_BYTES + bytes) {
+            return None;
+        }
+        Some(CacheEntry {
+            number: store.next_number(),
+            key: Arc::clone(&self.asked.key),
+            status,
+            headers: headers.clone(),
+            freshness,
+            selection,
+            tags: tags(headers),
+            body,
+            is_used: AtomicBool::new(false),
+            _space: space,
+        })
+    }
+
+    fn insert(&self, storing: &PendingEntry, purge_count: u64) -> bool {
+        let (request, PendingEntry { entry, tier }) = (&self.asked.head.headers, storing);
+        self.shared.store.index.with(|it| it.insert(entry, *tier, request, purge_count))
+    }
+
+    /// The origin says that the stale response is still valid.
+    fn refresh(
+        mut self,
+        stale: &CacheEntry,
+        news: &HeaderMap,
+        exchange: Exchange,
+        purge_count: u64,
+    ) -> Option<RecordedResponse> {
+        let headers = updated(&stale.headers, news);
+        let mut response = Response::new(());
+        (*response.status_mut(), *response.headers_mut()) = (stale.status, headers);
+        let (head, ()) = response.into_parts();
+        let body = Arc::clone(&stale.body);
+        let freshness = storable(&self.asked.head.headers, &head, exchange);
+        let is_storable = freshness.is_some();
+        let freshness = freshness.unwrap_or_else(|| stale.freshness.clone());
+        let Some(entry) = self.entry(head.status, &head.headers, freshness, body) else {
+            // Without space for its headers it is gone.
+            self.land(SharedFetchResult::Unshared, None);
+            return None;
+        };
+        let is_in_file = entry.body.content.borrow().file.is_some();
+        let tier = if is_in_file { BodyTier::Disk } else { BodyTier::Memory };
+        let storing = PendingEntry { entry: Arc::new(entry), tier };
+        let is_stored = is_storable && self.insert(&storing, purge_count);
+        if !is_stored {
+            self.shared.store.remove(stale);
+        }
+        if let Some(flight) = self.flight.take_if(|_| !is_storable) {
+            // The new headers are for this client only: they may have its cookie.
+            flight.land(SharedFetchResult::Unshared);
+        }
+        self.land(SharedFetchResult::Stored(storing.entry), None);
+        is_stored.then(|| RecordedResponse { head, exchange, track: Arc::clone(&stale.body) })
+    }
+
+    /// Gives a response that is not stored to the client that has begun the fetch.
+    fn pass(mut self, head: ResponseParts, body: Body) {
+        if let Some(stale) = self.stale.take().filter(|_| !head.status.is_server_error()) {
+            self.shared.store.remove(&stale);
+        }
+        if let Some(flight) = self.flight {
+            self.shared.flights.set_unshared(&self.asked.key, (self.shared.clock)());
+            flight.land(SharedFetchResult::Unshared);
+        }
+        if let Some(client) = self.client {
+            // A client that has gone needs no response.
+            client.send(OriginFetchResult::Own(Response::from_parts(head, body))).ok();
+        }
+    }
+
+    fn land(
+        &mut self,
+        landing: SharedFetchResult,
+        reading: Option<watch::Receiver<BufferedContent>>,
+    ) {
+        if let Some(client) = self.client.take() {
+            client.send(OriginFetchResult::Shared(landing.clone(), reading)).ok();
+        }
+        if let Some(flight) = self.flight.take() {
+            flight.land(landing);
+        }
+    }
+}
+
+impl CacheEntry {
+    /// Whether it is worth its space: it is fresh, or can be validated.
+    fn is_useful(&self, now: SystemTime) -> bool {
+        let has_validator = ask_if_modified(&mut HeaderMap::new(), &self.headers);
+        has_validator
+            || self.freshness.is_fresh(now)
+            || self.freshness.serves_while_revalidating(now)
+    }
+}
+
+// Single flight: requests that miss the same response wait for one fetch.
+
+/// How long requests for an address do not wait for each other after a response that was not stored.
+const UNSHARED: Duration = Duration::from_mins(1);
+
+/// Most addresses of which that is remembered.
+const UNSHARED_MAX: usize = 10_000;
+
+/// Fetches in flight.
+#[derive(Debug, Default)]
+pub(crate) struct InflightFetches {
+    flying: Locked<BTreeMap<FlightKey, watch::Receiver<Option<SharedFetchResult>>>>,
+    unshared: Locked<BTreeMap<Arc<str>, SystemTime>>,
+}
+
+/// An address, and the request headers that its responses are known to depend on.
+pub(crate) type FlightKey = (Arc<str>, Option<VarySelection>);
+
+/// Result of a fetch, for the requests that waited for it.
+#[derive(Clone, Debug)]
+pub(crate) enum SharedFetchResult {
+    /// A response that is stored.
+    Stored(Arc<CacheEntry>),
+    /// A stale response, served because the origin has none.
+    Fallback(Arc<CacheEntry>),
+    /// A response for one client only.
+    Unshared,
+    /// No response.
+    Failed(OriginError),
+}
+
+/// A fetch on its way. Those that wait try again if it is dropped.
+#[derive(Debug)]
+pub(crate) struct InflightFetch {
+    flights: Arc<InflightFetches>,
+    key: FlightKey,
+    landing: watch::Sender<Option<SharedFetchResult>>,
+}
+
+/// Role of a request after a cache miss.
+pub(crate) enum SingleFlightRole {
+    /// It fetches the response.
+    Lead(InflightFetch),
+    /// It waits for another one that does.
+    Wait(watch::Receiver<Option<SharedFetchResult>>),
+}
+
+impl InflightFetches {
+    pub(crate) fn enter(self: &Arc<Self>, key: FlightKey) -> SingleFlightRole {
+        self.flying.with(|flying| {
+            if let Some(flight) = flying.get(&key) {
+                return SingleFlightRole::Wait(flight.clone());
+            }
+            let (landing, waiting) = watch::channel(None);
+            flying.insert(key.clone(), waiting);
+            SingleFlightRole::Lead(InflightFetch { flights: Arc::clone(self), key, landing })
+        })
+    }
+
+    /// Remembers that responses of an address are for one client each.
+    fn set_unshared(&self, key: &Arc<str>, now: SystemTime) {
+        self.unshared.with(|it| {
+            if it.len() >= UNSHARED_MAX {
+                it.retain(|_, until| *until > now);
+            }
+            if it.len() < UNSHARED_MAX {
+                it.insert(Arc::clone(key), now + UNSHARED);
+            }
+        });
+    }
+
+    fn set_shared(&self, key: &str) {
+        self.unshared.with(|it| it.remove(key));
+    }
+
+    fn is_unshared(&self, key: &str, now: SystemTime) -> bool {
+        self.unshared.with(|it| it.get(key).is_some_and(|until| *until > now))
+    }
+}
+
+impl InflightFetch {
+    /// Notifies the waiting requests.
+    fn land(self, landing: SharedFetchResult) {
+        self.landing.send_replace(Some(landing));
+    }
+}
+
+impl Drop for InflightFetch {
+    fn drop(&mut self) {
+        self.flights.flying.with(|it| it.remove(&self.key));
+    }
+}
+
+// Responses out of stored ones: whole, a range, or "not modified".
+
+/// How far ahead of what has arrived a range may begin. For one farther ahead the origin is asked for the range.
+const AHEAD_BYTES_MAX: u64 = 4 << 20;
+
+/// The response to a request. None if it asks for a range that begins so far ahead of what has arrived.
+pub(crate) fn answer(
+    entry: &CacheEntry,
+    request: &Parts,
+    handling: CacheHandling,
+    now: SystemTime,
+    ahead_bytes_max: u64,
+) -> Option<Response<Body>> {
+    let mut headers = entry.headers.clone();
+    if !matches!(handling, CacheHandling::Forwarded { is_collapsed: false, .. }) {
+        headers.insert(AGE, entry.freshness.age_seconds(now).into());
+    }
+    handling.add_to(&mut headers);
+    if entry.status == StatusCode::OK && is_not_modified(&request.headers, &entry.headers) {
+        headers.remove(CONTENT_LENGTH);
+        return Some(respond(StatusCode::NOT_MODIFIED, headers, empty()));
+    }
+    let length = entry.body.length();
+    if request.method == Method::HEAD {
+        return Some(respond(entry.status, headers, empty()));
+    }
+    let Some(length) = length else {
+        return Some(respond(entry.status, headers, entry.body.read(None)));
+    };
+    let part = match entry.status {
+        StatusCode::OK => part(&request.headers, &entry.headers, length),
+        _ => RangeSelection::Whole,
+    };
+    match part {
+        RangeSelection::Whole => {
+            if entry.status != StatusCode::NO_CONTENT {
+                headers.insert(CONTENT_LENGTH, length.into());
+            }
+            Some(respond(entry.status, headers, entry.body.read(None)))
+        }
+        RangeSelection::Unsatisfiable => {
+            headers.insert(CONTENT_RANGE, text(&format!("bytes */{length}")));
+            headers.remove(CONTENT_LENGTH);
+            Some(respond(StatusCode::RANGE_NOT_SATISFIABLE, headers, empty()))
+        }
+        RangeSelection::Bytes(range) => {
+            if range.start.saturating_sub(entry.body.arrived_bytes()) > ahead_bytes_max {
+                return None;
+            }
+            let (first, last) = (range.start, range.end - 1);
+            headers.insert(CONTENT_RANGE, text(&format!("bytes {first}-{last}/{length}")));
+            headers.insert(CONTENT_LENGTH, (range.end - first).into());
+            headers.entry(ACCEPT_RANGES).or_insert(HeaderValue::from_static("bytes"));
+            let body = entry.body.read(Some(range));
+            Some(respond(StatusCode::PARTIAL_CONTENT, headers, body))
+        }
+    }
+}
+
+fn respond(status: StatusCode, headers: HeaderMap, body: Body) -> Response<Body> {
+    let mut response = Response::new(body);
+    (*response.status_mut(), *response.headers_mut()) = (status, headers);
+    response
+}
+
+fn text(text: &str) -> HeaderValue {
+    HeaderValue::from_bytes(text.as_bytes()).expect("it has no control characters")
+}
+
+// Counters of the cache.
+
+/// How a request was answered.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub enum CacheOutcome {
+    /// With a fresh stored response.
+    Hit,
+    /// With a fresh response of the second tier.
+    Shared,
+    /// With a stale one.
+    Stale,
+    /// With the response that another request had fetched meanwhile.
+    Collapsed,
+    /// With a response that was fetched and is stored now.
+    Miss,
+    /// With a response that was fetched and is not stored.
+    Bypass,
+    /// Not: the origin has failed.
+    Failed,
+}
+
+impl CacheOutcome {
+    /// All of them, in the order of the variants.
+    pub const ALL: [Self; 7] = [
+        Self::Hit,
+        Self::Shared,
+        Self::Stale,
+        Self::Collapsed,
+        Self::Miss,
+        Self::Bypass,
+        Self::Failed,
+    ];
+
+    /// Its name in metrics.
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Hit => "hit",
+            Self::Shared => "shared",
+            Self::Stale => "stale",
+            Self::Collapsed => "collapsed",
+            Self::Miss => "miss",
+            Self::Bypass => "bypass",
+            Self::Failed => "failed",
+        }
+    }
+}
+
+/// What the cache has done since its start, and has now.
+#[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
+pub struct CacheStats {
+    /// Requests, in the order of [`CacheOutcome::ALL`].
+    pub requests: [u64; CacheOutcome::ALL.len()],
+    /// Stored responses.
+    pub entries: u64,
+    /// Bytes in memory.
+    pub memory_bytes: u64,
+    /// Bytes in files.
+    pub disk_bytes: u64,
+}
+
+impl CacheStats {
+    /// How many requests were answered like this.
+    pub fn of(&self, traffic: CacheOutcome) -> u64 {
+        self.requests[traffic as usize]
+    }
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct CacheCounters([AtomicU64; CacheOutcome::ALL.len()]);
+
+impl CacheCounters {
+    pub(crate) fn count(&self, traffic: CacheOutcome) {
+        self.0[traffic as usize].fetch_add(1, Ordering::Relaxed);
+    }
+
+    pub(crate) fn read(&self) -> [u64; CacheOutcome::ALL.len()] {
+        self.0.each_ref().map(|it| it.load(Ordering::Relaxed))
     }
 }

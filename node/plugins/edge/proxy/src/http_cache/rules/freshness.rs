@@ -1,12 +1,16 @@
-//! Freshness of a stored response: its age (RFC 9111, 4.2.3), its lifetime (4.2.1), and for how long it may be served
-//! stale (RFC 5861).
+//! Cache directives, storability and freshness (RFC 9111, 3 and 4.2).
 
 use std::time::{Duration, SystemTime};
 
 use http::StatusCode;
-use http::header::{AGE, DATE, EXPIRES, HeaderMap, HeaderName, LAST_MODIFIED};
+use http::header::{
+    AGE, AUTHORIZATION, CACHE_CONTROL, COOKIE, DATE, EXPIRES, HeaderMap, HeaderName, LAST_MODIFIED,
+    SET_COOKIE,
+};
+use http::response::Parts;
+use sfv::{BareItem, Dictionary, Key, ListEntry, Parser};
 
-use super::directives::{Directives, seconds};
+use super::headers::combined;
 
 /// Longest lifetime that is derived from the age of a response.
 const HEURISTIC_SECONDS_MAX: u64 = 24 * 60 * 60;
@@ -152,9 +156,128 @@ fn seconds_between(start: SystemTime, end: SystemTime) -> u64 {
     end.duration_since(start).unwrap_or(Duration::ZERO).as_secs()
 }
 
+// Cache directives of a message: `Cache-Control`, and `CDN-Cache-Control` (RFC 9213).
+
+/// Directives for shared caches in front of an origin. They replace `Cache-Control` and `Expires` there.
+const CDN_CACHE_CONTROL: HeaderName = HeaderName::from_static("cdn-cache-control");
+
+/// Largest number of seconds. Larger ones count as this (RFC 9111, 1.2.2).
+pub const SECONDS_MAX: u64 = 1 << 31;
+
+/// Directives, in the order in which they were written.
+#[derive(Clone, Debug, Default, Eq, PartialEq)]
+pub struct Directives(Vec<Directive>);
+
+#[derive(Clone, Debug, Eq, PartialEq)]
+struct Directive {
+    name: String,
+    value: Option<String>,
+}
+
+impl Directives {
+    /// Reads `Cache-Control`.
+    pub fn of(headers: &HeaderMap) -> Self {
+        Self::parse(&combined(headers, &CACHE_CONTROL))
+    }
+
+    /// Reads `CDN-Cache-Control`. None if it is absent, empty or malformed: `Cache-Control` counts then.
+    pub fn targeted(headers: &HeaderMap) -> Option<Self> {
+        let members: Dictionary =
+            Parser::new(combined(headers, &CDN_CACHE_CONTROL).as_bytes()).parse().ok()?;
+        let directive = |(name, member): (Key, _)| {
+            let ListEntry::Item(item) = member else { return None };
+            let value = item.bare_item.as_integer().map(|it| it.to_string());
+            let is_valid = value.is_some() || matches!(item.bare_item, BareItem::Boolean(true));
+            is_valid.then(|| Directive { name: name.as_str().to_owned(), value })
+        };
+        (!members.is_empty()).then(|| Self(members.into_iter().filter_map(directive).collect()))
+    }
+
+    /// Reads a list whose quoted strings may contain commas.
+    pub fn parse(text: &str) -> Self {
+        let (mut is_quoted, mut is_escaped) = (false, false);
+        let parts = text.split(|it: char| {
+            if is_escaped {
+                is_escaped = false;
+                return false;
+            }
+            is_escaped = is_quoted && it == '\\';
+            is_quoted ^= it == '"';
+            it == ',' && !is_quoted
+        });
+        let directive = |it: &str| {
+            let (name, value) = it.split_once('=').map_or((it, None), |(a, b)| (a, Some(b)));
+            let value = value.map(|it| it.trim_matches('"').to_owned());
+            Directive { name: name.to_ascii_lowercase(), value }
+        };
+        Self(parts.map(str::trim).filter(|it| !it.is_empty()).map(directive).collect())
+    }
+
+    /// Whether there is a directive, with or without a value.
+    pub fn has(&self, name: &str) -> bool {
+        self.0.iter().any(|it| it.name == name)
+    }
+
+    /// The seconds of a directive, the first one of that name. What is no number counts as 0: stale.
+    pub fn seconds(&self, name: &str) -> Option<u64> {
+        let found = self.0.iter().find(|it| it.name == name)?;
+        Some(found.value.as_deref().and_then(seconds).unwrap_or(0))
+    }
+}
+
+/// Parses a number of seconds; `None` if the text is not one.
+pub fn seconds(text: &str) -> Option<u64> {
+    let is_number = !text.is_empty() && text.bytes().all(|it| it.is_ascii_digit());
+    is_number.then(|| text.parse().map_or(SECONDS_MAX, |it: u64| it.min(SECONDS_MAX)))
+}
+
+// Storability: which responses a shared cache may store (RFC 9111, 3).
+
+/// Statuses that are understood, for `must-understand`.
+const UNDERSTOOD: [u16; 20] = [
+    200, 203, 204, 300, 301, 302, 303, 307, 308, 400, 403, 404, 405, 410, 414, 500, 501, 502, 503,
+    504,
+];
+
+/// Permit to store what was asked for with credentials.
+const PERMIT_CREDENTIALS: [&str; 3] = ["public", "s-maxage", "must-revalidate"];
+
+/// How long a response to a GET request is good for; none if it may not be stored.
+pub fn storable(request: &HeaderMap, response: &Parts, exchange: Exchange) -> Option<Freshness> {
+    let headers = &response.headers;
+    let targeted = Directives::targeted(headers);
+    let is_targeted = targeted.is_some();
+    let directives = targeted.unwrap_or_else(|| Directives::of(headers));
+
+    let status = response.status.as_u16();
+    // Neither a part nor "not modified" is a response on its own.
+    if status < 200 || status == 206 || status == 304 || directives.has("private") {
+        return None;
+    }
+    if directives.has("must-understand") {
+        if !UNDERSTOOD.contains(&status) {
+            return None;
+        }
+    } else if directives.has("no-store") {
+        return None;
+    }
+    let is_permitted = PERMIT_CREDENTIALS.iter().any(|it| directives.has(it));
+    if request.contains_key(AUTHORIZATION) && !is_permitted {
+        return None;
+    }
+    // Stricter than the standard: many servers send personal pages and sessions without `private`.
+    let is_public = directives.has("public") || Directives::of(headers).has("public");
+    if headers.contains_key(SET_COOKIE) || request.contains_key(COOKIE) && !is_public {
+        return None;
+    }
+    Freshness::of(&directives, is_targeted, response.status, headers, exchange)
+}
+
 #[cfg(test)]
 mod tests {
     use std::time::UNIX_EPOCH;
+
+    use http::Response;
 
     use super::*;
 
@@ -229,6 +352,96 @@ mod tests {
                 is_fresh || found.serves_in(OriginFailure::ServerError, now),
             ];
             assert_eq!(found, expected, "{text} after {after} s");
+        }
+    }
+
+    #[test]
+    fn seconds_are_found_among_directives() {
+        let cases = [
+            ("max-age=60", Some(60)),
+            ("MaX-aGe=60", Some(60)),
+            ("foo, max-age=60", Some(60)),
+            ("max-age=\"60\"", Some(60)),
+            ("max-age=0060", Some(60)),
+            ("max-age=1, max-age=60", Some(1)),
+            ("max-age=99999999999999999999999", Some(SECONDS_MAX)),
+            ("max-age='60'", Some(0)),
+            ("max-age=-60", Some(0)),
+            ("max-age", Some(0)),
+            ("max-age =60", None),
+            ("a=\"max-age=60\"", None),
+            ("a=\"\\\", max-age=60\"", None),
+            ("s-maxage=60", None),
+            ("", None),
+        ];
+        for (text, expected) in cases {
+            assert_eq!(Directives::parse(text).seconds("max-age"), expected, "{text}");
+        }
+    }
+
+    #[test]
+    fn malformed_targeted_directives_are_ignored() {
+        let cases = [
+            ("max-age=60", Some(Some(60))),
+            ("max-age=\"60\", private", Some(None)),
+            ("max-age=1, a=(b c), max-age=2;d", Some(Some(2))),
+            ("Max-Age=60", None),
+            ("max-age=60, &&&", None),
+            ("", None),
+        ];
+        for (text, expected) in cases {
+            let headers = [(CDN_CACHE_CONTROL, text.parse().unwrap())].into_iter().collect();
+            let found = Directives::targeted(&headers).map(|it| it.seconds("max-age"));
+            assert_eq!(found, expected, "{text}");
+        }
+    }
+
+    #[test]
+    fn responses_are_stored_as_they_permit() {
+        let cases = [
+            (200, "max-age=60", false, true),
+            (200, "max-age=60", true, false),
+            (200, "max-age=60, public", true, true),
+            (200, "max-age=60, must-revalidate", true, true),
+            (200, "s-maxage=60", true, true),
+            (200, "private, max-age=60", false, false),
+            (200, "no-store", false, false),
+            (200, "no-cache", false, true),
+            (200, "no-store, must-understand, max-age=60", false, true),
+            (599, "no-store, must-understand, max-age=60", false, false),
+            (599, "max-age=60", false, true),
+            (599, "", false, false),
+            (206, "max-age=60", false, false),
+            (304, "max-age=60", false, false),
+        ];
+        for (status, text, has_credentials, expected) in cases {
+            let mut request = HeaderMap::new();
+            if has_credentials {
+                request.insert(AUTHORIZATION, "Basic YTpi".parse().unwrap());
+            }
+            let response = Response::builder().status(status).header(CACHE_CONTROL, text);
+            let response = response.body(()).unwrap().into_parts().0;
+            let exchange = Exchange { sent_at: UNIX_EPOCH, received_at: UNIX_EPOCH };
+            let found = storable(&request, &response, exchange).is_some();
+            assert_eq!(found, expected, "{status} {text}, credentials: {has_credentials}");
+        }
+    }
+
+    #[test]
+    fn directives_for_shared_caches_replace_the_others() {
+        let cases = [
+            ("max-age=60", "no-store", Some(60)),
+            ("no-store", "max-age=60", None),
+            ("max-age=60, &&&", "no-store", None),
+            ("max-age=60, &&&", "max-age=5", Some(5)),
+        ];
+        for (targeted, general, expected) in cases {
+            let response = Response::builder().header("cdn-cache-control", targeted);
+            let response = response.header(CACHE_CONTROL, general).body(()).unwrap().into_parts().0;
+            let exchange = Exchange { sent_at: UNIX_EPOCH, received_at: UNIX_EPOCH };
+            let found = storable(&HeaderMap::new(), &response, exchange);
+            let found = found.map(|it| it.remaining_seconds(UNIX_EPOCH));
+            assert_eq!(found, expected, "{targeted} / {general}");
         }
     }
 }

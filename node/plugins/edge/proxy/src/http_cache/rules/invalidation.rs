@@ -1,7 +1,9 @@
-//! Invalidation: addresses whose stored responses a successful change makes invalid (RFC 9111, 4.4).
+//! Invalidation of stored responses: by unsafe requests (RFC 9111, 4.4) and by tags.
 
-use http::header::{CONTENT_LOCATION, HeaderMap, LOCATION};
+use http::header::{CONTENT_LOCATION, HeaderMap, HeaderName, LOCATION};
 use http::{Method, StatusCode, Uri};
+
+use super::headers::combined;
 
 /// Whether a request with this method and response may have changed something.
 pub fn invalidates(method: &Method, status: StatusCode) -> bool {
@@ -27,6 +29,25 @@ fn within(request: &Uri, site: &str, text: &str) -> Option<String> {
     // Relative to the folder of the request.
     let folder = request.path().rsplit_once('/').map_or("", |it| it.0);
     Some(format!("{folder}/{text}"))
+}
+
+// Tags of responses, under which they are purged: `Cache-Tag` with commas between, `Surrogate-Key` with spaces.
+
+const CACHE_TAG: HeaderName = HeaderName::from_static("cache-tag");
+const SURROGATE_KEY: HeaderName = HeaderName::from_static("surrogate-key");
+
+/// Most tags of a response. Later ones are ignored.
+pub const TAGS_MAX: usize = 128;
+
+/// The tags of a response, sorted.
+pub fn tags(headers: &HeaderMap) -> Vec<String> {
+    let (tags, keys) = (combined(headers, &CACHE_TAG), combined(headers, &SURROGATE_KEY));
+    let tags = tags.split(',').chain(keys.split([' ', ','])).map(str::trim);
+    let mut tags: Vec<String> =
+        tags.filter(|it| !it.is_empty()).take(TAGS_MAX).map(str::to_owned).collect();
+    tags.sort_unstable();
+    tags.dedup();
+    tags
 }
 
 #[cfg(test)]
@@ -65,5 +86,12 @@ mod tests {
             let status = StatusCode::from_u16(status).unwrap();
             assert_eq!(invalidates(&method, status), expected, "{method} {status}");
         }
+    }
+
+    #[test]
+    fn both_headers_have_tags() {
+        let headers = [(CACHE_TAG, "b, a c,,b"), (SURROGATE_KEY, "d  e")];
+        let headers = headers.map(|(name, it)| (name, it.parse().unwrap())).into_iter().collect();
+        assert_eq!(tags(&headers), ["a c", "b", "d", "e"]);
     }
 }

@@ -1,12 +1,9 @@
 //! Rules of HTTP caching, without I/O or clock.
 
-pub mod directives;
 pub mod freshness;
 pub mod headers;
 pub mod invalidation;
 pub mod ranges;
 pub mod status;
-pub mod storing;
-pub mod tags;
 pub mod validation;
 pub mod vary;

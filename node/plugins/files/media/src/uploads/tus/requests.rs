@@ -1,37 +1,47 @@
 //! Request handlers of the tus adapter.
 
+use std::io;
 use std::sync::Arc;
+use std::time::Duration;
 
-use axum::body::{Body, HttpBody};
+use axum::body::{Body, BodyDataStream, HttpBody};
+use axum::http::request::Parts;
 use axum::http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode, header};
 use axum::response::Response;
 use axum::routing::MethodFilter;
-use blobs::{FileName, FileStorage};
+use base::outcome::{PARTLY_DONE, after_change};
+use base64::Engine;
+use base64::prelude::BASE64_STANDARD;
+use blobs::{FileName, FileStorage, ObjectClient, reader};
+use bytes::Bytes;
 use entity::{Command, Id, Problem, Query, Refusal, Time};
 use files::media::api::{
-    AddFile, AnySize, BUCKET, CheckUpload, DeleteFile, FILE_BYTES_MAX, FileId, FileObject,
-    LibraryId, LocateFile, ReadFile, Size,
+    AddFile, AddFileError, AnySize, BUCKET, CheckUpload, DeleteFile, FILE_BYTES_MAX, FileId,
+    FileObject, LibraryId, LocateFile, ReadFile, Size,
 };
 use files::objects::api::{
-    AbortUpload, BeginUpload, CompleteUpload, Condition, FindObject, FindUpload, NewBody,
-    ObjectHeaders, ObjectPlace, PartError, PutObject, SetLength, StorageId, TakeOver, TextPair,
+    AbortUpload, AppendPart, BeginUpload, CompleteUpload, Condition, FindObject, FindUpload,
+    JOINED_MAX, JoinUpload, ListParts, MergeParts, NewBody, ObjectHeaders, ObjectPlace, PARTS_MAX,
+    Part, PartError, PartView, PutObject, SetLength, StorageId, StoredBlob, TakeOver, TextPair,
     UploadId, UploadView,
 };
+use futures::{Stream, StreamExt, stream};
+use gateway::Gateway;
 use gateway::adapter::{Adapter, AdapterRequest};
+use gateway::admission::Pass;
+use gateway::idempotency::{fingerprint, sent_key};
 use gateway::problem::{NOT_FOUND, respond};
+use ring::digest::{Algorithm, Context, SHA1_FOR_LEGACY_USE_ONLY, SHA256};
+use tokio::time::timeout;
 
-use super::concatenation::JOINED_BYTES;
-use super::key::named_by_key;
-use super::merging::{PartBudget, merge};
 use super::protocol::{
-    ALGORITHMS, Concat, EXTENSIONS, FINAL, HEADER, METHOD, OTHER_VERSION, RESUMABLE,
+    ALGORITHMS, CHECKSUM, Concat, EXTENSIONS, FINAL, HEADER, METHOD, OTHER_VERSION, RESUMABLE,
     TUS_CHECKSUM_ALGORITHM, TUS_EXTENSION, TUS_MAX_SIZE, TUS_VERSION, UPLOAD_CHECKSUM,
     UPLOAD_CONCAT, UPLOAD_DEFER_LENGTH, UPLOAD_EXPIRES, UPLOAD_LENGTH, UPLOAD_METADATA,
-    UPLOAD_OFFSET, VERSION, check_support, check_type, concat, length, metadata, method, number,
-    text,
+    UPLOAD_OFFSET, VERSION, check_support, check_type, concat, joined_uploads, length, metadata,
+    method, number, text,
 };
-use super::stream::{append, append_checked};
-use crate::uploads::{Uploader, UploadsState};
+use crate::uploads::{Uploader, UploadsState, pieces};
 
 /// Where uploads are created.
 const PATH: &str = "/files/tus";
@@ -146,7 +156,7 @@ pub(super) fn own(view: UploadView) -> Result<UploadView, Problem> {
     if view.place.bucket == BUCKET { Ok(view) } else { Err(no_upload()) }
 }
 
-pub(super) fn is_partial(view: &UploadView) -> bool {
+fn is_partial(view: &UploadView) -> bool {
     view.place.key.ends_with(PARTIAL)
 }
 
@@ -197,7 +207,7 @@ fn created(upload: UploadId, mut response: Response) -> Response {
 }
 
 fn expiry(at: Time) -> (HeaderName, String) {
-    let at = std::time::SystemTime::UNIX_EPOCH + std::time::Duration::from_micros(at.0);
+    let at = std::time::SystemTime::UNIX_EPOCH + Duration::from_micros(at.0);
     (UPLOAD_EXPIRES, httpdate::fmt_http_date(at))
 }
 
@@ -494,5 +504,260 @@ impl Uploader {
             }
         }
         Ok(answer(StatusCode::NO_CONTENT, []))
+    }
+}
+
+// Concatenation: a final upload takes the parts of partial ones, each in a command. A repeat or a `HEAD` completes that.
+
+/// The metadata under which a final upload keeps the length that it is to have.
+const JOINED_BYTES: &str = "joined-bytes";
+
+impl Uploader {
+    /// How long uploads are together. All have to be partial and complete.
+    async fn joined_bytes(&self, parts: &[UploadId]) -> Result<u64, Problem> {
+        let mut bytes = 0;
+        for (at, &upload) in parts.iter().enumerate() {
+            let part = own(self.objects.ask(self.storage(), &FindUpload { upload }).await?)?;
+            if part.length != Some(part.offset)
+                || !is_partial(&part)
+                || parts[..at].contains(&upload)
+            {
+                return Err(HEADER.because(format!(
+                    "The upload {upload} is not complete, not partial, or named twice."
+                )));
+            }
+            bytes += part.offset;
+        }
+        Ok(bytes)
+    }
+
+    /// Joins the partial uploads that are left to a final one, and makes a file of it.
+    pub(super) async fn join(
+        &self,
+        upload: UploadId,
+        metadata: &[TextPair],
+    ) -> Result<(), Problem> {
+        let parts = joined_uploads(noted(metadata, UPLOAD_CONCAT.as_str()).unwrap_or_default())?;
+        for (at, from) in parts.into_iter().enumerate() {
+            match self.objects.call(self.storage(), &JoinUpload { upload, from }).await {
+                // It is joined already, or the length will show that it is missing.
+                Err(problem) if problem.class.status == 404 => {}
+                Err(problem) if at > 0 && problem.class.status < 429 => {
+                    return Err(after_change(problem));
+                }
+                joined => joined?,
+            }
+        }
+        let view = self.objects.ask(self.storage(), &FindUpload { upload }).await?;
+        if noted(metadata, JOINED_BYTES) != Some(&view.offset.to_string()) {
+            self.objects.call(self.storage(), &AbortUpload { upload }).await?;
+            return Err(PARTLY_DONE.because(
+                "A partial upload has ended before it was joined, and the others are used up. Upload the file again.",
+            ));
+        }
+        self.finish(&view).await
+    }
+}
+
+// `Idempotency-Key` of a creation: a repeat gets the same upload.
+
+/// The upload that the key of a request stands for, if it has one. Headers tell a repeat from another request.
+async fn named_by_key(
+    gateway: &Gateway,
+    pass: &mut Pass,
+    head: &Parts,
+) -> Result<Option<UploadId>, Problem> {
+    let Some(sent) = sent_key(&head.headers)? else { return Ok(None) };
+    let values = [UPLOAD_CONCAT, UPLOAD_LENGTH, UPLOAD_METADATA]
+        .map(|it| head.headers.get(it).map_or(&[][..], |it| it.as_bytes()));
+    let fingerprint = fingerprint(&head.method, &head.uri, &values.join(&b'\n'));
+    pass.set_key(Some(sent.of(&gateway.driver, pass.caller(), fingerprint).await?));
+    let id = pass.run_anew(|cx| cx.request().map(UploadId)).await;
+    pass.set_key(None);
+    id.map(Some)
+}
+
+// Merging of small chunks. Each request leaves a part, and an upload has only so many: the last ones become one.
+
+/// Parts that a merge saves, at least.
+const SAVED: u16 = 32;
+
+/// How many parts an upload may have: some at once, and one more for every so many bytes.
+#[derive(Clone, Copy)]
+pub(super) struct PartBudget {
+    parts: u64,
+    bytes_per_part: u64,
+}
+
+impl PartBudget {
+    /// Of a file. Chunks of 128 KiB and more are never merged.
+    const FILE: Self = Self { parts: 1_000, bytes_per_part: 128 << 10 };
+
+    /// Of an upload that will be joined to others.
+    const PARTIAL: Self = Self { parts: 64, bytes_per_part: 2 << 20 };
+
+    const fn at(self, bytes: u64) -> u64 {
+        self.parts + bytes / self.bytes_per_part
+    }
+}
+
+const _: () = assert!(PartBudget::FILE.at(FILE_BYTES_MAX) < PARTS_MAX as u64);
+const _: () = assert!(PartBudget::PARTIAL.at(FILE_BYTES_MAX) < JOINED_MAX as u64);
+
+/// Merges the last parts of an upload that has more than its budget.
+async fn merge(
+    objects: &ObjectClient,
+    owner: StorageId,
+    view: &UploadView,
+    budget: PartBudget,
+) -> Result<(), Problem> {
+    let allowed = u16::try_from(budget.at(view.offset)).unwrap_or(PARTS_MAX);
+    // Every part was a change.
+    if view.changes <= allowed.into() {
+        return Ok(());
+    }
+    let first = allowed - SAVED;
+    let list = ListParts { upload: view.upload, after: first - 1, limit: (4 * SAVED).into() };
+    let tail = objects.ask(owner, &list).await?;
+    // With more, it was begun by a release that did not merge.
+    if tail.parts.len() <= usize::from(SAVED) + 1 || tail.has_more {
+        return Ok(());
+    }
+    let store = objects.store().clone();
+    let read = move |it: PartView| reader::read(store.clone(), owner.0.0, it.blob, 0..it.blob.size);
+    let reads: Vec<_> = tail.parts.into_iter().map(read).collect();
+    let mut bytes = stream::iter(reads).flatten().boxed();
+    let stored = objects.receive_blob(owner, &mut bytes, &mut |_| {}).await?;
+    let merge =
+        MergeParts { upload: view.upload, changes: view.changes, first, part: part(stored) };
+    objects.commit(owner, &merge, Some(stored)).await
+}
+
+// The bytes of a request, in parts that are kept whatever becomes of the rest.
+
+/// Bytes of a part. A client that is cut off loses no more of what it has sent.
+const PART_BYTES: usize = 8 << 20;
+
+/// How long a client may send nothing. Its upload can go on later.
+const SILENCE_MAX: Duration = Duration::from_secs(30);
+
+/// Appends what comes to an upload, part by part, and yields where it ends. A client that is cut off or silent only ends
+/// the request: what has come until then is kept.
+pub(super) async fn append(
+    objects: &ObjectClient,
+    owner: StorageId,
+    view: &UploadView,
+    body: Body,
+) -> Result<u64, Problem> {
+    let mut incoming =
+        IncomingParts { body: body.into_data_stream(), rest: Bytes::new(), is_over: false };
+    let mut offset = view.offset;
+    loop {
+        let mut bytes = Box::pin(incoming.part());
+        let stored = objects.receive_blob(owner, &mut bytes, &mut |_| {}).await?;
+        drop(bytes);
+        if stored.blob.size == 0 {
+            objects.discard(owner, stored, None).await;
+            return Ok(offset);
+        }
+        offset = commit(objects, owner, view, offset, stored).await?;
+        if incoming.is_over {
+            return Ok(offset);
+        }
+    }
+}
+
+/// Like [`append`], for a body with a checksum: it is kept as a whole or not at all.
+async fn append_checked(
+    objects: &ObjectClient,
+    owner: StorageId,
+    view: &UploadView,
+    body: Body,
+    checksum: &HeaderValue,
+) -> Result<u64, Problem> {
+    let stated = checksum.to_str().ok().and_then(|it| it.split_once(' '));
+    let stated =
+        stated.and_then(|(name, sum)| Some((algorithm(name)?, BASE64_STANDARD.decode(sum).ok()?)));
+    let (algorithm, sum) =
+        stated.ok_or_else(|| HEADER.because("The header upload-checksum is malformed."))?;
+    let mut digest = Context::new(algorithm);
+    let mut body = pieces(body, FILE_BYTES_MAX);
+    let stored = objects.receive_blob(owner, &mut body, &mut |piece| digest.update(piece)).await?;
+    if digest.finish().as_ref() != sum {
+        objects.discard(owner, stored, None).await;
+        return Err(
+            CHECKSUM.because("The checksum is not that of the body. Nothing of it is kept.")
+        );
+    }
+    if stored.blob.size == 0 {
+        objects.discard(owner, stored, None).await;
+        return Ok(view.offset);
+    }
+    commit(objects, owner, view, view.offset, stored).await
+}
+
+/// Appends a blob at an offset, and yields where the upload ends then.
+async fn commit(
+    objects: &ObjectClient,
+    owner: StorageId,
+    view: &UploadView,
+    offset: u64,
+    stored: StoredBlob,
+) -> Result<u64, Problem> {
+    // Nothing else bounds an upload whose length is deferred.
+    let bytes = offset + stored.blob.size;
+    if bytes > FILE_BYTES_MAX {
+        objects.discard(owner, stored, None).await;
+        return Err(AddFileError::FileSize { bytes }.problem());
+    }
+    let append = AppendPart { upload: view.upload, turn: view.turn, offset, part: part(stored) };
+    Ok(objects.commit(owner, &append, Some(stored)).await?.offset)
+}
+
+/// A blob as a part. No client asks for its MD5, so a piece of its hash stands in.
+pub(super) fn part(stored: StoredBlob) -> Part {
+    Part { stored, md5: *stored.hash.0.first_chunk().expect("a hash has 32 bytes"), checksum: None }
+}
+
+fn algorithm(name: &str) -> Option<&'static Algorithm> {
+    match name {
+        "sha1" => Some(&SHA1_FOR_LEGACY_USE_ONLY),
+        "sha256" => Some(&SHA256),
+        _ => None,
+    }
+}
+
+struct IncomingParts {
+    body: BodyDataStream,
+    /// What has come beyond the last part.
+    rest: Bytes,
+    is_over: bool,
+}
+
+impl IncomingParts {
+    /// The next bytes, up to [`PART_BYTES`].
+    fn part(&mut self) -> impl Stream<Item = io::Result<Bytes>> + Send {
+        stream::unfold((self, PART_BYTES), |(incoming, left)| async move {
+            if left == 0 {
+                return None;
+            }
+            if incoming.rest.is_empty() {
+                incoming.rest = incoming.next().await?;
+            }
+            let piece = incoming.rest.split_to(incoming.rest.len().min(left));
+            let left = left - piece.len();
+            Some((Ok(piece), (incoming, left)))
+        })
+    }
+
+    async fn next(&mut self) -> Option<Bytes> {
+        while !self.is_over {
+            match timeout(SILENCE_MAX, self.body.next()).await {
+                Ok(Some(Ok(piece))) if piece.is_empty() => {}
+                Ok(Some(Ok(piece))) => return Some(piece),
+                Ok(None | Some(Err(_))) | Err(_) => self.is_over = true,
+            }
+        }
+        None
     }
 }

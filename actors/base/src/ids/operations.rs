@@ -1,0 +1,198 @@
+//! Operations that generate and decode ids, and their formats: 64 bits, ULID and `UUIDv7`.
+
+use entity::digest::sha256;
+use entity::{Operating, Operation, ProblemClass, Refusal, Stop, Time, data};
+
+use crate::ids::api::{
+    DecodeError, EPOCH, GENERATORS_MAX, GeneratorId, Place, SEQUENCE_MAX, Take, TakeError,
+};
+
+/// Makes unique ids that sort by the time when they were made. None of them is ever given out again.
+#[data]
+pub struct MakeIds {
+    /// `snowflake` (64 bits), `ulid` or `uuid` (version 7); `snowflake` when not given.
+    #[serde(default)]
+    pub format: IdFormat,
+    /// How many: 1 to 1,000, one when not given.
+    #[serde(default = "one")]
+    pub count: u32,
+}
+
+fn one() -> u32 {
+    1
+}
+
+/// Ids that were made.
+#[data]
+pub struct MadeIds {
+    /// In the order in which they were made, at most [`IDS_MAX`](crate::ids::api::IDS_MAX).
+    pub ids: Vec<String>,
+}
+
+impl Operation for MakeIds {
+    type Reply = MadeIds;
+
+    fn problems() -> Vec<ProblemClass> {
+        TakeError::PROBLEMS.to_vec()
+    }
+
+    fn run(&self, cx: &mut Operating<'_>) -> Result<MadeIds, Stop> {
+        let generator = GeneratorId::of(cx.account()?);
+        let seed = if self.format == IdFormat::Snowflake { [0; 32] } else { cx.secret()? };
+        let first = cx.call(&generator, &Take { count: self.count })??.first.0;
+        let places = (first..first + u64::from(self.count)).map(Place);
+        Ok(MadeIds { ids: places.map(|it| write(self.format, generator, it, &seed)).collect() })
+    }
+}
+
+// Decode operation: time, generator and sequence of an id.
+
+/// Tells when an id was made, and where. Ids of other systems have a time, too, if they are ULIDs or UUIDs of version 7.
+#[data]
+pub struct DecodeId {
+    /// The id, as it was answered.
+    pub id: String,
+}
+
+/// The decoded fields of an id.
+#[data]
+pub struct IdView {
+    /// Its format.
+    pub format: IdFormat,
+    /// When it was made, to the millisecond.
+    pub time: Time,
+    /// The generator that made it, if roost did.
+    pub generator: u16,
+    /// Its number within the millisecond, if roost made it.
+    pub sequence: u16,
+}
+
+impl Operation for DecodeId {
+    type Reply = IdView;
+
+    fn problems() -> Vec<ProblemClass> {
+        DecodeError::PROBLEMS.to_vec()
+    }
+
+    fn run(&self, _: &mut Operating<'_>) -> Result<IdView, Stop> {
+        let IdFields { format, time, generator, sequence } =
+            read(&self.id).ok_or(DecodeError::Unknown)?;
+        Ok(IdView { format, time, generator: generator.0, sequence })
+    }
+}
+
+// Places of generators as ids: 64 bits, ULID and `UUIDv7`.
+//
+// | id | bits, from the highest |
+// |---|---|
+// | 64-bit | 0, 41 milliseconds since `EPOCH`, 10 generator, 12 sequence |
+// | ULID | 48 milliseconds since 1970, 12 sequence, 10 generator, 58 random |
+// | `UUIDv7` (RFC 9562) | 48 milliseconds since 1970, version, 12 sequence, variant, 10 generator, 52 random |
+
+/// How an id is written.
+#[data]
+#[derive(Copy, Default)]
+pub enum IdFormat {
+    /// 64 bits as a decimal number; in JSON a string, since numbers there have 53 bits.
+    #[default]
+    Snowflake,
+    /// 26 characters of Crockford's base 32.
+    Ulid,
+    /// A UUID of version 7.
+    Uuid,
+}
+
+/// The fields of an id.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub struct IdFields {
+    /// Its format.
+    pub format: IdFormat,
+    /// When it was made, to the millisecond.
+    pub time: Time,
+    /// Its generator, if roost made it.
+    pub generator: GeneratorId,
+    /// Its number within the millisecond, if roost made it.
+    pub sequence: u16,
+}
+
+const ULID_CHARS: usize = 26;
+const ULID_ALPHABET: &[u8; 32] = b"0123456789ABCDEFGHJKMNPQRSTVWXYZ";
+
+/// Where the dashes of a UUID are.
+const UUID_DASHES: [usize; 4] = [8, 13, 18, 23];
+const UUID_CHARS: usize = 36;
+
+/// Microseconds of a millisecond.
+const MILLI: u64 = 1_000;
+
+/// Writes the id of a place. `seed` is secret: random bits come from it.
+pub fn write(
+    format: IdFormat,
+    generator: GeneratorId,
+    Place(place): Place,
+    seed: &[u8; 32],
+) -> String {
+    let (millis, sequence) = (place / SEQUENCE_MAX, place % SEQUENCE_MAX);
+    let generator = u64::from(generator.0);
+    if format == IdFormat::Snowflake {
+        return (millis << 22 | generator << 12 | sequence).to_string();
+    }
+    let digest = sha256(&[&seed[..], &place.to_be_bytes()].concat());
+    let random = u64::from_be_bytes(*digest.first_chunk().expect("a digest has 32 bytes"));
+    let time = u128::from(EPOCH.0 / MILLI + millis) << 80;
+    match format {
+        IdFormat::Uuid => {
+            let low = 0b10 << 62 | generator << 52 | random >> 12;
+            uuid(time | 7 << 76 | u128::from(sequence) << 64 | u128::from(low))
+        }
+        IdFormat::Ulid | IdFormat::Snowflake => {
+            let low = u128::from(generator) << 58 | u128::from(random >> 6);
+            ulid(time | u128::from(sequence) << 68 | low)
+        }
+    }
+}
+
+/// Reads an id of any format.
+pub fn read(text: &str) -> Option<IdFields> {
+    let parts = |format, millis: u64, generator: u128, sequence: u128| {
+        let low = |bits: u128, end: u64| u16::try_from(bits % u128::from(end)).expect("few bits");
+        let generator = GeneratorId(low(generator, GENERATORS_MAX.into()));
+        let time = Time(millis.saturating_mul(MILLI)).min(Time::MAX);
+        IdFields { format, time, generator, sequence: low(sequence, SEQUENCE_MAX) }
+    };
+    let since_1970 = |bits: u128| u64::try_from(bits >> 80).expect("48 bits are left");
+    match text.len() {
+        ULID_CHARS => {
+            let digit = |it| ULID_ALPHABET.iter().position(|known| *known == it);
+            let bits =
+                text.bytes().try_fold(0_u128, |bits, it| Some(bits << 5 | digit(it)? as u128))?;
+            (ulid(bits) == text)
+                .then(|| parts(IdFormat::Ulid, since_1970(bits), bits >> 58, bits >> 68))
+        }
+        UUID_CHARS => {
+            let bits = u128::from_str_radix(&text.replace('-', ""), 16).ok()?;
+            let is_version_7 = bits >> 76 & 15 == 7 && bits >> 62 & 3 == 2;
+            (is_version_7 && uuid(bits) == text.to_ascii_lowercase())
+                .then(|| parts(IdFormat::Uuid, since_1970(bits), bits >> 52, bits >> 64))
+        }
+        _ => {
+            let id =
+                text.parse::<u64>().ok().filter(|it| it >> 63 == 0 && it.to_string() == text)?;
+            let bits = u128::from(id);
+            Some(parts(IdFormat::Snowflake, EPOCH.0 / MILLI + (id >> 22), bits >> 12, bits))
+        }
+    }
+}
+
+fn ulid(bits: u128) -> String {
+    let digit = |place: usize| char::from(ULID_ALPHABET[(bits >> (5 * place) & 31) as usize]);
+    (0..ULID_CHARS).rev().map(digit).collect()
+}
+
+fn uuid(bits: u128) -> String {
+    let mut text = format!("{bits:032x}");
+    for place in UUID_DASHES {
+        text.insert(place, '-');
+    }
+    text
+}

@@ -1,0 +1,429 @@
+//! Operations on reactions and comments: react, lists, counts, and the removal of a comment.
+
+use std::collections::BTreeMap;
+
+use base::accounts::api::UserId;
+use base::page::{PageLimit, fill};
+use entity::{Caller, Id, Operating, Operation, ProblemClass, Refusal, Stop, data};
+
+use crate::blocks::api::{BlockedError, check_blocked, hidden};
+use crate::follows::api::{ListedUser, Person, with_profiles};
+use crate::posts::api::{
+    PostCard, PostId, PostRef, Reader, UnknownPostError, Visibility, cards, look_up, read_post,
+};
+use crate::reactions::api::{
+    CommentEntry, CommentOrder, CountReactions, FOUND_MAX, FindOwn, FindParent, ListComments,
+    ListOwn, ListReactors, ListRestricted, OwnReaction, PostCounts, React, ReactError, Reaction,
+    ReactorId, ReactorsError, ReadPlace, RemoveCommentError, RemoveFromThread, ThreadItem,
+};
+use crate::reactions::thread::{place, read_thread, show};
+
+/// Likes, shares or bookmarks a post that the user may read. Only public posts are shared. A repeat changes nothing.
+#[data]
+pub struct ReactToPost {
+    /// Whose post it is.
+    pub user: UserId,
+    /// Which post.
+    pub post: PostId,
+    /// How.
+    pub reaction: Reaction,
+}
+
+impl Operation for ReactToPost {
+    type Reply = ();
+
+    fn problems() -> Vec<ProblemClass> {
+        [UnknownPostError::PROBLEMS, BlockedError::PROBLEMS, ReactError::PROBLEMS].concat()
+    }
+
+    fn run(&self, cx: &mut Operating<'_>) -> Result<(), Stop> {
+        let Self { user: author, post, reaction } = *self;
+        let reactor = ReactorId(UserId(cx.account()?));
+        let of = PostRef { author, post };
+        let is_public = read_post(of, cx)?.visibility == Visibility::Public;
+        if reaction == Reaction::Share && !is_public {
+            return Err(ReactError::NotPublic.into());
+        }
+        Ok(cx.call(&reactor, &React { of, reaction })??)
+    }
+}
+
+// List operation: the users who have reacted to a post.
+
+/// Asks who likes a post or has shared it, the latest first. Users whom the caller is not to see are left out.
+#[data]
+pub struct PostReactors {
+    /// Whose post it is.
+    pub user: UserId,
+    /// Which post.
+    pub post: PostId,
+    /// In which way: `like` or `share`.
+    pub reaction: Reaction,
+    /// The `next` of the page before; begins with the latest when not given.
+    pub cursor: Option<Id>,
+    /// Most users wanted: 1 to 100, 20 when not given.
+    #[serde(default)]
+    pub limit: PageLimit,
+}
+
+/// Some of the users who have reacted.
+#[data]
+pub struct PostReactorsPage {
+    /// The latest first, at most as many as wanted. There may be fewer although more follow.
+    pub items: Vec<Person>,
+    /// Where to go on (`cursor`), when there are more.
+    pub next: Option<Id>,
+}
+
+impl Operation for PostReactors {
+    type Reply = PostReactorsPage;
+
+    fn problems() -> Vec<ProblemClass> {
+        [UnknownPostError::PROBLEMS, BlockedError::PROBLEMS, ReactorsError::PROBLEMS].concat()
+    }
+
+    fn run(&self, cx: &mut Operating<'_>) -> Result<PostReactorsPage, Stop> {
+        let Self { user, post, reaction, cursor, limit } = *self;
+        if reaction == Reaction::Bookmark {
+            return Err(ReactorsError::Private.into());
+        }
+        read_post(PostRef { author: user, post }, cx)?;
+        let (users, next) = fill(cursor, limit, |before, limit| {
+            let page = cx.ask(&post, &ListReactors { reaction, before, limit })??;
+            let hidden = hidden(&page.users.iter().copied().collect(), cx)?;
+            let seen = page.users.into_iter().filter(|it| !hidden.contains(it));
+            let listed: Vec<_> = seen.map(|user| ListedUser { user, since: None }).collect();
+            Ok((with_profiles(&listed, cx)?, page.next))
+        })?;
+        Ok(PostReactorsPage { items: users, next })
+    }
+}
+
+// List operation: the posts to which the user has reacted.
+
+/// Asks for the posts that the user likes, has shared or bookmarked, the latest reaction first.
+#[data]
+pub struct OwnReactions {
+    /// In which way: `like`, `share` or `bookmark`.
+    pub reaction: Reaction,
+    /// The `next` of the page before; begins with the latest when not given.
+    pub cursor: Option<Id>,
+    /// Most posts wanted: 1 to 100, 20 when not given.
+    #[serde(default)]
+    pub limit: PageLimit,
+}
+
+/// Some of the posts to which the user has reacted.
+#[data]
+pub struct OwnReactionsPage {
+    /// The latest reaction first, at most as many as wanted. There may be fewer although more follow.
+    pub items: Vec<PostCard>,
+    /// Where to go on (`cursor`), when there are more.
+    pub next: Option<Id>,
+}
+
+impl Operation for OwnReactions {
+    type Reply = OwnReactionsPage;
+
+    fn problems() -> Vec<ProblemClass> {
+        Vec::new()
+    }
+
+    fn run(&self, cx: &mut Operating<'_>) -> Result<OwnReactionsPage, Stop> {
+        let Self { reaction, cursor, limit } = *self;
+        let reactor = ReactorId(UserId(cx.account()?));
+        let page = cx.ask(&reactor, &ListOwn { reaction, before: cursor, limit })??;
+        Ok(OwnReactionsPage { items: cards(&page.posts, cx)?, next: page.next })
+    }
+}
+
+// List operation: the comments on a post.
+
+/// Asks for the comments on a post. Those of users whom the caller is not to see are left out, as are those that only
+/// others may read, and those with a block between their writer and the author of the post.
+#[data]
+pub struct PostComments {
+    /// Whose post it is.
+    pub user: UserId,
+    /// Which post.
+    pub post: PostId,
+    /// Which come first: `oldest`, which is the default, or `newest`.
+    #[serde(default)]
+    pub order: CommentOrder,
+    /// The `next` of the page before; begins with the first when not given.
+    pub cursor: Option<PostId>,
+    /// Most comments wanted: 1 to 100, 20 when not given.
+    #[serde(default)]
+    pub limit: PageLimit,
+}
+
+/// Some of the comments on a post.
+#[data]
+pub struct PostCommentsPage {
+    /// In the order wanted, at most as many as wanted. There may be fewer although more follow.
+    pub items: Vec<ThreadItem>,
+    /// Where to go on (`cursor`), when there are more.
+    pub next: Option<PostId>,
+}
+
+impl Operation for PostComments {
+    type Reply = PostCommentsPage;
+
+    fn problems() -> Vec<ProblemClass> {
+        [UnknownPostError::PROBLEMS, BlockedError::PROBLEMS].concat()
+    }
+
+    fn run(&self, cx: &mut Operating<'_>) -> Result<PostCommentsPage, Stop> {
+        let Self { user, post, order, cursor, limit } = *self;
+        let is_deleted =
+            read_thread(PostRef { author: user, post }, &mut Reader::of(cx), cx)?.is_none();
+        let (mut items, next) = fill(cursor, limit, |cursor, limit| {
+            let page = cx.ask(&post, &ListComments { order, cursor, limit })??;
+            Ok((seen(&page.comments, cx)?, page.next))
+        })?;
+        if is_deleted && items.is_empty() {
+            return Err(UnknownPostError::Unknown.into());
+        }
+        let cards = items.iter_mut().filter_map(|it| it.card.as_mut());
+        count_restricted(cards.map(|it| (it.post, &mut it.engagement)).collect(), cx)?;
+        Ok(PostCommentsPage { items, next })
+    }
+}
+
+/// The comments that the caller is to see.
+fn seen(comments: &[CommentEntry], cx: &mut Operating<'_>) -> Result<Vec<ThreadItem>, Stop> {
+    let hidden = hidden(&comments.iter().map(|it| it.comment.author).collect(), cx)?;
+    let entries = comments.iter().filter(|it| !hidden.contains(&it.comment.author));
+    let entries: Vec<CommentEntry> = entries.copied().collect();
+    let posts: Vec<PostRef> = entries.iter().map(|it| it.comment).collect();
+    let items = show(&posts, cx)?.into_iter().zip(entries);
+    Ok(items
+        .filter_map(|(item, entry)| item.filter(|it| it.card.is_some() || entry.is_deleted))
+        .collect())
+}
+
+// List operation: the posts above a comment.
+
+/// Most posts in one answer to [`Ancestors`]. Each takes a step of the request.
+pub const ANCESTORS_MAX: usize = 40;
+
+/// Most levels that [`check_root`] climbs. Publishing needs the other steps of the request.
+const ROOT_LEVELS_MAX: usize = 16;
+
+/// Asks which posts a comment answers: the one above it, the one above that, and so on. Those of users whom the caller
+/// is not to see are gaps, like deleted ones. The list begins with a gap for the lowest one that only others may read.
+#[data]
+pub struct Ancestors {
+    /// Whose comment it is.
+    pub user: UserId,
+    /// Which comment.
+    pub post: PostId,
+}
+
+/// The posts above a comment.
+#[data]
+pub struct AncestorsPage {
+    /// The first post of the thread first, the one that the comment answers last; at most 40.
+    pub items: Vec<ThreadItem>,
+    /// Whether there are more above the first one: ask for its ancestors.
+    pub has_more: bool,
+}
+
+impl Operation for Ancestors {
+    type Reply = AncestorsPage;
+
+    fn problems() -> Vec<ProblemClass> {
+        [UnknownPostError::PROBLEMS, BlockedError::PROBLEMS].concat()
+    }
+
+    fn run(&self, cx: &mut Operating<'_>) -> Result<AncestorsPage, Stop> {
+        let Self { user, post } = *self;
+        let above = match read_thread(PostRef { author: user, post }, &mut Reader::of(cx), cx)? {
+            Some(view) => view.reply_to,
+            // A deleted comment still knows its place.
+            None => Some(place(post, cx)?.reply_to.ok_or(UnknownPostError::Unknown)?),
+        };
+        let (posts, has_more) = ancestors(above, cx)?;
+        let hidden = hidden(&posts.iter().map(|it| it.author).collect(), cx)?;
+
+        let mut page = AncestorsPage { items: Vec::new(), has_more };
+        for (PostRef { author, post }, item) in posts.iter().copied().zip(show(&posts, cx)?) {
+            let is_closed = item.is_none();
+            let card = item.and_then(|it| it.card).filter(|_| !hidden.contains(&author));
+            page.items.push(ThreadItem { post, author, card });
+            // The post below names this one. What it answers is for its readers to know.
+            if is_closed {
+                page.has_more = false;
+                break;
+            }
+        }
+        page.items.reverse();
+        Ok(page)
+    }
+}
+
+/// A post and those above it, from the bottom up and at most [`ANCESTORS_MAX`], and whether there are more.
+pub(super) fn ancestors(
+    mut above: Option<PostRef>,
+    cx: &mut Operating<'_>,
+) -> Result<(Vec<PostRef>, bool), Stop> {
+    let mut posts = Vec::new();
+    while let Some(next) = above.filter(|_| posts.len() < ANCESTORS_MAX) {
+        posts.push(next);
+        above = place(next.post, cx)?.reply_to;
+    }
+    Ok((posts, above.is_some()))
+}
+
+/// Refuses to write in a thread across a block with the author of its first post. `above` is any post of the thread.
+///
+/// # Errors
+///
+/// [`Stop::Suspended`], then perhaps [`BlockedError`].
+pub fn check_root(mut above: PostRef, cx: &mut Operating<'_>) -> Result<(), Stop> {
+    for _ in 0..ROOT_LEVELS_MAX {
+        match cx.ask(&above.post, &FindParent {})??.reply_to {
+            Some(parent) => above = parent,
+            None => return check_blocked(above.author, cx),
+        }
+    }
+    Ok(())
+}
+
+// Operation by which an author removes a comment below their post.
+
+/// Removes a comment from the thread below one of the caller's posts, up to 40 levels deep. It leaves a gap where others
+/// answer it, and stays among the comments of its writer. A repeat changes nothing.
+#[data]
+pub struct RemoveComment {
+    /// The caller.
+    pub user: UserId,
+    /// The caller's post.
+    pub post: PostId,
+    /// Which comment.
+    pub comment: PostId,
+}
+
+impl Operation for RemoveComment {
+    type Reply = ();
+
+    fn problems() -> Vec<ProblemClass> {
+        RemoveCommentError::PROBLEMS.to_vec()
+    }
+
+    fn run(&self, cx: &mut Operating<'_>) -> Result<(), Stop> {
+        let Self { user: author, post, comment } = *self;
+        if author != UserId(cx.account()?) {
+            return Err(RemoveCommentError::NotOwn.into());
+        }
+        let answered = cx.ask(&comment, &ReadPlace {})??.reply_to;
+        let own = PostRef { author, post };
+        if answered != Some(own) && !ancestors(answered, cx)?.0.contains(&own) {
+            return Err(RemoveCommentError::Unknown.into());
+        }
+
+        Ok(cx.call(&comment, &RemoveFromThread {})??)
+    }
+}
+
+// Engagement: the counts of many posts, and what the reader has done with them.
+
+/// What is shown below a post.
+#[data]
+#[derive(Copy, Default)]
+pub struct Engagement {
+    /// Users who like it.
+    pub likes: u32,
+    /// Users who have shared it.
+    pub shares: u32,
+    /// Public comments on it that are not deleted. For a single post and in a list of comments also others that the
+    /// reader may read, up to 10.
+    pub comments: u32,
+    /// Whether the reader likes it.
+    pub is_liked: bool,
+    /// Whether the reader has shared it.
+    pub is_shared: bool,
+    /// Whether the reader has bookmarked it.
+    pub is_bookmarked: bool,
+}
+
+/// Counts any number of posts: one question to each post, mostly answered from memory, and one to the reader's own
+/// reactions. Counts may be a second old; the reader's own reactions never are.
+pub fn engagement(
+    posts: &[PostId],
+    cx: &mut Operating<'_>,
+) -> Result<BTreeMap<PostId, Engagement>, Stop> {
+    // Strong reads share one quorum round, unless a cached read comes between them.
+    let reactions = own(posts, cx)?;
+    let counts = cx.ask_many_recent(posts.iter().map(|post| (*post, CountReactions {})))?;
+    let counted = posts.iter().zip(counts).map(|(post, counts)| {
+        let PostCounts { likes, shares, comments } = counts?;
+        Ok((*post, Engagement { likes, shares, comments, ..Engagement::default() }))
+    });
+    let mut found: BTreeMap<_, _> = counted.collect::<Result<_, Stop>>()?;
+    for OwnReaction { post, reaction } in reactions {
+        let of_post = found.entry(post).or_default();
+        match reaction {
+            Reaction::Like => of_post.is_liked = true,
+            Reaction::Share => of_post.is_shared = true,
+            Reaction::Bookmark => of_post.is_bookmarked = true,
+        }
+    }
+    Ok(found)
+}
+
+/// Asks how many users have reacted to a post, and how the reader has.
+#[data]
+pub struct PostEngagement {
+    /// Whose post it is.
+    pub user: UserId,
+    /// Which post.
+    pub post: PostId,
+}
+
+impl Operation for PostEngagement {
+    type Reply = Engagement;
+
+    fn problems() -> Vec<ProblemClass> {
+        [UnknownPostError::PROBLEMS, BlockedError::PROBLEMS].concat()
+    }
+
+    fn run(&self, cx: &mut Operating<'_>) -> Result<Engagement, Stop> {
+        read_post(PostRef { author: self.user, post: self.post }, cx)?;
+        engagement_of(self.post, cx)
+    }
+}
+
+/// Counts one post, with the comments that are not public and for the caller.
+pub(crate) fn engagement_of(post: PostId, cx: &mut Operating<'_>) -> Result<Engagement, Stop> {
+    let mut found = engagement(&[post], cx)?.remove(&post).unwrap_or_default();
+    count_restricted(vec![(post, &mut found)], cx)?;
+    Ok(found)
+}
+
+/// Adds to the counts of posts the comments that are not public and for the caller, so that clients find them.
+fn count_restricted(
+    posts: Vec<(PostId, &mut Engagement)>,
+    cx: &mut Operating<'_>,
+) -> Result<(), Stop> {
+    let lists = cx.ask_reachable(posts.iter().map(|it| (it.0, ListRestricted {})))?.into_iter();
+    let lists: Vec<_> = lists.map(|it| it.map_or_else(Vec::new, |Ok(it)| it.comments)).collect();
+    let readable = look_up(&lists.concat(), cx)?;
+    for ((_, engagement), comments) in posts.into_iter().zip(lists) {
+        let counted = comments.iter().map(|it| u32::from(readable.contains_key(&it.post)));
+        engagement.comments += counted.sum::<u32>();
+    }
+    Ok(())
+}
+
+/// The reader's own reactions. A reader without an account has none.
+fn own(posts: &[PostId], cx: &mut Operating<'_>) -> Result<Vec<OwnReaction>, Stop> {
+    let Caller::Account(reader) = *cx.caller() else { return Ok(Vec::new()) };
+    let reader = ReactorId(UserId(reader));
+    let pages = posts.chunks(FOUND_MAX).map(|it| (reader, FindOwn { posts: it.to_vec() }));
+    let mut own = Vec::new();
+    for found in cx.ask_many(pages)? {
+        own.extend(found?.reactions);
+    }
+    Ok(own)
+}

@@ -1,0 +1,570 @@
+//! HTTP operations on keys: reads, writes, conditional transactions, and leases.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use base::outcome::poll;
+use base::page::PageLimit;
+use data_encoding::BASE64;
+use entity::{Caller, Operating, Operation, ProblemClass, Refusal, Stop, Time, data};
+
+use super::coordinator::coordinator_of;
+use crate::stores::api::{
+    Action, Applied, Apply, ApplyDeletion, Binary, CATALOG, CHANGE_BYTES_MAX, CHANGE_KEYS_MAX,
+    Change, Coordinate, CoordinateDeletion, CountReads, Decision, FindEntry, FindStore,
+    Fingerprint, HTTP_KEY_BYTES_MAX, KeyCondition, KeyEntry, KeyError, KeyInputError, LeaseError,
+    PageEntries, PartitionId, ReadDecision, Store, StoreAccessError, StoreName, TTL_MS_MAX,
+    UndecidedError, WAIT_MS_MAX, WrittenKey,
+};
+
+/// Poll interval of a watch, in milliseconds. An operation has too few steps for a shorter one.
+const LOOK_PERIOD_MS: u64 = 200;
+
+/// Asks for a key that holds a string.
+#[data(secret)]
+pub struct GetKey {
+    /// Which store.
+    pub store: StoreName,
+    /// Which key, at most 512 bytes.
+    pub key: String,
+    /// A key with the scope `stores:STORE`.
+    pub api_key: Option<String>,
+}
+
+/// Asks for keys in the order of their bytes. In a sharded store a page is no snapshot.
+#[data(secret)]
+pub struct ListEntries {
+    /// Which store.
+    pub store: StoreName,
+    /// What they begin with, at most 512 bytes.
+    #[serde(default)]
+    pub prefix: String,
+    /// How many at most.
+    #[serde(default)]
+    pub limit: PageLimit,
+    /// The `next` of the page before.
+    pub cursor: Option<Binary>,
+    /// A key with the scope `stores:STORE`.
+    pub api_key: Option<String>,
+}
+
+/// A page of keys.
+#[data]
+pub struct EntryList {
+    /// At most 100.
+    #[serde(rename = "items")]
+    pub entries: Vec<KeyEntry>,
+    /// Where to go on (`cursor`), when there are more.
+    pub next: Option<Binary>,
+}
+
+/// Waits until a key, or one of the keys with a prefix, is other than a tag says. Without a tag it answers at once.
+#[data(secret)]
+pub struct WatchKeys {
+    /// Which store.
+    pub store: StoreName,
+    /// The key, at most 512 bytes.
+    pub key: Option<String>,
+    /// The prefix, instead.
+    pub prefix: Option<String>,
+    /// The `tag` of the watch before.
+    pub tag: Option<String>,
+    /// Longest wait in milliseconds: at most 5,000, which is the default.
+    pub wait_ms: Option<u64>,
+    /// A key with the scope `stores:STORE`.
+    pub api_key: Option<String>,
+}
+
+/// How watched keys are.
+#[data]
+pub struct WatchedKeys {
+    /// Stands for their versions.
+    pub tag: String,
+    /// Whether it is another tag than the given one.
+    pub has_changed: bool,
+}
+
+impl Operation for GetKey {
+    type Reply = KeyEntry;
+
+    fn problems() -> Vec<ProblemClass> {
+        problems()
+    }
+
+    fn run(&self, cx: &mut Operating<'_>) -> Result<KeyEntry, Stop> {
+        let store = enter(cx, &self.store, self.api_key.as_deref())?;
+        check_key(&self.key)?;
+        let partition = store.first().of_key(self.key.as_bytes());
+        let found = poll(cx, |cx| {
+            let found = cx.ask(&partition, &FindEntry(self.key.clone()))?;
+            if found != Err(KeyError::Expired) {
+                return Ok(Some(found).filter(|it| *it != Err(KeyError::Locked)));
+            }
+            // The expiry has to commit before it is told. A condition has the partition look at the key.
+            let conditions = vec![KeyCondition { key: self.key.clone(), version: 0 }];
+            let change = Change { conditions, writes: Vec::new() };
+            let is_gone =
+                cx.call(&partition, &Apply { change, budget: store.partition_budget() })?.is_ok();
+            Ok(is_gone.then_some(Err(KeyError::Unknown)))
+        })?;
+        let found = found.unwrap_or(Err(KeyError::Locked));
+        // As in Redis, a key that exists is a hit even if its value cannot be returned.
+        let hits = u32::from(matches!(found, Ok(_) | Err(KeyError::EntrySize | KeyError::Type)));
+        let misses = u32::from(found == Err(KeyError::Unknown));
+        if hits + misses > 0 {
+            cx.gather(&partition, CountReads { hits, misses });
+        }
+        Ok(found?)
+    }
+}
+
+impl Operation for ListEntries {
+    type Reply = EntryList;
+
+    fn problems() -> Vec<ProblemClass> {
+        problems()
+    }
+
+    fn run(&self, cx: &mut Operating<'_>) -> Result<EntryList, Stop> {
+        let Self { store, prefix, limit, cursor, api_key } = self.clone();
+        let store = enter(cx, &store, api_key.as_deref())?;
+        check_key(&prefix)?;
+        let page = PageEntries { prefix, from: cursor.unwrap_or_default(), limit: limit.into() };
+        let (mut entries, mut ends) = (Vec::new(), Vec::new());
+        for page in cx.ask_many(store.first().siblings().map(|it| (it, page.clone())))? {
+            let page = page?;
+            entries.extend(page.entries);
+            ends.extend(page.next);
+        }
+        entries.sort_by(|one, other| one.0.cmp(&other.0));
+        // The page ends where the first partition has more.
+        let next = ends.into_iter().chain(entries.get(limit.items()).map(|it| it.0.clone())).min();
+        let entries =
+            entries.into_iter().take_while(|it| next.as_ref().is_none_or(|next| it.0 < *next));
+        Ok(EntryList { entries: entries.map(|it| it.1).collect(), next })
+    }
+}
+
+impl Operation for WatchKeys {
+    type Reply = WatchedKeys;
+
+    fn problems() -> Vec<ProblemClass> {
+        problems()
+    }
+
+    fn run(&self, cx: &mut Operating<'_>) -> Result<WatchedKeys, Stop> {
+        let store = enter(cx, &self.store, self.api_key.as_deref())?;
+        let mut left_ms = self.wait_ms.unwrap_or(WAIT_MS_MAX);
+        let ((Some(name), None, ..=WAIT_MS_MAX) | (None, Some(name), ..=WAIT_MS_MAX)) =
+            (&self.key, &self.prefix, left_ms)
+        else {
+            return Err(KeyInputError::Watch.into());
+        };
+        check_key(name)?;
+        let question = Fingerprint { name: name.clone(), is_prefix: self.key.is_none() };
+        let mut is_cached = false;
+        loop {
+            let tag = tag(cx, &store, &question, is_cached)?;
+            let has_changed = self.tag.as_ref() != Some(&tag);
+            if has_changed || left_ms == 0 {
+                enter(cx, &self.store, self.api_key.as_deref())?;
+                return Ok(WatchedKeys { tag, has_changed });
+            }
+            cx.pause(Duration::from_millis(left_ms.min(LOOK_PERIOD_MS)))?;
+            // A volatile partition lets keys expire without a commit, which is what ends a cached answer.
+            (left_ms, is_cached) = (left_ms.saturating_sub(LOOK_PERIOD_MS), store.budget.is_none());
+        }
+    }
+}
+
+fn tag(
+    cx: &mut Operating<'_>,
+    store: &Store,
+    question: &Fingerprint,
+    is_cached: bool,
+) -> Result<String, Stop> {
+    let own = store.first().of_key(question.name.as_bytes());
+    let asked = own
+        .siblings()
+        .filter(|it| question.is_prefix || *it == own)
+        .map(|it| (it, question.clone()));
+    let answers = if is_cached { cx.ask_many_recent(asked) } else { cx.ask_many(asked) }?;
+    let sum = answers.into_iter().try_fold(0_u64, |sum, it| it.map(|it| sum.wrapping_add(it)))?;
+    Ok(format!("{sum:016x}"))
+}
+
+// Operations that change keys: put, delete, and conditional transactions.
+
+/// Pause before a transaction's decision is first asked for: it takes five records.
+const DECISION_PAUSE: Duration = Duration::from_millis(10);
+
+/// Sets a key to a string. It replaces a value of any type, and its expiry.
+#[data(secret)]
+pub struct PutKey {
+    /// Which store.
+    pub store: StoreName,
+    /// Which key, at most 512 bytes.
+    pub key: String,
+    /// The value as text; with the key at most 48,000 bytes.
+    pub value: Option<String>,
+    /// The value as Base64, instead.
+    pub value_base64: Option<String>,
+    /// Milliseconds after which the key expires.
+    pub ttl_ms: Option<u64>,
+    /// The version that the key has to have; 0 if it must not be there.
+    pub if_version: Option<u64>,
+    /// A key with the scope `stores:STORE`.
+    pub api_key: Option<String>,
+}
+
+/// Deletes a key. A repeat changes nothing.
+#[data(secret)]
+pub struct DeleteEntry {
+    /// Which store.
+    pub store: StoreName,
+    /// Which key, at most 512 bytes.
+    pub key: String,
+    /// The version that the key has to have.
+    pub if_version: Option<u64>,
+    /// A key with the scope `stores:STORE`.
+    pub api_key: Option<String>,
+}
+
+/// Makes all writes if all conditions hold, or none, whatever shards the keys are on.
+#[data(secret)]
+pub struct Transact {
+    /// Which store.
+    pub store: StoreName,
+    /// With the writes at most 128, of 48,000 bytes in all.
+    #[serde(default)]
+    pub conditions: Vec<KeyCondition>,
+    /// Of different keys.
+    #[serde(default)]
+    pub writes: Vec<KeyWrite>,
+    /// A key with the scope `stores:STORE`.
+    pub api_key: Option<String>,
+}
+
+/// A write of a transaction. It has one of `value`, `value_base64` and `delete`.
+#[data]
+pub struct KeyWrite {
+    /// Which key, at most 512 bytes.
+    pub key: String,
+    /// The value as text.
+    pub value: Option<String>,
+    /// The value as Base64.
+    pub value_base64: Option<String>,
+    /// Milliseconds after which the key expires.
+    pub ttl_ms: Option<u64>,
+    /// Whether the key is deleted.
+    #[serde(default)]
+    pub delete: bool,
+}
+
+impl KeyWrite {
+    fn action(self) -> Result<(String, Action), KeyInputError> {
+        let value = match (self.value, self.value_base64, self.delete) {
+            (None, None, true) if self.ttl_ms.is_none() => return Ok((self.key, Action::Delete)),
+            (Some(text), None, false) => text.into_bytes(),
+            (None, Some(text), false) => {
+                BASE64.decode(text.as_bytes()).or(Err(KeyInputError::Base64))?
+            }
+            _ => return Err(KeyInputError::Value),
+        };
+        Ok((self.key, Action::Put(Binary(value), self.ttl_ms)))
+    }
+}
+
+impl Change {
+    /// A change of one key.
+    pub(super) fn of_key((key, action): (String, Action), version: Option<u64>) -> Self {
+        let conditions =
+            Vec::from_iter(version.map(|version| KeyCondition { key: key.clone(), version }));
+        Self { conditions, writes: vec![(key, action)] }
+    }
+
+    fn check_input(&self) -> Result<(), KeyInputError> {
+        let (mut bytes, mut written) = (0, BTreeSet::new());
+        for key in
+            self.conditions.iter().map(|it| &it.key).chain(self.writes.iter().map(|it| &it.0))
+        {
+            check_key(key)?;
+            bytes += key.len();
+        }
+        for (key, action) in &self.writes {
+            let (value_bytes, ttl_ms) = match action {
+                Action::Put(value, ttl_ms) => (value.0.len(), *ttl_ms),
+                Action::Renew(ttl_ms) => (0, Some(*ttl_ms)),
+                Action::Delete => (0, None),
+            };
+            bytes += value_bytes;
+            if ttl_ms.is_some_and(|it| !(1..=TTL_MS_MAX).contains(&it)) {
+                return Err(KeyInputError::Ttl);
+            }
+            if !written.insert(key) {
+                return Err(KeyInputError::Repeated);
+            }
+        }
+        let fits = bytes <= CHANGE_BYTES_MAX
+            && self.conditions.len() + self.writes.len() <= CHANGE_KEYS_MAX;
+        fits.then_some(()).ok_or(KeyInputError::Size)
+    }
+
+    /// The share of each partition of a store.
+    pub(crate) fn shares(self, first: PartitionId) -> Vec<(PartitionId, Self)> {
+        let mut shares = BTreeMap::<_, Self>::new();
+        for condition in self.conditions {
+            shares
+                .entry(first.of_key(condition.key.as_bytes()))
+                .or_default()
+                .conditions
+                .push(condition);
+        }
+        for write in self.writes {
+            shares.entry(first.of_key(write.0.as_bytes())).or_default().writes.push(write);
+        }
+        shares.into_iter().collect()
+    }
+
+    /// Makes the change: in one command, which waits a little for locks, or by a two-phase commit.
+    pub(super) fn commit(
+        self,
+        cx: &mut Operating<'_>,
+        store: &Store,
+    ) -> Result<Result<Applied, KeyError>, Stop> {
+        self.check_input()?;
+        let is_deletion = self.is_deletion() && !self.writes.is_empty();
+        let mut shares = self.shares(store.first());
+        let frees_space =
+            is_deletion && cx.if_supported(Operating::require::<ApplyDeletion>)?.is_some();
+        if shares.len() <= 1 {
+            let Some((partition, change)) = shares.pop() else { return Ok(Ok(Applied::default())) };
+            let apply = Apply { change, budget: store.partition_budget() };
+            let applied = poll(cx, |cx| {
+                let applied = if frees_space {
+                    cx.call(&partition, &ApplyDeletion(apply.clone()))?
+                } else {
+                    cx.call(&partition, &apply)?
+                };
+                Ok(Some(applied).filter(|it| *it != Err(KeyError::Locked)))
+            })?;
+            return Ok(applied.unwrap_or(Err(KeyError::Locked)));
+        }
+        if store.budget.is_some() {
+            return Err(KeyInputError::Volatile.into());
+        }
+        let id = cx.request()?;
+        let coordinate = Coordinate { id, shares };
+        if frees_space {
+            cx.call(&coordinator_of(id), &CoordinateDeletion(coordinate))??;
+        } else {
+            cx.call(&coordinator_of(id), &coordinate)??;
+        }
+        cx.pause(DECISION_PAUSE)?;
+        let decided = poll(cx, |cx| {
+            Ok(match cx.ask(&coordinator_of(id), &ReadDecision(id))?? {
+                Decision::Unknown => None,
+                Decision::Committed(applied) => Some(Ok(applied)),
+                Decision::Aborted(refusal) => Some(Err(refusal)),
+            })
+        })?;
+        Ok(decided.ok_or(UndecidedError::Undecided)?)
+    }
+}
+
+impl Operation for PutKey {
+    type Reply = WrittenKey;
+
+    fn problems() -> Vec<ProblemClass> {
+        problems()
+    }
+
+    fn run(&self, cx: &mut Operating<'_>) -> Result<WrittenKey, Stop> {
+        let Self { store, key, value, value_base64, ttl_ms, if_version, api_key } = self.clone();
+        let store = enter(cx, &store, api_key.as_deref())?;
+        let write = KeyWrite { key, value, value_base64, ttl_ms, delete: false }.action()?;
+        Ok(Change::of_key(write, if_version).commit(cx, &store)??.written.remove(0))
+    }
+}
+
+impl Operation for DeleteEntry {
+    type Reply = ();
+
+    fn problems() -> Vec<ProblemClass> {
+        problems()
+    }
+
+    fn run(&self, cx: &mut Operating<'_>) -> Result<(), Stop> {
+        let store = enter(cx, &self.store, self.api_key.as_deref())?;
+        Change::of_key((self.key.clone(), Action::Delete), self.if_version)
+            .commit(cx, &store)??;
+        Ok(())
+    }
+}
+
+impl Operation for Transact {
+    type Reply = Applied;
+
+    fn problems() -> Vec<ProblemClass> {
+        [&problems(), UndecidedError::PROBLEMS].concat()
+    }
+
+    fn run(&self, cx: &mut Operating<'_>) -> Result<Applied, Stop> {
+        let Self { store, conditions, writes, api_key } = self.clone();
+        let store = enter(cx, &store, api_key.as_deref())?;
+        let writes = writes.into_iter().map(KeyWrite::action).collect::<Result<_, _>>()?;
+        let mut applied = Change { conditions, writes }.commit(cx, &store)??;
+        applied.written.sort_by(|one, other| one.key.cmp(&other.key));
+        Ok(applied)
+    }
+}
+
+// Leases with fencing tokens, for locks and leader election.
+//
+// A lease is a key with an expiry: its value is the holder, and its version the token, which a renewal keeps. So it is
+// read and watched as a key, and a transaction can make it a condition.
+
+/// Acquires a lease that is free.
+#[data(secret)]
+pub struct AcquireLease {
+    /// Which store. It has to be durable.
+    pub store: StoreName,
+    /// The key of the lease, at most 512 bytes.
+    pub key: String,
+    /// Names the holder to others, as the value of the key.
+    #[serde(default)]
+    pub holder: String,
+    /// Milliseconds after which it expires, unless it is renewed.
+    pub ttl_ms: u64,
+    /// A key with the scope `stores:STORE`.
+    pub api_key: Option<String>,
+}
+
+/// Renews a lease that has not expired. Its token stays.
+#[data(secret)]
+pub struct RenewLease {
+    /// Which store.
+    pub store: StoreName,
+    /// The key of the lease.
+    pub key: String,
+    /// Its token.
+    pub token: u64,
+    /// Milliseconds from now after which it expires.
+    pub ttl_ms: u64,
+    /// A key with the scope `stores:STORE`.
+    pub api_key: Option<String>,
+}
+
+/// Releases a lease.
+#[data(secret)]
+pub struct ReleaseLease {
+    /// Which store.
+    pub store: StoreName,
+    /// The key of the lease.
+    pub key: String,
+    /// Its token.
+    pub token: u64,
+    /// A key with the scope `stores:STORE`.
+    pub api_key: Option<String>,
+}
+
+/// A lease that is held.
+#[data]
+pub struct HeldLease {
+    /// The fencing token: higher than that of every earlier holder.
+    pub token: u64,
+    /// When it expires, by the clock of the cluster.
+    pub expires_at: Option<Time>,
+}
+
+/// Changes the key of a lease if it has this token, or is free if there is none.
+fn change(
+    cx: &mut Operating<'_>,
+    (store, api_key): (&StoreName, Option<&str>),
+    write: (String, Action),
+    token: Option<u64>,
+) -> Result<HeldLease, Stop> {
+    let store = enter(cx, store, api_key)?;
+    if store.budget.is_some() {
+        return Err(KeyInputError::Volatile.into());
+    }
+    if token == Some(0) {
+        return Err(LeaseError::Lost.into());
+    }
+    match Change::of_key(write, token.or(Some(0))).commit(cx, &store)? {
+        Err(KeyError::Condition { .. }) => {
+            Err(token.map_or(LeaseError::Held, |_| LeaseError::Lost).into())
+        }
+        applied => {
+            let written = applied?.written.remove(0);
+            Ok(HeldLease { token: written.version, expires_at: written.expires_at })
+        }
+    }
+}
+
+fn lease_problems() -> Vec<ProblemClass> {
+    [&problems(), LeaseError::PROBLEMS].concat()
+}
+
+impl Operation for AcquireLease {
+    type Reply = HeldLease;
+
+    fn problems() -> Vec<ProblemClass> {
+        lease_problems()
+    }
+
+    fn run(&self, cx: &mut Operating<'_>) -> Result<HeldLease, Stop> {
+        let put = Action::Put(Binary(self.holder.clone().into_bytes()), Some(self.ttl_ms));
+        change(cx, (&self.store, self.api_key.as_deref()), (self.key.clone(), put), None)
+    }
+}
+
+impl Operation for RenewLease {
+    type Reply = HeldLease;
+
+    fn problems() -> Vec<ProblemClass> {
+        lease_problems()
+    }
+
+    fn run(&self, cx: &mut Operating<'_>) -> Result<HeldLease, Stop> {
+        let renewal = (self.key.clone(), Action::Renew(self.ttl_ms));
+        change(cx, (&self.store, self.api_key.as_deref()), renewal, Some(self.token))
+    }
+}
+
+impl Operation for ReleaseLease {
+    type Reply = ();
+
+    fn problems() -> Vec<ProblemClass> {
+        lease_problems()
+    }
+
+    fn run(&self, cx: &mut Operating<'_>) -> Result<(), Stop> {
+        let release = (self.key.clone(), Action::Delete);
+        change(cx, (&self.store, self.api_key.as_deref()), release, Some(self.token)).map(drop)
+    }
+}
+
+// Access to the keys of a store over HTTP: as the operator, which a key is within its scopes.
+
+/// The store of a request, if its client may use it. Admission takes a key out of the input, so one that is left is wrong.
+fn enter(cx: &mut Operating<'_>, name: &StoreName, api_key: Option<&str>) -> Result<Store, Stop> {
+    if *cx.caller() != Caller::Operator || api_key.is_some() {
+        return Err(StoreAccessError::Denied.into());
+    }
+    let find = FindStore(name.clone());
+    // The cache may lack a store that has just been created.
+    if let Some(Ok(store)) = cx.ask_many_recent([(CATALOG, find.clone())])?.pop() {
+        return Ok(store);
+    }
+    Ok(cx.ask(&CATALOG, &find)?.or(Err(StoreAccessError::Unknown))?)
+}
+
+fn check_key(key: &str) -> Result<(), KeyInputError> {
+    if key.len() > HTTP_KEY_BYTES_MAX { Err(KeyInputError::KeySize) } else { Ok(()) }
+}
+
+/// The problems that all these operations have.
+pub(super) fn problems() -> Vec<ProblemClass> {
+    [StoreAccessError::PROBLEMS, KeyInputError::PROBLEMS, KeyError::PROBLEMS].concat()
+}

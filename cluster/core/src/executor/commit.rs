@@ -1,0 +1,413 @@
+//! Commit path: collects the effects of handlers in the open record, proposes it, and tracks the records in flight.
+
+use std::collections::{BTreeMap, VecDeque};
+
+use bytes::Bytes;
+use entity::registry::ChangedState;
+use entity::transaction::{Effects, Message};
+use entity::{Address, Durability, Id, Time};
+
+use super::interface::ExecutorOutput;
+use super::journals::{JournalStage, OpenJournal, Rows};
+use super::run::CommandRun;
+use super::scheduler::WorkItem;
+use super::shard::{Executor, ExecutorPhase};
+use super::stored::{WakeUp, WakeUpV1, encode};
+use crate::envelope::{Envelope, Parcel, Refused};
+use crate::journal::JournalState;
+use crate::ledger::Ledger;
+use crate::limits::BATCH_BYTES_EAGER;
+use crate::record::{Fence, Record, Write};
+use crate::reply::InternalReply;
+use crate::request::{Answer, Failure};
+use crate::slots::{ShardId, Slot};
+use crate::storage;
+use crate::stream::{ChangeMark, Publication, StreamId};
+use crate::trace::Trace;
+
+impl Executor {
+    /// Applies the effects of a handler to the open record and to the entity in memory.
+    pub(super) fn accept(
+        &mut self,
+        run: &CommandRun<'_>,
+        mut effects: Effects,
+        changed: Option<ChangedState>,
+        time: Time,
+    ) {
+        let address = run.to;
+        let durability = self.durability(address);
+        self.publish_cause(address, &effects, time);
+        let has_journal =
+            self.decide_journal(address, JournalStage::Applying, JournalState::Committed);
+        if self.reports_changes && (changed.is_some() || has_journal || !effects.rows.is_empty()) {
+            let mark = ChangeMark::of(address);
+            match durability {
+                Durability::Durable => self.batch.changed.push(mark),
+                // An ephemeral change is not committed, so it is reported at once.
+                Durability::Ephemeral => self.outputs.push_back(ExecutorOutput::Changed(mark)),
+            }
+        }
+        if let Some(changed) = changed {
+            self.accept_head(run, durability, changed);
+        }
+        self.accept_rows(run, durability, &mut effects);
+        let appended = if self.followed.is_empty() { Vec::new() } else { effects.appended };
+        for (stream, offset, item) in appended {
+            let of = StreamId { entity: address.clone(), stream };
+            if self.followed.contains(&of) {
+                self.batch.publications.push(Publication { of, offset, item });
+            }
+        }
+        for (event, body) in effects.events {
+            self.log_event(address, time, event, &body);
+        }
+        if !effects.messages.is_empty() {
+            self.batch.commands += 1;
+        }
+        for message in effects.messages {
+            self.send(address, message);
+        }
+        let mut ids = effects.ids;
+        for wake_up in effects.wake_ups {
+            ids += 1;
+            let id = Id::of_record(time, self.setup.shard.0, ids);
+            let key = storage::wake_up(Slot::of(&address.key), wake_up.at, id);
+            let (command, body) = (wake_up.command, wake_up.body.to_vec());
+            let stored = WakeUpV1 { to: address.clone(), command, body };
+            self.batch.write(key.clone(), Some(encode(&stored, self.setup.release)));
+            self.spans.set_wake_up(&key, wake_up.at.since(time));
+            self.wake_ups.insert((wake_up.at, key), WakeUp::from(stored));
+        }
+    }
+
+    fn accept_rows(&mut self, run: &CommandRun<'_>, durability: Durability, effects: &mut Effects) {
+        if effects.rows.is_empty() {
+            return;
+        }
+        let rows = std::mem::take(&mut effects.rows).into_iter();
+        if durability == Durability::Durable {
+            let prefix = storage::entity_prefix(run.to);
+            rows.for_each(|(key, row)| self.write_row(storage::join(&prefix, &key), row));
+        } else if self.is_large(effects) {
+            let rows: Rows = Box::new(rows);
+            self.journals.open.insert(
+                run.to.clone(),
+                OpenJournal::new(JournalStage::Merging(rows.peekable()), 0),
+            );
+        } else {
+            let resident = self.entities.get(run.place, run.to).expect("its handler ran");
+            rows.for_each(|(key, row)| resident.rows.write(&key, row));
+        }
+    }
+
+    fn accept_head(&mut self, run: &CommandRun<'_>, durability: Durability, changed: ChangedState) {
+        let sequence = self.flight.proposed + 1;
+        let resident = self.entities.get(run.place, run.to).expect("its handler ran");
+        resident.live = changed.live;
+        if durability == Durability::Ephemeral {
+            return;
+        }
+        // An entity's head is written once per record: a later change replaces the earlier write.
+        if resident.written_by == sequence {
+            self.batch.rewrite(resident.written_at as usize, changed.head);
+            return;
+        }
+        let key = storage::head(run.to);
+        let index = self.batch.write(key, Some(changed.head));
+        resident.written_at = u32::try_from(index).expect("far fewer rows than that");
+        resident.written_by = sequence;
+    }
+
+    /// Writes a row that handlers may read before it has committed.
+    pub(super) fn write_row(&mut self, key: Bytes, value: Option<Bytes>) {
+        self.overlay.write(self.flight.proposed + 1, key.clone(), value.clone());
+        self.batch.write(key, value);
+    }
+
+    /// Puts a message into the envelopes of the open record, one for each shard among its targets.
+    fn send(&mut self, from: &Address, message: Message) {
+        let mut targets: BTreeMap<ShardId, Vec<Vec<u8>>> = BTreeMap::new();
+        for target in message.targets {
+            targets.entry(self.setup.directory.shard_of(&target)).or_default().push(target);
+        }
+        for (to, targets) in targets {
+            let refused = message.refused.as_ref();
+            let parcel = Parcel {
+                from: from.clone(),
+                kind: message.kind,
+                command: message.command,
+                body: message.body.to_vec(),
+                targets,
+                refused: refused
+                    .map(|(command, body)| Refused { command: *command, body: body.to_vec() }),
+            };
+            self.batch.send_traced(to, parcel, self.spans.context());
+        }
+    }
+
+    /// Closes the open record and proposes it to the ledger, unless it is empty or should wait for more commands.
+    pub(super) fn seal(&mut self, ledger: &mut dyn Ledger) {
+        let gathered = self.outbox.removals() + self.replies.removals();
+        let has_gathered = gathered > self.setup.knobs.removals_gathered_max
+            || gathered > 0 && probe::buggify!(RemovalsEager);
+        let has_content = !self.batch.is_empty() || has_gathered;
+        let is_ready = has_content && self.may_leave();
+        self.flight.is_gathering =
+            is_ready && !self.is_batch_large() && ledger.is_gathering(self.batch.commands);
+        if !is_ready || self.flight.is_gathering {
+            return;
+        }
+        let sequence = self.flight.proposed + 1;
+        if self.time <= self.sealed {
+            self.next_time(Time::default());
+        }
+        let time = self.time;
+        self.sealed = time;
+        let mut batch = std::mem::take(&mut self.batch);
+        let replies = batch.take_replies();
+        let mut writes = batch.writes;
+        writes.extend(replies);
+        writes.extend(self.take_event_writes(time));
+        let sent = self.enclose(batch.parcels, batch.traces, time, &mut writes);
+        let mut handled = Vec::new();
+        for (from, position) in self.inbox.take_advanced() {
+            let (key, value) =
+                (storage::link_in(from), Some(encode(&position, self.setup.release)));
+            writes.push(Write { key, value });
+            handled.push((from, position.handled));
+        }
+        let stay = probe::buggify!(RemovalsLate);
+        let limit = if stay { 0 } else { 2 * self.setup.knobs.removals_gathered_max };
+        writes.extend(self.outbox.take_removals(limit));
+        writes.extend(self.replies.take_removals(limit));
+        self.splits.note_writes(sequence, &writes);
+        let (publications, changed) = (batch.publications, batch.changed);
+        let max = self.setup.knobs.records_in_flight_max;
+        probe::bound!("records in flight", self.flight.count() + 1, max);
+        let record = InFlightRecord { sequence, publications, changed, sent, handled };
+        self.flight.push(record);
+        let fence = Fence { activation: self.activation, sequence };
+        ledger.commit(Record { fence, time, writes });
+    }
+
+    /// Whether the open record may be proposed now, given the records in flight.
+    pub(super) fn may_leave(&self) -> bool {
+        let (in_flight, knobs) = (self.flight.count(), &self.setup.knobs);
+        in_flight == 0
+            || self.is_batch_large()
+                && in_flight < knobs.records_in_flight_max
+                && !probe::buggify!(RecordWaits)
+    }
+
+    fn is_batch_large(&self) -> bool {
+        self.is_batch_full()
+            || self.batch.commands >= self.setup.knobs.batch_commands_eager
+            || self.batch.bytes >= probe::knob!(EagerBytes, BATCH_BYTES_EAGER)
+    }
+
+    /// Makes one envelope for each shard that gets messages.
+    fn enclose(
+        &mut self,
+        parcels: BTreeMap<ShardId, Vec<Parcel>>,
+        mut traces: BTreeMap<ShardId, Vec<(u32, Trace)>>,
+        time: Time,
+        writes: &mut Vec<Write>,
+    ) -> Vec<(ShardId, u64)> {
+        let (own, incarnation) = (self.setup.shard, self.setup.incarnation);
+        let mut sent = Vec::new();
+        for (to, parcels) in parcels {
+            let number = self.outbox.next_number(to);
+            let traces = traces.remove(&to).unwrap_or_default();
+            let envelope = Envelope { incarnation, from: own.0, number, time, parcels, traces };
+            let stored = self.outbox.push(to, number, envelope.seal());
+            writes.extend(stored.into_iter().skip(usize::from(probe::mutant!(EnvelopesUnstored))));
+            sent.push((to, number));
+            // The next record may already handle a shard's envelope to itself: that record commits only if this one
+            // does.
+            if to == own {
+                self.deliver_to_self(envelope);
+            }
+        }
+        sent
+    }
+
+    /// Handles the commit of a record, which implies that of all earlier ones.
+    pub(super) fn committed(&mut self, sequence: u64) {
+        let records: Vec<_> = self.flight.committed(sequence).collect();
+        for record in records {
+            self.outputs.extend(record.publications.into_iter().map(ExecutorOutput::Published));
+            self.outputs.extend(record.changed.into_iter().map(ExecutorOutput::Changed));
+            for (to, number) in record.sent {
+                self.outbox.committed(to, number);
+            }
+            for (from, number) in record.handled {
+                self.inbox.note_committed(from, number);
+                if from == self.setup.shard {
+                    self.outbox.acknowledge(from, number, self.now);
+                } else if !probe::buggify!(AckUnsent) {
+                    self.outputs.push_back(ExecutorOutput::Acknowledge { to: from, number });
+                }
+            }
+        }
+        self.resume_released();
+        self.end_record_spans(self.flight.committed, None);
+        let waiting: Vec<_> = self.answers.committed(self.flight.committed).collect();
+        for waiting in waiting {
+            self.answer(waiting.ticket, waiting.answer);
+        }
+    }
+
+    /// Ends the activation, and fails all pending requests. `lost` is the first record known not to have committed; the
+    /// outcome of earlier records in flight is unknown.
+    pub(super) fn end(&mut self, lost: Option<u64>) {
+        // A record that was never proposed has no effect either.
+        let lost = lost.unwrap_or(self.flight.proposed + 1);
+        let is_loading =
+            matches!(self.phase, ExecutorPhase::Loading | ExecutorPhase::Confirming { .. });
+        probe::sometimes!(LostWhileLoading, is_loading);
+        probe::sometimes!(LifeEndedUnderLoad, self.flight.count() > 0);
+        for (sequence, waiting) in self.answers.drain() {
+            let without_effect = !waiting.effect || sequence.is_some_and(|it| it >= lost);
+            probe::sometimes!(UnknownReported, !without_effect);
+            let failure = if without_effect { Failure::Moved } else { Failure::Unknown };
+            self.answer(waiting.ticket, Answer::Failure(failure));
+        }
+        self.end_record_spans(u64::MAX, Some(Failure::Moved.class().code));
+        for work in self.queue.drain() {
+            match work {
+                WorkItem::Request { ticket, .. } => {
+                    self.answer(ticket, Answer::Failure(Failure::Moved));
+                }
+                WorkItem::Link(_) | WorkItem::WakeUp(_) => {}
+            }
+        }
+        self.phase = ExecutorPhase::Ended;
+        self.outputs.push_back(ExecutorOutput::Ended);
+    }
+}
+
+// The open record, and the records in flight.
+
+/// The open record: the accumulated effects of the commands since the last proposal.
+#[derive(Debug, Default)]
+pub(super) struct OpenRecord {
+    /// Rows in the order of writing.
+    pub(super) writes: Vec<Write>,
+    /// Time of the first reply to an internal command, and the row that stores all such replies.
+    replies: Option<(Time, Vec<u8>)>,
+    /// Messages by receiving shard, in the order of sending.
+    pub(super) parcels: BTreeMap<ShardId, Vec<Parcel>>,
+    /// Trace contexts of the sampled messages, by receiving shard and index.
+    pub(super) traces: BTreeMap<ShardId, Vec<(u32, Trace)>>,
+    /// Stream items that followers get once the record has committed.
+    pub(super) publications: Vec<Publication>,
+    /// Entities that have changed, if a node follows them.
+    pub(super) changed: Vec<ChangeMark>,
+    /// How many commands had an effect.
+    pub(super) commands: usize,
+    /// Approximate size of the record, in bytes.
+    pub(super) bytes: usize,
+}
+
+impl OpenRecord {
+    pub(super) fn is_empty(&self) -> bool {
+        self.commands == 0
+    }
+
+    /// Adds a write, and returns its index.
+    pub(super) fn write(&mut self, key: Bytes, value: Option<Bytes>) -> usize {
+        let write = Write { key, value };
+        self.bytes += write.bytes();
+        self.writes.push(write);
+        self.writes.len() - 1
+    }
+
+    /// Replaces the value of a row added before.
+    pub(super) fn rewrite(&mut self, index: usize, value: Bytes) {
+        let write = &mut self.writes[index];
+        self.bytes -= write.bytes();
+        write.value = Some(value);
+        self.bytes += write.bytes();
+    }
+
+    /// Stores a reply. Returns the time that is the key of its row.
+    pub(super) fn reply(&mut self, reply: &InternalReply) -> Time {
+        let (first, row) = self.replies.get_or_insert_with(|| (reply.at, Vec::new()));
+        let before = row.len();
+        reply.add_to(row);
+        self.bytes += row.len() - before;
+        *first
+    }
+
+    /// Takes out the row of replies, if there are any.
+    fn take_replies(&mut self) -> Option<Write> {
+        let (first, row) = self.replies.take()?;
+        Some(Write { key: storage::replies_inside(first), value: Some(row.into()) })
+    }
+
+    /// Adds a message that continues a trace, if there is one.
+    pub(super) fn send_traced(&mut self, to: ShardId, parcel: Parcel, trace: Option<Trace>) {
+        if let Some(trace) = trace {
+            let index = self.parcels.get(&to).map_or(0, Vec::len);
+            let index = u32::try_from(index).expect("far fewer parcels than that");
+            self.traces.entry(to).or_default().push((index, trace));
+            self.bytes += size_of::<(u32, Trace)>();
+        }
+        self.send(to, parcel);
+    }
+
+    /// Adds a message.
+    pub(super) fn send(&mut self, to: ShardId, parcel: Parcel) {
+        /// Lengths, tags and the sender's address.
+        const OVERHEAD_BYTES: usize = 64;
+        let targets: usize = parcel.targets.iter().map(|target| target.len() + 8).sum();
+        let refused = parcel.refused.as_ref().map_or(0, |refused| refused.body.len());
+        self.bytes +=
+            OVERHEAD_BYTES + parcel.from.key.len() + parcel.body.len() + targets + refused;
+        self.parcels.entry(to).or_default().push(parcel);
+    }
+}
+
+/// Records proposed and not yet known to have committed.
+#[derive(Debug, Default)]
+pub(super) struct CommitPipeline {
+    /// Number of the last record proposed.
+    pub(super) proposed: u64,
+    /// Number of the last record known to have committed.
+    pub(super) committed: u64,
+    /// Whether the open record waits for the ledger.
+    pub(super) is_gathering: bool,
+    records: VecDeque<InFlightRecord>,
+}
+
+/// The actions that wait for the commit of one record.
+#[derive(Debug)]
+pub(super) struct InFlightRecord {
+    pub(super) sequence: u64,
+    pub(super) publications: Vec<Publication>,
+    pub(super) changed: Vec<ChangeMark>,
+    /// Envelopes that may then be sent: receiver, number.
+    pub(super) sent: Vec<(ShardId, u64)>,
+    /// Inbound links that the record advances: sender, number of the last fully handled envelope.
+    pub(super) handled: Vec<(ShardId, u64)>,
+}
+
+impl CommitPipeline {
+    /// How many records are in flight.
+    pub(super) fn count(&self) -> u64 {
+        self.proposed - self.committed
+    }
+
+    /// Notes that a record is proposed.
+    pub(super) fn push(&mut self, record: InFlightRecord) {
+        self.proposed = record.sequence;
+        self.records.push_back(record);
+    }
+
+    /// Removes and returns the committed records. Records commit in order, so one completion covers all earlier ones.
+    pub(super) fn committed(&mut self, sequence: u64) -> impl Iterator<Item = InFlightRecord> {
+        self.committed = self.committed.max(sequence);
+        let count = self.records.partition_point(|record| record.sequence <= sequence);
+        self.records.drain(..count)
+    }
+}

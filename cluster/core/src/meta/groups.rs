@@ -1,0 +1,444 @@
+//! Raft groups in the meta entity: which group replicates each shard, migrations between groups, and preferred leaders.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use entity::setting::Settings;
+use entity::{Context, Handle, Setting, Table, Time, data, refusals};
+
+use super::api::{Assignment, COPIES_MAX, Member, MoveError, NODES_MAX, SHARDS_MAX};
+use super::entity::{Assignments, Drains, Meta, Nodes, all, check_move, is_node};
+use super::roster::ClusterMetadata;
+use crate::placement::{pin, region, spread};
+use crate::sharing::{GroupId, SHARED_ABOVE, is_shared};
+use crate::slots::{META, ShardId};
+use crate::transport::NodeId;
+
+type Cx<'a> = Context<'a, Meta>;
+
+/// How many Raft groups replicate the shards. With 0 it follows the size of the cluster.
+#[derive(Debug)]
+pub enum GroupCount {}
+
+impl Setting for GroupCount {
+    const NAME: &'static str = "shards.groups";
+    const DEFAULT: u64 = 0;
+    const MIN: u64 = 0;
+    const MAX: u64 = SHARDS_MAX as u64;
+}
+
+impl GroupCount {
+    /// Gives each shard of a new cluster a dedicated group. With `FoundationDB` groups have no rows, and only elect leaders.
+    pub fn dedicate(settings: &mut Settings) {
+        settings.set::<Self>(Self::MAX).expect("it is in its range");
+    }
+}
+
+/// The group placement of each shard, by its number. A shard without a row is in its dedicated group.
+pub enum Homes {}
+
+impl Table for Homes {
+    const NAME: &'static str = "homes";
+    const TAG: u8 = 15;
+    type Key = u32;
+    type Row = ShardGroupPlacement;
+}
+
+/// The number of groups that the load has required, in the row 0.
+pub enum GroupsNeeded {}
+
+impl Table for GroupsNeeded {
+    const NAME: &'static str = "groups_needed";
+    const TAG: u8 = 16;
+    type Key = u32;
+    type Row = NeedGroups;
+}
+
+/// The Raft group that replicates a shard, and its migrations.
+#[data]
+pub struct ShardGroupPlacement {
+    /// Its group.
+    pub group: GroupId,
+    /// How often it has migrated.
+    pub epoch: u32,
+    /// The group that it has left, and when. That group keeps its log for readers that lag.
+    pub former: Option<(GroupId, Time)>,
+    /// The migration under way.
+    pub migration: Option<Migration>,
+}
+
+/// A migration of a shard to another group.
+#[data]
+pub struct Migration {
+    /// The target, a shared group.
+    pub to: GroupId,
+    /// Its founding members, if it is new. Its assignment may change before they have formed the group.
+    pub founders: Vec<Member>,
+    /// Whether the target has caught up, so that the source is to stop the shard.
+    pub is_sealing: bool,
+}
+
+impl ShardGroupPlacement {
+    /// The placement of a shard that has never migrated.
+    pub fn first(group: GroupId) -> Self {
+        Self { group, epoch: 0, former: None, migration: None }
+    }
+
+    /// The groups that have rows of the shard.
+    pub fn groups(&self) -> impl Iterator<Item = GroupId> + use<> {
+        let target = self.migration.as_ref().map(|it| it.to);
+        [Some(self.group), self.former.map(|it| it.0), target].into_iter().flatten()
+    }
+}
+
+/// Takes a step of a migration.
+#[data]
+pub struct Migrate {
+    pub shard: ShardId,
+    /// The [`ShardGroupPlacement::epoch`] that the sender knows.
+    pub epoch: u32,
+    pub step: MigrationStep,
+}
+
+/// The steps of a migration, in their order.
+#[data]
+pub enum MigrationStep {
+    /// Starts copying the shard to a shared group, or to the [next one](super::Roster::next_group), which is founded on
+    /// these nodes.
+    Begin(GroupId, Vec<NodeId>),
+    /// Abandons the copy, unless the shard is being sealed.
+    Abort,
+    /// Stops the shard in the source, because this group has caught up.
+    Seal(GroupId),
+    /// Makes the target the shard's group.
+    Arrive,
+    /// Lets the source remove its rows.
+    Release,
+}
+
+/// Sets the minimum number of groups from now on, unless [`GroupCount`] is set.
+#[data]
+pub struct NeedGroups {
+    pub count: u32,
+}
+
+refusals! {
+    /// Why a step of a migration is not taken.
+    pub MigrateError {
+        Forbidden => 403 "forbidden" "Only nodes of the cluster may do this.",
+        #[retired]
+        NotFinalized => 409 "cluster_not_finalized" "The cluster is being upgraded; run `roost finalize` first.",
+        Changed => 409 "migration_changed" "The shard, the group or its nodes have changed meanwhile. Look again.",
+    }
+}
+
+fn check_migration(cx: &Cx<'_>) -> Result<(), MigrateError> {
+    if is_node(cx) { Ok(()) } else { Err(MigrateError::Forbidden) }
+}
+
+impl Meta {
+    /// Allocates the number of a shared group. It comes from the counter of replica generations, so cluster metadata
+    /// shows whether it is older than a group.
+    pub(super) fn new_group(&mut self) -> GroupId {
+        SHARED_ABOVE + self.life()
+    }
+
+    /// Assigns a new group to nodes, and returns its founders.
+    fn found_group(
+        &mut self,
+        group: GroupId,
+        nodes: &[NodeId],
+        cx: &mut Cx<'_>,
+    ) -> Option<Vec<Member>> {
+        let takes =
+            |it: &&NodeId| cx.get::<Nodes>(&it.0).is_some() && cx.get::<Drains>(&it.0).is_none();
+        let count = nodes.iter().filter(takes).collect::<BTreeSet<_>>().len();
+        let is_next = group == SHARED_ABOVE + self.last_life + 1;
+        if !is_next || count != nodes.len() || !(1..=COPIES_MAX).contains(&count) {
+            return None;
+        }
+        let life = self.life();
+        let members: Vec<_> = nodes.iter().map(|it| Member { node: it.0, life }).collect();
+        cx.put::<Assignments>(&group, &Assignment { version: 1, members: members.clone() });
+        Some(members)
+    }
+}
+
+/// The group placement of a shard, if the shard exists.
+pub(super) fn home(shard: ShardId, cx: &Cx<'_>) -> Option<ShardGroupPlacement> {
+    let is_dedicated = || !is_shared(shard.0) && cx.get::<Assignments>(&shard.0).is_some();
+    cx.get::<Homes>(&shard.0)
+        .or_else(|| is_dedicated().then(|| ShardGroupPlacement::first(shard.0)))
+}
+
+impl Handle<Migrate> for Meta {
+    fn handle(&mut self, migrate: Migrate, cx: &mut Cx<'_>) -> Result<(), MigrateError> {
+        check_migration(cx)?;
+        let Migrate { shard, epoch, step } = migrate;
+        let known = home(shard, cx).filter(|it| it.epoch == epoch && shard.0 < self.cluster.shards);
+        let mut home = known.ok_or(MigrateError::Changed)?;
+        let mut left = home.former.take().map(|it| it.0);
+        match (step, &mut home.migration) {
+            (MigrationStep::Begin(to, nodes), None) if is_shared(to) && to != home.group => {
+                let founders = match cx.get::<Assignments>(&to) {
+                    Some(_) => Vec::new(),
+                    None => self.found_group(to, &nodes, cx).ok_or(MigrateError::Changed)?,
+                };
+                home.migration = Some(Migration { to, founders, is_sealing: false });
+            }
+            (MigrationStep::Abort, Some(it)) if !it.is_sealing => {
+                left = home.migration.take().map(|it| it.to);
+            }
+            (MigrationStep::Seal(to), Some(it)) if it.to == to => it.is_sealing = true,
+            (MigrationStep::Arrive, &mut Some(Migration { to, is_sealing: true, .. })) => {
+                let former = Some((home.group, cx.now()));
+                home = ShardGroupPlacement { group: to, epoch: epoch + 1, former, migration: None };
+            }
+            (MigrationStep::Release, None) => {}
+            _ => return Err(MigrateError::Changed),
+        }
+
+        cx.put::<Homes>(&shard.0, &home);
+        if let Some(group) = left
+            && !all::<Homes>(cx).iter().flat_map(|it| it.1.groups()).any(|it| it == group)
+        {
+            cx.remove::<Assignments>(&group);
+            cx.remove::<Leaders>(&group);
+        }
+        Ok(())
+    }
+}
+
+impl Handle<NeedGroups> for Meta {
+    fn handle(&mut self, need: NeedGroups, cx: &mut Cx<'_>) -> Result<(), MigrateError> {
+        check_migration(cx)?;
+        cx.put::<GroupsNeeded>(&0, &need);
+        Ok(())
+    }
+}
+
+// Grouping of shards: how many Raft groups a cluster should have, where they should be, and which shard migrates next.
+
+/// Groups for each node beyond the first `copies` nodes. With fewer, hashing leaves some nodes without a replica.
+const GROUPS_PER_NODE: usize = 4;
+
+/// One group is added for this many splits. That bounds the size of a snapshot, because shards are split when they are
+/// large.
+const SPLITS_PER_GROUP: usize = 8;
+
+/// The number of groups for a cluster of this size. While every node replicates everything, one log is cheapest.
+pub(super) fn groups_for(nodes: usize, copies: u8) -> usize {
+    (GROUPS_PER_NODE * nodes.saturating_sub(copies.into())).max(1)
+}
+
+impl ClusterMetadata {
+    /// The group placement of a shard.
+    pub fn home(&self, shard: ShardId) -> ShardGroupPlacement {
+        self.homes.get(&shard).cloned().unwrap_or_else(|| ShardGroupPlacement::first(shard.0))
+    }
+
+    /// The group that replicates a shard.
+    pub fn group_of(&self, shard: ShardId) -> GroupId {
+        self.homes.get(&shard).map_or(shard.0, |it| it.group)
+    }
+
+    /// The shards that a group replicates.
+    pub fn shards_of(&self, group: GroupId) -> impl Iterator<Item = ShardId> {
+        self.shards().filter(move |it| self.group_of(*it) == group)
+    }
+
+    /// The number that the next shared group gets.
+    pub fn next_group(&self) -> GroupId {
+        SHARED_ABOVE + self.last_life + 1
+    }
+
+    /// Whether all shards have left a group, which is then never used again.
+    pub fn is_dissolved(&self, group: GroupId) -> bool {
+        let has_existed = if is_shared(group) {
+            group < self.next_group() && !self.homes.is_empty()
+        } else {
+            self.homes.contains_key(&ShardId(group))
+        };
+        has_existed
+            && !self.assignments.contains_key(&group)
+            && !self.homes.values().flat_map(ShardGroupPlacement::groups).any(|it| it == group)
+    }
+
+    /// The shards of each group once the migrations under way have ended.
+    fn grouping(&self) -> BTreeMap<GroupId, Vec<ShardId>> {
+        let mut groups = BTreeMap::<_, Vec<_>>::new();
+        for shard in self.shards() {
+            let ShardGroupPlacement { group, migration, .. } = self.home(shard);
+            groups.entry(migration.map_or(group, |it| it.to)).or_default().push(shard);
+        }
+        groups
+    }
+
+    /// The node to which all of these shards are pinned.
+    fn common_pin(&self, shards: &[ShardId]) -> Option<NodeId> {
+        let node = self.pins.get(shards.first()?)?;
+        shards.iter().all(|it| self.pins.get(it) == Some(node)).then_some(*node)
+    }
+
+    /// The desired nodes of each group while some nodes are `gone`, the preferred leader first.
+    pub fn group_placement(&self, gone: &BTreeSet<NodeId>) -> BTreeMap<GroupId, Vec<NodeId>> {
+        let (candidates, copies) = (self.candidates(gone), self.cluster.copies.into());
+        let grouping = self.grouping();
+        let mut placement = spread(grouping.keys().copied(), &candidates, copies);
+        for (group, nodes) in &mut placement {
+            let is_chosen = |it: &NodeId| self.leaders.get(group) == Some(it);
+            let leader = (0..nodes.len())
+                .min_by_key(|at| (!self.is_in_region(nodes[*at]), !is_chosen(&nodes[*at])));
+            if let Some(at) = leader {
+                nodes[..=at].rotate_right(1);
+            }
+            if let Some(node) = self.common_pin(&grouping[group]) {
+                pin(nodes, node, &candidates);
+                if probe::mutant!(PinOutlastsDrain) && self.drains.contains_key(&node) {
+                    nodes.splice(..nodes.len().min(1), [node]);
+                }
+            }
+        }
+        // A group that is being emptied moves only if it must.
+        for group in self.assignments.keys().filter(|it| !grouping.contains_key(it)) {
+            let held: Vec<_> =
+                self.group_members(*group).iter().map(|it| NodeId(it.node)).collect();
+            if held.iter().all(|node| candidates.iter().any(|it| it.node() == *node)) {
+                placement.insert(*group, held);
+            } else {
+                placement.extend(spread([*group], &candidates, copies));
+            }
+        }
+        placement
+    }
+
+    /// The desired nodes of each shard while some nodes are `gone`, the preferred leader first: those of its group,
+    /// unless it is pinned.
+    pub fn placement(&self, gone: &BTreeSet<NodeId>) -> BTreeMap<ShardId, Vec<NodeId>> {
+        let (groups, candidates) = (self.group_placement(gone), self.candidates(gone));
+        let mut placement = BTreeMap::new();
+        for (group, shards) in self.grouping() {
+            for shard in shards {
+                let mut nodes = groups[&group].clone();
+                self.pins.get(&shard).inspect(|it| pin(&mut nodes, **it, &candidates));
+                placement.insert(shard, nodes);
+            }
+        }
+        placement
+    }
+
+    /// How many groups there should be, beside those of pinned shards. `setting` is the value of
+    /// [`GroupCount`](GroupCount).
+    pub fn groups_wanted(&self, setting: u64) -> usize {
+        if setting > 0 {
+            return usize::try_from(setting).unwrap_or(usize::MAX);
+        }
+        // A node that is down or drained still counts: it may come back.
+        let nodes = self.nodes.values().filter(|it| it.weight > 0).count();
+        let for_size = 1 + self.splits.len() / SPLITS_PER_GROUP;
+        groups_for(nodes, self.cluster.copies).max(for_size).max(self.groups_needed as usize)
+    }
+
+    /// The shard that should migrate next, and its target. One migrates at a time.
+    pub fn next_migration(
+        &self,
+        setting: u64,
+        gone: &BTreeSet<NodeId>,
+    ) -> Option<(ShardId, GroupId)> {
+        let is_busy =
+            self.splitting().is_some() || self.homes.values().any(|it| it.migration.is_some());
+        if is_busy {
+            return None;
+        }
+        let new = self.next_group();
+        if !self.pins.is_empty() {
+            let (groups, mut shards) =
+                (self.group_placement(gone), self.placement(gone).into_iter());
+            if let Some((shard, _)) = shards.find(|it| it.1 != groups[&self.group_of(it.0)]) {
+                return Some((shard, new));
+            }
+        }
+        let mut pool = Vec::from_iter(self.grouping());
+        pool.retain(|(group, shards)| *group != META.0 && self.common_pin(shards).is_none());
+        // Dedicated groups come first: they can take no shard.
+        pool.sort_by_key(|(group, shards)| (is_shared(*group), shards.len()));
+        let shards: usize = pool.iter().map(|it| it.1.len()).sum();
+        let wanted = self.groups_wanted(setting).min(shards);
+        let (smallest, largest) = (pool.first()?, pool.last()?);
+        let (source, target) = if pool.len() < wanted {
+            (largest, new)
+        } else if pool.len() > wanted {
+            let has_room =
+                |it: &&(GroupId, Vec<_>)| is_shared(it.0) && it.1.len() < shards.div_ceil(wanted);
+            (smallest, pool[1..].iter().find(has_room).map_or(new, |it| it.0))
+        } else if largest.1.len() <= smallest.1.len() + 1 {
+            return None;
+        } else if is_shared(smallest.0) {
+            (largest, smallest.0)
+        } else {
+            (smallest, new)
+        };
+        let shard = source.1.iter().min_by_key(|it| self.pins.contains_key(it))?;
+        Some((*shard, target))
+    }
+}
+
+// Preferred leaders of shards, beyond the ranking: a region, and the choices of the load balancer.
+
+/// The leader that the load balancer prefers for each group, by the number of the group.
+pub enum Leaders {}
+
+impl Table for Leaders {
+    const NAME: &'static str = "leaders";
+    const TAG: u8 = 11;
+    type Key = u32;
+    type Row = NodeId;
+}
+
+/// The preferred region, in the row 0.
+pub enum Regions {}
+
+impl Table for Regions {
+    const NAME: &'static str = "regions";
+    const TAG: u8 = 12;
+    type Key = u32;
+    type Row = PreferRegion;
+}
+
+/// Makes a node the preferred leader of a shard's group, for as long as placement gives it a replica.
+#[data]
+pub struct PreferLeader {
+    pub shard: ShardId,
+    pub node: NodeId,
+}
+
+/// Has shards led in one region, as far as they have a replica there.
+#[data]
+pub struct PreferRegion {
+    /// What the zones of its nodes begin with, before the slash. None prefers no region.
+    pub region: Option<String>,
+}
+
+impl Handle<PreferLeader> for Meta {
+    fn handle(&mut self, prefer: PreferLeader, cx: &mut Cx<'_>) -> Result<(), MoveError> {
+        check_move(cx)?;
+        let group = home(prefer.shard, cx).ok_or(MoveError::Shard)?.group;
+        cx.get::<Nodes>(&prefer.node.0).ok_or(MoveError::Node)?;
+
+        cx.put::<Leaders>(&group, &prefer.node);
+        Ok(())
+    }
+}
+
+impl Handle<PreferRegion> for Meta {
+    fn handle(&mut self, prefer: PreferRegion, cx: &mut Cx<'_>) -> Result<(), MoveError> {
+        check_move(cx)?;
+        let nodes = cx.scan_all::<Nodes>(NODES_MAX);
+        let is_known = |name: &str| nodes.iter().any(|(_, it)| region(&it.zone) == Some(name));
+        if !prefer.region.as_deref().is_none_or(is_known) {
+            return Err(MoveError::Region);
+        }
+
+        cx.put::<Regions>(&0, &prefer);
+        Ok(())
+    }
+}

@@ -1,0 +1,619 @@
+//! Peer discovery: asks the peers until the node can found or join a cluster.
+
+use std::io;
+use std::net::UdpSocket;
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use cluster::meta::api::FOUNDERS_MAX;
+use cluster::transport::NodeId;
+use entity::application::Catalog;
+use entity::{Problem, Release};
+use futures::future::join_all;
+use quic::endpoint::{Quic, QuicSetup, system_socket};
+use quic::identity::{Authority, IdentityError, UNASSIGNED};
+use quic::limits::CERTIFICATE_TTL;
+use tasks::{ClockDrift, NodeContext};
+use tokio::runtime::Builder;
+use tokio::time::timeout;
+
+use super::old_peers;
+use super::presence::{
+    BootstrapStage, DiscoveryRequest, DiscoveryResponse, PeerStatus, ReturnError, come_back,
+    decode, disk_id, encode,
+};
+use crate::assembly::{
+    DataDirIdentity, Founder, FoundingParameters, StampError, renew_certificates,
+};
+use crate::world;
+
+/// Timeout for a peer's answer.
+const ANSWER_MAX: Duration = Duration::from_secs(3);
+
+/// Timeout for a request to join.
+const JOIN_MAX: Duration = Duration::from_secs(15);
+
+/// Poll interval of peer discovery.
+const PAUSE: Duration = Duration::from_millis(300);
+
+/// How long others may take to hear that this node begins.
+const FAREWELL_MAX: Duration = Duration::from_millis(50);
+
+/// Interval at which an unchanged reason for waiting is reported again.
+const REPORT_INTERVAL: Duration = Duration::from_secs(10);
+
+/// Inputs of peer discovery.
+pub struct DiscoveryConfig<'a> {
+    /// Its data folder.
+    pub folder: &'a Path,
+    /// The folder's stamp. The node's number and the founders are added to it.
+    pub stamp: &'a mut DataDirIdentity,
+    /// The identity of this node.
+    pub me: PeerStatus,
+    /// The catalog of its program.
+    pub catalog: Option<&'a Catalog>,
+    /// Its advertised address. If empty, the address of the peer that turns out to be this node is used.
+    pub advertise: &'a str,
+    /// The certificate authority of the cluster.
+    pub authority: &'a Authority,
+    /// The socket that the node listens on.
+    pub socket: UdpSocket,
+    /// Notified of what the node waits for, whenever that changes.
+    pub waits: &'a dyn Fn(&str),
+    /// Set if the cluster is to be restored: the first peer calls it to add the backup to its founding.
+    pub restore: Option<PrepareRestore<'a>>,
+}
+
+/// Adds a backup to a founding, or says why it cannot be restored.
+pub type PrepareRestore<'a> = &'a dyn Fn(&mut FoundingParameters) -> Result<(), Problem>;
+
+/// Why founding or joining a cluster failed.
+#[derive(Debug, thiserror::Error)]
+pub enum MeetingError {
+    /// A system call failed.
+    #[error(transparent)]
+    Io(#[from] io::Error),
+    /// The secret is invalid.
+    #[error(transparent)]
+    Identity(#[from] IdentityError),
+    /// The transport does not open.
+    #[error("connections to other nodes cannot be set up: {0}")]
+    Quic(#[from] quic::endpoint::StartError),
+    /// The data folder cannot be written.
+    #[error(transparent)]
+    Stamp(#[from] StampError),
+    /// The restart check has refused the data folder.
+    #[error(transparent)]
+    Return(#[from] ReturnError),
+    /// The program cannot serve the data of the cluster that it would join.
+    #[error("{0}")]
+    Program(String),
+    /// The backup cannot be restored.
+    #[error("{}: {}", .0.class.code, .0.detail)]
+    Restore(Problem),
+    /// A restore would meet a cluster that exists, or is founded without one.
+    #[error(
+        "restore_cluster_exists: {0}. A restore founds a new cluster: stop all nodes, and start all with empty data \
+         folders and --restore. To go on with this cluster, leave --restore out. Move the old folders aside, \
+         and do not empty them: they may hold local backups. See docs/disasters.md."
+    )]
+    ClusterExists(String),
+    /// The node was started for a restore, and then without one: it would found an empty cluster.
+    #[error(
+        "restore_not_begun: the last start of this node was with --restore, and has not founded the cluster. Start it \
+         with --restore again, or empty its data folder to do without."
+    )]
+    RestoreNotBegun,
+    /// The setting names another ledger than the cluster was founded with.
+    #[error(
+        "ledger_changed: this cluster was founded with another `ledger`. Set that again. To change it, restore a \
+         backup into a new cluster."
+    )]
+    LedgerChanged,
+}
+
+/// The number of a node, the founding if it takes part in one, and what it has learnt of the cluster.
+type DiscoveryOutcome = (u32, Option<FoundingParameters>, ClusterFacts);
+
+/// What all nodes of a cluster have in their stamps.
+struct ClusterFacts {
+    foundationdb: Option<String>,
+    is_founded_safe: bool,
+}
+
+/// Runs peer discovery until this node has a number. A folder that has one already needs no peer, but peers
+/// that answer may know that the folder is outdated.
+///
+/// # Errors
+///
+/// [`MeetingError`]. Waiting is no error: it is reported, and goes on.
+pub fn meet(meeting: DiscoveryConfig<'_>) -> Result<NodeId, MeetingError> {
+    let DiscoveryConfig {
+        folder,
+        stamp,
+        me,
+        catalog,
+        advertise,
+        authority,
+        socket,
+        waits,
+        restore,
+    } = meeting;
+    let (node, here) =
+        (stamp.number.map_or(UNASSIGNED, NodeId), DiscoveryResponse::Here(me.clone().into()));
+    let way =
+        DiscoveryEndpoint { authority, node, disk: disk_id(&me.disk), socket, here: encode(&here) };
+    if let Some(number) = stamp.number {
+        if stamp.foundationdb.is_some() != me.foundationdb.is_some() {
+            return Err(MeetingError::LedgerChanged);
+        }
+        if let Err(error) = stamp.start(folder, world::chance()) {
+            // Where the disk is full, room can only be made by a node that runs.
+            tracing::warn!(%error, "writing the start count to the data folder failed");
+        }
+        if let Err(error) = way.open(async |quic, _| come_back(quic, stamp, &me).await)? {
+            // Refused starts must not displace the marks by which the cluster recognises the folder.
+            stamp.take_start_back(folder)?;
+            return Err(error.into());
+        }
+        return Ok(NodeId(number));
+    }
+    match (restore.is_some(), stamp.awaits_restore) {
+        (true, false) => stamp.await_restore(folder, true)?,
+        (false, true) => return Err(MeetingError::RestoreNotBegun),
+        (true, true) | (false, false) => {}
+    }
+    let meet = async |quic: &Quic, context: &NodeContext| {
+        let join = restore.is_none().then_some(advertise);
+        ask_until_clear(quic, context, &me, catalog, join, waits).await
+    };
+    let decided = way.open(meet)?.and_then(|(number, mut founding, facts)| {
+        if let (Some(prepare), Some(founding @ FoundingParameters { restore: None, .. })) =
+            (restore, &mut founding)
+        {
+            if number != 1 {
+                let why = "the first peer was started without --restore";
+                return Err(MeetingError::ClusterExists(why.to_owned()));
+            }
+            prepare(founding).map_err(MeetingError::Restore)?;
+        }
+        Ok((number, founding, facts))
+    });
+    if matches!(decided, Err(MeetingError::ClusterExists(_))) {
+        stamp.await_restore(folder, false)?;
+    }
+    let (number, founding, facts) = decided?;
+    (stamp.foundationdb, stamp.is_founded_safe) = (facts.foundationdb, facts.is_founded_safe);
+    stamp.settle(folder, number, founding)?;
+    stamp.start(folder, world::chance())?;
+    Ok(NodeId(number))
+}
+
+/// The transport before the node runs: it asks peers, and answers with this node's presence.
+struct DiscoveryEndpoint<'a> {
+    authority: &'a Authority,
+    node: NodeId,
+    disk: u128,
+    socket: UdpSocket,
+    here: Bytes,
+}
+
+impl DiscoveryEndpoint<'_> {
+    /// Opens the transport for the duration of some questions.
+    fn open<T>(self, ask: impl AsyncFnOnce(&Quic, &NodeContext) -> T) -> Result<T, MeetingError> {
+        let (Self { authority, node, disk, socket, here }, issued_at) = (self, world::wall());
+        let identity = authority.issue(node, issued_at)?;
+        let runtime = Builder::new_current_thread().enable_all().build()?;
+        runtime.block_on(async {
+            let context = NodeContext::new(world::chance(), ClockDrift::default());
+            let setup = QuicSetup {
+                context: context.clone(),
+                identity,
+                disk,
+                // It drops all messages.
+                is_member: Arc::new(|_, _| true),
+                socket: system_socket(socket)?,
+                addresses: Arc::new(|_| None),
+                deliver: Arc::new(|_, _| ()),
+                answer: Arc::new(move |_, question| {
+                    let here = here.clone();
+                    Box::pin(async move { answer(&question, here) })
+                }),
+            };
+            let quic = Quic::start(setup)?;
+            let renewal =
+                renew_certificates(authority, node, CERTIFICATE_TTL, issued_at, &quic, &context);
+            let met = tokio::select! {
+                biased;
+                met = ask(&quic, &context) => met,
+                never = renewal => match never {},
+            };
+            // A peer that has not heard the farewell by then learns it from the node that is here next.
+            timeout(FAREWELL_MAX, quic.close()).await.ok();
+            context.end();
+            Ok(met)
+        })
+    }
+}
+
+fn answer(question: &[u8], here: Bytes) -> Bytes {
+    match decode(question) {
+        Ok(DiscoveryRequest::Who) => here,
+        Ok(
+            DiscoveryRequest::Join(_)
+            | DiscoveryRequest::Return(_)
+            | DiscoveryRequest::Resume(_)
+            | DiscoveryRequest::Program(_),
+        ) => encode(&DiscoveryResponse::Refused("this node is still starting".to_owned())),
+        Err(why) => encode(&DiscoveryResponse::Refused(why)),
+    }
+}
+
+/// Without `advertise` the node may only found a cluster, and joins none.
+async fn ask_until_clear(
+    quic: &Quic,
+    context: &NodeContext,
+    me: &PeerStatus,
+    catalog: Option<&Catalog>,
+    advertise: Option<&str>,
+    waits: &dyn Fn(&str),
+) -> Result<DiscoveryOutcome, MeetingError> {
+    let (mut reported, mut at) = (String::new(), context.now());
+    loop {
+        let said = join_all(me.peers.iter().map(|peer| who(quic, peer))).await;
+        old_peers::check(said.iter().flat_map(|it| &it.1), Release::OLDEST)?;
+        let why = match decide(me, &said) {
+            BootstrapDecision::Begin { number, founding } => {
+                // Random, and no other founding has it.
+                let foundationdb =
+                    me.foundationdb.as_ref().map(|_| founding.founders[0].disk.clone());
+                let facts = ClusterFacts { foundationdb, is_founded_safe: true };
+                return Ok((number, Some(founding), facts));
+            }
+            BootstrapDecision::Join(address) => {
+                let exists = || {
+                    MeetingError::ClusterExists(format!(
+                        "the node at {address} belongs to a cluster"
+                    ))
+                };
+                let advertise = advertise.ok_or_else(exists)?;
+                let joined = match check_program(quic, &address, catalog).await? {
+                    Ok(()) => join(quic, &address, me, advertise, &said).await,
+                    Err(why) => Err(why),
+                };
+                match joined {
+                    Ok(number) => {
+                        let host = said
+                            .iter()
+                            .find(|it| it.0 == address)
+                            .and_then(|it| it.1.as_ref().ok());
+                        let facts = ClusterFacts {
+                            foundationdb: host.and_then(|it| it.foundationdb.clone()),
+                            is_founded_safe: host.is_some_and(|it| it.is_founded_safe),
+                        };
+                        return Ok((number, None, facts));
+                    }
+                    Err(why) => format!("the node at {address} refuses this node: {why}"),
+                }
+            }
+            BootstrapDecision::Wait(why) => why,
+        };
+        if why != reported || context.now() - at >= REPORT_INTERVAL {
+            waits(&why);
+            (reported, at) = (why, context.now());
+        }
+        context.sleep(PAUSE).await;
+    }
+}
+
+async fn who(quic: &Quic, address: &str) -> PeerResponse {
+    let asked = quic.ask(address, encode(&DiscoveryRequest::Who), ANSWER_MAX).await;
+    let said = asked.and_then(|(_, answer)| match decode(&answer)? {
+        DiscoveryResponse::Here(presence) => Ok(*presence),
+        DiscoveryResponse::Joined(_)
+        | DiscoveryResponse::Refused(_)
+        | DiscoveryResponse::Resume(_)
+        | DiscoveryResponse::Program(_) => Err("no valid identity in the answer".to_owned()),
+    });
+    (address.to_owned(), said)
+}
+
+/// Has a peer check this program, so that a wrong one never becomes a member. The inner error is a reason to ask again.
+async fn check_program(
+    quic: &Quic,
+    address: &str,
+    catalog: Option<&Catalog>,
+) -> Result<Result<(), String>, MeetingError> {
+    let asked =
+        quic.ask(address, encode(&DiscoveryRequest::Program(catalog.cloned())), ANSWER_MAX).await;
+    match asked.and_then(|(_, answer)| decode::<DiscoveryResponse>(&answer)) {
+        Ok(DiscoveryResponse::Program(verdict)) => verdict.map(Ok).map_err(MeetingError::Program),
+        Ok(_) if catalog.is_none() => Ok(Ok(())),
+        Ok(_) => Ok(Err("it is still starting".to_owned())),
+        Err(why) => Ok(Err(why)),
+    }
+}
+
+/// Asks a node of the cluster to let this one join. This node's address is the advertised one, or else the
+/// one at which it answered itself.
+async fn join(
+    quic: &Quic,
+    address: &str,
+    me: &PeerStatus,
+    advertise: &str,
+    said: &[PeerResponse],
+) -> Result<u32, String> {
+    let is_me = |(_, it): &&PeerResponse| it.as_ref().is_ok_and(|it| it.disk == me.disk);
+    let own = said.iter().find(is_me).map(|(address, _)| &address[..]);
+    let advertised = Some(advertise).filter(|it| !it.is_empty());
+    let own = advertised
+        .or(own)
+        .ok_or("none of --peers is this node: say where it is with --advertise")?;
+    let question = encode(&DiscoveryRequest::Join(me.at(own)));
+    let (_, answer) = quic.ask(address, question, JOIN_MAX).await?;
+    match decode(&answer)? {
+        DiscoveryResponse::Joined(number) => Ok(number),
+        DiscoveryResponse::Refused(why) => Err(why),
+        DiscoveryResponse::Here(_)
+        | DiscoveryResponse::Resume(_)
+        | DiscoveryResponse::Program(_) => Err("unexpected answer".to_owned()),
+    }
+}
+
+// Bootstrap decision: found a cluster, join one, or wait, from the answers of the peers. A pure
+// function.
+
+/// The next step of the bootstrap.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub enum BootstrapDecision {
+    /// Take part in founding the cluster, as this number.
+    Begin {
+        /// The number.
+        number: u32,
+        /// How it is founded.
+        founding: FoundingParameters,
+    },
+    /// Ask the node at this address to be let in.
+    Join(String),
+    /// Ask again. Why: what is missing, or wrong.
+    Wait(String),
+}
+
+/// A peer's address, and its answer.
+pub(super) type PeerResponse = (String, Result<PeerStatus, String>);
+
+/// Decides the next step. Only the first peer founds a cluster, and only when all peers answer, are empty,
+/// and have the same list of peers: otherwise two clusters could form, each of them sound.
+pub fn decide(me: &PeerStatus, said: &[PeerResponse]) -> BootstrapDecision {
+    let there = || said.iter().filter_map(|(address, it)| Some((address, it.as_ref().ok()?)));
+    if let Some((address, _)) = there().find(|(_, it)| it.name == me.name && it.disk != me.disk) {
+        return BootstrapDecision::Wait(format!(
+            "the node at {address} is called {} too: give one of them another name with --name",
+            me.name
+        ));
+    }
+    if let Some((address, _)) =
+        there().find(|(_, it)| it.foundationdb.is_some() != me.foundationdb.is_some())
+    {
+        return BootstrapDecision::Wait(format!(
+            "the node at {address} has another `ledger`: all need the same"
+        ));
+    }
+    if let Some((address, _)) = there().find(|(_, it)| it.stage == BootstrapStage::Founded) {
+        return BootstrapDecision::Join(address.clone());
+    }
+    let founding = there().find_map(|(address, it)| match &it.stage {
+        BootstrapStage::Founding(founding) => Some((address, founding)),
+        BootstrapStage::Empty | BootstrapStage::Founded => None,
+    });
+    if let Some((address, founding)) = founding {
+        return match place(&founding.founders, me) {
+            Some(number) => begin(me, number, founding.clone()),
+            None => BootstrapDecision::Wait(format!(
+                "the node at {address} founds a cluster that does not include this node"
+            )),
+        };
+    }
+    found(me, said)
+}
+
+/// The number of a founder.
+fn place(founders: &[Founder], me: &PeerStatus) -> Option<u32> {
+    let at = founders.iter().position(|it| it.name == me.name && it.disk == me.disk)?;
+    u32::try_from(at + 1).ok()
+}
+
+/// Founds a cluster, if this node is the first peer and all peers have answered.
+fn found(me: &PeerStatus, said: &[PeerResponse]) -> BootstrapDecision {
+    let absent =
+        |(address, it): &PeerResponse| it.as_ref().err().map(|why| format!("{address}: {why}"));
+    let absent: Vec<_> = said.iter().filter_map(absent).collect();
+    if !absent.is_empty() {
+        return BootstrapDecision::Wait(format!(
+            "not all peers are reachable: {}",
+            absent.join("; ")
+        ));
+    }
+    let is_me = |(_, it): &PeerResponse| it.as_ref().is_ok_and(|it| it.disk == me.disk);
+    let Some(own) = said.iter().position(is_me) else {
+        return BootstrapDecision::Wait(
+            "none of --peers is this node, and there is no cluster yet".to_owned(),
+        );
+    };
+    let there = || said.iter().filter_map(|(address, it)| Some((address, it.as_ref().ok()?)));
+    if let Some((address, other)) = there().find(|(_, it)| it.peers != me.peers) {
+        return BootstrapDecision::Wait(format!(
+            "the node at {address} was started with other peers, {}: all need the same, in the same \
+             order",
+            other.peers.join(",")
+        ));
+    }
+    if own > 0 {
+        return BootstrapDecision::Wait(format!(
+            "waiting for the node at {} to found the cluster",
+            said[0].0
+        ));
+    }
+    let mut founders: Vec<Founder> = Vec::new();
+    for (address, it) in there() {
+        if let Some(same) = founders.iter().find(|known| known.disk == it.disk) {
+            return BootstrapDecision::Wait(format!(
+                "{} and {address} are the same node",
+                same.address
+            ));
+        }
+        if founders.iter().any(|known| known.name == it.name) {
+            return BootstrapDecision::Wait(format!(
+                "two nodes are called {}: see --name",
+                it.name
+            ));
+        }
+        founders.push(it.at(address));
+    }
+    // The others join.
+    founders.truncate(FOUNDERS_MAX);
+    let founding =
+        FoundingParameters { shards: me.shards, copies: me.copies, founders, restore: None };
+    begin(me, 1, founding)
+}
+
+/// Takes part in a founding, unless its founders have different releases: they would not agree on the defaults.
+fn begin(me: &PeerStatus, number: u32, founding: FoundingParameters) -> BootstrapDecision {
+    if let Some(other) = founding.founders.iter().find(|it| it.release != me.release) {
+        return BootstrapDecision::Wait(format!(
+            "the founder at {} has release {}, and this node {}: start all founders with the same \
+             version and empty data folders",
+            other.address, other.release, me.release
+        ));
+    }
+    BootstrapDecision::Begin { number, founding }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn node(name: &str) -> PeerStatus {
+        PeerStatus {
+            name: name.to_owned(),
+            disk: format!("disk of {name}"),
+            zone: String::new(),
+            weight: 100,
+            peers: ["a", "b", "c"].map(str::to_owned).to_vec(),
+            shards: 8,
+            release: 1,
+            copies: 3,
+            foundationdb: None,
+            is_founded_safe: false,
+            stage: BootstrapStage::Empty,
+        }
+    }
+
+    fn said(nodes: [Option<PeerStatus>; 3]) -> Vec<PeerResponse> {
+        let absent = || "no answer".to_owned();
+        let names = ["a", "b", "c"].map(str::to_owned);
+        names.into_iter().zip(nodes.map(|it| it.ok_or_else(absent))).collect()
+    }
+
+    fn all() -> [Option<PeerStatus>; 3] {
+        ["a", "b", "c"].map(|it| Some(node(it)))
+    }
+
+    fn founding() -> FoundingParameters {
+        let founders = ["a", "b", "c"].map(|it| node(it).at(it)).to_vec();
+        FoundingParameters { shards: 8, copies: 3, founders, restore: None }
+    }
+
+    fn wait(decision: BootstrapDecision) -> String {
+        match decision {
+            BootstrapDecision::Wait(why) => why,
+            other @ (BootstrapDecision::Begin { .. } | BootstrapDecision::Join(_)) => {
+                panic!("it does not wait: {other:?}")
+            }
+        }
+    }
+
+    #[test]
+    fn the_first_founds_when_all_are_there_and_empty() {
+        let begin = BootstrapDecision::Begin { number: 1, founding: founding() };
+        assert_eq!(decide(&node("a"), &said(all())), begin);
+        let why = wait(decide(&node("b"), &said(all())));
+        assert_eq!(why, "waiting for the node at a to found the cluster");
+    }
+
+    #[test]
+    fn the_first_five_of_more_peers_are_the_founders() {
+        let said = ["a", "b", "c", "d", "e", "f"].map(|it| (it.to_owned(), Ok(node(it))));
+        let founders = ["a", "b", "c", "d", "e"].map(|it| node(it).at(it)).to_vec();
+        let founding = FoundingParameters { founders, ..founding() };
+        assert_eq!(decide(&node("a"), &said), BootstrapDecision::Begin { number: 1, founding });
+    }
+
+    #[test]
+    fn no_cluster_is_founded_while_a_peer_is_missing() {
+        let [a, b, _] = all();
+        let why = wait(decide(&node("a"), &said([a, b, None])));
+        assert_eq!(why, "not all peers are reachable: c: no answer");
+        let why = wait(decide(&node("x"), &said(all())));
+        assert!(why.contains("none of --peers is this node"), "{why}");
+    }
+
+    #[test]
+    fn peers_join_the_founder_that_listed_them() {
+        let first = PeerStatus { stage: BootstrapStage::Founding(founding()), ..node("a") };
+        let [_, b, _] = all();
+        let heard = said([Some(first), b, None]);
+        assert_eq!(
+            decide(&node("b"), &heard),
+            BootstrapDecision::Begin { number: 2, founding: founding() }
+        );
+        let wiped = PeerStatus { disk: "another".to_owned(), ..node("c") };
+        assert!(wait(decide(&wiped, &heard)).contains("does not include this node"));
+    }
+
+    #[test]
+    fn founders_of_different_releases_wait() {
+        let [a, b, _] = all();
+        let newer = PeerStatus { release: 2, ..node("c") };
+        let why = wait(decide(&node("a"), &said([a, b.clone(), Some(newer.clone())])));
+        assert!(why.starts_with("the founder at c has release 2, and this node 1"), "{why}");
+
+        let first = PeerStatus { stage: BootstrapStage::Founding(founding()), ..node("a") };
+        let why = wait(decide(&newer, &said([Some(first), b, None])));
+        assert!(why.starts_with("the founder at a has release 1, and this node 2"), "{why}");
+    }
+
+    #[test]
+    fn a_cluster_that_there_is_is_joined() {
+        let [a, b, _] = all();
+        let founded = PeerStatus { stage: BootstrapStage::Founded, ..node("c") };
+        let heard = said([a, b, Some(founded)]);
+        assert_eq!(decide(&node("a"), &heard), BootstrapDecision::Join("c".to_owned()));
+        let twin = PeerStatus { disk: "another".to_owned(), ..node("c") };
+        assert!(wait(decide(&twin, &heard)).contains("give one of them another name"));
+    }
+
+    #[test]
+    fn what_cannot_be_right_waits() {
+        let twin = PeerStatus { disk: "another".to_owned(), ..node("a") };
+        let [a, b, c] = all();
+        let why = wait(decide(&node("a"), &said([a.clone(), Some(twin), c.clone()])));
+        assert!(why.contains("give one of them another name"), "{why}");
+        let other = PeerStatus { peers: vec!["b".to_owned()], ..node("c") };
+        let why = wait(decide(&node("a"), &said([a.clone(), b.clone(), Some(other)])));
+        assert!(why.contains("started with other peers"), "{why}");
+        let other = PeerStatus {
+            foundationdb: Some("id".to_owned()),
+            stage: BootstrapStage::Founded,
+            ..node("c")
+        };
+        assert!(
+            wait(decide(&node("a"), &said([a.clone(), b, Some(other)])))
+                .contains("another `ledger`")
+        );
+        let why = wait(decide(&node("a"), &said([a.clone(), a, c])));
+        assert_eq!(why, "a and b are the same node");
+    }
+}

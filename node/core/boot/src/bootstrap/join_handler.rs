@@ -1,0 +1,341 @@
+//! Answers of a running node to peer discovery, with the addresses of the nodes that it knows.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::convert::Infallible;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use cluster::meta::api::{Join, Resume, ResumeError};
+use cluster::meta::backups::RestoreStage;
+use cluster::meta::{NodeRecord, Starts};
+use cluster::transport::NodeId;
+use entity::Release;
+use futures::future::join_all;
+use quic::endpoint::{Addresses, IsMember, OneOffHandler as Answering, Quic, Requester};
+use runtime::meta::{self, MetaError};
+use runtime::router::Router;
+use tasks::Shared;
+
+use super::presence::{
+    BootstrapStage, DiscoveryRequest, DiscoveryResponse, PeerStatus, ReturnError, decode, disk_id,
+    encode, record,
+};
+use crate::assembly::FoundingParameters;
+
+/// Answers questions to a node's address. Clones share their state.
+#[derive(Clone)]
+pub struct JoinHandler(Arc<JoinHandlerState>);
+
+struct JoinHandlerState {
+    me: PeerStatus,
+    founding: Option<FoundingParameters>,
+    /// Set once the node runs.
+    router: Shared<Option<Router>>,
+    moves: Shared<BTreeMap<NodeId, AddressChange>>,
+}
+
+/// A node was found at another address than its record has. That counts until the record changes.
+struct AddressChange {
+    from: Option<String>,
+    to: String,
+}
+
+impl JoinHandler {
+    /// A reception for this node. At first it knows only the founders.
+    pub fn new(me: PeerStatus, founding: Option<FoundingParameters>) -> Self {
+        Self(Arc::new(JoinHandlerState {
+            me,
+            founding,
+            router: Shared::default(),
+            moves: Shared::default(),
+        }))
+    }
+
+    /// Registers the node once it runs.
+    pub fn open(&self, router: Router) {
+        self.0.router.with(|it| *it = Some(router));
+    }
+
+    /// Addresses of nodes: where they were found, or else those of their records.
+    pub fn addresses(&self) -> Addresses {
+        let reception = self.clone();
+        Arc::new(move |node| reception.address(node))
+    }
+
+    pub(super) fn address(&self, node: NodeId) -> Option<String> {
+        let recorded = self.recorded_address(node);
+        let moved = self.0.moves.with(|moves| {
+            moves.retain(|other, it| *other != node || it.from == recorded);
+            moves.get(&node).map(|it| it.to.clone())
+        });
+        moved.or(recorded)
+    }
+
+    fn recorded_address(&self, node: NodeId) -> Option<String> {
+        self.0.records(node).map(|it| it.address).find(|it| !it.is_empty())
+    }
+
+    /// Notes where a node has answered.
+    fn set_address(&self, node: NodeId, address: &str) {
+        if self.address(node).as_deref() != Some(address) {
+            tracing::info!(peer = node.0, address, "node found at another address");
+        }
+        let moved = AddressChange { from: self.recorded_address(node), to: address.to_owned() };
+        self.0.moves.with(|it| it.insert(node, moved));
+    }
+
+    /// The disk of a node, if this one knows the node.
+    pub(super) fn disk(&self, node: NodeId) -> Option<u128> {
+        self.0.records(node).next().map(|it| it.disk)
+    }
+
+    /// The nodes of the roster, or the founders while it is empty.
+    pub(super) fn nodes(&self) -> Vec<NodeId> {
+        let roster = self.0.router().map_or_default(|it| it.roster());
+        if !roster.nodes.is_empty() {
+            return roster.nodes.keys().copied().collect();
+        }
+        let founders = self.0.founding.iter().flat_map(|it| &it.founders);
+        founders.zip(1..).map(|(_, number)| NodeId(number)).collect()
+    }
+
+    /// The id of this node's disk.
+    pub fn own_disk(&self) -> u128 {
+        disk_id(&self.0.me.disk)
+    }
+
+    /// Refuses nodes of other clusters that have this one's name and secret: a number stays with one disk for ever.
+    ///
+    /// An unknown number may have just joined. If it is of another cluster, it has dialed this node for a number and a
+    /// disk that it knows, and refuses the connection itself.
+    pub fn is_member(&self) -> IsMember {
+        let reception = self.clone();
+        Arc::new(move |node, disk| match disk {
+            Some(disk) => reception.disk(node).is_none_or(|known| known == disk),
+            // Nodes of the previous release name no disk in the handshake.
+            None => !reception.0.release().is_finalized(),
+        })
+    }
+
+    /// The handler for questions of peers.
+    pub fn answer(&self) -> Answering {
+        let inner = Arc::clone(&self.0);
+        Arc::new(move |requester, question| {
+            let inner = Arc::clone(&inner);
+            Box::pin(async move { inner.answer(requester, question).await })
+        })
+    }
+}
+
+impl JoinHandlerState {
+    fn router(&self) -> Option<Router> {
+        self.router.with(|it| it.clone())
+    }
+
+    /// The cluster has at least this release.
+    fn release(&self) -> Release {
+        let founders = self.founding.iter().flat_map(|it| &it.founders);
+        let founded = founders.map(|it| Release(it.release)).min().unwrap_or(Release::OLDEST);
+        self.router().map_or(founded, |it| it.roster().release().max(founded))
+    }
+
+    /// The record of a node in the roster, and then the one from the founding.
+    fn records(&self, node: NodeId) -> impl Iterator<Item = NodeRecord> {
+        let known = self.router().and_then(|it| it.roster().nodes.get(&node).cloned());
+        let founders = self.founding.iter().flat_map(|it| &it.founders);
+        let founder = founders.zip(1..).find(|(_, number)| *number == node.0);
+        known.into_iter().chain(founder.map(|it| record(it.0)))
+    }
+
+    async fn answer(&self, requester: Requester, question: Bytes) -> Bytes {
+        encode(&match decode(&question) {
+            Ok(DiscoveryRequest::Who) => DiscoveryResponse::Here(self.presence().into()),
+            Ok(DiscoveryRequest::Join(newcomer)) => match self.join(record(&newcomer)).await {
+                Ok(number) => DiscoveryResponse::Joined(number.0),
+                Err(why) => DiscoveryResponse::Refused(why),
+            },
+            Ok(DiscoveryRequest::Return(starts)) => {
+                DiscoveryResponse::Resume(self.may_return(requester, &starts))
+            }
+            Ok(DiscoveryRequest::Resume(starts)) => self.resume(requester, starts).await,
+            Ok(DiscoveryRequest::Program(catalog)) => {
+                match self.router().map(|it| it.roster()).filter(|it| it.cluster.incarnation > 0) {
+                    Some(roster) => {
+                        DiscoveryResponse::Program(roster.check_program(catalog.as_ref()))
+                    }
+                    None => DiscoveryResponse::Refused("this node is still starting".to_owned()),
+                }
+            }
+            Err(why) => DiscoveryResponse::Refused(why),
+        })
+    }
+
+    fn presence(&self) -> PeerStatus {
+        // No node joins a cluster that is being restored.
+        let roster = self.router().map_or_default(|it| it.roster());
+        let is_founded = roster.cluster.incarnation > 0 && roster.restore == RestoreStage::Done;
+        let founding = self.founding.clone().filter(|_| !is_founded);
+        let stage = founding.map_or(BootstrapStage::Founded, BootstrapStage::Founding);
+        PeerStatus { stage, ..self.me.clone() }
+    }
+
+    /// The local record may be stale, but it was true once: a folder that it rules out stays ruled out.
+    fn may_return(&self, requester: Requester, starts: &Starts) -> Result<(), ReturnError> {
+        let known = self.router().and_then(|it| it.roster().starts.get(&requester.node).copied());
+        if known.is_some_and(|it| !starts.include(it)) {
+            return Err(ReturnError::Refused(ResumeError::Outlived));
+        }
+        // The process whose start the cluster has accepted is the node, also before it has heard so.
+        let is_accepted = starts.heard < starts.count && known == starts.newest();
+        requester
+            .double
+            .filter(|_| !is_accepted)
+            .map_or(Ok(()), |it| Err(ReturnError::Doubled(it.to_string())))
+    }
+
+    /// The meta group has the last word.
+    async fn resume(&self, requester: Requester, starts: Starts) -> DiscoveryResponse {
+        if let Err(error) = self.may_return(requester, &starts) {
+            return DiscoveryResponse::Resume(Err(error));
+        }
+        let Some(router) = self.router() else {
+            return DiscoveryResponse::Refused("this node is still starting".to_owned());
+        };
+        let resume = Resume { node: requester.node, starts };
+        match meta::once(&router, "resume", &resume).await {
+            Ok(()) => DiscoveryResponse::Resume(Ok(())),
+            Err(MetaError::Refused(refusal)) if refusal.is_final() => {
+                DiscoveryResponse::Resume(Err(ReturnError::Refused(refusal)))
+            }
+            Err(error) => DiscoveryResponse::Refused(error.to_string()),
+        }
+    }
+
+    async fn join(&self, mut node: NodeRecord) -> Result<NodeId, String> {
+        let router = self.router().ok_or("this node is still starting")?;
+        // A node that was away does not know the weight that an operator has given it meanwhile.
+        let cluster = router.roster();
+        let known = cluster.nodes.values().find(|it| it.name == node.name && it.disk == node.disk);
+        node.weight = known.map_or(node.weight, |it| it.weight);
+        let joined = meta::once(&router, "join", &Join { node }).await;
+        joined.map_err(|error| error.to_string())
+    }
+}
+
+// Search for nodes that have moved: if one does not answer at its recorded address, it may be among the `peers`.
+//
+// A node records its new address in the meta group, but that needs a quorum, which has to find each other first.
+
+/// Pause before each search. The first one leaves time to reach the nodes that have not moved.
+const PAUSE: Duration = Duration::from_secs(2);
+
+/// Timeout for the answer of a peer.
+const ANSWER_MAX: Duration = Duration::from_secs(2);
+
+/// Most searches for this node itself. Behind NAT it may not reach itself at any address.
+const OWN_SEARCHES_MAX: u32 = 10;
+
+/// Searches in which this node has to be missing at its recorded address before it takes another one.
+const OWN_MISSES_MIN: u32 = 2;
+
+/// Keeps looking for the nodes that do not answer. If `finds_itself`, it also looks for this node's entry in `peers`.
+pub(super) async fn locate(
+    router: &Router,
+    quic: &Quic,
+    reception: &JoinHandler,
+    peers: &[String],
+    finds_itself: bool,
+) -> Infallible {
+    let me = router.peers().me();
+    let mut own_searches_left = if finds_itself { OWN_SEARCHES_MAX } else { 0 };
+    loop {
+        router.peers().context().sleep(PAUSE).await;
+        let is_settled = |it: &NodeId| {
+            if *it == me { own_searches_left == 0 } else { router.is_reachable(*it) }
+        };
+        let (settled, missing): (Vec<_>, Vec<_>) =
+            reception.nodes().into_iter().partition(is_settled);
+        if missing.is_empty() {
+            continue;
+        }
+
+        let taken: BTreeSet<_> = settled
+            .iter()
+            .filter(|it| **it != me)
+            .filter_map(|it| reception.address(*it))
+            .collect();
+        let recorded = missing.iter().filter_map(|it| reception.recorded_address(*it));
+        let addresses: BTreeSet<_> = recorded.chain(peers.iter().cloned()).collect();
+        let answers = join_all(addresses.difference(&taken).map(|it| identify(quic, it))).await;
+        for node in missing {
+            let found = answers.iter().flatten().filter(|it| it.node == node);
+            let found = found.filter(|it| reception.disk(node) == Some(it.disk));
+            // The recorded address stays while the node answers there.
+            let recorded = reception.recorded_address(node);
+            let found = found.min_by_key(|it| Some(it.address) != recorded.as_deref());
+            let may_move = node != me || own_searches_left + OWN_MISSES_MIN <= OWN_SEARCHES_MAX;
+            let found = found.filter(|it| may_move || Some(it.address) == recorded.as_deref());
+            if let Some(found) = found {
+                reception.set_address(node, found.address);
+            }
+            if node == me {
+                own_searches_left = if found.is_some() { 0 } else { own_searches_left - 1 };
+            }
+        }
+    }
+}
+
+/// The node that answers at an address.
+struct FoundNode<'a> {
+    address: &'a str,
+    node: NodeId,
+    disk: u128,
+}
+
+async fn identify<'a>(quic: &Quic, address: &'a str) -> Option<FoundNode<'a>> {
+    let (node, answer) =
+        quic.ask(address, encode(&DiscoveryRequest::Who), ANSWER_MAX).await.ok()?;
+    let Ok(DiscoveryResponse::Here(presence)) = decode(&answer) else { return None };
+    Some(FoundNode { address, node, disk: disk_id(&presence.disk) })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn founder(disk: u128, release: u16) -> PeerStatus {
+        PeerStatus {
+            name: format!("n{disk}"),
+            disk: format!("{disk:032x}"),
+            zone: String::new(),
+            weight: 100,
+            peers: Vec::new(),
+            shards: 1,
+            copies: 3,
+            release,
+            foundationdb: None,
+            is_founded_safe: false,
+            stage: BootstrapStage::Empty,
+        }
+    }
+
+    #[test]
+    fn a_member_has_the_disk_of_its_number() {
+        // The release of the second founder, the peer and its disk, and the verdict.
+        let cases = [
+            (5, 2, Some(20), true),
+            (5, 2, Some(99), false),
+            (4, 2, Some(99), false),
+            (5, 3, Some(99), true),
+            (4, 2, None, true),
+            (5, 2, None, false),
+        ];
+        for (release, node, disk, expected) in cases {
+            let founders = vec![founder(10, 5).at("a"), founder(20, release).at("b")];
+            let founding = FoundingParameters { shards: 1, copies: 3, founders, restore: None };
+            let is_member = JoinHandler::new(founder(10, 5), Some(founding)).is_member();
+            assert_eq!(is_member(NodeId(node), disk), expected, "{release} {node} {disk:?}");
+        }
+    }
+}

@@ -1,0 +1,270 @@
+//! Transport of a session: the WebSocket upgrade, and frames in both directions.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::body::Body;
+use axum::extract::ws::rejection::WebSocketUpgradeRejection;
+use axum::extract::ws::{CloseFrame, Message, WebSocket, WebSocketUpgrade};
+use axum::extract::{Extension, State};
+use axum::http::{HeaderMap, HeaderValue, StatusCode, Uri, header};
+use axum::response::Response;
+use bytes::Bytes;
+use entity::Problem;
+use futures::SinkExt;
+use gateway::connections::Connection;
+use gateway::cookie;
+use gateway::middleware::Arrival;
+use gateway::peer::Peer;
+use gateway::problem::{ORIGIN_FORBIDDEN, UPGRADE_REQUIRED, respond};
+use hyper::upgrade::OnUpgrade;
+use tokio::time::{Instant, timeout, timeout_at};
+use tokio_tungstenite::tungstenite::handshake::derive_accept_key;
+
+use super::deflate::{DeflateOffer, DeflateSocket};
+use super::disconnect::{BAD_REQUEST, Disconnect, SLOW};
+use super::encoding::{ProtocolEncoding, ReplyFrame};
+use super::session::{RealtimeSession, TASKS};
+use super::stream::HttpStreamTransport;
+use crate::plugin::RealtimeState;
+
+/// The connection of a session to its client.
+pub(super) enum SessionTransport {
+    /// A WebSocket.
+    Socket(Box<WebSocket>, ProtocolEncoding),
+    /// A WebSocket with compression. Its futures are boxed, so that other sessions need no room for them.
+    Deflate(Box<DeflateSocket>, ProtocolEncoding),
+    /// A response that does not end, and requests.
+    Stream(HttpStreamTransport),
+}
+
+/// Outcome of sending a frame.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub(super) enum FrameSendResult {
+    /// It has left.
+    Done,
+    /// The client is gone.
+    InVain,
+}
+
+impl SessionTransport {
+    /// Names the session in requests with commands, if those come by themselves.
+    pub(super) fn name(&self) -> Option<&str> {
+        match self {
+            Self::Socket(..) | Self::Deflate(..) => None,
+            Self::Stream(stream) => Some(stream.name()),
+        }
+    }
+
+    /// How the client writes and reads.
+    pub(super) fn encoding(&self) -> ProtocolEncoding {
+        match self {
+            Self::Socket(_, encoding) | Self::Deflate(_, encoding) => *encoding,
+            Self::Stream(stream) => stream.encoding(),
+        }
+    }
+
+    /// Waits for a frame; none if the client is gone. What is not waited for to the end is not lost.
+    ///
+    /// # Errors
+    ///
+    /// How the connection ends if the client has broken a rule.
+    pub(super) async fn hear(&mut self) -> Result<Option<Bytes>, Disconnect> {
+        match self {
+            Self::Socket(socket, encoding) => hear(socket, *encoding).await,
+            Self::Deflate(socket, encoding) => Box::pin(socket.hear(*encoding)).await,
+            Self::Stream(stream) => Ok(stream.hear().await),
+        }
+    }
+
+    /// Sends a frame.
+    ///
+    /// # Errors
+    ///
+    /// How the connection ends if the client reads too slowly.
+    pub(super) async fn send(&mut self, frame: ReplyFrame) -> Result<FrameSendResult, Disconnect> {
+        let socket = match self {
+            Self::Socket(socket, _) => socket,
+            Self::Deflate(socket, _) => return Box::pin(socket.send(frame)).await,
+            Self::Stream(stream) => return stream.send(frame).await,
+        };
+        let message = match frame {
+            ReplyFrame::Text(text) => Message::Text(text.into()),
+            ReplyFrame::Binary(bytes) => Message::Binary(bytes.into()),
+        };
+        let sent = timeout(WRITE_MAX, socket.send(message)).await.map_err(|_late| SLOW)?;
+        Ok(if sent.is_ok() { FrameSendResult::Done } else { FrameSendResult::InVain })
+    }
+
+    /// Ends the connection, and says why. A client that does not read it does not need it. The time for that counts from
+    /// `due_at` if that has passed, so that a write which was blocked then does not keep a dead connection for longer.
+    pub(super) async fn end(self, why: Disconnect, due_at: Instant) {
+        let until = due_at.min(Instant::now()) + WRITE_MAX;
+        let mut socket = match self {
+            Self::Socket(socket, _) => socket,
+            Self::Deflate(socket, _) => return Box::pin(socket.end(why, until)).await,
+            Self::Stream(stream) => return stream.end(why, until).await,
+        };
+        let Disconnect { code, reason } = why;
+        let close = Message::Close(Some(CloseFrame { code, reason: (&*reason).into() }));
+        timeout_at(until, socket.send(close)).await.map(drop).ok();
+    }
+
+    /// Answers the farewell of a client. One that is gone does not need it.
+    pub(super) async fn leave(self) {
+        match self {
+            Self::Socket(mut socket, _) => {
+                timeout(WRITE_MAX, socket.flush()).await.map(drop).ok();
+            }
+            Self::Deflate(socket, _) => Box::pin(socket.leave()).await,
+            Self::Stream(_) => {}
+        }
+    }
+}
+
+async fn hear(
+    socket: &mut WebSocket,
+    encoding: ProtocolEncoding,
+) -> Result<Option<Bytes>, Disconnect> {
+    loop {
+        match (socket.recv().await, encoding) {
+            (Some(Ok(Message::Text(text))), ProtocolEncoding::Json) => {
+                return Ok(Some(text.into()));
+            }
+            (Some(Ok(Message::Binary(bytes))), ProtocolEncoding::Protobuf) => {
+                return Ok(Some(bytes));
+            }
+            (Some(Ok(Message::Text(_) | Message::Binary(_))), _) => return Err(BAD_REQUEST),
+            // The protocol below answers these by itself.
+            (Some(Ok(Message::Ping(_) | Message::Pong(_))), _) => {}
+            (Some(Ok(Message::Close(_))) | None, _) => return Ok(None),
+            (Some(Err(error)), _) => return Disconnect::of(&error).map_or(Ok(None), Err),
+        }
+    }
+}
+
+// WebSocket upgrade of an HTTP request: origin check and limits.
+
+/// Where it is.
+pub(crate) const PATH: &str = "/connection/websocket";
+
+/// Requests of one connection that are served at the same time. While there are so many nothing more
+/// is read from it.
+pub(super) const RPCS_MAX: usize = 1_024;
+
+/// Most channels that one connection follows.
+pub(super) const SUBSCRIPTIONS_MAX: usize = 128;
+
+/// Bytes of such requests. While there are more nothing is read.
+pub(super) const RPC_BYTES: usize = 1024 * 1024;
+
+/// Bytes of replies that are sent as one frame, if there are so many.
+pub(super) const FRAME_BYTES: usize = 16 * 1024;
+
+/// What is read at once from a connection, in bytes.
+pub(super) const READ_BYTES: usize = 4 * 1024;
+
+/// How long a client may take to send `connect`.
+pub(super) const CONNECT_MAX: Duration = Duration::from_secs(10);
+
+/// Interval of the server's pings.
+pub(super) const PING_PERIOD: Duration = Duration::from_secs(25);
+
+/// How long a client may take to answer a ping.
+pub(super) const PONG_MAX: Duration = Duration::from_secs(10);
+
+/// How long a client may take to read a frame.
+pub(super) const WRITE_MAX: Duration = Duration::from_secs(10);
+
+/// How long a token counts as valid that was.
+pub(super) const TOKEN_VERIFIED: Duration = Duration::from_secs(1);
+
+/// Sub-protocols by which clients say how they write commands. Most that write JSON name none.
+const JSON: &str = "centrifuge-json";
+const PROTOBUF: &str = "centrifuge-protobuf";
+
+/// Makes a socket of a request.
+pub(crate) async fn upgrade(
+    State(realtime): State<Arc<RealtimeState>>,
+    (Extension(arrival), Extension(peer)): (Extension<Arrival>, Extension<Peer>),
+    Extension(connection): Extension<Arc<Connection>>,
+    head: (Uri, HeaderMap, Option<Extension<OnUpgrade>>),
+    upgrade: Result<WebSocketUpgrade, WebSocketUpgradeRejection>,
+) -> Response {
+    let (uri, headers, upgrading) = head;
+    if let Err(problem) = check_origin(&realtime, &headers, &peer) {
+        return respond(&problem, arrival.trace);
+    }
+    let Ok(upgrade) = upgrade else {
+        let problem = UPGRADE_REQUIRED.because("This path speaks WebSocket (RFC 6455) only.");
+        return respond(&problem, arrival.trace);
+    };
+    let upgrade = upgrade
+        .protocols([JSON, PROTOBUF])
+        .read_buffer_size(READ_BYTES)
+        .write_buffer_size(0)
+        .max_message_size(realtime.gateway.body_bytes_max)
+        .max_frame_size(realtime.gateway.body_bytes_max);
+    let supervisor = realtime.gateway.client.supervisor().clone();
+    let offered = upgrade.selected_protocol();
+    let is_protobuf = offered.is_some_and(|it| it == PROTOBUF) || asks_for_protobuf(&uri);
+    let encoding = if is_protobuf { ProtocolEncoding::Protobuf } else { ProtocolEncoding::Json };
+    let cookie = cookie::token(&headers).map(str::to_owned);
+    let offer = if realtime.broker.compresses() { DeflateOffer::first(&headers) } else { None };
+    let bytes_max = realtime.gateway.body_bytes_max;
+    let session = RealtimeSession::new(realtime, connection, arrival.trace, peer, cookie);
+    // axum has checked the request, but its socket gives no access to frames.
+    // `upgrading` is extracted before `upgrade`, which takes it out of the request.
+    if let (Some(offer), Some(Extension(upgrading)), Some(key)) =
+        (offer, upgrading, headers.get(header::SEC_WEBSOCKET_KEY))
+    {
+        supervisor.spawn(TASKS, async move {
+            // It fails if the client is gone.
+            let Ok(upgraded) = upgrading.await else { return };
+            let socket = DeflateSocket::new(upgraded, offer, bytes_max).await;
+            // A task of its own keeps no room for the handshake.
+            session.start(SessionTransport::Deflate(Box::new(socket), encoding));
+        });
+        return accept(offer, key, offered);
+    }
+    // The task that axum spawns to wait for the socket is not supervised.
+    upgrade.on_upgrade(async move |socket| {
+        session.start(SessionTransport::Socket(Box::new(socket), encoding));
+    })
+}
+
+/// The response that opens a socket with compression.
+fn accept(offer: DeflateOffer, key: &HeaderValue, protocol: Option<&HeaderValue>) -> Response {
+    let mut response = Response::builder()
+        .status(StatusCode::SWITCHING_PROTOCOLS)
+        .header(header::CONNECTION, "upgrade")
+        .header(header::UPGRADE, "websocket")
+        .header(header::SEC_WEBSOCKET_ACCEPT, derive_accept_key(key.as_bytes()))
+        .header(header::SEC_WEBSOCKET_EXTENSIONS, offer.response());
+    if let Some(protocol) = protocol {
+        response = response.header(header::SEC_WEBSOCKET_PROTOCOL, protocol);
+    }
+    response.body(Body::empty()).expect("the headers are ASCII")
+}
+
+/// Whether the query string does so, as clients may write it that cannot offer sub-protocols.
+fn asks_for_protobuf(uri: &Uri) -> bool {
+    let mut fields = uri.query().unwrap_or_default().split('&');
+    fields.any(|it| it == "format=protobuf" || it == "cf_protocol=protobuf")
+}
+
+/// Refuses pages of other sites.
+pub(super) fn check_origin(
+    realtime: &RealtimeState,
+    headers: &HeaderMap,
+    peer: &Peer,
+) -> Result<(), Problem> {
+    if realtime.gateway.origins.admit(headers, peer) {
+        return Ok(());
+    }
+    let host = peer.host.as_deref().unwrap_or_default();
+    Err(ORIGIN_FORBIDDEN.because(format!(
+        "This site was asked for as {host:?}, and the page is of another one. The setting `origins` names \
+         sites whose pages may connect. Behind a proxy, see `trusted_proxies`."
+    )))
+}

@@ -1,0 +1,443 @@
+//! Client connections of load generators: HTTP/1.1, WebSocket or etcd.
+
+use std::borrow::Cow;
+use std::collections::BTreeMap;
+use std::error::Error;
+use std::iter;
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::http::header::{AUTHORIZATION, CONTENT_TYPE, HOST};
+use axum::http::{Method, Request, StatusCode};
+use bytes::Bytes;
+use clap::ValueEnum;
+use futures::{SinkExt, StreamExt};
+use http_body_util::{BodyExt, Full};
+use hyper::client::conn::http1::{SendRequest, handshake};
+use hyper_util::rt::TokioIo;
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+use tokio::io::{AsyncRead, AsyncWrite};
+use tokio::net::TcpStream;
+use tokio::sync::{mpsc, oneshot};
+use tokio::task::{JoinSet, yield_now};
+use tokio::time::timeout;
+use tokio_rustls::TlsConnector;
+use tokio_tungstenite::WebSocketStream;
+use tokio_tungstenite::tungstenite::{Message, Utf8Bytes};
+
+use super::etcd::Etcd;
+use super::wire::{connect, connect_securely};
+
+/// Longest wait for an answer: above what a node allows itself.
+pub(super) const ANSWER_MAX: Duration = Duration::from_secs(15);
+
+/// What carries requests.
+#[derive(Clone, Copy, Debug, Eq, PartialEq, ValueEnum)]
+pub(super) enum Wire {
+    /// HTTP/1.1 and JSON, one request on a connection at a time.
+    Http,
+    /// WebSocket and JSON, many requests on a connection.
+    Socket,
+    /// The `Put` of etcd over gRPC, many requests on a connection: to compare with.
+    Etcd,
+    /// HTTP/1.1 and JSON to a virtual object of Restate: to compare with.
+    Restate,
+}
+
+/// The code of a write that was not answered in time.
+pub(super) const NO_ANSWER: &str = "no_answer";
+
+/// A write to a probe.
+#[derive(Clone, Debug)]
+pub struct ProbeWrite {
+    pub(super) probe: u64,
+    pub(super) value: Arc<str>,
+    /// Makes repeats harmless; empty for none.
+    pub key: String,
+}
+
+/// Outcome of a request.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub enum ProbeOutcome {
+    /// It is done: so often the probe has been written.
+    Done(u64),
+    /// It may be tried again; by its code whether it may have happened is known.
+    Again(String),
+    /// It was refused, and will be again.
+    Refused(String),
+}
+
+/// Codes of answers that let a client try again, under the same key.
+const PASSING: [&str; 6] =
+    ["shard_moved", "outcome_unknown", "timeout", "overloaded", "not_ready", "too_many_requests"];
+
+/// The way to one node, or to all members of etcd.
+pub(super) enum WriteConnection {
+    Etcd(Box<Etcd>),
+    Http(HttpLoadConnection),
+    Socket(MultiplexedSocket),
+}
+
+impl WriteConnection {
+    /// Sends a write, and waits for the answer.
+    pub(super) async fn write(&mut self, write: &ProbeWrite) -> ProbeOutcome {
+        match self {
+            Self::Etcd(etcd) => etcd.write(write).await,
+            Self::Http(http) => http.write(write).await,
+            Self::Socket(socket) => socket.write(write).await,
+        }
+    }
+}
+
+/// Judges an answer by its code.
+fn judge(code: &str) -> ProbeOutcome {
+    if PASSING.contains(&code) {
+        ProbeOutcome::Again(code.to_owned())
+    } else {
+        ProbeOutcome::Refused(code.to_owned())
+    }
+}
+
+/// What a write was answered with, or a read.
+pub(super) fn done(reply: &Value) -> ProbeOutcome {
+    reply
+        .as_u64()
+        .or_else(|| reply["writes"].as_u64())
+        .map_or_else(|| ProbeOutcome::Refused(reply.to_string()), ProbeOutcome::Done)
+}
+
+// Connection of a load generator: plain HTTP/1.1, one request at a time, without the costs of a pool.
+
+/// A connection to one node, reopened when it breaks.
+pub(super) struct HttpLoadConnection {
+    /// As `host:port`.
+    place: String,
+    token: String,
+    /// The method and the path of a write to a probe.
+    route: fn(u64) -> (Method, String),
+    open: Option<SendRequest<Full<Bytes>>>,
+    /// The task that drives the connection.
+    connection: JoinSet<()>,
+}
+
+impl HttpLoadConnection {
+    /// One that is opened when it is needed.
+    pub(super) fn new(url: &str, token: &str) -> Self {
+        let place = url.trim_start_matches("http://").trim_end_matches('/').to_owned();
+        let route = |probe: u64| (Method::PUT, format!("/v2/operator/probes/{probe}"));
+        Self { place, token: token.to_owned(), route, open: None, connection: JoinSet::new() }
+    }
+
+    /// A connection to a node of Restate.
+    pub(super) fn restate(url: &str) -> Self {
+        Self {
+            route: |probe| (Method::POST, format!("/Probe/{probe}/write")),
+            ..Self::new(url, "")
+        }
+    }
+
+    /// Sends a write, and waits for the answer.
+    pub(super) async fn write(&mut self, write: &ProbeWrite) -> ProbeOutcome {
+        let outcome = match timeout(ANSWER_MAX, self.attempt(write)).await {
+            Ok(outcome) => outcome,
+            Err(_late) => Err(NO_ANSWER.to_owned()),
+        };
+        outcome.unwrap_or_else(|code| {
+            self.open = None;
+            ProbeOutcome::Again(code)
+        })
+    }
+
+    /// Sends any request, with a token unless that is empty, and waits for the answer without a limit.
+    pub(super) async fn exchange(
+        &mut self,
+        method: Method,
+        path: &str,
+        token: &str,
+        body: String,
+    ) -> Result<(StatusCode, Bytes), String> {
+        self.send(self.request(method, path, token, body)).await
+    }
+
+    /// Uploads a file, and waits for the answer without a limit.
+    pub(super) async fn upload(
+        &mut self,
+        token: &str,
+        content: Bytes,
+    ) -> Result<(StatusCode, Bytes), String> {
+        let request = self.request(Method::POST, "/files/upload?name=bench", token, String::new());
+        self.send(request.map(|_empty| Full::new(content))).await
+    }
+
+    async fn attempt(&mut self, write: &ProbeWrite) -> Result<ProbeOutcome, String> {
+        let ((method, path), body) = ((self.route)(write.probe), json!({ "value": &*write.value }));
+        let mut request = self.request(method, &path, &self.token, body.to_string());
+        if !write.key.is_empty() {
+            request
+                .headers_mut()
+                .insert("idempotency-key", write.key.parse().expect("it is plain ASCII"));
+        }
+        let (status, body) = self.send(request).await?;
+        let Ok(body) = serde_json::from_slice::<Value>(&body) else {
+            return Ok(ProbeOutcome::Refused(format!("not_json_{status}")));
+        };
+        Ok(if status == StatusCode::OK {
+            done(&body)
+        } else {
+            judge(body["code"].as_str().unwrap_or(status.as_str()))
+        })
+    }
+
+    async fn send(&mut self, request: Request<Full<Bytes>>) -> Result<(StatusCode, Bytes), String> {
+        let mut open = match self.open.take() {
+            Some(open) => open,
+            None => self.connect().await.map_err(|_refused| "no_connection".to_owned())?,
+        };
+        let broken = |_: hyper::Error| "connection_broken".to_owned();
+        open.ready().await.map_err(broken)?;
+        let answer = open.send_request(request).await.map_err(broken)?;
+        let status = answer.status();
+        let body = answer.into_body().collect().await.map_err(broken)?.to_bytes();
+        self.open = Some(open);
+        Ok((status, body))
+    }
+
+    fn request(
+        &self,
+        method: Method,
+        path: &str,
+        token: &str,
+        body: String,
+    ) -> Request<Full<Bytes>> {
+        let mut request = Request::builder().method(method).uri(path).header(HOST, &self.place);
+        if !token.is_empty() {
+            request = request.header(AUTHORIZATION, format!("Bearer {token}"));
+        }
+        if !body.is_empty() {
+            request = request.header(CONTENT_TYPE, "application/json");
+        }
+        request.body(Full::new(body.into())).expect("paths and headers are plain ASCII")
+    }
+
+    async fn connect(&mut self) -> Result<SendRequest<Full<Bytes>>, Box<dyn Error + Send + Sync>> {
+        let stream = TcpStream::connect(&self.place).await?;
+        stream.set_nodelay(true)?;
+        let (open, connection) = handshake(TokioIo::new(stream)).await?;
+        self.connection.abort_all();
+        self.connection.spawn(async move {
+            // The next send reports that it has broken.
+            connection.await.ok();
+        });
+        Ok(open)
+    }
+}
+
+// Writes and reads over a WebSocket, many at once.
+
+/// A node's ping, and the client's answer to it.
+const PING: &str = "{}";
+
+/// Most writes that wait to be sent on a connection.
+const WAITING_MAX: usize = 4_096;
+
+/// Most commands of one frame.
+const COMMANDS_MAX: usize = 64;
+
+/// A request to a probe, and the channel for its answer.
+type PendingProbeRequest = (ProbeRequest, oneshot::Sender<ProbeOutcome>);
+
+/// A request to a probe.
+enum ProbeRequest {
+    Write(ProbeWrite),
+    /// Reads the probe with this number.
+    Read(u64),
+}
+
+/// A connection to one node, that many use.
+#[derive(Clone)]
+pub(super) struct MultiplexedSocket {
+    requests: mpsc::Sender<PendingProbeRequest>,
+    /// What moves the bytes. It ends with the last clone.
+    _connection: Arc<JoinSet<()>>,
+}
+
+impl MultiplexedSocket {
+    /// Connects and authenticates. A broken connection is not reopened.
+    pub(super) async fn open(
+        url: &str,
+        token: &str,
+        tls: Option<&TlsConnector>,
+    ) -> Result<Self, String> {
+        match tls {
+            None => Self::on(connect(url).await?, token).await,
+            Some(tls) => Self::on(connect_securely(url, tls).await?, token).await,
+        }
+    }
+
+    async fn on<S>(mut wire: WebSocketStream<S>, token: &str) -> Result<Self, String>
+    where
+        S: AsyncRead + AsyncWrite + Send + Unpin + 'static,
+    {
+        let hello = json!({ "id": 1, "connect": { "token": token } }).to_string();
+        wire.send(Message::text(hello)).await.map_err(|error| error.to_string())?;
+        match timeout(ANSWER_MAX, wire.next()).await {
+            Ok(Some(Ok(Message::Text(text)))) if text.contains("\"connect\"") => {}
+            other => return Err(format!("the node does not say hello: {other:?}")),
+        }
+        let (sender, requests) = mpsc::channel(WAITING_MAX);
+        let mut connection = JoinSet::new();
+        connection.spawn(converse(wire, requests));
+        Ok(Self { requests: sender, _connection: Arc::new(connection) })
+    }
+
+    /// Sends a write, and waits for the answer.
+    pub(super) async fn write(&self, write: &ProbeWrite) -> ProbeOutcome {
+        self.ask(ProbeRequest::Write(write.clone())).await
+    }
+
+    /// Asks how often a probe was written, and waits for the answer.
+    pub(super) async fn read(&self, probe: u64) -> ProbeOutcome {
+        self.ask(ProbeRequest::Read(probe)).await
+    }
+
+    async fn ask(&self, request: ProbeRequest) -> ProbeOutcome {
+        let (sender, outcome) = oneshot::channel();
+        if self.requests.send((request, sender)).await.is_err() {
+            return ProbeOutcome::Again("no_connection".to_owned());
+        }
+        match timeout(ANSWER_MAX, outcome).await {
+            Ok(Ok(outcome)) => outcome,
+            Ok(Err(_)) => ProbeOutcome::Again("connection_broken".to_owned()),
+            Err(_late) => ProbeOutcome::Again(NO_ANSWER.to_owned()),
+        }
+    }
+}
+
+/// Sends requests, and passes each reply to its caller, until one side has ended.
+async fn converse<S>(
+    mut wire: WebSocketStream<S>,
+    mut requests: mpsc::Receiver<PendingProbeRequest>,
+) where
+    S: AsyncRead + AsyncWrite + Unpin,
+{
+    let (mut waiting, mut last) = (BTreeMap::new(), 1);
+    loop {
+        let first = tokio::select! {
+            heard = wire.next() => match heard {
+                Some(Ok(Message::Text(text))) if text.as_str() == PING => {
+                    if wire.send(Message::text(PING)).await.is_err() {
+                        return;
+                    }
+                    continue;
+                }
+                Some(Ok(Message::Text(text))) => {
+                    if let Err(error) = hear(&text, &mut waiting) {
+                        tracing::warn!(%error, "a node sent malformed JSON");
+                        return;
+                    }
+                    continue;
+                }
+                Some(Ok(_)) => continue,
+                Some(Err(_)) | None => return,
+            },
+            request = requests.recv() => request,
+        };
+        let Some(first) = first else { return };
+        // Let callers that were answered in one frame send their next requests in one.
+        yield_now().await;
+        let others = iter::from_fn(|| requests.try_recv().ok()).take(COMMANDS_MAX - 1);
+        let mut frame = String::new();
+        for (request, asks) in iter::once(first).chain(others) {
+            last += 1;
+            frame.push_str(&command(last, &request));
+            frame.push('\n');
+            waiting.insert(last, asks);
+        }
+        if wire.send(Message::Text(Utf8Bytes::from(frame))).await.is_err() {
+            return;
+        }
+    }
+}
+
+/// A command of the protocol. What the bench does itself costs the nodes time on their cores.
+#[derive(Serialize)]
+struct RpcCommandFrame<'a> {
+    id: u64,
+    rpc: RpcFrame<'a>,
+}
+
+#[derive(Serialize)]
+struct RpcFrame<'a> {
+    method: &'static str,
+    data: ProbeRpcData<'a>,
+}
+
+#[derive(Serialize)]
+struct ProbeRpcData<'a> {
+    number: u64,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    value: Option<&'a str>,
+    #[serde(skip_serializing_if = "str::is_empty")]
+    idempotency_key: &'a str,
+}
+
+/// What a command is answered with.
+#[derive(Deserialize)]
+struct RpcReplyFrame<'a> {
+    id: Option<u64>,
+    rpc: Option<RpcResult>,
+    #[serde(borrow)]
+    error: Option<RpcErrorFrame<'a>>,
+}
+
+#[derive(Deserialize)]
+struct RpcResult {
+    data: Value,
+}
+
+/// Why a command was refused.
+#[derive(Deserialize)]
+pub(super) struct RpcErrorFrame<'a> {
+    #[serde(borrow)]
+    message: Cow<'a, str>,
+}
+
+impl RpcErrorFrame<'_> {
+    /// Its message begins with a code.
+    pub(super) fn outcome(&self) -> ProbeOutcome {
+        judge(self.message.split(':').next().unwrap_or_default())
+    }
+}
+
+fn command(id: u64, request: &ProbeRequest) -> String {
+    let (method, data) = match request {
+        ProbeRequest::Write(ProbeWrite { probe, value, key }) => {
+            let data = ProbeRpcData { number: *probe, value: Some(value), idempotency_key: key };
+            ("WriteProbe", data)
+        }
+        ProbeRequest::Read(probe) => {
+            ("ReadProbe", ProbeRpcData { number: *probe, value: None, idempotency_key: "" })
+        }
+    };
+    let command = RpcCommandFrame { id, rpc: RpcFrame { method, data } };
+    serde_json::to_string(&command).expect("numbers and texts")
+}
+
+/// Passes each reply to its caller.
+fn hear(
+    frame: &str,
+    waiting: &mut BTreeMap<u64, oneshot::Sender<ProbeOutcome>>,
+) -> Result<(), serde_json::Error> {
+    for line in frame.lines() {
+        let RpcReplyFrame { id, rpc, error } = serde_json::from_str(line)?;
+        let Some(asks) = id.and_then(|id| waiting.remove(&id)) else { continue };
+        let outcome = match error {
+            Some(refused) => refused.outcome(),
+            None => done(&rpc.map_or(Value::Null, |it| it.data)),
+        };
+        // The caller may have given up.
+        asks.send(outcome).ok();
+    }
+    Ok(())
+}

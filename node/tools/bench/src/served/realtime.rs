@@ -1,0 +1,561 @@
+//! Delivery of posts, chat messages and broadcasts to subscribed sockets.
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
+
+use boot::world;
+use clap::{Args, ValueEnum};
+use client::api::{Api, ApiError, Call};
+use futures::future::join_all;
+use futures::{StreamExt, TryStreamExt, stream};
+use hyper::Method;
+use serde_json::{Value, json};
+use tokio::task::JoinSet;
+use tokio::time::{Instant, sleep};
+
+use super::load::{Latencies, SendSchedule};
+use super::spawned::SpawnedCluster;
+use super::subscriber::{ChannelSubscriber, NodeUrls, PublishHandle, ReceivedPosts};
+use super::target::{ServedError, Target, TargetCluster};
+use crate::figure::{Figure, as_count, as_float};
+use crate::import::{Account, Graph, Phases, Plan};
+use crate::progress::BenchProgress;
+use crate::scratch::BenchFolder;
+
+/// Requests under way while people are made and follow each other.
+const AT_ONCE: usize = 64;
+
+/// How long nothing is measured at first: within 7 s after nodes have met, leaders go where they belong.
+const WARM_UP: Duration = Duration::from_secs(8);
+
+/// Posts per second: how many were due while it was measured.
+pub(super) const POSTS: &str = "posts";
+
+/// A user who publishes.
+#[derive(Clone, Debug)]
+pub(super) struct BenchPublisher {
+    pub(super) voice: PublishHandle,
+    /// How many sockets a post of theirs reaches.
+    pub(super) reach: u64,
+}
+
+/// How much is published, and for how long that is measured.
+#[derive(Clone, Debug)]
+pub(super) struct PublishingOptions {
+    /// Which bench it is.
+    pub(super) bench: &'static str,
+    /// Which of several cases; empty if there is one.
+    pub(super) case: &'static str,
+    /// Posts per second at fixed times; without it each publisher goes on when it is answered.
+    pub(super) rate: Option<u64>,
+    /// Concurrent publishers, each sending one post after the other.
+    pub(super) in_flight: u64,
+    pub(super) duration: Duration,
+}
+
+/// State that all publishers share.
+struct PublisherState {
+    /// Distinguishes these posts from those of another run.
+    nonce: u64,
+    authors: Vec<BenchPublisher>,
+    numbers: AtomicU64,
+    pace: SendSchedule,
+}
+
+/// A post that was acknowledged.
+struct AckedPost {
+    number: u64,
+    /// How many sockets it reaches.
+    reach: u64,
+    due: Instant,
+    acknowledged: Instant,
+}
+
+/// What is measured.
+struct DeliveryMeasurement {
+    /// From when to when.
+    during: Range<Instant>,
+    /// Deliveries meanwhile.
+    count: u64,
+    /// CPU time of the nodes meanwhile, if the bench started them.
+    cpu: Option<Duration>,
+    /// Posts that were due meanwhile, and never published.
+    missed: u64,
+}
+
+/// Makes people who follow each other; they come in the order of the graph.
+pub(super) async fn people(
+    graph: &Graph,
+    cluster: &TargetCluster,
+    progress: &BenchProgress,
+) -> Result<Vec<Account>, ServedError> {
+    let urls: Vec<_> = cluster.map.urls.values().cloned().collect();
+    let folder = BenchFolder::new()?;
+    let plan = Plan { graph: graph.clone(), posts: Vec::new(), seed: world::chance() };
+    let state = folder.path().join("people");
+    let phases = Phases::open(plan, &urls, "", &state, AT_ONCE)?;
+    let mut phases = phases.with_operator_token(Some(cluster.token.clone()));
+    // It shows itself how far it is.
+    progress.clear();
+    phases.run().await?;
+    Ok(phases.accounts().values().cloned().collect())
+}
+
+impl PublishingOptions {
+    /// Publishes what is drawn from the authors, and waits until everything has arrived.
+    pub(super) async fn measure(
+        &self,
+        cluster: &TargetCluster,
+        authors: Vec<BenchPublisher>,
+        audience: SubscriberPool,
+        progress: &BenchProgress,
+    ) -> Result<Vec<Figure>, ServedError> {
+        let crew = Arc::new(PublisherState {
+            nonce: world::chance(),
+            authors,
+            numbers: AtomicU64::new(0),
+            pace: SendSchedule::new(self.rate, WARM_UP, self.duration),
+        });
+        let mut publishing = JoinSet::new();
+        for _ in 0..self.in_flight {
+            publishing.spawn(Arc::clone(&crew).publish());
+        }
+        let used = || cluster.spawned.as_ref().map(SpawnedCluster::used);
+        progress.sleep("warming up", WARM_UP).await;
+        let (before, count) = (used(), audience.received());
+        progress.sleep("measuring", self.duration).await;
+        let count = audience.received() - count;
+        let cpu = before.zip(used()).map(|(before, after)| after.since(before).cpu);
+        progress.begin("waiting until everything has arrived");
+        let mut posts = Vec::new();
+        for part in crew.pace.join(publishing).await {
+            posts.extend(part?);
+        }
+        audience.wait_for(posts.iter().map(|it| it.reach).sum()).await;
+        let (during, missed) = (crew.pace.measured(), crew.pace.missed().count() as u64);
+        drop(crew);
+        let all = audience.leave().await;
+        Ok(self.figures(&posts, &all, &DeliveryMeasurement { during, count, cpu, missed }))
+    }
+
+    fn figures(
+        &self,
+        posts: &[AckedPost],
+        all: &[ReceivedPosts],
+        measured: &DeliveryMeasurement,
+    ) -> Vec<Figure> {
+        let DeliveryMeasurement { during, count, cpu, missed } = measured;
+        let is_measured = |it: &&AckedPost| during.contains(&it.due);
+        let known: BTreeMap<u64, &AckedPost> =
+            posts.iter().filter(is_measured).map(|it| (it.number, it)).collect();
+        let (mut took, mut took_since) = (Latencies::default(), Latencies::default());
+        for (number, at) in all.iter().flat_map(|it| &it.posts) {
+            if let Some(post) = known.get(number) {
+                took.push(*at - post.due);
+                // What overtakes the acknowledgement has taken no time.
+                took_since.push(at.saturating_duration_since(post.acknowledged));
+            }
+        }
+        let (took, took_since) = (took.sorted(), took_since.sorted());
+        let lasted = self.duration.as_secs_f64();
+        let sum = |of: fn(&ReceivedPosts) -> u64| all.iter().map(of).sum::<u64>();
+        let expected: u64 = posts.iter().map(|it| it.reach).sum();
+        let lost = expected.saturating_sub(sum(|it| it.posts.len() as u64));
+        let case = self.case.to_owned();
+        let figure = |metric, value, unit| Figure {
+            case: case.clone(),
+            ..Figure::new(self.bench, metric, value, unit)
+        };
+        let mut figures = vec![
+            figure("readers", as_float(all.len() as u64), "1"),
+            figure(POSTS, as_float(known.len() as u64) / lasted, "1/s"),
+            figure("rate", as_float(*count) / lasted, "1/s"),
+            figure("p50_ms", took.ms(500), "ms"),
+            figure("p99_ms", took.ms(990), "ms"),
+            figure("p999_ms", took.ms(999), "ms"),
+            figure("acked_p50_ms", took_since.ms(500), "ms"),
+            figure("acked_p99_ms", took_since.ms(990), "ms"),
+            figure("acked_p999_ms", took_since.ms(999), "ms"),
+            figure("lost", as_float(lost), "1"),
+            figure("duplicates", as_float(sum(|it| it.duplicates)), "1"),
+            figure("errors", as_float(missed + sum(|it| u64::from(it.is_broken))), "1"),
+        ];
+        if let Some(cpu) = cpu {
+            let cpu = cpu.as_secs_f64() * 1e6 / as_float(*count.max(&1));
+            figures.push(figure("cpu_us_per_op", cpu, "us"));
+        }
+        figures
+    }
+}
+
+impl PublisherState {
+    /// Publishes until it is over, each post until it is acknowledged.
+    async fn publish(self: Arc<Self>) -> Result<Vec<AckedPost>, ServedError> {
+        let mut posts = Vec::new();
+        while let Some(due) = self.pace.due().await {
+            let number = self.numbers.fetch_add(1, Ordering::Relaxed);
+            let author = world::chance() % self.authors.len() as u64;
+            let BenchPublisher { voice, reach } =
+                &self.authors[usize::try_from(author).expect("it was a length")];
+            let key = format!("bench-{}-{number}", self.nonce);
+            voice.publish(&number.to_string(), &key).await.map_err(ServedError::Other)?;
+            posts.push(AckedPost { number, reach: *reach, due, acknowledged: Instant::now() });
+        }
+        Ok(posts)
+    }
+}
+
+// Sockets that follow channels, spread over all nodes.
+
+/// How many are opened at the same time, on one node.
+const OPENING: usize = 64;
+
+/// How long deliveries may take that are under way in the end.
+const REST_MAX: Duration = Duration::from_mins(1);
+
+/// Poll interval for whether all posts have arrived.
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
+
+/// Sockets that follow channels.
+pub(super) struct SubscriberPool {
+    readers: JoinSet<ReceivedPosts>,
+    received: Arc<AtomicU64>,
+    voices: Vec<PublishHandle>,
+}
+
+impl SubscriberPool {
+    /// Opens a socket for each of these people, that follows a channel.
+    pub(super) async fn open(
+        cluster: &TargetCluster,
+        people: &[Account],
+        channel: impl Fn(&Account) -> String,
+        progress: &BenchProgress,
+    ) -> Result<Self, ServedError> {
+        let urls: Vec<_> = cluster.map.urls.values().cloned().collect();
+        Self::open_at(&urls, None, people, channel, progress).await
+    }
+
+    /// Opens the sockets on the nodes at `urls`. With `resume_at`, one that ends resumes on one of those nodes.
+    pub(super) async fn open_at(
+        urls: &[String],
+        resume_at: Option<&NodeUrls>,
+        people: &[Account],
+        channel: impl Fn(&Account) -> String,
+        progress: &BenchProgress,
+    ) -> Result<Self, ServedError> {
+        progress.begin_items("opening sockets", people.len() as u64);
+        let (received, voices) = (Arc::default(), Vec::new());
+        let mut audience = Self { readers: JoinSet::new(), received, voices };
+        for (some, url) in people.chunks(OPENING).zip(urls.iter().cycle()) {
+            let opening =
+                some.iter().map(|it| {
+                    let channel = channel(it);
+                    async move {
+                        ChannelSubscriber::open(url, &it.token, channel, resume_at.cloned()).await
+                    }
+                });
+            for reader in join_all(opening).await {
+                let reader = reader.map_err(ServedError::Other)?;
+                let (voice, said) = PublishHandle::new();
+                audience.voices.push(voice);
+                audience.readers.spawn(reader.read(Arc::clone(&audience.received), said));
+                progress.advance();
+            }
+        }
+        Ok(audience)
+    }
+
+    /// How much has come.
+    pub(super) fn received(&self) -> u64 {
+        self.received.load(Ordering::Relaxed)
+    }
+
+    /// Waits until so much has come, for a minute at most.
+    pub(super) async fn wait_for(&self, count: u64) {
+        let deadline = Instant::now() + REST_MAX;
+        while self.received() < count && Instant::now() < deadline {
+            sleep(POLL_INTERVAL).await;
+        }
+    }
+
+    /// Publishes on the socket of each, in their order.
+    fn voices(&self) -> &[PublishHandle] {
+        &self.voices
+    }
+
+    /// Closes all sockets, once every other `PublishHandle` is dropped; returns what each has received.
+    pub(super) async fn leave(self) -> Vec<ReceivedPosts> {
+        drop(self.voices);
+        self.readers.join_all().await
+    }
+}
+
+// One publication that reaches many sockets.
+
+/// Concurrent publishers, each sending one post after the other: enough to publish posts when they
+/// are due.
+const BROADCAST_IN_FLIGHT: u64 = 16;
+
+/// Opens sockets on all nodes that get whatever one author publishes, and publishes at fixed times.
+#[derive(Args, Clone, Debug)]
+pub(crate) struct Broadcast {
+    #[command(flatten)]
+    target: Target,
+    /// Number of WebSocket connections, spread over all nodes.
+    #[arg(long, value_name = "NUMBER", default_value_t = 1_000,
+          value_parser = clap::value_parser!(u16).range(1..=15_000))]
+    subscribers: u16,
+    /// Channels that they subscribe to.
+    #[arg(long, value_enum, default_value = "channel")]
+    by: By,
+    /// Posts per second.
+    #[arg(long, value_name = "NUMBER", default_value_t = 20,
+          value_parser = clap::value_parser!(u64).range(1..=10_000))]
+    rate: u64,
+    /// Duration of the measurement.
+    #[arg(long, value_name = "SECONDS", default_value_t = 15,
+          value_parser = clap::value_parser!(u64).range(1..=86_400))]
+    seconds: u64,
+}
+
+/// Where sockets listen.
+#[derive(Clone, Copy, Debug, Eq, PartialEq, ValueEnum)]
+pub(super) enum By {
+    /// All to one channel: the author's posts.
+    Channel,
+    /// Each to a channel of its own: the feed of a follower of the author.
+    Followers,
+}
+
+impl By {
+    /// Registers an author and `count` subscribers.
+    pub(super) async fn people(
+        self,
+        count: u16,
+        cluster: &TargetCluster,
+        progress: &BenchProgress,
+    ) -> Result<(Account, Vec<Account>), ServedError> {
+        // The first one is the author.
+        let follows = match self {
+            Self::Channel => Vec::new(),
+            Self::Followers => (1..=usize::from(count)).map(|it| (it, 0)).collect(),
+        };
+        let graph = Graph { people: (0..=u64::from(count)).collect(), follows };
+        let mut people = people(&graph, cluster, progress).await?;
+        Ok((people.remove(0), people))
+    }
+
+    /// The channel on which a subscriber gets the posts of the author.
+    pub(super) fn channel(self, author: &Account, subscriber: &Account) -> String {
+        match self {
+            Self::Channel => format!("posts:{}", author.user),
+            Self::Followers => format!("feed:{}", subscriber.user),
+        }
+    }
+}
+
+impl Broadcast {
+    /// Measures.
+    pub(crate) async fn run(&self, progress: &BenchProgress) -> Result<Vec<Figure>, ServedError> {
+        world::raise_files();
+        let cluster = self.target.open(progress).await?;
+        let (author, people) = self.by.people(self.subscribers, &cluster, progress).await?;
+        let feed = |of: &Account| By::Followers.channel(&author, of);
+        let channel = |of: &Account| self.by.channel(&author, of);
+        let alone =
+            SubscriberPool::open(&cluster, std::slice::from_ref(&author), feed, progress).await?;
+        let voice = alone.voices()[0].clone();
+        let audience = SubscriberPool::open(&cluster, &people, channel, progress).await?;
+        let publishing = PublishingOptions {
+            bench: "broadcast",
+            case: "",
+            rate: Some(self.rate),
+            in_flight: BROADCAST_IN_FLIGHT,
+            duration: Duration::from_secs(self.seconds),
+        };
+        let authors = vec![BenchPublisher { voice, reach: self.subscribers.into() }];
+        publishing.measure(&cluster, authors, audience, progress).await
+    }
+}
+
+// Chat messages that reach the sockets of all members.
+
+/// Requests under way: enough for messages to be sent when they are due.
+const CHAT_IN_FLIGHT: u8 = 128;
+
+/// Gives each member of some conversations a socket, and has members send messages at fixed times.
+#[derive(Args, Clone, Debug)]
+pub(crate) struct Chat {
+    #[command(flatten)]
+    target: Target,
+    /// Number of conversations.
+    #[arg(long, value_name = "NUMBER", default_value_t = 50,
+          value_parser = clap::value_parser!(u16).range(1..=1_000))]
+    conversations: u16,
+    /// Members of each, with a WebSocket connection each.
+    #[arg(long, value_name = "NUMBER", default_value_t = 10,
+          value_parser = clap::value_parser!(u16).range(2..=15_000))]
+    members: u16,
+    /// Messages per second, in all conversations together.
+    #[arg(long, value_name = "NUMBER", default_value_t = 500,
+          value_parser = clap::value_parser!(u64).range(1..=100_000))]
+    rate: u64,
+    /// Duration of the measurement.
+    #[arg(long, value_name = "SECONDS", default_value_t = 15,
+          value_parser = clap::value_parser!(u64).range(1..=86_400))]
+    seconds: u64,
+}
+
+/// A conversation with all its members.
+#[derive(Clone, serde::Deserialize)]
+pub(super) struct BenchConversation {
+    pub(super) conversation: String,
+    is_large: bool,
+}
+
+impl Chat {
+    /// Measures.
+    pub(crate) async fn run(&self, progress: &BenchProgress) -> Result<Vec<Figure>, ServedError> {
+        world::raise_files();
+        let cluster = self.target.open(progress).await?;
+        let reach = u64::from(self.members);
+        let numbers = (0..reach * u64::from(self.conversations)).collect();
+        let people =
+            people(&Graph { people: numbers, follows: Vec::new() }, &cluster, progress).await?;
+        progress.begin("joining conversations");
+        let urls: Vec<_> = cluster.map.urls.values().cloned().collect();
+        let mut rooms = BTreeMap::new();
+        for members in people.chunks(self.members.into()) {
+            let room =
+                gather(&urls, members).await.map_err(|it| ServedError::Other(it.to_string()))?;
+            rooms.extend(members.iter().map(|it| (&it.user, room.clone())));
+        }
+        let channel = |of: &Account| match &rooms[&of.user] {
+            BenchConversation { conversation, is_large: true } => {
+                format!("conversation:{conversation}")
+            }
+            BenchConversation { is_large: false, .. } => format!("chat:{}", of.user),
+        };
+        let audience = SubscriberPool::open(&cluster, &people, channel, progress).await?;
+        let voices = audience.voices().iter().zip(&people);
+        let voices = voices.map(|(voice, of)| voice.in_conversation(&rooms[&of.user].conversation));
+        let authors = voices.map(|voice| BenchPublisher { voice, reach }).collect();
+        let publishing = PublishingOptions {
+            bench: "chat",
+            case: "",
+            rate: Some(self.rate),
+            in_flight: CHAT_IN_FLIGHT.into(),
+            duration: Duration::from_secs(self.seconds),
+        };
+        publishing.measure(&cluster, authors, audience, progress).await
+    }
+}
+
+/// Creates a conversation, and has all members join it.
+pub(super) async fn gather(
+    urls: &[String],
+    members: &[Account],
+) -> Result<BenchConversation, Box<dyn std::error::Error>> {
+    let api = Api::any(urls)?;
+    let send = async |by: &Account, method, path: &str, body| -> Result<Value, ApiError> {
+        let (token, key) = (Some(by.token.clone()), format!("bench-{}", world::chance()));
+        api.send(&Call { method, path: path.to_owned(), token, key, body }).await
+    };
+    let (owner, new) = (&members[0], json!({ "kind": "channel", "name": "Benchmark" }));
+    let created = send(owner, Method::POST, "/v2/conversations", Some(new)).await?;
+    let id = created["conversation"].as_str().ok_or("the new conversation has no id")?;
+    let (path, join) =
+        (format!("/v2/conversations/{id}"), format!("/v2/conversations/{id}/members"));
+    let joined = async |it| send(it, Method::POST, &join, Some(json!({}))).await.map(drop);
+    stream::iter(members)
+        .map(Ok)
+        .try_for_each_concurrent(usize::from(CHAT_IN_FLIGHT), joined)
+        .await?;
+    Ok(serde_json::from_value(send(owner, Method::GET, &path, None).await?)?)
+}
+
+// Posts that reach the sockets of all followers.
+
+/// Makes people who follow each other in a cluster that is started for it, opens a socket for each of them, and
+/// publishes over these.
+#[derive(Args, Clone, Debug)]
+pub(crate) struct Feed {
+    #[command(flatten)]
+    target: Target,
+    /// File with the follows: two numbers per line, who follow each other.
+    #[arg(long, value_name = "EDGES")]
+    follows: PathBuf,
+    /// Maximum number of people, those with the smallest numbers.
+    #[arg(long, value_name = "NUMBER", default_value_t = 1_000)]
+    people_max: usize,
+    /// Open-loop load: posts per second at fixed times. The default is a closed loop: publish, await the reply, repeat.
+    #[arg(long, value_name = "NUMBER", value_parser = clap::value_parser!(u64).range(1..=100_000))]
+    rate: Option<u64>,
+    /// Measures once more afterwards, at half the rate that was reached: how quickly posts arrive when there is
+    /// something left to do it with.
+    #[arg(long, conflicts_with = "rate")]
+    half: bool,
+    /// Concurrent publishers. With `--rate` choose so many that one of them is always free.
+    #[arg(long, value_name = "NUMBER", default_value_t = 16,
+          value_parser = clap::value_parser!(u64).range(1..=1024))]
+    in_flight: u64,
+    /// Duration of the measurement.
+    #[arg(long, value_name = "SECONDS", default_value_t = 15,
+          value_parser = clap::value_parser!(u64).range(1..=86_400))]
+    seconds: u64,
+}
+
+impl Feed {
+    /// Measures.
+    pub(crate) async fn run(&self, progress: &BenchProgress) -> Result<Vec<Figure>, ServedError> {
+        world::raise_files();
+        let graph = Graph::read(&self.follows, self.people_max)?;
+        let cluster = self.target.open(progress).await?;
+        let people = people(&graph, &cluster, progress).await?;
+        let mut followers: BTreeMap<usize, u64> = BTreeMap::new();
+        for (_, author) in &graph.follows {
+            *followers.entry(*author).or_default() += 1;
+        }
+        // To each follower, and to the author.
+        let reach = |place| 1 + followers.get(&place).copied().unwrap_or_default();
+        let people: Vec<_> = (0..).map(reach).zip(people).collect();
+        let publishing = PublishingOptions {
+            bench: "feed",
+            case: if self.half { "reached" } else { "" },
+            rate: self.rate,
+            in_flight: self.in_flight,
+            duration: Duration::from_secs(self.seconds),
+        };
+        let mut figures = publish(&publishing, &cluster, &people, progress).await?;
+        if self.half {
+            let reached = figures.iter().find(|it| it.metric == POSTS).map_or(0.0, |it| it.value);
+            let rate = Some(as_count(reached / 2.0).max(1));
+            let publishing = PublishingOptions { case: "half", rate, ..publishing };
+            figures.extend(publish(&publishing, &cluster, &people, progress).await?);
+        }
+        Ok(figures)
+    }
+}
+
+/// Opens a socket for each of these people, whose audience sizes are known, and publishes.
+async fn publish(
+    publishing: &PublishingOptions,
+    cluster: &TargetCluster,
+    people: &[(u64, Account)],
+    progress: &BenchProgress,
+) -> Result<Vec<Figure>, ServedError> {
+    let accounts: Vec<_> = people.iter().map(|(_, account)| account.clone()).collect();
+    let channel = |it: &Account| format!("feed:{}", it.user);
+    let audience = SubscriberPool::open(cluster, &accounts, channel, progress).await?;
+    let voices = audience.voices().iter().cloned();
+    let authors = people
+        .iter()
+        .zip(voices)
+        .map(|((reach, _), voice)| BenchPublisher { voice, reach: *reach });
+    let authors = authors.collect();
+    publishing.measure(cluster, authors, audience, progress).await
+}

@@ -1,0 +1,320 @@
+//! Benchmark client: a WebSocket that is subscribed to a channel of posts or chat messages.
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
+
+use boot::world;
+use futures::{SinkExt, StreamExt};
+use serde::Deserialize;
+use serde::de::IgnoredAny;
+use serde_json::{Value, json};
+use tokio::sync::{mpsc, oneshot, watch};
+use tokio::time::{Instant, sleep, timeout};
+use tokio_tungstenite::tungstenite::{Message, Utf8Bytes};
+
+use super::connection::{ANSWER_MAX, NO_ANSWER, ProbeOutcome, RpcErrorFrame};
+use super::wire::{WebSocket, connect};
+
+/// Most posts that wait to be sent on a socket.
+const WAITING_MAX: usize = 16;
+
+/// Most attempts to send a post.
+const TRIES_MAX: u32 = 16;
+
+/// Before it is sent again.
+const PAUSE: Duration = Duration::from_millis(200);
+
+/// Longest random pause before a socket reconnects, in milliseconds: clients do not all come back at once.
+const RECONNECT_MILLIS_MAX: u64 = 500;
+
+/// Where nodes serve clients now.
+pub(super) type NodeUrls = watch::Receiver<Vec<String>>;
+
+/// A socket that follows a channel of posts.
+pub(super) struct ChannelSubscriber {
+    wire: WebSocket,
+    token: String,
+    channel: String,
+    /// Where it resumes when its connection ends; without them it does not.
+    resume_at: Option<NodeUrls>,
+    epoch: String,
+    position: u64,
+    /// Channels for the outcomes of posts, by the number of the command.
+    waiting: BTreeMap<u64, oneshot::Sender<ProbeOutcome>>,
+    /// Number of the last command.
+    last: u64,
+}
+
+/// Handle that publishes on a reader's socket. The reader runs as long as a handle exists.
+#[derive(Clone, Debug)]
+pub(super) struct PublishHandle {
+    says: mpsc::Sender<PendingPublication>,
+    /// Where it sends messages; without one it publishes posts.
+    conversation: Option<String>,
+}
+
+/// A post, and the channel for its outcome.
+pub(super) struct PendingPublication {
+    rpc: Value,
+    asks: oneshot::Sender<ProbeOutcome>,
+}
+
+/// What has come.
+#[derive(Debug, Default)]
+pub(super) struct ReceivedPosts {
+    /// The numbers of posts, and when they came.
+    pub(super) posts: Vec<(u64, Instant)>,
+    /// What came again.
+    pub(super) duplicates: u64,
+    /// Whether the connection has ended, or something was left out.
+    pub(super) is_broken: bool,
+    /// From the end of each connection until the subscription was resumed.
+    pub(super) away: Vec<Range<Instant>>,
+}
+
+#[derive(Deserialize)]
+struct SubscribeReplyBody {
+    subscribe: SubscriptionPosition,
+}
+
+#[derive(Deserialize)]
+struct SubscriptionPosition {
+    offset: u64,
+    #[serde(default)]
+    epoch: String,
+    /// What was missed since the position of a client that resumes.
+    #[serde(default)]
+    publications: Vec<PublicationFrame>,
+}
+
+/// A publication, or what a command is answered with.
+#[derive(Deserialize)]
+struct SubscriberFrame<'a> {
+    push: Option<PushFrame>,
+    subscribe: Option<SubscriptionPosition>,
+    id: Option<u64>,
+    #[serde(borrow)]
+    error: Option<RpcErrorFrame<'a>>,
+}
+
+#[derive(Deserialize)]
+struct PushFrame {
+    r#pub: Option<PublicationFrame>,
+    unsubscribe: Option<IgnoredAny>,
+}
+
+#[derive(Deserialize)]
+struct PublicationFrame {
+    offset: u64,
+    data: PublicationData,
+}
+
+#[derive(Deserialize)]
+struct PublicationData {
+    #[serde(alias = "message")]
+    post: Option<PostFrame>,
+}
+
+#[derive(Deserialize)]
+struct PostFrame {
+    body: String,
+}
+
+impl PublishHandle {
+    /// A voice, and what it says.
+    pub(super) fn new() -> (Self, mpsc::Receiver<PendingPublication>) {
+        let (says, said) = mpsc::channel(WAITING_MAX);
+        (Self { says, conversation: None }, said)
+    }
+
+    /// One that sends chat messages instead of posts.
+    pub(super) fn in_conversation(&self, conversation: &str) -> Self {
+        Self { says: self.says.clone(), conversation: Some(conversation.to_owned()) }
+    }
+
+    /// Publishes a post, again while that helps. The key makes repeats harmless.
+    ///
+    /// # Errors
+    ///
+    /// Why it is not published.
+    pub(super) async fn publish(&self, body: &str, key: &str) -> Result<(), String> {
+        let mut last = String::new();
+        for _ in 0..TRIES_MAX {
+            match self.attempt(body, key).await {
+                ProbeOutcome::Done(_) => return Ok(()),
+                ProbeOutcome::Again(why) => last = why,
+                ProbeOutcome::Refused(why) => return Err(format!("a post is refused: {why}")),
+            }
+            sleep(PAUSE).await;
+        }
+        Err(format!("a post is not taken: {last}"))
+    }
+
+    async fn attempt(&self, body: &str, key: &str) -> ProbeOutcome {
+        let (method, data) = match &self.conversation {
+            None => ("CreatePost", json!({ "body": body, "idempotency_key": key })),
+            Some(it) => {
+                ("SendMessage", json!({ "conversation": it, "body": body, "client_id": key }))
+            }
+        };
+        let rpc = json!({ "method": method, "data": data });
+        let (asks, outcome) = oneshot::channel();
+        // The answer of a reader who has gone never comes.
+        self.says.send(PendingPublication { rpc, asks }).await.ok();
+        match timeout(ANSWER_MAX, outcome).await {
+            Ok(Ok(outcome)) => outcome,
+            Ok(Err(_gone)) => ProbeOutcome::Refused("connection_broken".to_owned()),
+            Err(_late) => ProbeOutcome::Again(NO_ANSWER.to_owned()),
+        }
+    }
+}
+
+impl ChannelSubscriber {
+    /// Connects with the token of an account, and follows a channel of posts.
+    pub(super) async fn open(
+        url: &str,
+        token: &str,
+        channel: String,
+        resume_at: Option<NodeUrls>,
+    ) -> Result<Self, String> {
+        let (wire, SubscriptionPosition { offset, epoch, .. }, _) =
+            subscribe(url, token, &json!({ "channel": channel })).await?;
+        let (token, waiting) = (token.to_owned(), BTreeMap::new());
+        Ok(Self { wire, token, channel, resume_at, epoch, position: offset, waiting, last: 2 })
+    }
+
+    /// Reads, and publishes what it is handed, until every [`PublishHandle`] is dropped.
+    pub(super) async fn read(
+        mut self,
+        received: Arc<AtomicU64>,
+        mut said: mpsc::Receiver<PendingPublication>,
+    ) -> ReceivedPosts {
+        let mut all = ReceivedPosts::default();
+        loop {
+            let heard = tokio::select! {
+                heard = self.wire.next() => heard,
+                said = said.recv() => {
+                    let Some(said) = said else { return all };
+                    all.is_broken |= !self.say(said).await;
+                    continue;
+                }
+            };
+            let mut is_subscribed = match heard {
+                Some(Ok(Message::Text(text))) if text.as_str() == "{}" => {
+                    self.wire.send(Message::text("{}")).await.is_ok()
+                }
+                Some(Ok(Message::Text(text))) => self.heard(&text, &received, &mut all),
+                Some(Ok(Message::Close(_)) | Err(_)) | None => false,
+                Some(Ok(_)) => true,
+            };
+            while !is_subscribed {
+                let ended = Instant::now();
+                let Some(text) = self.resume(&said).await else {
+                    all.is_broken = true;
+                    return all;
+                };
+                all.away.push(ended..Instant::now());
+                is_subscribed = self.heard(&text, &received, &mut all);
+            }
+        }
+    }
+
+    /// Subscribes again from its position, on any node. Returns the frame with the reply, unless it does not resume or
+    /// every [`PublishHandle`] is dropped first.
+    async fn resume(&mut self, said: &mpsc::Receiver<PendingPublication>) -> Option<Utf8Bytes> {
+        let Self { channel, epoch, position, .. } = &*self;
+        let from =
+            json!({ "channel": channel, "recover": true, "epoch": epoch, "offset": position });
+        let known = self.resume_at.clone()?;
+        while !said.is_closed() {
+            sleep(Duration::from_millis(world::chance() % RECONNECT_MILLIS_MAX)).await;
+            let urls = known.borrow().clone();
+            let at = world::chance().checked_rem(urls.len() as u64);
+            let Some(url) = at.and_then(|it| urls.get(usize::try_from(it).ok()?)) else { continue };
+            if let Ok((wire, _, text)) = subscribe(url, &self.token, &from).await {
+                self.wire = wire;
+                return Some(text);
+            }
+        }
+        None
+    }
+
+    /// Returns whether it was sent.
+    async fn say(&mut self, PendingPublication { rpc, asks }: PendingPublication) -> bool {
+        self.last += 1;
+        self.waiting.insert(self.last, asks);
+        let command = json!({ "id": self.last, "rpc": rpc });
+        self.wire.send(Message::text(command.to_string())).await.is_ok()
+    }
+
+    /// Takes in a frame, and counts its posts and messages. Returns whether the subscription goes on.
+    fn heard(&mut self, frame: &str, received: &AtomicU64, all: &mut ReceivedPosts) -> bool {
+        let now = Instant::now();
+        for line in frame.lines() {
+            let Ok(SubscriberFrame { push, subscribe, id, error }) = serde_json::from_str(line)
+            else {
+                all.is_broken = true;
+                continue;
+            };
+            if let Some(asks) = id.and_then(|id| self.waiting.remove(&id)) {
+                // The caller may have given up.
+                asks.send(error.map_or(ProbeOutcome::Done(0), |it| it.outcome())).ok();
+            }
+            if push.as_ref().is_some_and(|it| it.unsubscribe.is_some()) {
+                return false;
+            }
+            let missed = subscribe.into_iter().flat_map(|it| it.publications);
+            let publications = missed.chain(push.and_then(|it| it.r#pub));
+            let count = publications.map(|it| u64::from(self.take(it, now, all))).sum();
+            received.fetch_add(count, Ordering::Relaxed);
+        }
+        true
+    }
+
+    /// Returns whether it is a post or a message.
+    fn take(
+        &mut self,
+        publication: PublicationFrame,
+        now: Instant,
+        all: &mut ReceivedPosts,
+    ) -> bool {
+        let PublicationFrame { offset, data } = publication;
+        if offset <= self.position {
+            all.duplicates += 1;
+            return true;
+        }
+        all.is_broken |= offset > self.position + 1;
+        self.position = offset;
+        let Some(post) = data.post else { return false };
+        if let Ok(number) = post.body.parse() {
+            all.posts.push((number, now));
+        }
+        true
+    }
+}
+
+/// Connects and subscribes. Returns the socket, the reply, and the frame that the reply came in.
+async fn subscribe(
+    url: &str,
+    token: &str,
+    request: &Value,
+) -> Result<(WebSocket, SubscriptionPosition, Utf8Bytes), String> {
+    let mut wire = connect(url).await?;
+    let hello = json!({ "id": 1, "connect": { "token": token } });
+    let subscribe = json!({ "id": 2, "subscribe": request });
+    let said = Message::text(format!("{hello}\n{subscribe}"));
+    wire.send(said).await.map_err(|error| error.to_string())?;
+    while let Ok(Some(Ok(Message::Text(text)))) = timeout(ANSWER_MAX, wire.next()).await {
+        let reply = text.lines().find_map(|it| serde_json::from_str::<SubscribeReplyBody>(it).ok());
+        if let Some(SubscribeReplyBody { subscribe }) = reply {
+            return Ok((wire, subscribe, text));
+        }
+        if text.contains("\"error\"") {
+            return Err(text.to_string());
+        }
+    }
+    Err("the node does not answer a subscription".to_owned())
+}
