@@ -38,19 +38,11 @@ const FOREIGN: [&str; 14] = [
 type KnownSections<'a> = Option<&'a [Section]>;
 
 /// Reads the file, if there is to be one, and then the environment of this process.
-///
-/// # Errors
-///
-/// [`ConfigError`]
 pub fn load(file: Option<&Path>, sections: &[Section]) -> Result<Config, ConfigError> {
     read(file, variables(), Some(sections))
 }
 
 /// Loads as [`load`] does, for programs that read no section and do not know their names.
-///
-/// # Errors
-///
-/// [`ConfigError`]
 pub fn load_common(file: Option<&Path>) -> Result<Config, ConfigError> {
     read(file, variables(), None)
 }

@@ -6,7 +6,6 @@ use std::mem::replace;
 use std::ops::Bound::{Excluded, Included, Unbounded};
 use std::panic::resume_unwind;
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::mpsc::{Receiver, RecvTimeoutError};
 use std::thread::{Builder, scope, sleep};

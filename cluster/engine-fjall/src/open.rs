@@ -307,7 +307,6 @@ fn sync(folder: &Path) -> io::Result<()> {
 /// The marks of all three keyspaces.
 #[derive(Debug, Default)]
 pub(crate) struct KeyspaceMarks {
-    /// By group.
     pub(crate) meta: BTreeMap<GroupId, Bytes>,
     /// By generation; none if there are rows and no mark.
     pub(crate) state: BTreeMap<u32, Option<Bytes>>,

@@ -193,19 +193,11 @@ impl ChannelType {
     }
 
     /// Whether the service lets the calling account follow the stream of an entity.
-    ///
-    /// # Errors
-    ///
-    /// As [`Channel::authorizes`].
     pub fn authorizes(&self, entity: &Address, cx: &mut Operating<'_>) -> Result<bool, Stop> {
         (self.authorizes)(entity, cx)
     }
 
     /// The subscribers for whom live items have to be shown separately.
-    ///
-    /// # Errors
-    ///
-    /// As [`Channel::differing`].
     pub fn differing(
         &self,
         items: &[Encoded<'_>],
@@ -216,10 +208,6 @@ impl ChannelType {
     }
 
     /// Renders items as JSON, at most [`SHOWN_MAX`]. An unreadable item becomes `null`.
-    ///
-    /// # Errors
-    ///
-    /// As [`Channel::show`].
     pub fn show(
         &self,
         items: &[Encoded<'_>],

@@ -94,10 +94,6 @@ pub trait Data: Clone + Debug + Eq + Send + Sized + 'static {
     }
 
     /// Reads layout `version`.
-    ///
-    /// # Errors
-    ///
-    /// As [`Data::decode`].
     fn decode_version(version: u16, layout: &[u8]) -> Result<Self, DataError> {
         match version {
             0 => Err(DataError::Invalid),

@@ -23,14 +23,12 @@
 //! | [`inspection`]   | who may view and call a kind; JSON without credentials                                      |
 //! | [`header`]       | header of records, envelopes and snapshots                                                  |
 //! | [`transaction`]  | one run of a handler, type-erased: reads, effects, limits                                   |
-//! | `scan`           | its scans, with its own writes on top of the stored rows                                    |
 //! | [`registry`]     | registry of kinds, type-erased for the executor                                             |
 //! | `active`         | an entity in memory, whose panics are caught                                                |
 //! | `tables`         | tables and streams of a kind, type-erased                                                   |
 //! | `names`          | names of types                                                                              |
 //! | `layout`         | data layouts, for golden files; only with the feature `simulated`                           |
 //! | [`operation`]    | operations: requests from outside over many entities, run again until all answers are there |
-//! | `step`           | what an operation needs from the gateway, and what it gets                                  |
 //! | [`gather`]       | mergeable commands, such as counted visits                                                  |
 //! | [`reply`]        | replies other than JSON: redirects and files                                                |
 //! | [`route`]        | HTTP routes: method, path, schema                                                           |

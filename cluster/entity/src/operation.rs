@@ -168,10 +168,6 @@ impl<'a> Operating<'a> {
     }
 
     /// Is unsupported where a call of `T` would be: for a command that is sent indirectly, as the step of a saga.
-    ///
-    /// # Errors
-    ///
-    /// [`NOT_FINALIZED`]
     pub fn require<T: MaybeNew>(&mut self) -> Result<(), Stop> {
         self.check_supported(T::IS_NEW)
     }
@@ -241,10 +237,6 @@ impl<'a> Operating<'a> {
     }
 
     /// Asks through the read cache for an answer that depends on the caller. It is kept for each caller apart.
-    ///
-    /// # Errors
-    ///
-    /// As [`Operating::ask`].
     pub fn ask_recent_as_caller<Q: Query>(
         &mut self,
         of: <Q::Kind as Kind>::Key,
@@ -539,10 +531,6 @@ impl Operating<'_> {
     }
 
     /// Hashes a password with argon2id and a new salt.
-    ///
-    /// # Errors
-    ///
-    /// [`Stop::Suspended`]
     pub fn hash_password(&mut self, password: &str) -> Result<String, Stop> {
         let Done::Hash(hash) = self.step(|| Step::HashPassword(password.to_owned()))? else {
             unreachable!("{MISPLACED}")
@@ -551,10 +539,6 @@ impl Operating<'_> {
     }
 
     /// Whether `password` has `hash`. Takes as long and says no when there is no hash.
-    ///
-    /// # Errors
-    ///
-    /// [`Stop::Suspended`]
     pub fn verify_password(&mut self, password: &str, hash: Option<&str>) -> Result<bool, Stop> {
         let step = || Step::VerifyPassword {
             password: password.to_owned(),
@@ -565,10 +549,6 @@ impl Operating<'_> {
     }
 
     /// 32 bytes that cannot be guessed.
-    ///
-    /// # Errors
-    ///
-    /// [`Stop::Suspended`]
     pub fn secret(&mut self) -> Result<[u8; 32], Stop> {
         let Done::Secret(secret) = self.step(|| Step::Secret)? else { unreachable!("{MISPLACED}") };
         Ok(*secret)
@@ -576,10 +556,6 @@ impl Operating<'_> {
 
     /// Signs a text, such as an address that is valid for some time. Every node of the cluster can check it; nobody else
     /// can make it. Letters and digits, the same for the same text.
-    ///
-    /// # Errors
-    ///
-    /// [`Stop::Suspended`]
     pub fn sign(&mut self, text: &str) -> Result<String, Stop> {
         let Done::Signature(signature) = self.step(|| Step::Sign(text.to_owned()))? else {
             unreachable!("{MISPLACED}")
@@ -588,10 +564,6 @@ impl Operating<'_> {
     }
 
     /// Sleeps for a duration.
-    ///
-    /// # Errors
-    ///
-    /// [`Stop::Suspended`]
     pub fn pause(&mut self, duration: Duration) -> Result<(), Stop> {
         let Done::Paused = self.step(|| Step::Pause(duration))? else {
             unreachable!("{MISPLACED}")

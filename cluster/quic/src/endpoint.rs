@@ -419,7 +419,6 @@ pub(crate) struct Hello {
     pub(crate) versions: (u16, u16),
     /// Random for each start of the node.
     pub(crate) life: u64,
-    /// Purpose of the connection.
     pub(crate) purpose: ConnectionPurpose,
 }
 

@@ -56,7 +56,6 @@ pub struct GroupSetup {
     pub timing: Timing,
     /// Called on every change.
     pub watch: ApplyCallback,
-    /// The release of the cluster.
     pub release: ClusterRelease,
 }
 

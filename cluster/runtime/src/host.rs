@@ -76,7 +76,6 @@ pub struct HostParts {
     pub clock: Arc<ClusterClock>,
     /// The registered kinds.
     pub registry: Arc<Registry>,
-    /// Limits of the executors.
     pub knobs: ExecutorLimits,
     /// Timeouts and log retention of the groups.
     pub timing: Timing,

@@ -74,7 +74,6 @@ pub struct Setup {
     pub monitor: Option<Arc<dyn Monitor>>,
     /// The registered kinds.
     pub registry: Arc<Registry>,
-    /// Limits of the executors.
     pub knobs: ExecutorLimits,
     /// Timeouts and log retention of the groups.
     pub timing: Timing,

@@ -84,7 +84,6 @@ pub struct Recovered {
     pub cut_bytes: u64,
     /// Segments read.
     pub segments: usize,
-    /// Their bytes.
     pub bytes: u64,
     /// Records read.
     pub records: u64,

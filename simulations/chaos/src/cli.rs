@@ -79,10 +79,6 @@ struct Run {
 
 impl Cli {
     /// Does what the command line says. Returns whether all held that must.
-    ///
-    /// # Errors
-    ///
-    /// [`ChaosError`]
     pub fn run(self) -> Result<bool, ChaosError> {
         // Networks and file systems of one's own: not everything needs them, and nothing minds.
         if !wires::is_here() && wires::possible().is_ok() {

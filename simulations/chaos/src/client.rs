@@ -43,7 +43,6 @@ const REQUEST_ID: &str = "x-request-id";
 /// What is sent to a node.
 #[derive(Clone, Debug)]
 pub struct ChaosRequest {
-    /// How.
     pub method: Method,
     /// Where, with the query.
     pub path: String,

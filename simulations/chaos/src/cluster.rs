@@ -108,10 +108,6 @@ pub struct ProcessCluster {
 
 impl ProcessCluster {
     /// One that does not run yet, in a folder that is made.
-    ///
-    /// # Errors
-    ///
-    /// [`ChaosError::Io`]
     pub fn new(roost: &Path, folder: &Path, places: NodeAddresses) -> Result<Self, ChaosError> {
         let named = || ChaosError::io(folder.display().to_string());
         fs::create_dir_all(folder).map_err(named())?;
@@ -172,19 +168,11 @@ impl ProcessCluster {
     }
 
     /// Starts a node.
-    ///
-    /// # Errors
-    ///
-    /// [`ChaosError`]
     pub fn start(&mut self, node: usize) -> Result<(), ChaosError> {
         self.start_specially(node, &StartOverrides::default())
     }
 
     /// Like [`ProcessCluster::start`], with special options for this one start.
-    ///
-    /// # Errors
-    ///
-    /// [`ChaosError`]
     pub fn start_specially(
         &mut self,
         node: usize,
@@ -223,10 +211,6 @@ impl ProcessCluster {
     }
 
     /// Sends a node a signal.
-    ///
-    /// # Errors
-    ///
-    /// [`ChaosError::Io`]
     pub fn signal(&self, node: usize, signal: Signal) -> Result<(), ChaosError> {
         let process = self.running.get(&node).ok_or_else(|| not_running(node))?;
         process.signal(signal).map_err(ChaosError::io("a signal"))
@@ -249,10 +233,6 @@ impl ProcessCluster {
     }
 
     /// How a node has ended since it was started; none when it runs.
-    ///
-    /// # Errors
-    ///
-    /// [`ChaosError::Io`]
     pub fn ended(&mut self, node: usize) -> Result<Option<ExitStatus>, ChaosError> {
         let Some(process) = self.running.get_mut(&node) else { return Ok(None) };
         let status = process.0.try_wait().map_err(ChaosError::io("a node"))?;

@@ -196,10 +196,6 @@ impl ClusterUnderTest<'_> {
     }
 
     /// Lets a fault last for a time.
-    ///
-    /// # Errors
-    ///
-    /// [`ChaosError::Stopped`]
     pub fn rest(&self, duration: Duration) -> Result<(), ChaosError> {
         self.until_stopped(async { sleep(duration).await })
     }
@@ -316,10 +312,6 @@ impl ClusterUnderTest<'_> {
     }
 
     /// The node that leads most shards.
-    ///
-    /// # Errors
-    ///
-    /// As [`ClusterUnderTest::leaders`].
     pub fn busiest(&mut self) -> Result<usize, ChaosError> {
         let leaders = self.leaders()?;
         let led = |node: &usize| leaders.iter().filter(|it| *it == node).count();
@@ -413,7 +405,6 @@ fn judge(
 /// What goes wrong. Each has a file of its own in [`faults`](crate::faults).
 #[derive(Debug)]
 pub struct ChaosFault {
-    /// Its name.
     pub name: &'static str,
     /// For people.
     pub about: &'static str,

@@ -26,10 +26,6 @@ pub(crate) struct SmallFileSystem(PathBuf);
 
 impl SmallFileSystem {
     /// Moves an unused folder to a disk of `mib` MiB.
-    ///
-    /// # Errors
-    ///
-    /// [`ChaosError`]
     pub(crate) fn give(folder: &Path, mib: u32) -> Result<Self, ChaosError> {
         let mut command = Command::new("sh");
         command.args(["-c", MOVE]).arg(folder).arg(mib.to_string());
@@ -42,10 +38,6 @@ impl SmallFileSystem {
     }
 
     /// Fills it until `free_bytes` are left.
-    ///
-    /// # Errors
-    ///
-    /// [`ChaosError::Io`]
     pub(crate) fn fill(&self, free_bytes: u64) -> Result<(), ChaosError> {
         let named = || ChaosError::io(self.filling().display().to_string());
         let mut file = File::create(self.filling()).map_err(named())?;
@@ -62,10 +54,6 @@ impl SmallFileSystem {
     }
 
     /// Gives back what was filled.
-    ///
-    /// # Errors
-    ///
-    /// [`ChaosError::Io`]
     pub(crate) fn free(&self) -> Result<(), ChaosError> {
         let named = ChaosError::io(self.filling().display().to_string());
         fs::remove_file(self.filling()).map_err(named)

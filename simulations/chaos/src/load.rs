@@ -488,10 +488,6 @@ pub(crate) struct AuthorHistory {
 
 impl ClientHistory {
     /// Writes all of it to a file, a line of JSON for each operation and post.
-    ///
-    /// # Errors
-    ///
-    /// [`ChaosError::Io`]
     pub(crate) fn save(&self, file: &Path) -> Result<(), ChaosError> {
         let mut lines: Vec<_> = self.operations.iter().map(ProbeOperation::json).collect();
         for wall in &self.walls {

@@ -22,10 +22,6 @@ pub(crate) fn has(program: &str) -> Result<(), String> {
 }
 
 /// Whether strace can follow processes that others have started.
-///
-/// # Errors
-///
-/// Why not.
 pub(crate) fn can_trace() -> Result<(), String> {
     has("strace")?;
     let started = |error| format!("strace cannot be tried: {error}");
@@ -40,10 +36,6 @@ pub(crate) fn can_trace() -> Result<(), String> {
 }
 
 /// Whether file systems and networks of one's own can be made: that is so between the wires.
-///
-/// # Errors
-///
-/// Why not.
 pub(crate) fn has_wires() -> Result<(), String> {
     if wires::is_here() {
         return Ok(());

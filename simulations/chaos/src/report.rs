@@ -20,7 +20,6 @@ pub struct ChaosReport {
 pub struct FaultReportRow {
     /// Name of the fault.
     pub fault: &'static str,
-    /// Its result.
     pub came: FaultResult,
 }
 

@@ -14,10 +14,6 @@ pub(crate) struct StraceGuard(Child);
 impl StraceGuard {
     /// Follows all threads of a process, and does to its fsyncs what the expressions say. What it sees of
     /// them is written to a file.
-    ///
-    /// # Errors
-    ///
-    /// [`ChaosError::Io`]
     pub(crate) fn start(pid: Pid, file: &Path, expressions: &[&str]) -> Result<Self, ChaosError> {
         let mut command = Command::new("strace");
         command.args(["-f", "-qq", "-p", &pid.as_raw_nonzero().to_string(), "-o"]).arg(file);

@@ -42,10 +42,6 @@ fn network(mut unshare: Command, program: &Path, arguments: &[OsString]) -> Comm
 }
 
 /// Whether there can be such a network here.
-///
-/// # Errors
-///
-/// Why not.
 pub fn possible() -> Result<(), String> {
     let output = network(command("unshare"), Path::new("true"), &[]).output();
     let output = output.map_err(|error| format!("there is no unshare: {error}"))?;
@@ -69,10 +65,6 @@ pub fn enter(program: &Path, arguments: &[OsString]) -> ChaosError {
 }
 
 /// Runs a program between the wires, and yields what it said.
-///
-/// # Errors
-///
-/// [`ChaosError::Io`]
 pub fn run(program: &Path, arguments: &[OsString]) -> Result<Output, ChaosError> {
     network(command("unshare"), program, arguments).output().map_err(ChaosError::io("unshare"))
 }

@@ -35,10 +35,6 @@ pub enum FuzzFailure {
 }
 
 /// Tries an input. `growth` bytes of memory may be held for each byte of it.
-///
-/// # Errors
-///
-/// [`FuzzFailure`]
 pub fn watch(check: &impl Fn(&[u8]), input: &[u8], growth: usize) -> Result<(), FuzzFailure> {
     let mut result = Ok(());
     for _ in 0..TRIES {

@@ -37,10 +37,6 @@ pub fn read(file: &Path) -> io::Result<Vec<Vec<u8>>> {
 }
 
 /// Replaces the inputs that were found.
-///
-/// # Errors
-///
-/// The operating system's error.
 pub fn write(file: &Path, inputs: &[Vec<u8>]) -> io::Result<()> {
     let before = if file.exists() { fs::read_to_string(file)? } else { String::new() };
     let kept = before.split(FOUND).next().unwrap_or_default().trim_end();

@@ -25,7 +25,6 @@ pub enum WorldKind {
 /// One seed in one of the worlds, and what is different about it.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct SeedCase {
-    /// Which world.
     pub realm: WorldKind,
     /// All that happens follows from it.
     pub seed: u64,

@@ -60,7 +60,6 @@ impl ExecutorSeedPlan {
 /// What came of a seed.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct ExecutorSeedReport {
-    /// The seed.
     pub seed: u64,
     /// The hash over everything that happened; without one when it panicked.
     pub hash: String,
@@ -166,7 +165,6 @@ pub struct SweepSummary {
     pub calls: u64,
     /// Those whose outcome is unknown.
     pub unknown: u64,
-    /// Faults.
     pub faults: u64,
     /// Executors that took a shard.
     pub lives: u64,

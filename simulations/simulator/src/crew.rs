@@ -7,11 +7,9 @@ use crate::scenario::Scenario;
 
 /// A workload and what drives it.
 pub struct WorkloadDriver {
-    /// Its name.
     pub name: &'static str,
     /// How many clients it has.
     pub clients: usize,
-    /// Its workload.
     pub workload: Box<dyn Workload>,
     /// Its random numbers.
     pub chance: Rng,

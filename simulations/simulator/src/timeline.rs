@@ -36,7 +36,6 @@ pub enum Colour {
 /// Something that lasts.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Span {
-    /// In which lane.
     pub lane: usize,
     /// From when.
     pub from: Duration,
@@ -51,7 +50,6 @@ pub struct Span {
 /// Something that happens in a moment.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Mark {
-    /// In which lane.
     pub lane: usize,
     /// When.
     pub at: Duration,
@@ -64,11 +62,8 @@ pub struct Mark {
 /// Something that a client did.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Operation {
-    /// The workload.
     pub workload: &'static str,
-    /// The client.
     pub client: usize,
-    /// The entity.
     pub entity: Address,
     /// When it began.
     pub from: Duration,

@@ -8,7 +8,6 @@ use crate::lex::{Token, closing};
 /// A function with a body.
 #[derive(Clone, Copy, Debug)]
 pub struct Function<'a> {
-    /// Its name.
     pub name: &'a str,
     /// Line of `fn`.
     pub first_line: usize,

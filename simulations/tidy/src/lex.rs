@@ -18,7 +18,6 @@ pub enum TokenKind {
 /// A piece of code.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Token {
-    /// Its kind.
     pub kind: TokenKind,
     /// How it is written.
     pub text: String,

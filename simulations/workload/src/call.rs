@@ -11,7 +11,6 @@ use entity::{Address, Caller, Command, Data, Key, Kind, Query, Release};
 pub struct Call {
     /// The addressed entity.
     pub to: Address,
-    /// The caller.
     pub caller: Caller,
     /// Tag of the command or query.
     pub tag: u16,

@@ -110,10 +110,6 @@ impl<'a> View<'a> {
     }
 
     /// Runs a function as an operation, such as one that shows the items of a channel.
-    ///
-    /// # Errors
-    ///
-    /// As [`View::perform`].
     pub fn run<T>(
         &mut self,
         caller: &Caller,

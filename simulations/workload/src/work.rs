@@ -34,10 +34,6 @@ pub trait Workload {
     }
 
     /// Looks at what is there when everything has settled.
-    ///
-    /// # Errors
-    ///
-    /// What is wrong with it.
     fn check(&mut self, view: &mut View<'_>) -> Result<(), Wrong>;
 }
 
@@ -49,7 +45,6 @@ pub type Make = fn(&mut Rng, &Settings) -> Box<dyn Workload>;
 pub struct Load {
     /// The service.
     pub name: &'static str,
-    /// Makes it.
     pub make: Make,
 }
 

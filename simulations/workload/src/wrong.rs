@@ -15,18 +15,10 @@ pub struct Wrong {
 /// Says under which key it is that something is wrong.
 pub trait Under<T> {
     /// Under this one, too.
-    ///
-    /// # Errors
-    ///
-    /// What is wrong.
     fn under(self, key: &impl Key) -> Result<T, Wrong>;
 }
 
 /// Says what is wrong unless something holds.
-///
-/// # Errors
-///
-/// What is wrong.
 pub fn holds(condition: bool, otherwise: impl FnOnce() -> String) -> Result<(), String> {
     if condition { Ok(()) } else { Err(otherwise()) }
 }

@@ -379,10 +379,6 @@ impl Handle<AdmitWithPassword> for Account {
 
 impl Admission {
     /// The session that has started.
-    ///
-    /// # Errors
-    ///
-    /// [`AdmissionError`], [`FactorCodeError`]
     pub fn session(self) -> Result<SessionId, Stop> {
         match self {
             Self::Started(session) => Ok(session),

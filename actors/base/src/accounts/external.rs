@@ -468,10 +468,6 @@ impl Operation for RevokeUserTokens {
 
 impl ExternalId {
     /// Reads the profile of its account, if that may be used.
-    ///
-    /// # Errors
-    ///
-    /// [`ProfileError`], [`AdmissionError`]
     pub fn admitted(&self, cx: &mut Operating<'_>) -> Result<UserProfile, Stop> {
         let account = self.find(cx)?.ok_or(ProfileError::Unknown)?;
         match account.standing {
@@ -482,10 +478,6 @@ impl ExternalId {
     }
 
     /// Finds its account, or opens one with a display name.
-    ///
-    /// # Errors
-    ///
-    /// [`ExternalUserError`], [`RegisterError`]
     pub fn provision(&self, name: Option<&str>, cx: &mut Operating<'_>) -> Result<UserId, Stop> {
         if let Some(account) = self.find(cx)? {
             return Ok(account.profile.user);

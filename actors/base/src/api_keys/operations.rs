@@ -26,10 +26,6 @@ pub struct CreateKey {
 impl CreateKey {
     /// Adds the key, and yields it with its secret, and with the `creator` if the keyring has recorded that.
     /// The keyring keeps the secret if a scope `signs` requests.
-    ///
-    /// # Errors
-    ///
-    /// [`KeyringError`](crate::api_keys::api::KeyringError)
     pub fn run(
         &self,
         creator: Option<Id>,

@@ -105,7 +105,6 @@ pub enum IdFormat {
 /// The fields of an id.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct IdFields {
-    /// Its format.
     pub format: IdFormat,
     /// When it was made, to the millisecond.
     pub time: Time,

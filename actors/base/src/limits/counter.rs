@@ -152,7 +152,6 @@ pub struct Allowance {
     meter: Meter,
     /// The time of the counter when it was told, and that of the node.
     told: (Time, Time),
-    /// Of [`PARTS`].
     part: u32,
     /// Units that others had spent then and not told yet.
     others: u64,

@@ -696,10 +696,6 @@ fn store_details(change: impl FnOnce(&mut ConversationDetails), cx: &mut Cx<'_>)
 }
 
 /// The details of each conversation. A user may have left a moment ago.
-///
-/// # Errors
-///
-/// [`Stop`]
 pub fn read_details(
     all: &[(ConversationId, Summary)],
     cx: &mut Operating<'_>,

@@ -252,10 +252,6 @@ impl ChatInbox {
 }
 
 /// The next conversations that a user is in or is invited to, by their ids: more than a page, unless they are the last.
-///
-/// # Errors
-///
-/// [`Stop::Suspended`]
 pub fn listed_conversations(
     user: UserId,
     after: Option<ConversationId>,

@@ -369,10 +369,6 @@ pub fn read_message(
 }
 
 /// Reads those of some messages that exist, and that the caller may read.
-///
-/// # Errors
-///
-/// [`Stop`]
 pub fn find_messages(
     wanted: BTreeSet<(ConversationId, Seq)>,
     cx: &mut Operating<'_>,

@@ -67,10 +67,6 @@ pub fn issue_ticket(
 }
 
 /// Notes the nonce of an ID token of an issuer and subject until a time.
-///
-/// # Errors
-///
-/// [`NonceError`](crate::identities::api::NonceError)
 pub fn spend_nonce(
     subject: [&str; 2],
     nonce: &str,

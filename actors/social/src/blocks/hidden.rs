@@ -15,10 +15,6 @@ pub struct RequireUnblocked {
 }
 
 /// Which of some users the caller is not to see: one question, and none for a caller without an account.
-///
-/// # Errors
-///
-/// [`Stop::Suspended`]
 pub fn hidden(users: &BTreeSet<UserId>, cx: &mut Operating<'_>) -> Result<BTreeSet<UserId>, Stop> {
     Ok(find(users, cx)?.into_iter().map(|it| it.user).collect())
 }
@@ -67,10 +63,6 @@ pub fn undo_if_blocked<E: Entity, U: Command<Kind = E::Kind>>(
 }
 
 /// Why the caller is not to see a user; nothing if they are.
-///
-/// # Errors
-///
-/// [`Stop::Suspended`]
 pub fn relation(user: UserId, cx: &mut Operating<'_>) -> Result<Option<HiddenUser>, Stop> {
     Ok(find(&BTreeSet::from([user]), cx)?.pop())
 }

@@ -298,7 +298,6 @@ fn refs<'a>(candidates: impl Iterator<Item = &'a FeedCandidate>) -> Vec<PostRef>
 pub struct FeedCandidate {
     /// Who published it.
     pub(crate) author: UserId,
-    /// Which post.
     pub post: PostId,
 }
 

@@ -158,9 +158,7 @@ fn bar(reader: UserId, author: UserId, chance: &mut Rng) -> Call {
 /// What an author brings into feeds: a post, or a share of one.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 struct Entry {
-    /// The post that is shown.
     shown: PostId,
-    /// Whose it is.
     author: UserId,
 }
 

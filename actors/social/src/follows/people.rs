@@ -39,7 +39,6 @@ pub struct Person {
 /// A user of a list, of whom nothing else is known yet.
 #[derive(Clone, Copy, Debug)]
 pub struct ListedUser {
-    /// Who.
     pub user: UserId,
     /// Since when the user is in the list.
     pub since: Option<Time>,

@@ -229,10 +229,6 @@ impl Reader {
 }
 
 /// Reads one post as the caller may read it.
-///
-/// # Errors
-///
-/// As [`Reader::read`].
 pub fn read_post(of: PostRef, cx: &mut Operating<'_>) -> Result<PostView, Stop> {
     Reader::of(cx).read(of, cx)
 }

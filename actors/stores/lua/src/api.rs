@@ -40,7 +40,6 @@ pub struct Run<'a> {
     pub program: &'a Program,
     /// Which function of a library is called, as it is registered.
     pub function: Option<&'a str>,
-    /// `KEYS`
     pub keys: &'a [&'a [u8]],
     /// `ARGV`
     pub arguments: &'a [&'a [u8]],
@@ -60,7 +59,6 @@ pub enum Stop {
 /// A function of a library.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Function {
-    /// Its name.
     pub name: String,
     /// What it says of itself.
     pub description: Option<String>,

@@ -30,7 +30,6 @@ pub enum Item {
 pub struct Key {
     /// The number of its database.
     pub database: u64,
-    /// Its name.
     pub name: Vec<u8>,
     /// In milliseconds since 1970.
     pub expires_at: Option<u64>,

@@ -22,9 +22,7 @@ pub enum Value {
 /// A field of a hash.
 #[derive(Clone, Debug, Eq, Ord, PartialEq, PartialOrd)]
 pub struct Field {
-    /// Its name.
     pub name: Vec<u8>,
-    /// Its value.
     pub value: Vec<u8>,
     /// Its own expiry.
     pub expires_at: Option<u64>,

@@ -4,7 +4,7 @@
 //! through [`crate::ledger::Ledger`]. It has no clock, thread or task of its own.
 //!
 //! An activation has three phases: it claims the shard, loads the state that has to be in memory, and serves until
-//! another activation fences it off. In reading order:
+//! another activation fences it off.
 
 mod commands;
 mod commit;

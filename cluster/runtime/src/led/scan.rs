@@ -69,10 +69,6 @@ impl<'a> Scan<'a> {
     const ROWS_MAX: usize = 64;
 
     /// Begins at a slot. Without the tag of a table, it reads heads.
-    ///
-    /// # Errors
-    ///
-    /// [`ScanError`]
     pub async fn open(
         client: &'a Client,
         shard: ShardId,
@@ -87,10 +83,6 @@ impl<'a> Scan<'a> {
     }
 
     /// The wanted ones among the next rows, which may be none. Returns `None` at the end of the shard.
-    ///
-    /// # Errors
-    ///
-    /// [`ScanError`]
     pub async fn read(&mut self) -> Result<Option<Vec<Row>>, ScanError> {
         let Some(from) = self.from.clone() else { return Ok(None) };
         let range = Range { from, to: SLOTS.to_bytes(), order: Order::Up, limit: Self::ROWS_MAX };

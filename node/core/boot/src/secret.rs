@@ -61,10 +61,6 @@ impl Secret {
     }
 
     /// Reads the secret in a file, without surrounding white space.
-    ///
-    /// # Errors
-    ///
-    /// [`SecretError`]
     pub fn read(file: &Path) -> Result<Self, SecretError> {
         let bytes = fs::read(file).map_err(|error| SecretError::Io(file.to_owned(), error))?;
         let secret = bytes.trim_ascii();
@@ -75,10 +71,6 @@ impl Secret {
     }
 
     /// Reads the secret in a file. A missing file is created, readable by its owner only.
-    ///
-    /// # Errors
-    ///
-    /// [`SecretError`]
     pub fn read_or_make(file: &Path) -> Result<Self, SecretError> {
         let mut options = File::options();
         match options.write(true).create_new(true).mode(0o600).open(file) {
@@ -94,10 +86,6 @@ impl Secret {
     }
 
     /// The certificate authority of a cluster with this secret.
-    ///
-    /// # Errors
-    ///
-    /// [`IdentityError`]
     pub fn authority(&self, cluster: &str) -> Result<Authority, IdentityError> {
         let own = Authority::of(cluster, &self.bytes)?;
         let Some(second) = self.second() else { return Ok(own) };

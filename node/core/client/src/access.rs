@@ -90,10 +90,6 @@ impl ClusterAccess {
     }
 
     /// Completes the flags of a command. With a `token`, no login is read.
-    ///
-    /// # Errors
-    ///
-    /// [`AccessError`]
     pub fn find(
         role: LoginRole,
         to: &[String],

@@ -110,19 +110,11 @@ impl From<Transport> for Api {
 
 impl Api {
     /// Prepares to send to an address such as `http://127.0.0.1:8080`.
-    ///
-    /// # Errors
-    ///
-    /// [`ApiError::Address`]
     pub fn new(to: &str) -> Result<Self, ApiError> {
         Self::any(&[to.to_owned()])
     }
 
     /// Prepares to send to any of several nodes: what one does not answer is sent to the next one.
-    ///
-    /// # Errors
-    ///
-    /// [`ApiError::Address`]
     pub fn any(to: &[String]) -> Result<Self, ApiError> {
         Transport::new(to, "").map(Self::from)
     }
@@ -146,20 +138,12 @@ impl Api {
     }
 
     /// Sends a request until it is answered for good.
-    ///
-    /// # Errors
-    ///
-    /// [`ApiError`]
     pub async fn send(&self, call: &Call) -> Result<Value, ApiError> {
         let body = call.body.as_ref().map(|it| ("application/json", it.to_string().into()));
         self.send_body(call, body).await
     }
 
     /// Sends a request with the bytes of a file in place of its JSON body.
-    ///
-    /// # Errors
-    ///
-    /// [`ApiError`]
     pub async fn upload(&self, call: &Call, bytes: Bytes) -> Result<Value, ApiError> {
         self.send_body(call, Some(("application/octet-stream", bytes))).await
     }

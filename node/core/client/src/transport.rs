@@ -94,10 +94,6 @@ impl Transport {
 }
 
 /// Sends a request once, and returns the answer if it is a success.
-///
-/// # Errors
-///
-/// [`ApiError`]
 pub async fn send(request: RequestBuilder) -> Result<Response, ApiError> {
     let (what, answer) = exchange(request).await?;
     if answer.status().is_success() {

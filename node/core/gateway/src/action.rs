@@ -36,7 +36,6 @@ use crate::router::filter;
 pub struct Action<'a> {
     /// Its `operationId`.
     pub name: &'static str,
-    /// Its method.
     pub method: Method,
     /// Path template, with at most one parameter.
     pub path: &'static str,

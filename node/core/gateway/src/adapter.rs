@@ -28,7 +28,6 @@ use crate::{Gateway, body};
 pub struct Adapter {
     /// Its label in metrics.
     pub name: &'static str,
-    /// Its methods.
     pub method: MethodFilter,
     /// Its path, as axum writes them.
     pub path: &'static str,
@@ -68,10 +67,6 @@ impl AdapterRequest {
     }
 
     /// Authenticates the request, and applies the rate limits.
-    ///
-    /// # Errors
-    ///
-    /// As [`Gateway::enter`].
     pub async fn enter(
         &self,
         access: Access,

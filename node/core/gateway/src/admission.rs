@@ -442,10 +442,6 @@ impl Pass {
     }
 
     /// Runs an operation as the caller, with a deadline of its own: after a body that streams, or a long poll.
-    ///
-    /// # Errors
-    ///
-    /// As [`Pass::run`].
     pub async fn run_anew<T>(
         &self,
         operation: impl Fn(&mut Operating<'_>) -> Result<T, Stop>,
@@ -458,10 +454,6 @@ impl Pass {
 
     /// Like [`Pass::run_anew`], for handlers that may take long. A leader is sought until `retry_until`, and one that
     /// confirms that it works on a request is awaited until `deadline`.
-    ///
-    /// # Errors
-    ///
-    /// As [`Pass::run`].
     pub async fn run_long<T>(
         &self,
         retry_until: Instant,

@@ -18,7 +18,7 @@ use futures::future::BoxFuture;
 use http_body_util::BodyExt;
 use hyper::body::{Frame, Incoming, SizeHint};
 use hyper::rt::{Sleep as HyperSleep, Timer};
-use hyper::server::conn::http1::{self, Builder};
+use hyper::server::conn::http1::Builder;
 use hyper::service::service_fn;
 use hyper::upgrade::OnUpgrade;
 use hyper_util::rt::TokioIo;

@@ -94,10 +94,6 @@ impl Endpoint {
     }
 
     /// Runs the operation once, as [`Route::run`] does, and makes a page of a list that makes none itself.
-    ///
-    /// # Errors
-    ///
-    /// [`Stop`]
     pub fn run(&self, input: &Input, cx: &mut Operating<'_>) -> Result<Reply, Stop> {
         match &self.paging {
             Some(paging) => paging.run(&self.route, input, cx),

@@ -24,7 +24,6 @@ const PROXY_HEADERS: [&str; 6] =
 /// The other end of a connection: a client, or a proxy in front of it.
 #[derive(Clone, Copy, Debug)]
 pub struct Remote {
-    /// Its address.
     pub address: IpAddr,
     /// Whether the connection has TLS.
     pub is_secure: bool,

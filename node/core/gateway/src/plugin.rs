@@ -288,10 +288,6 @@ pub enum CompositionError {
 }
 
 /// Joins the contents of plugins and of those that they bring.
-///
-/// # Errors
-///
-/// [`CompositionError`]
 pub fn compose(mut plugins: Vec<Plugin>) -> Result<Contents, CompositionError> {
     let mut at = 0;
     while at < plugins.len() {
@@ -313,10 +309,6 @@ pub fn compose(mut plugins: Vec<Plugin>) -> Result<Contents, CompositionError> {
 }
 
 /// Checks that no two things of one sort have the same name.
-///
-/// # Errors
-///
-/// [`CompositionError::NameInUse`]
 pub fn check_unique<'a>(
     what: &'static str,
     mut names: impl Iterator<Item = &'a str>,

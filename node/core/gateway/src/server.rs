@@ -101,10 +101,6 @@ impl Server {
     }
 
     /// Where it listens, with the port that the system chose.
-    ///
-    /// # Errors
-    ///
-    /// The error of the operating system.
     pub fn address(&self) -> io::Result<SocketAddr> {
         self.listener.local_addr()
     }

@@ -18,7 +18,6 @@ pub struct Figures {
     pub name: &'static str,
     /// Its JSON schema.
     pub schema: Value,
-    /// Reads it.
     pub read: Arc<dyn Fn() -> Value + Send + Sync>,
 }
 

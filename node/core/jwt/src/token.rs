@@ -97,10 +97,6 @@ impl Secret {
     }
 
     /// Verifies the signature and the claims of a token. An empty expected issuer or audience stands for any.
-    ///
-    /// # Errors
-    ///
-    /// [`TokenError`]
     pub fn verify(&self, token: &str, expected: &ExpectedClaims<'_>) -> Result<Claims, TokenError> {
         let claims: Claims = self.open(token)?;
         let [issuer, audience] =
@@ -109,10 +105,6 @@ impl Secret {
     }
 
     /// Verifies only the signature, for a protocol that has its own rules for claims.
-    ///
-    /// # Errors
-    ///
-    /// [`TokenError`]
     pub fn open<T: DeserializeOwned>(&self, token: &str) -> Result<T, TokenError> {
         let UnverifiedToken { header, claims, signed, signature } =
             UnverifiedToken::parse(token).ok_or(TokenError::Malformed)?;
@@ -278,9 +270,7 @@ type Source = (String, Option<String>);
 /// What a token has to say.
 #[derive(Clone, Copy, Debug)]
 pub struct ExpectedClaims<'a> {
-    /// Its issuer.
     pub issuer: &'a str,
-    /// One of its audiences.
     pub audience: &'a str,
     /// Where the keys are, unless discovery tells.
     pub jwks_url: Option<&'a str>,
@@ -332,10 +322,6 @@ impl Issuers {
     }
 
     /// Verifies the signature and the claims of a token.
-    ///
-    /// # Errors
-    ///
-    /// [`TokenError`]
     pub async fn verify(
         &self,
         token: &str,
@@ -345,10 +331,6 @@ impl Issuers {
     }
 
     /// As [`Issuers::verify`], but further audiences pass too.
-    ///
-    /// # Errors
-    ///
-    /// [`TokenError`]
     pub async fn verify_for(
         &self,
         token: &str,
@@ -361,10 +343,6 @@ impl Issuers {
 
     /// As [`Issuers::verify_for`], but an issuer with several tenants passes the tokens of all of them. A subject is then
     /// unique only together with the claim `iss`.
-    ///
-    /// # Errors
-    ///
-    /// [`TokenError`]
     pub async fn verify_any_tenant(
         &self,
         token: &str,
@@ -418,10 +396,6 @@ impl Issuers {
     }
 
     /// What an issuer says of itself.
-    ///
-    /// # Errors
-    ///
-    /// [`TokenError::Unavailable`]
     pub async fn metadata(&self, issuer: &str) -> Result<Metadata, TokenError> {
         let mut reading = self.read(issuer, None, KEYS_TTL).await;
         if reading.metadata.is_none() {

@@ -180,10 +180,6 @@ where
     B::Error: Into<Box<dyn Error + Send + Sync>>,
 {
     /// Sends a request, and waits for the head of its response without a time limit.
-    ///
-    /// # Errors
-    ///
-    /// [`FetchError::Forbidden`], [`FetchError::Connection`]
     pub async fn send(&self, mut request: Request<B>) -> Result<Response<Incoming>, FetchError> {
         let host = request.uri().host().unwrap_or_default();
         if self.guard.as_ref().is_some_and(|it| !it.permits_host(host)) {
@@ -196,10 +192,6 @@ where
 
 impl WebClient {
     /// Sends a request, and reads a response of at most `bytes_max` bytes within `time_max`.
-    ///
-    /// # Errors
-    ///
-    /// [`FetchError`]
     pub async fn fetch(
         &self,
         request: Request<Bytes>,
@@ -211,10 +203,6 @@ impl WebClient {
     }
 
     /// As [`WebClient::fetch`], but a longer body is truncated. Says whether it was.
-    ///
-    /// # Errors
-    ///
-    /// [`FetchError`]
     pub async fn fetch_start(
         &self,
         request: Request<Bytes>,

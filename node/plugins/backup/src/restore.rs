@@ -674,7 +674,6 @@ const REPORT_PERIOD: Duration = Duration::from_secs(1);
 
 /// The backup of a moment.
 pub struct RestorePoint {
-    /// Its time.
     pub at: Time,
     /// It reads the chunks and blobs of the chain.
     pub archive: Archive,

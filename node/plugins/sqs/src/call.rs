@@ -25,17 +25,12 @@ use crate::send::{SendMessage, SendMessageBatch};
 /// A request of a client, which runs as an operation does: again and again until everything is known.
 pub(crate) trait SqsCall: Send + Sync {
     /// Runs from the start.
-    ///
-    /// # Errors
-    ///
-    /// [`Stop`]
     fn run(&self, site: &SqsEndpoint, cx: &mut Operating<'_>) -> Result<SqsReply, Stop>;
 }
 
 /// What a call replies.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub(crate) struct SqsReply {
-    /// The body.
     pub(crate) body: Value,
     /// What the client wants to wait for before it gets this answer.
     pub(crate) wait: Option<ReceiveWait>,

@@ -49,7 +49,6 @@ pub(crate) struct RedisServer {
     pub(crate) cluster_port: OnceLock<u16>,
     /// Logs that cluster clients lack a cluster port.
     pub(crate) cluster_port_warning: Once,
-    /// By the ids of their stores.
     pub(crate) statistics: Shared<BTreeMap<Id, Arc<StoreStatistics>>>,
     pub(crate) connections_max: usize,
     /// The stores that have connections, by their ids.

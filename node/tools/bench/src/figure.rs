@@ -16,7 +16,6 @@ pub struct Figure {
     pub metric: &'static str,
     /// How much.
     pub value: f64,
-    /// In what unit.
     pub unit: &'static str,
     /// Name of the case; empty if there is only one.
     #[serde(skip_serializing_if = "String::is_empty")]

@@ -40,10 +40,6 @@ pub enum BenchError {
 
 /// Writes `bytes` of log and of rows, closes them, and opens them again. What the system still has in
 /// its cache need not come from the disk.
-///
-/// # Errors
-///
-/// [`BenchError`]
 pub fn run(bytes: u64) -> Result<Vec<Figure>, BenchError> {
     run_in(BenchFolder::new()?.path(), bytes)
 }

@@ -50,7 +50,6 @@ pub struct ScriptRequest {
     pub key: String,
     /// Name of the command or query.
     pub name: String,
-    /// Its JSON.
     pub json: String,
     /// What is kept of the reply.
     pub binding: Option<VariableBinding>,
@@ -79,17 +78,12 @@ pub enum ScriptRequestKind {
 /// ` -> $name` or ` -> $name .field`.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct VariableBinding {
-    /// The name.
     pub name: String,
     /// Which field of the reply, or the whole reply, which must be a string then.
     pub field: Option<String>,
 }
 
 /// Reads a line; `None` when it is transcript.
-///
-/// # Errors
-///
-/// What is wrong with it.
 pub fn line(text: &str) -> Result<Option<ScriptLine>, String> {
     if text.starts_with("  ") {
         return Ok(None);
@@ -221,7 +215,6 @@ const LINE_DURATION: Duration = Duration::from_millis(1);
 
 /// One shard, and the names that a script has given.
 pub struct ScriptRunner {
-    /// The shard.
     pub shard: SingleShard,
     /// Short names.
     pub names: ScriptVariables,

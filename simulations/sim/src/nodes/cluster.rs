@@ -90,7 +90,6 @@ pub struct NodeWorld {
     pub(super) hurt: RefCell<BTreeSet<NodeId>>,
     /// Applied entries that the nodes' watchers saw and that are not checked yet.
     seen: Arc<Shared<Vec<AppliedPosition>>>,
-    /// The laws of Raft.
     pub(super) laws: Arc<Shared<RaftInvariants>>,
 }
 

@@ -88,9 +88,7 @@ struct AppliedEntry {
 /// A node has applied a group up to an entry.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct AppliedPosition {
-    /// The node.
     pub node: NodeId,
-    /// The group.
     pub group: u32,
     /// The entry.
     pub index: u64,

@@ -220,7 +220,6 @@ pub struct NodeWorldCounts {
     pub unknown: Cell<u64>,
     /// How long the slowest of them took while things went wrong.
     pub slowest: Cell<Duration>,
-    /// Faults.
     pub faults: Cell<u64>,
     /// Nodes that were killed.
     pub kills: Cell<u64>,

@@ -89,19 +89,16 @@ impl DiskFailure {
 
 /// A node that runs.
 pub struct SimulatedNode {
-    /// The node.
     pub node: Node,
     /// What its tasks have in common.
     pub context: NodeContext,
     /// The way in for clients.
     pub client: Client,
-    /// Its rows.
     pub rows: Arc<dyn Engine>,
     /// Whether clients come in no more, because the node is to end.
     pub is_closed: bool,
     /// Its cluster time.
     pub clock: Arc<dyn Clock>,
-    /// Its log.
     pub log: Appender,
 }
 
@@ -111,7 +108,6 @@ pub struct SharedNodeSetup {
     pub began: Instant,
     /// What the seed means.
     pub plan: NodeSeedPlan,
-    /// The network.
     pub net: SimulatedNetwork,
     /// `FoundationDB`, if it is the ledger.
     pub database: Option<Model>,

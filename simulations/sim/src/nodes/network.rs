@@ -86,9 +86,7 @@ struct NetworkPacket {
 
 /// A node's way into the network.
 pub struct SimulatedSocket {
-    /// The node.
     pub me: NodeId,
-    /// The network.
     pub net: SimulatedNetwork,
     /// Whether the machine is on.
     pub is_on: Arc<AtomicBool>,

@@ -17,7 +17,6 @@ use crate::workloads::catalogue::{self, WorldShape};
 /// Everything that is drawn before anything happens.
 #[derive(Clone, Debug)]
 pub struct NodeSeedPlan {
-    /// The seed.
     pub seed: u64,
     /// How many nodes.
     pub nodes: u32,
@@ -27,7 +26,6 @@ pub struct NodeSeedPlan {
     pub groups: u64,
     /// How many copies of each.
     pub copies: u8,
-    /// Limits of the executors.
     pub knobs: ExecutorLimits,
     /// Time and sizes of the groups.
     pub timing: Timing,

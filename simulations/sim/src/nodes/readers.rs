@@ -94,10 +94,6 @@ impl ReaderObservations {
     }
 
     /// What must be true when everything has settled.
-    ///
-    /// # Errors
-    ///
-    /// What is wrong.
     pub fn check(&self, nodes: &[NodeId], counter: u64, totals: &Totals) -> Result<(), String> {
         for (offset, operation) in &totals.log {
             let read = self.items.get(&(counter, Offset(*offset)));

@@ -32,7 +32,6 @@ compile_error!(
 /// What came of a seed.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct NodeSeedReport {
-    /// The seed.
     pub seed: u64,
     /// Nodes, shards, copies.
     pub shape: (u32, u32, u8),
@@ -46,7 +45,6 @@ pub struct NodeSeedReport {
     pub unknown: u64,
     /// How long the slowest call took while things went wrong.
     pub slowest: Duration,
-    /// Faults.
     pub faults: u64,
     /// Nodes that were killed.
     pub kills: u64,

@@ -42,7 +42,6 @@ const SETTLING_MAX: Duration = Duration::from_hours(2);
 pub struct ExecutorWorld {
     /// What its seed means.
     pub plan: WorldPlan,
-    /// The time.
     pub now: Time,
     /// Everything that happened.
     pub trace: TraceHash,
@@ -98,11 +97,9 @@ pub(super) enum ExecutorWorldPhase {
 /// How much happened.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 pub struct ExecutorWorldCounts {
-    /// Events.
     pub events: u64,
     /// Commands and queries of clients.
     pub calls: u64,
-    /// Faults.
     pub faults: u64,
     /// Calls whose outcome is unknown.
     pub unknown: u64,

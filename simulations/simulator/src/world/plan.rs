@@ -14,11 +14,9 @@ use crate::scenario::Scenario;
 /// Everything that is drawn before anything happens.
 #[derive(Clone, Debug)]
 pub struct WorldPlan {
-    /// The seed.
     pub seed: u64,
     /// How many shards.
     pub shards: u32,
-    /// Limits of their executors.
     pub knobs: ExecutorLimits,
     /// How long things go wrong.
     pub duration: Duration,
@@ -73,7 +71,6 @@ pub struct ExecutorFaultRates {
     pub rival: Odds,
     /// Completions that are delivered late, out of order.
     pub completed_late: Odds,
-    /// The order of completions.
     pub completion_order: CompletionOrder,
     /// Mean time between two stops of the whole cluster, at which it is copied or restored.
     pub restore: Option<Duration>,

@@ -12,7 +12,6 @@ use crate::crew::WorkloadDriver;
 pub struct SystemUnderTest {
     /// The kinds of entities.
     pub registry: Arc<Registry>,
-    /// The workloads.
     pub crews: Vec<WorkloadDriver>,
     /// All other dead letters are violations.
     pub allows_dead_letters: AllowsDeadLetters,

@@ -34,7 +34,6 @@ pub struct SimulatedShard {
 pub struct ExecutorIncarnation {
     /// Its seat at the ledger.
     pub seat: u32,
-    /// Its executor.
     pub executor: Executor,
     /// How wrong its clock is, in microseconds.
     pub clock_micros: i64,

@@ -98,10 +98,6 @@ impl RecordChecker {
     }
 
     /// Takes a record in.
-    ///
-    /// # Errors
-    ///
-    /// What is wrong with it.
     pub fn record(
         &mut self,
         record: &Record,

@@ -15,9 +15,7 @@ pub struct History<S: Specification> {
 /// One operation and its answer.
 #[derive(Debug)]
 pub struct Operation<S: Specification> {
-    /// The client.
     pub client: usize,
-    /// What was asked.
     pub asked: S::Operation,
     /// The moment when it was.
     pub begun: u64,

@@ -44,10 +44,6 @@ pub struct ViolationWindow<S: Specification> {
 }
 
 /// Looks for an order of a thing that begins as `first`.
-///
-/// # Errors
-///
-/// [`LinearizabilityError`]
 pub fn check<S: Specification>(
     first: &S::State,
     history: &History<S>,

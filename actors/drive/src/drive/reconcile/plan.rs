@@ -14,11 +14,9 @@ use crate::drive::reconcile::{Attributes, Base, Excluded, Item, Side, Tree, key,
 /// One step of a plan, at a path of one side.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct SyncAction {
-    /// The side.
     pub side: Side,
     /// The path, as that side spells it.
     pub path: DrivePath,
-    /// What.
     pub step: SyncStep,
 }
 

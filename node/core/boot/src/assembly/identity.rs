@@ -90,7 +90,6 @@ pub struct RestoreMarker {
 /// A founder of a cluster.
 #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
 pub struct Founder {
-    /// Its name.
     pub name: String,
     /// Its disk, as in [`DataDirIdentity::disk`].
     pub disk: String,
@@ -168,10 +167,6 @@ pub enum StampError {
 impl DataDirIdentity {
     /// Checks that a folder belongs to `node` of `cluster`. A folder that is new, or empty, does from
     /// now on; `disk` names it then.
-    ///
-    /// # Errors
-    ///
-    /// [`StampError`]
     pub fn check(folder: &Path, cluster: &str, node: &str, disk: u128) -> Result<Self, StampError> {
         let Some(stamp) = Self::load(folder)? else {
             return Self::begin(folder, cluster, node, disk);
@@ -189,10 +184,6 @@ impl DataDirIdentity {
     }
 
     /// The stamp of a folder, if it has one.
-    ///
-    /// # Errors
-    ///
-    /// [`StampError`]
     pub fn load(folder: &Path) -> Result<Option<Self>, StampError> {
         match fs::read_to_string(folder.join(FILE)) {
             Ok(text) => Self::read(folder, &text).map(Some),
@@ -253,10 +244,6 @@ impl DataDirIdentity {
     }
 
     /// Stores the number that the node was given.
-    ///
-    /// # Errors
-    ///
-    /// [`StampError::Io`]
     pub fn settle(
         &mut self,
         folder: &Path,
@@ -268,10 +255,6 @@ impl DataDirIdentity {
     }
 
     /// Stores whether the node waits for a restore.
-    ///
-    /// # Errors
-    ///
-    /// [`StampError::Io`]
     pub fn await_restore(&mut self, folder: &Path, awaits: bool) -> Result<(), StampError> {
         self.awaits_restore = awaits;
         self.put(folder)
@@ -288,20 +271,12 @@ impl DataDirIdentity {
     }
 
     /// Records that the cluster has acknowledged the last start.
-    ///
-    /// # Errors
-    ///
-    /// [`StampError::Io`]
     pub fn hear_start(&mut self, folder: &Path) -> Result<(), StampError> {
         self.starts.hear();
         self.put(folder)
     }
 
     /// Removes the record of the last start.
-    ///
-    /// # Errors
-    ///
-    /// [`StampError::Io`]
     pub fn take_start_back(&mut self, folder: &Path) -> Result<(), StampError> {
         self.starts.take_back();
         self.put(folder)

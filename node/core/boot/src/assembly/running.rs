@@ -247,7 +247,6 @@ pub fn die(what: &str) {
 
 /// Configuration of a node's parts.
 pub struct AssemblyConfig {
-    /// The id of the node.
     pub node: NodeId,
     /// Its name, which its data folder says too.
     pub name: String,
@@ -269,7 +268,6 @@ pub struct AssemblyConfig {
     pub connect: ConnectTransport,
     /// The kinds of entities that the node runs.
     pub registry: Arc<Registry>,
-    /// Limits of the executors.
     pub knobs: ExecutorLimits,
     /// Time and sizes of the groups.
     pub timing: Timing,

@@ -25,7 +25,6 @@ const RENEWAL_POLL: Duration = Duration::from_secs(5);
 pub struct TransportConfig {
     /// The certificate authority of the cluster.
     pub authority: Arc<Authority>,
-    /// The id of the node.
     pub node: NodeId,
     /// The id of its disk.
     pub disk: u128,

@@ -28,7 +28,6 @@ const PERIOD: Duration = Duration::from_secs(5);
 
 /// What a node registers in the meta group.
 pub struct NodeRegistration {
-    /// Its number.
     pub number: NodeId,
     /// Its member record. An empty address keeps the previous one, unless the node is now only at one of `peers`.
     pub me: Founder,

@@ -50,7 +50,6 @@ pub(super) enum DiscoveryResponse {
 /// Identity and bootstrap stage of a node.
 #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
 pub struct PeerStatus {
-    /// Its name.
     pub name: String,
     /// Its disk, as its data folder says.
     pub disk: String,
@@ -72,7 +71,6 @@ pub struct PeerStatus {
     /// Whether it belongs to a cluster that was founded with safe defaults.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_founded_safe: bool,
-    /// Its bootstrap stage.
     pub stage: BootstrapStage,
 }
 

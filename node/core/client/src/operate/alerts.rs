@@ -95,10 +95,6 @@ struct Definition {
 
 impl AlertRules {
     /// Does what the command says.
-    ///
-    /// # Errors
-    ///
-    /// [`OperateError`]
     pub fn run(self) -> LocalBoxFuture<'static, Result<(), OperateError>> {
         Box::pin(async move {
             const COLUMNS: &str = "name rule/severity is_custom rule/is_disabled rule/summary";
@@ -116,10 +112,6 @@ impl AlertRules {
 
 impl AlertReceivers {
     /// Does what the command says.
-    ///
-    /// # Errors
-    ///
-    /// [`OperateError`]
     pub fn run(self) -> LocalBoxFuture<'static, Result<(), OperateError>> {
         Box::pin(async move {
             const COLUMNS: &str = "name receiver/severity_min receiver/format is_locked";
@@ -151,10 +143,6 @@ impl AlertReceivers {
 
 impl Silences {
     /// Does what the command says.
-    ///
-    /// # Errors
-    ///
-    /// [`OperateError`]
     pub fn run(self) -> LocalBoxFuture<'static, Result<(), OperateError>> {
         Box::pin(async move {
             const COLUMNS: &str = "name silence/ends_at silence/matchers silence/comment";

@@ -76,10 +76,6 @@ struct BackupFailureBody {
 
 impl Backups {
     /// Does what the command says.
-    ///
-    /// # Errors
-    ///
-    /// [`OperateError`]
     pub async fn run(self) -> Result<(), OperateError> {
         let (order, waiting) = match self {
             Self::Create { target, verify, keep_days, waiting } => (
@@ -264,10 +260,6 @@ struct RestoreFailureBody {
 
 impl RestoreVerb {
     /// Does what the command says.
-    ///
-    /// # Errors
-    ///
-    /// [`OperateError`]
     pub async fn run(self) -> Result<(), OperateError> {
         let Self::Restore(restore) = self;
         restore.run().await
@@ -329,10 +321,6 @@ impl RestoreStatusBody {
 
 impl Resume {
     /// Does what the command says.
-    ///
-    /// # Errors
-    ///
-    /// [`OperateError`]
     pub async fn run(self) -> Result<(), OperateError> {
         let resume = Some(json!({ "is_paused": false }));
         let answer = self.asking.send(Method::PUT, "pause", resume).await?;

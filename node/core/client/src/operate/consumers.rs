@@ -34,10 +34,6 @@ A consumer that has fallen behind misses events that are no longer kept: it has 
 
 impl Consumers {
     /// Requests the status of the consumers, and prints it.
-    ///
-    /// # Errors
-    ///
-    /// [`OperateError`]
     pub async fn run(self) -> Result<(), OperateError> {
         let Self::List { consumer, asking } = self;
         let (answer, consumers) = asking.list::<ConsumerStatus>("consumers").await?;

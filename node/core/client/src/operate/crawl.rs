@@ -76,10 +76,6 @@ struct CrawlCountsBody {
 
 impl Crawls {
     /// Does what the command says.
-    ///
-    /// # Errors
-    ///
-    /// [`OperateError`]
     pub async fn run(self) -> Result<(), OperateError> {
         match self {
             Self::List(asking) => list(&asking).await,

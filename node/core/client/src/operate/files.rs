@@ -123,10 +123,6 @@ pub enum FilesError {
 
 impl Files {
     /// Does what the command says.
-    ///
-    /// # Errors
-    ///
-    /// [`FilesError`]
     pub async fn run(self) -> Result<(), FilesError> {
         let (to, prefix) = self.to.as_deref().map(split_prefix).unzip();
         let token = account_token_file(self.token_file).as_deref().map(read_token).transpose()?;

@@ -33,10 +33,6 @@ Upgrade one node after the other: stop it, start the newer program with the same
 
 impl Finalize {
     /// Finalizes the upgrade, and prints the current release.
-    ///
-    /// # Errors
-    ///
-    /// [`OperateError`]
     pub async fn run(self) -> Result<(), OperateError> {
         let (_, nodes) = self.asking.list::<NodeStatus>("nodes").await?;
         let known = nodes.iter().map(|it| it.release).min().unwrap_or(0);

@@ -93,10 +93,6 @@ struct Deployment {
 
 impl Functions {
     /// Does what the command says.
-    ///
-    /// # Errors
-    ///
-    /// [`OperateError`]
     pub async fn run(self) -> Result<(), OperateError> {
         match self.command {
             Command::List(asking) => {

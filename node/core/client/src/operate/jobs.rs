@@ -63,10 +63,6 @@ const PAGE: &str = "limit=100";
 
 impl Queues {
     /// Does what the command says.
-    ///
-    /// # Errors
-    ///
-    /// [`OperateError`]
     pub async fn run(self) -> Result<(), OperateError> {
         let sweep = |kind: &str| Some(json!({ "sweep": kind }));
         let pause = |is_paused: bool| Some(json!({ "is_paused": is_paused }));

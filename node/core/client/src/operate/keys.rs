@@ -76,10 +76,6 @@ const OPERATIONS_SHOWN: usize = 3;
 
 impl Keys {
     /// Does what the command says.
-    ///
-    /// # Errors
-    ///
-    /// [`OperateError`]
     pub async fn run(self) -> Result<(), OperateError> {
         match self.command {
             Command::List(asking) => {
@@ -226,10 +222,6 @@ struct AuditLogRow {
 
 impl AuditLog {
     /// Does what the command says.
-    ///
-    /// # Errors
-    ///
-    /// [`OperateError`]
     pub async fn run(self) -> Result<(), OperateError> {
         let Self::Search(audit) = self;
         audit.run().await
@@ -322,10 +314,6 @@ Examples:
 
 impl Credentials {
     /// Requests all pages of the list, and prints them.
-    ///
-    /// # Errors
-    ///
-    /// [`OperateError`]
     pub async fn run(self) -> Result<(), OperateError> {
         let Self::Status(asking) = self;
         let (mut all, mut next) = (LockedCredentials::default(), Some("credentials".to_owned()));

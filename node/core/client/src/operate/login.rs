@@ -56,10 +56,6 @@ pub struct Logout;
 
 impl Login {
     /// Logs in. A failure leaves the previous login as it is.
-    ///
-    /// # Errors
-    ///
-    /// [`OperateError`]
     pub async fn run(self) -> Result<(), OperateError> {
         let url = origin(&self.url)?;
         let authorities = access::read_authorities(self.ca_file.as_deref())?;

@@ -80,10 +80,6 @@ struct LogLineBody {
 
 impl Logs {
     /// Prints the lines.
-    ///
-    /// # Errors
-    ///
-    /// [`OperateError`]
     pub async fn run(self) -> Result<(), OperateError> {
         let (search, mut warned) = (self.search(), String::new());
         let ask = async |more: String| {

@@ -91,10 +91,6 @@ pub struct Move {
 
 impl Nodes {
     /// Does what the command says.
-    ///
-    /// # Errors
-    ///
-    /// [`OperateError`]
     pub async fn run(self) -> Result<(), OperateError> {
         match self {
             Self::Drain(node) => node.drain().await,

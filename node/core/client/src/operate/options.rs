@@ -78,10 +78,6 @@ pub enum OperateError {
 
 impl ClientOptions {
     /// Gets the list at a path, both as raw JSON and parsed.
-    ///
-    /// # Errors
-    ///
-    /// [`OperateError`]
     pub async fn list<T: DeserializeOwned>(
         &self,
         name: &str,
@@ -92,19 +88,11 @@ impl ClientOptions {
     }
 
     /// Sends a `PUT` to a path of operators.
-    ///
-    /// # Errors
-    ///
-    /// [`OperateError`]
     pub async fn put(&self, name: &str, body: Value) -> Result<Value, OperateError> {
         self.send(Method::PUT, name, Some(body)).await
     }
 
     /// Sends a request to a path of operators.
-    ///
-    /// # Errors
-    ///
-    /// [`OperateError`]
     pub async fn send(
         &self,
         method: Method,
@@ -115,10 +103,6 @@ impl ClientOptions {
     }
 
     /// Sends a request to any path, as the operator.
-    ///
-    /// # Errors
-    ///
-    /// [`OperateError`]
     pub async fn request(
         &self,
         method: Method,
@@ -158,10 +142,6 @@ impl ClientOptions {
     }
 
     /// Sends all requests with the token or the login of an account. Call it before the first one.
-    ///
-    /// # Errors
-    ///
-    /// [`OperateError`]
     pub fn connect_as_account(&self) -> Result<(), OperateError> {
         let file = account_token_file(self.token_file.clone());
         let token = file.as_deref().map(read_token).transpose()?;
@@ -283,10 +263,6 @@ impl OperatorCredentials {
 
     /// The token of operators. As for `roost node`, a flag wins over the environment, and that over the
     /// file with settings.
-    ///
-    /// # Errors
-    ///
-    /// [`ProofError`]
     pub fn token(&self) -> Result<OperatorToken, ProofError> {
         let file = self.file()?.unwrap_or_else(|| DEV_SECRET.into());
         Ok(OperatorToken::of(&Secret::read(&file).map_err(ProofError::Secret)?))
@@ -342,10 +318,6 @@ Examples:
 
 impl Token {
     /// Prints the token.
-    ///
-    /// # Errors
-    ///
-    /// [`ProofError`]
     pub fn run(&self) -> Result<(), ProofError> {
         let token = self.proof.token()?;
         let text =
@@ -378,10 +350,6 @@ pub struct Waiting {
 impl Waiting {
     /// Asks for `path`, starting with the answer `last`, until `progress` has nothing left to report. Reports go to standard
     /// error. Returns the last answer, and whether the move is over.
-    ///
-    /// # Errors
-    ///
-    /// [`OperateError`]
     pub async fn follow<T: DeserializeOwned>(
         &self,
         path: &str,
@@ -411,10 +379,6 @@ impl Waiting {
 }
 
 /// Parses an answer.
-///
-/// # Errors
-///
-/// [`OperateError`]
 pub fn read<T: DeserializeOwned>(answer: &Value) -> Result<T, OperateError> {
     T::deserialize(answer).map_err(OperateError::Answer)
 }

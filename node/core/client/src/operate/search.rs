@@ -52,10 +52,6 @@ struct SearchShardBody {
 
 impl Search {
     /// Orders a rebuild if that is asked for, and prints the status.
-    ///
-    /// # Errors
-    ///
-    /// [`OperateError`]
     pub async fn run(self) -> Result<(), OperateError> {
         let is_rebuilding = matches!(self.command, Command::Rebuild(_));
         let (Command::Status(asking) | Command::Rebuild(asking)) = self.command;

@@ -46,10 +46,6 @@ Raft group, so it changes with a migration, which is shown as group->group.";
 
 impl Shards {
     /// Does what the command says.
-    ///
-    /// # Errors
-    ///
-    /// [`OperateError`]
     pub async fn run(self) -> Result<(), OperateError> {
         match self {
             Self::List(asking) => list(&asking).await,

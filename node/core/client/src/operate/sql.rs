@@ -75,10 +75,6 @@ struct SqlColumnBody {
 
 impl Warehouse {
     /// Does what the command says.
-    ///
-    /// # Errors
-    ///
-    /// [`OperateError`]
     pub async fn run(self) -> Result<(), OperateError> {
         let Self::Query { query, mut days } = self;
         days.asking.answer_max = Some(QUERY_WAIT_MAX);
@@ -93,10 +89,6 @@ impl Warehouse {
 
 impl Reports {
     /// Does what the command says.
-    ///
-    /// # Errors
-    ///
-    /// [`OperateError`]
     pub async fn run(self) -> Result<(), OperateError> {
         match self {
             Self::List(asking) => list(&asking).await,

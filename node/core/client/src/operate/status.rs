@@ -41,10 +41,6 @@ The shards are those of `roost shards list`, whose help says how replicas are wr
 
 impl Status {
     /// Requests the status of the cluster, and prints it.
-    ///
-    /// # Errors
-    ///
-    /// [`OperateError`]
     pub async fn run(self) -> Result<(), OperateError> {
         let asking = &self.asking;
         // At once, because each waits for the nodes that are down.

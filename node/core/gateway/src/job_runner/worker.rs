@@ -24,7 +24,6 @@ type Run = dyn Fn(Job, JobHandle) -> Pin<Box<dyn Future<Output = Result<(), Fail
 /// Runs the jobs of a queue.
 #[derive(Clone)]
 pub struct Worker {
-    /// Which queue.
     pub queue: QueueId,
     /// The settings that the queue gets.
     pub settings: QueueSettings,
@@ -77,10 +76,6 @@ impl Job {
     }
 
     /// Reads a payload that is JSON. A job whose payload is something else can never succeed.
-    ///
-    /// # Errors
-    ///
-    /// [`Failure::Permanent`]
     pub fn read<T: serde::de::DeserializeOwned>(&self) -> Result<T, Failure> {
         let permanent = |error: Error| Failure::Permanent(format!("the payload: {error}"));
         serde_json::from_str(&self.payload).map_err(permanent)

@@ -97,10 +97,6 @@ impl KeyCache {
     }
 
     /// Finds a scoped key with its secret, for a protocol that verifies signatures. The secret comes through the read cache.
-    ///
-    /// # Errors
-    ///
-    /// As [`KeyCache::verify`].
     pub async fn find_signing(&self, id: Id) -> Result<(ApiKey, String), Problem> {
         let key = self.get(id).await?.key;
         self.check_expiry(&key)?;

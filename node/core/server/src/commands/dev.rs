@@ -83,10 +83,6 @@ struct BannerInfo<'a> {
 
 impl Dev {
     /// Runs until Ctrl-C or SIGTERM.
-    ///
-    /// # Errors
-    ///
-    /// [`CommandError`]
     pub async fn run(self, mut program: Program, demo: Option<Demo>) -> Result<(), CommandError> {
         let demo = self.demo.then(|| demo.ok_or(CommandError::NoDemo)).transpose()?;
         let config = self.config(&program)?;

@@ -100,7 +100,7 @@ impl<'a> MakeWriter<'a> for QueuedOutput {
     }
 }
 
-impl io::Write for EventWriter<'_> {
+impl Write for EventWriter<'_> {
     fn write(&mut self, line: &[u8]) -> io::Result<usize> {
         self.output.push(line);
         if self.is_error {

@@ -119,10 +119,6 @@ Examples:
 
 impl Node {
     /// Runs until Ctrl-C or SIGTERM.
-    ///
-    /// # Errors
-    ///
-    /// [`CommandError`]
     pub async fn run(self, mut program: Program) -> Result<(), CommandError> {
         let (set_lag, lag) = watch::channel(Duration::from_secs(self.lag_seconds.unwrap_or(0)));
         world::set_lag(*lag.borrow());

@@ -11,10 +11,6 @@ use futures::future::LocalBoxFuture;
 use super::process::stop_signal;
 
 /// Sets up this machine.
-///
-/// # Errors
-///
-/// [`SetupError`]
 pub fn run(setup: Setup) -> LocalBoxFuture<'static, Result<(), SetupError>> {
     Box::pin(async move {
         let (mut installation, answers) = Installation::plan(&setup)?;

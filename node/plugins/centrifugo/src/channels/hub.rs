@@ -142,10 +142,6 @@ impl ChannelHub {
     }
 
     /// Finds such a channel for a caller.
-    ///
-    /// # Errors
-    ///
-    /// [`SubscribeError`]
     pub(crate) async fn find(
         &self,
         name: &str,
@@ -175,10 +171,6 @@ impl ChannelHub {
     }
 
     /// Follows a channel: items behind the position that it yields come to the outbox.
-    ///
-    /// # Errors
-    ///
-    /// [`SubscribeError`]
     pub(crate) async fn follow(
         &self,
         name: &str,
@@ -371,10 +363,6 @@ impl ChannelHub {
     }
 
     /// Reads items of a channel from one on, up to one and at most so many.
-    ///
-    /// # Errors
-    ///
-    /// [`SubscribeError`]
     pub(crate) async fn past(
         &self,
         found: &ResolvedChannel,

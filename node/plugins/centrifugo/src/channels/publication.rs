@@ -38,7 +38,6 @@ pub(crate) enum PublicationPayload {
 /// first use.
 #[derive(Debug)]
 pub(crate) struct EncodedPush {
-    /// Of which channel.
     pub(crate) channel: Arc<str>,
     /// Its position in its stream; 0 for a state, which has none.
     pub(crate) offset: Offset,

@@ -58,7 +58,6 @@ pub(super) struct RealtimeSession {
     pub(super) identity: Option<Box<ConnectionIdentity>>,
     /// Requests that are served.
     pub(super) running: FuturesUnordered<BoxFuture<'static, CompletedRequest>>,
-    /// Bytes of them.
     pub(super) running_bytes: usize,
     /// What comes from channels.
     pub(super) outbox: Arc<SendQueue>,

@@ -165,10 +165,6 @@ impl Subscription {
 }
 
 /// Follows a channel, and reads what came since the client was here.
-///
-/// # Errors
-///
-/// Why not.
 pub(super) async fn begin(
     hub: &ChannelHub,
     channel: &str,

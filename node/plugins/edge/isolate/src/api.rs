@@ -71,7 +71,6 @@ impl fmt::Debug for Body {
 /// An HTTP request, to a script or from it.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct Request {
-    /// The method.
     pub method: String,
     /// The absolute URL.
     pub url: String,
@@ -202,7 +201,6 @@ pub enum HostReply {
 /// A key of a store.
 #[derive(Debug, Serialize)]
 pub struct ListedKey {
-    /// Its name.
     pub name: String,
     /// The Unix time at which it expires, in seconds.
     pub expiration: Option<u64>,

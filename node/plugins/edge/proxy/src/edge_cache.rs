@@ -105,10 +105,6 @@ impl EdgeCache {
     }
 
     /// As [`EdgeCache::serve`], for responses that are expensive to make: nodes share them, if there is a shared cache.
-    ///
-    /// # Errors
-    ///
-    /// As [`EdgeCache::serve`].
     pub async fn serve_shared<F>(
         &self,
         request: Request,

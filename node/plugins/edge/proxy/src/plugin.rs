@@ -52,7 +52,6 @@ pub struct Proxy {
     settings: Settings,
     tls: ClientConfig,
     rules: Option<Arc<crate::waf::Rules>>,
-    /// That of the shared cache.
     server: Option<SharedCacheServer>,
 }
 

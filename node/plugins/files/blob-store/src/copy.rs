@@ -39,10 +39,6 @@ impl BlobStore {
     }
 
     /// Reads the first `size` bytes of a blob.
-    ///
-    /// # Errors
-    ///
-    /// As [`BlobStore::size`].
     pub async fn read_stored(&self, name: BlobName, size: u64) -> io::Result<ByteStream> {
         if size == 0 {
             Ok(stream::empty().boxed())

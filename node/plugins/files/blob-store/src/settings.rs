@@ -48,7 +48,6 @@ pub struct BlobStoreLocation {
     pub place: String,
     /// The URL of the S3 service, if it is not that of Amazon.
     pub endpoint: String,
-    /// Its region.
     pub region: String,
     /// The access key id for it. Without one the credentials are those of the environment, or of a role.
     pub access_key_id: String,

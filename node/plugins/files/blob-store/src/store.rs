@@ -66,7 +66,6 @@ pub struct BlobName {
 /// A blob that is there.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct FoundBlob {
-    /// Which one.
     pub name: BlobName,
     /// How many bytes it takes.
     pub bytes: u64,

@@ -142,10 +142,6 @@ impl ObjectClient {
     }
 
     /// Asks the storage of an account.
-    ///
-    /// # Errors
-    ///
-    /// See [`ObjectClient::call`].
     pub async fn ask<Q: Query<Kind = Storages>>(
         &self,
         owner: StorageId,
@@ -156,10 +152,6 @@ impl ObjectClient {
     }
 
     /// Asks the storage of an account. The answer is at most a second old.
-    ///
-    /// # Errors
-    ///
-    /// See [`ObjectClient::call`].
     pub async fn ask_recent<Q: Query<Kind = Storages>>(
         &self,
         owner: StorageId,
@@ -197,10 +189,6 @@ impl ObjectClient {
     }
 
     /// Stores content as a blob, however short it is.
-    ///
-    /// # Errors
-    ///
-    /// See [`ObjectClient::receive`].
     pub async fn receive_blob(
         &self,
         owner: StorageId,
@@ -256,10 +244,6 @@ impl ObjectClient {
     }
 
     /// Sends a command that takes a blob over. If it does not, the blob is removed.
-    ///
-    /// # Errors
-    ///
-    /// See [`ObjectClient::call`].
     pub async fn commit<C: Command<Kind = Storages>>(
         &self,
         owner: StorageId,

@@ -26,7 +26,6 @@ pub struct FileStorage {
 pub struct FileName {
     /// Whose file it is.
     pub owner: UserId,
-    /// Which one.
     pub file: FileId,
 }
 
@@ -117,10 +116,6 @@ impl FileStorage {
     }
 
     /// Stores an object under any key, as [`FileStorage::write`] does.
-    ///
-    /// # Errors
-    ///
-    /// As [`FileStorage::write`].
     pub async fn write_object(
         &self,
         owner: UserId,

@@ -85,10 +85,6 @@ pub enum ResizeSpec {
 
 impl<'a> Picture<'a> {
     /// Reads a picture. What is too large is refused before its pixels are decoded.
-    ///
-    /// # Errors
-    ///
-    /// [`ImageError`]
     pub fn read(bytes: &'a [u8]) -> Result<Self, ImageError> {
         let format = InputFormat::of(bytes).ok_or(ImageError::Format)?;
         if bytes.len() > FILE_BYTES_MAX {

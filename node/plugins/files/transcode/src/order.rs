@@ -55,7 +55,6 @@ pub struct EncodeOrder {
     pub is_hdr: bool,
     /// Most bits per second, over some seconds.
     pub bits_per_second_max: u32,
-    /// Frames of a segment.
     pub segment_frames: u32,
     /// The first frame, counted from the beginning of the file.
     pub from_frame: u64,

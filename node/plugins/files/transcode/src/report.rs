@@ -73,7 +73,6 @@ pub struct MadeTrack {
     pub header_bytes: u32,
     /// When the first segment begins, in ticks: the first time at which something of it is shown or heard.
     pub starts_at: u64,
-    /// The segments.
     pub segments: Vec<Segment>,
     /// Frames of the file that could not be decoded.
     pub frames_damaged: u64,

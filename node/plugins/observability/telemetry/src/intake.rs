@@ -301,7 +301,6 @@ const CALL_TIMEOUT: Duration = Duration::from_secs(5);
 pub struct Overflow {
     /// How many there are.
     pub count: u64,
-    /// The metric of one of them.
     pub metric: String,
 }
 

@@ -35,7 +35,6 @@ pub struct Settings {
     pub apns_url: String,
     /// The key of an Apple developer account: `AuthKey_….p8`.
     pub apns_key_file: String,
-    /// The id of this key.
     pub apns_key_id: String,
     /// The team that it belongs to.
     pub apns_team_id: String,
@@ -48,13 +47,11 @@ pub struct Settings {
     pub mail_relay: String,
     /// The user name for it.
     pub mail_user: String,
-    /// The password for it.
     pub mail_password_file: String,
     /// The token endpoint of OAuth 2.0, if the relay wants an access token in place of a password.
     pub mail_oauth_token_url: String,
     /// The id of the client there.
     pub mail_oauth_client_id: String,
-    /// Its secret.
     pub mail_oauth_client_secret_file: String,
     /// A refresh token. Without one the grant is `client_credentials`.
     pub mail_oauth_refresh_token_file: String,

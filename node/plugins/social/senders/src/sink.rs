@@ -42,20 +42,15 @@ pub struct Received {
     pub version: Version,
     /// At which path.
     pub path: String,
-    /// Its headers.
     pub headers: HeaderMap,
-    /// Its body.
     pub body: Bytes,
 }
 
 /// What is answered.
 #[derive(Clone, Debug)]
 pub struct Reply {
-    /// The status.
     pub status: u16,
-    /// Headers.
     pub headers: Vec<(&'static str, &'static str)>,
-    /// The body.
     pub body: String,
 }
 

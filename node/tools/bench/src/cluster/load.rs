@@ -109,10 +109,6 @@ const WARM_UP: Duration = Duration::from_secs(3);
 const CALM_DOWN: Duration = Duration::from_secs(5);
 
 /// Runs a load on a cluster of its own. Call it outside of every runtime.
-///
-/// # Errors
-///
-/// [`BenchError`]
 pub fn run(load: &ClusterBenchConfig) -> Result<Vec<Figure>, BenchError> {
     match &load.folder {
         Some(folder) => run_in(load, folder),

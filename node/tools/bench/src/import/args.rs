@@ -66,10 +66,6 @@ Examples:
 
 impl Import {
     /// Imports, and prints what was done.
-    ///
-    /// # Errors
-    ///
-    /// [`ImportError`]
     pub async fn run(self) -> Result<(), ImportError> {
         let mut phases = self.open()?;
         let summary = phases.run().await?;
@@ -83,10 +79,6 @@ impl Import {
     }
 
     /// Imports all that is not imported yet.
-    ///
-    /// # Errors
-    ///
-    /// [`ImportError`]
     pub async fn import(self) -> Result<Summary, ImportError> {
         self.open()?.run().await
     }

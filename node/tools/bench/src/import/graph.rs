@@ -17,10 +17,6 @@ pub struct Graph {
 impl Graph {
     /// Reads a file of edges: each line `a b` means that both follow each other. Of more than `people_max`
     /// people, those with the smallest numbers are kept.
-    ///
-    /// # Errors
-    ///
-    /// [`ImportError`]
     pub fn read(path: &Path, people_max: usize) -> Result<Self, ImportError> {
         Ok(Self::of(&input::edges(path)?, people_max))
     }

@@ -77,10 +77,6 @@ impl fmt::Display for Summary {
 
 impl Phases {
     /// Prepares an import, or goes on with one. `authorities` are as for [`Transport::new`].
-    ///
-    /// # Errors
-    ///
-    /// [`ImportError`]
     pub fn open(
         plan: Plan,
         to: &[String],
@@ -100,10 +96,6 @@ impl Phases {
     }
 
     /// Does all that is left to do.
-    ///
-    /// # Errors
-    ///
-    /// [`ImportError`]
     pub async fn run(&mut self) -> Result<Summary, ImportError> {
         let mut phases = Vec::new();
         for phase in Plan::PHASES {

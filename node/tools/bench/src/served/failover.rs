@@ -69,7 +69,6 @@ pub struct FailoverObservations {
 /// A node that was killed.
 pub struct KilledNode {
     at: Instant,
-    /// The shards that it led.
     led: Vec<ShardId>,
 }
 

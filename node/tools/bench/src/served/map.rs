@@ -24,7 +24,6 @@ const PERIOD: Duration = Duration::from_millis(100);
 pub(super) struct ReportedShardMap {
     /// Where each node serves clients, by its number.
     pub(super) urls: BTreeMap<u32, String>,
-    /// Their names.
     pub(super) names: BTreeMap<u32, String>,
     /// The leader of each shard, without the meta group.
     pub(super) leaders: BTreeMap<ShardId, u32>,

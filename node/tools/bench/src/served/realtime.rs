@@ -46,7 +46,6 @@ pub(super) struct BenchPublisher {
 /// How much is published, and for how long that is measured.
 #[derive(Clone, Debug)]
 pub(super) struct PublishingOptions {
-    /// Which bench it is.
     pub(super) bench: &'static str,
     /// Which of several cases; empty if there is one.
     pub(super) case: &'static str,

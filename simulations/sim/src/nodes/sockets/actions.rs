@@ -162,7 +162,6 @@ pub struct ActionLog {
 /// A post that a user has begun to publish.
 #[derive(Clone, Debug)]
 pub struct LoggedPost {
-    /// Whose it is.
     pub author: usize,
     /// The device that published it, and its number among those of the device.
     pub order: (usize, u64),

@@ -116,10 +116,6 @@ pub fn behind(sockets: &SocketWorkload, truth: &FinalStreams) -> Option<String> 
 }
 
 /// Whether everything is as it must be.
-///
-/// # Errors
-///
-/// What is wrong.
 pub fn judge(sockets: &SocketWorkload, truth: &FinalStreams) -> Result<(), String> {
     let (book, seen) = (sockets.book.borrow(), sockets.seen.borrow());
     let court = DeliveryChecker { book: &book, truth, posts: by_id(&book)? };

@@ -43,7 +43,6 @@ pub struct SimulatedDevice {
     pub(super) world: Rc<NodeWorld>,
     pub(super) sockets: Rc<SocketWorkload>,
     pub(super) number: usize,
-    /// Whose it is.
     pub(super) user: usize,
     pub(super) chance: Rng,
     /// The user's token, once known.

@@ -290,7 +290,7 @@ impl SocketWorkload {
     /// Compares what is there with what devices have seen, once they have had time to see all of it.
     async fn compare(&self, world: &Rc<NodeWorld>) -> Result<(), String> {
         let truth = FinalStreams::read(self, world).await?;
-        let all_is_seen = || verdict::behind(self, &truth).is_none();
+        let all_is_seen = || checker::behind(self, &truth).is_none();
         self.wait_until(world, "devices do not get all that there is", all_is_seen).await;
         for ((_, topic), seen) in &mut *self.seen.borrow_mut() {
             seen.is_blind |= *topic == FollowedChannel::Feed;

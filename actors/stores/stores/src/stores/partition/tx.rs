@@ -84,7 +84,6 @@ enum Access<'a> {
 /// A turn.
 pub struct Tx<'a> {
     access: Access<'a>,
-    /// The head of the partition.
     pub head: &'a mut Partition,
     pub(crate) id: PartitionId,
     /// In milliseconds since 1970.

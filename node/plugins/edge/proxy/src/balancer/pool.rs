@@ -14,7 +14,6 @@ const SLOW_START_MIN: f64 = 0.1;
 /// What holds for all servers of a pool.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct PoolPolicy {
-    /// That of their breakers.
     pub breaker: BreakerPolicy,
     /// How long a new or recovered server takes to reach its weight.
     pub slow_start: Duration,
@@ -82,7 +81,6 @@ pub enum ServerState {
 /// How a server stands.
 #[derive(Clone, Debug)]
 pub struct ServerStatus {
-    /// Which one.
     pub url: Arc<str>,
     /// Whether it gets requests.
     pub state: ServerState,
@@ -149,10 +147,6 @@ impl ServerPool {
     }
 
     /// Chooses a server of a version for a request.
-    ///
-    /// # Errors
-    ///
-    /// [`NoServer`]
     pub fn lease(
         &mut self,
         version: &str,
@@ -164,10 +158,6 @@ impl ServerPool {
     }
 
     /// Chooses also among the servers whose breakers are open. The request is an early probe.
-    ///
-    /// # Errors
-    ///
-    /// [`NoServer`]
     pub fn lease_ignoring_breakers(
         &mut self,
         version: &str,

@@ -44,10 +44,6 @@ pub struct NoAddress(String);
 impl Clamd {
     /// Parses an address: `host:port`, or the path of a Unix socket. An empty one gives `None`: files are not
     /// scanned.
-    ///
-    /// # Errors
-    ///
-    /// [`NoAddress`]
     pub fn read(text: &str) -> Result<Option<Self>, NoAddress> {
         if text.is_empty() {
             return Ok(None);

@@ -14,25 +14,16 @@ use tokio::time::Instant;
 pub struct RenderedSizes {
     /// What is known of it.
     pub picture: PictureView,
-    /// Its objects.
     pub objects: Vec<(FileObject, Bytes)>,
 }
 
 /// Makes all sizes of a picture. Takes a second of CPU for a photo, so call it on a thread that may block.
 /// The deadline is checked between sizes and frames.
-///
-/// # Errors
-///
-/// [`ImageError`]
 pub fn make(file: &[u8], deadline: Instant) -> Result<RenderedSizes, ImageError> {
     all_sizes(&Picture::read(file)?, deadline)
 }
 
 /// As [`make`], of what another process has decoded of the file.
-///
-/// # Errors
-///
-/// [`ImageError`]
 pub fn make_decoded(
     file: &[u8],
     decoded: DecodedImage,
@@ -69,10 +60,6 @@ fn all_sizes(read: &Picture<'_>, deadline: Instant) -> Result<RenderedSizes, Ima
 
 /// Makes a picture in a size that was asked for, of a stored one that is larger. An animation becomes its first frame.
 /// Takes up to a second of CPU.
-///
-/// # Errors
-///
-/// [`ImageError`]
 pub fn resize(
     stored: &[u8],
     size: CustomSize,
@@ -82,10 +69,6 @@ pub fn resize(
 }
 
 /// The pixels of a picture in a size, of a stored one that is at least as large.
-///
-/// # Errors
-///
-/// [`ImageError`]
 pub fn pixels(stored: &[u8], size: AnySize) -> Result<Pixels, ImageError> {
     Picture::read(stored)?.pixels(match size {
         AnySize::Named(size) => shape(size),

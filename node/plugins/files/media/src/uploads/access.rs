@@ -22,10 +22,6 @@ pub fn viewer_key(request: &AdapterRequest, text: &str, subject: &str) -> Option
 }
 
 /// Lets a download in: as the account of its viewer key, or else without an account.
-///
-/// # Errors
-///
-/// As [`AdapterRequest::enter`].
 pub async fn enter(request: &AdapterRequest, key: Option<ViewerKey>) -> Result<Pass, Problem> {
     let Some(key) = key else {
         return request.enter(Access::Anyone, Credentials::Public(&request.head.headers)).await;

@@ -20,7 +20,6 @@ pub struct ObjectBytes {
     size: u64,
     /// `ETag`, without its quotation marks.
     tag: String,
-    /// Reads a range of them.
     read: Box<dyn FnOnce(Range<u64>) -> ByteStream + Send>,
     /// Headers that say what they are, and how long they may be cached.
     described: HeaderMap,

@@ -87,10 +87,6 @@ impl Signal {
 
 impl Batch {
     /// Decodes what a client has sent.
-    ///
-    /// # Errors
-    ///
-    /// [`DecodeError`]
     pub fn decode(signal: Signal, encoding: Encoding, bytes: &[u8]) -> Result<Self, DecodeError> {
         Ok(Self(match signal {
             Signal::Traces => ExportRequest::Traces(decode(encoding, bytes)?),

@@ -146,10 +146,6 @@ impl AcceptedPoints {
         most 100 bytes, at most 32 labels of 1 KiB in all, and at most 160 buckets. A batch has at most 20,000.";
 
     /// Decodes what a client has sent.
-    ///
-    /// # Errors
-    ///
-    /// [`DecodeError`]
     pub fn decode(encoding: Encoding, bytes: &[u8], now: Time) -> Result<Self, DecodeError> {
         let request: ExportMetricsServiceRequest = match encoding {
             // Without a repair, the decoder takes a metric with one odd value for one without data.

@@ -44,7 +44,6 @@ pub struct SanitizedBatch {
     pub rejected: u64,
     /// The time of the earliest one that is left.
     pub earliest: Time,
-    /// The time of the latest one.
     pub latest: Time,
 }
 

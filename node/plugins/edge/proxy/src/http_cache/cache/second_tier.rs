@@ -40,7 +40,6 @@ pub struct WholeResponse {
     pub head: Parts,
     /// When it was fetched. Its age counts from there, on every node.
     pub exchange: Exchange,
-    /// The body.
     pub body: Bytes,
 }
 

@@ -110,10 +110,6 @@ impl HttpCache {
     }
 
     /// As [`HttpCache::serve`], but a second tier is asked before the origin, and gets what the origin responds.
-    ///
-    /// # Errors
-    ///
-    /// As [`HttpCache::serve`].
     pub async fn serve_with(
         &self,
         second_tier: Option<Arc<dyn SecondTier>>,
@@ -935,7 +931,6 @@ pub struct CacheStats {
     pub requests: [u64; CacheOutcome::ALL.len()],
     /// Stored responses.
     pub entries: u64,
-    /// Bytes in memory.
     pub memory_bytes: u64,
     /// Bytes in files.
     pub disk_bytes: u64,
