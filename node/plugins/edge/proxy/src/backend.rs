@@ -18,7 +18,7 @@ use entity::{Offset, Problem};
 use futures::future::{BoxFuture, FutureExt, TryFutureExt, join_all};
 use gateway::metrics::Metrics;
 use http_body_util::{BodyExt, Collected, Limited};
-use hyper::body::{Body as _, Body as HttpBody, Bytes, Frame, SizeHint};
+use hyper::body::{Body as HttpBody, Bytes, Frame, SizeHint};
 use outbound::{Egress, FunctionInvoker};
 use runtime::client::Client;
 use tasks::Shared;

@@ -18,7 +18,7 @@ use futures::future::BoxFuture;
 use futures::task::AtomicWaker;
 use gateway::early_hints::EarlyHints;
 use http_body_util::BodyExt;
-use hyper::body::{Body as _, Body as HttpBody, Bytes, Frame, Incoming, SizeHint};
+use hyper::body::{Body as HttpBody, Bytes, Frame, Incoming, SizeHint};
 use hyper::client::conn::http1::{SendRequest, handshake};
 use hyper::rt::{Read, Write};
 use outbound::{ConnectionPool, Connector, Egress, PoolOptions, SocketPool, UnixSocket};

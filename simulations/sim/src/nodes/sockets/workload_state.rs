@@ -296,7 +296,7 @@ impl SocketWorkload {
             seen.is_blind |= *topic == FollowedChannel::Feed;
         }
         self.wait_for(world, self.plan.devices.len()).await;
-        verdict::judge(self, &truth)
+        checker::judge(self, &truth)
     }
 
     /// A device is to do something.
