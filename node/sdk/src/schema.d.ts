@@ -1504,29 +1504,6 @@ export interface Routes {
       /** Where to go on (`cursor`), when there are more. */ next: string | null;
     };
   };
-  /** Returns the keys, oldest first. */ 'GET /v2/operator/api-keys': {
-    query?: {
-      /** The `next` of the page before. */ cursor?: string;
-      /** How many at most. */ limit?: number;
-    };
-    reply: {
-      /** At most 100. */ items: Schemas['ApiKey'][];
-      /** Where to go on (`cursor`), when there are more. */ next: string | null;
-    };
-  };
-  /** Creates an API key. Its secret is shown only in this reply. */ 'POST /v2/operator/api-keys': {
-    body: {
-      /** When it is deleted; never when not given. */ expires_at?: string | null;
-      /** Names its holder to servers: 1 to 63 characters of a-z, 0-9, `_` and `-`. Keys may share a name, as during a rotation. */ name: string;
-      /** The scopes that it grants, at most 50. */ scopes?: string[];
-    };
-    reply: {
-      /** When it was created. */ created_at: string;
-      /** The key. */ key: Schemas['ApiKey'];
-      /** Clients send it as `X-Api-Key`, or as a bearer token. */ secret: string;
-    };
-  };
-  /** Deletes a key, and the keys that it has created: all nodes refuse them within a second. A repeat changes nothing. */ 'DELETE /v2/operator/api-keys/{id}': { path: { id: string }; reply: undefined };
   /** Returns the application of the cluster, and the release that each node runs. */ 'GET /v2/operator/application': {
     reply: {
       /** Its name. */ name: string;
@@ -1809,15 +1786,12 @@ export interface Routes {
   };
   /** Shows the load of each shard and its hottest entities, the busiest shard first. */ 'GET /v2/operator/hot': { reply: Schemas['ShardLoads'] };
   /** Answers as Jaeger's query API does. */ 'GET /v2/operator/jaeger/api/{path}': { path: { path: string }; reply: { [key: string]: unknown } };
-  /** Lists the keys of all kinds, but not those that users create. */ 'GET /v2/operator/keys': {
+  /** Lists the keys, but not those that users create. */ 'GET /v2/operator/keys': {
     query?: {
       /** The `next` of the page before. */ cursor?: string;
-      /** Most items wanted: 1 to 100, all when not given. */ limit?: number;
+      /** Most items wanted: 1 to 100, 100 when not given. */ limit?: number;
     };
-    reply: {
-      items: Schemas['ListedKey'][];
-      /** Where to go on (`cursor`), when there are more. */ next: string | null;
-    };
+    reply: Schemas['KeyPage'];
   };
   /** Creates a key. Its secret is shown only in this reply, and in a repeat with the same `Idempotency-Key`. */ 'POST /v2/operator/keys': {
     body: {
@@ -2472,7 +2446,6 @@ export interface Routes {
   /** Turns the warehouse on, or changes it. The first time this adds the built-in reports. */ 'PUT /v2/operator/warehouse': {
     body: {
       /** Its bucket, which is created if it is missing: at most 63 characters. */ bucket: string;
-      /** The project keys and write keys with which products may send events: at most 20, of at most 100 bytes. */ capture_keys?: string[];
       /** For how many days events and results are kept: 1 to 3,660, 400 when not given. */ kept_days?: number;
       /** Pause between two loads of new events into the files, in seconds: 1 to 3,600, 60 when not given. */ load_seconds?: number;
       /** The account that has the files, and in whose quota they count. When not given, a warehouse that is on keeps its owner, and any other gets one that cannot log in. */ owner?: string | null;
@@ -2806,30 +2779,6 @@ export interface Routes {
     };
     reply: Schemas['StoreView'];
   };
-  /** Returns the access keys of a store. */ 'GET /v2/stores/{store}/access-keys': {
-    path: { store: string };
-    query?: {
-      /** The `next` of the page before. */ cursor?: string;
-      /** Most items wanted: 1 to 100, all when not given. */ limit?: number;
-    };
-    reply: {
-      /** The oldest first, at most 50. */ items: Schemas['StoreKeyView'][];
-      /** Where to go on (`cursor`), when there are more. */ next: string | null;
-    };
-  };
-  /** Creates an access key for a store. */ 'POST /v2/stores/{store}/access-keys': {
-    path: { store: string };
-    body?: {
-      /** Whether it can only read. */ is_read_only?: boolean;
-      /** What it is for, at most 100 characters. */ label?: string;
-    };
-    reply: {
-      /** When it was created. */ created_at: string;
-      /** Names it. */ id: string;
-      /** The password of `AUTH`, and the value of `X-Api-Key`. */ secret: string;
-    };
-  };
-  /** Deletes an access key. Its connections end within seconds. A repeat changes nothing. */ 'DELETE /v2/stores/{store}/access-keys/{id}': { path: { store: string; id: string }; reply: undefined };
   /** Returns keys in the order of their bytes. In a sharded store a page is no snapshot. */ 'GET /v2/stores/{store}/keys': {
     path: { store: string };
     query?: {
@@ -3325,12 +3274,6 @@ export interface Schemas {
     /** Whether all have. */ is_done: boolean;
     /** How many users have been told. */ told: number;
   };
-  /** A key without its secret. */ ApiKey: {
-    /** When it expires. */ expires_at?: string | null;
-    /** Names the key. */ id: string;
-    /** Names its holder to servers, at most 63 characters. */ name: string;
-    /** The scopes that it grants, at most 50. */ scopes: string[];
-  };
   /** API keys that may pass. */ ApiKeyRule: {
     /** Scopes that the key needs, all of them; at most 50. */ scopes: string[];
   };
@@ -3735,7 +3678,7 @@ export interface Schemas {
     key: Schemas['ListedKey'];
     /** It is never shown again. */ secret: string;
   };
-  /** A reader's position: the last post of a page. Cursors of the first pages, which were in the order of arrival, name the last item of the stream as well; they are taken as long as clients have them. */ Cursor: string;
+  /** A reader's position: the last post of a page. The text is opaque to clients, and has 47 bytes. */ Cursor: string;
   /** The application's own fields: a JSON object of at most 8 KiB and 16 levels, with numbers below 2^53 in magnitude. */ Custom: { [key: string]: unknown };
   /** A blob whose bytes are not those that were stored. */ DamagedBlob: {
     /** Which one. */ blob: string;
@@ -4315,7 +4258,11 @@ export interface Schemas {
     /** Its value, if that is not UTF-8. */ value_base64?: string | null;
     /** Rises with each change, also across deletions. */ version: number;
   };
-  /** How a key was created. */ KeyKind: 'keyring' | 'api_key' | 'store_key' | 'capture_key' | 'setting';
+  /** How a key was created. New keys have the kind `keyring`. */ KeyKind: 'keyring' | 'api_key' | 'store_key' | 'capture_key';
+  /** A page of keys. */ KeyPage: {
+    /** At most 100. */ items: Schemas['ListedKey'][];
+    /** Where to go on (`cursor`), when there are more. */ next: string | null;
+  };
   /** A write of a transaction. It has one of `value`, `value_base64` and `delete`. */ KeyWrite: {
     /** Whether the key is deleted. */ delete?: boolean;
     /** Which key, at most 512 bytes. */ key: string;
@@ -4406,7 +4353,7 @@ export interface Schemas {
     /** When it expires. */ expires_at?: string | null;
     /** Names the key. */ id: string;
     /** How it was created. */ kind: Schemas['KeyKind'];
-    /** When it was last used. Only the kinds `keyring` and `api_key` record that. */ last_used_at?: string | null;
+    /** When it was last used. */ last_used_at?: string | null;
     /** Names its holder. */ name: string;
     /** Its permissions. */ scopes: string[];
   };
@@ -5292,12 +5239,6 @@ export interface Schemas {
   };
   StartName: 'usual';
   /** What a store promises for a write. */ StoreDurability: 'durable' | 'volatile';
-  /** An access key of a store, without its secret. */ StoreKeyView: {
-    /** When it was created. */ created_at: string;
-    /** Names it. */ id: string;
-    /** Whether it can only read. */ is_read_only: boolean;
-    /** What it is for, at most 100 characters. */ label: string;
-  };
   /** The Redis port of a node. */ StorePort: {
     /** Where clients reach it, as `HOST:PORT`. */ address: string;
     /** The number of the node. */ node: number;
@@ -5542,7 +5483,6 @@ export interface Schemas {
   };
   /** The settings of the warehouse. As a command they turn it on, or change it. */ WarehouseSettings: {
     /** Its bucket, which is created if it is missing: at most 63 characters. */ bucket: string;
-    /** The project keys and write keys with which products may send events: at most 20, of at most 100 bytes. */ capture_keys: string[];
     /** For how many days events and results are kept: 1 to 3,660, 400 when not given. */ kept_days: number;
     /** Pause between two loads of new events into the files, in seconds: 1 to 3,600, 60 when not given. */ load_seconds: number;
     /** The account that has the files. They count in its quota, and its access keys read them. */ owner: string;
