@@ -12,7 +12,7 @@ use entity::transaction::Order;
 use itertools::{Either, Itertools};
 use xxhash_rust::xxh3::xxh3_64;
 
-/// What a change costs besides its key and value, in bytes.
+/// Overhead of a change besides its key and value, in bytes.
 const CHANGE_BYTES: usize = 64;
 
 /// A memtable: the last change of each of some rows of a group. Changes are sorted on insert: sorting a full buffer at
@@ -127,7 +127,7 @@ pub(crate) fn newest<'a>(
     rows.map(|(key, _, row)| (&key.all, row.as_ref()))
 }
 
-/// What a batch counts as, in bytes.
+/// The accounted size of a batch, in bytes.
 pub(crate) fn applied_bytes(applied: &Applied) -> usize {
     3 * applied.detail.len() + applied.changes.iter().map(change_bytes).sum::<usize>()
 }

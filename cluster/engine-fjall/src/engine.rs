@@ -209,7 +209,7 @@ impl Engine for FjallEngine {
 impl Drop for FjallEngine {
     fn drop(&mut self) {
         if self.stop() {
-            // What is not flushed is replayed from the log.
+            // Unflushed changes are replayed from the log.
             drop(self.shared.flush());
         }
     }
@@ -283,7 +283,7 @@ mod tests {
         if row.is_multiple_of(7) { 90 } else { 3 }
     }
 
-    /// What an entry does: a row comes, and those go whose time it is.
+    /// Applies an entry that adds a row and removes the expired ones.
     fn passes(engine: &FjallEngine, entry: u64) {
         let shard = |row: u64| [&[][..], &[128, 0], &[131, 255]][(row % 3) as usize];
         let key = |row: u64| {

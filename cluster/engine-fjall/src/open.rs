@@ -158,10 +158,10 @@ fn live(found: &RecoveredGroup) -> Option<EngineGroup> {
 
 // Checks of a data folder before fjall opens it: lock, version, manifests.
 //
-// fjall takes its manifests as they are: a flipped bit in one loses tables without a word. Each is
-// stored with a checksum, which is checked here. Its journal loses whatever stands behind the first
-// bit it cannot decode, its sequence numbers have no checksum, and a damaged older file does not
-// stop it from reading the newer: so it is not used, and our own log replayed instead.
+// fjall does not verify its manifests: a flipped bit silently loses tables. So each is stored with
+// a checksum, which is checked here. fjall's journal drops everything after the first undecodable
+// bit, has no checksum on sequence numbers, and reads newer files past a damaged older one: so it
+// is not used, and our own log is replayed instead.
 
 /// Most damaged folders that are kept next to the sound one.
 const SET_ASIDE_MAX: u32 = 1_000;
@@ -465,7 +465,7 @@ fn copy(from: &Path, to: &Path) -> io::Result<()> {
 
 impl Drop for MirrorFolder {
     fn drop(&mut self) {
-        // What stays behind is small, and has no rows.
+        // A leftover mirror is small, and holds no rows.
         fs::remove_dir_all(&self.0).ok();
     }
 }

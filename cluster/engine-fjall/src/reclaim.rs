@@ -47,7 +47,7 @@ pub(crate) struct Reclaimer {
     finished: Option<u64>,
 }
 
-/// What a step has done.
+/// The result of a reclamation step.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum ReclaimStep {
     /// It has replaced tables.

@@ -33,7 +33,7 @@ const REMOVALS_MIN: usize = 16;
 /// Shortest step to the next row of the tables that is worth a gap: some hundred tombstones.
 const STEP_MIN: Duration = Duration::from_micros(200);
 
-/// What a scan takes from memory, under one lock.
+/// The in-memory part of a scan, taken under one lock.
 struct ScanPlan {
     keyspaces: &'static [KeyspaceId],
     order: Order,
@@ -48,7 +48,6 @@ struct ScanPlan {
     table_gaps: Arc<EmptyIntervals>,
 }
 
-/// What a scan has found.
 #[derive(Default)]
 struct RangeScanResult {
     rows: Vec<Row>,

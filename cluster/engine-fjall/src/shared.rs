@@ -246,7 +246,7 @@ pub(crate) struct IntactGroup {
     pub(crate) mark: Mark,
     /// The highest index that is known to be durable.
     pub(crate) durable: u64,
-    /// What is newer than the view.
+    /// Changes newer than the view.
     pub(crate) recent: UnflushedChanges,
     /// Intervals without a row, in memory or in tables.
     pub(crate) gaps: EmptyIntervals,
@@ -256,10 +256,10 @@ pub(crate) struct IntactGroup {
     pub(crate) absent: EmptyIntervals,
 }
 
-/// What a reader sees of a group.
+/// A reader's view of a group.
 pub(crate) struct GroupReadView<T> {
     pub(crate) mark: Mark,
-    /// What was found in memory.
+    /// The result from the in-memory changes.
     pub(crate) newer: T,
     /// All that is not in memory.
     pub(crate) older: Arc<Snapshot>,
@@ -351,7 +351,7 @@ impl ShortLivedRows {
     }
 }
 
-/// What the stored keys of each shard in a generation begin with.
+/// The key prefix of each shard in a generation.
 fn shards(state: &Keyspace, generation: u32) -> fjall::Result<Vec<Vec<u8>>> {
     let generation = generation.to_be_bytes();
     let start = |prefix: u16| [&generation[..], &prefix.to_be_bytes()].concat();

@@ -51,7 +51,7 @@ pub(crate) struct Generation<'a> {
     pub(crate) number: u32,
 }
 
-/// What is read of a generation, and in which order.
+/// A range of a generation to read, and the order.
 #[derive(Clone, Copy)]
 pub(crate) struct GenerationRange<'a> {
     pub(crate) keyspaces: &'static [KeyspaceId],
@@ -197,9 +197,9 @@ fn between(generation: u32, (from, to): KeyBounds<'_>) -> (Bound<Vec<u8>>, Bound
 
 // Throttling of flushes and merges: they pause often, so that other threads get the processor.
 //
-// Being nicer than others is not enough: as long as a thread has something to do, its core is not idle, and Linux does
-// not move anything there that waits at another core. With two cores a flush without rests took a fifth of the machine
-// from request threads, however nice it was; `SCHED_IDLE` does not help either.
+// A low priority is not enough: while a thread has work, its core is not idle, and Linux does not
+// migrate waiting threads to it. With two cores, a flush without pauses took a fifth of the machine
+// from request threads at any nice value; `SCHED_IDLE` does not help either.
 
 /// Rows that are worked on between two rests: some tenths of a millisecond.
 const STEP_ROWS: usize = 400;

@@ -24,7 +24,7 @@ const LAST: u64 = 420;
 
 const UNFLUSHED: u64 = 30;
 
-/// What entry `index` of the log of a group does.
+/// The changes of entry `index` of a group's log.
 fn entry(group: GroupId, index: u64) -> Applied {
     let row = |part: u8, number: u64| -> Bytes {
         [&[0, 1, 0, 3, 1, 1, part, 1][..], &number.to_be_bytes()].concat().into()
@@ -89,7 +89,7 @@ fn outcome_of(error: &EngineError) -> Outcome {
     }
 }
 
-/// What a folder is like in the end. An engine that fails is opened again.
+/// Opens a folder and classifies the outcome. An engine that fails is opened again.
 fn try_folder(path: &Path) -> Outcome {
     let first = try_once(path);
     if first != Outcome::Failed {

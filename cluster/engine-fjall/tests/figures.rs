@@ -1,4 +1,5 @@
-//! What the engine costs. `cargo test --release -p engine-fjall --test figures -- --ignored --nocapture`
+//! Benchmarks of the engine. `cargo test --release -p engine-fjall --test figures -- --ignored
+//! --nocapture`
 
 #![expect(
     clippy::cast_possible_truncation,

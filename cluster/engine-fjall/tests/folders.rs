@@ -1,4 +1,4 @@
-//! What becomes of folders: they are let go of, set aside, swept, and never overfilled.
+//! Lifecycle of data folders: they are unlocked, set aside, swept, and never overfilled.
 
 mod folder;
 

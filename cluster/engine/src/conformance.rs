@@ -322,7 +322,7 @@ fn orderly_stop(bench: &mut dyn EngineFixture) {
     }
 }
 
-/// What entry `index` of the log of a group does: it writes over a row, adds one, removes one.
+/// The changes of entry `index` of a group's log: it overwrites, adds and removes one row each.
 fn entry(group: GroupId, index: u64) -> Applied {
     let item = |index: u64| [&[0, 1, 0, 3, 1, 1, 3, 1][..], &index.to_be_bytes()].concat();
     let row = |number: u64| [&[0, 1, 0, 3, 1, 1, 1][..], &number.to_be_bytes()].concat();
@@ -510,7 +510,7 @@ const ENTITIES: u64 = 40;
 /// With values of this size an engine with little memory moves rows on every few steps.
 const VALUE_BYTES_MAX: u64 = 300;
 
-/// What the groups must hold, and a source of numbers that is the same each time.
+/// The expected contents of the groups, and a deterministic random source.
 struct EngineModel {
     groups: BTreeMap<GroupId, BTreeMap<Bytes, Bytes>>,
     step: u64,

@@ -5,7 +5,7 @@
 
 use entity::transaction::{Part, Range};
 
-/// Where rows are kept together.
+/// A set of rows that are stored together.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
 pub enum Keyspace {
     /// Heads, rows, lengths of streams, and whatever the executor keeps.
@@ -14,7 +14,7 @@ pub enum Keyspace {
     Streams,
 }
 
-/// Which keyspaces a range may touch.
+/// The keyspaces that a range may touch.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
 pub enum Span {
     /// All its rows are kept in one.
@@ -46,7 +46,7 @@ pub fn split_prefix(key: &[u8]) -> (&[u8], &[u8]) {
     key.split_at(prefix.map_or(0, |it| it.len()))
 }
 
-/// Where a row is kept. A key that follows no layout is kept with the state.
+/// The keyspace of a row. A key that follows no layout belongs to the state.
 pub fn keyspace_of(key: &[u8]) -> Keyspace {
     let (_, key) = split_prefix(key);
     match part_at(key).and_then(|at| key.get(at)) {
@@ -55,7 +55,7 @@ pub fn keyspace_of(key: &[u8]) -> Keyspace {
     }
 }
 
-/// Where the rows of a range are kept.
+/// The keyspaces of the rows in a range.
 pub fn span_of(range: &Range) -> Span {
     let ((first, from), (last, to)) = (split_prefix(&range.from), split_prefix(&range.to));
     if first != last {
@@ -87,7 +87,7 @@ pub fn passing() -> [[u8; 5]; 2] {
     [[255, 255, 0, 0, 16], [255, 255, 0, 0, 32]]
 }
 
-/// Where the [`Part`] of an entity's row stands. The executor's own rows have none.
+/// The offset of the [`Part`] in the key of an entity's row. The executor's own rows have none.
 fn part_at(key: &[u8]) -> Option<usize> {
     let length = *key.get(ENTITY_PREFIX_BYTES - 1)?;
     (!is_executors(key)).then_some(ENTITY_PREFIX_BYTES + usize::from(length))

@@ -30,7 +30,7 @@ pub struct MemoryDisk(Arc<Lock<MemoryDiskState>>);
 #[derive(Clone, Debug)]
 pub struct MemoryEngine {
     disk: MemoryDisk,
-    /// Which of the engines of the disk this is.
+    /// Identifies this engine among those opened on the disk.
     opened: u64,
 }
 
@@ -38,7 +38,7 @@ pub struct MemoryEngine {
 struct MemoryDiskState {
     groups: BTreeMap<GroupId, MemoryGroup>,
     generations: u32,
-    /// What every apply since the last flush changed, oldest first.
+    /// Undo records of each apply since the last flush, oldest first.
     unflushed: Vec<BTreeMap<GroupId, UndoRecord>>,
     opened: u64,
     is_full: bool,
@@ -122,7 +122,7 @@ impl MemoryDisk {
         self.lock().is_flush_failing = is_failing;
     }
 
-    /// What [`Engine::pressure`] says from now on.
+    /// Sets the value that [`Engine::pressure`] returns.
     pub fn set_pressure(&self, pressure: Pressure) {
         self.lock().pressure = Some(pressure);
     }

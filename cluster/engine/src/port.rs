@@ -15,13 +15,13 @@ pub type Row = (Bytes, Bytes);
 /// To which entry of its log the rows of a group correspond.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct Mark {
-    /// Which set of rows this is. A new one begins when a snapshot is installed; none is used twice
-    /// on a node, and 0 never.
+    /// Identifies the set of rows. Installing a snapshot starts a new generation; none is reused on
+    /// a node, and 0 is never used.
     pub generation: u32,
     /// Index of the last entry applied. It never falls within a generation.
     pub applied: u64,
-    /// Whatever else belongs to that entry. The engine only keeps it. At most
-    /// [`crate::limits::DETAIL_BYTES_MAX`] bytes.
+    /// Metadata of that entry, opaque to the engine. At most [`crate::limits::DETAIL_BYTES_MAX`]
+    /// bytes.
     pub detail: Bytes,
 }
 
@@ -34,7 +34,7 @@ pub struct Change {
     pub value: Option<Bytes>,
 }
 
-/// What entries of the log do to a group: changes in order, and the mark that belongs to them.
+/// The effect of log entries on a group: ordered changes, and the resulting mark.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct Applied {
     /// Later changes of a key replace earlier ones.

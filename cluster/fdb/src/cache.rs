@@ -9,7 +9,7 @@ use entity::transaction::{Order, Range, Read};
 
 use crate::port::Row;
 
-/// What an entry takes besides its key and row, in bytes.
+/// Overhead of an entry besides its key and row, in bytes.
 const ENTRY_BYTES: usize = 160;
 
 /// Rows, evicted by the clock algorithm.
@@ -17,7 +17,7 @@ const ENTRY_BYTES: usize = 160;
 pub(crate) struct FdbRowCache {
     entries: BTreeMap<Bytes, FdbCacheEntry>,
     bytes: usize,
-    /// Where eviction goes on.
+    /// The key at which eviction resumes.
     hand: Bytes,
 }
 

@@ -33,7 +33,7 @@ pub(crate) const IN_PARTS: u8 = 1;
 #[derive(Clone, Debug)]
 pub(crate) struct Keys(Vec<u8>);
 
-/// What has committed in a shard. The index counts its records.
+/// The committed position of a shard. The index counts its records.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Head {
     pub(crate) position: Position,
@@ -145,7 +145,7 @@ fn numbers<const N: usize>(value: &[u8]) -> Result<[u64; N], Error> {
 mod tests {
     use super::*;
 
-    /// What is stored opens in every later release.
+    /// Stored data must stay readable by every later release.
     #[test]
     fn keys_and_values_stay_as_they_are() {
         let keys = Keys::new("p", ShardId(2));

@@ -49,7 +49,7 @@ enum FdbWriteRequest {
     Commit(Record),
 }
 
-/// What a ledger shares with its tasks.
+/// State shared by a ledger and its tasks.
 pub(crate) struct FdbShard {
     pub(crate) fdb: Fdb,
     pub(crate) id: ShardId,
@@ -329,7 +329,7 @@ pub(crate) struct PendingFetch {
     reader: FetchReceiver,
     /// The key, if one row is wanted.
     key: Option<Vec<u8>>,
-    /// What is still to be read.
+    /// The range still to be read.
     rest: Range,
     rows: Vec<Row>,
 }

@@ -24,7 +24,7 @@ use crate::port::{Database, Error, Isolation, Mutation, Page, Priority, Row, Tra
 /// Most bytes of a transaction, a key and a value.
 const BYTES_MAX: [usize; 3] = [10_000_000, 10_000, 100_000];
 
-/// What a mutation counts besides its key and value, in bytes.
+/// Overhead of a mutation besides its key and value, in bytes.
 const MUTATION_BYTES: usize = 32;
 
 /// A read version is of use for so long.

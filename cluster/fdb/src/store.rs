@@ -224,7 +224,7 @@ impl Retry<'_> {
     }
 }
 
-/// What is left of a range behind its first rows.
+/// The remainder of a range after its first rows.
 pub(crate) fn rest(range: &Range, rows: &[Row]) -> Range {
     let mut rest = Range { limit: range.limit.saturating_sub(rows.len()), ..range.clone() };
     match (rows.last(), range.order) {

@@ -422,7 +422,7 @@ pub(crate) struct Hello {
     pub(crate) purpose: ConnectionPurpose,
 }
 
-/// What the accepting side answers.
+/// The accepting side's handshake reply.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 struct Welcome {
     /// The version that both speak from now on.
@@ -431,7 +431,6 @@ struct Welcome {
     life: u64,
 }
 
-/// What a connection is for.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 #[repr(u8)]
 pub(crate) enum ConnectionPurpose {
@@ -709,7 +708,7 @@ async fn keep(inner: Arc<QuicInner>, peer: NodeId, outbox: Arc<PeerSendQueues>) 
             }
             Err(why) => ConnectionEnd::Lost(why),
         };
-        // What was sent while the peer was away is old by the time that it is back.
+        // Messages queued while the peer was unreachable would be stale when it returns.
         let dropped: u64 = Class::ALL.iter().map(|class| outbox.queue(*class).clear()).sum();
         match over {
             ConnectionEnd::PeerRestarted => {

@@ -131,7 +131,7 @@ fn authority_key(cluster: &str, secret: &[u8]) -> Result<KeyPair, IdentityError>
 
 /// Builds an Ed25519 key from its seed.
 pub(crate) fn key_of(bytes: [u8; DIGEST_BYTES]) -> Result<KeyPair, IdentityError> {
-    /// What stands before the 32 bytes of an Ed25519 key in PKCS #8.
+    /// The PKCS #8 prefix before the 32 bytes of an Ed25519 key.
     const PKCS8: [u8; 16] = [
         0x30, 0x2e, 0x02, 0x01, 0x00, 0x30, 0x05, 0x06, 0x03, 0x2b, 0x65, 0x70, 0x04, 0x22, 0x04,
         0x20,

@@ -98,7 +98,7 @@ const LENGTH_BYTES: usize = 4;
 /// A length prefix above the limit of a message.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) struct FrameTooLong {
-    /// What the other side claims, in bytes.
+    /// The length that the peer announced, in bytes.
     pub(crate) bytes: usize,
 }
 

@@ -172,18 +172,17 @@ fn say(text: &str) -> Result<(), ChaosError> {
 
 // One fault after the other, each happening to a cluster of its own.
 
-/// What is to be run.
 #[derive(Clone, Debug)]
 pub struct ChaosPlan {
     /// The program.
     pub roost: PathBuf,
-    /// Where nodes store what they store. What is left of it in the end is of faults that found something.
+    /// The nodes' data folder. Only the data of faults that found a violation is kept.
     pub folder: PathBuf,
     /// The faults to inject, each once.
     pub faults: Vec<&'static ChaosFault>,
     /// How long any of it is repeated after that.
     pub duration: Duration,
-    /// What all choices follow from. What the machine does with them does not.
+    /// The seed of all random choices. The machine's timing stays nondeterministic.
     pub seed: u64,
 }
 

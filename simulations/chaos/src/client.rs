@@ -40,11 +40,10 @@ pub const PASSING: [&str; 5] =
 /// The header that names a request.
 const REQUEST_ID: &str = "x-request-id";
 
-/// What is sent to a node.
 #[derive(Clone, Debug)]
 pub struct ChaosRequest {
     pub method: Method,
-    /// Where, with the query.
+    /// The path, with the query.
     pub path: String,
     /// Makes repeats harmless.
     pub key: String,
@@ -59,7 +58,7 @@ impl ChaosRequest {
     }
 }
 
-/// What came of one attempt.
+/// The outcome of one attempt.
 #[derive(Clone, Debug, PartialEq)]
 pub enum ChaosAttempt {
     /// It is done, or answered.
@@ -75,7 +74,7 @@ pub enum ChaosAttempt {
 pub struct ChaosClient {
     http: reqwest::Client,
     token: String,
-    /// What nodes may answer besides [`PASSING`].
+    /// Error codes that are tolerated besides [`PASSING`].
     passing: &'static [&'static str],
 }
 
@@ -83,7 +82,7 @@ pub struct ChaosClient {
 #[derive(Debug)]
 pub(crate) struct RetriedRequest<'a> {
     pub(crate) urls: &'a [String],
-    /// Which node gets it first.
+    /// The node that is tried first.
     pub(crate) first: usize,
     /// Counts of failed attempts, by error code.
     pub(crate) missed: &'a mut BTreeMap<String, u64>,

@@ -23,7 +23,7 @@ pub const SHARDS: u32 = 4;
 /// How long a process may take to end that was killed.
 const KILL_MAX: Duration = Duration::from_secs(10);
 
-/// Where nodes are.
+/// The network that the nodes run in.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum NetworkMode {
     /// On the loopback of this machine.
@@ -34,14 +34,14 @@ pub enum NetworkMode {
     Wires,
 }
 
-/// Where each node is found, by its number less one.
+/// The addresses of the nodes, indexed by number less one.
 #[derive(Debug)]
 pub struct NodeAddresses {
-    /// Where others send to.
+    /// The addresses that peers send to.
     pub peers: Vec<SocketAddr>,
-    /// Where it listens for them.
+    /// The addresses that it binds for peers.
     pub bind: Vec<SocketAddr>,
-    /// Where it serves clients.
+    /// The addresses for clients.
     pub listen: Vec<SocketAddr>,
     ground: NetworkMode,
     _ports: ReservedPorts,
@@ -68,12 +68,12 @@ impl NodeAddresses {
     }
 }
 
-/// What is special of one start.
+/// Overrides for one start of a node.
 #[derive(Clone, Debug, Default)]
 pub struct StartOverrides {
     /// Commands that start the node, and become it.
     pub before: Vec<String>,
-    /// What its environment says besides.
+    /// Additional environment variables.
     pub settings: Vec<(String, String)>,
 }
 
@@ -82,7 +82,7 @@ impl StartOverrides {
     ///
     /// # Errors
     ///
-    /// That there is no libfaketime.
+    /// If libfaketime is missing.
     pub fn with_clock(file: &Path) -> Result<Self, String> {
         let settings = [
             ("LD_PRELOAD", machine::faketime()?.display().to_string()),
@@ -117,12 +117,12 @@ impl ProcessCluster {
         Ok(Self { roost, folder, running: BTreeMap::new(), places, urls })
     }
 
-    /// Where nodes serve clients, in their order.
+    /// The client URLs of the nodes, in order.
     pub fn urls(&self) -> &[String] {
         &self.urls
     }
 
-    /// Where a node serves clients.
+    /// The client URL of a node.
     pub fn url(&self, node: usize) -> &str {
         &self.urls[node - 1]
     }
@@ -132,7 +132,7 @@ impl ProcessCluster {
         self.places.listen[node - 1]
     }
 
-    /// Where other nodes send to.
+    /// The address that other nodes send to.
     pub fn peer(&self, node: usize) -> SocketAddr {
         self.places.peers[node - 1]
     }
@@ -147,7 +147,7 @@ impl ProcessCluster {
         &self.folder
     }
 
-    /// What a node has logged, with all its lives.
+    /// A node's log, across all its restarts.
     pub fn log(&self, node: usize) -> String {
         let bytes = fs::read(self.data(node).with_extension("log")).unwrap_or_default();
         String::from_utf8_lossy(&bytes).into_owned()
@@ -226,8 +226,8 @@ impl ProcessCluster {
         self.end_within(node, KILL_MAX).map(drop)
     }
 
-    /// What the system says of the memory of a node, in bytes: `VmRSS` is in use, `VmData` is its own; 0
-    /// when it does not run.
+    /// A memory figure of a node, in bytes: `VmRSS` is resident, `VmData` is private; 0 when it
+    /// does not run.
     pub fn memory_bytes(&self, node: usize, what: &str) -> u64 {
         self.running.get(&node).and_then(|it| memory_bytes(it.pid(), what).ok()).unwrap_or(0)
     }

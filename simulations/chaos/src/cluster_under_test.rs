@@ -39,14 +39,14 @@ const POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// Start of a panic message in a log.
 const PANIC: &str = "panicked at";
 
-/// What all scenes of a run have in common.
+/// State shared by all faults of a run.
 #[derive(Debug)]
 pub(crate) struct ChaosEnvironment<'a> {
     /// The program.
     pub(crate) roost: &'a Path,
-    /// Where nodes store what they store.
+    /// The nodes' data folder.
     pub(crate) folder: &'a Path,
-    /// What the clients run on.
+    /// The clients' runtime.
     pub(crate) runtime: &'a Runtime,
     /// Turns true when the user interrupts the run.
     pub(crate) stopped: watch::Receiver<bool>,
@@ -59,7 +59,6 @@ pub struct ClusterUnderTest<'a> {
     pub cluster: ProcessCluster,
     /// Client for the operator's API.
     pub operator: ChaosOperatorClient,
-    /// What is drawn.
     pub chance: Rng,
     /// Small disks of the nodes, by number less one: given up when the nodes have ended.
     pub(crate) disks: Vec<SmallFileSystem>,
@@ -69,7 +68,7 @@ pub struct ClusterUnderTest<'a> {
     load: Option<ChaosLoad>,
     /// When it began.
     began: Instant,
-    /// What began when, since then.
+    /// Each phase, with its start relative to that time.
     phases: Vec<(String, Duration)>,
     notes: Vec<String>,
 }
@@ -245,7 +244,7 @@ impl ClusterUnderTest<'_> {
         self.notes.extend(notes.collect::<Vec<_>>());
     }
 
-    /// What the nodes send each other goes through these.
+    /// The relays that carry the traffic between nodes.
     ///
     /// # Errors
     ///
@@ -400,17 +399,16 @@ fn judge(
     happened.missed.clone_from(&ledger.missed);
 }
 
-// A fault: its name, whether the machine supports it, and what it does.
-
-/// What goes wrong. Each has a file of its own in [`faults`](crate::faults).
+/// A fault. Each has a file of its own in [`faults`](crate::faults).
 #[derive(Debug)]
 pub struct ChaosFault {
     pub name: &'static str,
     /// For people.
     pub about: &'static str,
-    /// Where the nodes are.
+    /// The network that the nodes run in.
     pub ground: NetworkMode,
-    /// What nodes may answer meanwhile, besides [`PASSING`](crate::client::PASSING).
+    /// Error codes that are tolerated during the fault, besides
+    /// [`PASSING`](crate::client::PASSING).
     pub passing: &'static [&'static str],
     /// Whether clients are to notice nothing of it.
     pub unnoticed: bool,
@@ -420,8 +418,6 @@ pub struct ChaosFault {
     /// when it is over.
     pub happen: fn(&mut ClusterUnderTest<'_>) -> Result<(), ChaosError>,
 }
-
-// Client for the operator's API of each node.
 
 /// A client with the operator's token.
 #[derive(Clone, Debug)]
@@ -438,7 +434,7 @@ impl ChaosOperatorClient {
         self.0.once(url, call).await
     }
 
-    /// What the clock of a node says.
+    /// The time on a node's clock.
     pub async fn clock(&self, url: &str) -> Option<Time> {
         self.0.clock(url).await
     }
@@ -502,7 +498,7 @@ impl ChaosOperatorClient {
     ///
     /// # Errors
     ///
-    /// What is missing.
+    /// A description of what is not served.
     pub async fn check_served(&self, urls: &[String]) -> Result<(), String> {
         for url in urls {
             self.get(url, "/readyz").await?;
@@ -530,7 +526,7 @@ impl ChaosOperatorClient {
     ///
     /// # Errors
     ///
-    /// What differs.
+    /// A description of the difference.
     pub async fn check_equal(&self, urls: &[String]) -> Result<(), String> {
         self.check_served(urls).await?;
         let mut leaders = BTreeSet::new();
@@ -542,7 +538,7 @@ impl ChaosOperatorClient {
         if leaders.len() == 1 { Ok(()) } else { Err(format!("there are leaders {leaders:?}")) }
     }
 
-    /// What a node counts or measures under a name.
+    /// The value of a node's metric.
     ///
     /// # Errors
     ///

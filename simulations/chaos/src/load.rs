@@ -29,12 +29,12 @@ const AUTHORS: usize = 3;
 /// Shortest and longest pause between the operations of a client, in microseconds.
 const PAUSE_MICROS: (u64, u64) = (10_000, 50_000);
 
-/// What all clients have in common.
+/// State shared by all clients.
 #[derive(Debug)]
 pub(crate) struct ChaosClientState {
-    /// Where they ask.
+    /// The URLs that they read from.
     pub(crate) urls: Vec<String>,
-    /// Where they write.
+    /// The URLs that they write to.
     writing: watch::Receiver<Vec<String>>,
     /// A client with the operator's token.
     pub(crate) operator: ChaosClient,
@@ -297,7 +297,7 @@ impl ChaosUser {
         self.client.must(urls, &call).await.map(drop)
     }
 
-    /// What publishes a text, under a number of its own.
+    /// The request that publishes a numbered text.
     pub(crate) fn publication(number: usize, text: &str) -> ChaosRequest {
         ChaosRequest {
             method: Method::POST,
@@ -423,14 +423,12 @@ impl FeedFollower {
     }
 }
 
-// History of the clients' operations and their outcomes.
-
 /// All that happened. Times are since the load began.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct ClientHistory {
-    /// What clients of probes did.
+    /// The operations on probes.
     pub(crate) operations: Vec<ProbeOperation>,
-    /// What authors wrote, and what is found of it.
+    /// Each author's posts, as written and as found.
     pub(crate) walls: Vec<AuthorHistory>,
     /// Counts of failed attempts, by error code.
     pub(crate) missed: BTreeMap<String, u64>,
@@ -450,7 +448,6 @@ pub(crate) struct ProbeOperation {
     pub(crate) outcome: ProbeOperationOutcome,
 }
 
-/// What was wanted.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub(crate) enum ProbeAction {
     /// Writes a unique value.
@@ -470,7 +467,7 @@ pub(crate) enum ProbeOperationOutcome {
     Unknown,
 }
 
-/// What an author wrote.
+/// An author's posts.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct AuthorHistory {
     pub(crate) author: usize,

@@ -13,7 +13,7 @@ use crate::wires;
 ///
 /// # Errors
 ///
-/// That it is not.
+/// If it is not.
 pub(crate) fn has(program: &str) -> Result<(), String> {
     let mut command = Command::new("sh");
     command.args(["-c", r#"command -v "$0""#, program]).stdout(Stdio::null());

@@ -1,5 +1,4 @@
-//! What nodes send each other goes through here, and meets bad weather: it is delayed, and so overtaken,
-//! lost, doubled, and damaged.
+//! Relays for the traffic between nodes, which delay, reorder, drop, duplicate and corrupt packets.
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
@@ -22,7 +21,7 @@ const PACKET_BYTES_MAX: usize = 65_536;
 /// Most packets under way in one direction between two nodes. More are lost, as on any line.
 const UNDER_WAY_MAX: usize = 4_096;
 
-/// What becomes of packets.
+/// The faults that are applied to packets.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct NetworkFaults {
     /// Probability that a packet is lost.
@@ -62,12 +61,12 @@ struct RelayLink {
     chance: Rng,
     /// How long it is, among others.
     pace: Rng,
-    /// What is under way, by when it arrives and how much was sent before.
+    /// Packets in flight, by arrival time and order of sending.
     under_way: BTreeMap<(Instant, u64), Bytes>,
     sent: u64,
 }
 
-/// Where a line ends.
+/// The destination of a relayed link.
 struct RelayDestination {
     socket: Arc<UdpSocket>,
     to: SocketAddr,

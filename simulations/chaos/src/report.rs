@@ -6,7 +6,6 @@ use std::time::Duration;
 
 use crate::oracles::verdict::OracleVerdict;
 
-/// What came of a run.
 #[derive(Clone, Debug, Default)]
 pub struct ChaosReport {
     /// The seed that repeats the run's random choices.
@@ -15,7 +14,6 @@ pub struct ChaosReport {
     pub rows: Vec<FaultReportRow>,
 }
 
-/// What came of one fault.
 #[derive(Clone, Debug)]
 pub struct FaultReportRow {
     /// Name of the fault.
@@ -23,7 +21,6 @@ pub struct FaultReportRow {
     pub came: FaultResult,
 }
 
-/// What came of a fault.
 #[derive(Clone, Debug)]
 pub enum FaultResult {
     /// This machine cannot do it: why.
@@ -32,7 +29,7 @@ pub enum FaultResult {
     Happened(FaultOccurrence),
 }
 
-/// What a fault did, each time that it happened.
+/// The results of one occurrence of a fault.
 #[derive(Clone, Debug)]
 pub struct FaultOccurrence {
     pub(crate) times: u32,
@@ -43,7 +40,7 @@ pub struct FaultOccurrence {
     pub(crate) p99: (Option<Duration>, Option<Duration>),
     /// Attempts that came to nothing and were repeated, by why.
     pub(crate) missed: BTreeMap<String, u64>,
-    /// What else was seen.
+    /// Other observations.
     pub(crate) notes: Vec<String>,
 }
 
@@ -58,13 +55,13 @@ impl ChaosReport {
             ) => {
                 before.join(happened);
             }
-            // What cannot be done cannot be done twice.
+            // A skipped fault is reported once.
             (Some(_), FaultResult::Skipped(_)) => {}
             (Some(before), came @ FaultResult::Happened(_)) => before.came = came,
         }
     }
 
-    /// What must hold and did not.
+    /// The violated invariants.
     pub fn violations(&self) -> impl Iterator<Item = (&'static str, &String)> {
         self.rows.iter().flat_map(|row| {
             let sentences = match &row.came {

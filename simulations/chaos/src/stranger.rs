@@ -21,7 +21,7 @@ use tokio::time::timeout;
 
 use crate::error::ChaosError;
 
-/// What nodes speak inside.
+/// The ALPN protocol of nodes.
 const PROTOCOL: &[u8] = b"roost/1";
 
 /// Longest datagram that begins a connection, in bytes.
@@ -58,7 +58,7 @@ impl ForeignQuicClient {
     }
 }
 
-/// What a client sends first, for which a node begins to prove itself.
+/// A client's first datagram, which makes a node start the handshake.
 pub(crate) async fn first_datagram() -> Result<Vec<u8>, ChaosError> {
     let socket = UdpSocket::bind((Ipv4Addr::LOCALHOST, 0)).await;
     let socket = socket.map_err(ChaosError::io("a socket"))?;

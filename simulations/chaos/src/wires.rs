@@ -12,7 +12,7 @@ use testkit::local_cluster::command;
 
 use crate::error::ChaosError;
 
-/// Where names of namespaces are kept: a file system of its own there.
+/// The folder of named network namespaces, where a private file system is mounted.
 const NAMES: &str = "/var/run/netns";
 
 /// Makes a namespace for each node, each on a wire of its own, and becomes a program (the arguments) where
@@ -79,7 +79,7 @@ pub fn within(node: usize) -> Vec<String> {
     vec!["nsenter".to_owned(), format!("--net={NAMES}/n{node}")]
 }
 
-/// Where a node is.
+/// The address of a node.
 pub fn place(node: usize, port: u16) -> SocketAddr {
     let node = u8::try_from(node).expect("a few nodes");
     SocketAddr::from((Ipv4Addr::new(10, 77, node, 2), port))
@@ -90,7 +90,7 @@ pub fn place(node: usize, port: u16) -> SocketAddr {
 pub struct BlackholeRoutes(Vec<(usize, usize)>);
 
 impl BlackholeRoutes {
-    /// Whatever is sent from one node to another.
+    /// Drops all traffic in the given directions between nodes.
     ///
     /// # Errors
     ///

@@ -30,13 +30,12 @@ pub struct SeedCase {
     pub seed: u64,
     /// The scenario that narrows it.
     pub scenario: Scenario,
-    /// What is broken on purpose.
+    /// A deliberate bug in the program.
     pub mutant: Option<Mutant>,
     /// Three nodes, four shards, a minute of calls: for figures.
     pub is_usual: bool,
 }
 
-/// What came of a case.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct CaseResult {
     /// All of it, in a line.
@@ -45,7 +44,7 @@ pub struct CaseResult {
     pub events: BTreeMap<&'static str, u64>,
     /// How much of what happened.
     pub sums: Vec<(&'static str, u64)>,
-    /// What was seen of the program.
+    /// Coverage: the rare states and injection points that were reached.
     pub seen: ProbeReport,
     /// The timeline, if it was recorded.
     pub timeline: Timeline,
@@ -217,7 +216,7 @@ pub struct SeedTotals {
     fired: BTreeMap<Point, u64>,
 }
 
-/// What the lines of a tally begin with.
+/// Prefixes of the lines of serialized totals.
 const SUM: &str = "summed";
 const RARE: &str = "reached";
 const FIRED: &str = "fired";
@@ -260,7 +259,7 @@ impl SeedTotals {
         true
     }
 
-    /// What was never reached, and what never fired.
+    /// The rare states that were never reached, and the points that never fired.
     pub fn missing(&self) -> Vec<&'static str> {
         // A tally that was read holds zeros, too.
         let is_never = |count: Option<&u64>| count.is_none_or(|it| *it == 0);

@@ -57,7 +57,6 @@ impl ExecutorSeedPlan {
     }
 }
 
-/// What came of a seed.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct ExecutorSeedReport {
     pub seed: u64,
@@ -67,11 +66,11 @@ pub struct ExecutorSeedReport {
     pub counts: ExecutorWorldCounts,
     /// How long it took, in seconds of virtual time.
     pub seconds: u64,
-    /// Which workloads ran.
+    /// The workloads of this seed.
     pub workloads: Vec<&'static str>,
     /// How many faults of each class came up.
     pub events: BTreeMap<&'static str, u64>,
-    /// What was seen of the program.
+    /// Coverage: the rare states and injection points that were reached.
     pub seen: ProbeReport,
     /// The timeline, if it was recorded.
     pub timeline: Timeline,
@@ -154,9 +153,6 @@ impl fmt::Display for ExecutorSeedReport {
     }
 }
 
-// Sums over seeds of executors.
-
-/// What came of many seeds.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 pub struct SweepSummary {
     /// Seeds run.

@@ -1,4 +1,4 @@
-//! Whatever entities are sent: no handler panics.
+//! No handler panics, whatever input it gets.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -12,7 +12,6 @@ use entity::{Address, Caller, Id, Release, Time};
 use crate::golden::service::folder_of;
 use crate::workloads::catalogue::{self, WorldShape};
 
-/// What there is.
 const SHAPE: WorldShape =
     WorldShape { shards: 4, pull_above_followers: 256, has_public_feed: false };
 
@@ -168,7 +167,7 @@ fn arbitrary_commands_cause_no_panic() {
     });
 }
 
-/// What is stored of an entity, and shown to operators.
+/// Covers the stored state of an entity, and its display for operators.
 #[test]
 fn arbitrary_stored_bytes_are_decoded_or_refused() {
     let registry = catalogue::registry(&SHAPE);

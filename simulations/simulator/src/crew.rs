@@ -1,30 +1,27 @@
-//! A workload and what drives it.
+//! Drives a workload's clients.
 
 use workload::chance::Rng;
 use workload::{Call, Workload};
 
 use crate::scenario::Scenario;
 
-/// A workload and what drives it.
+/// A workload, with its random stream and its budget of operations.
 pub struct WorkloadDriver {
     pub name: &'static str,
-    /// How many clients it has.
     pub clients: usize,
     pub workload: Box<dyn Workload>,
-    /// Its random numbers.
     pub chance: Rng,
-    /// How many operations are left.
+    /// Operations left.
     left: u64,
 }
 
 impl WorkloadDriver {
-    /// A workload under a name.
     pub fn new(name: &'static str, seed: u64, workload: Box<dyn Workload>) -> Self {
         let chance = Rng::of(seed, name);
         Self { name, clients: workload.clients(), workload, chance, left: u64::MAX }
     }
 
-    /// Fewer clients, and fewer operations while things go wrong.
+    /// Applies the scenario's limits on clients and operations.
     #[must_use]
     pub fn limited(mut self, scenario: &Scenario) -> Self {
         self.clients = self.clients.min(scenario.clients.unwrap_or(usize::MAX)).max(1);
@@ -32,12 +29,12 @@ impl WorkloadDriver {
         self
     }
 
-    /// The calls to be made before anything goes wrong.
+    /// The setup calls, made before faults begin.
     pub fn ground(&mut self) -> Vec<Call> {
         self.workload.ground(&mut self.chance)
     }
 
-    /// What a client does next.
+    /// The next call of a client.
     pub fn next(&mut self, client: usize) -> Option<Call> {
         self.left = self.left.checked_sub(1)?;
         self.workload.next(client, &mut self.chance)

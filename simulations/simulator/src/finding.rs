@@ -1,4 +1,4 @@
-//! Findings: what was wrong, where, and which oracle noticed.
+//! Findings: invariant violations, each with the oracle that detected it.
 
 use std::fmt;
 
@@ -11,15 +11,16 @@ use crate::timeline::Operation;
 pub enum Oracle {
     /// Replicas apply the same entries, one after the other.
     Agreement,
-    /// The laws of Raft.
+    /// Raft's safety invariants.
     Raft,
-    /// Fences, times and sequences of records rise.
+    /// Fences, times and sequence numbers of records increase.
     Order,
-    /// No node and no record has the time of one wrong clock.
+    /// No node or record adopts the time of a single faulty clock.
     Clocks,
     /// No command takes effect twice, or after its client was answered that it had none.
     Once,
-    /// Links between shards have no gaps and never go back; what is handled is later than what sent it.
+    /// Links between shards have no gaps and never regress; a message is handled later than it was
+    /// sent.
     Links,
     /// Messages that are not handled become dead letters, and no others do.
     Letters,
@@ -27,15 +28,15 @@ pub enum Oracle {
     Durability,
     /// All answers to one command agree.
     Answers,
-    /// Replicas that have applied the same have the same rows.
+    /// Replicas at the same applied index have the same rows.
     Replicas,
     /// Moves of operators take effect if they are acknowledged, and only then; none leaves a shard on a removed node.
     Moves,
-    /// When nothing goes wrong any more, everything gets done.
+    /// Liveness: all work completes once the faults stop.
     Settling,
-    /// Nothing is left of a node that was switched off.
+    /// No task outlives its node.
     Tasks,
-    /// No node gives up that could go on.
+    /// No node stops on a fault that it could survive.
     Survival,
     /// Readers get each item once and in order, and no answer that is too old.
     Readers,
@@ -43,31 +44,28 @@ pub enum Oracle {
     Consistency,
     /// Devices get each item of a channel once and in order, or are notified of a gap.
     Sockets,
-    /// Whatever has a bound keeps within it.
+    /// Every bounded resource stays within its bound.
     Bounds,
     /// The check of a workload.
     Workload(&'static str),
-    /// Something runs at all.
+    /// The load makes progress at all.
     Load,
     /// Equal inputs give equal results.
     Determinism,
     /// The program does not panic.
     Panic,
-    /// A seed ends.
+    /// A seed terminates.
     Patience,
 }
 
-/// Something that is wrong.
+/// An invariant violation.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Finding {
-    /// The oracle that noticed.
     pub oracle: Oracle,
-    /// The violation.
     pub wrong: Wrong,
 }
 
 impl Oracle {
-    /// Its name.
     pub fn name(self) -> &'static str {
         match self {
             Self::Agreement => "agreement",
@@ -101,24 +99,24 @@ impl Oracle {
         if let Self::Workload(name) = self { Some(name) } else { None }
     }
 
-    /// That something is wrong.
+    /// Makes a finding of this oracle.
     pub fn finds(self, wrong: impl Into<Wrong>) -> Finding {
         Finding { oracle: self, wrong: wrong.into() }
     }
 
-    /// Finds something unless a condition holds.
+    /// Fails with a finding of this oracle unless the condition holds.
     ///
     /// # Errors
     ///
-    /// What it finds.
+    /// The finding, described by `otherwise`.
     pub fn checks(self, holds: bool, otherwise: impl FnOnce() -> String) -> Result<(), Finding> {
         if holds { Ok(()) } else { Err(self.finds(otherwise())) }
     }
 }
 
 impl Finding {
-    /// Whether an operation has to do with it, as far as is known: it is of the workload whose check found
-    /// it, and was for an entity of a key that is wrong.
+    /// Whether an operation may be involved: it belongs to the workload whose check failed, and
+    /// addressed one of the violation's keys.
     pub fn concerns(&self, operation: &Operation) -> bool {
         self.oracle.workload().is_none_or(|name| name == operation.workload)
             && self.wrong.concerns(&operation.entity)

@@ -31,7 +31,7 @@ pub struct Overrides {
     pub percent: BTreeMap<String, u8>,
     /// Longest delay or clock error of `delay`, `slow-sync`, `skew` and `clock`.
     pub max_millis: BTreeMap<String, NonZeroU64>,
-    /// Points that fire, each in one of so many cases.
+    /// Injection points that fire, each once in so many hits.
     pub points: BTreeMap<String, u32>,
     /// Values of knobs.
     pub knobs: BTreeMap<String, u64>,

@@ -1,7 +1,7 @@
-//! What a seed is narrowed to: which workloads, which faults, how much of each.
+//! Scenarios: restrict a seed to certain workloads and faults, and limit their amounts.
 //!
-//! A scenario in a file composes workloads and faults; one that a failure was shrunk to has few of both. What
-//! is left out never shifts what stays: each fault and each purpose draws from a stream of its own.
+//! A scenario file composes workloads and faults; a shrunk failure has few of both. Removing one
+//! never changes the rest, since each fault and each purpose has its own random stream.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -12,12 +12,12 @@ use serde::{Deserialize, Serialize};
 use crate::overrides::Overrides;
 use crate::world::sabotage::Sabotage;
 
-/// What a seed is narrowed to. What is not named is as the seed says.
+/// Restrictions of a seed. Unset fields are drawn from the seed.
 #[derive(Clone, Debug, Default, Deserialize, Eq, PartialEq, Serialize)]
 #[serde(deny_unknown_fields, default)]
 #[expect(clippy::struct_excessive_bools, reason = "independent options of a file")]
 pub struct Scenario {
-    /// What it is about, in a sentence.
+    /// A one-sentence description.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub what: Option<String>,
     /// The world: executors or nodes.
@@ -26,16 +26,16 @@ pub struct Scenario {
     /// The seed.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub seed: Option<u64>,
-    /// What is broken on purpose.
+    /// The mutant: a deliberate bug in the program.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub mutant: Option<String>,
-    /// What is broken on purpose around executors.
+    /// A deliberate bug in the environment of executors.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub sabotage: Option<Sabotage>,
-    /// How many nodes there are.
+    /// Number of nodes.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub nodes: Option<u32>,
-    /// How many shards there are.
+    /// Number of shards.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub shards: Option<u32>,
     /// The setting `shards.groups` of nodes.
@@ -44,7 +44,7 @@ pub struct Scenario {
     /// Whether the ledger of nodes is a model of `FoundationDB`.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub foundationdb: bool,
-    /// Over how many regions the nodes are spread, with 100 ms between these.
+    /// Number of regions that the nodes are spread over, 100 ms apart.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub regions: Option<u32>,
     /// Whether clients of nodes also read with session and eventual consistency.
@@ -56,7 +56,7 @@ pub struct Scenario {
     /// Whether the privacy workload follows its fixed script instead of making random changes.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub privacy_script: bool,
-    /// How long things go wrong, in milliseconds.
+    /// Duration of the fault phase, in milliseconds.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub lasting: Option<u64>,
     /// The workloads that run.
@@ -65,19 +65,19 @@ pub struct Scenario {
     /// Clients of each workload, at most.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub clients: Option<usize>,
-    /// Operations of each workload while things go wrong, at most.
+    /// Most operations of each workload during the fault phase.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub operations: Option<u64>,
-    /// The classes of faults that happen, as strong as the seed says.
+    /// The enabled fault classes. Their strength is drawn from the seed.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub faults: Option<BTreeSet<String>>,
-    /// The points of the program that fire, of those that the seed names.
+    /// The injection points that fire, among those that the seed chooses.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub points: Option<BTreeSet<String>>,
-    /// The knobs that are moved, of those that the seed names.
+    /// The knobs that are changed, among those that the seed chooses.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub knobs: Option<BTreeSet<String>>,
-    /// Of a class of faults only these, counted from 1.
+    /// For each fault class, the occurrences that are injected, counted from 1.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub events: BTreeMap<String, BTreeSet<u64>>,
     /// Values that are the same in all seeds.
@@ -112,25 +112,25 @@ impl Scenario {
         fs::write(path, text)
     }
 
-    /// One workload and no other, if one is named.
+    /// Restricts the scenario to one workload, if one is given.
     pub fn choose(&mut self, workload: Option<&'static str>) {
         if let Some(name) = workload {
             self.workloads = Some(BTreeSet::from([name.to_owned()]));
         }
     }
 
-    /// Whether a class of faults happens, if the seed says `usual`.
+    /// Whether a fault class is enabled. `usual` is the seed's choice.
     pub fn has(&self, class: &str, usual: bool) -> bool {
         self.faults.as_ref().map_or(usual, |it| it.contains(class))
     }
 
-    /// Whether a fault of a class happens, counted from 1.
+    /// Whether an occurrence of a fault class, counted from 1, is injected.
     pub fn happens(&self, class: &str, number: u64) -> bool {
         self.events.get(class).is_none_or(|it| it.contains(&number))
     }
 
-    /// Of the workloads of a seed, or of all there are, those that run: in the order of all, so that a seed
-    /// that is narrowed to what it says is the same world.
+    /// The workloads that run: those that the scenario names, or else the seed's. They keep the
+    /// order of `all`, so that spelling out a seed's choices does not change the run.
     pub fn workloads(&self, all: &[&'static str], of_seed: &[&'static str]) -> Vec<&'static str> {
         let runs = |it: &&&'static str| {
             self.workloads.as_ref().map_or(of_seed.contains(it), |named| named.contains(**it))

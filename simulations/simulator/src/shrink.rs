@@ -1,4 +1,4 @@
-//! A failure with less and less of everything, as long as the same oracle finds it.
+//! Shrinking: minimizes a failing scenario while the same oracle still fails.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
@@ -10,7 +10,7 @@ use crate::scenario::Scenario;
 pub type ScenarioRunner<'a> =
     &'a dyn Fn(&Scenario) -> (Option<Oracle>, BTreeMap<&'static str, u64>);
 
-/// A failure that gets smaller.
+/// Minimizes a failing scenario.
 pub struct Shrinker<'a> {
     scenario: Scenario,
     trial: ScenarioRunner<'a>,
@@ -42,7 +42,7 @@ impl<'a> Shrinker<'a> {
         Some(Self { scenario, trial, oracle: oracle?, events, deadline, runs_max, runs: 1 })
     }
 
-    /// Takes away what is not needed, until nothing can go or a limit is reached.
+    /// Shrinks until nothing more can be removed or a limit is reached.
     pub fn shrink(&mut self) -> &Scenario {
         loop {
             let before = self.scenario.clone();
@@ -59,7 +59,7 @@ impl<'a> Shrinker<'a> {
         }
     }
 
-    /// The oracle that noticed.
+    /// The oracle that failed.
     pub fn oracle(&self) -> Oracle {
         self.oracle
     }
@@ -69,7 +69,7 @@ impl<'a> Shrinker<'a> {
         self.runs >= self.runs_max || Instant::now() >= self.deadline
     }
 
-    /// Whether it still fails with something changed; then it stays so.
+    /// Tries a change, and keeps it if the scenario still fails.
     fn accepts(&mut self, change: impl FnOnce(&mut Scenario)) -> bool {
         if self.is_at_limit() {
             return false;
@@ -98,7 +98,7 @@ impl<'a> Shrinker<'a> {
         });
     }
 
-    /// Leaves out halves, quarters, and so on, and in the end each by itself.
+    /// Tries to remove halves, then quarters, down to single elements.
     fn drop_parts<T: Clone>(&mut self, all: &[T], leave_out: &dyn Fn(&mut Scenario, &[T])) {
         if all.is_empty() || self.accepts(|it| leave_out(it, all)) || all.len() == 1 {
             return;
@@ -123,7 +123,8 @@ impl<'a> Shrinker<'a> {
         }
     }
 
-    /// Halves a number as long as that works, then looks for the smallest that does.
+    /// Halves a number while the scenario still fails, then searches for the smallest failing
+    /// value.
     fn lower(&mut self, min: u64, number: fn(&mut Scenario) -> &mut Option<u64>, usual: u64) {
         let (mut low, mut high) = (min, number(&mut self.scenario).unwrap_or(usual));
         while low < high {

@@ -27,7 +27,6 @@ const STEPS_MAX: usize = 100_000;
 pub struct SingleShard {
     /// The kinds that it runs.
     pub registry: Arc<Registry>,
-    /// Its clock.
     pub now: Time,
     memory: MemoryShard,
     executor: Executor,
@@ -38,7 +37,6 @@ pub struct SingleShard {
 }
 
 impl SingleShard {
-    /// An empty shard.
     pub fn new(registry: Arc<Registry>) -> Self {
         let mut memory = MemoryShard::new();
         memory.keep_history();
@@ -75,7 +73,6 @@ impl SingleShard {
         self.settle();
     }
 
-    /// The status of the executor.
     pub fn status(&self) -> ExecutorStatus {
         self.executor.status()
     }
@@ -85,7 +82,7 @@ impl SingleShard {
         self.memory.take_history()
     }
 
-    /// Lets time pass; what should happen meanwhile does, each at its moment.
+    /// Advances virtual time. Each timer fires at its due time.
     pub fn pass(&mut self, duration: Duration) {
         let end = self.now + duration;
         let mut steps = 0;
@@ -99,7 +96,7 @@ impl SingleShard {
         self.settle();
     }
 
-    /// Steps until nothing happens any more.
+    /// Steps until the shard is idle.
     fn settle(&mut self) {
         for _ in 0..STEPS_MAX {
             self.step();
@@ -130,7 +127,6 @@ impl SingleShard {
 }
 
 fn executor(registry: &Arc<Registry>) -> Executor {
-    // A record that waits for company would wait for a time that no script lets pass.
     let knobs = ExecutorLimits::default();
     Executor::new(ExecutorSetup {
         shard: ShardId(0),

@@ -1,4 +1,4 @@
-//! What happened when, to be drawn: lanes, what lasts, what happens in a moment, and what clients did.
+//! Timeline of a run, rendered as HTML: lanes with spans, marks and client operations.
 
 use std::fmt::Write;
 use std::time::Duration;
@@ -7,65 +7,55 @@ use entity::Address;
 
 use crate::finding::Finding;
 
-/// What happened when.
+/// The recorded events of a run.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct Timeline {
     /// Names of the lanes, from top to bottom.
     pub lanes: Vec<String>,
-    /// What lasts.
     pub spans: Vec<Span>,
-    /// What happens in a moment.
     pub marks: Vec<Mark>,
-    /// What clients did.
     pub operations: Vec<Operation>,
 }
 
 /// Category of an event, shown as its colour.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Colour {
-    /// A node or an executor is there.
+    /// A node or an executor is running.
     Alive,
-    /// It leads.
+    /// It is the leader.
     Leads,
-    /// Something goes wrong.
+    /// A fault.
     Fault,
-    /// A shard begins another life.
+    /// A new activation of a shard.
     Activation,
 }
 
-/// Something that lasts.
+/// An interval in a lane.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Span {
     pub lane: usize,
-    /// From when.
     pub from: Duration,
-    /// Until when; to the end, if nothing ended it.
+    /// `None` if it lasts to the end of the run.
     pub to: Option<Duration>,
-    /// Its category.
     pub colour: Colour,
-    /// Its description.
     pub text: String,
 }
 
-/// Something that happens in a moment.
+/// An instantaneous event in a lane.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Mark {
     pub lane: usize,
-    /// When.
     pub at: Duration,
-    /// Its category.
     pub colour: Colour,
-    /// Its description.
     pub text: String,
 }
 
-/// Something that a client did.
+/// A client's operation.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Operation {
     pub workload: &'static str,
     pub client: usize,
     pub entity: Address,
-    /// When it began.
     pub from: Duration,
     /// When it was answered, if ever.
     pub to: Option<Duration>,
@@ -73,7 +63,7 @@ pub struct Operation {
     pub text: String,
 }
 
-/// Most operations that are drawn: a page has to open.
+/// Most operations that are drawn, so that a browser can still open the page.
 const OPERATIONS_MAX: usize = 2_000;
 
 /// Width of a second, height of a lane and of a line of it, in pixels.
@@ -102,7 +92,7 @@ impl Colour {
 }
 
 impl Timeline {
-    /// The place of a lane; one that is not there is added.
+    /// The index of a lane, which is added if missing.
     pub fn lane(&mut self, name: &str) -> usize {
         let known = self.lanes.iter().position(|it| it == name);
         known.unwrap_or_else(|| {
@@ -111,13 +101,13 @@ impl Timeline {
         })
     }
 
-    /// Something begins in a lane.
+    /// Opens a span.
     pub fn begin(&mut self, lane: &str, from: Duration, colour: Colour, text: String) {
         let lane = self.lane(lane);
         self.spans.push(Span { lane, from, to: None, colour, text });
     }
 
-    /// What is under way in a lane and begins with a text ends.
+    /// Closes the lane's latest open span that has this colour and whose text starts with `text`.
     pub fn end(&mut self, lane: &str, to: Duration, colour: Colour, text: &str) {
         let lane = self.lane(lane);
         let is_it = |it: &&mut Span| {
@@ -128,20 +118,21 @@ impl Timeline {
         }
     }
 
-    /// Something happens in a lane.
+    /// Adds a mark.
     pub fn mark(&mut self, lane: &str, at: Duration, colour: Colour, text: String) {
         let lane = self.lane(lane);
         self.marks.push(Mark { lane, at, colour, text });
     }
 
-    /// A page that shows all of it; of the operations only those that a finding concerns, if there is one.
+    /// Renders an HTML page. With a finding, it shows only the operations that the finding
+    /// concerns.
     pub fn page(&self, title: &str, finding: Option<&Finding>) -> String {
         let shown = |it: &&Operation| finding.is_none_or(|finding| finding.concerns(it));
         let operations: Vec<_> = self.operations.iter().filter(shown).collect();
         let (skipped, operations) =
             operations.split_at(operations.len().saturating_sub(OPERATIONS_MAX));
         let mut page = String::new();
-        // A string takes whatever is written to it.
+        // Writing to a `String` cannot fail.
         self.write(&mut page, title, skipped.len(), operations).ok();
         page
     }
@@ -229,7 +220,7 @@ impl Timeline {
         Ok(())
     }
 
-    /// When the last thing happened.
+    /// The time of the last event.
     fn last(&self) -> Duration {
         let spans = self.spans.iter().map(|it| it.to.unwrap_or(it.from));
         let marks = self.marks.iter().map(|it| it.at);
@@ -244,7 +235,7 @@ fn x(at: Duration) -> f64 {
     left + at.as_secs_f64() * SECOND
 }
 
-/// An entity, for people: its kind, and its key without the zeros that it begins with.
+/// A readable name of an entity: its kind, and its key without leading zeros.
 fn named(entity: &Address) -> String {
     let key = entity::digest::hex(&entity.key);
     let key = key.trim_start_matches('0');

@@ -1,4 +1,4 @@
-//! A request of a client, and what it learns.
+//! A client's call and its outcome.
 
 use std::fmt;
 
@@ -27,17 +27,15 @@ pub enum Done {
     Reply(Bytes),
     /// The entity refused: nothing has changed.
     Refusal(Bytes),
-    /// It is unknown whether it had an effect, or will have.
+    /// It may have taken effect, or may do so later.
     Unknown,
 }
 
 impl Call {
-    /// A command.
     pub fn command<C: Command>(to: &<C::Kind as Kind>::Key, command: &C) -> Self {
         Self::new::<C::Kind>(to, C::TAG, command, true)
     }
 
-    /// A query.
     pub fn query<Q: Query>(of: &<Q::Kind as Kind>::Key, query: &Q) -> Self {
         Self::new::<Q::Kind>(of, Q::TAG, query, false)
     }
@@ -79,11 +77,11 @@ impl fmt::Display for Done {
 }
 
 impl Done {
-    /// The reply to a command with its type.
+    /// Decodes the reply.
     ///
     /// # Panics
     ///
-    /// When the bytes are no such reply.
+    /// If the bytes do not decode as `R`.
     pub fn reply<R: Data>(&self) -> Option<R> {
         match self {
             Self::Reply(bytes) => Some(R::decode(bytes).expect("encoded by the entity")),

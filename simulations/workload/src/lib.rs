@@ -1,4 +1,4 @@
-//! What a workload is: load on a simulated cluster, with an exact check.
+//! Workloads: load on a simulated cluster, with an exact check.
 //!
 //! A workload knows of each of its operations whether it was done, refused, or has an unknown outcome. Its
 //! check is exact for the first two and allows both for the third. Every service has one in its folder,

@@ -1,4 +1,4 @@
-//! What a check may ask in the end.
+//! Read access to the settled cluster, for final checks.
 
 use std::time::Duration;
 
@@ -12,13 +12,13 @@ use crate::Call;
 /// More than any simulated clock is ahead.
 const CLOCK_SKEW_MAX: Duration = Duration::from_mins(1);
 
-/// Something that answers questions of a check.
+/// A simulated world that answers the queries of a check.
 pub trait Asked {
-    /// What a query is answered.
+    /// Runs a query.
     ///
     /// # Errors
     ///
-    /// When it is not.
+    /// If it gets no answer.
     fn answer(&mut self, call: Call) -> Result<Outcome, String>;
 
     /// Whether every wake-up has fired: simulations of whole nodes do not wait for that.
@@ -43,7 +43,6 @@ pub struct View<'a> {
 }
 
 impl<'a> View<'a> {
-    /// Looks at a world.
     pub fn of(world: &'a mut dyn Asked) -> Self {
         Self { world }
     }
@@ -58,7 +57,7 @@ impl<'a> View<'a> {
         self.world.now() + CLOCK_SKEW_MAX
     }
 
-    /// Asks an entity.
+    /// Queries an entity.
     ///
     /// # Errors
     ///
@@ -71,7 +70,7 @@ impl<'a> View<'a> {
         self.ask_or_refusal(of, query)?.map_err(|refusal| format!("{of} refuses {refusal:?}"))
     }
 
-    /// Asks an entity, which may refuse.
+    /// Queries an entity, which may refuse.
     ///
     /// # Errors
     ///
@@ -88,7 +87,7 @@ impl<'a> View<'a> {
         }
     }
 
-    /// Asks an encoded query.
+    /// Runs an encoded query.
     pub(crate) fn answer(&mut self, query: Call) -> Result<crate::Done, String> {
         Ok(match self.world.answer(query)? {
             Outcome::Reply(bytes) => crate::Done::Reply(bytes),
@@ -96,11 +95,11 @@ impl<'a> View<'a> {
         })
     }
 
-    /// Performs an operation that only asks, as the gateway does.
+    /// Performs a read-only operation, as the gateway does.
     ///
     /// # Errors
     ///
-    /// When it is refused, when an entity does not answer, and when it does more than asking.
+    /// If it is refused or not read-only, or if an entity does not answer.
     pub fn perform<O: Operation>(
         &mut self,
         caller: &Caller,

@@ -1,4 +1,4 @@
-//! Load with a check.
+//! The workload trait, and helpers for implementing it.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -8,24 +8,24 @@ use entity::setting::Settings;
 use crate::chance::Rng;
 use crate::{Call, Done, View, Wrong};
 
-/// Load with a check.
+/// Generates the calls of clients, and checks their outcomes.
 pub trait Workload {
-    /// How many clients it has. Each makes one call after the other.
+    /// The number of clients. Each makes one call at a time.
     fn clients(&self) -> usize;
 
-    /// Calls made at once before anything goes wrong, none of which may fail.
+    /// Setup calls, made concurrently before the faults begin. None may fail.
     fn ground(&mut self, _chance: &mut Rng) -> Vec<Call> {
         Vec::new()
     }
 
-    /// What a client does next; `None` when it has done enough.
+    /// A client's next call; `None` when it is finished.
     fn next(&mut self, client: usize, chance: &mut Rng) -> Option<Call>;
 
-    /// A client learns what became of its call.
+    /// Receives the outcome of a client's call.
     ///
     /// # Errors
     ///
-    /// What is wrong with that.
+    /// A description of the violation, if the outcome is invalid.
     fn learn(&mut self, client: usize, done: &Done) -> Result<(), String>;
 
     /// How long its service keeps things after the last call. The world of executors waits for that before the check.
@@ -33,7 +33,7 @@ pub trait Workload {
         Duration::ZERO
     }
 
-    /// Looks at what is there when everything has settled.
+    /// Checks the final state, once the cluster has settled.
     fn check(&mut self, view: &mut View<'_>) -> Result<(), Wrong>;
 }
 
@@ -61,27 +61,27 @@ impl<T> Default for PendingOperations<T> {
 }
 
 impl<T> PendingOperations<T> {
-    /// A client begins something.
+    /// Records the start of a client's operation.
     pub fn begin(&mut self, client: usize, operation: T) {
         self.by_client.insert(client, operation);
     }
 
-    /// A client has learned what became of it.
+    /// Takes the operation whose outcome a client has received.
     ///
     /// # Panics
     ///
-    /// When it was doing nothing.
+    /// If the client has no pending operation.
     pub fn end(&mut self, client: usize) -> T {
         self.by_client.remove(&client).expect("a client learns of what it did")
     }
 
-    /// Operations whose clients have not learned anything.
+    /// The operations that are still pending.
     pub fn unfinished(&self) -> impl Iterator<Item = &T> {
         self.by_client.values()
     }
 }
 
-/// What became of an operation.
+/// The outcome of an operation.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Fate {
     /// It was done.
@@ -93,7 +93,6 @@ pub enum Fate {
 }
 
 impl Fate {
-    /// What a client learned.
     pub fn of(done: &Done) -> Self {
         match done {
             Done::Reply(_) => Self::Done,

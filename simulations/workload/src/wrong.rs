@@ -1,30 +1,30 @@
-//! What a check finds.
+//! Violations that checks report.
 
 use std::collections::BTreeSet;
 use std::fmt;
 
 use entity::{Address, Key};
 
-/// What is wrong, and under which keys, as far as that is known.
+/// A violation, with the entity keys involved, if known.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Wrong {
     what: String,
     keys: BTreeSet<Vec<u8>>,
 }
 
-/// Says under which key it is that something is wrong.
+/// Attaches an entity key to a violation.
 pub trait Under<T> {
-    /// Under this one, too.
+    /// Adds `key` to the keys involved.
     fn under(self, key: &impl Key) -> Result<T, Wrong>;
 }
 
-/// Says what is wrong unless something holds.
+/// Fails with the message of `otherwise` unless the condition holds.
 pub fn holds(condition: bool, otherwise: impl FnOnce() -> String) -> Result<(), String> {
     if condition { Ok(()) } else { Err(otherwise()) }
 }
 
 impl Wrong {
-    /// Wrong with an entity.
+    /// A violation that involves an entity.
     pub fn with(entity: &Address, what: impl Into<String>) -> Self {
         Self { what: what.into(), keys: BTreeSet::from([entity.key.clone()]) }
     }
@@ -35,7 +35,7 @@ impl Wrong {
         Self { what: format!("{part}: {}", self.what), ..self }
     }
 
-    /// Whether an entity has to do with it, as far as is known.
+    /// Whether an entity may be involved.
     pub fn concerns(&self, entity: &Address) -> bool {
         self.keys.is_empty() || self.keys.contains(&entity.key)
     }

@@ -7,7 +7,7 @@ static COUNT: AtomicU32 = AtomicU32::new(0);
 /// A place for a folder, and for what is put next to it. Removed in the end.
 pub(crate) struct Folder {
     parent: PathBuf,
-    /// Where the engine is. Nothing is there at first.
+    /// The engine's path, which does not exist at first.
     pub(crate) path: PathBuf,
 }
 

@@ -23,7 +23,7 @@ async fn stay_apart(one: &Node, three: &Node) {
     assert_eq!((one.heard.count(), three.heard.count()), (0, 0));
 }
 
-/// What the log says of node 3: of the connection that it made, and of the one that was made to it.
+/// Checks the log lines about node 3's outgoing and incoming connections.
 fn check_logged(world: &World, refused: &str, not_connected: &str) {
     let refused = ["connection refused", "address=10.0.0.3:4100", refused];
     assert!(world.trace.count(&refused) > 0, "{refused:?}");

@@ -52,7 +52,7 @@ fn long(seed: u64, cut: Cut) {
     });
 }
 
-/// What a short cut held up arrives, and nothing of it is lost.
+/// Messages delayed by a short partition all arrive.
 fn short(seed: u64, cut: Cut) {
     simulate(seed, async |world| {
         let (one, two) = world.start_two().await;

@@ -29,7 +29,7 @@ struct Flood<'a> {
     world: &'a World,
     /// First datagrams of handshakes.
     first: Vec<Datagram>,
-    /// What nodes have sent to each other.
+    /// Datagrams that nodes have sent to each other.
     real: Vec<Datagram>,
 }
 

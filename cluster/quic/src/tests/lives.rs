@@ -44,7 +44,7 @@ fn a_returning_peer_is_answered_at_once() {
         simulate(seed, async |world| {
             let (one, two) = world.start_two().await;
             two.kill();
-            // What is said to it fills the way to its former life; then there is no way.
+            // Messages fill the connection to its previous incarnation, which then closes.
             one.talk(2, Duration::from_millis(world.draw(1..20_000))).await;
             world.network.suffer(Weather::FAIR);
             let again = world.start(2);

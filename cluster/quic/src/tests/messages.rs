@@ -1,4 +1,4 @@
-//! What is said to a node that is there arrives, whatever becomes of datagrams.
+//! Messages to a running node arrive, whatever happens to datagrams.
 
 use std::time::Duration;
 

@@ -16,7 +16,7 @@ use tokio::time::{Instant, sleep_until};
 use super::socket::{Port, Socket};
 use super::trace::Trace;
 
-/// What datagrams suffer on their way.
+/// Network faults that affect datagrams.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Weather {
     /// How many are lost, of a thousand.
@@ -25,7 +25,7 @@ pub(super) struct Weather {
     pub(super) doubled: u32,
     /// The shortest way.
     pub(super) delay_min: Duration,
-    /// What is added to it at most. Where it is more than nothing, datagrams overtake each other.
+    /// Most extra delay. If it is not zero, datagrams are reordered.
     pub(super) delay_more: Duration,
     /// Longer ones are lost.
     pub(super) bytes_max: usize,
@@ -52,10 +52,10 @@ struct Inner {
 struct State {
     chance: SmallRng,
     weather: Weather,
-    /// What the first sends does not reach the second.
+    /// One-way partitions: (sender, receiver).
     cuts: BTreeSet<(SocketAddr, SocketAddr)>,
     ports: BTreeMap<SocketAddr, Arc<Port>>,
-    /// What is on its way, by the moment of its arrival.
+    /// Datagrams in flight, by arrival time.
     parcels: BTreeMap<(Instant, u64), Datagram>,
     taken: u64,
     /// Copies of what was sent, if a test listens.
@@ -128,7 +128,7 @@ impl Network {
         self.0.state.with(|state| state.copies = Some(Vec::new()));
     }
 
-    /// What was sent since [`Network::copy`].
+    /// The datagrams sent since [`Network::copy`].
     pub(super) fn copies(&self) -> Vec<Datagram> {
         self.0.state.with(|state| state.copies.take()).unwrap_or_default()
     }
@@ -194,7 +194,7 @@ impl State {
         Instant::now() + delay_min + self.chance.random_range(Duration::ZERO..=delay_more)
     }
 
-    /// What has arrived, and where.
+    /// The next datagram that has arrived, and its destination port.
     fn due(&mut self) -> Option<(Datagram, Option<Arc<Port>>)> {
         let first = self.parcels.first_entry()?;
         if first.key().0 > Instant::now() {

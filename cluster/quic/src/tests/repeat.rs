@@ -9,14 +9,14 @@ use super::storm::storm;
 /// Seeds that are run twice: others than those of the storms that are run once.
 const SEEDS: std::ops::Range<u64> = 100..104;
 
-/// What the other process runs.
+/// The test that the child process runs.
 const CHILD_TEST: &str = "tests::repeat::prints_the_trace";
 
-/// What is left out: whether a packet under unknown keys looks like one, until it is opened, is a matter of bits that
-/// TLS draws from the system.
+/// Left out of the comparison: whether a packet under unknown keys looks valid before it is
+/// decrypted depends on random bits that TLS draws from the system.
 const REFUSED: &str = "connection refused";
 
-/// What happens in another process: with another environment, so that its memory lies elsewhere.
+/// The trace of a child process, whose padded environment shifts its memory layout.
 fn elsewhere(padding: usize) -> Vec<String> {
     let mut command = Command::new(current_exe().expect("a test has a file"));
     command.args(["--exact", CHILD_TEST, "--ignored", "--nocapture"]);

@@ -25,14 +25,14 @@ const BURST_MAX: u32 = 64;
 /// The resolution of tokio's timers.
 const TICK: Duration = Duration::from_millis(1);
 
-/// Where datagrams come and go through.
+/// A simulated UDP socket.
 #[derive(Debug)]
 pub(super) struct Socket {
     network: Network,
     port: Arc<Port>,
 }
 
-/// What waits in a socket.
+/// The receive queue of a socket.
 #[derive(Debug)]
 pub(super) struct Port(Shared<Inside>);
 

@@ -1,4 +1,4 @@
-//! What happens in a simulation, line by line.
+//! The trace of a simulation, one line per event.
 
 use std::fmt;
 use std::io;

@@ -1,4 +1,4 @@
-//! What nodes of a simulation say to each other, and what must hold of what they hear.
+//! Test messages between simulated nodes, and the invariants of their delivery.
 
 use std::collections::BTreeMap;
 
@@ -6,7 +6,7 @@ use bytes::{Buf, BufMut, Bytes, BytesMut};
 use cluster::transport::Class;
 use tasks::Shared;
 
-/// What a node has said.
+/// A message that a node has sent.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(super) struct Word {
     pub(super) from: u32,
@@ -53,7 +53,7 @@ impl Heard {
         self.0.with(|words| words.contains(&word))
     }
 
-    /// Whether it has heard this, or something that was said later.
+    /// Whether it has received this message or a later one.
     pub(super) fn has_since(&self, word: Word) -> bool {
         let is_since = |it: &Word| {
             let Word { from, life, class, number } = *it;

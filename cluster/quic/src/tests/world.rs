@@ -91,7 +91,7 @@ impl Drop for LastWords {
     }
 }
 
-/// Where a node is, unless a test moves it.
+/// A node's default address.
 pub(super) fn place(number: u32) -> SocketAddr {
     let [.., low] = number.to_be_bytes();
     ([10, 0, 0, low], 4_100).into()

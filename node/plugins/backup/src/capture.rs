@@ -46,7 +46,6 @@ const LOG_PERIOD: Duration = Duration::from_secs(5);
 /// Most blobs that may be unreadable. More are no losses, but an outage.
 const MISSING_MAX: usize = 1_000;
 
-/// What captures work with.
 pub(crate) struct CaptureContext<'a> {
     pub(crate) archive: &'a Archive,
     pub(crate) client: &'a Client,
@@ -387,7 +386,7 @@ pub(crate) struct Extras {
     audit: String,
     /// A digest of the cluster secret, if that is known.
     secret: Option<String>,
-    /// What a restore cannot bring back, for the operator.
+    /// Notes for the operator on what a restore cannot bring back.
     pub(crate) left_out: Vec<String>,
     /// The files that could not be read, in sentences.
     #[serde(skip)]
@@ -497,7 +496,7 @@ fn digest(secret: &Secret) -> String {
     hex(&secret.derive("restore"))
 }
 
-/// What operators have set for the nodes of a cluster.
+/// The placement that operators have set for the nodes of a cluster.
 fn placement(roster: &ClusterMetadata) -> Vec<String> {
     let name = |node: &NodeId| roster.nodes.get(node).map_or("a removed node", |it| &it.name);
     let weights = roster.nodes.values().filter(|it| it.weight != USUAL_WEIGHT);

@@ -18,7 +18,7 @@ use crate::problems::DAMAGED;
 /// needs.
 const CONFIRMED_MAX: usize = 100;
 
-/// What one backup has added to its chain.
+/// One backup's addition to its chain.
 #[derive(Default)]
 pub(crate) struct Increment {
     /// None if it is damaged.
@@ -287,7 +287,7 @@ pub(crate) async fn expire(archive: &Archive, before: Time) -> Result<bool, Prob
         archive.put_ends(ends).await?;
     }
     for (&from, untils) in &chains {
-        // What is left at any moment is a chain.
+        // Newest first, so that an interruption still leaves a valid chain.
         for &until in untils.iter().rev() {
             archive.remove(&Object::Manifest { from, until }).await?;
         }

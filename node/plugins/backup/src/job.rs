@@ -46,7 +46,7 @@ const LEASE_PAUSE: Duration = Duration::from_millis(250);
 /// Most objects that the schedule lists of each folder on S3, for each begun minute of its interval: five requests.
 const LISTED_ON_S3_MAX: usize = 5_000;
 
-/// That limit for a target on a disk, where a listing costs only time.
+/// The same limit for a target on a disk, where a listing costs only time.
 const LISTED_ON_DISK_MAX: usize = 50_000;
 
 /// Interval at which the schedule looks for expired chains, which takes a listing of all manifests.
@@ -88,7 +88,7 @@ pub(crate) enum BackupTrigger {
     Schedule,
 }
 
-/// What the backups to a target know of it, so that each need not list and read it all.
+/// Cached contents of a target, so that not every backup lists and reads all of it.
 #[derive(Default)]
 pub(crate) struct TargetCache {
     chain: Chain,
@@ -104,7 +104,7 @@ pub(crate) struct BackupJob<'a> {
     /// The data folder of the node.
     pub(crate) folder: &'a Path,
     pub(crate) findings: &'a BackupFindings,
-    /// What a scheduled verification has found since the last backup.
+    /// Damage that scheduled verification has found since the last backup.
     pub(crate) suspects: Damage,
     pub(crate) order: &'a StartBackup,
     pub(crate) occasion: BackupTrigger,

@@ -79,7 +79,7 @@ struct BackupServiceState {
     ordered: Option<Result<BackupReport, BackupFailure>>,
     manual: Option<ManualBackup>,
     scheduled: Option<Result<BackupReport, BackupFailure>>,
-    /// What the scheduled verification has found, until a backup has dealt with it.
+    /// Damage that scheduled verification has found, until a backup has dealt with it.
     suspects: Option<Damage>,
     verified: Option<Time>,
     /// From the nodes that are up, in their order.

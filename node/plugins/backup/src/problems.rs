@@ -70,7 +70,7 @@ pub(crate) const IDENTITY_MISSING: ProblemClass =
 pub(crate) const IDENTITY_WRONG: ProblemClass =
     ProblemClass { status: 422, code: "backup_identity_wrong" };
 
-/// What was given as an identity is none.
+/// The given identity is not valid.
 pub(crate) const IDENTITY_INVALID: ProblemClass =
     ProblemClass { status: 422, code: "backup_identity_invalid" };
 

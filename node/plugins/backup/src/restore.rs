@@ -67,7 +67,6 @@ const BLOBS_AT_ONCE: usize = 16;
 /// How long the target of the schedule may take to list its backups.
 const LISTING_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// What the command line asks for.
 #[derive(Clone, Debug)]
 pub struct RestoreRequest {
     /// A folder, or `s3://bucket/prefix`.
@@ -517,7 +516,7 @@ enum Deletable {
 /// Accounts with their handles, and keys.
 type Existing = BTreeMap<Deletable, String>;
 
-/// What was deleted after a moment.
+/// The deletions after a restored moment.
 #[derive(Default)]
 pub(crate) struct LaterDeletions {
     deleted: Existing,

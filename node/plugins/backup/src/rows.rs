@@ -30,7 +30,7 @@ pub(crate) fn is_reply(key: &[u8]) -> bool {
     [Class::Acknowledged, Class::RepliesInside].map(|it| Some(it as u8)).contains(&class_of(key))
 }
 
-/// What follows the slot and the kind.
+/// The rest of a key after its slot and kind.
 fn of_kind(kind: u16, key: &[u8]) -> Option<&[u8]> {
     key.get(size_of::<u16>()..)?.strip_prefix(&kind.to_be_bytes())
 }

@@ -177,7 +177,7 @@ pub(crate) struct ManualBackup {
     pub(crate) failure: Option<String>,
 }
 
-/// What this node has found in targets, by target and code.
+/// This node's findings in targets, by target and code.
 #[derive(Default)]
 pub(crate) struct BackupFindings(Shared<BTreeMap<(String, &'static str), BackupFinding>>);
 

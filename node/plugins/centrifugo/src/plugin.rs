@@ -26,11 +26,11 @@ pub struct Centrifugo {
     knobs: SessionLimits,
 }
 
-/// What all sessions of a node share.
+/// State shared by all sessions of a node.
 #[derive(Debug)]
 pub(crate) struct RealtimeState {
     pub(crate) gateway: Arc<Gateway>,
-    /// What clients follow.
+    /// The channels that clients subscribe to.
     pub(crate) hub: ChannelHub,
     /// Channels in namespaces.
     pub(crate) broker: Broker,
@@ -151,7 +151,7 @@ fn transports(description: &mut Description) {
 
 // Limits of sessions that simulations lower.
 
-/// What [`SessionLimits::recovered_max`] is for clients.
+/// The production value of [`SessionLimits::recovered_max`].
 pub(crate) const RECOVERED_MAX: usize = 1_000;
 const OUTBOX_BYTES_MAX: usize = 1024 * 1024;
 

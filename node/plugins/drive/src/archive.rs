@@ -153,7 +153,7 @@ async fn respond(
         None => archive.add_tree(&top).await?,
     }
     let name = if top.name.is_empty() { "Drive" } else { &top.name };
-    // What a scanner leaves out is not known yet.
+    // With a scanner the length is unknown, since it may exclude files.
     let length = stores.scanner.is_none().then(|| [(header::CONTENT_LENGTH, archive.length())]);
     Ok((headers(name), length, archive.into_body(request)).into_response())
 }
@@ -528,7 +528,7 @@ impl CentralDirectory {
         record
     }
 
-    /// What follows the last record. The zeros are numbers of disks, and the length of a comment.
+    /// The end-of-archive records. The zeros are disk numbers, and the length of a comment.
     pub(crate) fn end(&self) -> Vec<u8> {
         let (mut bytes, at) = (Vec::new(), self.members_bytes + self.records_bytes);
         if short(self.count) == u16::MAX || is_wide(at) {

@@ -138,7 +138,7 @@ pub(crate) const SCAN_FAILED: ProblemClass =
 /// Pieces of a download that are read at once. Each is a block or a blob of small ones.
 const READS_AHEAD: usize = 3;
 
-/// What is no type that browsers show without running anything.
+/// The content type for anything that browsers cannot display without running code.
 const BYTES: &str = "application/octet-stream";
 
 const PDF: &str = "application/pdf";

@@ -35,14 +35,14 @@ const ROUTES: [(DriveAccess, &str, &str); 5] = [
     (DriveAccess::Write, "PUT", "content"),
 ];
 
-/// What a request does to the drive.
+/// The access that a request needs to the drive.
 #[derive(Clone, Copy, Eq, PartialEq)]
 pub(crate) enum DriveAccess {
     Read,
     Write,
 }
 
-/// What a request logs in with.
+/// The credentials of a request.
 pub(crate) enum DriveCredentials {
     /// The usual bearer token or cookie, or neither.
     Headers,

@@ -30,8 +30,6 @@ pub fn plugin() -> Plugin {
     Plugin::new("drive").with(media::uploads::plugin()).services(drive::services()).part::<Drives>()
 }
 
-// The part: its adapters, and what they share.
-
 /// Bytes and changes of drives. It needs the [`ObjectClient`] and the edge cache, and uses the [`Clamd`] if there is one.
 #[derive(Debug)]
 pub struct Drives;

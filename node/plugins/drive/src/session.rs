@@ -126,8 +126,6 @@ pub(crate) fn json(reply: &impl Serialize) -> Response {
     ([(CONTENT_TYPE, "application/json")], body).into_response()
 }
 
-// Query strings of the adapters.
-
 /// The parameters of a request.
 pub(crate) struct DriveQuery(BTreeMap<String, String>);
 

@@ -10,10 +10,10 @@ use std::{env, fs};
 /// The source of the app, from the folder of this crate.
 const APP: &str = "../../../web";
 
-/// Where npm builds the app.
+/// The output folder of npm.
 const BUILT: &str = "dist";
 
-/// What a build says that must not go without the app.
+/// The environment variable that makes a missing app fail the build.
 const REQUIRED: &str = "ROOST_WEB_REQUIRED";
 
 /// The file by which Cargo marks its own checkouts.

@@ -88,7 +88,7 @@ const SKEW_MAX: Duration = Duration::from_mins(15);
 
 const ALGORITHM: &str = "AWS4-HMAC-SHA256";
 
-/// What a credential ends in.
+/// The suffix of a credential scope.
 const SCOPE_END: &str = "sqs/aws4_request";
 
 /// Headers that every signature has to cover: without them one request could be sent as another.

@@ -28,18 +28,17 @@ pub(crate) trait SqsCall: Send + Sync {
     fn run(&self, site: &SqsEndpoint, cx: &mut Operating<'_>) -> Result<SqsReply, Stop>;
 }
 
-/// What a call replies.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub(crate) struct SqsReply {
     pub(crate) body: Value,
-    /// What the client wants to wait for before it gets this answer.
+    /// The long poll that precedes this answer.
     pub(crate) wait: Option<ReceiveWait>,
 }
 
 /// A wait for messages. When some may have come, the call runs again.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub(crate) struct ReceiveWait {
-    /// Where they come.
+    /// The partition in which messages arrive.
     pub(crate) partition: PartitionId,
     /// For how long at most, from the arrival of the request on.
     pub(crate) seconds: u32,
@@ -60,7 +59,7 @@ pub(crate) fn compact(mut object: Value) -> Value {
 }
 
 impl SqsReply {
-    /// That of calls that reply nothing.
+    /// The reply of calls that return nothing.
     pub(crate) fn empty() -> Self {
         json!({}).into()
     }

@@ -118,7 +118,7 @@ impl SqsFailure {
     }
 }
 
-/// What clients of SQS call a problem.
+/// The SQS error for a problem.
 pub(crate) fn known(class: ProblemClass) -> ProblemClass {
     // Names of SQS begin with a capital, codes of roost do not.
     if class.code.starts_with(|it: char| it.is_ascii_uppercase()) {
@@ -133,7 +133,7 @@ pub(crate) fn known(class: ProblemClass) -> ProblemClass {
     })
 }
 
-/// What the query protocol calls a problem.
+/// The error code of a problem in the query protocol.
 pub(crate) fn query_code(class: ProblemClass) -> String {
     match class {
         NO_QUEUE => format!("{PREFIX}NonExistentQueue"),

@@ -81,7 +81,7 @@ impl Attribute {
         Ok(())
     }
 
-    /// What kind of value it is as the checksum has it, and its bytes. None if it has no value of its type.
+    /// The value's type tag in the checksum, and its bytes; `None` if it has no value of its type.
     fn value(&self) -> Option<(u8, Cow<'_, [u8]>)> {
         let kind = self.data_type.split('.').next().filter(|it| TYPES.contains(it))?;
         let (tag, bytes): (u8, Cow<'_, [u8]>) = if kind == "Binary" {
@@ -93,7 +93,7 @@ impl Attribute {
     }
 }
 
-/// What a message says.
+/// The content of a message.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub(crate) struct SqsMessageContent<'a> {
     pub(crate) heading: Heading,

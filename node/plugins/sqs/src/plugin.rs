@@ -30,7 +30,8 @@ pub fn plugin() -> Plugin {
     Plugin::new("sqs").part::<Sqs>()
 }
 
-// The part: signed requests and long polls at `POST /` and at the URLs of queues, for clients such as boto3 and Celery.
+// The plugin: signed requests and long polls at `POST /` and at the URLs of queues, for clients
+// such as boto3 and Celery.
 
 /// Names the call. A request without it is none of this protocol.
 const TARGET: &str = "x-amz-target";
@@ -40,7 +41,7 @@ const SEND_BYTES_MAX: usize = 6 * MESSAGE_BYTES_MAX + (64 << 10);
 
 const QUERY_ERROR: &str = "x-amzn-query-error";
 
-/// What clients log as the id of a request.
+/// The header that clients log as the id of a request.
 const REQUEST_ID: &str = "x-amzn-requestid";
 
 /// Type of the bodies.

@@ -157,7 +157,7 @@ pub(crate) struct ListQueues {
     page: Page,
 }
 
-/// Which part of a list is wanted.
+/// The requested page of a list.
 #[derive(Debug, Deserialize)]
 #[serde(rename_all = "PascalCase")]
 pub(crate) struct Page {

@@ -27,7 +27,7 @@ const PAYLOADS_BYTES_MAX: usize = PIECES_MAX as usize * (PIECE_BYTES_MAX - char:
 /// Most bytes of jobs in one command, which has at most 64,000 with what it says of them.
 const COMMAND_BYTES_MAX: usize = 60_000;
 
-/// What a job takes in a command besides its payload, in bytes, rounded up.
+/// Overhead of a job in a command besides its payload, in bytes, rounded up.
 const JOB_BYTES: usize = 600;
 
 /// Sends a message.

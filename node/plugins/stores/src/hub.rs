@@ -38,7 +38,7 @@ pub(crate) type Message = (Audience, Binary, Vec<u8>);
 /// Sender of pushes to a connection.
 pub(crate) type Inbox = mpsc::UnboundedSender<SubscriberPush>;
 
-/// What a connection gets, in order.
+/// A push to a connection. Pushes keep their order.
 pub(crate) enum SubscriberPush {
     /// A message, and the pattern that has matched.
     Message(Arc<Message>, Option<Binary>),

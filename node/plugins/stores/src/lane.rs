@@ -44,10 +44,10 @@ const VOLATILE_PERIOD: Duration = Duration::from_secs(2);
 /// The outcomes of the calls of a job, in order.
 pub(crate) type Outcomes = Vec<Result<Outcome, Error>>;
 
-/// What has become of a batch, and the batch, which has borrowed the calls of its works.
+/// The result of a batch, and the batch itself, which holds the calls of its work items.
 type Sent = (Result<Result<Ran, BatchError>, Problem>, Batch);
 
-/// What a connection asks of a lane.
+/// A connection's request to a lane.
 pub(crate) enum LaneRequest {
     Run(LaneJob),
     /// A client with a blocked call has gone.
@@ -58,7 +58,7 @@ pub(crate) enum LaneRequest {
 pub(crate) struct LaneJob {
     works: VecDeque<PendingUnit>,
     outcomes: Outcomes,
-    /// What those take. The memory budget counts them only once the connection has them.
+    /// Their size in bytes. The memory budget counts them only once the connection has them.
     held_bytes: usize,
     deadline: Instant,
     reply: oneshot::Sender<Outcomes>,
@@ -514,7 +514,7 @@ impl PendingUnit {
 
 // Blocked calls of one partition on one node. Those for a key are woken in the order in which they have blocked.
 
-/// What a job has while its call is blocked, or tries again.
+/// The state of a job while its call is blocked or retried.
 pub(crate) struct BlockedCall {
     /// Its place in the order.
     pub(crate) number: u64,

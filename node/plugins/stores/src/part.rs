@@ -40,11 +40,11 @@ pub struct RedisPort {
     pub open_store: Option<StoreName>,
 }
 
-/// What all connections of a node share.
+/// State shared by all connections of a node.
 pub(crate) struct RedisServer {
     pub(crate) gateway: Arc<Gateway>,
     pub(crate) open_store: Option<StoreName>,
-    /// Where cluster clients reach it, once it listens.
+    /// The address for cluster clients, once it listens.
     pub(crate) address: OnceLock<String>,
     pub(crate) cluster_port: OnceLock<u16>,
     /// Logs that cluster clients lack a cluster port.

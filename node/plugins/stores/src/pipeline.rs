@@ -43,7 +43,7 @@ pub(crate) struct Pipeline {
     pub(crate) replies: ReplyMode,
 }
 
-/// What `CLIENT REPLY` has chosen. It changes only while no reply is owed.
+/// The mode set by `CLIENT REPLY`. It changes only while no reply is pending.
 #[derive(Clone, Copy, Default, Eq, PartialEq)]
 pub(crate) enum ReplyMode {
     #[default]
@@ -411,7 +411,7 @@ enum FlushCondition {
 
 const CROSS_SLOT: &str = "CROSSSLOT Keys in request don't hash to the same slot";
 
-/// Where the keys of a call or a transaction are.
+/// The placement of the keys of a call or a transaction.
 #[derive(Clone, Copy, Default)]
 pub(crate) struct KeyPlacement(Option<u16>);
 
@@ -593,7 +593,7 @@ impl RedisConnection {
     }
 }
 
-/// What an empty store replies to a call that begins to list or count keys or subscribers.
+/// An empty store's reply to a call that begins to list or count keys or subscribers.
 fn empty_reply(command: &Command, words: &[&[u8]]) -> Option<Reply> {
     match command.name {
         "dbsize" => Some(Reply::Integer(0)),
@@ -632,7 +632,7 @@ pub(crate) struct Transaction {
     pub(crate) count: u32,
     place: KeyPlacement,
     writes: bool,
-    /// What its last `SELECT` chooses.
+    /// The database of its last `SELECT`.
     database: Option<u8>,
     is_aborted: bool,
     deferred: Vec<DeferredCall>,

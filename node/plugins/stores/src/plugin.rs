@@ -62,7 +62,7 @@ fn assign_ports(cluster: &mut DevCluster<'_>) -> Result<(), SettingError> {
     Ok(())
 }
 
-/// Where all usual ports are taken, and where the system chooses the HTTP ports, it chooses these.
+/// The system chooses the ports if all usual ones are taken, or if it chooses the HTTP ports.
 fn of_first_node(cluster: &DevCluster<'_>) -> Result<RedisPort, SettingError> {
     let (config, nodes) = (cluster.config, cluster.variables.len());
     let mut first = RedisPort::read(config)?;

@@ -35,7 +35,7 @@ const WRONG_PASSWORD: &str = "WRONGPASS invalid username-password pair or user i
 /// The connection's own commands that need not wait for the calls before them.
 const PIPELINED: [&str; 7] = ["discard", "echo", "exec", "multi", "ping", "select", "unwatch"];
 
-/// What a connection may use.
+/// The permissions of a connection.
 pub(crate) struct StoreGrant {
     pub(crate) store: Arc<OpenStore>,
     /// The secret of its key; none on the open store.
@@ -45,7 +45,7 @@ pub(crate) struct StoreGrant {
     pub(crate) is_read_only: bool,
     changes: watch::Receiver<Option<Store>>,
     pub(crate) origin: Arc<CallOrigin>,
-    /// That of the latest call.
+    /// The command of the latest call.
     pub(crate) command: Option<&'static Command>,
 }
 

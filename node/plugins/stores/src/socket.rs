@@ -35,7 +35,7 @@ pub(crate) struct BufferedSocket {
     input: Vec<u8>,
     /// The part of the input that has come and is not parsed.
     unparsed: Range<usize>,
-    /// What has been read ahead, and follows the input.
+    /// Bytes read ahead, which follow the input.
     ahead: Vec<u8>,
     pub(crate) output: Vec<u8>,
     sent_bytes: usize,
@@ -272,7 +272,7 @@ pub(crate) struct ClientMemory {
     holders: Shared<Holders>,
 }
 
-/// What one connection holds, until it is dropped.
+/// One connection's share of the memory, released on drop.
 pub(crate) struct ConnectionMemory {
     memory: Arc<ClientMemory>,
     id: u64,

@@ -31,7 +31,7 @@ const ERROR_CODE_BYTES_MAX: usize = 32;
 /// Binary places of the time of a step, so that a batch takes one division.
 const FRACTION_BITS: u32 = 20;
 
-/// What a node has seen of one store.
+/// A node's statistics of one store.
 #[derive(Default)]
 pub(crate) struct StoreStatistics {
     /// In the order of the command table.
@@ -59,7 +59,7 @@ pub(crate) struct CallOrigin {
     pub(crate) name: Shared<String>,
 }
 
-/// What the statistics need to know of a unit when it has run.
+/// The data that statistics need about a unit after it has run.
 #[derive(Clone)]
 pub(crate) struct UnitTrace {
     origin: Arc<CallOrigin>,

@@ -34,7 +34,7 @@ const WORK_MAX: Duration = Duration::from_secs(100);
 /// Poll interval for deleted access keys, and for other changes of a store.
 const REFRESH_PERIOD: Duration = Duration::from_millis(500);
 
-/// What the `routes` of rate limits know the port as.
+/// The route by which the `routes` of rate limits match this port.
 const TARGET: Target<'static> = Target { method: "POST", path: "/redis", handle: None };
 
 /// The way to the partitions of a store, for its connections and its tasks.
@@ -62,7 +62,7 @@ pub(crate) struct OpenStore {
     hub: OnceLock<mpsc::UnboundedSender<hub::SubscriptionChange>>,
     /// Its connections, by their ids.
     pub(crate) clients: Shared<BTreeMap<u64, Arc<Shared<ClientListing>>>>,
-    /// What `CONFIG SET` has said.
+    /// The values set by `CONFIG SET`.
     pub(crate) config: Shared<BTreeMap<&'static str, String>>,
     pub(crate) observers: KeyspaceObservers,
 }

@@ -37,7 +37,7 @@ const PREFIXES_MAX: usize = 1_000;
 
 const SYNTAX: &str = "ERR syntax error";
 
-/// What a connection has while it tracks keys.
+/// The key-tracking state of a connection.
 pub(crate) struct ClientTracking {
     client: u64,
     tracker: Arc<InvalidationTracker>,
@@ -57,7 +57,7 @@ struct TrackingOptions {
     redirect: Option<(u64, Inbox)>,
 }
 
-/// Which keys are tracked.
+/// Selects the keys that are tracked.
 #[derive(Clone, Copy, Default, Eq, PartialEq)]
 enum TrackingMode {
     #[default]
@@ -340,7 +340,7 @@ const TRACKED_BYTES_MAX: usize = 64 << 20;
 /// The default of `tracking-table-max-keys`. Source: Redis.
 const READS_MAX_DEFAULT: u64 = 1_000_000;
 
-/// What a remembered key takes besides its name, in bytes.
+/// Overhead of a tracked key besides its name, in bytes.
 const KEY_BYTES: usize = 80;
 
 /// Longest time that the reply of a write waits for its invalidations.
@@ -360,9 +360,9 @@ pub(crate) struct ClientCaches {
     /// Each key that was read, with its reader.
     reads: BTreeSet<(Binary, u64)>,
     bytes: usize,
-    /// What `CONFIG SET` has said.
+    /// The limit set by `CONFIG SET`.
     reads_max: Option<u64>,
-    /// Where the next read that makes room is looked for, so that all take turns.
+    /// The position at which eviction resumes, so that it goes round robin.
     evicted: (Binary, u64),
 }
 

@@ -102,7 +102,7 @@ pub(crate) struct SqlQuery<'a> {
     pub(crate) files: &'a [DayFile],
     /// The days that it sees. The last one is that of the view `report`.
     pub(crate) days: RangeInclusive<Day>,
-    /// Where the days of events begin.
+    /// The time zone in which days begin.
     pub(crate) zone: &'a Zone,
 }
 
@@ -267,10 +267,11 @@ const RESERVED_BYTES: u64 = 2 << 30;
 /// Its paths from the folder of roost. The Debian package uses the second, and leaves `/usr/bin/duckdb` to others.
 const BESIDE: [&str; 2] = ["duckdb", "../lib/roost/duckdb"];
 
-/// Where the program is looked for when no setting names it, after the folder of roost.
+/// Folders that are searched for the program if no setting names it, after the folder of roost.
 const FOLDERS: [&str; 2] = ["/usr/local/bin", "/usr/bin"];
 
-/// Where it reads the limits of its machine and its control group. It does not start without them.
+/// Paths from which it reads the limits of its machine and control group. It does not start without
+/// them.
 const SYSTEM: [&str; 3] = ["/proc", "/sys/devices/system/cpu", "/sys/fs/cgroup"];
 
 pub(crate) async fn run(
@@ -298,7 +299,7 @@ pub(crate) async fn run(
     let (child, script) = (start(engine, bucket, &program, folder).await?, script(engine, query));
     let Output { status, stdout, stderr } = engine.output(child, &script).await?;
     if !status.success() {
-        // What follows the first paragraph quotes our statement, or advises settings that are locked.
+        // Later paragraphs quote our statement, or recommend settings that are locked.
         let errors = String::from_utf8_lossy(&stderr);
         let why = errors.split("\n\n").next().filter(|it| !it.trim().is_empty());
         return Err(sql_failed(why.unwrap_or(&status.to_string())));

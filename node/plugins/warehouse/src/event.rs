@@ -75,7 +75,7 @@ pub(crate) fn day_of(row: &[Cell]) -> Day {
     Day::of(Time(at_ms.cast_unsigned() * 1_000))
 }
 
-/// Whose event a row is: its `user_id`, or else its `anonymous_id`.
+/// The actor of an event: its `user_id`, or else its `anonymous_id`.
 pub(crate) fn actor_of(row: &[Cell]) -> Option<&str> {
     row.get(5..7)?.iter().find_map(Cell::text)
 }

@@ -68,7 +68,7 @@ pub(crate) struct CaptureRequest {
     pub(crate) first_day: Day,
 }
 
-/// What a request has.
+/// The parsed content of a request.
 pub(crate) struct ParsedCapture {
     pub(crate) key: Option<String>,
     pub(crate) rows: Vec<Row>,
@@ -76,7 +76,7 @@ pub(crate) struct ParsedCapture {
     pub(crate) dropped: Vec<(String, Problem)>,
 }
 
-/// What a batch says about all its events.
+/// The fields of a batch that apply to all its events.
 struct CaptureEnvelope<'a> {
     sent_at: Option<Time>,
     context: Option<&'a RawValue>,
@@ -110,7 +110,7 @@ impl<'a> Fields<'a> {
         self.0.get(name).is_some_and(|it| it.get() == json)
     }
 
-    /// What the clock of the sender showed when it sent this.
+    /// The time of sending, on the sender's clock.
     fn sent_at(&self) -> Option<Time> {
         let value = self.0.get("sent_at").or_else(|| self.0.get("sentAt"))?;
         timestamp(value.get().trim_matches('"')).ok()

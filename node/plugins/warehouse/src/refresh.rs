@@ -20,7 +20,7 @@ const KINDS_MAX: usize = 200;
 /// Names of events. Those of services also differ by their number of fields, as a search that has found nothing does.
 type Kinds = BTreeSet<(String, usize)>;
 
-/// What this node has loaded today.
+/// Tracks this node's loads of today.
 #[derive(Default)]
 pub(crate) struct RefreshTracker {
     day: Option<Day>,

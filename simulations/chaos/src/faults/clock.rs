@@ -12,7 +12,7 @@ use crate::cluster_under_test::{ChaosFault, ClusterUnderTest, SERVED_MAX};
 use crate::error::ChaosError;
 use crate::machine;
 
-/// What is done to the clock, as libfaketime takes it, for people, and whether it is right then.
+/// Clock faults: the setting for libfaketime, a description, and whether the clock is then correct.
 const CLOCKS: [(&str, &str, bool); 7] = [
     ("+60", "a minute ahead", false),
     ("-60", "a minute behind", false),

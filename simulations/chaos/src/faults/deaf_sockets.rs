@@ -29,7 +29,7 @@ const BEGUN_MAX: Duration = Duration::from_secs(10);
 /// takes with others.
 const MORE_BYTES: u64 = (2 * CLIENTS as u64 + 100) << 20;
 
-/// What is published again and again meanwhile, in bytes.
+/// Size of the text that is published repeatedly meanwhile, in bytes.
 const TEXT_BYTES: usize = 4_000;
 
 /// Pause between posts.

@@ -14,7 +14,7 @@ use crate::strace::StraceGuard;
 /// How long a node may take to end after the error.
 const END_MAX: Duration = Duration::from_secs(10);
 
-/// What strace adds to a line about a call that it has answered itself.
+/// The marker that strace adds to a call whose result it injected.
 const INJECTED: &str = "(INJECTED)";
 
 pub(super) const FSYNC: ChaosFault = ChaosFault {

@@ -38,7 +38,7 @@ const END_MAX: Duration = Duration::from_secs(20);
 /// How long a node may take to answer reads after it has ended.
 const RESTART_MAX: Duration = Duration::from_secs(20);
 
-/// What clients get from a node that ends or starts.
+/// Error codes from a node that stops or starts.
 const RESTARTING: [&str; 3] = ["connection_broken", "no_connection", "not_ready"];
 
 /// A probe that the load does not use.

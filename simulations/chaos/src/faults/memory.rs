@@ -85,7 +85,7 @@ fn body(address: SocketAddr) -> Option<TcpStream> {
          content-length: {length}\r\n\r\n"
     );
     stream.write_all(head.as_bytes()).ok()?;
-    // What the system does not take at once does not matter.
+    // A partial write is fine.
     let taken = stream.write(&vec![b' '; BODY_BYTES]).ok()?;
     (taken > 0).then_some(stream)
 }

@@ -1,4 +1,4 @@
-//! What goes wrong, a file each.
+//! The faults, one in each file.
 
 mod clock;
 mod cut;

@@ -45,7 +45,7 @@ pub(super) const SLOW_CLIENTS: ChaosFault = ChaosFault {
     happen,
 };
 
-/// What a slow client does.
+/// The behaviour of a slow client.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 enum SlowClientKind {
     /// It sends a byte now and then.
@@ -113,7 +113,7 @@ impl SlowClient {
         }
         let mut said = [0; 1_024];
         match self.stream.read(&mut said) {
-            // That it has a socket is no end.
+            // The response to the WebSocket upgrade does not end the connection.
             Ok(1..) if self.kind == SlowClientKind::Socket => Some(self),
             Err(error) if error.kind() == ErrorKind::WouldBlock => Some(self),
             Ok(_) | Err(_) => None,

@@ -32,7 +32,7 @@ const LOG_TIMEOUT: Duration = Duration::from_secs(15);
 /// How much more memory a node may take.
 const MORE_BYTES: u64 = 64 << 20;
 
-/// What begins a packet that claims to begin a connection: a long header, version 1.
+/// The prefix of a QUIC Initial packet: a long header, version 1.
 const INITIAL: [u8; 5] = [0xc0, 0, 0, 0, 1];
 
 pub(super) const STRANGERS: ChaosFault = ChaosFault {
@@ -105,7 +105,7 @@ fn burst(scene: &mut ClusterUnderTest<'_>, first: &[u8], to: SocketAddr) -> Resu
         if number % 2 == 0 {
             bytes.splice(..INITIAL.len().min(bytes.len()), INITIAL);
         }
-        // What the system has no room for is lost, as on any network.
+        // Datagrams that do not fit the send buffer are lost, as on any network.
         noise.send_to(&bytes, to).ok();
     }
     for _ in 0..HALVES {

@@ -1,4 +1,4 @@
-//! What nodes send each other is lost, late, overtaken, doubled and damaged.
+//! Packets between nodes are lost, delayed, reordered, duplicated and corrupted.
 
 use std::time::Duration;
 

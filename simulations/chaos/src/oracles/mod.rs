@@ -1,4 +1,4 @@
-//! What must hold, whatever happens. Each judges a part of the ledger.
+//! Invariants that must hold under any fault. Each oracle checks a part of the clients' history.
 
 pub(crate) mod availability;
 pub(crate) mod posts;

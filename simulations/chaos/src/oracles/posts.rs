@@ -1,4 +1,4 @@
-//! What an author wrote is there once and in its order, for readers and for followers.
+//! Readers and followers see each of an author's posts once, and in order.
 
 use std::collections::BTreeMap;
 

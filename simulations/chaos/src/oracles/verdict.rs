@@ -1,11 +1,10 @@
-//! What oracles find.
+//! Verdicts of oracles.
 
 use std::ops::AddAssign;
 
 /// Most sentences that are kept: the first ones show the cause of the others.
 const SENTENCES_MAX: usize = 20;
 
-/// What oracles find.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub(crate) struct OracleVerdict {
     /// Writes that were acknowledged.
@@ -14,7 +13,7 @@ pub(crate) struct OracleVerdict {
     pub(crate) lost: u64,
     /// Writes that took effect more than once.
     pub(crate) twice: u64,
-    /// What is wrong.
+    /// The violations.
     pub(crate) sentences: Vec<String>,
 }
 

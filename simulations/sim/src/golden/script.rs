@@ -40,9 +40,8 @@ pub enum ScriptAction {
 /// A request as it is written: names are not replaced yet.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct ScriptRequest {
-    /// Who asks.
     pub caller: ScriptCaller,
-    /// Whether it may change something.
+    /// Command or query.
     pub way: ScriptRequestKind,
     /// Name of the kind.
     pub kind: String,
@@ -51,11 +50,11 @@ pub struct ScriptRequest {
     /// Name of the command or query.
     pub name: String,
     pub json: String,
-    /// What is kept of the reply.
+    /// Binds a part of the reply to a variable.
     pub binding: Option<VariableBinding>,
 }
 
-/// Who asks.
+/// The caller of a request.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum ScriptCaller {
     /// A person with the operator's token.
@@ -79,7 +78,7 @@ pub enum ScriptRequestKind {
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct VariableBinding {
     pub name: String,
-    /// Which field of the reply, or the whole reply, which must be a string then.
+    /// The reply's field to bind; if `None`, the whole reply, which must then be a string.
     pub field: Option<String>,
 }
 
@@ -160,13 +159,11 @@ fn duration(text: &str) -> Option<Duration> {
     Some(Duration::from_secs(count * seconds))
 }
 
-// Short names for long texts.
-
 /// Shortest text that is printed back under its name, in characters: that of an id. A shorter one
 /// may occur by chance.
 const PRINTED_CHARS_MIN: usize = 26;
 
-/// What scripts write as `$name`.
+/// The variables of a script, written `$name`.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct ScriptVariables {
     texts: BTreeMap<String, String>,
@@ -208,9 +205,9 @@ impl ScriptVariables {
     }
 }
 
-// One shard that performs a script.
+// Runs a script on a single shard.
 
-/// What every line of a script takes.
+/// Virtual time that each line of a script takes.
 const LINE_DURATION: Duration = Duration::from_millis(1);
 
 /// One shard, and the names that a script has given.
@@ -235,7 +232,7 @@ impl ScriptRunner {
     ///
     /// # Errors
     ///
-    /// What is wrong with the act.
+    /// A description of why the action is invalid.
     pub fn perform(&mut self, act: &ScriptAction) -> Result<Option<String>, String> {
         self.shard.now = self.shard.now + LINE_DURATION;
         match act {
@@ -306,7 +303,7 @@ impl workload::Asked for ScriptRunner {
     }
 }
 
-/// What names a request in the registry: kind, way, command or query.
+/// Identifies a request in the registry: entity kind, command or query, and name.
 struct RequestNames<'a>(&'a str, ScriptRequestKind, &'a str);
 
 fn request_names(asked: &ScriptRequest) -> RequestNames<'_> {
@@ -338,9 +335,7 @@ fn bound(binding: &VariableBinding, reply: &str) -> Result<String, String> {
     Ok(text.to_owned())
 }
 
-// A file that holds a script and its transcript.
-
-/// What is shown of two texts that differ, in lines.
+/// Lines that are shown of two texts that differ.
 const SHOWN_LINES: usize = 12;
 
 /// Every script in `folder`, in the order of their names.

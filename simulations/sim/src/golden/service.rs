@@ -9,7 +9,7 @@ use entity::registry::Registry;
 use super::script::{difference, perform, scripts};
 use super::wire::compare;
 
-/// Where a service keeps what it is held to, below its own folder.
+/// The folder of a service's golden files, relative to its own.
 pub const FOLDER: &str = "golden";
 
 /// Finds the folder of one of our services, in one of the crates below `actors`.

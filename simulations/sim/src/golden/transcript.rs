@@ -198,7 +198,7 @@ fn decoded<D: Data>(write: &Write) -> Result<Option<D>, String> {
     write.value.as_ref().map(decode).transpose()
 }
 
-/// What a class is called, and where the slot stands in its keys.
+/// The name of a row class, and the position of the slot in its keys.
 fn name_and_slot(class: u8) -> Option<(&'static str, usize)> {
     let names = [
         (Class::Quarantine, "quarantine", 5),

@@ -15,12 +15,11 @@ use serde_json::{Map, Value, json};
 /// Types of the model itself, which no service may change.
 const OF_THE_MODEL: [&str; 7] = ["()", "Never", "String", "bool", "u16", "u32", "u64"];
 
-/// What came of a comparison.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct WireComparison {
     /// Lines for what has none yet.
     pub missing: Vec<String>,
-    /// What is no longer as it was released.
+    /// Incompatibilities with the released format.
     pub broken: Vec<String>,
 }
 
@@ -96,7 +95,7 @@ fn line(layout: &Layout, json: &str) -> Result<String, String> {
     Ok(format!("{name} v{} {bytes} {shown}", layout.version))
 }
 
-// Values of a type, made from its schema: each alternative of it stands in one of them.
+// Sample values of a type, generated from its schema to cover every alternative.
 
 /// Number in samples that any number may be.
 const NUMBER: u64 = 7;
@@ -195,7 +194,7 @@ impl SampleSchema {
     }
 }
 
-/// What tells the variants of an enum apart: the name in its JSON. Other values have none.
+/// The name of an enum variant in its JSON; `None` for other values.
 pub fn variant(value: &Value, layout: &SampleSchema) -> Option<String> {
     layout.schema.get("oneOf").or_else(|| layout.schema.get("enum"))?;
     match value {

@@ -60,7 +60,6 @@ pub struct NodeWorld {
     pub counts: NodeWorldCounts,
     /// Checks the invariants.
     pub witness: Arc<Shared<AppliedEntryChecker>>,
-    /// What readers saw.
     pub readers: Arc<Shared<ReaderObservations>>,
     /// The connected clients, if the seed has any.
     pub sockets: Option<Rc<SocketWorkload>>,
@@ -368,7 +367,7 @@ impl NodeWorld {
     }
 }
 
-// How busy a world is. Nodes that keep each other busy for ever would never let it end.
+// Livelock detection: nodes that keep each other busy forever would never let a run end.
 
 /// Most that happens within a second: messages that arrive, and looks at a clock, of which every turn of
 /// a shard takes one. 700 seeds came to 8,000.
@@ -407,12 +406,12 @@ impl LivelockDetector {
     }
 }
 
-// Keeps what happens, to be drawn. It only looks: what happens is the same with it and without.
+// Timeline recording. It only observes, and never changes a run.
 
 /// Poll interval for the leaders.
 const PERIOD: Duration = Duration::from_millis(5);
 
-/// What is kept so far, if anything is wanted.
+/// The timeline so far, if recording is on.
 #[derive(Debug, Default)]
 pub struct TimelineRecorder(Option<RefCell<RecordedTimeline>>);
 
@@ -430,7 +429,7 @@ impl TimelineRecorder {
         Self(is_wanted.then(RefCell::default))
     }
 
-    /// What was kept.
+    /// Takes the recorded timeline.
     pub fn take(&self) -> Timeline {
         self.0.as_ref().map_or_default(|it| it.borrow().timeline.clone())
     }
@@ -508,7 +507,8 @@ pub(super) fn lane(node: NodeId) -> String {
     format!("n{}", node.0)
 }
 
-// `FoundationDB` as the ledger: a model that all nodes reach, also across a partition, and what goes wrong with it.
+// `FoundationDB` as the ledger: a model that all nodes reach, even across a partition, and its
+// faults.
 
 const PREFIX: &str = "world";
 

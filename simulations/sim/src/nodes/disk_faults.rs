@@ -250,7 +250,7 @@ impl NodeWorld {
 
     /// Keeps a disk nearly full until its log has shrunk, or time is up. Returns whether it has.
     async fn fill_with_log(&self, node: NodeId) -> bool {
-        // What was written since the last purge may have begun a second segment.
+        // Writes since the last purge may have started a second segment.
         let is_long =
             |it: &SimulatedMachine| it.running.as_ref().is_some_and(|it| it.log.segments() > 2);
         let is_full = || self.machines.borrow().get(&node).is_some_and(is_long);
@@ -274,7 +274,7 @@ impl NodeWorld {
     }
 }
 
-// A disk that says that something is durable, and has lost it after a power failure.
+// Disks that acknowledge an fsync, and lose the data in a power failure.
 
 /// Poll interval for the recovery of a cluster, and the number of polls.
 const MENDING_PERIOD: Duration = Duration::from_millis(100);

@@ -383,7 +383,7 @@ pub(super) fn true_time(began: Instant) -> Time {
     crate::world::cluster::BEGINNING + began.elapsed()
 }
 
-// What may be hurt, and when: what is there once only must not.
+// Fault budget: no fault may destroy the only copy of something.
 
 impl NodeWorld {
     /// Whether a disk may be hurt, or lost: nothing has been, or every group has mended since. So a group never
@@ -535,7 +535,7 @@ impl NodeWorld {
     }
 }
 
-// A node that stands still, and goes on.
+// Node pauses.
 
 /// How long a node is slow at most that has stood still, in ticks, and how many steps its tasks take in one.
 const TICK: Duration = Duration::from_millis(1);
@@ -652,9 +652,9 @@ impl NodeWorld {
     }
 }
 
-// The nodes that go on after the faults end, and the fate of the rest.
+// Partial recovery: the nodes that keep running after the fault phase, and the state of the rest.
 
-/// What becomes of a node that does not go on.
+/// The state of a node that does not recover.
 #[derive(Clone, Copy, Debug)]
 enum NodeFate {
     /// It is off.

@@ -233,7 +233,7 @@ impl Asked for SettledClusterClient<'_> {
     }
 }
 
-// Copies that have applied the same are the same.
+// Replicas at the same applied index must have the same rows.
 
 /// Replicas are compared once in this many checks of the invariants, one shard at a time.
 const LOOKS: usize = 5;
@@ -256,7 +256,7 @@ impl NodeWorld {
         let groups = self.groups(id);
         let last = groups.iter().map(|it| it.status().last).max().unwrap_or(0);
         let all = last.max(self.laws.with(|it| it.front(id)));
-        // What has rotted is to be mended, and what fails ends.
+        // Skips unreadable copies: corrupt ones will be repaired, and failing ones stop.
         let sound = groups.iter().filter_map(|it| Some((it.member(), copy(it).ok()?)));
         let newest = sound.filter(|(_, copy)| copy.applied >= all);
         self.compare(id, newest);
@@ -297,7 +297,7 @@ impl NodeWorld {
     }
 }
 
-/// What a copy has: up to which entry, what it says of that entry, and its rows.
+/// A replica's applied index, the detail of that entry, and its rows.
 #[derive(Eq, PartialEq)]
 struct ReplicaContents {
     applied: u64,

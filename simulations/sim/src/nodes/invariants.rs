@@ -37,7 +37,7 @@ pub struct AppliedEntryChecker {
 
 #[derive(Default)]
 struct GroupHistory {
-    /// What the first replica found at each index.
+    /// The entries that the first replica applied at each index.
     seen: BTreeMap<u64, ObservedEntries>,
     /// The last records, encoded.
     records: VecDeque<Bytes>,
@@ -177,13 +177,13 @@ impl ObservedEntries {
     }
 }
 
-// The roster as the meta group has committed it, and what must be true of each change of it.
+// Invariants of the cluster metadata, checked at each change that the meta group commits.
 
 /// Follows the records of the meta group.
 #[derive(Default)]
 pub struct PlacementChecker {
     rows: BTreeMap<Bytes, Bytes>,
-    /// What these rows say. A node may know less.
+    /// The metadata decoded from these rows. A node's own copy may lag.
     pub roster: ClusterMetadata,
 }
 
@@ -213,7 +213,7 @@ impl PlacementChecker {
         Oracle::Moves.checks(busy.len() < 2 || !has_begun, || format!("{busy:?} drain at once"))
     }
 
-    /// What is left to move while all nodes answer, if anything is.
+    /// Describes the moves still pending while all nodes answer, if any.
     pub fn unsettled(&self) -> Option<String> {
         let (roster, holders) = (&self.roster, holders(&self.roster));
         let drained = roster.drains.keys().find(|it| holders.contains(it));
@@ -237,7 +237,7 @@ fn holders(roster: &ClusterMetadata) -> BTreeSet<NodeId> {
 
 type MigratedRows = BTreeMap<Bytes, Bytes>;
 
-/// What the committed records of each group have made of each shard.
+/// Tracks the state of each shard in each group, from committed records.
 #[derive(Default)]
 pub(super) struct MigrationChecker {
     stays: BTreeMap<(GroupId, ShardId), (Option<ResidenceStage>, MigratedRows)>,
@@ -292,7 +292,7 @@ impl MigrationChecker {
         Ok(false)
     }
 
-    /// What is left to migrate or to remove, if anything is.
+    /// Describes the migrations and removals still pending, if any.
     pub(super) fn unsettled(&self, roster: &ClusterMetadata) -> Option<String> {
         if let Some((shard, home)) = roster.homes.iter().find(|it| it.1.migration.is_some()) {
             return Some(format!("shard {} migrates: {home:?}", shard.0));

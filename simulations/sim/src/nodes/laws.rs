@@ -43,7 +43,6 @@ pub(super) const REIGN_BYTES: usize = 16;
 /// Interval between checks of the invariants.
 const PERIOD: Duration = Duration::from_millis(50);
 
-/// What was seen so far.
 #[derive(Default)]
 pub struct RaftInvariants {
     looked: Duration,
@@ -111,7 +110,7 @@ impl RaftInvariants {
     ///
     /// # Errors
     ///
-    /// What it lacks, or reads otherwise, although it had said that it had it.
+    /// If its log has lost or changed something that it had acknowledged.
     pub fn began(
         &mut self,
         node: NodeId,
@@ -124,7 +123,7 @@ impl RaftInvariants {
         judged
     }
 
-    /// Where a machine that is off can be hurt without others having to do without it already.
+    /// The parts of a stopped machine that may be corrupted, given what the other nodes hold.
     pub fn weak(&self, node: NodeId) -> CorruptionTarget {
         let is_spare = self.committed.iter().all(|(group, entry)| {
             let voters = self.voters_at(*group, u64::MAX).unwrap_or_default();
@@ -149,7 +148,8 @@ impl RaftInvariants {
         }
     }
 
-    /// What leaders believe of a node that has forgotten may be from before: only what it has counts.
+    /// Leaders may have a stale match index for a node that lost data, so its log is checked
+    /// instead.
     fn has(&self, member: Member, group: u32, index: u64) -> bool {
         let node = NodeId(member.node);
         let has = |(log, _): &(Appender, u64)| {
@@ -202,7 +202,7 @@ impl RaftInvariants {
     ///
     /// # Errors
     ///
-    /// What follows nothing that was there.
+    /// If a membership change does not follow from an earlier configuration.
     pub fn changed(
         &mut self,
         group: u32,
@@ -264,7 +264,7 @@ impl RaftInvariants {
             && status.applied <= status.committed
             && status.committed <= status.last.max(status.snapshot);
         Oracle::Raft.checks(is_ordered, || describe("out of order"))?;
-        // What is not committed may become something else.
+        // Uncommitted entries may still be overwritten.
         for (other, index) in status.matched.iter().filter(|(it, _)| *it != member) {
             let index = (*index).min(status.committed);
             if self.has(*other, group, index) {
@@ -312,7 +312,7 @@ impl RaftInvariants {
         let Some(before) = before.filter(|it| it.member == member && it.life == life) else {
             return Ok(());
         };
-        // What is known to be committed is not stored.
+        // The commit index is not persisted, so it may regress after a restart.
         let is_known = before.began < began || before.committed <= committed;
         let rises = before.term <= term && before.applied <= applied && is_known;
         Oracle::Raft.checks(rises, || describe(&format!("it goes back from {before:?}")))
@@ -399,7 +399,7 @@ fn majorities_meet(old: &BTreeSet<Member>, new: &BTreeSet<Member>) -> bool {
     (old.len() / 2 + 1) + (new.len() / 2 + 1) > old.union(new).count()
 }
 
-/// Whose a log is.
+/// The member that a log belongs to.
 fn owner(log: &GroupLog) -> Option<Member> {
     log.label().and_then(|it| u64::from_bytes(&it)).map(Member::of)
 }

@@ -52,7 +52,7 @@ impl NodeWorld {
         }
     }
 
-    /// What one client of a workload does while things go wrong.
+    /// Runs one client of a workload during the fault phase.
     pub(super) async fn work(self: Rc<Self>, crew: usize, client: usize) {
         let (name, clients) = {
             let crews = self.crews.borrow();

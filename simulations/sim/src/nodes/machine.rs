@@ -28,10 +28,10 @@ use super::plan::NodeSeedPlan;
 use crate::chance::Rng;
 use crate::world::cluster::BEGINNING;
 
-/// What still fits on a disk that is about to be full, in bytes.
+/// Free bytes on a disk that is about to be full.
 const SPACE_BYTES: u64 = 100;
 
-/// Where a machine that is off can be hurt.
+/// The parts of a stopped machine that may be corrupted.
 #[derive(Clone, Copy, Debug)]
 pub struct CorruptionTarget {
     /// All others have what stands at the end of its log.
@@ -48,26 +48,26 @@ pub struct SimulatedMachine {
     /// The real content of the log's disk, if the disk lies.
     truth: Option<MemoryFolder>,
     disk: MemoryDisk,
-    /// What its disk holds after a crash; an engine must not be opened twice.
+    /// The engine with the disk's contents after a crash; it must not be opened twice.
     engine: Option<Arc<dyn Engine>>,
     chance: Rng,
     lives: u64,
     /// How long an fsync takes at most, in microseconds.
     sync_micros: Arc<Shared<u64>>,
-    /// What every fsync takes on top of that.
+    /// Extra latency of every fsync.
     sync_delay: Arc<Shared<Duration>>,
     clock: Arc<NodeClock>,
     /// Since when the power is off, if it is: clocks go on.
     off_since: Instant,
     is_on: Arc<AtomicBool>,
-    /// Whether its process is to end: its disk fails.
+    /// Whether its process must exit because its disk fails.
     is_doomed: Arc<AtomicBool>,
     /// Whether what was written last to its log may be broken, or gone: then nothing says that the disk had
     /// finished it.
     is_end_lost: bool,
-    /// Whether its disk is nearly full.
+    /// Tracks whether its disk is nearly full.
     room: Arc<Disk>,
-    /// What runs, while the machine is on.
+    /// The node, while the machine is on.
     pub running: Option<SimulatedNode>,
 }
 
@@ -90,7 +90,7 @@ impl DiskFailure {
 /// A node that runs.
 pub struct SimulatedNode {
     pub node: Node,
-    /// What its tasks have in common.
+    /// The context that its tasks share.
     pub context: NodeContext,
     /// The way in for clients.
     pub client: Client,
@@ -106,14 +106,12 @@ pub struct SimulatedNode {
 pub struct SharedNodeSetup {
     /// When the world began.
     pub began: Instant,
-    /// What the seed means.
     pub plan: NodeSeedPlan,
     pub net: SimulatedNetwork,
     /// `FoundationDB`, if it is the ledger.
     pub database: Option<Model>,
     /// How busy the world is.
     pub bustle: Arc<LivelockDetector>,
-    /// What can be run.
     pub registry: Arc<Registry>,
     /// The members that found the meta group.
     pub founders: Vec<Member>,
@@ -122,7 +120,7 @@ pub struct SharedNodeSetup {
 /// The clock of one node: true time, by its drift, and wrong by its skew and its jump.
 struct NodeClock {
     context: Shared<Option<(NodeContext, Moment)>>,
-    /// What had passed when the node began.
+    /// Time that had elapsed when the node started.
     before: Shared<Duration>,
     skew_micros: AtomicI64,
     jump_micros: Arc<AtomicI64>,
@@ -325,7 +323,7 @@ impl SimulatedMachine {
         self.folder.is_halted()
     }
 
-    /// Whether its disk has something to do.
+    /// Whether its disk has pending work.
     pub fn is_writing(&self) -> bool {
         self.folder.has_pending()
     }
@@ -371,14 +369,14 @@ impl SimulatedMachine {
         // Behind the header: a foreign segment stops a node, and an operator has to look.
         let mut at = 24 + self.chance.below(length.saturating_sub(24).max(1));
         if self.chance.flips() {
-            // Where the last batches are.
+            // Aims at the last batches.
             at = at.max(length.saturating_sub(1 + self.chance.below(1_000)));
         }
         let broken = self.folder.copy();
         let (what, is_followed) = if self.chance.flips() {
             let from = self.chance.below(length.max(1));
             broken.misdirect(&name, from, at);
-            // What looks like a batch behind it may have come with it.
+            // A valid-looking batch after it may be part of the copied bytes.
             (format!("what stood at {from} of {name} stands at {at} too"), false)
         } else {
             broken.flip(&name, at, 1);
@@ -393,7 +391,7 @@ impl SimulatedMachine {
         what
     }
 
-    /// Whether it may have lost what was written last, and cannot know.
+    /// Whether the tail of its log may have been lost undetectably. Resets the flag.
     pub fn forgets(&mut self) -> bool {
         std::mem::take(&mut self.is_end_lost)
     }

@@ -19,7 +19,7 @@ const AGAIN: u64 = 4;
 /// Most bytes of a log that one check reads. The next check reads the rest.
 const READ_BYTES_MAX: usize = 256 << 10;
 
-/// What logs had so far.
+/// Checks Raft's log matching property against the entries seen so far.
 #[derive(Default)]
 pub(super) struct LogMatching {
     links: BTreeMap<(u32, u64, Reign), LogLink>,
@@ -44,7 +44,7 @@ impl LogMatching {
         let Some((first, last)) = log.first_index().zip(log.last_index()) else { return Ok(()) };
         let read = self.read.get(&(node, group)).copied().unwrap_or(0).min(last);
         let from = read.saturating_sub(AGAIN).max(first);
-        // What cannot be read is damaged, and judged elsewhere.
+        // Unreadable entries are corruption, which is checked elsewhere.
         let entries = log.read(from..last + 1, READ_BYTES_MAX).unwrap_or_default();
         let mut before = None;
         for (index, bytes) in entries {

@@ -33,18 +33,17 @@ pub(super) const SPLITS_MAX: u32 = 8;
 /// The nodes that keep three copies of everything in seeds in which disks are hurt.
 const CORE: [&str; 3] = ["n1", "n2", "n3"];
 
-/// What the operator remembers.
 #[derive(Default)]
 pub(super) struct SimulatedOperator {
     /// Whether a group may have fewer than three members from now on, so that no disk may be hurt.
     pub(super) is_thin: Cell<bool>,
     /// The nodes that were stopped to be removed.
     pub(super) removed: RefCell<BTreeSet<NodeId>>,
-    /// What may change without a command, or by one whose outcome is unknown.
+    /// Subjects that may change without a command, or by one whose outcome is unknown.
     pub(super) in_doubt: RefCell<BTreeSet<MoveSubject>>,
 }
 
-/// What a command is about.
+/// The target of an operator's command.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
 pub(super) enum MoveSubject {
     Node(NodeId),
@@ -300,7 +299,7 @@ impl NodeWorld {
         machine
     }
 
-    /// What is left to move, if operators have moved anything and no node stays broken.
+    /// Describes the pending moves, if operators have moved anything and no node stays broken.
     pub(super) fn unmoved(&self) -> Option<String> {
         if let Some((parent, _)) = self.roster().splitting() {
             return Some(format!("shard {} is being split", parent.0));

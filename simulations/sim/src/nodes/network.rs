@@ -38,7 +38,7 @@ struct NetworkState {
     delay_micros: u64,
     /// Directed cuts between pairs of nodes.
     cuts: BTreeSet<(NodeId, NodeId)>,
-    /// What is on its way, by the moment of its arrival.
+    /// Packets in flight, by arrival time.
     parcels: BTreeMap<(Instant, u64), NetworkPacket>,
     /// When the last message of a lane arrives: the next one is not earlier.
     lanes: BTreeMap<(NodeId, NodeId, Lane), Instant>,

@@ -33,9 +33,8 @@ pub struct NodeSeedPlan {
     pub segment_bytes: u64,
     /// How long things go wrong.
     pub duration: Duration,
-    /// What goes wrong.
     pub faults: NodeFaultRates,
-    /// Which workloads run.
+    /// The workloads of this seed.
     pub workloads: Vec<&'static str>,
     /// Plan of the connected clients, if the seed has any.
     pub sockets: Option<sockets::workload_state::SocketPlan>,
@@ -53,9 +52,8 @@ pub struct NodeSeedPlan {
     pub replace_after: Duration,
     /// Bytes of a log above which it is shortened.
     pub log_bytes_max: u64,
-    /// What is moved in the program itself.
+    /// Injection points and knobs within the program.
     pub setting: ProbeConfig,
-    /// What the seed is narrowed to.
     pub scenario: Scenario,
 }
 
@@ -85,7 +83,7 @@ impl NodeSeedPlan {
         self
     }
 
-    /// What its workloads have to know.
+    /// The properties of the world that workloads need.
     pub fn shape(&self) -> WorldShape {
         let Self { shards, pull_above_followers, .. } = *self;
         WorldShape { shards, pull_above_followers, has_public_feed: self.has_privacy() }
@@ -129,8 +127,8 @@ pub const OPERATIONS: &str = "operations";
 /// Name of the workload of clients that try to see what is not for them.
 pub const PRIVACY: &str = "privacy";
 
-/// What runs here of [`catalogue::FIRST`]. Wake-ups of a minute are left to the world of executors: an hour of
-/// heartbeats proves nothing more.
+/// The workloads of [`catalogue::FIRST`] that run here. Wake-ups of a minute are left to the world
+/// of executors: an hour of heartbeats proves nothing more.
 const FIRST: [&str; 8] =
     ["accounts", "bank", "counter", "feeds", "follows", "letters", "posts", "register"];
 
@@ -142,7 +140,7 @@ fn names() -> Vec<&'static str> {
 }
 
 impl NodeSeedPlan {
-    /// What a seed means.
+    /// Draws the plan of a seed.
     pub fn new(seed: u64) -> Self {
         Self::of(seed, &Scenario::default())
     }
@@ -254,8 +252,6 @@ fn knobs(chance: &mut Rng) -> ExecutorLimits {
         ..knobs
     }
 }
-
-// Faults of a cluster of nodes, and their rates.
 
 /// A class of faults: it is off in half of all seeds, or more.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
@@ -423,7 +419,7 @@ impl FaultClass {
     }
 }
 
-/// What goes wrong, and how much of it. How strong a class is does not depend on which others are on.
+/// Rates of faults. A class's rate does not depend on which others are enabled.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct NodeFaultRates {
     on: BTreeSet<FaultClass>,
@@ -452,7 +448,7 @@ pub struct NodeFaultRates {
 /// Longest mean time between two splits or migrations, so that each seed has some.
 const SPLIT_MEAN_MAX: Duration = Duration::from_secs(3);
 
-/// What is usual.
+/// Network and fsync latency without faults.
 const QUICK_MICROS: u64 = 1_000;
 
 fn thin_link(seed: u64) -> (NodeId, u64) {
@@ -529,7 +525,7 @@ impl NodeFaultRates {
         Self { announced: Odds(1_000_000), ..self }
     }
 
-    /// What never stops, even when nothing goes wrong any more.
+    /// The rates after the fault phase: only clock drift and normal latency remain.
     #[must_use]
     pub fn calm(&self) -> Self {
         let (delay_micros, sync_micros) = (QUICK_MICROS, QUICK_MICROS);

@@ -29,14 +29,14 @@ const AGE_MAX: Duration = Duration::from_millis(1_050);
 /// A reader disconnects and comes back after one in this many events.
 const EVENTS_PER_RECONNECT: u64 = 30;
 
-/// What readers of all nodes saw.
+/// The observations of the readers on all nodes.
 #[derive(Default)]
 pub struct ReaderObservations {
     /// The item that the first reader saw at each position.
     items: BTreeMap<(u64, Offset), u64>,
     /// How far each node has read.
     positions: BTreeMap<(NodeId, u64), Offset>,
-    /// What clients know to have been added to each counter, and since when.
+    /// The acknowledged additions to each counter, with their times.
     added: BTreeMap<u64, Vec<(Time, u64)>>,
     /// Items read, and answers that were compared.
     pub seen: (u64, u64),
@@ -93,7 +93,7 @@ impl ReaderObservations {
         Err(format!("counter {counter} is said to be {sum}, and was {due} a second before"))
     }
 
-    /// What must be true when everything has settled.
+    /// Checks the observations once the cluster has settled.
     pub fn check(&self, nodes: &[NodeId], counter: u64, totals: &Totals) -> Result<(), String> {
         for (offset, operation) in &totals.log {
             let read = self.items.get(&(counter, Offset(*offset)));

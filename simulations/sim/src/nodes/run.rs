@@ -29,7 +29,6 @@ compile_error!(
     "simulations need --cfg tokio_unstable; a variable RUSTFLAGS replaces the flags of .cargo/config.toml"
 );
 
-/// What came of a seed.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct NodeSeedReport {
     pub seed: u64,
@@ -56,11 +55,11 @@ pub struct NodeSeedReport {
     pub seconds: u64,
     /// Counts of what happened to connected clients.
     pub sockets: Option<SocketCounts>,
-    /// Which workloads ran.
+    /// The workloads of this seed.
     pub workloads: Vec<&'static str>,
     /// How many faults of each class came up.
     pub events: BTreeMap<&'static str, u64>,
-    /// What was seen of the program.
+    /// Coverage: the rare states and injection points that were reached.
     pub seen: ProbeReport,
     /// The timeline, if it was recorded.
     pub timeline: Timeline,
@@ -168,7 +167,7 @@ async fn live(world: &Rc<NodeWorld>) {
         sockets.connect(world).await;
     }
     if !world.is_wrong() {
-        // What the ground is made of has arrived where it belongs.
+        // Lets the messages of the setup be delivered.
         world.settle().await;
     }
     if world.is_wrong() {

@@ -122,7 +122,7 @@ impl Answer<Balance> for Vault {
     }
 }
 
-/// What each open vault begins with.
+/// The initial balance of each open vault.
 const MONEY: u64 = 1_000;
 
 /// Pays back and forth between vaults, the last of which is shut.

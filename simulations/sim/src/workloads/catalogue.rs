@@ -29,7 +29,7 @@ pub const FIRST: [&str; 9] =
 /// Probability that a seed includes the workload of a later service.
 const LATER: Odds = Odds(100_000);
 
-/// What workloads have to know of their world.
+/// The properties of a world that workloads need.
 #[derive(Clone, Copy, Debug)]
 pub struct WorldShape {
     /// How many shards it has.

@@ -96,7 +96,7 @@ pub struct RegisterWorkload {
     pending: PendingOperations<RegisterCall>,
 }
 
-/// What a client does.
+/// A client's pending call.
 #[derive(Clone, Copy, Debug)]
 struct RegisterCall {
     register: u64,
@@ -104,7 +104,7 @@ struct RegisterCall {
     place: OperationIndex,
 }
 
-/// What is known of a register.
+/// The observed history of a register.
 #[derive(Debug, Default)]
 struct RegisterHistory {
     history: History<Model>,
@@ -126,8 +126,8 @@ impl RegisterWorkload {
         }
     }
 
-    /// What is asked next of a register. Swaps are of the value that was seen last: half of them come
-    /// too late where others write as well.
+    /// Draws the next request. Swaps expect the value seen last, so half of them fail where others
+    /// write too.
     fn ask(&mut self, client: usize, seen: u64, chance: &mut Rng) -> RegisterRequest {
         if client < self.readers || chance.hits(Odds(300_000)) {
             return RegisterRequest::Read;
@@ -151,7 +151,7 @@ fn call(register: u64, asked: RegisterRequest) -> Call {
     }
 }
 
-/// What an answer says, and the value that the register then has.
+/// Decodes an answer into the reply and the register's resulting value.
 fn said(asked: RegisterRequest, done: &Done) -> Option<(RegisterReply, u64)> {
     match asked {
         RegisterRequest::Read => done.reply().map(|value| (RegisterReply::Value(value), value)),

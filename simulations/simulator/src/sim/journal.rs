@@ -465,8 +465,6 @@ fn located(message: &str) -> String {
     LOCATION.take().map_or_else(|| message.to_owned(), |at| format!("{message} (at {at})"))
 }
 
-// The services under test, and their registry.
-
 /// Services and their settings. Jobs and sagas are part of every application.
 pub(super) struct Services {
     all: Vec<Service>,

@@ -11,7 +11,7 @@ use super::sabotage::Sabotage;
 use super::shard::SimulatedShard;
 use super::watch::RecordChecker;
 
-/// What a backup has of one shard.
+/// The backup of one shard.
 #[derive(Clone, Debug)]
 pub(super) struct ShardCopy {
     memory: MemoryShard,
@@ -43,7 +43,7 @@ impl ExecutorWorld {
         }
     }
 
-    /// Ends all executors. What their ledgers have accepted is applied.
+    /// Stops all executors, and applies the records that their ledgers have accepted.
     pub(super) fn stop_all(&mut self) {
         for shard in 0..self.shards.len() {
             while let Some(seat) = self.shards[shard].newest() {
@@ -54,7 +54,7 @@ impl ExecutorWorld {
         }
     }
 
-    /// Brings the last copy back. Requests on their way are lost, and so are the gateways.
+    /// Restores the last backup. Requests in flight are lost, and so is the state of gateways.
     fn restore(&mut self) {
         for (shard, copy) in self.shards.iter_mut().zip(&self.backup) {
             (shard.memory, shard.watch) = (copy.memory.clone(), copy.watch.clone());

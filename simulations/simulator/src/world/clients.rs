@@ -1,4 +1,4 @@
-//! The client side: names, repeats, what is learned.
+//! Simulated clients: command ids, retries and outcomes.
 
 use std::time::Duration;
 
@@ -19,32 +19,32 @@ use super::sabotage::Sabotage;
 use crate::finding::{Oracle, Wrong};
 use crate::timeline::Operation;
 
-/// A call that is not answered.
+/// An unanswered call.
 #[derive(Clone, Debug)]
 pub struct Pending {
-    /// Whose: the workload.
+    /// Index of the workload.
     crew: usize,
-    /// The client; none while the ground is laid.
+    /// The client; `None` during the setup.
     client: Option<usize>,
     call: Call,
     gateway: usize,
     verb: Verb,
-    /// By which its gateway knows it, unless it is a query.
+    /// The id under which its gateway tracks it; `None` for a query.
     sent: Option<PendingCommandId>,
     birth: Time,
     attempt: u32,
-    /// If it is the repeat of an answered call: that answer.
+    /// The original answer, if this repeats an answered call.
     first: Option<Done>,
 }
 
 /// Time between two repeats.
 const REPEAT_PAUSE: Duration = Duration::from_millis(1);
 
-/// Attempts of one call that have names of their own.
+/// Range of attempt numbers that is reserved for each call.
 const ATTEMPTS: u64 = 1 << 20;
 
 impl ExecutorWorld {
-    /// A client does what it does next.
+    /// Makes a client's next call.
     pub(super) fn think(&mut self, crew: usize, client: usize) {
         if self.phase != ExecutorWorldPhase::Faults {
             return;
@@ -54,12 +54,13 @@ impl ExecutorWorld {
         }
     }
 
-    /// Plans what a client does next: all of them together use the time that there is.
+    /// Schedules a client's next call, so that the calls of all clients spread over the fault
+    /// phase.
     pub(super) fn plan_think(&mut self, crew: usize, client: usize) {
         let crew_of = &mut self.crews[crew];
         let calls = self.plan.calls_max / crew_of.clients as u64 + 1;
         let mean = u64::try_from(self.plan.duration.as_micros()).expect("minutes") / calls;
-        // Now and then without a pause: much happens at once.
+        // Sometimes almost without a pause, to cause bursts.
         let mean = if crew_of.chance.hits(Odds(400_000)) { 500 } else { mean };
         let at = self.now + crew_of.chance.duration(10..=10 + 2 * mean);
         self.agenda.plan(at, WorldEvent::Think { crew, client });
@@ -225,11 +226,13 @@ impl ExecutorWorld {
         }
     }
 
-    /// Sends the answered calls under a key again. The watch of their shard notices if one is executed again.
+    /// Resends the answered calls that have an `Idempotency-Key`. The shard's `RecordChecker`
+    /// detects a second execution.
     pub(super) fn begin_repeats(&mut self) {
         let mut delay = Duration::ZERO;
         for (id, repeat) in std::mem::take(&mut self.repeats) {
-            // A restore or a long outage may have taken its reply away. With another name it is another call.
+            // A restore or a long outage may have dropped the stored reply, and under another id it
+            // is a new call.
             let is_kept = self.backup.is_empty()
                 && self.now.since(repeat.birth) < IDEMPOTENCY_KEY_TTL / 2
                 && self.plan.sabotage != Sabotage::NameChanged;
@@ -241,13 +244,13 @@ impl ExecutorWorld {
         }
     }
 
-    /// A gateway forgets everything: its clients do not know what became of their calls.
+    /// Crashes a gateway: it loses its state, and the outcomes of its clients' calls are unknown.
     pub(super) fn crash_gateway(&mut self, crashed: usize) {
         let lost: Vec<_> =
             self.calls.iter().filter(|(_, it)| it.gateway == crashed).map(|(id, _)| *id).collect();
         self.gateways[crashed] = self.new_gateway();
         for id in lost {
-            // Its numbers are gone with it.
+            // Its command ids are lost with it.
             self.calls.get_mut(&id).expect("just found").sent = None;
             self.finish(id, &Done::Unknown);
         }

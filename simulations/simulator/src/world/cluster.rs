@@ -1,4 +1,4 @@
-//! All of it, event by event.
+//! The world of executors and its event loop.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -29,7 +29,7 @@ use crate::finding::{Finding, Oracle};
 use crate::sim::journal::HandlerJournal;
 use crate::timeline::{Colour, Timeline};
 
-/// When every world begins: 2026-01-01T00:00:00Z.
+/// The start time of every world: 2026-01-01T00:00:00Z.
 pub const BEGINNING: Time = Time(1_767_225_600_000_000);
 
 /// Most events of one seed. More is a loop.
@@ -40,20 +40,18 @@ const SETTLING_MAX: Duration = Duration::from_hours(2);
 
 /// Shards, clients and a network.
 pub struct ExecutorWorld {
-    /// What its seed means.
     pub plan: WorldPlan,
     pub now: Time,
-    /// Everything that happened.
+    /// Hash of all events.
     pub trace: TraceHash,
     /// The timeline, if it is recorded.
     pub timeline: Option<Timeline>,
-    /// When it ends, if it has not before.
+    /// The time at which the run is stopped early.
     until: Option<Time>,
-    /// Whether it was ended there.
+    /// Whether the run was stopped at `until`.
     pub(super) is_stopped: bool,
-    /// How much of it.
     pub counts: ExecutorWorldCounts,
-    /// The first thing that was wrong.
+    /// The first violation.
     pub violation: Option<Finding>,
     pub(super) phase: ExecutorWorldPhase,
     pub(super) faults: ExecutorFaultRates,
@@ -62,14 +60,14 @@ pub struct ExecutorWorld {
     /// The last copy of all shards; empty until there is one.
     pub(super) backup: Vec<ShardCopy>,
     pub(super) links: LinkHistory,
-    /// No executor begins before that.
+    /// No executor starts before this time.
     pub(super) stopped_until: Time,
     pub(super) gateways: Vec<CommandIdAllocator>,
     pub(super) crews: Vec<WorkloadDriver>,
     pub(super) calls: BTreeMap<u64, Pending>,
-    /// Answered calls under a key, which are repeated when the faults have ended.
+    /// Answered calls with an `Idempotency-Key`, which are repeated after the fault phase.
     pub(super) repeats: BTreeMap<u64, Pending>,
-    /// What each command was answered first.
+    /// The first answer to each command.
     pub(super) answered: BTreeMap<u64, Bytes>,
     pub(super) directory: Arc<Directory>,
     pub(super) registry: Arc<Registry>,
@@ -79,22 +77,22 @@ pub struct ExecutorWorld {
     pub(crate) journal: Option<HandlerJournal>,
     pub(super) net: Rng,
     pub(super) mishap: Rng,
-    /// How many faults of each class came up, whether or not they were left out.
+    /// Faults drawn for each class, including those that the scenario skips.
     pub events: BTreeMap<&'static str, u64>,
 }
 
-/// How far a world is.
+/// The phase of a run.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(super) enum ExecutorWorldPhase {
-    /// Workloads lay their ground; nothing goes wrong.
+    /// Workloads make their setup calls, without faults.
     Setup,
-    /// Clients do what they do, and everything goes wrong.
+    /// Clients make calls while faults are injected.
     Faults,
-    /// Nothing goes wrong any more, and nothing new begins: the cluster recovers.
+    /// No more faults or new calls: the cluster recovers.
     Recovery,
 }
 
-/// How much happened.
+/// Counters of a run.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 pub struct ExecutorWorldCounts {
     pub events: u64,
@@ -103,14 +101,13 @@ pub struct ExecutorWorldCounts {
     pub faults: u64,
     /// Calls whose outcome is unknown.
     pub unknown: u64,
-    /// Executors that took a shard.
+    /// Executors started.
     pub lives: u64,
-    /// Gateways that ever were.
+    /// Gateways started.
     pub senders: u64,
 }
 
 impl ExecutorWorld {
-    /// A world in which nothing has happened.
     pub fn new(plan: WorldPlan, look: ObservationOptions, subject: SystemUnderTest) -> Self {
         let seed = plan.seed;
         let shards =
@@ -156,7 +153,7 @@ impl ExecutorWorld {
         world
     }
 
-    /// Lets everything happen until nothing is left, or something is wrong.
+    /// Processes events until none is left or a violation is found.
     pub fn run(&mut self) {
         let retention = self.crews.iter().map(|it| it.workload.retention()).max();
         let deadline = self.now + self.plan.duration + SETTLING_MAX + retention.unwrap_or_default();
@@ -216,7 +213,7 @@ impl ExecutorWorld {
         }
     }
 
-    /// Keeps what happens, if that is wanted.
+    /// Updates the timeline, if one is recorded.
     pub(super) fn draw(&mut self, work: impl FnOnce(&mut Timeline, Duration)) {
         let now = self.now.since(BEGINNING);
         if let Some(timeline) = &mut self.timeline {
@@ -224,7 +221,7 @@ impl ExecutorWorld {
         }
     }
 
-    /// Something is wrong; the first such thing counts.
+    /// Records a violation, unless there already is one.
     pub(crate) fn blame(&mut self, finding: Finding) {
         self.violation.get_or_insert(finding);
     }
@@ -313,7 +310,7 @@ impl ExecutorWorld {
         }
     }
 
-    /// An executor says something.
+    /// Handles an output of an executor.
     fn say(&mut self, shard: usize, seat: u32, output: ExecutorOutput) {
         if let ExecutorOutput::Answer { ticket, answer } = output {
             let judged = self.shards[shard].answers(seat, ticket, &answer);
@@ -331,7 +328,7 @@ impl ExecutorWorld {
         }
     }
 
-    /// Takes in what has committed.
+    /// Checks the records that a shard has committed since the last call.
     pub(super) fn look(&mut self, shard: usize) {
         let to = shard_id(shard);
         for record in self.shards[shard].memory.take_history() {
@@ -350,7 +347,7 @@ impl ExecutorWorld {
         }
     }
 
-    /// All executors of a shard step soon.
+    /// Schedules a step for each executor of a shard.
     pub(super) fn step_soon(&mut self, shard: usize) {
         let at = self.after(Duration::from_micros(30));
         let seats: Vec<_> = self.shards[shard].lives.iter().map(|life| life.seat).collect();
@@ -380,7 +377,7 @@ impl ExecutorWorld {
         self.step_soon(shard);
     }
 
-    /// Begins the time in which everything goes wrong.
+    /// Starts the fault phase.
     pub(super) fn begin_faults(&mut self) {
         (self.phase, self.faults) = (ExecutorWorldPhase::Faults, self.plan.faults.clone());
         (self.stir)(true);
@@ -397,7 +394,7 @@ impl ExecutorWorld {
         }
     }
 
-    /// Nothing goes wrong from now on.
+    /// Stops the faults, and starts the recovery phase.
     fn recover(&mut self) {
         (self.phase, self.faults) = (ExecutorWorldPhase::Recovery, ExecutorFaultRates::none());
         (self.stir)(false);
@@ -412,7 +409,8 @@ impl ExecutorWorld {
             shard.cut_until = self.now;
             shard.memory.reads = ReadBehavior::Warm;
         }
-        // A new executor reads its state anew, which hides what the old one forgot: half of the seeds keep theirs.
+        // A new executor reloads its state, which hides bugs in the old one's memory: half of the
+        // seeds keep theirs.
         if self.mishap.flips() {
             self.replace_all();
         } else {
@@ -421,7 +419,7 @@ impl ExecutorWorld {
         self.begin_repeats();
     }
 
-    /// Ends the executors that have lost their shards without knowing, and begins one where there is no other.
+    /// Stops deposed executors, and starts one for each shard that has none.
     fn keep_newest(&mut self) {
         for shard in 0..self.shards.len() {
             let is_led = self.shards[shard].is_led(self.now);
@@ -437,7 +435,7 @@ impl ExecutorWorld {
         }
     }
 
-    /// Ends all executors, and begins new ones.
+    /// Replaces all executors.
     pub(super) fn replace_all(&mut self) {
         for shard in 0..self.shards.len() {
             while let Some(seat) = self.shards[shard].newest() {
@@ -468,7 +466,7 @@ impl ExecutorWorld {
     }
 }
 
-/// The shard at a place in the world.
+/// The id of the shard with this index.
 pub(super) fn shard_id(number: usize) -> ShardId {
     ShardId(u32::try_from(number).expect("a few"))
 }

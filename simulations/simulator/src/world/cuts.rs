@@ -21,7 +21,7 @@ const CUTS: usize = 8;
 /// Most records that commit between the first snapshot of a cut and the last.
 const SPREAD_RECORDS: usize = 40;
 
-/// That of the restored cluster.
+/// The incarnation of the restored cluster.
 const INCARNATION: u64 = 2;
 
 type CutRows = BTreeMap<Bytes, Bytes>;

@@ -25,38 +25,35 @@ const STILL_MICROS_MAX: u64 = 1_000_000;
 pub struct FaultyLedger<'a> {
     /// The shard. Reading through a seat borrows it as writing does.
     pub memory: RefCell<&'a mut MemoryShard>,
-    /// What is known of its records.
+    /// Checks the shard's records.
     pub watch: &'a mut RecordChecker,
-    /// Whose desk it is.
+    /// The executor's seat at the ledger.
     pub seat: u32,
     /// Delayed completions.
     pub completions: &'a mut VecDeque<Completion>,
-    /// Until when it gets no completions: its node is suspended.
+    /// Completions are held until this time: the node is suspended.
     pub still_until: &'a mut Time,
-    /// The moment of the world.
     pub now: Time,
-    /// The faults of this shard.
+    /// The random stream for this shard's faults.
     pub chance: &'a mut Rng,
-    /// What goes wrong.
     pub faults: &'a ExecutorFaultRates,
-    /// What is broken on purpose.
     pub sabotage: Sabotage,
     /// Results of this step.
     pub ends: &'a mut StepEffects,
 }
 
-/// What a step leaves behind.
+/// The side effects of a step.
 #[derive(Debug, Default)]
 pub struct StepEffects {
     /// Completions to deliver later.
     pub late: Vec<(Duration, Completion)>,
-    /// Barriers that are asked for later.
+    /// Barriers to submit later.
     pub barriers: Vec<(Duration, u64)>,
-    /// Whether anything was handed over.
+    /// Whether anything was submitted to the ledger.
     pub is_busy: bool,
     /// Whether a record is delayed.
     pub is_delayed: bool,
-    /// How many faults there were.
+    /// Number of injected faults.
     pub faults: u64,
 }
 
@@ -78,7 +75,7 @@ impl FaultyLedger<'_> {
         drawn
     }
 
-    /// Loses a row of a record now and then.
+    /// Sometimes drops a row from a record.
     fn lose_row(&mut self, record: &mut Record) {
         let Some(class) = self.sabotage.lost_class() else { return };
         if !self.chance.hits(Sabotage::ODDS) {
@@ -92,8 +89,8 @@ impl FaultyLedger<'_> {
         }
     }
 
-    /// Reads what is applied now, and delivers it later: records that were handed over before are
-    /// perhaps not in it, and those that follow are not.
+    /// Reads the applied state now, and delivers the result later. It may lack records submitted
+    /// earlier, and has none submitted later.
     fn read_early(&mut self, ticket: u64, read: impl FnOnce(&dyn Ledger) -> FetchResult) {
         let memory = self.memory.get_mut();
         let reads = std::mem::replace(&mut memory.reads, ReadBehavior::Warm);
@@ -103,7 +100,7 @@ impl FaultyLedger<'_> {
         self.ends.late.push((delay, Completion::Fetched { ticket, rows }));
     }
 
-    /// Makes the record of an old activation one of the current one.
+    /// Bypasses the fence: relabels a record of an old activation as one of the current activation.
     fn smuggle(&mut self, mut record: Record) {
         let original = record.fence;
         let Fence { activation, sequence } = self.watch.last();
@@ -194,7 +191,7 @@ impl Ledger for FaultyLedger<'_> {
     }
 }
 
-/// What a seat has that has everything in memory.
+/// Unwraps a read from a warm cache, which cannot miss.
 fn here<T>(read: Read<T>) -> T {
     match read {
         Read::Ready(rows) => rows,

@@ -1,4 +1,4 @@
-//! What can happen, and when.
+//! Events of the simulation, and their queue.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -10,103 +10,74 @@ use entity::Time;
 
 use super::trace::TraceHash;
 
-/// Something that happens at a moment.
+/// A scheduled event.
 #[derive(Clone, Debug)]
 pub enum WorldEvent {
-    /// An executor goes on.
+    /// An executor takes a step.
     Step {
-        /// Which shard.
         shard: usize,
-        /// Which of its executors.
+        /// The executor's seat.
         seat: u32,
     },
     /// A ledger delivers a completion.
     Completed {
-        /// Which shard.
         shard: usize,
-        /// Which of its executors.
+        /// The executor's seat.
         seat: u32,
-        /// What ended.
         completion: Completion,
     },
     /// A barrier reaches a ledger.
     Barrier {
-        /// Which shard.
         shard: usize,
-        /// Which of its executors asked for it.
+        /// The executor's seat.
         seat: u32,
-        /// Which barrier.
         ticket: u64,
     },
-    /// A moment passes for the delayed records of a ledger.
-    Advance {
-        /// Which shard.
-        shard: usize,
-    },
-    /// Something arrives.
+    /// The delayed records of a ledger advance by one step.
+    Advance { shard: usize },
+    /// A message is delivered.
     Arrive(InFlightMessage),
-    /// A client does something next.
-    Think {
-        /// Which workload.
-        crew: usize,
-        /// Which of its clients.
-        client: usize,
-    },
-    /// A call that is not answered is sent again.
+    /// A client makes its next call.
+    Think { crew: usize, client: usize },
+    /// An unanswered call is retried.
     Retry {
-        /// Which call.
         call: u64,
-        /// Which attempt was the last one.
+        /// Number of the last attempt.
         attempt: u32,
     },
-    /// Something goes wrong.
+    /// A fault is injected.
     Fault(ExecutorFault),
     /// A new executor takes a shard that has none.
-    Restart {
-        /// Which shard.
-        shard: usize,
-    },
-    /// An executor that has lost its shard without knowing is stopped.
+    Restart { shard: usize },
+    /// A deposed executor is stopped.
     Stop {
-        /// Which shard.
         shard: usize,
-        /// Which of its executors.
+        /// The executor's seat.
         seat: u32,
     },
-    /// Nothing goes wrong any more.
+    /// The fault phase ends.
     Recovery,
 }
 
-/// Something on its way through the network.
+/// A message in the network.
 #[derive(Clone, Debug)]
 pub enum InFlightMessage {
     /// From a client to a shard.
     Request {
-        /// The receiver.
         to: usize,
-        /// Names the attempt.
+        /// Identifies the attempt.
         ticket: u64,
-        /// The request.
         request: Request,
     },
     /// From a shard to a client.
     Answer {
-        /// The sender.
         from: usize,
-        /// Names the attempt.
+        /// Identifies the attempt.
         ticket: u64,
-        /// The answer.
         answer: Answer,
     },
     /// From a shard to a shard.
-    Envelope {
-        /// The sender.
-        from: usize,
-        /// The receiver.
-        to: usize,
-        /// The envelope.
-        envelope: Bytes,
-    },
+    Envelope { from: usize, to: usize, envelope: Bytes },
     /// From the receiver of envelopes to their sender.
     Acknowledged {
         /// The receiver of the envelopes.
@@ -118,26 +89,26 @@ pub enum InFlightMessage {
     },
 }
 
-/// Something that goes wrong.
+/// A fault that is injected at random intervals.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum ExecutorFault {
-    /// An executor ends without a word.
+    /// An executor crashes.
     Crash,
-    /// An executor is replaced and does not know.
+    /// An executor is deposed without noticing.
     Takeover,
-    /// A shard can neither be reached nor reach others.
+    /// A shard is partitioned from the network.
     Cut,
-    /// A gateway forgets everything.
+    /// A gateway crashes and loses its state.
     GatewayCrash,
     /// A clock jumps.
     Clock,
-    /// What was in memory is not any more, or is again.
+    /// A shard's cache turns cold or warm.
     Cold,
     /// The cluster stops, and is copied or restored.
     Restore,
 }
 
-/// What will happen, in order: of what happens at one moment, what was planned first comes first.
+/// Future events, ordered by time, then by insertion.
 #[derive(Debug, Default)]
 pub struct EventQueue {
     events: BTreeMap<(Time, u64), WorldEvent>,
@@ -145,13 +116,13 @@ pub struct EventQueue {
 }
 
 impl EventQueue {
-    /// Plans something.
+    /// Schedules an event.
     pub fn plan(&mut self, at: Time, event: WorldEvent) {
         self.planned += 1;
         self.events.insert((at, self.planned), event);
     }
 
-    /// Takes out what happens next.
+    /// Pops the next event.
     pub fn take_next(&mut self) -> Option<(Time, WorldEvent)> {
         self.events.pop_first().map(|((at, _), event)| (at, event))
     }
@@ -162,14 +133,14 @@ impl EventQueue {
         self.events = events.map(|((at, number), event)| ((at + by, number), event)).collect();
     }
 
-    /// Forgets events.
+    /// Removes the matching events.
     pub fn forget(&mut self, is_forgotten: impl Fn(&WorldEvent) -> bool) {
         self.events.retain(|_, event| !is_forgotten(event));
     }
 }
 
 impl WorldEvent {
-    /// Notes that it happens.
+    /// Adds the event to the trace hash.
     pub fn note(&self, now: Time, trace: &mut TraceHash) {
         match self {
             Self::Step { shard, seat } => {
@@ -202,7 +173,7 @@ impl WorldEvent {
 }
 
 impl InFlightMessage {
-    /// The shards at its ends: a client is none.
+    /// The shards that send and receive it; `None` for a client.
     pub fn ends(&self) -> [Option<usize>; 2] {
         match self {
             Self::Request { to, .. } => [None, Some(*to)],

@@ -1,4 +1,4 @@
-//! What goes wrong while the seed says so.
+//! Fault injection during the fault phase.
 
 use std::time::Duration;
 
@@ -11,7 +11,7 @@ use super::plan::{ExecutorFaultRates, RESTORE};
 use crate::timeline::Colour;
 
 impl ExecutorFault {
-    /// Every fault that comes by itself.
+    /// All recurring faults.
     pub const ALL: [Self; 7] = [
         Self::Crash,
         Self::Takeover,
@@ -22,7 +22,7 @@ impl ExecutorFault {
         Self::Restore,
     ];
 
-    /// The class that it belongs to.
+    /// The name of its fault class.
     fn class(self) -> &'static str {
         match self {
             Self::Crash => "crash",
@@ -35,7 +35,7 @@ impl ExecutorFault {
         }
     }
 
-    /// What happens to the shard that it hits.
+    /// Describes its effect on the shard.
     fn effect(self) -> &'static str {
         match self {
             Self::Crash => "loses its leader in a crash",
@@ -62,7 +62,7 @@ impl ExecutorFault {
 }
 
 impl ExecutorWorld {
-    /// Plans when a fault happens next, if it ever does.
+    /// Schedules the next occurrence of a fault, if its class is enabled.
     pub(super) fn plan_fault(&mut self, fault: ExecutorFault) {
         let Some(mean) = fault.mean(&self.faults) else { return };
         let mean = u64::try_from(mean.as_micros()).expect("seconds");
@@ -72,7 +72,7 @@ impl ExecutorWorld {
         self.agenda.plan(at, WorldEvent::Fault(fault));
     }
 
-    /// Something goes wrong.
+    /// Injects a fault.
     pub(super) fn go_wrong(&mut self, fault: ExecutorFault) {
         if self.phase != ExecutorWorldPhase::Faults {
             return;
@@ -123,7 +123,7 @@ impl ExecutorWorld {
     /// Another executor takes the shard; the old one goes on for a while. Half of the time the old one was
     /// suspended before, and gets its completions after it has lost the shard.
     fn take_over(&mut self, shard: usize) {
-        /// Most executors that do not know that they have lost a shard.
+        /// Most executors of a shard that run at once, deposed ones included.
         const LIVES_MAX: usize = 3;
         if self.shards[shard].lives.len() >= LIVES_MAX {
             return;

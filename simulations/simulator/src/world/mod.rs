@@ -2,20 +2,20 @@
 //!
 //! In reading order:
 //!
-//! - [`plan`]: what a seed means: shards, limits, faults, load
+//! - [`plan`]: the parameters drawn from a seed: shards, limits, faults, load
 //! - [`setup`]: the code under test, and its workloads
-//! - [`event`]: what can happen, and when
-//! - [`shard`]: one shard, and the nodes that believe to have it
+//! - [`event`]: events and their queue
+//! - [`shard`]: one shard and its executors
 //! - [`desk`]: its ledger with faults
 //! - [`sabotage`]: faults that a correct system cannot survive, to see that they are found
-//! - [`watch`]: what must be true of every record
-//! - [`cluster`]: all of it, event by event
-//! - [`faults`]: what goes wrong while the seed says so
+//! - [`watch`]: invariants of committed records
+//! - [`cluster`]: the world and its event loop
+//! - [`faults`]: fault injection
 //! - `backup`: copies of all shards, and their restore
 //! - `cuts`: backups that are taken while it runs, and what they restore
-//! - [`traffic`]: requests, answers and envelopes on their way
-//! - [`clients`]: the client side: names, repeats, what is learned
-//! - [`trace`]: a hash over everything that happened
+//! - [`traffic`]: the simulated network
+//! - [`clients`]: command ids, retries and outcomes
+//! - [`trace`]: a hash of all events
 //! - `view`: answers the questions of checks
 //! - [`run`]: a seed from its beginning to its checks
 //! - `application`: a seed of an application, whose timers may never end

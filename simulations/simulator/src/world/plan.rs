@@ -1,4 +1,4 @@
-//! What a seed means: shards, limits, faults, load.
+//! The plan that is drawn from a seed: shards, limits, faults and load.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -11,33 +11,29 @@ use super::sabotage::Sabotage;
 use crate::overrides::Overrides;
 use crate::scenario::Scenario;
 
-/// Everything that is drawn before anything happens.
+/// All parameters that are drawn before the run.
 #[derive(Clone, Debug)]
 pub struct WorldPlan {
     pub seed: u64,
-    /// How many shards.
     pub shards: u32,
     pub knobs: ExecutorLimits,
-    /// How long things go wrong.
+    /// Duration of the fault phase.
     pub duration: Duration,
-    /// What goes wrong.
     pub faults: ExecutorFaultRates,
-    /// Commands of one workload while things go wrong, at most.
+    /// Most commands of one workload during the fault phase.
     pub calls_max: u64,
-    /// Commands under an `Idempotency-Key` instead of a name of their gateway.
+    /// Probability that a command has an `Idempotency-Key` instead of an id from its gateway.
     pub keyed: Odds,
-    /// How many gateways clients go through.
+    /// Number of gateways.
     pub gateways: u64,
-    /// What is broken on purpose around the program.
     pub sabotage: Sabotage,
-    /// What the seed is narrowed to.
     pub scenario: Scenario,
 }
 
-/// What goes wrong: a class is off in half of all seeds.
+/// Rates of faults. Each class is off in half of all seeds.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct ExecutorFaultRates {
-    /// The classes that happen.
+    /// The enabled classes.
     pub on: BTreeSet<&'static str>,
     /// Messages that are lost.
     pub loss: Odds,
@@ -47,19 +43,19 @@ pub struct ExecutorFaultRates {
     pub delay_micros: u64,
     /// Messages that arrive much later.
     pub late: Odds,
-    /// Mean time between two shards being cut off.
+    /// Mean time between two partitions of a shard.
     pub cut: Option<Duration>,
     /// Mean time between two crashes of executors.
     pub crash: Option<Duration>,
-    /// Mean time between two executors being replaced without knowing.
+    /// Mean time between two takeovers that the old executor does not notice.
     pub takeover: Option<Duration>,
     /// Mean time between two crashes of gateways.
     pub gateway_crash: Option<Duration>,
     /// Mean time between two jumps of clocks.
     pub clock: Option<Duration>,
-    /// Farthest that a clock is wrong, in microseconds.
+    /// Largest clock error, in microseconds.
     pub clock_micros: u64,
-    /// Mean time between two changes of what is in memory.
+    /// Mean time between two switches of a cache to cold or warm.
     pub cold: Option<Duration>,
     /// Records that are delayed.
     pub record_delay: Odds,
@@ -110,7 +106,7 @@ impl WorldPlan {
     }
 }
 
-/// Longest delay of a message when nothing goes wrong, in microseconds.
+/// Longest delay of a message without faults, in microseconds.
 const DELAY_MICROS: u64 = 500;
 
 /// The classes of faults.
@@ -151,7 +147,7 @@ impl ExecutorFaultRates {
         Self { on, ..strong }
     }
 
-    /// How strong a class is does not depend on which others are on.
+    /// Draws the rates. A class's rate does not depend on which others are enabled.
     fn strong(chance: &mut Rng, fixed: &Overrides, has: impl Fn(&str) -> bool) -> Self {
         let mean = |chance: &mut Rng, class: &str| {
             let mean = Duration::from_millis(chance.magnitude(200..=20_000));
@@ -190,7 +186,7 @@ impl ExecutorFaultRates {
         }
     }
 
-    /// Nothing goes wrong.
+    /// No faults.
     pub fn none() -> Self {
         Self { delay_micros: DELAY_MICROS, ..Self::default() }
     }

@@ -1,4 +1,4 @@
-//! A seed from its beginning to its checks.
+//! Runs a seed, from its setup to its final checks.
 
 use std::any::Any;
 
@@ -45,14 +45,14 @@ impl ExecutorWorld {
 
     fn check(&mut self) {
         self.check_workloads();
-        // A world that went back to a copy has more than one history.
+        // A world that was restored from a backup has more than one history.
         if self.backup.is_empty() {
             self.judge(self.links.check(self.plan.seed, self.plan.shards));
         }
     }
 }
 
-/// What a panic said.
+/// The message of a panic.
 pub fn text(panic: &(dyn Any + Send)) -> &str {
     let text = panic.downcast_ref::<String>().map(String::as_str);
     text.or(panic.downcast_ref::<&str>().copied()).unwrap_or("without a text")

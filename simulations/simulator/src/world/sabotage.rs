@@ -4,13 +4,13 @@ use cluster::storage::Class;
 use serde::{Deserialize, Serialize};
 use workload::chance::Odds;
 
-/// What is broken on purpose.
+/// A deliberate bug in the environment of executors.
 #[derive(Clone, Copy, Debug, Default, Deserialize, Eq, PartialEq, Serialize)]
 pub enum Sabotage {
     /// Nothing.
     #[default]
     None,
-    /// Ledgers accept records of activations that are over.
+    /// Ledgers accept records of deposed activations.
     FenceIgnored,
     /// Ledgers lose some of the stored replies to gateways.
     ReplyRowLost,
@@ -28,9 +28,10 @@ pub enum Sabotage {
     WakeUpRowLost,
     /// Ledgers drop a record now and then, and report that it has committed.
     CommitInvented,
-    /// Clients repeat commands under another name.
+    /// Clients retry commands under another id.
     NameChanged,
-    /// A restored cluster starts while its clocks may be behind what it had given out.
+    /// A restored cluster starts while its clocks may be behind the times and ids that it had
+    /// issued.
     RestoredEarly,
 }
 

@@ -19,13 +19,13 @@ pub struct SystemUnderTest {
     pub stir: fn(bool),
 }
 
-/// How a run is looked at. Whatever is seen of it, what happens is the same.
+/// Options for observing a run. They never change its behaviour.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 pub struct ObservationOptions {
-    /// Everything that happens is printed.
+    /// Whether every event is printed.
     pub is_printed: bool,
-    /// It ends at this moment, if it has not before.
+    /// The time at which the run is stopped early.
     pub until: Option<Duration>,
-    /// What happens when is kept, to be drawn.
+    /// Whether a timeline is recorded.
     pub is_drawn: bool,
 }

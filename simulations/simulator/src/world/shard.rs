@@ -1,4 +1,4 @@
-//! One shard, and the nodes that believe to have it.
+//! A simulated shard and its executors, deposed ones included.
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, VecDeque};
@@ -20,32 +20,32 @@ use crate::finding::Finding;
 pub struct SimulatedShard {
     /// The history.
     pub memory: MemoryShard,
-    /// Executors: the newest last. Those before it do not know that they have lost the shard.
+    /// Executors, the newest last. The others are deposed and do not know it.
     pub lives: Vec<ExecutorIncarnation>,
-    /// What is known of its records.
+    /// Checks its records.
     pub watch: RecordChecker,
-    /// Until when nothing reaches or leaves it.
+    /// It is partitioned until this time.
     pub cut_until: Time,
     chance: Rng,
     seats: u32,
 }
 
-/// One life of a shard's executor.
+/// One executor of a shard, from its start to its stop.
 pub struct ExecutorIncarnation {
     /// Its seat at the ledger.
     pub seat: u32,
     pub executor: Executor,
-    /// How wrong its clock is, in microseconds.
+    /// Its clock error, in microseconds.
     pub clock_micros: i64,
     /// When it steps next.
     pub step_at: Option<Time>,
     /// Delayed completions of its ledger.
     pub completions: VecDeque<Completion>,
-    /// Until when it gets no completions.
+    /// Its completions are held until this time.
     pub still_until: Time,
-    /// How often it got each command.
+    /// How often it received each command.
     received: BTreeMap<CommandName, u32>,
-    /// Which command each attempt was.
+    /// The command of each attempt.
     attempts: BTreeMap<u64, CommandName>,
 }
 
@@ -64,7 +64,7 @@ impl SimulatedShard {
         }
     }
 
-    /// Begins a new life, and yields its seat.
+    /// Starts an executor, and returns its seat.
     pub fn begin(&mut self, setup: ExecutorSetup, clock_micros: i64) -> u32 {
         self.seats += 1;
         self.lives.push(ExecutorIncarnation {
@@ -80,7 +80,7 @@ impl SimulatedShard {
         self.seats
     }
 
-    /// Ends a life without a word. What it handed over may be lost on the way.
+    /// Crashes an executor. Records that it submitted may be lost.
     pub fn crash(&mut self, seat: u32) {
         self.lives.retain(|life| life.seat != seat);
         if self.chance.flips() {
@@ -88,12 +88,12 @@ impl SimulatedShard {
         }
     }
 
-    /// Finds a life.
+    /// Finds an executor by its seat.
     pub fn life(&mut self, seat: u32) -> Option<&mut ExecutorIncarnation> {
         self.lives.iter_mut().find(|life| life.seat == seat)
     }
 
-    /// The seat of the newest life, if there is one.
+    /// The seat of the newest executor, if there is one.
     pub fn newest(&self) -> Option<u32> {
         self.lives.last().map(|life| life.seat)
     }
@@ -105,7 +105,7 @@ impl SimulatedShard {
         newest.is_some_and(|it| it.seat == self.seats && it.still_until <= now)
     }
 
-    /// Lets an executor go on, and yields what it says.
+    /// Steps an executor, and returns its outputs.
     pub fn step(
         &mut self,
         seat: u32,
@@ -147,11 +147,11 @@ impl SimulatedShard {
         life.executor.input(ExecutorInput::Request { ticket, request });
     }
 
-    /// Notes what an executor says to a client.
+    /// Checks an executor's answer to a client.
     ///
     /// # Errors
     ///
-    /// When it says that nothing happened, and something did.
+    /// If the answer says that a command had no effect, but it had.
     pub fn answers(&mut self, seat: u32, ticket: u64, answer: &Answer) -> Result<(), Finding> {
         let Answer::Failure(failure) = answer else { return Ok(()) };
         let Some(life) = self.lives.iter().find(|life| life.seat == seat) else { return Ok(()) };
@@ -164,11 +164,11 @@ impl SimulatedShard {
 }
 
 impl ExecutorIncarnation {
-    /// When it wants to step again, by the clock of the world.
+    /// The time of its next step, on the world's clock.
     pub fn wants_step(&self, now: Time) -> Option<Time> {
-        /// What a step takes.
+        /// Virtual time that a step takes.
         const STEP_MICROS: u64 = 20;
-        /// A node looks at its clock no more often.
+        /// Resolution of a node's timers.
         const TICK_MICROS: u64 = 1_000;
         let has_work = self.executor.is_serving() && self.executor.has_work();
         if has_work || !self.completions.is_empty() {

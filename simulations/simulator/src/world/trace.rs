@@ -1,4 +1,4 @@
-//! A hash over everything that happened.
+//! A hash of all events, to check determinism.
 
 use std::fmt;
 
@@ -15,12 +15,11 @@ pub struct TraceHash {
 const MULTIPLIERS: [u64; 2] = [0x0000_0100_0000_01B3, 0xC6A4_A793_5BD1_E995];
 
 impl TraceHash {
-    /// Nothing has happened.
     pub fn new(is_printed: bool) -> Self {
         Self { lanes: [0xCBF2_9CE4_8422_2325, 0x2545_F491_4F6C_DD1D], is_printed }
     }
 
-    /// Something happens.
+    /// Adds an event to the hash.
     pub fn note(&mut self, now: Time, what: &str, numbers: &[u64], bytes: &[u8]) {
         self.number(now.0);
         self.bytes(what.as_bytes());

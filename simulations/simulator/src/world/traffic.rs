@@ -1,4 +1,4 @@
-//! Requests, answers and envelopes on their way.
+//! The simulated network for requests, answers and envelopes.
 
 use cluster::executor::ExecutorInput;
 use workload::chance::Odds;
@@ -7,7 +7,7 @@ use super::cluster::{ExecutorWorld, shard_id};
 use super::event::{InFlightMessage, WorldEvent};
 
 impl ExecutorWorld {
-    /// Sends something: it arrives never, once or twice, sooner or later.
+    /// Sends a message, which may be lost, duplicated or delayed.
     pub(super) fn send(&mut self, parcel: &InFlightMessage) {
         let mut ends = parcel.ends().into_iter().flatten();
         let is_cut = ends.any(|end| self.shards[end].cut_until > self.now);
@@ -15,7 +15,7 @@ impl ExecutorWorld {
         let is_twice = self.net.hits(self.faults.duplicate);
         self.counts.faults += u64::from(is_lost) + u64::from(is_twice);
         for copy in 0..=u8::from(is_twice) {
-            // A second copy comes from somewhere where the first one was stuck.
+            // Duplicates are often very late, as if they had been stuck.
             let is_late = self.net.hits(if copy == 0 { self.faults.late } else { Odds(200_000) });
             let longest = if is_late { 30_000_000 } else { self.faults.delay_micros };
             let at = self.now + self.net.duration(50..=50 + longest);
@@ -25,7 +25,7 @@ impl ExecutorWorld {
         }
     }
 
-    /// Something arrives.
+    /// Delivers a message.
     pub(super) fn arrive(&mut self, parcel: InFlightMessage) {
         match parcel {
             InFlightMessage::Request { to, ticket, request } => {
@@ -53,7 +53,7 @@ impl ExecutorWorld {
         }
     }
 
-    /// Mostly the newest executor of a shard; now and then one that has lost it.
+    /// Picks the receiver: usually the shard's newest executor, sometimes a deposed one.
     fn addressee(&mut self, shard: usize) -> Option<u32> {
         let lives = &self.shards[shard].lives;
         let old = self.net.hits(Odds(300_000)) && lives.len() > 1;

@@ -1,4 +1,4 @@
-//! Answers the questions of checks.
+//! Answers the queries of workload checks.
 
 use cluster::request::{Answer, Failure, Request, Trace, Verb};
 use entity::Time;
@@ -38,7 +38,7 @@ impl Asked for ExecutorWorld {
 
 impl ExecutorWorld {
     fn ask(&mut self, number: usize, call: &Call) -> Result<Answer, String> {
-        /// Far more than taking over and a query take.
+        /// Far more steps than a takeover and a query need.
         const STEPS_MAX: usize = 10_000;
         let (now, faults) = (self.now, &self.faults);
         let shard = &mut self.shards[number];

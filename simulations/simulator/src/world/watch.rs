@@ -1,4 +1,4 @@
-//! What must be true of every record.
+//! Invariants of committed records.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,24 +13,24 @@ use entity::{Data, Time, data};
 
 use crate::finding::{Finding, Oracle};
 
-/// Names a command of a gateway: sender, number.
+/// Identifies a gateway's command: sender and sequence number.
 pub type CommandName = (u64, u64);
 
 /// Tells whether messages to a kind may become dead letters.
 pub type AllowsDeadLetters = fn(u16) -> bool;
 
-/// What is known of the records of a shard.
+/// Checks the invariants of a shard's records.
 #[derive(Clone, Debug, Default)]
 pub struct RecordChecker {
     last: Fence,
     time: Time,
-    /// Which activation executed each command.
+    /// The activation that executed each command.
     executed: BTreeMap<CommandName, u64>,
     /// Rows of replies under an `Idempotency-Key`: none is used again within a day.
     keys: BTreeSet<Bytes>,
     /// All rows of replies. A split may copy one twice; a second execution has another time.
     replies: BTreeSet<(Bytes, Bytes)>,
-    /// Of which commands activations said that nothing had happened.
+    /// Commands that an activation answered as having had no effect.
     disclaimed: BTreeSet<(CommandName, u64)>,
     /// Number of the last envelope to each shard.
     sent: BTreeMap<ShardId, u64>,
@@ -87,7 +87,7 @@ impl RecordChecker {
         self.last = self.last.max(Fence { activation, sequence: 0 });
     }
 
-    /// Which envelopes were handled since the last call.
+    /// Takes the envelopes that were handled since the last call.
     pub fn take_arrivals(&mut self) -> Vec<EnvelopeHandling> {
         std::mem::take(&mut self.arrivals)
     }
@@ -97,7 +97,7 @@ impl RecordChecker {
         self.sent_at.get(&(to, number)).copied()
     }
 
-    /// Takes a record in.
+    /// Checks a committed record.
     pub fn record(
         &mut self,
         record: &Record,
@@ -122,7 +122,7 @@ impl RecordChecker {
     ///
     /// # Errors
     ///
-    /// When it had.
+    /// If it had an effect.
     pub fn disclaim(&mut self, name: CommandName, activation: u64) -> Result<(), Finding> {
         self.disclaimed.insert((name, activation));
         let executed = self.executed.get(&name) == Some(&activation);
@@ -130,7 +130,7 @@ impl RecordChecker {
             .checks(!executed, || format!("command {name:?} was executed and then disclaimed"))
     }
 
-    /// An activation got a command again: what it said of it no longer counts.
+    /// An activation received a command again, so its earlier "no effect" no longer holds.
     pub fn retract(&mut self, name: CommandName, activation: u64) {
         self.disclaimed.remove(&(name, activation));
     }

@@ -97,7 +97,7 @@ impl Rng {
 
     /// True with this probability.
     pub fn hits(&mut self, odds: Odds) -> bool {
-        // Draws in any case: what follows does not depend on whether the odds are zero.
+        // Always draws, so that later draws do not depend on whether the odds are zero.
         self.below(1_000_000) < u64::from(odds.0)
     }
 

@@ -8,7 +8,7 @@ use super::specification::Specification;
 #[derive(Debug)]
 pub struct History<S: Specification> {
     operations: Vec<Operation<S>>,
-    /// Counts what has happened: nothing happens at the same moment as anything else.
+    /// Logical clock: no two events have the same moment.
     moment: u64,
 }
 
@@ -17,7 +17,7 @@ pub struct History<S: Specification> {
 pub struct Operation<S: Specification> {
     pub client: usize,
     pub asked: S::Operation,
-    /// The moment when it was.
+    /// The moment of its invocation.
     pub begun: u64,
     /// The time of the answer, and the answer. `None`: it is unknown whether it took effect, or
     /// will.
@@ -33,7 +33,7 @@ pub enum Observed<R> {
     Refusal,
 }
 
-/// An operation of a history.
+/// The index of an operation in a history.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct OperationIndex(usize);
 

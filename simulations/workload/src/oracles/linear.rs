@@ -14,36 +14,36 @@ pub const OPERATIONS_MAX: usize = 250;
 
 const _: () = assert!(OPERATIONS_MAX <= PLACES_MAX);
 
-/// Most operations that are asked at once, those without an answer not counted.
+/// Most concurrent operations, not counting unanswered ones.
 pub const CONCURRENT_MAX: usize = 12;
 
-/// Most guesses that are followed for one history. One of a register needs thousands.
+/// Most candidates that are explored for one history. A register's history needs thousands.
 const GUESSES_MAX: usize = 1_000_000;
 
-/// Why a history is not found to be in order.
+/// Why a history could not be shown to be linearizable.
 #[derive(Debug)]
 pub enum LinearizabilityError<S: Specification> {
     /// There are more than [`OPERATIONS_MAX`] operations, or more than [`CONCURRENT_MAX`] at once.
     TooLarge,
-    /// The search was given up.
+    /// The search exceeded its budget.
     Undecided,
-    /// No order explains these.
+    /// These operations have no linearization.
     Unordered(ViolationWindow<S>),
 }
 
-/// Operations that no order explains. Mostly, if any of them had not been answered, some order would:
-/// of a large history there may be more.
+/// Operations that have no linearization. The set is usually minimal: without any one of the
+/// answers it would have one. In a large history it may not be.
 #[derive(Debug)]
 pub struct ViolationWindow<S: Specification> {
-    /// What the thing was before all operations.
+    /// The initial state.
     pub first: S::State,
-    /// In the order of asking.
+    /// In the order of invocation.
     pub operations: Vec<Operation<S>>,
-    /// How many others there were until then. Each of them may have been done, or not.
+    /// Number of other operations until then, each of which may or may not have taken effect.
     pub others: usize,
 }
 
-/// Looks for an order of a thing that begins as `first`.
+/// Checks that a history is linearizable from the initial state `first`.
 pub fn check<S: Specification>(
     first: &S::State,
     history: &History<S>,
@@ -71,8 +71,8 @@ fn concurrent<S: Specification>(operations: &[Operation<S>]) -> usize {
     told.iter().map(|(begun, _)| open_at(*begun)).max().unwrap_or(0)
 }
 
-/// Few operations that are wrong together with the one at `place`: answers are forgotten, many at a
-/// time and then fewer, as long as what is left stays wrong. Forgetting never makes a history wrong.
+/// Minimizes the violation at `place`: drops answers, in shrinking batches, as long as the rest is
+/// still not linearizable. Dropping an answer never causes a violation.
 fn window<S: Specification>(
     first: &S::State,
     operations: &[Operation<S>],
@@ -130,7 +130,7 @@ mod tests {
     use crate::oracles::history::Observed;
     use crate::oracles::register::{Register, RegisterReply, RegisterRequest};
 
-    /// Clients that each do one thing after the other.
+    /// Builds a history of sequential clients.
     #[derive(Default)]
     struct Script(History<Register>);
 

@@ -1,6 +1,6 @@
 //! Oracles for whole histories of requests and answers, not only for the final state.
 //!
-//! Pure, and of no world: any recorded history of requests and answers can be checked.
+//! They are pure, and can check any recorded history.
 
 pub mod history;
 pub mod linear;

@@ -1,33 +1,27 @@
-//! A value that is read, written, and swapped for another one.
+//! Specification of a register.
 
 use super::specification::Specification;
 
-/// A value that is read, written, and swapped for another one.
+/// A register with read, write and compare-and-swap.
 #[derive(Clone, Copy, Debug)]
 pub enum Register {}
 
-/// What a register can be asked.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
 pub enum RegisterRequest {
-    /// Its value.
     Read,
-    /// To have this value.
     Write(u64),
-    /// To have another value if it has this one. Refused if it has not.
+    /// Compare-and-swap. Refused unless the value is `from`.
     Swap {
-        /// The value it has to have.
+        /// The expected value.
         from: u64,
-        /// The value it is to have.
+        /// The new value.
         to: u64,
     },
 }
 
-/// What a register replies.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum RegisterReply {
-    /// It has this value.
     Value(u64),
-    /// It was written.
     Done,
 }
 

@@ -1,24 +1,24 @@
 //! Search for an order of operations that explains a history.
 //!
-//! Lowe's variant of Wing and Gong's search: the history is read once, and every *guess* is kept of
-//! what has been done so far. An operation is guessed to have been done only when a client gets an
-//! answer that it could explain. A guess that another one is as good as is not followed twice.
+//! Lowe's variant of Wing and Gong's search: the history is read once, keeping every candidate
+//! (*guess*) for the operations linearized so far. An operation is linearized only when a client
+//! gets an answer that it could explain. Dominated candidates are pruned.
 
 use std::collections::{BTreeMap, VecDeque};
 
 use super::history::{Observed, Operation};
 use super::specification::Specification;
 
-/// How a search ended before its end.
+/// Why a search failed.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(super) enum SearchAbort {
     /// No order of earlier operations explains this operation's answer.
     At(usize),
-    /// There are too many guesses.
+    /// The budget of candidates is used up.
     Undecided,
 }
 
-/// What may have been done so far.
+/// A candidate: the operations linearized so far, and the resulting state.
 struct SearchCandidate<S: Specification> {
     state: S::State,
     /// Operations that took effect and will be answered later.
@@ -27,28 +27,27 @@ struct SearchCandidate<S: Specification> {
     doubted: OperationSet,
 }
 
-/// Guesses without those that are no better than another one. An unanswered operation might as well
-/// take effect later: of two guesses that are equal otherwise, the one is better that assumes less.
+/// Candidates that no other one dominates. An unanswered operation can still take effect later, so
+/// of two otherwise equal candidates the one that has linearized a subset of them dominates.
 struct CandidateSet<S: Specification> {
     doubted: BTreeMap<(OperationSet, S::State), Vec<OperationSet>>,
 }
 
-/// A search in the operations of a history, which are in the order of asking.
+/// A search over a history's operations, which are in the order of invocation.
 pub(super) struct LinearizationSearch<'a, S: Specification> {
     operations: &'a [Operation<S>],
     /// Operations in progress.
     open: Vec<usize>,
-    /// How many guesses may still be followed.
+    /// The remaining budget of candidates.
     left: &'a mut usize,
 }
 
 impl<'a, S: Specification> LinearizationSearch<'a, S> {
-    /// A search that takes its guesses from those that are `left`.
     pub(super) fn new(operations: &'a [Operation<S>], left: &'a mut usize) -> Self {
         Self { operations, open: Vec::new(), left }
     }
 
-    /// Looks for an order from a first state on.
+    /// Searches for a linearization from the initial state.
     pub(super) fn run(mut self, first: &S::State) -> Result<(), SearchAbort> {
         let empty = OperationSet::default();
         let mut alive = vec![SearchCandidate { state: first.clone(), done: empty, doubted: empty }];
@@ -66,7 +65,7 @@ impl<'a, S: Specification> LinearizationSearch<'a, S> {
         Ok(())
     }
 
-    /// Guesses after an operation has taken effect, from those before its answer.
+    /// Advances the candidates past an operation's answer, by which it must have taken effect.
     fn pass(
         &mut self,
         alive: Vec<SearchCandidate<S>>,
@@ -74,7 +73,7 @@ impl<'a, S: Specification> LinearizationSearch<'a, S> {
     ) -> Result<Vec<SearchCandidate<S>>, SearchAbort> {
         let (mut seen, mut passed) = (CandidateSet::default(), CandidateSet::default());
         let mut next: VecDeque<_> = alive.into_iter().filter(|it| seen.insert(it)).collect();
-        // Those that assume less come first, so that others are found to be no better.
+        // Breadth first, so that candidates come before those that they dominate.
         while let Some(guess) = next.pop_front() {
             *self.left = self.left.checked_sub(1).ok_or(SearchAbort::Undecided)?;
             if guess.done.contains(told) {
@@ -86,7 +85,7 @@ impl<'a, S: Specification> LinearizationSearch<'a, S> {
         Ok(passed.into_all())
     }
 
-    /// Guesses that go one operation further.
+    /// The successors of a candidate, each with one more operation.
     fn follow(&self, guess: &SearchCandidate<S>) -> Vec<SearchCandidate<S>> {
         let mut next = Vec::new();
         for &place in &self.open {
@@ -97,7 +96,7 @@ impl<'a, S: Specification> LinearizationSearch<'a, S> {
             let Some((state, is_refused)) = self.step(&guess.state, place) else { continue };
             let (done, doubted) = (guess.done, guess.doubted);
             match told {
-                // What changes nothing wherever it is done may as well be done here.
+                // An operation that never changes the state can be linearized at once.
                 Some(_) if is_refused || S::is_read(asked) => {
                     return vec![SearchCandidate { state, done: done.with(place), doubted }];
                 }
@@ -143,7 +142,7 @@ impl<S: Specification> Default for CandidateSet<S> {
 }
 
 impl<S: Specification> CandidateSet<S> {
-    /// Takes a guess in, unless one that is there is as good.
+    /// Inserts a candidate, unless an existing one dominates it.
     fn insert(&mut self, guess: &SearchCandidate<S>) -> bool {
         let others = self.doubted.entry((guess.done, guess.state.clone())).or_default();
         if others.iter().any(|other| other.are_among(&guess.doubted)) {
@@ -163,12 +162,10 @@ impl<S: Specification> CandidateSet<S> {
     }
 }
 
-// Sets of operations.
-
 /// Most operations that a set can hold.
 pub(super) const PLACES_MAX: usize = 256;
 
-/// A set of operations, by their places.
+/// A bit set of operation indexes.
 #[derive(Clone, Copy, Debug, Default, Eq, Ord, PartialEq, PartialOrd)]
 pub(super) struct OperationSet([u64; PLACES_MAX / 64]);
 
@@ -189,7 +186,7 @@ impl OperationSet {
         self
     }
 
-    /// Whether everything in it is in another one too.
+    /// Whether it is a subset of `others`.
     fn are_among(&self, others: &Self) -> bool {
         self.0.iter().zip(others.0).all(|(own, other)| own & !other == 0)
     }

@@ -4,19 +4,17 @@ use std::fmt::Debug;
 
 /// Sequential specification of an object.
 pub trait Specification {
-    /// Its state.
     type State: Clone + Debug + Ord;
-    /// Its operations.
     type Operation: Clone + Debug;
-    /// Its replies.
     type Reply: Clone + Debug + Eq;
 
-    /// Most guesses that are followed to find out what may be left out of an explanation.
+    /// Most candidates that are explored while a violation is minimized.
     const WINDOW_GUESSES_MAX: usize = 300_000;
 
     /// Whether an operation changes nothing, whatever the state.
     fn is_read(operation: &Self::Operation) -> bool;
 
-    /// Does an operation, and yields its reply. None: it is refused, whatever was done to `state`.
+    /// Applies an operation, and returns its reply. `None` is a refusal: changes to `state` are
+    /// then discarded.
     fn apply(state: &mut Self::State, operation: &Self::Operation) -> Option<Self::Reply>;
 }

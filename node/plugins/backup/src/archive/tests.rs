@@ -76,7 +76,7 @@ async fn write_chain(archive: &Archive, release: u16, from: u64, blobs: &[u128])
     objects
 }
 
-/// What a scheduled backup finds.
+/// The damaged objects that a scheduled backup detects.
 async fn checked(chain: &mut Chain, archive: &Archive, count: usize) -> Vec<Object> {
     chain.refresh(archive).await.unwrap();
     chain.check(archive, count).await.unwrap();

@@ -18,7 +18,7 @@ use futures::stream::{self, LocalBoxStream, StreamExt};
 use crate::capture::Extras;
 use crate::problems::{CLUSTERS_DIFFER, SOURCE_AS_TARGET};
 
-/// What is left of a cluster.
+/// The surviving data of a cluster.
 pub struct RecoverySources {
     /// Its name.
     pub cluster: String,
@@ -106,7 +106,7 @@ impl RecoverySources {
         &self.folders[0].roster
     }
 
-    /// What the folders have beside rows and blobs.
+    /// The contents of the folders besides rows and blobs.
     pub(super) fn extras(&self, secret: Option<&Secret>) -> Extras {
         let folders: Vec<_> = self.folders.iter().map(|it| it.path.clone()).collect();
         Extras::of(self.roster(), &folders, secret).with_audit_log(&folders)

@@ -23,7 +23,6 @@ use crate::rows::blob_of;
 
 /// Sources that were read once.
 pub struct RecoverySurvey<'a> {
-    /// What was found.
     pub report: SurveyReport,
     pub(super) sources: &'a RecoverySources,
     pub(super) config: &'a Config,
@@ -127,7 +126,7 @@ impl<'a> RecoverySurvey<'a> {
             if let ReplicaSource::Folder(_, replica) = &scan.replica
                 && survivors.lacks_envelopes(shard)
             {
-                // What cannot be read is reported as a mismatch.
+                // Unreadable records are reported as a mismatch.
                 for record in replica.history().map_while(Result::ok) {
                     survivors.rescue(shard, &record);
                 }

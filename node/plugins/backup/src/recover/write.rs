@@ -25,7 +25,7 @@ use crate::problems::{DATA_MISSING, TARGET_FAILED};
 use crate::rows::is_reply;
 use crate::settings::{Settings, check_target};
 
-/// What to do about damage, and about shards and blobs that no source has.
+/// The policy for damage, and for shards and blobs that no source has.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum LossPolicy {
     /// No backup is made.

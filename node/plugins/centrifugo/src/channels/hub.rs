@@ -37,7 +37,7 @@ pub(crate) const REPLY_BYTES_MAX: usize = 2 * 1024 * 1024;
 /// How long it may take until it is known where a stream begins: below what clients wait for an answer.
 const JOIN_MAX: Duration = Duration::from_secs(4);
 
-/// What the supervisor calls the tasks of topics.
+/// The supervisor's name for the tasks of topics.
 const TASKS: &str = "channels";
 
 /// Why a channel is not followed.
@@ -348,7 +348,8 @@ impl ChannelHub {
         }
     }
 
-    /// Where the history of a channel in a namespace begins. Its stream may still have older items.
+    /// The first offset of the history of a channel in a namespace. Its stream may still have older
+    /// items.
     async fn history_begin(&self, name: &ChannelName) -> Result<Offset, SubscribeError> {
         let (deadline, trace) = (Instant::now() + JOIN_MAX, Trace::default());
         let drive = RequestScope {
@@ -438,13 +439,13 @@ fn join_or_leave(topic: &Topic, (offset, item): &Item) -> Option<ChannelPush> {
 pub(crate) struct ResolvedChannel {
     /// None for the status of the cluster, which is no stream.
     pub(super) stream: Option<(StreamId, ItemSource)>,
-    /// What has authorized whom, if that has to be reviewed.
+    /// The authorizer and the caller, if the authorization must be rechecked.
     pub(super) authorized: Option<(Arc<Authorizer>, Caller)>,
     /// The account for which items are shown, if they depend on the reader.
     pub(super) reader: Option<Id>,
 }
 
-/// What the items of a stream are.
+/// The source of a stream's items.
 #[derive(Clone, Debug)]
 pub(super) enum ItemSource {
     /// Items of a service, which renders them.
@@ -573,9 +574,7 @@ impl Authorizer {
     }
 }
 
-// History of a channel, read forwards or backwards from a position.
-
-/// Which part of the past of a channel.
+/// Selects a part of a channel's history.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub(crate) struct ChannelHistoryQuery {
     /// Most items. 0: only where the channel is. Below 0: as many as there may be.
@@ -595,7 +594,7 @@ pub(crate) struct HistoryPage {
     pub(crate) publications: Vec<Publication>,
 }
 
-/// What a client has seen of a channel.
+/// A client's last seen position in a channel.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub(crate) struct ClientPosition {
     /// Of which history. Empty: of any.
@@ -646,12 +645,12 @@ impl ChannelHistoryQuery {
 }
 
 impl ClientPosition {
-    /// What a client has seen. `flag` says how it wants to go on.
+    /// `flag` says how the client wants to resume.
     pub(crate) fn new(epoch: String, offset: u64, flag: i64) -> Self {
         Self { epoch, offset: Offset(offset), is_needed: flag & REJECT_UNRECOVERED != 0 }
     }
 
-    /// Whether it may be one of this history.
+    /// Whether the position may belong to this epoch.
     pub(crate) fn is_of(&self, epoch: &str) -> bool {
         self.epoch.is_empty() || self.epoch == epoch
     }
@@ -680,7 +679,7 @@ pub(crate) const REPLY_TOO_LARGE: Code = (106, "limit exceeded: a reply has at m
 /// The fields of a request to the server API do not fit its method.
 pub(crate) const BAD_FIELDS: Code =
     (107, "bad request: a field is missing, unknown, or has the wrong type");
-/// What is to be published is no JSON.
+/// The data to publish is not JSON.
 pub(crate) const NO_JSON: Code =
     (107, "bad request: the data have to be JSON, nested at most 32 deep");
 /// A subscriber wants only publications with certain tags.
@@ -688,7 +687,7 @@ pub(crate) const NO_FILTERS: Code = (107, "bad request: tag filters are not supp
 /// A command is for a kind of channel that has keys.
 pub(crate) const NO_MAPS: Code =
     (107, "bad request: map and shared poll channels are not supported");
-/// What an rpc says does not fit any route.
+/// The data of an rpc matches no route.
 pub(crate) const BAD_DATA: Code =
     (107, "bad request: the data have to be an object with the fields of the route");
 /// This is not served, or not for this channel.

@@ -22,10 +22,7 @@ pub(crate) enum ChannelPush {
         channel: Arc<str>,
     },
     /// The client may no longer follow the channel.
-    Denied {
-        /// Which one.
-        channel: Arc<str>,
-    },
+    Denied { channel: Arc<str> },
     /// The server API ends a subscription.
     Unsubscribed {
         /// To which channel.

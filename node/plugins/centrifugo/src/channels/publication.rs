@@ -10,7 +10,7 @@ use serde::{Serialize, Serializer};
 use serde_json::Value;
 use serde_json::value::{RawValue, to_raw_value};
 
-/// What a [`ClientInfo`] takes besides its texts, in bytes, stored or as JSON.
+/// Overhead of a [`ClientInfo`] besides its strings, in bytes, stored or as JSON.
 const INFO_FRAME_BYTES: usize = 100;
 
 /// An item as clients get it.
@@ -23,7 +23,7 @@ pub(crate) struct Publication {
     pub(crate) publisher: Option<Box<ClientInfo>>,
 }
 
-/// What a publication shows.
+/// The content of a publication.
 #[derive(Clone, Debug, Serialize)]
 #[serde(untagged)]
 pub(crate) enum PublicationPayload {
@@ -126,7 +126,6 @@ impl PublicationPayload {
         }
     }
 
-    /// Whether it is a patch.
     pub(crate) fn is_patch(&self) -> bool {
         matches!(self, Self::Patch(_))
     }

@@ -23,7 +23,7 @@ use super::publication::{EncodedPush, Publication};
 /// A channel with followers on this node.
 #[derive(Debug)]
 pub(super) struct Topic {
-    /// What clients call it.
+    /// The channel's name, as clients use it.
     pub(super) name: Arc<str>,
     state: Shared<TopicState>,
     /// A follower has left.
@@ -88,7 +88,7 @@ impl Topic {
         Some(TopicJoin { membership: TopicMembership { topic: Arc::clone(self), number }, begins })
     }
 
-    /// What comes now is behind this position.
+    /// Sets the position after which new items follow.
     pub(super) fn begin(&self, position: Offset) {
         self.state.with(|state| {
             state.position = Some(position);
@@ -218,7 +218,6 @@ impl Topic {
         });
     }
 
-    /// Whether it is over.
     pub(super) fn is_over(&self) -> bool {
         self.state.with(|state| state.is_over)
     }
@@ -274,8 +273,8 @@ impl Drop for TopicMembership {
 
 // Rendering of stream items into publications.
 //
-// A post comes to many channels at the same moment. What they show is found out together, and once for each
-// item: most of what that costs is asking, however much is asked at once.
+// A post reaches many channels at once. Their items are rendered in one batch, each item once: the
+// round trips dominate the cost, whatever the batch size.
 
 /// How long items may take to be shown.
 const SHOW_MAX: Duration = Duration::from_secs(5);

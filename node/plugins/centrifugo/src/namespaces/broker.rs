@@ -250,7 +250,7 @@ enum DeltaType {
     Fossil,
 }
 
-/// What a client has connected as.
+/// The role in which a client is connected.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum ClientRole {
     /// Without a token.
@@ -263,7 +263,7 @@ pub(crate) enum ClientRole {
     Operator,
 }
 
-/// What a client wants of a channel.
+/// A client's action on a channel.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum ChannelAction {
     /// Without a subscription token.
@@ -298,7 +298,6 @@ impl Namespace {
         Ok(it)
     }
 
-    /// Whether its channels have a history.
     pub(crate) fn has_history(&self) -> bool {
         self.history_size > 0
     }
@@ -520,7 +519,8 @@ impl ChannelSubscribers {
         self.changed.notify_one();
     }
 
-    /// What fits one update. Leaves come first, for the sake of clients that have subscribed again.
+    /// Takes the changes that fit one update. Leaves come first, for clients that have
+    /// resubscribed.
     fn take_changes(&mut self) -> (Vec<u64>, Vec<PresenceEntry>) {
         let left = self.left.drain(..self.left.len().min(CHANGES_MAX)).collect();
         let (mut joined, mut bytes) = (Vec::new(), 0);
@@ -597,7 +597,7 @@ struct Written {
 }
 
 impl RealtimeSettings {
-    /// Where they are in the configuration.
+    /// The sections of the configuration.
     pub(crate) const SECTIONS: [Section; 2] = [REALTIME, NAMESPACES];
 
     /// Reads the tables of a configuration, and the files that they name.
@@ -681,7 +681,7 @@ pub(crate) struct RealtimeTokenVerifier {
     issuer: String,
 }
 
-/// What a valid token says.
+/// The claims of a valid token.
 #[derive(Debug)]
 pub(crate) struct RealtimeClaims {
     /// Empty for an anonymous one.

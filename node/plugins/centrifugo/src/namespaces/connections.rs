@@ -61,7 +61,7 @@ pub(super) struct Order {
     pub(super) effect: Effect,
 }
 
-/// What an order does.
+/// The effect of an order on a connection.
 #[derive(Debug, Deserialize, Serialize)]
 pub(super) enum Effect {
     Disconnect(Arc<Close>),

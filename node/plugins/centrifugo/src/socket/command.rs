@@ -33,21 +33,19 @@ pub(super) enum ClientCommand {
         id: u64,
         /// Of an account's session, of the operator, or of the operator's back end; empty for a guest.
         token: String,
-        /// What it has seen of the channels that the token names.
+        /// The client's positions in the channels that the token names.
         positions: BTreeMap<String, ClientPosition>,
     },
     /// It wants the items of a channel from now on.
     Subscribe {
         /// Names the reply.
         id: u64,
-        /// Which one, and how.
         asked: Subscribe,
     },
     /// It wants them no more.
     Unsubscribe {
         /// Names the reply.
         id: u64,
-        /// Which one.
         channel: String,
     },
     /// It wants something else of a channel.
@@ -56,7 +54,6 @@ pub(super) enum ClientCommand {
         id: u64,
         /// Of which one.
         channel: String,
-        /// What it wants.
         what: ChannelCommand,
     },
     /// It has another token for a subscription.
@@ -123,12 +120,12 @@ pub(super) struct Subscribe {
     pub(super) channel: String,
     /// Of the operator's back end; empty if there is none.
     pub(super) token: String,
-    /// What it has seen before, if it wants what came since.
+    /// The position to recover from, if the client wants missed publications.
     pub(super) since: Option<ClientPosition>,
     pub(super) features: SubscribeFeatures,
 }
 
-/// What a subscriber asks of a channel in a namespace.
+/// The features that a subscriber requests of a channel in a namespace.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 #[expect(clippy::struct_excessive_bools, reason = "the protocol has them")]
 pub(super) struct SubscribeFeatures {
@@ -139,7 +136,7 @@ pub(super) struct SubscribeFeatures {
     pub(super) filter: bool,
 }
 
-/// What a client wants of a channel, subscribed or not.
+/// A command about a channel, which needs no subscription.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub(super) enum ChannelCommand {
     History(ChannelHistoryQuery),
@@ -253,7 +250,7 @@ fn published(line: &[u8]) -> Vec<u8> {
     data.map_or_else(Vec::new, |it| it.get().into())
 }
 
-/// What a client has seen, if it wants what came since.
+/// The position to recover from, if the client asks for recovery.
 fn recovery(fields: &mut Map<String, Value>) -> Option<ClientPosition> {
     flag(fields, "recover").then(|| position(fields))
 }

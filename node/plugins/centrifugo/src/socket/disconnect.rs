@@ -76,7 +76,7 @@ pub(super) const NO_PONG: Disconnect = Disconnect::new(3012, "no pong");
 /// The token is not valid, or not any more.
 pub(super) const INVALID_TOKEN: Disconnect = Disconnect::new(3500, "invalid token");
 
-/// What was said is no command, or none that may come now.
+/// The message is not a command, or the command is not allowed now.
 pub(super) const BAD_REQUEST: Disconnect = Disconnect::new(3501, "bad request");
 
 /// The client has not sent `connect`.
@@ -85,14 +85,14 @@ pub(super) const STALE: Disconnect = Disconnect::new(3502, "stale");
 /// The token names more channels than a connection may follow.
 pub(super) const CHANNEL_LIMIT: Disconnect = Disconnect::new(3505, "channel limit");
 
-/// What was said is longer than a command may be: clients do not come back to say it again.
+/// The message exceeds the size limit. Clients do not reconnect to resend it.
 pub(super) const TOO_LARGE: Disconnect = Disconnect::new(1009, "message too large");
 
-/// What was said is none of the protocol below (RFC 6455).
+/// The data violates the WebSocket protocol (RFC 6455).
 pub(super) const NO_FRAME: Disconnect = Disconnect::new(1002, "protocol error");
 
-/// What was said is no text (RFC 6455).
+/// A text message is not UTF-8 (RFC 6455).
 pub(super) const NO_TEXT: Disconnect = Disconnect::new(1007, "invalid UTF-8");
 
-/// What was said cannot be inflated (RFC 7692).
+/// A message cannot be inflated (RFC 7692).
 pub(super) const NO_DEFLATE: Disconnect = Disconnect::new(1007, "invalid compressed data");

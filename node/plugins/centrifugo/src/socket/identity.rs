@@ -195,7 +195,7 @@ impl RealtimeSession {
             return Ok(Reply::Refreshed { id, ttl_seconds });
         }
         let before = self.client.as_mut().ok_or(BAD_REQUEST)?;
-        // What a key has subscribed to ends with that key.
+        // Subscriptions made with a key end with that key.
         if key_id(&before.token) != key_id(&token) {
             return Err(INVALID_TOKEN);
         }

@@ -33,7 +33,7 @@ pub(super) fn read(rest: &mut &[u8]) -> Result<(ClientCommand, usize), Problem> 
     Ok((command(said)?, length))
 }
 
-/// What a message says. Of several commands in one it is the first.
+/// Converts a message to a command: the first, if it holds several.
 fn command(said: Said) -> Result<ClientCommand, Problem> {
     let id = said.id;
     if said == Said::default() {

@@ -39,7 +39,7 @@ pub(super) enum Reply {
     PresenceStats { id: u64, stats: PresenceStats },
     /// It follows a channel no more.
     Unsubscribed { id: u64 },
-    /// What was published before.
+    /// A page of history.
     Past { id: u64, page: HistoryPage },
     /// The server is there.
     Pong { id: u64 },
@@ -71,7 +71,7 @@ pub(super) struct Connected {
 /// Result of a successful `subscribe`.
 #[derive(Debug, Default)]
 pub(super) struct Subscribed {
-    /// Where it is, if the subscription has positions.
+    /// The stream position, if the subscription has positions.
     pub(super) place: Option<SubscriptionCursor>,
     pub(super) is_recoverable: bool,
     pub(super) has_deltas: bool,

@@ -45,7 +45,7 @@ impl RealtimeSession {
                 ClientCommand::Connect { id, token, positions } => {
                     replies.add(self.connect(id, token, positions).await?);
                     if self.client.is_none() {
-                        // What comes behind it takes it for granted that the client is connected.
+                        // Later commands assume that the client is connected.
                         return Ok(());
                     }
                     None

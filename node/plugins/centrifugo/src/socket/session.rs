@@ -37,7 +37,7 @@ const TURN: Duration = Duration::from_micros(250);
 /// More sockets share turns: all have gone after three seconds, before the server closes what is left.
 const TURNS_MAX: u64 = 12_000;
 
-/// What the supervisor calls sessions.
+/// The supervisor's name for the tasks of sessions.
 pub(super) const TASKS: &str = "sessions";
 
 /// A connection.
@@ -59,7 +59,7 @@ pub(super) struct RealtimeSession {
     /// Requests that are served.
     pub(super) running: FuturesUnordered<BoxFuture<'static, CompletedRequest>>,
     pub(super) running_bytes: usize,
-    /// What comes from channels.
+    /// Pushes from channels.
     pub(super) outbox: Arc<SendQueue>,
     pub(super) subscriptions: BTreeMap<String, Subscription>,
     /// Bytes that may still be held back while subscriptions begin.
@@ -89,7 +89,6 @@ pub(super) struct SessionSubscribeResult {
     pub(super) begun: Option<Subscription>,
 }
 
-/// What happens next.
 enum SessionEvent {
     Heard(Result<Option<Bytes>, Disconnect>),
     Replied(CompletedRequest),
@@ -154,7 +153,7 @@ impl RealtimeSession {
 
     async fn talk(&mut self, wire: &mut SessionTransport) -> Result<(), Disconnect> {
         loop {
-            // What was begun is answered before the end.
+            // Requests in progress are answered before the session ends.
             let is_ending = self.ends_at.is_some_and(|it| it <= Instant::now());
             if is_ending && self.running.is_empty() {
                 return Err(SHUTDOWN);
@@ -183,7 +182,7 @@ impl RealtimeSession {
                 SessionEvent::Heard(Ok(None)) => return Ok(()),
                 SessionEvent::Heard(Err(broken)) => return Err(broken),
                 SessionEvent::Replied(answered) => {
-                    // What one record has answered leaves in one frame.
+                    // Lets the replies of one record leave in one frame.
                     yield_now().await;
                     self.gather(answered, &mut replies)?;
                 }
@@ -313,7 +312,7 @@ impl RealtimeSession {
 // Clients rely on the interval: one that gets no ping for that long and some seconds reconnects, whatever else
 // comes.
 
-/// What a connection waits for, if nothing comes.
+/// The timer that runs while a connection is silent.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Heartbeat {
     /// The client has to send `connect`.

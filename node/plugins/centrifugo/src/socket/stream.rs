@@ -55,14 +55,14 @@ const BINARY: &str = "application/octet-stream";
 /// Tells proxies such as nginx not to wait for the end of a response before they pass it on.
 const BUFFERING: HeaderName = HeaderName::from_static("x-accel-buffering");
 
-/// What events begin with: some proxies hold back a response without a body.
+/// Starts an event stream: some proxies hold back a response without a body.
 const HELLO: Bytes = Bytes::from_static(b"\r\n");
 
 /// A stream to a client, with the mailbox for its commands.
 pub(super) struct HttpStreamTransport {
     /// Names the mailbox, in the whole cluster. Only the client knows it.
     name: String,
-    /// What came with the request.
+    /// The commands that came with the request.
     first: Option<Bytes>,
     said: Mailbox,
     sender: mpsc::Sender<Bytes>,
@@ -70,7 +70,7 @@ pub(super) struct HttpStreamTransport {
     connection: Arc<Connection>,
 }
 
-/// What a stream is made of.
+/// The framing of a stream.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 enum StreamFormat {
     /// Lines of JSON.
@@ -229,8 +229,8 @@ impl HttpStreamTransport {
     }
 }
 
-// Emulation: what clients of streams say, in requests that may come to any node. The session says which node has its
-// mailbox.
+// Emulation: clients of HTTP streams send commands in separate requests, to any node. The session
+// id names the node that has its mailbox.
 
 /// Takes commands for a session.
 pub(crate) const EMULATION: Adapter =

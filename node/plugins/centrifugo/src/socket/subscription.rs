@@ -51,7 +51,7 @@ pub(super) enum Subscription {
     },
 }
 
-/// What is held back.
+/// Pushes that are held back.
 #[derive(Debug, Default)]
 pub(super) struct BufferedPushes {
     pub(super) pushes: Vec<ChannelPush>,
@@ -66,19 +66,19 @@ pub(super) struct SubscriptionStart {
     pub(super) place: Option<SubscriptionCursor>,
 }
 
-/// Where a client is in a stream.
+/// A client's position in a stream.
 #[derive(Debug)]
 pub(super) struct SubscriptionCursor {
     pub(super) epoch: String,
     /// Items behind it are still to come.
     pub(super) position: Offset,
-    /// Where the client is before it has handled `publications`. It notes this position at once, and would lose
-    /// them under a later one if the connection ended meanwhile.
+    /// The client's position before `publications`. It stores this at once: with a later one it
+    /// would lose them if the connection ended meanwhile.
     pub(super) begins: Offset,
     pub(super) was_recovering: bool,
-    /// Whether it has missed nothing.
+    /// Whether all missed publications were recovered.
     pub(super) is_recovered: bool,
-    /// What came since it was here.
+    /// The publications that the client missed.
     pub(super) publications: Vec<Publication>,
 }
 
@@ -111,7 +111,7 @@ impl BufferedPushes {
 }
 
 impl Subscription {
-    /// What it has if it is live, and in a namespace.
+    /// The namespace state of a live subscription in a namespace.
     pub(super) fn extras(&self) -> Option<&NamespaceSubscription> {
         match self {
             Self::Joining { .. } => None,
@@ -233,8 +233,6 @@ impl SubscriptionCursor {
     }
 }
 
-// Grant of a subscription to a channel in a namespace: what the subscriber gets, by its token and the options.
-
 /// A subscription that a client may have.
 pub(super) struct SubscriptionGrant {
     channel: NamespacedChannel,
@@ -245,13 +243,13 @@ pub(super) struct SubscriptionGrant {
     is_server_side: bool,
 }
 
-/// What a subscription in a namespace has beyond one to the channel of a service.
+/// The extra state of a subscription to a channel in a namespace.
 #[derive(Debug)]
 pub(super) struct NamespaceSubscription {
     pub(super) chan_info: Option<String>,
     /// When it ends unless its token is refreshed.
     pub(super) ends_at: Option<Instant>,
-    /// Whether it has come with the connection token. The client begins it again only by reconnecting.
+    /// Whether it came with the connection token. The client can renew it only by reconnecting.
     pub(super) is_server_side: bool,
     pub(super) joins_and_leaves: Option<TopicMembership>,
     has_deltas: bool,
@@ -384,7 +382,7 @@ pub(super) fn verify(
 
 // Commands of a client about channels: subscribe, publish, history and presence.
 
-/// What rate limits take a command about a channel for.
+/// The route that rate limits attribute channel commands to.
 const TARGET: Target<'_> = Target { method: "GET", path: PATH, handle: None };
 
 /// A command that is answered later.
@@ -642,7 +640,7 @@ mod tests {
         ChannelPush::Item(publication.line(&"feed:1".into()).into())
     }
 
-    /// What is held back: offsets of items, and none where the client has to begin again.
+    /// The buffered pushes: the offset of each item, or `None` where the client has to start over.
     fn held(subscription: &Subscription) -> Vec<Option<u64>> {
         let Subscription::Joining { held, .. } = subscription else { return Vec::new() };
         let offset = |push: &ChannelPush| match push {

@@ -145,7 +145,6 @@ async fn hear(
 
 // WebSocket upgrade of an HTTP request: origin check and limits.
 
-/// Where it is.
 pub(crate) const PATH: &str = "/connection/websocket";
 
 /// Requests of one connection that are served at the same time. While there are so many nothing more
@@ -161,7 +160,7 @@ pub(super) const RPC_BYTES: usize = 1024 * 1024;
 /// Bytes of replies that are sent as one frame, if there are so many.
 pub(super) const FRAME_BYTES: usize = 16 * 1024;
 
-/// What is read at once from a connection, in bytes.
+/// Size of a connection's read buffer, in bytes.
 pub(super) const READ_BYTES: usize = 4 * 1024;
 
 /// How long a client may take to send `connect`.

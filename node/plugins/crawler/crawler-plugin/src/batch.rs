@@ -60,7 +60,7 @@ pub(crate) struct CrawlBatch<'a> {
     first_pause: Duration,
     pub(crate) links: DiscoveredLinks<'a>,
     pub(crate) texts: Vec<PageText>,
-    /// What is left out of each page, in sentences.
+    /// Notes on what is left out of each page.
     pub(crate) notes: BTreeMap<Id, Vec<String>>,
     archive: Option<WarcBatch>,
     results: Vec<Fetched>,

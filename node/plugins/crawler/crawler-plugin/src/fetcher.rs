@@ -89,7 +89,7 @@ impl FetchedResponse {
         str::from_utf8(self.head.headers.get(name)?.as_bytes()).ok()
     }
 
-    /// Where it leads, if it is a redirect.
+    /// The target, if it is a redirect.
     pub(crate) fn redirect(&self) -> Option<String> {
         let is_redirect = matches!(self.head.status.as_u16(), 301..=303 | 307 | 308);
         normalize(self.header(&LOCATION).filter(|_| is_redirect)?, Some(&self.url))

@@ -52,7 +52,7 @@ const CRAWLS: &[Verb] = &[
         .example("0000000000000g000000000001"),
 ];
 
-// The part: the section `[crawler]`, and the workers of batches and previews.
+// The plugin: the section `[crawler]`, and the workers of batches and previews.
 
 const SECTION: Section = Section::table("crawler");
 

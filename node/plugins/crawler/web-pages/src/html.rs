@@ -109,7 +109,7 @@ enum HiddenElement {
     LinkedData,
 }
 
-/// What has been found in a document so far. Entities are decoded, URLs are as written.
+/// The results of scanning a document so far. Entities are decoded, URLs are as written.
 #[derive(Default)]
 struct HtmlScan<'a> {
     html: &'a str,
@@ -159,7 +159,7 @@ fn scan(html: &str) -> HtmlScan<'_> {
             Ok(())
         }));
     let mut parser = HtmlRewriter::new(settings, |_: &[u8]| {});
-    // What was found before an error is kept.
+    // Results from before an error are kept.
     parser.write(html.as_bytes()).and_then(|()| parser.end()).ok();
     scan.into_inner()
 }
@@ -236,7 +236,7 @@ impl HtmlScan<'_> {
                     match key.trim().to_ascii_lowercase().as_str() {
                         "refresh" => self.read_refresh(&content),
                         "robots" | AGENT => self.robots.push(content.clone()),
-                        // That key is for the element.
+                        // This key is reserved for the `title` element.
                         "title" => {}
                         key => {
                             _ = self.meta.entry(key.to_owned()).or_insert_with(|| content.clone());
@@ -377,7 +377,7 @@ fn declared_charset(meta: &Element<'_, '_>) -> Option<&'static Encoding> {
         || attribute(meta, "content").filter(|_| has_word(meta, "http-equiv", "content-type"));
     let parameters =
         attribute(meta, "charset").map(|it| format!("charset={it}")).or_else(content)?;
-    // What was readable as ASCII is not UTF-16.
+    // A declaration that was readable as ASCII cannot be UTF-16.
     Some(charset::in_parameters(&parameters)?.output_encoding())
 }
 

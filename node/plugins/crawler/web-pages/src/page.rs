@@ -18,7 +18,8 @@ pub const LINKS_MAX: usize = 50_000;
 /// Bytes that sniffing reads. Source: WHATWG MIME Sniffing, 5.2.
 const SNIFF_BYTES_MAX: usize = 1_445;
 
-/// What a document says. Texts are in NFC, have collapsed whitespace and no control characters, and URLs are normalised.
+/// The contents of a document. Texts are in NFC, have collapsed whitespace and no control
+/// characters, and URLs are normalised.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct WebPage {
     /// From Open Graph, a Twitter card, `title` or JSON-LD, at most 300 characters. Only HTML has one.
@@ -39,9 +40,9 @@ pub struct WebPage {
     pub is_noindex: bool,
     /// Whether `nofollow` has kept a link out of `links`.
     pub has_nofollow: bool,
-    /// What a browser loads to show it, at most [`LINKS_MAX`].
+    /// The resources that a browser loads to show it, at most [`LINKS_MAX`].
     pub requisites: Vec<String>,
-    /// Where a `meta` refresh takes the reader within seconds.
+    /// The target of a `meta` refresh that fires within seconds.
     pub refresh: Option<String>,
     /// The URL of its oEmbed data in JSON.
     pub oembed: Option<String>,

@@ -20,7 +20,7 @@ const RULES_BYTES_MAX: usize = FILE_BYTES_MAX - 64;
 /// Longer delays are shortened to this, so that callers can add them to a time.
 const DELAY_MAX: Duration = Duration::from_hours(24);
 
-/// What a robots.txt says to the agent `roost`.
+/// The rules of a robots.txt for the agent `roost`.
 #[derive(Clone, Debug, Default)]
 pub struct Robots {
     group: RobotsGroup,

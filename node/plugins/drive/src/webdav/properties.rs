@@ -263,7 +263,7 @@ fn is_computed(name: &str) -> bool {
     LIVE.contains(&name) || NAMED.contains(&name)
 }
 
-/// What a `propfind` or a `sync-collection` asks for.
+/// The properties that a `propfind` or a `sync-collection` requests.
 pub(super) fn wanted(root: Node<'_, '_>) -> Result<PropertySelection, Problem> {
     match ["prop", "allprop", "propname"].map(|it| xml::child(root, it).is_some()) {
         [true, false, false] => {

@@ -34,16 +34,16 @@ const OTHER_FORM: ProblemClass = ProblemClass { status: 409, code: "drive_unicod
 /// How the `User-Agent` of Finder begins.
 const FINDER: [&str; 2] = ["WebDAVFS/", "WebDAVLib/"];
 
-/// Where one's own drive is.
+/// The path of the user's own drive.
 const OWN: &str = "dav";
 
-/// Where shared folders are, each under its key.
+/// The path of shared folders, each under its key.
 const SHARED: &str = "dav-shared";
 
 const METHODS: &str =
     "OPTIONS, GET, HEAD, PUT, DELETE, MKCOL, COPY, MOVE, PROPFIND, PROPPATCH, LOCK, UNLOCK, REPORT";
 
-/// What addresses have percent-encoded.
+/// The characters that are percent-encoded in URLs.
 const ENCODED: &AsciiSet =
     &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~').remove(b'/');
 
@@ -53,7 +53,7 @@ pub(super) struct DavRequest {
     pub(super) session: Arc<DriveSession>,
     pub(super) path: DrivePath,
     pub(super) found: Inspected,
-    /// What its conditions have seen. A change checks it again in its transaction.
+    /// The state that its preconditions saw. A write checks it again in its transaction.
     pub(super) expected: Vec<Expected>,
     /// The lock tokens in its header `If`.
     pub(super) tokens: Vec<Id>,

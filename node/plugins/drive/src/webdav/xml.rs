@@ -103,7 +103,7 @@ pub(super) fn escape(text: &str) -> String {
         .replace('\r', "&#13;")
 }
 
-/// What a `multistatus` says of one resource.
+/// The entry of one resource in a `multistatus`.
 pub(super) fn about(href: &str, inner: &str) -> String {
     format!("<D:response><D:href>{href}</D:href>{inner}</D:response>\n")
 }

@@ -33,7 +33,7 @@ const RELOAD_PERIOD: Duration = Duration::from_secs(10);
 /// The certificates of a node.
 #[derive(Default)]
 pub(crate) struct CertificateInventory {
-    /// What the listener uses.
+    /// The certificates that the listener serves.
     pub(crate) served: HostCertificates,
     /// The tables `[[certificates]]`.
     pub(crate) files: Vec<Files>,

@@ -165,7 +165,7 @@ impl AcmeOrderAttempt {
     }
 }
 
-/// What the authority says of a challenge that has failed.
+/// The authority's reason for a failed challenge.
 async fn reason(order: &mut Order) -> Option<Failed> {
     let mut authorizations = order.authorizations();
     let mut authorization = authorizations.next().await?.ok()?;

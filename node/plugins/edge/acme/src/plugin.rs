@@ -28,7 +28,8 @@ pub fn plugin() -> Plugin {
         .part::<Acme>()
 }
 
-// The part: opens the plain port, answers HTTP-01, and starts the worker of orders and the background tasks.
+// The plugin: opens the plain port, answers HTTP-01, and starts the worker of orders and the
+// background tasks.
 
 /// The name of the supervised tasks.
 const TASKS: &str = "certificates";

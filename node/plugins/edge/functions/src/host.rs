@@ -115,8 +115,8 @@ impl FunctionHost {
 // A value is a string of the store. Metadata is a first line of that string, so both change and expire together. Values
 // that are too long for the operations of the HTTP API go by Redis commands, in chunks.
 
-/// What the line with the metadata begins with. It is not UTF-8, and its digits are random, so no older value and none of
-/// another client begins like it.
+/// The prefix of the metadata line. It is not UTF-8, and its digits are random, so no older value
+/// and no other client's value starts with it.
 const MARK: &[u8] = b"\xffmetadata:9c41e7b05d2a86f3 ";
 
 /// Longest line with metadata.

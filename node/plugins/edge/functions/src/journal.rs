@@ -33,7 +33,7 @@ const KEPT_BYTES_MAX: usize = 4_096;
 /// Longest trigger, in bytes.
 const TRIGGER_BYTES_MAX: usize = 200;
 
-/// What nodes call to read the calls of another.
+/// The service through which nodes read each other's calls.
 const SERVICE: &str = "functions.calls";
 
 /// How long a node is asked. Operators look above all when one does not answer.
@@ -66,7 +66,7 @@ pub(crate) struct FunctionCall {
     input: CallInputKind,
 }
 
-/// Which data of users a call has got.
+/// The kind of user data that a call received.
 #[derive(Clone, Default)]
 enum CallInputKind {
     /// It ran on a schedule, or for a request without an account.

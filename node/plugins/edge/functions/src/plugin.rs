@@ -38,7 +38,7 @@ pub fn plugin() -> Plugin {
         .command("functions", about, Functions::run)
 }
 
-// The part: the section `[functions]`, the worker of calls, and the tasks of a node.
+// The plugin: the section `[functions]`, the worker of calls, and the tasks of a node.
 
 const SECTION: Section = Section::table("functions");
 

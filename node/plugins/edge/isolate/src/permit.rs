@@ -18,7 +18,7 @@ use crate::api::Chunks;
 /// A call keeps its place for so long after its response: waiting for its process is quicker than starting another.
 const BACKGROUND_DELAY: Duration = Duration::from_millis(10);
 
-/// What a call has exchanged with its client.
+/// Progress of a call's exchange with its client.
 pub(crate) struct CallProgress {
     moved_at: Shared<Instant>,
     /// Whether the client waits for the next chunk of the response.

@@ -34,7 +34,7 @@ enum InputFrame<'a> {
     Wake(()),
 }
 
-/// Where the body of a request or response from a worker is.
+/// The source of the body of a worker's request or response.
 #[derive(Clone, Copy, Deserialize)]
 pub(crate) enum Content {
     /// It is the body of the frame.

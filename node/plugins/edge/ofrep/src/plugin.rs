@@ -27,7 +27,7 @@ pub fn plugin() -> Plugin {
     Plugin::new("ofrep").services([edge::flags::service()]).part::<Ofrep>()
 }
 
-// The part: both routes of the protocol. The service of flags evaluates.
+// The plugin: both routes of the protocol. The service of flags evaluates.
 
 const ALL: &str = "/ofrep/v1/evaluate/flags";
 

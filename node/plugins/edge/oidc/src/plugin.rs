@@ -39,7 +39,7 @@ pub fn plugin() -> Plugin {
         .part::<Oidc>()
 }
 
-// The part: the tables `[[login_providers]]`, and their routes.
+// The plugin: the tables `[[login_providers]]`, and their routes.
 
 const SECTION: Section = Section::list("login_providers");
 

@@ -58,7 +58,7 @@ pub(crate) struct UpstreamBackend {
     servers: Arc<Shared<(ServerPool, RetryBudget)>>,
 }
 
-/// What a node has seen of the release of one revision.
+/// A node's observations of the release of one revision.
 #[derive(Default)]
 pub(crate) struct CanaryTrial {
     pub(crate) analysis: CanaryAnalysis,

@@ -35,7 +35,7 @@ pub(crate) const CONNECT_MAX: Duration = Duration::from_secs(5);
 /// Interval of pings on a connection of HTTP/2 with requests. gRPC servers refuse more frequent ones.
 const PING_PERIOD: Duration = Duration::from_mins(5);
 
-/// What stands for the URL of a Unix socket in requests.
+/// The placeholder origin of requests to a Unix socket.
 const SOCKET_ORIGIN: &str = "http://localhost";
 
 /// Sends requests to servers.
@@ -369,7 +369,7 @@ pub(crate) struct PooledConnection {
     /// None once it has ended. Its errors reach the response or its body.
     connection: Option<BoxFuture<'static, hyper::Result<()>>>,
     signal: Arc<ConnectionWaker>,
-    /// That of `signal`.
+    /// The waker of `signal`.
     waker: Waker,
 }
 

@@ -41,7 +41,7 @@ const QUOTED_MARK: &str = "W/\"roost-gzip-";
 /// How the tag of a server that omits the quotes begins after compression.
 const BARE_MARK: &str = "W/roost-gzip-";
 
-/// What a request says about the compression of its response.
+/// A request's preferences for the compression of its response.
 pub struct Negotiation {
     accepts_gzip: bool,
     /// `If-None-Match` as the client has sent it.
@@ -53,7 +53,7 @@ struct Gzip {
     body: Body,
     /// None after the end of the data.
     encoder: Option<GzEncoder<Vec<u8>>>,
-    /// What has been read, and is not compressed yet.
+    /// Input that is not compressed yet.
     plain: Bytes,
     needs_flush: bool,
     trailers: Option<Frame<Bytes>>,

@@ -77,12 +77,12 @@ impl EdgeCache {
         Ok(Self { cache, shared })
     }
 
-    /// What it has done, and has.
+    /// Counters and current size.
     pub(crate) fn counts(&self) -> CacheStats {
         self.cache.counts()
     }
 
-    /// What it has done with the shared cache, if there is one.
+    /// Counters of the shared cache, if there is one.
     pub(crate) fn shared_counts(&self) -> Option<SharedCounts> {
         self.shared.as_ref().map(|it| it.counts())
     }
@@ -131,7 +131,8 @@ impl EdgeCache {
     }
 }
 
-/// What the addresses of an upstream begin with in the cache. Many upstreams redirect from http to https.
+/// The prefix of an upstream's cache keys. It has the scheme, since many upstreams redirect from
+/// http to https.
 pub(crate) fn site(scheme: &str, host: &str) -> String {
     format!("{scheme}://{host}")
 }
@@ -177,7 +178,7 @@ impl fmt::Debug for EdgeCache {
 /// Poll interval for free disk space.
 const PERIOD: Duration = Duration::from_secs(1);
 
-/// What is left free above the minimum of the settings, as a part of it.
+/// The margin kept free above the configured minimum is that minimum divided by this.
 const MARGIN_DIVISOR: u64 = 4;
 
 /// Deletes files of the cache while fewer than so many bytes are free, and some more, until the node ends.
@@ -193,9 +194,7 @@ async fn keep_free(context: NodeContext, folder: PathBuf, free_bytes_min: u64, c
     }
 }
 
-// Metrics of the edge cache, and its figures for the console.
-
-/// What the cache has done and has, for Prometheus.
+/// The cache's metrics, for Prometheus.
 pub(crate) fn metrics(counts: &CacheStats, shared: Option<SharedCounts>) -> Vec<MetricFamily> {
     let registry = Registry::new();
     let requests = "Requests to the edge cache by result.";
@@ -334,12 +333,12 @@ async fn history(client: &Client, stream: &StreamId, last: Offset) -> Vec<(Offse
     history
 }
 
-/// What an item of the log drops.
+/// The purges in an item of the log.
 fn purges(item: &[u8]) -> Vec<Purge> {
     match Ordered::decode(item).map(|it| it.target) {
         Ok(Target::Url(url)) => addresses(&url).into_iter().map(Purge::Address).collect(),
         Ok(Target::Tag(tag)) => vec![Purge::Tag(tag)],
-        // What a later release has written may mean anything.
+        // An unreadable item from a later release could purge anything.
         Ok(Target::All) | Err(_) => vec![Purge::All],
     }
 }

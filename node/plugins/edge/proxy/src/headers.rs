@@ -18,7 +18,7 @@ use crate::access::{ProxyClientIdentity, SECRET_PREFIX};
 use crate::http_cache::rules::headers::{combined, members, remove_of_connection};
 use crate::routes::{CompiledProxyRoute, host_name};
 
-/// What servers believe because the proxy says it. Many of them read `_` as `-`.
+/// Headers that servers trust because the proxy sets them. Many servers read `_` as `-`.
 const TRUSTED: [&str; 10] = [
     "cf-connecting-ipv6",
     "cf-pseudo-ipv4",
@@ -104,7 +104,8 @@ pub(crate) fn prepare(
 
     headers.reserve(ADDED_MAX);
     let (rule, named) = (&route.rule, peer.host.as_deref().unwrap_or_default());
-    // What a client says beyond the name must not get into responses that others receive.
+    // Only the host name is forwarded: the rest of the client's header must not get into shared
+    // responses.
     let host = if rule.is_cached { host_name(named) } else { named.into() };
     let host = sent_host
         .filter(|it| it.as_bytes() == host.as_bytes())

@@ -40,9 +40,9 @@ pub fn plugin() -> Plugin {
         )
 }
 
-// The part: opens the edge cache, and serves the requests that routes of upstreams take.
+// The plugin: opens the edge cache, and serves the requests that match routes of upstreams.
 
-/// What metrics call requests to upstreams.
+/// The route label of requests to upstreams in metrics.
 const ROUTE: &str = "upstreams";
 
 /// Caching reverse proxy. It provides the [`EdgeCache`], the [`Egress`] for requests to other hosts, and a place for
@@ -110,13 +110,12 @@ impl Part for Proxy {
 
 // Settings: the section `[gateway]`, and the tables `[[upstreams]]`.
 
-/// Where they are in the configuration.
 pub(crate) const SECTION: Section = Section::list("upstreams");
 
 /// Most upstreams.
 const UPSTREAMS_MAX: usize = 1_000;
 
-/// Where the other settings are.
+/// The section of the other settings.
 pub(crate) const GATEWAY: Section = Section::table("gateway");
 
 /// The section `[gateway]`; `config/roost.toml` explains it.

@@ -24,7 +24,7 @@ use crate::balancer::{BalancingStrategy, CanarySample, CanaryVerdict, hash};
 use crate::forward::ReverseProxy;
 use crate::traffic::RouteMetrics;
 
-/// Where an authority validates a host by HTTP-01. Source: RFC 8555, 8.3.
+/// The path of HTTP-01 challenges. Source: RFC 8555, 8.3.
 const CHALLENGES: &str = "/.well-known/acme-challenge/";
 
 /// The routes of each host, in the order in which they are tried. The key of a wildcard lacks its star.
@@ -35,7 +35,7 @@ pub(crate) struct ProxyRoutingTable(BTreeMap<String, Vec<Arc<CompiledProxyRoute>
 pub(crate) struct CompiledProxyRoute {
     pub(crate) rule: ProxyRoute,
     pub(crate) backend: Arc<UpstreamBackend>,
-    /// What metrics call it.
+    /// Its label in metrics.
     pub(crate) label: String,
     pub(crate) metrics: RouteMetrics,
 }
@@ -167,7 +167,7 @@ fn normalize(path: &str) -> Option<Cow<'_, str>> {
 /// Coprime to 100: a hundred requests in a row get each percentile once, well mixed.
 const STRIDE: u64 = 61;
 
-/// Where a request goes.
+/// The release that a request is routed to.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct ReleaseChoice {
     pub(crate) selection: BalancingStrategy,

@@ -51,7 +51,7 @@ pub struct Spool {
     client: Network,
     /// The blocks of the file, which count against the client until this is dropped.
     block_count: usize,
-    /// What follows those blocks.
+    /// The bytes after those blocks.
     tail: Vec<u8>,
 }
 

@@ -25,7 +25,7 @@ use crate::firewall::WafFinding;
 use crate::forward::ReverseProxy;
 use crate::routes::CompiledProxyRoute;
 
-/// What is counted while requests are forwarded.
+/// Counters of forwarded requests.
 pub(crate) struct TrafficMetrics {
     requests: IntCounterVec,
     seconds: HistogramVec,

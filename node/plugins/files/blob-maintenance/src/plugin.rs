@@ -63,7 +63,7 @@ fn keep_shared_folder(cluster: &mut DevCluster<'_>) -> Result<(), SettingError> 
     Ok(())
 }
 
-// The part: opens the blob stores, and starts their workers and tasks.
+// The plugin: opens the blob stores, and starts their workers and tasks.
 
 /// Most threads that wait for the disk on behalf of blobs. Raft has others.
 const DISK_THREADS_MAX: usize = 16;

@@ -65,7 +65,7 @@ async fn tier_page(
     let now = objects.client().now();
     let mut moved = Vec::new();
     for ((blob, known), read_at) in page.iter().zip(known).zip(found.read_at) {
-        // What nothing refers to is about to be removed.
+        // Unreferenced blobs are about to be removed.
         let is_referenced = matches!(known, KnownBlob::Referenced(_));
         if is_referenced && read_at.is_none_or(|it| now.since(it) >= after) {
             objects.store().cool(blob.name).await?;

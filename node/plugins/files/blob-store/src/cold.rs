@@ -15,7 +15,6 @@ const COLD_ID: &str = "cold-store-id";
 /// Cold storage, and what goes there.
 #[derive(Clone, Debug)]
 pub struct ColdStorage {
-    /// Where the blobs are.
     pub store: BlobStore,
     /// For how long they were not read.
     pub after: Duration,

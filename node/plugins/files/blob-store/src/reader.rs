@@ -44,7 +44,7 @@ async fn open(store: &BlobStore, name: BlobName, range: Range<u64>) -> io::Resul
 struct ResumableRead {
     store: BlobStore,
     name: BlobName,
-    /// What has not come yet.
+    /// The range not yet received.
     range: Range<u64>,
     bytes: ByteStream,
     /// Whether the present request has brought anything. One that fails without is the last.

@@ -11,7 +11,6 @@ use serde::Deserialize;
 use crate::cold::ColdStorage;
 use crate::store::BlobStore;
 
-/// Where these settings are.
 pub const SECTION: Section = Section::table("blobs");
 
 /// How a place on S3 begins.

@@ -26,7 +26,7 @@ const REMOVALS_MAX: usize = 16;
 /// Most blobs that are remembered as [missed](BlobStore::missed).
 const MISSED_MAX: usize = 100;
 
-/// Where all blobs are.
+/// The path prefix of all blobs.
 const ROOT: &str = "blobs";
 
 /// Bytes under generated names. Clones share state.

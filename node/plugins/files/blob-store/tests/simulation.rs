@@ -41,7 +41,7 @@ struct World {
 #[derive(Default)]
 struct State {
     running: BTreeMap<u32, (Replicas, NodeContext)>,
-    /// What each node believes.
+    /// Each node's view of the cluster metadata.
     rosters: BTreeMap<u32, Arc<ClusterMetadata>>,
     full: BTreeSet<u32>,
     zones: BTreeMap<u32, String>,
@@ -97,7 +97,7 @@ impl BlobCluster for Port {
 impl World {
     fn new(name: &str, seed: u64, copies: u8, weights: &[u32]) -> Arc<Self> {
         let folder = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join("replicas").join(name);
-        // What an earlier run left is of no use.
+        // Removes leftovers of an earlier run.
         fs::remove_dir_all(&folder).ok();
         let chance = NodeContext::new(seed, ClockDrift::default());
         let world = Arc::new(Self { folder, chance, state: Shared::default() });
@@ -474,7 +474,7 @@ async fn two_nodes_that_hand_a_blob_to_each_other_keep_a_copy() {
     }
 }
 
-/// What a seed can find.
+/// A violation that a seed can find.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 enum Wrong {
     /// A write was acknowledged that no majority has.

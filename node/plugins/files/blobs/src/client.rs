@@ -339,7 +339,7 @@ impl ReadLog {
         });
     }
 
-    /// What is to be sent.
+    /// Takes the pending blob ids, by storage.
     fn take(&self) -> BTreeMap<StorageId, Vec<BlobId>> {
         self.0.with(|ReadTracker { noted, waiting }| {
             if noted.len() >= NOTED_MAX {

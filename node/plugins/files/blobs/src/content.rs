@@ -63,7 +63,7 @@ impl ObjectClient {
     }
 }
 
-/// What a range needs of a blob.
+/// The part of a blob that a range needs.
 #[derive(Debug, Eq, PartialEq)]
 struct BlobSlice {
     blob: Blob,

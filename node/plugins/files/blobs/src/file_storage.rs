@@ -24,7 +24,6 @@ pub struct FileStorage {
 /// Names a file among those of all users.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct FileName {
-    /// Whose file it is.
     pub owner: UserId,
     pub file: FileId,
 }

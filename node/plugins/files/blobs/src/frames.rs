@@ -48,7 +48,7 @@ pub(crate) struct CompressedFrame {
     pub(crate) stored: Range<u64>,
     /// How many bytes it has when it is restored.
     pub(crate) bytes: usize,
-    /// What the range wants of them.
+    /// The part of them that the range covers.
     pub(crate) wanted: Range<usize>,
 }
 

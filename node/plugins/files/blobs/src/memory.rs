@@ -25,7 +25,7 @@ pub(crate) type Pieces<'a> = BoxStream<'a, Result<Bytes, Problem>>;
 
 /// The share of all uploads of a node. A permit stands for the buffers of one writer.
 pub(crate) struct UploadMemory {
-    /// Held at the pace of a client, so nobody waits for it.
+    /// Held at the pace of a client, so it is never waited for.
     direct: Semaphore,
     /// Held only by uploads that have arrived whole.
     spooled: Semaphore,

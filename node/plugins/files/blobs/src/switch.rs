@@ -30,7 +30,7 @@ pub enum StoreSide {
     Place,
 }
 
-/// Which stores the cluster uses.
+/// The stores that the cluster uses.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct Route {
     /// The one that takes new blobs.

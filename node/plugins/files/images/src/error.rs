@@ -39,7 +39,7 @@ pub enum ImageError {
     /// They are damaged, or use a feature that is not supported.
     #[error("damaged or not supported: {reason}")]
     Damaged {
-        /// What the decoder or encoder says.
+        /// The message of the decoder or encoder.
         reason: String,
     },
 }

@@ -49,7 +49,7 @@ pub(crate) fn exif(file: &[u8]) -> Option<&[u8]> {
     headers.filter(|(code, _)| *code == EXIF).find_map(|(_, it)| it.strip_prefix(b"Exif\0\0"))
 }
 
-/// What a file says of its costliest frame.
+/// The decoding cost of a file's most expensive frame.
 pub(crate) fn header(file: &[u8]) -> Option<DecodeCost> {
     let scanned = usize::from(*segments(file).find(|it| it.0 == SCAN)?.1.first()?);
     let frames = segments(file).filter(|it| matches!(it.0, 0xc0..=0xc3 | 0xc9..=0xcb | 0xf7));

@@ -19,7 +19,7 @@ const WORKER_BYTES: u64 = 16_000_000;
 /// Widest stored WebP of an opaque still picture, in pixels.
 const WEBP_WIDTH: u64 = 1_600;
 
-/// What the header of a file tells about the cost of decoding it.
+/// The cost of decoding a file, according to its header.
 #[derive(Clone, Copy, Default)]
 pub(crate) struct DecodeCost {
     /// Width and height in pixels, each of at most 32 bits.
@@ -128,7 +128,8 @@ pub(crate) fn number(data: &[u8], at: usize, bytes: usize) -> Option<u64> {
 
 // Boxes of HEIF files, as far as they tell the cost of decoding. Source: ISO/IEC 23008-12.
 
-/// What a file says of its primary picture. Gain maps and thumbnails are not decoded, so they do not count.
+/// The decoding cost of a file's primary picture. Gain maps and thumbnails are not decoded, so they
+/// do not count.
 pub(crate) fn header(file: &[u8]) -> Option<DecodeCost> {
     let meta = boxes(file, *b"meta").next()?.get(4..)?;
     let primary = boxes(meta, *b"pitm").next()?;

@@ -32,13 +32,13 @@ pub struct Picture<'a> {
     animation: Option<AnimationSource<'a>>,
 }
 
-/// What an animation is decoded from, again for each size.
+/// The source of an animation, which is decoded again for each size.
 struct AnimationSource<'a> {
     bytes: &'a [u8],
     colours: Option<ToSrgb>,
 }
 
-/// What a picture is.
+/// The properties of a picture.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PictureInfo {
     /// Format of the file.
@@ -256,7 +256,7 @@ impl ResizeSpec {
     }
 }
 
-/// What decoders may allocate.
+/// Allocation limits of decoders.
 pub(crate) fn decoder_limits() -> Limits {
     let mut limits = Limits::no_limits();
     limits.max_alloc = Some(DECODED_BYTES_MAX);

@@ -20,7 +20,7 @@ fn chunks(file: &[u8]) -> impl Iterator<Item = (&[u8; 4], &[u8])> {
     })
 }
 
-/// What a file says of its pixels. Grey and palettes count as RGB.
+/// The decoding cost of a file. Grey and palettes count as RGB.
 pub(crate) fn header(file: &[u8]) -> Option<DecodeCost> {
     let (_, data) = chunks(file).find(|(name, _)| *name == b"IHDR")?;
     let (size, depth) = ((number(data, 0, 4)?, number(data, 4, 4)?), number(data, 8, 1)?.max(8));

@@ -39,7 +39,7 @@ pub(crate) fn is_one_picture(file: &[u8]) -> bool {
     })
 }
 
-/// What a file says of its pixels. It counts as one strip with 16 bits a channel.
+/// The decoding cost of a file. It counts as one strip with 16 bits a channel.
 pub(crate) fn header(file: &[u8]) -> Option<DecodeCost> {
     let first = TiffDirectory::first(file)?;
     let size = (u64::from(first.number(WIDTH)?), u64::from(first.number(HEIGHT)?));

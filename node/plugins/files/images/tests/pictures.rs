@@ -229,11 +229,11 @@ fn animations_become_animated_webp() {
     for (at, frame) in (0..).zip(&shown) {
         assert_eq!(frame.buffer().dimensions(), (40, 25));
         assert!(frame.buffer().get_pixel(at * 5 + 2, 12)[3] > 240, "frame {at}");
-        // What the square has left is transparent again.
+        // The area that the square has left is transparent again.
         assert_eq!(frame.buffer().get_pixel((at * 5 + 22) % 40, 12)[3], 0, "frame {at}");
     }
 
-    // What is animated WebP stays so.
+    // An animated WebP stays animated.
     let again = Picture::read(&webp).unwrap();
     assert_eq!((again.facts().format, again.facts().is_animated), (InputFormat::Webp, true));
     let again = again.render(ResizeSpec::Whole, PictureOutputFormat::Webp).unwrap();

@@ -85,7 +85,7 @@ fn open(codec: Codec, picture: &frame::Video) -> Result<encoder::video::Encoder,
         ("threads", "1"),
         ("colorspace", "bt709"),
         ("color_primaries", "bt709"),
-        // That of sRGB.
+        // The transfer function of sRGB.
         ("color_trc", "iec61966-2-1"),
         ("color_range", "tv"),
     ] {

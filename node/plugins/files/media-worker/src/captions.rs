@@ -10,14 +10,14 @@ use crate::failure::{CAPTIONS_BYTES_MAX, MediaRefusal, OrderFailure};
 use crate::source::MediaInput;
 use crate::{codecs, foreign};
 
-/// What a file begins with. The second line says where 0 is on the scale of the picture and the sound, which are a second
-/// late, in ticks of 1/90,000 s.
+/// The file header. Its second line maps time 0 to the timeline of picture and sound, which are a
+/// second late, in ticks of 1/90,000 s.
 const HEADER: &str = "WEBVTT\nX-TIMESTAMP-MAP=LOCAL:00:00:00.000,MPEGTS:90000\n";
 
 /// How long a caption is shown if the file does not say it, in milliseconds.
 const SHOWN_MS: i64 = 3_000;
 
-/// What stands before the text in a line of ASS, separated by commas.
+/// The number of comma-separated fields before the text in a line of ASS.
 const FIELDS: usize = 8;
 
 /// Writes the captions of a track.
@@ -33,7 +33,7 @@ pub(crate) fn captions(
     let mut decoder = codecs::open(&source, &track)?;
     let mut text = HEADER.to_owned();
     while let Some(packet) = source.read(&track)? {
-        // What cannot be decoded is one caption of many.
+        // A caption that cannot be decoded is skipped.
         let lines = foreign::caption_lines(&mut decoder, &packet).unwrap_or_default();
         let lines: Vec<String> = lines.iter().flat_map(|it| readable(it)).collect();
         let Some(at) = packet.pts().filter(|_| !lines.is_empty()) else { continue };

@@ -30,7 +30,7 @@ struct FrameSource {
 struct EncodedSize {
     filters: FilterChain,
     encoding: H264Encoder,
-    /// What it has written while the sizes before it have the output.
+    /// Output that is buffered while earlier sizes are being written.
     held: Vec<u8>,
 }
 
@@ -105,7 +105,7 @@ impl FrameSource {
             }
             let after = shown.as_ref().map_or(0, |(number, _)| number + 1);
             let number = if is_there { self.number(&next).unwrap_or(after) } else { u64::MAX };
-            // What is damaged before the first frame of the range does not matter.
+            // Damage before the first frame of the range does not matter.
             if first.encoding.next_frame() == self.order.from_frame {
                 damaged_before = self.decoding.damaged;
             }

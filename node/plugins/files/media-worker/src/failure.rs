@@ -94,7 +94,7 @@ pub(crate) enum MediaRefusal {
 }
 
 impl OrderFailure {
-    /// What a failed call that reads the file means.
+    /// Classifies an error from reading the file.
     pub(crate) fn of_input(error: Error, otherwise: MediaRefusal) -> Self {
         if error == (Error::Other { errno: EIO }) {
             Self::Io(io::Error::from_raw_os_error(EIO))

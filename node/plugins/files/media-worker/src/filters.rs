@@ -21,7 +21,7 @@ pub(crate) struct FrameRotation {
     filter: &'static str,
 }
 
-/// What pictures are to look like.
+/// The target format of pictures.
 #[derive(Clone, Copy)]
 pub(crate) struct FrameFormat {
     pub(crate) width: u32,
@@ -40,7 +40,7 @@ pub(crate) struct FilterChain {
     graph: Option<(FilterInputFormat, filter::Graph)>,
 }
 
-/// What a graph of filters is made for. Any of it may change in the middle of a file.
+/// The input format of a filter graph. Any of it may change in the middle of a file.
 #[derive(Clone, Copy, Eq, PartialEq)]
 struct FilterInputFormat {
     width: u32,
@@ -72,7 +72,7 @@ impl FrameRotation {
         Self { is_sideways, filter }
     }
 
-    /// What a track says of itself.
+    /// The format that a track declares.
     pub(crate) fn of_stream(stream: &format::stream::Stream<'_>) -> Self {
         let matrix =
             stream.side_data().find(|it| it.kind() == packet::side_data::Type::DisplayMatrix);

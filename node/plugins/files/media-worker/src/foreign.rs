@@ -48,7 +48,7 @@ pub(crate) fn pixel_aspect(stream: &Stream<'_>) -> Rational {
     unsafe { (*stream.as_ptr()).sample_aspect_ratio.into() }
 }
 
-/// What a file says of one of its tracks, such as its `language`.
+/// A metadata tag of a track, such as its `language`.
 pub(crate) fn tag(input: &Input, stream: usize, name: &CStr) -> Option<String> {
     let stream = input.stream(stream)?;
     // SAFETY: the stream is alive, and so are its tags, which end with a zero. What is found is copied at once.
@@ -59,7 +59,7 @@ pub(crate) fn tag(input: &Input, stream: usize, name: &CStr) -> Option<String> {
     }
 }
 
-/// What the numbers of a frame mean, as ITU-T H.273 counts the choices.
+/// The colour properties of a frame, as code points of ITU-T H.273.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) struct ColourDescription {
     pub(crate) primaries: u32,

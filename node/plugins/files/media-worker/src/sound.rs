@@ -23,14 +23,14 @@ struct AudioPipeline {
     /// When the picture begins, on the track's scale. The sound is encoded from there on.
     begins_at: i64,
     resampler: Option<(ResamplerInput, filter::Graph)>,
-    /// Where the next frame should begin, in ticks of the track after its beginning.
+    /// The expected start of the next frame, in ticks since the start of the track.
     expected: i64,
     /// Samples that were encoded.
     made: i64,
     encoding: AacEncoder,
 }
 
-/// What a resampler is made for. Any of it may change in the middle of a track.
+/// The input format of a resampler. Any of it may change in the middle of a track.
 #[derive(Clone, Copy, Eq, PartialEq)]
 struct ResamplerInput {
     rate: u32,
@@ -204,7 +204,7 @@ pub(crate) struct AacEncoder {
     segment_samples: i64,
     /// Length of the track, in samples, as far as it is known. For progress.
     length: i64,
-    /// Where the segment that is under way ends, in samples.
+    /// The end of the current segment, in samples.
     ends_at: i64,
     /// Samples that were written of it.
     written: u32,

@@ -189,7 +189,7 @@ impl MediaInput {
 
     /// Moves to a key frame that is shown at `target` or before, so that all that is shown from `target` on can be decoded.
     ///
-    /// Where a seek lands has to be looked at: indexes are sorted by when frames are decoded.
+    /// The position after a seek must be checked: indexes are sorted by decoding time.
     pub(crate) fn seek(&mut self, track: &InputTrack, target: i64) -> Result<(), OrderFailure> {
         if self.is_stream() {
             if !self.read_up_to(track, target)? {
@@ -354,7 +354,7 @@ const PAUSE_MAX: i64 = 10_000_000;
 /// How far a track may lag behind another in the file, in microseconds.
 const LAG_MAX: i64 = 1_000_000;
 
-/// What is known of the packets so far. All times are in microseconds, and have been moved.
+/// The state of the repair so far. All times are in microseconds, with the offset applied.
 #[derive(Default)]
 pub(crate) struct TimestampRepair {
     /// The offset of the latest part.

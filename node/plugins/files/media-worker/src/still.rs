@@ -110,7 +110,7 @@ pub(crate) fn decode(decoder: &str, bytes: &[u8]) -> Result<frame::Video, OrderF
     let mut options = Dictionary::new();
     options.set("threads", "1");
     options.set("max_pixels", &STILL_PIXELS_MAX.to_string());
-    // That of TIFF would take every tag that it does not know for damage. It refuses files that are cut off anyway.
+    // The TIFF decoder would treat every unknown tag as damage. It refuses truncated files anyway.
     if decoder != "tiff" {
         options.set("err_detect", "explode");
     }
@@ -212,7 +212,8 @@ fn profile(file: &HeifFile<'_>, id: ItemId) -> Option<Vec<u8>> {
     })
 }
 
-/// Where the shown part of a side begins, and its length. The file has the length, and the offset of its middle, as fractions.
+/// The start and length of the visible part of a side. The file has the length, and the offset of
+/// its middle, as fractions.
 fn aperture(side: u32, length: (u32, u32), offset: (i32, u32)) -> (u32, u32) {
     let length = length.0.checked_div(length.1).unwrap_or(side).min(side);
     let twice_offset = (2 * i64::from(offset.0)).checked_div(offset.1.into()).unwrap_or(0);
@@ -260,7 +261,7 @@ fn coded(file: &HeifFile<'_>, id: ItemId) -> Result<frame::Video, OrderFailure> 
     Ok(picture)
 }
 
-/// What an item says of its colours counts more than what its frames say.
+/// An item's colour properties override those of its frames.
 fn describe(
     picture: &mut frame::Video,
     file: &HeifFile<'_>,

@@ -228,12 +228,12 @@ fn check(key: &AccessKey, cx: &S3AccessContext<'_>) -> S3Result<()> {
     Err(s3_error!(AccessDenied, "This access key is for another bucket."))
 }
 
-/// What the gate has found out about a request.
+/// The authorization of a request.
 pub(crate) fn admitted<T>(request: &S3Request<T>) -> S3Result<&Arc<AuthorizedS3Request>> {
     request.extensions.get().ok_or_else(|| s3_error!(AccessDenied))
 }
 
-/// Whose storage a request uses.
+/// The storage that a request uses.
 pub(crate) fn owner<T>(request: &S3Request<T>) -> S3Result<StorageId> {
     admitted(request).map(|it| it.owner)
 }

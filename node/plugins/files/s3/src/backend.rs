@@ -26,7 +26,8 @@ pub(crate) struct Backend {
 /// Gives each request to the [`Backend`] that the gate has made for it.
 pub(crate) struct Dispatcher;
 
-/// What an operation returns: its output, or a response with more headers than that has fields for.
+/// The result of an operation: its output, or a response with headers that the output has no fields
+/// for.
 trait Respond<T> {
     fn respond(self) -> S3Response<T>;
 }

@@ -28,12 +28,12 @@ const TRAILER: &str = "x-amz-trailer";
 pub(crate) struct Digests {
     md5: Md5,
     sums: ChecksumHasher,
-    /// Which checksum the client sends, before the content or behind it.
+    /// The checksum that the client sends, in a header or a trailer.
     kind: Option<ChecksumKind>,
     claimed: ClaimedChecksums,
 }
 
-/// What a client says of content before it sends it, in headers or in the fields of a form.
+/// The checksums that a client declares before the content, in headers or form fields.
 #[derive(Default)]
 pub(crate) struct ClaimedChecksums {
     pub(crate) md5: Option<String>,
@@ -62,7 +62,7 @@ macro_rules! checksum_of {
 }
 pub(crate) use checksum_of;
 
-/// What the input of an upload claims.
+/// The checksums that the input of an upload declares.
 macro_rules! claimed {
     ($input:expr) => {
         $crate::checksums::ClaimedChecksums {

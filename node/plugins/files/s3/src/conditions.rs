@@ -13,7 +13,7 @@ use crate::text::{http_date, read_time, timestamp};
 /// Microseconds of a second. Times in headers have no fractions.
 const SECOND_MICROS: u64 = 1_000_000;
 
-/// What a client already has, or wants to go on with.
+/// The preconditions of a request.
 pub(crate) struct Conditions {
     pub(crate) matches: Option<ETagCondition>,
     pub(crate) differs: Option<ETagCondition>,

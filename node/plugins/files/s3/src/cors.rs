@@ -56,7 +56,7 @@ impl CrossOrigin {
         headers.append(VARY, HeaderValue::from_static("Origin"));
         let Some(rule) = self.rule(rules) else { return false };
         let mut set = |name: HeaderName, text: String| {
-            // What was stored as a rule may be no header.
+            // A stored rule may not be a valid header value.
             if let Ok(value) = HeaderValue::from_bytes(text.as_bytes()) {
                 headers.insert(name, value);
             }

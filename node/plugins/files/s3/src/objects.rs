@@ -56,7 +56,7 @@ macro_rules! notes {
 }
 pub(crate) use notes;
 
-/// What is stored with an object. A form can send what no header can say; that is refused.
+/// The metadata to store with an object. Form values that are not valid in a header are refused.
 pub(crate) fn read_notes(
     mut headers: ObjectHeaders,
     first_pass: Option<&FirstPass>,
@@ -280,7 +280,7 @@ impl Backend {
     }
 }
 
-/// What is to be copied.
+/// Parses the source of a copy.
 pub(crate) fn read_source(source: &CopySource) -> S3Result<(ObjectPlace, Option<VersionName>)> {
     let CopySource::Bucket { bucket, key, version_id } = source else {
         return Err(s3_error!(NotImplemented, "Name the source as bucket and key."));

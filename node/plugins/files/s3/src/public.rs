@@ -33,7 +33,7 @@ impl AnonymousRequest {
     }
 }
 
-/// What everybody may do in a bucket.
+/// The anonymous access that a bucket allows.
 #[derive(Debug, Default)]
 pub struct PublicReadPolicy {
     /// Keys of the objects that may be read. A `*` at the end stands for anything.

@@ -192,7 +192,7 @@ impl Backend {
         Err(with_headers(failed(problem), headers))
     }
 
-    /// What a client wants of an object: a range, a part counted from 1, or all.
+    /// The requested part of an object: a range, a part counted from 1, or all.
     async fn slice(
         &self,
         owner: StorageId,

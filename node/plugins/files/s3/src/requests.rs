@@ -8,7 +8,7 @@ use crate::public::AnonymousRequest;
 /// How a signature begins.
 const ALGORITHM: &str = "AWS4-HMAC-SHA256";
 
-/// What the credential of a signature ends in, and the same in a URL.
+/// The suffix of a signature's credential, plain and percent-encoded.
 const SCOPES: [&str; 2] = ["/s3/aws4_request", "%2Fs3%2Faws4_request"];
 
 /// The credential in a presigned URL.

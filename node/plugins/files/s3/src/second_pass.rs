@@ -14,7 +14,7 @@ use s3s::{Body, S3Request, S3Response, S3Result, TrailingHeaders, s3_error};
 
 use crate::text::header_text;
 
-/// What the first pass has found. Only [`SecondPass`] makes it.
+/// The result of the first pass. Only [`SecondPass`] makes it.
 #[derive(Clone)]
 pub(crate) struct FirstPass {
     access_key: String,

@@ -9,7 +9,7 @@ use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use s3s::dto::{ETag, EncodingType, Timestamp, TimestampFormat};
 use s3s::{S3Result, s3_error};
 
-/// What clients call the version of an object that was stored while its bucket kept none.
+/// The version id of an object that was stored while its bucket was unversioned.
 const NULL: &str = "null";
 
 /// The bytes 128 to 255 of a header that is not UTF-8 are stored as this code point of private use plus their value.

@@ -43,7 +43,7 @@ fn part_number(number: i32) -> S3Result<u16> {
     number.ok_or_else(|| s3_error!(InvalidArgument, "Parts have numbers from 1 to 10,000."))
 }
 
-/// What a completed upload has become.
+/// The result of a completed upload.
 struct CompletedUpload {
     etag: String,
     version: Option<Id>,

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-/// What a process is to make of the file.
+/// The job of a worker process.
 #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Order {
@@ -18,10 +18,7 @@ pub enum Order {
     /// Make a poster and the pictures for the time line.
     Pictures(PicturesOrder),
     /// Write the captions of this stream as `WebVTT`.
-    Captions {
-        /// Which stream of the file.
-        stream: u32,
-    },
+    Captions { stream: u32 },
     /// Decode it. It is a still picture.
     Still(StillOrder),
     /// Encode it as AVIF. It is the pixels of a still picture in sRGB, row by row, three bytes each.
@@ -65,7 +62,6 @@ pub struct EncodeOrder {
 /// A sound track to be encoded.
 #[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq, Serialize)]
 pub struct SoundOrder {
-    /// Which stream of the file.
     pub stream: u32,
     /// Length of a segment, in seconds.
     pub segment_seconds: u32,

@@ -4,11 +4,11 @@ use serde::{Deserialize, Serialize};
 
 use crate::order::Rate;
 
-/// What became of an order.
+/// The result of an order.
 #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Report {
-    /// What the file has.
+    /// The contents of the file.
     Probed(Probed),
     /// Fragmented MP4 was written.
     Track(MadeTrack),
@@ -27,11 +27,11 @@ pub enum Report {
 /// Why a file cannot be used.
 #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
 pub struct Refused {
-    /// What people read, such as "The file is damaged: it ends in the middle."
+    /// A message for people, such as "The file is damaged: it ends in the middle."
     pub reason: String,
 }
 
-/// What a file has.
+/// The result of probing a file.
 #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
 pub struct Probed {
     /// How long it is, in milliseconds.
@@ -53,7 +53,6 @@ pub struct Probed {
 /// A track of a file.
 #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
 pub struct ProbedTrack {
-    /// Which stream of the file it is.
     pub stream: u32,
     /// Its language, as the file says it.
     pub language: Option<String>,
@@ -61,8 +60,8 @@ pub struct ProbedTrack {
     pub title: Option<String>,
 }
 
-/// What was written as fragmented MP4: a header, then segments. All time stamps are one second late on purpose: decoding
-/// may begin before the first picture is shown.
+/// A track written as fragmented MP4: a header, then segments. All time stamps are one second late
+/// on purpose: decoding may begin before the first picture is shown.
 #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
 pub struct MadeTrack {
     /// How players call the encoding, such as `avc1.64001f`.
@@ -109,7 +108,7 @@ pub struct MadeStill {
     pub primaries: u8,
 }
 
-/// What a `media-worker` says of itself.
+/// The result of a `media-worker`'s self-check.
 #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
 pub struct Checked {
     /// Versions of `FFmpeg`'s libraries.

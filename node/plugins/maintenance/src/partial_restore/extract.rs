@@ -18,7 +18,7 @@ use entity::transaction::{Order, Part, Range};
 use entity::{Address, Data, DataError, Key, Problem, Table};
 use futures::TryStreamExt;
 
-/// What the scratch engine may take beside the node's own.
+/// Memory of the scratch engine, in addition to the node's own.
 const MEMORY_BYTES: u64 = 64 << 20;
 const FILES_MAX: usize = 32;
 

@@ -34,7 +34,7 @@ pub fn plugin() -> Plugin {
         .verbs("backups", RestoreVerb::run)
 }
 
-// The part: routes that restore a store or a bucket, one at a time on each node.
+// The plugin: routes that restore a store or a bucket, one at a time on each node.
 
 const PATH: &str = "/v2/operator/restores";
 
@@ -79,7 +79,7 @@ pub(crate) struct StartRestore {
     pub(crate) skip_lost_blobs: bool,
 }
 
-/// What is restored, as the order was understood.
+/// The parsed source of a restore.
 enum RestoreSource {
     Store { old: StoreName, new: StoreName },
     Bucket { account: HandleName, old: String },

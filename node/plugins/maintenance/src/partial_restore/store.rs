@@ -17,7 +17,7 @@ use stores::stores::{Prepared, Stores, Transactions, coordinator_of};
 use crate::partial_restore::extract::{Extract, count, damaged};
 use crate::partial_restore::lease::{BATCH_BYTES, LEASE_SECONDS, leased, send};
 
-/// What a row takes in a command beside its key and value, in bytes, rounded up.
+/// Overhead of a row in a command besides its key and value, in bytes, rounded up.
 const ROW_BYTES: usize = 24;
 
 /// Commands that are under way at once, so that they share syncs.

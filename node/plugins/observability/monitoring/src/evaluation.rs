@@ -276,7 +276,7 @@ mod tests {
         peers.collect()
     }
 
-    /// What the rule reads from the metrics of a node whose disk is stalled.
+    /// The rows that the rule reads from the metrics of a node whose disk is stalled.
     fn of_stalled_disk(node: &str) -> Rows {
         let (disk, mut samples) = (Disk::default(), Samples::default());
         disk.set_stalled(true);

@@ -375,7 +375,7 @@ const INTERVAL_SECONDS_MAX: u32 = 12 * 3_600;
 /// Stands for all labels in `group_by`.
 const ALL_LABELS: &str = "...";
 
-/// What receivers are sealed for.
+/// The purpose under which receivers are sealed.
 const PURPOSE: &[u8] = b"alert receiver";
 
 /// A receiver of notifications. It has either `webhook` or `address`.

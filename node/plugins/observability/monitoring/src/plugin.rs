@@ -25,7 +25,7 @@ pub fn plugin() -> Plugin {
         .part::<Monitoring>()
 }
 
-// The part: the section `[monitoring]`, tasks, metrics and routes.
+// The plugin: the section `[monitoring]`, tasks, metrics and routes.
 
 const SECTION: Section = Section::table("monitoring");
 

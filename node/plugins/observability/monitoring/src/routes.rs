@@ -28,7 +28,7 @@ const ALERTS: Permission = Permission::of("alerts").essential();
 const FULL: ProblemClass = ProblemClass { status: 409, code: "alerting_limit" };
 const NOT_SENT: ProblemClass = ProblemClass { status: 502, code: "alert_not_sent" };
 
-/// What operators set under a name.
+/// An item of configuration that operators set by name.
 trait NamedAlertConfig: DeserializeOwned + JsonSchema + PartialEq + Send + 'static {
     fn table(state: &mut State) -> &mut Table<Self>;
 

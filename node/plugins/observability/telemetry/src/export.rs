@@ -40,7 +40,7 @@ const RESPONSE_BYTES_MAX: usize = 64 * 1024;
 /// The file in a store's folder with the ordinal of the next record to export.
 const CURSOR_FILE: &str = "exported";
 
-/// Where records are exported.
+/// The destination of exported records.
 #[derive(Clone, Debug)]
 pub(crate) struct ExportTarget {
     url: String,

@@ -62,7 +62,7 @@ const GRPC_PATHS: [(&str, IntakeContent); 3] = [
     ("/opentelemetry.proto.collector.metrics.v1.MetricsService/Export", IntakeContent::Metrics),
 ];
 
-/// What a batch holds.
+/// The content of a batch.
 #[derive(Clone, Copy)]
 enum IntakeContent {
     Records(Signal),

@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use crate::otlp::{Attributes, Record, text_of};
 use crate::routes::json;
 
-/// What version 1 calls a parameter of a search. Clients write them in camel case or with underscores.
+/// The version 1 name of a search parameter. Clients write them in camel case or with underscores.
 pub(crate) fn parameter(name: &str) -> Option<&'static str> {
     Some(match name.strip_prefix("query.")?.replace('_', "").to_lowercase().as_str() {
         "attributes" => "tags",

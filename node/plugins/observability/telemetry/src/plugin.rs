@@ -29,7 +29,7 @@ pub fn plugin() -> Plugin {
         .command("logs", about, Logs::run)
 }
 
-// The part: the section `[telemetry]`, and what it adds to a node.
+// The plugin: the section `[telemetry]`, and what it adds to a node.
 
 const SECTION: Section = Section::table("telemetry");
 

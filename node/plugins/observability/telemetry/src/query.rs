@@ -40,7 +40,7 @@ pub(crate) struct Filter {
     pub(crate) until: Option<Time>,
 }
 
-/// Which of the matching records are wanted.
+/// Selects among the matching records.
 #[derive(Clone, Copy, Debug, Deserialize, Serialize)]
 pub(crate) enum Wanted {
     /// The newest, by their time; only those before a time and an ordinal.

@@ -56,7 +56,7 @@ struct IndexOwner {
     cluster: String,
     /// The random ids of the nodes' data folders. No other cluster has any of them.
     disks: Vec<Value>,
-    /// That of this node, which it adds to the note when it has joined.
+    /// This node's disk, which it adds to the note when it has joined.
     own_disk: Option<Value>,
     /// Whether an index that names no owner can be this cluster's.
     may_adopt: bool,

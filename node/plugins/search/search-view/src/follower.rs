@@ -22,9 +22,9 @@ use crate::view::IndexState;
 
 /// The indexing of one shard.
 pub(crate) struct ShardIndexer {
-    /// What the index has; none before the first write.
+    /// The checkpoint stored in the index; none before the first write.
     pub stored: Option<Checkpoint>,
-    /// What it has after the next write.
+    /// The checkpoint after the next write.
     pub checkpoint: Option<Checkpoint>,
     /// The time of a record that the leader had when this follower began, or rebuilt. Below it the replica is catching up.
     pub target: Option<Time>,
@@ -34,7 +34,7 @@ pub(crate) struct ShardIndexer {
     pub is_rebuild_ordered: bool,
 }
 
-/// What queries and operators know of a [`ShardIndexer`].
+/// The progress of a [`ShardIndexer`], as queries and operators see it.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct IndexingProgress {
     has_gap: bool,
@@ -177,7 +177,7 @@ const CONTINUED_PAGE_ROWS: usize = 4;
 /// Work of one round, in bytes of rows. It bounds memory, whatever the number of shards.
 const ROUND_BYTES: usize = 4 << 20;
 
-/// What each read and each document counts besides its bytes.
+/// Overhead of each read and each document, in bytes.
 const STEP_BYTES: usize = 400;
 
 /// First key and end of a range of rows.

@@ -56,7 +56,7 @@ pub struct Checkpoint {
     pub analysis: Option<u16>,
 }
 
-/// What is written at once.
+/// Changes that are written together.
 #[derive(Debug, Default)]
 pub struct IndexBatch {
     /// In order.
@@ -72,11 +72,9 @@ pub struct IndexChange {
     pub shard: ShardId,
     /// The time of the shard's last record that was read. It never falls, so a shared engine refuses late writers by it.
     pub stamp: Time,
-    /// What changes.
     pub edit: IndexEdit,
 }
 
-/// What a [`IndexChange`] does.
 #[derive(Debug)]
 pub enum IndexEdit {
     /// Replaces the document of a storage key.

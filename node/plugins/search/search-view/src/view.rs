@@ -254,8 +254,8 @@ const POLL_PERIOD: Duration = Duration::from_millis(100);
 /// Shortest time between two writes, and the poll interval with `FoundationDB`. Each write makes a segment.
 const WRITE_PERIOD: Duration = Duration::from_millis(400);
 
-/// That time grows to so many times what a round has taken, up to a limit. A segment costs much however small it is, so a
-/// busy node makes fewer.
+/// The period grows to this multiple of a round's duration, up to a limit. A segment is expensive
+/// however small it is, so a busy node makes fewer.
 const BUSY_PERIOD: (u32, Duration) = (8, Duration::from_millis(1_500));
 
 /// Interval of checks, of holds on the logs, and of checkpoints that have no documents with them.
@@ -524,8 +524,6 @@ async fn current(view: &SearchView) -> Option<SynonymTokens> {
     }
     view.thesaurus.with(|it| it.tokens.clone())
 }
-
-// Status of the search index on one node.
 
 /// The search index, as one node sees it.
 #[data]

@@ -52,7 +52,7 @@ pub(crate) struct Apns {
     ports: SenderDependencies,
 }
 
-/// What to do about an answer.
+/// The classification of a response.
 enum ApnsVerdict {
     Done(Result<Sent, NotSent>),
     /// Send the same again.
@@ -152,7 +152,8 @@ impl Apns {
                 Ok(Sent)
             }
             (410, _) => Err(NotSent::Gone(answer.to_string())),
-            // Where no token was ever accepted, the settings may name the wrong environment: targets stay.
+            // If no token was ever accepted, the settings may name the wrong environment, so
+            // targets are kept.
             (_, "BadDeviceToken" | "DeviceTokenNotForTopic") => {
                 let why = answer.to_string();
                 Err(if has_worked { NotSent::Gone(why) } else { NotSent::Refused(why) })

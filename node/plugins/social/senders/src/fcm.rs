@@ -82,7 +82,7 @@ impl Fcm {
         }
         let file = read_file(FILE, &settings.fcm_key_file)?;
         let account = serde_json::from_slice(&file);
-        // What serde says could quote the key.
+        // The error of serde could quote the key, so it is dropped.
         let expected = |_| refuse(FILE, "expected the key of a service account, as JSON");
         let account: Account = account.map_err(expected)?;
         let der = PrivatePkcs8KeyDer::from_pem_slice(account.private_key.as_bytes());

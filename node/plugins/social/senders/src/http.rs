@@ -43,7 +43,7 @@ pub(crate) struct ProviderClient {
     ports: SenderDependencies,
 }
 
-/// What a service has answered.
+/// A provider's response.
 pub(crate) struct ProviderResponse {
     pub(crate) status: StatusCode,
     /// How long it wants to be left alone.
@@ -153,7 +153,7 @@ const MARGIN: Duration = Duration::from_mins(5);
 #[derive(Default)]
 pub(crate) struct AccessToken(Mutex<Option<(String, Time)>>);
 
-/// What a token endpoint answers.
+/// A token endpoint's response.
 #[derive(Deserialize)]
 struct Granted {
     access_token: String,

@@ -22,7 +22,7 @@ pub struct Message {
     pub body: String,
     /// The body as HTML, for mails.
     pub html: String,
-    /// Where it leads: a path of the site for apps, a URL for mails and phones.
+    /// Its link: a path of the site for apps, a URL for mails and phones.
     pub link: String,
     /// The id of the notification, for apps; none if the message covers several.
     pub notification: Option<String>,
@@ -75,8 +75,6 @@ pub(crate) fn fit(text: &str, bytes_max: usize, make: impl Fn(&str) -> String) -
     payload
 }
 
-// Outcome of sending a message, as its channel reports it.
-
 /// A service has taken the message.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Sent;
@@ -114,7 +112,7 @@ pub enum NotSent {
 }
 
 impl NotSent {
-    /// What metrics and the log call it.
+    /// Its name in metrics and logs.
     pub fn name(&self) -> &'static str {
         match self {
             Self::Gone(_) => "gone",

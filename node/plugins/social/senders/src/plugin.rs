@@ -36,7 +36,7 @@ pub fn plugin() -> Plugin {
     Plugin::new("senders").services(social::services()).configure(configure).part::<Notifications>()
 }
 
-// The part: opens the channels, and brings their workers.
+// The plugin: opens the channels, and starts their workers.
 
 /// The notification channels of a node. It provides the [`Senders`].
 #[derive(Debug)]
@@ -137,7 +137,7 @@ const READ_TIMEOUT: Duration = Duration::from_secs(10);
 /// Attempts of a job whose payload is locked. Another node may have its key.
 const LOCKED_ATTEMPTS_MAX: u32 = 10;
 
-/// What an attempt leaves to the next one.
+/// The state that an attempt passes to the next one.
 #[derive(Debug, Deserialize, Serialize)]
 enum Step {
     /// The message was being sent.
@@ -238,7 +238,7 @@ fn failed(reason: impl Into<String>) -> Outcome {
     Outcome::Failed { reason: reason.into() }
 }
 
-/// What is to be reported of an attempt, or why there is to be another.
+/// The result to report for an attempt, or the reason to retry.
 fn consequence(
     sent: Result<Sent, NotSent>,
     delivery: &Delivery,

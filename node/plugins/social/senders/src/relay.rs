@@ -23,7 +23,7 @@ use crate::senders::SenderDependencies;
 use crate::settings::{Settings, refuse};
 use crate::smtp::{Endpoint, Security, SmtpError, trusting};
 
-/// What `mail_connections_max` may be. Relays refuse clients that open many.
+/// The range of `mail_connections_max`. Relays refuse clients that open many.
 const CONNECTIONS: RangeInclusive<u32> = 1..=100;
 
 /// How long a connection is kept that has nothing to do, and at most twice as long. Relays end theirs after some minutes.
@@ -255,7 +255,7 @@ pub(crate) enum SmtpStage {
     Content,
 }
 
-/// What an error means for a mail of `sender`.
+/// Classifies an error for a mail from `sender`.
 pub(crate) fn consequence(error: &SmtpError, stage: SmtpStage, sender: &str) -> NotSent {
     let why = error.to_string();
     let (code, text) = match error {

@@ -11,7 +11,6 @@ use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivatePkcs8KeyDer};
 use serde::{Deserialize, Serialize};
 
-/// Where these settings are.
 pub const SECTION: Section = Section::table("notifications");
 
 /// Most bytes of a file with a key or certificates.

@@ -46,7 +46,6 @@ pub struct Received {
     pub body: Bytes,
 }
 
-/// What is answered.
 #[derive(Clone, Debug)]
 pub struct Reply {
     pub status: u16,

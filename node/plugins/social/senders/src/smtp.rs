@@ -13,13 +13,13 @@ use lettre::transport::smtp::extension::ClientId;
 use rustls::crypto::ring::default_provider;
 use rustls::pki_types::CertificateDer;
 
-/// Where a relay is, and how to reach it.
+/// A relay's address, and how to connect to it.
 pub(crate) struct Endpoint {
     pub(crate) host: String,
     pub(crate) port: u16,
     pub(crate) security: Security,
     pub(crate) tls: TlsParameters,
-    /// What this side calls itself.
+    /// The name that this client greets with.
     pub(crate) hello: ClientId,
 }
 

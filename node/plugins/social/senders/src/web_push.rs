@@ -134,7 +134,7 @@ impl WebPush {
     }
 }
 
-/// What the service worker of the web app gets.
+/// The payload for the service worker of the web app.
 fn payload(message: &Message, body: &str) -> String {
     let Message { title, link, notification, collapse, .. } = message;
     let (id, tag) = (notification, collapse);
@@ -156,7 +156,7 @@ const TEXT_BYTES_MAX: usize = 3_993;
 /// Size of a record, in bytes: a message is one.
 const RECORD_BYTES: u32 = 4_096;
 
-/// What ends the text of the last record. Source: RFC 8188, 2.
+/// The padding delimiter of the last record. Source: RFC 8188, 2.
 const LAST: u8 = 2;
 
 const SALT_BYTES: usize = 16;

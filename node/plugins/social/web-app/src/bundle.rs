@@ -3,7 +3,7 @@
 /// A file of the app.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct File {
-    /// Where it is, without a slash at the beginning.
+    /// Its path, without a leading slash.
     pub(crate) path: &'static str,
     /// As it is.
     pub(crate) bytes: &'static [u8],

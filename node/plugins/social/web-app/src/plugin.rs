@@ -34,7 +34,7 @@ pub fn plugin() -> Plugin {
     Plugin::new("web-app").services(social::services()).part::<WebApp>()
 }
 
-// The part: pages of the web app, and its files for all paths without a route.
+// The plugin: pages of the web app, and its files for all paths without a route.
 
 const INDEX: &str = "\
 roost: the back end of a social platform in one program.
@@ -85,16 +85,14 @@ fn index(request: AdapterRequest) -> Ready<Result<Response, Problem>> {
     }))
 }
 
-// Static files of the web app.
-
-/// What pages may do: run and show what comes from here, and talk to this site.
+/// The content security policy: pages load from and connect to this site only.
 const POLICY: &str = "default-src 'self'; img-src 'self' blob:; media-src 'self' blob:; \
     connect-src 'self' ws: wss:; base-uri 'none'; form-action 'self'; frame-ancestors 'none'";
 
 /// For files whose names change with their contents.
 const FOR_EVER: &str = "public, max-age=31536000, immutable";
 
-/// What has no route and no file is a page of the app for browsers, and nothing for programs.
+/// Path prefixes that never fall back to a page of the app, as other unknown paths do for browsers.
 const OF_PROGRAMS: [&str; 4] = ["/v1/", "/v2/", "/assets/", "/connection/"];
 
 /// Whether the client is a browser that shows a page.
@@ -178,7 +176,7 @@ const READ_TIMEOUT: Duration = Duration::from_secs(3);
 /// Longest text of a tag, in characters. Messengers show about as much.
 const TEXT_CHARS_MAX: usize = 200;
 
-/// What a messenger shows of a link.
+/// The preview that a messenger shows for a link.
 #[derive(Debug)]
 struct Preview {
     /// The value of `og:type`.

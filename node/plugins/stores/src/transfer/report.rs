@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 
 use crate::transfer::Error;
 
-/// Where a transfer reports its findings and its summary. Any writer takes them as text.
+/// Receives the findings and the summary of a transfer. Any writer takes them as text.
 pub trait TransferOutput {
     /// Writes an entry in one of its two forms.
     ///

@@ -16,7 +16,7 @@ use crate::transfer::server::{Fields, Server, ServerKind, milliseconds, refusal}
 /// Size of the calls that are sent together. A partition does this much in a small part of the time that it has for a reply.
 pub(crate) const BATCH_BYTES: usize = 1 << 20;
 
-/// What an element counts besides its bytes, because it becomes a row.
+/// Overhead of an element, in bytes, because it becomes a row.
 const ELEMENT_BYTES: usize = 256;
 
 pub(crate) enum KeySource {
@@ -79,7 +79,7 @@ impl KeyBatch {
     }
 }
 
-/// What strings count towards [`BATCH_BYTES`].
+/// The weight of strings towards [`BATCH_BYTES`].
 pub(crate) fn weight<'a>(strings: impl IntoIterator<Item = &'a Vec<u8>>) -> usize {
     strings.into_iter().map(|it| it.len() + ELEMENT_BYTES).sum()
 }

@@ -23,7 +23,7 @@ fn log(term: Option<u64>) -> Appender {
     log
 }
 
-/// What a member says; nothing yet in term 0.
+/// A member's status; empty in term 0.
 fn status(term: u64) -> Status {
     let voters = BTreeSet::from_iter((term > 0).then_some(MEMBER));
     Status {

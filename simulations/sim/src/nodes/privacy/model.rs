@@ -8,26 +8,26 @@ pub(super) type UserIndex = usize;
 /// A text that was written once. It is sent as [`text`].
 pub(super) type TextId = u32;
 
-/// What a user may or may not learn.
+/// Information that a user may or may not see.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum ProtectedItem {
     /// A text of a post, a poll or a message.
     Text(TextId),
     /// The comments and counts of a post, by its index.
     Thread(usize),
-    /// That a comment exists, by its index.
+    /// The existence of a comment, by its index.
     Comment(usize),
     /// The card of a post within a thread, by its index.
     Listed(usize),
-    /// That a post has had so many comments.
+    /// A comment count that a post has had.
     Count { post: usize, comments: u64 },
     /// A file, by its index.
     File(usize),
-    /// What a user does.
+    /// A user's activity.
     Activity(UserIndex),
 }
 
-/// Who a post is for, in the words of the API.
+/// The visibilities of a post, as the API names them.
 pub(super) const VISIBILITIES: [&str; 3] = ["public", "followers", "mentioned"];
 
 #[derive(Clone, Debug, Default)]
@@ -41,13 +41,13 @@ pub(super) struct PrivacyModel {
     pub(super) posts: Vec<ModelPost>,
     /// The index of the post that is taken down and will be restored.
     pub(super) taken_down: Option<usize>,
-    /// (user, index of the post). A share lets nobody read more.
+    /// (user, index of the post). Sharing does not widen the audience.
     pub(super) shares: BTreeSet<(UserIndex, usize)>,
     /// The owner of each file.
     pub(super) files: Vec<UserIndex>,
     /// The owner and the question of each poll.
     pub(super) polls: BTreeSet<(UserIndex, TextId)>,
-    /// Who is banned from the conversation.
+    /// Users banned from the conversation.
     pub(super) banned: BTreeSet<UserIndex>,
     /// The messages of the conversation: author, and the text unless it is deleted.
     pub(super) messages: Vec<(UserIndex, Option<TextId>)>,
@@ -56,11 +56,11 @@ pub(super) struct PrivacyModel {
 #[derive(Clone, Debug)]
 pub(super) struct ModelPost {
     pub(super) author: UserIndex,
-    /// Who it is for unless its author is locked.
+    /// Its visibility, unless its author is locked.
     pub(super) visibility: &'static str,
     /// Whether it was published for everyone, so that all may know that it exists.
     pub(super) was_public: bool,
-    /// Whether the answered author is among its readers, whoever else is.
+    /// Whether the author of the parent post may read it, whatever its visibility.
     pub(super) is_addressed: bool,
     /// The author of the post that it answers.
     pub(super) answered: Option<UserIndex>,
@@ -81,7 +81,7 @@ impl PrivacyModel {
     pub(super) fn allows(&self, reader: UserIndex, secret: ProtectedItem) -> bool {
         match secret {
             ProtectedItem::Text(text) => {
-                // What users have written stays in their export.
+                // Users' own texts stay in their export.
                 let is_own = self.polls.contains(&(reader, text))
                     || self.messages.contains(&(reader, Some(text)));
                 let is_message = self
@@ -127,12 +127,12 @@ impl PrivacyModel {
         post.author == reader && post.texts.last().is_some_and(|it| it.0 == text)
     }
 
-    /// Who a post is for now.
+    /// The effective visibility of a post.
     pub(super) fn visibility(&self, post: &ModelPost) -> &'static str {
         self.narrowed(post.author, post.visibility)
     }
 
-    /// What a lock leaves of an audience.
+    /// Narrows `public` to `followers` if the author is locked.
     pub(super) fn narrowed(&self, author: UserIndex, visibility: &'static str) -> &'static str {
         if visibility == "public" && self.locked.contains(&author) {
             "followers"

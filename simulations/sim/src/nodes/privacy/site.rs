@@ -44,7 +44,7 @@ pub(super) const ATTEMPTS_MAX: u32 = 1_000;
 /// A request: method, path, and JSON body.
 pub(super) type PrivacyRequest = (&'static str, String, Option<Value>);
 
-/// What the writer and the readers share.
+/// State shared by the writer and the readers.
 #[derive(Default)]
 pub struct PrivacySite {
     /// The gateway of each node.

@@ -14,7 +14,7 @@ use cluster::stream::StreamId;
 use entity::{Address, Key, Kind, Stream, Time};
 use serde_json::{Value, json};
 
-/// What devices ask for. Whatever changes something has a key, and is asked for until it is answered.
+/// A device's request. Writes have an idempotency key, and are retried until they are answered.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum ClientAction {
     /// An account, and a session of it.
@@ -28,10 +28,7 @@ pub enum ClientAction {
         handle: String,
     },
     /// The session of the device is to be over.
-    LogOut {
-        /// Which one that is.
-        session: SessionId,
-    },
+    LogOut { session: SessionId },
     /// A post.
     Publish {
         /// The text, which no other post has.
@@ -58,7 +55,7 @@ pub enum ClientAction {
     },
     /// A page of the feed.
     Page {
-        /// Where it begins, if not with the newest.
+        /// The page's cursor; `None` starts at the newest.
         cursor: Option<String>,
     },
 }
@@ -144,8 +141,6 @@ impl ActionOutcome {
     }
 }
 
-// Record of the users' actions, as far as they were acknowledged.
-
 /// Record of the users' actions, as far as they were acknowledged.
 #[derive(Debug, Default)]
 pub struct ActionLog {
@@ -174,7 +169,7 @@ pub struct LoggedPost {
 }
 
 impl LoggedPost {
-    /// One that is on its way.
+    /// A post whose publication is in flight.
     pub fn new(author: usize, order: (usize, u64)) -> Self {
         Self { author, order, id: None, deleted_from: None, deleted_by: None }
     }
@@ -205,7 +200,7 @@ impl ActionLog {
     ///
     /// # Errors
     ///
-    /// What is wrong with the answer.
+    /// A description of the violation, if the answer is invalid.
     pub fn end(
         &mut self,
         user: usize,
@@ -260,16 +255,14 @@ fn read<'a>(reply: &'a Value, field: &str) -> Result<&'a str, String> {
     reply[field].as_str().ok_or_else(|| format!("no {field} in {reply}"))
 }
 
-// What devices follow.
-
 /// A channel that every device follows.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
 pub enum FollowedChannel {
-    /// What is new for the user.
+    /// The user's feed.
     Feed,
     /// The user's follows and unfollows.
     Follows,
-    /// What the next user publishes and deletes.
+    /// The next user's publications and deletions.
     Posts,
 }
 

@@ -25,14 +25,14 @@ const PAGE_ITEMS: usize = 1_000;
 /// Most attempts to read a stream.
 const ATTEMPTS_MAX: u32 = 50;
 
-/// What streams hold when everything has settled.
+/// The contents of the streams once the cluster has settled.
 #[derive(Debug, Default)]
 pub struct FinalStreams {
-    /// What has come into the feed of each user, in order.
+    /// Each user's feed, in order.
     feeds: Vec<Vec<FeedItem>>,
     /// Each user's follows and unfollows, in order.
     follows: Vec<Vec<FollowsEvent>>,
-    /// What each user has published and deleted, in order.
+    /// Each user's publications and deletions, in order.
     posts: Vec<Vec<PostChange>>,
 }
 
@@ -49,7 +49,7 @@ impl FinalStreams {
     ///
     /// # Errors
     ///
-    /// What cannot be read.
+    /// If a stream cannot be read.
     pub async fn read(sockets: &SocketWorkload, world: &NodeWorld) -> Result<Self, String> {
         let users: Vec<_> = sockets.book.borrow().users.iter().copied().flatten().collect();
         let mut truth = Self::default();
@@ -364,7 +364,7 @@ fn may_be_there(post: &LoggedPost, asked: Option<Time>) -> bool {
 
 // A device's view of a channel: consecutive items, or a reported gap followed by a full read.
 
-/// Where a device is in a channel.
+/// A device's position in a channel.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct DevicePosition {
     /// Epoch of the channel's history.
@@ -382,7 +382,7 @@ pub struct ChannelObservations {
     pub runs: Vec<ContiguousItems>,
     /// Looks at the whole.
     pub looks: Vec<FullRead>,
-    /// Whether it has to look at the whole, because there was a gap.
+    /// Whether it needs a full read, after a gap.
     pub is_blind: bool,
 }
 
@@ -398,7 +398,7 @@ pub struct ContiguousItems {
 /// A look at the whole.
 #[derive(Debug)]
 pub struct FullRead {
-    /// Where the device was in the channel when it began to look.
+    /// The device's offset in the channel when the read began.
     pub offset: u64,
     /// When it began.
     pub at: Time,
@@ -406,7 +406,7 @@ pub struct FullRead {
     pub items: Vec<Value>,
 }
 
-/// What is known of a channel when a device follows it.
+/// The state of a channel when a device subscribes.
 #[derive(Clone, Copy, Debug)]
 pub struct SubscriptionContext<'a> {
     /// The history that all channels belong to.
@@ -430,7 +430,7 @@ pub struct DeviceSubscribeReply {
     pub was_recovering: bool,
     /// Whether the reply says that nothing was missed.
     pub is_recovered: bool,
-    /// What came since, each with its offset.
+    /// The missed items, each with its offset.
     pub missed: Vec<(u64, Value)>,
 }
 

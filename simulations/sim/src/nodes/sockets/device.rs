@@ -67,7 +67,7 @@ pub(super) struct PendingAction {
     pub(super) key: String,
     /// Earliest time of the next attempt.
     pub(super) at: Instant,
-    /// Whether it goes over a connection of its own. A repeat takes the same way.
+    /// Whether it is sent over its own HTTP connection. Retries use the same transport.
     pub(super) is_http: bool,
     /// The first reply. The device acts as if that were lost, so each action is repeated.
     first: Option<Value>,
@@ -198,7 +198,7 @@ impl SimulatedDevice {
         }
     }
 
-    /// What it has in hand goes over a connection of its own.
+    /// Sends the pending action over its own HTTP connection.
     pub(super) async fn exchange(&mut self) {
         let Some(hand) = self.hand.take() else { return };
         let outcome = match self.connect() {
@@ -256,7 +256,7 @@ impl SimulatedDevice {
         }
     }
 
-    /// Whether its session is over, or may be.
+    /// Whether its session has ended, or may have.
     pub(super) fn is_out(&self) -> bool {
         let may_be = |it: &PendingAction| matches!(it.deed, ClientAction::LogOut { .. });
         self.out_at.is_some() || self.hand.as_ref().is_some_and(may_be)
@@ -277,7 +277,7 @@ impl SimulatedDevice {
         self.begin(ClientAction::LogIn { handle: handle(self.user) });
     }
 
-    /// What a page of the feed shows. Returns where the next one begins, if there is one.
+    /// Records a page of the feed, and returns the next cursor, if any.
     pub(super) fn looked(&mut self, page: &Value) -> Option<String> {
         let mut look = self.look.take()?;
         look.items.extend(page["items"].as_array().into_iter().flatten().cloned());

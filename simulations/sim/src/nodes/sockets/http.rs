@@ -38,7 +38,7 @@ pub async fn request(
     }
 }
 
-/// What a whole answer says; none if its end is missing.
+/// Parses a response; `None` if it is truncated.
 fn read(answer: &str) -> Option<ActionOutcome> {
     let (head, body) = answer.split_once("\r\n\r\n")?;
     let status: u64 = head.split(' ').nth(1)?.parse().ok()?;

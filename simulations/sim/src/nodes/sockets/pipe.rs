@@ -18,7 +18,6 @@ use crate::chance::Rng;
 pub struct PipeBehavior {
     /// Bytes to the node, and bytes to the client, after which it breaks.
     pub bytes_max: (u64, u64),
-    /// How it breaks.
     pub fate: PipeFailure,
     /// Longest delay of some bytes, in microseconds.
     pub delay_micros: u64,
@@ -54,7 +53,7 @@ pub struct SimulatedPipe {
 /// One direction.
 struct PipeDirection {
     state: PipeState,
-    /// What is on its way or waits to be read, with its arrival.
+    /// Chunks in flight or unread, with their arrival times.
     chunks: VecDeque<(Instant, Bytes)>,
     bytes: usize,
     /// Bytes until it breaks.
@@ -69,14 +68,14 @@ struct PipeDirection {
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 enum PipeState {
     Open,
-    /// What is sent from now on goes nowhere.
+    /// Further writes are silently dropped.
     Lost,
     /// The end comes behind what has been sent.
     Ended,
     Broken,
 }
 
-/// What there is to read.
+/// The result of a read.
 enum PipeRead {
     Bytes(Bytes),
     /// Not before then.
@@ -277,7 +276,7 @@ mod tests {
         SimulatedPipe::pair(&nature, &mut Rng::of(1, "test"))
     }
 
-    /// What arrives until the end comes, or nothing more within an hour.
+    /// Reads until the pipe ends, or is silent for an hour.
     async fn heard(pipe: &mut SimulatedPipe) -> (Vec<u8>, String) {
         let mut bytes = Vec::new();
         let read = timeout(Duration::from_hours(1), pipe.read_to_end(&mut bytes)).await;

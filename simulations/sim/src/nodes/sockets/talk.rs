@@ -44,7 +44,7 @@ pub(super) struct DeviceConnection {
     live: BTreeSet<FollowedChannel>,
     /// When a channel is followed again that could not be.
     again: BTreeMap<FollowedChannel, Instant>,
-    /// Whether it has begun without a token.
+    /// Whether it connected without a token.
     is_nobody: bool,
     is_welcome: bool,
     opened: Instant,
@@ -57,7 +57,7 @@ pub(super) struct DeviceConnection {
     look_at: Instant,
 }
 
-/// What a command asked for.
+/// A command that awaits its reply.
 enum PendingSocketCommand {
     Connect,
     Ping,
@@ -124,7 +124,7 @@ impl DeviceConnection {
     ///
     /// # Errors
     ///
-    /// What the node did wrong.
+    /// A description of the node's protocol violation.
     pub(super) async fn hold(
         mut self,
         device: &mut SimulatedDevice,
@@ -186,7 +186,7 @@ impl DeviceConnection {
         }
     }
 
-    /// What is to be said now.
+    /// The commands to send now.
     fn due(&mut self, device: &mut SimulatedDevice) -> Result<Vec<Value>, DisconnectCause> {
         let now = Instant::now();
         if now >= self.silent_until(device) {

@@ -39,21 +39,19 @@ use crate::scenario::Scenario;
 
 /// All devices, and the doors that they come in through.
 pub struct SocketWorkload {
-    /// What the seed means.
     pub plan: SocketPlan,
-    /// What happened.
     pub counts: Cell<SocketCounts>,
     pub(super) doors: RefCell<BTreeMap<NodeId, SimulatedGateway>>,
     pub(super) book: RefCell<ActionLog>,
     pub(super) seen: RefCell<BTreeMap<(usize, FollowedChannel), ChannelObservations>>,
-    /// What each device is to do.
+    /// Each device's queue of actions.
     pub(super) todo: RefCell<Vec<VecDeque<ClientAction>>>,
-    /// Which of them have done it, and follow everything.
+    /// For each device, whether its queue is done and it follows all its channels.
     pub(super) idle: RefCell<Vec<bool>>,
     /// The epoch of all positions, once a device has received it.
     pub(super) epoch: RefCell<Option<String>>,
     pub(super) living: RefCell<Vec<JoinHandle<()>>>,
-    /// What has committed.
+    /// The committed offsets of the streams.
     pub(super) committed: Arc<Shared<CommittedOffsets>>,
 }
 
@@ -131,13 +129,13 @@ impl SocketWorkload {
         self.doors.borrow_mut().insert(node, door);
     }
 
-    /// What a watcher of entries is to call with each change.
+    /// A callback for each applied change.
     pub fn watch(&self) -> impl Fn(&AppliedChange<'_>) + Send + Sync + 'static {
         let committed = Arc::clone(&self.committed);
         move |changed| committed.with(|it| it.changed(changed))
     }
 
-    /// Whose channel the devices of a user follow, once there is an account.
+    /// The owner of the channel that a user's devices follow, once the account exists.
     pub(super) fn owner(&self, user: usize, topic: FollowedChannel) -> Option<UserId> {
         self.book.borrow().users[topic.owner(user, self.plan.users)]
     }
@@ -181,7 +179,7 @@ fn is_item(key: &[u8]) -> bool {
     is_of_entity && part == Some(&(Part::Item as u8))
 }
 
-/// What the keys of all items begin with.
+/// The key prefix of a stream's items.
 fn prefix(topic: FollowedChannel, owner: UserId) -> Vec<u8> {
     let mut first = storage::stream_items(&topic.stream(owner), Offset(0), 1).from;
     first.truncate(first.len() - size_of::<u64>());
@@ -195,7 +193,7 @@ impl fmt::Display for SocketCounts {
     }
 }
 
-// The part of devices in the course of a seed.
+// The devices' steps in each phase of a seed.
 
 /// How long devices may take to do what they are to do while nothing goes wrong, and to have everything:
 /// some learn only from the silence of their node that nothing more comes from it.
@@ -323,12 +321,10 @@ impl SocketWorkload {
     }
 }
 
-// Where clients come in: the gateway that ships, on a simulated machine.
-
-/// What all nodes of a world know, and nobody else.
+/// The secret that the nodes of a world share.
 const SECRET: &[u8] = b"not known to anybody outside";
 
-/// Where clients come in. It ends with its node.
+/// The production gateway on a simulated machine. It stops with its node.
 pub struct SimulatedGateway {
     arrivals: mpsc::UnboundedSender<SimulatedPipe>,
     connections: ConnectionTracker,
@@ -370,13 +366,13 @@ impl SimulatedGateway {
         OperatorToken::of(&Secret::of(SECRET))
     }
 
-    /// The end of a connection that a client holds. None if nobody is there.
+    /// Connects, and returns the client's end; `None` if nothing listens.
     pub fn connect(&self, nature: &PipeBehavior, chance: &mut Rng) -> Option<SimulatedPipe> {
         let (here, there) = SimulatedPipe::pair(nature, chance);
         self.arrivals.send(there).ok().map(|()| here)
     }
 
-    /// Ends in order: whoever is connected is told, and has a moment to end what is under way.
+    /// Shuts down gracefully: clients are notified, and have a moment to finish their requests.
     pub async fn close(self) {
         let Self { arrivals, connections } = self;
         drop(arrivals);
@@ -404,8 +400,6 @@ pub(in crate::nodes) fn config() -> Config {
     Config { argon2_memory_kib: 8, argon2_iterations: 1, ..Config::default() }
 }
 
-// The plan of a seed for connected clients.
-
 /// Probability that a seed has sockets.
 const HOW_OFTEN: Odds = Odds(200_000);
 
@@ -425,19 +419,18 @@ const CLOSE: &str = "socket-close";
 pub struct SocketPlan {
     /// How many users.
     pub users: usize,
-    /// Whose each device is. The first ones are the first of each user.
+    /// The user of each device. The list starts with each user's first device.
     pub devices: Vec<usize>,
-    /// What one device does while things go wrong, at most.
+    /// Most actions of one device during the fault phase.
     pub deeds_max: u64,
     /// Deeds that go over a connection of their own, as a request of HTTP.
     pub http: Odds,
     /// Limits of the gateways.
     pub knobs: SessionLimits,
-    /// What goes wrong.
     pub faults: SocketFaultRates,
 }
 
-/// What goes wrong with connections: a class is off in half of all seeds that have sockets.
+/// Rates of connection faults. Each class is off in half of all seeds that have sockets.
 #[derive(Clone, Debug, Default)]
 pub struct SocketFaultRates {
     /// Bytes until a connection breaks, on average, if it does.

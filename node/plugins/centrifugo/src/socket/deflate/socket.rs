@@ -121,7 +121,7 @@ const MESSAGE_BYTES_MIN: usize = 512;
 /// The fastest level that fits its Huffman codes to the message.
 const LEVEL: i32 = 2;
 
-/// What is inflated between two checks of the limit, in bytes.
+/// Bytes inflated between two checks of the limit.
 const STEP_BYTES: usize = 4 * 1024;
 
 /// The end of a sync flush, which senders leave out.
@@ -245,7 +245,7 @@ const OPCODE: u8 = 0x0f;
 const TEXT: u8 = 1;
 const BINARY: u8 = 2;
 
-/// What a message was sent as.
+/// The original type of a message, before relabelling.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct MessageLabel {
     pub(super) data: Data,
@@ -255,9 +255,9 @@ pub(super) struct MessageLabel {
 /// A connection whose incoming messages are relabelled.
 pub(super) struct Relabel<S> {
     stream: S,
-    /// What has come of the current frame's header.
+    /// The bytes of the current frame's header received so far.
     header: Vec<u8>,
-    /// What is still to come of its payload.
+    /// Remaining bytes of its payload.
     payload_bytes: usize,
     /// Of the messages in tungstenite's read buffer, which it fills only when it has no whole frame.
     labels: VecDeque<MessageLabel>,

@@ -11,7 +11,7 @@ const CHECKS_IN_A_ROW: u32 = 2;
 /// The part of its weight that a server has at the beginning of a slow start.
 const SLOW_START_MIN: f64 = 0.1;
 
-/// What holds for all servers of a pool.
+/// Settings shared by all servers of a pool.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct PoolPolicy {
     pub breaker: BreakerPolicy,
@@ -325,7 +325,7 @@ pub struct BreakerPolicy {
     pub open: Duration,
 }
 
-/// What a request has shown of its server.
+/// A request's evidence about the health of its server.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum BreakerOutcome {
     /// It works.

@@ -9,7 +9,6 @@ use redis::io::tcp::TcpSettings;
 use redis::{ConnectionInfo, ProtocolVersion};
 use serde::Deserialize;
 
-/// Where they are in the configuration.
 pub const SECTION: Section = Section::table("shared_cache");
 
 /// Default timeout of a command, in milliseconds: a few of the largest entries pass a network of 1 Gbit/s in it.

@@ -85,7 +85,7 @@ struct Record {
     body: Vec<u8>,
 }
 
-/// What is in a slot, for one request.
+/// The content of a slot, as it applies to one request.
 enum SlotContent {
     /// Nothing that is valid.
     Nothing,
@@ -334,7 +334,7 @@ impl CacheSlot {
 /// Buckets of a table: one for each 16 bits of a hash. A table takes 512 KiB.
 const BUCKETS: usize = 1 << u16::BITS;
 
-/// What is invalid.
+/// The invalidations that this node knows of.
 pub struct KnownInvalidations {
     /// The last purge that is known. None before the log is followed.
     position: Option<Offset>,

@@ -7,7 +7,7 @@ use zentinel_modsec::variables::RequestData;
 
 use crate::waf::body::{ARGUMENT_BYTES_MAX, UnparsableRequest, require};
 
-/// What ends the headers of a part.
+/// The terminator of a part's headers.
 pub(crate) const HEAD_END: &str = "\r\n\r\n";
 
 /// Longest boundary, in bytes. RFC 2046, 5.1.1 allows 70, and some clients send more.

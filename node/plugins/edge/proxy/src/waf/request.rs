@@ -29,7 +29,7 @@ pub struct Request<'a> {
     pub body: Option<&'a [u8]>,
 }
 
-/// What is exempt from inspection.
+/// Exemptions from inspection.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Exceptions<'a> {
     /// The query, form or JSON fields whose values are not inspected.
@@ -40,7 +40,7 @@ pub struct Exceptions<'a> {
     pub rules_off: &'a [u32],
 }
 
-/// What rules read of a request.
+/// The request variables that rules read.
 pub(crate) struct Variables {
     pub(crate) request: RequestData,
     /// The source of the variable `XML`. It is apart, because the engine would offer its values as arguments too.
@@ -89,12 +89,12 @@ const STEP_BYTES: usize = 8 * 1024;
 #[derive(Debug)]
 pub struct Excerpt {
     bytes: Vec<u8>,
-    /// What separates the parts, if the body is a multipart form.
+    /// The boundary, if the body is a multipart form.
     delimiter: Option<String>,
     section: MultipartSection,
-    /// Where the current section begins.
+    /// The offset of the current section.
     start: usize,
-    /// Where the search for its end goes on.
+    /// The offset at which the search for its end resumes.
     searched: usize,
 }
 

@@ -28,7 +28,8 @@ use zentinel_modsec::variables::{
 
 use crate::waf::request::{Exceptions, Request, Variables};
 
-/// Where the setup file is, in order of preference. Debian keeps it apart from `/usr/share/modsecurity-crs`.
+/// Paths of the setup file, in order of preference. Debian keeps it apart from
+/// `/usr/share/modsecurity-crs`.
 const SETUP_PATHS: [&str; 3] =
     ["crs-setup.conf", "crs-setup.conf.example", "../../../etc/modsecurity/crs/crs-setup.conf"];
 
@@ -443,7 +444,7 @@ fn transformations(actions: &[Action]) -> Vec<Arc<dyn Transformation>> {
 /// Escapes what is a literal in PCRE, but syntax or an error in the crate `regex`.
 fn from_pcre(pattern: &str) -> String {
     let mut translated = String::new();
-    // Where the members of the open class begin.
+    // The offset of the first member of the open character class.
     let mut class_start = None;
     for found in TOKEN.find_iter(pattern) {
         let token = found.as_str();

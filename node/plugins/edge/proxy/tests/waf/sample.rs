@@ -12,7 +12,7 @@ pub(crate) const JSON: &str = "application/json";
 pub(crate) const MULTIPART: &str = "multipart/form-data; boundary=edge";
 pub(crate) const XML: &str = "application/xml";
 
-/// Where a request carries a text.
+/// The part of a request that carries a text.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) enum Place {
     Cookie,

@@ -18,7 +18,7 @@ pub const SERVICE: &str = "blobs.copies";
 
 /// The cluster, as one node reaches it. Production: a [`Client`]. Simulation: delay, loss, stale views.
 pub trait BlobCluster: Send + Sync {
-    /// What the node knows of all nodes now.
+    /// The node's current view of the membership.
     fn view(&self) -> MembershipView;
 
     /// The time of day.
@@ -31,7 +31,7 @@ pub trait BlobCluster: Send + Sync {
     fn call(&self, node: NodeId, request: Bytes, limit: Duration) -> BoxFuture<'_, Option<Bytes>>;
 }
 
-/// What a node knows of all nodes. Others may know something else.
+/// One node's view of the membership. Other nodes' views may differ.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct MembershipView {
     /// The node itself.

@@ -38,7 +38,6 @@ const CHUNKS_IN_FLIGHT_MAX: usize = 16;
 /// For how long a node whose disk was full is passed over.
 const FULL_TTL: Duration = Duration::from_mins(1);
 
-/// What the store of a node is made of.
 pub struct BlobReplicasConfig {
     /// The folder for its copies. It is created if need be.
     pub folder: PathBuf,
@@ -76,7 +75,7 @@ pub(crate) struct BlobReplicasState {
     pub(crate) damaged: BTreeSet<Name>,
     /// Copies that are removed if the homes of their blobs confirm theirs.
     pub(crate) leaving: BTreeSet<Name>,
-    /// What the repair has found in each partition, with the writes and deletes since.
+    /// The repair's summary of each partition, updated by the writes and deletes since.
     pub(crate) tallies: BTreeMap<u16, PartitionSummary>,
     /// The view in which the repair has last begun to look at the copies.
     pub(crate) begun: Option<MembershipView>,

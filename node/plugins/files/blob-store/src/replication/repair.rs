@@ -300,7 +300,7 @@ const REST_MIN: Duration = Duration::from_millis(100);
 pub(crate) struct Census {
     /// The partitions whose blobs have had all their copies.
     complete: BTreeSet<u16>,
-    /// What the last round has found.
+    /// The shortage that the last round found.
     shortage: Option<String>,
 }
 

@@ -16,7 +16,7 @@ const TIMEOUT: Duration = Duration::from_mins(10);
 /// Most bytes of an answer: a line with the name of a signature.
 const ANSWER_BYTES_MAX: u64 = 4_096;
 
-/// Where clamd listens.
+/// The address of clamd.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum Clamd {
     /// On a port: `host:port`.
@@ -25,7 +25,7 @@ pub enum Clamd {
     Unix(PathBuf),
 }
 
-/// What clamd says of a file.
+/// The verdict of clamd on a file.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum ClamdVerdict {
     /// It knows nothing bad of it.

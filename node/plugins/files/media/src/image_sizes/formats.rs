@@ -8,7 +8,7 @@ use bytes::Bytes;
 use futures::future::BoxFuture;
 use images::{DecodedImage, Pixels};
 
-/// What a node offers to clients that accept it.
+/// The formats that a node offers to clients that accept them.
 #[derive(Clone)]
 pub struct Formats {
     /// None: it serves no AVIF.

@@ -12,7 +12,6 @@ use tokio::time::Instant;
 /// A picture in all its sizes.
 #[derive(Debug)]
 pub struct RenderedSizes {
-    /// What is known of it.
     pub picture: PictureView,
     pub objects: Vec<(FileObject, Bytes)>,
 }

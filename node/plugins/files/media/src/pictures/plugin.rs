@@ -16,7 +16,7 @@ pub fn plugin() -> Plugin {
     Plugin::new("pictures").with(blob_maintenance::plugin()).after("video").part::<Pictures>()
 }
 
-// The part, with its settings: the section `[media]` of the configuration.
+// The plugin, with its settings: the section `[media]` of the configuration.
 
 const SECTION: Section = Section::table("media");
 

@@ -17,7 +17,7 @@ pub(crate) struct SignedPath<'a> {
     /// When it ends, in seconds since 1970.
     until: u64,
     signature: &'a str,
-    /// What is asked for.
+    /// The path of the requested resource.
     pub(crate) rest: &'a str,
 }
 

@@ -61,10 +61,10 @@ const ADDRESS_INVALID: ProblemClass = ProblemClass { status: 403, code: "video_a
 /// No rendition is whole yet, or none will ever be.
 const NOT_PLAYABLE: ProblemClass = ProblemClass { status: 404, code: "video_not_playable" };
 
-/// What lists tracks while more of them are made. A viewer who begins a little later gets more.
+/// Caching of track lists while more tracks are being made: short, so that later viewers get them.
 const FOR_SECONDS: HeaderValue = HeaderValue::from_static("public, max-age=5");
 
-/// What a request is for.
+/// The resource that a request is for.
 #[derive(Clone, Copy)]
 struct PlaybackRequest {
     video: VideoId,
@@ -170,7 +170,7 @@ async fn attempt(
     let text = text(resource, &view, &tracks)?;
     let cache_control = match view.state {
         VideoState::Ready => FOR_EVER,
-        // What is missing may still be made.
+        // A missing track may still be made.
         VideoState::Waiting
         | VideoState::Processing
         | VideoState::Failed
@@ -182,7 +182,7 @@ async fn attempt(
     Ok(response)
 }
 
-/// What is computed from the tracks of a video.
+/// Renders a text resource from the tracks of a video.
 fn text(resource: VideoResource, view: &VideoView, tracks: &TrackList) -> Result<String, Problem> {
     let nothing = || NOT_FOUND.because(NOTHING);
     if tracks.renditions.is_empty() {
@@ -235,8 +235,6 @@ async fn stored(
     };
     bytes.respond(asked, pass.trace()).await
 }
-
-// `OpenAPI` description of the paths that players load.
 
 /// Adds it to the document.
 pub(crate) fn describe(description: &mut Description) {
@@ -322,7 +320,7 @@ fn described(track: &SegmentedTrack) -> String {
     format!(" codecs=\"{}\" bandwidth=\"{bits_per_second}\"", escaped(&track.codec))
 }
 
-/// Where the segments are, and when each begins.
+/// The URL template of the segments, and their start times.
 fn template(track: &SegmentedTrack) -> String {
     let (timescale, zero) = (track.timescale, zero(track));
     let mut text = format!(

@@ -25,7 +25,7 @@ pub struct ObjectBytes {
     described: HeaderMap,
 }
 
-/// What a client wants of them.
+/// The range that a client requests.
 #[derive(Debug, Eq, PartialEq)]
 enum RangeRequest {
     /// It has them already.

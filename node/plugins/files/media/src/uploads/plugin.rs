@@ -30,8 +30,6 @@ pub fn plugin() -> Plugin {
         .user_command("files", about, Files::run)
 }
 
-// The part: its routes, and what they share.
-
 /// Uploads and downloads of files. It needs the [`ObjectClient`], the [`EdgeCache`] and [`crate::image_sizes::Formats`].
 #[derive(Debug)]
 pub struct Uploads;

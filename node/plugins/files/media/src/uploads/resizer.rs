@@ -27,7 +27,6 @@ pub(crate) struct Resizer {
     memory: PictureMemory,
 }
 
-/// What is made.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct ResizedPicture {
     pub(crate) size: CustomSize,

@@ -44,7 +44,7 @@ pub const CACHE_TAG: HeaderName = HeaderName::from_static("cache-tag");
 /// The error for clients whose address is not signed.
 const UNSIGNED: &str = "The address is not signed, or was altered. Ask for it: GET /v2/users/{user}/files/{file}/address";
 
-/// What an address shows never changes.
+/// The content at an address never changes.
 pub const FOR_EVER: HeaderValue = HeaderValue::from_static("public, max-age=31536000, immutable");
 
 /// The error for an original that may hold a location.
@@ -251,7 +251,7 @@ fn read(path: &str, headers: &HeaderMap, signer: &Signer) -> Result<FindFile, Pr
     }
 }
 
-/// What an address says, whether it is signed or not. None if it is no address.
+/// Parses an address, signed or not; `None` if it is malformed.
 fn parse(path: &str, headers: &HeaderMap) -> Option<FindFile> {
     let mut parts = path.strip_prefix("/media/")?.split('/');
     let (owner, file, size) = (parts.next()?, parts.next()?, parts.next()?);

@@ -30,7 +30,7 @@ use crate::uploads::{Uploader, UploadsState};
 pub(crate) const UPLOAD: Adapter =
     Adapter { name: "UploadFile", method: MethodFilter::POST, path: "/files/upload" };
 
-/// What a file is called whose client does not say.
+/// The default file name.
 pub(crate) const NAME: &str = "file";
 
 /// Longest pause between two pieces of a body. A phone that changes its network takes some seconds.

@@ -16,13 +16,14 @@ use tokio::sync::{OnceCell, OwnedSemaphorePermit, Semaphore};
 
 use crate::video::failure::AttemptError;
 
-/// What all copies of a node take at most, in MiB: ten of the largest files. Tasks of other videos wait.
+/// Most disk space of all copies on a node, in MiB: ten of the largest files. Tasks of other videos
+/// wait.
 const ROOM_MIB: u32 = 10_000;
 
 /// The copies of a node.
 pub(crate) struct SourceCache {
     folder: PathBuf,
-    /// What is left free on the disk, in bytes.
+    /// Disk space that is kept free, in bytes.
     free_bytes_min: u64,
     /// A permit for each MiB.
     room: Arc<Semaphore>,

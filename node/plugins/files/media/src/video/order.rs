@@ -5,10 +5,10 @@ use std::time::Duration;
 use files::videos::api::{Plan, Rate, SEGMENT_SECONDS, TaskId, frames_of_chunk};
 use transcode::{EncodeOrder, Order, PicturesOrder, SoundOrder};
 
-/// What every process may take, however short the video is.
+/// Lower bound of a process's timeout, however short the video is.
 const TIMEOUT_MIN: Duration = Duration::from_mins(2);
 
-/// What no process may take longer than, however long the video is.
+/// Upper bound of a process's timeout, however long the video is.
 pub(crate) const TIMEOUT_MAX: Duration = Duration::from_hours(4);
 
 /// How much longer than a chunk its encoding may take. On a processor that has nothing else to do it takes about as long
@@ -18,7 +18,7 @@ const ENCODING_FACTOR: u32 = 30;
 /// How much longer than a video it may take to read all of it, as pictures and sound need.
 const READING_FACTOR: u32 = 4;
 
-/// What every task may write, in bytes.
+/// Lower bound of a task's output limit, in bytes.
 const WRITTEN_BYTES_MIN: u64 = 8 << 20;
 
 /// Most bytes per second of a sound track: twice what it is encoded with.

@@ -15,7 +15,7 @@ const SEGMENTS_MAX: usize = 4_000;
 /// Longest name of an encoding, in bytes.
 const CODEC_BYTES_MAX: usize = 40;
 
-/// What a process has written before its report.
+/// A process's output before its report.
 #[derive(Debug, Default)]
 pub(crate) struct Written {
     pub(crate) bytes: u64,
@@ -23,7 +23,7 @@ pub(crate) struct Written {
     pub(crate) start: Vec<u8>,
 }
 
-/// What has become of an order. An error says what is wrong with the report.
+/// The outcome of an order. An error says what is wrong with the report.
 pub(crate) fn outcome(order: &Order, report: Report, written: &Written) -> Result<Outcome, String> {
     let made = match (order, report) {
         (_, Report::Refused(refused)) => return Ok(failed(refused.reason)),
@@ -46,7 +46,7 @@ pub(crate) fn failed(mut reason: String) -> Outcome {
     Outcome::Failed(reason)
 }
 
-/// What a file has. The video itself looks whether that is within its limits.
+/// Converts a probe result. The video's entity checks it against the limits.
 fn source(probed: Probed) -> Source {
     let tracks = |tracks: Vec<ProbedTrack>| tracks.into_iter().map(track).collect();
     Source {

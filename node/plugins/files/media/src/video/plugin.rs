@@ -33,7 +33,7 @@ pub fn plugin() -> Plugin {
     Plugin::new("video").with(blob_maintenance::plugin()).part::<Video>()
 }
 
-// The part: a node serves the queue of videos if `media-worker` works there.
+// The plugin: a node serves the queue of videos if `media-worker` works there.
 
 /// How long `media-worker` may take to say whether it works.
 const CHECKED_MAX: Duration = Duration::from_secs(30);

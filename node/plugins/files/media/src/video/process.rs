@@ -25,7 +25,7 @@ use crate::video::outcome::{HEADER_BYTES_MAX, Written, outcome};
 /// How much a process gives way to the node, as `nice` counts it: 0 is not at all, 19 is most.
 pub const NICENESS: i32 = 10;
 
-/// What is kept of its standard error, in bytes: the end.
+/// Bytes that are kept of the end of its standard error.
 const SAID_BYTES_MAX: usize = 2_000;
 
 /// A process that runs. Dropped, it is killed.
@@ -98,7 +98,7 @@ impl MediaWorkerProcess {
         }
     }
 
-    /// What it has written last to standard error, for the log.
+    /// The tail of the process's standard error, for the log.
     pub(crate) fn said(&self) -> String {
         String::from_utf8_lossy(&self.said.last).trim().to_owned()
     }
@@ -192,7 +192,7 @@ async fn read_frame(from: &mut (impl AsyncRead + Unpin)) -> io::Result<OutputFra
 // Output of a process, as a stream into the storage. None of it is held back: what was stored is dropped if the process
 // does not end well.
 
-/// What a process makes of an order.
+/// A process's output for an order.
 pub(crate) struct TranscodeOutput<P> {
     process: MediaWorkerProcess,
     order: Order,
@@ -235,17 +235,17 @@ impl<P: FnMut(u16) + Send> TranscodeOutput<P> {
         (self.order, self.bytes_max, self.written) = (order, bytes_max, Written::default());
     }
 
-    /// What is to be stored. It ends with an error unless the process has reported that it has made what it should.
+    /// The bytes to store. The stream ends with an error unless the process reports success.
     pub(crate) fn stream(&mut self) -> impl Stream<Item = io::Result<Bytes>> + Send {
         unfold(self, async |it| it.next().await.map(|next| (next, it)))
     }
 
-    /// What has become of the order. None if the stream was not read to its end.
+    /// The outcome of the order; `None` if the stream was not read to its end.
     pub(crate) fn ended(&mut self) -> Option<Result<Outcome, ProcessError>> {
         self.ended.take()
     }
 
-    /// What the process has written last to standard error, for the log.
+    /// The tail of the process's standard error, for the log.
     pub(crate) fn said(&self) -> String {
         self.process.said()
     }
@@ -312,7 +312,7 @@ mod tests {
         TranscodeOutput::start(Path::new(program), (limited, Vec::new()), opened, |_| {})
     }
 
-    /// What a stream has yielded, and whether it has ended well.
+    /// The bytes that a stream yielded, and whether it ended without an error.
     async fn read(output: &mut TranscodeOutput<fn(u16)>) -> (Vec<u8>, bool) {
         let (mut stream, mut read) = (Box::pin(output.stream()), Vec::new());
         while let Some(next) = stream.next().await {

@@ -48,7 +48,7 @@ const DELETE_RETRY: Duration = Duration::from_mins(10);
 /// Poll interval for whether an attempt's task is still wanted.
 const WANTED_PERIOD: Duration = Duration::from_secs(2);
 
-/// What progress is counted in.
+/// The unit of progress.
 const THOUSANDTHS: u64 = 1_000;
 
 /// Runs the tasks of videos.
@@ -139,7 +139,7 @@ impl VideoWorker {
         let mut output = output.map_err(AttemptError::Process)?;
         let made = async {
             let mut is_made = self.make(video, task, &mut output, handle).await?;
-            // What is not made here is left to its own job.
+            // Renditions that are not made here are left to their own jobs.
             for other in others {
                 if is_made {
                     output.go_on();
@@ -173,7 +173,7 @@ impl VideoWorker {
         let noted = note(video, task, outcome, Some(attempt), handle).await?;
         let own = task.object_key(video, Some(attempt));
         let deleted = if noted == TaskNoted::Taken {
-            // What earlier attempts have left can never count.
+            // Output of earlier attempts can never be used.
             self.storage.delete_prefix(owner, &task.object_key(video, None), Some(&own)).await
         } else {
             self.storage.delete_objects(owner, [own]).await
@@ -277,7 +277,7 @@ fn keep<T: Send + 'static>(copy: T, handle: &JobHandle) {
     });
 }
 
-/// What has become of a task whose process has ended so, and whose output was stored or not.
+/// The outcome of a task, from how its process ended and whether its output was stored.
 fn outcome(
     ended: Option<Result<Outcome, ProcessError>>,
     stored: Result<u64, Problem>,

@@ -24,7 +24,6 @@ pub struct LogLine {
     pub time: Time,
     /// Its severity.
     pub level: Level,
-    /// What it says.
     pub message: String,
     /// The id of its trace. Zero is none.
     pub trace: u128,

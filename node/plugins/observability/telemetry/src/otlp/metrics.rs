@@ -121,7 +121,7 @@ pub struct Point {
     pub buckets: Vec<Bucket>,
 }
 
-/// What is left of a batch of metrics.
+/// The accepted part of a batch of metrics.
 #[derive(Debug, Default)]
 pub struct AcceptedPoints {
     /// In the order of the batch.
@@ -130,7 +130,8 @@ pub struct AcceptedPoints {
     pub rejected: u64,
 }
 
-/// What all types of data points have: attributes, start and time, flags, value and sum, buckets.
+/// The fields common to all types of data points: attributes, start and time, flags, value and sum,
+/// buckets.
 struct RawDataPoint(Vec<KeyValue>, [u64; 2], u32, [f64; 2], Vec<Bucket>);
 
 /// Whether a name is one that a received metric, or the count or sum of one, can have.

@@ -5,7 +5,7 @@ use std::sync::LazyLock;
 use regex::Regex;
 use serde_json::Value;
 
-/// What stands in the place of a secret.
+/// The replacement of a secret.
 pub(crate) const REDACTED: &str = "[redacted]";
 
 /// How names end whose values are secrets, up to the end of their line.
@@ -48,14 +48,15 @@ static PLURAL_PAIR: LazyLock<Regex> = LazyLock::new(|| regex(&format!("^{PLURALS
 
 static PUBLIC_NAME: LazyLock<Regex> = LazyLock::new(|| regex(&format!(r"{}\]?$", public_name())));
 
-/// What stands between the name of a secret and its value.
+/// The separator between the name of a secret and its value.
 const IS: &str = r#"(?:\]?\\?["'`])?(?:\]|%5[Dd])?(?:(?:: str)?[ \t]*=>?| ?:)[ \t]*"#;
 
-/// What stands before a password without quotes.
+/// The prefix of an unquoted password.
 static BARE_PASSWORD: LazyLock<Regex> =
     LazyLock::new(|| regex(&format!("^(?:--)?(?i-u:{PASSWORDS})(?:{IS}| )$")));
 
-/// Where such a password ends, which may have spaces: with its line, with the text that quotes it, or at the next name.
+/// The end of such a password, which may have spaces: the end of its line or of the text that
+/// quotes it, or the next name.
 static PASSWORD_END: LazyLock<Regex> = LazyLock::new(|| {
     regex(
         r#"[\r\n]|\\[nr"']|</|["'](?:\W|$)|[\s,;&]+(?:[(\[{]*["'<]|--\w|[\w.\[\]%-]+(?:[ \t]*=|:))"#,
@@ -239,7 +240,7 @@ mod tests {
     #[test]
     fn secrets_go_and_the_rest_stays() {
         let session = format!("as «roost_{}» now", "a1".repeat(58));
-        // What is in guillemets goes.
+        // Text in guillemets must be redacted.
         let cases = [
             "GET /a?access_token=«abc»&page=2",
             r#"{"Password":"«two \" words»","a":1}"#,

@@ -35,7 +35,7 @@ pub(crate) const AHEAD_MAX: Duration = Duration::from_hours(1);
 /// Ends a text that was cut.
 const CUT: char = '…';
 
-/// What is left of a batch.
+/// A batch after sanitizing.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct SanitizedBatch {
     /// How many records are left.

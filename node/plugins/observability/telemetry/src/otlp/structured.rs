@@ -13,7 +13,7 @@ use crate::otlp::sanitize::{ITEMS_MAX, TEXT_BYTES_MAX};
 /// Deepest nesting of lists and maps. What is deeper becomes JSON text: decoders of Protobuf have a limit.
 const DEPTH_MAX: usize = 16;
 
-/// What logging libraries call the level.
+/// The field names that logging libraries use for the level.
 const LEVELS: [&str; 7] =
     ["level", "severity", "levelname", "level_name", "log.level", "LogLevel", "@l"];
 

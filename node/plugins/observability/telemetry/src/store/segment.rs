@@ -31,7 +31,7 @@ const INDEX_HEADER_BYTES: usize = 4 * 8;
 /// Services, each with a name of its spans.
 pub(crate) type Operations = BTreeSet<(String, String)>;
 
-/// What is kept in memory of a segment.
+/// The in-memory summary of a segment.
 #[derive(Clone, Debug)]
 pub(super) struct TelemetrySegment {
     /// The file of its blocks.

@@ -100,7 +100,7 @@ fn the_oldest_records_go_when_bytes_or_days_are_used_up() {
     assert!((30_000..=40_000).contains(&files().sum::<u64>()));
     let left = all(&store, &Filter::default());
     assert!(left.contains(&2_999) && !left.contains(&0));
-    // What has expired before its export is the difference of the ordinals.
+    // The difference of the ordinals counts the records that expired before their export.
     let (_, count, end) = store.read(0, usize::MAX).unwrap();
     assert_eq!(end - count, 3_000 - left.len() as u64);
     store.maintain(START + 2 * DAY).unwrap();

@@ -28,7 +28,7 @@ use crate::embedded::schema::{
 /// Up to so many keywords are looked up one by one. For a set, tantivy first builds an automaton, with a large table.
 const LOOKED_UP_KEYWORDS_MAX: usize = 16;
 
-/// Which entries match, by one pair of fields.
+/// The filter for matching entries, over one pair of fields.
 pub(crate) fn filter(query: &IndexQuery, fields: TextFields) -> BooleanQuery {
     let any = |all: &[Matcher]| match all {
         [one] => matcher(one, fields),

@@ -131,7 +131,7 @@ async fn each_reply_has_its_consequence() {
             unanswered(sending, post.mails.next_line()).await
         };
         assert_eq!(outcome(&sent).0, expected, "{name}: {sent:?}");
-        // What went wrong with one mail does not harm the next.
+        // One mail's failure does not affect the next.
         post.send("ann@example.com").await.expect("well-formed");
         assert_eq!(post.mail().await["to"], json!(["ann@example.com"]));
     }

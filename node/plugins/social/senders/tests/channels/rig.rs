@@ -113,7 +113,7 @@ impl Rig {
         self.senders.send(to, &message(), "job-1").await
     }
 
-    /// What has arrived since the last call.
+    /// The requests received since the last call.
     pub(crate) fn received(&self) -> Vec<Received> {
         self.received.with(std::mem::take)
     }
@@ -145,7 +145,7 @@ pub(crate) fn python(script: &str) -> Option<Command> {
     Some(command)
 }
 
-/// What another library reads in a request; none where there is none.
+/// A request as an independent library decodes it; `None` if that is not installed.
 pub(crate) async fn read_by_others(script: &str, request: &Received, more: Value) -> Option<Value> {
     let command = python(script)?;
     let headers = request.headers.iter().map(|(name, value)| {
@@ -156,7 +156,7 @@ pub(crate) async fn read_by_others(script: &str, request: &Received, more: Value
     Some(answer_of(command, &input).await)
 }
 
-/// What a program answers.
+/// The output of a program.
 pub(crate) async fn answer_of(mut command: Command, input: &Value) -> Value {
     let mut child = command.spawn().expect("it can be started");
     let mut stdin = child.stdin.take().expect("it is piped");

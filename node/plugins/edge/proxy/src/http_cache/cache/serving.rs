@@ -35,7 +35,7 @@ use crate::http_cache::rules::validation::{
 };
 use crate::http_cache::rules::vary::VarySelection;
 
-/// What is in front of: an async function from request to response.
+/// The origin behind the cache: an async function from request to response.
 pub type Origin = Arc<
     dyn Fn(Request<Body>) -> BoxFuture<'static, Result<Response<Body>, OriginError>> + Send + Sync,
 >;
@@ -57,7 +57,6 @@ pub enum OriginError {
     Late,
 }
 
-/// What a cache works with.
 pub struct HttpCacheConfig {
     /// Most bytes in memory.
     pub memory_bytes_max: u64,
@@ -214,10 +213,10 @@ const WAITS_MAX: usize = 3;
 
 type Served = Result<Response<Body>, OriginError>;
 
-/// What is stored for a request.
+/// The result of a cache lookup.
 struct CacheLookup {
     entry: Option<Arc<CacheEntry>>,
-    /// What the responses of the address depend on, if none answers the request.
+    /// The headers by which the address's responses vary, if none matches the request.
     others: Option<VarySelection>,
     /// Why it is forwarded, if it is.
     why: ForwardReason,
@@ -230,7 +229,7 @@ impl CacheLookup {
     }
 }
 
-/// What becomes of a request that is forwarded.
+/// The way in which a request is forwarded.
 enum ForwardPlan {
     /// It goes to the origin as it is.
     Pass,
@@ -298,7 +297,7 @@ impl HttpCache {
         if asked.head.method == Method::HEAD || is_unshared && headers.contains_key(RANGE) {
             return ForwardPlan::Pass;
         }
-        // What is asked for with credentials is hardly ever for others.
+        // Responses to requests with credentials can rarely be shared.
         if is_unshared || headers.contains_key(AUTHORIZATION) {
             return ForwardPlan::Fetch(None);
         }
@@ -877,8 +876,6 @@ fn text(text: &str) -> HeaderValue {
     HeaderValue::from_bytes(text.as_bytes()).expect("it has no control characters")
 }
 
-// Counters of the cache.
-
 /// How a request was answered.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum CacheOutcome {
@@ -924,7 +921,7 @@ impl CacheOutcome {
     }
 }
 
-/// What the cache has done since its start, and has now.
+/// Counters since the start of the cache, and its current size.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 pub struct CacheStats {
     /// Requests, in the order of [`CacheOutcome::ALL`].

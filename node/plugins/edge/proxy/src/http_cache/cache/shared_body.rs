@@ -30,7 +30,7 @@ pub(crate) struct SharedBody {
     pub(crate) moved: Notify,
 }
 
-/// What has arrived: the beginning in a file, or nothing there, and the rest in memory.
+/// The bytes received so far: an optional prefix in a file, and the rest in memory.
 #[derive(Debug, Default)]
 pub(crate) struct BufferedContent {
     pub(crate) file: Option<Arc<CacheFile>>,
@@ -62,7 +62,7 @@ pub(crate) enum BodyState {
     Broken,
 }
 
-/// What a client does next.
+/// The next step of a client that reads a body.
 enum BodyReadStep {
     Take(Bytes),
     Read(Arc<CacheFile>, u64),

@@ -70,7 +70,7 @@ impl CacheStore {
         }
     }
 
-    /// Where a body of this length goes. None if it is too long for both.
+    /// The tier for a body of this length; `None` if it is too long for both.
     pub(crate) fn tier(&self, length: u64) -> Option<BodyTier> {
         [BodyTier::Memory, BodyTier::Disk].into_iter().find(|it| length <= self.body_bytes_max(*it))
     }
@@ -123,7 +123,7 @@ const VARIANTS_MAX: usize = 32;
 /// Latest purges that are remembered: a response that was asked for before a purge is not stored after it.
 const PURGES_MAX: usize = 1_024;
 
-/// What is dropped from the cache.
+/// Selects the responses to drop from the cache.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum Purge {
     /// All responses of an address, as [`Cache::serve`](super::Cache::serve) names it: site, path and query.
@@ -134,7 +134,7 @@ pub enum Purge {
     All,
 }
 
-/// Where the bytes of a body are.
+/// The storage tier of a body.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum BodyTier {
     Memory,
@@ -450,7 +450,7 @@ impl BodyRecorder {
         Some(Ok(file))
     }
 
-    /// What has arrived and is in memory.
+    /// The received bytes that are in memory.
     fn joined(&self) -> Bytes {
         let content = self.track.content.borrow();
         let mut bytes =
@@ -515,8 +515,6 @@ fn is_done(written: &io::Result<()>) -> bool {
     }
     written.is_ok()
 }
-
-// A stored response.
 
 /// Memory that an entry takes besides its headers and its body, in bytes: an estimate.
 pub(crate) const ENTRY_BYTES: u64 = 1_024;

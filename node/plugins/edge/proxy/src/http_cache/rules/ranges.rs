@@ -5,7 +5,7 @@ use std::ops::Range;
 use http::header::{ETAG, HeaderMap, IF_RANGE, LAST_MODIFIED, RANGE};
 use http_range_header::parse_range_header;
 
-/// What a client gets of a stored response.
+/// The part of a stored response that a client gets.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum RangeSelection {
     /// All of it: no range is asked for, several, or one in another unit.

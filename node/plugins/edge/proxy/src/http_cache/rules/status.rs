@@ -16,9 +16,9 @@ pub enum ForwardReason {
     Method,
     /// Nothing is stored for the address.
     UriMiss,
-    /// What is stored is for other request headers.
+    /// The stored response is for other request headers.
     VaryMiss,
-    /// What is stored is stale.
+    /// The stored response is stale.
     Stale,
 }
 

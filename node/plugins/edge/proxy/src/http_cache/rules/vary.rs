@@ -30,7 +30,7 @@ impl VarySelection {
         self.0.iter().all(|(name, expected)| value(request, name) == *expected)
     }
 
-    /// What the same headers are in another request.
+    /// The values of the same headers in another request.
     #[must_use]
     pub fn in_request(&self, request: &HeaderMap) -> Self {
         let selected = |(name, _): &(String, String)| (name.clone(), value(request, name));

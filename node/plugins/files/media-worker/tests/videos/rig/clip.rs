@@ -47,14 +47,14 @@ impl Drop for Clip {
     }
 }
 
-/// What `ffmpeg` makes of a file with `arguments`, which end with a format.
+/// The output of `ffmpeg` for a file with `arguments`, which end with a format.
 pub(crate) fn decode(file: &Path, arguments: &str) -> Vec<u8> {
     let before = [OsStr::new("-i"), file.as_os_str()].into_iter();
     let after = arguments.split_whitespace().chain(["-"]).map(OsStr::new);
     output("ffmpeg", before.chain(after)).unwrap()
 }
 
-/// What a program of `FFmpeg` writes. None, with a reason, if it is not installed.
+/// The output of a program of `FFmpeg`. None, with a reason, if it is not installed.
 pub(crate) fn output<'a>(
     program: &str,
     arguments: impl Iterator<Item = &'a OsStr>,

@@ -18,7 +18,7 @@ pub(crate) struct Joined {
     pub(crate) tracks: Vec<MadeTrack>,
 }
 
-/// What a file has.
+/// Probes a file.
 #[track_caller]
 pub(crate) fn probe(file: &Path) -> Probed {
     let report = run(file, &Order::Probe).report;

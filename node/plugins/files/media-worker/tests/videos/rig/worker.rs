@@ -6,7 +6,7 @@ use std::process::{Child, Command, Stdio};
 
 use transcode::{Order, OutputFrameMessage, Report, read_frame};
 
-/// What the program has made of an order.
+/// The program's output for an order.
 pub(crate) struct Made {
     pub(crate) bytes: Vec<u8>,
     pub(crate) report: Report,

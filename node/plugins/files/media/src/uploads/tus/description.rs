@@ -75,7 +75,7 @@ pub(crate) fn describe(description: &mut Description) {
         .add(description, "delete", UPLOAD.path);
 }
 
-/// What all requests of an account have.
+/// The description common to all requests of an account.
 fn request(name: &str, summary: &str) -> Outline {
     let own = [CHECKSUM, FINAL, HEADER, METHOD, OTHER_VERSION, TYPE, UNAUTHENTICATED];
     Outline::new(name, TAG, &format!("{summary}\n\nThe protocol is tus 1.0: <https://tus.io>."))

@@ -12,7 +12,7 @@ use files::objects::api::UploadId;
 /// The only version that is spoken.
 pub(super) const VERSION: HeaderValue = HeaderValue::from_static("1.0.0");
 
-/// What is offered beyond the core of the protocol.
+/// The supported extensions of the protocol.
 pub(super) const EXTENSIONS: HeaderValue = HeaderValue::from_static(
     "creation,creation-with-upload,creation-defer-length,expiration,checksum,termination,concatenation",
 );
@@ -56,7 +56,7 @@ pub(super) const FINAL: ProblemClass = ProblemClass { status: 403, code: "upload
 /// The URL does not take this method.
 pub(super) const METHOD: ProblemClass = ProblemClass { status: 405, code: "method_not_allowed" };
 
-/// What an upload will be a part of.
+/// An upload's role in a concatenation.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub(super) enum Concat {
     /// It is a file by itself.

@@ -43,7 +43,7 @@ use super::protocol::{
 };
 use crate::uploads::{Uploader, UploadsState, pieces};
 
-/// Where uploads are created.
+/// The path at which uploads are created.
 const PATH: &str = "/files/tus";
 
 /// Creates uploads, and says what is offered.
@@ -70,7 +70,7 @@ const NAMES: [&str; 2] = ["name", "type"];
 /// Headers that an upload keeps as metadata of the same name, and `HEAD` repeats.
 const KEPT: [HeaderName; 2] = [UPLOAD_CONCAT, UPLOAD_METADATA];
 
-/// What the key of an upload ends in that a later one joins with others.
+/// The key suffix of a partial upload, which a final one joins with others.
 const PARTIAL: &str = "/partial";
 
 /// An upload that has become a file.
@@ -729,7 +729,7 @@ fn algorithm(name: &str) -> Option<&'static Algorithm> {
 
 struct IncomingParts {
     body: BodyDataStream,
-    /// What has come beyond the last part.
+    /// The bytes received after the last part.
     rest: Bytes,
     is_over: bool,
 }
