@@ -15,25 +15,25 @@ use crate::memory::ROWS_MIB_MIN;
 /// One setting.
 #[derive(Clone, Copy, Debug)]
 pub struct SettingField {
-    /// Its name in the file. In the environment it is in capitals behind [`PREFIX`].
+    /// Its name in the file. The environment variable is [`PREFIX`] plus this name in uppercase.
     pub name: &'static str,
     set: fn(&mut Config, &str) -> Result<(), String>,
 }
 
-/// How the environment variables of roost begin.
+/// Prefix of roost's environment variables.
 pub const PREFIX: &str = "ROOST_";
 
 /// Most shards: what the largest clusters are meant to have.
 pub const SHARDS_MAX: u32 = 256;
 
-/// Fewest and most bytes of a request body. A command is at most 64,000 bytes as it is stored; JSON
-/// may escape each of them.
+/// Range of the body size limit, in bytes. A command is at most 64,000 bytes as it is stored; JSON may escape each of
+/// them.
 const BODY_BYTES: RangeInclusive<usize> = 1024..=1024 * 1024;
 
-/// Fewest and most seconds of a timeout.
+/// Range of a timeout, in seconds.
 const TIMEOUT_SECONDS: RangeInclusive<u64> = 1..=300;
 
-/// Fewest and most seconds that a connection may be idle. Balancers keep theirs for up to an hour.
+/// Range of the idle timeout, in seconds. Load balancers keep idle connections for up to an hour.
 const IDLE_SECONDS: RangeInclusive<u64> = 1..=7_200;
 
 /// Every setting but those of the services, in the order of [`Config`].
@@ -165,13 +165,13 @@ const NAME_BYTES_MAX: usize = 63;
 /// Longest prefix in `FoundationDB`, in bytes. With it the largest record of the smallest rows still fits into a transaction.
 const LEDGER_PREFIX_BYTES_MAX: usize = 32;
 
-/// Most sites whose pages may call the API.
+/// Most allowed origins.
 const ORIGINS_MAX: usize = 64;
 
 /// Most networks of proxies.
 const NETWORKS_MAX: usize = 64;
 
-/// Most nodes to meet.
+/// Most peers.
 const PEERS_MAX: usize = 64;
 
 impl SettingField {
@@ -180,11 +180,7 @@ impl SettingField {
         format!("{PREFIX}{}", self.name.to_uppercase())
     }
 
-    /// Sets it from its text.
-    ///
-    /// # Errors
-    ///
-    /// Which values it may have.
+    /// Parses and sets its value. The error describes the allowed values.
     pub fn set(&self, config: &mut Config, text: &str) -> Result<(), String> {
         (self.set)(config, text)
     }
@@ -340,36 +336,34 @@ pub struct Config {
     pub listen: SocketAddr,
     /// The log filter, as `tracing` writes filters: `info`, `node=debug,warn`.
     pub log: String,
-    /// How a line of the log is written.
+    /// The format of log lines.
     pub log_format: LogFormat,
-    /// The cluster, by its name: 1 to 63 letters, digits, dots, hyphens and underscores.
+    /// The cluster's name: 1 to 63 letters, digits, dots, hyphens and underscores.
     pub cluster: String,
-    /// The node, by its name, as [`Config::cluster`]. Empty: the name of the machine.
+    /// The node's name, in the same form as [`Config::cluster`]. Empty: the host name.
     pub name: String,
-    /// Where the node stands: copies of a shard go to different zones. Empty if there are none.
+    /// The node's zone: replicas of a shard go to different zones. Empty if there are none.
     pub zone: String,
-    /// The node's share of the shards, beside those of the others.
+    /// The node's share of the shards, relative to the other nodes.
     pub weight: u32,
-    /// The nodes to meet, as `host:port`, the same in the same order on all. The first one founds the
-    /// cluster. Empty: this node alone is one.
+    /// The seed nodes, as `host:port`, in the same order on all nodes. The first one founds the cluster. Empty: a
+    /// single-node cluster.
     pub peers: Vec<String>,
-    /// Where other nodes connect: UDP.
+    /// The UDP address that other nodes connect to.
     pub bind: SocketAddr,
-    /// Where other nodes find this one, as `host:port`. Empty: at the peer that turns out to be it.
+    /// The advertised address, as `host:port`. Empty: that of the peer that turns out to be this node.
     pub advertise: String,
     /// The folder with all that the node stores.
     pub data: PathBuf,
-    /// A file with the secret that all nodes of the cluster share: 16 bytes at least, by chance.
+    /// A file with the secret that all nodes of the cluster share: at least 16 random bytes.
     pub secret_file: PathBuf,
-    /// A file with a secret that is accepted too, while one replaces the other. Empty: there is none.
+    /// A file with a secret that is accepted too, during a rotation. Empty: there is none.
     pub second_secret_file: PathBuf,
     /// Files with secrets that open stored credentials. The first one seals them, in place of the cluster secret.
     pub sealing_secret_files: Vec<PathBuf>,
-    /// How many shards hold the entities. What the first peer says when the cluster is founded counts,
-    /// for good.
+    /// Number of shards that hold entities. Only the first peer's value at the founding of the cluster counts.
     pub shards: u32,
-    /// How many copies of each shard there are to be, as far as there are nodes: 1, 3 or 5. As
-    /// [`Config::shards`].
+    /// Replication factor, as far as there are nodes: 1, 3 or 5. Fixed at the founding, as [`Config::shards`] is.
     pub copies: u8,
     /// The cluster file, if the setting `ledger` names `FoundationDB`.
     pub foundationdb: Option<PathBuf>,
@@ -381,40 +375,39 @@ pub struct Config {
     pub memory_mib: Option<u64>,
     /// Memory for rows, in MiB. `None`: see [`Config::memory_shares`].
     pub rows_memory_mib: Option<u64>,
-    /// Below so many MiB free on the disk only what makes room is taken.
+    /// Below this much free disk space, in MiB, only writes that free space are accepted.
     pub disk_free_min_mib: u64,
     /// Longest body of a request, in bytes.
     pub body_bytes_max: usize,
-    /// Longest time from the last header of a request to its answer.
+    /// Longest time from the last header of a request to its response.
     pub request_timeout: Duration,
     /// Longest time that the headers of a request may take to arrive.
     pub header_timeout: Duration,
-    /// Longest time without a request before a connection is closed. A balancer in front has to close its idle
-    /// connections earlier, or else it may send a request into one that has just ended.
+    /// Longest time without a request before a connection is closed. A load balancer in front has to close its idle
+    /// connections earlier, or it may send a request on one that has just closed.
     pub idle_timeout: Duration,
-    /// A file with the certificate for clients and those above it, as PEM. Empty: no TLS. Read again when it
-    /// is replaced, as the key is.
+    /// A PEM file with the certificate chain for clients. Empty: no TLS. It is reloaded when replaced, as the key is.
     pub tls_cert_file: PathBuf,
     /// The file with its key, as PEM.
     pub tls_key_file: PathBuf,
     /// Other sites whose pages may call the API and open a `WebSocket`, as their browsers name them:
     /// `https://example.com`. Pages of this site always may; `*` lets every page.
     pub origins: Vec<String>,
-    /// Proxies whose headers say which client a request is from. What others say in them is ignored.
+    /// Proxies whose headers are trusted to name the client. The same headers from others are ignored.
     pub trusted_proxies: Vec<Network>,
-    /// Most connections of clients at once, those of `WebSocket` among them, as far as the machine lets
-    /// the process open files. More wait in the queue of the listening socket. `None`: see [`Config::memory_shares`].
+    /// Most concurrent client connections, including `WebSocket`, as far as the open-file limit allows. Further ones
+    /// wait in the listen backlog. `None`: see [`Config::memory_shares`].
     pub connections_max: Option<usize>,
     /// Memory that hashing one password takes, in KiB. Default: OWASP's first choice for argon2id.
     pub argon2_memory_kib: u32,
-    /// How often hashing a password passes over that memory.
+    /// Passes of a password hash over that memory.
     pub argon2_iterations: u32,
     /// Memory of the edge cache, in MiB. 0: nothing is cached. `None`: see [`Config::memory_shares`].
     pub cache_memory_mib: Option<u64>,
     /// Disk space of the edge cache, in MiB. 0: responses too large for memory are not cached.
     pub cache_disk_mib: u64,
-    /// Numbers of the services by name, such as `posts.pull_above_followers`. The server checks names and
-    /// ranges against what the services declare.
+    /// Numeric settings of services by name, such as `posts.pull_above_followers`. The server checks names and ranges
+    /// against what the services declare.
     pub settings: BTreeMap<String, u64>,
     /// Sections by name, such as `[blobs]`. The part that declares a [`Section`](crate::Section) reads it.
     pub tables: BTreeMap<String, Table>,
@@ -422,10 +415,10 @@ pub struct Config {
     pub lists: BTreeMap<String, Vec<Table>>,
 }
 
-/// How a line of the log is written.
+/// The format of log lines.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum LogFormat {
-    /// For people.
+    /// Human-readable text.
     Text,
     /// As a JSON object.
     Json,

@@ -7,10 +7,10 @@ use crate::fields::{FIELDS, PREFIX, SettingField};
 use crate::section::{SectionLayout, plain};
 use crate::{Config, Section};
 
-/// The table of the file that holds the numbers of the services.
+/// The table of the file that holds the settings of services.
 const SETTINGS: &str = "settings";
 
-/// The environment variable that holds the numbers of the services: `name=number`, commas between.
+/// The environment variable that holds the settings of services: `name=number`, separated by commas.
 const SETTINGS_VARIABLE: &str = "ROOST_SETTINGS";
 
 /// Variables with this prefix belong to the tests of roost, and are no settings.
@@ -34,10 +34,10 @@ const FOREIGN: [&str; 14] = [
     "ROOST_HTTP_CACHE_TESTS",
 ];
 
-/// The sections that there are. `None`: they are not known, and every table or list counts as one.
+/// The declared sections. `None`: they are unknown, and every table or list counts as one.
 type KnownSections<'a> = Option<&'a [Section]>;
 
-/// Reads the file, if there is to be one, and then the environment of this process.
+/// Reads the file, if any, and then the environment of this process.
 pub fn load(file: Option<&Path>, sections: &[Section]) -> Result<Config, ConfigError> {
     read(file, variables(), Some(sections))
 }
@@ -47,13 +47,14 @@ pub fn load_common(file: Option<&Path>) -> Result<Config, ConfigError> {
     read(file, variables(), None)
 }
 
-/// Names and values. A variable of ours that is no Unicode is no value of ours either: it is refused as text.
+/// The environment as names and values. A value that is not Unicode is converted lossily, so that its setting rejects
+/// it.
 fn variables() -> impl Iterator<Item = [String; 2]> {
     std::env::vars_os()
         .map(|(name, value)| [name, value].map(|it| it.to_string_lossy().into_owned()))
 }
 
-/// Reads the file, if there is to be one, and then the variables, which win.
+/// Reads the file, if any, and then the variables, which take precedence.
 fn read(
     file: Option<&Path>,
     variables: impl Iterator<Item = [String; 2]>,
@@ -68,21 +69,17 @@ fn read(
     Ok(config)
 }
 
-/// Sets what the command line says.
-///
-/// # Errors
-///
-/// [`ConfigError::Value`]
+/// Applies a command-line flag.
 ///
 /// # Panics
 ///
-/// When no setting has the name of a flag: an error of the programmer.
+/// When no setting has the flag's name: a programming error.
 pub fn merge(config: &mut Config, name: &str, text: &str) -> Result<(), ConfigError> {
     let field = FIELDS.iter().find(|it| it.name == name).expect("flags are named as settings");
     apply(config, field, &format!("--{name}"), text, &Source::Flag)
 }
 
-/// Sets what the text of a file says.
+/// Applies the text of a file.
 fn apply_file(
     config: &mut Config,
     path: &Path,
@@ -130,7 +127,7 @@ fn apply_settings_table(
     Ok(())
 }
 
-/// The form of the section that has this name and value; none if it is no section.
+/// The layout of the section with this name and value; `None` if it is not a section.
 fn form(name: &str, value: &toml::Value, known: KnownSections<'_>) -> Option<SectionLayout> {
     match known {
         Some(known) => known.iter().find(|it| it.name == name).map(|it| it.form),
@@ -167,7 +164,7 @@ fn apply_section(
     Ok(())
 }
 
-/// The value of an environment variable as TOML writes it. What is no TOML is the text that it is.
+/// Parses an environment variable as an inline TOML value, or else as a plain string.
 fn inline(text: &str) -> toml::Value {
     const NAME: &str = "value";
     let value = format!("{NAME} = {text}").parse().ok();
@@ -175,7 +172,7 @@ fn inline(text: &str) -> toml::Value {
     value.unwrap_or_else(|| toml::Value::String(text.to_owned()))
 }
 
-/// Sets what environment variables (name and value) say.
+/// Applies environment variables, given as name and value.
 fn apply_environment(
     config: &mut Config,
     variables: impl Iterator<Item = [String; 2]>,
@@ -257,11 +254,8 @@ fn wrong(source: &Source, name: &str, value: &toml::Value, expected: String) -> 
 /// Where a setting came from.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum Source {
-    /// This file.
     File(PathBuf),
-    /// An environment variable.
     Environment,
-    /// A flag of the command line.
     Flag,
 }
 
@@ -281,51 +275,48 @@ pub enum ConfigError {
     /// The file cannot be read.
     #[error("{path}: cannot be read: {error}")]
     Unreadable {
-        /// Which file.
         path: PathBuf,
-        /// What the system said.
         #[source]
         error: io::Error,
     },
-    /// The file is no TOML.
+    /// The file is not valid TOML.
     #[error("{path}: {message}")]
     Syntax {
-        /// Which file.
         path: PathBuf,
-        /// Where and what, in several lines.
+        /// The position and the cause, in several lines.
         message: String,
     },
     /// There is no such setting.
     #[error("{source}: there is no setting {name}; did you mean {nearest}?")]
     Unknown {
-        /// Where it stands.
+        /// Where it was set.
         r#source: Source,
-        /// What it is called there.
+        /// Its name in that source.
         name: String,
-        /// The known name most like it.
+        /// The most similar known name.
         nearest: String,
     },
-    /// A setting cannot have this value.
+    /// A setting has an invalid value.
     #[error("{source}: {name} is {found:?}; expected {expected}")]
     Value {
-        /// Where it stands.
+        /// Where it was set.
         r#source: Source,
-        /// What it is called there.
+        /// Its name in that source.
         name: String,
         /// The value found.
         found: String,
-        /// Which values it may have.
+        /// The allowed values.
         expected: String,
     },
 }
 
-// The known word most like a mistyped one.
+// Suggestions for mistyped names.
 
-/// Finds the candidate that the fewest edits turn into `word`; the first of equals.
+/// Finds the candidate with the smallest edit distance to `word`; the first one on a tie.
 ///
 /// # Panics
 ///
-/// When there is none.
+/// When there is no candidate.
 pub fn nearest<'a>(word: &str, candidates: impl Iterator<Item = &'a str>) -> &'a str {
     candidates.min_by_key(|it| strsim::levenshtein(word, it)).expect("something is known")
 }
@@ -459,7 +450,7 @@ mod tests {
 
     #[test]
     fn the_environment_wins_over_the_file_and_flags_over_both() {
-        // It names every setting.
+        // The example file names every setting.
         let file = Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/roost.toml"));
         let variables = [["ROOST_SHARDS", "3"], ["ROOST_COPIES", "5"]];
         let variables = variables.into_iter().map(|it| it.map(str::to_owned));

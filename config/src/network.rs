@@ -5,7 +5,7 @@ use std::str::FromStr;
 
 use ipnet::Ipv6Net;
 
-/// Bits before an IPv4 address that is written as IPv6: `::ffff:0:0/96`.
+/// Prefix length of IPv4-mapped addresses: `::ffff:0:0/96`.
 const MAPPED_BITS: u8 = 96;
 
 /// IP network: `10.0.0.0/8`, `fd00::/8`. An address alone is a network of one.
@@ -13,7 +13,7 @@ const MAPPED_BITS: u8 = 96;
 pub struct Network(Ipv6Net);
 
 impl Network {
-    /// Whether an address belongs to it. An IPv4 address is the same when it is written as IPv6.
+    /// Whether it contains an address. An IPv4 address equals its IPv4-mapped form.
     pub fn contains(&self, address: IpAddr) -> bool {
         self.0.contains(&mapped(address))
     }

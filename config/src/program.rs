@@ -11,7 +11,7 @@ pub fn name() -> &'static str {
     NAME.get().copied().unwrap_or("roost")
 }
 
-/// Names the application, at the start of `main`. The first name stays.
+/// Sets the name, at the start of `main`. Only the first call has an effect.
 pub fn set_name(name: &'static str) {
     NAME.get_or_init(|| name);
 }

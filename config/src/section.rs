@@ -28,7 +28,7 @@ pub(crate) enum SectionLayout {
     List,
 }
 
-/// Why a setting of a section is refused. It tells no secret.
+/// Why a setting of a section is refused. It never contains a secret.
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
 #[error("setting_invalid: [{section}] {why}")]
 pub struct SettingError {
@@ -103,7 +103,7 @@ impl Config {
     ///
     /// # Panics
     ///
-    /// When the text is no TOML: it is the programmer's.
+    /// When the text is not valid TOML: a programming error.
     #[must_use]
     pub fn with_table(mut self, list: &str, text: &str) -> Self {
         self.lists.entry(list.to_owned()).or_default().push(text.parse().expect("it is TOML"));

@@ -2,6 +2,6 @@
 
 use mimalloc::MiMalloc;
 
-/// Commands live in many small pieces of memory; this one hands them out quicker.
+/// Commands make many small allocations, which mimalloc serves faster than the system allocator.
 #[global_allocator]
 static ALLOCATOR: MiMalloc = MiMalloc;

@@ -1,4 +1,4 @@
-//! The builder of applications, and their command line.
+//! The application builder [`App`], and its command line: definition, dispatch and help.
 
 use std::io::{self, Write};
 use std::mem::take;
@@ -81,8 +81,8 @@ pub struct App {
 }
 
 impl App {
-    /// An application at release 1. Its name has up to 32 small letters, digits, `-` and `_`, and begins with a letter.
-    /// A cluster stores the name, and refuses programs of another.
+    /// Creates an application at release 1. Its name has up to 32 lowercase letters, digits, `-` and `_`, and begins
+    /// with a letter. A cluster stores the name, and refuses programs with another name.
     pub fn new(name: &'static str) -> Self {
         Self {
             application: Application { name, release: 1, retired: Vec::new() },
@@ -97,7 +97,7 @@ impl App {
         }
     }
 
-    /// The start of roost's own program, whose releases are those of the runtime.
+    /// The base of roost's own program, whose release number is that of the runtime.
     #[doc(hidden)]
     pub fn platform() -> Self {
         Self { is_platform: true, ..Self::new(BUILTIN) }
@@ -110,7 +110,8 @@ impl App {
         self
     }
 
-    /// Names a kind that was removed on purpose. Otherwise a node that lacks a kind of its cluster does not start.
+    /// Declares that an entity kind was removed on purpose. Otherwise a node refuses to start if it lacks a kind that
+    /// its cluster has.
     pub fn retire(mut self, kind: &'static str) -> Self {
         self.application.retired.push(kind);
         self
@@ -122,7 +123,7 @@ impl App {
         self
     }
 
-    /// Adds the services of a crate. A service that other crates or plugins bring too counts once.
+    /// Adds the services of a crate. A service that other crates or plugins also add is registered once.
     pub fn services(
         mut self,
         services: impl IntoIterator<Item = Service, IntoIter: Send + 'static>,
@@ -137,7 +138,7 @@ impl App {
         self
     }
 
-    /// Adds a plugin, and those that it brings along.
+    /// Adds a plugin, and the plugins that it includes.
     pub fn with(mut self, plugin: Plugin) -> Self {
         self.plugins.push(plugin);
         self
@@ -176,7 +177,7 @@ impl App {
         self
     }
 
-    /// Reads the command line, and does what it says. Call it from `main`, outside of every async runtime.
+    /// Parses the command line, and runs the command. Call it from `main`, outside any async runtime.
     pub fn main(self) -> ExitCode {
         let name = self.application.name;
         config::program::set_name(name);
@@ -207,7 +208,7 @@ impl App {
         Ok(self.assemble(plugins)?)
     }
 
-    /// Takes the plugins out, and joins them with those of every application.
+    /// Takes the added plugins, and combines them with the built-in ones.
     fn compose(&mut self) -> Result<Contents, BoxError> {
         let mut own = std::mem::replace(&mut self.own, Plugin::new("application"));
         if !self.is_platform {
@@ -244,8 +245,6 @@ fn check_name(name: &str) -> Result<(), String> {
     ))
 }
 
-// The command line of an application: its definition, and the dispatch to commands and worker processes.
-
 const EXAMPLES: &str = "\
 Examples:
   roost dev
@@ -276,7 +275,8 @@ pub(crate) fn run(mut app: App) -> Result<ExitCode, BoxError> {
     }
     let commands = define(&app, &plugins)?;
     let name = ProgramName::of(&commands, &plugins.nouns);
-    // Commands come before nouns: no new verb can change the meaning of a line, and most lines need no services.
+    // Commands take precedence over nouns: no new verb can change the meaning of a command line, and most command lines
+    // need no services.
     let running: Pin<Box<dyn Future<Output = _>>> = match commands.clone().try_get_matches() {
         Ok(line) => Box::pin(dispatch(app, plugins, line)),
         Err(refusal) => Box::pin(dispatch_verb(app, plugins, commands, refusal)),
@@ -319,7 +319,7 @@ fn define(app: &App, plugins: &Contents) -> Result<Command, CompositionError> {
     Ok(ProgramName::of(&program, &plugins.nouns).in_help(program))
 }
 
-/// Runs a line that the `commands` have refused as `NOUN VERB`, or prints the help or the error.
+/// Runs a command line that the `commands` have rejected as `NOUN VERB`, or prints the help or the error.
 async fn dispatch_verb(
     app: App,
     mut plugins: Contents,
@@ -329,7 +329,7 @@ async fn dispatch_verb(
     let first = std::env::args_os().skip(1).find(|it| it != "help").unwrap_or_default();
     let (root, nouns, verbs) = (root(&app), take(&mut plugins.nouns), take(&mut plugins.verbs));
     let program = app.assemble(plugins)?;
-    // Schemas take time, so a line that names a noun or a command defines no other noun.
+    // Generating schemas is slow, so only the noun that the command line names is defined.
     let named: Vec<_> = nouns.iter().copied().filter(|it| first == it.name).collect();
     let is_named = !named.is_empty() || commands.find_subcommand(&first).is_some();
     let needed = if is_named { &named } else { &nouns };
@@ -436,7 +436,7 @@ impl ProgramName {
         renamed
     }
 
-    /// Renames in the help of a command, of its flags, and of all commands below it.
+    /// Replaces the name in the help of a command, its flags and its subcommands.
     fn in_help(&self, mut command: Command) -> Command {
         let rename = |text: &StyledStr| self.in_text(&text.to_string());
         if let Some(text) = command.get_about().map(rename) {

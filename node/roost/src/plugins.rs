@@ -1,4 +1,4 @@
-//! The plugins of every application, and the optional ones that need no other crate.
+//! The plugins and operator commands of every application, and the optional plugins that need no other crate.
 //!
 //! The optional ones are `#[inline]`, so that only programs that use them pay for their code at build time.
 
@@ -37,7 +37,7 @@ pub fn accounts() -> Plugin {
     Plugin::new("accounts").services(once_with(base::accounts::service))
 }
 
-/// Adds schedules, which enqueue jobs by the calendar.
+/// Adds schedules, which enqueue jobs at calendar times.
 #[inline]
 pub fn schedules() -> Plugin {
     Plugin::new("schedules").services(once_with(base::schedules::service))
@@ -65,7 +65,7 @@ pub(crate) fn first() -> Plugin {
         .part_with(|_| Ok(Configured::new(provide_egress)))
 }
 
-/// The plugins that open last: the console shows the figures of all others, over a live channel.
+/// The plugins that open last: the console shows the metrics of all others, over a live channel.
 pub(crate) fn last() -> [Plugin; 3] {
     [
         Plugin::new("backup").after("blob-maintenance").part::<backup::Backup>(),
@@ -74,7 +74,7 @@ pub(crate) fn last() -> [Plugin; 3] {
     ]
 }
 
-/// Provides requests to hosts that have a public certificate. A later part may trust more.
+/// Provides outbound requests to hosts with a publicly trusted certificate. A later part may trust more.
 fn provide_egress(node: &mut Mount<'_>) -> Result<(), OpenError> {
     let tls = boot::trust::trusting(&[]);
     let tls = tls.map_err(|error| OpenError::Io("TLS".to_owned(), io::Error::other(error)))?;

@@ -6,10 +6,6 @@ use std::os::unix::fs::OpenOptionsExt;
 use std::path::Path;
 
 /// Replaces a file atomically, also across a power failure, with one that only its owner can read.
-///
-/// # Errors
-///
-/// The folder cannot be written.
 pub fn replace(path: &Path, bytes: &[u8]) -> io::Result<()> {
     let new = path.with_extension("new");
     let mut file =

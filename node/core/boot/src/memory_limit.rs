@@ -1,4 +1,4 @@
-//! Memory limit of this process: the least of its cgroups' limits and the memory of the machine.
+//! Memory limit of this process: the lowest of its cgroups' limits and the memory of the machine.
 
 use std::fs::read_to_string;
 use std::path::{Path, PathBuf};
@@ -61,7 +61,7 @@ mod tests {
     fn lowest_limit_is_found() {
         let root = testkit::folder("memory-limit");
         assert_eq!(MemoryLimit::detect(&root), None);
-        // Each step writes one more file, and names the limit from then on.
+        // Each step writes one more file, and gives the expected limit.
         let steps = [
             ("proc/meminfo", "MemTotal:  8388608 kB\nMemFree: 1 kB\n", 8_192),
             ("proc/self/cgroup", "damaged\n5:cpu:/other\n4:memory:/pod/c\n0::/a/b\n", 8_192),

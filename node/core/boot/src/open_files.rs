@@ -1,5 +1,5 @@
-//! Budget of open files: client connections never use up those that log and rows need, for without them
-//! a node ends.
+//! Budget of open files: client connections must never exhaust the descriptors that the log and the rows need, or the
+//! node would crash.
 
 /// Files for all but rows and clients: segments of the log, tables while they are written, sockets to
 /// other nodes.
@@ -11,7 +11,7 @@ const ROWS_MAX: usize = 900;
 /// Smallest share of each kind, however low the limit is.
 const LEAST: usize = 16;
 
-/// Shares in the files that a process may have open.
+/// The split of a process's open-file limit.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct OpenFileBudget {
     /// Most tables of rows that stay open.
@@ -21,7 +21,7 @@ pub struct OpenFileBudget {
 }
 
 impl OpenFileBudget {
-    /// Shares of a process that may have so many files open.
+    /// Splits a limit of `all` open files.
     pub fn share(all: usize) -> Self {
         let rows = (all / 4).clamp(LEAST, ROWS_MAX);
         let connections = all.saturating_sub(rows + RESERVED).max(LEAST);

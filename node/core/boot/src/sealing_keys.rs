@@ -19,7 +19,7 @@ const PURPOSE: &[u8] = b"sealing key";
 /// Length of a sealed key.
 const LINE_BYTES: usize = 93;
 
-/// What is left of the file of a stopped node.
+/// What can be salvaged from the file of a stopped node.
 pub struct RecoveredSealingKeys {
     /// The whole lines.
     pub lines: Vec<Vec<u8>>,
@@ -60,7 +60,7 @@ pub fn sealer<'a>(folder: &Path, secrets: impl Iterator<Item = &'a Secret>) -> i
 
     let mut lines = BTreeSet::new();
     for mut line in stored.map(<[u8]>::to_vec).chain(keys.clone().into_iter().map(Vec::from)) {
-        // A line that does not open stays: the node may have been started with a wrong secret.
+        // A line that cannot be decrypted is kept: the node may have been started with a wrong secret.
         configured.open_field(PURPOSE, &mut line);
         let former = <[u8; 32]>::try_from(&line[..]).ok().filter(|it| !keys.contains(it));
         keys.extend(former);

@@ -11,7 +11,7 @@ use quic::identity::{Authority, IdentityError, SECRET_BYTES_MIN};
 
 use crate::world;
 
-/// Most bytes of a secret: what is longer is some other file.
+/// Maximum size of a secret, in bytes. A longer file is probably the wrong one.
 const SECRET_BYTES_MAX: usize = 4_096;
 
 /// Prefix of the operator's token.
@@ -24,13 +24,13 @@ pub struct Secret {
     second: Option<Box<Secret>>,
 }
 
-/// Why there is no secret.
+/// Why the secret cannot be loaded.
 #[derive(Debug, thiserror::Error)]
 pub enum SecretError {
-    /// The file cannot be read, or made.
+    /// The file cannot be read or created.
     #[error("the secret {0}: {1}")]
     Io(PathBuf, io::Error),
-    /// The file is too short, or too long, to be one.
+    /// The file is too short or too long for a secret.
     #[error(
         "the secret {0} has {1} bytes; expected {SECRET_BYTES_MIN} to {SECRET_BYTES_MAX}, \
          made by chance, such as: head -c 32 /dev/urandom | base64"
@@ -44,7 +44,6 @@ impl Secret {
         Self::of(hex(&world::secret()).as_bytes())
     }
 
-    /// A secret with the given value.
     pub fn of(bytes: &[u8]) -> Self {
         Self { bytes: bytes.to_vec(), second: None }
     }
@@ -55,7 +54,7 @@ impl Secret {
         Self { second: Some(Box::new(second)), ..self }
     }
 
-    /// The secret that is accepted besides this one, while one replaces the other.
+    /// The secret that is accepted besides this one, during a rotation.
     pub fn second(&self) -> Option<&Self> {
         self.second.as_deref()
     }
@@ -108,7 +107,7 @@ impl fmt::Debug for Secret {
 #[derive(Clone)]
 pub struct OperatorToken {
     text: String,
-    /// That of the second secret.
+    /// The token of the second secret.
     second: Option<Box<OperatorToken>>,
 }
 

@@ -21,21 +21,20 @@ use wal::{GroupId, GroupLog, LOST, LogError};
 use crate::assembly::{DataDirIdentity, StampError};
 use crate::{sealing_keys, world};
 
-/// The folder is not there, may not be read, or has no data of a cluster.
+/// The folder is missing, unreadable, or holds no cluster data.
 pub const UNREADABLE: ProblemClass =
     ProblemClass { status: 422, code: "recover_folder_unreadable" };
 
 const IN_USE: ProblemClass = ProblemClass { status: 409, code: "data_folder_in_use" };
 
-/// The data folder of a node that does not run, and cannot start while this lives.
+/// The data folder of a stopped node, which cannot start while this value exists.
 pub struct StoppedFolder {
-    /// Where it is.
     pub path: PathBuf,
-    /// None if that is damaged.
+    /// `None` if the stamp is damaged.
     pub stamp: Option<DataDirIdentity>,
     /// The cluster as the node knew it; empty if its replica of the meta group is damaged.
     pub roster: ClusterMetadata,
-    /// How new that is.
+    /// How recent that metadata is.
     pub recency: Recency,
     /// The damage that opening has found, in sentences.
     pub damage: Vec<String>,
@@ -51,7 +50,7 @@ struct StoppedNodeRows {
 }
 
 impl StoppedFolder {
-    /// Opens as much of a folder as is sound.
+    /// Opens the undamaged parts of a folder.
     ///
     /// # Errors
     ///

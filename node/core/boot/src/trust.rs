@@ -10,11 +10,7 @@ use rustls::crypto::ring::default_provider;
 use rustls::pki_types::CertificateDer;
 use rustls::{ClientConfig, RootCertStore};
 
-/// Trusts these authorities besides the public ones.
-///
-/// # Errors
-///
-/// When one of them is no certificate.
+/// Trusts these authorities besides the public ones. Fails if one is not a valid certificate.
 pub fn trusting(roots: &[CertificateDer<'static>]) -> Result<ClientConfig, rustls::Error> {
     let mut trusted = RootCertStore { roots: webpki_roots::TLS_SERVER_ROOTS.to_vec() };
     for root in roots {

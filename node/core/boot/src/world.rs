@@ -1,4 +1,4 @@
-//! The clock and the chance of this machine, which everything else gets as arguments.
+//! This machine's clock and randomness, which all other code gets as arguments, and its CPU, memory and file usage.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
@@ -9,7 +9,7 @@ use runtime::clock::Clock;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use tasks::Shared;
 
-/// Length of a secret, in bytes: 256 bits, which nobody guesses.
+/// Length of a secret, in bytes: 256 bits.
 pub const SECRET_BYTES: usize = 32;
 
 /// How far [`SystemClock`] is behind the clock of the machine, in seconds.
@@ -27,7 +27,7 @@ fn lag() -> Duration {
     Duration::from_secs(LAG_SECONDS.load(Ordering::Relaxed))
 }
 
-/// Has [`now`] follow the cluster time of a node, for the rest of the process. Only the first call counts.
+/// Makes [`now`] follow the cluster time of a node, for the rest of the process. Only the first call counts.
 pub fn follow(node_clock: Arc<dyn Clock>) {
     NODE_CLOCK.get_or_init(|| node_clock);
 }
@@ -67,7 +67,7 @@ impl Clock for SystemClock {
 ///
 /// # Panics
 ///
-/// When the system has no entropy: nothing may run without.
+/// When the system has no entropy: nothing may run without it.
 pub fn secret() -> [u8; SECRET_BYTES] {
     let mut bytes = [0; SECRET_BYTES];
     fill(&mut bytes);
@@ -124,9 +124,7 @@ const OF_CHILDREN: usize = 13;
 /// CPU time and wall-clock time of a thread or process.
 #[derive(Clone, Copy, Debug)]
 pub struct TimeUsage {
-    /// CPU time.
     pub cpu: Duration,
-    /// Wall-clock time.
     pub wall: Duration,
 }
 
@@ -164,7 +162,7 @@ impl TimeUsage {
         Self::at(&format!("/proc/{pid}/stat"), OF_CHILDREN)
     }
 
-    /// Sums user and system time, two fields that follow so many others behind the name.
+    /// Sums user and system time, the two fields that come `before` fields after the name.
     fn at(file: &str, before: usize) -> Option<Self> {
         /// Clock ticks per second in `/proc` (`USER_HZ`).
         const TICKS: u64 = 100;

@@ -59,10 +59,10 @@ pub enum AccessError {
     /// A file cannot be read or written.
     #[error("file_inaccessible: {0}: {1}")]
     Io(PathBuf, io::Error),
-    /// The file of authorities has none.
+    /// The file of authorities has no certificate.
     #[error("ca_file_invalid: {0} has no certificate in the PEM format")]
     Authorities(PathBuf),
-    /// The input is no key.
+    /// The input is not a key.
     #[error("key_malformed: expected a key or token, and nothing else, from {0}")]
     Token(PathBuf),
     /// There is neither a credential nor a login.
@@ -176,7 +176,7 @@ impl LoginRole {
     }
 }
 
-/// The folder with the logins of this user, after the XDG Base Directory Specification.
+/// The folder with the logins of this user, following the XDG Base Directory Specification.
 pub fn login_folder() -> Option<PathBuf> {
     let folder = |name| std::env::var_os(name).map(PathBuf::from).filter(|it| it.is_absolute());
     let settings = folder("XDG_CONFIG_HOME").or_else(|| Some(folder("HOME")?.join(".config")));
@@ -217,7 +217,8 @@ pub(crate) fn token_from(name: &Path, input: io::Result<impl Read>) -> Result<St
     is_token.then_some(token).ok_or_else(|| AccessError::Token(name.to_owned()))
 }
 
-/// Whether a file is not known to be absent. An unreadable credential must not turn a command to the login's cluster.
+/// Whether a file is not known to be absent. An unreadable credential must not redirect a command to the login's
+/// cluster.
 pub(crate) fn may_exist(file: &Path) -> bool {
     !fs::symlink_metadata(file)
         .is_err_and(|it| matches!(it.kind(), ErrorKind::NotFound | ErrorKind::NotADirectory))

@@ -13,10 +13,10 @@ use tokio::time::sleep;
 use crate::operate::table::escaped;
 use crate::transport::{self, Transport};
 
-/// How often one request is sent at most. With the pauses between, about half a minute.
+/// Most attempts of one request. With the pauses between them, about half a minute.
 const TRIES_MAX: u32 = 16;
 
-/// Pauses between tries.
+/// Pauses between attempts.
 const BACKOFF: Backoff = Backoff::new(Duration::from_millis(50), Duration::from_secs(5));
 
 /// Longest wait for an answer: above what roost itself allows for a request.
@@ -28,13 +28,11 @@ const SHOWN_CHARS_MAX: usize = 300;
 /// A request that may be sent several times.
 #[derive(Clone, Debug)]
 pub struct Call {
-    /// HTTP method.
     pub method: Method,
     /// Path, with the query string.
     pub path: String,
     /// The token of an account.
     pub token: Option<String>,
-    /// Idempotency key.
     pub key: String,
     /// JSON body, if any.
     pub body: Option<Value>,
@@ -58,7 +56,7 @@ pub enum ApiError {
         /// The address as given.
         to: String,
     },
-    /// The connection fails in a way that no retry mends, such as by an unknown certificate authority.
+    /// The connection fails in a way that no retry can fix, such as an unknown certificate authority.
     #[error("{code}: {}", escaped(.detail))]
     Permanent {
         /// The stable code.
@@ -66,20 +64,17 @@ pub enum ApiError {
         /// The cause, and what to do.
         detail: String,
     },
-    /// roost cannot be reached, or is not ready, although it was tried again.
+    /// roost is unreachable or not ready, even after retries.
     #[error("{what}: {last}.{} Try again to go on", if .last.starts_with("status ") { "" } else { " Is roost running?" })]
     Unavailable {
-        /// The request.
         what: String,
-        /// The failure of the last try.
+        /// The failure of the last attempt.
         last: String,
     },
-    /// roost refused a request for good.
+    /// roost refused a request permanently.
     #[error("{what}: refused with status {status}: {}", shown(.answer))]
     Refused {
-        /// The request.
         what: String,
-        /// HTTP status.
         status: u16,
         /// The body of the answer.
         answer: String,
@@ -90,7 +85,7 @@ pub enum ApiError {
 type TypedBody = (&'static str, Bytes);
 
 impl ApiError {
-    /// The error for an answer that is no success.
+    /// The error for an unsuccessful response.
     pub(crate) fn of_answer(what: String, status: u16, body: &[u8]) -> Self {
         let answer = String::from_utf8_lossy(body).into_owned();
         // A proxy answers 502, in a form of its own, while its node restarts.
@@ -109,12 +104,12 @@ impl From<Transport> for Api {
 }
 
 impl Api {
-    /// Prepares to send to an address such as `http://127.0.0.1:8080`.
+    /// Creates a client for an address such as `http://127.0.0.1:8080`.
     pub fn new(to: &str) -> Result<Self, ApiError> {
         Self::any(&[to.to_owned()])
     }
 
-    /// Prepares to send to any of several nodes: what one does not answer is sent to the next one.
+    /// Creates a client for several nodes: a request that one does not answer goes to the next.
     pub fn any(to: &[String]) -> Result<Self, ApiError> {
         Transport::new(to, "").map(Self::from)
     }
@@ -137,7 +132,7 @@ impl Api {
         Self { is_bulk: true, ..self }
     }
 
-    /// Sends a request until it is answered for good.
+    /// Sends a request, and retries until it gets a final response.
     pub async fn send(&self, call: &Call) -> Result<Value, ApiError> {
         let body = call.body.as_ref().map(|it| ("application/json", it.to_string().into()));
         self.send_body(call, body).await
@@ -184,18 +179,14 @@ impl Api {
     }
 }
 
-/// Reads the answer to a request.
-///
-/// # Errors
-///
-/// [`ApiError`] unless its status is one of success.
+/// Parses a response. Fails unless its status is a success.
 pub fn judge(what: String, status: u16, body: &[u8]) -> Result<Value, ApiError> {
     let reply = if body.is_empty() { Some(Value::Null) } else { serde_json::from_slice(body).ok() };
     let reply = reply.filter(|_| (200..300).contains(&status));
     reply.ok_or_else(|| ApiError::of_answer(what, status, body))
 }
 
-/// Code and sentence of a refusal by roost, fit for a terminal.
+/// Code and message of a refusal by roost, escaped for a terminal.
 pub(crate) fn problem(answer: &str) -> Option<String> {
     let problem: Value = serde_json::from_str(answer).ok()?;
     let text = format!("{}: {}", problem["code"].as_str()?, problem["detail"].as_str()?);

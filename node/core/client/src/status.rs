@@ -1,4 +1,4 @@
-//! Response bodies of the operator's routes for nodes, shards, event consumers and placement.
+//! Response bodies of the operator routes for nodes, shards, event consumers and placement.
 
 use entity::Time;
 use runtime::report::{CopyReport, LedReport};

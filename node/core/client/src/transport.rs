@@ -24,7 +24,7 @@ use crate::api::ApiError;
 /// Longest time to connect, with the TLS handshake.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Longest time without a byte of an answer: enough to send 8 MiB on a slow line before it.
+/// Read timeout: enough to send 8 MiB over a slow link before the response starts.
 pub const SILENCE_MAX: Duration = Duration::from_mins(5);
 
 /// Longest answer that is read whole, in bytes: above the blocks that `roost sync` fetches at once.
@@ -195,7 +195,7 @@ fn permanent(code: &'static str, detail: String) -> ApiError {
     ApiError::Permanent { code, detail }
 }
 
-/// Explains a failed handshake that a retry would not mend.
+/// Explains a failed handshake that a retry would not fix.
 #[expect(clippy::wildcard_enum_match_arm, reason = "the other failures share one advice")]
 fn tls_failure(node: &str, error: &reqwest::Error) -> Option<ApiError> {
     use CertificateError as Why;

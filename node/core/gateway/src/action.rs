@@ -1,4 +1,4 @@
-//! Actions: routes for operators that no entity can answer, because they look at the running nodes.
+//! Actions: operator routes that no entity can serve, because they inspect the running nodes.
 
 use std::sync::Arc;
 
@@ -34,21 +34,20 @@ use crate::router::filter;
 /// An action, as the `OpenAPI` document describes it. One that writes takes an `Idempotency-Key`.
 #[derive(Clone, Copy, Debug)]
 pub struct Action<'a> {
-    /// Its `operationId`.
     pub name: &'static str,
     pub method: Method,
     /// Path template, with at most one parameter.
     pub path: &'static str,
     /// Its description, in a sentence.
     pub summary: &'static str,
-    /// Its own problems.
+    /// The problems that are specific to it.
     pub problems: &'a [ProblemClass],
 }
 
-/// How the repeats of an action are recognised.
+/// How the retries of an action are deduplicated.
 #[derive(Clone, Copy, PartialEq)]
 enum RepeatDetection {
-    /// By the names of its commands. Its reply is not stored, and may have secrets.
+    /// By the request ids of its commands. Its reply is not stored, and may contain secrets.
     Commands,
     /// By its stored reply.
     Reply,
@@ -59,9 +58,9 @@ enum RepeatDetection {
 #[serde(deny_unknown_fields)]
 pub struct Nothing {}
 
-/// A request to an action that was let in.
+/// An admitted request to an action.
 pub struct Invocation {
-    /// Its head.
+    /// The request without its body.
     pub request: AdapterRequest,
     /// Runs operations as its caller.
     pub pass: Pass,
@@ -71,7 +70,7 @@ pub struct Invocation {
 }
 
 impl Invocation {
-    /// Names its commands by its `Idempotency-Key`, if it has one, so that a repeat has no second effect.
+    /// Derives its commands' request ids from its `Idempotency-Key`, if any, so that a retry has no second effect.
     async fn apply_idempotency_key(&mut self) -> Result<(), Problem> {
         let Self { request: AdapterRequest { gateway, head, .. }, pass, body, .. } = self;
         if let Some(sent) = sent_key(&head.headers)? {
@@ -129,7 +128,7 @@ impl Mount<'_> {
     }
 
     /// As [`Mount::large_action`], for an action that needs the whole request. A `POST` makes all its changes in one
-    /// operation of its pass, whose commands are named by the `Idempotency-Key`.
+    /// operation of its pass, whose request ids derive from the `Idempotency-Key`.
     pub fn add_action<I, O, F>(
         &mut self,
         action: &Action<'_>,
@@ -200,7 +199,7 @@ impl Mount<'_> {
     }
 }
 
-/// Checks the fields of a request, and begins its action, which yields JSON.
+/// Validates the fields of a request, and starts its action, which returns JSON.
 type ActionFn = dyn Fn(
         Invocation,
         &Map<String, Value>,
@@ -208,14 +207,14 @@ type ActionFn = dyn Fn(
     + Send
     + Sync;
 
-/// The place and the name of the parameter of a path.
+/// The position and the name of a path's parameter.
 fn parameter(path: &str) -> Option<(usize, &str)> {
     path.split('/')
         .enumerate()
         .find_map(|(at, it)| Some((at, it.strip_prefix('{')?.strip_suffix('}')?)))
 }
 
-/// Lets a request in, and runs its action. A change is recorded in the audit log.
+/// Admits a request, and runs its action. A change is recorded in the audit log.
 async fn invoke(
     Action { name, method, path, .. }: Action<'static>,
     request: AdapterRequest,
@@ -269,11 +268,7 @@ async fn invoke(
     result
 }
 
-/// Sends a command to the meta group, and waits until the roster of this node shows its effect.
-///
-/// # Errors
-///
-/// It is refused, or there is no answer.
+/// Sends a command to the meta group, and waits until this node's cluster metadata shows its effect.
 pub async fn change_meta<C>(
     client: &Client,
     command: &C,

@@ -23,13 +23,13 @@ use crate::peer::Peer;
 use crate::problem::respond;
 use crate::{Gateway, body};
 
-/// Where an adapter is.
+/// The name and path of an adapter.
 #[derive(Clone, Copy, Debug)]
 pub struct Adapter {
     /// Its label in metrics.
     pub name: &'static str,
     pub method: MethodFilter,
-    /// Its path, as axum writes them.
+    /// Its path, in axum's syntax.
     pub path: &'static str,
 }
 
@@ -40,23 +40,22 @@ pub struct AdapterRequest {
     pub gateway: Arc<Gateway>,
     /// Its trace and deadline.
     pub arrival: Arrival,
-    /// Says when the server stops.
+    /// Signals the shutdown of the server.
     pub connection: Arc<Connection>,
     /// The client, as trusted proxies name it.
     pub peer: Peer,
-    /// Method, address and headers.
+    /// Method, URI and headers.
     pub head: Parts,
     /// The rate limits that have not been applied to it yet.
     pub(crate) scope: Scope,
 }
 
-/// An adapter's function with its state.
 pub(crate) type AdapterHandler = Arc<
     dyn Fn(AdapterRequest, Body) -> BoxFuture<'static, Result<Response, Problem>> + Send + Sync,
 >;
 
 impl AdapterRequest {
-    /// Takes apart a request that has passed the middleware.
+    /// Splits a request that has passed the middleware.
     pub(crate) fn of(gateway: Arc<Gateway>, request: Request) -> (Self, Body) {
         const PUT: &str = "the listener and the middleware have put it there";
         let (mut head, body) = request.into_parts();
@@ -80,11 +79,11 @@ impl AdapterRequest {
         self.gateway.enter(entry, credentials).await
     }
 
-    /// Does the work of a request that was let in, and records it in the audit log as its permission says.
+    /// Runs the work of an admitted request, and records it in the audit log as its permission requires.
     ///
     /// # Errors
     ///
-    /// Those of `work`; 503 if the request cannot be recorded, and then `work` is not begun.
+    /// Those of `work`; 503 if the request cannot be recorded, and then `work` is not started.
     pub async fn audit<T>(
         &self,
         pass: &Pass,
@@ -105,26 +104,18 @@ impl AdapterRequest {
         result
     }
 
-    /// Reads its body.
-    ///
-    /// # Errors
-    ///
-    /// It is beyond the limits of size and time of all requests, or broken.
+    /// Reads its body, within the default size and time limits.
     pub async fn read(&self, body: Body) -> Result<Bytes, Problem> {
         body::read_in_time(&self.gateway, self.arrival, &self.head.headers, body).await
     }
 
-    /// Reads its body with a size limit of the protocol's own. Let the request in first.
-    ///
-    /// # Errors
-    ///
-    /// It is longer than `bytes_max`, late, or broken.
+    /// Reads its body, with a protocol-specific size limit. Admit the request first.
     pub async fn read_at_most(&self, body: Body, bytes_max: usize) -> Result<Bytes, Problem> {
         body::read_until(self.arrival, &self.head.headers, body, bytes_max).await
     }
 }
 
-/// Has an adapter serve a request, and counts it.
+/// Serves a request with an adapter, and counts it in the metrics.
 pub(crate) async fn adapt(
     name: &'static str,
     handler: &AdapterHandler,

@@ -64,15 +64,16 @@ pub enum Credentials<'a> {
     Headers(&'a HeaderMap),
     /// A token that the protocol carries in its own way.
     Token(&'a str),
-    /// A key of the protocol's own, which it has verified. Its account has to be active. Rules by `token` count by the key.
+    /// A protocol-specific key that the adapter has verified. Its account has to be active. Rate limits by `token`
+    /// count by this key.
     Key(&'a str, Caller),
     /// The caller that the authenticator has found for the connection, or for the head of the request.
     Authenticated(Caller),
-    /// The response is the same for everyone. A valid token in these headers only says whose rate limits count.
+    /// The response is the same for everyone. A valid token in these headers only selects whose rate limits apply.
     Public(&'a HeaderMap),
 }
 
-/// A request that was let in. Limits on parallel requests count it until this is dropped.
+/// An admitted request. It counts against concurrency limits until this is dropped.
 #[derive(Debug)]
 pub struct Pass {
     gateway: Arc<Gateway>,
@@ -126,11 +127,12 @@ impl Gateway {
         })
     }
 
-    /// Finds the caller and the key of a request, and checks its access: the part of [`Gateway::enter`] that needs no input.
+    /// Finds the caller and the key of a request, and checks its access: the part of [`Gateway::enter`] that needs no
+    /// input.
     ///
     /// # Errors
     ///
-    /// As [`Gateway::enter`], but for rate limits.
+    /// As [`Gateway::enter`], except for rate limits.
     pub async fn authorize(
         &self,
         entry: Entry<'_>,
@@ -153,7 +155,7 @@ impl Gateway {
         }
         let caller = match credentials {
             Credentials::Authenticated(caller) => caller,
-            // Boxed: the requests of a socket are authenticated already, and need no room for this.
+            // Boxed to keep the future small for WebSocket requests, which are already authenticated.
             Credentials::Headers(_)
             | Credentials::Token(_)
             | Credentials::Key(..)
@@ -206,7 +208,7 @@ impl Gateway {
                 Ok(caller)
             }
             Credentials::Authenticated(caller) => Ok(caller),
-            // The token may be none of ours: that of an upstream, or one that has expired.
+            // The token may belong to an upstream, or have expired.
             Credentials::Public(headers) if self.limiter.counts_accounts(target) => {
                 Ok(self.authenticate(headers, access, arrival).await.unwrap_or(Caller::Anyone))
             }
@@ -231,7 +233,7 @@ impl<'a> Entry<'a> {
 }
 
 impl<'a> Target<'a> {
-    /// The target of an HTTP request. Routes that can be read answer to `HEAD` as well.
+    /// The target of an HTTP request. `GET` routes also serve `HEAD`.
     pub(crate) fn of(method: &'a Method, uri: &'a Uri, extensions: &'a Extensions) -> Self {
         let route = extensions.get::<MatchedPath>().map(MatchedPath::as_str);
         let route = route.map(|it| it.strip_suffix('/').filter(|it| !it.is_empty()).unwrap_or(it));
@@ -241,7 +243,7 @@ impl<'a> Target<'a> {
 }
 
 impl Credentials<'_> {
-    /// The key that rules by `token` count, if it is not in the usual headers.
+    /// The key that rate limits by `token` count, if it is not in the usual headers.
     fn key(&self) -> Option<&str> {
         match self {
             Self::Token(key) | Self::Key(key, _) => Some(key),
@@ -251,27 +253,25 @@ impl Credentials<'_> {
 }
 
 impl Pass {
-    /// The authenticated caller.
     pub fn caller(&self) -> &Caller {
         &self.drive.caller
     }
 
-    /// The key of the keyring that it has entered with.
+    /// The API key that authenticated the request.
     pub fn key(&self) -> Option<&ApiKey> {
         self.key.as_deref()
     }
 
-    /// Names the request in the logs of all nodes.
+    /// Identifies the request in the logs of all nodes.
     pub fn trace(&self) -> Trace {
         self.drive.trace
     }
 
-    /// When its operations have to end.
     pub fn deadline(&self) -> Instant {
         self.drive.deadline
     }
 
-    /// Sets the key of its next operation, so that a repeat of the request gets the first reply and has no second effect.
+    /// Sets the idempotency key of its next operation, so that a retry gets the first reply and has no second effect.
     pub fn set_key(&mut self, key: Option<IdempotencyKey>) {
         self.drive.key = key.map(|it| {
             let visitor = (*self.caller() == Caller::Anyone).then_some(self.address);
@@ -281,7 +281,7 @@ impl Pass {
         });
     }
 
-    /// Lets a request that has entered anonymously replay the one with which its token has ended itself, and no more.
+    /// Lets an anonymous request replay the request that revoked its own token, such as a logout, and nothing else.
     pub(crate) fn set_key_of_ended_token(&mut self, caller: Caller, key: IdempotencyKey) {
         self.drive.caller = caller;
         self.set_key(Some(IdempotencyKey { has_token_ended: true, ..key }));
@@ -332,12 +332,12 @@ impl Pass {
         AuditActor { key, acts_for, address: self.address, trace: self.trace() }
     }
 
-    /// Has its operations count nothing, such as the visit of a link.
+    /// Disables the counting commands of its operations, such as for the visit of a link.
     pub(crate) fn skip_counting(&mut self) {
         self.drive.is_counted = false;
     }
 
-    /// Gives its operations the whole time of a request, from now.
+    /// Resets the deadline to a full request timeout from now.
     pub(crate) fn renew_deadline(&mut self) {
         self.drive.deadline = Instant::now() + self.gateway.request_timeout;
     }
@@ -369,7 +369,7 @@ impl Pass {
 
     async fn serve_operator(&self, endpoint: &Endpoint, input: &Input) -> Result<Reply, Problem> {
         let (route, gateway) = (&endpoint.route, &self.gateway);
-        // The path of a route for everyone may hold a token.
+        // The path of a public route may contain a token.
         let hides_path = route.access != Access::Operator;
         let permission = route.permission.unwrap_or(Permission { hides_path, ..Permission::ALL });
         let permission = if self.acts_for.is_some() { audited(route) } else { permission };
@@ -389,7 +389,7 @@ impl Pass {
             recorder.begin(self.author(), named, permission, input).await?
         };
         let result = match self.key().zip(self.token.as_deref()).filter(|_| is_read) {
-            // A long poll ends with its key.
+            // A long poll ends when its key becomes invalid.
             Some((key, secret)) => tokio::select! {
                 biased;
                 problem = gateway.keys().ended(key, secret) => Err(problem),
@@ -452,8 +452,8 @@ impl Pass {
             .await
     }
 
-    /// Like [`Pass::run_anew`], for handlers that may take long. A leader is sought until `retry_until`, and one that
-    /// confirms that it works on a request is awaited until `deadline`.
+    /// Like [`Pass::run_anew`], for slow handlers. Retries for a leader until `retry_until`, and waits until `deadline`
+    /// for one that confirms that it is working on the request.
     pub async fn run_long<T>(
         &self,
         retry_until: Instant,

@@ -13,10 +13,10 @@ use http_range_header::parse_range_header;
 use crate::endpoint::Endpoint;
 use crate::problem::{self, INTERNAL, RANGE_NOT_SATISFIABLE};
 
-/// Bytes of a digest that name a content: as many as no two contents share by chance.
+/// Bytes of the content digest in an `ETag`: enough to rule out accidental collisions.
 const TAG_BYTES: usize = 16;
 
-/// The response to a request of this trace with these headers.
+/// Builds the response from a reply.
 ///
 /// # Errors
 ///
@@ -58,7 +58,7 @@ pub fn respond(
     }
 }
 
-/// Lets the caller's browser keep a response, and shared caches too if the caller is anonymous.
+/// Lets the caller's browser cache a response, and shared caches too if the caller is anonymous.
 pub(crate) fn allow_caching(headers: &mut HeaderMap, caller: &Caller, seconds: u32) {
     let scope = if *caller == Caller::Anyone { "public" } else { "private" };
     let value = HeaderValue::from_str(&format!("{scope}, max-age={seconds}"));
@@ -66,7 +66,7 @@ pub(crate) fn allow_caching(headers: &mut HeaderMap, caller: &Caller, seconds: u
     headers.append(header::VARY, HeaderValue::from_static("Authorization, Cookie"));
 }
 
-/// Says that a range is outside of a content, and how long that is.
+/// The response to an unsatisfiable range, with the length of the content.
 fn outside(problem: &Problem, trace: Trace, length: usize) -> Response {
     let mut response = problem::respond(problem, trace);
     let content_range =
@@ -92,11 +92,7 @@ fn redirect(to: &Redirect) -> Result<Response, Problem> {
     Ok(response)
 }
 
-/// The whole content, the range that is asked for, or that the client has it already.
-///
-/// # Errors
-///
-/// When the range lies outside the content.
+/// Responds with the whole content, the requested range, or 304. Fails for an unsatisfiable range.
 pub fn content(
     headers: &HeaderMap,
     Content { bytes }: Content,
@@ -122,7 +118,7 @@ pub fn content(
     Ok(response)
 }
 
-/// One range of the bytes. Of several, all is sent: a server may ignore ranges.
+/// Responds with a single range. For several ranges the whole content is sent: a server may ignore ranges.
 fn partial(
     bytes: &Bytes,
     ranges: Option<Vec<std::ops::RangeInclusive<u64>>>,

@@ -21,13 +21,12 @@ use crate::keys::{KeyCache, is_key};
 use crate::middleware::HEADER_BYTES_MAX;
 use crate::problem::{NOT_FOUND, TOKEN_EXPIRED, TOKEN_INVALID, UNAUTHENTICATED};
 
-/// The error message for an unknown path, and for one that is not public.
+/// The error message for an unknown path, and for a hidden one.
 pub const NOTHING: &str = "There is nothing at this path. See /openapi.json.";
 
 /// Authenticates and authorizes callers.
 #[derive(Clone, Debug)]
 pub struct Authenticator {
-    /// The client for entities.
     pub client: Client,
     /// Verifies the keys of the keyring.
     pub keys: KeyCache,
@@ -39,7 +38,8 @@ pub struct Authenticator {
 
 /// An application's own authentication. It gets the tokens that do not begin with [`TOKEN_PREFIX`], as all of ours do.
 pub trait TokenVerifier: Debug + Send + Sync {
-    /// The user and the expiry of a token. Open sockets ask every second, and close on [`TOKEN_INVALID`] or [`TOKEN_EXPIRED`].
+    /// The user and the expiry of a token. Open sockets call it every second, and close on [`TOKEN_INVALID`] or
+    /// [`TOKEN_EXPIRED`].
     fn verify<'a>(&'a self, token: &'a str) -> BoxFuture<'a, Result<(Id, Time), Problem>>;
 
     /// Whether its users have accounts, which then have to be active.
@@ -57,11 +57,11 @@ impl Authenticator {
         }
     }
 
-    /// Accepts the tokens of an application, in all clones.
+    /// Installs the application's verifier, in all clones.
     ///
     /// # Panics
     ///
-    /// When there is a verifier already: an error of the programmer, found at every start.
+    /// When there is a verifier already: a programming error, which shows at every start.
     pub fn set_verifier(&self, verifier: Box<dyn TokenVerifier>) {
         assert!(self.verifier.set(verifier).is_ok(), "call `App::authenticate` only once");
     }
@@ -71,9 +71,9 @@ impl Authenticator {
         self.has_accounts || self.verifier.get().is_some()
     }
 
-    /// Lets in the callers that `access` admits, and yields them.
+    /// Authenticates a request, and returns its caller if `access` allows it.
     ///
-    /// For callers that are not operators, their routes do not exist.
+    /// Operator routes are 404 for other callers.
     pub(crate) async fn admit(
         &self,
         headers: &HeaderMap,
@@ -90,7 +90,7 @@ impl Authenticator {
         Ok(caller)
     }
 
-    /// Refuses whom `access` does not admit.
+    /// Checks the caller against `access`.
     ///
     /// # Errors
     ///
@@ -173,13 +173,13 @@ impl Authenticator {
     ///
     /// # Errors
     ///
-    /// The account is not active, or cannot be asked now.
+    /// The account is not active, or is unavailable.
     pub async fn verify_key_owner(&self, caller: &Caller, trace: Trace) -> Result<(), Problem> {
         let Caller::Account(account) = caller else { return Ok(()) };
         self.ask_account(UserId(*account), Profile {}, trace).await
     }
 
-    /// Asks an account through the read cache. Its refusal makes the credentials invalid.
+    /// Queries an account through the read cache. A refusal makes the credentials invalid.
     async fn ask_account<Q: Query<Kind = Accounts>>(
         &self,
         user: UserId,
@@ -199,14 +199,14 @@ impl Authenticator {
     }
 }
 
-/// Whether a token may be an application's. The same ones pass in a header and over a socket.
+/// Whether a token may be an application's. The rule is the same for headers and sockets.
 fn is_foreign(token: &str) -> bool {
     !token.starts_with(TOKEN_PREFIX)
         && (1..=HEADER_BYTES_MAX).contains(&token.len())
         && token.bytes().all(|it| it.is_ascii_graphic())
 }
 
-/// The token that a request has in its header, if it has one.
+/// The bearer token of a request, if any.
 pub(crate) fn bearer_text(headers: &HeaderMap) -> Result<Option<&str>, Problem> {
     let mut given = headers.get_all(header::AUTHORIZATION).iter();
     let Some(first) = given.next() else { return Ok(None) };

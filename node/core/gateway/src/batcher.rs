@@ -17,16 +17,16 @@ use tasks::Shared;
 /// Batching window.
 const PERIOD: Duration = Duration::from_secs(1);
 
-/// Most entities for which commands wait. What comes for others is left out, and counted: about 20 MB.
+/// Most entities with pending commands: about 20 MB. Commands for further entities are dropped and counted.
 const PLACES_MAX: usize = 65_536;
 
-/// Commands that are sent at once.
+/// Most commands in flight.
 const SENT_AT_ONCE: usize = 64;
 
 /// An entity, and a command of its contract.
 type BatchKey = (Address, u16);
 
-/// Gathers commands. Clones share state.
+/// Merges commands into batches. Clones share state.
 #[derive(Clone)]
 pub struct CommandBatcher(Arc<BatcherState>);
 
@@ -36,12 +36,11 @@ struct BatcherState {
 }
 
 impl CommandBatcher {
-    /// Nothing waits yet.
     pub fn new(client: Client) -> Self {
         Self(Arc::new(BatcherState { client, waiting: Shared::default() }))
     }
 
-    /// Takes commands in. The first of them has all leave a little later.
+    /// Adds commands. The first one schedules a flush.
     pub(crate) fn take(&self, commands: Vec<Gathered>) {
         if commands.is_empty() {
             return;
@@ -73,7 +72,7 @@ impl CommandBatcher {
         }
     }
 
-    /// Sends all that waits. What certainly had no effect waits again.
+    /// Sends all pending commands. Those that certainly had no effect are requeued.
     pub async fn flush(&self) {
         let waiting = self.0.waiting.with(std::mem::take);
         let sending = iter(waiting.into_values()).map(|command| async move {

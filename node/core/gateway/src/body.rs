@@ -11,10 +11,10 @@ use crate::Gateway;
 use crate::middleware::Arrival;
 use crate::problem::{BODY_INCOMPLETE, BODY_TIMEOUT, BODY_TOO_LARGE, UNSUPPORTED_MEDIA_TYPE};
 
-/// The only type of body that is understood.
+/// The only supported content type.
 const JSON: &str = "application/json";
 
-/// Reads a body within the limits of size and time of all requests.
+/// Reads a body within the default size and time limits.
 pub(crate) async fn read_in_time(
     gateway: &Gateway,
     arrival: Arrival,
@@ -36,7 +36,7 @@ pub(crate) async fn read_until(
     timeout_at(arrival.deadline, reading).await.unwrap_or_else(|_| Err(late()))
 }
 
-/// Reads a body of at most `bytes_max` bytes. One that announces more is not read at all.
+/// Reads a body of at most `bytes_max` bytes. One with a larger `Content-Length` is not read at all.
 pub(crate) async fn read(
     headers: &HeaderMap,
     body: Body,
@@ -58,7 +58,7 @@ pub(crate) async fn read(
     }
 }
 
-/// Refuses a body that is not said to be JSON in UTF-8.
+/// Refuses a body whose content type is not JSON in UTF-8.
 ///
 /// # Errors
 ///

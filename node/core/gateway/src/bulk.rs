@@ -27,13 +27,13 @@ use crate::limiter::{Scope, Visitor};
 use crate::middleware::Arrival;
 use crate::problem::{BODY_INCOMPLETE, BODY_TIMEOUT, BODY_TOO_LARGE, Effect, HTTP_ONLY};
 
-/// Type of the request's body, and of the answer's.
+/// Content type of the request and the response.
 const NDJSON: &str = "application/x-ndjson";
 
-/// Lines that are served at once. Their answers come in order.
+/// Lines that are served concurrently. Their replies are sent in order.
 const AT_ONCE: usize = 16;
 
-/// A request of many lines.
+/// An NDJSON request.
 pub(crate) struct BulkRequest {
     pub(crate) gateway: Arc<Gateway>,
     pub(crate) endpoint: Arc<Endpoint>,
@@ -46,7 +46,7 @@ pub(crate) struct BulkRequest {
     pub(crate) key: Option<SentKey>,
 }
 
-/// The lines of a body that is still coming.
+/// Splits a streaming body into lines.
 struct BulkLines {
     body: BodyDataStream,
     /// Received bytes of an incomplete line.
@@ -63,13 +63,13 @@ struct BulkLines {
 /// A line with its number, from 1.
 type BulkLine = (u64, Result<Bytes, Problem>);
 
-/// Whether a request has many lines.
+/// Whether a request is NDJSON.
 pub(crate) fn is_bulk(headers: &HeaderMap) -> bool {
     headers.get(header::CONTENT_TYPE).is_some_and(|it| it.as_bytes().starts_with(NDJSON.as_bytes()))
 }
 
 impl BulkLines {
-    /// The next line that is not empty. After a problem there is none: it is unknown where one would begin.
+    /// The next non-empty line. An error ends the stream, since the start of the next line is unknown.
     async fn next(&mut self) -> Option<BulkLine> {
         while self.is_refused && self.read().await == Ok(true) {
             self.rest.clear();
@@ -103,7 +103,7 @@ impl BulkLines {
         None
     }
 
-    /// Reads on. Yields whether there was more.
+    /// Reads the next chunk. Returns whether there was one.
     async fn read(&mut self) -> Result<bool, Problem> {
         if self.rest.len() > self.bytes_max {
             let detail = format!("The line is longer than {} bytes.", self.bytes_max);
@@ -120,7 +120,7 @@ impl BulkLines {
 }
 
 impl BulkRequest {
-    /// Answers each line of a body as if it had come alone.
+    /// Serves each line as a separate request.
     pub(crate) fn respond(self, body: Body) -> Response {
         let spool = ReplySpool::new(Arc::clone(&self.gateway.spooled_reply_bytes));
         let lines = BulkLines {
@@ -154,7 +154,7 @@ impl BulkRequest {
         let replies = poll_fn(move |cx| {
             spooled.poll_recv(cx).map(|next| match next {
                 Some(reply) => reply.map(|it| Ok(it.line.clone())),
-                // The client must not take the response for complete.
+                // The client must not mistake the response for complete.
                 None => Some(Err(std::io::Error::other("the task of the request has ended"))),
             })
         });
@@ -187,7 +187,7 @@ impl BulkRequest {
         let Self { gateway, endpoint, arrival, caller, visitor, head, parts, key } = self;
         let mut input = endpoint.input(parts.iter().cloned(), "", line)?;
         input.fields.extend(endpoint.header_fields(&head.headers));
-        // The request has counted as one already.
+        // The request itself was already counted, which covers the first line.
         let scope = if number == 1 { Scope::Input } else { Scope::All };
         let (target, access) = (endpoint.target(&input), endpoint.route.access);
         let entry = Entry { arrival: *arrival, visitor, target, access, scope };
@@ -238,8 +238,8 @@ impl ReplySpool {
         SpooledReply { line, spool: self.clone() }
     }
 
-    /// Waits until a further line may run. A client that has read all its replies needs no room, so others cannot
-    /// hold it up.
+    /// Waits until a further line may run. A client that has read all its replies needs no room, so other clients
+    /// cannot block it.
     async fn wait_for_room(&self, read_timeout: Duration) -> Result<(), Problem> {
         let mut request_bytes = self.request_bytes.subscribe();
         let is_full = || self.node_bytes.load(Ordering::Relaxed) >= SPOOLED_MIB_MAX << 20;

@@ -23,9 +23,9 @@ const ACME: &[u8] = b"acme-tls/1";
 /// The purpose of a certificate.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
 pub enum Purpose {
-    /// Clients of the host.
+    /// Serves the host's clients.
     Clients,
-    /// The challenge of an authority.
+    /// Answers an ACME challenge.
     Challenge,
 }
 
@@ -39,12 +39,12 @@ type TlsConfigs = BTreeMap<(String, Purpose), Arc<ServerConfig>>;
 #[derive(Clone)]
 pub struct HttpsHosts(pub Arc<dyn Fn() -> BTreeSet<String> + Send + Sync>);
 
-/// Where a listener finds them. It listens before there are parts.
+/// The listener's handle to the certificates. It is set later, since the listener starts before the parts.
 #[derive(Clone, Default)]
 pub struct CertificateSource(Arc<OnceLock<HostCertificates>>);
 
 impl HostCertificates {
-    /// Replaces all of them, for connections that begin from now on. Of several for one host, the last counts.
+    /// Replaces all certificates, for new connections. Of several for one host, the last wins.
     pub fn replace(&self, all: Vec<(String, Purpose, CertifiedKey)>) {
         let config = |(host, purpose, key)| {
             let protocols: &[_] = if purpose == Purpose::Clients { &HTTP } else { &[ACME] };
@@ -56,7 +56,7 @@ impl HostCertificates {
 }
 
 impl CertificateSource {
-    /// Has the listener use these. Only the first call counts.
+    /// Gives the listener its certificates. Only the first call has an effect.
     pub fn set(&self, certificates: HostCertificates) {
         self.0.get_or_init(|| certificates);
     }

@@ -1,4 +1,4 @@
-//! Follower of configuration that an entity holds for all nodes.
+//! Watches configuration that an entity holds for all nodes.
 
 use std::time::Duration;
 
@@ -8,24 +8,25 @@ use runtime::client::Client;
 use runtime::follow::Event;
 use tokio::time::timeout;
 
-/// Before the stream is followed, or the entity asked, again.
+/// Delay before resubscribing to the stream, or querying the entity again.
 const RETRY: Duration = Duration::from_millis(200);
 
-/// Before an entity with a locked credential is asked again.
+/// Delay before reloading an entity that has a locked credential.
 const RETRY_LOCKED: Duration = Duration::from_secs(10);
 
 /// The outcome of loading an entity's state.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Loaded {
-    /// All of it is in use.
+    /// The whole state is loaded.
     Whole,
-    /// A credential is locked. It opens without a change, once a node that has its key leads the shard.
+    /// A credential cannot be decrypted. That resolves without a change event, once a node that has the key leads the
+    /// shard.
     Locked,
     /// The entity has not answered.
     Failed,
 }
 
-/// Runs `load` whenever a stream has grown, until it says that it has succeeded. It never ends.
+/// Runs `load` after each new item of a stream, and retries until it succeeds. Never returns.
 pub async fn on_change<F: Future<Output = Loaded>>(
     client: &Client,
     stream: StreamId,
@@ -34,7 +35,7 @@ pub async fn on_change<F: Future<Output = Loaded>>(
     let (context, mut known) = (client.router().peers().context(), Offset(0));
     let mut loaded = Loaded::Whole;
     loop {
-        // While the node does not know the cluster there is nothing to follow.
+        // Subscribing fails until the node has the cluster metadata.
         if let Ok(mut events) = client.follower().read_changes(&stream) {
             loop {
                 match timeout(RETRY_LOCKED, events.recv()).await {

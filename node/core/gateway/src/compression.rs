@@ -1,7 +1,7 @@
-//! Compressed responses: gzip for long JSON and text that is answered to `GET`.
+//! Response compression: gzip for large JSON and text responses to `GET`.
 //!
-//! Answers to other methods stay plain: tokens and keys are only in those, and the length of a compressed secret tells
-//! about it (BREACH). Streams, ranges and the bytes of files do not come here.
+//! Responses to other methods are not compressed: only they contain tokens and keys, and the compressed length leaks
+//! information about a secret (BREACH). Streams, ranges and file contents bypass this module.
 
 use axum::body::{Body, HttpBody, to_bytes};
 use axum::http::header::{ACCEPT_ENCODING, CONTENT_ENCODING, ETAG, VARY};
@@ -16,16 +16,16 @@ use crate::problem::INTERNAL;
 /// Shortest body that is compressed, in bytes. A shorter one fits a packet anyway.
 const BYTES_MIN: u64 = 1024;
 
-/// zlib's quickest level that builds its codes from the data.
+/// zlib's fastest level that uses dynamic Huffman codes.
 const LEVEL: i32 = 2;
 
 /// The value of zlib's `windowBits` for the largest window with gzip framing.
 const GZIP_WINDOW_BITS: i32 = 15 + 16;
 
-/// Bytes that the framing of gzip has more than that of zlib.
+/// Bytes by which gzip framing exceeds zlib framing.
 const GZIP_EXTRA_BYTES: usize = 12;
 
-/// What a request allows.
+/// The compression that a request allows.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum Compression {
     /// Its method is never compressed.

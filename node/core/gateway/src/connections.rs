@@ -1,4 +1,4 @@
-//! Client connections: their limit and timeouts, HTTP/1.1, and draining at shutdown.
+//! Client connections: their limit, HTTP/1.1 with its keep-alive timeouts, body wrappers, and draining at shutdown.
 
 use std::convert::Infallible;
 use std::future::poll_fn;
@@ -34,7 +34,7 @@ use crate::http2;
 use crate::peer::Remote;
 use crate::stream::{ClientStream, StreamState};
 
-/// Longest time that requests in flight get to end when the server stops.
+/// How long requests in flight may take to finish at shutdown.
 pub const DRAIN_MAX: Duration = Duration::from_secs(5);
 
 /// How long a client may take to read the rest of a last response.
@@ -43,7 +43,7 @@ pub(crate) const FINISH_MAX: Duration = Duration::from_secs(10);
 /// Most bytes of the head of a request. Longer ones are answered 431 without being read.
 pub(crate) const HEAD_BYTES_MAX: usize = 64 * 1024;
 
-/// Connections under way, up to a bound. Clones share state.
+/// Tracks open connections, and limits their number. Clones share state.
 #[derive(Clone)]
 pub struct ConnectionTracker {
     keep_alive: KeepAlive,
@@ -52,7 +52,7 @@ pub struct ConnectionTracker {
     end: watch::Sender<bool>,
 }
 
-/// A connection, as long as it is held: a socket is held by its session.
+/// Handle that keeps a connection counted. After a WebSocket upgrade the session holds it.
 #[derive(Debug)]
 pub struct Connection {
     ended: watch::Receiver<bool>,
@@ -64,11 +64,11 @@ pub struct Connection {
 impl Connection {
     /// Waits until the server stops.
     pub async fn ended(&self) {
-        // A sender that is gone says as much.
+        // A dropped sender also means shutdown.
         self.ended.clone().wait_for(|it| *it).await.map(drop).ok();
     }
 
-    /// Says that the last response has been written. The connection, or in HTTP/2 the stream, ends when it has been
+    /// Signals that the last response has been written. The connection, or in HTTP/2 the stream, ends when it has been
     /// sent, or ten seconds later: its client may never read it.
     pub fn finish(&self) {
         self.finishing.notify_one();
@@ -87,7 +87,6 @@ impl Connection {
 }
 
 impl ConnectionTracker {
-    /// There are no connections yet.
     pub fn new(config: &Config) -> Self {
         let keep_alive = KeepAlive::new(config);
         let connections_max = config.memory_shares().connections_max;
@@ -96,10 +95,6 @@ impl ConnectionTracker {
     }
 
     /// Waits until there is room for one more connection.
-    ///
-    /// # Panics
-    ///
-    /// Never: permits are not closed.
     pub async fn enter(&self) -> Arc<Connection> {
         let permit = Arc::clone(&self.permits).acquire_owned().await.expect("it is never closed");
         Arc::new(Connection {
@@ -110,7 +105,7 @@ impl ConnectionTracker {
         })
     }
 
-    /// Speaks HTTP/2, or HTTP/1.1 and what that is upgraded to, until one side ends it or the server stops.
+    /// Serves HTTP/2, or HTTP/1.1 with upgrades, until either side closes or the server stops.
     pub async fn serve<S>(self, stream: S, remote: Remote, router: Router, held: Arc<Connection>)
     where
         S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
@@ -123,21 +118,17 @@ impl ConnectionTracker {
         };
         let Ok(Ok(is_http2)) = is_http2 else { return };
         if is_http2 {
-            // Boxed: connections of HTTP/1.1 need no room for it.
+            // Boxed to keep the future small for HTTP/1.1 connections.
             return Box::pin(http2::serve(stream, remote, router, held, self.keep_alive)).await;
         }
         serve(stream, remote, router, held, self.keep_alive).await;
     }
 
     /// Notifies all connections of the shutdown, and waits until they have closed, for at most [`DRAIN_MAX`].
-    ///
-    /// # Panics
-    ///
-    /// Never: `config` bounds how many there are.
     pub async fn close(&self) {
         self.end.send_replace(true);
         let all = u32::try_from(self.connections_max).expect("at most a million");
-        // Sockets have left their connections, and hold their permits.
+        // WebSockets outlive their HTTP connections, but still hold permits.
         if timeout(DRAIN_MAX, self.permits.acquire_many(all)).await.is_err() {
             let connections = self.connections_max - self.permits.available_permits();
             tracing::warn!(
@@ -185,7 +176,7 @@ pub(crate) async fn serve<S>(
             drain.await;
         }
     };
-    // A connection that breaks is the client's business.
+    // Connection errors are the client's concern, and are ignored.
     tokio::select! {
         biased;
         broken = serving.as_mut() => broken.unwrap_or_default(),
@@ -245,7 +236,7 @@ fn respond(
 pub(crate) struct KeepAlive {
     /// From the first byte of a request to its last header.
     pub(crate) header_timeout: Duration,
-    /// From an answer to the first byte of the next request.
+    /// From a response to the first byte of the next request.
     pub(crate) idle_timeout: Duration,
 }
 
@@ -254,10 +245,10 @@ impl KeepAlive {
         Self { header_timeout: config.header_timeout, idle_timeout: config.idle_timeout }
     }
 
-    /// Has HTTP/1.1 watch the connection whose stream has this state.
+    /// Installs the timeouts on an HTTP/1.1 connection.
     ///
-    /// hyper has one timeout for both waits, and asks its timer for a sleep before each request. So the timer of
-    /// each connection has to know whether a request has begun: the stream tells it.
+    /// hyper has one timeout for both waits, and asks its timer for a sleep before each request. So the timer has to
+    /// know whether a request has begun, which it reads from the stream's state.
     fn guard(self, http: &mut Builder, state: Arc<Shared<StreamState>>) {
         let sleep = Shared::new(Box::pin(sleep(self.header_timeout)));
         http.timer(RequestTimer(Arc::new(TimerState { keep_alive: self, stream: state, sleep })));
@@ -271,7 +262,7 @@ struct RequestTimer(Arc<TimerState>);
 struct TimerState {
     keep_alive: KeepAlive,
     stream: Arc<Shared<StreamState>>,
-    /// One for all requests: postponing it takes no lock of the runtime, while making and dropping one takes two.
+    /// Reused for all requests: postponing it takes no runtime lock, while creating and dropping one takes two.
     sleep: Shared<Pin<Box<Sleep>>>,
 }
 
@@ -284,7 +275,7 @@ impl TimerState {
 impl Timer for RequestTimer {
     fn sleep(&self, _header_timeout: Duration) -> Pin<Box<dyn HyperSleep>> {
         let KeepAlive { header_timeout, idle_timeout } = self.0.keep_alive;
-        // A client that connects has something to ask: the first request may not be waited for as the later ones.
+        // A new connection should send a request at once, so the first one does not get the idle timeout.
         let is_first = !self.0.stream.with(|it| take(&mut it.has_read));
         self.0.restart(if is_first { header_timeout } else { idle_timeout });
         Box::pin(RequestSleep { timer: Arc::clone(&self.0), has_begun: is_first })
@@ -299,7 +290,7 @@ impl Timer for RequestTimer {
     }
 }
 
-/// Ends when a request has been waited for long enough.
+/// Completes when the wait for a request times out.
 struct RequestSleep {
     timer: Arc<TimerState>,
     has_begun: bool,
@@ -380,7 +371,7 @@ impl Drop for LingeringBody {
         let Some(mut body) = self.body.take().filter(|it| !it.is_end_stream()) else { return };
         let drain = async move { while let Some(Ok(_)) = body.frame().await {} };
         let end = self.since.unwrap_or_else(Instant::now) + LINGER;
-        // A client that sends for longer gets the reset. The receiver goes with the connection.
+        // A client that sends for longer gets the reset. The receiver is dropped with the connection.
         self.tasks.send(Box::pin(async move { timeout_at(end, drain).await.unwrap_or(()) })).ok();
     }
 }

@@ -1,4 +1,4 @@
-//! Consistency by choice: the headers with which a request lets replicas answer, and those of its response.
+//! Read consistency: the request headers that let replicas answer, and the matching response headers.
 
 use std::time::Duration;
 
@@ -15,13 +15,13 @@ const LEVEL: HeaderName = HeaderName::from_static("roost-consistency");
 /// The token of a session, in requests and responses.
 const SESSION: HeaderName = HeaderName::from_static("roost-session");
 
-/// The bound of an eventual read, in milliseconds.
+/// The staleness bound of an eventual read, in milliseconds.
 const AGE_MAX: HeaderName = HeaderName::from_static("roost-max-age-ms");
 
-/// The age of its answer, in milliseconds.
+/// The actual staleness of the response, in milliseconds.
 const AGE: HeaderName = HeaderName::from_static("roost-age-ms");
 
-/// One of these headers has a value that it cannot have, or does not go with the level.
+/// A consistency header is invalid, or does not fit the level.
 pub(crate) const CONSISTENCY_INVALID: ProblemClass =
     ProblemClass { status: 400, code: "consistency_invalid" };
 
@@ -89,7 +89,7 @@ fn millis(text: &str) -> Result<Duration, Problem> {
     text.parse().map(Duration::from_millis).map_err(refused)
 }
 
-/// The text whose signature a token has. A restored cluster may have the secret of the old one, but not its incarnation.
+/// The signed text of a token. A restored cluster may have the secret of the old one, but not its incarnation.
 fn signed(gateway: &Gateway, stamp: &str) -> String {
     let roster = gateway.client.router().roster();
     format!("session {} {} {stamp}", roster.cluster.name, roster.incarnation())

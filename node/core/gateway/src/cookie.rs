@@ -1,7 +1,7 @@
-//! The session of a browser: a token in a cookie that no script can read.
+//! Browser sessions: a token in a cookie that scripts cannot read.
 //!
-//! `PUT /session` takes the token of its header `Authorization` into the cookie, and `DELETE /session` forgets it. The
-//! cookie counts for requests of our own pages only, and not where a request has a token of its own.
+//! `PUT /session` stores the token of its `Authorization` header in the cookie, and `DELETE /session` clears it. The
+//! cookie is honoured only for same-origin requests that have no token of their own.
 
 use std::sync::Arc;
 
@@ -24,10 +24,9 @@ use crate::problem::{ORIGIN_FORBIDDEN, TOKEN_INVALID, UNAUTHENTICATED, respond};
 /// Path of the route that sets the session cookie.
 pub(crate) const PATH: &str = "/session";
 
-/// The name of the cookie.
 pub const NAME: &str = "roost_session";
 
-/// The one cookie that counts in a request from another site: that of a browser which returns from a log-in provider.
+/// The only cookie that is kept in a cross-site request: that of a browser returning from a login provider.
 pub const CROSS_SITE: &str = "roost_oidc";
 
 /// Longest token in the cookie, in bytes. Browsers silently drop a cookie of more than 4,096.
@@ -50,7 +49,7 @@ pub(crate) fn describe(description: &mut Description) {
         .add(description, "delete", PATH);
 }
 
-/// The token in the cookie of a request. Cookies that pages of other sites send do not come here.
+/// The token in the session cookie. Cross-site requests have had the cookie removed already.
 pub fn token(headers: &HeaderMap) -> Option<&str> {
     find(headers, NAME)
 }
@@ -69,7 +68,7 @@ pub(crate) fn keep_cross_site(headers: &mut HeaderMap) {
     headers.extend(kept.map(|it| (header::COOKIE, it)));
 }
 
-/// Takes a token into the cookie.
+/// Stores a token in the cookie.
 pub(crate) async fn keep(
     State(gateway): State<Arc<Gateway>>,
     Extension(arrival): Extension<Arrival>,
@@ -100,7 +99,7 @@ async fn try_keep(
     Ok(set(token, SESSION_TTL.as_secs(), headers))
 }
 
-/// Forgets the token.
+/// Clears the cookie.
 pub(crate) async fn forget(headers: HeaderMap) -> Response {
     set("", 0, &headers)
 }

@@ -30,10 +30,10 @@ const HEADERS: HeaderValue = HeaderValue::from_static(
      upload-checksum, upload-concat, upload-defer-length, upload-length, upload-metadata, upload-offset, x-api-key, x-http-method-override",
 );
 
-/// How long a browser may keep the answer to a preflight, in seconds: two hours, the longest that Chromium does.
+/// How long a browser may cache a preflight response, in seconds: two hours, Chromium's maximum.
 const KEPT_SECONDS: HeaderValue = HeaderValue::from_static("7200");
 
-/// Headers of answers that browsers would hide from pages of other origins.
+/// Response headers that browsers would otherwise hide from other origins.
 const EXPOSED: HeaderValue = HeaderValue::from_static(
     "accept-ranges, content-range, etag, link, location, ratelimit, ratelimit-policy, retry-after, roost-age-ms, \
      roost-epoch, roost-session, tus-resumable, tus-version, upload-concat, upload-defer-length, upload-expires, \
@@ -51,10 +51,10 @@ struct WebOrigin {
 /// Origins of other sites whose pages are allowed.
 #[derive(Debug)]
 pub struct Origins {
-    /// Whether every page is.
+    /// Whether every origin is allowed.
     is_any: bool,
     listed: Vec<WebOrigin>,
-    /// Those that are allowed on every port.
+    /// Origins that are allowed on any port.
     hosts: Vec<WebOrigin>,
 }
 
@@ -64,7 +64,7 @@ impl WebOrigin {
         Self::at(scheme, place)
     }
 
-    /// Of a host, which may have a port, as a header names it.
+    /// Builds an origin from a scheme and a `host[:port]`.
     fn at(scheme: &str, place: &str) -> Option<Self> {
         let place: Authority = place.parse().ok()?;
         let scheme = scheme.to_ascii_lowercase();
@@ -77,8 +77,8 @@ impl WebOrigin {
         Some(Self { scheme, host, port })
     }
 
-    /// Whether it is that of this site. A proxy may end TLS and not be trusted to say so: without TLS, as far as is
-    /// known, a page may have it all the same.
+    /// Whether it is this site's origin. An untrusted proxy may terminate TLS, so an `https` origin also matches a
+    /// request that appears to be plain HTTP.
     fn is_own(&self, peer: &Peer) -> bool {
         let is_as_secure = self.scheme == "https" || (self.scheme == "http" && !peer.is_secure);
         let own = peer.host.as_ref().and_then(|host| Self::at(&self.scheme, host));
@@ -87,7 +87,6 @@ impl WebOrigin {
 }
 
 impl Origins {
-    /// The origins that the setting `origins` names.
     pub(crate) fn new(named: &[String]) -> Self {
         let is_any = named.iter().any(|it| it == "*");
         let exact = named.iter().filter(|it| !it.ends_with(":*"));
@@ -127,13 +126,13 @@ pub(crate) fn is_own(headers: &HeaderMap, peer: &Peer) -> bool {
     page.is_some_and(|it| it.is_own(peer))
 }
 
-/// Whether the cookies of a request count: only for pages of this site, whatever others are allowed.
+/// Whether a request's cookies are honoured: only for pages of this site, whichever other origins are allowed.
 pub fn is_cookie_valid(headers: &HeaderMap, peer: &Peer) -> bool {
     headers.get(FETCH_SITE).is_none_or(|it| it == "same-origin") && is_own(headers, peer)
 }
 
-/// Middleware that answers preflights, and lets pages of allowed origins read answers. Tokens come in headers:
-/// no answer allows credentials, which are cookies.
+/// Middleware that answers preflights, and lets allowed origins read responses. It never allows credentials (cookies):
+/// tokens come in headers.
 pub(crate) async fn cors<F: Future<Output = Response>>(
     origins: &Origins,
     request: Request,
@@ -160,7 +159,7 @@ fn is_preflight(request: &Request) -> bool {
         && request.headers().contains_key(header::ACCESS_CONTROL_REQUEST_METHOD)
 }
 
-/// The problem of a preflight that nothing has answered.
+/// The problem for a preflight that was not allowed.
 pub(crate) fn refusal(request: &Request) -> Option<Problem> {
     let origin = request.headers().get(header::ORIGIN).filter(|_| is_preflight(request))?;
     Some(ORIGIN_FORBIDDEN.because(format!(

@@ -69,7 +69,7 @@ impl Gateway {
         self.driver.run(&drive, |cx| Ok(Caller::Account(user.admitted(cx)?.user.0))).await
     }
 
-    /// Verifies that a request may act for users, and yields its key. The operator token is none.
+    /// Verifies that a request may act for users, and returns its key, or `None` for the operator token.
     pub(crate) async fn delegate_key(
         &self,
         entry: Entry<'_>,
@@ -92,8 +92,8 @@ impl Gateway {
 }
 
 impl AdapterRequest {
-    /// Lets the operator in as the account of `/v2/operator/accounts/{handle}`, whatever its standing, and records that
-    /// in the audit log. It is only for adapters that change nothing.
+    /// Admits the operator as the account of `/v2/operator/accounts/{handle}`, whatever its status, and records that in
+    /// the audit log. It is only for adapters that change nothing.
     ///
     /// # Errors
     ///
@@ -122,7 +122,7 @@ impl AdapterRequest {
     }
 }
 
-/// Has an adapter serve a request for a user, and records that in the audit log.
+/// Serves a request to an adapter on behalf of a user, and records that in the audit log.
 pub(crate) async fn adapt(
     name: &'static str,
     handler: &AdapterHandler,
@@ -167,7 +167,7 @@ pub(crate) fn describe(operation: &mut Value) {
     }
 }
 
-/// The text of the header. One that is repeated or no ASCII is empty, and so names no user.
+/// The value of the header. A repeated or non-ASCII header yields an empty string, which names no user.
 pub(crate) fn named_user(headers: &HeaderMap) -> Option<Arc<str>> {
     let mut given = headers.get_all(HEADER).iter();
     let first = given.next()?.to_str().ok();
@@ -180,7 +180,7 @@ pub(crate) fn audited(route: &Route) -> Permission {
     Permission { hides_path: has_secret || route.access == Access::Anyone, ..PERMISSION }
 }
 
-/// The refusal of the header wherever the audit log would not see the request.
+/// Refuses the header wherever the audit log would not see the request.
 pub(crate) fn unsupported() -> Problem {
     UNSUPPORTED.because("Only the JSON routes and uploads of users take the header Roost-Act-As. Leave it out, or use a token of the user.")
 }

@@ -41,45 +41,43 @@ use crate::problem::{Effect, INTERNAL, OUTCOME_UNKNOWN, is_repeated, late};
 use crate::signer::Signer;
 use crate::write_check::WriteChecker;
 
-/// How long [`Step::AskReachable`] waits: longer than a shard usually has no leader.
+/// How long [`Step::AskReachable`] waits: longer than a typical leader election.
 const REACHABLE_MAX: Duration = Duration::from_secs(2);
 
 /// The executor of operations.
 #[derive(Clone, Debug)]
 pub struct Driver {
-    /// The client for entities.
     pub client: Client,
     pub(crate) passwords: Passwords,
-    /// What the secrets of repeatable requests are made of: the same on all nodes, for ever.
+    /// Seed of the secrets of idempotent requests. It is the same on all nodes, and never changes.
     pub(crate) secret: [u8; SECRET_BYTES],
-    /// Signs addresses.
+    /// Signs URLs.
     pub signer: Signer,
     /// Clock, random numbers and threads.
     pub ports: Ports,
-    /// Takes commands that only count.
+    /// Batches counting commands.
     pub(crate) batcher: CommandBatcher,
     shard_count: ShardCount,
     /// Checks drafts, if a part has set it.
     pub write_checker: Arc<OnceLock<WriteChecker>>,
 }
 
-/// For whom an operation is driven. A request gets one at its admission; only a node's own work makes its own.
+/// The context in which an operation runs. Admission creates it for requests; only a node's background work creates its
+/// own.
 #[derive(Clone, Debug)]
 pub struct RequestScope {
     /// The caller that entities see.
     pub caller: Caller,
-    /// Makes a repeat get the first reply, without a second effect.
+    /// Makes a retry get the first reply, without a second effect.
     pub key: Option<IdempotencyKey>,
-    /// When it has to end.
     pub deadline: Instant,
-    /// Names it in the logs of all nodes.
+    /// Identifies the request in the logs of all nodes.
     pub trace: Trace,
-    /// Whether what it only counts counts.
+    /// Whether its counting commands are sent.
     pub is_counted: bool,
 }
 
 impl Driver {
-    /// The driver of a node.
     pub fn new(client: &Client, ports: &Ports, config: &Config, secret: &Secret) -> Self {
         Self {
             write_checker: Arc::default(),
@@ -93,11 +91,7 @@ impl Driver {
         }
     }
 
-    /// Runs the operation again and again until it replies or refuses.
-    ///
-    /// # Errors
-    ///
-    /// The problem of the operation, or of a step that failed.
+    /// Reruns the operation after each step, until it replies or refuses.
     pub async fn run<T>(
         &self,
         drive: &RequestScope,
@@ -108,7 +102,8 @@ impl Driver {
         if let Some(key) = &drive.key
             && (key.has_token_ended || is_upgraded)
         {
-            // Boxed: other requests need no room for it. A unique borrow, since the operation need not be `Sync`.
+            // Boxed to keep the future small for other requests. A unique borrow, since the operation need not be
+            // `Sync`.
             match Box::pin(self.run_keyed(drive, key, &mut operation)).await {
                 Ok(reply) => return Ok(reply),
                 Err(RunAbort::Problem(problem)) => return Err(problem),
@@ -126,7 +121,8 @@ impl Driver {
                     .with_release(release)
                     .with_performer(&in_place);
                 let result = if taken.may_differ(&done) {
-                    // The reply under a name may be that of another command, which the operation cannot decode.
+                    // The reply stored under a request id may be that of another command, which the operation cannot
+                    // decode.
                     catch_unwind(AssertUnwindSafe(|| operation(&mut cx)))
                         .map_err(|_panic| not_repeatable())?
                 } else {
@@ -197,11 +193,7 @@ impl Driver {
         }
     }
 
-    /// Whether a request has come under this key before.
-    ///
-    /// # Errors
-    ///
-    /// When the shard of the key does not answer.
+    /// Whether this key has been used before. Fails if the key's shard does not answer.
     pub async fn knows(&self, caller: &Caller, key: &IdempotencyKey) -> Result<bool, Problem> {
         let (name, recall) = (Some(key.command(1)), idempotency_entity::recall(key.scope));
         match self.client.command(caller.clone(), name, recall).await {
@@ -220,7 +212,7 @@ impl Driver {
         self.client.traced(drive.trace).wanted_for(drive.deadline - Instant::now())
     }
 
-    /// Begins a step whose result may be there at once.
+    /// Starts a step whose result may be available immediately.
     fn begin_step<'a>(
         &'a self,
         drive: &'a RequestScope,
@@ -350,7 +342,7 @@ impl Driver {
         Ok(outcome)
     }
 
-    /// Names a request that may be repeated: each repeat gets the same id.
+    /// Starts an idempotent request. Each retry gets the same id.
     async fn begin(
         &self,
         drive: &RequestScope,
@@ -361,7 +353,7 @@ impl Driver {
         let command = idempotency_entity::begin(key.scope);
         let answer = self.client_for(drive).command(drive.caller.clone(), name, command).await;
         match outcome(answer)? {
-            // The first attempt may have sent another command under this name.
+            // The first attempt may have sent another command under this request id.
             Outcome::Reply(bytes) => {
                 <Id as Data>::decode(&bytes).map_err(|_other| not_repeatable())
             }
@@ -373,32 +365,32 @@ impl Driver {
 /// How far an operation has come.
 #[derive(Debug, Default)]
 struct OperationProgress {
-    /// Commands named by the key of the request.
+    /// Request ids derived from the key so far.
     names: usize,
     /// Commands that had an outcome.
     calls: usize,
     /// Secrets drawn.
     secrets: u64,
-    /// Whether it repeats a request that has stored no checkpoints.
+    /// Whether it retries a request that has stored no checkpoints.
     is_repeat: bool,
     /// Whether its commands are only looked up, and not executed.
     only_recalls: bool,
 }
 
 impl OperationProgress {
-    /// Whether a repeat has asked anew, and so may be on another path than its first attempt.
+    /// Whether a retry has read fresh data, and so may diverge from its first attempt.
     fn may_differ(&self, done: &[Done]) -> bool {
         self.is_repeat && done.iter().any(|it| matches!(it, Done::Answers(_) | Done::Reached(_)))
     }
 
-    /// The next command's name. A repeat names its commands alike.
+    /// The request id of the next command. A retry derives the same ids.
     fn name(&mut self, key: &IdempotencyKey) -> RequestId {
         self.names += 1;
         key.command(self.names)
     }
 }
 
-/// The problem of a repeat that cannot take the path of its first attempt.
+/// The problem of a retry that cannot take the path of its first attempt.
 pub(crate) fn not_repeatable() -> Problem {
     Failure::Expired.class().because(
         "The first reply to this request cannot be restored. This repeat has changed nothing; check whether the first \
@@ -410,7 +402,7 @@ pub(crate) fn too_many_steps() -> Problem {
     INTERNAL.because(format!("The operation takes more than {STEPS_MAX} steps. Report it."))
 }
 
-/// What takes too long ends. The outcome of a command is unknown to its client then.
+/// The problem for an expired deadline. The client cannot know the outcome of a command that was sent.
 pub(crate) fn too_late(may_have_happened: bool) -> Problem {
     if !may_have_happened {
         return late();
@@ -425,7 +417,7 @@ fn answered(answers: Vec<Answer>) -> Result<Done, Problem> {
     Ok(Done::Answers(answers.into_iter().map(outcome).collect::<Result<_, _>>()?))
 }
 
-/// What an entity answered; if none did, that is the end.
+/// The outcome of an entity's answer, or the problem if there was none.
 fn outcome(answer: Answer) -> Result<Outcome, Problem> {
     match answer {
         Answer::Outcome(outcome) => Ok(outcome),
@@ -447,19 +439,19 @@ pub(crate) fn after(problem: Problem, calls: usize) -> Problem {
 
 // The gateway's side of `base::outcome::await_delivery`.
 
-/// Longest wait for messages: longer than a shard usually has no leader.
+/// Longest wait for messages: longer than a typical leader election.
 const WAIT_MAX: Duration = Duration::from_secs(2);
 
 /// How long messages are given if the leader has the previous release, and cannot track them.
 const UNTRACKED_WAIT: Duration = Duration::from_millis(200);
 
-/// The number of shards as the meta group has last told it, and when it was asked. Clones share state.
+/// The shard count last read from the meta group, and the time of that query. Clones share state.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct ShardCount(Arc<Mutex<Option<(Instant, u32)>>>);
 
 impl ShardCount {
-    /// The answer to a question that is asked after this call. Any visitor can cause one, so a node asks one at a time,
-    /// for all callers that wait.
+    /// The shard count from a query that starts after this call. Any visitor can trigger one, so a node runs one at a
+    /// time, shared by all waiting callers.
     async fn current(&self, client: &Client) -> Option<u32> {
         let arrived_at = Instant::now();
         let mut last = self.0.lock().await;

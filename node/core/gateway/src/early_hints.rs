@@ -31,7 +31,7 @@ pub(crate) struct HintQueue {
 }
 
 impl EarlyHints {
-    /// Sends those of the headers that browsers heed in a hint.
+    /// Sends those of the headers that browsers honour in a hint.
     pub fn send(&self, headers: &HeaderMap) {
         let Some(connection) = self.connection.upgrade() else { return };
         let heeded = [CONTENT_SECURITY_POLICY, LINK, REFERRER_POLICY];

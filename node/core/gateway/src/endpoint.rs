@@ -23,7 +23,7 @@ use crate::problem::{BODY_UNEXPECTED, INVALID_INPUT, NOT_FOUND, UNKNOWN_FIELD};
 use crate::versions::VersionFields;
 use crate::{json, query};
 
-/// The field that has the application's own fields.
+/// The field that holds the application's custom fields.
 pub const CUSTOM: &str = "custom";
 
 /// Most characters of a header that is a field.
@@ -36,11 +36,11 @@ pub struct Endpoint {
     pub route: Route,
     /// The fields of the route, those among them that are parts of the path included.
     pub(crate) fields: RouteFields,
-    /// What the schema says of the whole input, in a sentence or more.
+    /// The schema's description of the whole input.
     pub(crate) description: String,
     /// The schema of the reply; none when there is nothing to reply.
     pub(crate) reply: Option<Value>,
-    /// What makes the `ETag` of its reply, if it has one.
+    /// The fields from which the reply's `ETag` is derived, if it has one.
     pub(crate) versioned: Option<VersionFields>,
     /// Whether an application has declared it under `/v2`. The same path under `/v1` may then be another route.
     pub(crate) has_own_prefix: bool,
@@ -51,7 +51,7 @@ pub struct Endpoint {
 }
 
 impl Endpoint {
-    /// Reads the schemas of a route. What they refer to is left with `generator`.
+    /// Reads the schemas of a route. Referenced definitions are added to `generator`.
     pub(crate) fn new(route: Route, is_built_in: bool, generator: &mut SchemaGenerator) -> Self {
         let (mut fields, description) = RouteFields::of(&route, generator);
         let mut reply = (route.reply)(generator).to_value();
@@ -93,7 +93,7 @@ impl Endpoint {
         }
     }
 
-    /// Runs the operation once, as [`Route::run`] does, and makes a page of a list that makes none itself.
+    /// Runs the operation once, as [`Route::run`] does, and paginates a list that does not paginate itself.
     pub fn run(&self, input: &Input, cx: &mut Operating<'_>) -> Result<Reply, Stop> {
         match &self.paging {
             Some(paging) => paging.run(&self.route, input, cx),
@@ -101,12 +101,12 @@ impl Endpoint {
         }
     }
 
-    /// Whether a field is a part of the path, or a header: neither comes with the others.
+    /// Whether a field comes from the path or a header, rather than the body or query string.
     pub(crate) fn is_part(&self, name: &str) -> bool {
         self.route.parts().any(|it| it == name) || self.route.headers.iter().any(|it| it.1 == name)
     }
 
-    /// The fields that are headers of the request, as far as they are there and say something.
+    /// The fields that come from headers, omitting absent and empty ones.
     pub(crate) fn header_fields(&self, headers: &HeaderMap) -> Vec<(String, Value)> {
         let field = |(name, field): &(&str, &str)| {
             let text = String::from_utf8_lossy(headers.get(*name)?.as_bytes());
@@ -139,12 +139,12 @@ impl Endpoint {
         headers.get(API_KEY_HEADER)
     }
 
-    /// A request to it whose input has not been read.
+    /// The rate-limit target of a request whose input has not been read.
     pub fn bare_target(&self) -> Target<'static> {
         Target { method: self.route.method.name(), path: self.route.path, handle: None }
     }
 
-    /// A request to it, as rate limits see it.
+    /// The rate-limit target of a request.
     pub fn target<'a>(&self, input: &'a Input) -> Target<'a> {
         let handle = input.fields.get("handle").and_then(Value::as_str);
         Target { handle, ..self.bare_target() }
@@ -155,7 +155,7 @@ impl Endpoint {
         self.fields.required.iter().all(|it| self.is_part(it))
     }
 
-    /// Makes the input of what a request says.
+    /// Parses a request into the route's input.
     pub(crate) fn input(
         &self,
         parts: impl Iterator<Item = (String, String)>,
@@ -184,11 +184,7 @@ impl Endpoint {
         self.checked(parts, fields)
     }
 
-    /// Makes the input of all fields, parts of the path among them.
-    ///
-    /// # Errors
-    ///
-    /// When a field is missing, unknown or invalid.
+    /// Builds the input from all fields, including path parameters. Fails if one is missing, unknown or invalid.
     pub fn input_of(&self, mut fields: Map<String, Value>) -> Result<Input, Problem> {
         let text = |it: Value| it.as_str().map_or_else(|| it.to_string(), str::to_owned);
         let part = |name: &str| Some((name.to_owned(), text(fields.remove(name)?)));

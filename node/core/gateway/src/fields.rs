@@ -11,25 +11,21 @@ use serde_json::{Map, Value};
 pub(crate) struct RouteFields {
     /// The schema of each field by name.
     pub(crate) properties: BTreeMap<String, Value>,
-    /// Names of the fields that have to be there.
+    /// Names of the required fields.
     pub(crate) required: BTreeSet<String>,
 }
 
 /// How the text of a parameter becomes JSON.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum ParameterType {
-    /// As a whole number.
     Integer,
-    /// As any finite number.
     Number,
-    /// As `true` or `false`.
     Boolean,
-    /// As it is.
     Text,
 }
 
 impl RouteFields {
-    /// Reads the schema of a route, and its description. What it refers to is left with `generator`.
+    /// Reads the schema of a route, and its description. Referenced definitions are added to `generator`.
     pub(crate) fn of(route: &Route, generator: &mut SchemaGenerator) -> (Self, String) {
         let mut schema = (route.fields)(generator);
         let schema = schema.ensure_object();
@@ -46,7 +42,7 @@ impl RouteFields {
     }
 }
 
-/// Which shape `schema` asks for; `definitions` holds what it may refer to.
+/// The parameter type of `schema`, whose references resolve in `definitions`.
 pub(crate) fn shape(schema: &Value, definitions: &Map<String, Value>) -> ParameterType {
     let shape_of = |it: &Value| shape(it, definitions);
     if let Some(name) = schema.get("$ref").and_then(Value::as_str) {
@@ -72,7 +68,7 @@ pub(crate) fn shape(schema: &Value, definitions: &Map<String, Value>) -> Paramet
 }
 
 impl ParameterType {
-    /// Parses `text` in this shape; a mismatch is described in words.
+    /// Parses `text` as this type. The error describes the mismatch.
     pub(crate) fn value(self, text: &str) -> Result<Value, &'static str> {
         match self {
             Self::Text => Ok(Value::String(text.to_owned())),
@@ -87,7 +83,7 @@ impl ParameterType {
     }
 }
 
-/// A number that is written as everybody writes it: neither `+1` nor `01`.
+/// Parses an integer in canonical form: neither `+1` nor `01`.
 fn integer(text: &str) -> Option<Value> {
     let positive = text.parse::<u64>().ok().filter(|it| it.to_string() == text).map(Value::from);
     let any = || text.parse::<i64>().ok().filter(|it| it.to_string() == text).map(Value::from);

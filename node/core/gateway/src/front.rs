@@ -29,7 +29,7 @@ use crate::peer::Peer;
 use crate::prefix::Prefixes;
 use crate::problem::{INTERNAL, respond};
 
-/// The route of a request that was shed here, in metrics.
+/// The route label in metrics of a request that was shed here.
 const SHED: &str = "shed";
 
 /// The outermost service of a node.
@@ -47,7 +47,7 @@ struct FrontState {
     routes: Router,
 }
 
-/// Puts the front before the routes.
+/// Wraps the router.
 pub(crate) fn before(
     routes: Router,
     gateway: &Arc<Gateway>,
@@ -67,7 +67,7 @@ pub(crate) fn before(
     Router::new().fallback_service(FrontService(Arc::new(state)))
 }
 
-/// The first name of a path of the API.
+/// The first segment of an API path.
 fn section(path: &str) -> Option<&str> {
     path.strip_prefix("/v2/")?.split('/').next()
 }
@@ -190,7 +190,7 @@ async fn serve_host(
     response
 }
 
-/// What the node itself responds, as it does for routes of the API.
+/// An error response from the node itself, in the same form as for API routes.
 pub(crate) fn refuse(problem: &Problem, arrival: Arrival) -> Response {
     let mut response = respond(problem, arrival.trace);
     let trace = HeaderValue::from_str(&arrival.trace.to_string()).expect("digits are ASCII");

@@ -1,4 +1,4 @@
-//! HTTP/2 connections: many requests at once, each a task that ends with the connection.
+//! HTTP/2 connections: concurrent requests, each in a task that ends with the connection.
 //!
 //! They use h2 directly, because the server of hyper cannot send early hints.
 
@@ -39,7 +39,7 @@ pub(crate) const PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
 /// Most requests of one connection at once: the fewest that RFC 9113 recommends. Clients queue further ones.
 const STREAMS_MAX: u32 = 100;
 
-/// Most unread bytes of one request body, which bounds an upload to so much for each round trip.
+/// Most unread bytes of one request body, which bounds an upload to this much per round trip.
 const STREAM_WINDOW_BYTES: u32 = 1024 * 1024;
 
 /// Most unread bytes of all bodies of a connection: a body that is not read leaves room for others.
@@ -78,7 +78,7 @@ pub(crate) async fn serve<S>(
         .handshake::<S, Bytes>(stream);
     let Ok(Ok(mut serving)) = timeout(keep_alive.header_timeout, handshake).await else { return };
 
-    // A client that connects has something to ask: its first request is not waited for as long as later ones.
+    // A new connection should send a request at once, so the first one does not get the idle timeout.
     let (mut running, mut idle_max, mut is_closing) =
         (JoinSet::new(), keep_alive.header_timeout, false);
     loop {
@@ -92,7 +92,7 @@ pub(crate) async fn serve<S>(
             }
             Some(_) = running.join_next() => continue,
             accepted = serving.accept() => {
-                // A connection that breaks is the client's business.
+                // Connection errors are the client's concern, and are ignored.
                 let Some(Ok((request, reply))) = accepted else { return };
                 running.spawn(respond(Arc::clone(&streams), request, reply));
                 idle_max = keep_alive.idle_timeout;
@@ -156,7 +156,7 @@ async fn respond(
         }
     };
     if ends_upload(status) {
-        // The receiver goes with the connection.
+        // The receiver is dropped with the connection.
         streams.tasks.send(Box::pin(sending)).ok();
     } else {
         sending.await;
@@ -200,8 +200,8 @@ async fn buffered(response: Response<Body>) -> Result<Response<Body>, Reason> {
     Ok(Response::from_parts(head, Body::new(whole)))
 }
 
-/// Gives a request the form that it has in HTTP/1.1, which signatures, caches and upstreams expect: a `Host`, a path
-/// as its address, and one `Cookie`. Source: RFC 9113, 8.2.3 and 8.3.1.
+/// Gives a request the form that it has in HTTP/1.1, which signatures, caches and upstreams expect: a `Host`, a path as
+/// its URI, and one `Cookie`. Source: RFC 9113, 8.2.3 and 8.3.1.
 fn as_http1<B>(request: &mut Request<B>) {
     let uri = request.uri().clone();
     if let Some(host) = uri.authority().and_then(|it| HeaderValue::from_str(it.as_str()).ok()) {
@@ -218,7 +218,7 @@ fn as_http1<B>(request: &mut Request<B>) {
     }
 }
 
-// Frames of an HTTP/2 stream: those of a request as a body, and a response as frames.
+// Conversion between the frames of an HTTP/2 stream and request and response bodies.
 
 /// Headers that a response must not have. Source: RFC 9113, 8.2.2.
 const OF_CONNECTION: [&str; 6] =

@@ -1,4 +1,4 @@
-//! `Idempotency-Key` header: derives command ids, so that a repeated request has no second effect.
+//! `Idempotency-Key` header: derives command ids, so that a retried request has no second effect.
 
 use std::collections::BTreeSet;
 use std::net::IpAddr;
@@ -20,7 +20,6 @@ use crate::admission::Pass;
 use crate::driver::Driver;
 use crate::problem::{Effect, IDEMPOTENCY_KEY_INVALID};
 
-/// Name of the header.
 pub(crate) const HEADER: &str = "idempotency-key";
 
 /// Longest key, in characters: the limit of other APIs with this header.
@@ -29,7 +28,7 @@ pub(crate) const KEY_CHARS_MAX: usize = 255;
 /// A key of this length, such as a UUID, identifies its visitor. Strangers may well choose the same shorter one.
 pub(crate) const UNIQUE_KEY_CHARS_MIN: usize = 20;
 
-/// Begins a kept refusal, and no JSON. Status, code and detail follow, with a space between them.
+/// Prefix of a stored refusal; no JSON starts with it. Status, code and detail follow, separated by spaces.
 const REFUSAL: char = '!';
 
 /// An `Idempotency-Key` as a client has sent it.
@@ -39,24 +38,24 @@ pub struct SentKey {
     plain: String,
     /// As it came, if it had quotes.
     quoted: Option<String>,
-    /// Stands before it: whose it is, if the caller does not say that.
+    /// Prefix that identifies the key's owner where the caller does not.
     owner: String,
 }
 
-/// The key of a request, with what it is compared with.
+/// The idempotency key of a request, with the data that a retry has to match.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct IdempotencyKey {
     /// The owner of the key: an account; for everybody else the key itself.
     pub scope: Id,
     /// The key as the caller sent it.
     pub text: String,
-    /// Digest of everything that the request says.
+    /// Digest of the whole request.
     pub fingerprint: [u8; DIGEST_BYTES],
     /// The address of a caller without an account.
     pub visitor: Option<IpAddr>,
-    /// Digest of the token of a caller with one.
+    /// Digest of the token of a caller with an account.
     pub token: Option<[u8; DIGEST_BYTES]>,
-    /// Whether that token is not valid. The request can then only be the repeat of the one that has ended it.
+    /// Whether that token is invalid. The request can then only be a retry of the one that revoked it.
     pub has_token_ended: bool,
     /// Whether the request may run operations that only read beside the one that writes. Their answers are not stored.
     pub has_other_reads: bool,
@@ -70,7 +69,7 @@ impl IdempotencyKey {
         Self { scope, text, fingerprint, visitor, token, has_token_ended, has_other_reads }
     }
 
-    /// The key that takes the place of a visitor's short one. It is for the same request from the same network only.
+    /// The replacement for a visitor's short key. It matches only the same request from the same network.
     pub(crate) fn of_visitor(&self) -> Option<Self> {
         let address = self.visitor.filter(|_| self.text.len() < UNIQUE_KEY_CHARS_MIN)?;
         let (network, request) =
@@ -79,32 +78,32 @@ impl IdempotencyKey {
         Some(Self::new(&Caller::Anyone, text, self.fingerprint))
     }
 
-    /// The holder of one key of the keyring must not get the replies to another.
+    /// Scopes the key to the request's API key, whose holder must not get the replies to another.
     pub(crate) fn held_by(self, pass: &Pass) -> Self {
         let Some(holder) = pass.key() else { return self };
         let text = format!("{} {}", holder.id, self.text);
         Self { scope: scope(pass.caller(), &text), text, ..self }
     }
 
-    /// The `n`th name of a request that stores checkpoints, from 1. The first is also that of [`Self::command`].
+    /// The `n`th request id of a request that stores checkpoints, from 1. The first equals that of [`Self::command`].
     pub(crate) fn name(&self, n: usize, checkpoint: Option<Bytes>) -> RequestId {
         let prefix = if n == 1 { "" } else { UNCOUNTED_PREFIX };
         let (key, checkpoint) = (self.numbered(prefix, n), checkpoint.map(Box::new));
         RequestId::Outside { account: self.scope, key, fingerprint: self.fingerprint, checkpoint }
     }
 
-    /// Names the `n`th command of a request without checkpoints, from 1.
+    /// The request id of the `n`th command of a request without checkpoints, from 1.
     pub(crate) fn command(&self, n: usize) -> RequestId {
         RequestId::outside(self.scope, self.numbered("", n), self.fingerprint)
     }
 
-    /// A name holds a digest of the key, since key and number together could be too long.
+    /// A request id holds a digest of the key, since key and number together could be too long.
     fn numbered(&self, prefix: &str, n: usize) -> String {
         format!("{prefix}{}#{n}", hex(&sha256(self.text.as_bytes())))
     }
 
-    /// Whether an entity lives where the keys of this scope are known. The first command under a key
-    /// has to go there, or else it would go unnoticed that another request has the same key.
+    /// Whether an entity is at the home of this scope, where its keys are stored. The first command under a key has to
+    /// go there, or reuse of the key by another request would go unnoticed.
     pub(crate) fn is_home_of(&self, entity: &Address) -> bool {
         entity.kind != Shards::TAG && Slot::of(&entity.key) == Slot::of(&self.scope.to_bytes())
     }
@@ -118,18 +117,18 @@ impl IdempotencyKey {
     }
 }
 
-/// Whether a problem is the reply to its request, which repeats get too. The others ask for a repeat.
+/// Whether a problem is final, so that it is stored and replayed to retries. The others are retryable.
 pub(crate) fn is_final(class: ProblemClass) -> bool {
     let has_ended = Effect::of(class) == Effect::None || class == PARTLY_DONE;
     has_ended && class.status < 500 && class.status != 429
 }
 
-/// The text that is kept of a refusal.
+/// Encodes a refusal for storage.
 pub(crate) fn write_refusal(Problem { class, detail }: &Problem) -> String {
     format!("{REFUSAL}{} {} {detail}", class.status, class.code)
 }
 
-/// The refusal that a kept text stands for, if it is one.
+/// Decodes a stored refusal. `None` if the text is a reply.
 pub(crate) fn read_refusal(kept: &str) -> Option<Problem> {
     /// Codes are static, so each is leaked once. Only programs of this cluster have written them.
     static CODES: LazyLock<Shared<BTreeSet<&str>>> = LazyLock::new(Shared::default);
@@ -143,11 +142,7 @@ pub(crate) fn read_refusal(kept: &str) -> Option<Problem> {
     Some(ProblemClass { status: status.parse().ok()?, code }.because(detail))
 }
 
-/// The key that the headers hold, if any.
-///
-/// # Errors
-///
-/// When the key is invalid or sent twice.
+/// Parses the header, if present. Fails if the key is invalid or sent twice.
 pub fn sent_key(headers: &HeaderMap) -> Result<Option<SentKey>, Problem> {
     let mut given = headers.get_all(HEADER).iter();
     let Some(first) = given.next() else { return Ok(None) };
@@ -161,8 +156,8 @@ pub fn sent_key(headers: &HeaderMap) -> Result<Option<SentKey>, Problem> {
     }))
 }
 
-/// The key in quotes, as a string of structured fields has them (RFC 9651, 4.2.5): this is how the draft of the header
-/// writes keys. None for a text that is no such string, which is a key as it is.
+/// Unquotes a structured-field string (RFC 9651, 4.2.5), the form that the header's draft specifies. `None` for other
+/// text, which is used as the key verbatim.
 fn unquoted(text: &str) -> Option<String> {
     let mut rest = text.strip_prefix('"')?.strip_suffix('"')?.chars();
     let mut plain = String::new();
@@ -184,7 +179,7 @@ impl SentKey {
         Ok(Self { plain, quoted, owner: self.owner.clone() })
     }
 
-    /// The key among those of an API key that the operation checks itself.
+    /// Scopes the key to an API key that the operation checks itself.
     pub(crate) fn under(self, api_key: &[u8]) -> Self {
         Self { owner: hex(&sha256(api_key)) + " ", ..self }
     }
@@ -212,11 +207,7 @@ impl SentKey {
     }
 }
 
-/// A key, if it may be one.
-///
-/// # Errors
-///
-/// When it is empty, too long, or not visible ASCII.
+/// Validates a key: it is not empty, not too long, and visible ASCII.
 pub fn checked_key(text: &str) -> Result<String, Problem> {
     let is_short = (1..=KEY_CHARS_MAX).contains(&text.len());
     if is_short && text.bytes().all(|byte| byte.is_ascii_graphic()) {
@@ -241,13 +232,13 @@ fn scope(caller: &Caller, text: &str) -> Id {
     }
 }
 
-/// Digest of everything that a request says. It is the same under both prefixes of the API.
+/// Digest of the whole request. It is the same under both API prefixes.
 pub fn fingerprint(method: &Method, uri: &Uri, body: &[u8]) -> [u8; DIGEST_BYTES] {
     fingerprint_at(&crate::prefix::stable(uri.path()), method, uri, body)
 }
 
-/// As [`fingerprint`], with this path; a slash behind it says nothing. Lengths stand before the parts, so that no two
-/// requests run together into one.
+/// As [`fingerprint`], with this path; a trailing slash is ignored. Parts are length-prefixed, so that different
+/// requests never hash the same bytes.
 pub(crate) fn fingerprint_at(
     path: &str,
     method: &Method,

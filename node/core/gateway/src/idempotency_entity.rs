@@ -75,13 +75,13 @@ pub fn register(registry: &mut Registry) {
     registry.add::<Origin>();
 }
 
-/// A command that asks whether its name is known: names are looked up before commands are read, and this one cannot be
-/// read, so nothing happens and its name is not kept.
+/// A command that probes whether its request id is known. Ids are looked up before commands are decoded, and this one
+/// cannot be decoded, so it has no effect and its id is not stored.
 pub(crate) fn recall(scope: Id) -> Request {
     Request { body: Bytes::new(), ..begin(scope) }
 }
 
-/// The command that keeps a text in `scope`.
+/// The command that stores a text in `scope`.
 pub(crate) fn keep(scope: Id, text: &str) -> Request {
     let body = Keep { text: text.to_owned() }.encoded(Release::NEWEST);
     Request { tag: Keep::TAG, body, ..begin(scope) }
@@ -93,7 +93,7 @@ pub(crate) fn keep_always(scope: Id, text: &str) -> Request {
     Request { tag: KeepAlways::TAG, body, ..begin(scope) }
 }
 
-/// A command that uses up a name in the place of a command to another entity. Names are known by slot.
+/// A command that consumes a request id in place of a command to another entity. Ids are deduplicated per slot.
 pub(crate) fn begin_beside(entity: &Address) -> Request {
     let slot = Slot::of(&entity.key);
     let scope = (0..SLOTS.into()).map(Id).find(|it| Slot::of(&it.to_bytes()) == slot);

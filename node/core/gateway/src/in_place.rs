@@ -1,5 +1,5 @@
-//! Steps of an operation that are done in place. If their result is there at once, from the cache or from a replica that has
-//! caught up, the operation does not have to run again.
+//! Steps of an operation that are done in place. If their result is available immediately, from the cache or from a
+//! replica that has caught up, the operation does not have to run again.
 
 use std::fmt;
 use std::panic::RefUnwindSafe;

@@ -10,15 +10,11 @@ use serde_json::{Map, Number, Value};
 
 use crate::problem::{JSON_TOO_DEEP, MALFORMED_JSON};
 
-/// How deeply objects and arrays may be nested: far above what any field needs, far below what a
-/// recursive reader survives.
+/// Maximum nesting of objects and arrays: far above what any field needs, far below what overflows a recursive parser's
+/// stack.
 pub const DEPTH_MAX: usize = 32;
 
-/// Reads a body that has to be one JSON object.
-///
-/// # Errors
-///
-/// When the body is malformed, nested too deeply, or no object.
+/// Parses a body that has to be one JSON object.
 pub fn object(body: &[u8]) -> Result<Map<String, Value>, Problem> {
     if depth(body) > DEPTH_MAX {
         let detail = format!("Objects and arrays may be nested {DEPTH_MAX} deep.");
@@ -34,7 +30,7 @@ pub fn object(body: &[u8]) -> Result<Map<String, Value>, Problem> {
     }
 }
 
-/// The value that the names of fields lead to, as it is written.
+/// The raw text of the value at a path of field names.
 pub fn text_at<'a>(json: &'a [u8], names: &[&str]) -> Option<&'a str> {
     let (name, rest) = names.split_first()?;
     let mut fields: BTreeMap<String, &RawValue> = serde_json::from_slice(json).ok()?;
@@ -70,7 +66,7 @@ fn skip_string(bytes: &mut std::slice::Iter<'_, u8>) {
     }
 }
 
-/// A value none of whose objects names a field twice.
+/// A JSON value without duplicate field names.
 struct StrictJson(Value);
 
 impl<'de> Deserialize<'de> for StrictJson {

@@ -1,12 +1,13 @@
-//! The run of an operation under an `Idempotency-Key`: it stores the results of its steps, and a repeat replays them.
+//! Runs an operation under an `Idempotency-Key`: it stores the results of its steps, and a retry replays them.
 //!
-//! An operation is a pure function of those results, so a repeat takes the first path and ends with the first reply. The
-//! commands of a request have the names 1, 2, .. of its key, and each carries a [`Checkpoint`] of the steps before it. A
-//! shard that knows the name executes nothing, and returns the first checkpoint. The run then drops its own results.
+//! An operation is a pure function of those results, so a retry takes the same path and ends with the same reply. The
+//! commands of a request get the *names* (request ids) 1, 2, .. of its key, and each carries a [`Checkpoint`] of the
+//! steps before it. A shard that knows the name executes nothing, and returns the first checkpoint. The run then drops
+//! its own results.
 //!
-//! A repeat must find each name before it knows what the first attempt sent under it. So the first name is at the *home*
-//! of the key, and so is every name behind a step whose result may vary. If the command goes to another slot, or the
-//! operation ends, the [origin](crate::idempotency_entity) takes that checkpoint.
+//! A retry must find each name before it knows what the first attempt sent under it. So the first name is stored at the
+//! *home* of the key, and so is every name after a step whose result may vary. If the command goes to another slot, or
+//! the operation ends, the [origin](crate::idempotency_entity) stores that checkpoint.
 
 use std::collections::VecDeque;
 
@@ -43,7 +44,6 @@ impl From<Problem> for RunAbort {
 /// One attempt of a request.
 struct KeyedRun<'a> {
     driver: &'a Driver,
-    /// Without the key.
     drive: RequestScope,
     key: IdempotencyKey,
     attempt: u64,
@@ -55,11 +55,11 @@ struct KeyedRun<'a> {
     replayed: VecDeque<StoredStep>,
     /// How many names have been used.
     names: usize,
-    /// Whose checkpoint the last name has.
+    /// Which attempt stored the checkpoint of the last name.
     last: LastCheckpoint,
     /// Whether the caller's account has accepted a command. Only such a command can end a session.
     has_changed_account: bool,
-    /// Whether the caller lacks the right to the request, by the answers that this attempt got itself.
+    /// Whether this attempt's own, unreplayed answers deny the caller the request.
     is_denied: bool,
 }
 
@@ -67,7 +67,7 @@ struct KeyedRun<'a> {
 enum LastCheckpoint {
     Own,
     Earlier,
-    /// That with which an earlier attempt has ended.
+    /// The final checkpoint of an earlier attempt.
     EarlierEnd,
 }
 
@@ -81,7 +81,7 @@ impl Driver {
     ) -> Result<T, RunAbort> {
         let mut run = KeyedRun::new(self, drive, key);
         run.open().await.map_err(|it| run.explain(it))?;
-        // It ends: each round takes a step or uses a name, and every name but the last has a step.
+        // Terminates: each iteration takes a step or uses a name, and every name but the last has a step.
         loop {
             let mut cx = Operating::new(&drive.caller, &run.done);
             let result = match operation(&mut cx) {
@@ -120,7 +120,7 @@ impl<'a> KeyedRun<'a> {
         }
     }
 
-    /// Finds the key of a visitor, and the first attempt of a request whose token has ended.
+    /// Finds the key of a visitor, and the first attempt of a request whose token is no longer valid.
     async fn open(&mut self) -> Result<(), RunAbort> {
         let deadline = self.drive.deadline;
         let opening = async {
@@ -158,7 +158,8 @@ impl<'a> KeyedRun<'a> {
         advanced.unwrap_or_else(|_late| Err(too_late(may_have_happened).into()))
     }
 
-    /// Stores what the end of the operation depends on. Returns false if it has to run again, as an earlier attempt has.
+    /// Stores what the end of the operation depends on. Returns false if it has to run again, following an earlier
+    /// attempt.
     async fn end(
         &mut self,
         problem: Option<ProblemClass>,
@@ -224,7 +225,7 @@ impl<'a> KeyedRun<'a> {
         Ok(())
     }
 
-    /// Takes a step that no known checkpoint has.
+    /// Performs a step that is in no known checkpoint.
     async fn take(&mut self, step: Step) -> Result<(), RunAbort> {
         let signature = signature(&step);
         if let Step::Call(request) = step {
@@ -269,7 +270,7 @@ impl<'a> KeyedRun<'a> {
         }
     }
 
-    /// Takes a step that is no command.
+    /// Performs a step that is not a command.
     async fn perform(&self, step: Step) -> Result<Done, Problem> {
         self.driver.take_step(&self.drive, step, &self.caught_up).await
     }
@@ -293,7 +294,7 @@ impl<'a> KeyedRun<'a> {
             }
             Err(RunAbort::Problem(problem)) if self.driver.is_unsupported(&problem) => {
                 self.done.push(Done::Unsupported);
-                // A repeat may find the command supported. At the home it then finds the next checkpoint under this
+                // A retry may find the command supported. At the home it then finds the next checkpoint under this
                 // name. Elsewhere it executes the command, so the name must not go to another one.
                 if is_home {
                     self.unstored.push(signature);
@@ -406,7 +407,8 @@ impl<'a> KeyedRun<'a> {
         begin(self.key.scope)
     }
 
-    /// The origin's command for a checkpoint. A full disk takes it only behind a command, or before one that frees space.
+    /// The origin's command for a checkpoint. A full disk accepts it only after a command, or before one that frees
+    /// space.
     fn carrier(&self, next: Option<&Request>) -> Request {
         let registry = self.driver.client.node().registry();
         let frees_space = next.is_some_and(|next| {
@@ -424,17 +426,17 @@ impl<'a> KeyedRun<'a> {
         request.to.kind == Accounts::TAG && request.to.key == self.key.scope.to_bytes()
     }
 
-    /// Whether the token has ended, and nothing so far shows that this request can have ended it.
+    /// Whether the token is invalid, and nothing so far shows that this request may have revoked it.
     fn is_unauthorized(&self) -> bool {
         self.key.has_token_ended && !self.has_changed_account
     }
 
-    /// The problem of a request whose first attempt has not stored its end. An ended token must not complete it.
+    /// The problem of a request whose first attempt has not stored its end. An invalid token must not complete it.
     fn incomplete(&self) -> Problem {
         if self.is_unauthorized() { token_invalid() } else { Failure::Unknown.problem() }
     }
 
-    /// Why the run has ended, as its client may know it.
+    /// The reason for the abort that may be disclosed to the client.
     fn explain(&self, halt: RunAbort) -> RunAbort {
         match halt {
             RunAbort::Problem(it) if !self.is_unauthorized() || it.class.status >= 500 => {
@@ -446,7 +448,8 @@ impl<'a> KeyedRun<'a> {
     }
 }
 
-/// Whether the failure of a step is the reply to the request, and no reason to repeat it. Limits have the status 413.
+/// Whether the failure of a step is the request's final reply rather than retryable. Exceeded limits have the status
+/// 413.
 fn is_refusal(problem: &Problem) -> bool {
     problem.class == REJECTED || problem.class.status == 413
 }
@@ -505,7 +508,8 @@ pub(crate) struct StoredOutcome {
 }
 
 impl Checkpoint {
-    /// Encodes it in at most [`CHECKPOINT_BYTES_MAX`] bytes. To that end the longest results give way to their digests.
+    /// Encodes it in at most [`CHECKPOINT_BYTES_MAX`] bytes. The longest results are replaced by their digests until it
+    /// fits.
     fn into_bytes(mut self) -> Bytes {
         let mut bytes = self.encoded(Release::NEWEST);
         for _ in 0..self.steps.len() {
@@ -580,10 +584,10 @@ impl From<StoredOutcome> for Outcome {
     }
 }
 
-/// Identifies a step, so that a repeat gets a stored result only for the same question. A question may hold a credential
-/// from a header, which the fingerprint of the request does not cover.
+/// Identifies a step, so that a retry gets a stored result only for the same query. A query may hold a credential from
+/// a header, which the fingerprint of the request does not cover.
 ///
-/// Of a command only target and tag count. Its body may have what differs between attempts, such as the id of an upload.
+/// For a command only the target and tag count. Its body may differ between attempts, such as by the id of an upload.
 pub(crate) fn signature(step: &Step) -> u64 {
     let mut bytes = Vec::with_capacity(128);
     let mut add = |part: &[u8]| {

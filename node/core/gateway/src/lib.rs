@@ -1,6 +1,6 @@
 //! HTTP gateway: serves the routes that services declare, and admits the requests of all other protocols.
 //!
-//! [`job_runner`] runs the workers that plugins bring.
+//! [`job_runner`] runs the workers that plugins add.
 
 pub mod action;
 pub mod adapter;

@@ -10,7 +10,7 @@ use prometheus::{HistogramOpts, HistogramVec, IntCounterVec, Opts, Registry};
 use runtime::traffic::Counters;
 use tasks::Shared;
 
-/// Upper ends of how long requests take, in seconds.
+/// Upper bounds of the latency histogram's buckets, in seconds.
 const SECONDS: [f64; 12] =
     [0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 10.0];
 
@@ -31,7 +31,6 @@ pub struct Metrics {
 }
 
 impl Metrics {
-    /// Nothing has been counted here yet.
     pub(crate) fn new(counters: Arc<Counters>) -> Self {
         let requests =
             Opts::new("roost_requests_total", "HTTP and WebSocket requests by route and status.");
@@ -46,7 +45,7 @@ impl Metrics {
         metrics
     }
 
-    /// Shows a metric that a part keeps.
+    /// Registers a part's metric.
     pub fn add(&self, collector: impl Collector + 'static) {
         self.names.with(|all| all.extend(collector.desc().iter().map(|it| it.fq_name.clone())));
         add(&self.registry, collector);
@@ -59,7 +58,7 @@ impl Metrics {
         names
     }
 
-    /// A request to a route was answered.
+    /// Records a response of a route.
     pub fn answered(&self, route: &str, status: u16, took: Duration) {
         let code = StatusCode::from_u16(status).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
         self.requests.with_label_values(&[route, code.as_str()]).inc();
@@ -67,12 +66,12 @@ impl Metrics {
         self.counters.answered(status);
     }
 
-    /// Shows metrics that are read when they are scraped.
+    /// Registers metrics that are read at scrape time.
     pub fn add_source(&self, read: impl Fn() -> Vec<MetricFamily> + Send + Sync + 'static) {
         self.sources.with(|it| it.push(Arc::new(read)));
     }
 
-    /// All of them as they are now.
+    /// The current values of all metrics.
     pub fn gather(&self) -> Vec<MetricFamily> {
         let sources = self.sources.with(|it| it.clone());
         self.registry.gather().into_iter().chain(sources.iter().flat_map(|read| read())).collect()

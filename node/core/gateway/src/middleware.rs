@@ -24,7 +24,7 @@ use crate::peer::{Peer, Remote};
 use crate::problem::{HEADER_TOO_LARGE, INTERNAL, respond};
 use crate::safety::{asks_for_password, leads_to_password, tls_required};
 
-/// Names the trace in every answer, as the logs of all nodes do.
+/// Carries the trace id in every response, for finding the request in the logs of all nodes.
 pub const REQUEST_ID: HeaderName = HeaderName::from_static("x-request-id");
 
 /// The header by which clients notice a restore: positions and cursors from before it are void.
@@ -39,7 +39,7 @@ pub(crate) const HEADER_BYTES_MAX: usize = 8 * 1024;
 
 type LayerState = (Arc<Gateway>, Arc<[Claim]>);
 
-/// Runs all middleware as one layer: for each request, a layer of axum clones all the layers behind it.
+/// Runs all middleware as one layer: for each request, an axum layer clones all its inner layers.
 pub(crate) async fn layer(
     State(state): State<Arc<LayerState>>,
     Extension(remote): Extension<Remote>,
@@ -58,7 +58,7 @@ pub(crate) async fn layer(
         .await
 }
 
-/// Lets a request through if it is within its limits, and finishes its answer.
+/// Applies the rate limits to a request, and completes its response.
 async fn admit<F: Future<Output = Response>>(
     gateway: &Gateway,
     remote: Remote,
@@ -108,7 +108,7 @@ async fn admit<F: Future<Output = Response>>(
     let trace = HeaderValue::from_str(&arrival.trace.to_string()).expect("digits are ASCII");
     let headers = response.headers_mut();
     headers.insert(REQUEST_ID, trace);
-    // 1 is that of every cluster that was not restored.
+    // A cluster that was never restored has incarnation 1.
     let incarnation = gateway.client.router().roster().incarnation();
     if incarnation > 1 {
         headers.insert(EPOCH, format!("{incarnation:x}").parse().expect("digits are ASCII"));
@@ -131,8 +131,8 @@ fn check(headers: &HeaderMap) -> Result<(), Problem> {
 /// The future panicked.
 pub struct Panicked;
 
-/// Yields what `future` does, or that it panicked. It is not polled again then, and what it left half
-/// changed goes with it: requests share only channels and semaphores.
+/// Catches a panic of `future`. It is not polled again then, and its half-changed state is dropped with it: requests
+/// share only channels and semaphores.
 pub fn caught<F: Future>(future: F) -> impl Future<Output = Result<F::Output, Panicked>> {
     AssertUnwindSafe(future).catch_unwind().map_err(|_panic| Panicked)
 }
@@ -149,18 +149,16 @@ const METHODS: &str =
 /// The target by which log filters name requests.
 const TARGET: &str = "gateway::middleware";
 
-/// A request that has arrived.
+/// The trace, deadline and timing of a request.
 #[derive(Clone, Copy, Debug)]
 pub struct Arrival {
     /// The context within its span. The id is in the response, and in the logs of all nodes.
     pub trace: Trace,
-    /// When it came.
     pub at: Instant,
-    /// When it has to be answered.
     pub deadline: Instant,
     /// The span of the client.
     parent: u64,
-    /// By how much `at` was moved because its client wanted to wait.
+    /// By how much `at` was shifted for a wait that the client asked for.
     waited: Duration,
     /// Whether its client has marked it as background work.
     pub(crate) is_bulk: bool,
@@ -192,12 +190,12 @@ pub struct Outcome<'a> {
 }
 
 impl Arrival {
-    /// A request that arrives now, and has no span.
+    /// Starts a request that has no span.
     pub fn untraced(gateway: &Gateway) -> Self {
         Self::of(gateway, new_trace(gateway), 0)
     }
 
-    /// A request that arrives now, and will be [ended](Self::end). Its headers, if it has any, may name a trace.
+    /// Starts a request that will be [ended](Self::end). Its headers, if any, may name a trace.
     pub fn new(gateway: &Gateway, headers: Option<&HeaderMap>) -> Self {
         Self::sampled(gateway, headers, Some(Origin::New))
     }
@@ -227,7 +225,7 @@ impl Arrival {
         Self { trace, at, deadline, parent, waited: Duration::ZERO, is_bulk: false }
     }
 
-    /// When it would have come if its client had not wanted to wait.
+    /// Shifts the arrival time by the wait that the client asked for.
     pub(crate) fn waited(self, response: &Response) -> Self {
         let waited = response.extensions().get().map_or(Duration::ZERO, |Waited(it)| *it);
         Self { at: self.at + waited, waited, ..self }
@@ -253,7 +251,7 @@ impl Arrival {
         }
     }
 
-    /// Logs what became of it, and records its span if it is sampled, has failed or was slow.
+    /// Logs the outcome, and records the span if the request is sampled, has failed or was slow.
     pub fn end(&self, gateway: &Gateway, what: fmt::Arguments<'_>, outcome: Outcome<'_>) {
         self.log(what, outcome);
         let Outcome { method, route, status, problem } = outcome;
@@ -264,7 +262,7 @@ impl Arrival {
         // Clients must not choose the names of spans.
         let method = if METHODS.split(' ').any(|it| it == method) { method } else { "_OTHER" };
         let (end, name) = (client.now(), format!("{method} {route}").trim_end().to_owned());
-        // Measured after `end`, so that a pause of the thread in between cannot move the start behind that of a child.
+        // Measured after `end`, so that a pause of the thread in between cannot move the start past that of a child.
         let start = end - (self.at.elapsed() + self.waited);
         let mut span = Span::begin(self.trace, 0, name, SpanKind::Server, start);
         (span.context, span.parent, span.end) = (self.trace, self.parent, end);
@@ -307,14 +305,12 @@ fn new_trace(gateway: &Gateway) -> Trace {
 
 // Trace context in the header `traceparent` (W3C Trace Context).
 
-/// What a client names its trace with.
 const TRACEPARENT: HeaderName = HeaderName::from_static("traceparent");
 
 /// The flag of a trace that the client has sampled.
 const SAMPLED: u8 = 1;
 
-/// The trace that the headers name. Another value than the standard allows names none: the request is
-/// served all the same.
+/// Parses the header. An invalid value is ignored, and the request is served anyway.
 pub(crate) fn of(headers: &HeaderMap) -> Option<Trace> {
     let mut values = headers.get_all(TRACEPARENT).iter();
     let text = values.next().filter(|_| values.next().is_none())?.to_str().ok()?;
@@ -323,7 +319,7 @@ pub(crate) fn of(headers: &HeaderMap) -> Option<Trace> {
         (parts.next()?, parts.next()?, parts.next()?, parts.next()?);
     let is_hex = |text: &str| text.bytes().all(|it| matches!(it, b'0'..=b'9' | b'a'..=b'f'));
     let are_lengths = (version.len(), trace.len(), parent.len(), flags.len()) == (2, 32, 16, 2);
-    // Later versions may say more behind this; the last one never is.
+    // Later versions may append fields; version `ff` is always invalid.
     let is_known = version != "ff" && (version != "00" || parts.next().is_none());
     if !are_lengths || !is_known || ![version, trace, parent, flags].into_iter().all(is_hex) {
         return None;
@@ -334,7 +330,7 @@ pub(crate) fn of(headers: &HeaderMap) -> Option<Trace> {
     (trace != 0 && span != 0).then_some(Trace { id: trace, span, depth: flags & SAMPLED })
 }
 
-/// Makes the receiver of a request continue a sampled trace. The header of another one stays as it is.
+/// Makes the receiver of a request continue a sampled trace. For other traces the header is left unchanged.
 pub fn propagate(trace: Trace, headers: &mut HeaderMap) {
     if let Some(value) = trace.traceparent() {
         // The state of another trace, or of none, does not belong to a new one.

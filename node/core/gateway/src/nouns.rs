@@ -46,11 +46,11 @@ pub enum VerbOutput {
     },
     /// A line of JSON for each item of every page.
     Lines,
-    /// A table of what the call has set going, as another route lists it just before.
+    /// A table of what the call has started, as another route lists it just before.
     Consequences {
         /// The path of that list, with the same parameters.
         list: &'static str,
-        /// As of a [`VerbOutput::Table`].
+        /// As in [`VerbOutput::Table`].
         columns: &'static str,
         /// The sentence above the table.
         title: &'static str,
@@ -89,8 +89,8 @@ impl Verb {
         Self { about: Some(about), ..self }
     }
 
-    /// Shapes its arguments, separated by spaces. `<field>` is a required argument. `field=value` fixes a
-    /// field, and `<field:handle>` takes the handle of an account and sends its id.
+    /// Declares its arguments, separated by spaces. `<field>` is a required argument. `field=value` fixes a field, and
+    /// `<field:handle>` takes the handle of an account and sends its id.
     pub const fn takes(self, arguments: &'static str) -> Self {
         Self { arguments: Some(arguments), ..self }
     }

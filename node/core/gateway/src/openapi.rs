@@ -30,13 +30,13 @@ use crate::problem::{
     UNAUTHENTICATED, UNKNOWN_FIELD, UNSUPPORTED_MEDIA_TYPE,
 };
 
-/// Where schemas that others refer to are.
+/// The location of referenced schemas.
 const DEFINITIONS: &str = "/components/schemas";
 
 /// The additions of parts to the document.
 #[derive(Debug)]
 pub struct Description {
-    /// Keeps what schemas refer to.
+    /// Collects the definitions that schemas refer to.
     pub generator: SchemaGenerator,
     /// Fields at the top of the document, whose names begin with `x-`.
     pub extensions: Map<String, Value>,
@@ -57,7 +57,7 @@ impl Description {
         }
     }
 
-    /// Describes an operation. `method` is in small letters.
+    /// Describes an operation. `method` is lowercase.
     pub fn add(&mut self, path: &str, method: &str, operation: Value) {
         self.path(path).insert(method.to_owned(), operation);
     }
@@ -74,15 +74,16 @@ impl Description {
         }
     }
 
-    /// Notes a path of the router.
+    /// Records a path of the router.
     pub(crate) fn mount(&mut self, path: &str) {
         self.mounted.insert(path.to_owned());
         self.path(path);
     }
 
-    /// The operations at a path, which is in the document from now on. `OpenAPI` has no mark for the rest of a path.
+    /// The operations at a path, which is added to the document if missing. `OpenAPI` has no syntax for a catch-all
+    /// parameter.
     pub(crate) fn path(&mut self, path: &str) -> &mut Map<String, Value> {
-        // A slash at the end makes no difference.
+        // A trailing slash is ignored.
         let path = path.strip_suffix('/').filter(|it| !it.is_empty()).unwrap_or(path);
         self.paths.entry(path.replace("{*", "{")).or_default()
     }
@@ -226,7 +227,7 @@ fn qualified(name: &str, method: &str, path: &str) -> String {
     format!("{name}_{}{path}", method.to_lowercase())
 }
 
-/// Where people look for a route: among those of its service, or of operators.
+/// The tag that groups a route: that of its service, or of operators.
 fn tag(route: &Route) -> &'static str {
     match route.access {
         Access::Operator => "operator",
@@ -245,7 +246,6 @@ fn route_security(route: &Route) -> Value {
     }
 }
 
-/// The `security` of an operation.
 pub fn security(access: Access) -> Value {
     match access {
         Access::Anyone => json!([]),
@@ -282,7 +282,6 @@ fn parameters(endpoint: &Endpoint) -> Vec<Value> {
     parameters
 }
 
-/// The parameter `Idempotency-Key`.
 pub fn idempotency_key() -> Value {
     json!({
         "name": "Idempotency-Key",
@@ -299,7 +298,7 @@ pub fn idempotency_key() -> Value {
     })
 }
 
-/// What a query string cannot say: a parameter is there or it is not.
+/// Removes `null` from a schema: a query parameter is either present or absent.
 fn without_null(mut schema: Value) -> Value {
     let Some(object) = schema.as_object_mut() else { return schema };
     if object.get("default").is_some_and(Value::is_null) {
@@ -337,7 +336,7 @@ fn body(endpoint: &Endpoint) -> Value {
 
 // Response descriptions of each route for the `OpenAPI` document.
 
-/// Problems that any request to an entity may meet.
+/// Problems that any request to an entity may get.
 const ALWAYS: [ProblemClass; 19] = [
     CONSISTENCY_INVALID,
     SESSION_TOKEN_INVALID,
@@ -360,7 +359,7 @@ const ALWAYS: [ProblemClass; 19] = [
     UNKNOWN_FIELD,
 ];
 
-/// Failures of shards that any request may meet.
+/// Shard failures that any request may get.
 const FAILURES: [Failure; 6] = [
     Failure::Moved,
     Failure::Overloaded,
@@ -370,7 +369,7 @@ const FAILURES: [Failure; 6] = [
     Failure::Quarantined,
 ];
 
-/// Failures of shards that only a change may meet.
+/// Shard failures that only a write may get.
 const FAILURES_OF_CHANGES: [Failure; 5] = [
     Failure::StorageFull,
     Failure::Expired,
@@ -393,7 +392,7 @@ const LIMITS: [Limit; 10] = [
     Limit::Ephemeral,
 ];
 
-/// All answers of a route: the success, and for each status its problems.
+/// All responses of a route: the success, and for each status its problems.
 fn of_route(endpoint: &Endpoint) -> Value {
     let mut responses = of_problems(problems(endpoint));
     responses.extend(successes(endpoint));
@@ -437,7 +436,7 @@ fn successes(endpoint: &Endpoint) -> Vec<(String, Value)> {
     }
 }
 
-/// All answers of a page.
+/// All responses of a page.
 pub(crate) fn of_page(content_type: &str, schema: &Value, own: &[ProblemClass]) -> Value {
     let always = [HEADER_TOO_LARGE, INTERNAL, NOT_READY, TOO_MANY_REQUESTS];
     let mut responses = of_problems([&always, own].concat());
@@ -470,7 +469,7 @@ fn problems(endpoint: &Endpoint) -> Vec<ProblemClass> {
     classes
 }
 
-/// Adds problems to the answers of an operation, unless they have them.
+/// Adds problems to the responses of an operation, unless already listed.
 pub(crate) fn add_problems(responses: &mut Value, classes: &[ProblemClass]) {
     for class in classes {
         let status = class.status.to_string();
@@ -486,7 +485,7 @@ pub(crate) fn add_problems(responses: &mut Value, classes: &[ProblemClass]) {
     }
 }
 
-/// One answer for each status, whose description lists the codes.
+/// One response for each status, whose description lists the codes.
 fn of_problems(classes: Vec<ProblemClass>) -> Map<String, Value> {
     let mut by_status: BTreeMap<u16, BTreeSet<ProblemClass>> = BTreeMap::new();
     for class in classes {
@@ -504,7 +503,6 @@ fn of_problems(classes: Vec<ProblemClass>) -> Map<String, Value> {
 
 const PROBLEM_SCHEMA: &str = "#/components/schemas/Problem";
 
-/// The schema of a problem.
 fn problem_schema() -> Value {
     json!({
         "type": "object",
@@ -525,7 +523,7 @@ fn problem_schema() -> Value {
 
 // JSON schemas of responses: open for fields that later releases add. Those of requests stay closed.
 
-/// What a schema says that takes no other fields.
+/// The keyword by which a schema forbids other fields.
 const CLOSED: &str = "additionalProperties";
 
 /// Opens a schema, and all within it.
@@ -556,7 +554,7 @@ fn open_definitions<'a>(
     }
 }
 
-/// Finds the definitions that a schema refers to, and those that these do.
+/// Collects the definitions that a schema refers to, transitively.
 fn refer(schema: &Value, definitions: &Map<String, Value>, found: &mut BTreeSet<String>) {
     if let Some(name) = schema.get("$ref").and_then(Value::as_str) {
         let name = name.rsplit('/').next().unwrap_or(name);

@@ -1,4 +1,5 @@
-//! Descriptions of adapters in the `OpenAPI` document: no contract says what they take and answer.
+//! Hand-written descriptions of adapters in the `OpenAPI` document, since no contract declares their requests and
+//! responses.
 
 use entity::route::Access;
 use entity::{Method, ProblemClass};
@@ -12,8 +13,8 @@ use crate::openapi::{Description, of_adapter, security};
 pub struct Outline(Value);
 
 impl Outline {
-    /// For anyone. `name` is its `operationId`, `tag` the service among whose routes it is listed, and the first paragraph
-    /// of `text` its summary.
+    /// An operation without authentication. `name` is its `operationId`, `tag` the service under which it is listed,
+    /// and the first paragraph of `text` its summary.
     pub fn new(name: &str, tag: &str, text: &str) -> Self {
         Self(json!({
             "operationId": name,
@@ -26,18 +27,18 @@ impl Outline {
         }))
     }
 
-    /// For callers who have what a security scheme of the document says.
+    /// Requires a security scheme of the document.
     pub fn secured(mut self, scheme: &str) -> Self {
         self.0["security"] = json!([{ (scheme): [] }]);
         self
     }
 
-    /// Takes a parameter that has to be there. `place` is `path`, `query` or `header`.
+    /// Adds a required parameter. `place` is `path`, `query` or `header`.
     pub fn required(self, place: &str, name: &str, about: &str) -> Self {
         self.parameter(place, name, about, true)
     }
 
-    /// Takes a parameter that may be missing.
+    /// Adds an optional parameter.
     pub fn optional(self, place: &str, name: &str, about: &str) -> Self {
         self.parameter(place, name, about, false)
     }
@@ -50,13 +51,13 @@ impl Outline {
         self
     }
 
-    /// Takes a body of one of these types.
+    /// Adds a request body of one of these content types.
     pub fn body(mut self, types: &[&str]) -> Self {
         self.0["requestBody"] = json!({ "content": content(types) });
         self
     }
 
-    /// Answers with a status, and with a body if there are types.
+    /// Adds a response, with a body if `types` is not empty.
     pub fn reply(mut self, status: u16, about: &str, types: &[&str]) -> Self {
         let reply = &mut self.0["responses"][status.to_string()];
         reply["description"] = about.into();
@@ -66,7 +67,7 @@ impl Outline {
         self
     }
 
-    /// Answers with a status, and with JSON of a schema.
+    /// Adds a JSON response with a schema.
     pub fn reply_json(mut self, status: u16, about: &str, schema: &Value) -> Self {
         let content = json!({ "application/json": { "schema": schema } });
         self.0["responses"][status.to_string()] =
@@ -74,7 +75,7 @@ impl Outline {
         self
     }
 
-    /// Answers with headers, each with what it says.
+    /// Adds headers to a response, each with its description.
     pub fn reply_headers(mut self, status: u16, headers: &[(&str, &str)]) -> Self {
         for (name, about) in headers {
             let header = json!({ "description": about, "schema": { "type": "string" } });
@@ -83,7 +84,7 @@ impl Outline {
         self
     }
 
-    /// Has problems of its own, besides those of all routes that read (`GET`) or change something.
+    /// Adds its own problems, and those of all routes that read (`GET`) or write.
     pub fn problems(mut self, like: Method, own: &[ProblemClass]) -> Self {
         for (status, problems) in of_adapter(like, own).as_object().into_iter().flatten() {
             self.0["responses"][status] = problems.clone();
@@ -91,7 +92,7 @@ impl Outline {
         self
     }
 
-    /// Puts it into the document. `method` is in small letters.
+    /// Adds it to the document. `method` is lowercase.
     pub fn add(self, description: &mut Description, method: &str, path: &str) {
         description.add(path, method, self.0);
     }

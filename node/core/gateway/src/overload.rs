@@ -1,10 +1,11 @@
-//! Overload detection: tells a lasting overload from a burst, by what happens to the scheduler's queue in each epoch.
+//! Overload detection: distinguishes sustained overload from a burst, by the behaviour of the scheduler's queue in each
+//! epoch.
 
 /// The number of requests in an epoch that counts as a sign of overload.
 const REQUESTS_MIN: usize = 32;
 
-/// The queue has to grow in so many epochs in a row. A burst ends sooner, and clients that wait for their answers keep it
-/// at one length.
+/// The queue has to grow in this many consecutive epochs. A burst ends sooner, and clients that wait for their
+/// responses keep its length constant.
 const EPOCHS_MIN: u32 = 4;
 
 /// Most requests that leave the queue for each one that is served.
@@ -17,7 +18,8 @@ pub(crate) struct Overload {
     pub(crate) queued: usize,
     /// Requests that have begun after a wait.
     pub(crate) served: usize,
-    /// Requests that were refused at once, or given up by their clients after a long wait. Many show an overload at once.
+    /// Requests that were refused at once, or abandoned by their clients after a long wait. Many of them signal an
+    /// overload immediately.
     pub(crate) in_vain: usize,
     served_before: usize,
     bad_epochs: u32,
@@ -28,8 +30,8 @@ impl Overload {
         self.bad_epochs >= EPOCHS_MIN || self.in_vain >= REQUESTS_MIN
     }
 
-    /// Whether a request behind so many others is refused at once, because it would wait for a third of an epoch.
-    /// A late refusal costs more, and a client that gives up first opens a new connection.
+    /// Whether a request behind `ahead` others is refused at once, because it would wait for a third of an epoch. A
+    /// late refusal costs more, and a client that gives up first opens a new connection.
     pub(crate) fn refuses(&mut self, ahead: usize) -> bool {
         let is_refused = self.is_on() && ahead > REQUESTS_MIN.max(self.served_before / 3);
         self.in_vain += usize::from(is_refused);

@@ -1,4 +1,4 @@
-//! A TCP port of a part's own, for protocols that are not HTTP.
+//! A part's own TCP port, for protocols other than HTTP.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -22,25 +22,23 @@ pub struct Port {
     pub name: &'static str,
     /// Where it listens.
     pub address: SocketAddr,
-    /// The response to a client on another machine that has to speak TLS and does not. Without one the port never ends
-    /// TLS.
+    /// The response to a remote client that has to use TLS and does not. Without one the port never terminates TLS.
     pub plain_refusal: Option<&'static [u8]>,
 }
 
-/// The bytes of a connection, with or without TLS.
+/// A connection's byte stream, with or without TLS.
 pub trait Stream: AsyncRead + AsyncWrite + Send + Unpin {}
 
 impl<S: AsyncRead + AsyncWrite + Send + Unpin> Stream for S {}
 
 /// A connection of a client.
 pub struct Accepted {
-    /// Its bytes.
     pub stream: Box<dyn Stream>,
     /// The address of the client.
     pub from: SocketAddr,
     /// The address that the client has connected to.
     pub to: SocketAddr,
-    /// Says when the node stops, which waits until this is dropped.
+    /// Signals the node's shutdown, which waits until this is dropped.
     pub connection: Arc<Connection>,
 }
 
@@ -56,9 +54,8 @@ struct OwnPort<S> {
 }
 
 impl Mount<'_> {
-    /// Listens on a port, with the node's certificates, and yields the address with the port that the system chose. Each
-    /// connection is a task; those above `connections_max` wait. Its requests enter by
-    /// [`Gateway::enter`](crate::Gateway::enter).
+    /// Listens on a port, with the node's certificates, and returns the bound address. Each connection is a task; those
+    /// above `connections_max` wait. Its requests enter by [`Gateway::enter`](crate::Gateway::enter).
     ///
     /// # Errors
     ///
@@ -116,7 +113,7 @@ where
                 }
             }
         }
-        // A task that ends would be restarted.
+        // Never return: the supervisor would restart the task.
         std::future::pending::<()>().await;
     }
 

@@ -28,7 +28,6 @@ use crate::problem::{
 pub struct Page {
     /// Its `operationId`.
     pub name: &'static str,
-    /// Where it is.
     pub path: &'static str,
     /// Its description, in a sentence.
     pub summary: &'static str,
@@ -129,7 +128,7 @@ impl Mount<'_> {
     }
 }
 
-/// Cuts the response of a list to what a query string asks for.
+/// Paginates the response of a list as the query string requests.
 async fn cut(list: &str, query: &str, response: Response) -> Result<Response, Problem> {
     let wanted = PageSelection::in_query(query)?;
     let (head, body) = response.into_parts();

@@ -1,7 +1,8 @@
-//! Pages of the lists that their services answer whole, or in pages of a fixed size: all lists take `limit` and `cursor`.
+//! Pagination of lists that services return whole, or in fixed-size pages, so that all lists take `limit` and `cursor`.
 //!
-//! A cursor into a whole list has the position of the next item and a digest of it. The next page begins at that item
-//! wherever it is by then, so a client may delete what it has read; if the item has changed, it begins at the position.
+//! A cursor into a whole list has the position of the next item and a digest of it. The next page starts at that item
+//! wherever it is by then, so a client may delete what it has read; if the item has changed, the page starts at the
+//! position.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -21,19 +22,19 @@ use crate::fields::{ParameterType, RouteFields};
 use crate::problem::INVALID_INPUT;
 use crate::query;
 
-/// What every list calls the most items of a page.
+/// Parameter for the page size.
 const LIMIT: &str = "limit";
 
-/// What every list calls the place where a page begins.
+/// Parameter for the start of a page.
 pub(crate) const CURSOR: &str = "cursor";
 
-/// What every list calls its array.
+/// Reply field with the items.
 pub(crate) const ITEMS: &str = "items";
 
-/// What every list calls the cursor of the next page.
+/// Reply field with the cursor of the next page.
 pub(crate) const NEXT: &str = "next";
 
-/// How the gateway makes the pages of a list.
+/// How the gateway paginates a list.
 #[derive(Clone, Debug)]
 pub(crate) struct Paging {
     /// The field of the reply that has the items.
@@ -43,14 +44,14 @@ pub(crate) struct Paging {
     adds_next: bool,
 }
 
-/// What a service answers.
+/// What the service returns.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 enum PagingSource {
     /// All of the list.
     Whole,
     /// Its first items, as many as `limit` says.
     Top,
-    /// A page of a fixed size. This field of an item is the cursor for those behind it.
+    /// A page of a fixed size. This field of an item is the cursor for the items after it.
     Fixed(&'static str),
 }
 
@@ -67,8 +68,8 @@ impl Paging {
         Self { items: items.to_owned(), source: PagingSource::Whole, adds_next: items == ITEMS }
     }
 
-    /// None if the route is no list, or makes its pages itself. Only in a built-in route does `items` alone make a
-    /// list: the cart of an application has items too.
+    /// `None` if the route is not a list, or paginates itself. Only in a built-in route does `items` alone make a list:
+    /// the cart of an application has items too.
     pub(crate) fn of(
         route: &Route,
         is_built_in: bool,
@@ -89,7 +90,7 @@ impl Paging {
         Some(Self { items: items.to_owned(), source, adds_next })
     }
 
-    /// Adds `next` to the schema of the reply, and yields the schemas of the fields that the gateway takes.
+    /// Adds `next` to the schema of the reply, and returns the schemas of the fields that the gateway takes.
     pub(crate) fn describe(&self, reply: &mut Value) -> Vec<(String, Value)> {
         let limit = |all: &str| {
             let about = format!("Most items wanted: 1 to {PAGE_ITEMS_MAX}, {all} when not given.");
@@ -104,7 +105,7 @@ impl Paging {
         if self.source == PagingSource::Top { vec![cursor] } else { vec![cursor, limit("all")] }
     }
 
-    /// Runs the route, and cuts its reply.
+    /// Runs the route, and paginates its reply.
     pub(crate) fn run(
         &self,
         route: &Route,
@@ -134,7 +135,7 @@ impl Paging {
         let mut wanted = PageSelection::of(take(LIMIT), if is_ours { take(CURSOR) } else { None })?;
         if self.source == PagingSource::Top {
             let limit = *wanted.limit.get_or_insert_default();
-            // One more tells whether the page is the last one.
+            // One extra item shows whether the page is the last one.
             let count = wanted.position().saturating_add(limit.items() + 1);
             input.to_mut().fields.insert(LIMIT.into(), count.min(PageLimit::MAX.items()).into());
         }
@@ -147,7 +148,7 @@ impl Paging {
         fields.map_or_else(|| reply.to_owned(), |it| format!(r#"{it},"{NEXT}":null}}"#))
     }
 
-    /// The reply with the items that are wanted, as they are written, and with `next`.
+    /// The reply with the selected items, verbatim, and with `next`.
     pub(crate) fn cut(&self, reply: &[u8], wanted: PageSelection) -> Box<RawValue> {
         let mut reply: BTreeMap<String, &RawValue> =
             serde_json::from_slice(reply).expect("a list answers with an object");
@@ -172,7 +173,7 @@ impl Paging {
     }
 }
 
-/// The parameters of a page of a part that cuts its list itself, by ids.
+/// The parameters of a part's page that paginates its list itself, by ids.
 pub(crate) fn own_parameters() -> Value {
     let limit =
         format!("Most items wanted: 1 to {PAGE_ITEMS_MAX}, {PAGE_ITEMS_MAX} when not given.");
@@ -194,7 +195,7 @@ impl PageSelection {
         Ok(Self { limit: field(LIMIT, limit)?, cursor: field(CURSOR, cursor)? })
     }
 
-    /// What a query string says.
+    /// Parses the selection from a query string.
     pub(crate) fn in_query(query: &str) -> Result<Self, Problem> {
         let mut parameters = query::parameters(query)?;
         let number = |it: String| ParameterType::Integer.value(&it).unwrap_or(Value::String(it));
@@ -242,7 +243,7 @@ fn field<T: DeserializeOwned>(name: &str, value: Option<Value>) -> Result<Option
     serde_json::from_value(value.unwrap_or_default()).map_err(wrong)
 }
 
-/// 64 bits that stand for an item.
+/// A 64-bit digest of an item.
 fn digest(item: &RawValue) -> u128 {
     sha256(item.get().as_bytes())[..8].iter().fold(0, |sum, it| sum << 8 | u128::from(*it))
 }

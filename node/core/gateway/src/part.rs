@@ -33,17 +33,10 @@ pub trait Part: Sized + 'static {
     const SECTIONS: &[Section] = &[];
 
     /// Reads its settings, before the node opens its data folder.
-    ///
-    /// # Errors
-    ///
-    /// A setting is refused.
     fn read(config: &Config) -> Result<Self, SettingError>;
 
-    /// Adds what it brings to a node. It is called within the runtime of the node, and may block.
-    ///
-    /// # Errors
-    ///
-    /// It cannot work as it is set. The node does not start then.
+    /// Mounts the part on a node. It is called within the node's runtime, and may block. An error keeps the node from
+    /// starting.
     fn open(self, node: &mut Mount<'_>) -> Result<(), OpenError>;
 }
 
@@ -58,7 +51,7 @@ pub enum OpenError {
     /// A setting is refused.
     #[error(transparent)]
     Setting(#[from] SettingError),
-    /// The system refuses something, and for what.
+    /// An I/O error, with what was attempted.
     #[error("{0}: {1}")]
     Io(String, io::Error),
     /// A path is malformed or taken, with the reason that the router gives.
@@ -91,13 +84,13 @@ pub struct Mount<'a> {
     pub fallback: fn(&Request, &Site) -> Option<Response>,
     pub(crate) declarations: ScopeDeclarations,
     pub(crate) routes: Router,
-    /// The first route that was refused.
+    /// The first error from adding a route.
     pub(crate) route_error: Option<OpenError>,
     pub(crate) claims: Vec<Claim>,
     pub(crate) host_claims: Vec<HostClaim>,
     pub(crate) provided: Extensions,
     pub(crate) connections: ConnectionTracker,
-    /// Gets the router when all parts are open.
+    /// Receives the router once all parts are open.
     pub(crate) opened: watch::Sender<Option<Router>>,
 }
 
@@ -114,9 +107,10 @@ impl Configured {
 }
 
 impl Mount<'_> {
-    /// Adds an adapter at a path. A problem that `serve` yields is sent as problem details.
+    /// Adds an adapter at a path. A problem that `serve` returns is sent as problem details.
     ///
-    /// The path is in the `OpenAPI` document; describe each of its methods with an [`Outline`](crate::outline::Outline).
+    /// The path is in the `OpenAPI` document; describe each of its methods with an
+    /// [`Outline`](crate::outline::Outline).
     pub fn adapter<S, F>(&mut self, at: Adapter, state: &Arc<S>, serve: Serve<S, F>)
     where
         S: Send + Sync + 'static,
@@ -159,7 +153,8 @@ impl Mount<'_> {
         self.host_claims.push(HostClaim { name, is_claimed, handler });
     }
 
-    /// Adds a handler of axum, whose requests are not counted in the metrics. A slash behind the path leads there too.
+    /// Adds an axum handler, whose requests are not counted in the metrics. It also serves the path with a trailing
+    /// slash.
     pub fn route(&mut self, path: &str, served: MethodRouter) {
         self.description.mount(path);
         self.insert_route(path, served.clone());
@@ -196,7 +191,7 @@ impl Mount<'_> {
     ///
     /// # Panics
     ///
-    /// When none has: an error in the order of the parts, found at every start.
+    /// When none has: the parts are in the wrong order, which shows at every start.
     pub fn need<T: Clone + Send + Sync + 'static>(&self) -> T {
         self.find().unwrap_or_else(|| panic!("no earlier part has {}", std::any::type_name::<T>()))
     }

@@ -27,7 +27,7 @@ pub(crate) struct Passwords {
     /// Held by the one hash that has normal priority.
     interactive: Arc<Semaphore>,
     argon2: Argon2<'static>,
-    /// Verified against when there is no hash, so that both take equally long.
+    /// Verified against when no hash is stored, so that both cases take equally long.
     dummy: Arc<str>,
 }
 
@@ -53,7 +53,7 @@ impl Passwords {
         self.run(move |argon2| hash(argon2, &password, &salt)).await
     }
 
-    /// Whether `password` has `stored`. Takes as long, and is never true, when nothing is stored.
+    /// Whether `password` matches `stored`. Without a stored hash it takes equally long, and is false.
     pub(crate) async fn verify(
         &self,
         password: String,
@@ -65,8 +65,8 @@ impl Passwords {
         Ok(is_right && is_stored)
     }
 
-    /// Runs `work` where it holds up no other request. A caller that gives up waiting leaves the permit with
-    /// the work, so never more of it runs than there are processors.
+    /// Runs `work` on a hashing thread. The permit stays with the work even if the caller is cancelled, so concurrency
+    /// never exceeds the number of processors.
     async fn run<T: Send + 'static>(
         &self,
         work: impl FnOnce(&Argon2<'_>) -> T + Send + 'static,

@@ -1,8 +1,8 @@
 //! Client of a request, as seen behind trusted proxies.
 //!
-//! A proxy names the client in `ForwardReason` (RFC 7239), or in `X-Forwarded-For`, `-Proto` and `-Host`. Each
-//! proxy adds its element at the right end, so the elements are read from there, and only as long as trusted
-//! proxies wrote them: what stands further left is a claim of the client.
+//! A proxy names the client in `Forwarded` (RFC 7239), or in `X-Forwarded-For`, `-Proto` and `-Host`. Each proxy
+//! appends its element, so the elements are read from the right, and only as long as trusted proxies wrote them:
+//! anything further left is under the client's control.
 
 use std::iter::from_fn;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
@@ -32,7 +32,7 @@ pub struct Remote {
 /// Client of a request, as seen behind trusted proxies.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Peer {
-    /// Never an IPv4 address that is written as IPv6. That of a proxy, if it does not say which client it is.
+    /// IPv4-mapped addresses are converted to IPv4. It is the proxy's address if the proxy does not name the client.
     pub address: IpAddr,
     /// Whether the client speaks TLS, with this node or with a trusted proxy.
     pub is_secure: bool,
@@ -42,7 +42,7 @@ pub struct Peer {
     pub is_relayed: bool,
 }
 
-/// What a proxy says of a request that came to it.
+/// A proxy's record of the request that it received.
 #[derive(Debug, Default)]
 struct Hop<'a> {
     address: Option<IpAddr>,
@@ -51,7 +51,7 @@ struct Hop<'a> {
 }
 
 impl Remote {
-    /// A program on this machine that speaks without TLS.
+    /// A local client without TLS.
     pub const LOCAL: Self = Self { address: IpAddr::V4(Ipv4Addr::LOCALHOST), is_secure: false };
 }
 
@@ -73,13 +73,13 @@ impl Peer {
             return behind;
         }
         let standard = direct.clone().behind(trusted, standard_hops(headers));
-        // A proxy that sets one kind of header passes on the other one as the client wrote it. Which of them
-        // that is cannot be seen.
+        // A proxy that sets one kind of header forwards the other as the client wrote it, and there is no telling which
+        // is which.
         let is_doubtful = headers.contains_key(FORWARDED_FOR) && behind.address != standard.address;
         if is_doubtful { direct } else { standard }
     }
 
-    /// Goes from one trusted proxy to what it says is behind it.
+    /// Follows the hops for as long as they come from trusted proxies.
     fn behind<'a>(mut self, trusted: &[Network], hops: impl Iterator<Item = Hop<'a>>) -> Self {
         for hop in hops {
             if !trusted.iter().any(|it| it.contains(self.address)) {
@@ -94,13 +94,13 @@ impl Peer {
     }
 }
 
-/// What proxies say in `ForwardReason`, the nearest one first.
+/// The hops in `Forwarded`, nearest first.
 fn standard_hops(headers: &HeaderMap) -> impl Iterator<Item = Hop<'_>> {
     elements(headers, FORWARDED).map(|it| standard_hop(it).unwrap_or_default())
 }
 
-/// Reads an element of `ForwardReason`: `for=192.0.2.1;proto=https;host=example.com`. None if it is malformed or
-/// says something twice.
+/// Parses an element of `Forwarded`: `for=192.0.2.1;proto=https;host=example.com`. `None` if it is malformed or repeats
+/// a parameter.
 fn standard_hop(element: &str) -> Option<Hop<'_>> {
     let mut hop = Hop::default();
     let mut names = Vec::new();
@@ -123,7 +123,7 @@ fn standard_hop(element: &str) -> Option<Hop<'_>> {
     Some(hop)
 }
 
-/// What proxies say in `X-Forwarded-For`, `-Proto` and `-Host`, the nearest one first.
+/// The hops in `X-Forwarded-For`, `-Proto` and `-Host`, nearest first.
 fn hops(headers: &HeaderMap) -> impl Iterator<Item = Hop<'_>> {
     let mut addresses = elements(headers, FORWARDED_FOR);
     let mut protocols = elements(headers, FORWARDED_PROTO);
@@ -136,8 +136,8 @@ fn hops(headers: &HeaderMap) -> impl Iterator<Item = Hop<'_>> {
     })
 }
 
-/// Elements of a list in a header, the last one first. Quotes too are counted from the end: whatever a client
-/// writes hides nothing that a proxy has added.
+/// Elements of a list header, last first. Quotes are also matched from the end, so that nothing that a client writes
+/// can hide what a proxy has appended.
 fn elements<'a>(headers: &'a HeaderMap, name: &str) -> impl Iterator<Item = &'a str> + use<'a> {
     let parts = headers.get_all(name).iter().rev().flat_map(|line| {
         let mut is_quoted = false;
@@ -150,7 +150,7 @@ fn elements<'a>(headers: &'a HeaderMap, name: &str) -> impl Iterator<Item = &'a 
     texts.map(str::trim).filter(|it| !it.is_empty())
 }
 
-/// Reads the address of a client, which may have a port. None for names that hide it: `unknown`, `_a7`.
+/// Parses a client address, which may have a port. `None` for obfuscated identifiers: `unknown`, `_a7`.
 fn address(text: &str) -> Option<IpAddr> {
     let bare = text.strip_prefix('[').and_then(|it| it.strip_suffix(']')).unwrap_or(text);
     let address = bare.parse().or_else(|_port| text.parse().map(|it: SocketAddr| it.ip())).ok()?;

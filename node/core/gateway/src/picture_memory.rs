@@ -45,8 +45,8 @@ impl PictureMemory {
         memory
     }
 
-    /// Waits for the bytes that `estimate` finds for a file, or for the whole share if that is less.
-    /// Keep the result until the pixels are freed. It is none if the picture is small or memory is ample.
+    /// Reserves the bytes that `estimate` finds for a file, or for the whole share if that is less. Keep the result
+    /// until the pixels are freed. It is none if the picture is small or memory is ample.
     ///
     /// # Errors
     ///

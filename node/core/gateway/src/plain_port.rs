@@ -16,10 +16,8 @@ use crate::own_port::{Accepted, Port};
 use crate::part::{Mount, OpenError};
 use crate::peer::Remote;
 
-/// The default port of HTTP.
 pub const HTTP_PORT: u16 = 80;
 
-/// The default port of HTTPS.
 pub const HTTPS_PORT: u16 = 443;
 
 /// Marks a request that has come to the plain port.
@@ -51,7 +49,7 @@ impl Mount<'_> {
         Ok(())
     }
 
-    /// Has the plain port also redirect the hosts that parts have claimed so far.
+    /// Makes the plain port also redirect the hosts that parts have claimed so far.
     pub fn redirect_plain_port(&mut self) {
         self.claim_hosts(
             "https_redirect",

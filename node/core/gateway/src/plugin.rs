@@ -24,7 +24,7 @@ use crate::part::{Configured, Part};
 #[must_use]
 pub struct Plugin {
     pub(crate) name: &'static str,
-    /// Tells a plugin that is brought twice from two plugins of one name.
+    /// Distinguishes a plugin that is added twice from two plugins with the same name.
     pub(crate) origin: &'static Location<'static>,
     pub(crate) brought: Vec<Plugin>,
     pub(crate) after: Vec<&'static str>,
@@ -34,9 +34,8 @@ pub struct Plugin {
 /// The contents of a plugin, or of all plugins of an application.
 #[derive(Default)]
 pub struct Contents {
-    /// Services. They are made when a node needs them: worker processes and most commands do not.
+    /// Services. They are built lazily: worker processes and most commands do not need them.
     pub services: Vec<Box<dyn Iterator<Item = Service> + Send>>,
-    /// Sections of the configuration.
     pub sections: Vec<Section>,
     /// Protocols and workers, in the order in which they open.
     pub parts: Vec<ReadPart>,
@@ -50,7 +49,6 @@ pub struct Contents {
     pub nouns: Vec<Noun>,
     /// See [`Plugin::verbs`].
     pub verbs: Vec<(&'static str, Subcommands)>,
-    /// Commands of the program.
     pub commands: Vec<Subcommands>,
     /// Worker processes, by the first argument that starts them.
     pub processes: Vec<(&'static str, ProcessMain)>,
@@ -94,7 +92,7 @@ impl Plugin {
         Self { name, origin: Location::caller(), brought, after, contents }
     }
 
-    /// Brings along a plugin that this one needs, unless the application has it already. Its parts open first.
+    /// Includes a plugin that this one needs, unless the application has it already. Its parts open first.
     pub fn with(mut self, plugin: Self) -> Self {
         self.after.push(plugin.name);
         self.brought.push(plugin);
@@ -107,7 +105,7 @@ impl Plugin {
         self
     }
 
-    /// Adds services. A service that several plugins add counts once.
+    /// Adds services. A service that several plugins add is registered once.
     pub fn services(
         mut self,
         services: impl IntoIterator<Item = Service, IntoIter: Send + 'static>,
@@ -122,7 +120,7 @@ impl Plugin {
         self.part_with(|config| P::read(config).map(Configured::of))
     }
 
-    /// Adds a part that a function makes. The function may be called more than once.
+    /// Adds a part that a function builds. The function may be called more than once.
     pub fn part_with(
         mut self,
         read: impl Fn(&Config) -> Result<Configured, SettingError> + Send + 'static,
@@ -267,9 +265,9 @@ impl Contents {
     }
 }
 
-// Composition of plugins: each counts once, after those that it depends on.
+// Composition of plugins: each is added once, after its dependencies.
 
-/// Why plugins make no application.
+/// Why plugins cannot be composed.
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
 pub enum CompositionError {
     /// A name is taken twice.
@@ -279,15 +277,14 @@ pub enum CompositionError {
     NameInUse {
         /// The sort of thing, such as `plugin` or `command`.
         what: &'static str,
-        /// Its name.
         name: String,
     },
-    /// These plugins wait for each other.
+    /// These plugins depend on each other in a cycle.
     #[error("plugin_cycle: the plugins {} each open after the next. Remove an `after`.", .0.join(", "))]
     Cycle(Vec<&'static str>),
 }
 
-/// Joins the contents of plugins and of those that they bring.
+/// Merges the contents of plugins and of those that they include.
 pub fn compose(mut plugins: Vec<Plugin>) -> Result<Contents, CompositionError> {
     let mut at = 0;
     while at < plugins.len() {
@@ -318,7 +315,7 @@ pub fn check_unique<'a>(
     repeated.map_or(Ok(()), |name| Err(CompositionError::NameInUse { what, name: name.to_owned() }))
 }
 
-/// Moves a plugin from `left` to `all`, behind its dependencies. `waiting` has the plugins that have led to it.
+/// Moves a plugin from `left` to `all`, after its dependencies. `waiting` has the plugins that have led to it.
 fn append(
     name: &'static str,
     left: &mut Vec<Plugin>,
@@ -349,7 +346,7 @@ pub type Run = Box<dyn Fn(&ArgMatches) -> LocalBoxFuture<'static, Result<(), Box
 /// One or more commands. Their futures are boxed, so that their code is generated in the crate of the plugin, and not
 /// again with every change to an application.
 pub struct Subcommands {
-    /// Makes their definitions.
+    /// Builds their definitions.
     pub define: Box<dyn Fn() -> Vec<Command> + Send>,
     /// Runs the one that the command line names.
     pub run: Run,
@@ -407,7 +404,7 @@ where
 mod tests {
     use super::*;
 
-    /// A plugin whose worker process shows its place.
+    /// A plugin whose worker process reveals its position in the order.
     fn named(name: &'static str) -> Plugin {
         Plugin::new(name).process(name, || ExitCode::SUCCESS)
     }

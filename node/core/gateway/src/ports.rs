@@ -10,21 +10,20 @@ use entity::Id;
 use runtime::clock::Clock;
 use tasks::{Offload, Priority};
 
-/// Fills a buffer with bytes that cannot be guessed.
+/// Fills a buffer with cryptographically secure random bytes.
 pub type Entropy = Arc<dyn Fn(&mut [u8]) + Send + Sync>;
 
 /// The gateway's dependencies on its environment: the machine, or a simulation. Clones share state.
 #[derive(Clone)]
 pub struct Ports {
-    /// The source of the current time.
     pub clock: Arc<dyn Clock>,
-    /// Where ids, secrets and salts come from.
+    /// The source of ids, secrets and salts.
     pub entropy: Entropy,
-    /// Where passwords are hashed, and pictures made.
+    /// Threads for hashing passwords and processing pictures.
     pub offload: Offload,
-    /// Where one password at a time is hashed at normal priority, so that log-ins succeed on a busy machine.
+    /// Hashes one password at a time at normal priority, so that logins succeed on a busy machine.
     pub interactive: Offload,
-    /// How many passwords at once.
+    /// Most concurrent password hashes.
     pub hashes_max: usize,
 }
 
@@ -43,17 +42,17 @@ impl Ports {
         }
     }
 
-    /// An id for something that begins now.
+    /// A new id with the current time.
     pub fn id(&self) -> Id {
         Id::random(self.clock.now(), u64::from_le_bytes(self.bytes()))
     }
 
-    /// Bytes that cannot be guessed.
+    /// A new random secret.
     pub fn secret(&self) -> [u8; SECRET_BYTES] {
         self.bytes()
     }
 
-    /// Bytes that cannot be guessed, any number of them.
+    /// `N` cryptographically secure random bytes.
     pub(crate) fn bytes<const N: usize>(&self) -> [u8; N] {
         let mut bytes = [0; N];
         (self.entropy)(&mut bytes);
@@ -61,7 +60,7 @@ impl Ports {
     }
 }
 
-/// Does each piece of work on a thread of its own.
+/// Runs each piece of work on its own thread.
 fn threads(priority: Priority) -> Offload {
     Offload::to(move |work| {
         let work = move || {

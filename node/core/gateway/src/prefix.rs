@@ -10,7 +10,7 @@ use entity::Service;
 
 use crate::openapi::Description;
 
-/// A path under `/v1` with the prefix `/v2`.
+/// Rewrites a path under `/v1` to `/v2`.
 pub(crate) fn to_v2(path: &str) -> Option<String> {
     path.strip_prefix("/v1/").map(|rest| format!("/v2/{rest}"))
 }
@@ -61,7 +61,7 @@ impl Prefixes {
         to_v2(path).filter(|_| !is_among(&self.kept))
     }
 
-    /// As [`Prefixes::rewrite`], for the address of a request.
+    /// As [`Prefixes::rewrite`], for the URI of a request.
     pub(crate) fn rewrite_uri(&self, uri: &Uri) -> Option<Uri> {
         let path = self.rewrite(uri.path())?;
         let query = uri.query().map_or_default(|it| format!("?{it}"));
@@ -77,8 +77,8 @@ pub(crate) fn is_application(service: &Service) -> bool {
     service.is_application || (has_v1 && service.routes.iter().all(|it| it.kind().is_none()))
 }
 
-/// Moves the routes that an application declares under `/v1` to `/v2`, except in the sections where it has routes of its own
-/// under `/v2`. Yields the paths of those.
+/// Moves the routes that an application declares under `/v1` to `/v2`, except in the sections where it has routes of
+/// its own under `/v2`. Returns the paths of those.
 pub(crate) fn move_routes(services: &mut [Service]) -> BTreeSet<&'static str> {
     let paths =
         services.iter().filter(|it| is_application(it)).flat_map(|it| &it.routes).map(|it| it.path);
@@ -94,12 +94,12 @@ pub(crate) fn move_routes(services: &mut [Service]) -> BTreeSet<&'static str> {
     own
 }
 
-/// The first name behind the prefix.
+/// The first segment after the prefix.
 fn section(path: &str) -> &str {
     path.split('/').nth(2).unwrap_or_default()
 }
 
-/// Whether a path is one of a route. A slash at its end makes no difference.
+/// Whether a path matches a route. A trailing slash is ignored.
 fn matches(route: &str, path: &str) -> bool {
     let mut names = path.trim_end_matches('/').split('/');
     for part in route.trim_end_matches('/').split('/') {

@@ -9,10 +9,10 @@ use entity::{Problem, ProblemClass};
 use schemars::JsonSchema;
 use serde::Serialize;
 
-/// Type of a problem's body.
+/// Content type of problem details.
 pub(crate) const PROBLEM_JSON: &str = "application/problem+json";
 
-/// What `Retry-After` says, in seconds: long enough for a shard to find a new leader.
+/// The value of `Retry-After`, in seconds: long enough for a shard to find a new leader.
 const RETRY_AFTER_SECONDS: u64 = 1;
 
 const fn class(status: u16, code: &'static str) -> ProblemClass {
@@ -23,35 +23,35 @@ const fn class(status: u16, code: &'static str) -> ProblemClass {
 pub const BODY_INCOMPLETE: ProblemClass = class(400, "body_incomplete");
 /// The request has a body and should have none.
 pub(crate) const BODY_UNEXPECTED: ProblemClass = class(400, "body_unexpected");
-/// A parameter stands twice in the query string.
+/// A parameter occurs twice in the query string.
 pub const DUPLICATE_PARAMETER: ProblemClass = class(400, "duplicate_parameter");
 /// The `Idempotency-Key` is too long, or has other than visible ASCII characters.
 pub const IDEMPOTENCY_KEY_INVALID: ProblemClass = class(400, "idempotency_key_invalid");
 /// Objects and arrays of the body are nested too deeply.
 pub(crate) const JSON_TOO_DEEP: ProblemClass = class(400, "json_too_deep");
-/// The body is no JSON object, or names one field twice.
+/// The body is not a JSON object, or has a duplicate field.
 pub const MALFORMED_JSON: ProblemClass = class(400, "malformed_json");
-/// The body is no message of Protobuf, or none that is expected.
+/// The body is not the expected Protobuf message.
 pub const MALFORMED_PROTOBUF: ProblemClass = class(400, "malformed_protobuf");
 /// The query string is not percent-encoded UTF-8.
 pub const MALFORMED_QUERY: ProblemClass = class(400, "malformed_query");
-/// The session of the token has lasted as long as it may.
+/// The token's session has expired.
 pub const TOKEN_EXPIRED: ProblemClass = class(401, "token_expired");
 /// The token is malformed, no longer valid, or of another cluster. The response does not say which.
 pub const TOKEN_INVALID: ProblemClass = class(401, "token_invalid");
 /// The route is for accounts and the request has no token.
 pub const UNAUTHENTICATED: ProblemClass = entity::operation::NO_ACCOUNT;
-/// Nothing is there, or nothing that the caller may know of.
+/// The resource does not exist, or is hidden from the caller.
 pub const NOT_FOUND: ProblemClass = entity::route::NOT_FOUND;
 /// The key or token lacks a scope that the request needs.
 pub const SCOPE_MISSING: ProblemClass = class(403, "scope_missing");
-/// The page that asks is of another site.
+/// The request comes from an origin that is not allowed.
 pub const ORIGIN_FORBIDDEN: ProblemClass = class(403, "origin_forbidden");
 /// The request has a password, or leads to one, and comes from another machine without TLS.
 pub(crate) const TLS_REQUIRED: ProblemClass = class(403, "tls_required");
-/// The address is not signed by this cluster, or was altered.
+/// The URL is not signed by this cluster, or was altered.
 pub const SIGNATURE_INVALID: ProblemClass = class(403, "signature_invalid");
-/// The path has other methods.
+/// The path does not support this method.
 pub(crate) const METHOD_NOT_ALLOWED: ProblemClass = class(405, "method_not_allowed");
 /// The body did not arrive in time.
 pub(crate) const BODY_TIMEOUT: ProblemClass = class(408, "body_timeout");
@@ -59,22 +59,22 @@ pub(crate) const BODY_TIMEOUT: ProblemClass = class(408, "body_timeout");
 pub const BODY_TOO_LARGE: ProblemClass = class(413, "body_too_large");
 /// The body is of another type than JSON.
 pub const UNSUPPORTED_MEDIA_TYPE: ProblemClass = class(415, "unsupported_media_type");
-/// A field has a value that it cannot have.
+/// A field has an invalid value.
 pub const INVALID_INPUT: ProblemClass = entity::route::INVALID_INPUT;
 /// The route has no such field.
 pub const UNKNOWN_FIELD: ProblemClass = class(422, "unknown_field");
 /// The range is outside of the content.
 pub const RANGE_NOT_SATISFIABLE: ProblemClass = class(416, "range_not_satisfiable");
-/// The route is not there over a socket.
+/// The route is not available over a WebSocket.
 pub const HTTP_ONLY: ProblemClass = class(421, "http_only");
-/// The path speaks another protocol.
+/// The path requires a protocol upgrade.
 pub const UPGRADE_REQUIRED: ProblemClass = class(426, "upgrade_required");
 
 /// A rate limit is reached.
 pub(crate) const TOO_MANY_REQUESTS: ProblemClass = class(429, "too_many_requests");
 /// A header is too long.
 pub(crate) const HEADER_TOO_LARGE: ProblemClass = class(431, "header_too_large");
-/// A defect of roost.
+/// A bug in roost.
 pub const INTERNAL: ProblemClass = class(500, "internal");
 /// Some shards do not serve.
 pub const NOT_READY: ProblemClass = class(503, "not_ready");
@@ -90,7 +90,7 @@ pub(crate) fn late() -> Problem {
     TIMEOUT.because("Request timeout. Nothing happened; try again.")
 }
 
-/// Writes `problem` as the answer to a request of this trace.
+/// Builds the response for a problem.
 pub fn respond(problem: &Problem, trace: Trace) -> Response {
     let Problem { class, detail } = problem;
     let ProblemClass { status, code } = class;
@@ -107,7 +107,7 @@ pub fn respond(problem: &Problem, trace: Trace) -> Response {
     serde_json::to_writer(&mut body, &details).expect("texts and numbers are JSON");
     let mut response = Response::new(Body::from(body));
     *response.status_mut() = StatusCode::from_u16(*status).expect("classes have HTTP statuses");
-    // For its span.
+    // For the request's span.
     response.extensions_mut().insert(problem.clone());
     let headers = response.headers_mut();
     headers.insert(header::CONTENT_TYPE, HeaderValue::from_static(PROBLEM_JSON));
@@ -118,7 +118,7 @@ pub fn respond(problem: &Problem, trace: Trace) -> Response {
         401 => {
             headers.insert(header::WWW_AUTHENTICATE, HeaderValue::from_static("Bearer"));
         }
-        // What to speak instead, and that this concerns the connection only. Source: RFC 9110, 7.8 and 15.5.22.
+        // The protocol to upgrade to, as a hop-by-hop header. Source: RFC 9110, 7.8 and 15.5.22.
         426 => {
             headers.insert(header::UPGRADE, HeaderValue::from_static("websocket"));
             headers.insert(header::CONNECTION, HeaderValue::from_static("upgrade"));
@@ -140,8 +140,8 @@ struct Details<'a> {
     r#type: String,
 }
 
-/// Whether a request that met a problem is to be repeated a little later. Clients do so by themselves, with or without
-/// an `Idempotency-Key`: the request must have changed nothing.
+/// Whether clients should retry after this problem. They do so automatically, with or without an `Idempotency-Key`, so
+/// the request must have changed nothing.
 pub fn is_repeated(class: ProblemClass) -> bool {
     matches!(class.status, 429 | 503) && Effect::of(class) == Effect::None
 }
@@ -156,7 +156,7 @@ pub enum Effect {
     Unknown,
 }
 
-/// After these it is unknown. All others come before anything has happened.
+/// After these problems the effect is unknown. All others occur before anything has changed.
 const OF_UNKNOWN_EFFECT: [&str; 10] = [
     INTERNAL.code,
     OUTCOME_UNKNOWN.code,
@@ -177,7 +177,7 @@ impl Effect {
     }
 }
 
-/// Names a kind of problem among all on the internet.
+/// The globally unique `type` URI of a problem code.
 pub(crate) fn type_of(code: &str) -> String {
     format!("urn:roost:problem:{code}")
 }

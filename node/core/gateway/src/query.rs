@@ -7,11 +7,8 @@ use percent_encoding::percent_decode_str;
 
 use crate::problem::{DUPLICATE_PARAMETER, MALFORMED_QUERY};
 
-/// Reads `name=value&name=value`, percent-encoded, with `+` for a space. A name stands once.
-///
-/// # Errors
-///
-/// When the encoding is malformed or a name stands twice.
+/// Parses `name=value&name=value`, percent-encoded, with `+` for a space. Fails if the encoding is malformed or a name
+/// occurs twice.
 pub fn parameters(query: &str) -> Result<BTreeMap<String, String>, Problem> {
     let mut parameters = BTreeMap::new();
     for pair in query.split('&').filter(|it| !it.is_empty()) {

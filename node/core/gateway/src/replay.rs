@@ -1,7 +1,7 @@
-//! `Idempotency-Key` for writes that are no commands of entities: the first reply is kept, and repeats get it.
+//! `Idempotency-Key` for writes that are not entity commands: the first reply is stored, and retries get it.
 //!
-//! An attempt takes two names of the key: under the first it claims its turn, under the second it leaves its reply. An
-//! empty reply says that it had no effect, and gives the turn to the next attempt.
+//! An attempt uses two request ids of the key: with the first it claims its turn, and with the second it stores its
+//! reply. An empty reply means that it had no effect, and passes the turn to the next attempt.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -25,10 +25,10 @@ use crate::problem::{Effect, INTERNAL, NOT_READY, OUTCOME_UNKNOWN};
 /// Most attempts under one key.
 const ATTEMPTS_MAX: usize = 32;
 
-/// Longest wait of a repeatable write for the shard of its key: longer than a shard usually has no leader.
+/// Longest wait of a repeatable write for the shard of its key: longer than a typical leader election.
 const WAIT_MAX: Duration = Duration::from_secs(2);
 
-/// A write that may be a repeat.
+/// A write that may be a retry.
 #[derive(Debug)]
 pub struct Replay {
     gateway: Arc<Gateway>,
@@ -42,7 +42,7 @@ pub struct Replay {
 }
 
 enum ReplayLock {
-    /// The attempt runs, and leaves its reply under the name of this number.
+    /// This attempt runs, and stores its reply under the request id with this number.
     Ours(usize),
     Replied(String),
 }
@@ -72,7 +72,7 @@ impl Replay {
         Ok(Self { gateway: Arc::clone(gateway), caller, key, is_repeatable, is_finalized })
     }
 
-    /// Runs a write that yields JSON, unless an earlier attempt has.
+    /// Runs a write that returns JSON, unless an earlier attempt has.
     ///
     /// # Errors
     ///
@@ -124,13 +124,13 @@ impl Replay {
         Err(Failure::KeyReused.class().because(detail))
     }
 
-    /// The command that keeps a text. A full disk takes it from operators, whose actions it does not refuse.
+    /// The command that stores a text. A full disk accepts it from operators, whose actions it does not refuse.
     fn keep(&self, key: &IdempotencyKey, text: &str) -> Request {
         let is_always = self.caller == Caller::Operator && self.is_finalized;
         if is_always { keep_always(key.scope, text) } else { keep(key.scope, text) }
     }
 
-    /// Yields the first text that was sent under a name.
+    /// Returns the first text that was sent under a request id.
     async fn send(
         &self,
         key: &IdempotencyKey,

@@ -47,7 +47,6 @@ use crate::{cookie, front};
 /// The state that all requests share.
 #[derive(Debug)]
 pub struct Gateway {
-    /// The client for entities.
     pub client: Client,
     /// Finds the caller of a token.
     pub authenticator: Authenticator,
@@ -63,7 +62,6 @@ pub struct Gateway {
     pub site: Site,
     /// Every route by its `operationId`.
     pub endpoints: BTreeMap<String, Arc<Endpoint>>,
-    /// The metrics of requests.
     pub metrics: Metrics,
     pub(crate) limiter: Limiter,
     pub(crate) known_routes: KnownRoutes,
@@ -76,7 +74,7 @@ pub struct Gateway {
     pub(crate) spooled_reply_bytes: Arc<AtomicUsize>,
     /// Set when all parts are open, as the document is.
     declarations: OnceLock<ScopeDeclarations>,
-    /// It costs more than all else at the start of a gateway, so it is made for its first reader.
+    /// Built lazily, since it costs more than all the rest of the gateway's startup.
     openapi: OnceLock<Lazy<Bytes>>,
 }
 
@@ -90,7 +88,6 @@ pub struct Setup {
     pub parts: Vec<Configured>,
     /// The rules of rate limits, until those of operators are known.
     pub limits: Vec<SetLimit>,
-    /// The client for entities.
     pub client: Client,
     /// Clock, random numbers and threads.
     pub ports: Ports,
@@ -102,13 +99,13 @@ pub struct Opened {
     pub gateway: Arc<Gateway>,
     /// Serves all requests.
     pub router: Router,
-    /// Has commands that only count; flush it at the end.
+    /// Holds pending counting commands; flush it at shutdown.
     pub batcher: CommandBatcher,
     /// The workers of the parts, for the pool.
     pub workers: Vec<Worker>,
     /// The values that the parts have provided.
     pub provided: axum::http::Extensions,
-    /// The connections to the ports of parts; close them at the end.
+    /// The connections to the ports of parts; close them at shutdown.
     pub connections: ConnectionTracker,
 }
 
@@ -194,7 +191,8 @@ impl Gateway {
         })
     }
 
-    /// The `OpenAPI` document, as JSON. The first call makes it: the threads for blocking work would starve on a busy node.
+    /// The `OpenAPI` document, as JSON. The first call builds it inline: the threads for blocking work would starve on
+    /// a busy node.
     pub fn openapi(&self) -> Bytes {
         LazyLock::force(self.openapi.get().expect("requests come when all parts are open")).clone()
     }

@@ -13,31 +13,26 @@ use serde::Deserialize;
 use crate::limiter::Visitor;
 use crate::problem::TLS_REQUIRED;
 
-/// Where the settings are.
 pub const SAFETY: Section = Section::table("safety");
 
 /// The settings. `config/roost.toml` explains them.
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Safety {
-    /// Whether the safe defaults hold. None: they do in a cluster that was founded with them.
+    /// Whether the safe defaults apply. If unset, they do in a cluster that was founded with them.
     pub defaults: Option<bool>,
     pub(crate) plain_networks: PlainNetworks,
-    /// How old an eventual read may be without a quorum. It knows of no log-out or block in that time.
+    /// Maximum staleness of an eventual read without a quorum. It misses logouts and blocks in that time.
     pub(crate) stale_read_seconds: u64,
 }
 
-/// The networks from which passwords are taken without TLS, besides this machine.
+/// The networks from which passwords are accepted without TLS, besides this machine.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(try_from = "String")]
 pub(crate) struct PlainNetworks(Arc<[Network]>);
 
 impl Safety {
     /// Reads the settings.
-    ///
-    /// # Errors
-    ///
-    /// A setting is unknown or invalid.
     pub fn read(config: &Config) -> Result<Self, SettingError> {
         SAFETY.read(config)
     }
@@ -70,12 +65,12 @@ impl PlainNetworks {
         self.0.iter().any(|it| it.contains(address))
     }
 
-    /// Whether they reach to the last address, as only those do that stand for the whole internet.
+    /// Whether the networks reach the highest address, as only those for the whole internet do.
     pub(crate) fn is_unbounded(&self) -> bool {
         self.contains(Ipv4Addr::BROADCAST.into()) || self.contains(Ipv6Addr::from(u128::MAX).into())
     }
 
-    /// Whether a client may send passwords. A proxy on this machine may pass on requests of any other.
+    /// Whether a client may send passwords. A proxy on this machine may forward requests from anywhere.
     pub(crate) fn admits(&self, visitor: &Visitor) -> bool {
         let is_local = visitor.address.is_loopback() && !visitor.is_relayed;
         visitor.is_secure || is_local || self.contains(visitor.address)

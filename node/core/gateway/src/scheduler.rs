@@ -1,7 +1,7 @@
-//! Admission control: while the node's threads fall behind, few operations run at once, and callers take turns by cost.
+//! Admission control: while the node's threads fall behind, concurrency is limited, and callers take turns by cost.
 //!
-//! The runtime polls its tasks in the order in which they wake. So each operation that runs delays every step of all others,
-//! and of consensus, while one that waits here costs nothing.
+//! The runtime polls its tasks in the order in which they wake. So each operation that runs delays every step of all
+//! others, and of consensus, while one that waits here costs nothing.
 
 use std::cell::Cell;
 use std::collections::BTreeMap;
@@ -23,7 +23,7 @@ use tokio::time::{Instant, sleep_until, timeout};
 use crate::overload::Overload;
 use crate::problem::OVERLOADED;
 
-/// Least window for each core. The window is the [`Weight`] of the operations that one caller may run.
+/// Minimum window for each core. The window is the [`Weight`] of the operations that one caller may run.
 const WINDOW_MIN: usize = 6;
 
 /// Windows that all callers may fill together.
@@ -32,13 +32,13 @@ const WINDOWS: usize = 4;
 /// Interval at which the window is adjusted.
 const TICK: Duration = Duration::from_millis(5);
 
-/// A tick that is later than this halves the window. Otherwise that grows by an eighth.
+/// A tick that is later than this halves the window. Otherwise the window grows by an eighth.
 const LAG_MAX: Duration = Duration::from_millis(3);
 
-/// Operations count until the end of the epoch in which they began, so a shard without a leader holds no places for long.
+/// Operations count until the end of the epoch in which they started, so a leaderless shard holds no slots for long.
 const EPOCH: Duration = Duration::from_millis(500);
 
-/// A caller that has been alone for so long gets so many windows, for larger batches.
+/// A caller that has been alone for this duration gets this many windows, for larger batches.
 const ALONE: (Duration, usize) = (Duration::from_secs(1), 48);
 
 /// Usual limit of a wait during overload.
@@ -48,20 +48,20 @@ const WAIT_MAX: Duration = Duration::from_millis(400);
 /// all other callers.
 const SHED_PERIOD: Duration = Duration::from_micros(2_500);
 
-/// The cost of bulk work counts so many times, so it gets that much less while others wait.
+/// Cost multiplier of bulk work, which gets a correspondingly smaller share while others wait.
 const BULK_FACTOR: u32 = 8;
 
 thread_local! {
-    /// Whether the operation that is being polled has given up its place.
+    /// Whether the operation that is being polled has released its slot.
     static IS_RESTING: Cell<bool> = const { Cell::new(false) };
 }
 
-/// Gives up the place of the current operation, which is about to sleep or to wait in another queue.
+/// Releases the slot of the current operation, which is about to sleep or to wait in another queue.
 pub(crate) fn rest() {
     IS_RESTING.set(true);
 }
 
-/// Who gets one share, over however many connections.
+/// The unit of fair sharing, regardless of its number of connections.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
 pub(crate) enum Flow {
     Account(Id),
@@ -106,7 +106,7 @@ struct SchedulerState {
     epoch: Instant,
     running: BTreeMap<Flow, usize>,
     running_sum: usize,
-    /// The last caller, and since when there has been no other.
+    /// The last caller, and since when it has been the only one.
     last: (Flow, Instant),
     is_regulated: bool,
     sampler: Sampler,
@@ -118,7 +118,7 @@ enum StartEpoch {
     Waits(oneshot::Receiver<Instant>),
 }
 
-/// The place of an operation that runs.
+/// The slot of a running operation.
 struct SchedulerSlot<'a> {
     scheduler: &'a Scheduler,
     flow: Flow,
@@ -128,7 +128,7 @@ struct SchedulerSlot<'a> {
     cost: Duration,
 }
 
-/// A request that waits, and since when, until it is served or refused.
+/// A queued request with its arrival time, until it is served or refused.
 struct QueuedRequest<'a>(&'a Scheduler, Flow, Option<Instant>);
 
 impl Drop for QueuedRequest<'_> {
@@ -173,8 +173,8 @@ impl Scheduler {
         Arc::new(Self { context, costs, window_min, state, waited, refused })
     }
 
-    /// Begins an operation when it is its caller's turn, and charges the caller with the time of its polls.
-    /// One without a deadline continues a request, so it begins late instead of being refused.
+    /// Starts an operation when it is its caller's turn, and charges the caller for its poll time. One without a
+    /// deadline continues a request, so it starts late instead of being refused.
     pub(crate) async fn run<T, F: Future<Output = Result<T, Problem>>>(
         self: &Arc<Self>,
         flow: Flow,
@@ -184,7 +184,7 @@ impl Scheduler {
     ) -> Result<T, Problem> {
         let epoch = match self.state.with(|it| it.enter(flow, weight, Instant::now())) {
             StartEpoch::Runs(epoch) => Some(epoch),
-            // Boxed: operations that begin at once need no room for it.
+            // Boxed to keep the future small for operations that start at once.
             StartEpoch::Waits(turn) => Box::pin(self.wait(flow, turn, deadline)).await?,
         };
         let mut place =
@@ -271,16 +271,16 @@ impl Scheduler {
 }
 
 impl SchedulerState {
-    /// Takes a place and yields its epoch, or else joins the queue.
+    /// Takes a slot and returns its epoch, or else joins the queue.
     fn enter(&mut self, flow: Flow, weight: Weight, now: Instant) -> StartEpoch {
         if self.last.0 != flow {
-            // A caller that was alone may hold more places than there are from now on.
+            // A caller that was alone may hold more slots than the window now allows.
             if self.running_sum > self.window && self.window(now) > self.window {
                 self.begin_epoch(now);
             }
             self.last = (flow, now);
         }
-        // Queued operations get the free places first, so this one overtakes none of them.
+        // Queued operations get the free slots first, so this one overtakes none of them.
         self.dispatch(now);
         let window = self.window(now);
         if self.running_sum / WINDOWS < window && self.running.get(&flow) < Some(&window) {
@@ -302,7 +302,7 @@ impl SchedulerState {
 
     fn begin_epoch(&mut self, now: Instant) {
         self.overload.begin_epoch();
-        // Its time names it, also while the clock stands still.
+        // An epoch is identified by its start time, which must differ even if the clock stands still.
         let epoch = now.max(self.epoch + Duration::from_nanos(1));
         (self.epoch, self.running, self.running_sum) = (epoch, BTreeMap::new(), 0);
     }
@@ -312,7 +312,7 @@ impl SchedulerState {
         self.running_sum += weight as usize;
     }
 
-    /// Gives the free places to those that wait.
+    /// Assigns free slots to queued operations.
     fn dispatch(&mut self, now: Instant) {
         if now - self.epoch >= EPOCH {
             self.begin_epoch(now);
@@ -336,7 +336,7 @@ impl Drop for SchedulerSlot<'_> {
 }
 
 impl SchedulerSlot<'_> {
-    /// Frees the place, and charges the cost so far.
+    /// Frees the slot, and charges the cost so far.
     fn leave(&mut self) {
         let (epoch, cost) = (self.epoch.take(), std::mem::take(&mut self.cost));
         let Scheduler { context, costs, state, .. } = self.scheduler;

@@ -32,7 +32,7 @@ const BODY_PROMPT: Duration = Duration::from_millis(100);
 /// Its reply is a token, and its request has no secret but the old token and the key.
 const REFRESH_PATH: &str = "/v2/me/session/refresh";
 
-/// The parts of a path, or why they are none.
+/// The path parameters, or why they are invalid.
 pub(crate) type PathParts = Result<RawPathParams, RawPathParamsRejection>;
 
 /// Serves a request to any route.
@@ -69,9 +69,9 @@ async fn attempt(
     let (visitor, target) = (Visitor::of(&head), endpoint.bare_target());
     let entry = Entry { arrival, visitor, target, access, scope: Scope::Input };
     let (mut caller, mut has_token_ended) = authorize(gateway, entry, &head).await?;
-    // A token that is not valid learns nothing about its input.
+    // A caller with an invalid token learns nothing about its input.
     let conceal = move |problem| if has_token_ended { token_invalid() } else { problem };
-    // A part that is no UTF-8 names nothing.
+    // A path parameter that is not UTF-8 names no resource.
     let parts = parts.ok().ok_or_else(|| conceal(NOT_FOUND.because(NOTHING)))?;
     let parts = parts.iter().map(|(name, text)| (name.to_owned(), text.to_owned()));
     versions::check(endpoint, &head.headers).map_err(conceal)?;
@@ -122,8 +122,8 @@ async fn attempt(
     Ok(response)
 }
 
-/// The caller of a request, and whether its token has ended. Such a token gets further only with a key: it may repeat
-/// the request that has ended it.
+/// The caller of a request, and whether its token is no longer valid. Such a token passes only with an idempotency key:
+/// it may retry the request that revoked it.
 async fn authorize(
     gateway: &Gateway,
     entry: Entry<'_>,

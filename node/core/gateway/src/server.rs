@@ -25,8 +25,8 @@ const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 /// Connections that are accepted before the open ones have a turn. Their first requests cost time before any admission.
 const ACCEPTS_AT_ONCE: u64 = 16;
 
-/// Connections that may wait to be accepted; `net.core.somaxconn` caps it. The clients of a node that has died come all at
-/// once, and each that finds no room waits a second or more for TCP to try again.
+/// Connections that may wait to be accepted; `net.core.somaxconn` caps it. The clients of a node that has died
+/// reconnect all at once, and each that overflows the backlog waits a second or more for a TCP retransmission.
 const BACKLOG: u32 = 16_384;
 
 /// Unsent bytes of a connection above which the kernel takes no more; those in flight do not count. By default it holds
@@ -42,12 +42,12 @@ pub struct Server {
     wire: ConnectionProtocol,
 }
 
-/// How connections are spoken to.
+/// The protocol settings of connections.
 #[derive(Clone)]
 struct ConnectionProtocol {
     connections: ConnectionTracker,
     tls: Tls,
-    /// How long a client may take until it is known what it speaks.
+    /// Timeout for detecting a client's protocol.
     greeting_max: Duration,
 }
 
@@ -80,11 +80,7 @@ impl ConnectionProtocol {
 }
 
 impl Server {
-    /// Listens where the configuration says. Call it within a runtime.
-    ///
-    /// # Errors
-    ///
-    /// The address cannot be bound, or the files for TLS are invalid.
+    /// Binds the configured address, and loads the TLS files. Call it within a runtime.
     pub fn bind(config: &Config) -> io::Result<Self> {
         let tls = Tls::open(&config.tls_cert_file, &config.tls_key_file)?;
         let address = config.listen;
@@ -100,18 +96,18 @@ impl Server {
         Ok(Self { listener, wire })
     }
 
-    /// Where it listens, with the port that the system chose.
+    /// The bound address.
     pub fn address(&self) -> io::Result<SocketAddr> {
         self.listener.local_addr()
     }
 
-    /// Takes the certificates that parts provide, once there are parts.
+    /// The handle through which parts provide certificates once they are open.
     pub fn certificates(&self) -> CertificateSource {
         self.wire.tls.hosts.clone()
     }
 
-    /// Serves what `router` is when a connection begins, until `stop` comes, then lets requests in
-    /// flight end, for at most [`DRAIN_MAX`](crate::connections::DRAIN_MAX).
+    /// Serves each new connection with the current `router`, until `stop`. Then drains requests in flight, for at most
+    /// [`DRAIN_MAX`](crate::connections::DRAIN_MAX).
     pub async fn run(mut self, router: watch::Receiver<Router>, stop: impl Future<Output = ()>) {
         let mut connections = JoinSet::new();
         let mut stop = pin!(stop);
@@ -150,12 +146,12 @@ pub(crate) fn listen(address: SocketAddr) -> io::Result<TcpListener> {
     socket.listen(BACKLOG)
 }
 
-/// Accepts a connection, and tries again until that works.
+/// Accepts a connection, retrying on errors.
 pub(crate) async fn accept(listener: &TcpListener) -> (TcpStream, SocketAddr) {
     loop {
         match listener.accept().await {
             Ok((stream, from)) => {
-                // Answers are small: waiting for more of them to send at once only delays.
+                // Responses are small, so Nagle's algorithm would only delay them.
                 stream.set_nodelay(true).ok();
                 // A system without this option only buffers more.
                 SockRef::from(&stream).set_tcp_notsent_lowat(UNSENT_BYTES_MAX).ok();

@@ -1,4 +1,4 @@
-//! Signatures of addresses, which every node of the cluster makes and checks alike.
+//! URL signatures, which any node of the cluster can create and verify.
 
 use std::fmt;
 
@@ -9,16 +9,15 @@ use ring::hmac;
 /// Bytes of a signature: 128 bits cannot be guessed, and addresses stay short.
 const SIGNATURE_BYTES: usize = 16;
 
-/// Signs texts with a key that follows from the secret of the cluster.
+/// Signs texts with a key derived from the cluster secret.
 #[derive(Clone)]
 pub struct Signer {
     key: hmac::Key,
-    /// That of the second secret.
+    /// The signer for the second secret.
     second: Option<Box<Signer>>,
 }
 
 impl Signer {
-    /// The signer of a cluster.
     pub fn of(secret: &Secret) -> Self {
         let key: [u8; DIGEST_BYTES] = secret.derive("addresses");
         let second = secret.second().map(|it| Box::new(Self::of(it)));
@@ -30,7 +29,7 @@ impl Signer {
         hex(&hmac::sign(&self.key, text.as_bytes()).as_ref()[..SIGNATURE_BYTES])
     }
 
-    /// Whether a text has this signature, by either secret. Timing reveals nothing of the right one.
+    /// Whether a text has this signature, under either secret. The comparison takes constant time.
     pub fn is_signed(&self, text: &str, signature: &str) -> bool {
         let expected = self.sign(text);
         let pairs = expected.bytes().zip(signature.bytes());

@@ -13,7 +13,6 @@ use serde::{Deserialize, Deserializer, Serialize};
 use crate::page::Page;
 use crate::part::Mount;
 
-/// Where the settings are.
 pub const SITE: Section = Section::table("site");
 
 /// Longest name of a site, in characters: it fits into the header of a page.
@@ -73,11 +72,7 @@ impl Default for Site {
 }
 
 impl Site {
-    /// Reads the settings.
-    ///
-    /// # Errors
-    ///
-    /// A setting is unknown, blank or too long.
+    /// Reads the settings, and rejects blank or overlong ones.
     pub fn read(config: &Config) -> Result<Self, SettingError> {
         let site: Self = SITE.read(config)?;
         let fits = |text: &str, chars_max| !is_blank(text) && text.chars().count() <= chars_max;
@@ -96,7 +91,7 @@ impl Site {
     }
 }
 
-/// Reads a mode from its name: sections offer texts, not enums.
+/// Parses a mode from its name, since sections provide strings, not enums.
 fn from_text<'de, D: Deserializer<'de>>(from: D) -> Result<Registration, D::Error> {
     let mode = Registration::deserialize(String::deserialize(from)?.into_deserializer());
     mode.map_err(|error: D::Error| D::Error::custom(format_args!("registration: {error}")))

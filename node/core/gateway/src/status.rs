@@ -1,4 +1,4 @@
-//! Live status for the console: figures that parts bring, and the channel that carries them.
+//! Live status for the console: figures that parts contribute, and the channel that carries them.
 
 use std::fmt;
 use std::sync::Arc;
@@ -11,10 +11,9 @@ use serde_json::Value;
 
 use crate::part::Mount;
 
-/// A field of the console's status, which a part brings. Its page is in the web app.
+/// A field of the console's status, which a part contributes. Its page is in the web app.
 #[derive(Clone)]
 pub struct Figures {
-    /// The name of the field.
     pub name: &'static str,
     /// Its JSON schema.
     pub schema: Value,
@@ -24,7 +23,7 @@ pub struct Figures {
 /// A live channel for operators without a stream behind it: each publication replaces the one before.
 #[derive(Clone)]
 pub struct StatusChannel {
-    /// Its name, with a colon as those of others.
+    /// Its name, with a colon like those of other channels.
     pub name: &'static str,
     /// Its description, in a sentence.
     pub description: &'static str,
@@ -32,7 +31,7 @@ pub struct StatusChannel {
     pub permission: Permission,
     /// The JSON schema of a publication.
     pub schema: Value,
-    /// Begins to observe. The stream is dropped when the last subscriber on this node has left.
+    /// Starts the stream of publications. The stream is dropped when the last subscriber on this node has left.
     pub observe: Arc<dyn Fn() -> BoxStream<'static, Value> + Send + Sync>,
 }
 

@@ -1,5 +1,5 @@
-//! The stream of a client below hyper. It does what hyper does not: it looks at the first bytes, tells the timer when a
-//! request has begun, encodes raw queries, and writes early hints.
+//! The client stream beneath hyper. It does what hyper does not: it peeks at the first bytes, tells the timer when a
+//! request has begun, encodes raw query strings, and writes early hints.
 
 use std::io::{self, IoSlice};
 use std::mem::take;
@@ -18,9 +18,9 @@ const FIRST_BYTES: usize = 1024;
 /// The stream of a client.
 pub(crate) struct ClientStream<S> {
     stream: S,
-    /// What has been looked at, and not read yet.
+    /// Bytes that were peeked at, and not read yet.
     ahead: Bytes,
-    /// The rest of the hints that are being written. Nothing may come between.
+    /// The unwritten rest of the current hints. No other bytes may be interleaved.
     hints: Bytes,
     pub(crate) state: Arc<Shared<StreamState>>,
 }
@@ -31,9 +31,9 @@ pub(crate) struct StreamState {
     pub(crate) has_read: bool,
     /// In HTTP/2 it never leaves the preface, which has the form of a head.
     pub(crate) position: RequestScanState,
-    /// They wait until hyper has written all of the previous response.
+    /// Hints that wait until hyper has written the whole previous response.
     hints: Vec<u8>,
-    /// The response that waits for them.
+    /// Wakes the response that waits for the hints.
     waker: Option<Waker>,
 }
 
@@ -62,7 +62,7 @@ impl<S: AsyncRead + Unpin> ClientStream<S> {
         Self { stream, ahead: Bytes::new(), hints: Bytes::new(), state: Arc::default() }
     }
 
-    /// Reads until it is known whether the stream begins so. All of it is read again later.
+    /// Peeks whether the stream starts with `prefix`. The bytes remain to be read.
     pub(crate) async fn begins_with(&mut self, prefix: &[u8]) -> io::Result<bool> {
         let mut first = Vec::with_capacity(FIRST_BYTES);
         while first.len() < prefix.len() && prefix.starts_with(&first) {
@@ -163,7 +163,7 @@ impl<S: AsyncWrite + Unpin> AsyncWrite for ClientStream<S> {
 // Only request lines may change, never a body. hyper alone decides how long a body is. Where the start of the next
 // request is not certain (after a chunked body, an upgrade or a pipelined request), nothing is changed any more.
 
-/// Where in its requests a connection is.
+/// The position within the current request of a connection.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 pub(crate) enum RequestScanState {
     /// Before a request line, where empty lines are skipped.
@@ -174,15 +174,15 @@ pub(crate) enum RequestScanState {
     /// At the start of a header, or of the empty line.
     LineStart,
     Header,
-    /// So many bytes behind a head that hyper has not parsed yet.
+    /// This many bytes past a head that hyper has not parsed yet.
     BehindHead(u64),
-    /// So many bytes before the end of a body.
+    /// This many bytes before the end of a body.
     Body(u64),
     Unknown,
 }
 
 impl RequestScanState {
-    /// Moves over bytes that were read. Returns what replaces them, if anything has to be encoded.
+    /// Scans bytes that were read. Returns their replacement, if anything has to be encoded.
     pub(crate) fn advance(&mut self, bytes: &[u8]) -> Option<Vec<u8>> {
         let (mut encoded, mut copied) = (Vec::new(), 0);
         for (at, byte) in bytes.iter().enumerate() {
@@ -215,7 +215,7 @@ impl RequestScanState {
         (copied > 0).then(|| [&encoded[..], &bytes[copied..]].concat())
     }
 
-    /// Takes the length of the body of a request that hyper has parsed, if another request follows behind it.
+    /// Sets the body length of the request that hyper has parsed; `None` if no request is known to follow it.
     pub(crate) fn parsed(&mut self, body_bytes: Option<u64>) {
         *self = match (*self, body_bytes) {
             (Self::BehindHead(read), Some(length)) => Self::before_end(length.checked_sub(read)),

@@ -23,55 +23,54 @@ use tokio_rustls::server::TlsStream;
 use crate::certificates::{CertificateSource, HTTP, serving};
 use crate::safety::PlainNetworks;
 
-/// With which byte a client begins that speaks TLS: the type of a record that holds a handshake.
+/// The first byte from a TLS client: the record type of a handshake.
 const HANDSHAKE: u8 = 0x16;
 
-/// The answer to plain HTTP from other machines.
+/// The response to plain HTTP from other machines.
 pub(crate) const PLAIN_REFUSED: &[u8] = b"HTTP/1.1 400 Bad Request\r\ncontent-type: text/plain\r\n\
 connection: close\r\ncontent-length: 38\r\n\r\nThis port speaks TLS. Try https://...\n";
 
-/// How clients are spoken to.
+/// TLS configuration for clients.
 #[derive(Clone, Default)]
 pub(crate) struct Tls {
-    /// That of the files.
+    /// The certificate from the configured files.
     certified: Option<Arc<TlsCertificateOrigin>>,
-    /// They come first.
+    /// Certificates by host, which take precedence.
     pub(crate) hosts: CertificateSource,
-    /// The other machines that may go without TLS while there are no certificate files.
+    /// Remote networks that may connect without TLS while there are no certificate files.
     pub(crate) plain_networks: PlainNetworks,
 }
 
-/// With which certificate.
+/// A certificate with the files that it was loaded from.
 struct TlsCertificateOrigin {
     files: CertificateFiles,
     contents: CertificatePem,
     config: Arc<ServerConfig>,
 }
 
-/// Where certificate and key are.
+/// Paths of the certificate and its key.
 #[derive(Clone)]
 struct CertificateFiles {
     certificates: PathBuf,
     key: PathBuf,
 }
 
-/// What certificate and key are.
+/// PEM contents of the certificate and its key.
 #[derive(Eq, PartialEq)]
 struct CertificatePem {
     certificates: Vec<u8>,
     key: Vec<u8>,
 }
 
-/// A client that was understood.
+/// A connection whose protocol is detected.
 pub(crate) enum AcceptedTls {
-    /// It speaks plain HTTP, and may.
+    /// Plain HTTP, from a client that is allowed to use it.
     Plain(TcpStream),
-    /// It speaks TLS.
     Secured(Box<TlsStream<TcpStream>>),
 }
 
 impl Tls {
-    /// Plain HTTP for everybody if no files are named.
+    /// Loads the certificate files. Without any, all clients use plain HTTP.
     pub(crate) fn open(certificates: &Path, key: &Path) -> io::Result<Self> {
         if certificates.as_os_str().is_empty() && key.as_os_str().is_empty() {
             return Ok(Self::default());
@@ -83,8 +82,8 @@ impl Tls {
         })
     }
 
-    /// Goes on with what the files hold now, for connections that begin from now on. What is of no use
-    /// changes nothing: perhaps only one of the files has been replaced so far.
+    /// Reloads the files, for new connections. Invalid contents are ignored: perhaps only one of the files has been
+    /// replaced so far.
     pub(crate) fn renew(&mut self) {
         let Some(certified) = &self.certified else { return };
         match TlsCertificateOrigin::read(certified.files.clone()) {
@@ -99,12 +98,8 @@ impl Tls {
         }
     }
 
-    /// Finds out what a client speaks. With certificate files only this machine may go without it: tools of
-    /// operators, and whatever else ends TLS in front of this node. Others get the `refusal`.
-    ///
-    /// # Errors
-    ///
-    /// The client is not one, or gone.
+    /// Detects whether a client uses TLS. With certificate files only local clients may go without it: operator tools,
+    /// and a proxy that terminates TLS. Others get the `refusal`.
     pub(crate) async fn greet(
         &self,
         mut stream: TcpStream,
@@ -128,7 +123,7 @@ impl Tls {
         if may_be_plain {
             return Ok(AcceptedTls::Plain(stream));
         }
-        // What is left unread would end the connection before the answer arrives.
+        // Unread bytes would reset the connection before the response arrives.
         let mut said = [0; 4_096];
         let _bytes = stream.read(&mut said).await?;
         stream.write_all(refusal).await?;
@@ -216,7 +211,7 @@ mod tests {
             assert_eq!(matches!(greeted, Ok(AcceptedTls::Plain(_))), expected, "{from}");
             drop(greeted);
             let mut received = String::new();
-            // A server that goes without having read everything resets the connection.
+            // A server that closes without having read everything resets the connection.
             client.read_to_string(&mut received).await.ok();
             assert_eq!(received.contains("This port speaks TLS"), !expected, "{received}");
         }
@@ -226,7 +221,7 @@ mod tests {
         }
     }
 
-    /// Whether a client that trusts a certificate alone is understood.
+    /// Whether a client that trusts only this certificate can connect.
     async fn trusts(certificate: &CertificateDer<'static>, tls: &Tls) -> bool {
         let mut roots = RootCertStore::empty();
         roots.add(certificate.clone()).unwrap();

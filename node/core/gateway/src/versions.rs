@@ -1,4 +1,4 @@
-//! `ETag` and `If-Match` on the routes of things that have versions: see [`base::version`].
+//! `ETag` and `If-Match` on the routes of versioned resources: see [`base::version`].
 
 use std::collections::BTreeMap;
 
@@ -9,7 +9,7 @@ use serde_json::value::RawValue;
 
 use crate::endpoint::Endpoint;
 
-/// The fields of a reply that make its version.
+/// The fields of a reply that determine its version.
 #[derive(Clone, Debug)]
 pub(crate) struct VersionFields(Vec<String>);
 
@@ -32,7 +32,7 @@ fn takes(endpoint: &Endpoint) -> bool {
     endpoint.route.headers.iter().any(|it| it.0.eq_ignore_ascii_case(IF_MATCH))
 }
 
-/// Refuses a write whose condition nobody would check.
+/// Refuses a conditional write to a route that would ignore the condition.
 pub(crate) fn check(endpoint: &Endpoint, headers: &HeaderMap) -> Result<(), Problem> {
     let is_conditional = headers.get(header::IF_MATCH).is_some_and(|it| it != "*");
     if is_conditional && endpoint.route.method != Method::Get && !takes(endpoint) {

@@ -1,4 +1,4 @@
-//! The step of an operation that has a draft checked. A part provides the check.
+//! The operation step that checks a draft before it is written. A part provides the check.
 
 use std::fmt;
 
@@ -11,7 +11,7 @@ use tokio::time::Instant;
 use crate::driver::Driver;
 use crate::idempotency::IdempotencyKey;
 
-/// The check of the drafts of a node.
+/// A node's check of drafts.
 pub struct WriteChecker {
     /// Whether any check may be set. Otherwise operations go on without waiting.
     pub is_needed: Box<dyn Fn() -> bool + Send + Sync>,
@@ -29,7 +29,7 @@ impl Driver {
     }
 
     /// `key` is that of a request that has sent no command yet. If it is known, an earlier attempt has passed the check
-    /// and may have written, so its repeat must not be refused.
+    /// and may have written, so its retry must not be refused.
     pub(crate) async fn check_write(
         &self,
         draft: &[u8],

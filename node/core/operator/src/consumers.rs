@@ -15,7 +15,7 @@ use futures::future::join_all;
 use runtime::client::Client;
 use tokio::time::timeout;
 
-/// How long a shard is asked. Operators look above all when one does not answer.
+/// Timeout for querying a shard. Short, since operators look mostly when a shard is unresponsive.
 const ANSWER_MAX: Duration = Duration::from_secs(1);
 
 /// Consumers of several shards.
@@ -77,7 +77,7 @@ fn published_at(page: &StreamPage) -> Option<Time> {
     Some(Published::decode(event).ok()?.at)
 }
 
-/// Asks a shard several things of one kind; none if it has not answered all.
+/// Sends a shard several queries of one type; `None` unless it answers all.
 async fn ask<Q: Query>(client: &Client, shard: ShardId, queries: Vec<Q>) -> Option<Vec<Q::Reply>>
 where
     Q::Kind: Kind<Key = ShardId>,

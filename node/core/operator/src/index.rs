@@ -1,4 +1,4 @@
-//! Start page of a program without the web app: its routes as text, and the way to the console.
+//! Start page of a program without the web app: its routes as text, and a pointer to the console.
 
 use std::sync::{Arc, OnceLock};
 

@@ -1,4 +1,4 @@
-//! Figures of `FoundationDB` as this node sees it, for the console and for Prometheus.
+//! Metrics of `FoundationDB` as this node sees it, for the console and for Prometheus.
 
 use fdb::Fdb;
 use fdb::store::Health;

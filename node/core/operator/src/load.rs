@@ -19,7 +19,8 @@ const SERVICE: &str = "load";
 /// Interval between two measurements of the CPU time.
 const PERIOD: Duration = Duration::from_secs(10);
 
-/// A measurement counts for one in so many parts of the load, which so follows within about a minute.
+/// Smoothing factor of the moving average: a measurement has a weight of one in this many, so the load follows within
+/// about a minute.
 const SMOOTHING: u64 = 6;
 
 /// The load that a node should have at most, in thousandths: two of three nodes can still do the work of all.
@@ -33,7 +34,7 @@ struct Load {
     disk: u64,
 }
 
-/// Measures the load of this node, and tells it to others.
+/// Measures the load of this node, and serves it to other nodes.
 pub(crate) fn measure(client: &Client) {
     let node = client.node().clone();
     client.supervisor().keep(SERVICE, move || {
@@ -56,7 +57,7 @@ async fn follow_cpu(load: &watch::Sender<u64>) {
     loop {
         let (used, began) = (TimeUsage::by_process(), Instant::now());
         sleep(PERIOD).await;
-        // It obeys the CPU limit of a container.
+        // It respects the CPU limit of a container.
         let cores = available_parallelism().map_or(1, NonZero::get) as u128;
         let share = TimeUsage::by_process().since(used).cpu.as_micros()
             / (began.elapsed().as_millis() * cores);

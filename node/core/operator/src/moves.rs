@@ -1,4 +1,5 @@
-//! Routes that drain, remove and weigh nodes, and move shards. Each answers at once; the moves follow.
+//! Routes that drain, remove and reweight nodes, and move shards. Each responds at once, and the moves run in the
+//! background.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -96,7 +97,7 @@ pub(crate) fn add(node: &mut Mount<'_>) {
     );
 }
 
-/// The node of a name. One that has lost its disk may still be listed before it.
+/// The node with this name. One that has lost its disk may still be listed before it.
 fn find(client: &Client, name: &str) -> Result<NodeId, Problem> {
     let roster = client.router().roster();
     roster
@@ -130,7 +131,8 @@ async fn set_drain(client: &Client, node: NodeId, drain: Option<Drain>) -> Resul
     change_meta(client, &SetDrain { node, drain }, is_done).await
 }
 
-/// Has the leader of the meta group record that a drained node is empty. The meta group refuses that after an undrain.
+/// Makes the leader of the meta group record that a drained node is empty. The meta group refuses that after an
+/// undrain.
 async fn complete_drains(client: Client) {
     let leads = || client.router().all_hosted().get(&META).is_some_and(|it| it.inbox.is_some());
     let mut rosters = client.router().rosters();
@@ -140,7 +142,7 @@ async fn complete_drains(client: Client) {
         for (&node, _) in roster.drains.iter().filter(|it| !it.1.is_complete) {
             let is_due = roster.hosted(node).is_empty() && leads();
             let is_empty = is_due && PlacementSnapshot::take(&client).await.is_vacated(node);
-            // After a change of the roster, the answers may be about an earlier drain.
+            // After a change of the cluster metadata, the answers may be about an earlier drain.
             if is_empty && matches!(rosters.has_changed(), Ok(false)) {
                 let complete = SetDrain { node, drain: Some(Drain { is_complete: true }) };
                 if let Err(problem) = change_meta(&client, &complete, |_| true).await {
@@ -151,7 +153,7 @@ async fn complete_drains(client: Client) {
     }
 }
 
-/// Begins a drain. A repeat writes nothing, so it cannot undo a completion or an undrain that comes meanwhile.
+/// Starts a drain. A retry writes nothing, so it cannot undo a completion or an undrain that comes meanwhile.
 async fn drain(client: Arc<Client>, name: String, _: Nothing) -> Result<NodePlacement, Problem> {
     let (node, now) = (find(&client, &name)?, before_change(&client).await?);
     now.check(|it| it.drains.extend([(node, Drain::default())]))?;

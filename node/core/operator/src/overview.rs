@@ -11,12 +11,12 @@ use runtime::client::Client;
 use runtime::readiness::Unready;
 use runtime::report::{CopyReport, NodeReport};
 
-/// What the nodes of the cluster say at a moment.
+/// The reports of all nodes at one moment.
 pub(crate) struct ClusterSnapshot {
     known: Arc<ClusterMetadata>,
-    /// None of a node that has not answered.
+    /// `None` for a node that has not answered.
     reports: BTreeMap<NodeId, Option<NodeReport>>,
-    /// Of nodes that count as down: for how long nothing has been heard of them.
+    /// How long each node that counts as down has been silent.
     silences: BTreeMap<NodeId, Duration>,
 }
 
@@ -30,23 +30,20 @@ impl ClusterSnapshot {
         Self { known, reports, silences }
     }
 
-    /// What the cluster is called.
     pub(crate) fn cluster(&self) -> &str {
         &self.known.cluster.name
     }
 
-    /// Copies of the data: the fewest that a shard has or is going to have, and those that the cluster was founded with.
+    /// Replica counts: the lowest that a shard has or will have, and the one that the cluster was founded with.
     pub(crate) fn copies(&self) -> (usize, usize) {
         let held = self.known.shards().map(|it| self.known.members(it).len());
         (held.fold(self.known.copies(), usize::min), self.known.cluster.copies.into())
     }
 
-    /// What a node has said.
     pub(crate) fn report(&self, node: u32) -> Option<&NodeReport> {
         self.reports.get(&NodeId(node))?.as_ref()
     }
 
-    /// The nodes of the cluster.
     pub(crate) fn nodes(&self) -> Vec<NodeStatus> {
         self.known.nodes.iter().map(|(node, record)| self.node(*node, record)).collect()
     }
@@ -110,10 +107,10 @@ impl ClusterSnapshot {
     }
 }
 
-/// A copy that has had something to apply for so long, and has applied nothing, is stuck.
+/// A replica with pending entries that has applied none for this long is stuck.
 const STILL_MAX: Duration = Duration::from_secs(5);
 
-/// Why a replica does not serve at the moment of its report, if it is so.
+/// Why a replica is not serving at the time of its report, if it is not.
 pub(crate) fn trouble(copy: &CopyReport, node: NodeId) -> Option<Unready> {
     let is_served = match (&copy.led, copy.leader) {
         (Some(led), _) => led.is_serving,

@@ -22,7 +22,7 @@ use crate::consumers::Consumers;
 use crate::overview::ClusterSnapshot;
 use crate::scrape;
 
-/// What is said by a process that runs.
+/// The body of the liveness check.
 pub(crate) const ALIVE: &str = "{\"status\":\"alive\"}";
 
 /// Problems of the pages for operators.
@@ -149,7 +149,7 @@ fn ready(client: &Client, blob_shortage: Option<String>) -> Result<(), Problem> 
 /// Says why this node is not ready. `full_disk` has the free bytes, if its disk is nearly full.
 fn explain(not_ready: &NotReady, full_disk: Option<u64>) -> String {
     let why = match not_ready {
-        // It may have been in one before: a full disk keeps it from reading which.
+        // It may have been in a cluster before: a full disk keeps it from reading which.
         NotReady::NoCluster if full_disk.is_some() => "No shard is ready.".to_owned(),
         NotReady::NoCluster => "This node is not part of a cluster yet.".to_owned(),
         NotReady::BelowFloor => {

@@ -1,4 +1,4 @@
-//! The part for operators and browsers.
+//! The part for operators and browsers, and the routes that pause the cluster.
 
 use std::sync::Arc;
 
@@ -58,7 +58,7 @@ impl Part for Operator {
     }
 }
 
-// Routes for the pause of the cluster, with which a drill begins.
+// Routes that pause the cluster, as at the start of a drill.
 
 pub(crate) fn add(node: &mut Mount<'_>) {
     let client = &Arc::new(node.gateway.client.clone());

@@ -24,14 +24,14 @@ pub(crate) const QUORUM_LOST: ProblemClass =
 /// A replica would go to a node whose disk is nearly full.
 pub(crate) const DISK_FULL: ProblemClass = ProblemClass { status: 409, code: "move_to_full_disk" };
 
-/// What the nodes and the groups say at a moment.
+/// The reports of all nodes and groups at one moment.
 pub(crate) struct PlacementSnapshot {
     pub(crate) roster: Arc<ClusterMetadata>,
     gone: BTreeSet<NodeId>,
     wanted: BTreeMap<ShardId, Vec<NodeId>>,
     reports: BTreeMap<NodeId, Option<NodeReport>>,
     blobs: BTreeMap<NodeId, Option<BlobReport>>,
-    /// None of a group without a leader and a quorum.
+    /// `None` for a group without a leader and a quorum.
     members: BTreeMap<GroupId, Option<Members>>,
     /// The shard that is to migrate next.
     next: Option<ShardId>,
@@ -70,12 +70,12 @@ impl PlacementSnapshot {
         self.roster.members(shard).iter().map(|it| NodeId(it.node)).collect()
     }
 
-    /// Refuses a change of the roster after which some shard could not work.
+    /// Refuses a metadata change that would leave some shard unable to work.
     pub(crate) fn check(&self, change: impl FnOnce(&mut ClusterMetadata)) -> Result<(), Problem> {
         let mut roster = ClusterMetadata::clone(&self.roster);
         change(&mut roster);
         for (shard, nodes) in roster.placement(&self.gone) {
-            // The meta group refuses what leaves no node at all.
+            // The meta group itself refuses a change that leaves no node.
             if roster.copies() == 0 || nodes == self.wanted[&shard] {
                 continue;
             }
@@ -189,7 +189,7 @@ impl PlacementSnapshot {
         ShardPlacement { shard: shard.0, waits_for: self.move_waits_for(shard).or(transfer), nodes }
     }
 
-    /// Why a node should be `at` a place among those of a shard, or at none.
+    /// Why a node has position `at` among the replicas of a shard, or has none.
     fn reason(
         &self,
         shard: ShardId,

@@ -1,4 +1,5 @@
-//! Has each shard that this node leads seal its credentials under the current key, and logs those that no key opens.
+//! Resealing: makes each shard that this node leads seal its credentials under the current key, and logs those that no
+//! key opens.
 
 use std::future::ready;
 use std::time::Duration;
@@ -16,7 +17,7 @@ use runtime::led::on_activation;
 /// How long a node may take to open the probe.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// The log names about so many locked credentials of a shard.
+/// The log names about this many locked credentials of a shard.
 const LOGGED_MAX: usize = 100;
 
 /// The service of each node that answers with the content of a sealed probe, or with nothing if it lacks the key.

@@ -25,13 +25,13 @@ use tokio::time::timeout;
 use crate::consumers::Consumers;
 use crate::load;
 
-/// How long queues are asked: figures of the node are wanted above all when shards do not answer.
+/// Timeout for querying queues: the node's metrics matter most when shards are unresponsive.
 const QUEUES_MAX: Duration = Duration::from_secs(1);
 
-/// A figure of a copy.
+/// A metric of a replica.
 type OfCopy = (&'static str, &'static str, fn(&CopyReport) -> u64);
 
-/// A figure of a shard, on the node that leads it.
+/// A metric of a shard, on the node that leads it.
 type OfLed = (&'static str, &'static str, fn(&LedReport) -> u64);
 
 const OF_COPIES: [OfCopy; 5] = [
@@ -84,7 +84,7 @@ const OF_LED: [OfLed; 9] = [
     ),
 ];
 
-/// All metrics of this node, as Prometheus reads them.
+/// All metrics of this node, in the Prometheus text format.
 pub(crate) async fn text(gateway: &Gateway) -> Result<Bytes, Problem> {
     let text = TextEncoder::new().encode_to_string(&metrics(gateway).await);
     text.map(Bytes::from).map_err(|error| INTERNAL.because(error.to_string()))
@@ -108,7 +108,7 @@ pub async fn metrics(gateway: &Gateway) -> Vec<MetricFamily> {
     families
 }
 
-/// How the node is doing now.
+/// The metrics from the node's current report.
 fn of_node(report: &NodeReport) -> Registry {
     let registry = Registry::new();
     let set = |name: &str, help: &str, value: f64| {
@@ -223,7 +223,7 @@ fn of_tasks(client: &Client) -> Registry {
     registry
 }
 
-/// The jobs of all queues, as far as this node leads them: those of all nodes together are all there are.
+/// The jobs in the queue partitions that this node leads. The sum over all nodes is the total.
 fn of_queues(queues: &BTreeMap<QueueId, QueueSurvey>, now: Time) -> Registry {
     let registry = Registry::new();
     let add = |name: &str, help: &str, labels: &[&str]| {

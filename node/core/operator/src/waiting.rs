@@ -12,7 +12,7 @@ use tokio::sync::watch;
 
 use crate::pages::ALIVE;
 
-/// Says that the process runs, and otherwise what it waits for, as `why` has it.
+/// A router that answers the liveness check, and every other request with the reason for waiting, `why`.
 pub fn waiting(why: watch::Receiver<String>) -> Router {
     let alive = || async { ([(header::CONTENT_TYPE, "application/json")], ALIVE).into_response() };
     Router::new().route("/livez", get(alive)).route("/livez/", get(alive)).fallback(move || {
@@ -31,7 +31,7 @@ fn not_yet(why: &str) -> Response {
     headers
         .insert(REQUEST_ID, HeaderValue::from_str(&trace.to_string()).expect("digits are ASCII"));
     headers.insert(header::CACHE_CONTROL, HeaderValue::from_static("no-store"));
-    // A client that asks again gets whatever is served then.
+    // Closing the connection lets the client's next request reach whichever router is current then.
     headers.insert(header::CONNECTION, HeaderValue::from_static("close"));
     response
 }

@@ -1,4 +1,4 @@
-//! Safe defaults: the settings that a cluster has unless it is told otherwise, or was founded before they existed.
+//! Safe defaults: the settings that a cluster has unless they are overridden, or it was founded before they existed.
 
 use config::{Config, SettingError};
 use gateway::limiter::SAFE_RULES;
@@ -7,7 +7,7 @@ use gateway::site::SITE;
 
 use crate::launch::Program;
 
-/// The configuration with the safe defaults, if they hold. `is_founded_safe` is what the data folder says.
+/// The configuration with the safe defaults, if they apply. `is_founded_safe` is what the data folder says.
 pub(crate) fn safe(
     config: &Config,
     program: &Program,

@@ -1,4 +1,4 @@
-//! The program of a node, and its start from the configuration.
+//! The program of a node, with its services, plugins and settings, and its start from the configuration.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File, TryLockError};
@@ -58,7 +58,7 @@ use crate::{defaults, ledger};
 /// Poll interval for readiness.
 const READY_PERIOD: Duration = Duration::from_millis(50);
 
-/// Polls after which a founder that serves says so, although it is not ready.
+/// Polls after which a founder reports that it serves, even if it is not ready.
 const READY_POLLS_MAX: u32 = 100;
 
 /// Silence after which a node's replicas are assigned to other nodes.
@@ -81,19 +81,19 @@ pub struct ServingNode {
     _lock: File,
 }
 
-/// How a node begins.
+/// Options for the start of a node.
 #[derive(Clone, Copy)]
 pub struct StartMode<'a> {
     /// The backup that its cluster is to be founded from.
     pub restore: Option<&'a RestoreRequest>,
-    /// Gets what the node waits for.
+    /// Notified of what the node waits for.
     pub waits: &'a dyn Fn(&str),
 }
 
 /// Why a node does not start.
 #[derive(Debug, thiserror::Error)]
 pub enum LaunchError {
-    /// The services make no application.
+    /// The services do not form a valid application.
     #[error(transparent)]
     Application(#[from] ApplicationError),
     /// A setting is refused.
@@ -102,7 +102,7 @@ pub enum LaunchError {
     /// A protocol or a worker does not open.
     #[error(transparent)]
     Part(#[from] OpenError),
-    /// The system refuses something, and for what.
+    /// An I/O error, with what was attempted.
     #[error("{0}: {1}")]
     Io(String, io::Error),
     /// The data folder is refused.
@@ -129,11 +129,8 @@ pub enum LaunchError {
 }
 
 impl ServingNode {
-    /// Founds or joins the cluster, and starts the services and the parts. Blocks: call it outside of every runtime.
-    ///
-    /// # Errors
-    ///
-    /// [`LaunchError`]; nothing runs then.
+    /// Founds or joins the cluster, and starts the services and the parts. Blocks: call it outside any runtime. After
+    /// an error nothing is left running.
     pub fn start(
         config: &Config,
         secret: &Secret,
@@ -145,7 +142,7 @@ impl ServingNode {
         let restorer = Restorer::new(config, secret, begin.restore, begin.waits)?;
         let JoinedNode { running, number, founding, is_founded_safe, lock } =
             join_cluster(config, secret, registry, begin, &restorer)?;
-        // A node that joins learns only from its cluster which defaults hold.
+        // A node that joins learns only from its cluster which defaults apply.
         let safe = defaults::safe(config, &program, is_founded_safe)?;
         if let Some(safe) = &safe {
             (_, parts) = program.configure(safe)?;
@@ -208,17 +205,16 @@ impl ServingNode {
         self.number
     }
 
-    /// With how many nodes this one founds its cluster; 0 if it has joined one.
+    /// The number of founders, or 0 if this node has joined an existing cluster.
     pub fn founders(&self) -> usize {
         self.nodes
     }
 
-    /// Client for entities.
     pub fn client(&self) -> Client {
         self.running.client()
     }
 
-    /// What is served to clients.
+    /// The router that serves clients.
     pub fn router(&self) -> axum::Router {
         self.router.clone()
     }
@@ -244,14 +240,14 @@ impl ServingNode {
         }
     }
 
-    /// Drains the ports of parts, sends what waits to be counted, and gives back the jobs that run here. Call it when
-    /// no client of HTTP is served any more.
+    /// Drains the ports of parts, flushes the batched counting commands, and returns running jobs to their queues. Call
+    /// it after the HTTP server has stopped.
     pub async fn flush(&self) {
         self.connections.close().await;
         join(self.batcher.flush(), self.workers.drain()).await;
     }
 
-    /// Ends. Blocks: call it outside of every runtime, when no client is served any more.
+    /// Stops the node. Blocks: call it outside any runtime, once no client is served any more.
     pub fn stop(self) {
         self.workers.stop();
         self.running.stop();
@@ -343,7 +339,7 @@ async fn wait_for_floor(client: &Client, waits: &dyn Fn(&str)) {
     }
 }
 
-/// The keys of stored credentials. Those of the cluster secrets always open.
+/// The keys of stored credentials. The keys of the cluster secrets can always decrypt.
 fn sealer(config: &Config, secret: &Secret) -> Result<Sealer, LaunchError> {
     let own = config.sealing_secret_files.iter().map(|it| Secret::read(it));
     let own: Vec<_> = own.collect::<Result<_, _>>().map_err(LaunchError::SealingSecret)?;
@@ -372,7 +368,7 @@ fn lock(folder: &Path) -> Result<File, LaunchError> {
     }
 }
 
-/// The name of the node: the machine's, unless it is set.
+/// The configured name of the node, or else the host name.
 pub(crate) fn name(config: &Config) -> Result<String, LaunchError> {
     if !config.name.is_empty() {
         return Ok(config.name.clone());
@@ -420,7 +416,7 @@ fn presence(
     })
 }
 
-/// The members that begin the meta group: those that the cluster will assign to it.
+/// The initial members of the meta group: those that the cluster will assign to it.
 fn members(founding: &FoundingParameters) -> Vec<Member> {
     let number = |place: usize| NodeId(u32::try_from(place + 1).expect("a few founders"));
     let founders = founding.founders.iter().enumerate();
@@ -483,12 +479,12 @@ pub struct Program {
     pub development_users: Option<fn() -> Configured>,
     /// Whether `dev` has started this node.
     pub(crate) is_development: bool,
-    /// Whether an operator has started this node, and no `dev`, test or benchmark.
+    /// Whether an operator has started this node, rather than `dev`, a test or a benchmark.
     pub(crate) is_production: bool,
 }
 
 impl Program {
-    /// Joins the application's own services with those of its plugins and of operators.
+    /// Combines the application's own services with those of its plugins and of operators.
     ///
     /// # Errors
     ///
@@ -498,7 +494,7 @@ impl Program {
         mut services: Vec<Service>,
         mut plugins: Contents,
     ) -> Result<Self, CompositionError> {
-        // The application's own value of a service wins: it may have added routes.
+        // The application's own instance of a service wins: it may have added routes.
         let mut seen: BTreeSet<_> = services.iter().map(|it| (it.name, it.origin)).collect();
         let brought = plugins.services.drain(..).flatten();
         services.extend(brought.filter(|it| seen.insert((it.name, it.origin))));
@@ -582,11 +578,8 @@ fn operators() -> Service {
 
 const SECTION: Section = Section::table("settings");
 
-/// Applies what the configuration says to the settings of these services.
-///
-/// # Errors
-///
-/// No service has a setting, or its value is out of range.
+/// Applies the configured values to the settings of these services. Fails for an unknown setting, or a value out of
+/// range.
 pub(crate) fn apply(
     wanted: &BTreeMap<String, u64>,
     services: &[Service],

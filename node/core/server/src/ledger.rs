@@ -24,8 +24,8 @@ pub(crate) fn database(config: &Config) -> Result<Option<Arc<dyn Database>>, Lau
     config.foundationdb.as_deref().map(open).transpose().map_err(LaunchError::Ledger)
 }
 
-/// Checks that the prefix is that of the stamp's cluster. A node that has served before starts also while the database is
-/// away: each claim checks it again.
+/// Checks that the prefix is that of the stamp's cluster. A node that has served before starts even while the database
+/// is unreachable: each claim checks it again.
 pub(crate) fn register(
     database: Arc<dyn Database>,
     config: &Config,

@@ -1,4 +1,5 @@
-//! Verbs that call a route. Their arguments, flags and help come from the route's schema.
+//! Verbs that call a route. Their arguments, flags and help come from the route's schema, and its reply is printed as
+//! text or JSON.
 
 use std::fs;
 use std::io::{self, Write};
@@ -15,7 +16,7 @@ use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use schemars::generate::SchemaSettings;
 use serde_json::{Map, Value, json};
 
-/// Items of one request: the most that every list allows.
+/// Page size of list requests: the largest that every list allows.
 const PAGE_ITEMS_MAX: usize = 100;
 
 /// Most items of a table, which is held in memory.
@@ -76,7 +77,7 @@ impl<'a> RouteVerb<'a> {
             ))
     }
 
-    /// The flags that are no fields.
+    /// The flags that do not correspond to fields of the route.
     fn own_flags(&self) -> Vec<Arg> {
         let named = |name, help| Arg::new(name).long(name).help(help);
         let input =
@@ -199,7 +200,7 @@ impl<'a> RouteVerb<'a> {
             read_object(file).map_err(|why| format!("input_invalid: {file}: {why}"))
         };
         let mut fields = given.get_one("input").map(read).transpose()?.unwrap_or_default();
-        // What `show --json` has printed repeats the parameters of the path.
+        // The output of `show --json` repeats the parameters of the path.
         fields.retain(|name, _| !self.route.parts().any(|it| it == name));
         for (name, schema) in self.flags() {
             let Some(values) = given.get_many::<Value>(id(name)) else { continue };
@@ -259,7 +260,7 @@ fn id(field: &str) -> &'static str {
     format!("field {field}").leak()
 }
 
-/// Refuses what would lead to another route, even if it is escaped.
+/// Rejects a path segment that would lead to another route, even if escaped.
 fn segment(text: &str) -> Result<Value, &'static str> {
     if matches!(text, "" | "." | "..") { Err("expected a name or an id") } else { Ok(text.into()) }
 }
@@ -346,7 +347,7 @@ fn admits(schema: &Value, name: &str) -> bool {
     branches(schema).iter().all(|it| listed(&it["type"]).iter().any(|it| it == name))
 }
 
-/// All values, if they are a closed set of texts.
+/// The allowed values, if the schema is an enum of strings.
 fn choices(schema: &Value) -> Option<Vec<&'static str>> {
     let mut choices = Vec::new();
     for branch in branches(schema) {
@@ -401,7 +402,7 @@ pub(super) fn table(items: &[Value], columns: &str) -> String {
     table.to_string()
 }
 
-/// The first page of what a call has set going, under a title.
+/// The first page of the work that a call has started, under a title.
 pub(super) fn consequences(page: &Value, columns: &str, title: &str) -> String {
     let Some(items) = page["items"].as_array().filter(|it| !it.is_empty()) else {
         return record(&Value::Null);

@@ -1,4 +1,4 @@
-//! The commands that help and completions show.
+//! The command tree: nouns with their verbs, and their grouping in the help.
 
 use std::collections::BTreeMap;
 
@@ -47,7 +47,7 @@ impl<'a> CommandTree<'a> {
                 (Some(_), Some(_)) | (None, None) => continue,
             };
             for (verb, action) in verbs_of(noun, root.get_name(), verbs, services) {
-                // A noun that is extended comes again.
+                // A noun that a plugin extends occurs more than once.
                 if command.find_subcommand(verb.get_name()).is_some() {
                     continue;
                 }
@@ -131,7 +131,7 @@ fn with_examples(noun: Command) -> Command {
     noun.after_help(format!("Examples:{examples}"))
 }
 
-/// Sets the flags of the connection apart.
+/// Groups the connection flags under their own heading.
 fn group_flags(command: Command) -> Command {
     let connects = command.get_arguments().any(|it| it.get_id() == "token_file");
     command.mut_subcommands(group_flags).mut_args(|flag| match flag.get_id().as_str() {

@@ -1,4 +1,4 @@
-//! Disk monitor: measures free and used space, ends a node whose data is deleted, and probes the disk of an idle one.
+//! Disk monitor: measures free and used space, stops a node whose data is deleted, and probes the disk of an idle one.
 
 use std::fs::read_dir;
 use std::io;
@@ -34,7 +34,7 @@ pub(super) async fn watch(
     disk: Arc<Disk>,
     on_failure: OnFailure,
 ) {
-    // A disk that hangs must not hold up a thread of the runtime.
+    // A disk that hangs must not block a thread of the runtime.
     let thread = Offload::pool("disk-monitor", 1, Priority::Interactive);
     let folder: Arc<Path> = folder.into();
     for poll in (0..POLLS_PER_MEASUREMENT).cycle() {
@@ -57,12 +57,12 @@ pub(super) async fn watch(
     }
 }
 
-/// Syncs the log now and then, so that a stalled disk is noticed before a request needs it.
+/// Syncs the log periodically, so that a stalled disk is noticed before a request needs it.
 pub(super) async fn probe(context: NodeContext, log: Appender, disk: Arc<Disk>) {
     loop {
         context.tick(PROBE_INTERVAL).await;
         let is_due = log.oldest_unsynced().is_none() && !disk.is_full();
-        // A log that has failed has reported that.
+        // A failed log has already reported its failure.
         if is_due && log.submit(Vec::new(), Box::new(drop)).is_err() {
             return;
         }
@@ -74,7 +74,7 @@ fn missing(folder: &Path) -> Option<PathBuf> {
     paths.find(|it| it.try_exists().is_ok_and(|exists| !exists))
 }
 
-/// Measures the free space, and if `is_thorough` also the used one.
+/// Measures the free space, and if `is_thorough` also the used space.
 fn measure(folder: &Path, disk: &Disk, is_thorough: bool) {
     match rustix::fs::statvfs(folder) {
         Ok(found) => {
@@ -98,7 +98,7 @@ fn measure(folder: &Path, disk: &Disk, is_thorough: bool) {
     }
 }
 
-/// Bytes of all files in a folder, and in those within it, without copies of blobs and backups.
+/// Total size of the files under a folder, in bytes, without copies of blobs and backups.
 fn used(folder: &Path) -> io::Result<u64> {
     let mut sum = 0;
     for entry in read_dir(folder)? {

@@ -10,33 +10,31 @@ use entity::Time;
 use entity::digest::{hex, sha256};
 use serde::{Deserialize, Serialize};
 
-/// The form of data folders that this release writes and reads. Forms 1 and 2 had rows under other
-/// keys; no release has written them.
+/// The data folder format that this release writes and reads. Formats 1 and 2 had rows under other keys; no release has
+/// written them.
 pub const FORMAT: u32 = 3;
 
 pub(super) const FILE: &str = "stamp.json";
 
 const UNFINISHED: &str = "stamp.json.new";
 
-/// A new file system has this folder, and is empty all the same.
+/// A new file system has this folder, and still counts as empty.
 const LOST_AND_FOUND: &str = "lost+found";
 
 /// Identity of a data folder: its cluster, node and disk.
 #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
 #[serde(deny_unknown_fields)]
 pub struct DataDirIdentity {
-    /// The form of the folder. A later release may write another one.
+    /// The format of the folder. A later release may write another one.
     pub format: u32,
-    /// The cluster, by its name.
     pub cluster: String,
-    /// The node, by its name.
     pub node: String,
-    /// The disk: 32 hexadecimal digits, drawn when the folder was new. A node on another disk is
-    /// another node.
+    /// The disk id: 32 random hexadecimal digits, generated when the folder was new. A node on another disk is another
+    /// node.
     pub disk: String,
     /// The number of the node, once it has one.
     pub number: Option<u32>,
-    /// Founding parameters. None on a node that has joined one.
+    /// Founding parameters. `None` on a node that has joined an existing cluster.
     pub founding: Option<FoundingParameters>,
     /// Starts of the node on this folder.
     #[serde(default, skip_serializing_if = "is_unused")]
@@ -73,16 +71,16 @@ pub struct FoundingParameters {
 pub struct RestoreMarker {
     /// Backup target that the first founder reads.
     pub target: String,
-    /// The latest moment that was asked for.
+    /// The requested point in time.
     pub until: Option<Time>,
-    /// The moment that is restored.
+    /// The point in time that is restored.
     pub at: Time,
     /// The incarnation of the new cluster.
     pub incarnation: u64,
     /// Whether the new cluster begins paused.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_paused: bool,
-    /// Whether accounts and keys come back that were deleted after the moment.
+    /// Whether accounts and keys that were deleted after that point are restored.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub undoes_deletions: bool,
 }
@@ -95,7 +93,7 @@ pub struct Founder {
     pub disk: String,
     /// Its zone; empty if there are none.
     pub zone: String,
-    /// Its share of the shards, beside those of the others.
+    /// Its share of the shards, relative to the other nodes.
     pub weight: u32,
     /// Its advertised address, as `host:port`.
     pub address: String,
@@ -121,9 +119,8 @@ pub enum StampError {
          release that wrote it, or a later one."
     )]
     Newer {
-        /// The folder.
         folder: PathBuf,
-        /// Its form.
+        /// Its format.
         format: u32,
     },
     /// The folder was written before the first release.
@@ -132,9 +129,8 @@ pub enum StampError {
          build that wrote it, or name an empty folder."
     )]
     Older {
-        /// The folder.
         folder: PathBuf,
-        /// Its form.
+        /// Its format.
         format: u32,
     },
     /// The folder belongs to another node or cluster.
@@ -147,7 +143,6 @@ pub enum StampError {
         setting = if *what == "node" { "name" } else { "cluster" }
     )]
     Foreign {
-        /// The folder.
         folder: PathBuf,
         /// `cluster` or `node`.
         what: &'static str,
@@ -165,8 +160,8 @@ pub enum StampError {
 }
 
 impl DataDirIdentity {
-    /// Checks that a folder belongs to `node` of `cluster`. A folder that is new, or empty, does from
-    /// now on; `disk` names it then.
+    /// Checks that a folder belongs to `node` of `cluster`. A new or empty folder is stamped for that node, with the id
+    /// `disk`.
     pub fn check(folder: &Path, cluster: &str, node: &str, disk: u128) -> Result<Self, StampError> {
         let Some(stamp) = Self::load(folder)? else {
             return Self::begin(folder, cluster, node, disk);
@@ -429,7 +424,7 @@ mod tests {
             broken[at] ^= 1;
             fs::write(folder.0.join(FILE), &broken).unwrap();
             let checked = DataDirIdentity::check(&folder.0, "home", "n1", 8);
-            // Space between words may break as it likes.
+            // A change in whitespace is harmless.
             let is_same = checked.as_ref().is_ok_and(|it| it.disk == format!("{:032x}", 7));
             assert!(checked.is_err() || is_same && sound[at].is_ascii_whitespace(), "byte {at}");
         }

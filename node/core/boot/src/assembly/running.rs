@@ -40,7 +40,7 @@ const DISK_THREADS_MAX: usize = 4;
 /// Most threads for slow handlers, for each worker thread.
 const HANDLER_THREADS: usize = 8;
 
-/// Most damaged places of a log that are reported when it is opened.
+/// Most damaged ranges of a log that are reported when it is opened.
 const DAMAGE_REPORTED_MAX: usize = 8;
 
 /// Timeout for blocking disk work when a node stops; after it the work is abandoned.
@@ -55,7 +55,7 @@ const TIMER_GRANULARITY: Duration = Duration::from_millis(1);
 /// Log entries stay in memory for one to two such periods. Healthy replicas have applied them long before.
 const LOG_CACHE_PERIOD: Duration = Duration::from_secs(15);
 
-/// Unused answers stay in the read cache for once to twice this many of those periods.
+/// Unused answers stay in the read cache for one to two times this many of those periods.
 const READ_CACHE_PERIODS: u32 = 20;
 
 /// A node that runs.
@@ -85,11 +85,7 @@ pub struct AssembledNode {
 }
 
 impl AssembledNode {
-    /// Opens what a node has stored, and starts it. Call it outside of every runtime.
-    ///
-    /// # Errors
-    ///
-    /// [`StartError`]; nothing runs then.
+    /// Opens a node's storage, and starts it. Call it outside any runtime. After an error nothing is left running.
     pub fn start(plan: AssemblyConfig) -> Result<Self, StartError> {
         DataDirIdentity::check(&plan.folder, &plan.cluster, &plan.name, world::disk())?;
         let watchdog = Arc::new(Watchdog::start(&plan)?);
@@ -161,7 +157,6 @@ impl AssembledNode {
         Ok(Self { runtime, node, receiver, context, appender, log })
     }
 
-    /// The node.
     pub fn node(&self) -> &Node {
         &self.node
     }
@@ -181,8 +176,8 @@ impl AssembledNode {
         Client::new(&self.node, self.node.clock())
     }
 
-    /// Stops the node: hands leadership over, if there are other nodes, then ends the tasks, then the log
-    /// with all that was submitted, then the rows.
+    /// Stops the node: transfers leadership if there are other nodes, stops the tasks, flushes and closes the log, then
+    /// closes the rows.
     pub fn stop(self) {
         self.runtime.block_on(self.context.scope(self.node.leave()));
         self.node.kill();
@@ -197,7 +192,8 @@ fn start_writer(writer: Writer, disk: Arc<Disk>, failed: OnFailure) -> io::Resul
     WriterThread::start(writer, on_sync, move |error| failed(&format!("the log: {error}")))
 }
 
-/// Notes how late timers fire on the threads that run Raft, and charges running handlers. It ends with their runtime.
+/// Measures how late timers fire on the threads that run Raft, and charges running handlers. It ends with their
+/// runtime.
 async fn probe_waits(context: NodeContext, costs: Arc<Costs>) {
     loop {
         let due = context.now() + PROBE_INTERVAL;
@@ -220,8 +216,8 @@ async fn age_caches(context: NodeContext, appender: Appender, follower: Follower
     }
 }
 
-/// Opens the rows of a node. A folder that cannot be read is kept under another name: the log, and
-/// otherwise other nodes, have what is needed to fill a new one.
+/// Opens the rows of a node. A folder that cannot be read is set aside under another name: the log, and otherwise other
+/// nodes, have what is needed to fill a new one.
 fn open_rows(folder: &Path, options: engine_fjall::Options) -> Result<FjallEngine, StartError> {
     match FjallEngine::open(folder, options) {
         Err(EngineError::Unreadable { what }) => {
@@ -243,16 +239,13 @@ pub fn die(what: &str) {
     abort()
 }
 
-// Configuration of a node's parts.
-
 /// Configuration of a node's parts.
 pub struct AssemblyConfig {
     pub node: NodeId,
-    /// Its name, which its data folder says too.
+    /// Its name, which must match its data folder.
     pub name: String,
     /// The members that found the meta group. Empty for a node that joins.
     pub founders: Vec<Member>,
-    /// The cluster, by its name.
     pub cluster: String,
     /// Its data folder. Rows are in its folder `rows`.
     pub folder: PathBuf,
@@ -269,9 +262,9 @@ pub struct AssemblyConfig {
     /// The kinds of entities that the node runs.
     pub registry: Arc<Registry>,
     pub knobs: ExecutorLimits,
-    /// Time and sizes of the groups.
+    /// Timeouts and size limits of the groups.
     pub timing: Timing,
-    /// A node that is silent for so long is assigned no replicas.
+    /// A node that is unresponsive for this long is assigned no replicas.
     pub replace_after: Duration,
     /// Limits of disk usage and caches.
     pub room: DiskLimits,
@@ -291,10 +284,10 @@ pub type ConnectTransport =
 /// Limits of a node's disk usage and caches.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct DiskLimits {
-    /// Bytes of the log above which it is shortened: what a node reads again when it starts.
+    /// Size of the log above which it is truncated, in bytes. It bounds what a node replays at startup.
     pub log_bytes_max: u64,
-    /// Below so many free bytes only deletes are accepted. The engine should refuse below half of it, so
-    /// that writes accepted earlier still find room.
+    /// Below this many free bytes only deletes are accepted. The engine should refuse below half of it, so that writes
+    /// accepted earlier still find room.
     pub free_bytes_min: u64,
     /// Most bytes in the log's cache, and also in the read cache.
     pub cache_bytes_max: usize,
@@ -315,13 +308,13 @@ pub enum StartError {
     /// The data folder is another node's, or damaged.
     #[error(transparent)]
     Stamp(#[from] StampError),
-    /// The system refuses threads or timers.
+    /// Threads or timers cannot be created.
     #[error(transparent)]
     Io(#[from] io::Error),
-    /// The log is not opened.
+    /// The log cannot be opened.
     #[error(transparent)]
     Log(#[from] LogError),
-    /// The rows are not opened.
+    /// The storage engine cannot be opened.
     #[error(transparent)]
     Engine(#[from] EngineError),
     /// The node's certificate cannot be issued.

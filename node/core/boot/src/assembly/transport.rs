@@ -28,13 +28,13 @@ pub struct TransportConfig {
     pub node: NodeId,
     /// The id of its disk.
     pub disk: u128,
-    /// Checks the other nodes.
+    /// Checks whether a peer is a member of the cluster.
     pub is_member: IsMember,
     /// The socket that the node listens on.
     pub socket: UdpSocket,
     /// Addresses of the other nodes.
     pub addresses: Addresses,
-    /// Answers questions to this address.
+    /// Handles discovery requests to this address.
     pub answer: OneOffHandler,
 }
 
@@ -102,7 +102,7 @@ pub(crate) async fn renew_certificates(
     }
 }
 
-/// Answers no questions: for nodes that need no peer discovery.
+/// A handler that answers no requests, for nodes that need no peer discovery.
 pub fn say_nothing() -> OneOffHandler {
     Arc::new(|_, _| Box::pin(async { Bytes::new() }))
 }
@@ -119,7 +119,7 @@ mod tests {
 
     use super::*;
 
-    /// Short, and still so long that a busy machine renews in time. Certificates are good to the second.
+    /// Short, yet long enough for a busy machine to renew in time. Certificates have a resolution of one second.
     const TTL: Duration = Duration::from_secs(3);
 
     /// Age of a node whose first certificate has expired.

@@ -35,11 +35,9 @@ pub struct NodeRegistration {
     pub peers: Vec<String>,
     /// The addresses of all nodes.
     pub reception: JoinHandler,
-    /// The cluster, by its name.
     pub cluster: String,
     /// Its data folder, with the stamp.
     pub folder: (PathBuf, DataDirIdentity),
-    /// Its endpoint.
     pub quic: Quic,
     /// The catalog of its program.
     pub catalog: Option<Catalog>,
@@ -64,7 +62,8 @@ pub async fn announce(router: Router, mut said: NodeRegistration) -> String {
     }
 }
 
-/// Asks the peers until the cluster has accepted this start. A copy may never get a roster, so the founders are asked too.
+/// Asks the peers until the cluster has accepted this start. A copy may never get the cluster metadata, so the founders
+/// are asked too.
 async fn check_start(
     router: &Router,
     quic: &Quic,
@@ -73,7 +72,7 @@ async fn check_start(
     number: NodeId,
 ) -> Option<ReturnError> {
     let (context, start) = (router.peers().context(), stamp.starts.newest()?);
-    // Of two copies that start together, one has ended before the other asks.
+    // Of two copies that start together, one has exited before the other asks.
     let period = PERIOD + PERIOD * u32::from(start.mark.to_le_bytes()[0]) / 256;
     let mut was_refused = false;
     context.sleep(period).await;
@@ -109,7 +108,8 @@ async fn incompatible(router: &Router, catalog: Option<&Catalog>) -> String {
     }
 }
 
-/// Records the program of this node. It never ends: the cause of a refusal reaches [`incompatible`] with the roster.
+/// Records the program of this node. It never ends: the cause of a refusal reaches [`incompatible`] with the cluster
+/// metadata.
 async fn register_program(router: &Router, node: NodeId, catalog: Option<&Catalog>) -> String {
     if let Some(catalog) = catalog.cloned() {
         let register = RegisterProgram { node, catalog };
@@ -150,7 +150,7 @@ async fn register(router: &Router, said: &mut NodeRegistration) -> Result<(), St
             Err(error) => tracing::warn!(%error, "announcing this node's address failed; retrying"),
         }
     }
-    // A peer passes this refusal on as text.
+    // A peer forwards this refusal as text.
     let too_old = MetaError::Refused(JoinError::TooOld).to_string();
     for peer in &peers {
         match join_through(&said.quic, stamp, &me, peer).await {
@@ -167,7 +167,7 @@ async fn register(router: &Router, said: &mut NodeRegistration) -> Result<(), St
     Ok(())
 }
 
-/// Waits until there is a cluster, and founds it if this node is to.
+/// Waits until the cluster exists, and founds it if this node is a founder.
 async fn found(router: &Router, said: &NodeRegistration) {
     let found = said.folder.1.founding.as_ref().map(|it| {
         let nodes = it.founders.iter().map(record).collect();
@@ -217,7 +217,7 @@ async fn resume(router: &Router, said: &mut NodeRegistration) -> Result<(), Retu
         Err(error) => {
             tracing::warn!(%error, "announcing this node's start failed; retrying");
             let peers = peer_addresses(router, &said.reception, number);
-            // Both of two running copies may be doubled at this moment, and one of them has to stay.
+            // Two running copies may both see a duplicate at this moment, and one of them has to stay.
             refusal_by_peers(&said.quic, stamp, &peers)
                 .await
                 .filter(|it| matches!(it, ReturnError::Refused(_)))
@@ -226,7 +226,8 @@ async fn resume(router: &Router, said: &mut NodeRegistration) -> Result<(), Retu
     refusal.map_or(Ok(()), |it| Err(refused(said, it)))
 }
 
-/// Removes a refused start from the data folder. That of a doubled process stays, since the cluster may yet accept it.
+/// Removes a refused start from the data folder. That of a duplicate process stays, since the cluster may yet accept
+/// it.
 fn refused(said: &mut NodeRegistration, refusal: ReturnError) -> ReturnError {
     let (folder, stamp) = &mut said.folder;
     if matches!(refusal, ReturnError::Refused(_))
@@ -252,7 +253,7 @@ fn peer_addresses(router: &Router, reception: &JoinHandler, number: NodeId) -> V
 fn changed(router: &Router, said: &NodeRegistration) -> Option<NodeRecord> {
     let (cluster, number, me) = (router.roster(), said.number, &said.me);
     let Some(known) = cluster.nodes.get(&number) else {
-        // Without such a node this one has not heard yet that it has joined.
+        // Without such a node, this node's metadata does not show its own join yet.
         if cluster.nodes.iter().any(|(other, it)| *other > number && it.name == me.name) {
             tracing::error!(
                 number = number.0,

@@ -38,7 +38,7 @@ const JOIN_MAX: Duration = Duration::from_secs(15);
 /// Poll interval of peer discovery.
 const PAUSE: Duration = Duration::from_millis(300);
 
-/// How long others may take to hear that this node begins.
+/// Timeout for telling the peers that this node leaves discovery.
 const FAREWELL_MAX: Duration = Duration::from_millis(50);
 
 /// Interval at which an unchanged reason for waiting is reported again.
@@ -62,11 +62,11 @@ pub struct DiscoveryConfig<'a> {
     pub socket: UdpSocket,
     /// Notified of what the node waits for, whenever that changes.
     pub waits: &'a dyn Fn(&str),
-    /// Set if the cluster is to be restored: the first peer calls it to add the backup to its founding.
+    /// Set if the cluster is to be restored: the first peer calls it to add the backup to its founding parameters.
     pub restore: Option<PrepareRestore<'a>>,
 }
 
-/// Adds a backup to a founding, or says why it cannot be restored.
+/// Adds a backup to the founding parameters, or says why it cannot be restored.
 pub type PrepareRestore<'a> = &'a dyn Fn(&mut FoundingParameters) -> Result<(), Problem>;
 
 /// Why founding or joining a cluster failed.
@@ -93,7 +93,7 @@ pub enum MeetingError {
     /// The backup cannot be restored.
     #[error("{}: {}", .0.class.code, .0.detail)]
     Restore(Problem),
-    /// A restore would meet a cluster that exists, or is founded without one.
+    /// The restore targets a cluster that exists already, or is being founded without a restore.
     #[error(
         "restore_cluster_exists: {0}. A restore founds a new cluster: stop all nodes, and start all with empty data \
          folders and --restore. To go on with this cluster, leave --restore out. Move the old folders aside, \
@@ -114,7 +114,7 @@ pub enum MeetingError {
     LedgerChanged,
 }
 
-/// The number of a node, the founding if it takes part in one, and what it has learnt of the cluster.
+/// The number of a node, the founding parameters if it is a founder, and what it has learnt of the cluster.
 type DiscoveryOutcome = (u32, Option<FoundingParameters>, ClusterFacts);
 
 /// What all nodes of a cluster have in their stamps.
@@ -150,7 +150,7 @@ pub fn meet(meeting: DiscoveryConfig<'_>) -> Result<NodeId, MeetingError> {
             return Err(MeetingError::LedgerChanged);
         }
         if let Err(error) = stamp.start(folder, world::chance()) {
-            // Where the disk is full, room can only be made by a node that runs.
+            // On a full disk, only a running node can free space.
             tracing::warn!(%error, "writing the start count to the data folder failed");
         }
         if let Err(error) = way.open(async |quic, _| come_back(quic, stamp, &me).await)? {
@@ -191,7 +191,7 @@ pub fn meet(meeting: DiscoveryConfig<'_>) -> Result<NodeId, MeetingError> {
     Ok(NodeId(number))
 }
 
-/// The transport before the node runs: it asks peers, and answers with this node's presence.
+/// The transport before the node runs: it queries peers, and answers with this node's status.
 struct DiscoveryEndpoint<'a> {
     authority: &'a Authority,
     node: NodeId,
@@ -201,7 +201,7 @@ struct DiscoveryEndpoint<'a> {
 }
 
 impl DiscoveryEndpoint<'_> {
-    /// Opens the transport for the duration of some questions.
+    /// Opens the transport for the duration of `ask`.
     fn open<T>(self, ask: impl AsyncFnOnce(&Quic, &NodeContext) -> T) -> Result<T, MeetingError> {
         let (Self { authority, node, disk, socket, here }, issued_at) = (self, world::wall());
         let identity = authority.issue(node, issued_at)?;
@@ -230,7 +230,7 @@ impl DiscoveryEndpoint<'_> {
                 met = ask(&quic, &context) => met,
                 never = renewal => match never {},
             };
-            // A peer that has not heard the farewell by then learns it from the node that is here next.
+            // A peer that has missed the close by then learns of it from the next endpoint on this socket.
             timeout(FAREWELL_MAX, quic.close()).await.ok();
             context.end();
             Ok(met)
@@ -266,7 +266,7 @@ async fn ask_until_clear(
         old_peers::check(said.iter().flat_map(|it| &it.1), Release::OLDEST)?;
         let why = match decide(me, &said) {
             BootstrapDecision::Begin { number, founding } => {
-                // Random, and no other founding has it.
+                // The first founder's disk id is random, so no other cluster has it.
                 let foundationdb =
                     me.foundationdb.as_ref().map(|_| founding.founders[0].disk.clone());
                 let facts = ClusterFacts { foundationdb, is_founded_safe: true };
@@ -320,7 +320,7 @@ async fn who(quic: &Quic, address: &str) -> PeerResponse {
     (address.to_owned(), said)
 }
 
-/// Has a peer check this program, so that a wrong one never becomes a member. The inner error is a reason to ask again.
+/// Has a peer check this program, so that a wrong one never becomes a member. The inner error is retryable.
 async fn check_program(
     quic: &Quic,
     address: &str,
@@ -370,22 +370,21 @@ async fn join(
 pub enum BootstrapDecision {
     /// Take part in founding the cluster, as this number.
     Begin {
-        /// The number.
         number: u32,
-        /// How it is founded.
+        /// The founding parameters.
         founding: FoundingParameters,
     },
-    /// Ask the node at this address to be let in.
+    /// Ask the node at this address to join.
     Join(String),
-    /// Ask again. Why: what is missing, or wrong.
+    /// Retry, for this reason.
     Wait(String),
 }
 
 /// A peer's address, and its answer.
 pub(super) type PeerResponse = (String, Result<PeerStatus, String>);
 
-/// Decides the next step. Only the first peer founds a cluster, and only when all peers answer, are empty,
-/// and have the same list of peers: otherwise two clusters could form, each of them sound.
+/// Decides the next step. Only the first peer founds a cluster, and only when all peers answer, are empty, and have the
+/// same list of peers: otherwise two clusters could form, each valid on its own.
 pub fn decide(me: &PeerStatus, said: &[PeerResponse]) -> BootstrapDecision {
     let there = || said.iter().filter_map(|(address, it)| Some((address, it.as_ref().ok()?)));
     if let Some((address, _)) = there().find(|(_, it)| it.name == me.name && it.disk != me.disk) {
@@ -419,7 +418,7 @@ pub fn decide(me: &PeerStatus, said: &[PeerResponse]) -> BootstrapDecision {
     found(me, said)
 }
 
-/// The number of a founder.
+/// This node's number among the founders.
 fn place(founders: &[Founder], me: &PeerStatus) -> Option<u32> {
     let at = founders.iter().position(|it| it.name == me.name && it.disk == me.disk)?;
     u32::try_from(at + 1).ok()

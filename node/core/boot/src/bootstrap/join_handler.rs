@@ -1,4 +1,4 @@
-//! Answers of a running node to peer discovery, with the addresses of the nodes that it knows.
+//! Discovery requests to a running node, and the addresses of the nodes that it knows, including those that have moved.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::convert::Infallible;
@@ -23,7 +23,7 @@ use super::presence::{
 };
 use crate::assembly::FoundingParameters;
 
-/// Answers questions to a node's address. Clones share their state.
+/// Handles discovery requests to a node. Clones share state.
 #[derive(Clone)]
 pub struct JoinHandler(Arc<JoinHandlerState>);
 
@@ -35,14 +35,14 @@ struct JoinHandlerState {
     moves: Shared<BTreeMap<NodeId, AddressChange>>,
 }
 
-/// A node was found at another address than its record has. That counts until the record changes.
+/// A node was found at another address than its record has. The new address applies until the record changes.
 struct AddressChange {
     from: Option<String>,
     to: String,
 }
 
 impl JoinHandler {
-    /// A reception for this node. At first it knows only the founders.
+    /// Creates the handler, which at first knows only the founders.
     pub fn new(me: PeerStatus, founding: Option<FoundingParameters>) -> Self {
         Self(Arc::new(JoinHandlerState {
             me,
@@ -76,7 +76,7 @@ impl JoinHandler {
         self.0.records(node).map(|it| it.address).find(|it| !it.is_empty())
     }
 
-    /// Notes where a node has answered.
+    /// Records the address at which a node has answered.
     fn set_address(&self, node: NodeId, address: &str) {
         if self.address(node).as_deref() != Some(address) {
             tracing::info!(peer = node.0, address, "node found at another address");
@@ -90,7 +90,7 @@ impl JoinHandler {
         self.0.records(node).next().map(|it| it.disk)
     }
 
-    /// The nodes of the roster, or the founders while it is empty.
+    /// The nodes in the cluster metadata, or the founders while that is empty.
     pub(super) fn nodes(&self) -> Vec<NodeId> {
         let roster = self.0.router().map_or_default(|it| it.roster());
         if !roster.nodes.is_empty() {
@@ -105,7 +105,7 @@ impl JoinHandler {
         disk_id(&self.0.me.disk)
     }
 
-    /// Refuses nodes of other clusters that have this one's name and secret: a number stays with one disk for ever.
+    /// Refuses nodes of other clusters that have this one's name and secret: a number stays with one disk forever.
     ///
     /// An unknown number may have just joined. If it is of another cluster, it has dialed this node for a number and a
     /// disk that it knows, and refuses the connection itself.
@@ -118,7 +118,7 @@ impl JoinHandler {
         })
     }
 
-    /// The handler for questions of peers.
+    /// The handler for discovery requests of peers.
     pub fn answer(&self) -> Answering {
         let inner = Arc::clone(&self.0);
         Arc::new(move |requester, question| {
@@ -140,7 +140,7 @@ impl JoinHandlerState {
         self.router().map_or(founded, |it| it.roster().release().max(founded))
     }
 
-    /// The record of a node in the roster, and then the one from the founding.
+    /// The record of a node in the cluster metadata, then the one in the founding parameters.
     fn records(&self, node: NodeId) -> impl Iterator<Item = NodeRecord> {
         let known = self.router().and_then(|it| it.roster().nodes.get(&node).cloned());
         let founders = self.founding.iter().flat_map(|it| &it.founders);
@@ -186,7 +186,7 @@ impl JoinHandlerState {
         if known.is_some_and(|it| !starts.include(it)) {
             return Err(ReturnError::Refused(ResumeError::Outlived));
         }
-        // The process whose start the cluster has accepted is the node, also before it has heard so.
+        // The process whose start the cluster has accepted is the node, even before it has learnt that.
         let is_accepted = starts.heard < starts.count && known == starts.newest();
         requester
             .double
@@ -194,7 +194,7 @@ impl JoinHandlerState {
             .map_or(Ok(()), |it| Err(ReturnError::Doubled(it.to_string())))
     }
 
-    /// The meta group has the last word.
+    /// The meta group makes the final decision.
     async fn resume(&self, requester: Requester, starts: Starts) -> DiscoveryResponse {
         if let Err(error) = self.may_return(requester, &starts) {
             return DiscoveryResponse::Resume(Err(error));

@@ -1,7 +1,7 @@
 //! Check for running nodes of an older program, in a cluster that is too old for a rolling upgrade.
 //!
-//! The check only tells the operator. What keeps the data safe is that no shard runs before the release is raised, which
-//! takes a start of every node with this program.
+//! The check only informs the operator. What keeps the data safe is that no shard runs before the release is raised,
+//! which takes a start of every node with this program.
 
 use std::future::pending;
 use std::time::Duration;
@@ -19,7 +19,7 @@ use super::presence::{
 /// Timeout for the answer of a peer, and the pause between two checks.
 const PERIOD: Duration = Duration::from_secs(1);
 
-/// Refuses to start beside a node whose program is older than `release`.
+/// Refuses to start alongside a node whose program is older than `release`.
 ///
 /// One that is still in peer discovery does not count: its cluster may be about to refuse it.
 pub(super) fn check<'a>(
@@ -57,7 +57,7 @@ pub(super) async fn watch(
         if let Err(error) = check(&peers, Release::OLDEST) {
             return error;
         }
-        // The previous release may run if the cluster is finalized for it, which the local roster may not show yet.
+        // The previous release may run if the cluster is finalized for it, which the local metadata may not show yet.
         if let Err(error) = check(&peers, Release::NEWEST)
             && meta::cluster(router).await.is_some_and(|it| it.release < Release::OLDEST.0)
         {
@@ -73,7 +73,7 @@ mod tests {
 
     #[test]
     fn only_a_member_with_an_older_program_is_refused() {
-        // As the first release answers.
+        // An answer in the format of the first release.
         let peer = |release: u16, stage: &str| -> PeerStatus {
             let json = format!(
                 r#"{{"name":"n2","disk":"0f","zone":"","weight":100,"peers":[],"shards":8,"copies":3,

@@ -17,14 +17,14 @@ use serde::{Deserialize, Serialize};
 use super::old_peers;
 use crate::assembly::{DataDirIdentity, Founder, FoundingParameters};
 
-/// A question to the node at an address.
+/// A request to the node at an address.
 #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
 pub(super) enum DiscoveryRequest {
-    /// Asks for the node's presence.
+    /// Asks for the node's [`PeerStatus`].
     Who,
     /// May this node join?
     Join(Founder),
-    /// May this node go on with the folder that has these starts, as far as is known there?
+    /// May this node resume with a folder that has these starts, according to the peer's local metadata?
     Return(Starts),
     /// Asks as `Return` does, and has the cluster record the start.
     Resume(Starts),
@@ -35,13 +35,13 @@ pub(super) enum DiscoveryRequest {
 /// The answer to a [`DiscoveryRequest`].
 #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
 pub(super) enum DiscoveryResponse {
-    /// The presence of the node that was asked.
+    /// The status of the queried node.
     Here(Box<PeerStatus>),
     /// The asking node has joined under this number.
     Joined(u32),
     /// Joining was refused, for this reason.
     Refused(String),
-    /// Whether the asking node may go on with its folder.
+    /// Whether the asking node may resume with its folder.
     Resume(Result<(), ReturnError>),
     /// Whether the program can serve the data of the cluster.
     Program(Result<(), String>),
@@ -86,14 +86,14 @@ pub enum BootstrapStage {
 }
 
 impl PeerStatus {
-    /// This node's description, with the address where it was found.
+    /// This node's founder record, with the address where it was found.
     pub fn at(&self, address: &str) -> Founder {
         let Self { name, disk, zone, weight, release, .. } = self.clone();
         Founder { name, disk, zone, weight, address: address.to_owned(), release }
     }
 }
 
-/// A node as the cluster keeps it.
+/// The cluster's record of a founder.
 pub(super) fn record(founder: &Founder) -> NodeRecord {
     let Founder { name, disk, zone, weight, address, release } = founder.clone();
     NodeRecord { name, disk: disk_id(&disk), zone, weight, address, release }
@@ -125,13 +125,13 @@ const SLOW_ANSWER_MAX: Duration = Duration::from_secs(2);
 /// That timeout for a node that runs already, whose start it does not delay.
 const LATE_ANSWER_MAX: Duration = Duration::from_secs(5);
 
-/// Why a node does not go on with its folder.
+/// Why a node cannot resume with its folder.
 #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize, thiserror::Error)]
 pub enum ReturnError {
     /// The cluster refuses the folder.
     #[error("{}: {}", .0.problem().class.code, .0.problem().detail)]
     Refused(ResumeError),
-    /// Another process that says it is this node runs at this address.
+    /// Another process that claims to be this node runs at this address.
     #[error(
         "node_doubled: another process that is this node runs at {0}. Stop it first, or \
          start this one with another name and an empty folder."
@@ -165,7 +165,7 @@ pub(super) async fn come_back(
         // The cluster is this node alone.
         return Ok(());
     }
-    // With a full disk the last start is that of another process, for which this one must not be taken.
+    // With a full disk the last recorded start is another process's, which this one must not be mistaken for.
     let heard = Starts { heard: stamp.starts.count, ..stamp.starts.clone() };
     for question in
         [DiscoveryRequest::Return(heard), DiscoveryRequest::Resume(stamp.starts.clone())]
@@ -195,8 +195,8 @@ pub(super) async fn come_back(
     Ok(())
 }
 
-/// Asks peers whether the folder of a running node is outdated or in use. If a copy of it is the node, the replies of the
-/// meta group go to the copy's address; these answers come back on the connection of the question.
+/// Asks peers whether the folder of a running node is outdated or in use. If a copy of it is the node, the replies of
+/// the meta group go to the copy's address; these answers come back on the connection of the request.
 pub(super) async fn refusal_by_peers(
     quic: &Quic,
     stamp: &DataDirIdentity,
@@ -214,7 +214,7 @@ pub(super) async fn refusal_by_peers(
 }
 
 /// Has a peer register the record of a running node. At a new address the node gets no replies, and so cannot find the
-/// leader of the meta group. The caller repeats this until the roster has the record.
+/// leader of the meta group. The caller repeats this until the cluster metadata has the record.
 pub(super) async fn join_through(
     quic: &Quic,
     stamp: &DataDirIdentity,

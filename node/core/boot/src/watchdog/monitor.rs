@@ -26,7 +26,7 @@ use super::note::{
 use super::signals;
 use crate::assembly::AssemblyConfig;
 
-/// Takes the [`HandlerFault`] of another node.
+/// The service that receives the [`HandlerFault`] of another node.
 const SERVICE: &str = "handler-fault";
 
 /// Pause before a fault is reported again.
@@ -37,11 +37,11 @@ pub(crate) struct Watchdog {
     destination: FaultSlot,
     /// The unreported faults of this node, by their offsets in the file.
     faults: Shared<BTreeMap<u64, HandlerFault>>,
-    /// Those of other nodes.
+    /// The faults of other nodes.
     foreign_faults: Shared<Vec<HandlerFault>>,
     /// A fault of each disabled handler.
     disabling: Vec<HandlerFault>,
-    /// Takes the offsets of records that the thread is to mark.
+    /// Sends the offsets of records that the thread is to mark as reported.
     reported: Sender<u64>,
     /// Keeps the descriptor of the destination open.
     _file: Arc<File>,
@@ -75,7 +75,7 @@ impl Watchdog {
         Ok(Self { destination, faults, foreign_faults, disabling, reported, _file: file })
     }
 
-    /// Tells the shards of the faults of earlier processes and of other nodes, as long as the node lives.
+    /// Reports the faults of earlier processes and of other nodes to their shards, as long as the node lives.
     pub(crate) async fn report(self: Arc<Self>, client: Client) {
         let (this, client) = (&*self, &client);
         let take = |body: bytes::Bytes| async move {
@@ -102,7 +102,8 @@ impl Watchdog {
         }
     }
 
-    /// The shard's leader may hang in the same handler, and take no report. The next leader then knows of it beforehand.
+    /// The shard's leader may hang in the same handler, and accept no report. The next leader then knows of it
+    /// beforehand.
     async fn warn_nodes(&self, client: &Client) {
         while let Some(faults) = self.unreported() {
             for fault in faults.values() {
@@ -184,7 +185,7 @@ async fn pause(client: &Client) {
     client.router().peers().context().sleep(RETRY_PAUSE).await;
 }
 
-/// Returns whether the entity's shard has taken the fault.
+/// Returns whether the entity's shard has stored the fault.
 async fn try_report(client: &Client, fault: HandlerFault) -> bool {
     let roster = client.router().roster();
     let Some(shard) = roster.directory().and_then(|it| it.shard_for(&fault.entity)) else {
@@ -244,9 +245,9 @@ struct HandlerSample {
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 enum HangVerdict {
     InTime,
-    /// It can be ended at a yield point.
+    /// It can be interrupted at a yield point.
     Overdue,
-    /// Only the end of the process ends it.
+    /// Only ending the process stops it.
     Hung,
 }
 
@@ -328,7 +329,7 @@ const FILE: &str = "handler-faults.bin";
 /// A handler is disabled when it has ended the node for this many entities within [`DISABLING_WINDOW`].
 const DISABLING_ENTITIES: usize = 3;
 
-/// Faults that are further apart are taken for rare input, and the handler stays.
+/// Faults that are further apart are attributed to rare input, and the handler stays enabled.
 const DISABLING_WINDOW: Duration = Duration::from_hours(1);
 
 /// The file of faults, as a new process has found it.

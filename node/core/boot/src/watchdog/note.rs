@@ -43,10 +43,10 @@ thread_local! {
     static IS_REGISTERED: Cell<bool> = const { Cell::new(false) };
 }
 
-/// The place of the [`FaultProgress`] in a record.
+/// The offset of the [`FaultProgress`] in a record.
 pub(super) const PROGRESS_OFFSET: u64 = 2;
 
-/// How far a stored fault has been dealt with.
+/// The processing state of a stored fault.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(super) enum FaultProgress {
     /// It has ended the last process.
@@ -141,7 +141,7 @@ impl ThreadNote {
         self.overdue_run.load(Relaxed) == self.run.load(Relaxed)
     }
 
-    /// Has a run end at its next yield point.
+    /// Makes a run end at its next yield point.
     pub(super) fn interrupt(&self, run: u64) {
         self.overdue_run.store(run, Relaxed);
     }

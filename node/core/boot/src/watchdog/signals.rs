@@ -18,7 +18,7 @@ const SIGNALS: [c_int; 4] = [SIGSEGV, SIGBUS, SIGABRT, SIGILL];
 /// The signal actions that were installed before ours.
 static PREVIOUS: OnceLock<[libc::sigaction; SIGNALS.len()]> = OnceLock::new();
 
-/// Sets the handler for this process. A repeat changes nothing.
+/// Installs the handler for this process. Idempotent.
 pub(super) fn install() -> io::Result<()> {
     // SAFETY: all zeros are the default action, with an empty mask.
     let empty: libc::sigaction = unsafe { mem::zeroed() };

@@ -10,7 +10,7 @@ use runtime::clock::Clock;
 use super::rig::Nodes;
 use super::tally::Add;
 
-/// A clock that is so many microseconds ahead.
+/// A clock that is ahead by this many microseconds.
 struct Ahead(i64);
 
 impl Clock for Ahead {

@@ -1,4 +1,4 @@
-//! Bytes that rot while a node is off, and files that go while it runs.
+//! Bit rot while a node is off, and files that vanish while it runs.
 
 use std::os::unix::fs::FileExt;
 
@@ -7,10 +7,10 @@ use super::rig::{NODES, Nodes, cut, files, flip, length};
 /// Bytes before the first entry of a segment.
 const HEADER_BYTES: u64 = 24;
 
-/// Files above so many bytes are broken: smaller ones hold little.
+/// Only files above this size are corrupted: smaller ones hold little.
 const LARGE: u64 = 2_000;
 
-/// A broken byte of a node's files costs at most its copies, which begin new lives.
+/// A corrupt byte in a node's files costs at most its replicas, which start new incarnations.
 fn survives(nodes: &mut Nodes, folder: &str, part: u64, parts: u64) {
     nodes.add(300);
     nodes.agree();
@@ -59,7 +59,7 @@ fn a_torn_end_of_the_log_is_cut_and_nothing_is_lost() {
     for node in 1..=NODES {
         let segments = files(&nodes.folder(node).join("log"));
         let last = segments.iter().rfind(|it| length(it) > HEADER_BYTES).unwrap();
-        // Half a frame that nobody was told of: as a power cut leaves it.
+        // Half a frame that was never acknowledged, as a power cut leaves it.
         let whole = length(last);
         let half = std::fs::read(last).unwrap()[24..40].to_vec();
         let file = std::fs::File::options().write(true).open(last).unwrap();
@@ -81,7 +81,7 @@ fn a_log_whose_end_is_missing_is_replaced_by_what_others_have() {
     nodes.stop(2);
     let segments = files(&nodes.folder(2).join("log"));
     let largest = segments.iter().max_by_key(|it| length(it)).unwrap();
-    // A file system that forgot what it had synced: the copy seems whole, and is not. One of three may.
+    // A file system that lost synced data: the replica seems complete, and is not. That is tolerated for one of three.
     cut(largest, length(largest) / 2);
     nodes.start(2).unwrap();
     nodes.add(100);

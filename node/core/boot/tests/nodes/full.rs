@@ -35,8 +35,8 @@ fn folder(name: &str) -> PathBuf {
     PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join(name)
 }
 
-/// Mounts a small disk at a folder of this name and runs `first` there; makes it larger, and runs
-/// `second`. Yields what they said; none where that cannot be done.
+/// Mounts a small disk at a folder of this name and runs `first` there; makes it larger, and runs `second`. Returns
+/// their output, or `None` where mounting is not possible.
 fn on_small_disk(name: &str, first: &str, second: &str) -> Option<String> {
     let disk = folder(name);
     fs::create_dir_all(&disk).unwrap();
@@ -64,7 +64,7 @@ fn on_small_disk(name: &str, first: &str, second: &str) -> Option<String> {
     Some(said)
 }
 
-/// What was acknowledged, on a disk that is not full.
+/// Saves the acknowledged sums on a disk that is not full.
 fn remember(name: &str, added: &BTreeMap<u64, u64>) {
     fs::write(folder(&format!("{name}.added")), serde_json::to_vec(added).unwrap()).unwrap();
 }
@@ -77,14 +77,14 @@ fn check_remembered(name: &str, room: DiskLimits) {
     let added: BTreeMap<u64, u64> = serde_json::from_slice(&added).unwrap();
     for (tally, sum) in &added {
         let found = nodes.sum(1, *tally).unwrap();
-        // The last one may have had an effect that nobody learned of.
+        // The last command may have had an effect without being acknowledged.
         assert!(found == *sum || found == sum + 1, "tally {tally} is {found}, and was {sum}");
     }
     nodes.fill(1, FILLER_BYTES).unwrap();
     nodes.stop_all();
 }
 
-/// Room for what was taken before.
+/// A reserve for writes that were already accepted.
 const CAREFUL: DiskLimits = DiskLimits { free_bytes_min: 64 << 20, ..ROOM };
 
 #[test]
@@ -119,7 +119,7 @@ fn what_was_taken_is_there() {
     check_remembered("full", CAREFUL);
 }
 
-/// Nobody looks how much is left.
+/// No reserve of free space.
 const CARELESS: DiskLimits = DiskLimits { free_bytes_min: 0, ..ROOM };
 
 #[test]

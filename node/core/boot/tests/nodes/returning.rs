@@ -1,4 +1,4 @@
-//! Nodes that come and go.
+//! Nodes that stop and restart.
 
 use std::thread::sleep;
 use std::time::Duration;

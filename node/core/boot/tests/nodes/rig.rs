@@ -1,4 +1,4 @@
-//! Nodes to test, their files, and what they should hold.
+//! Test cluster: its nodes, their files, and the expected state.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File, OpenOptions};
@@ -59,23 +59,23 @@ pub(crate) struct Nodes {
     places: Places,
     running: BTreeMap<u32, AssembledNode>,
     clients: BTreeMap<u32, Client>,
-    /// Nodes that cannot go on.
+    /// Nodes that have reported a fatal error.
     failed: Arc<Failed>,
     added: BTreeMap<u64, u64>,
     commands: u64,
 }
 
-/// Where nodes are.
+/// Addresses of the nodes.
 type Places = Arc<Shared<BTreeMap<NodeId, String>>>;
 
 #[derive(Default)]
 struct Failed(Shared<BTreeSet<u32>>);
 
 impl Nodes {
-    /// A cluster of its own, in a folder of this name, that serves.
+    /// Starts a new cluster in a folder of this name, and waits until it serves.
     pub(crate) fn new(name: &str) -> Self {
         let folder = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join(name);
-        // What an earlier run left is of no use.
+        // Removes leftovers of an earlier run.
         fs::remove_dir_all(&folder).ok();
         let mut nodes = Self::at(folder, ROOM);
         (1..=NODES).for_each(|node| nodes.start(node).unwrap());
@@ -90,12 +90,10 @@ impl Nodes {
         Self { folder, room, places, running, clients, failed, added, commands: 0 }
     }
 
-    /// The data folder of a node.
     pub(crate) fn folder(&self, node: u32) -> PathBuf {
         self.folder.join(format!("node-{node}"))
     }
 
-    /// Switches a node on.
     pub(crate) fn start(&mut self, node: u32) -> Result<(), StartError> {
         let mut registry = Registry::default();
         registry.add::<Meta>();
@@ -134,7 +132,7 @@ impl Nodes {
         Ok(())
     }
 
-    /// A node is where it was before, if it was anywhere.
+    /// A restarted node keeps its address.
     fn connect(&self, node: NodeId) -> ConnectTransport {
         let authority = Authority::of("test", b"a secret that is long enough").unwrap();
         let authority = Arc::new(authority);
@@ -148,7 +146,6 @@ impl Nodes {
         over_quic(TransportConfig { authority, node, disk, is_member, socket, addresses, answer })
     }
 
-    /// Switches a node off.
     pub(crate) fn stop(&mut self, node: u32) {
         self.clients.remove(&node);
         self.running.remove(&node).unwrap().stop();
@@ -159,7 +156,6 @@ impl Nodes {
         self.failed.0.with(|it| it.contains(&node))
     }
 
-    /// Switches all of them off.
     pub(crate) fn stop_all(&mut self) {
         let nodes: Vec<_> = self.running.keys().copied().collect();
         for node in nodes {
@@ -167,7 +163,7 @@ impl Nodes {
         }
     }
 
-    /// Lets something happen on a node.
+    /// Runs `work` on a node.
     fn on<F: Future>(&self, node: u32, work: F) -> F::Output {
         let running = &self.running[&node];
         running.handle().block_on(running.context().scope(work))
@@ -200,7 +196,7 @@ impl Nodes {
         wait_until(&format!("{what} in {}", self.folder.display()), holds);
     }
 
-    /// Adds to tallys, so many times, through any node. Every command is acknowledged in the end.
+    /// Adds to tallies `times` times, through any node. Every command is eventually acknowledged.
     pub(crate) fn add(&mut self, times: u64) {
         let node = self.any();
         let client = self.clients[&node].clone();
@@ -247,9 +243,9 @@ impl Nodes {
         self.on(self.any(), command)
     }
 
-    /// Adds once, with as many bytes, and tells whether it was taken.
+    /// Adds once, with this many filler bytes, and returns whether it was accepted.
     pub(crate) fn fill(&mut self, tally: u64, bytes: u64) -> Result<(), Failure> {
-        // Nothing that would compress.
+        // Incompressible bytes.
         let byte = |n: u64| ((n + (tally << 20)).wrapping_mul(0x9e37_79b9) >> 7).to_le_bytes()[0];
         let filler = (0..bytes).map(byte).collect();
         let node = self.any();
@@ -264,7 +260,7 @@ impl Nodes {
         }
     }
 
-    /// Every tally is what was added to it, whichever node is asked.
+    /// Checks every tally's sum through every node.
     pub(crate) fn check_sums(&self) {
         for node in self.running.keys() {
             for (tally, sum) in &self.added {
@@ -273,7 +269,7 @@ impl Nodes {
         }
     }
 
-    /// What a tally is.
+    /// The sum of a tally.
     pub(crate) fn sum(&self, node: u32, tally: u64) -> Result<u64, Failure> {
         let client = self.clients[&node].clone();
         let body = Look {}.encoded(Release::NEWEST);
@@ -285,7 +281,8 @@ impl Nodes {
         }
     }
 
-    /// Reads a tally in a session, with no pause between reads, until so many in a row have not moved it on.
+    /// Reads a tally in a session, with no pause between reads, until `in_a_row` consecutive reads have not advanced
+    /// the session.
     pub(crate) fn read_until_replicas_answer(&self, node: u32, tally: u64, in_a_row: u32) {
         let (client, body) = (&self.clients[&node], Look {}.encoded(Release::NEWEST));
         let request = Request { to: at(tally), tag: Look::TAG, body };
@@ -305,7 +302,7 @@ impl Nodes {
         self.on(node, async { tokio::time::timeout(TIMEOUT, reading).await }).unwrap();
     }
 
-    /// Waits until all nodes have a copy of every shard that is caught up, and compares them.
+    /// Waits until all nodes have a caught-up replica of every shard, and compares them.
     pub(crate) fn agree(&mut self) {
         for shard in (0..SHARDS).map(ShardId).chain([META]) {
             wait_until("the copies are equal", || {
@@ -315,7 +312,7 @@ impl Nodes {
         }
     }
 
-    /// Starts nodes again that cannot go on, as whoever watches their processes does.
+    /// Restarts failed nodes, as a process supervisor would.
     fn restart_failed(&mut self) {
         for node in self.failed.0.with(std::mem::take) {
             self.stop(node);
@@ -335,10 +332,10 @@ impl Nodes {
         if !are_equal || !are_members || groups.len() != self.running.len() {
             return Err(format!("shard {}: {statuses:?}", shard.0));
         }
-        // A copy that finds damage while it is read begins a new life.
+        // A replica that finds damage while it is read starts a new incarnation.
         let rows = groups.iter().map(rows).collect::<Result<Vec<_>, _>>();
         let rows = rows.map_err(|error| error.to_string())?;
-        // An entry may have been applied between two looks.
+        // An entry may have been applied between two reads.
         let is_still = groups.iter().all(|it| it.status().applied == first.applied);
         match rows.iter().position(|it| *it != rows[0]) {
             Some(at) if is_still => Err(format!("rows of shard {} differ at {at}", shard.0)),
@@ -347,7 +344,7 @@ impl Nodes {
         }
     }
 
-    /// Adds so many times, and waits until no log has the first of these entries: a node that is off needs a snapshot.
+    /// Adds `times` times, and waits until no log has the first of these entries: a node that is off needs a snapshot.
     pub(crate) fn add_and_purge(&mut self, times: u64) {
         let statuses = |nodes: &Self| -> Vec<_> {
             let routers = nodes.running.values().map(|it| it.node().router());
@@ -358,12 +355,12 @@ impl Nodes {
         wait_until("the logs are purged", || statuses(self).iter().all(|it| it.purged > last));
     }
 
-    /// What must be there: sums by their tallies.
+    /// The expected sums by tally.
     pub(crate) fn added(&self) -> &BTreeMap<u64, u64> {
         &self.added
     }
 
-    /// The life of each copy on a node.
+    /// The incarnation of each replica on a node.
     pub(crate) fn lives(&self, node: u32) -> Vec<u32> {
         let hosted = self.running[&node].node().router().all_hosted();
         hosted.into_values().filter_map(|it| Some(it.group?.member().life)).collect()
@@ -402,13 +399,13 @@ pub(crate) fn files(folder: &Path) -> Vec<PathBuf> {
     files
 }
 
-/// How much is written in a file. Zeros in the end of a log wait for more.
+/// The written length of a file, without the preallocated zeros at the end of a log.
 pub(crate) fn length(file: &Path) -> u64 {
     let last = fs::read(file).unwrap().iter().rposition(|it| *it != 0);
     last.map_or(0, |it| it as u64 + 1)
 }
 
-/// Breaks a byte of a file. Doing it twice mends it.
+/// Corrupts a byte of a file. Doing it twice restores it.
 pub(crate) fn flip(file: &Path, at: u64) {
     let file = OpenOptions::new().read(true).write(true).open(file).unwrap();
     let mut byte = [0];
@@ -416,7 +413,7 @@ pub(crate) fn flip(file: &Path, at: u64) {
     file.write_all_at(&[byte[0] ^ 0x40], at).unwrap();
 }
 
-/// Cuts the end of a file off.
+/// Truncates a file.
 pub(crate) fn cut(file: &Path, length: u64) {
     File::options().write(true).open(file).unwrap().set_len(length).unwrap();
 }

@@ -1,4 +1,4 @@
-//! What commands go to: sums, with as many bytes as a test likes.
+//! The test entity: a sum, with any amount of filler bytes.
 
 use entity::registry::Rows;
 use entity::{Answer, Context, Entity, Handle, Never, Table, contract, data};
@@ -30,7 +30,7 @@ impl Entity for Tally {
     type Tables = (Rows<Fillers>,);
 }
 
-/// What came with additions, by their number.
+/// The filler bytes of additions, by their number.
 pub(crate) enum Fillers {}
 
 impl Table for Fillers {

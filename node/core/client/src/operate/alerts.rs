@@ -94,7 +94,6 @@ struct Definition {
 }
 
 impl AlertRules {
-    /// Does what the command says.
     pub fn run(self) -> LocalBoxFuture<'static, Result<(), OperateError>> {
         Box::pin(async move {
             const COLUMNS: &str = "name rule/severity is_custom rule/is_disabled rule/summary";
@@ -111,7 +110,6 @@ impl AlertRules {
 }
 
 impl AlertReceivers {
-    /// Does what the command says.
     pub fn run(self) -> LocalBoxFuture<'static, Result<(), OperateError>> {
         Box::pin(async move {
             const COLUMNS: &str = "name receiver/severity_min receiver/format is_locked";
@@ -142,7 +140,6 @@ impl AlertReceivers {
 }
 
 impl Silences {
-    /// Does what the command says.
     pub fn run(self) -> LocalBoxFuture<'static, Result<(), OperateError>> {
         Box::pin(async move {
             const COLUMNS: &str = "name silence/ends_at silence/matchers silence/comment";

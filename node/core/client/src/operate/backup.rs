@@ -75,7 +75,6 @@ struct BackupFailureBody {
 }
 
 impl Backups {
-    /// Does what the command says.
     pub async fn run(self) -> Result<(), OperateError> {
         let (order, waiting) = match self {
             Self::Create { target, verify, keep_days, waiting } => (
@@ -95,14 +94,14 @@ impl Backups {
             vec![last.map_or("The backup goes on; see `roost backups status`.".to_owned(), |it| {
                 it.text()
             })];
-        // The node may not have heard yet that the cluster has noted this backup.
+        // The node may not know yet that the cluster has recorded this backup.
         lines.extend(warnings.iter().filter(|it| !it.is_about_age()).map(BackupFailureBody::text));
         print(&waiting.asking, &answer, &lines.join("\n"));
         Ok(())
     }
 }
 
-/// A target as it is meant in any working directory. What begins like a URL stays as it is.
+/// Makes a target path absolute. A URL is left unchanged.
 pub fn absolute(target: String) -> String {
     let folder = Some(&target)
         .filter(|it| !it.split('/').next().is_some_and(|first| first.contains(':')))
@@ -259,7 +258,6 @@ struct RestoreFailureBody {
 }
 
 impl RestoreVerb {
-    /// Does what the command says.
     pub async fn run(self) -> Result<(), OperateError> {
         let Self::Restore(restore) = self;
         restore.run().await
@@ -320,7 +318,6 @@ impl RestoreStatusBody {
 }
 
 impl Resume {
-    /// Does what the command says.
     pub async fn run(self) -> Result<(), OperateError> {
         let resume = Some(json!({ "is_paused": false }));
         let answer = self.asking.send(Method::PUT, "pause", resume).await?;

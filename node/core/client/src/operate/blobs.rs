@@ -51,7 +51,6 @@ struct BlobNodeBody {
 }
 
 impl Blobs {
-    /// Does what the command says.
     pub async fn run(self) -> Result<(), OperateError> {
         let (answer, asking) = match self.command {
             Command::Status(asking) => (asking.send(Method::GET, PATH, None).await?, asking),

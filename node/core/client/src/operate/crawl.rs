@@ -75,7 +75,6 @@ struct CrawlCountsBody {
 }
 
 impl Crawls {
-    /// Does what the command says.
     pub async fn run(self) -> Result<(), OperateError> {
         match self {
             Self::List(asking) => list(&asking).await,
@@ -89,7 +88,7 @@ impl Crawl {
         let (asking, answer) = (&self.waiting.asking, self.start().await?);
         let view: CrawlView = read(&answer)?;
         let summary = format!("Crawl {} is {}: {}.", view.crawl, view.state, view.progress());
-        // It may have words of a site.
+        // It may contain text from the crawled site.
         let reason = view.reason.map(|it| it.replace(char::is_control, " "));
         if matches!(&*view.state, "running" | "done") {
             print(asking, &answer, &format!("{summary}\n{}", reason.unwrap_or_default()));

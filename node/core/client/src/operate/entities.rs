@@ -64,11 +64,7 @@ pub struct Inspect {
 }
 
 impl Entities {
-    /// Does what the command says.
-    ///
-    /// # Errors
-    ///
-    /// [`OperateError`], also for a refusal of the entity.
+    /// Runs the command. A refusal by the entity is an error too.
     pub async fn run(self) -> Result<(), OperateError> {
         match self {
             Self::Inspect(inspect) => inspect.run().await,

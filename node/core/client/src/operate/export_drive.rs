@@ -77,7 +77,7 @@ impl Download {
     }
 }
 
-/// Refuses what would lead to another route.
+/// Rejects a handle that would lead to another route.
 fn handle(text: &str) -> Result<String, &'static str> {
     let is_word =
         !text.is_empty() && text.chars().all(|it| it.is_ascii_alphanumeric() || it == '_');

@@ -80,7 +80,7 @@ Examples:
 
 For buckets and keys use a client of S3, such as rclone.";
 
-/// Bytes that are read of a file at once.
+/// Chunk size for reading a file, in bytes.
 const PIECE_BYTES: usize = 256 * 1024;
 
 /// A page of `GET /v2/me/files`.
@@ -122,7 +122,6 @@ pub enum FilesError {
 }
 
 impl Files {
-    /// Does what the command says.
     pub async fn run(self) -> Result<(), FilesError> {
         let (to, prefix) = self.to.as_deref().map(split_prefix).unzip();
         let token = account_token_file(self.token_file).as_deref().map(read_token).transpose()?;
@@ -218,7 +217,7 @@ impl FilesClient {
             return Ok(());
         };
         let failed = |error| FilesError::Io(path.clone(), error);
-        // Under another name until it is whole: what was there stays if the download breaks off.
+        // Written under a temporary name, so that an existing file survives an interrupted download.
         let part = part_of(&path);
         let mut file = File::create(&part).await.map_err(failed)?;
         while let Some(piece) = transport::chunk(&mut answer).await? {

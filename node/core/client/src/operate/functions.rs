@@ -92,7 +92,6 @@ struct Deployment {
 }
 
 impl Functions {
-    /// Does what the command says.
     pub async fn run(self) -> Result<(), OperateError> {
         match self.command {
             Command::List(asking) => {
@@ -125,8 +124,8 @@ impl Functions {
             }
             Command::Delete(of) => {
                 of.send(Method::GET, "/versions", None).await?;
-                // The schedule needs the widest scope, so a key without it changes nothing.
-                // No schedule has a longer name than 64 characters.
+                // The schedule needs the widest scope, so a key without it changes nothing. Schedule names have at most
+                // 64 characters.
                 for kind in ["schedules", "upstreams"].into_iter().filter(|_| of.name.len() < 56) {
                     match of.asking.send(Method::DELETE, &of.companion(kind), None).await {
                         Err(OperateError::Refused(why)) if why.starts_with("schedule_unknown") => {}
@@ -171,7 +170,7 @@ impl OfFunction {
         Ok(())
     }
 
-    /// An upstream that exists keeps all that it has, such as its access rules.
+    /// An existing upstream keeps its settings, such as its access rules.
     async fn add_route(&self, route: &str) -> Result<(), OperateError> {
         let mut upstream = match self
             .asking

@@ -58,11 +58,10 @@ pub struct OfQueue {
     asking: ClientOptions,
 }
 
-/// Items of one answer.
+/// The page size, as a query parameter.
 const PAGE: &str = "limit=100";
 
 impl Queues {
-    /// Does what the command says.
     pub async fn run(self) -> Result<(), OperateError> {
         let sweep = |kind: &str| Some(json!({ "sweep": kind }));
         let pause = |is_paused: bool| Some(json!({ "is_paused": is_paused }));
@@ -102,7 +101,7 @@ async fn list(asking: &ClientOptions) -> Result<String, OperateError> {
 }
 
 impl OfQueue {
-    /// Sends a request to a path below that of the queue, and returns how the queue is doing then.
+    /// Sends a request to a path below that of the queue, and returns the resulting status of the queue.
     async fn change(
         &self,
         method: Method,

@@ -75,7 +75,6 @@ struct ScopeRow {
 const OPERATIONS_SHOWN: usize = 3;
 
 impl Keys {
-    /// Does what the command says.
     pub async fn run(self) -> Result<(), OperateError> {
         match self.command {
             Command::List(asking) => {
@@ -221,7 +220,6 @@ struct AuditLogRow {
 }
 
 impl AuditLog {
-    /// Does what the command says.
     pub async fn run(self) -> Result<(), OperateError> {
         let Self::Search(audit) = self;
         audit.run().await
@@ -285,11 +283,7 @@ pub fn shown(time: Time) -> String {
     format!("{:.19}Z", time.to_string())
 }
 
-/// Reads a time, a date, or a duration, of which `from_now` makes a time.
-///
-/// # Errors
-///
-/// A message that names these forms.
+/// Parses a time, a date, or a duration, which `from_now` turns into a time. The error names these forms.
 pub fn parse(text: &str, from_now: fn(Duration) -> Time) -> Result<Time, &'static str> {
     let duration = humantime::parse_duration(text).ok();
     let time = text.parse().or_else(|_| format!("{text}T00:00:00Z").parse()).ok();

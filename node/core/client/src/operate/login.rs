@@ -205,7 +205,7 @@ pub(crate) fn prompt(what: &str) -> io::Result<String> {
     terminal.read_secure_line()
 }
 
-/// Has the cluster check a credential, and describes its owner.
+/// Checks a credential with the cluster, and describes its owner.
 async fn identify(login: &ClusterAccess, role: LoginRole) -> Result<String, OperateError> {
     let connection = OperatorConnection::new(login.clone())?;
     let get = |path: &str| connection.request(Method::GET, path.to_owned(), None);

@@ -15,7 +15,7 @@ use super::options::{ClientOptions, OperateError, read};
 use super::table::escaped;
 use crate::api::ApiError;
 
-/// Poll interval while it follows, and nothing has come.
+/// Poll interval while following, when no new lines have arrived.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Prints the newest log lines of all nodes and of the programs that send theirs, the oldest first.
@@ -79,7 +79,6 @@ struct LogLineBody {
 }
 
 impl Logs {
-    /// Prints the lines.
     pub async fn run(self) -> Result<(), OperateError> {
         let (search, mut warned) = (self.search(), String::new());
         let ask = async |more: String| {

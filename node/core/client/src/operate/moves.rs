@@ -9,7 +9,7 @@ use super::status::{Status, TWO_NODES};
 use super::table::{Table, or_dash};
 use crate::status::{NodePlacement, ShardPlacement, ShardRole};
 
-/// Said of a move that is not waited for.
+/// Printed for a move that is not awaited.
 const BEGUN: &str = "The move has begun.";
 
 /// The verbs of `roost nodes`.
@@ -90,7 +90,6 @@ pub struct Move {
 }
 
 impl Nodes {
-    /// Does what the command says.
     pub async fn run(self) -> Result<(), OperateError> {
         match self {
             Self::Drain(node) => node.drain().await,
@@ -135,7 +134,7 @@ impl OfNode {
         Ok(())
     }
 
-    /// Changes something about the node, and waits until all shards are where they should be.
+    /// Changes the node, and waits until all shards are in their target placement.
     async fn rebalance(
         &self,
         method: Method,
@@ -176,11 +175,7 @@ impl Move {
     }
 }
 
-/// Takes a text that is one part of a path.
-///
-/// # Errors
-///
-/// It has other characters.
+/// Validates a text as a single path segment.
 pub fn word(text: &str) -> Result<String, &'static str> {
     let is_plain = text.chars().all(|it| it.is_ascii_alphanumeric() || ".-_".contains(it));
     (is_plain && !text.is_empty())

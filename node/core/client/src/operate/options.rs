@@ -71,7 +71,7 @@ pub enum OperateError {
     /// The answer has a format that this release does not know.
     #[error("the node runs another release: {0}")]
     Answer(serde_json::Error),
-    /// The cluster does not do it: a code, and why.
+    /// The cluster refuses, with a code and a reason.
     #[error("{0}")]
     Refused(String),
 }
@@ -196,7 +196,7 @@ impl OperatorConnection {
         let token = Some(self.access.token.clone()).filter(|it| !it.is_empty());
         let call = Call { method, path, token, key: world::id().to_string(), body };
         let mut answer = self.api.send(&call).await;
-        // A request that waits for a shard in vain does not learn that the quorum is lost.
+        // A request that times out waiting for a shard does not reveal that the quorum is lost.
         if let Err(ApiError::Unavailable { last, .. }) = &mut answer
             && last.starts_with("status 50")
             && !last.contains(DISASTERS)
@@ -261,8 +261,7 @@ impl OperatorCredentials {
         Self { secret_file: None, config }
     }
 
-    /// The token of operators. As for `roost node`, a flag wins over the environment, and that over the
-    /// file with settings.
+    /// The operator token. As for `roost node`, a flag overrides the environment, which overrides the settings file.
     pub fn token(&self) -> Result<OperatorToken, ProofError> {
         let file = self.file()?.unwrap_or_else(|| DEV_SECRET.into());
         Ok(OperatorToken::of(&Secret::read(&file).map_err(ProofError::Secret)?))
@@ -317,7 +316,6 @@ Examples:
   curl -H \"Authorization: Bearer $(roost token)\" http://127.0.0.1:8080/v2/operator/nodes";
 
 impl Token {
-    /// Prints the token.
     pub fn run(&self) -> Result<(), ProofError> {
         let token = self.proof.token()?;
         let text =
@@ -333,7 +331,7 @@ impl Token {
 /// Poll interval for the progress.
 const PERIOD: Duration = Duration::from_millis(500);
 
-/// Polls in a row that may fail: the node that is asked may restart.
+/// Consecutive polls that may fail: the polled node may restart.
 const FAILURES_MAX: u32 = 60;
 
 /// Where to ask, and whether to wait.
@@ -348,8 +346,8 @@ pub struct Waiting {
 }
 
 impl Waiting {
-    /// Asks for `path`, starting with the answer `last`, until `progress` has nothing left to report. Reports go to standard
-    /// error. Returns the last answer, and whether the move is over.
+    /// Polls `path`, starting with the answer `last`, until `progress` has nothing left to report. Reports go to
+    /// standard error. Returns the last answer, and whether the move is over.
     pub async fn follow<T: DeserializeOwned>(
         &self,
         path: &str,

@@ -9,7 +9,7 @@ use serde_json::Value;
 
 use super::options::{ClientOptions, OperateError};
 
-/// The answers from which the risks follow.
+/// The routes from whose responses the risks are derived.
 const PATHS: [&str; 4] = [
     "/v2/site",
     "/v2/moderation/moderators",

@@ -51,7 +51,7 @@ struct SearchShardBody {
 }
 
 impl Search {
-    /// Orders a rebuild if that is asked for, and prints the status.
+    /// Starts a rebuild if requested, and prints the status.
     pub async fn run(self) -> Result<(), OperateError> {
         let is_rebuilding = matches!(self.command, Command::Rebuild(_));
         let (Command::Status(asking) | Command::Rebuild(asking)) = self.command;

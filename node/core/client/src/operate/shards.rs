@@ -45,7 +45,6 @@ respond. A lower index than that of the others is replication lag. The index is 
 Raft group, so it changes with a migration, which is shown as group->group.";
 
 impl Shards {
-    /// Does what the command says.
     pub async fn run(self) -> Result<(), OperateError> {
         match self {
             Self::List(asking) => list(&asking).await,

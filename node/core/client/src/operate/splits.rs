@@ -40,7 +40,6 @@ pub struct Split {
 }
 
 impl Regions {
-    /// Does what the command says.
     pub async fn run(self) -> Result<(), OperateError> {
         let (asking, method, body) = match self {
             Self::Show(asking) => (asking, Method::GET, None),

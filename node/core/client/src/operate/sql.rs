@@ -74,7 +74,6 @@ struct SqlColumnBody {
 }
 
 impl Warehouse {
-    /// Does what the command says.
     pub async fn run(self) -> Result<(), OperateError> {
         let Self::Query { query, mut days } = self;
         days.asking.answer_max = Some(QUERY_WAIT_MAX);
@@ -88,7 +87,6 @@ impl Warehouse {
 }
 
 impl Reports {
-    /// Does what the command says.
     pub async fn run(self) -> Result<(), OperateError> {
         match self {
             Self::List(asking) => list(&asking).await,
@@ -137,7 +135,8 @@ async fn list(asking: &ClientOptions) -> Result<(), OperateError> {
     Ok(())
 }
 
-/// Texts come from anywhere, and must not steer the terminal. Long ones are cut, since all cells of a column are padded.
+/// Texts are untrusted, and must not control the terminal. Long ones are truncated, since all cells of a column are
+/// padded.
 pub(super) fn cell(value: &Value) -> String {
     match value.as_str() {
         Some(text) => format!("{:.200}", text.replace(char::is_control, " ")),

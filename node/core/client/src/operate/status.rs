@@ -43,7 +43,7 @@ impl Status {
     /// Requests the status of the cluster, and prints it.
     pub async fn run(self) -> Result<(), OperateError> {
         let asking = &self.asking;
-        // At once, because each waits for the nodes that are down.
+        // Concurrently, because each waits for the nodes that are down.
         let (nodes, shards, backups) = tokio::join!(
             asking.list::<NodeStatus>("nodes"),
             asking.list("shards"),
@@ -52,7 +52,7 @@ impl Status {
         let ((of_nodes, nodes), (of_shards, shards)) = (nodes?, shards?);
         let is_paused = asking.send(Method::GET, "pause", None).await?["is_paused"] == true;
         let has_quorum = !shards.iter().any(|it| lacks_quorum(it, &nodes));
-        // Without one, these questions would only delay the answer that matters.
+        // Without a quorum, these requests would only delay the output that matters.
         let risks = if has_quorum {
             Some(risks::find(asking, backups.as_ref().unwrap_or(&Value::Null)).await)
         } else {

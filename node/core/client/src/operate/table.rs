@@ -1,13 +1,13 @@
-//! Columns for people.
+//! Text tables for the terminal.
 
 use std::fmt;
 
-/// A table: a head, and rows of as many cells.
+/// A header, and rows with the same number of cells.
 #[derive(Debug)]
 pub struct Table(Vec<Vec<String>>);
 
 impl Table {
-    /// A table with this head.
+    /// A table with this header.
     pub fn new(head: &[&str]) -> Self {
         Self(vec![head.iter().map(|it| escaped(it)).collect()])
     }
@@ -39,7 +39,7 @@ impl fmt::Display for Table {
     }
 }
 
-/// Escapes, as JSON does, what would steer a terminal, forge a line or reorder its text.
+/// Escapes, as JSON does, characters that would control a terminal, forge a line or reorder its text.
 pub fn escaped(line: &str) -> String {
     let escape = |it: char| match it {
         '\n' => "\\n".to_owned(),
@@ -51,7 +51,7 @@ pub fn escaped(line: &str) -> String {
     line.chars().map(escape).collect()
 }
 
-/// A number of bytes, short.
+/// Formats a byte count compactly.
 pub fn bytes(bytes: u64) -> String {
     const UNITS: [&str; 5] = ["B", "KiB", "MiB", "GiB", "TiB"];
     let mut unit = 0;
@@ -68,7 +68,6 @@ pub fn or_dash(text: &str) -> String {
     if text.is_empty() { "-".to_owned() } else { text.to_owned() }
 }
 
-/// Yes or no.
 pub fn yes(is_so: bool) -> String {
     (if is_so { "yes" } else { "NO" }).to_owned()
 }

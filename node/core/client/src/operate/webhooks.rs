@@ -144,7 +144,6 @@ struct Check {
 }
 
 impl Webhooks {
-    /// Does what the command says.
     pub async fn run(self) -> Result<(), OperateError> {
         const QUEUED: &str = "Sending has begun; `roost webhooks deliveries` shows the result.";
         let (of, method, below, body, text) = match self.command {

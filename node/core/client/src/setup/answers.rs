@@ -90,7 +90,7 @@ Examples:
   roost setup --name Magpies --address example.org --certificate acme --moderator ann \\
       --password-file password --registration invitation --backups local";
 
-/// All that the set-up has to know.
+/// All inputs of the setup.
 pub struct SetupAnswers {
     pub(super) address: Url,
     pub(super) orders_certificate: bool,
@@ -347,7 +347,7 @@ fn check_chain(file: &str, address: &Url) -> Result<(), String> {
 /// A stable code, and sentences that say what to do.
 pub type SetupError = Box<dyn std::error::Error>;
 
-/// One thing that the set-up has to know.
+/// One input of the setup.
 #[derive(Clone, Copy)]
 pub(super) struct SetupQuestion {
     pub(super) flag: &'static str,

@@ -1,4 +1,5 @@
-//! The files of the machine: staged while the cluster is founded, then put in place. And the service that runs on them.
+//! The machine's installation: its files, staged while the cluster is founded and then moved into place, and the
+//! service that runs on them.
 
 use std::fs::{self, File};
 use std::io::{self, ErrorKind};
@@ -42,7 +43,7 @@ const S3_SECRET: &str = "backup-s3-secret";
 const HEADER: &str = "# Written by `roost setup`, and the same on all machines of the cluster.\n\
                       # /usr/share/doc/roost/examples/roost.toml explains every setting.\n\n";
 
-/// A machine that is being set up. What it has made is removed when this is dropped before [`Installation::commit`].
+/// A machine that is being set up. Its new files are removed if this is dropped before [`Installation::commit`].
 pub struct Installation {
     file: PathBuf,
     data: PathBuf,
@@ -109,7 +110,7 @@ impl Installation {
         }
 
         let mut settings = answers.settings.clone();
-        // No member may come before the moderator, and no backup before the cluster is sure to stay.
+        // No user may register before the moderator, and no backup may run before the cluster is committed.
         set(&mut settings, "site", "registration", "closed");
         set(&mut settings, "backup", "target", "");
         let files = self.write_settings(settings, answers, &staging.join("roost.toml"));
@@ -310,7 +311,7 @@ impl Installation {
 impl Drop for Installation {
     fn drop(&mut self) {
         for path in self.created.iter().rev() {
-            // Of the folders outside of the data folder, only empty ones go.
+            // Of the folders outside the data folder, only empty ones are removed.
             let is_own = path.parent() == Some(&self.data);
             let removed = match (path.is_dir(), is_own) {
                 (true, true) => fs::remove_dir_all(path),
@@ -380,13 +381,13 @@ impl StagingNode {
         if is_ready { Ok(()) } else { Err(self.failure()) }
     }
 
-    /// Has it end in order.
+    /// Stops it gracefully.
     pub(super) async fn stop(mut self) -> Result<(), SetupError> {
         drop(self.child.stdin.take());
         if self.ended().await { Ok(()) } else { Err(self.failure()) }
     }
 
-    /// Waits for its end, and returns whether that was a success.
+    /// Waits for it to exit, and returns whether it succeeded.
     async fn ended(&mut self) -> bool {
         loop {
             if let Some(status) = self.child.try_wait().transpose() {
@@ -430,7 +431,7 @@ impl LocalOperatorClient {
         timeout(START_MAX, serves).await.is_ok()
     }
 
-    /// Stores the answers that are no settings. The certificate comes last: authorities limit how many they issue.
+    /// Stores the answers that are not settings. The certificate comes last: authorities limit how many they issue.
     async fn fill(&self, answers: &SetupAnswers) -> Result<(), SetupError> {
         let SetupAnswers { moderator, password, .. } = answers;
         let account = json!({ "handle": moderator, "password": password, "label": "roost setup" });

@@ -1,4 +1,4 @@
-//! Recorder of changes: it stores an entry in the replicated log, or else in the spool, or else in memory.
+//! Audit recorder: stores each entry in the replicated log, falling back to a spool file and then to memory.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
@@ -29,7 +29,7 @@ use crate::keys::ApiKey;
 use crate::ports::Ports;
 use crate::problem::{NOT_READY, TOO_MANY_REQUESTS};
 
-/// Stands for the name of a key. No key has a space in its name.
+/// Recorded in place of a key's name. It cannot collide, since key names have no spaces.
 pub(crate) const OPERATOR_TOKEN: &str = "operator token";
 
 /// How long a change waits for the replicated log before its entry is spooled; also the pause before the spool is retried.
@@ -48,13 +48,13 @@ const CHANGES_MAX: u64 = 1_000;
 /// The number of requests by key and operation.
 type AuditSampleCounts = BTreeMap<(Option<Id>, &'static str), u64>;
 
-/// Most reads that a node remembers to have recorded. Beyond that, some are recorded again within their hour.
+/// Most recorded reads that a node remembers. Beyond that, some are recorded twice within an hour.
 const READS_MAX: usize = 100_000;
 
 /// A read by key, address, operation and target.
 type AuditReadKey = (Option<Id>, IpAddr, &'static str, String);
 
-/// Least time between two updates of a [`AuditTally`] in the log.
+/// Least time between two updates of an [`AuditTally`] in the log.
 const TALLY_INTERVAL: Duration = Duration::from_secs(1);
 
 /// By the end of their period, key and operation.
@@ -68,7 +68,7 @@ struct AuditTally {
     replicated_count: u64,
 }
 
-/// Who makes a change.
+/// The author of a change.
 #[derive(Clone, Copy)]
 pub(crate) struct AuditActor<'a> {
     pub(crate) key: Option<&'a ApiKey>,
@@ -84,7 +84,7 @@ pub(crate) struct AuditRecorder {
     ports: Ports,
     /// It is locked only on the threads for blocking work.
     spool: OnceLock<Arc<Shared<AuditSpool>>>,
-    /// The entries that no disk has taken.
+    /// Entries that could not be written to disk.
     unwritten: Shared<Vec<AuditEntry>>,
     /// Signals an entry that is not replicated.
     waiting: Notify,
@@ -95,7 +95,7 @@ pub(crate) struct AuditRecorder {
     reads: Shared<(Time, BTreeSet<AuditReadKey>)>,
 }
 
-/// A change whose beginning is recorded. If this is dropped, its result stays unknown.
+/// A change whose start is recorded. If this is dropped, its result stays unknown.
 pub(crate) struct PendingAuditEntry<'a> {
     recorder: &'a AuditRecorder,
     entry: AuditEntry,
@@ -162,7 +162,7 @@ impl AuditRecorder {
         });
     }
 
-    /// Records that a change begins, if its permission asks for that. After an error it must not be made.
+    /// Records the start of a change, if its permission requires it. After an error the change must not be made.
     pub(crate) async fn begin<'a>(
         &'a self,
         author: AuditActor<'_>,
@@ -224,7 +224,7 @@ impl AuditRecorder {
         }))
     }
 
-    /// Stores the entry of a change that is about to begin. Yields whether it is replicated.
+    /// Stores the entry of a change that is about to start. Returns whether it is replicated.
     async fn store_beginning(
         &self,
         entry: AuditEntry,
@@ -406,7 +406,7 @@ impl Drop for PendingAuditEntry<'_> {
     }
 }
 
-// The spool: a file with the entries that the replicated log has not taken yet, one line of JSON each. All of it blocks.
+// The spool: a file of the entries that are not replicated yet, as JSON lines. All its methods block.
 
 /// Largest spool, in bytes: about 100,000 changes.
 const SPOOL_BYTES_MAX: u64 = 64 << 20;
@@ -428,7 +428,6 @@ impl AuditSpool {
         File::open(self.0.parent().expect("it is in the data folder"))?.sync_all()
     }
 
-    /// Its size, in bytes.
     pub(super) fn size(&self) -> io::Result<u64> {
         match fs::metadata(&self.0) {
             Err(error) if error.kind() == ErrorKind::NotFound => Ok(0),
@@ -485,7 +484,7 @@ pub(super) fn target(
     all
 }
 
-/// A value as one word.
+/// Formats a value as a single word.
 fn shown(mut value: Value) -> String {
     redact(&mut value);
     let mut text = value.as_str().map_or_else(|| value.to_string(), str::to_owned);

@@ -1,4 +1,4 @@
-//! The operations of the document, as generators and their users need them.
+//! Rewrites the document's operations, names, examples and schemas for code generators.
 
 use std::collections::BTreeSet;
 
@@ -39,7 +39,7 @@ pub(crate) fn simplify_operations(document: &mut Value) {
     });
 }
 
-/// Gives operations their second names, except a name that an application uses.
+/// Gives operations their aliases, except one that an application uses as a name.
 fn rename(paths: &mut Value) {
     let operations = fields(paths).flat_map(|it| fields(it.1));
     let taken: BTreeSet<_> =
@@ -114,14 +114,14 @@ fn type_reply(content: &mut Value, schemas: &Value) {
 
 // Names of operations in the document: a verb and a noun.
 //
-// A released route keeps its own name, since sockets, metrics and the audit log have it. `names.txt` gives those
-// that are unclear a second one. A new route needs no line there.
+// A released route keeps its own name, since sockets, metrics and the audit log have it. `names.txt` gives those that
+// are unclear an alias. A new route needs no line there.
 
-/// Words that a summary spells in another way than in small letters.
+/// Words that a summary does not spell in lowercase.
 const SPELLINGS: [&str; 9] =
     ["API", "HTTP", "ID", "IDs", "Jaeger", "PostHog", "QR", "Segment", "SQL"];
 
-/// Each second name, with the method and the path that its route declares.
+/// Each alias, with the method and the path of its route.
 fn renames() -> impl Iterator<Item = (&'static str, &'static str, &'static str)> {
     include_str!("names.txt").lines().filter_map(|line| {
         let mut words = line.split_whitespace();
@@ -129,7 +129,7 @@ fn renames() -> impl Iterator<Item = (&'static str, &'static str, &'static str)>
     })
 }
 
-/// The method and the path of the route that has this second name.
+/// The method and the path of the route with this alias.
 pub(crate) fn renamed_route(name: &str) -> Option<(&'static str, &'static str)> {
     renames().find(|it| it.0 == name).map(|it| (it.1, it.2))
 }
@@ -216,7 +216,7 @@ fn fits(value: &Value, schema: &Value) -> bool {
 }
 
 // Equivalent forms of the schemas that `schemars` derives. Generators misread unions of constants and the schema
-// `true`, number the variants that have no name, and pass over `x-channels`.
+// `true`, number the variants that have no name, and ignore `x-channels`.
 
 /// Rewrites the schemas of a document.
 pub(crate) fn simplify_schemas(document: &mut Value) {
@@ -305,7 +305,7 @@ fn tag(variant: &Value) -> Option<&str> {
     constant.or(variant["required"][0].as_str()).or(variant["enum"].is_array().then_some("name"))
 }
 
-/// Moves a schema among the named ones, and leaves a reference.
+/// Moves a schema into the named schemas, and leaves a reference.
 fn define(schemas: &mut Value, mut name: String, schema: &mut Value) {
     while schemas.get(&name).is_some() {
         name.push_str("Variant");

@@ -16,11 +16,8 @@ const THREADS_MAX: usize = 4;
 static THREADS: LazyLock<Offload> =
     LazyLock::new(|| Offload::pool("bulk", THREADS_MAX, Priority::Bulk));
 
-/// Runs a computation at [`Priority::Bulk`], and notes its wait for a thread. Processes that it starts inherit the priority.
-///
-/// # Errors
-///
-/// When the work has panicked.
+/// Runs a computation at [`Priority::Bulk`], and records its wait for a thread. Processes that it starts inherit the
+/// priority. Fails if the work panics.
 pub async fn run_bulk<T: Send + 'static>(
     client: &Client,
     work: impl FnOnce() -> T + Send + 'static,

@@ -26,13 +26,13 @@ use crate::job_runner::worker::{Failure, Job, Worker};
 /// Most jobs that are taken at once.
 const TAKEN_MAX: usize = 64;
 
-/// How long the node that leads a partition has its jobs to itself: what runs there travels less.
+/// Head start of a partition's leader in taking its jobs: running them there saves network hops.
 const HEAD_START: Duration = Duration::from_millis(30);
 
 /// Poll interval for a partition that has sent no notification.
 const PERIOD: Duration = Duration::from_secs(10);
 
-/// Before a partition is asked again that did not answer.
+/// Delay before retrying a partition that did not answer.
 const RETRY: Duration = Duration::from_millis(200);
 
 /// Feeds one worker from one partition.
@@ -85,7 +85,7 @@ impl Feeder {
                 }
             }
         }
-        // The supervisor restarts what ends; there is nothing to do any more.
+        // Never return: the supervisor would restart the task.
         std::future::pending().await
     }
 
@@ -116,7 +116,7 @@ impl Feeder {
                 return Ok(false);
             }
         }
-        // Other partitions want some of the capacity as well.
+        // Leave some capacity for other partitions.
         let more = (self.capacity.available_permits() / 2).min(TAKEN_MAX - 1);
         let mut permits = vec![first];
         permits
@@ -204,7 +204,7 @@ pub(crate) struct JobSpan {
 }
 
 impl JobSpan {
-    /// Begins it when the job was enqueued.
+    /// Starts the span at the time when the job was enqueued.
     pub(crate) fn begin(client: &Client, partition: &PartitionId, job: &TakenJob) -> Self {
         let shard = client.router().roster().shard_for(&address::<Partitions>(partition));
         let cause = shard.ok().and_then(|it| client.tracer().cause_at(it, job.enqueued_at));
@@ -224,7 +224,6 @@ impl JobSpan {
         self.client.clone()
     }
 
-    /// Ends it.
     pub(crate) fn end(self, ending: &Ending) {
         let error = match ending {
             Ending::Permanent(error) => Some(error.clone()),

@@ -18,8 +18,7 @@ pub struct JobHandle {
 }
 
 impl JobHandle {
-    /// Keeps how far the job has come: the next attempt begins with the last checkpoint. It is durable when this
-    /// returns.
+    /// Saves a checkpoint, from which the next attempt resumes. It is durable when this returns.
     ///
     /// # Errors
     ///
@@ -35,7 +34,7 @@ impl JobHandle {
         saved.map_err(|_ended| Failure::retry("the lease has ended"))
     }
 
-    /// Says how far the job is, for people. They see it some seconds later.
+    /// Reports progress for display. It becomes visible some seconds later.
     pub fn progress(&self, done: u64, total: Option<u64>) {
         self.partition.progress(self.lease, Progress { done, total });
     }

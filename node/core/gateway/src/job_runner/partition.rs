@@ -1,4 +1,5 @@
-//! State of a partition in the pool: whether it may have jobs, and which of them run here.
+//! State of a partition in the pool: whether it may have ready jobs, which of them run here, and the listener that
+//! follows its events.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -19,13 +20,13 @@ use tasks::{Moment, Shared};
 use tokio::sync::{Notify, oneshot};
 use tokio::task::AbortHandle;
 
-/// How long a lease lasts, in seconds. Nodes that die are noticed sooner; it ends on its own if nothing else notices.
+/// Lease duration, in seconds. Dead nodes are usually detected sooner; expiry is the fallback.
 pub(crate) const LEASE_SECONDS: u32 = 10;
 
 /// A partition as the pool sees it.
 pub(crate) struct PartitionState {
     pub(crate) id: PartitionId,
-    /// There may be something to take.
+    /// The partition may have ready jobs.
     pub(crate) is_ready: AtomicBool,
     /// Jobs are being taken.
     pub(crate) is_taking: AtomicBool,
@@ -40,9 +41,9 @@ pub(crate) struct PartitionState {
 struct PartitionJobs {
     running: BTreeMap<Lease, LeasedJobTask>,
     finished: Vec<FinishedJob>,
-    /// Whether endings are on their way.
+    /// Whether a report of finished jobs is in flight.
     is_reporting: bool,
-    /// When the leases were known to last.
+    /// When the leases were last confirmed.
     held: Option<Moment>,
 }
 
@@ -69,13 +70,13 @@ impl PartitionState {
         }
     }
 
-    /// There may be something to take.
+    /// Signals that the partition may have ready jobs.
     pub(crate) fn wake(&self) {
         self.is_ready.store(true, Ordering::Release);
         self.ready.notify_one();
     }
 
-    /// A job has begun, with the checkpoint of an earlier attempt.
+    /// Registers a started job, with the checkpoint of an earlier attempt.
     pub(crate) fn begin(&self, lease: Lease, checkpoint: Option<String>, now: Moment) {
         self.jobs.with(|jobs| {
             jobs.held.get_or_insert(now);
@@ -92,13 +93,13 @@ impl PartitionState {
         });
     }
 
-    /// A job has ended.
+    /// Records the result of a job.
     pub(crate) fn end(&self, lease: Lease, ending: Ending) {
         self.jobs.with(|jobs| jobs.end(lease, ending));
         self.reports.notify_one();
     }
 
-    /// Keeps a checkpoint. What it yields comes when the partition has it, and ends when the lease has.
+    /// Queues a checkpoint. The receiver resolves once the partition has stored it, and closes if the lease ends.
     pub(crate) fn save(&self, lease: Lease, checkpoint: String) -> oneshot::Receiver<()> {
         let (sender, saved) = oneshot::channel();
         self.jobs.with(|jobs| {
@@ -121,7 +122,7 @@ impl PartitionState {
         });
     }
 
-    /// The endings that are to be reported. They count as that until [`PartitionState::reported`].
+    /// Takes the finished jobs to report. They count as in flight until [`PartitionState::reported`].
     pub(crate) fn take_finished(&self) -> Vec<FinishedJob> {
         self.jobs.with(|jobs| {
             jobs.is_reporting = true;
@@ -129,12 +130,12 @@ impl PartitionState {
         })
     }
 
-    /// Endings were reported, or given up after several attempts.
+    /// Marks the report as delivered, or as abandoned after several attempts.
     pub(crate) fn reported(&self) {
         self.jobs.with(|jobs| jobs.is_reporting = false);
     }
 
-    /// The extensions that are to be sent: of all leases, or of those with something new. Each has the length of the
+    /// The lease extensions to send: for all leases, or for those with updates. Each comes with the length of the
     /// checkpoint that the partition writes with it.
     pub(crate) fn extensions(&self, is_due: bool) -> Vec<(usize, Extension)> {
         self.jobs.with(|jobs| {
@@ -150,7 +151,7 @@ impl PartitionState {
         })
     }
 
-    /// Extensions were not answered: they are to be sent again.
+    /// Requeues extensions that got no answer.
     pub(crate) fn resend(&self, extensions: &[Extension]) {
         self.jobs.with(|jobs| {
             for it in extensions {
@@ -180,7 +181,7 @@ impl PartitionState {
         self.reports.notify_one();
     }
 
-    /// A job is cancelled: if it runs here, it ends.
+    /// Aborts a cancelled job, if it runs here.
     fn cancel(&self, job: JobId) {
         self.jobs.with(|jobs| {
             let lease = jobs.running.keys().find(|it| it.job == job).copied();
@@ -212,7 +213,7 @@ impl PartitionState {
         });
     }
 
-    /// Since when it has not been known that the leases last; none if there are none.
+    /// When the leases were last confirmed; `None` if there are no leases.
     pub(crate) fn held_since(&self) -> Option<Moment> {
         self.jobs.with(|jobs| {
             if jobs.running.is_empty() {
@@ -233,14 +234,14 @@ impl PartitionState {
 
 impl PartitionJobs {
     fn end(&mut self, lease: Lease, ending: Ending) {
-        // One that was stopped is not known any more, and was reported if there was something to report.
+        // A stopped job is no longer tracked, and was already reported if necessary.
         if let Some(running) = self.running.remove(&lease) {
             let checkpoint = running.checkpoint.filter(|_| running.is_new);
             self.finished.push(FinishedJob { lease, ending, checkpoint });
         }
     }
 
-    /// Ends the task of a job, and says how if its lease lasts.
+    /// Aborts the task of a job, and reports `ending` if its lease is still valid.
     fn stop(&mut self, lease: Lease, ending: Option<Ending>) {
         let Some(running) = self.running.get(&lease) else { return };
         if let Some(task) = &running.task {
@@ -255,7 +256,7 @@ impl PartitionJobs {
 
 // Listener of a partition: follows its events, so that the pool need not poll.
 
-/// Before a stream is followed again.
+/// Delay before resubscribing to the stream.
 const RETRY: Duration = Duration::from_millis(200);
 
 /// Listens until the node ends.
@@ -263,7 +264,7 @@ pub(crate) async fn listen(client: Client, partition: Arc<PartitionState>) -> Re
     let context = client.router().peers().context().clone();
     let stream = StreamId { entity: address::<Partitions>(&partition.id), stream: Events::TAG };
     loop {
-        // While the node does not know the cluster there is nothing to follow.
+        // Subscribing fails until the node has the cluster metadata.
         if let Ok(mut events) = client.follower().read_in_background(&stream) {
             while let Some(event) = events.recv().await {
                 match event {

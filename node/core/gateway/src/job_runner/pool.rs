@@ -23,10 +23,10 @@ use crate::job_runner::release::release;
 use crate::job_runner::reporter::report;
 use crate::job_runner::worker::Worker;
 
-/// Threads that run jobs. One that a job keeps busy leaves another.
+/// Threads that run jobs. If one job blocks a thread, another remains.
 const THREADS: usize = 2;
 
-/// How long jobs may go on when a node is drained. Those that take longer go on elsewhere.
+/// How long jobs may continue when a node is drained. Longer ones resume elsewhere.
 const GRACE: Duration = Duration::from_millis(500);
 
 /// How long it may take to report them.
@@ -35,7 +35,7 @@ const REPORTED_MAX: Duration = Duration::from_secs(1);
 /// Poll interval for whether all results are reported.
 const PERIOD: Duration = Duration::from_millis(10);
 
-/// Before settings are sent again.
+/// Delay before resending the settings.
 const RETRY: Duration = Duration::from_secs(1);
 
 /// The worker pool of a node.
@@ -43,7 +43,7 @@ pub struct Pool {
     intake: IntakeState,
     threads: Runtime,
     supervisor: Supervisor,
-    /// The names of its children there.
+    /// The names of its tasks in the supervisor.
     children: Vec<String>,
 }
 
@@ -58,11 +58,7 @@ struct IntakeState {
 }
 
 impl Pool {
-    /// Starts the workers of a node.
-    ///
-    /// # Errors
-    ///
-    /// When there are no more threads.
+    /// Starts the workers of a node. Fails if their threads cannot be spawned.
     pub fn start(client: &Client, workers: Vec<Worker>) -> io::Result<Self> {
         let threads = Builder::new_multi_thread()
             .worker_threads(THREADS)
@@ -97,14 +93,14 @@ impl Pool {
         Ok(Self { intake, threads, supervisor, children })
     }
 
-    /// Takes no more jobs, lets those that run go on for a moment, and gives the others back: they go on elsewhere from
-    /// their last checkpoints, and lose no attempt.
+    /// Stops taking jobs, gives running ones a grace period, and returns the rest to their queues. They resume
+    /// elsewhere from their last checkpoints, and lose no attempt.
     pub async fn drain(&self) {
         self.intake.is_final.store(true, Ordering::Relaxed);
         self.intake.drain().await;
     }
 
-    /// Ends its tasks, and the threads of jobs. A job that never pauses is left alone.
+    /// Stops its tasks and the job threads. A job that never yields is left running.
     pub fn stop(self) {
         self.children.iter().for_each(|it| self.supervisor.stop(it));
         self.threads.shutdown_background();
@@ -183,7 +179,7 @@ fn supervise(client: &Client, feeders: Vec<Feeder>, me: WorkerId) -> Vec<String>
         top.run(Child::transient(name("listen", &id), work));
         top.run(Child::transient(name("feed", &id), move || feeder.clone().feed()));
     }
-    // Its first partition tells this pool from others of the node.
+    // The first partition distinguishes this pool from others on the node.
     if let Some(first) = partitions.first().map(|it| it.id.clone()) {
         let to = client.clone();
         let work = move || release(to.clone(), partitions.clone(), me);
@@ -202,7 +198,7 @@ async fn configure(Feeder { client, worker, configured, .. }: Feeder) -> Result<
             Ok(Ok(view)) if view.settings == settings => {
                 let (settings, changed_at) = (Some(view.settings), view.changed_at);
                 configured.send_replace(Some(Configure { settings, changed_at }));
-                // The pool has as many tasks as long as it runs: one that ends by itself would look like a failure.
+                // Never return: a task that ends would look like a failure.
                 return std::future::pending().await;
             }
             Ok(Ok(view)) => {

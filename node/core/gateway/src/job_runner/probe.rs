@@ -85,12 +85,12 @@ async fn run(job: Job, handle: JobHandle) -> Result<(), Failure> {
     Ok(())
 }
 
-// Load on a queue, as probe jobs make it: jobs are enqueued one by one or many at once, leased and finished.
+// Queue load that probe jobs generate: jobs are enqueued singly or in batches, leased and finished.
 
-/// Commands of one probe job that are under way at once.
+/// Most commands of one probe job in flight.
 const COMMANDS_AT_ONCE: usize = 128;
 
-/// Commands with many jobs each that are under way at once. More would only wait, and time out on a busy machine.
+/// Most batch commands in flight. More would only wait, and time out on a busy machine.
 const BATCHES_AT_ONCE: usize = 16;
 
 /// Jobs that are spread over the partitions together. Each partition rarely gets more than fit into one command.
@@ -99,11 +99,11 @@ const FILLED_AT_ONCE: u64 = 600;
 /// Jobs that are leased at once, as a worker pool does.
 const TAKEN_AT_ONCE: u32 = 64;
 
-/// Before a partition without jobs is asked again.
+/// Delay before polling an empty partition again.
 const PAUSE: Duration = Duration::from_millis(20);
 
-/// Enqueues a number of jobs without steps, each with a command of its own. Their ids follow `first`: another
-/// attempt enqueues none twice.
+/// Enqueues a number of jobs without steps, each with a command of its own. Their ids follow `first`: a retry enqueues
+/// no duplicates.
 async fn enqueue(
     client: &Client,
     queue: &QueueId,
@@ -141,8 +141,8 @@ pub(crate) async fn fill(
     sent.buffer_unordered(BATCHES_AT_ONCE).try_collect().await
 }
 
-/// Enqueues a number of jobs, and leases and finishes as many of those that wait for longest: in each
-/// partition as many as were enqueued there.
+/// Enqueues a number of jobs, then leases and finishes the oldest waiting ones: in each partition as many as were
+/// enqueued there.
 pub(crate) async fn pass(
     client: &Client,
     queue: &QueueId,

@@ -1,4 +1,4 @@
-//! Release of leases: jobs of a node that is gone go on elsewhere without waiting for their leases to end.
+//! Lease release: the jobs of a dead node resume elsewhere without waiting for their leases to expire.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -14,7 +14,7 @@ use crate::job_runner::partition::PartitionState;
 /// Poll interval for nodes that are down.
 const PERIOD: Duration = Duration::from_millis(250);
 
-/// Releases the jobs of earlier lives of this node, then those of nodes that count as down.
+/// Releases the jobs of earlier incarnations of this node, then those of nodes that are down.
 pub(crate) async fn release(
     client: Client,
     partitions: Vec<Arc<PartitionState>>,
@@ -22,7 +22,8 @@ pub(crate) async fn release(
 ) -> Result<(), String> {
     let context = client.router().peers().context().clone();
     let mut mine = partitions.clone();
-    // Pairs that are done: a partition that is led elsewhere meanwhile is asked again.
+    // The partitions and nodes already released. An entry is dropped if the partition's leader moves, so that it is
+    // released again.
     let mut released = BTreeSet::new();
     loop {
         let mut left = Vec::new();

@@ -1,5 +1,5 @@
-//! Reporter of a partition: extends the leases of the jobs that run here, and says how jobs ended. Both in batches, and
-//! apart from the work itself.
+//! Reporter of a partition: extends the leases of the jobs that run here, and reports their results. Both are batched,
+//! and run apart from the jobs themselves.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -19,10 +19,10 @@ const HELD_MAX: Duration = Duration::from_secs(LEASE_SECONDS as u64 - 1);
 /// Most reports in one command.
 const REPORTS_MAX: usize = 200;
 
-/// Most bytes of texts in one command, which has 64,000.
+/// Most bytes of text in one command, whose size limit is 64,000.
 const TEXT_BYTES_MAX: usize = 30_000;
 
-/// What the report of a job that is not done counts for besides its texts: the partition moves all that it knows of it.
+/// Size that the report of an unfinished job counts for besides its texts: the partition moves the job's whole record.
 const MOVED_BYTES: usize = 5_000;
 
 /// Attempts to report how jobs ended. Their leases expire soon after that.
@@ -83,7 +83,7 @@ async fn finish(client: &Client, partition: &PartitionState) {
     partition.reported();
 }
 
-/// Reports that fit into a command each.
+/// Splits reports into batches that each fit into a command.
 fn batches<T>(reports: Vec<T>, text_bytes: impl Fn(&T) -> usize) -> Vec<Vec<T>> {
     let (mut batches, mut bytes): (Vec<Vec<T>>, _) = (Vec::new(), 0);
     for report in reports {

@@ -1,4 +1,4 @@
-//! Survey of the queues of the system, as far as this node leads their partitions: for metrics.
+//! Metrics survey of the system queues, over the partitions that this node leads.
 
 use std::collections::BTreeMap;
 
@@ -14,13 +14,12 @@ use crate::job_runner::feeder::is_led_here;
 /// Jobs of the partitions of a queue that a node leads.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct QueueSurvey {
-    /// How many there are.
     pub counts: Counts,
-    /// Since when the job waits that has been ready for longest.
+    /// When the oldest ready job became ready.
     pub oldest_ready_at: Option<Time>,
 }
 
-/// Looks at all queues of the system. What does not answer is left out.
+/// Surveys all system queues. Partitions that do not answer are omitted.
 pub async fn survey(client: &Client) -> BTreeMap<QueueId, QueueSurvey> {
     let mut surveyed: BTreeMap<QueueId, QueueSurvey> = BTreeMap::new();
     let mut cursor = None;

@@ -11,10 +11,10 @@ use serde_json::Error;
 
 use crate::job_runner::handle::JobHandle;
 
-/// How long a job may run unless its worker says otherwise. One that hangs costs an attempt.
+/// Default job timeout. A job that hangs costs an attempt.
 const TIMEOUT: Duration = Duration::from_hours(1);
 
-/// Jobs of a queue that run at once on a node, unless the worker says otherwise.
+/// Default number of concurrent jobs of a queue on one node.
 const AT_ONCE: u32 = 16;
 
 type Run = dyn Fn(Job, JobHandle) -> Pin<Box<dyn Future<Output = Result<(), Failure>> + Send>>
@@ -54,18 +54,17 @@ impl fmt::Debug for Worker {
     }
 }
 
-/// A job that runs.
+/// A running job.
 #[derive(Clone, Debug)]
 pub struct Job {
     /// Its id, the same for every attempt.
     pub id: JobId,
     /// Which attempt this is, from 1.
     pub attempt: u32,
-    /// Whether no other one follows.
+    /// Whether this is the last attempt.
     pub is_last: bool,
-    /// The input of the job.
     pub payload: String,
-    /// Where an earlier attempt has left off.
+    /// The last checkpoint of an earlier attempt.
     pub checkpoint: Option<String>,
 }
 
@@ -75,13 +74,13 @@ impl Job {
         Self { id: lease.job, attempt, is_last, payload, checkpoint }
     }
 
-    /// Reads a payload that is JSON. A job whose payload is something else can never succeed.
+    /// Parses the payload as JSON. A parse error is a permanent failure.
     pub fn read<T: serde::de::DeserializeOwned>(&self) -> Result<T, Failure> {
         let permanent = |error: Error| Failure::Permanent(format!("the payload: {error}"));
         serde_json::from_str(&self.payload).map_err(permanent)
     }
 
-    /// The idempotency key of what the job does to the world: another attempt has the same.
+    /// The idempotency key for the job's external effects. It is the same for every attempt.
     pub fn key(&self) -> String {
         format!("job-{}", self.id)
     }
@@ -94,7 +93,7 @@ pub enum Failure {
     Retry {
         /// Why this one failed.
         error: String,
-        /// After how long, if the other side has said so; the queue's back-off otherwise.
+        /// The retry delay, if the remote side gave one; otherwise the queue's backoff applies.
         after: Option<Duration>,
     },
     /// No attempt can succeed.

@@ -22,7 +22,8 @@ type KeyVerifyFn = dyn Fn(&str, Target<'_>) -> Option<KeyVerifyFuture> + Send + 
 pub(crate) struct AccountKeys(Box<KeyVerifyFn>);
 
 impl Mount<'_> {
-    /// Accepts the part's own keys as bearer tokens. `verify` yields none for other tokens, and for routes that they do not open.
+    /// Accepts the part's own keys as bearer tokens. `verify` returns `None` for other tokens, and for routes that the
+    /// key does not allow.
     pub fn account_keys(
         &mut self,
         verify: impl Fn(&str, Target<'_>) -> Option<KeyVerifyFuture> + Send + Sync + 'static,

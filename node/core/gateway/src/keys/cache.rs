@@ -1,4 +1,5 @@
-//! Verification of keys. One that is in the node's copy of the keyring needs no other node; the others come through the read cache.
+//! Key verification, and the tasks that maintain the node's copy of the keyring. A key in that copy is verified
+//! locally; others go through the read cache.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
@@ -41,7 +42,7 @@ const LOOKUP_PERIOD: Duration = Duration::from_millis(500);
 pub struct KeyCache {
     pub(super) client: Client,
     pub(super) known: watch::Sender<KeyCacheState>,
-    /// The uses that the keyring has not been told of.
+    /// Last-use times that are not yet reported to the keyring.
     pub(super) uses: Arc<Shared<BTreeMap<Id, Time>>>,
     pub(super) old: Arc<OnceLock<Box<dyn OldKeys>>>,
 }
@@ -51,7 +52,7 @@ pub(super) struct KeyCacheState {
     pub(super) all: ScopedKeys,
     /// Whether the keyring has answered since the node started. Until then the keys are those of the node's file.
     is_confirmed: bool,
-    /// Whether it was asked since then, with or without an answer.
+    /// Whether the keyring was queried since the start, successfully or not.
     was_asked: bool,
 }
 
@@ -67,11 +68,12 @@ impl KeyCache {
         Self { client, known: watch::Sender::default(), uses: Arc::default(), old: Arc::default() }
     }
 
-    /// Finds the key of a secret, and notes its use.
+    /// Finds the key of a secret, and records its use.
     ///
     /// # Errors
     ///
-    /// 401 if it is unknown, revoked or expired; 503 if it is not in the copy, may exist, and the keyring does not answer.
+    /// 401 if it is unknown, revoked or expired; 503 if it is not in the copy, may exist, and the keyring does not
+    /// answer.
     pub async fn verify(&self, secret: &str) -> Result<ApiKey, Problem> {
         let found = if let Some(id) = key_id(secret).filter(|_| is_copied(secret)) {
             let ScopedKey { key, digest } = self.get(id).await?;
@@ -104,7 +106,7 @@ impl KeyCache {
         Ok((key, found.map_err(|it| it.problem())?.remove(0).map_err(|it| it.problem())?.0))
     }
 
-    /// Notes that a key is used now.
+    /// Records a use of a key.
     pub fn note_use(&self, id: Id) {
         self.uses.with(|it| it.insert(id, self.client.now()));
     }
@@ -133,7 +135,7 @@ impl KeyCache {
         }
     }
 
-    /// Yields a future that ends when the keyring has changed after this call.
+    /// Returns a future that resolves at the next change of the keyring.
     pub fn changed(&self) -> impl Future<Output = ()> + use<> {
         let mut known = self.known.subscribe();
         async move { known.changed().await.unwrap_or_default() }
@@ -168,7 +170,7 @@ impl KeyCache {
         }
     }
 
-    /// Brings the copy up to date. Yields whether the keyring has answered.
+    /// Refreshes the copy. Returns whether the keyring answered.
     pub(super) async fn reload(&self) -> bool {
         let version = |it: &KeyCacheState| it.is_confirmed.then_some(it.all.version);
         let read = ReadScopedKeys { known: version(&self.known.borrow()) };
@@ -207,7 +209,7 @@ fn unknown() -> Problem {
 const PERIOD: Duration = Duration::from_secs(10);
 
 impl KeyCache {
-    /// Takes the keys from the file. Without it they are unknown until the keyring answers.
+    /// Loads the keys from the file. Without it they are unknown until the keyring answers.
     pub(super) fn read_file(&self, path: &Path) {
         match fs::read(path).and_then(|it| ScopedKeys::decode(&it).map_err(io::Error::other)) {
             Ok(all) => self.known.send_modify(|it| it.all = all),
@@ -261,7 +263,8 @@ impl KeyCache {
     }
 }
 
-/// Writes the file, unless it is current. The old one goes first: on a full disk it would bring revoked keys back.
+/// Writes the file, unless it is current. The old one is removed first: on a full disk it would bring revoked keys
+/// back.
 fn replace(path: &Path, all: &ScopedKeys) -> io::Result<()> {
     let bytes = all.encoded(Release::NEWEST);
     match fs::read(path) {

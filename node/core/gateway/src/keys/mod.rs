@@ -1,4 +1,4 @@
-//! Keys with scopes. The keyring is an entity; this is what a node does with it.
+//! The node's side of scoped API keys: verification, scopes and routes. The keyring itself is an entity.
 
 mod account_keys;
 mod cache;

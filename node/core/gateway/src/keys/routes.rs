@@ -1,4 +1,5 @@
-//! Routes of the keyring. They are here, and not in its service, because they need the declarations of all parts.
+//! Routes of the keyring, and the part that mounts them and runs the tasks of the keyring and the audit log. The routes
+//! are not in the keyring's service because they need the declarations of all parts.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! Declarations of services and parts: the permission of each route, and the scopes that there are.
+//! Permissions that services and parts declare for their routes, and the known scopes.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -18,11 +18,12 @@ use crate::problem::{SCOPE_MISSING, TOKEN_EXPIRED, TOKEN_INVALID};
 /// Scopes with parameters, which a part interprets.
 #[derive(Clone, Copy, Debug)]
 pub struct ScopeForm {
-    /// As people read it, such as `stores:STORE[:read]`.
+    /// Its display form, such as `stores:STORE[:read]`.
     pub name: &'static str,
     /// Whether a scope has this form.
     pub fits: fn(&str) -> bool,
-    /// Whether clients sign their requests. A signature does not say which scope it means, so a key has one such at most.
+    /// Whether clients sign their requests. A signature does not say which scope it means, so a key has at most one
+    /// such scope.
     pub signs: bool,
 }
 
@@ -33,7 +34,7 @@ pub(crate) struct ScopeDeclarations {
     of_parts: BTreeMap<&'static str, Permission>,
     /// The permissions by path and method.
     permissions: BTreeMap<String, BTreeMap<String, Permission>>,
-    /// The operations that each scope opens. `all` has only those that need it.
+    /// The operations that each scope allows. `all` lists only those that need it.
     pub(super) scopes: BTreeMap<&'static str, BTreeSet<String>>,
     pub(super) public: BTreeSet<&'static str>,
     pub(super) forms: Vec<ScopeForm>,
@@ -53,7 +54,7 @@ impl Mount<'_> {
         self.declarations.insert(permission, method, path);
     }
 
-    /// Declares that the keys with a scope are no secret, so that they get no other.
+    /// Declares that keys with this scope are public, and so may have no other scope.
     pub fn public_scope(&mut self, scope: &'static str) {
         self.declarations.public.insert(scope);
     }
@@ -69,7 +70,7 @@ impl ScopeDeclarations {
     ///
     /// # Panics
     ///
-    /// When a part has named an operation that is not described: an error of the programmer, found at every start.
+    /// When a part has named an operation that is not described: a programming error, which shows at every start.
     pub(crate) fn complete(
         &mut self,
         endpoints: &BTreeMap<String, Arc<Endpoint>>,
@@ -121,7 +122,7 @@ fn scopes_of(permission: &Permission, method: &str) -> BTreeSet<&'static str> {
     readers.chain(permission.scope).collect()
 }
 
-/// Refuses a key that may not send a request, once the resource of that is known.
+/// Checks a key's permission for a request, once the resource is known.
 pub(crate) fn check_key(
     key: &ApiKey,
     permission: &Permission,

@@ -31,12 +31,12 @@ pub struct Visitor {
     pub(crate) is_relayed: bool,
     pub(crate) is_secure: bool,
     pub(crate) token: Option<Arc<str>>,
-    /// The external id of the user for whom it wants to act.
+    /// The external id of the user on whose behalf it asks to act.
     pub(crate) acts_for: Option<Arc<str>>,
     pub(super) standings: QuotaStatuses,
 }
 
-/// A request, as far as it is known.
+/// The attributes of a request that are known so far.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct LimitedRequest<'a> {
     pub(super) target: Target<'a>,
@@ -73,8 +73,8 @@ impl Visitor {
         Self { is_relayed, is_secure, ..Self::of_socket(address) }
     }
 
-    /// Whether the exempt networks of rules apply to a request. A registration that a proxy on this machine passes on
-    /// is never exempt: otherwise a proxy that is missing in `trusted_proxies` would turn the limit off.
+    /// Whether the exempt networks of rules apply to a request. A registration that a proxy on this machine forwards is
+    /// never exempt: otherwise a proxy that is missing in `trusted_proxies` would turn the limit off.
     pub(super) fn may_be_exempt(&self, target: Target<'_>) -> bool {
         !(self.is_relayed && self.address.is_loopback() && target.path == REGISTRATION)
     }
@@ -94,14 +94,14 @@ impl Visitor {
         Self { token: Some(token.into()), ..self.clone() }
     }
 
-    /// The client has said another token. An empty one is none.
+    /// Replaces the client's token. An empty one means none.
     pub fn identify(&mut self, token: &str) {
         self.token = Some(token).filter(|it| !it.is_empty()).map(Into::into);
     }
 }
 
 impl LimitedRequest<'_> {
-    /// The counter that a rule has for it; none if it lacks what the rule tells subjects apart by.
+    /// The request's counter under a rule; `None` if it lacks an attribute by which the rule counts.
     pub(super) fn counter(&self, visitor: &Visitor, rule: &SetLimit) -> Option<CounterId> {
         let mut subject = Vec::with_capacity(192);
         add(&mut subject, rule.name.as_str().as_bytes());
@@ -116,7 +116,7 @@ impl LimitedRequest<'_> {
                     add(&mut subject, self.target.method.as_bytes());
                     add(&mut subject, crate::prefix::stable(self.target.path).as_bytes());
                 }
-                // Handles with capital letters are the same.
+                // Handles are case-insensitive.
                 Part::Handle => {
                     add(&mut subject, self.target.handle?.to_ascii_lowercase().as_bytes());
                 }
@@ -128,7 +128,7 @@ impl LimitedRequest<'_> {
     }
 }
 
-/// Adds a part behind its length, so that no two subjects run together into one.
+/// Appends a length-prefixed part, so that different subjects never have the same bytes.
 fn add(subject: &mut Vec<u8>, part: &[u8]) {
     subject.extend_from_slice(&(part.len() as u64).to_be_bytes());
     subject.extend_from_slice(part);
@@ -143,7 +143,7 @@ const LIMIT: HeaderName = HeaderName::from_static("x-ratelimit-limit");
 const REMAINING: HeaderName = HeaderName::from_static("x-ratelimit-remaining");
 const RESET: HeaderName = HeaderName::from_static("x-ratelimit-reset");
 
-/// How a client stands under one rule.
+/// A client's quota under one rule.
 #[derive(Debug)]
 pub(super) struct QuotaStatus {
     rule: Arc<CompiledRule>,
@@ -152,12 +152,12 @@ pub(super) struct QuotaStatus {
     is_refused: bool,
 }
 
-/// How a client stands under all rules that were applied. Clones share state.
+/// A client's quotas under all applied rules. Clones share state.
 #[derive(Clone, Debug, Default)]
 pub(super) struct QuotaStatuses(Option<Arc<Shared<Vec<QuotaStatus>>>>);
 
 impl QuotaStatus {
-    /// The standing after a verdict.
+    /// The status after a verdict.
     pub(super) fn of(rule: &Arc<CompiledRule>, verdict: &RateLimitVerdict) -> Self {
         let remaining = verdict.remaining.min(rule.rule.limit.into());
         let reset_seconds = seconds(verdict.reset.max(verdict.retry_after));
@@ -178,23 +178,22 @@ impl QuotaStatus {
 }
 
 impl QuotaStatuses {
-    /// Standings that the response will report in its headers.
+    /// Statuses that the response will report in its headers.
     pub(super) fn reported() -> Self {
         Self(Some(Arc::new(Shared::new(Vec::new()))))
     }
 
-    /// Records a standing, if the response reports them.
+    /// Records a status, if the response reports them.
     pub(super) fn note(&self, standing: impl FnOnce() -> QuotaStatus) {
         if let Some(all) = &self.0 {
             all.with(|it| it.push(standing()));
         }
     }
 
-    /// Writes the headers.
     pub(super) fn write(&self, headers: &mut HeaderMap, now: Time) {
         let Some(all) = &self.0 else { return };
         all.with(|all| {
-            // A client that keeps to the tightest one keeps to all.
+            // A client that obeys the tightest quota obeys all.
             let tightest = all.iter().min_by_key(|it| (!it.is_refused, it.remaining));
             if let Some(tightest) = tightest {
                 write(all, tightest, headers, now);
@@ -222,7 +221,7 @@ fn write(all: &[QuotaStatus], tightest: &QuotaStatus, headers: &mut HeaderMap, n
     headers.insert(RATE_LIMIT, HeaderValue::from_str(&standing).expect("names are ASCII"));
     headers.insert(LIMIT, HeaderValue::from(tightest.rule.rule.limit));
     headers.insert(REMAINING, HeaderValue::from(tightest.remaining));
-    // In whole seconds since 1970, and not before the time has come.
+    // Unix time in seconds, rounded up.
     let reset = (now + Duration::from_secs(tightest.reset_seconds)).micros().div_ceil(1_000_000);
     headers.insert(RESET, HeaderValue::from(reset));
     if tightest.is_refused {
@@ -230,7 +229,7 @@ fn write(all: &[QuotaStatus], tightest: &QuotaStatus, headers: &mut HeaderMap, n
     }
 }
 
-/// Whole seconds until something has certainly come: at least one.
+/// A wait in whole seconds, rounded up to at least one.
 pub(super) fn seconds(wait: Duration) -> u64 {
     (wait.as_secs() + u64::from(wait.subsec_nanos() > 0)).max(1)
 }

@@ -1,4 +1,4 @@
-//! Decisions about requests: whether they are within the limits of all rules that concern them.
+//! Rate limit decisions: checks a request against all rules that match it.
 
 use std::borrow::Cow;
 use std::fmt;
@@ -24,17 +24,17 @@ use crate::admission::Target;
 use crate::ports::Ports;
 use crate::problem::TOO_MANY_REQUESTS;
 
-/// Jitter for clients that are refused at the same time: their wait is extended by up to this part of it.
+/// Jitter for clients that are refused at the same time: their wait is extended by up to one part in this many.
 const SPREAD_PART: u64 = 4;
 
-/// Decides about requests. Clones share state.
+/// The rate limiter. Clones share state.
 #[derive(Clone)]
 pub(crate) struct Limiter(pub(super) Arc<LimiterState>);
 
 pub(super) struct LimiterState {
     pub(super) client: Client,
     ports: Ports,
-    /// A moment, and the time that it was.
+    /// A monotonic instant and its wall-clock time.
     born: (Moment, Time),
     pub(super) settings: Vec<SetLimit>,
     pub(super) requests: IntCounterVec,
@@ -42,7 +42,7 @@ pub(super) struct LimiterState {
     pub(super) table: Shared<CounterCache>,
     /// Whether the background work runs.
     pub(super) is_kept: AtomicBool,
-    /// The last request, in microseconds since 1970.
+    /// Time of the last request, in Unix microseconds.
     pub(super) asked_at: AtomicU64,
 }
 
@@ -57,7 +57,7 @@ pub enum Scope {
     All,
 }
 
-/// A request that is served. It counts as running until this is dropped.
+/// An admitted request. It counts as running until this is dropped.
 #[derive(Debug)]
 pub(crate) struct Permit {
     limiter: Limiter,
@@ -76,7 +76,7 @@ impl Drop for Permit {
 }
 
 impl Limiter {
-    /// Applies the rules of the settings, until those of operators are known.
+    /// Starts with the configured rules, until those of operators are loaded.
     pub(crate) fn new(client: Client, ports: Ports, settings: Vec<SetLimit>) -> Self {
         let born = (client.router().peers().context().now(), ports.clock.now());
         let requests = counters();
@@ -101,7 +101,7 @@ impl Limiter {
         Self(Arc::new(inner))
     }
 
-    /// Sets the other names of routes, before the first request, and begins to learn the rules of operators.
+    /// Sets the route aliases, before the first request, and starts loading the rules of operators.
     pub(super) fn set_aliases(&self, aliases: Vec<Alias>) {
         let rules =
             ActiveRules::new(&self.0.settings, Vec::new(), aliases.into(), &self.0.requests);
@@ -114,7 +114,7 @@ impl Limiter {
         self.0.requests.clone()
     }
 
-    /// Decides about a request whose route is known, and nothing else. No rule counts one that `is_free`.
+    /// Checks a request of which only the address and route are known. No rule counts one that `is_free`.
     pub(crate) fn arrive(
         &self,
         visitor: &Visitor,
@@ -127,7 +127,7 @@ impl Limiter {
         held_back(self.decide(visitor, &LimitedRequest { target, account: None }, Scope::Arrival))
     }
 
-    /// Decides about a request whose caller is known.
+    /// Checks a request whose caller is known.
     pub(crate) fn admit(
         &self,
         visitor: &Visitor,
@@ -153,7 +153,7 @@ impl Limiter {
         visitor.standings.write(headers, self.0.ports.clock.now());
     }
 
-    /// Applies all rules, the first one first. One that refuses ends it: those before it have counted the request.
+    /// Applies the rules in order, up to the first that refuses. Those before it have counted the request.
     pub(super) fn decide(
         &self,
         visitor: &Visitor,
@@ -185,7 +185,7 @@ impl Limiter {
             if verdict.is_allowed && rule.is_parallel() {
                 permit.counters.push(id);
             }
-            // Clients do not notice what operators only try out.
+            // Dry-run rules are invisible to clients.
             if rule.rule.mode == Mode::DryRun {
                 continue;
             }
@@ -209,7 +209,7 @@ impl Limiter {
         ))
     }
 
-    /// The time of this node, which never jumps.
+    /// This node's time, which is monotonic.
     pub(super) fn now(&self) -> Time {
         let (moment, time) = self.0.born;
         time + (self.0.client.router().peers().context().now() - moment)
@@ -226,12 +226,12 @@ impl Limiter {
     }
 }
 
-/// A path as rules name it: `OpenAPI` has no mark for the rest of a path.
+/// A path as rules name it: `OpenAPI` has no syntax for a catch-all parameter.
 fn as_documented(path: &str) -> Cow<'_, str> {
     if path.contains("{*") { path.replace("{*", "{").into() } else { path.into() }
 }
 
-/// Waits until it is the request's turn.
+/// Waits out the delay that the rules impose on a request.
 async fn held_back(decided: Result<(Permit, Duration), Problem>) -> Result<Permit, Problem> {
     let (permit, delay) = decided?;
     if !delay.is_zero() {

@@ -1,4 +1,5 @@
-//! Rate limiter of a node: decides about requests at once, and settles with the cluster's counters in the background.
+//! Rate limiter of a node: decides locally without waiting, and reconciles with the cluster's counters in the
+//! background.
 
 mod client;
 #[expect(clippy::module_inception, reason = "the limiter itself, beside its parts")]

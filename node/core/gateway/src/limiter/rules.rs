@@ -21,11 +21,11 @@ use crate::prefix::{Prefixes, stable, to_v2};
 use crate::problem::INVALID_INPUT;
 use crate::router::Gateway;
 
-/// Rules that hold now, by name.
+/// The rules in effect, by name.
 #[derive(Debug)]
 pub(super) struct ActiveRules {
     all: Vec<Arc<CompiledRule>>,
-    /// What operators had set when it was made.
+    /// The operators' rules from which this was built.
     of_operators: Vec<SetLimit>,
     pub(super) aliases: Arc<[Alias]>,
 }
@@ -40,7 +40,7 @@ pub(super) struct CompiledRule {
     pub(super) source: Source,
     /// Whether it needs more than address and route.
     needs_input: bool,
-    /// What `RateLimit-Policy` says of it.
+    /// Its entry in `RateLimit-Policy`.
     pub(super) policy: HeaderValue,
     passed: IntCounter,
     refused: IntCounter,
@@ -71,7 +71,7 @@ impl ActiveRules {
         Self { all: all.collect(), of_operators, aliases }
     }
 
-    /// Whether operators have set others since.
+    /// Whether the operators' rules have changed since.
     pub(super) fn is_outdated(&self, of_operators: &[SetLimit]) -> bool {
         self.of_operators != of_operators
     }
@@ -142,15 +142,10 @@ impl CompiledRule {
 
 // Rules of rate limits in the configuration: the tables `[[limits]]`.
 
-/// Where the rules are.
 pub const LIMITS: Section = Section::list("limits");
 
-/// The default rules with what the configuration says. A rule with the name of another one changes the fields that it
-/// names.
-///
-/// # Errors
-///
-/// A rule is refused.
+/// The default rules, merged with the configured ones. A configured rule with an existing name overrides only the
+/// fields that it sets.
 pub fn limits(config: &Config) -> Result<Vec<SetLimit>, SettingError> {
     let rules = defaults().into_iter().map(|it| (it.name.clone(), it));
     let mut rules: BTreeMap<LimitName, SetLimit> = rules.collect();
@@ -180,9 +175,10 @@ fn limit(
     table.try_into()
 }
 
-// The routes that rules can count. A rule that names others is refused, and none counts the way to correct it.
+// The routes that rules can count. A rule that names others is refused, and the routes for correcting a rule are never
+// counted.
 
-/// What is never counted: health checks, and the ways to correct a wrong rule and to revoke the key that set it.
+/// Never counted: health checks, and the routes to correct a wrong rule and to revoke the key that set it.
 pub(super) const FREE: [&str; 9] = [
     "/livez",
     "/readyz",
@@ -203,9 +199,9 @@ const SET_PATH: &str = "/v2/operator/limits/{name}";
 pub(crate) struct KnownRoutes {
     /// Each route under each of its names, its own included.
     names: OnceLock<Vec<Alias>>,
-    /// The successors of routes that are gone, under the names of those.
+    /// The successors of removed routes, under the old names.
     former: OnceLock<Vec<Alias>>,
-    /// Yields the beginnings of the paths that are served for other hosts.
+    /// Returns the path prefixes that are served for other hosts.
     foreign: OnceLock<Box<dyn Fn() -> Vec<String> + Send + Sync>>,
 }
 
@@ -215,7 +211,7 @@ pub(crate) fn is_of_console(path: &str) -> bool {
 }
 
 impl KnownRoutes {
-    /// Names the successor if a pattern of a rule stands only for a route that is gone.
+    /// Names the successor if a pattern of a rule stands only for a route that was removed.
     fn check_not_gone(&self, rule: &SetLimit) -> Result<(), String> {
         for pattern in rule.routes.iter().chain(rule.costs.iter().map(|it| &it.route)) {
             let is_named = |it: &&Alias| fits(pattern, &it.name);
@@ -274,7 +270,8 @@ impl KnownRoutes {
 }
 
 impl Gateway {
-    /// Sets the routes under all their names, before the first request. Refuses settings that name a route that is gone.
+    /// Sets the routes under all their names, before the first request. Refuses settings that name a route that was
+    /// removed.
     pub(crate) fn set_routes(
         &self,
         routes: &[String],
@@ -296,7 +293,7 @@ impl Gateway {
         Ok(())
     }
 
-    /// Lets rules name the paths that a part serves for other hosts. `prefixes` yields their beginnings.
+    /// Lets rules name the paths that a part serves for other hosts. `prefixes` returns their prefixes.
     pub fn limit_foreign_paths(&self, prefixes: impl Fn() -> Vec<String> + Send + Sync + 'static) {
         self.known_routes.foreign.get_or_init(|| Box::new(prefixes));
     }
@@ -317,7 +314,7 @@ impl Gateway {
         }
     }
 
-    /// Says in a sentence which route of a rule would not be counted.
+    /// Checks that every route of a rule would be counted. The error is a sentence for the operator.
     fn check_routes(&self, rule: &SetLimit) -> Result<(), String> {
         self.known_routes.check_not_gone(rule)?;
         // The default rules can be changed, although they name routes that only some programs count.
@@ -366,7 +363,8 @@ fn path_of(route: &str) -> &str {
     route.split_once(' ').map_or(route, |it| it.1)
 }
 
-/// A path with the parameters of a route in place of its values, if it is one of that route. Both begin with the same name.
+/// A path with the parameters of a route in place of its values, if it is one of that route. Both have the same first
+/// segment.
 fn generalize(path: &str, route: &str) -> Option<String> {
     let (mut parts, mut general) = (route.split('/'), Vec::new());
     for (at, given) in path.split('/').enumerate() {
@@ -382,9 +380,9 @@ fn generalize(path: &str, route: &str) -> Option<String> {
     parts.next().is_none().then(|| general.join("/"))
 }
 
-// Other names of routes. A rule counts a route under both prefixes, and the successor of a route that is gone.
+// Route aliases. A rule counts a route under both prefixes, and the successor of a removed route.
 
-/// Routes that are gone, and that stored rules may name, each with its successor.
+/// Removed routes that stored rules may name, each with its successor.
 const SUCCESSORS: [(&str, &str); 10] = [
     ("POST /v2/me/feed", "POST /v2/posts"),
     ("PUT /v2/me/posts/{post}", "PATCH /v2/posts/{post}"),
@@ -454,7 +452,7 @@ fn widen(rule: &SetLimit, aliases: &[Alias]) -> SetLimit {
             wide.routes.push(pattern);
         }
     }
-    // The first cost that fits holds, so each keeps its place.
+    // The first matching cost applies, so the order is preserved.
     let with_aliases = |cost: &RouteCost| {
         let named = aliases.iter().filter(|it| fits(&cost.route, &it.name));
         let routes = named.filter_map(|it| it.route.parse().ok()).chain([cost.route.clone()]);

@@ -1,7 +1,7 @@
-//! Copies of counters, within their memory.
+//! Bounded cache of local copies of counters.
 //!
-//! There are at most [`KEYS_MAX`]. When half of them are new, all that were not used meanwhile are forgotten: a flood
-//! of addresses pushes out idle clients, whose counters remember them, and not those that keep asking.
+//! It holds at most [`KEYS_MAX`]. When half of them are new, all that were not used meanwhile are evicted: a flood of
+//! addresses evicts idle clients, whose counters still remember them, and not active ones.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -30,7 +30,7 @@ struct CachedCounter {
 }
 
 impl CounterCache {
-    /// Decides about a request, and takes its units if they are there.
+    /// Checks a request, and takes its units if they are available.
     pub(super) fn take(
         &mut self,
         id: CounterId,
@@ -50,7 +50,7 @@ impl CounterCache {
         verdict
     }
 
-    /// A request among several parallel ones has ended.
+    /// Ends a request under a concurrency limit.
     pub(super) fn end(&mut self, id: CounterId, now: Time) {
         self.change(id, now, Allowance::end);
     }
@@ -70,12 +70,12 @@ impl CounterCache {
         reports
     }
 
-    /// A counter has answered.
+    /// Applies a counter's answer to a report.
     pub(super) fn settled(&mut self, id: CounterId, asked: Time, now: Time, settled: Settled) {
         self.change(id, now, |it| it.settled(asked, now, settled));
     }
 
-    /// A counter has not answered.
+    /// Records that a counter did not answer.
     pub(super) fn failed(&mut self, id: CounterId, now: Time, is_without_effect: bool) {
         self.change(id, now, |it| it.failed(now, is_without_effect));
     }

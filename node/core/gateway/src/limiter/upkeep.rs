@@ -1,5 +1,5 @@
-//! Background work of the rate limiter, which runs while requests come: reports to counters, changed rules, and
-//! figures for operators.
+//! Background work of the rate limiter, which runs while requests arrive: it reports to counters, reloads rules, and
+//! reports statistics for operators.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -37,13 +37,13 @@ const TICKS_OF_FIGURES: u64 = 100;
 /// Idle time since the last request after which the background work ends.
 const IDLE_MAX: Duration = Duration::from_secs(10);
 
-/// How often a node that starts asks for the rules, once a second. Later, requests make it ask.
+/// Attempts of a starting node to load the rules, one per second. Later, requests trigger the load.
 const FIRST_ATTEMPTS: u32 = 60;
 
-/// What the supervisor calls this work.
+/// The name of this work in the supervisor.
 pub(super) const TASKS: &str = "rate-limits";
 
-/// Does the background work until no requests come any more.
+/// Runs the background work until the limiter is idle.
 pub(super) async fn keep(limiter: Limiter) {
     let (context, supervisor) =
         (limiter.0.client.router().peers().context(), limiter.0.client.supervisor());
@@ -80,7 +80,7 @@ async fn settle(limiter: &Limiter, id: base::limits::api::CounterId, report: Set
     limiter.0.table.with(|table| match answer {
         Some(Answer::Outcome(Outcome::Reply(bytes))) => match Settled::decode(&bytes) {
             Ok(settled) => table.settled(id, asked, now, settled),
-            // A later release has answered.
+            // The answer is from a later release.
             Err(_layout) => table.failed(id, now, false),
         },
         Some(Answer::Failure(failure)) => table.failed(id, now, failure.is_without_effect()),
@@ -88,7 +88,7 @@ async fn settle(limiter: &Limiter, id: base::limits::api::CounterId, report: Set
     });
 }
 
-/// Learns the rules of operators at the start, so that they hold for the first requests too.
+/// Loads the rules of operators at startup, so that they apply to the first requests too.
 pub(super) async fn learn_rules(limiter: Limiter) {
     let context = limiter.0.client.router().peers().context();
     for _ in 0..FIRST_ATTEMPTS {
@@ -99,7 +99,7 @@ pub(super) async fn learn_rules(limiter: Limiter) {
     }
 }
 
-/// Learns which rules operators have set. While that is not known, it yields none, and those that were known before hold.
+/// Reloads the rules of operators. On failure it returns `None`, and the previous rules stay in effect.
 async fn follow_rules(limiter: Limiter) -> Option<()> {
     let to = Address { kind: RuleBooks::TAG, key: BookId::ONLY.to_bytes() };
     let body = ListRules {}.encoded(Release::NEWEST);

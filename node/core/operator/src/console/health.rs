@@ -36,7 +36,7 @@ enum Level {
     Broken,
 }
 
-/// How a cluster with these nodes and shards is doing.
+/// The health of a cluster with these nodes and shards.
 pub(super) fn health(nodes: &[NodeLine], shards: &[ShardLine], copies: DataCopies) -> Health {
     let (mine, meta): (Vec<_>, Vec<_>) = shards.iter().partition(|it| it.shard != META.0);
     let led = mine.iter().filter(|it| it.is_serving).count();
@@ -90,11 +90,11 @@ fn several(count: usize, what: &str) -> String {
     format!("{count} {what}{}", if count == 1 { "" } else { "s" })
 }
 
-/// What an operator should have a look at.
+/// The problems that need an operator's attention.
 fn troubles(nodes: &[NodeLine], shards: &[ShardLine]) -> Vec<String> {
     let sum = |of: fn(&ShardLine) -> u64| shards.iter().map(of).sum::<u64>();
     let is_troubled = |it: &&CopyLine| it.trouble.is_some();
-    // Replicas of a shard without a serving leader are all of no use.
+    // Without a serving leader, none of a shard's replicas is usable.
     let served = shards.iter().filter(|it| it.is_serving).flat_map(|it| &it.copies);
     let counts = [
         (served.filter(is_troubled).count() as u64, "replica is", "replicas are", "unhealthy"),
@@ -119,7 +119,7 @@ mod tests {
 
     const ENOUGH: DataCopies = DataCopies { kept: 3, wanted: 3, is_short: false };
 
-    /// A change of a cluster that is well.
+    /// A change to a healthy cluster.
     type Change = fn(&mut [NodeLine], &mut [ShardLine]);
 
     #[test]

@@ -1,9 +1,9 @@
 //! Operator console at `/console`: live status of the cluster.
 //!
-//! The page of the web app gets all that it shows from the channel [`CHANNEL`]: no
-//! service declares it, and no stream is behind it. A node finds out how the cluster is doing as long as
-//! an operator is subscribed to it there, once for all of them. Each publication says everything, so there is nothing
-//! to recover: in terms of the protocol the channel is neither positioned nor recoverable.
+//! The web app's page gets all its data from the channel [`CHANNEL`], which no service declares and no stream backs. A
+//! node polls the cluster while an operator is subscribed there, once for all subscribers. Each publication is a full
+//! snapshot, so there is nothing to recover: in terms of the protocol the channel is neither positioned nor
+//! recoverable.
 
 mod health;
 mod poller;

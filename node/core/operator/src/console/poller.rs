@@ -17,22 +17,22 @@ use super::health::health;
 use super::status::{ClusterStatus, CopyLine, DataCopies, NodeLine, ShardLine, Totals};
 use crate::overview::{self, ClusterSnapshot};
 
-/// What the channel is called. It is for operators.
+/// The name of the operators' status channel.
 pub(crate) const CHANNEL: &str = "cluster:status";
 
 /// Interval of publications, unless polling takes longer.
 const PERIOD: Duration = Duration::from_secs(1);
 
-/// Looks at the cluster again and again, and compares.
+/// Polls the cluster, and derives rates from consecutive polls.
 pub(crate) struct StatusPoller {
     client: Client,
     figures: Vec<Figures>,
     rates: RateTracker<CounterKey>,
-    /// Since when a shard is not served.
+    /// Since when each shard has been unserved.
     unserved: BTreeMap<u32, Instant>,
 }
 
-/// What is counted, of a node or a shard.
+/// Identifies a counter of a node or a shard.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
 enum CounterKey {
     Requests(u32),
@@ -42,12 +42,11 @@ enum CounterKey {
 }
 
 impl StatusPoller {
-    /// An observer that has not looked yet.
     pub(crate) fn new(client: Client, figures: Vec<Figures>) -> Self {
         Self { client, figures, rates: RateTracker::default(), unserved: BTreeMap::new() }
     }
 
-    /// The status, again and again.
+    /// An endless stream of statuses.
     pub(crate) fn into_stream(self) -> impl Stream<Item = Value> {
         unfold((self, Instant::now()), async |(mut observer, due_at)| {
             sleep_until(due_at).await;
@@ -56,7 +55,7 @@ impl StatusPoller {
         })
     }
 
-    /// Looks once, which takes a second at most. Rates are known from the second time on.
+    /// Polls once, which takes a second at most. Rates are known from the second poll on.
     async fn look(&mut self) -> Value {
         let overview = ClusterSnapshot::take(&self.client).await;
         let now = Instant::now();
@@ -130,7 +129,7 @@ impl StatusPoller {
 fn line(overview: &ClusterSnapshot, status: &CopyStatus, head: u64) -> CopyLine {
     let CopyStatus { node, copy } = status;
     let trouble = match copy {
-        // Of a node that does not answer that is all there is to say.
+        // An unresponsive node has no further details.
         None => overview.report(*node).map(|_| Unready::NotStarted.why()),
         Some(copy) if copy.failure.is_some() => Some("replica failed: see the log of its node"),
         Some(copy) => overview::trouble(copy, NodeId(*node)).map(Unready::why),
@@ -141,7 +140,7 @@ fn line(overview: &ClusterSnapshot, status: &CopyStatus, head: u64) -> CopyLine 
 
 // Rates per second, computed from counters.
 
-/// The counters at the last look, by their names.
+/// The counters at the last poll, by key.
 #[derive(Debug)]
 pub(super) struct RateTracker<K> {
     before: BTreeMap<K, (Instant, u64)>,
@@ -154,14 +153,13 @@ impl<K> Default for RateTracker<K> {
 }
 
 impl<K: Ord> RateTracker<K> {
-    /// By how much it has grown per second since the last look. None: this is the first one, or it was
-    /// counted from 0 again.
+    /// The counter's rate per second since the last poll. `None` at the first poll, and after a reset of the counter.
     pub(super) fn look(&mut self, what: K, now: Instant, count: u64) -> Option<f64> {
         let (then, before) = self.before.insert(what, (now, count))?;
         per_second(count.checked_sub(before)?, now - then)
     }
 
-    /// Forgets counters that were not read since.
+    /// Forgets the counters that were not read after `since`.
     fn forget(&mut self, since: Instant) {
         self.before.retain(|_, (then, _)| *then >= since);
     }
@@ -170,7 +168,7 @@ impl<K: Ord> RateTracker<K> {
 #[expect(clippy::cast_precision_loss, reason = "a rate needs no more than 15 digits")]
 fn per_second(count: u64, duration: Duration) -> Option<f64> {
     let rate = count as f64 / duration.as_secs_f64();
-    // Tenths are enough for people.
+    // One decimal is enough for display.
     rate.is_finite().then(|| (rate * 10.0).round() / 10.0)
 }
 

@@ -1,6 +1,6 @@
 //! Cluster status in the form that the console gets.
 //!
-//! It is smaller than the megabyte that may wait for a connection, for the largest cluster there can be.
+//! Even for the largest possible cluster it fits into the megabyte that may be queued for a connection.
 
 use std::collections::BTreeMap;
 
@@ -163,7 +163,7 @@ pub(super) mod tests {
     use super::*;
     use crate::console::health::health;
 
-    /// A node that is there.
+    /// A responsive node.
     pub(in crate::console) fn node(number: u32) -> NodeLine {
         NodeLine::silent(NodeStatus {
             node: number,
@@ -188,7 +188,7 @@ pub(super) mod tests {
         })
     }
 
-    /// A shard that is led by a node, and has a copy on another.
+    /// A shard that is led by one node, and has a replica on another.
     pub(in crate::console) fn shard(number: u32) -> ShardLine {
         let copy = |node| CopyLine { node, applied: Some(7), lag: Some(0), trouble: None };
         ShardLine {

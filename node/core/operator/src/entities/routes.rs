@@ -156,7 +156,7 @@ fn hidden(family: &KindDescriptor) -> Problem {
     ))
 }
 
-/// Says that a name is unknown, and which ones there are.
+/// The error for an unknown name, which lists the known ones.
 fn unknown<'a>(what: &str, name: &str, known: impl Iterator<Item = &'a str>) -> String {
     let known = known.collect::<Vec<_>>().join(", ");
     format!(
@@ -370,7 +370,7 @@ pub(super) async fn view(
     })
 }
 
-/// The JSON of a value. The shard leaves out one that only code of a failed entity could show.
+/// The JSON of a value. The shard omits a value that it could render only by running code of a failed entity.
 fn shown(value: &[u8], show: impl FnOnce(&[u8]) -> Value) -> Value {
     if value.is_empty() {
         "(not shown: it needs a default or an upgrade)".into()
@@ -379,7 +379,7 @@ fn shown(value: &[u8], show: impl FnOnce(&[u8]) -> Value) -> Value {
     }
 }
 
-/// Asks every shard, since a dead letter stays where its receiver was. Also yields whether these are all.
+/// Asks every shard, since a dead letter stays where its receiver was. Also returns whether the result is complete.
 fn search_dead_letters(cx: &mut Operating<'_>, entity: &Address) -> Result<(Letters, bool), Stop> {
     let shards = cx.ask(&MetaKey, &Describe {})??.cluster.shards;
     let mut pending: Vec<_> = (0..shards).map(|it| (it, Id::MIN)).collect();
@@ -462,7 +462,7 @@ impl EntityRenderer<'_> {
     fn dead_letter(&self, (id, shard, letter): (Id, u32, DeadLetter)) -> EntityDeadLetter {
         let (command, input) =
             self.command(letter.to.kind, letter.command, &letter.body, &letter.from);
-        // The sentence may quote any part of the input.
+        // The error message may quote any part of the input.
         let is_whole = !input.to_string().contains(HIDDEN);
         let detail = scrub_text(if is_whole { &letter.detail } else { HIDDEN });
         let (from, to) = (self.address(&letter.from), self.address(&letter.to));
@@ -521,7 +521,7 @@ fn scrub(value: Value) -> Value {
             let mut scrubbed = Map::new();
             for (at, (name, value)) in fields.into_iter().enumerate() {
                 let name = scrub_text(&name);
-                // Hidden keys look alike, and would replace each other.
+                // Redacted keys are all alike, and would overwrite each other.
                 let name = if scrubbed.contains_key(&name) { format!("{name} {at}") } else { name };
                 scrubbed.insert(name, scrub(value));
             }

@@ -1,4 +1,4 @@
-//! `roost backups`: lists and verifies a backup target without a cluster, and makes keys for it.
+//! `roost backups`: lists and verifies a backup target without a cluster, and generates keys for it.
 
 use std::error::Error;
 use std::fs::File;
@@ -15,7 +15,7 @@ use indicatif::{ProgressBar, ProgressStyle};
 
 use crate::launch::Program;
 
-/// Most damaged objects that the table is followed by. JSON has all.
+/// Most damaged objects that are listed after the table. JSON has all.
 const SHOWN_MAX: usize = 20;
 
 /// Lists and verifies the backups of a target without a cluster; makes keys for their encryption.
@@ -74,11 +74,6 @@ struct Target {
 }
 
 impl Backups {
-    /// Does what the command says.
-    ///
-    /// # Errors
-    ///
-    /// A code, and a sentence that says what to do.
     pub async fn run(self, program: &Program) -> Result<(), Box<dyn Error>> {
         let told = |it: Problem| format!("{}: {}", it.class.code, it.detail);
         match self.command {

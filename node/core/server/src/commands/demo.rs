@@ -15,7 +15,7 @@ use super::lag::ClockLag;
 pub struct Demo {
     /// The help of the flag.
     pub help: &'static str,
-    /// Settings of services that it has, unless the configuration names them.
+    /// Service settings for the demo, unless the configuration sets them.
     pub settings: &'static [(&'static str, u64)],
     /// How far in the past the clocks of a new cluster start.
     pub age: fn() -> Duration,
@@ -33,7 +33,6 @@ pub struct DemoTarget<'a> {
     pub address: &'a str,
     /// The operator token.
     pub token: &'a str,
-    /// Its configuration.
     pub config: &'a Config,
     /// The data folder of its nodes.
     pub data: &'a Path,

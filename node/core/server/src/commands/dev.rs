@@ -73,7 +73,7 @@ Examples:
 const LOCAL_ORIGINS: &str = "http://localhost:*,http://127.0.0.1:*,http://[::1]:*,\
                              https://localhost:*,https://127.0.0.1:*,https://[::1]:*";
 
-/// What the greeting tells besides the nodes.
+/// What the banner shows besides the nodes.
 #[derive(Clone, Copy)]
 struct BannerInfo<'a> {
     token: &'a str,
@@ -125,14 +125,14 @@ impl Dev {
             ended = self.watch(&mut happens, facts, on_ready) => ended,
             () = stopping => Ok(()),
         };
-        // Without a receiver they have all ended already.
+        // Without a receiver all nodes have already exited.
         stop.send(true).ok();
         drop(happens);
         while running.join_next().await.is_some() {}
         ended
     }
 
-    /// The configuration, with what the command line says.
+    /// The configuration, with the overrides of the command line.
     fn config(&self, program: &Program) -> Result<Config, CommandError> {
         let mut config = program.load(self.config.as_deref())?;
         if let Some(listen) = self.listen {
@@ -290,20 +290,20 @@ impl Dev {
 
 // The processes of `roost dev`.
 
-/// Pause before a node that has ended is started again: long enough to see that the others go on.
+/// Pause before restarting a node that has exited: long enough to see that the others carry on.
 const RESTART_PAUSE: Duration = Duration::from_secs(3);
 
 /// How long a node may take to end after a stop request.
 const STOP_MAX: Duration = Duration::from_secs(30);
 
-/// Bytes of its log that are shown of a node that does not start.
+/// Bytes of the log that are shown for a node that fails to start.
 const SHOWN_BYTES: usize = 600;
 
 /// A node to be kept running.
 #[derive(Clone, Debug)]
 pub(super) struct ChildSpec {
     pub(super) name: String,
-    /// Found once: after a new build the system no longer knows the path of this process.
+    /// Resolved once: after a rebuild the system no longer knows the path of this process.
     pub(super) executable: PathBuf,
     /// The arguments of the program.
     pub(super) arguments: Vec<OsString>,
@@ -311,18 +311,18 @@ pub(super) struct ChildSpec {
     pub(super) variables: Vec<[String; 2]>,
     /// Its data folder.
     pub(super) data: PathBuf,
-    /// Where it logs to.
+    /// Its log file.
     pub(super) log: PathBuf,
 }
 
-/// What became of a node.
+/// A state change of a node's process.
 #[derive(Debug)]
 pub(super) enum ChildEvent {
     /// It serves clients.
     Serves { name: String, pid: u32, address: String },
-    /// It has ended, and is started again soon.
+    /// It has exited, and will be restarted soon.
     Ended { name: String, how: String },
-    /// It has ended before it served, and no handler was the cause: it is not started again.
+    /// It has exited before serving, and not because of a handler: it is not restarted.
     Failed { name: String, said: String },
 }
 
@@ -339,7 +339,7 @@ async fn keep(
         let known_faults = stored_faults(&spec.data);
         let (mut child, mut said) = start(&spec, first_lag)?;
         lag.applied.send_replace(first_lag);
-        // Held here: the process ends when it is let go, and waiting for it would let it go.
+        // Held here: the child exits when its stdin closes, and `wait` would close it.
         let mut leash = child.stdin.take().expect("it is piped");
         let pid = child.id().unwrap_or_default();
         let served = tokio::select! {
@@ -423,7 +423,7 @@ fn start(spec: &ChildSpec, lag: Duration) -> io::Result<(Child, Split<BufReader<
         .args(&spec.arguments)
         .args((!lag.is_zero()).then(|| format!("--lag-seconds={}", lag.as_secs())))
         .envs(spec.variables.iter().map(|[name, value]| (name, value)))
-        // Its end tells the child that its parent is gone.
+        // Closing it tells the child that its parent is gone.
         .stdin(Stdio::piped())
         .stdout(Stdio::piped())
         .stderr(log)
@@ -433,7 +433,7 @@ fn start(spec: &ChildSpec, lag: Duration) -> io::Result<(Child, Split<BufReader<
     Ok((child, BufReader::new(said).split(b'\n')))
 }
 
-/// Where a node serves clients, as it says; none if it ends before.
+/// The client address that a node prints; `None` if it exits first.
 async fn address(said: &mut Split<BufReader<ChildStdout>>) -> io::Result<Option<String>> {
     let greeting = format!("{} serves ", program::name());
     while let Some(line) = next_line(said).await? {
@@ -448,7 +448,7 @@ async fn address(said: &mut Split<BufReader<ChildStdout>>) -> io::Result<Option<
 async fn end(mut child: Child) -> io::Result<()> {
     let pid = child.id().and_then(|it| Pid::from_raw(it.cast_signed()));
     if let Some(pid) = pid {
-        // One that has ended needs no signal.
+        // A process that has exited needs no signal.
         kill_process(pid, Signal::TERM).ok();
     }
     match timeout(STOP_MAX, child.wait()).await {
@@ -466,21 +466,20 @@ fn last_said(log: &Path) -> String {
     format!("{last} (see {})", log.display())
 }
 
-// Addresses of the nodes of `roost dev`: the same at every start, for the nodes remember them.
+// Addresses of the nodes of `roost dev`: stable across starts, since the nodes store them.
 
-/// Where it is kept, in the folder with the data of all nodes.
+/// The file with the addresses, in the data folder of all nodes.
 const FILE: &str = "places.json";
 
-/// Where each node is found by the others.
+/// The peer address of each node.
 #[derive(Clone, Debug, Default, Deserialize, Serialize)]
 pub(super) struct DevAddresses {
-    /// By the place of the node among them.
+    /// By node index.
     pub(super) nodes: Vec<SocketAddr>,
 }
 
 impl DevAddresses {
-    /// Reads where the nodes of a folder are found, and finds places for new ones, until there are so
-    /// many.
+    /// Reads the stored addresses, and allocates new ones until there are `nodes`.
     pub(super) fn of(folder: &Path, nodes: usize) -> io::Result<Self> {
         fs::create_dir_all(folder)?;
         let file = folder.join(FILE);
@@ -489,7 +488,7 @@ impl DevAddresses {
             Err(error) if error.kind() == io::ErrorKind::NotFound => Self::default(),
             Err(error) => return Err(error),
         };
-        // Held until all are found: the system gives none of them twice.
+        // Held until all are allocated, so that no port is assigned twice.
         let mut sockets = Vec::new();
         while places.nodes.len() < nodes {
             let socket = UdpSocket::bind((Ipv4Addr::LOCALHOST, 0))?;
@@ -500,15 +499,15 @@ impl DevAddresses {
         Ok(places)
     }
 
-    /// As `roost node` takes them.
+    /// In the format that `roost node` takes.
     pub(super) fn peers(&self) -> String {
         self.nodes.iter().map(ToString::to_string).collect::<Vec<_>>().join(",")
     }
 }
 
-// A certificate for trying things out, which signs itself.
+// A self-signed certificate for development.
 
-/// Where certificate and key are.
+/// Paths of the certificate and its key.
 pub(super) struct DevCertificateFiles {
     pub(super) certificate: PathBuf,
     pub(super) key: PathBuf,

@@ -8,7 +8,7 @@ use config::{ConfigError, SettingError};
 
 use crate::launch::LaunchError;
 
-/// Why roost does not start, or does not go on.
+/// Why roost fails to start, or stops.
 #[derive(Debug, thiserror::Error)]
 pub enum CommandError {
     /// The configuration is refused.
@@ -20,29 +20,29 @@ pub enum CommandError {
     /// The memory budget that is set is too small.
     #[error(transparent)]
     Memory(#[from] BudgetError),
-    /// What is to be logged is no filter.
+    /// The log filter is invalid.
     #[error("log is {filter:?}; expected a filter such as info or gateway=debug: {error}")]
     Log {
-        /// What was asked for.
+        /// The configured filter.
         filter: String,
-        /// What is wrong with it.
+        /// The parse error.
         error: String,
     },
-    /// Of a certificate and its key only one is named.
+    /// Only one of the certificate and its key is configured.
     #[error(
         "tls_incomplete: of tls_cert_file and tls_key_file only one is set. Name both, or neither."
     )]
     TlsIncomplete,
-    /// A demo is asked for, and there is none.
+    /// A demo was requested, but the application has none.
     #[error("demo_missing: this application has no sample data. Leave out --demo.")]
     NoDemo,
-    /// A development cluster does not take the release of the program.
+    /// A development cluster cannot be finalized to the program's release.
     #[error("finalize_failed: {0}")]
     Finalize(String),
-    /// There is no secret.
+    /// The secret cannot be loaded.
     #[error(transparent)]
     Secret(#[from] SecretError),
-    /// No file was named that has one.
+    /// No secret file is configured.
     #[error(
         "name a file with the secret of the cluster: --secret-file FILE. Make one with: \
          head -c 32 /dev/urandom | base64 > FILE"
@@ -51,12 +51,11 @@ pub enum CommandError {
     /// The node does not start.
     #[error(transparent)]
     Launch(#[from] LaunchError),
-    /// A process that was started ended before it served.
+    /// A child process exited before it served.
     #[error("node {name} does not start: {said}")]
     Child {
-        /// Which node.
         name: String,
-        /// The last that it said.
+        /// Its last output.
         said: String,
     },
     /// The folder has more nodes than are to be started.
@@ -68,7 +67,7 @@ pub enum CommandError {
         /// How many it has.
         nodes: usize,
     },
-    /// The system refuses something.
+    /// An I/O error.
     #[error(transparent)]
     Io(#[from] io::Error),
 }

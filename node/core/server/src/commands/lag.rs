@@ -13,7 +13,8 @@ use boot::world::{self, SystemClock};
 use runtime::clock::Clock;
 use tokio::sync::watch;
 
-/// The start of the `Idempotency-Key` of each write of a demo. Other writes wait until the clocks have reached the present.
+/// The prefix of the `Idempotency-Key` of each write of a demo. Other writes wait until the clocks have reached the
+/// present.
 pub const DEMO_KEY_PREFIX: &str = "demo-";
 
 /// What a node prints when it has applied a lag.
@@ -68,13 +69,14 @@ impl ClockLag {
         }
         self.wanted.send_replace(lag);
         for mut applied in self.applied.iter().cloned() {
-            // A node that is not started again has no clock.
+            // A node that is not restarted has no clock.
             applied.wait_for(|it| *it <= lag).await.map(drop).ok();
         }
     }
 }
 
-/// Holds the writes and sockets of other clients than the demo while the node has a lag: they would get a date in the past.
+/// Delays the writes and sockets of clients other than the demo while the node has a lag: they would get a date in the
+/// past.
 pub(super) fn hold_writes(router: Router, lag: watch::Receiver<Duration>) -> Router {
     if lag.borrow().is_zero() {
         return router;

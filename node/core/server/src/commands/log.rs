@@ -30,7 +30,7 @@ const ERROR_FLUSH_MAX: Duration = Duration::from_millis(250);
 pub(super) struct LogOutputs {
     pub(super) stdout: QueuedOutput,
     stderr: QueuedOutput,
-    /// The metric of the lines that either has dropped.
+    /// Counts the lines that either output has dropped.
     pub(super) dropped: IntCounter,
 }
 
@@ -41,8 +41,8 @@ impl Drop for LogOutputs {
     }
 }
 
-/// Logs to the standard error stream what the configuration says. Every line names the node: the logs of
-/// all nodes can be read as one. The layers of plugins get the same events.
+/// Sets up logging to standard error, as configured. Every line names the node, so the logs of all nodes can be merged.
+/// The layers of plugins get the same events.
 pub(super) fn log(
     config: &Config,
     node: &str,
@@ -70,7 +70,7 @@ pub(super) fn log(
     Ok(LogOutputs { stdout, stderr, dropped })
 }
 
-/// Replaces the standard hook, which writes on the thread that panics.
+/// Replaces the standard hook, which writes on the panicking thread.
 fn log_panics(stderr: QueuedOutput) {
     panic::set_hook(Box::new(move |panic| {
         let (thread, backtrace) = (thread::current(), Backtrace::capture());
@@ -82,7 +82,7 @@ fn log_panics(stderr: QueuedOutput) {
     }));
 }
 
-/// Writer of one event, which comes in one piece.
+/// Writer of one event, which arrives in a single write.
 pub(super) struct EventWriter<'a> {
     output: &'a QueuedOutput,
     is_error: bool,
@@ -116,9 +116,9 @@ impl Write for EventWriter<'_> {
 
 /// Lines that begin with the name of the node.
 struct NodeNamePrefix<F> {
-    /// How each begins.
+    /// The prefix of each line.
     start: String,
-    /// What it says instead of.
+    /// The text that the prefix replaces.
     replaces: &'static str,
     inner: F,
 }
@@ -144,10 +144,10 @@ where
 
 // Log filter.
 
-/// Applies unless the filter names this target. The library of S3 logs every refusal as an error, also a missing key.
+/// Applies unless the filter names this target. The S3 library logs every refusal as an error, even a missing key.
 const QUIET: &str = "s3s=off";
 
-/// The filter that the configuration names.
+/// The configured log filter.
 pub(super) fn filter(config: &Config) -> Result<EnvFilter, CommandError> {
     let refused = |error: ParseError| {
         let (filter, error) = (config.log.clone(), error.to_string());
@@ -163,7 +163,7 @@ pub(super) fn filter(config: &Config) -> Result<EnvFilter, CommandError> {
 /// Most lines that wait for the reader: a few megabytes. Further lines are dropped.
 const QUEUED_LINES_MAX: usize = 16_384;
 
-/// Longest wait for the lines before the end of the process.
+/// Timeout for flushing the queued lines at exit.
 const LAST_FLUSH_MAX: Duration = Duration::from_secs(2);
 
 /// A bounded queue of lines in front of a writer that may block. Clones share the queue.

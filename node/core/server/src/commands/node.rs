@@ -173,7 +173,7 @@ impl Node {
         .await
     }
 
-    /// The configuration, with what the command line says.
+    /// The configuration, with the overrides of the command line.
     pub(super) fn config(&self, program: &Program) -> Result<Config, CommandError> {
         let mut config = program.load(self.config.as_deref())?;
         let path = |it: &Option<PathBuf>| it.as_ref().map(|it| it.display().to_string());
@@ -200,7 +200,7 @@ impl Node {
     }
 }
 
-/// Resolves when the standard input ends, if that is to end the node.
+/// Resolves when standard input closes, if that is meant to stop the node.
 async fn leash(node: &Node, lag: watch::Sender<Duration>) -> io::Result<()> {
     if !node.leashed {
         return std::future::pending().await;
@@ -218,7 +218,7 @@ async fn leash(node: &Node, lag: watch::Sender<Duration>) -> io::Result<()> {
         }
         drop(sender);
     };
-    // A thread of its own: the process does not wait for it when it ends otherwise.
+    // A dedicated thread, so that the process does not wait for it when it exits for another reason.
     Builder::new().name("leash".to_owned()).spawn(watch)?;
     // The sender is only ever dropped.
     ended.await.or(Ok(()))
@@ -231,7 +231,7 @@ struct NodeStartOptions {
     lag: watch::Receiver<Duration>,
 }
 
-/// Starts a node and serves until `stop` comes.
+/// Starts a node and serves until `stop` resolves.
 async fn serve(
     config: Config,
     secret: Secret,
@@ -240,7 +240,7 @@ async fn serve(
     outputs: LogOutputs,
     stop: impl Future<Output = ()>,
 ) -> Result<(), CommandError> {
-    // Before anything else is done: another process may have the port already.
+    // Bind first: another process may have the port already.
     let server = Server::bind(&config)?;
     let (address, certificates) = (server.address()?, server.certificates());
     let (why, waits) = watch::channel("the node is starting".to_owned());

@@ -11,7 +11,7 @@ use super::error::CommandError;
 use super::log::filter;
 use crate::launch::Program;
 
-/// Checks what only a start would find otherwise.
+/// Checks the settings that would otherwise be checked only at startup.
 pub(super) fn check(config: &Config, program: &mut Program) -> Result<(), CommandError> {
     filter(config)?;
     config.check_memory()?;

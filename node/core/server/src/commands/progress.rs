@@ -28,13 +28,13 @@ impl RecoveryProgressBar {
         });
         self.0.set_message(what.to_owned());
         if done == total {
-            // The log goes on between two stages.
+            // Clears the bar, since logging continues between stages.
             self.0.finish_and_clear();
         }
         true
     }
 
-    /// Prints something without the bar in its way.
+    /// Hides the bar while `print` runs.
     pub(super) fn suspend<T>(&self, print: impl FnOnce() -> T) -> T {
         self.0.suspend(print)
     }

@@ -1,4 +1,4 @@
-//! `roost recover`: a backup or a new cluster from the data folders that are left.
+//! `roost recover`: a backup or a new cluster from the surviving data folders.
 
 use std::cell::Cell;
 use std::collections::BTreeSet;
@@ -24,7 +24,7 @@ use super::progress::RecoveryProgressBar;
 use crate::launch::Program;
 use crate::{defaults, launch, ledger};
 
-/// Interval of lines about the progress, where there is no terminal for a bar.
+/// Interval of progress lines, where there is no terminal for a bar.
 const LINE_PERIOD: Duration = Duration::from_secs(2);
 
 /// Makes a backup or a new cluster from the data folders of stopped nodes, after the quorum is lost for good.
@@ -64,11 +64,7 @@ Examples:
 docs/disasters.md has the whole procedure; the package installs it in /usr/share/doc/roost.";
 
 impl Recover {
-    /// Reports, writes the backup, and runs the node, as far as the flags ask for it.
-    ///
-    /// # Errors
-    ///
-    /// A code and what to do. The folders are as they were.
+    /// Reports, writes the backup, and runs the node, as the flags request. After an error the folders are unchanged.
     pub async fn run(mut self, mut program: Program) -> Result<(), Box<dyn Error>> {
         self.to = self.to.map(absolute);
         let node = self.node();
@@ -160,7 +156,7 @@ fn check_new(new: &Config, sources: &RecoverySources) -> Result<(), String> {
         ));
     }
     sources.check_outside(&new.data).map_err(refusal)?;
-    // It would go on with the backup of an earlier attempt, whatever this one finds.
+    // Such a folder would resume the backup of an earlier attempt, whatever this one finds.
     if DataDirIdentity::load(&new.data)
         .map_err(|it| it.to_string())?
         .is_some_and(|it| it.number.is_some())
