@@ -1,4 +1,5 @@
 //! Cache of the rows of a shard. It also knows between which keys there are none, so it serves absences and ranges.
+//! It is never older than the last commit.
 
 use std::collections::BTreeMap;
 use std::ops::Bound::{Excluded, Included, Unbounded};

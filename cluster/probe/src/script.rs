@@ -7,7 +7,7 @@ use crate::setting::inject;
 
 /// Runs `script` twice: it must pass without `mutant`, and panic with it.
 ///
-/// The mutant is active in this thread only, also under any [`ProbeConfig`](crate::Setting) that the script enforces.
+/// The mutant is active in this thread only, also under any [`ProbeConfig`](crate::ProbeConfig) that the script enforces.
 #[track_caller]
 pub fn assert_kills(mutant: Mutant, script: impl Fn()) {
     script();

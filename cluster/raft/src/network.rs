@@ -33,7 +33,7 @@ use crate::wire::{AppendOutcome, RaftRequest, RaftResponse};
 /// twice the CPU.
 const APPENDS_IN_FLIGHT_MAX: usize = 3;
 
-/// Timeout for an append, apart from the time that it [queues](crate::watchdog). openraft suggests less than a
+/// Timeout for an append, apart from the time that it queues. openraft suggests less than a
 /// heartbeat, which an fsync may take.
 const APPEND_TIMEOUT: Duration = Duration::from_millis(500);
 

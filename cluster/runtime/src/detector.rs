@@ -1,5 +1,5 @@
 //! Failure detector: finds unresponsive nodes by missing heartbeats or a closed port, and begins
-//! [`elections`](crate::elections) in the groups that they led. This is sooner than each group would notice by itself, with fewer heartbeats.
+//! elections in the groups that they led. This is sooner than each group would notice by itself, with fewer heartbeats.
 
 use std::cmp::Ordering;
 use std::collections::{BTreeMap, BTreeSet};

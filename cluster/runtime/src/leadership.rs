@@ -1,4 +1,4 @@
-//! Leadership of a Raft group: while this node leads it, it runs its [shards](crate::tenant) and keeps its members as
+//! Leadership of a Raft group: while this node leads it, it runs its shards and keeps its members as
 //! assigned. It hands over when another node should lead.
 
 use std::collections::{BTreeMap, BTreeSet};

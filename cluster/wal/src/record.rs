@@ -59,7 +59,7 @@ pub(crate) enum WalRecordKind {
     Purge = 5,
     /// Discards all state of the group.
     Reset = 6,
-    /// A group's metadata; see [`crate::group::Small`].
+    /// A group's metadata.
     Checkpoint = 7,
     Label = 8,
 }

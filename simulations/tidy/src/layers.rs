@@ -121,7 +121,7 @@ const PURE_DEPENDENCIES: [&str; 26] = [
 
 /// What would let a protocol act as another than the caller that the gateway's admission has found.
 const BACK_DOORS: [[&str; 2]; 3] =
-    [["Caller", "Operator"], ["driver", "Drive"], ["runtime", "calls"]];
+    [["Caller", "Operator"], ["driver", "RequestScope"], ["runtime", "calls"]];
 
 /// The plugins that have work of their own, which they do as the operator. `centrifugo` renders channels, and keeps those
 /// of the operator's back ends. All others only serve callers.

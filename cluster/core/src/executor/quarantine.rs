@@ -1,7 +1,7 @@
 //! Quarantine: an entity whose handler cannot finish handles nothing until an operator releases it.
 //!
 //! Its due timers and its messages are parked. They stay stored as wake-ups, so they survive failovers, splits and
-//! backups, but they leave the queue and the [mailbox](super::mailboxes), so they block no other entity. Only a
+//! backups, but they leave the queue and the mailbox, so they block no other entity. Only a
 //! sender's later messages to the same key are parked behind its earlier ones, whatever their kind: sagas rely on that
 //! order. A release puts all parked work back into the mailbox, ordered by time.
 //!

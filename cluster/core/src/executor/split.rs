@@ -4,7 +4,7 @@
 //! 2. When little is left and the child serves, [volatile](super::volatile) entities are saved. Then one record sends the rest and
 //!    hands the slots over. Both shards begin a new activation.
 //! 3. The parent forwards messages for these slots, and removes their rows.
-//! 4. Each other shard learns of the split from the meta group, and [switches](super::control) to the child.
+//! 4. Each other shard learns of the split from the meta group, and switches to the child.
 //!
 //! A split uses only records and envelopes, so it works on every ledger and needs no special handling in backups. The
 //! progress of the copy is in memory only: the next activation of the parent starts over.

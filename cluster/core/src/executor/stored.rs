@@ -7,7 +7,7 @@ use entity::{Address, Data, Release, Time, Upgrade, data};
 
 use crate::envelope::Refused;
 
-/// A wake-up, or a message in a [mailbox](super::mailboxes).
+/// A wake-up, or a message in a mailbox.
 #[data(version = 2, previous = WakeUpV1)]
 pub(super) struct WakeUp {
     /// The receiver.

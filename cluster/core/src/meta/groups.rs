@@ -102,7 +102,7 @@ pub struct Migrate {
 /// The steps of a migration, in their order.
 #[data]
 pub enum MigrationStep {
-    /// Starts copying the shard to a shared group, or to the [next one](super::Roster::next_group), which is founded on
+    /// Starts copying the shard to a shared group, or to the [next one](super::ClusterMetadata::next_group), which is founded on
     /// these nodes.
     Begin(GroupId, Vec<NodeId>),
     /// Abandons the copy, unless the shard is being sealed.

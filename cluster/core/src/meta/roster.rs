@@ -63,7 +63,7 @@ pub struct ClusterMetadata {
     pub region: Option<String>,
     /// The leaders that the load balancer prefers.
     pub leaders: BTreeMap<GroupId, NodeId>,
-    /// Whether the cluster is [paused](super::pause).
+    /// Whether the cluster is paused.
     pub is_paused: bool,
     /// The catalog of the [application](super::application), unless that is roost's own program.
     pub catalog: Option<Catalog>,

@@ -28,7 +28,7 @@ use tokio::net::{TcpStream, UnixStream};
 use tokio::time::{Instant, timeout};
 use tower_service::Service;
 
-use crate::guard::EgressGuard;
+use crate::guard::Guard;
 
 /// How long a connection without requests is kept: Node.js, Apache and uvicorn close it after 5 seconds, perhaps under a request.
 const IDLE_MAX: Duration = Duration::from_secs(4);
@@ -47,7 +47,7 @@ pub struct PoolOptions {
     /// Finds the addresses of hosts.
     pub lookup: Lookup,
     /// Checks the addresses that names resolve to. The caller checks a host that is an address.
-    pub guard: Option<Arc<EgressGuard>>,
+    pub guard: Option<Arc<Guard>>,
     /// The version of HTTP, unless TLS negotiates it.
     pub version: Option<Version>,
     /// How long a server may take to accept a connection.
@@ -87,7 +87,7 @@ type Connected = Result<MaybeHttpsStream<TokioIo<TcpStream>>, Box<dyn Error + Se
 #[derive(Clone)]
 pub struct WebClient<B = Full<Bytes>> {
     client: ConnectionPool<B>,
-    guard: Option<Arc<EgressGuard>>,
+    guard: Option<Arc<Guard>>,
 }
 
 /// Why a request has no response.
@@ -109,14 +109,14 @@ pub enum FetchError {
 
 impl Egress {
     /// A client. With a guard, it connects only where that permits.
-    pub fn client(&self, guard: Option<EgressGuard>) -> WebClient {
+    pub fn client(&self, guard: Option<Guard>) -> WebClient {
         self.streaming_client(guard)
     }
 
     /// As [`Egress::client`], for requests with any type of body.
     pub fn streaming_client<B: Body<Data = Bytes> + Send>(
         &self,
-        guard: Option<EgressGuard>,
+        guard: Option<Guard>,
     ) -> WebClient<B> {
         let (guard, lookup) = (guard.map(Arc::new), cached(system_lookup()));
         let options = PoolOptions { lookup, guard: guard.clone(), ..PoolOptions::default() };
@@ -262,7 +262,7 @@ pub struct Resolver {
     /// Finds the addresses.
     pub lookup: Lookup,
     /// Without one, all are permitted.
-    pub guard: Option<Arc<EgressGuard>>,
+    pub guard: Option<Arc<Guard>>,
 }
 
 /// All addresses of a host are private or otherwise special.

@@ -39,14 +39,14 @@ const TRANSLATED: &str = "64:ff9b::/96";
 
 /// Decides which addresses requests of users may go to.
 #[derive(Clone, Debug)]
-pub struct EgressGuard {
+pub struct Guard {
     allowed: Vec<Network>,
     special: Vec<Network>,
     public: Network,
     translated: Network,
 }
 
-impl EgressGuard {
+impl Guard {
     /// Lets requests go to public addresses, and to networks with commas between: `127.0.0.0/8,fd00::/8`.
     ///
     /// # Errors
@@ -130,7 +130,7 @@ mod tests {
             ("fec0::1", false),
             ("ff02::1", false),
         ];
-        let guard = EgressGuard::new("").unwrap();
+        let guard = Guard::new("").unwrap();
         for (address, expected) in cases {
             assert_eq!(guard.permits(address.parse().unwrap()), expected, "{address}");
         }
@@ -138,10 +138,10 @@ mod tests {
 
     #[test]
     fn operators_allow_networks() {
-        let guard = EgressGuard::new("127.0.0.0/8, fd00:1::/32").unwrap();
+        let guard = Guard::new("127.0.0.0/8, fd00:1::/32").unwrap();
         let permits = |text: &str| guard.permits(text.parse().unwrap());
         assert!(permits("127.0.0.1") && permits("::ffff:127.0.0.1") && permits("fd00:1::1"));
         assert!(!permits("10.0.0.1") && !permits("fd00:2::1"));
-        assert!(EgressGuard::new("localhost").is_err());
+        assert!(Guard::new("localhost").is_err());
     }
 }

@@ -13,4 +13,4 @@ pub use client::{
     PoolOptions, Resolver, SocketPool, UnixSocket, WebClient, retry_after, system_lookup,
 };
 pub use functions::{CallFunction, FunctionInvoker};
-pub use guard::EgressGuard;
+pub use guard::Guard;

@@ -1,6 +1,6 @@
 //! The keys that stores and the warehouse have made work, and can be revoked, before, during and after their move.
 //!
-//! Covers: `api_keys`, `key-migration`, `migrations`, `redis`, `stores`, `warehouse`.
+//! Covers: `api_keys`, `key-migration`, `migrations`, `redis-port`, `stores`, `warehouse`.
 
 use actors::api_keys::api::{AdoptKeys, DeleteApiKey, KeyringId, ReadAdopted};
 use actors::stores::api::{AddStoreKey, CATALOG, FindStore};

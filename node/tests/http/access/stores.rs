@@ -1,6 +1,6 @@
 //! Operators manage stores; a key opens those of its scopes, and nothing once it is revoked.
 //!
-//! Covers: `redis`, `stores`.
+//! Covers: `redis-port`, `stores`.
 
 use rig::ask;
 use rig::stores::{CLOSED, Site};

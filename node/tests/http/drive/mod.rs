@@ -1,6 +1,6 @@
 //! The drive over HTTP, `WebDAV` and `roost sync`.
 //!
-//! Covers: `drive-plugin`, `objects`, `sync`.
+//! Covers: `drive-plugin`, `objects`, `drive-sync`.
 
 mod device;
 mod downloads;

@@ -5,7 +5,7 @@ use std::io::{self, Write};
 use super::progress::BenchProgress;
 
 /// The log filter: only this program's own warnings, not those of its libraries.
-const SHOWN: &str = "node=warn";
+const SHOWN: &str = "bench=warn";
 
 /// Shows from now on what goes wrong, without disturbing what is drawn.
 pub(super) fn show(progress: &BenchProgress) {

@@ -14,7 +14,7 @@ use gateway::nouns::{Noun, Verb};
 use gateway::part::{Mount, OpenError, Part};
 use gateway::picture_memory::PictureMemory;
 use http::HeaderValue;
-use outbound::{Egress, EgressGuard};
+use outbound::{Egress, Guard};
 use serde::Deserialize;
 
 use crate::fetcher::{DemoSite, Fetcher};
@@ -62,7 +62,7 @@ const BATCHES_AT_ONCE: u32 = 256;
 /// Reads the web.
 #[derive(Debug)]
 pub struct Crawler {
-    guard: EgressGuard,
+    guard: Guard,
     agent: HeaderValue,
     demo_address_file: PathBuf,
 }
@@ -82,7 +82,7 @@ impl Part for Crawler {
 
     fn read(config: &Config) -> Result<Self, SettingError> {
         let Settings { allowed_networks, contact, demo_address_file } = SECTION.read(config)?;
-        let guard = EgressGuard::new(&allowed_networks);
+        let guard = Guard::new(&allowed_networks);
         let guard = guard.map_err(|why| SECTION.refuse(format_args!("allowed_networks: {why}")))?;
         let agent = if contact.is_empty() { "roost".into() } else { format!("roost (+{contact})") };
         let agent =

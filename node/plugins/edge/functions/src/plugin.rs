@@ -17,7 +17,7 @@ use gateway::action::Action;
 use gateway::job_runner::Worker;
 use gateway::part::{Mount, OpenError, Part};
 use isolate::ScriptFailure;
-use outbound::{Egress, EgressGuard, FunctionInvoker};
+use outbound::{Egress, FunctionInvoker, Guard};
 use runtime::calls::ask;
 use schemars::JsonSchema;
 use serde::Deserialize;
@@ -47,7 +47,7 @@ const JOB_MAX: Duration = Duration::from_mins(31);
 
 /// Runs functions. It fills the [`FunctionInvoker`] of the reverse proxy.
 #[derive(Debug)]
-pub struct FunctionsPart(EgressGuard);
+pub struct FunctionsPart(Guard);
 
 /// The section; `config/roost.toml` explains it.
 #[derive(Default, Deserialize)]
@@ -60,7 +60,7 @@ impl Part for FunctionsPart {
     const SECTIONS: &[Section] = &[SECTION];
 
     fn read(config: &Config) -> Result<Self, SettingError> {
-        let guard = EgressGuard::new(&SECTION.read::<Settings>(config)?.allowed_networks);
+        let guard = Guard::new(&SECTION.read::<Settings>(config)?.allowed_networks);
         guard.map(Self).map_err(|why| SECTION.refuse(format_args!("allowed_networks: {why}")))
     }
 

@@ -1,4 +1,4 @@
-//! Headers that the proxy removes and adds.
+//! Headers that the proxy removes and adds. A client cannot forge those that name its account.
 
 use std::borrow::Cow;
 use std::fmt::Write;

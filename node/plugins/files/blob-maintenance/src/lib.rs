@@ -1,4 +1,4 @@
-//! Workers of the blob store.
+//! Workers of the blob store. None of them removes bytes that an object refers to.
 //!
 //! - `stores`: follows the cluster's choice of a store
 //! - `check`: daily check of the stores

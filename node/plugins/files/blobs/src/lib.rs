@@ -1,6 +1,6 @@
 //! Blobs: the bytes of objects, on the nodes' disks, in a folder or on S3, and a client that stores and reads objects with them.
 //!
-//! The store itself is in [`blob_store`].
+//! The store itself is in [`blob_store`]. A blob is written before the command that names it.
 
 pub mod client;
 mod content;

@@ -4,7 +4,7 @@ use std::fmt;
 /// Why bytes are not read as a picture.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ImageError {
-    /// They are in no [`Format`](crate::Format), or a TIFF file that is more than one picture.
+    /// They are in no [`Format`](crate::InputFormat), or a TIFF file that is more than one picture.
     #[error("not a picture in a known format")]
     Format,
     /// Only a [`second_try`](crate::second_try) reads this kind of picture.

@@ -1,4 +1,5 @@
 //! The table of operations, with every field of their inputs. All other operations are refused as not implemented.
+//! No field of an input is ignored: each is either handled or refused.
 
 use std::sync::Arc;
 

@@ -12,7 +12,7 @@ use http_body_util::{BodyExt, Collected, Full, Limited};
 use hyper::header::{CONTENT_TYPE, HeaderMap, RETRY_AFTER};
 use hyper::{Request, StatusCode};
 use hyper_util::client::legacy::connect::{CaptureConnection, capture_connection};
-use outbound::{ConnectionPool, Egress, EgressGuard, ForbiddenAddress, PoolOptions};
+use outbound::{ConnectionPool, Egress, ForbiddenAddress, Guard, PoolOptions};
 use rustls::pki_types::CertificateDer;
 use serde::Deserialize;
 use tokio::sync::Mutex;
@@ -57,7 +57,7 @@ impl ProviderClient {
     pub(crate) fn new(
         ports: &SenderDependencies,
         roots: &[CertificateDer<'static>],
-        guard: Option<Arc<EgressGuard>>,
+        guard: Option<Arc<Guard>>,
     ) -> Result<Self, SettingError> {
         let idle_max = if guard.is_some() { GUARDED_IDLE_MAX } else { IDLE_MAX };
         let (lookup, ping_period) = (Arc::clone(&ports.lookup), Some(PING_PERIOD));

@@ -18,7 +18,7 @@ use hyper::header::{AUTHORIZATION, CONTENT_ENCODING, CONTENT_TYPE};
 use hyper::http::uri::Scheme;
 use hyper::{Request, Uri};
 use jwt::SigningKey;
-use outbound::EgressGuard;
+use outbound::Guard;
 use p256::SecretKey;
 use p256::elliptic_curve::sec1::ToSec1Point;
 use ring::aead::{AES_128_GCM, Aad, LessSafeKey, NONCE_LEN, Nonce, UnboundKey};
@@ -53,7 +53,7 @@ const BUSY: Duration = Duration::from_mins(1);
 #[derive(Debug)]
 pub(crate) struct WebPush {
     http: ProviderClient,
-    guard: Arc<EgressGuard>,
+    guard: Arc<Guard>,
     vapid: Vapid,
     holds: ProviderBackoffs,
     ports: SenderDependencies,
@@ -66,7 +66,7 @@ impl WebPush {
         ports: &SenderDependencies,
         roots: &[CertificateDer<'static>],
     ) -> Result<Self, SettingError> {
-        let guard = EgressGuard::new(&settings.allowed_networks);
+        let guard = Guard::new(&settings.allowed_networks);
         let guard = Arc::new(guard.map_err(|why| refuse("allowed_networks", why))?);
         let http = ProviderClient::new(ports, roots, Some(Arc::clone(&guard)))?;
         let (vapid, holds) = (Vapid::new(settings, secret)?, ProviderBackoffs::default());
@@ -234,7 +234,7 @@ impl KeyType for NonceLength {
 // Endpoints of Web Push: URLs that users choose.
 
 /// Reads an endpoint. A name in it is checked when it is resolved, before each connection.
-fn read_endpoint(guard: &EgressGuard, text: &str) -> Result<Uri, NotSent> {
+fn read_endpoint(guard: &Guard, text: &str) -> Result<Uri, NotSent> {
     let refused = |why: &str| NotSent::Refused(format!("the endpoint {why}"));
     let url: Uri = text.parse().map_err(|_malformed| refused("is no URL"))?;
     if url.scheme() != Some(&Scheme::HTTPS) {
@@ -363,7 +363,7 @@ mod tests {
 
     #[test]
     fn endpoints_are_secure_urls_of_public_hosts() {
-        let guard = EgressGuard::new("").unwrap();
+        let guard = Guard::new("").unwrap();
         let cases = [
             ("https://push.example.com/a?b=c", ""),
             ("https://8.8.8.8:8443/a", ""),

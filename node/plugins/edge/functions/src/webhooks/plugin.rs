@@ -39,7 +39,7 @@ use gateway::{Gateway, Plugin};
 use http::header::{CONTENT_TYPE, LOCATION, RETRY_AFTER};
 use http::{Request, Response, StatusCode, Uri};
 use http_body_util::BodyExt;
-use outbound::{Egress, EgressGuard, FetchError, FunctionInvoker, WebClient, retry_after};
+use outbound::{Egress, FetchError, FunctionInvoker, Guard, WebClient, retry_after};
 use prometheus::{IntCounterVec, Opts};
 use ring::hmac;
 use runtime::calls::{address, ask, call, reply};
@@ -64,7 +64,7 @@ pub fn plugin() -> Plugin {
         .command("webhooks", about, Webhooks::run)
 }
 
-struct WebhooksPart(EgressGuard);
+struct WebhooksPart(Guard);
 
 /// The section; `config/roost.toml` explains it.
 #[derive(Default, Deserialize)]
@@ -77,7 +77,7 @@ impl Part for WebhooksPart {
     const SECTIONS: &[Section] = &[SECTION];
 
     fn read(config: &Config) -> Result<Self, SettingError> {
-        match EgressGuard::new(&SECTION.read::<Settings>(config)?.allowed_networks) {
+        match Guard::new(&SECTION.read::<Settings>(config)?.allowed_networks) {
             Ok(guard) => Ok(Self(guard)),
             Err(why) => Err(SECTION.refuse(format_args!("allowed_networks: {why}"))),
         }
@@ -122,7 +122,7 @@ fn allow_loopback(cluster: &mut DevCluster<'_>) -> Result<(), SettingError> {
 }
 
 async fn set_webhook(
-    state: Arc<(Arc<Gateway>, EgressGuard)>,
+    state: Arc<(Arc<Gateway>, Guard)>,
     name: String,
     settings: WebhookSettings,
 ) -> Result<Webhook, Problem> {

@@ -1,7 +1,7 @@
 //! Measures false positives and CPU time on harmless texts, each posted as JSON.
 //!
 //! `ROOST_TEST_CRS` names the rule folder. `ROOST_TEST_TEXTS` names a file with a text on each line, or in the first
-//! column of a CSV file with a header. Run `cargo test -p waf figures -- --ignored --nocapture`.
+//! column of a CSV file with a header. Run `cargo test -p proxy --test waf figures -- --ignored --nocapture`.
 
 use std::collections::BTreeMap;
 use std::fs;

@@ -34,7 +34,7 @@ const TRAILER: u64 = u64::MAX;
 
 const STAGING: &str = "staging";
 
-/// An empty folder that is there from the creation of the store until its [census](crate::replication::census) has ended.
+/// An empty folder that is there from the creation of the store until its census has ended.
 const CENSUS: &str = "census-due";
 
 /// The folder with the copies of a node.

@@ -126,7 +126,7 @@ const PURGES_MAX: usize = 1_024;
 /// Selects the responses to drop from the cache.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum Purge {
-    /// All responses of an address, as [`Cache::serve`](super::Cache::serve) names it: site, path and query.
+    /// All responses of an address, as [`Cache::serve`](super::HttpCache::serve) names it: site, path and query.
     Address(String),
     /// All responses with a tag.
     Tag(String),
