@@ -346,8 +346,8 @@ pub struct Config {
     pub zone: String,
     /// The node's share of the shards, relative to the other nodes.
     pub weight: u32,
-    /// The seed nodes, as `host:port`, in the same order on all nodes. The first one founds the cluster. Empty: a
-    /// single-node cluster.
+    /// The seed nodes, as `host:port`: the same list, in the same order, on all nodes. The first one founds the
+    /// cluster. Empty: a single-node cluster.
     pub peers: Vec<String>,
     /// The UDP address that other nodes connect to.
     pub bind: SocketAddr,

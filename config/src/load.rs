@@ -47,8 +47,7 @@ pub fn load_common(file: Option<&Path>) -> Result<Config, ConfigError> {
     read(file, variables(), None)
 }
 
-/// The environment as names and values. A value that is not Unicode is converted lossily, so that its setting rejects
-/// it.
+/// The environment as names and values. Text that is not Unicode is converted lossily, and then parsed like any other.
 fn variables() -> impl Iterator<Item = [String; 2]> {
     std::env::vars_os()
         .map(|(name, value)| [name, value].map(|it| it.to_string_lossy().into_owned()))

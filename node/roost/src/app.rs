@@ -329,7 +329,7 @@ async fn dispatch_verb(
     let first = std::env::args_os().skip(1).find(|it| it != "help").unwrap_or_default();
     let (root, nouns, verbs) = (root(&app), take(&mut plugins.nouns), take(&mut plugins.verbs));
     let program = app.assemble(plugins)?;
-    // Generating schemas is slow, so only the noun that the command line names is defined.
+    // Generating schemas is slow, so a command line that names a noun or a command defines no other noun.
     let named: Vec<_> = nouns.iter().copied().filter(|it| first == it.name).collect();
     let is_named = !named.is_empty() || commands.find_subcommand(&first).is_some();
     let needed = if is_named { &named } else { &nouns };

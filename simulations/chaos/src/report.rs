@@ -29,7 +29,7 @@ pub enum FaultResult {
     Happened(FaultOccurrence),
 }
 
-/// The results of one occurrence of a fault.
+/// The results of a fault, merged over all its occurrences.
 #[derive(Clone, Debug)]
 pub struct FaultOccurrence {
     pub(crate) times: u32,

@@ -115,8 +115,8 @@ impl Oracle {
 }
 
 impl Finding {
-    /// Whether an operation may be involved: it belongs to the workload whose check failed, and
-    /// addressed one of the violation's keys.
+    /// Whether an operation may be involved: it belongs to the workload whose check failed, if any,
+    /// and addressed one of the violation's keys, if any are known.
     pub fn concerns(&self, operation: &Operation) -> bool {
         self.oracle.workload().is_none_or(|name| name == operation.workload)
             && self.wrong.concerns(&operation.entity)

@@ -77,7 +77,8 @@ pub struct Scenario {
     /// The knobs that are changed, among those that the seed chooses.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub knobs: Option<BTreeSet<String>>,
-    /// For each fault class, the occurrences that are injected, counted from 1.
+    /// For each listed fault class, the only occurrences that are injected, counted from 1. Other
+    /// classes are not restricted.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub events: BTreeMap<String, BTreeSet<u64>>,
     /// Values that are the same in all seeds.

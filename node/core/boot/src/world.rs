@@ -162,7 +162,7 @@ impl TimeUsage {
         Self::at(&format!("/proc/{pid}/stat"), OF_CHILDREN)
     }
 
-    /// Sums user and system time, the two fields that come `before` fields after the name.
+    /// Sums user and system time, the two fields that follow the name and `before` other fields.
     fn at(file: &str, before: usize) -> Option<Self> {
         /// Clock ticks per second in `/proc` (`USER_HZ`).
         const TICKS: u64 = 100;

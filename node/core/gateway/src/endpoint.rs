@@ -106,7 +106,7 @@ impl Endpoint {
         self.route.parts().any(|it| it == name) || self.route.headers.iter().any(|it| it.1 == name)
     }
 
-    /// The fields that come from headers, omitting absent and empty ones.
+    /// The fields that come from headers, omitting absent ones. Each is truncated to [`HEADER_CHARS_MAX`] characters.
     pub(crate) fn header_fields(&self, headers: &HeaderMap) -> Vec<(String, Value)> {
         let field = |(name, field): &(&str, &str)| {
             let text = String::from_utf8_lossy(headers.get(*name)?.as_bytes());

@@ -49,7 +49,7 @@ pub struct IdempotencyKey {
     pub scope: Id,
     /// The key as the caller sent it.
     pub text: String,
-    /// Digest of the whole request.
+    /// The request's [`fingerprint()`], which does not cover headers.
     pub fingerprint: [u8; DIGEST_BYTES],
     /// The address of a caller without an account.
     pub visitor: Option<IpAddr>,
@@ -232,7 +232,7 @@ fn scope(caller: &Caller, text: &str) -> Id {
     }
 }
 
-/// Digest of the whole request. It is the same under both API prefixes.
+/// Digest of a request's method, path, query and body, but not its headers. It is the same under both API prefixes.
 pub fn fingerprint(method: &Method, uri: &Uri, body: &[u8]) -> [u8; DIGEST_BYTES] {
     fingerprint_at(&crate::prefix::stable(uri.path()), method, uri, body)
 }

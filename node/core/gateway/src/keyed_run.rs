@@ -59,7 +59,8 @@ struct KeyedRun<'a> {
     last: LastCheckpoint,
     /// Whether the caller's account has accepted a command. Only such a command can end a session.
     has_changed_account: bool,
-    /// Whether this attempt's own, unreplayed answers deny the caller the request.
+    /// Whether the operation has refused the caller (401 or 403) in this attempt, as it may before it finds an earlier
+    /// checkpoint.
     is_denied: bool,
 }
 
@@ -584,8 +585,8 @@ impl From<StoredOutcome> for Outcome {
     }
 }
 
-/// Identifies a step, so that a retry gets a stored result only for the same query. A query may hold a credential from
-/// a header, which the fingerprint of the request does not cover.
+/// Identifies a step, so that a retry gets a stored result only for the same step with the same input. A query may hold
+/// a credential from a header, which the fingerprint of the request does not cover.
 ///
 /// For a command only the target and tag count. Its body may differ between attempts, such as by the id of an upload.
 pub(crate) fn signature(step: &Step) -> u64 {

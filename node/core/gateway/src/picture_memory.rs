@@ -45,8 +45,8 @@ impl PictureMemory {
         memory
     }
 
-    /// Reserves the bytes that `estimate` finds for a file, or for the whole share if that is less. Keep the result
-    /// until the pixels are freed. It is none if the picture is small or memory is ample.
+    /// Waits for and reserves the bytes that `estimate` finds for a file, or the whole share if that is less. Keep the
+    /// result until the pixels are freed. It is `None` if the picture is small or memory is ample.
     ///
     /// # Errors
     ///

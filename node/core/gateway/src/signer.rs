@@ -29,7 +29,7 @@ impl Signer {
         hex(&hmac::sign(&self.key, text.as_bytes()).as_ref()[..SIGNATURE_BYTES])
     }
 
-    /// Whether a text has this signature, under either secret. The comparison takes constant time.
+    /// Whether a text has this signature, under either secret. Timing reveals nothing about the correct signature.
     pub fn is_signed(&self, text: &str, signature: &str) -> bool {
         let expected = self.sign(text);
         let pairs = expected.bytes().zip(signature.bytes());

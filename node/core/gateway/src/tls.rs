@@ -70,7 +70,7 @@ pub(crate) enum AcceptedTls {
 }
 
 impl Tls {
-    /// Loads the certificate files. Without any, all clients use plain HTTP.
+    /// Loads the certificate files, if any are named. Without them, only certificates by host can serve TLS.
     pub(crate) fn open(certificates: &Path, key: &Path) -> io::Result<Self> {
         if certificates.as_os_str().is_empty() && key.as_os_str().is_empty() {
             return Ok(Self::default());

@@ -168,7 +168,7 @@ impl ExecutorIncarnation {
     pub fn wants_step(&self, now: Time) -> Option<Time> {
         /// Virtual time that a step takes.
         const STEP_MICROS: u64 = 20;
-        /// Resolution of a node's timers.
+        /// Shortest wait for a node's next timer.
         const TICK_MICROS: u64 = 1_000;
         let has_work = self.executor.is_serving() && self.executor.has_work();
         if has_work || !self.completions.is_empty() {

@@ -71,7 +71,7 @@ pub struct FoundingParameters {
 pub struct RestoreMarker {
     /// Backup target that the first founder reads.
     pub target: String,
-    /// The requested point in time.
+    /// The requested upper bound of `at`; `None` for the latest point that the backups cover.
     pub until: Option<Time>,
     /// The point in time that is restored.
     pub at: Time,

@@ -28,7 +28,7 @@ pub struct TransportConfig {
     pub node: NodeId,
     /// The id of its disk.
     pub disk: u128,
-    /// Checks whether a peer is a member of the cluster.
+    /// Checks whether a peer may be a member of the cluster. An unknown one passes: it may have just joined.
     pub is_member: IsMember,
     /// The socket that the node listens on.
     pub socket: UdpSocket,

@@ -374,7 +374,7 @@ pub enum BootstrapDecision {
         /// The founding parameters.
         founding: FoundingParameters,
     },
-    /// Ask the node at this address to join.
+    /// Join the cluster through the node at this address.
     Join(String),
     /// Retry, for this reason.
     Wait(String),

@@ -241,7 +241,7 @@ impl PartitionJobs {
         }
     }
 
-    /// Aborts the task of a job, and reports `ending` if its lease is still valid.
+    /// Aborts the task of a job, and reports `ending`. Pass `None` if the lease has ended: nothing is reported then.
     fn stop(&mut self, lease: Lease, ending: Option<Ending>) {
         let Some(running) = self.running.get(&lease) else { return };
         if let Some(task) = &running.task {

@@ -22,7 +22,8 @@ const REPORTS_MAX: usize = 200;
 /// Most bytes of text in one command, whose size limit is 64,000.
 const TEXT_BYTES_MAX: usize = 30_000;
 
-/// Size that the report of an unfinished job counts for besides its texts: the partition moves the job's whole record.
+/// Size that the report of a failed or returned job counts for besides its texts: the partition moves the job's whole
+/// record.
 const MOVED_BYTES: usize = 5_000;
 
 /// Attempts to report how jobs ended. Their leases expire soon after that.

@@ -159,7 +159,7 @@ impl<K: Ord> RateTracker<K> {
         per_second(count.checked_sub(before)?, now - then)
     }
 
-    /// Forgets the counters that were not read after `since`.
+    /// Forgets the counters that were last read before `since`.
     fn forget(&mut self, since: Instant) {
         self.before.retain(|_, (then, _)| *then >= since);
     }

@@ -687,7 +687,7 @@ pub(crate) const NO_FILTERS: Code = (107, "bad request: tag filters are not supp
 /// A command is for a kind of channel that has keys.
 pub(crate) const NO_MAPS: Code =
     (107, "bad request: map and shared poll channels are not supported");
-/// The data of an rpc matches no route.
+/// The data of an rpc is not an object with the fields of its route.
 pub(crate) const BAD_DATA: Code =
     (107, "bad request: the data have to be an object with the fields of the route");
 /// This is not served, or not for this channel.

@@ -104,8 +104,8 @@ pub(crate) fn prepare(
 
     headers.reserve(ADDED_MAX);
     let (rule, named) = (&route.rule, peer.host.as_deref().unwrap_or_default());
-    // Only the host name is forwarded: the rest of the client's header must not get into shared
-    // responses.
+    // A cached route forwards only the host name: the rest of the client's header must not get into
+    // shared responses.
     let host = if rule.is_cached { host_name(named) } else { named.into() };
     let host = sent_host
         .filter(|it| it.as_bytes() == host.as_bytes())

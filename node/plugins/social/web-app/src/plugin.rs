@@ -85,7 +85,8 @@ fn index(request: AdapterRequest) -> Ready<Result<Response, Problem>> {
     }))
 }
 
-/// The content security policy: pages load from and connect to this site only.
+/// The content security policy: pages load from this site only, but may open a `WebSocket` to any
+/// host.
 const POLICY: &str = "default-src 'self'; img-src 'self' blob:; media-src 'self' blob:; \
     connect-src 'self' ws: wss:; base-uri 'none'; form-action 'self'; frame-ancestors 'none'";
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 use files::videos::api::{Plan, Rate, SEGMENT_SECONDS, TaskId, frames_of_chunk};
 use transcode::{EncodeOrder, Order, PicturesOrder, SoundOrder};
 
-/// Lower bound of a process's timeout, however short the video is.
+/// Base of a process's timeout, to which the time for the video's length is added.
 const TIMEOUT_MIN: Duration = Duration::from_mins(2);
 
 /// Upper bound of a process's timeout, however long the video is.
@@ -18,7 +18,7 @@ const ENCODING_FACTOR: u32 = 30;
 /// How much longer than a video it may take to read all of it, as pictures and sound need.
 const READING_FACTOR: u32 = 4;
 
-/// Lower bound of a task's output limit, in bytes.
+/// Base of a task's output limit, in bytes, to which its own allowance is added.
 const WRITTEN_BYTES_MIN: u64 = 8 << 20;
 
 /// Most bytes per second of a sound track: twice what it is encoded with.

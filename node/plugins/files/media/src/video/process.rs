@@ -235,7 +235,8 @@ impl<P: FnMut(u16) + Send> TranscodeOutput<P> {
         (self.order, self.bytes_max, self.written) = (order, bytes_max, Written::default());
     }
 
-    /// The bytes to store. The stream ends with an error unless the process reports success.
+    /// The bytes to store. The stream ends with an error unless the process reports that it has
+    /// made what was ordered.
     pub(crate) fn stream(&mut self) -> impl Stream<Item = io::Result<Bytes>> + Send {
         unfold(self, async |it| it.next().await.map(|next| (next, it)))
     }
