@@ -64,7 +64,8 @@ fn is_full(error: &io::Error) -> bool {
     matches!(error.kind(), ErrorKind::StorageFull | ErrorKind::QuotaExceeded)
 }
 
-/// Whether an error is transient and says nothing about the file: too many open files, no memory, no permission.
+/// Whether the file may be intact despite an error: too many open files, no memory, no permission, a read-only file
+/// system.
 fn is_passing(error: &io::Error) -> bool {
     use rustix::io::Errno;
     let known = [Errno::MFILE, Errno::NFILE, Errno::NOMEM, Errno::ACCESS, Errno::PERM, Errno::ROFS];

@@ -33,7 +33,7 @@ named! {
         LeaderSuperseded,
         /// Most clocks contradicted the one of a node.
         ClockWrong,
-        /// A stopping node transferred leadership to another member, because the preferred one lagged.
+        /// Leadership went to another successor than the first, because that one lagged.
         OtherHeir,
         /// A torn write at the tail of the log was truncated.
         TornTailCut,

@@ -25,8 +25,8 @@ struct AcksState {
     snapshots: BTreeMap<u64, u64>,
     /// Up to where the log is to be purged.
     purge_upto: u64,
-    /// The target of the purge before the last one. Members that are still being sent these entries may delay a purge
-    /// only that long.
+    /// The target of the purge before the last one. A member that is still being sent entries may delay their purge
+    /// only until the next purge is ordered.
     purge_overdue: u64,
 }
 

@@ -159,7 +159,8 @@ async fn propose(
     let on_outcome = move |outcome| {
         let completion = match outcome {
             Outcome::Accepted { .. } => Completion::Committed { fence },
-            // A record that was refused before the log, or by the fence, has no effect.
+            // A record that was refused before the log, or by the fence, has no effect. Nor have later ones: the fence
+            // refuses them.
             Outcome::Refused | Outcome::Elsewhere => Completion::Lost { fence },
             Outcome::Unknown => Completion::Unknown { fence },
             // When the ledger was dropped, there is no executor to take it back.

@@ -107,7 +107,8 @@ impl MemberClient {
         Ok(answer)
     }
 
-    /// Requests a member's report about a restarting member. A member of an earlier release reports nothing.
+    /// Requests a member's report about a restarting member. A member of an earlier release yields an empty report;
+    /// none means that the request failed.
     pub(crate) async fn ask_report(
         &self,
         member: u64,

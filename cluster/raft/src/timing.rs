@@ -24,7 +24,8 @@ pub struct Timing {
 impl Default for Timing {
     fn default() -> Self {
         Self {
-            // Long, so that an idle group costs little. The node's failure detector does not depend on it.
+            // Long, so that an idle group costs little. Failover does not wait for it: the node's failure detector
+            // starts the elections.
             heartbeat: Duration::from_millis(300),
             election_min: Duration::from_millis(1_200),
             election_max: Duration::from_millis(2_100),

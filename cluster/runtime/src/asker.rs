@@ -81,7 +81,8 @@ impl Drop for ReplyHandle {
     }
 }
 
-/// Logs a slow or failed request, on the leader of its shard.
+/// Logs the outcome of every request, on the leader of its shard. Only slow ones, and failures that concern operators,
+/// are above the debug level.
 pub(crate) fn log(shard: ShardId, trace: Trace, answer: &Answer, took: Duration) {
     let shard = shard.0;
     match answer {

@@ -126,7 +126,7 @@ pub(crate) async fn hand_over(shards: &Router, group: &Group, term: u64, heirs: 
         .ok();
 }
 
-/// Makes one membership change. Returns whether the members match the assignment.
+/// Makes at most one membership change. Returns whether the members already match the assignment.
 async fn step(shards: &Router, group: &Group, status: &Status) -> Result<bool, GroupError> {
     let roster = shards.roster();
     let wanted = roster.group_members(group.id());

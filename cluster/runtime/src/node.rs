@@ -462,7 +462,7 @@ pub(crate) const LATE: Duration = Duration::from_millis(300);
 /// The roster that the node starts with. Fails if the cluster's release is newer than this program.
 fn first_roster(engine: &dyn Engine) -> Result<ClusterMetadata, String> {
     // An unreadable roster counts as empty: this replica of the meta group is discarded, and the node hosts nothing
-    // else until it has received a snapshot.
+    // else until it has the rows again from other nodes.
     let roster = read_roster(engine).unwrap_or_default();
     if roster.release() <= Release::NEWEST {
         return Ok(roster);

@@ -44,7 +44,8 @@ pub const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(1);
 /// helps the next attempt.
 const REDIRECTS_MAX: u32 = 3;
 
-/// The lane for all traffic except replication. Its number is far above every group's.
+/// The lane of the router's requests and messages. Its number is far above every group's, so it shares no lane with
+/// replication.
 const LANE: Lane = Lane::usual(1 << 31);
 
 /// Routes requests and messages to the leader of any shard. Clones share state.
@@ -242,8 +243,9 @@ impl Router {
         open.end()
     }
 
-    /// Picks the node for an attempt: the cached leader, else the leader known to the local member. On every second
-    /// attempt, or without either, it tries the members in turn. It skips nodes that count as down, unless all do.
+    /// Picks the node for an attempt: this one if it leads the shard, else the cached leader. Without either, even
+    /// attempts go to the leader known to the local member, if any, and all others to the members in turn. It skips
+    /// nodes that count as down, unless all do.
     pub(crate) fn target(&self, shard: ShardId, attempt: u32) -> RouteTarget {
         if let Some(inbox) = self.inbox(shard) {
             return RouteTarget::Here(inbox);

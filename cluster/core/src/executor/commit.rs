@@ -257,7 +257,7 @@ impl Executor {
         }
     }
 
-    /// Ends the activation, and fails all pending requests. `lost` is the first record known not to have committed; the
+    /// Ends the activation, and fails all pending requests. `lost` is the first record that can never take effect; the
     /// outcome of earlier records in flight is unknown.
     pub(super) fn end(&mut self, lost: Option<u64>) {
         // A record that was never proposed has no effect either.

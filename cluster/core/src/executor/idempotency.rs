@@ -291,11 +291,11 @@ pub(super) struct IdempotencyKeyUsage {
     count: u32,
     /// Writes that remove expired keys and update the counts of their accounts.
     sweep: Vec<Write>,
-    /// Earliest expiry of a key in the slot, if the scan has found it.
+    /// A time before which no key of the slot expires, if the scan has found one.
     none_expires_until: Option<Time>,
 }
 
-/// Earliest expiry of a key, for each slot that was scanned. Keys added later expire later.
+/// For each slot that was scanned, a time before which none of its keys expires. Keys added later expire later.
 #[derive(Debug, Default)]
 pub(super) struct KeyExpiryCache(BTreeMap<Slot, Time>);
 

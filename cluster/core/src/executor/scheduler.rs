@@ -44,7 +44,8 @@ pub(super) enum AttemptResult {
 }
 
 impl Executor {
-    /// Handles queued work, until the open record is full or the step has used up its time.
+    /// Handles queued work, and proposes each record that fills up. Stops when a full record cannot be proposed yet, a
+    /// split ends the activation, or the step has used up its time or its number of commands.
     pub(super) fn work(&mut self, ledger: &mut dyn Ledger) {
         if self.queue.can_run() {
             self.detaching.begin_step();

@@ -111,7 +111,7 @@ pub(super) fn decode<D: Data>(bytes: &[u8]) -> D {
 
 /// The outcome of a command with an idempotency key, stored for repeats.
 ///
-/// Every command writes one, so its layout is written by hand: version 1 as two bytes, the time as
+/// Every such command writes one, so its layout is written by hand: version 1 as two bytes, the time as
 /// eight, a byte that distinguishes a refusal from a reply, a byte for the length of the
 /// fingerprint, the fingerprint, the reply or refusal.
 ///
@@ -124,7 +124,7 @@ pub(super) fn decode<D: Data>(bytes: &[u8]) -> D {
 pub(super) struct KeyedReply {
     /// When the command was handled.
     pub(super) at: Time,
-    /// Fingerprint of the request that used the key; empty for internal commands.
+    /// Fingerprint of the request that used the key.
     pub(super) fingerprint: Vec<u8>,
     /// The checkpoint of the command; may be empty.
     pub(super) checkpoint: Bytes,

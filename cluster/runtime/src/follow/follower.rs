@@ -339,7 +339,7 @@ impl Follower {
     }
 }
 
-/// Follows a shard until it has no readers and no queries.
+/// Follows a shard until it has had no reader and no query for `IDLE_MAX`.
 async fn keep(follower: Follower, shard: ShardId) {
     let context = follower.0.router.peers().context().clone();
     while let Some((watch, woken)) = follower.order(shard) {

@@ -11,10 +11,10 @@ tokio::task_local! {
     static READS: Option<Reads>;
 }
 
-/// A consistency level for the reads of a request. The default is linearizable.
+/// A weaker consistency level for the reads of a request. Without one they are linearizable.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Consistency {
-    /// Reads reflect everything that the session has written or seen.
+    /// Reads reflect all commits up to the moment of the token, and so all that the session has written or seen.
     Session(Option<SessionStamp>),
     /// Reads may be stale, optionally by at most this long.
     Eventual(Option<Duration>),
