@@ -9,6 +9,7 @@ use std::time::Duration;
 use cluster::executor::{
     Admission, Executor, ExecutorInput, ExecutorOutput, ExecutorSetup, ExecutorStatus, Monitor,
 };
+use cluster::ledger::Ledger;
 use cluster::meta::ClusterMetadata;
 use cluster::operator::Shards;
 use cluster::request::{Answer, Failure, Request, Trace, Verb};
@@ -199,8 +200,8 @@ impl ShardActivation {
         let OpenLedger { mut ledger, news, rows } = open;
         let mut rosters = self.rosters.clone();
         rosters.mark_changed();
-        let (context, (finished, mut results)) =
-            (self.group.context().clone(), mpsc::unbounded_channel());
+        let context = self.group.context().clone();
+        let (finished, mut results) = mpsc::unbounded_channel();
         let (mut executor, began) = (Executor::new(self.setup.clone()), context.now());
         executor.set_monitor(self.monitor.clone());
         executor.set_workers(Box::new(ShardWorkers {
@@ -216,51 +217,42 @@ impl ShardActivation {
             step: Stopwatch::start(),
         }));
         let (waiting, audience, slew) = Default::default();
-        let mut living = ShardEventLoop { life: self, executor, waiting, audience, began, slew };
+        let mut running = ShardEventLoop { life: self, executor, waiting, audience, began, slew };
         let opened = began + probe::knob!(OpeningPatience, OPENING_MAX);
         loop {
             if rosters.has_changed().unwrap_or(false) {
-                living.learn(&rosters.borrow_and_update());
+                running.learn(&rosters.borrow_and_update());
             }
             while let Ok((result, took)) = results.try_recv() {
-                living.executor.finish(result, took);
+                running.executor.finish(result, took);
             }
-            if living.life.is_winding_down.load(Ordering::Relaxed) {
-                living.executor.wind_down();
-            }
-            let now = living.update_time();
-            living.executor.admit_only(living.life.admission());
-            living.executor.step(&mut *ledger, now);
-            living.trace(now);
-            let is_over = living.say();
+            running.step(&mut *ledger);
+            let is_over = running.dispatch_outputs();
             if is_over || probe::buggify!(LifeEnds) {
-                return if living.executor.has_split() {
-                    ActivationEnd::Split
-                } else {
-                    ActivationEnd::Lost
-                };
+                let has_split = running.executor.has_split();
+                return if has_split { ActivationEnd::Split } else { ActivationEnd::Lost };
             }
-            if living.executor.has_work() && living.executor.is_serving() {
-                living.take_ready(items);
+            if running.executor.has_work() && running.executor.is_serving() {
+                running.take_ready(items);
                 // Lets other tasks on this thread run.
                 tokio::task::yield_now().await;
                 continue;
             }
             let opening = opened - context.now();
-            let takes = living.executor.is_serving() || opening.is_zero();
-            let sleep = if takes { living.sleep() } else { opening };
+            let takes = running.executor.is_serving() || opening.is_zero();
+            let sleep = if takes { running.sleep() } else { opening };
             probe::sometimes!(OpeningAwaited, !takes && !items.is_empty());
             tokio::select! {
                 biased;
                 () = news.notified() => {}
                 item = items.recv(), if takes => {
                     let Some(item) = item else { return ActivationEnd::Lost };
-                    living.executor.admit_only(living.life.admission());
-                    living.update_time();
-                    living.take(item);
-                    living.take_ready(items);
+                    running.executor.admit_only(running.life.admission());
+                    running.update_time();
+                    running.take(item);
+                    running.take_ready(items);
                 }
-                Some((result, took)) = results.recv() => living.executor.finish(result, took),
+                Some((result, took)) = results.recv() => running.executor.finish(result, took),
                 Ok(()) = rosters.changed() => rosters.mark_changed(),
                 () = context.sleep(sleep) => {}
             }
@@ -279,6 +271,16 @@ impl ShardActivation {
 }
 
 impl ShardEventLoop {
+    fn step(&mut self, ledger: &mut dyn Ledger) {
+        if self.life.is_winding_down.load(Ordering::Relaxed) {
+            self.executor.wind_down();
+        }
+        let now = self.update_time();
+        self.executor.admit_only(self.life.admission());
+        self.executor.step(ledger, now);
+        self.trace(now);
+    }
+
     fn learn(&mut self, roster: &ClusterMetadata) {
         self.executor.hold_wake_ups(roster.is_paused);
         if let Some(directory) = roster.directory() {
@@ -319,7 +321,7 @@ impl ShardEventLoop {
     }
 
     /// Forwards the executor's output. Returns whether the activation is over.
-    fn say(&mut self) -> bool {
+    fn dispatch_outputs(&mut self) -> bool {
         let (mut is_over, now) = (false, self.life.group.context().now());
         while let Some(output) = self.executor.output() {
             match output {

@@ -265,11 +265,8 @@ impl Executor {
             (JournalStage::Staged | JournalStage::Refused, _) => unreachable!("it is never due"),
             (JournalStage::Saving(rows), _) => {
                 if self.write_parts(of, rows, &mut journal.next) && self.save_replies() {
-                    self.enter(
-                        of,
-                        JournalStage::Restoring(self.entities.no_rows()),
-                        Some(JournalState::Saved),
-                    );
+                    let restoring = JournalStage::Restoring(self.entities.no_rows());
+                    self.enter(of, restoring, Some(JournalState::Saved));
                 }
             }
             (

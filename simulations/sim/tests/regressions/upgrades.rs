@@ -171,10 +171,6 @@ fn migrated(fails_after: Option<u64>) -> (u64, Rows) {
     let result = RefCell::default();
     let script = async |mut cluster: Cluster| {
         let lacking = store_old_rows(&cluster).boxed_local().await;
-        for node in NODES {
-            announce(&cluster, node).await;
-        }
-        finalize(&cluster).await;
         let applied = |it: &Cluster| it.group(it.replicas[0], SHARD).unwrap().status().applied;
         let before = applied(&cluster);
 
@@ -201,8 +197,8 @@ fn migrated(fails_after: Option<u64>) -> (u64, Rows) {
     result.take()
 }
 
-/// Stores a locked account, and another one with a private post and a message that show files. It then takes back what
-/// older releases did not record of these, and returns those rows.
+/// Stores a locked account, and another one with a private post and a message that show files. It then finalizes,
+/// takes back what older releases did not record of these, and returns those rows.
 async fn store_old_rows(cluster: &Cluster) -> Rows {
     for (user, handle) in [(ANN, "ann"), (BEN, "ben")] {
         send::<Open>(cluster, &user, json!({ "handle": handle, "password_hash": "" })).await;
@@ -226,6 +222,10 @@ async fn store_old_rows(cluster: &Cluster) -> Rows {
     let append = json!({ "client_id": "a", "body": "", "mentions": [], "files": [file] });
     send::<Append>(cluster, &chat, append).await;
     sleep(SECOND).await;
+    for node in NODES {
+        announce(cluster, node).await;
+    }
+    finalize(cluster).await;
 
     let recorded = rows(cluster, &[Part::Row]);
     let uses = [FileUse::Post(post.0), FileUse::Message { conversation: chat.0, seq: 1 }];
