@@ -14,9 +14,10 @@ use crate::cluster::Cluster;
 const EXAMPLES: &str = "docs/http-api.md";
 
 /// A block with one of these texts is not run, and why.
-const NOT_RUN: [(&str, &str); 13] = [
+const NOT_RUN: [(&str, &str); 14] = [
     ("./dev ", "builds the program and runs the tests"),
     ("cargo ", "builds the program or the simulator"),
+    ("roost-bench ", "measures or fills a cluster; `bench` and `import` run it"),
     ("npm ", "builds the web app"),
     ("sudo install", "changes the machine; the test of the packages installs them"),
     ("sudo systemctl", "needs the installed service; `operate` runs it on machines of its own"),
@@ -46,9 +47,7 @@ roost() {
 "#;
 
 /// Files that the commands name.
-const FILES: [(&str, &[u8]); 4] = [
-    ("follows.txt", b"1 2\n"),
-    ("posts.csv", b"post\nHello\n"),
+const FILES: [(&str, &[u8]); 2] = [
     ("roost.toml", b"secret_file = \"data/secret\"\n"),
     ("trip.mov", b"\0\0\0\x14ftypqt  \0\0\0\0qt  "),
 ];

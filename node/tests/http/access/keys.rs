@@ -336,16 +336,19 @@ async fn a_key_publishes_and_captures() {
 async fn keys_for_clients_have_no_limit_and_leave_room_for_operators() {
     let rig = rig().await;
     let creator = Key::new(&rig, &["all"]).await;
-    let create = || async {
-        let body = json!({ "name": "shop", "scopes": ["api", "stores:a"] });
-        Key::of(&send(&rig, &creator.secret, "POST keys", body).await)
+    let create = async |by: &Key, scopes: &[&str]| {
+        let body = json!({ "name": "shop", "scopes": scopes });
+        Key::of(&send(&rig, &by.secret, "POST keys", body).await)
     };
-    stream::iter(0..SCOPED_KEYS_MAX).for_each_concurrent(16, |_| create().map(drop)).await;
-    let (revoked, last) = (create().await, create().await);
+    // One key may make only 1,000 changes in an hour.
+    let (deputy, scopes) = (create(&creator, &["all"]).await, ["api", "stores:a"]);
+    let creators = [&creator, &deputy].into_iter().cycle().take(SCOPED_KEYS_MAX);
+    stream::iter(creators).for_each_concurrent(16, |it| create(it, &scopes).map(drop)).await;
+    let (revoked, last) = (create(&creator, &scopes).await, create(&deputy, &scopes).await);
     let operator = Key::new(&rig, &["metrics"]).await;
     let ids = listed(&rig).await.into_iter().map(|it| it["id"].as_str().unwrap().to_owned());
     let ids: Vec<_> = ids.collect();
-    assert!(ids.len() == SCOPED_KEYS_MAX + 4 && ids.is_sorted_by(|a, b| a < b), "{}", ids.len());
+    assert!(ids.len() == SCOPED_KEYS_MAX + 5 && ids.is_sorted_by(|a, b| a < b), "{}", ids.len());
 
     let whoami = async |key: &Key| outcome(&send(&rig, &key.secret, "GET whoami", NONE).await);
     assert_eq!([whoami(&revoked).await, whoami(&operator).await], ["ok", "ok"]);

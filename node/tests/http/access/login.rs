@@ -162,7 +162,7 @@ async fn a_failed_login_names_its_cause_and_a_key_goes_nowhere_else() {
         (format!("login {url} --ca-file ca.pem <wrong"), "not one of this cluster"),
         (format!("status --to {other}"), "login_elsewhere"),
         (format!("status --to {}", rig.url()), "login_elsewhere"),
-        ("stores delete-key jobs ..".to_owned(), "name_invalid"),
+        ("stores delete ..".to_owned(), "name_invalid"),
     ];
     for (line, expected) in cases {
         laptop.fails(&format!("roost {line}"), expected).await;

@@ -3,12 +3,13 @@
 use std::collections::BTreeSet;
 
 use actors::accounts::api::{ListSessions, UserId};
+use actors::notifications::api::{JoinAllTopic, SubscriberId};
 use cluster::request::Failure;
 use cluster::slots::{META, SLOTS};
 use cluster::storage::{Class, class_of};
 use entity::transaction::{Order, Range};
 use entity::{Id, Key, Method, Operating, Operation, ProblemClass, Route, Service, Stop, data};
-use rig::{Answer, Ask, Count, Reset, Rig, ask, quick, rig};
+use rig::{Answer, Ask, Count, Rig, ask, quick, rig};
 use serde_json::{Value, json};
 use testkit::until;
 
@@ -186,10 +187,11 @@ async fn a_replaced_token_cannot_guess_the_key_to_its_successor() {
 #[tokio::test]
 async fn a_new_command_is_not_sent_until_the_cluster_is_finalized() {
     let rig = Rig::of_previous_release(&quick()).await;
-    let reset = || runtime::calls::call(&rig.client, &Id::MIN, &Reset {});
-    assert_eq!(reset().await, Err(Failure::Malformed));
+    let ann = SubscriberId(UserId(Id(1)));
+    let join = || runtime::calls::call(&rig.client, &ann, &JoinAllTopic {});
+    assert_eq!(join().await, Err(Failure::Malformed));
     finalize(&rig).await;
-    assert_eq!(reset().await, Ok(Ok(())));
+    assert_eq!(join().await, Ok(Ok(())));
 }
 
 #[tokio::test]

@@ -72,7 +72,8 @@ impl Site {
     fn operate(&self, method: Method, path: &str, body: &Value) -> Value {
         let (_sender, urls) = watch::channel(self.cluster.urls());
         let client = Client::new(&urls).with(self.cluster.operator());
-        let key = body["store"].as_str().unwrap_or(path).replace('/', "-");
+        let store = body["store"].as_str().or(body["scopes"][0].as_str());
+        let key = store.unwrap_or(path).replace('/', "-");
         let runtime = Runtime::new().expect("the system has threads");
         let answered = runtime.block_on(client.send(method, path, &key, body));
         assert!(answered.status < 300, "{path}: {answered:?}");

@@ -15,7 +15,6 @@ contract! {
         commands {
             1: Count -> u64,
             2: Break -> (),
-            3: Reset -> (),
         }
         queries {
             1: Counted -> u64,
@@ -59,17 +58,6 @@ pub struct Break {}
 impl Handle<Break> for Probe {
     fn handle(&mut self, _: Break, _: &mut Context<'_, Self>) -> Result<(), Never> {
         panic!("canary: a secret of the handler")
-    }
-}
-
-/// Counts from the start. The previous release lacks it.
-#[data(release = 5)]
-pub struct Reset {}
-
-impl Handle<Reset> for Probe {
-    fn handle(&mut self, _: Reset, _: &mut Context<'_, Self>) -> Result<(), Never> {
-        self.count = 0;
-        Ok(())
     }
 }
 
