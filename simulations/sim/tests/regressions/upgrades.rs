@@ -221,7 +221,8 @@ async fn store_old_rows(cluster: &Cluster) -> Rows {
     let file = json!({ "file": files[1], "name": "a", "bytes": 1, "is_video": false });
     let append = json!({ "client_id": "a", "body": "", "mentions": [], "files": [file] });
     send::<Append>(cluster, &chat, append).await;
-    sleep(SECOND).await;
+    // The notification of the unread message is stored with its time, which a restart would move.
+    sleep(60 * SECOND).await;
     for node in NODES {
         announce(cluster, node).await;
     }
