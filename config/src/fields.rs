@@ -10,7 +10,9 @@ use std::time::Duration;
 use toml::Table;
 
 use crate::Network;
-use crate::memory::ROWS_MIB_MIN;
+
+/// Least memory of the storage engine, in MiB.
+pub(crate) const ROWS_MIB_MIN: u64 = 16;
 
 /// One setting.
 #[derive(Clone, Copy, Debug)]

@@ -1,6 +1,7 @@
 //! Memory budget of a node, and its shares. `docs/capacity.md` lists what the budget does not bound.
 
 use crate::Config;
+use crate::fields::ROWS_MIB_MIN;
 
 /// Memory that is not shared out, in MiB: up to 64 each for the log's cache and the read cache, and an estimate for the
 /// program, search and requests in flight.
@@ -11,9 +12,6 @@ const RUNTIME_CACHE_DIVISOR: u64 = 32;
 
 /// Budget from which no default is lowered, in MiB.
 const AMPLE_MIB: u64 = 6 * 1_024;
-
-/// Least memory of the storage engine, in MiB.
-pub(crate) const ROWS_MIB_MIN: u64 = 16;
 
 /// Least share of uploads, of pictures and of Redis connections, in MiB.
 const POOL_MIB_MIN: u64 = 16;

@@ -25,13 +25,13 @@ use tasks::{Moment, NodeContext, Shared};
 use tokio::sync::Notify;
 use tokio::time::timeout;
 
-use crate::identity::{Identity, UNASSIGNED, any_name, name};
+use crate::identity::{Identity, UNASSIGNED, any_name, name, named, proved};
 use crate::limits::{
     DATAGRAM_BYTES_MAX, DOUBLE_MAX, HELLO_MAX, IDLE_MAX, KEEP_ALIVE, PAUSE_MAX, PAUSE_MIN,
     QUESTION_BYTES_MAX, QUESTION_MAX, SOCKET_BYTES, STRANGERS_MAX, STRANGERS_TRUSTED,
 };
 use crate::queue::{QuicFrameDecoder, StreamSendQueue};
-use crate::tls::{TlsError, configs, named, proved};
+use crate::tls::{TlsError, configs};
 
 /// Parts and settings of an endpoint.
 pub struct QuicSetup {

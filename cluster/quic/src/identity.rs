@@ -4,6 +4,7 @@
 //! without asking another one. A certificate names one node of one cluster, and binds a key that the node has made
 //! for itself.
 
+use std::any::Any;
 use std::fmt;
 use std::time::{Duration, SystemTime};
 
@@ -14,6 +15,7 @@ use rcgen::{
     KeyUsagePurpose, PKCS_ED25519,
 };
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, PrivatePkcs8KeyDer};
+use webpki::EndEntityCert;
 
 use crate::limits::{CERTIFICATE_TTL, CLOCK_SKEW_MAX};
 
@@ -164,7 +166,7 @@ pub(crate) fn any_name(label: &str) -> String {
 }
 
 /// The node that has a name.
-pub(crate) fn node_of(name: &str, label: &str) -> Option<NodeId> {
+fn node_of(name: &str, label: &str) -> Option<NodeId> {
     let number = name.strip_suffix(".roost")?.strip_suffix(label)?.strip_suffix('.')?;
     number.strip_prefix('n')?.parse().ok().map(NodeId)
 }
@@ -201,10 +203,21 @@ impl From<rcgen::Error> for IdentityError {
     }
 }
 
+/// The authenticated node id of a connection's peer.
+pub(crate) fn proved(peer: Option<Box<dyn Any>>, label: &str) -> Option<NodeId> {
+    let chain = peer?.downcast::<Vec<CertificateDer<'static>>>().ok()?;
+    named(chain.first()?, label)
+}
+
+/// The node that a certificate names. It verifies nothing.
+pub(crate) fn named(certificate: &CertificateDer<'_>, label: &str) -> Option<NodeId> {
+    let certificate = EndEntityCert::try_from(certificate).ok()?;
+    certificate.valid_dns_names().find_map(|name| node_of(name, label))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::tls::proved;
 
     #[test]
     fn names_identify_nodes_of_one_cluster() {

@@ -4,11 +4,9 @@
     reason = "the provider of rustls is ring, which has no post-quantum key exchange"
 )]
 
-use std::any::Any;
 use std::fmt;
 use std::sync::Arc;
 
-use cluster::transport::NodeId;
 use quinn::congestion::CubicConfig;
 use quinn::crypto::rustls::{NoInitialCipherSuite, QuicClientConfig, QuicServerConfig};
 use quinn::{
@@ -17,12 +15,10 @@ use quinn::{
 };
 use rustls::RootCertStore;
 use rustls::crypto::CryptoProvider;
-use rustls::pki_types::CertificateDer;
 use rustls::server::{VerifierBuilderError, WebPkiClientVerifier};
 use rustls::version::TLS13;
-use webpki::EndEntityCert;
 
-use crate::identity::{Identity, node_of};
+use crate::identity::Identity;
 use crate::limits::{
     DATAGRAM_BYTES_MAX, IDLE_MAX, KEEP_ALIVE, PACKETS_UNACKNOWLEDGED_MAX, STREAM_WINDOW_BYTES,
     WINDOW_BYTES_FIRST,
@@ -128,18 +124,6 @@ fn transport() -> TransportConfig {
         .max_concurrent_uni_streams(VarInt::from_u32(STREAMS_MAX))
         .datagram_receive_buffer_size(None);
     transport
-}
-
-/// The authenticated node id of a connection's peer.
-pub(crate) fn proved(peer: Option<Box<dyn Any>>, label: &str) -> Option<NodeId> {
-    let chain = peer?.downcast::<Vec<CertificateDer<'static>>>().ok()?;
-    named(chain.first()?, label)
-}
-
-/// The node that a certificate names. It verifies nothing.
-pub(crate) fn named(certificate: &CertificateDer<'_>, label: &str) -> Option<NodeId> {
-    let certificate = EndEntityCert::try_from(certificate).ok()?;
-    certificate.valid_dns_names().find_map(|name| node_of(name, label))
 }
 
 impl fmt::Display for TlsError {

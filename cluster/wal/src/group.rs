@@ -9,17 +9,9 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use bytes::{Buf, BufMut, Bytes};
 
 use crate::record::{self, RECORD_HEADER_BYTES};
-use crate::segments::{SegmentId, Segments};
+use crate::segments::{RecordLocation, Segments};
 use crate::shared::Shared;
 use crate::{ENTRY_BYTES_MAX, GroupId, Write};
-
-/// Location of a record in a segment, in 16 bytes. Segment 0 means that it is not written yet.
-#[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
-pub(crate) struct RecordLocation {
-    pub(crate) segment: SegmentId,
-    pub(crate) at: u32,
-    pub(crate) length: u32,
-}
 
 /// Metadata of a group's log: everything except its entries.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]

@@ -7,9 +7,9 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use crate::folder::File;
-use crate::group::{GroupLog, GroupLogMeta, RecordLocation};
+use crate::group::{GroupLog, GroupLogMeta};
 use crate::record::{self, BATCH_HEADER_BYTES, SEGMENT_HEADER_BYTES, WalRecord, WalRecordKind};
-use crate::segments::{self, SegmentId, Segments};
+use crate::segments::{self, RecordLocation, SegmentId, Segments};
 use crate::{GroupId, Options, Write};
 
 /// Checkpoint payload of a damaged group, which stays damaged until it is reset.

@@ -8,12 +8,12 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use crate::folder::{File, Folder};
-use crate::group::{GroupLog, GroupLogMeta, GroupLogState, RecordLocation, Tails};
+use crate::group::{GroupLog, GroupLogMeta, GroupLogState, Tails};
 use crate::log::{DAMAGED, LogFiles, WrittenGroupState, is_full};
 use crate::record::{
     self, SEGMENT_HEADER_BYTES, SegmentHeader, WalBatch, WalRecord, WalRecordKind,
 };
-use crate::segments::{self, SegmentId, Segments};
+use crate::segments::{self, RecordLocation, SegmentId, Segments};
 use crate::shared::Shared;
 use crate::{Damage, GroupId, LOST, LogError, Options, Recovered, Write};
 

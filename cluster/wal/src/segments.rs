@@ -5,11 +5,18 @@ use std::io;
 use std::sync::Arc;
 
 use crate::folder::{File, Folder};
-use crate::group::RecordLocation;
 use crate::shared::Shared;
 
 /// Number of a segment. Numbers start at 1 and are never reused.
 pub(crate) type SegmentId = u32;
+
+/// Location of a record in a segment, in 16 bytes. Segment 0 means that it is not written yet.
+#[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
+pub(crate) struct RecordLocation {
+    pub(crate) segment: SegmentId,
+    pub(crate) at: u32,
+    pub(crate) length: u32,
+}
 
 /// The segment files, each with a count of its live entries.
 pub(crate) struct Segments {

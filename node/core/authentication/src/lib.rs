@@ -1,10 +1,13 @@
 //! An application's own authentication: a JWT or a function maps a bearer token to a user.
 //!
 //! - `part`: [`Authentication`], which `App::authenticate` takes
+//! - `verification`: the result of verifying a token, and its cache
 //! - `web_token`: verification of JSON Web Tokens
 
 mod part;
+mod verification;
 mod web_token;
 
-pub use part::{AuthError, Authentication, User, development_users};
+pub use part::{Authentication, development_users};
+pub use verification::{AuthError, User};
 pub use web_token::{Jwt, plugin};

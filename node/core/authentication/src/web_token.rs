@@ -20,8 +20,7 @@ use runtime::client::REQUEST_DEADLINE;
 use serde::Deserialize;
 use tokio::time::Instant;
 
-use crate::part::{CACHE_TTL, TokenCache, TokenVerifyFn};
-use crate::{AuthError, User};
+use crate::verification::{AuthError, CACHE_TTL, TokenCache, TokenVerifyFn, User};
 
 /// Shortest secret, in bytes. Source: RFC 7518, 3.2.
 const SECRET_BYTES_MIN: usize = 32;

@@ -10,8 +10,6 @@ use runtime::disk::{BLOB_COPIES_FOLDER, Disk};
 use tasks::{NodeContext, Offload, Priority};
 use wal::Appender;
 
-use super::running::OnFailure;
-
 /// The folder of local backups within a data folder.
 pub const LOCAL_BACKUPS: &str = "local-backups";
 
@@ -26,6 +24,9 @@ const PROBE_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Entries of the data folder that a restart needs.
 const ESSENTIAL: [&str; 3] = [super::identity::FILE, "log", "rows"];
+
+/// Callback for a fatal error of a node.
+pub type OnFailure = Arc<dyn Fn(&str) + Send + Sync>;
 
 /// Polls the data folder as long as the node runs, and marks the disk as full below its reserve.
 pub(super) async fn watch(

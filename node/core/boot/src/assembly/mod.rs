@@ -5,13 +5,12 @@ mod identity;
 mod running;
 mod transport;
 
-pub use disk::LOCAL_BACKUPS;
+pub use disk::{LOCAL_BACKUPS, OnFailure};
 pub use identity::{
     DataDirIdentity, FORMAT, Founder, FoundingParameters, RestoreMarker, StampError,
 };
 pub use running::{
-    AssembledNode, AssemblyConfig, ConnectTransport, DiskLimits, LogFolder, OnFailure, StartError,
-    die,
+    AssembledNode, AssemblyConfig, ConnectTransport, DiskLimits, LogFolder, StartError, die,
 };
 pub(crate) use transport::renew_certificates;
 pub use transport::{TransportConfig, over_quic, over_shared_quic, say_nothing};

@@ -28,7 +28,7 @@ use wal::folder::Folder;
 use wal::thread::WriterThread;
 use wal::{Appender, LogError, Writer};
 
-use super::disk;
+use super::disk::{self, OnFailure};
 use super::identity::{DataDirIdentity, StampError};
 use crate::watchdog::Watchdog;
 use crate::world::{self, SystemClock};
@@ -273,9 +273,6 @@ pub struct AssemblyConfig {
     /// Called with the reason of a fatal error. The node cannot be trusted from then on.
     pub on_failure: OnFailure,
 }
-
-/// Callback for a fatal error of a node.
-pub type OnFailure = Arc<dyn Fn(&str) + Send + Sync>;
 
 /// Opens the transport as a part of the node, and delivers incoming messages to the node.
 pub type ConnectTransport =

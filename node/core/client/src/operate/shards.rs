@@ -3,13 +3,11 @@
 use std::io::{self, Write};
 
 use clap::Subcommand;
-use cluster::slots::META;
 
 use super::moves::{Explain, Move};
 use super::options::{ClientOptions, OperateError};
 use super::splits::{Split, show_hot};
-use super::table::{Table, or_dash, yes};
-use crate::status::{CopyStatus, ShardStatus};
+use super::status::shard_table;
 
 /// The verbs of `roost shards`.
 #[derive(Clone, Debug, Subcommand)]
@@ -58,55 +56,8 @@ impl Shards {
 
 async fn list(asking: &ClientOptions) -> Result<(), OperateError> {
     let (answer, shards) = asking.list("shards").await?;
-    let text = if asking.json { format!("{answer}\n") } else { table(&shards) };
+    let text = if asking.json { format!("{answer}\n") } else { shard_table(&shards) };
     // A closed output is no failure.
     io::stdout().write_all(text.as_bytes()).ok();
     Ok(())
-}
-
-/// The shards and their replicas, for people.
-pub(super) fn table(shards: &[ShardStatus]) -> String {
-    let head = [
-        "shard",
-        "serving",
-        "leader",
-        "activation",
-        "lag",
-        "queued",
-        "quarantined",
-        "dead letters",
-        "replicas",
-        "group",
-    ];
-    let mut table = Table::new(&head);
-    for shard in shards {
-        let of = |get: fn(&runtime::report::LedReport) -> u64| {
-            shard.led.as_ref().map_or("-".to_owned(), |it| get(it).to_string())
-        };
-        let name = if shard.shard == META.0 { "meta".to_owned() } else { shard.shard.to_string() };
-        let leader = shard.leader.map_or_default(|it| it.to_string());
-        table.row(vec![
-            name,
-            yes(shard.is_serving),
-            or_dash(&leader),
-            of(|it| it.activation),
-            of(|it| it.lag_max),
-            of(|it| it.queued),
-            of(|it| it.quarantined),
-            of(|it| it.dead_letters),
-            shard.copies.iter().map(copy).collect::<Vec<_>>().join(" "),
-            group(shard),
-        ]);
-    }
-    table.to_string()
-}
-
-fn group(shard: &ShardStatus) -> String {
-    let groups = shard.group.into_iter().chain(shard.migrates_to).filter(|it| *it != META.0);
-    or_dash(&groups.map(|it| it.to_string()).collect::<Vec<_>>().join("->"))
-}
-
-fn copy(copy: &CopyStatus) -> String {
-    let applied = copy.copy.as_ref().map_or("-".to_owned(), |it| it.applied.to_string());
-    format!("{}:{applied}", copy.node)
 }

@@ -5,13 +5,14 @@ use std::io::{self, Write};
 use axum::http::Method;
 use clap::Args;
 use cluster::recovery::ADVICE;
+use cluster::slots::META;
 use serde_json::{Value, json};
 
 use super::backup::BackupStatusBody;
 use super::options::{ClientOptions, OperateError, read};
+use super::risks;
 use super::table::{Table, bytes, or_dash, yes};
-use super::{risks, shards};
-use crate::status::{NodeStatus, ShardStatus};
+use crate::status::{CopyStatus, NodeStatus, ShardStatus};
 
 /// Note on the limits of a cluster of two nodes, shown by `roost node`, `roost dev` and `roost status`.
 pub const TWO_NODES: &str = "Two nodes lose nothing, but stop while either is away. A third one \
@@ -86,7 +87,7 @@ impl Status {
                     "A shard has no quorum. Start the nodes that are down. {ADVICE}"
                 ));
             }
-            format!("{}\n{}\n{}\n", report(&nodes), shards::table(&shards), remarks.join("\n"))
+            format!("{}\n{}\n{}\n", report(&nodes), shard_table(&shards), remarks.join("\n"))
         };
         // A closed output is no failure.
         io::stdout().write_all(text.as_bytes()).ok();
@@ -149,4 +150,51 @@ fn clock(node: &NodeStatus) -> String {
         format!("{sign}{}.{:03} s", apart / 1_000, apart % 1_000)
     });
     if node.is_clock_wrong { format!("{ahead} WRONG") } else { ahead }
+}
+
+/// The shards and their replicas, for people.
+pub(super) fn shard_table(shards: &[ShardStatus]) -> String {
+    let head = [
+        "shard",
+        "serving",
+        "leader",
+        "activation",
+        "lag",
+        "queued",
+        "quarantined",
+        "dead letters",
+        "replicas",
+        "group",
+    ];
+    let mut table = Table::new(&head);
+    for shard in shards {
+        let of = |get: fn(&runtime::report::LedReport) -> u64| {
+            shard.led.as_ref().map_or("-".to_owned(), |it| get(it).to_string())
+        };
+        let name = if shard.shard == META.0 { "meta".to_owned() } else { shard.shard.to_string() };
+        let leader = shard.leader.map_or_default(|it| it.to_string());
+        table.row(vec![
+            name,
+            yes(shard.is_serving),
+            or_dash(&leader),
+            of(|it| it.activation),
+            of(|it| it.lag_max),
+            of(|it| it.queued),
+            of(|it| it.quarantined),
+            of(|it| it.dead_letters),
+            shard.copies.iter().map(copy).collect::<Vec<_>>().join(" "),
+            group(shard),
+        ]);
+    }
+    table.to_string()
+}
+
+fn group(shard: &ShardStatus) -> String {
+    let groups = shard.group.into_iter().chain(shard.migrates_to).filter(|it| *it != META.0);
+    or_dash(&groups.map(|it| it.to_string()).collect::<Vec<_>>().join("->"))
+}
+
+fn copy(copy: &CopyStatus) -> String {
+    let applied = copy.copy.as_ref().map_or("-".to_owned(), |it| it.applied.to_string());
+    format!("{}:{applied}", copy.node)
 }

@@ -16,9 +16,11 @@ use rustls::pki_types::{CertificateDer, ServerName};
 use rustls::server::ParsedCertificate;
 use toml::{Table, Value};
 
-use super::installation::PACKAGED_CONFIG;
 use crate::operate::login::prompt;
 use crate::transport::origin;
+
+/// The settings that the packaged service reads.
+pub(super) const PACKAGED_CONFIG: &str = "/etc/roost/roost.toml";
 
 /// Sets up a new site on this machine. It asks for what the flags leave out, and changes nothing unless all works.
 #[derive(Args, Clone, Debug)]

@@ -20,13 +20,10 @@ use tokio::time::{sleep, timeout};
 use toml::Table;
 
 use super::SetupError;
-use super::answers::{Setup, SetupAnswers, set};
+use super::answers::{PACKAGED_CONFIG, Setup, SetupAnswers, set};
 use crate::access::ClusterAccess;
 use crate::operate::options::{OperatorConnection, local_url};
 use crate::operate::table::escaped;
-
-/// The settings that the packaged service reads.
-pub(super) const PACKAGED_CONFIG: &str = "/etc/roost/roost.toml";
 
 /// The packaged service, and its user.
 const SERVICE: &str = "roost";

@@ -19,9 +19,8 @@ use tokio::runtime::Handle;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
 use tokio::time::timeout;
 
-use crate::job_runner::handle::JobHandle;
 use crate::job_runner::partition::{LEASE_SECONDS, PartitionState};
-use crate::job_runner::worker::{Failure, Job, Worker};
+use crate::job_runner::worker::{Failure, Job, JobHandle, Worker};
 
 /// Most jobs that are taken at once.
 const TAKEN_MAX: usize = 64;

@@ -2,7 +2,6 @@
 
 mod bulk;
 mod feeder;
-pub mod handle;
 mod partition;
 pub mod pool;
 pub mod probe;
@@ -12,6 +11,5 @@ pub mod survey;
 pub mod worker;
 
 pub use bulk::run_bulk;
-pub use handle::JobHandle;
 pub use pool::Pool;
-pub use worker::{Failure, Job, Worker};
+pub use worker::{Failure, Job, JobHandle, Worker};

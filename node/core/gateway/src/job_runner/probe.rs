@@ -14,8 +14,7 @@ use runtime::calls::call;
 use runtime::client::Client;
 use tokio::time::sleep;
 
-use crate::job_runner::handle::JobHandle;
-use crate::job_runner::worker::{Failure, Job, Worker};
+use crate::job_runner::worker::{Failure, Job, JobHandle, Worker};
 
 /// The queue of probe jobs.
 pub const QUEUE: &str = "jobs.probe";

@@ -68,6 +68,11 @@ impl KeyCache {
         Self { client, known: watch::Sender::default(), uses: Arc::default(), old: Arc::default() }
     }
 
+    /// Accepts these keys too, in all clones.
+    pub fn accept(&self, old: impl OldKeys + 'static) {
+        self.old.get_or_init(|| Box::new(old));
+    }
+
     /// Finds the key of a secret, and records its use.
     ///
     /// # Errors

@@ -6,7 +6,7 @@ use cluster::request::Failure;
 use entity::Id;
 use futures::future::BoxFuture;
 
-use super::{ApiKey, KeyCache};
+use super::ApiKey;
 
 /// Access to those keys, for a gateway that knows neither service.
 pub trait OldKeys: Debug + Send + Sync {
@@ -18,11 +18,4 @@ pub trait OldKeys: Debug + Send + Sync {
 
     /// Removes a key from the service that holds it, and yields it.
     fn remove(&self, id: Id) -> BoxFuture<'_, Result<Option<ApiKey>, Failure>>;
-}
-
-impl KeyCache {
-    /// Accepts these keys too, in all clones.
-    pub fn accept(&self, old: impl OldKeys + 'static) {
-        self.old.get_or_init(|| Box::new(old));
-    }
 }

@@ -3,10 +3,8 @@
 use std::time::Duration;
 
 use cluster::slots::META;
-use schemars::JsonSchema;
-use serde::Serialize;
 
-use super::status::{CopyLine, DataCopies, NodeLine, ShardLine};
+use super::status::{CopyLine, DataCopies, Health, Level, NodeLine, ShardLine};
 
 /// A shard that is unserved for this long is not just changing its leader: that takes some milliseconds,
 /// and a poll may happen to see it. Shorter than the poll interval.
@@ -14,27 +12,6 @@ const UNSERVED_MAX: Duration = Duration::from_millis(900);
 
 /// Most nodes that the sentence names.
 const NAMED_MAX: usize = 3;
-
-/// How a cluster is doing.
-#[derive(Clone, Debug, Eq, JsonSchema, PartialEq, Serialize)]
-pub(super) struct Health {
-    /// How much of it matters to whom.
-    level: Level,
-    /// For people.
-    sentence: String,
-}
-
-/// How much of it matters to whom.
-#[derive(Clone, Copy, Debug, Eq, JsonSchema, PartialEq, Serialize)]
-#[serde(rename_all = "snake_case")]
-enum Level {
-    /// There is nothing to do.
-    Well,
-    /// Everything is served, or was a moment ago, and an operator should have a look.
-    Degraded,
-    /// Something is not served.
-    Broken,
-}
 
 /// The health of a cluster with these nodes and shards.
 pub(super) fn health(nodes: &[NodeLine], shards: &[ShardLine], copies: DataCopies) -> Health {

@@ -10,8 +10,6 @@ use schemars::{JsonSchema, SchemaGenerator};
 use serde::Serialize;
 use serde_json::Value;
 
-use super::health::Health;
-
 /// How the cluster is doing.
 #[derive(Clone, Debug, JsonSchema, Serialize)]
 pub(crate) struct ClusterStatus {
@@ -33,6 +31,27 @@ pub(crate) struct ClusterStatus {
     pub(super) nodes: Vec<NodeLine>,
     /// By their numbers, the meta group last.
     pub(super) shards: Vec<ShardLine>,
+}
+
+/// How a cluster is doing.
+#[derive(Clone, Debug, Eq, JsonSchema, PartialEq, Serialize)]
+pub(super) struct Health {
+    /// How much of it matters to whom.
+    pub(super) level: Level,
+    /// For people.
+    pub(super) sentence: String,
+}
+
+/// How much of it matters to whom.
+#[derive(Clone, Copy, Debug, Eq, JsonSchema, PartialEq, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum Level {
+    /// There is nothing to do.
+    Well,
+    /// Everything is served, or was a moment ago, and an operator should have a look.
+    Degraded,
+    /// Something is not served.
+    Broken,
 }
 
 /// The number of copies of the data.
