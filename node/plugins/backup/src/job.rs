@@ -26,7 +26,7 @@ use crate::offline::summaries;
 use crate::problems::{
     INCOMPLETE, LOG_PURGED, RETENTION_FAILED, TARGET_FAILED, UNAVAILABLE, retry, unavailable,
 };
-use crate::settings::Settings;
+use crate::settings::{Settings, local_folder};
 use crate::verification::{BackupFindings, Damage, verify};
 
 const DAY: Duration = Duration::from_hours(24);
@@ -263,7 +263,7 @@ impl BackupJob<'_> {
     }
 
     fn is_local(&self) -> bool {
-        Path::new(&self.order.target) == local::folder(self.folder)
+        Path::new(&self.order.target) == local_folder(self.folder)
     }
 
     /// Refuses a folder whose disk may not be mounted: a backup on the disk below would go unnoticed.

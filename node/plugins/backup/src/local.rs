@@ -1,10 +1,9 @@
 //! Local backups: the target `local` is a folder in the data folder of the node that runs the schedule.
 
 use std::fs;
-use std::path::{self, Path, PathBuf};
+use std::path::Path;
 use std::time::Duration;
 
-use boot::assembly::LOCAL_BACKUPS;
 use entity::{Problem, Time};
 use runtime::disk::Disk;
 use tokio::time::sleep;
@@ -13,16 +12,8 @@ use crate::archive::Archive;
 use crate::problems::{DISK_LOW, TARGET_FAILED};
 use crate::settings::Settings;
 
-/// The value of the setting `target` that stands for that folder.
-pub const LOCAL: &str = "local";
-
 /// Interval at which a backup looks at the free space.
 const ROOM_PERIOD: Duration = Duration::from_secs(1);
-
-/// The folder of the local backups in a data folder.
-pub(crate) fn folder(data: &Path) -> PathBuf {
-    path::absolute(data).unwrap_or_else(|_| data.to_owned()).join(LOCAL_BACKUPS)
-}
 
 /// Resolves when a backup that runs has to stop. It may be larger than the node's data: blobs may be elsewhere.
 pub(crate) async fn out_of_room(disk: &Disk) -> Problem {

@@ -28,7 +28,7 @@ use crate::archive::Archive;
 use crate::capture::ReadThrottle;
 use crate::job::{BackupJob, BackupReport, BackupTrigger, StartBackup, TargetCache};
 use crate::local;
-use crate::settings::{SECTION, Settings, check_target};
+use crate::settings::{SECTION, Settings, check_target, local_folder};
 use crate::thread::run_apart;
 use crate::verification::{
     BackupFindings, BackupWarning, Damage, ManualBackup, manual_failure, unless_recent, verify,
@@ -394,7 +394,7 @@ impl BackupService {
 
     /// Keeps to `keep_days` after another node or target has taken over from the local backups of this one.
     async fn expire_local(&self) {
-        let folder = local::folder(&self.folder);
+        let folder = local_folder(&self.folder);
         let is_continued = folder == Path::new(&self.settings.target)
             && self.state.with(|it| it.scheduled.is_some());
         let newest = self.client.router().roster().backups.and_then(|it| it.newest);

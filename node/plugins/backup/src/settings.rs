@@ -1,18 +1,21 @@
 //! Settings of backups: the section `[backup]` of the configuration.
 
 use std::num::NonZero;
-use std::path::Path;
+use std::path::{self, Path, PathBuf};
 
 use blob_store::S3Options;
 use blob_store::settings::{BlobStoreLocation, check_supported};
+use boot::assembly::LOCAL_BACKUPS;
 use boot::secret::Secret;
 use config::{Config, Section, SettingError};
 use serde::Deserialize;
 
 use crate::encryption::{KeyPair, Recipients};
-use crate::local::{self, LOCAL};
 
 pub(crate) const SECTION: Section = Section::table("backup");
+
+/// The value of the setting `target` that stands for that folder.
+pub const LOCAL: &str = "local";
 
 /// Whether this program can encrypt backups.
 pub const HAS_ENCRYPTION: bool = cfg!(feature = "encryption");
@@ -64,7 +67,7 @@ impl Settings {
     pub fn read(config: &Config) -> Result<Self, SettingError> {
         let mut it: Self = SECTION.read(config)?;
         if it.target == LOCAL {
-            it.target = local::folder(&config.data).display().to_string();
+            it.target = local_folder(&config.data).display().to_string();
         }
         if !it.target.is_empty() {
             check_target(&it.target).map_err(|why| SECTION.refuse(format!("target: {why}")))?;
@@ -94,6 +97,11 @@ impl Settings {
             s3,
         }
     }
+}
+
+/// The folder of the local backups in a data folder.
+pub(crate) fn local_folder(data: &Path) -> PathBuf {
+    path::absolute(data).unwrap_or_else(|_| data.to_owned()).join(LOCAL_BACKUPS)
 }
 
 /// Checks that a target means the same wherever the node was started.

@@ -15,9 +15,8 @@ use serde_json::Value;
 use url::Url;
 
 use crate::fingerprints::digest;
-use crate::page::{RobotsDirectives, TITLE_CHARS_MAX, WebPage};
-use crate::robots::AGENT;
-use crate::text::{clean, line};
+use crate::page::{TITLE_CHARS_MAX, WebPage, clean, line};
+use crate::robots::{AGENT, RobotsDirectives};
 use crate::urls::{normalize, resolve, resolve_all};
 use crate::{charset, requisites};
 

@@ -3,13 +3,14 @@
 //! - `urls`: normalisation, crawler traps and URL patterns.
 //! - `robots`, `sitemaps`: robots.txt and sitemaps.
 //! - `compression`, `charset`: from a response body to a string.
-//! - `page`: what is extracted from a document, by `html`, `text` or `pdf`. Only `pdf` does I/O: it starts a process.
+//! - `document`, `page`: what is extracted from a document, also by `html` or `pdf`. Only `pdf` does I/O: it starts a process.
 //! - `requisites`: the URLs in styles and `srcset`
 //! - `fingerprints`: hashes for the detection of duplicates and traps.
 //! - `warc`: the archive of responses.
 
 mod charset;
 mod compression;
+mod document;
 mod fingerprints;
 mod html;
 mod page;
@@ -17,13 +18,13 @@ mod pdf;
 mod requisites;
 mod robots;
 mod sitemaps;
-mod text;
 mod urls;
 mod warc;
 
 pub use compression::decompress;
+pub use document::{DocumentKind, kind, read};
 pub use html::oembed;
-pub use page::{DocumentKind, LINKS_MAX, TEXT_BYTES_MAX, WebPage, kind, read};
+pub use page::{LINKS_MAX, TEXT_BYTES_MAX, WebPage};
 pub use pdf::{PDF_WORKER_ARGUMENT, pdf_text, serve_pdf};
 pub use robots::Robots;
 pub use sitemaps::{Sitemap, sitemap};

@@ -1,10 +1,10 @@
-//! The kinds of documents, and what is extracted from them.
+//! What is extracted from a document, and the cleaning of its text.
 
-use encoding_rs::UTF_8;
-use url::Url;
+use std::borrow::Cow;
 
-use crate::robots::AGENT;
-use crate::{charset, fingerprints, html, requisites, text, urls};
+use unicode_normalization::{IsNormalized, UnicodeNormalization, is_nfc_quick};
+
+use crate::fingerprints;
 
 /// Most text that is kept of a page: about 1,500 printed pages. It bounds the memory of indexing.
 pub const TEXT_BYTES_MAX: usize = 4 << 20;
@@ -14,9 +14,6 @@ pub(crate) const TITLE_CHARS_MAX: usize = 300;
 
 /// Most links that are kept of a page: as many as a sitemap may have.
 pub const LINKS_MAX: usize = 50_000;
-
-/// Bytes that sniffing reads. Source: WHATWG MIME Sniffing, 5.2.
-const SNIFF_BYTES_MAX: usize = 1_445;
 
 /// The contents of a document. Texts are in NFC, have collapsed whitespace and no control
 /// characters, and URLs are normalised.
@@ -51,6 +48,11 @@ pub struct WebPage {
 }
 
 impl WebPage {
+    pub(crate) fn of_text(text: &str) -> Self {
+        let text = clean(text);
+        Self { digest: fingerprints::digest(&text, &[]), text, ..Self::default() }
+    }
+
     /// Hashes its words, whatever their order and the numbers between them. None if they are few.
     pub fn vocabulary(&self) -> Option<u64> {
         fingerprints::vocabulary([&self.title, &self.text])
@@ -62,114 +64,34 @@ impl WebPage {
     }
 }
 
-/// A format that can be read.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum DocumentKind {
-    /// HTML or XHTML.
-    Html,
-    /// A style sheet, which has only requisites.
-    Css,
-    /// Plain text.
-    Text,
-    /// PDF, whose text comes from [`pdf_text`](crate::pdf_text).
-    Pdf,
+/// Cleans a text, and cuts it at a number of characters.
+pub(crate) fn line(text: &str, chars_max: usize) -> String {
+    clean(text).chars().take(chars_max).collect::<String>().trim_end().to_owned()
 }
 
-/// Returns the kind of a response by its `Content-Type`, or by sniffing if it has none.
-pub fn kind(content_type: Option<&str>, body: &[u8]) -> Option<DocumentKind> {
-    let essence = content_type.and_then(|it| it.split([';', ',']).next()).unwrap_or_default();
-    match essence.trim().to_ascii_lowercase().as_str() {
-        "text/html" | "application/xhtml+xml" => Some(DocumentKind::Html),
-        "text/css" => Some(DocumentKind::Css),
-        "text/plain" | "text/markdown" => Some(DocumentKind::Text),
-        "application/pdf" | "application/x-pdf" => Some(DocumentKind::Pdf),
-        "application/octet-stream" => sniff(body).filter(|it| *it == DocumentKind::Pdf),
-        "" => sniff(body),
-        _ => None,
-    }
-}
-
-/// Reads a document in any charset. `robots_tag` has the values of the header `X-Robots-Tag`.
-///
-/// The body of a PDF is the result of [`pdf_text`](crate::pdf_text).
-pub fn read(
-    kind: DocumentKind,
-    url: &str,
-    content_type: Option<&str>,
-    robots_tag: &[&str],
-    body: &[u8],
-) -> WebPage {
-    let mut directives = RobotsDirectives::default();
-    for value in robots_tag {
-        directives.add(value);
-    }
-    let declared = content_type.and_then(charset::in_parameters);
-    let mut page = match kind {
-        DocumentKind::Html => html::read(url, body, declared, &mut directives),
-        DocumentKind::Css => {
-            let found = requisites::in_css(&charset::decode(body, declared).0);
-            let requisites = urls::resolve_all(&found, Url::parse(url).ok().as_ref(), UTF_8);
-            WebPage { requisites, ..WebPage::default() }
+/// Composes to NFC, collapses whitespace and control characters into single spaces, and cuts at [`TEXT_BYTES_MAX`].
+pub(crate) fn clean(text: &str) -> String {
+    let text = composed(text);
+    let mut clean = String::with_capacity(text.len().min(TEXT_BYTES_MAX));
+    for word in
+        text.split(|it: char| it.is_whitespace() || it.is_control()).filter(|it| !it.is_empty())
+    {
+        let end = word.floor_char_boundary(TEXT_BYTES_MAX.saturating_sub(clean.len()));
+        clean.push_str(&word[..end]);
+        if end < word.len() {
+            break;
         }
-        DocumentKind::Text => text::read(&charset::decode(body, declared).0),
-        DocumentKind::Pdf => text::read(&String::from_utf8_lossy(body)),
-    };
-    page.is_noindex = directives.is_noindex;
-    if directives.is_nofollow {
-        page.has_nofollow |= !page.links.is_empty();
-        page.links.clear();
+        clean.push(' ');
     }
-    page
+    clean.truncate(clean.trim_end().len());
+    clean
 }
 
-/// The robots directives of headers and `meta` elements that apply to us.
-#[derive(Default)]
-pub(crate) struct RobotsDirectives {
-    is_noindex: bool,
-    is_nofollow: bool,
-}
-
-impl RobotsDirectives {
-    /// Adds a list of directives. A prefix `agent:` holds until the next one.
-    pub(crate) fn add(&mut self, list: &str) {
-        let mut applies = true;
-        for mut item in list.to_ascii_lowercase().split(',').map(str::trim) {
-            if let Some((name, rest)) = item.split_once(':')
-                && !(name.starts_with("max-")
-                    || name == "unavailable_after"
-                    || name.trim().contains(' '))
-            {
-                (applies, item) = (name.trim() == AGENT, rest);
-            }
-            for word in item.split([' ', ';']).filter(|_| applies) {
-                self.is_noindex |= word == "noindex" || item.trim() == "none";
-                self.is_nofollow |= word == "nofollow" || item.trim() == "none";
-            }
-        }
-    }
-}
-
-fn sniff(body: &[u8]) -> Option<DocumentKind> {
-    let (start, _) = charset::decode(&body[..body.len().min(SNIFF_BYTES_MAX)], []);
-    let start = start.trim_start().to_ascii_lowercase();
-    let tags = [
-        "<!doctype html",
-        "<html",
-        "<head",
-        "<body",
-        "<title",
-        "<script",
-        "<div",
-        "<p>",
-        "<h1",
-        "<a ",
-    ];
-    if start.starts_with("%pdf-") {
-        Some(DocumentKind::Pdf)
-    } else if start.starts_with('<') {
-        tags.iter().any(|it| start.contains(it)).then_some(DocumentKind::Html)
+/// The text in NFC, so that equal letters have equal bytes.
+fn composed(text: &str) -> Cow<'_, str> {
+    if text.is_ascii() || is_nfc_quick(text.chars()) == IsNormalized::Yes {
+        Cow::Borrowed(text)
     } else {
-        let is_binary = start.bytes().any(|it| it < b' ' && !it.is_ascii_whitespace());
-        (!start.is_empty() && !is_binary).then_some(DocumentKind::Text)
+        Cow::Owned(text.nfc().collect())
     }
 }

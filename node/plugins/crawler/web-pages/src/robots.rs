@@ -160,3 +160,30 @@ fn records(file: &[u8]) -> impl Iterator<Item = (Vec<u8>, &[u8])> {
 fn literal(bytes: &[u8]) -> String {
     escape(bytes).replace('$', "%24").replace('\'', "%27")
 }
+
+/// The robots directives of headers and `meta` elements that apply to us.
+#[derive(Default)]
+pub(crate) struct RobotsDirectives {
+    pub(crate) is_noindex: bool,
+    pub(crate) is_nofollow: bool,
+}
+
+impl RobotsDirectives {
+    /// Adds a list of directives. A prefix `agent:` holds until the next one.
+    pub(crate) fn add(&mut self, list: &str) {
+        let mut applies = true;
+        for mut item in list.to_ascii_lowercase().split(',').map(str::trim) {
+            if let Some((name, rest)) = item.split_once(':')
+                && !(name.starts_with("max-")
+                    || name == "unavailable_after"
+                    || name.trim().contains(' '))
+            {
+                (applies, item) = (name.trim() == AGENT, rest);
+            }
+            for word in item.split([' ', ';']).filter(|_| applies) {
+                self.is_noindex |= word == "noindex" || item.trim() == "none";
+                self.is_nofollow |= word == "nofollow" || item.trim() == "none";
+            }
+        }
+    }
+}

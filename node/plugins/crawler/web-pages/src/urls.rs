@@ -8,8 +8,7 @@ use percent_encoding::{percent_decode_str, percent_encode_byte};
 use url::Url;
 use xxhash_rust::xxh3::xxh3_64;
 
-use crate::page::{LINKS_MAX, TITLE_CHARS_MAX};
-use crate::text::line;
+use crate::page::{LINKS_MAX, TITLE_CHARS_MAX, line};
 
 /// Longest URL in normal form. The sitemap protocol has about the same limit.
 pub const URL_BYTES_MAX: usize = 2_000;

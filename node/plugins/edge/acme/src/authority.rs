@@ -1,6 +1,5 @@
 //! Client for the certificate authority: the account, new orders, rate limits and renewal information.
 
-use std::error::Error;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -26,7 +25,7 @@ use serde_json::Value;
 use tasks::Shared;
 
 use crate::leaf::LeafCertificate;
-use crate::settings::Settings;
+use crate::settings::{Failed, Settings};
 
 /// How long an authority may take for a response.
 const RESPONSE_MAX: Duration = Duration::from_secs(30);
@@ -39,8 +38,6 @@ const PAUSE_MAX: Duration = Duration::from_hours(7 * 24);
 
 /// Source: RFC 8555, 6.7.
 const UNKNOWN_ACCOUNT: &str = "urn:ietf:params:acme:error:accountDoesNotExist";
-
-pub(crate) type Failed = Box<dyn Error + Send + Sync>;
 
 /// The authority of the settings.
 #[derive(Clone)]

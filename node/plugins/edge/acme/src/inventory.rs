@@ -23,9 +23,9 @@ use rustls::sign::CertifiedKey;
 use tasks::Shared;
 use tokio::time::sleep;
 
-use crate::authority::{Failed, answered, read_details};
+use crate::authority::{answered, read_details};
 use crate::leaf::LeafCertificate;
-use crate::settings::Files;
+use crate::settings::{Failed, Files};
 
 /// Poll interval for replaced files.
 const RELOAD_PERIOD: Duration = Duration::from_secs(10);

@@ -24,9 +24,10 @@ use rustls::pki_types::pem::PemObject;
 use tokio::process::Command;
 use tokio::time::{sleep, timeout};
 
-use crate::authority::{AcmeAuthority, Failed, answered, read_details};
+use crate::authority::{AcmeAuthority, answered, read_details};
 use crate::inventory::{CertificateInventory, InventoryState};
 use crate::leaf::LeafCertificate;
+use crate::settings::Failed;
 
 /// Within this time all nodes have a change.
 const SPREAD: Duration = Duration::from_secs(2);

@@ -4,6 +4,7 @@
     reason = "the provider of rustls is ring, which has no post-quantum key exchange"
 )]
 
+use std::error::Error;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 
@@ -18,7 +19,6 @@ use rustls::sign::CertifiedKey;
 use serde::Deserialize;
 use serde_json::Value;
 
-use crate::authority::Failed;
 use crate::leaf::LeafCertificate;
 
 pub(crate) const ACME: Section = Section::table("acme");
@@ -29,6 +29,8 @@ pub(crate) const CERTIFICATES: Section = Section::list("certificates");
 const AUTO: &str = "auto";
 
 const LETS_ENCRYPT: &str = "https://acme-v02.api.letsencrypt.org/directory";
+
+pub(crate) type Failed = Box<dyn Error + Send + Sync>;
 
 /// The section `[acme]`.
 #[derive(Debug, Deserialize)]

@@ -4,21 +4,13 @@ use std::io;
 use std::time::Duration;
 
 use entity::Id;
+use object_store::ObjectStoreExt;
 use object_store::path::Path;
-use object_store::{GetOptions, GetResult, ObjectStoreExt};
 
 use crate::store::{BlobName, BlobStore};
 
 /// File in the blob store that names its cold storage, and since when it has one.
 const COLD_ID: &str = "cold-store-id";
-
-/// Cold storage, and what goes there.
-#[derive(Clone, Debug)]
-pub struct ColdStorage {
-    pub store: BlobStore,
-    /// For how long they were not read.
-    pub after: Duration,
-}
 
 /// Whether a node has the cold storage that belongs to its blob store.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -68,26 +60,6 @@ impl BlobStore {
             Err(object_store::Error::NotFound { .. }) => Ok(None),
             Err(error) => Err(error.into()),
         }
-    }
-
-    /// Opens a blob, wherever it is. Blobs move to cold storage only, and are there before they leave.
-    pub(crate) async fn get(
-        &self,
-        name: BlobName,
-        options: GetOptions,
-    ) -> object_store::Result<GetResult> {
-        let path = name.path();
-        let got = self.store.get_opts(&path, options.clone()).await;
-        let got = match (got, self.cold()) {
-            (Err(object_store::Error::NotFound { .. }), Some(cold)) => {
-                cold.store.store.get_opts(&path, options).await
-            }
-            (got, _) => got,
-        };
-        if matches!(got, Err(object_store::Error::NotFound { .. })) {
-            self.note_missed(name);
-        }
-        got
     }
 
     /// Moves a blob to cold storage. After an error, or a crash, it is in this store or in both: move it again.

@@ -8,8 +8,7 @@ use std::time::Duration;
 use config::{Config, Section, SettingError};
 use serde::Deserialize;
 
-use crate::cold::ColdStorage;
-use crate::store::BlobStore;
+use crate::store::{BlobStore, ColdStorage};
 
 pub const SECTION: Section = Section::table("blobs");
 

@@ -12,10 +12,10 @@ use futures::stream::{BoxStream, StreamExt, TryStreamExt};
 use object_store::local::LocalFileSystem;
 use object_store::path::Path;
 use object_store::prefix::PrefixStore;
-use object_store::{GetOptions, GetRange, ObjectStore, ObjectStoreExt, PutMode, PutPayload};
+use object_store::{
+    GetOptions, GetRange, GetResult, ObjectStore, ObjectStoreExt, PutMode, PutPayload,
+};
 use tokio::sync::watch;
-
-use crate::cold::ColdStorage;
 
 /// Bytes as they come.
 pub type ByteStream = BoxStream<'static, io::Result<Bytes>>;
@@ -36,6 +36,14 @@ pub struct BlobStore {
     cold: Option<Arc<ColdStorage>>,
     what: Arc<str>,
     missed: watch::Sender<BTreeSet<BlobName>>,
+}
+
+/// Cold storage, and what goes there.
+#[derive(Clone, Debug)]
+pub struct ColdStorage {
+    pub store: BlobStore,
+    /// For how long they were not read.
+    pub after: Duration,
 }
 
 /// Says why this node is not ready as far as blobs are concerned. The part that stores blobs provides it.
@@ -169,6 +177,26 @@ impl BlobStore {
         id.ok_or_else(|| io::Error::new(io::ErrorKind::InvalidData, format!("{path} is no id")))
     }
 
+    /// Opens a blob, wherever it is. Blobs move to cold storage only, and are there before they leave.
+    pub(crate) async fn get(
+        &self,
+        name: BlobName,
+        options: GetOptions,
+    ) -> object_store::Result<GetResult> {
+        let path = name.path();
+        let got = self.store.get_opts(&path, options.clone()).await;
+        let got = match (got, self.cold()) {
+            (Err(object_store::Error::NotFound { .. }), Some(cold)) => {
+                cold.store.store.get_opts(&path, options).await
+            }
+            (got, _) => got,
+        };
+        if matches!(got, Err(object_store::Error::NotFound { .. })) {
+            self.missed.send_if_modified(|it| it.len() < MISSED_MAX && it.insert(name));
+        }
+        got
+    }
+
     /// Reads a few bytes.
     ///
     /// # Errors
@@ -187,10 +215,6 @@ impl BlobStore {
     /// Takes a blob off that list.
     pub fn forget_missed(&self, name: BlobName) {
         self.missed.send_if_modified(|it| it.remove(&name));
-    }
-
-    pub(crate) fn note_missed(&self, name: BlobName) {
-        self.missed.send_if_modified(|it| it.len() < MISSED_MAX && it.insert(name));
     }
 
     /// Removes blobs, from cold storage too. Those that are not there are removed already.

@@ -6,7 +6,6 @@ pub mod client;
 mod content;
 pub mod file_storage;
 mod frames;
-mod memory;
 pub mod reader;
 pub mod switch;
 #[cfg(test)]

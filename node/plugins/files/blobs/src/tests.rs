@@ -7,8 +7,9 @@ use std::task::Poll;
 use std::time::Duration;
 use std::{fs, io};
 
-use blob_store::cold::{ColdAgreement, ColdStorage};
+use blob_store::cold::ColdAgreement;
 use blob_store::copy::PART_BYTES;
+use blob_store::store::ColdStorage;
 use blob_store::{BlobName, BlobStore};
 use bytes::Bytes;
 use entity::Id;

@@ -1,6 +1,8 @@
 //! Errors, and the limits of pictures.
 use std::fmt;
 
+use image::Limits;
+
 /// Why bytes are not read as a picture.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ImageError {
@@ -74,3 +76,10 @@ pub const SHOWN_PIXELS_MAX: u64 = 16_000_000;
 
 /// Longest side that a picture is shown with, in pixels. Source: WebP has 14 bits for it.
 pub const SIDE_MAX: u32 = 16_383;
+
+/// Allocation limits of decoders.
+pub(crate) fn decoder_limits() -> Limits {
+    let mut limits = Limits::no_limits();
+    limits.max_alloc = Some(DECODED_BYTES_MAX);
+    limits
+}

@@ -5,7 +5,8 @@ use image::metadata::Orientation;
 
 use crate::canvas::Canvas;
 use crate::colours::ToSrgb;
-use crate::{ImageError, InputFormat, Picture, markers, png};
+use crate::picture::exif;
+use crate::{ImageError, InputFormat, Picture, png};
 
 /// A still picture as another process has decoded it, in the size that it is shown with.
 #[derive(Debug)]
@@ -51,15 +52,5 @@ impl Picture<'_> {
         let colours = ToSrgb::new(&profile, exif).or_else(|| ToSrgb::of_primaries(primaries));
         let turn = exif.and_then(Orientation::from_exif_chunk).unwrap_or(Orientation::NoTransforms);
         Self::of_still(format, Canvas::new(image.into()), colours.as_ref(), turn)
-    }
-}
-
-/// The Exif data that says how a file is shown. That of HEIF only repeats what the decoder has applied.
-pub(crate) fn exif(file: &[u8], format: InputFormat) -> Option<&[u8]> {
-    match format {
-        InputFormat::Jpeg => markers::exif(file),
-        InputFormat::Png => png::exif(file),
-        InputFormat::Tiff => Some(file),
-        InputFormat::Bmp | InputFormat::Gif | InputFormat::Heif | InputFormat::Webp => None,
     }
 }

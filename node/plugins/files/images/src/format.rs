@@ -69,6 +69,25 @@ impl InputFormat {
     }
 }
 
+/// The cost of decoding a file, according to its header.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct DecodeCost {
+    /// Width and height in pixels, each of at most 32 bits.
+    pub(crate) size: (u64, u64),
+    /// Bits of a decoded pixel, before it is converted to RGB.
+    pub(crate) pixel_bits: u64,
+    /// Further bits for each pixel while the decoder works.
+    pub(crate) scratch_bits: u64,
+    /// Bytes for each shown pixel while `media-worker` turns and tone-maps it.
+    pub(crate) filter_bytes: u64,
+    pub(crate) has_alpha: bool,
+}
+
+/// The big-endian number of up to 8 `bytes` at an offset.
+pub(crate) fn number(data: &[u8], at: usize, bytes: usize) -> Option<u64> {
+    Some(data.get(at..at + bytes)?.iter().fold(0, |sum, it| (sum << 8) | u64::from(*it)))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

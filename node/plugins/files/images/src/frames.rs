@@ -9,8 +9,8 @@ use image::codecs::webp::WebPDecoder;
 use image::{AnimationDecoder, DynamicImage, Frame, Frames, ImageDecoder};
 
 use crate::canvas::Canvas;
-use crate::error::{ANIMATION_PIXELS_MAX, FRAMES_MAX};
-use crate::{ImageError, InputFormat, container, picture, png};
+use crate::error::{ANIMATION_PIXELS_MAX, FRAMES_MAX, decoder_limits};
+use crate::{ImageError, InputFormat, container, png};
 
 /// Shortest time that a frame is shown. What claims less gets [`FRAME_LASTS`], as in all browsers.
 const FRAME_LASTS_MIN: Duration = Duration::from_millis(20);
@@ -108,14 +108,14 @@ pub(crate) fn decode(
     let frames: Frames<'_> = match format {
         InputFormat::Gif => {
             let mut decoder = GifDecoder::new(Cursor::new(bytes)).map_err(ImageError::damaged)?;
-            decoder.set_limits(picture::decoder_limits()).map_err(ImageError::damaged)?;
+            decoder.set_limits(decoder_limits()).map_err(ImageError::damaged)?;
             decoder.into_frames()
         }
         InputFormat::Webp => {
             WebPDecoder::new(Cursor::new(bytes)).map_err(ImageError::damaged)?.into_frames()
         }
         InputFormat::Png => {
-            let decoder = PngDecoder::with_limits(Cursor::new(bytes), picture::decoder_limits());
+            let decoder = PngDecoder::with_limits(Cursor::new(bytes), decoder_limits());
             decoder.and_then(PngDecoder::apng).map_err(ImageError::damaged)?.into_frames()
         }
         InputFormat::Bmp | InputFormat::Heif | InputFormat::Jpeg | InputFormat::Tiff => {

@@ -2,7 +2,7 @@
 //!
 //! - [`Picture`]: a picture that was read; renders it in a size and a format
 //! - [`ImageError`]: why bytes are not read as a picture
-//! - `format`: recognises formats by content
+//! - `format`: recognises formats by content; what their headers tell
 //! - `memory`: estimates what a picture takes
 //! - `markers`, `png`, `tiff`: the structure of HEIF, JPEG, PNG, and TIFF with Exif
 //! - `foreign`: pictures that another process decodes

@@ -1,7 +1,7 @@
 //! Markers of JPEG files. The decoder fills what a file lacks with grey, garbles some layouts, and says nothing. Source:
 //! ITU-T T.81, annex B.
 
-use crate::memory::{DecodeCost, number};
+use crate::format::{DecodeCost, number};
 
 /// The byte before the code of a marker.
 const MARKER: u8 = 0xff;

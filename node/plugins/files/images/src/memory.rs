@@ -5,9 +5,11 @@ use std::io::Cursor;
 
 use image::{ImageDecoder, ImageReader};
 
-use crate::error::{ANIMATION_PIXELS_MAX, FILE_BYTES_MAX, PIXELS_MAX, SHOWN_PIXELS_MAX};
+use crate::error::{
+    ANIMATION_PIXELS_MAX, FILE_BYTES_MAX, PIXELS_MAX, SHOWN_PIXELS_MAX, decoder_limits,
+};
+use crate::format::{DecodeCost, number};
 use crate::frames::AnimationExtent;
-use crate::picture::decoder_limits;
 use crate::{InputFormat, markers, png, tiff};
 
 /// Estimate for a file whose header is not understood here, in bytes. `media-worker` may still decode it.
@@ -18,20 +20,6 @@ const WORKER_BYTES: u64 = 16_000_000;
 
 /// Widest stored WebP of an opaque still picture, in pixels.
 const WEBP_WIDTH: u64 = 1_600;
-
-/// The cost of decoding a file, according to its header.
-#[derive(Clone, Copy, Default)]
-pub(crate) struct DecodeCost {
-    /// Width and height in pixels, each of at most 32 bits.
-    pub(crate) size: (u64, u64),
-    /// Bits of a decoded pixel, before it is converted to RGB.
-    pub(crate) pixel_bits: u64,
-    /// Further bits for each pixel while the decoder works.
-    pub(crate) scratch_bits: u64,
-    /// Bytes for each shown pixel while `media-worker` turns and tone-maps it.
-    pub(crate) filter_bytes: u64,
-    pub(crate) has_alpha: bool,
-}
 
 /// Estimates from its header the peak memory for making all sizes of a file, in bytes. That includes the file, and a
 /// [`second_try`](crate::second_try).
@@ -119,11 +107,6 @@ fn bmp(file: &[u8]) -> Option<DecodeCost> {
         has_alpha: file.get(28) == Some(&32),
         ..DecodeCost::default()
     })
-}
-
-/// The big-endian number of up to 8 `bytes` at an offset.
-pub(crate) fn number(data: &[u8], at: usize, bytes: usize) -> Option<u64> {
-    Some(data.get(at..at + bytes)?.iter().fold(0, |sum, it| (sum << 8) | u64::from(*it)))
 }
 
 // Boxes of HEIF files, as far as they tell the cost of decoding. Source: ISO/IEC 23008-12.

@@ -3,7 +3,7 @@ use std::io::Cursor;
 
 use image::codecs::jpeg::JpegEncoder;
 use image::metadata::Orientation;
-use image::{DynamicImage, ExtendedColorType, ImageDecoder, ImageReader, Limits};
+use image::{DynamicImage, ExtendedColorType, ImageDecoder, ImageReader};
 use moxcms::{ColorProfile, DataColorSpace, Layout, TransformOptions};
 use zune_jpeg::JpegDecoder;
 use zune_jpeg::zune_core::bytestream::ZCursor;
@@ -12,11 +12,13 @@ use zune_jpeg::zune_core::options::DecoderOptions;
 
 use crate::canvas::{Canvas, Channels};
 use crate::colours::ToSrgb;
-use crate::error::{DECODED_BYTES_MAX, FILE_BYTES_MAX, PIXELS_MAX, SHOWN_PIXELS_MAX, SIDE_MAX};
+use crate::error::{
+    DECODED_BYTES_MAX, FILE_BYTES_MAX, PIXELS_MAX, SHOWN_PIXELS_MAX, SIDE_MAX, decoder_limits,
+};
 use crate::frames::{self, AnimationExtent};
-use crate::markers::{has_end, is_misread};
+use crate::markers::{self, has_end, is_misread};
 use crate::webp::{self, WebpAnimation};
-use crate::{ImageError, InputFormat, PictureOutputFormat, foreign, tiff};
+use crate::{ImageError, InputFormat, PictureOutputFormat, png, tiff};
 
 /// Quality of JPEG, of 100.
 const JPEG_QUALITY: u8 = 82;
@@ -113,7 +115,7 @@ impl<'a> Picture<'a> {
         // Damaged metadata is no reason to refuse a picture.
         let turn = decoder.orientation().unwrap_or(Orientation::NoTransforms);
         let profile = decoder.icc_profile().ok().flatten().unwrap_or_default();
-        let colours = ToSrgb::new(&profile, foreign::exif(bytes, format));
+        let colours = ToSrgb::new(&profile, exif(bytes, format));
         let (still, turn) = if is_animated {
             let first = frames::decode(bytes, format)?.next();
             let first = first.ok_or_else(|| ImageError::damaged("no complete frame"))?;
@@ -256,11 +258,14 @@ impl ResizeSpec {
     }
 }
 
-/// Allocation limits of decoders.
-pub(crate) fn decoder_limits() -> Limits {
-    let mut limits = Limits::no_limits();
-    limits.max_alloc = Some(DECODED_BYTES_MAX);
-    limits
+/// The Exif data that says how a file is shown. That of HEIF only repeats what the decoder has applied.
+pub(crate) fn exif(file: &[u8], format: InputFormat) -> Option<&[u8]> {
+    match format {
+        InputFormat::Jpeg => markers::exif(file),
+        InputFormat::Png => png::exif(file),
+        InputFormat::Tiff => Some(file),
+        InputFormat::Bmp | InputFormat::Gif | InputFormat::Heif | InputFormat::Webp => None,
+    }
 }
 
 /// Scales a canvas down to what pictures are shown with.

@@ -1,6 +1,6 @@
 //! Chunks of PNG files. Source: the specification of PNG, third edition, section 5.
 
-use crate::memory::{DecodeCost, number};
+use crate::format::{DecodeCost, number};
 
 /// Bytes before the first chunk.
 const SIGNATURE_BYTES: usize = 8;

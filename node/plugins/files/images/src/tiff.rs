@@ -1,6 +1,6 @@
 //! Directories of TIFF files, which Exif data and the raw formats of cameras are too. Source: TIFF 6.0, section 2; Exif 2.32.
 
-use crate::memory::DecodeCost;
+use crate::format::DecodeCost;
 
 /// Bytes of an entry: its tag, its type, a count, and a value of up to four bytes.
 const ENTRY_BYTES: usize = 12;

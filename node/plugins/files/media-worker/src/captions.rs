@@ -7,8 +7,8 @@ use ffmpeg_next::{Rescale, media};
 use transcode::{OutputFrameMessage, write_frame};
 
 use crate::failure::{CAPTIONS_BYTES_MAX, MediaRefusal, OrderFailure};
+use crate::foreign;
 use crate::source::MediaInput;
-use crate::{codecs, foreign};
 
 /// The file header. Its second line maps time 0 to the timeline of picture and sound, which are a
 /// second late, in ticks of 1/90,000 s.
@@ -30,7 +30,7 @@ pub(crate) fn captions(
     let track = source.track_of(stream, media::Type::Subtitle)?;
     let begins_at = picture.starts_at.rescale(picture.time_base, (1, 1_000));
     source.read_only(track.index);
-    let mut decoder = codecs::open(&source, &track)?;
+    let mut decoder = source.decoder(&track)?;
     let mut text = HEADER.to_owned();
     while let Some(packet) = source.read(&track)? {
         // A caption that cannot be decoded is skipped.

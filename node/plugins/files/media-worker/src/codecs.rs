@@ -1,9 +1,8 @@
 //! Codecs that are used, by the names that `FFmpeg` gives them.
 
-use ffmpeg_next::{Codec, Dictionary, codec, decoder, encoder, format, media};
+use ffmpeg_next::{Codec, codec, decoder, encoder, format};
 
-use crate::failure::{MediaRefusal, OrderFailure, PIXELS_MAX};
-use crate::source::{InputTrack, MediaInput};
+use crate::failure::OrderFailure;
 
 /// Encoder of H.264.
 pub(crate) const H264: &str = "libx264";
@@ -39,29 +38,6 @@ pub(crate) fn decoders() -> &'static str {
 /// The decoder for a codec, if it may run.
 pub(crate) fn decoder_of(id: codec::Id) -> Option<Codec> {
     decoder::find(id).filter(|it| DECODERS.split(',').any(|name| name == it.name()))
-}
-
-/// Opens the decoder for a track.
-pub(crate) fn open(
-    source: &MediaInput,
-    track: &InputTrack,
-) -> Result<decoder::Opened, OrderFailure> {
-    let stream = source.input.stream(track.index).expect("a track is a stream of its file");
-    let unusual = match stream.parameters().medium() {
-        media::Type::Audio => MediaRefusal::SoundCodec,
-        media::Type::Subtitle => MediaRefusal::CaptionsCodec,
-        media::Type::Video | media::Type::Data | media::Type::Attachment | media::Type::Unknown => {
-            MediaRefusal::Codec
-        }
-    };
-    let codec = decoder_of(stream.parameters().id()).ok_or(unusual)?;
-    let context = codec::Context::from_parameters(stream.parameters());
-    let mut decoder = context.map_err(|it| OrderFailure::of_input(it, unusual))?.decoder();
-    decoder.set_packet_time_base(track.time_base);
-    let mut options = Dictionary::new();
-    options.set("threads", "1");
-    options.set("max_pixels", &PIXELS_MAX.to_string());
-    decoder.open_as_with(codec, options).map_err(|it| OrderFailure::of_input(it, unusual))
 }
 
 /// An encoder by its name.

@@ -11,11 +11,13 @@ use ffmpeg_next::ffi::AV_NOPTS_VALUE;
 use ffmpeg_next::format::context::{Input, StreamIo};
 use ffmpeg_next::format::stream::{Disposition, Stream};
 use ffmpeg_next::rescale::TIME_BASE;
-use ffmpeg_next::{Dictionary, Error, Frame, Packet, Rational, Rescale, decoder, format, media};
+use ffmpeg_next::{
+    Dictionary, Error, Frame, Packet, Rational, Rescale, codec, decoder, format, media,
+};
 
 use crate::failure::{
-    KEPT_BYTES_MAX, MediaRefusal, OrderFailure, PROBED_BYTES, PROBED_MICROSECONDS, READ_ERRORS_MAX,
-    STREAMS_MAX,
+    KEPT_BYTES_MAX, MediaRefusal, OrderFailure, PIXELS_MAX, PROBED_BYTES, PROBED_MICROSECONDS,
+    READ_ERRORS_MAX, STREAMS_MAX,
 };
 use crate::{codecs, foreign};
 
@@ -255,6 +257,27 @@ impl MediaInput {
         }
         Ok(None)
     }
+
+    /// Opens the decoder for a track.
+    pub(crate) fn decoder(&self, track: &InputTrack) -> Result<decoder::Opened, OrderFailure> {
+        let stream = self.input.stream(track.index).expect("a track is a stream of its file");
+        let unusual = match stream.parameters().medium() {
+            media::Type::Audio => MediaRefusal::SoundCodec,
+            media::Type::Subtitle => MediaRefusal::CaptionsCodec,
+            media::Type::Video
+            | media::Type::Data
+            | media::Type::Attachment
+            | media::Type::Unknown => MediaRefusal::Codec,
+        };
+        let codec = codecs::decoder_of(stream.parameters().id()).ok_or(unusual)?;
+        let context = codec::Context::from_parameters(stream.parameters());
+        let mut decoder = context.map_err(|it| OrderFailure::of_input(it, unusual))?.decoder();
+        decoder.set_packet_time_base(track.time_base);
+        let mut options = Dictionary::new();
+        options.set("threads", "1");
+        options.set("max_pixels", &PIXELS_MAX.to_string());
+        decoder.open_as_with(codec, options).map_err(|it| OrderFailure::of_input(it, unusual))
+    }
 }
 
 /// Why a file cannot be opened: it is no video, unless it begins like one.
@@ -288,7 +311,7 @@ pub(crate) struct TrackDecoder {
 impl TrackDecoder {
     /// Begins to decode a track wherever its file is read.
     pub(crate) fn begin(source: &MediaInput, track: InputTrack) -> Result<Self, OrderFailure> {
-        Ok(Self { decoder: codecs::open(source, &track)?, track, is_fed: false, damaged: 0 })
+        Ok(Self { decoder: source.decoder(&track)?, track, is_fed: false, damaged: 0 })
     }
 
     /// Puts the next frame into `frame`. False at the end.

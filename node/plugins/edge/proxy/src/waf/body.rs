@@ -1,23 +1,12 @@
-//! The body parsers, and the limits that bound the work for one request.
+//! The formats of bodies, and the choice of their parser.
 
 use zentinel_modsec::variables::{Collection as _, RequestData};
 
+use crate::waf::limits::{
+    ARGUMENT_BYTES_MAX, ARGUMENTS_MAX, BODY_BYTES_MAX, DOCUMENT_ARGUMENTS_MAX, UnparsableRequest,
+    require,
+};
 use crate::waf::{json, multipart, xml};
-
-/// Longest body that is inspected, in bytes, without uploaded files. CPU time grows with the length.
-pub const BODY_BYTES_MAX: usize = 1 << 20;
-
-/// Most arguments of the query and a form together. Each is tested by about a hundred rules.
-const ARGUMENTS_MAX: usize = 4096;
-
-/// Most arguments with a body of JSON or XML, where long lists are ordinary.
-const DOCUMENT_ARGUMENTS_MAX: usize = 32 * 1024;
-
-/// Most bytes in all names and values. Nested names repeat their parents, so they can outgrow the body.
-pub(crate) const ARGUMENT_BYTES_MAX: usize = 2 * BODY_BYTES_MAX;
-
-/// A request that is malformed, ambiguous or above a limit.
-pub(crate) struct UnparsableRequest;
 
 pub(crate) enum BodyFormat {
     Form,
@@ -71,10 +60,6 @@ pub(crate) fn redact_form(form: &str, free_text: &[String]) -> String {
         _ => pair,
     });
     pairs.collect::<Vec<_>>().join("&")
-}
-
-pub(crate) fn require(condition: bool) -> Result<(), UnparsableRequest> {
-    condition.then_some(()).ok_or(UnparsableRequest)
 }
 
 impl BodyFormat {

@@ -6,7 +6,7 @@ use serde::de::{Deserializer, IgnoredAny, MapAccess, Visitor};
 use serde_json::value::RawValue;
 use zentinel_modsec::variables::{HashMapCollection, RequestData};
 
-use crate::waf::body::{ARGUMENT_BYTES_MAX, UnparsableRequest, require};
+use crate::waf::limits::{ARGUMENT_BYTES_MAX, UnparsableRequest, require};
 
 /// Deepest nesting of objects and arrays. It bounds the recursion.
 const DEPTH_MAX: usize = 64;

@@ -2,11 +2,13 @@
 
 mod body;
 mod json;
+mod limits;
 mod multipart;
 mod request;
 mod rules;
 mod xml;
 
-pub use body::{BODY_BYTES_MAX, inspects_body};
+pub use body::inspects_body;
+pub use limits::BODY_BYTES_MAX;
 pub use request::{Exceptions, Excerpt, Request};
 pub use rules::{LoadError, RuleSetFinding, Rules};

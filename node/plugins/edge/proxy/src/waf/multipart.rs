@@ -5,7 +5,7 @@ use std::sync::LazyLock;
 use regex::Regex;
 use zentinel_modsec::variables::RequestData;
 
-use crate::waf::body::{ARGUMENT_BYTES_MAX, UnparsableRequest, require};
+use crate::waf::limits::{ARGUMENT_BYTES_MAX, UnparsableRequest, require};
 
 /// The terminator of a part's headers.
 pub(crate) const HEAD_END: &str = "\r\n\r\n";

@@ -8,7 +8,8 @@ use memchr::memmem::find;
 use percent_encoding::percent_decode_str;
 use zentinel_modsec::variables::RequestData;
 
-use crate::waf::body::{self, BODY_BYTES_MAX, BodyFormat, UnparsableRequest};
+use crate::waf::body::{self, BodyFormat};
+use crate::waf::limits::{BODY_BYTES_MAX, UnparsableRequest};
 use crate::waf::multipart::{HEAD_END, delimiter, disposition};
 use crate::waf::xml;
 

@@ -5,7 +5,7 @@ use quick_xml::escape::unescape;
 use quick_xml::events::{BytesStart, Event};
 use zentinel_modsec::variables::RequestData;
 
-use crate::waf::body::{UnparsableRequest, require};
+use crate::waf::limits::{UnparsableRequest, require};
 
 /// The value of `REQBODY_PROCESSOR`.
 pub(crate) const PROCESSOR: &str = "XML";

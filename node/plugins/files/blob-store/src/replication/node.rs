@@ -23,7 +23,6 @@ use tokio::sync::{Mutex, MutexGuard, Semaphore, oneshot};
 use crate::replication::cluster::{BlobCluster, MembershipView, quorum};
 use crate::replication::files::{BLOCK_BYTES, ReplicaDir};
 use crate::replication::name::{Name, PARTITIONS};
-use crate::replication::repair::{Census, EXAMPLES_MAX, PartitionSummary};
 use crate::replication::wire::{CHUNK_BYTES, Facts, Listed, Request, Response, decode, encode};
 
 /// How long a node may take to answer, besides the time for its disk.
@@ -37,6 +36,9 @@ const CHUNKS_IN_FLIGHT_MAX: usize = 16;
 
 /// For how long a node whose disk was full is passed over.
 const FULL_TTL: Duration = Duration::from_mins(1);
+
+/// Most names of under-replicated blobs in a report.
+pub(crate) const EXAMPLES_MAX: usize = 10;
 
 pub struct BlobReplicasConfig {
     /// The folder for its copies. It is created if need be.
@@ -93,6 +95,35 @@ pub(crate) struct BlobReplicasState {
     pub(crate) has_handed_over: bool,
     /// None once it has ended.
     pub(crate) census: Option<Census>,
+}
+
+/// The copies of a partition on this node.
+#[derive(Debug, Default)]
+pub(crate) struct PartitionSummary {
+    pub(crate) count: u64,
+    pub(crate) bytes: u64,
+    pub(crate) under_replicated: u64,
+    pub(crate) examples: Vec<Name>,
+}
+
+impl PartitionSummary {
+    pub(crate) fn add(&mut self, size: u64) {
+        (self.count, self.bytes) = (self.count + 1, self.bytes + size);
+    }
+
+    fn subtract(&mut self, size: Option<u64>) {
+        self.count = self.count.saturating_sub(size.is_some().into());
+        self.bytes = self.bytes.saturating_sub(size.unwrap_or(0));
+    }
+}
+
+/// A census that is under way.
+#[derive(Default)]
+pub(crate) struct Census {
+    /// The partitions whose blobs have had all their copies.
+    pub(crate) complete: BTreeSet<u16>,
+    /// The shortage that the last round found.
+    pub(crate) shortage: Option<String>,
 }
 
 impl BlobReplicasState {

@@ -13,7 +13,7 @@ use futures::future::{join, join_all, try_join_all};
 use crate::replication::cluster::MembershipView;
 use crate::replication::files::ReplicaDir;
 use crate::replication::name::{Name, PARTITIONS};
-use crate::replication::node::{QuorumUpload, Replicas};
+use crate::replication::node::{Census, EXAMPLES_MAX, PartitionSummary, QuorumUpload, Replicas};
 use crate::replication::wire::{Facts, Listed, Request, Response, encode};
 
 /// Poll interval for a reason to look at the copies, and the first pause after a failure.
@@ -30,29 +30,6 @@ const REST_MAX: Duration = Duration::from_secs(10);
 
 /// An upload to which nothing has come for so long is dropped.
 const UPLOAD_TTL: Duration = Duration::from_hours(24);
-
-/// Most names of under-replicated blobs in a report.
-pub(crate) const EXAMPLES_MAX: usize = 10;
-
-/// The copies of a partition on this node.
-#[derive(Debug, Default)]
-pub(crate) struct PartitionSummary {
-    pub(crate) count: u64,
-    pub(crate) bytes: u64,
-    pub(crate) under_replicated: u64,
-    pub(crate) examples: Vec<Name>,
-}
-
-impl PartitionSummary {
-    pub(crate) fn add(&mut self, size: u64) {
-        (self.count, self.bytes) = (self.count + 1, self.bytes + size);
-    }
-
-    pub(crate) fn subtract(&mut self, size: Option<u64>) {
-        self.count = self.count.saturating_sub(size.is_some().into());
-        self.bytes = self.bytes.saturating_sub(size.unwrap_or(0));
-    }
-}
 
 /// The nodes that have a blob.
 #[derive(Default)]
@@ -294,15 +271,6 @@ impl RepairPass<'_> {
 
 /// Shortest pause between two rounds.
 const REST_MIN: Duration = Duration::from_millis(100);
-
-/// A census that is under way.
-#[derive(Default)]
-pub(crate) struct Census {
-    /// The partitions whose blobs have had all their copies.
-    complete: BTreeSet<u16>,
-    /// The shortage that the last round found.
-    shortage: Option<String>,
-}
 
 impl Replicas {
     /// Why blobs could be lost with one more disk, as long as the census of this node has not ended.

@@ -1,18 +1,55 @@
 //! Access check in front of the edge cache, for files and videos, and the `Cache-Control` that follows from it.
+//! Also lets uploads in, with the state that they share with downloads.
+
+use std::sync::Arc;
 
 use axum::http::{HeaderMap, HeaderValue, header};
 use axum::response::Response;
+use base::accounts::api::UserId;
+use blobs::ObjectClient;
 use entity::route::Access;
 use entity::{Caller, Operating, Problem, Stop};
 use files::media::api::{FileAudience, ViewerKey};
 use gateway::adapter::AdapterRequest;
 use gateway::admission::{Credentials, Pass};
 use gateway::middleware::SANDBOX;
+use gateway::problem::UNAUTHENTICATED;
+use proxy::EdgeCache;
 
 use crate::uploads::object_bytes::ascii;
+use crate::uploads::resizer::Resizer;
 
 /// Only the client keeps the response, and asks again before each use.
 pub const REVALIDATED: HeaderValue = HeaderValue::from_static("private, no-cache");
+
+/// State shared by all uploads and downloads.
+pub(crate) struct UploadsState {
+    pub(crate) objects: ObjectClient,
+    pub(crate) cache: Arc<EdgeCache>,
+    pub(crate) resizer: Resizer,
+}
+
+/// An account that was let in, with its storage.
+pub(crate) struct Uploader {
+    pub(crate) pass: Pass,
+    pub(crate) user: UserId,
+    pub(crate) objects: ObjectClient,
+}
+
+impl UploadsState {
+    /// Lets in the request of an account.
+    pub(crate) async fn enter(&self, request: &AdapterRequest) -> Result<Uploader, Problem> {
+        let pass =
+            request.enter(Access::Account, Credentials::Headers(&request.head.headers)).await?;
+        let Caller::Account(user) = *pass.caller() else {
+            return Err(
+                UNAUTHENTICATED.because("Operators have no files; send the token of an account.")
+            );
+        };
+        let objects = self.objects.on_behalf(pass.caller(), pass.trace());
+        Ok(Uploader { pass, user: UserId(user), objects })
+    }
+}
 
 /// Reads the viewer key of an address. None unless it is valid for `subject`.
 pub fn viewer_key(request: &AdapterRequest, text: &str, subject: &str) -> Option<ViewerKey> {

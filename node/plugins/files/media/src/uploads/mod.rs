@@ -10,9 +10,9 @@ mod show;
 mod tus;
 mod upload;
 
+pub(crate) use access::{Uploader, UploadsState};
 pub use object_bytes::{ObjectBytes, ascii};
 pub use original::read;
-pub(crate) use plugin::{Uploader, UploadsState};
 pub use plugin::{Uploads, plugin};
 pub use show::{CACHE_TAG, FOR_EVER, disposition};
 pub use upload::pieces;
