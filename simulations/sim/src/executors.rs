@@ -6,6 +6,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 
 use probe::{ProbeConfig, ProbeReport, setting};
+use simulator::describe;
 
 use crate::chance::Rng;
 use crate::finding::{Finding, Oracle};
@@ -13,7 +14,6 @@ use crate::scenario::Scenario;
 use crate::timeline::Timeline;
 use crate::workloads::catalogue::{self, WorldShape};
 use crate::world::cluster::{BEGINNING, ExecutorWorld, ExecutorWorldCounts};
-use crate::world::run::text;
 use crate::world::setup::{ObservationOptions, SystemUnderTest};
 use crate::{stir, world};
 
@@ -102,7 +102,7 @@ pub fn run(plan: ExecutorSeedPlan, look: ObservationOptions) -> ExecutorSeedRepo
         events: BTreeMap::new(),
         seen: setting::seen(),
         timeline: Timeline::default(),
-        violation: Some(Oracle::Panic.finds(text(&*panic))),
+        violation: Some(Oracle::Panic.finds(describe::panic(&*panic))),
     })
 }
 

@@ -1,4 +1,6 @@
-//! Entities, commands and dead letters as text.
+//! Entities, commands, dead letters and panics as text.
+
+use std::any::Any;
 
 use cluster::envelope::DeadLetter;
 use entity::Address;
@@ -26,4 +28,10 @@ pub fn command(registry: &Registry, kind: u16, tag: u16, body: &[u8]) -> String 
         || format!("command {tag}"),
         |entry| format!("{} {}", entry.name, entry.show(body)),
     )
+}
+
+/// The message of a panic.
+pub fn panic(panic: &(dyn Any + Send)) -> &str {
+    let text = panic.downcast_ref::<String>().map(String::as_str);
+    text.or(panic.downcast_ref::<&str>().copied()).unwrap_or("without a text")
 }

@@ -4,8 +4,6 @@ use std::fmt;
 
 pub use workload::{Under, Wrong};
 
-use crate::timeline::Operation;
-
 /// A checker of invariants.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
 pub enum Oracle {
@@ -111,15 +109,6 @@ impl Oracle {
     /// The finding, described by `otherwise`.
     pub fn checks(self, holds: bool, otherwise: impl FnOnce() -> String) -> Result<(), Finding> {
         if holds { Ok(()) } else { Err(self.finds(otherwise())) }
-    }
-}
-
-impl Finding {
-    /// Whether an operation may be involved: it belongs to the workload whose check failed, if any,
-    /// and addressed one of the violation's keys, if any are known.
-    pub fn concerns(&self, operation: &Operation) -> bool {
-        self.oracle.workload().is_none_or(|name| name == operation.workload)
-            && self.wrong.concerns(&operation.entity)
     }
 }
 

@@ -13,7 +13,7 @@
 //! | [`finding`]      | a violation, and the checker that found it                  |
 //! | [`shrink`]       | minimizes a failing scenario                                |
 //! | [`timeline`]     | a run as an HTML page                                       |
-//! | [`describe`]     | entities, commands and dead letters as text                 |
+//! | [`describe`]     | entities, commands, dead letters and panics as text         |
 
 pub mod crew;
 pub mod describe;

@@ -91,6 +91,15 @@ impl Colour {
     }
 }
 
+impl Operation {
+    /// Whether it may be involved: it belongs to the workload whose check failed, if any,
+    /// and addressed one of the violation's keys, if any are known.
+    fn is_involved_in(&self, finding: &Finding) -> bool {
+        finding.oracle.workload().is_none_or(|name| name == self.workload)
+            && finding.wrong.concerns(&self.entity)
+    }
+}
+
 impl Timeline {
     /// The index of a lane, which is added if missing.
     pub fn lane(&mut self, name: &str) -> usize {
@@ -127,7 +136,7 @@ impl Timeline {
     /// Renders an HTML page. With a finding, it shows only the operations that the finding
     /// concerns.
     pub fn page(&self, title: &str, finding: Option<&Finding>) -> String {
-        let shown = |it: &&Operation| finding.is_none_or(|finding| finding.concerns(it));
+        let shown = |it: &&Operation| finding.is_none_or(|finding| it.is_involved_in(finding));
         let operations: Vec<_> = self.operations.iter().filter(shown).collect();
         let (skipped, operations) =
             operations.split_at(operations.len().saturating_sub(OPERATIONS_MAX));

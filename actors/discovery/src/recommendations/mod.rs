@@ -6,7 +6,6 @@
 pub mod api;
 mod chart;
 mod heat;
-mod posts;
 pub mod recommend;
 mod service;
 mod viewed_post;

@@ -15,15 +15,26 @@ use gateway::adapter::AdapterRequest;
 use gateway::admission::{Credentials, Pass};
 use gateway::middleware::Waited;
 use gateway::part::{Mount, OpenError, Part};
+use serde::de::DeserializeOwned;
 use serde_json::Value;
 use tokio::time::{Instant, sleep_until};
 
 use crate::access::{FORM, Signature, SigningKeys};
-use crate::call::{ReceiveWait, read};
-use crate::errors::SqsFailure;
+use crate::call::{ReceiveWait, SqsCall};
+use crate::errors::{PARAMETER, SqsFailure, UNSUPPORTED};
 use crate::long_poll::{LongPolls, PollTurn};
 use crate::message::MESSAGE_BYTES_MAX;
 use crate::names::{SqsEndpoint, is_queue_path};
+use crate::queues::{
+    CreateQueue, DeleteQueue, GetQueueAttributes, GetQueueUrl, ListDeadLetterSourceQueues,
+    ListMessageMoveTasks, ListQueueTags, ListQueues, PurgeQueue, SetQueueAttributes,
+    StartMessageMoveTask, TagQueue, UntagQueue,
+};
+use crate::receive::{
+    ChangeMessageVisibility, ChangeMessageVisibilityBatch, DeleteMessage, DeleteMessageBatch,
+    ReceiveMessage,
+};
+use crate::send::{SendMessage, SendMessageBatch};
 
 /// Adds the API of SQS to the job queues.
 pub fn plugin() -> Plugin {
@@ -209,4 +220,101 @@ fn value(headers: &HeaderMap, name: &str) -> Option<String> {
     let values = headers.get_all(name).iter().map(|it| String::from_utf8_lossy(it.as_bytes()));
     let values: Vec<_> = values.collect();
     (!values.is_empty()).then(|| values.join(","))
+}
+
+/// Reads a call: `target` is the header `X-Amz-Target`.
+///
+/// # Errors
+///
+/// There is no such call, or the body does not fit it.
+fn read(target: &str, body: &[u8]) -> Result<Box<dyn SqsCall>, Problem> {
+    let name = target.strip_prefix("AmazonSQS.").unwrap_or(target);
+    let read = match name {
+        "ChangeMessageVisibility" => parse::<ChangeMessageVisibility>,
+        "ChangeMessageVisibilityBatch" => parse::<ChangeMessageVisibilityBatch>,
+        "CreateQueue" => parse::<CreateQueue>,
+        "DeleteMessage" => parse::<DeleteMessage>,
+        "DeleteMessageBatch" => parse::<DeleteMessageBatch>,
+        "DeleteQueue" => parse::<DeleteQueue>,
+        "GetQueueAttributes" => parse::<GetQueueAttributes>,
+        "GetQueueUrl" => parse::<GetQueueUrl>,
+        "ListDeadLetterSourceQueues" => parse::<ListDeadLetterSourceQueues>,
+        "ListMessageMoveTasks" => parse::<ListMessageMoveTasks>,
+        "ListQueueTags" => parse::<ListQueueTags>,
+        "ListQueues" => parse::<ListQueues>,
+        "PurgeQueue" => parse::<PurgeQueue>,
+        "ReceiveMessage" => parse::<ReceiveMessage>,
+        "SendMessage" => parse::<SendMessage>,
+        "SendMessageBatch" => parse::<SendMessageBatch>,
+        "SetQueueAttributes" => parse::<SetQueueAttributes>,
+        "StartMessageMoveTask" => parse::<StartMessageMoveTask>,
+        "TagQueue" => parse::<TagQueue>,
+        "UntagQueue" => parse::<UntagQueue>,
+        _ => return Err(UNSUPPORTED.because(format!("{name} is not supported."))),
+    };
+    read(body).map_err(|error| PARAMETER.because(format!("The request is no {name}: {error}.")))
+}
+
+fn parse<C: SqsCall + DeserializeOwned + 'static>(
+    body: &[u8],
+) -> Result<Box<dyn SqsCall>, serde_json::Error> {
+    Ok(Box::new(serde_json::from_slice::<C>(body)?))
+}
+
+#[cfg(test)]
+mod tests {
+    use entity::{Caller, Id, Operating, Stop};
+
+    use super::*;
+
+    #[test]
+    fn calls_are_read() {
+        let cases = [
+            ("AmazonSQS.GetQueueUrl", r#"{"QueueName":"a"}"#, None),
+            ("GetQueueUrl", r#"{"QueueName":"a","Other":1}"#, Some("InvalidParameterValue")),
+            ("ListQueues", r#"{"MaxResults":1,"NextToken":"a"}"#, None),
+            ("ListQueues", r#"{"Other":1}"#, Some("InvalidParameterValue")),
+            ("SendMessage", r#"{"QueueUrl":"a","MessageBody":"a","MessageAttributes":{}}"#, None),
+            (
+                "SendMessage",
+                r#"{"QueueUrl":"a","MessageBody":"a","Other":1}"#,
+                Some("InvalidParameterValue"),
+            ),
+            ("AmazonSQS.GetQueueUrl", "{}", Some("InvalidParameterValue")),
+            ("AmazonSQS.GetQueueUrl", "", Some("InvalidParameterValue")),
+            ("AmazonSQS.AddPermission", "{}", Some("UnsupportedOperation")),
+            ("", "{}", Some("UnsupportedOperation")),
+        ];
+        for (target, body, expected) in cases {
+            let read = read(target, body.as_bytes());
+            assert_eq!(read.err().map(|it| it.class.code), expected, "{target} {body}");
+        }
+    }
+
+    /// The first line names the call, the rest is its body.
+    #[test]
+    fn arbitrary_calls_run_or_are_refused() {
+        let caller = Caller::Account(Id(1));
+        let site = SqsEndpoint { origin: "http://a".to_owned(), region: "b".to_owned() };
+        let url = format!("http://a/{}/q", Id(1));
+        let seeds = [
+            r#"CreateQueue {"QueueName":"a.fifo","Attributes":{"FifoQueue":"true"}}"#.to_owned(),
+            format!(r#"SendMessage {{"QueueUrl":"{url}","MessageBody":"a","DelaySeconds":1}}"#),
+            format!(r#"ReceiveMessage {{"QueueUrl":"{url}","MaxNumberOfMessages":10}}"#),
+            format!(r#"DeleteMessage {{"QueueUrl":"{url}","ReceiptHandle":"{}-1"}}"#, Id(1)),
+            format!(r#"DeleteMessageBatch {{"QueueUrl":"{url}","Entries":[{{"Id":"a"}}]}}"#),
+            format!(r#"StartMessageMoveTask {{"SourceArn":"arn:aws:sqs:b:{}:q"}}"#, Id(1)),
+        ];
+        fuzz::target("sqs-call").seeds(seeds).run(|bytes| {
+            let text = String::from_utf8_lossy(bytes);
+            let (target, body) = text.split_once(' ').unwrap_or_default();
+            let Ok(call) = read(target, body.as_bytes()) else { return };
+            let mut cx = Operating::new(&caller, &[]);
+            match call.run(&site, &mut cx) {
+                Ok(reply) => panic!("nothing is known yet: {reply:?}"),
+                Err(Stop::Suspended) => assert!(cx.into_step().is_some()),
+                Err(Stop::Refused(problem)) => assert_eq!(problem.class.status, 400, "{problem:?}"),
+            }
+        });
+    }
 }

@@ -8,7 +8,6 @@ use std::time::Duration;
 use clap::Args;
 use probe::Mutant;
 
-use super::replay;
 use crate::case::{SeedCase, WorldKind};
 use crate::scenario::Scenario;
 use crate::workloads::catalogue::names;
@@ -45,13 +44,12 @@ impl Chosen {
         scenario.choose(self.workload);
         let seed = self.seed.or(scenario.seed);
         let seed = seed.ok_or_else(|| io::Error::other("nobody names a seed"))?;
-        let realm = match self.world {
-            Some(realm) => realm,
-            None => replay::realm(scenario.world.as_deref())?,
-        };
-        let mutant = self
-            .mutant
-            .map_or_else(|| replay::mutant(scenario.mutant.as_deref()), |it| Ok(Some(it)))?;
+        let named = scenario.world.as_deref().map_or(Some(WorldKind::Nodes), WorldKind::of);
+        let realm =
+            self.world.or(named).ok_or_else(|| io::Error::other("there is no such world"))?;
+        let unknown = || io::Error::other("there is no such mutant");
+        let named = scenario.mutant.as_deref().map(|it| Mutant::of(it).ok_or_else(unknown));
+        let mutant = self.mutant.map(Ok).or(named).transpose()?;
         Ok(SeedCase { scenario, mutant, ..SeedCase::new(realm, seed) })
     }
 }

@@ -5,11 +5,10 @@ use std::time::Duration;
 use std::{fs, io};
 
 use clap::Args;
-use probe::Mutant;
 use tracing_subscriber::EnvFilter;
 
 use super::arguments::{self, Chosen};
-use crate::case::{ObservationOptions, WorldKind};
+use crate::case::ObservationOptions;
 
 /// Runs one seed again, and shows as much of it as is wanted.
 #[derive(Args, Clone, Debug)]
@@ -67,16 +66,4 @@ impl Replay {
         }
         Ok(ran.finding.is_none())
     }
-}
-
-/// The world that a file or the command line names.
-pub(super) fn realm(name: Option<&str>) -> io::Result<WorldKind> {
-    let named = name.map_or(Some(WorldKind::Nodes), WorldKind::of);
-    named.ok_or_else(|| io::Error::other("there is no such world"))
-}
-
-/// The mutant that a file names.
-pub(super) fn mutant(name: Option<&str>) -> io::Result<Option<Mutant>> {
-    let unknown = || io::Error::other("there is no such mutant");
-    name.map(|it| Mutant::of(it).ok_or_else(unknown)).transpose()
 }

@@ -8,6 +8,7 @@ use std::time::Duration;
 use std::{fmt, thread};
 
 use probe::{Mutant, ProbeReport, setting};
+use simulator::describe;
 use tokio::runtime::{Builder, RngSeed};
 use tokio::task::{JoinHandle, LocalSet};
 use workload::View;
@@ -22,7 +23,6 @@ use crate::chance::Rng;
 use crate::finding::{Finding, Oracle, Under, Wrong};
 use crate::timeline::Timeline;
 use crate::workloads::counter::Total;
-use crate::world::run::text;
 
 #[cfg(not(tokio_unstable))]
 compile_error!(
@@ -94,7 +94,7 @@ pub fn run(mut plan: NodeSeedPlan, look: ObservationOptions) -> NodeSeedReport {
         let _in_force = plan.setting.enforce();
         let ran = catch_unwind(AssertUnwindSafe(|| simulate(plan, look)));
         // The receiver is gone if the seed timed out.
-        sender.send(ran.map_err(|panic| text(&*panic).to_owned())).ok();
+        sender.send(ran.map_err(|panic| describe::panic(&*panic).to_owned())).ok();
     });
     let ran = match receiver.recv_timeout(TIMEOUT) {
         Ok(Ok(report)) => return report,

@@ -28,7 +28,6 @@ use workload::{Call, Done};
 use super::history::History;
 use crate::describe;
 use crate::finding::{Finding, Oracle};
-use crate::world::run::text;
 
 /// Most steps in the message of a failure.
 pub(super) const STEPS_SHOWN: usize = 40;
@@ -457,7 +456,7 @@ pub(super) fn catch<T>(work: impl FnOnce() -> T) -> Result<T, String> {
     let was_quiet = IS_QUIET.replace(true);
     let result = catch_unwind(AssertUnwindSafe(work));
     IS_QUIET.set(was_quiet);
-    result.map_err(|panic| located(text(&*panic)))
+    result.map_err(|panic| located(describe::panic(&*panic)))
 }
 
 /// Adds the source location of the last unprinted panic to its message.

@@ -1,7 +1,5 @@
 //! Runs a seed, from its setup to its final checks.
 
-use std::any::Any;
-
 use workload::View;
 
 use super::cluster::{ExecutorWorld, ExecutorWorldPhase};
@@ -50,10 +48,4 @@ impl ExecutorWorld {
             self.judge(self.links.check(self.plan.seed, self.plan.shards));
         }
     }
-}
-
-/// The message of a panic.
-pub fn text(panic: &(dyn Any + Send)) -> &str {
-    let text = panic.downcast_ref::<String>().map(String::as_str);
-    text.or(panic.downcast_ref::<&str>().copied()).unwrap_or("without a text")
 }

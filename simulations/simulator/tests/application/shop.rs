@@ -7,7 +7,7 @@ use std::time::{Duration, UNIX_EPOCH};
 use base::jobs::api::{JobId, NewJob, QueueId};
 use base::sagas::api::Saga;
 use roost::prelude::*;
-use simulator::world::run::text;
+use simulator::describe;
 
 pub(crate) const WALLET: u64 = 0;
 pub(crate) const TIMEOUT: Duration = Duration::from_hours(14 * 24);
@@ -186,7 +186,7 @@ pub(crate) const DEFECTS: [(Act, &str); 5] = [
 #[track_caller]
 pub(crate) fn fails(expected: &str, test: impl FnOnce()) -> String {
     let panic = catch_unwind(AssertUnwindSafe(test)).expect_err(expected);
-    let message = text(&*panic);
+    let message = describe::panic(&*panic);
     assert!(message.contains(expected), "{expected:?} is not in: {message}");
     message.to_owned()
 }

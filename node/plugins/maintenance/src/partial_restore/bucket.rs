@@ -19,7 +19,6 @@ use runtime::calls::{address, ask};
 
 use crate::partial_restore::extract::{Extract, count, damaged};
 use crate::partial_restore::lease::{BATCH_BYTES, LEASE_SECONDS, answered, leased, send};
-use crate::partial_restore::plugin::StartRestore;
 
 /// Most bytes of the blobs of one command, unless it has only one: no row names them until it is sent.
 const BATCH_BLOB_BYTES: u64 = 256 << 20;
@@ -32,16 +31,18 @@ struct BucketRestoreRun<'a> {
     owner: StorageId,
     storage: Address,
     id: Id,
-    order: &'a StartRestore,
+    name: &'a str,
+    skip_lost_blobs: bool,
 }
 
-/// Restores the bucket `old` of an account. Returns what it has left out.
+/// Restores the bucket `old` of an account as `name`. Returns what it has left out.
 pub(crate) async fn restore(
     objects: &ObjectClient,
     extract: &mut Extract<'_>,
     account: &HandleName,
     old: &String,
-    order: &StartRestore,
+    name: &str,
+    skip_lost_blobs: bool,
 ) -> Result<Vec<String>, Problem> {
     objects.check_shared()?;
     let found = answered(async || ask(objects.client(), account, &FindOwner {}).await).await?;
@@ -51,7 +52,8 @@ pub(crate) async fn restore(
         owner,
         storage: address::<Storages>(&owner),
         id: objects.id(),
-        order,
+        name,
+        skip_lost_blobs,
     };
     it.step(BucketImportStep::Begin(LEASE_SECONDS)).await?;
     let import = async {
@@ -76,7 +78,7 @@ pub(crate) async fn restore(
 
 impl BucketRestoreRun<'_> {
     async fn step(&self, step: BucketImportStep) -> Result<(), Problem> {
-        let import = ImportBucket { id: self.id, bucket: self.order.name.clone(), step };
+        let import = ImportBucket { id: self.id, bucket: self.name.to_owned(), step };
         send(self.objects.client(), &self.owner, import).await
     }
 
@@ -97,7 +99,7 @@ impl BucketRestoreRun<'_> {
         for version in versions() {
             let (earlier, key, version) = version?;
             let mut items = self.items(extract, key.key.clone(), earlier, version.clone())?;
-            if let (true, Version::Object(object)) = (self.order.skip_lost_blobs, version)
+            if let (true, Version::Object(object)) = (self.skip_lost_blobs, version)
                 && self.is_lost(extract, &mut items).await?
             {
                 let what = format!("the object {:?} of {}", key.key, object.modified_at);

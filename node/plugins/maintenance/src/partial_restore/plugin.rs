@@ -59,7 +59,7 @@ struct Restores {
 
 /// Restores a store, or a bucket of an account.
 #[data(secret)]
-pub(crate) struct StartRestore {
+struct StartRestore {
     /// An absolute folder on the machine of this node, or `s3://bucket/prefix`.
     target: String,
     /// The store, as the backup names it.
@@ -69,14 +69,14 @@ pub(crate) struct StartRestore {
     /// The handle that the owner of the bucket has now.
     account: Option<HandleName>,
     /// The name that it gets, which has to be free.
-    pub(crate) name: String,
+    name: String,
     /// The latest moment to restore; the newest one when not given.
     until: Option<Time>,
     /// For an encrypted backup: the text of a file with age identities. It is not stored.
     identity: Option<String>,
     /// Whether objects are left out whose content the backup has lost.
     #[serde(default)]
-    pub(crate) skip_lost_blobs: bool,
+    skip_lost_blobs: bool,
 }
 
 /// The parsed source of a restore.
@@ -223,7 +223,9 @@ impl Restores {
                 store::restore(&self.objects, extract, old, new).await?
             }
             RestoreSource::Bucket { account, old } => {
-                bucket::restore(&self.objects, extract, account, old, order).await?
+                let StartRestore { name, skip_lost_blobs, .. } = order;
+                bucket::restore(&self.objects, extract, account, old, name, *skip_lost_blobs)
+                    .await?
             }
         };
         Ok((at, left_out))

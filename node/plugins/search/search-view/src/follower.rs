@@ -18,7 +18,6 @@ use search::search::index::ANALYSIS;
 use tasks::Moment;
 
 use crate::port::{Checkpoint, IndexBatch, IndexChange, IndexEdit, slot_of};
-use crate::view::IndexState;
 
 /// The indexing of one shard.
 pub(crate) struct ShardIndexer {
@@ -37,27 +36,15 @@ pub(crate) struct ShardIndexer {
 /// The progress of a [`ShardIndexer`], as queries and operators see it.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct IndexingProgress {
-    has_gap: bool,
-    has_target: bool,
+    pub has_gap: bool,
+    pub has_target: bool,
     pub caught_up_at: Moment,
     /// The slot that a rebuild reads next.
     pub rebuilding: Option<u16>,
 }
 
 /// An index that has not reached the end of its log for so long is behind.
-const LAG_MAX: Duration = Duration::from_secs(3);
-
-impl IndexingProgress {
-    pub(crate) fn state(self, now: Moment) -> IndexState {
-        if self.has_gap {
-            IndexState::Building
-        } else if self.has_target && now - self.caught_up_at <= LAG_MAX {
-            IndexState::Current
-        } else {
-            IndexState::Behind
-        }
-    }
-}
+pub(crate) const LAG_MAX: Duration = Duration::from_secs(3);
 
 impl ShardIndexer {
     pub(crate) fn new(stored: Option<Checkpoint>, now: Moment) -> Self {

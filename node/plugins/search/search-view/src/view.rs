@@ -21,7 +21,7 @@ use tasks::{Moment, NodeContext, Shared};
 use tokio::sync::Notify;
 
 use crate::aggregator::{self, PART_SERVICE, QueryCache};
-use crate::follower::{IndexingBudget, IndexingProgress, ShardIndexer};
+use crate::follower::{IndexingBudget, IndexingProgress, LAG_MAX, ShardIndexer};
 use crate::port::{IndexBatch, IndexChange, IndexEdit, SearchEngineIndex};
 
 /// Calls that yield the [`IndexStatus`] of a node. The second one orders a rebuild first.
@@ -62,10 +62,12 @@ struct SearchViewState {
 
 impl SearchViewState {
     fn state_of(&self, progress: &IndexingProgress, now: Moment) -> IndexState {
-        if self.is_opening || self.has_query_failed {
+        if self.is_opening || self.has_query_failed || progress.has_gap {
             IndexState::Building
+        } else if progress.has_target && now - progress.caught_up_at <= LAG_MAX {
+            IndexState::Current
         } else {
-            progress.state(now)
+            IndexState::Behind
         }
     }
 }

@@ -19,9 +19,9 @@ use social::notifications::api::Urgency;
 use tasks::Shared;
 
 use crate::backoff::ProviderBackoffs;
+use crate::dependencies::SenderDependencies;
 use crate::http::{ProviderClient, ProviderResponse};
 use crate::message::{Message, NotSent, Sent, fit};
-use crate::senders::SenderDependencies;
 use crate::settings::{Settings, needed, read_key, refuse};
 use config::SettingError;
 

@@ -17,9 +17,9 @@ use serde_json::{Value, json};
 use social::notifications::api::Urgency;
 
 use crate::backoff::ProviderBackoffs;
+use crate::dependencies::SenderDependencies;
 use crate::http::{AccessToken, ProviderClient, ProviderResponse, form};
 use crate::message::{Message, NotSent, Sent, fit};
-use crate::senders::SenderDependencies;
 use crate::settings::{Settings, needed, read_file, refuse};
 use config::SettingError;
 

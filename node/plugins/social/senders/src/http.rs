@@ -18,8 +18,8 @@ use serde::Deserialize;
 use tokio::sync::Mutex;
 use tokio::time::timeout;
 
+use crate::dependencies::SenderDependencies;
 use crate::message::NotSent;
-use crate::senders::SenderDependencies;
 use crate::settings::trusting;
 
 /// Longest answer that is read, in bytes. Services say in a few words what is wrong.

@@ -8,12 +8,14 @@
 //! - `fcm`: Firebase Cloud Messaging
 //! - `mail`, `relay`, `smtp`, `login`: mail
 //! - `sms`: SMS through a webhook
+//! - `dependencies`: what the channels need from their node
 //! - `http`: requests to services
 //! - `backoff`: services that get nothing for a while
 //! - [`sink`]: a service on this machine, for tests and benchmarks
 
 mod apns;
 mod backoff;
+mod dependencies;
 mod fcm;
 mod http;
 mod login;
@@ -28,8 +30,9 @@ mod sms;
 mod smtp;
 mod web_push;
 
+pub use dependencies::SenderDependencies;
 pub use message::{Message, NotSent, Sent};
 pub use plugin::{Notifications, plugin};
-pub use senders::{SenderDependencies, Senders};
+pub use senders::Senders;
 pub use settings::Settings;
 pub use social::notifications::api::{Address, Urgency};

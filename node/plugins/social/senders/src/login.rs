@@ -4,9 +4,9 @@ use config::SettingError;
 use lettre::transport::smtp::authentication::{Credentials, Mechanism};
 use rustls::pki_types::CertificateDer;
 
+use crate::dependencies::SenderDependencies;
 use crate::http::{AccessToken, ProviderClient, form};
 use crate::message::NotSent;
-use crate::senders::SenderDependencies;
 use crate::settings::{Settings, needed, read_line, refuse};
 
 /// A user of a relay.

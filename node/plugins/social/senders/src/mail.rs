@@ -12,9 +12,9 @@ use mail_builder::mime::MimePart;
 use rustls::pki_types::CertificateDer;
 
 use crate::backoff::ProviderBackoffs;
+use crate::dependencies::SenderDependencies;
 use crate::message::{Message, NotSent, Sent, short_name};
 use crate::relay::SmtpRelay;
-use crate::senders::SenderDependencies;
 use crate::settings::{Settings, needed, refuse};
 use config::SettingError;
 

@@ -17,9 +17,9 @@ use tasks::Shared;
 use tokio::sync::Semaphore;
 use tokio::time::{Instant, sleep, timeout};
 
+use crate::dependencies::SenderDependencies;
 use crate::login::SmtpLogin;
 use crate::message::{NotSent, Sent};
-use crate::senders::SenderDependencies;
 use crate::settings::{Settings, refuse};
 use crate::smtp::{Endpoint, Security, SmtpError, trusting};
 

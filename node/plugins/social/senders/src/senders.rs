@@ -1,16 +1,12 @@
 //! All channels behind one function.
 
-use std::fmt;
 use std::sync::Arc;
-use std::time::Duration;
 
-use entity::Time;
-use outbound::{Lookup, system_lookup};
 use prometheus::{IntCounterVec, Opts};
 use social::notifications::api::{Address, Channel};
-use tasks::NodeContext;
 
 use crate::apns::Apns;
+use crate::dependencies::SenderDependencies;
 use crate::fcm::Fcm;
 use crate::mail::MailSender;
 use crate::message::{Message, NotSent, Sent};
@@ -22,22 +18,6 @@ use config::SettingError;
 /// All channels.
 pub(crate) const CHANNELS: [Channel; 5] =
     [Channel::WebPush, Channel::Apns, Channel::Fcm, Channel::Mail, Channel::Sms];
-
-/// How long a service may take to answer.
-const DEADLINE: Duration = Duration::from_secs(20);
-
-/// External dependencies of the channels. Clones share state.
-#[derive(Clone)]
-pub struct SenderDependencies {
-    /// The node whose tasks they are.
-    pub context: NodeContext,
-    /// Source of the current time.
-    pub clock: Arc<dyn Fn() -> Time + Send + Sync>,
-    /// Finds the addresses of hosts.
-    pub lookup: Lookup,
-    /// How long a service may take to answer.
-    pub deadline: Duration,
-}
 
 /// Sends messages over all channels that have settings. Clones share state.
 #[derive(Clone, Debug)]
@@ -53,13 +33,6 @@ struct ConfiguredChannels {
     sms: Option<Sms>,
     mail_connections: u32,
     attempts: IntCounterVec,
-}
-
-impl SenderDependencies {
-    /// Those of this machine.
-    pub fn machine(context: NodeContext, clock: impl Fn() -> Time + Send + Sync + 'static) -> Self {
-        Self { context, clock: Arc::new(clock), lookup: system_lookup(), deadline: DEADLINE }
-    }
 }
 
 impl Senders {
@@ -188,10 +161,4 @@ fn name(channel: Channel) -> &'static str {
 fn on<'a, T>(channel: Option<&'a T>, name: &str) -> Result<&'a T, NotSent> {
     let off = || NotSent::Refused(format!("the channel {name} has no settings"));
     channel.ok_or_else(off)
-}
-
-impl fmt::Debug for SenderDependencies {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Ports").field("deadline", &self.deadline).finish_non_exhaustive()
-    }
 }

@@ -14,9 +14,9 @@ use rustls::pki_types::CertificateDer;
 use serde_json::json;
 
 use crate::backoff::ProviderBackoffs;
+use crate::dependencies::SenderDependencies;
 use crate::http::{ProviderClient, ProviderResponse};
 use crate::message::{Message, NotSent, Sent, short_name};
-use crate::senders::SenderDependencies;
 use crate::settings::{Settings, needed, read_line, refuse};
 use config::SettingError;
 

@@ -33,9 +33,9 @@ use social::notifications::api::Urgency;
 use tasks::Shared;
 
 use crate::backoff::ProviderBackoffs;
+use crate::dependencies::SenderDependencies;
 use crate::http::{ProviderClient, ProviderResponse};
 use crate::message::{Message, NotSent, Sent, fit};
-use crate::senders::SenderDependencies;
 use crate::settings::{Settings, read_key, refuse};
 
 /// Longest time that push services keep a message: four weeks. Source: the documentation of FCM, which serves Chrome.

@@ -8,10 +8,9 @@ use redis::cmd;
 use serde_json::json;
 
 use crate::transfer::Error;
-use crate::transfer::import::{ImportOptions, admit, check};
 use crate::transfer::report::{PassReport, TransferOutput, library_name};
 use crate::transfer::server::{Server, ServerKind, milliseconds};
-use crate::transfer::source::{KeyBatch, KeySource};
+use crate::transfer::source::{KeyBatch, KeySource, admit, check};
 use crate::transfer::write::STAGING_PREFIX;
 
 /// How far the expiries of an old Redis may be off, in milliseconds: they are the sum of two replies.
@@ -25,7 +24,7 @@ const OLD_TOLERANCE_MS: u64 = 1_000;
 pub fn compare(source: &str, store: &str, to: &mut dyn TransferOutput) -> Result<(), Error> {
     let (mut source, mut store) = (KeySource::open(source)?, Server::store(store)?);
     check(&mut source, &store.databases()?, to)?;
-    Comparison::run(&mut source, store, to)?.verdict(ImportOptions::default())
+    Comparison::run(&mut source, store, to)?.verdict(false)
 }
 
 #[derive(Default)]
@@ -83,8 +82,8 @@ impl Comparison {
         Ok(it)
     }
 
-    pub(crate) fn verdict(&self, options: ImportOptions) -> Result<(), Error> {
-        match self.differences + if options.skips_unsupported { 0 } else { self.unsupported } {
+    pub(crate) fn verdict(&self, skips_unsupported: bool) -> Result<(), Error> {
+        match self.differences + if skips_unsupported { 0 } else { self.unsupported } {
             0 => Ok(()),
             count => Err(Error::Differences(count)),
         }

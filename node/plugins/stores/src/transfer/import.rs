@@ -1,7 +1,5 @@
 //! Import in three passes over the source: check, copy, compare.
 
-use std::collections::BTreeMap;
-
 use rdb::Value;
 use rdb::file::{Item, Key};
 
@@ -9,7 +7,7 @@ use crate::transfer::Error;
 use crate::transfer::compare::Comparison;
 use crate::transfer::report::{PassReport, TransferOutput, library_name};
 use crate::transfer::server::Server;
-use crate::transfer::source::{KeyBatch, KeySource};
+use crate::transfer::source::{KeyBatch, KeySource, admit, check};
 use crate::transfer::write::KeyWriter;
 
 /// How an import treats obstacles.
@@ -44,45 +42,7 @@ pub fn import(
     copy(&mut source, KeyWriter { store: &mut store, replaces: options.replaces }, to)
         .and_then(|()| Comparison::run(&mut source, store, to))
         .map_err(|it| Error::Interrupted(it.into()))?
-        .verdict(options)
-}
-
-/// Marks a key as unsupported if its database is not among those of the store.
-pub(crate) fn admit(item: Item, databases: &BTreeMap<u64, u64>) -> Item {
-    if let Item::Key(key, _) = &item
-        && !databases.contains_key(&key.database)
-    {
-        let reason = format!("the last database of the store is {}", databases.len() - 1);
-        return Item::Unsupported(key.clone(), reason);
-    }
-    item
-}
-
-/// Decodes the whole source. Reports what the store cannot hold, and counts such keys.
-pub(crate) fn check(
-    source: &mut KeySource,
-    databases: &BTreeMap<u64, u64>,
-    to: &mut dyn TransferOutput,
-) -> Result<u64, Error> {
-    let (mut report, mut count) = (PassReport::new(to, "checking"), 0);
-    if let KeySource::Server(server) = source
-        && server.is_cluster()?
-    {
-        report.finding(
-            "note",
-            "a node of Redis Cluster has only its own keys; import each primary",
-        )?;
-    }
-    source.visit(&mut report, |report, item| match admit(item, databases) {
-        Item::Key(..) | Item::Library(_) => Ok(()),
-        Item::Unsupported(key, reason) => {
-            count += 1;
-            report.key("unsupported", &key, Some(&reason))
-        }
-        Item::ModuleData(name) => report
-            .finding("note", &format!("the module data {name} belongs to no key, and is left out")),
-    })?;
-    Ok(count)
+        .verdict(options.skips_unsupported)
 }
 
 fn copy(

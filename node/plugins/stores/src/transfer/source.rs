@@ -1,5 +1,6 @@
 //! Sources of keys: an RDB file or a server. A source is read once for each pass, so memory holds one batch.
 
+use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::{self, BufReader, Seek};
 use std::path::PathBuf;
@@ -10,7 +11,7 @@ use rdb::file::{Item, Key, Reader};
 use redis::{Cmd, Value as Reply, cmd};
 
 use crate::transfer::Error;
-use crate::transfer::report::PassReport;
+use crate::transfer::report::{PassReport, TransferOutput};
 use crate::transfer::server::{Fields, Server, ServerKind, milliseconds, refusal};
 
 /// Size of the calls that are sent together. A partition does this much in a small part of the time that it has for a reply.
@@ -225,4 +226,42 @@ impl Server {
 fn expiring(key: Key, origin: u64, reply: i64) -> Option<Key> {
     (reply != -2)
         .then(|| Key { expires_at: u64::try_from(reply).ok().map(|it| origin + it), ..key })
+}
+
+/// Marks a key as unsupported if its database is not among those of the store.
+pub(crate) fn admit(item: Item, databases: &BTreeMap<u64, u64>) -> Item {
+    if let Item::Key(key, _) = &item
+        && !databases.contains_key(&key.database)
+    {
+        let reason = format!("the last database of the store is {}", databases.len() - 1);
+        return Item::Unsupported(key.clone(), reason);
+    }
+    item
+}
+
+/// Decodes the whole source. Reports what the store cannot hold, and counts such keys.
+pub(crate) fn check(
+    source: &mut KeySource,
+    databases: &BTreeMap<u64, u64>,
+    to: &mut dyn TransferOutput,
+) -> Result<u64, Error> {
+    let (mut report, mut count) = (PassReport::new(to, "checking"), 0);
+    if let KeySource::Server(server) = source
+        && server.is_cluster()?
+    {
+        report.finding(
+            "note",
+            "a node of Redis Cluster has only its own keys; import each primary",
+        )?;
+    }
+    source.visit(&mut report, |report, item| match admit(item, databases) {
+        Item::Key(..) | Item::Library(_) => Ok(()),
+        Item::Unsupported(key, reason) => {
+            count += 1;
+            report.key("unsupported", &key, Some(&reason))
+        }
+        Item::ModuleData(name) => report
+            .finding("note", &format!("the module data {name} belongs to no key, and is left out")),
+    })?;
+    Ok(count)
 }

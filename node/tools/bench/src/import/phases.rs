@@ -19,7 +19,7 @@ use super::lanes::{self, Watermark};
 use super::plan::{Phase, Plan};
 use super::progress::Progress;
 use super::settle::settle;
-use super::state::{Account, State};
+use super::state::{Account, Site, State};
 use super::verify::{Verified, verify};
 
 /// Items between writes of the state: at most this many are repeated after a crash.
@@ -33,17 +33,6 @@ pub struct Phases {
     state: State,
     concurrency: usize,
     operator_token: Option<String>,
-}
-
-/// What an import has made so far.
-#[derive(Clone, Debug)]
-pub(crate) struct Site {
-    pub(crate) plan: Arc<Plan>,
-    /// By the place of their person.
-    pub(crate) accounts: Arc<BTreeMap<usize, Account>>,
-    pub(crate) api: Api,
-    /// How many requests are under way at once.
-    pub(crate) width: usize,
 }
 
 /// What an import did.

@@ -14,7 +14,7 @@ use tokio::time::{Instant, sleep};
 use super::ImportError;
 use super::graph::handle;
 use super::lanes;
-use super::phases::Site;
+use super::state::Site;
 
 /// How long an author may take to learn of all followers.
 const SETTLING_MAX: Duration = Duration::from_mins(1);

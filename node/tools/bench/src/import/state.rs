@@ -7,8 +7,10 @@ use std::fs::{File, OpenOptions};
 use std::io::{self, Write};
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use boot::world;
+use client::api::Api;
 use serde::{Deserialize, Serialize};
 
 use super::ImportError;
@@ -16,6 +18,17 @@ use super::plan::{Phase, Plan};
 
 /// Only the owner may read and write the file.
 const MODE: u32 = 0o600;
+
+/// What an import has made so far.
+#[derive(Clone, Debug)]
+pub(crate) struct Site {
+    pub(crate) plan: Arc<Plan>,
+    /// By the place of their person.
+    pub(crate) accounts: Arc<BTreeMap<usize, Account>>,
+    pub(crate) api: Api,
+    /// How many requests are under way at once.
+    pub(crate) width: usize,
+}
 
 /// What an import is known by.
 #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]

@@ -14,9 +14,9 @@ use tokio::time::{Instant, sleep};
 use super::ImportError;
 use super::graph::handle;
 use super::lanes;
-use super::phases::Site;
 use super::plan::{Phase, Plan};
 use super::progress::Progress;
+use super::state::Site;
 
 /// How long to wait for a post to reach any of the feeds that lack some: deliveries may be under way.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(30);

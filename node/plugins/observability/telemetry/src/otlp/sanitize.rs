@@ -10,7 +10,7 @@ use opentelemetry_proto::tonic::resource::v1::Resource;
 use opentelemetry_proto::tonic::trace::v1::Span;
 
 use crate::otlp::batch::{Batch, ExportRequest};
-use crate::otlp::record::{json_of, time_of};
+use crate::otlp::record::{ITEMS_MAX, TEXT_BYTES_MAX, json_of, time_of};
 use crate::otlp::redact::{REDACTED, has_text, is_plural, is_secret, redact, redact_fields};
 use crate::otlp::structured::{any_of, extract_fields};
 
@@ -20,14 +20,8 @@ const RECORD_BYTES_MAX: usize = 64 * 1024;
 /// Most text of a resource in bytes: it is shown with each of its records.
 const RESOURCE_BYTES_MAX: usize = 8 * 1024;
 
-/// Longest message or value, in bytes. Long stack traces fit.
-pub(crate) const TEXT_BYTES_MAX: usize = 32 * 1024;
-
 /// Longest name of a span, event or attribute, in bytes.
 const NAME_BYTES_MAX: usize = 256;
-
-/// Most attributes, events or links of one thing: the default of OpenTelemetry's SDKs.
-pub(crate) const ITEMS_MAX: usize = 128;
 
 /// How far a client's clock may be ahead.
 pub(crate) const AHEAD_MAX: Duration = Duration::from_hours(1);

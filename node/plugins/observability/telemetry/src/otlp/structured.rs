@@ -6,9 +6,8 @@ use opentelemetry_proto::tonic::common::v1::{AnyValue, ArrayValue, KeyValue, Key
 use opentelemetry_proto::tonic::logs::v1::LogRecord;
 use serde_json::Value;
 
-use crate::otlp::record::{Attributes, json_of};
+use crate::otlp::record::{Attributes, ITEMS_MAX, TEXT_BYTES_MAX, json_of};
 use crate::otlp::redact::redact_fields;
-use crate::otlp::sanitize::{ITEMS_MAX, TEXT_BYTES_MAX};
 
 /// Deepest nesting of lists and maps. What is deeper becomes JSON text: decoders of Protobuf have a limit.
 const DEPTH_MAX: usize = 16;
