@@ -474,8 +474,6 @@ pub struct SessionView {
     pub expires_at: Time,
 }
 
-// Errors of accounts: HTTP status, stable code, and message.
-
 refusals! {
     /// Why an account is not opened.
     pub OpenError {

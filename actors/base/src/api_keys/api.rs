@@ -253,8 +253,6 @@ pub struct ReadKeyUses {
 #[data]
 pub struct ReadSigningSecret(pub Id);
 
-// Errors of API keys: HTTP status, stable code, and message.
-
 refusals! {
     /// Why there is no key.
     pub ApiKeyError {

@@ -61,8 +61,6 @@ pub struct Taken {
     pub first: Place,
 }
 
-// Errors of ids: HTTP status, stable code, and message.
-
 refusals! {
     /// Why no places are given out.
     pub TakeError {

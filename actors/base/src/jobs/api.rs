@@ -441,8 +441,6 @@ pub enum QueueEvent {
     Cancelled(JobId),
 }
 
-// Errors of job queues: HTTP status, stable code, and message.
-
 refusals! {
     /// Why jobs are not enqueued. None of the command is.
     pub EnqueueError {

@@ -182,8 +182,6 @@ impl Counts {
     }
 }
 
-// Errors of rate limits: HTTP status, stable code, and message.
-
 refusals! {
     /// Why a rule is not set.
     pub SetLimitError {

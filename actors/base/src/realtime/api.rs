@@ -215,8 +215,6 @@ pub struct PresencePage {
     pub next: Option<PagePresence>,
 }
 
-// Errors of realtime: HTTP status, stable code, and message.
-
 refusals! {
     /// Why a presence set is not updated.
     pub LeaseError {

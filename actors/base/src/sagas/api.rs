@@ -229,8 +229,6 @@ pub enum SagaState {
     Compensated,
 }
 
-// Errors of sagas: HTTP status, stable code, and message.
-
 refusals! {
     /// Why a saga does not begin.
     pub BeginError {

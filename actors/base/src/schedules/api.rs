@@ -219,8 +219,6 @@ pub struct SchedulePreview {
     pub upcoming: Vec<ScheduledRun>,
 }
 
-// Errors of schedules: HTTP status, stable code, and message.
-
 refusals! {
     /// Why a schedule is not set.
     pub ScheduleError {

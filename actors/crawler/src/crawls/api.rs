@@ -366,8 +366,6 @@ impl PageCounts {
     }
 }
 
-// Errors of crawls: HTTP status, stable code, and message.
-
 refusals! {
     /// Why a crawl is not started.
     pub OpenCrawlError {

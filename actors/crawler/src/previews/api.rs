@@ -115,8 +115,6 @@ pub enum PreviewState {
     Empty,
 }
 
-// Errors of previews: HTTP status, stable code, and message.
-
 refusals! {
     /// Why there is no preview.
     pub PreviewError {

@@ -178,8 +178,6 @@ pub struct MemberIds {
     pub users: Vec<UserId>,
 }
 
-// Errors of lists: HTTP status, stable code, and message.
-
 refusals! {
     /// Why a list is not created, or not given another name.
     pub SaveListError {

@@ -340,8 +340,6 @@ pub struct HotPost {
     pub heat: Heat,
 }
 
-// Refusals of views and recommendations.
-
 refusals! {
     /// Why no view of a report is recorded.
     pub RecordViewsError {

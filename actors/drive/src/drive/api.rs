@@ -239,8 +239,6 @@ pub struct Revision {
     pub author: UserId,
 }
 
-// Refusals of the drive.
-
 refusals! {
     /// Why a drive refuses. Nearly every request resolves a share and a path, so all have these in common.
     pub DriveError {

@@ -246,8 +246,6 @@ pub struct HostKeys {
     pub failures: u32,
 }
 
-// Errors of certificates: HTTP status, stable code, and message.
-
 refusals! {
     /// Why a certificate stays as it is.
     pub CertificateError {

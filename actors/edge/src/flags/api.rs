@@ -126,8 +126,6 @@ pub(super) fn on_and_off() -> Vec<FlagVariant> {
     [("on", true), ("off", false)].map(variant).into()
 }
 
-// Errors of feature flags: HTTP status, stable code, and message.
-
 refusals! {
     /// Why there is no flag.
     pub FlagError {

@@ -250,8 +250,6 @@ pub struct ReadSourceChunk {
     pub index: u32,
 }
 
-// Errors of functions: HTTP status, stable code, and message.
-
 refusals! {
     /// Why a function stays as it is.
     pub FunctionError {

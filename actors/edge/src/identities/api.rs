@@ -256,8 +256,6 @@ pub struct GeneratedPasswords {
     pub password_hashes: Vec<PasswordHash>,
 }
 
-// Errors of identities: HTTP status, stable code, and message.
-
 refusals! {
     /// Why an identity does not log in, or is not linked.
     pub IdentityError {

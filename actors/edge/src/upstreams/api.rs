@@ -161,8 +161,6 @@ pub struct ReadUpstream {
     pub name: String,
 }
 
-// Errors of upstreams: HTTP status, stable code, and message.
-
 refusals! {
     /// Why an upstream stays as it is.
     pub UpstreamError {

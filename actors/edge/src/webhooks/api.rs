@@ -469,8 +469,6 @@ fn three_days() -> Vec<u32> {
     vec![5, 60, 300, 1_800, 7_200, 18_000, 36_000, 50_400, 72_000, 86_400]
 }
 
-// Errors of webhooks: HTTP status, stable code, and message.
-
 refusals! {
     /// Why a request about webhooks is refused.
     pub WebhookError {

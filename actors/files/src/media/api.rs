@@ -372,8 +372,6 @@ pub struct Located {
     pub picture: Option<Picture>,
 }
 
-// Errors of uploaded files: HTTP status, stable code, and message.
-
 refusals! {
     /// Why a file is not added.
     pub AddFileError {

@@ -212,8 +212,6 @@ pub struct Usage {
     pub objects: u64,
 }
 
-// Errors of object storage: HTTP status, stable code, and message.
-
 refusals! {
     /// Why a bucket is not created.
     pub CreateBucketError {

@@ -79,8 +79,6 @@ pub enum Target {
     All,
 }
 
-// Errors of purges: HTTP status, stable code, and message.
-
 refusals! {
     /// Why nothing is purged.
     pub PurgeError {

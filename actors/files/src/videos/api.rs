@@ -463,8 +463,6 @@ impl VideoId {
     }
 }
 
-// Refusals of videos, each with its status, stable code and sentence.
-
 refusals! {
     /// Why there is nothing to say of a video.
     pub UnknownVideoError {

@@ -289,8 +289,6 @@ pub struct FoundLink {
     pub code: Option<LinkCode>,
 }
 
-// Errors of links: HTTP status, stable code, and message.
-
 refusals! {
     /// Why an address is not shortened.
     pub TargetError {

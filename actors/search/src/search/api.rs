@@ -329,8 +329,6 @@ pub struct SynonymTokens {
     pub lines: String,
 }
 
-// Refusals of search and suggestions.
-
 refusals! {
     /// Why nothing is searched.
     pub SearchError {

@@ -219,8 +219,6 @@ pub struct BarredUser {
 #[data]
 pub struct AllHidden {}
 
-// Errors of blocks: HTTP status, stable code, and message.
-
 refusals! {
     /// Why a user is not blocked or muted.
     pub BlockError {

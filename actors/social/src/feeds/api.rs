@@ -353,8 +353,6 @@ pub struct BacklogSize {
     pub tasks: u64,
 }
 
-// Errors of feeds: HTTP status, stable code, and message.
-
 refusals! {
     /// Why nothing is spread.
     pub SpreadError {

@@ -276,8 +276,6 @@ pub struct FindRejecters {
     pub users: Vec<UserId>,
 }
 
-// Errors of follows: HTTP status, stable code, and message.
-
 refusals! {
     /// Why a user is not followed.
     pub FollowError {

@@ -465,8 +465,6 @@ pub struct GiveUp {
     pub registration: Id,
 }
 
-// Errors of notifications: HTTP status, stable code, and message.
-
 refusals! {
     /// Why a notice is not told.
     pub NoticeError {

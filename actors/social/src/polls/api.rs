@@ -176,8 +176,6 @@ pub struct EraseVote {
     pub voter: UserId,
 }
 
-// Refusals of polls, each with its status, stable code and sentence.
-
 refusals! {
     /// Why a poll is not opened.
     pub OpenError {

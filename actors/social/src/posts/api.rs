@@ -453,8 +453,6 @@ pub struct AuthorCounts {
     pub posts: u32,
 }
 
-// Errors of posts: HTTP status, stable code, and message.
-
 refusals! {
     /// Why a post is not published, or not edited.
     pub PublishError {

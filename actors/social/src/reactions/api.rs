@@ -439,8 +439,6 @@ pub struct OwnPage {
     pub next: Option<Id>,
 }
 
-// Errors of reactions: HTTP status, stable code, and message.
-
 refusals! {
     /// Why a user's reaction is not taken.
     pub ReactError {

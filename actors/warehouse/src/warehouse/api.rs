@@ -304,8 +304,6 @@ pub struct SqlReport {
     pub error: Option<String>,
 }
 
-// Errors of the warehouse: HTTP status, stable code, and message.
-
 refusals! {
     /// Why the warehouse stays as it is, or does not answer.
     pub WarehouseError {

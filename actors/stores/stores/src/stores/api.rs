@@ -258,8 +258,6 @@ pub struct PartitionUsage {
     pub databases: Vec<(u64, u64)>,
 }
 
-// Errors of stores: HTTP status, stable code, and message.
-
 refusals! {
     /// Why there is nothing to say of a store.
     pub UnknownStoreError {
