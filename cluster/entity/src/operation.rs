@@ -494,7 +494,7 @@ pub enum Step {
     Ask(Vec<Request>),
     /// Answers to queries of an account that is not the caller.
     AskAs(Id, Vec<Request>),
-    /// Answers to queries of [`Caller::Anyone`](crate::Caller::Anyone), each at most a second old.
+    /// Answers to queries of [`Caller::Anyone`], each at most a second old.
     AskRecent(Vec<Request>),
     /// Answers to queries of the caller, each at most a second old.
     AskRecentAsCaller(Vec<Request>),

@@ -86,7 +86,7 @@ pub fn release_comparisons(file: &File) -> Vec<Fault> {
     found.map(|it| Fault::new(&file.path, it[1].0, "release-comparison", message)).collect()
 }
 
-/// Finds all places that ask for the release, if there are more than [`FORKS_MAX`].
+/// Finds all places that ask for the release, if there are more than `FORKS_MAX`.
 pub fn forks(files: &[File]) -> Vec<Fault> {
     let message = format!(
         "more than {FORKS_MAX} places ask for the release; mark what is new with `#[data(release = N)]`"

@@ -72,7 +72,7 @@ impl Password {
     ///
     /// # Errors
     ///
-    /// [`PasswordWrongError`], or [`ProfileError`](crate::accounts::api::ProfileError) if there is no such account.
+    /// [`PasswordWrongError`], or [`ProfileError`] if there is no such account.
     pub fn prove(&self, user: UserId, cx: &mut Operating<'_>) -> Result<PasswordHash, Stop> {
         let hash = cx.ask(&user, &Credentials {})??;
         match self.verify(Some(&hash), cx)? {

@@ -307,7 +307,7 @@ pub fn are_scopes(scopes: &[String]) -> bool {
     scopes.len() <= SCOPES_MAX && scopes.iter().all(is_scope)
 }
 
-/// The id in a secret that [`CreateKey`](CreateKey) has made. No other secret has one.
+/// The id in a secret that [`CreateKey`] has made. No other secret has one.
 pub fn key_id(secret: &str) -> Option<Id> {
     let rest = secret.strip_prefix(API_KEY_PREFIX)?;
     rest.split_once([SCOPED_SEPARATOR, CLIENT_SEPARATOR])?.0.parse().ok()

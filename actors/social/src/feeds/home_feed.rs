@@ -154,12 +154,12 @@ pub struct FeedPageRequest<'a> {
     pub limit: PageLimit,
 }
 
-/// Reads posts of some users, at most [`SOURCES_MAX`](crate::feeds::api::SOURCES_MAX), newest first: without shares, and
+/// Reads posts of some users, at most [`SOURCES_MAX`], newest first: without shares, and
 /// without users whom the reader is not to see.
 ///
 /// # Errors
 ///
-/// [`Stop::Suspended`], then perhaps [`HomeFeedError`](crate::feeds::api::HomeFeedError).
+/// [`Stop::Suspended`], then perhaps [`HomeFeedError`].
 pub fn members_feed(
     mut users: BTreeSet<UserId>,
     wanted: FeedPageRequest<'_>,

@@ -273,9 +273,9 @@ pub struct Notify {
 pub struct Withdraw {
     /// The category of the notice.
     pub category: Category,
-    /// Its key: at most [`KEY_BYTES_MAX`](crate::notifications::notice::KEY_BYTES_MAX).
+    /// Its key: at most [`KEY_BYTES_MAX`].
     pub key: String,
-    /// Its group: at most [`KEY_BYTES_MAX`](crate::notifications::notice::KEY_BYTES_MAX).
+    /// Its group: at most [`KEY_BYTES_MAX`].
     pub group: String,
     /// Its actor.
     pub actor: Option<UserId>,
@@ -699,7 +699,7 @@ pub struct ListedLine {
 #[data]
 #[derive(Copy, Default)]
 pub struct InboxCounts {
-    /// Those that are not read: at most [`ITEMS_MAX`](ITEMS_MAX).
+    /// Those that are not read: at most [`ITEMS_MAX`].
     pub unread: u32,
     /// Those that are neither seen nor read.
     pub unseen: u32,
@@ -825,7 +825,7 @@ pub struct ReadTopic {}
 pub struct TopicView {
     /// How many users it has.
     pub users: u64,
-    /// The latest first, at most [`ANNOUNCEMENTS_KEPT`](ANNOUNCEMENTS_KEPT). What waits is among them.
+    /// The latest first, at most [`ANNOUNCEMENTS_KEPT`]. What waits is among them.
     pub items: Vec<AnnouncementView>,
 }
 

@@ -1073,7 +1073,7 @@ impl NotificationId {
 /// The worker brings it up to date with [`sendable`](crate::notifications::api::sendable), looks up its
 /// [templates](Delivery::templates), makes a message of it with
 /// [`compose`](crate::notifications::api::compose), sends that, and reports with
-/// [`NoteDelivery`](crate::notifications::api::NoteDelivery).
+/// [`NoteDelivery`].
 #[data]
 pub struct Delivery {
     /// Which one.

@@ -74,7 +74,7 @@ pub struct ListTemplates {}
 /// Templates of operators.
 #[data]
 pub struct TemplateList {
-    /// By category and language, at most [`TEMPLATES_MAX`](crate::notifications::api::TEMPLATES_MAX).
+    /// By category and language, at most [`TEMPLATES_MAX`].
     pub items: Vec<SetTemplate>,
 }
 

@@ -327,7 +327,7 @@ impl ClusterMetadata {
     }
 
     /// How many groups there should be, beside those of pinned shards. `setting` is the value of
-    /// [`GroupCount`](GroupCount).
+    /// [`GroupCount`].
     pub fn groups_wanted(&self, setting: u64) -> usize {
         if setting > 0 {
             return usize::try_from(setting).unwrap_or(usize::MAX);

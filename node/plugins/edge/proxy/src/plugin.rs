@@ -46,7 +46,7 @@ pub fn plugin() -> Plugin {
 const ROUTE: &str = "upstreams";
 
 /// Caching reverse proxy. It provides the [`EdgeCache`], the [`Egress`] for requests to other hosts, and a place for
-/// [`Functions`](outbound::Functions).
+/// [`outbound::FunctionInvoker`].
 pub struct Proxy {
     upstreams: Vec<SetUpstream>,
     settings: Settings,
