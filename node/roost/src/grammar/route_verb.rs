@@ -1,12 +1,11 @@
 //! Verbs that call a route. Their arguments, flags and help come from the route's schema, and its reply is printed as
 //! text or JSON.
 
-use std::fs;
 use std::io::{self, Write};
 
 use clap::builder::{PossibleValuesParser, StringValueParser, TypedValueParser};
 use clap::{Arg, ArgAction, ArgMatches, Args, Command, FromArgMatches, value_parser};
-use client::operate::options::{ClientOptions, hint, print};
+use client::operate::options::{ClientOptions, hint, print, read_input};
 use client::operate::table::{Table, escaped, or_dash};
 use entity::Route;
 use entity::route::Access;
@@ -208,7 +207,7 @@ impl<'a> RouteVerb<'a> {
             if name == PASSWORD {
                 let file = text(&all);
                 let read =
-                    read_text(&file).map_err(|why| format!("file_unreadable: {file}: {why}"))?;
+                    read_input(&file).map_err(|why| format!("file_unreadable: {file}: {why}"))?;
                 all[0] = read.lines().next().unwrap_or_default().into();
             }
             fields.insert(name.clone(), if items(schema).is_some() { all } else { all[0].take() });
@@ -275,12 +274,7 @@ fn items_of(page: &mut Value) -> Result<&mut Vec<Value>, &'static str> {
 }
 
 fn read_object(file: &str) -> Result<Map<String, Value>, BoxError> {
-    Ok(serde_json::from_str(&read_text(file)?)?)
-}
-
-fn read_text(file: &str) -> io::Result<String> {
-    let text = if file == "-" { io::read_to_string(io::stdin()) } else { fs::read_to_string(file) };
-    Ok(text?.trim_start_matches('\u{feff}').to_owned())
+    Ok(serde_json::from_str(&read_input(file)?)?)
 }
 
 // Flags from the JSON schemas of fields. The node validates the values; a flag only gives them their JSON type.

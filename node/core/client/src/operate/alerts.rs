@@ -1,6 +1,6 @@
 //! `roost alert-rules`, `alert-receivers` and `silences`. No service declares their routes, so no verb can be derived.
 
-use std::{fs, io};
+use std::io;
 
 use axum::http::Method;
 use clap::{Args, Subcommand};
@@ -8,7 +8,7 @@ use futures::future::LocalBoxFuture;
 use serde_json::{Value, json};
 
 use super::moves::word;
-use super::options::{ClientOptions, OperateError, hint, print, read};
+use super::options::{ClientOptions, OperateError, hint, print, read, read_input};
 use super::sql::cell;
 use super::table::Table;
 
@@ -100,10 +100,7 @@ impl AlertRules {
             match self.verb {
                 RuleVerb::List(it) => list(&it, "alert-rules", COLUMNS).await,
                 RuleVerb::Set(it) => it.set("alert-rules").await,
-                RuleVerb::Delete(it) => {
-                    change(&it.asking, Method::DELETE, &format!("alert-rules/{}", it.name), None)
-                        .await
-                }
+                RuleVerb::Delete(it) => it.delete("alert-rules").await,
             }
         })
     }
@@ -116,23 +113,10 @@ impl AlertReceivers {
             match self.verb {
                 ReceiverVerb::List(it) => list(&it, "alert-receivers", COLUMNS).await,
                 ReceiverVerb::Set(it) => it.set("alert-receivers").await,
-                ReceiverVerb::Delete(it) => {
-                    change(
-                        &it.asking,
-                        Method::DELETE,
-                        &format!("alert-receivers/{}", it.name),
-                        None,
-                    )
-                    .await
-                }
+                ReceiverVerb::Delete(it) => it.delete("alert-receivers").await,
                 ReceiverVerb::Test(it) => {
-                    change(
-                        &it.asking,
-                        Method::POST,
-                        &format!("alert-receivers/{}/test", it.name),
-                        Some(json!({})),
-                    )
-                    .await
+                    let path = format!("alert-receivers/{}/test", it.name);
+                    it.send(Method::POST, &path, Some(json!({}))).await
                 }
             }
         })
@@ -146,9 +130,7 @@ impl Silences {
             match self.verb {
                 SilenceVerb::List(it) => list(&it, "silences", COLUMNS).await,
                 SilenceVerb::Set(it) => it.set("silences").await,
-                SilenceVerb::Delete(it) => {
-                    change(&it.asking, Method::DELETE, &format!("silences/{}", it.name), None).await
-                }
+                SilenceVerb::Delete(it) => it.delete("silences").await,
             }
         })
     }
@@ -157,23 +139,27 @@ impl Silences {
 impl Definition {
     async fn set(&self, noun: &str) -> Result<(), OperateError> {
         let Self { input, of } = self;
-        let text =
-            if input == "-" { io::read_to_string(io::stdin()) } else { fs::read_to_string(input) };
-        let body = text
+        let body = read_input(input)
             .and_then(|it| serde_json::from_str::<Value>(&it).map_err(io::Error::from))
             .map_err(|why| OperateError::Refused(format!("input_invalid: {input}: {why}")))?;
-        change(&of.asking, Method::PUT, &format!("{noun}/{}", of.name), Some(body)).await
+        of.send(Method::PUT, &format!("{noun}/{}", of.name), Some(body)).await
     }
 }
 
-async fn change(
-    asking: &ClientOptions,
-    method: Method,
-    path: &str,
-    body: Option<Value>,
-) -> Result<(), OperateError> {
-    print(asking, &asking.send(method, path, body).await?, "Done.");
-    Ok(())
+impl Named {
+    async fn delete(&self, noun: &str) -> Result<(), OperateError> {
+        self.send(Method::DELETE, &format!("{noun}/{}", self.name), None).await
+    }
+
+    async fn send(
+        &self,
+        method: Method,
+        path: &str,
+        body: Option<Value>,
+    ) -> Result<(), OperateError> {
+        print(&self.asking, &self.asking.send(method, path, body).await?, "Done.");
+        Ok(())
+    }
 }
 
 /// Prints a table. Its `columns` are paths within an item, separated by spaces.

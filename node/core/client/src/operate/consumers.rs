@@ -1,13 +1,12 @@
 //! `roost event-consumers list`: the consumers of the event logs, and their lag.
 
 use std::collections::BTreeMap;
-use std::io::{self, Write};
 
 use boot::world;
 use clap::Subcommand;
 use entity::Time;
 
-use super::options::{ClientOptions, OperateError, hint};
+use super::options::{ClientOptions, OperateError, hint, print};
 use super::table::{Table, or_dash};
 use crate::status::ConsumerStatus;
 
@@ -38,20 +37,15 @@ impl Consumers {
         let Self::List { consumer, asking } = self;
         let (answer, consumers) = asking.list::<ConsumerStatus>("consumers").await?;
         hint(&asking, &answer["items"], "No consumer has stored a position yet.");
-        let text = if asking.json {
-            format!("{answer}\n")
-        } else {
-            let table = match &consumer {
-                None => summary(&consumers, world::now()),
-                Some(name) => positions(name, &consumers, world::now()),
-            };
-            let silent = answer["silent_shards"].as_array().into_iter().flatten();
-            let silent = listed(silent.map(ToString::to_string));
-            let missing = format!("No answer from shards {silent}: their consumers are missing.\n");
-            if silent.is_empty() { table } else { table + &missing }
+        let table = match &consumer {
+            None => summary(&consumers, world::now()),
+            Some(name) => positions(name, &consumers, world::now()),
         };
-        // A closed output is no failure.
-        io::stdout().write_all(text.as_bytes()).ok();
+        let silent = answer["silent_shards"].as_array().into_iter().flatten();
+        let silent = listed(silent.map(ToString::to_string));
+        let missing = format!("No answer from shards {silent}: their consumers are missing.");
+        let text = if silent.is_empty() { table } else { table + &missing };
+        print(&asking, &answer, &text);
         Ok(())
     }
 }

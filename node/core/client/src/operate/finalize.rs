@@ -1,13 +1,11 @@
 //! `roost finalize`: the end of an upgrade.
 
-use std::io::{self, Write};
-
 use axum::http::Method;
 use clap::Args;
 use entity::application::BUILTIN;
 use serde_json::json;
 
-use super::options::{ClientOptions, OperateError};
+use super::options::{ClientOptions, OperateError, print};
 use crate::status::NodeStatus;
 
 /// Finalizes an upgrade: the cluster starts to write the storage layouts of the new release.
@@ -46,9 +44,7 @@ impl Finalize {
             lines.push(format!("The release of {} is {release}.", name.escape_debug()));
             json["application"] = json!({ "name": name, "release": release });
         }
-        let text = if self.asking.json { json.to_string() } else { lines.join("\n") };
-        // A closed output is no failure.
-        writeln!(io::stdout(), "{text}").ok();
+        print(&self.asking, &json, &lines.join("\n"));
         Ok(())
     }
 

@@ -1,14 +1,15 @@
 //! `roost functions`: functions with their versions, secrets and calls.
 
+use std::fs::File;
+use std::io;
 use std::path::{Path, PathBuf};
-use std::{fs, io};
 
 use axum::http::Method;
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};
 
 use super::moves::word;
-use super::options::{ClientOptions, OperateError, hint, print};
+use super::options::{ClientOptions, OperateError, hint, print, read_text};
 use super::table::{Table, or_dash};
 
 /// Shows and deploys functions, with their versions, secrets and calls.
@@ -271,8 +272,7 @@ pub(super) fn table(rows: &Value, columns: &[&str]) -> String {
 }
 
 fn read(file: &Path) -> Result<String, OperateError> {
-    let text = fs::read_to_string(file).map_err(|it| unreadable(file, &it))?;
-    Ok(text.trim_start_matches('\u{feff}').to_owned())
+    File::open(file).and_then(read_text).map_err(|it| unreadable(file, &it))
 }
 
 fn unreadable(file: &Path, why: &dyn std::error::Error) -> OperateError {

@@ -1,6 +1,7 @@
 //! Options, credentials and requests that operator commands share, and `roost token`.
 
-use std::io::{self, Write};
+use std::fs::File;
+use std::io::{self, ErrorKind, Read, Write};
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::sync::{Arc, OnceLock};
@@ -379,6 +380,23 @@ impl Waiting {
 /// Parses an answer.
 pub fn read<T: DeserializeOwned>(answer: &Value) -> Result<T, OperateError> {
     T::deserialize(answer).map_err(OperateError::Answer)
+}
+
+/// Reads the text of a file, or of standard input for `-`.
+pub fn read_input(file: &str) -> io::Result<String> {
+    if file == "-" { read_text(io::stdin()) } else { read_text(File::open(file)?) }
+}
+
+/// Reads UTF-8, or the encoding that a byte order mark names. Malformed text is refused, since it would be stored.
+pub(super) fn read_text(mut input: impl Read) -> io::Result<String> {
+    let mut bytes = Vec::new();
+    input.read_to_end(&mut bytes)?;
+    let (text, encoding, is_malformed) = encoding_rs::UTF_8.decode(&bytes);
+    if is_malformed {
+        let why = format!("stream did not contain valid {}", encoding.name());
+        return Err(io::Error::new(ErrorKind::InvalidData, why));
+    }
+    Ok(text.into_owned())
 }
 
 /// Says what to do if a list is empty. It goes to standard error, so that scripts read only the table.

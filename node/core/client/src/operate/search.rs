@@ -1,6 +1,5 @@
 //! `roost search`: the state of the search index, and its rebuild.
 
-use std::io::{self, Write};
 use std::time::Duration;
 
 use axum::http::Method;
@@ -8,7 +7,7 @@ use clap::{Args, Subcommand};
 use serde::Deserialize;
 use tokio::time::sleep;
 
-use super::options::{ClientOptions, OperateError};
+use super::options::{ClientOptions, OperateError, print, read};
 use super::table::{Table, or_dash};
 
 /// Poll interval for a rebuild. Nodes have begun theirs after the first one.
@@ -61,8 +60,7 @@ impl Search {
         }
         let (answer, nodes) = loop {
             let answer = asking.send(Method::GET, "search", None).await?;
-            let nodes = Vec::<SearchNodeBody>::deserialize(&answer["nodes"])
-                .map_err(OperateError::Answer)?;
+            let nodes: Vec<SearchNodeBody> = read(&answer["nodes"])?;
             let mut shards = nodes.iter().flat_map(|it| &it.index).flat_map(|it| &it.shards);
             if !is_rebuilding || shards.all(|it| it.rebuilt_percent.is_none()) {
                 break (answer, nodes);
@@ -71,13 +69,7 @@ impl Search {
             sleep(POLL_PERIOD).await;
         };
         let engine = answer["engine"].as_str().unwrap_or_default();
-        let text = if asking.json {
-            format!("{answer}\n")
-        } else {
-            format!("Engine: {engine}\n{}", table(&nodes))
-        };
-        // A closed output is no failure.
-        io::stdout().write_all(text.as_bytes()).ok();
+        print(&asking, &answer, &format!("Engine: {engine}\n{}", table(&nodes)));
         Ok(())
     }
 }

@@ -1,11 +1,9 @@
 //! `roost shards`: the shards of a cluster, and their replicas.
 
-use std::io::{self, Write};
-
 use clap::Subcommand;
 
 use super::moves::{Explain, Move};
-use super::options::{ClientOptions, OperateError};
+use super::options::{ClientOptions, OperateError, print};
 use super::splits::{Split, show_hot};
 use super::status::shard_table;
 
@@ -56,8 +54,6 @@ impl Shards {
 
 async fn list(asking: &ClientOptions) -> Result<(), OperateError> {
     let (answer, shards) = asking.list("shards").await?;
-    let text = if asking.json { format!("{answer}\n") } else { shard_table(&shards) };
-    // A closed output is no failure.
-    io::stdout().write_all(text.as_bytes()).ok();
+    print(asking, &answer, &shard_table(&shards));
     Ok(())
 }
