@@ -1,4 +1,7 @@
 //! Configuration: typed settings with defaults, from a file, the environment and flags.
+//!
+//! `toml` and `serde` do the parsing. No library merges the sources, since most of the code is roost's own rules: the
+//! range and unit of each setting, and refusals that name the source, the expected value and the nearest known name.
 
 pub mod fields;
 pub mod load;

@@ -1,4 +1,7 @@
 //! Operator commands for a running cluster.
+//!
+//! A command that calls one route of a service and prints its reply is declared with `Verb::route` instead. Those here
+//! call several routes or routes of the node, wait for progress, or have arguments and output of their own.
 
 pub mod alerts;
 pub mod backup;

@@ -1,4 +1,6 @@
 // Brotli without a codec: recognises a stream by its headers, and writes uncompressed meta-blocks. Source: RFC 7932, 9.
+// The crate `brotli` is not used: every build would compile its 30,000 lines of code and 200,000 of tables to save about
+// a hundred here, since the rules that tell a plain body from an encoded one would stay.
 
 import { concat, TextDecoder, view } from './encoding.js';
 

@@ -8,6 +8,9 @@
 //! - `wire`: the frames on the pipes
 //! - `worker`: the child process
 //! - `native`: the functions that the web APIs in `js/` are built on
+//!
+//! The web APIs are written here, on libraries for URLs, encodings, compression and cryptography, because they have to
+//! behave as those of workerd and do all I/O through the pipes to the node. Those of LLRT open sockets of their own.
 
 mod api;
 mod limits;

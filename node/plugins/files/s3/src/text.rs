@@ -13,6 +13,7 @@ use s3s::{S3Result, s3_error};
 const NULL: &str = "null";
 
 /// The bytes 128 to 255 of a header that is not UTF-8 are stored as this code point of private use plus their value.
+/// This is a stored format: objects keep their `Content-Disposition` as a string, and must return the bytes that came.
 const ESCAPES: u32 = 0x10_FE00;
 
 /// The text that a header is stored as. Browsers and Node.js send Latin-1, and other clients UTF-8.
