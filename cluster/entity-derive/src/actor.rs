@@ -1,129 +1,173 @@
-//! Expands `#[actor]`: the methods of an `impl` block become the contract and the handlers of a kind.
+//! Expands `#[actor]` and `#[handlers]`: the methods of an `impl` block become the commands and queries of a kind.
 
 use proc_macro2::{Group, Span, TokenStream, TokenTree};
 use quote::{ToTokens, format_ident, quote};
 use syn::parse::{Parse, ParseStream, Parser};
+use syn::punctuated::Punctuated;
 use syn::{
-    Attribute, Error, FnArg, Ident, ImplItem, ItemImpl, LitInt, LitStr, PathArguments, ReturnType,
-    Signature, Token, Type, parenthesized,
+    Attribute, Error, FnArg, Ident, ImplItem, ImplItemFn, ItemImpl, LitInt, LitStr, PathArguments,
+    ReturnType, Signature, Token, Type, parenthesized, parse_quote,
 };
 
-const USAGE: &str = "write #[actor(\"shop.cart\", key = String)] above `impl Cart { .. }`; \
-    tables(A, B), streams(C), id = 61007, ephemeral and inspection = Hidden may follow the key";
-const COMMAND: &str = "write #[command(1)] fn add(&mut self, add: Add, cx: &mut Context<'_, Self>) -> Result<Reply, Refusal>";
-const QUERY: &str = "write #[query(1)] fn show(&self, show: Show, cx: &Context<'_, Self>) -> Result<Reply, Refusal>";
+use crate::data::DataFlavor;
+use crate::request::{RequestType, last_name};
 
-/// Most commands, and most queries, of one kind: the longest tuple that is a `CommandSet`.
-const HANDLERS_MAX: usize = 33;
+const USAGE: &str = "write #[actor(\"shop.cart\", key = String)] above `impl Cart { .. }`; tables(A, B), streams(C), \
+    handlers(d), id = 61007, ephemeral and inspection = Hidden may follow the key";
+const HANDLERS: &str = "write #[handlers(pins)] above `impl Cart { .. }`, and handlers(pins) in its #[actor(..)]";
+const COMMAND: &str = "write #[command(1)] fn add(&mut self, cx: &mut Context, price: u64) -> Result<Reply, Refusal>";
+const QUERY: &str = "write #[query(1)] fn show(&self, cx: &Context, line: Id) -> Result<Reply, Refusal>";
 
 /// The items of the two traits that the arguments of the attribute determine.
 struct ActorArguments {
     kind: TokenStream,
     entity: TokenStream,
+    /// The names of its `#[handlers]` blocks.
+    blocks: Vec<Ident>,
 }
 
 /// A method that handles a command or answers a query.
 struct HandlerMethod {
     is_command: bool,
     tag: u16,
-    signature: Signature,
-    request: syn::Path,
+    frees_space: bool,
+    name: Ident,
+    request: RequestType,
     reply: TokenStream,
     refusal: Option<TokenStream>,
 }
 
-pub(crate) fn expand(arguments: TokenStream, item: TokenStream) -> TokenStream {
-    let block = syn::parse2::<ItemImpl>(item.clone()).ok();
-    let Some(mut block) = block.filter(|it| it.trait_.is_none() && it.generics.params.is_empty())
-    else {
-        return TokenStream::from_iter([
-            Error::new(Span::call_site(), USAGE).into_compile_error(),
-            item,
-        ]);
-    };
-    let mut handlers = Vec::new();
-    for item in &mut block.items {
-        let ImplItem::Fn(method) = item else { continue };
-        let is_marker =
-            |it: &mut Attribute| it.path().is_ident("command") || it.path().is_ident("query");
-        for marker in method.attrs.extract_if(.., is_marker) {
-            handlers.push(HandlerMethod::parse(&marker, &method.sig, &block.self_ty));
-        }
-    }
-    let handlers: syn::Result<Vec<_>> = handlers.into_iter().collect();
-    let contract = handlers.and_then(|it| contract(arguments, &block.self_ty, &it));
-    let contract = contract.unwrap_or_else(Error::into_compile_error);
-    quote! {
-        #[expect(clippy::needless_pass_by_value, clippy::trivially_copy_pass_by_ref, clippy::unused_self, reason = "handlers have one signature")]
-        #block
-        #contract
-    }
-}
-
-fn contract(
-    arguments: TokenStream,
-    state: &Type,
-    handlers: &[HandlerMethod],
-) -> syn::Result<TokenStream> {
-    let with_usage = |it: Error| Error::new(it.span(), format!("{it}; {USAGE}"));
-    let ActorArguments { kind, entity } = parse_arguments.parse2(arguments).map_err(with_usage)?;
-    for (at, handler) in handlers.iter().enumerate() {
-        let mut earlier = handlers[..at].iter().filter(|it| it.is_command == handler.is_command);
-        let why = if earlier.clone().count() == HANDLERS_MAX {
-            format!(
-                "an actor has at most {HANDLERS_MAX} commands and as many queries; merge some into an enum"
-            )
-        } else if let Some(other) = earlier.find(|it| it.tag == handler.tag) {
-            format!(
-                "`{}` has the number {} too; give the newer handler one that was never used",
-                other.signature.ident, other.tag
-            )
-        } else {
-            continue;
-        };
-        return Err(Error::new(handler.signature.ident.span(), why));
-    }
-    let commands = handlers.iter().filter(|it| it.is_command).map(|it| &it.request);
-    let queries = handlers.iter().filter(|it| !it.is_command).map(|it| &it.request);
-    let implementations = handlers.iter().map(|it| it.implementation(state));
-    let requests = handlers.iter().map(|it| &it.request);
-    Ok(quote! {
-        // The first error about a request without `#[data]` is then the one that says so.
-        impl #state where #(#requests: ::roost::Data,)* {}
-        impl ::roost::Kind for #state {
-            #kind
-            type Commands = (#(#commands,)*);
-            type Queries = (#(#queries,)*);
-        }
-        impl ::roost::Entity for #state {
-            type Kind = Self;
-            #entity
-        }
-        #(#implementations)*
+pub(crate) fn actor(flavor: DataFlavor, arguments: TokenStream, item: TokenStream) -> TokenStream {
+    expand(flavor, item, USAGE, |state, handlers| {
+        let with_usage = |it: Error| Error::new(it.span(), format!("{it}; {USAGE}"));
+        let parser = |input: ParseStream<'_>| parse_arguments(flavor, input);
+        let ActorArguments { kind, entity, blocks } = parser.parse2(arguments).map_err(with_usage)?;
+        let (lists, marks): (Vec<_>, Vec<_>) = blocks.iter().map(block_constants).unzip();
+        let root = flavor.root();
+        Ok(quote! {
+            impl #state { #(pub(crate) const #marks: () = ();)* }
+            impl ::#root::Kind for #state { #kind }
+            impl ::#root::Entity for #state {
+                const HANDLERS: &'static [&'static [::#root::registry::Handler<Self>]] =
+                    &[#handlers, #(Self::#lists,)*];
+                #entity
+            }
+        })
     })
 }
 
-fn parse_arguments(input: ParseStream<'_>) -> syn::Result<ActorArguments> {
-    let name: LitStr = input.parse()?;
-    let (mut key, mut tag) = (None, quote!(::roost::kind::application_tag_of(#name)));
-    let (mut durability, mut inspection, mut tables) = (quote!(Durable), None, Vec::new());
+pub(crate) fn handlers(flavor: DataFlavor, arguments: TokenStream, item: TokenStream) -> TokenStream {
+    expand(flavor, item, HANDLERS, |state, handlers| {
+        let name = syn::parse2(arguments).map_err(|it| Error::new(it.span(), HANDLERS))?;
+        let (root, (list, mark)) = (flavor.root(), block_constants(&name));
+        Ok(quote! {
+            impl #state {
+                pub(crate) const #list: &'static [::#root::registry::Handler<Self>] = #handlers;
+            }
+            const _: () = <#state>::#mark;
+        })
+    })
+}
+
+/// The constants by which an actor and a block refer to each other, so that neither compiles without the other, and the
+/// actor's file need not import the block's.
+fn block_constants(block: &Ident) -> (Ident, Ident) {
+    let name = Ident::new(&block.to_string().to_uppercase(), block.span());
+    (format_ident!("{name}_HANDLERS"), format_ident!("{name}_IS_LISTED_IN_THE_ACTOR"))
+}
+
+/// Expands the handlers of a block. `list` gets the state and the slice of the handlers.
+fn expand(
+    flavor: DataFlavor,
+    item: TokenStream,
+    usage: &str,
+    list: impl FnOnce(&Type, TokenStream) -> syn::Result<TokenStream>,
+) -> TokenStream {
+    let block = syn::parse2::<ItemImpl>(item.clone()).ok();
+    let Some(mut block) = block.filter(|it| it.trait_.is_none() && it.generics.params.is_empty())
+    else {
+        let error = Error::new(Span::call_site(), usage).into_compile_error();
+        return TokenStream::from_iter([error, item]);
+    };
+    let (state, mut handlers) = (block.self_ty.clone(), Vec::new());
+    for item in &mut block.items {
+        let ImplItem::Fn(method) = item else { continue };
+        complete_context(&mut method.sig);
+        let is_marker =
+            |it: &mut Attribute| it.path().is_ident("command") || it.path().is_ident("query");
+        for marker in method.attrs.extract_if(.., is_marker).collect::<Vec<_>>() {
+            handlers.push(HandlerMethod::parse(flavor, &marker, method, &state));
+        }
+    }
+    let code = handlers.into_iter().collect::<syn::Result<Vec<_>>>().and_then(|handlers| {
+        check_tags(&handlers)?;
+        let root = flavor.root();
+        let requests: Vec<_> = handlers.iter().map(|it| &it.request.name).collect();
+        let roles = handlers.iter().map(|it| if it.is_command { quote!(command) } else { quote!(query) });
+        let list = list(&state, quote!(&[#(::#root::registry::Handler::#roles::<#requests>(),)*]))?;
+        let implementations = handlers.iter().map(|it| it.implementation(flavor, &state));
+        Ok(quote! {
+            // The first error about a request without `#[data]` is then the one that says so.
+            impl #state where #(#requests: ::#root::Data,)* {}
+            #list
+            #(#implementations)*
+        })
+    });
+    let code = code.unwrap_or_else(Error::into_compile_error);
+    quote!(#block #code)
+}
+
+/// Lets `Context` stand for `Context<'_, Self>` in the parameters of a method.
+fn complete_context(signature: &mut Signature) {
+    for input in &mut signature.inputs {
+        if let FnArg::Typed(parameter) = input
+            && let Type::Reference(reference) = &mut *parameter.ty
+            && let Type::Path(of) = &mut *reference.elem
+            && of.path.is_ident("Context")
+        {
+            of.path.segments[0].arguments = PathArguments::AngleBracketed(parse_quote!(<'_, Self>));
+        }
+    }
+}
+
+/// Numbers that two blocks share are refused when the program starts.
+fn check_tags(handlers: &[HandlerMethod]) -> syn::Result<()> {
+    for (at, handler) in handlers.iter().enumerate() {
+        let is_same = |it: &&HandlerMethod| (it.is_command, it.tag) == (handler.is_command, handler.tag);
+        if let Some(HandlerMethod { name, tag, .. }) = handlers[..at].iter().find(is_same) {
+            let why = format!("`{name}` has the number {tag} too; give the newer handler one that was never used");
+            return Err(Error::new(handler.name.span(), why));
+        }
+    }
+    Ok(())
+}
+
+fn parse_arguments(flavor: DataFlavor, input: ParseStream<'_>) -> syn::Result<ActorArguments> {
+    let (root, name) = (flavor.root(), input.parse::<LitStr>()?);
+    let tag_of = if flavor == DataFlavor::Builtin { quote!(tag_of) } else { quote!(application_tag_of) };
+    let (mut key, mut tag) = (None, quote!(::#root::kind::#tag_of(#name)));
+    let (mut durability, mut entity) = (quote!(Durable), TokenStream::new());
+    let (mut tables, mut blocks) = (Vec::new(), Vec::new());
     while input.parse::<Option<Token![,]>>()?.is_some() && !input.is_empty() {
         let word: Ident = input.parse()?;
         match word.to_string().as_str() {
             "key" => key = Some(value::<Type>(input)?),
             "id" => tag = value::<LitInt>(input)?.into_token_stream(),
             "ephemeral" => durability = quote!(Ephemeral),
-            "inspection" => {
-                let (of, variant) =
-                    (quote!(::roost::inspection::Inspection), value::<Ident>(input)?);
-                inspection = Some(quote!(const INSPECTION: #of = #of::#variant;));
+            "long_answers" => entity.extend(quote!(const HAS_LONG_ANSWERS: bool = true;)),
+            "volatile" => {
+                let rule = value::<syn::Path>(input)?;
+                entity.extend(quote!(fn is_volatile(key: &[u8]) -> bool { #rule(key) }));
             }
+            "inspection" => {
+                let (of, variant) = (quote!(::#root::Inspection), value::<Ident>(input)?);
+                entity.extend(quote!(const INSPECTION: #of = #of::#variant;));
+            }
+            "handlers" => blocks.extend(list::<Ident>(input)?),
             "tables" | "streams" => {
                 let element = if word == "tables" { quote!(Rows) } else { quote!(Items) };
-                let list;
-                parenthesized!(list in input);
-                let list = list.parse_terminated(Type::parse, Token![,])?;
-                tables.extend(list.iter().map(|it| quote!(::roost::registry::#element<#it>)));
+                let listed = list::<Type>(input)?;
+                tables.extend(listed.iter().map(|it| quote!(::#root::registry::#element<#it>)));
             }
             other => return Err(Error::new(word.span(), format!("`{other}` is unknown"))),
         }
@@ -132,10 +176,10 @@ fn parse_arguments(input: ParseStream<'_>) -> syn::Result<ActorArguments> {
     let kind = quote! {
         const NAME: &'static str = #name;
         const TAG: u16 = #tag;
-        const DURABILITY: ::roost::Durability = ::roost::Durability::#durability;
+        const DURABILITY: ::#root::Durability = ::#root::Durability::#durability;
         type Key = #key;
     };
-    Ok(ActorArguments { kind, entity: quote!(type Tables = (#(#tables,)*); #inspection) })
+    Ok(ActorArguments { kind, entity: quote!(type Tables = (#(#tables,)*); #entity), blocks })
 }
 
 fn value<T: Parse>(input: ParseStream<'_>) -> syn::Result<T> {
@@ -143,65 +187,77 @@ fn value<T: Parse>(input: ParseStream<'_>) -> syn::Result<T> {
     input.parse()
 }
 
+pub(crate) fn list<T: Parse>(input: ParseStream<'_>) -> syn::Result<Punctuated<T, Token![,]>> {
+    let list;
+    parenthesized!(list in input);
+    list.parse_terminated(T::parse, Token![,])
+}
+
+/// The number of a handler, and whether it frees space.
+fn parse_marker(input: ParseStream<'_>) -> syn::Result<(u16, bool)> {
+    let tag = input.parse::<LitInt>()?.base10_parse()?;
+    if input.parse::<Option<Token![,]>>()?.is_none() {
+        return Ok((tag, false));
+    }
+    let word: Ident = input.parse()?;
+    if word == "frees_space" { Ok((tag, true)) } else { Err(input.error("unknown")) }
+}
+
 impl HandlerMethod {
-    fn parse(marker: &Attribute, signature: &Signature, state: &Type) -> syn::Result<Self> {
+    fn parse(
+        flavor: DataFlavor,
+        marker: &Attribute,
+        method: &mut ImplItemFn,
+        state: &Type,
+    ) -> syn::Result<Self> {
         let is_command = marker.path().is_ident("command");
         let usage = if is_command { COMMAND } else { QUERY };
         let error =
             |at: &dyn ToTokens, why: &str| Error::new_spanned(at, format!("{why}; {usage}"));
-        let tag = marker.parse_args::<LitInt>().and_then(|it| it.base10_parse::<u16>());
-        let Some(tag) = tag.ok().filter(|it| *it < u16::MAX) else {
-            return Err(error(marker, "a handler needs a number below 65535, which never changes"));
+        let parsed = marker.parse_args_with(parse_marker).ok();
+        let Some((tag, frees_space)) = parsed.filter(|it| it.0 < u16::MAX && (is_command || !it.1)) else {
+            let why = "a handler needs a number below 65535, which never changes; only `frees_space` may follow that of a command";
+            return Err(error(marker, why));
         };
+        let signature = &mut method.sig;
         if let Some(word) = &signature.asyncness {
-            return Err(error(
-                word,
-                "a handler cannot wait: send a message or enqueue a job instead",
-            ));
+            let why = "a handler cannot wait: send a message or enqueue a job instead";
+            return Err(error(word, why));
         }
         let fits = |it: &syn::Receiver| matches!(it.kind, syn::ReceiverKind::Reference(_, _, mutable) if is_command || mutable.is_none());
         if !signature.receiver().is_some_and(fits) {
-            return Err(error(
-                &signature.ident,
-                "a command takes `&mut self`, and a query `&self`",
-            ));
+            return Err(error(&signature.ident, "a command takes `&mut self`, and a query `&self`"));
         }
-        let parameters = signature.inputs.iter().filter_map(|it| match it {
-            FnArg::Receiver(_) => None,
-            FnArg::Typed(it) => Some(&*it.ty),
-        });
-        let parameters: Vec<_> = parameters.collect();
-        let request = match parameters[..] {
-            [Type::Path(it)] | [Type::Path(it), Type::Reference(_)] if !is_standard(&it.path) => {
-                it.path.clone()
-            }
-            _ => {
-                return Err(error(
-                    &signature.inputs,
-                    "a handler takes its arguments in one #[data] struct of its own, which may be empty",
-                ));
-            }
-        };
+        let data = if flavor == DataFlavor::Builtin { quote!(#[::entity::data]) } else { quote!(#[::roost::prelude::data]) };
+        let request = RequestType::of(&mut method.attrs, signature, &data)
+            .map_err(|it| Error::new(it.span(), format!("{it}; {usage}")))?;
         let (reply, refusal) = outcome(&signature.output).ok_or_else(|| {
             error(&signature.output, "name the error type, declared with refusals!")
         })?;
-        let (signature, reply) = (signature.clone(), replace_self(reply, state));
-        Ok(Self { is_command, tag, signature, request, reply, refusal })
+        method.attrs.push(parse_quote! {
+            #[allow(
+                clippy::needless_pass_by_value, clippy::too_many_arguments, clippy::trivially_copy_pass_by_ref,
+                clippy::unused_self, clippy::fn_params_excessive_bools, clippy::wrong_self_convention,
+                reason = "the request determines the signature"
+            )]
+        });
+        let (name, reply) = (signature.ident.clone(), replace_self(reply, state));
+        Ok(Self { is_command, tag, frees_space, name, request, reply, refusal })
     }
 
-    fn implementation(&self, state: &Type) -> TokenStream {
-        let Self { tag, signature, request, .. } = self;
-        let (method, cx) = (&signature.ident, (signature.inputs.len() == 3).then(|| quote!(cx)));
-        let (mut call, mut reply) = (quote!(Self::#method(self, request, #cx)), self.reply.clone());
-        let refusal = self.refusal.clone().unwrap_or_else(|| quote!(::roost::Never));
+    fn implementation(&self, flavor: DataFlavor, state: &Type) -> TokenStream {
+        let (root, Self { tag, name: method, .. }) = (flavor.root(), self);
+        let RequestType { name: request, definition, pattern, arguments, .. } = &self.request;
+        let (mut call, mut reply) = (quote!(Self::#method(self, #arguments)), self.reply.clone());
+        let refusal = self.refusal.clone().unwrap_or_else(|| quote!(::#root::Never));
         if self.refusal.is_none() {
             call = quote!(::std::result::Result::Ok(#call));
         }
-        let mut code = TokenStream::new();
-        if needs_wrapper(&reply) {
+        let mut code = definition.clone();
+        if flavor != DataFlavor::Builtin && needs_wrapper(&reply) {
             let wrapper = format_ident!("{}Reply", last_name(request));
             let doc = format!("The reply to `{}`.", last_name(request));
-            code = quote!(#[::roost::prelude::data] #[doc = #doc] pub struct #wrapper(pub #reply););
+            code.extend(quote!(#[::roost::prelude::data] #[doc = #doc] pub struct #wrapper(pub #reply);));
             (call, reply) = (quote!(#call.map(#wrapper)), quote!(#wrapper));
         }
         let (role, handler, function, access) = if self.is_command {
@@ -209,17 +265,20 @@ impl HandlerMethod {
         } else {
             (quote!(Query), quote!(Answer), quote!(answer), quote!(&))
         };
+        let frees_space = self.frees_space.then(|| quote!(const FREES_SPACE: bool = true;));
         quote! {
             #code
-            impl ::roost::#role for #request {
+            impl ::#root::#role for #request {
                 type Kind = #state;
                 const TAG: u16 = #tag;
                 type Reply = #reply;
                 type Error = #refusal;
+                #frees_space
             }
-            #[expect(unused_variables, clippy::unit_arg, reason = "context and reply are optional")]
-            impl ::roost::#handler<#request> for #state {
-                fn #function(#access self, request: #request, cx: #access ::roost::Context<'_, Self>)
+            #[allow(unused_variables, clippy::unit_arg, reason = "context and reply are optional")]
+            impl ::#root::#handler<#request> for #state {
+                #[inline]
+                fn #function(#access self, #pattern: #request, cx: #access ::#root::Context<'_, Self>)
                     -> ::std::result::Result<#reply, #refusal> { #call }
             }
         }
@@ -234,19 +293,8 @@ fn needs_wrapper(reply: &TokenStream) -> bool {
         || syn::parse2::<syn::TypeTuple>(reply.clone()).is_ok_and(|it| it.elems.len() == 2)
 }
 
-fn last_name(path: &syn::Path) -> String {
-    path.segments.last().expect("a path has a segment").ident.to_string()
-}
-
-/// Whether it names a common type that cannot be a command, because no application owns it.
-fn is_standard(path: &syn::Path) -> bool {
-    let name = last_name(path);
-    name.starts_with(char::is_lowercase)
-        || ["Id", "Option", "String", "Vec"].contains(&name.as_str())
-}
-
 /// Splits a return type into reply and refusal. An alias of `Result` that hides the refusal has neither.
-fn outcome(output: &ReturnType) -> Option<(TokenStream, Option<TokenStream>)> {
+pub(crate) fn outcome(output: &ReturnType) -> Option<(TokenStream, Option<TokenStream>)> {
     let ReturnType::Type(_, whole) = output else { return Some((quote!(()), None)) };
     if let Type::Path(it) = &**whole
         && last_name(&it.path) == "Result"
@@ -285,7 +333,7 @@ mod tests {
     }
 
     fn assert_error(arguments: &str, item: &str, expected: &str) {
-        let code = expand(arguments.parse().unwrap(), item.parse().unwrap()).to_string();
+        let code = actor(DataFlavor::Application, arguments.parse().unwrap(), item.parse().unwrap()).to_string();
         assert!(code.contains("compile_error") && code.contains(expected), "{code}");
     }
 
@@ -303,9 +351,9 @@ mod tests {
             ("#[command] fn a(&mut self, a: B) {}", "needs a number"),
             ("#[command(1)] async fn a(&mut self, a: B) {}", "cannot wait"),
             ("#[query(1)] fn a(&mut self, a: B) {}", "a query `&self`; write #[query(1)]"),
-            ("#[query(1)] fn a(&self) {}", "in one #[data] struct"),
-            ("#[command(1)] fn a(&mut self, by: u64) {}", "in one #[data] struct"),
-            ("#[command(1)] fn a(&mut self, a: B, b: C) {}", "in one #[data] struct"),
+            ("#[query(1)] fn a(&self, cx: &Context, (a, b): (u8, u8)) {}", "a field needs a name"),
+            ("#[command(1)] fn a(&mut self, by: u64) {}", "follow the context"),
+            ("#[command(1)] fn a(&mut self, a: B, b: C) {}", "follow the context"),
             ("#[command(1)] fn a(&mut self, a: B) -> Result<()> {}", "name the error type"),
             (
                 "#[query(1)] fn a(&self, a: B) {} #[query(1)] fn b(&self, b: C) {}",

@@ -1,4 +1,4 @@
-//! Expands `#[data]`.
+//! Expands `#[data]` and `#[json]`.
 
 use std::path::PathBuf;
 
@@ -28,6 +28,13 @@ pub(crate) enum DataFlavor {
     Refusal,
 }
 
+impl DataFlavor {
+    /// The crate that generated code names.
+    pub(crate) fn root(self) -> Ident {
+        format_ident!("{}", if self == Self::Builtin { "entity" } else { "roost" })
+    }
+}
+
 /// The arguments of the attribute; see [`crate::data`].
 #[derive(Default)]
 struct DataArguments {
@@ -37,13 +44,15 @@ struct DataArguments {
     is_secret: bool,
 }
 
-pub(crate) fn expand(flavor: DataFlavor, arguments: TokenStream, item: TokenStream) -> TokenStream {
-    try_expand(flavor, arguments, item.clone())
+/// `is_stored` is false for `#[json]`.
+pub(crate) fn expand(flavor: DataFlavor, is_stored: bool, arguments: TokenStream, item: TokenStream) -> TokenStream {
+    try_expand(flavor, is_stored, arguments, item.clone())
         .unwrap_or_else(|error| TokenStream::from_iter([error.into_compile_error(), item]))
 }
 
 fn try_expand(
     flavor: DataFlavor,
+    is_stored: bool,
     arguments: TokenStream,
     item: TokenStream,
 ) -> syn::Result<TokenStream> {
@@ -59,8 +68,16 @@ fn try_expand(
         Data::Enum(_) => quote!(rename_all = "snake_case"),
         Data::Union(_) => return Err(misplaced(item.ident.span())),
     };
-    let (root, name) = (root(flavor), item.ident.clone());
-    let mut more = implementation(flavor, &item, &arguments);
+    let (root, name) = (flavor.root(), item.ident.clone());
+    let (mut more, mut stored) = (quote!(impl ::std::cmp::Eq for #name {}), None);
+    if is_stored {
+        more.extend(implementation(flavor, &item, &arguments));
+        let rkyv = quote!(::#root::export::rkyv);
+        stored = Some(quote! {
+            #[derive(#rkyv::Archive, #rkyv::Serialize, #rkyv::Deserialize)]
+            #[rkyv(crate = #rkyv)]
+        });
+    }
     if flavor == DataFlavor::Builtin {
         describe_limits(&mut item);
     } else {
@@ -84,24 +101,17 @@ fn try_expand(
     Ok(quote! {
         #[derive(
             Clone, PartialEq,
-            ::#root::export::rkyv::Archive,
-            ::#root::export::rkyv::Serialize,
-            ::#root::export::rkyv::Deserialize,
             ::#root::export::serde::Serialize,
             ::#root::export::serde::Deserialize,
             ::#root::export::schemars::JsonSchema,
         )]
-        #[rkyv(crate = ::#root::export::rkyv)]
+        #stored
         #[serde(crate = #serde, #json)]
         #[schemars(crate = #schemars)]
         #shown
         #item
         #more
     })
-}
-
-fn root(flavor: DataFlavor) -> Ident {
-    format_ident!("{}", if flavor == DataFlavor::Builtin { "entity" } else { "roost" })
 }
 
 fn parse(flavor: DataFlavor, arguments: TokenStream) -> syn::Result<DataArguments> {
@@ -167,7 +177,7 @@ fn implementation(
     item: &DeriveInput,
     arguments: &DataArguments,
 ) -> TokenStream {
-    let (root, name, is_application) = (root(flavor), &item.ident, flavor != DataFlavor::Builtin);
+    let (root, name, is_application) = (flavor.root(), &item.ident, flavor != DataFlavor::Builtin);
     let [version, release] = [&arguments.version, &arguments.release]
         .map(|it| it.as_ref().map_or_else(|| quote!(1), |it| quote!(#it)));
     let (before, up, down) = match (&arguments.previous, &arguments.release) {
@@ -189,7 +199,6 @@ fn implementation(
     };
     quote! {
         #check
-        impl ::std::cmp::Eq for #name {}
         impl ::#root::storable::Storable for #name {
             const FINGERPRINT: u32 = #fingerprint;
         }
@@ -313,7 +322,7 @@ mod tests {
         ];
         for (arguments, item, expected) in cases {
             let code =
-                expand(DataFlavor::Application, arguments.parse().unwrap(), item.parse().unwrap());
+                expand(DataFlavor::Application, true, arguments.parse().unwrap(), item.parse().unwrap());
             assert!(code.to_string().contains(expected), "{code}");
         }
     }

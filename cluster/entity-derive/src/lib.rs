@@ -1,9 +1,11 @@
-//! The attributes `#[data]` and `#[actor]`.
+//! The attributes `#[data]`, `#[actor]`, `#[handlers]` and `#[operation]`.
 //!
 //! The code for roost's own services names the crate `entity`. The code for applications names the crate `roost`.
 
 mod actor;
 mod data;
+mod operation;
+mod request;
 
 use proc_macro::TokenStream;
 
@@ -26,7 +28,7 @@ use crate::data::DataFlavor;
 /// `_PAGE` becomes its value in the schema, so that constant must be accessible.
 #[proc_macro_attribute]
 pub fn data(arguments: TokenStream, item: TokenStream) -> TokenStream {
-    data::expand(DataFlavor::Builtin, arguments.into(), item.into()).into()
+    data::expand(DataFlavor::Builtin, true, arguments.into(), item.into()).into()
 }
 
 /// Makes a struct or enum usable as state, row, command or reply. It derives `Clone`, `Debug`, `PartialEq` and `Eq`,
@@ -40,13 +42,25 @@ pub fn data(arguments: TokenStream, item: TokenStream) -> TokenStream {
 /// Unknown JSON fields are refused; enum variants are written in `snake_case`.
 #[proc_macro_attribute]
 pub fn application_data(arguments: TokenStream, item: TokenStream) -> TokenStream {
-    data::expand(DataFlavor::Application, arguments.into(), item.into()).into()
+    data::expand(DataFlavor::Application, true, arguments.into(), item.into()).into()
 }
 
 /// Is `#[data]` for the refusals of applications.
 #[proc_macro_attribute]
 pub fn application_refusal(arguments: TokenStream, item: TokenStream) -> TokenStream {
-    data::expand(DataFlavor::Refusal, arguments.into(), item.into()).into()
+    data::expand(DataFlavor::Refusal, true, arguments.into(), item.into()).into()
+}
+
+/// Is `#[data]` without a stored form, for the requests and replies of operations. It takes `secret`.
+#[proc_macro_attribute]
+pub fn json(arguments: TokenStream, item: TokenStream) -> TokenStream {
+    data::expand(DataFlavor::Builtin, false, arguments.into(), item.into()).into()
+}
+
+/// Is `#[json]` for the operations of applications.
+#[proc_macro_attribute]
+pub fn application_json(arguments: TokenStream, item: TokenStream) -> TokenStream {
+    data::expand(DataFlavor::Application, false, arguments.into(), item.into()).into()
 }
 
 /// Makes a `#[data]` struct an actor. It goes on an `impl` block; the module `prelude` has an example.
@@ -56,15 +70,58 @@ pub fn application_refusal(arguments: TokenStream, item: TokenStream) -> TokenSt
 /// | `"shop.cart"` | the name of the kind, which never changes |
 /// | `key = String` | the type that names one actor |
 /// | `tables(Lines)`, `streams(Changes)` | its tables and streams, if it has any |
+/// | `handlers(coupons)` | the names of its `#[handlers]` blocks |
 /// | `id = 61007` | its id, if the one that follows from the name is taken |
-/// | `ephemeral` | its state is kept in memory only |
+/// | `ephemeral`, `volatile = function` | its state is kept in memory only; see `Durability` and `Entity::is_volatile` |
 /// | `inspection = Hidden` | whether operators can view and call it |
+/// | `long_answers` | see `Entity::HAS_LONG_ANSWERS` |
 ///
-/// A method with `#[command(N)]` takes `&mut self`, the command and optionally `&mut Context<'_, Self>`. One with
-/// `#[query(N)]` takes `&self`, the query and optionally `&Context<'_, Self>`. The numbers are stored, so they never
-/// change. A handler returns nothing, a reply, or `Result<Reply, Refusal>`. A reply whose type names `f32` or `f64` is
+/// A method with `#[command(N)]` takes `&mut self` and `&mut Context`. One with `#[query(N)]` takes `&self` and
+/// `&Context`. The numbers are stored, so they never change. `#[command(N, frees_space)]` is accepted on a full disk.
+///
+/// The parameters after the context are the fields of the request: `fn add_line(&mut self, cx: &mut Context, price: f64)`
+/// declares `pub struct AddLine { pub price: f64 }`. That struct gets the doc comments of the method and its parameters,
+/// and their attributes `data`, `derive`, `serde` and `schemars`. A request with a `#[data]` struct of its own, as a later
+/// version has, is the one parameter before the context. The context may be left out if no parameter follows it.
+///
+/// A handler returns nothing, a reply, or `Result<Reply, Refusal>`. A reply whose type names `f32` or `f64` is
 /// wrapped in a struct with the same JSON, such as `AddReply` for the command `Add`.
 #[proc_macro_attribute]
+pub fn application_actor(arguments: TokenStream, item: TokenStream) -> TokenStream {
+    actor::actor(DataFlavor::Application, arguments.into(), item.into()).into()
+}
+
+/// Is the `#[actor]` of the prelude for roost's own services.
+#[proc_macro_attribute]
 pub fn actor(arguments: TokenStream, item: TokenStream) -> TokenStream {
-    actor::expand(arguments.into(), item.into()).into()
+    actor::actor(DataFlavor::Builtin, arguments.into(), item.into()).into()
+}
+
+/// Adds the handlers of an `impl` block to an actor, so that a large one can have a file for each feature.
+/// `#[handlers(coupons)]` needs `handlers(coupons)` among the arguments of `#[actor]`.
+#[proc_macro_attribute]
+pub fn application_handlers(arguments: TokenStream, item: TokenStream) -> TokenStream {
+    actor::handlers(DataFlavor::Application, arguments.into(), item.into()).into()
+}
+
+/// Is the `#[handlers]` of the prelude for roost's own services.
+#[proc_macro_attribute]
+pub fn handlers(arguments: TokenStream, item: TokenStream) -> TokenStream {
+    actor::handlers(DataFlavor::Builtin, arguments.into(), item.into()).into()
+}
+
+/// Makes an `async fn` an operation, for `Route::operation`. It takes `&RequestContext` and returns
+/// `Result<Reply, Problem>`.
+///
+/// Its request is declared as that of a handler: by the parameters after the context, or as a struct before it.
+/// `errors(OpenError, PARTLY_DONE)` lists the refusals and problems that it can end with, for the API's description.
+#[proc_macro_attribute]
+pub fn application_operation(arguments: TokenStream, item: TokenStream) -> TokenStream {
+    operation::expand(DataFlavor::Application, arguments.into(), item.into()).into()
+}
+
+/// Is the `#[operation]` of the prelude for roost's own services.
+#[proc_macro_attribute]
+pub fn operation(arguments: TokenStream, item: TokenStream) -> TokenStream {
+    operation::expand(DataFlavor::Builtin, arguments.into(), item.into()).into()
 }

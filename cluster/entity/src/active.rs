@@ -7,10 +7,10 @@ use bytes::Bytes;
 
 use crate::limits::{ANSWER_BYTES_MAX, HEAD_BYTES_MAX, LONG_ANSWER_BYTES_MAX, REPLY_BYTES_MAX};
 use crate::registry::{
-    ChangedState, CommandSet, EntityActivation, HandlerResult, NotInContract, Outcome, QuerySet,
+    ChangedState, EntityActivation, Handler, HandlerResult, NotInContract, Outcome,
 };
 use crate::transaction::{Effects, Limit, Transaction, TransactionScope, UnwindReason};
-use crate::{Context, DataError, Entity, Kind, Release};
+use crate::{Context, DataError, Entity, Release};
 
 /// Brings an entity into memory. If `Default` or an upgrade panics, it counts as unreadable.
 pub(crate) fn load<E>(head: Option<&[u8]>) -> Result<Box<dyn EntityActivation>, DataError>
@@ -40,7 +40,7 @@ where
         let ran = caught(REPLY_BYTES_MAX, &mut || {
             let (mut next, mut cx) =
                 (self.head.clone(), Context::new(Transaction::new(scope, effects)));
-            let outcome = <E::Kind as Kind>::Commands::run(&mut next, &mut cx, command, body)?;
+            let outcome = Handler::handle(&mut next, &mut cx, command, body)?;
             if matches!(outcome, Outcome::Reply(_)) && next != self.head {
                 let head = next.encoded(cx.release());
                 changed = Some(ChangedState { head, live: Box::new(Self { head: next }) });
@@ -60,7 +60,7 @@ where
             if E::HAS_LONG_ANSWERS { LONG_ANSWER_BYTES_MAX } else { ANSWER_BYTES_MAX },
             &mut || {
                 let cx = Context::new(Transaction::new(scope, &mut effects));
-                <E::Kind as Kind>::Queries::run(&self.head, &cx, query, body)
+                Handler::answer(&self.head, &cx, query, body)
             },
         )
     }

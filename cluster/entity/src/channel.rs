@@ -4,14 +4,15 @@
 //! entities: see [`crate::operation`].
 
 use std::fmt;
+use std::future::ready;
 
+use futures::future::BoxFuture;
 use schemars::{JsonSchema, Schema, SchemaGenerator};
 use serde_json::value::{RawValue, to_raw_value};
 
-use crate::kind::{Form, Kind, Stream};
+use crate::kind::{Kind, Stream};
 use crate::names::folder_name;
-use crate::operation::{Operating, Stop};
-use crate::{Address, Caller, Data, Id, Key};
+use crate::{Address, Caller, Data, Id, Key, Problem, RequestContext};
 
 /// A stream that clients subscribe to.
 pub trait Channel: 'static {
@@ -32,40 +33,32 @@ pub trait Channel: 'static {
     /// The stream whose items subscribers get.
     type Stream: Stream;
     /// The message that clients get for an item.
-    type Shown: Form;
+    type Shown: JsonSchema + Send + serde::Serialize;
 
-    /// Renders items for clients, exactly one message for each, in order.
-    ///
-    /// # Errors
-    ///
-    /// [`Stop::Suspended`] while a step is pending. It never refuses: a deleted item is rendered as deleted.
+    /// Renders items for clients, exactly one message for each, in order. It never refuses: a deleted item is rendered
+    /// as deleted.
     fn show(
         items: &[<Self::Stream as Stream>::Item],
-        cx: &mut Operating<'_>,
-    ) -> Result<Vec<Self::Shown>, Stop>;
+        cx: &RequestContext,
+    ) -> impl Future<Output = Result<Vec<Self::Shown>, Problem>> + Send;
 
     /// Whether the calling account may subscribe to the channel of an entity, with [`Audience::Authorized`]. It runs when a
     /// client subscribes or reads the history, and every second while it follows: use cached answers.
-    ///
-    /// # Errors
-    ///
-    /// [`Stop::Suspended`] while a step is pending.
-    fn authorizes(_key: &<Self::Kind as Kind>::Key, _cx: &mut Operating<'_>) -> Result<bool, Stop> {
-        Ok(false)
+    fn authorizes(
+        _key: &<Self::Kind as Kind>::Key,
+        _cx: &RequestContext,
+    ) -> impl Future<Output = Result<bool, Problem>> + Send {
+        ready(Ok(false))
     }
 
     /// The subscribers whose live items differ from those of an anonymous caller, with [`View::PerReader`]. Items are
     /// rendered separately for each of them; the others share one rendering. There are at most [`READERS_MAX`].
-    ///
-    /// # Errors
-    ///
-    /// [`Stop::Suspended`] while a step is pending.
     fn differing(
         _items: &[<Self::Stream as Stream>::Item],
         readers: &[Id],
-        _cx: &mut Operating<'_>,
-    ) -> Result<Vec<Id>, Stop> {
-        Ok(readers.to_vec())
+        _cx: &RequestContext,
+    ) -> impl Future<Output = Result<Vec<Id>, Problem>> + Send {
+        ready(Ok(readers.to_vec()))
     }
 }
 
@@ -82,7 +75,7 @@ impl<K: Kind<Key: JsonSchema>, S: Stream> Channel for Verbatim<K, S> {
     type Stream = S;
     type Shown = S::Item;
 
-    fn show(items: &[S::Item], _: &mut Operating<'_>) -> Result<Vec<S::Item>, Stop> {
+    async fn show(items: &[S::Item], _: &RequestContext) -> Result<Vec<S::Item>, Problem> {
         Ok(items.to_vec())
     }
 }
@@ -116,10 +109,11 @@ pub const SHOWN_MAX: usize = 100;
 /// Most subscribers that [`Channel::differing`] is asked about at once.
 pub const READERS_MAX: usize = 1_000;
 
-type Differing = fn(&[Encoded<'_>], &[Id], &mut Operating<'_>) -> Result<Vec<Id>, Stop>;
+type Running<'a, T> = BoxFuture<'a, Result<T, Problem>>;
 
-type Show =
-    dyn Fn(&[Encoded<'_>], &mut Operating<'_>) -> Result<Vec<Box<RawValue>>, Stop> + Send + Sync;
+type Differing = for<'a> fn(&[Encoded<'_>], &'a [Id], &'a RequestContext) -> Running<'a, Vec<Id>>;
+
+type Show = for<'a> fn(&[Encoded<'_>], &'a RequestContext) -> Running<'a, Vec<Box<RawValue>>>;
 
 /// An encoded item.
 pub type Encoded<'a> = &'a [u8];
@@ -147,9 +141,9 @@ pub struct ChannelType {
     /// Schema of the messages that clients get.
     pub shown: fn(&mut SchemaGenerator) -> Schema,
     find: fn(&str) -> Option<Address>,
-    authorizes: fn(&Address, &mut Operating<'_>) -> Result<bool, Stop>,
+    authorizes: for<'a> fn(&Address, &'a RequestContext) -> Running<'a, bool>,
     differing: Differing,
-    show: Box<Show>,
+    show: Show,
 }
 
 impl ChannelType {
@@ -169,7 +163,7 @@ impl ChannelType {
             find: find::<C>,
             authorizes: authorizes::<C>,
             differing: differing::<C>,
-            show: Box::new(show::<C>),
+            show: show::<C>,
         }
     }
 
@@ -193,27 +187,27 @@ impl ChannelType {
     }
 
     /// Whether the service lets the calling account follow the stream of an entity.
-    pub fn authorizes(&self, entity: &Address, cx: &mut Operating<'_>) -> Result<bool, Stop> {
-        (self.authorizes)(entity, cx)
+    pub async fn authorizes(&self, entity: &Address, cx: &RequestContext) -> Result<bool, Problem> {
+        (self.authorizes)(entity, cx).await
     }
 
     /// The subscribers for whom live items have to be shown separately.
-    pub fn differing(
+    pub async fn differing(
         &self,
         items: &[Encoded<'_>],
         readers: &[Id],
-        cx: &mut Operating<'_>,
-    ) -> Result<Vec<Id>, Stop> {
-        (self.differing)(items, readers, cx)
+        cx: &RequestContext,
+    ) -> Result<Vec<Id>, Problem> {
+        (self.differing)(items, readers, cx).await
     }
 
     /// Renders items as JSON, at most [`SHOWN_MAX`]. An unreadable item becomes `null`.
-    pub fn show(
+    pub async fn show(
         &self,
         items: &[Encoded<'_>],
-        cx: &mut Operating<'_>,
-    ) -> Result<Vec<Box<RawValue>>, Stop> {
-        (self.show)(items, cx)
+        cx: &RequestContext,
+    ) -> Result<Vec<Box<RawValue>>, Problem> {
+        (self.show)(items, cx).await
     }
 }
 
@@ -232,29 +226,30 @@ fn find<C: Channel>(text: &str) -> Option<Address> {
     Some(Address { kind: C::Kind::TAG, key: key.to_bytes() })
 }
 
-fn authorizes<C: Channel>(entity: &Address, cx: &mut Operating<'_>) -> Result<bool, Stop> {
+fn authorizes<'a, C: Channel>(entity: &Address, cx: &'a RequestContext) -> Running<'a, bool> {
     let key = <C::Kind as Kind>::Key::from_bytes(&entity.key).expect("encoded by `find`");
-    C::authorizes(&key, cx)
+    Box::pin(async move { C::authorizes(&key, cx).await })
 }
 
-fn differing<C: Channel>(
+fn differing<'a, C: Channel>(
     items: &[Encoded<'_>],
-    readers: &[Id],
-    cx: &mut Operating<'_>,
-) -> Result<Vec<Id>, Stop> {
+    readers: &'a [Id],
+    cx: &'a RequestContext,
+) -> Running<'a, Vec<Id>> {
     let items = items.iter().filter_map(|it| <C::Stream as Stream>::Item::decode(it).ok());
-    C::differing(&items.collect::<Vec<_>>(), readers, cx)
+    let items: Vec<_> = items.collect();
+    Box::pin(async move { C::differing(&items, readers, cx).await })
 }
 
-fn show<C: Channel>(
-    items: &[Encoded<'_>],
-    cx: &mut Operating<'_>,
-) -> Result<Vec<Box<RawValue>>, Stop> {
+fn show<'a, C: Channel>(items: &[Encoded<'_>], cx: &'a RequestContext) -> Running<'a, Vec<Box<RawValue>>> {
     let read: Vec<_> =
         items.iter().map(|it| <C::Stream as Stream>::Item::decode(it).ok()).collect();
-    let sound: Vec<_> = read.iter().flatten().cloned().collect();
-    let mut shown = C::show(&sound, cx)?.into_iter();
-    let shown = read.iter().map(|it| it.as_ref().and_then(|_| shown.next()));
-    let json = |it: Option<C::Shown>| to_raw_value(&it).expect("it is plain data");
-    Ok(shown.map(json).collect())
+    let is_sound: Vec<_> = read.iter().map(Option::is_some).collect();
+    let sound: Vec<_> = read.into_iter().flatten().collect();
+    Box::pin(async move {
+        let mut shown = C::show(&sound, cx).await?.into_iter();
+        let shown = is_sound.iter().map(|it| it.then(|| shown.next()).flatten());
+        let json = |it: Option<C::Shown>| to_raw_value(&it).expect("it is plain data");
+        Ok(shown.map(json).collect())
+    })
 }

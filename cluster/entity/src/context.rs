@@ -14,7 +14,7 @@ use crate::registry::NotInContract;
 use crate::sealing::{Field, Sealer, purpose_of};
 use crate::tables::TableSet;
 use crate::transaction::{Order, Part, Transaction};
-use crate::{Caller, Command, Data, Event, Id, Key, MaybeNew, Release, Setting, Time};
+use crate::{Caller, Command, Data, Event, Id, Key, MaybeNew, Page, Release, Setting, Time};
 
 /// The context of a handler: one transaction on one entity.
 ///
@@ -26,7 +26,10 @@ pub struct Context<'a, E> {
 }
 
 /// The key type of an entity.
-pub type KeyOf<E> = <<E as Entity>::Kind as Kind>::Key;
+pub type KeyOf<E> = <E as Kind>::Key;
+
+/// A page of a table's rows with their keys.
+pub type RowPage<T> = Page<(<T as Table>::Key, <T as Table>::Row), <T as Table>::Key>;
 
 impl<'a, E: Entity> Context<'a, E> {
     /// Makes the typed context of a transaction.
@@ -147,6 +150,31 @@ impl<'a, E: Entity> Context<'a, E> {
         rows.iter().map(|(key, row)| self.decode_row::<T>(key, row)).collect()
     }
 
+    /// Reads at most `limit` rows whose keys follow `after`, or the first ones. The limit is below [`SCAN_ROWS_MAX`].
+    pub fn page<T: Table>(&self, after: Option<&T::Key>, limit: usize) -> RowPage<T> {
+        self.page_from::<T>(vec![Part::Row as u8, T::TAG], after, limit)
+    }
+
+    /// As [`Context::page`], for the rows of a table whose keys are pairs that begin with `prefix`.
+    pub fn page_under<T: Table<Key = (P, K)>, P: Key, K: Key>(
+        &self,
+        prefix: &P,
+        after: Option<K>,
+        limit: usize,
+    ) -> Page<(K, T::Row), K> {
+        let (start, after) = (part_key(Part::Row, T::TAG, prefix), after.map(|it| (prefix.clone(), it)));
+        let page = self.page_from::<T>(start, after.as_ref(), limit);
+        page.map(|((_, key), row)| (key, row)).map_next(|(_, key)| key)
+    }
+
+    fn page_from<T: Table>(&self, prefix: Vec<u8>, after: Option<&T::Key>, limit: usize) -> RowPage<T> {
+        let to = prefix_end(&prefix);
+        // No key lies between a key and its bytes followed by a zero.
+        let from = after.map_or(prefix, |it| [&part_key(Part::Row, T::TAG, it)[..], &[0]].concat());
+        let rows = self.range(from, to, Order::Up, limit + 1);
+        Page::of_rows(rows.iter().map(|(key, row)| self.decode_row::<T>(key, row)).collect(), limit)
+    }
+
     /// Reads rows in the reverse order of their keys, beginning before `before`, at most `limit`.
     pub fn scan_back<T: Table>(&self, before: &T::Key, limit: usize) -> Vec<(T::Key, T::Row)> {
         let from = vec![Part::Row as u8, T::TAG];
@@ -233,7 +261,7 @@ impl<'a, E: Entity> Context<'a, E> {
 
     /// As [`Context::send`]; when `command` is refused, `refused` comes back to this entity, and no
     /// dead letter is written.
-    pub fn send_or<C: Command, R: Command<Kind = E::Kind>>(
+    pub fn send_or<C: Command, R: Command<Kind = E>>(
         &mut self,
         to: &<C::Kind as Kind>::Key,
         command: &C,
@@ -245,7 +273,7 @@ impl<'a, E: Entity> Context<'a, E> {
     }
 
     /// As [`Context::send_or`], for a command that was stored with its address and encoded.
-    pub fn send_request_or<R: Command<Kind = E::Kind>>(&mut self, request: Request, refused: &R) {
+    pub fn send_request_or<R: Command<Kind = E>>(&mut self, request: Request, refused: &R) {
         let Request { to, tag, body } = request;
         let refused = self.encode_supported(refused).map(|it| (R::TAG, it));
         self.transaction.send(to.kind, tag, body, &mut once(to.key), refused);
@@ -262,7 +290,7 @@ impl<'a, E: Entity> Context<'a, E> {
     ///
     /// Timers cannot be cancelled. Keep the deadline in the state, and check it when the timer fires.
     #[doc(alias("timer", "alarm", "reminder"))]
-    pub fn wake_at<C: Command<Kind = E::Kind>>(&mut self, at: Time, command: &C) {
+    pub fn wake_at<C: Command<Kind = E>>(&mut self, at: Time, command: &C) {
         let Some(body) = self.encode_supported(command) else { return };
         self.transaction.wake_at(at, C::TAG, body);
     }
@@ -315,7 +343,7 @@ impl<'a, E: Entity> Context<'a, E> {
         sealer: &Sealer,
         change: fn(&Sealer, &[u8], &mut dyn Field),
     ) {
-        let purpose = purpose_of(E::Kind::TAG, self.transaction.key());
+        let purpose = purpose_of(E::TAG, self.transaction.key());
         if let Some(visit) = T::CREDENTIALS {
             visit(row, &mut |_, field| change(sealer, &purpose, field));
         }
@@ -335,10 +363,13 @@ fn part_key<K: Key>(part: Part, tag: u8, key: &K) -> Vec<u8> {
 
 /// The exclusive end of a table's keys: the prefix of the next tag.
 pub(crate) fn table_end(part: Part, tag: u8) -> Vec<u8> {
-    match tag.checked_add(1) {
-        Some(next) => vec![part as u8, next],
-        None => vec![part as u8 + 1],
-    }
+    prefix_end(&[part as u8, tag])
+}
+
+/// The first key above all that begin with `prefix`.
+fn prefix_end(prefix: &[u8]) -> Vec<u8> {
+    let last = prefix.iter().rposition(|it| *it < u8::MAX).expect("the byte of a part is small");
+    [&prefix[..last], &[prefix[last] + 1]].concat()
 }
 
 fn decode_item<S: Stream>(key: &[u8], item: &[u8]) -> (Offset, S::Item) {

@@ -27,7 +27,7 @@ pub use crate::release::{APPLICATION_RELEASE_MAX, Release};
     note = "write #[data] above a struct or enum of your own, and u64 for usize",
     note = "wrap a float, a pair, u8, u16 or u128 in a struct: #[data] pub struct Price(pub f64);"
 )]
-pub trait Data: Clone + Debug + Eq + Send + Sized + 'static {
+pub trait Data: Clone + Debug + Eq + Send + Sized + Sync + 'static {
     /// The layout this type has. Counts from 1 within a chain of predecessors.
     const VERSION: u16;
     /// The first cluster release whose nodes can all read this layout.
@@ -197,7 +197,7 @@ macro_rules! standard {
     ($($type:ty $(where [$($parameter:tt)+])?),+) => { $(
         impl$(<$($parameter)+>)? $crate::data::Data for $type
         where
-            Self: Clone + std::fmt::Debug + Eq + Send + 'static,
+            Self: Clone + std::fmt::Debug + Eq + Send + Sync + 'static,
             Self: $crate::data::Readable + $crate::data::Writable + $crate::storable::Storable,
         {
             const VERSION: u16 = 1;

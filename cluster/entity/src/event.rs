@@ -13,7 +13,7 @@ use std::fmt;
 use std::iter::once;
 use std::sync::Arc;
 
-use crate::kind::{Form, Kind, application_tag_of, tag_of};
+use crate::kind::{JsonType, Kind, application_tag_of, tag_of};
 #[cfg(feature = "simulated")]
 use crate::layout::Layout;
 use crate::registry::{Show, show};
@@ -21,7 +21,7 @@ use crate::transaction::Transaction;
 use crate::{Command, Data, Key, MaybeNew};
 
 /// A fact that a service publishes. Declared with [`event!`](crate::event!).
-pub trait Event: Data + Form {
+pub trait Event: Data + JsonType {
     /// Its name for operators and consumers: `service.event`. Never changes once released.
     const NAME: &'static str;
     /// Its id in storage, derived from the name. Unique among events.

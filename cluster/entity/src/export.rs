@@ -3,14 +3,32 @@
 use std::cmp::Ordering;
 use std::fmt::Debug;
 
-pub use entity_derive::{application_refusal, data};
+pub use entity_derive::{application_json, application_refusal, data};
 pub use {rkyv, schemars, serde};
 
 use crate::data::Readable;
 pub use crate::data::{read, view, write};
-use crate::kind::Form;
+use crate::kind::JsonType;
 pub use crate::storable::{hash, opaque};
-use crate::{Data, DataError};
+use crate::{Data, DataError, ProblemClass};
+
+/// A value in the `errors(..)` of an `#[operation]`: one problem, or a list of them.
+pub trait ProblemList {
+    /// The problems.
+    fn problems(&self) -> &[ProblemClass];
+}
+
+impl ProblemList for ProblemClass {
+    fn problems(&self) -> &[ProblemClass] {
+        std::slice::from_ref(self)
+    }
+}
+
+impl ProblemList for [ProblemClass] {
+    fn problems(&self) -> &[ProblemClass] {
+        self
+    }
+}
 
 /// Checks the numbers in an application's `#[data(..)]`, at compile time.
 pub const fn check_version<D: Data>() {
@@ -42,12 +60,12 @@ pub fn compare<T: Readable + Ord>(one: &T::Archived, other: &T::Archived) -> Ord
 }
 
 /// Appends the JSON of a refusal. If that could not be read again, the handler panics, and not the reader.
-pub fn write_json<T: Form>(refusal: &T, to: &mut Vec<u8>) {
+pub fn write_json<T: JsonType>(refusal: &T, to: &mut Vec<u8>) {
     let json = serde_json::to_vec(refusal).ok().filter(|it| read_json::<T>(it).is_ok());
     to.extend(json.expect("the fields of a refusal need a JSON form, which NaN and infinity lack"));
 }
 
 /// Reads the JSON of a refusal.
-pub fn read_json<T: Form>(bytes: &[u8]) -> Result<T, DataError> {
+pub fn read_json<T: JsonType>(bytes: &[u8]) -> Result<T, DataError> {
     serde_json::from_slice(bytes).or(Err(DataError::Invalid))
 }

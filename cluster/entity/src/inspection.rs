@@ -6,7 +6,7 @@ use bytes::Bytes;
 use serde_json::Value;
 
 use crate::context::table_end;
-use crate::kind::Form;
+use crate::kind::JsonType;
 use crate::registry::Show;
 use crate::transaction::{Order, Part, Range};
 use crate::{Data, DataError, Release, Table};
@@ -18,8 +18,7 @@ pub const HIDDEN: &str = "(hidden)";
 const CREDENTIAL_WORDS: &str = "accesskey apikey authorization cookie credential jwt otp passphrase passwd \
     password privatekey secret signingkey token totp";
 
-/// The access rule of `roost entities inspect` and `call` for a kind. Set it with `#[actor(.., inspection = Hidden)]`, or as
-/// `Entity::INSPECTION`.
+/// The access rule of `roost entities inspect` and `call` for a kind. Set it with `#[actor(.., inspection = Hidden)]`.
 #[derive(Clone, Copy, Debug, Eq, PartialEq, schemars::JsonSchema, serde::Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Inspection {
@@ -146,7 +145,7 @@ fn hide_by_name(value: &mut Value) {
     }
 }
 
-pub(crate) fn encode<D: Data + Form>(json: &Value) -> Result<Bytes, String> {
+pub(crate) fn encode<D: Data + JsonType>(json: &Value) -> Result<Bytes, String> {
     match serde_path_to_error::deserialize::<_, D>(json) {
         Ok(value) => Ok(value.encoded(Release::NEWEST)),
         Err(error) => Err(error.to_string()),

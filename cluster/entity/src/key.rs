@@ -13,7 +13,7 @@ use crate::storable::hash;
     note = "write String, an integer, Id or Time; the key of a row may also be a pair of keys",
     note = "for `struct Sku(String)`, derive Ord and PartialOrd, and write `key!(Sku(String));`"
 )]
-pub trait Key: Clone + Debug + Ord + Send + 'static {
+pub trait Key: Clone + Debug + Ord + Send + Sync + 'static {
     /// A hash of its encoding, by which an application's change of a key type is detected.
     const KEY_FINGERPRINT: u32 = 0;
 

@@ -4,11 +4,11 @@ use std::fmt::Display;
 use std::str::FromStr;
 
 use crate::inspection::Inspection;
-use crate::registry::{CommandSet, QuerySet, TableSet};
+use crate::registry::{Handler, TableSet};
 use crate::sealing::Credentials;
 use crate::{Context, Data, Key, Refusal};
 
-/// An entity type: its names, its key, and what it accepts.
+/// An entity type: its names and its key. `#[actor]` implements it for the state.
 ///
 /// Akka calls this an entity type key, Orleans a grain interface.
 pub trait Kind: 'static {
@@ -22,10 +22,6 @@ pub trait Kind: 'static {
     /// key are colocated, and messages between them never leave their shard. Paths, consoles and transcripts show its
     /// text.
     type Key: Key + Display + FromStr;
-    /// Every command, as a tuple. An entity that handles fewer does not compile.
-    type Commands;
-    /// Every query, as a tuple. An entity that answers fewer does not compile.
-    type Queries;
 }
 
 /// The range of tags derived from names: above the manually assigned ones, below those of the runtime.
@@ -63,15 +59,15 @@ pub enum Durability {
 /// A request to one entity. Plain data: it crosses the network.
 #[diagnostic::on_unimplemented(
     message = "`{Self}` is not a command",
-    note = "write a #[command(N)] method for it in an #[actor] block, or list it under `commands` in contract!"
+    note = "write a #[command(N)] method for it in an #[actor] block"
 )]
-pub trait Command: Data + Form {
+pub trait Command: Data + JsonType {
     /// The kind that handles the command.
     type Kind: Kind;
     /// Its id in storage and on the network. Unique among the commands of its kind; never changes.
     const TAG: u16;
     /// The value that the caller gets when the command commits.
-    type Reply: Data + Form;
+    type Reply: Data + JsonType;
     /// The error type of the handler. A refusal changes nothing.
     type Error: Refusal;
     /// Whether it frees space, or is needed by a command that does. It is accepted even when the disk is full.
@@ -82,23 +78,23 @@ pub trait Command: Data + Form {
 /// was asked.
 #[diagnostic::on_unimplemented(
     message = "`{Self}` is not a query",
-    note = "write a #[query(N)] method for it in an #[actor] block, or list it under `queries` in contract!"
+    note = "write a #[query(N)] method for it in an #[actor] block"
 )]
-pub trait Query: Data + Form {
+pub trait Query: Data + JsonType {
     /// The kind that answers the query.
     type Kind: Kind;
     /// Its id on the network. Unique among the queries of its kind; never changes.
     const TAG: u16;
     /// The answer.
-    type Reply: Data + Form;
+    type Reply: Data + JsonType;
     /// The error type of the handler.
     type Error: Refusal;
 }
 
 /// A type that has a JSON form and a JSON schema.
-pub trait Form: serde::Serialize + serde::de::DeserializeOwned + schemars::JsonSchema {}
+pub trait JsonType: serde::Serialize + serde::de::DeserializeOwned + schemars::JsonSchema {}
 
-impl<T: serde::Serialize + serde::de::DeserializeOwned + schemars::JsonSchema> Form for T {}
+impl<T: serde::Serialize + serde::de::DeserializeOwned + schemars::JsonSchema> JsonType for T {}
 
 /// An ordered collection belonging to an entity, for state too large to load whole.
 pub trait Table: 'static {
@@ -109,7 +105,7 @@ pub trait Table: 'static {
     /// Orders the rows. At most [`crate::limits::ROW_KEY_BYTES_MAX`] bytes.
     type Key: Key;
     /// The value of a row. At most [`crate::limits::ROW_BYTES_MAX`] bytes.
-    type Row: Data + Form;
+    type Row: Data + JsonType;
     /// The fields that are sealed when a row is written, and opened when it is read. A field that no key opens stays
     /// sealed, so check [`is_sealed`](crate::sealing::is_sealed) before using one. A sealed field takes a third more,
     /// and 51 bytes.
@@ -122,6 +118,53 @@ pub trait Table: 'static {
     }
 }
 
+/// Declares tables, each with its tag, type, name, key and row. A table with credentials implements [`Table`] itself.
+///
+/// ```
+/// # use entity::{Id, Time, tables};
+/// tables! {
+///     /// When each user joined each list.
+///     2: pub Members "members": (Id, Id) => Time;
+/// }
+/// ```
+#[macro_export]
+macro_rules! tables {
+    ($($(#[$meta:meta])* $tag:literal: $vis:vis $table:ident $name:literal: $key:ty => $row:ty;)+) => { $(
+        $(#[$meta])*
+        $vis enum $table {}
+
+        impl $crate::Table for $table {
+            const NAME: &'static str = $name;
+            const TAG: u8 = $tag;
+            type Key = $key;
+            type Row = $row;
+        }
+    )+ };
+    ($($other:tt)*) => { compile_error!("write tables! { 1: pub Lines \"lines\": Id => Line; }"); };
+}
+
+/// Declares streams, each with its tag, type, name, item, and the most items that it keeps.
+///
+/// ```
+/// # use entity::streams;
+/// streams! { 3: pub Changes "changes": [String; 100]; }
+/// ```
+#[macro_export]
+macro_rules! streams {
+    ($($(#[$meta:meta])* $tag:literal: $vis:vis $stream:ident $name:literal: [$item:ty; $max:expr];)+) => { $(
+        $(#[$meta])*
+        $vis enum $stream {}
+
+        impl $crate::Stream for $stream {
+            const NAME: &'static str = $name;
+            const TAG: u8 = $tag;
+            const ITEMS_MAX: u64 = $max;
+            type Item = $item;
+        }
+    )+ };
+    ($($other:tt)*) => { compile_error!("write streams! { 2: pub Changes \"changes\": [Change; 100]; }"); };
+}
+
 /// An append-only table with contiguous offsets, which clients can follow.
 pub trait Stream: 'static {
     /// Its display name.
@@ -131,7 +174,7 @@ pub trait Stream: 'static {
     /// Most items kept. Appending one more removes the oldest.
     const ITEMS_MAX: u64;
     /// The value of an item. At most [`crate::limits::ROW_BYTES_MAX`] bytes.
-    type Item: Data + Form;
+    type Item: Data + JsonType;
 }
 
 /// Position of an item in its stream, from 1, without gaps.
@@ -151,16 +194,12 @@ crate::key! { Offset(u64) }
 /// `Default` is an entity without any commands yet. Collections belong into tables.
 #[diagnostic::on_unimplemented(
     message = "`{Self}` is not an actor",
-    note = "write #[actor(..)] above `impl {Self}`, or `impl Entity for {Self}`"
+    note = "write #[actor(..)] above `impl {Self}`"
 )]
 #[doc(alias("actor", "grain"))]
-pub trait Entity: Data + Form + Default
-where
-    <Self::Kind as Kind>::Commands: CommandSet<Self>,
-    <Self::Kind as Kind>::Queries: QuerySet<Self>,
-{
-    /// The contract this state fulfils.
-    type Kind: Kind;
+pub trait Entity: Kind + Data + JsonType + Default {
+    /// The handlers of its `#[actor]` block and of each `#[handlers]` block.
+    const HANDLERS: &'static [&'static [Handler<Self>]];
     /// Its tables and streams, as a tuple of [`crate::registry::Rows`] and
     /// [`crate::registry::Items`].
     type Tables: TableSet;
@@ -184,7 +223,7 @@ where
 /// The handler of one command.
 #[diagnostic::on_unimplemented(
     message = "`{Self}` has no handler for the command `{C}`",
-    note = "write `impl Handle<{C}> for {Self}`"
+    note = "write a #[command(N)] method for it"
 )]
 pub trait Handle<C: Command>: Sized {
     /// Handles `command` as one transaction: check, then change, then send.
@@ -200,7 +239,7 @@ pub trait Handle<C: Command>: Sized {
 /// The handler of one query.
 #[diagnostic::on_unimplemented(
     message = "`{Self}` has no handler for the query `{Q}`",
-    note = "write `impl Answer<{Q}> for {Self}`"
+    note = "write a #[query(N)] method for it"
 )]
 pub trait Answer<Q: Query>: Sized {
     /// Answers from `self` and its rows.

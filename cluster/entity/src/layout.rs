@@ -9,7 +9,7 @@ use schemars::{Schema, SchemaGenerator};
 use serde_json::Value;
 
 use crate::data::APPLICATION_RELEASE_MAX;
-use crate::kind::Form;
+use crate::kind::JsonType;
 use crate::names::type_name;
 use crate::registry::{KindDescriptor, Outcome, Show, show};
 use crate::{Data, Refusal, Release};
@@ -31,9 +31,10 @@ pub struct Layout {
 
 impl Layout {
     /// The layout of a type.
-    pub fn of<D: Data + Form>() -> Self {
+    pub fn of<D: Data + JsonType>() -> Self {
         Self {
-            name: type_name::<D>(),
+            name: if std::any::type_name::<D>().starts_with("entity::page::Page<") {
+ page_name(std::any::type_name::<D>()) } else { type_name::<D>() },
             version: D::VERSION,
             schema: D::json_schema,
             show: show::<D>,
@@ -60,6 +61,12 @@ impl Layout {
     }
 }
 
+/// The name of a page with its type parameters, without modules and spaces, such as `Page<Member,UserId>`.
+fn page_name(path: &str) -> &'static str {
+    let parts = path.split_inclusive(['<', '(', ',']);
+    parts.filter_map(|it| it.trim().rsplit("::").next()).collect::<String>().leak()
+}
+
 /// The layouts of a command or query.
 #[derive(Clone, Copy, Debug)]
 pub struct Layouts {
@@ -72,7 +79,7 @@ pub struct Layouts {
 }
 
 impl Layouts {
-    pub(crate) fn of<R: Data + Form, Reply: Data + Form, Error: Refusal>() -> Self {
+    pub(crate) fn of<R: Data + JsonType, Reply: Data + JsonType, Error: Refusal>() -> Self {
         Self {
             request: Layout::of::<R>(),
             reply: Layout::of::<Reply>(),

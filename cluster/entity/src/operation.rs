@@ -1,21 +1,28 @@
-//! Operations: requests from outside, as plain functions over many entities.
+//! Operations: requests from outside, as `async` functions over many entities.
 //!
-//! An operation asks and calls entities and computes an answer. It is a synchronous function: where
-//! it needs an answer that is not there yet, it stops ([`Stop::Suspended`], carried by `?`), the gateway
-//! performs the [`Step`], and the function runs again from the start with one answer more. So it has
-//! neither `await` nor state of its own, and must be a pure function of what it is told. Steps that need no waiting
-//! are done in place, by a [`Performer`].
+//! An operation awaits only its [`RequestContext`], and is a pure function of the results that it gets there. The
+//! gateway can therefore store those results under an `Idempotency-Key`, and replay them for a repeat. Workers use the
+//! same context, and may await anything.
 
-use std::fmt::Debug;
-use std::panic::RefUnwindSafe;
+use std::pin::Pin;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock};
+use std::task::{Context, Poll};
 use std::time::Duration;
 
-use bytes::Bytes;
+use futures::channel::mpsc::UnboundedSender;
+use futures::future::BoxFuture;
+/// Awaits two queries together. In an operation, two of one sort are one step.
+pub use futures::future::try_join as join;
+use schemars::JsonSchema;
+use serde::Serialize;
+use serde::de::DeserializeOwned;
 
 use crate::gather::{Gather, Gathered};
-use crate::kind::{Form, Kind};
+use crate::kind::Kind;
 use crate::registry::Outcome;
 use crate::release::encoded_request;
+pub use crate::step::{ASKED_MAX, Done, Request, Step, StepPort};
 use crate::{
     Address, Caller, Command, Data, Id, Key, MaybeNew, Problem, ProblemClass, Query, Refusal,
     Release,
@@ -24,42 +31,28 @@ use crate::{
 /// Most steps of one operation. More indicate an endless loop.
 pub const STEPS_MAX: usize = 64;
 
-/// Most entities asked in one step.
-pub const ASKED_MAX: usize = 1_000;
+/// The operation is for accounts only.
+pub const NO_ACCOUNT: ProblemClass = ProblemClass { status: 401, code: "unauthenticated" };
 
-/// A request from outside that concerns more than one command to one entity.
-pub trait Operation: Form + Clone + Send + Sync + 'static {
+/// The request needs a release that is not finalized.
+pub const NOT_FINALIZED: ProblemClass = ProblemClass { status: 409, code: "cluster_not_finalized" };
+
+/// The answer of an entity cannot be decoded.
+pub const UNREADABLE: ProblemClass = ProblemClass { status: 500, code: "entity_unreadable" };
+
+const WRONG_RESULT: &str = "a port answers each step with its own variant of `Done`";
+
+/// A request from outside that needs more than one command or query. `#[operation]` implements it for a function.
+pub trait Operation: Clone + DeserializeOwned + JsonSchema + Send + Sync + 'static {
     /// Its response.
-    type Reply: Form;
+    type Reply: JsonSchema + Send + Serialize;
 
     /// Every problem that it can yield, besides those of the gateway itself.
     fn problems() -> Vec<ProblemClass>;
 
-    /// Runs from the start; see the module.
-    ///
-    /// # Errors
-    ///
-    /// [`Stop::Suspended`] while a step is pending, or a refusal.
-    fn run(&self, cx: &mut Operating<'_>) -> Result<Self::Reply, Stop>;
+    /// Computes the response.
+    fn run(&self, cx: &RequestContext) -> impl Future<Output = Result<Self::Reply, Problem>> + Send;
 }
-
-/// Why an operation ended without a reply.
-#[derive(Clone, Debug, Eq, PartialEq)]
-pub enum Stop {
-    /// A step has to be performed first.
-    Suspended,
-    /// It was refused.
-    Refused(Problem),
-}
-
-impl<R: Refusal> From<R> for Stop {
-    fn from(refusal: R) -> Self {
-        Self::Refused(refusal.problem())
-    }
-}
-
-/// What a broken driver of operations is told when it panics.
-const MISPLACED: &str = "every step is done in its own way";
 
 /// The results of one query to many entities.
 pub type Answers<Q> = Vec<Result<<Q as Query>::Reply, <Q as Query>::Error>>;
@@ -67,358 +60,320 @@ pub type Answers<Q> = Vec<Result<<Q as Query>::Reply, <Q as Query>::Error>>;
 /// Answers of many entities, with `None` for each that timed out.
 pub type ReachableAnswers<Q> = Vec<Option<Result<<Q as Query>::Reply, <Q as Query>::Error>>>;
 
-/// The context of an operation.
+type KeyOf<K> = <K as Kind>::Key;
+
+/// The access of operations and workers to entities. Clones share state.
+///
+/// In an operation, a step that fails, as by a timeout, ends the request and never returns. A worker gets the problem.
+#[derive(Clone, Debug)]
+pub struct RequestContext(Arc<ContextState>);
+
 #[derive(Debug)]
-#[doc(alias("OperationContext"))]
-pub struct Operating<'a> {
-    caller: &'a Caller,
-    done: &'a [Done],
+struct ContextState {
+    caller: Caller,
     release: Release,
-    performer: Option<&'a dyn Performer>,
-    next: Option<Step>,
-    is_suspended: bool,
-    is_unsupported: bool,
-    gathered: Vec<Gathered>,
-    pub(crate) asks_as: Option<Id>,
+    port: Box<dyn StepPort>,
+    gathered: Option<UnboundedSender<Gathered>>,
+    asks_as: OnceLock<Id>,
+    /// Whether a step was unsupported, and [`RequestContext::if_supported`] has not handled that yet.
+    is_unsupported: AtomicBool,
 }
 
-impl<'a> Operating<'a> {
-    /// Begins a run with the results of the previous run's steps.
-    pub fn new(caller: &'a Caller, done: &'a [Done]) -> Self {
-        let (performer, next, is_suspended, is_unsupported, gathered, asks_as) = Default::default();
-        let release = Release::NEWEST;
-        Self {
-            caller,
-            done,
-            release,
-            performer,
-            next,
-            is_suspended,
-            is_unsupported,
-            gathered,
-            asks_as,
+/// A step of a [`RequestContext`], which begins when it is awaited.
+#[must_use = "a step does nothing until it is awaited"]
+pub struct PendingStep<'a, T> {
+    done: BoxFuture<'a, Result<Done, Problem>>,
+    decode: fn(Done) -> Result<T, Problem>,
+}
+
+impl<T> Future for PendingStep<'_, T> {
+    type Output = Result<T, Problem>;
+
+    fn poll(mut self: Pin<&mut Self>, task: &mut Context<'_>) -> Poll<Self::Output> {
+        match self.done.as_mut().poll(task) {
+            Poll::Ready(Ok(done)) => Poll::Ready((self.decode)(done)),
+            Poll::Ready(Err(problem)) => Poll::Ready(Err(problem)),
+            Poll::Pending => Poll::Pending,
         }
     }
+}
 
-    /// Sets the release that decides whether [new](MaybeNew) commands and queries are supported; by default they are.
-    /// All runs of one request need the same.
-    #[must_use]
-    pub fn with_release(self, release: Release) -> Self {
-        Self { release, ..self }
+impl RequestContext {
+    /// The context of a worker, for which all [new](MaybeNew) commands and queries count as supported.
+    pub fn new(caller: Caller, port: Box<dyn StepPort>) -> Self {
+        Self::of_request(caller, Release::NEWEST, port, None)
     }
 
-    /// Hands all new steps to a performer, and none to [`Operating::into_step`].
-    #[must_use]
-    pub fn with_performer(self, performer: &'a dyn Performer) -> Self {
-        Self { performer: Some(performer), ..self }
-    }
-
-    /// The step that a suspended run asked for. None if it cannot go on without one that was [`Done::Unsupported`].
-    pub fn into_step(self) -> Option<Step> {
-        self.next
-    }
-
-    /// The mergeable commands of this run. They count only if the run has replied or refused.
-    pub fn into_gathered(self) -> Vec<Gathered> {
-        self.gathered
+    pub(crate) fn of_request(
+        caller: Caller,
+        release: Release,
+        port: Box<dyn StepPort>,
+        gathered: Option<UnboundedSender<Gathered>>,
+    ) -> Self {
+        let (asks_as, is_unsupported) = Default::default();
+        Self(Arc::new(ContextState { caller, release, port, gathered, asks_as, is_unsupported }))
     }
 
     /// The sender of the request.
     pub fn caller(&self) -> &Caller {
-        self.caller
+        &self.0.caller
     }
 
-    /// The account of the caller.
-    ///
-    /// # Errors
-    ///
-    /// Refuses callers without an account.
-    pub fn account(&self) -> Result<Id, Stop> {
-        match self.caller {
-            Caller::Account(account) => Ok(*account),
+    /// The account of the caller. Callers without one are refused.
+    pub fn account(&self) -> Result<Id, Problem> {
+        match self.0.caller {
+            Caller::Account(account) => Ok(account),
             Caller::Anyone | Caller::Operator | Caller::Entity(_) | Caller::Itself => {
-                Err(Stop::Refused(NO_ACCOUNT.because("Send the token of an account.")))
+                Err(NO_ACCOUNT.because("Send the token of an account."))
             }
+        }
+    }
+
+    /// Sends a command to one entity, whose refusal becomes the error. A repeat of the request under the same
+    /// `Idempotency-Key` does not repeat its effect.
+    pub fn call<C: Command>(&self, to: &KeyOf<C::Kind>, command: &C) -> PendingStep<'_, C::Reply> {
+        self.call_with(to, command, reply::<C::Reply, C::Error>)
+    }
+
+    /// As [`RequestContext::call`], with the entity's refusal as the inner result.
+    pub fn try_call<C: Command>(
+        &self,
+        to: &KeyOf<C::Kind>,
+        command: &C,
+    ) -> PendingStep<'_, Result<C::Reply, C::Error>> {
+        self.call_with(to, command, reply_or_refusal)
+    }
+
+    pub(crate) fn call_with<C: Command, T>(
+        &self,
+        to: &KeyOf<C::Kind>,
+        command: &C,
+        decode: fn(Done) -> Result<T, Problem>,
+    ) -> PendingStep<'_, T> {
+        let step = Step::Call(request::<C::Kind, _>(to, C::TAG, command));
+        PendingStep { done: self.perform(step, C::IS_NEW), decode }
+    }
+
+    /// Sends a command that is encoded already.
+    pub fn call_encoded(&self, request: Request) -> PendingStep<'_, Outcome> {
+        self.step(Step::Call(request), |done| Ok(outcome(done)))
+    }
+
+    /// Asks one entity, whose refusal becomes the error. To see what has changed since an earlier query,
+    /// [pause](Self::pause) in between.
+    pub fn ask<Q: Query>(&self, of: &KeyOf<Q::Kind>, query: &Q) -> PendingStep<'_, Q::Reply> {
+        self.ask_with(of, query, reply::<Q::Reply, Q::Error>)
+    }
+
+    /// As [`RequestContext::ask`], with the entity's refusal as the inner result.
+    pub fn try_ask<Q: Query>(
+        &self,
+        of: &KeyOf<Q::Kind>,
+        query: &Q,
+    ) -> PendingStep<'_, Result<Q::Reply, Q::Error>> {
+        self.ask_with(of, query, reply_or_refusal)
+    }
+
+    pub(crate) fn ask_with<Q: Query, T>(
+        &self,
+        of: &KeyOf<Q::Kind>,
+        query: &Q,
+        decode: fn(Done) -> Result<T, Problem>,
+    ) -> PendingStep<'_, T> {
+        let asked = vec![request::<Q::Kind, _>(of, Q::TAG, query)];
+        PendingStep { done: self.query(asked, Step::Ask, Q::IS_NEW), decode }
+    }
+
+    /// Sends a query that is encoded already.
+    pub fn ask_encoded(&self, request: Request) -> PendingStep<'_, Outcome> {
+        let done = self.query(vec![request], Step::Ask, false);
+        PendingStep { done, decode: |done| Ok(outcome(done)) }
+    }
+
+    /// Asks up to [`ASKED_MAX`] entities at once, with one message for each shard among them.
+    pub fn ask_many<Q: Query>(
+        &self,
+        questions: impl IntoIterator<Item = (KeyOf<Q::Kind>, Q)>,
+    ) -> PendingStep<'_, Answers<Q>> {
+        PendingStep { done: self.query(requests(questions), Step::Ask, Q::IS_NEW), decode: answers }
+    }
+
+    /// As [`RequestContext::ask_many`], through the read cache: an answer may be up to a second old, and is usually
+    /// free. All callers share the cache, so the entities see [`Caller::Anyone`].
+    pub fn ask_many_recent<Q: Query>(
+        &self,
+        questions: impl IntoIterator<Item = (KeyOf<Q::Kind>, Q)>,
+    ) -> PendingStep<'_, Answers<Q>> {
+        let done = self.query(requests(questions), Step::AskRecent, Q::IS_NEW);
+        PendingStep { done, decode: answers }
+    }
+
+    /// Asks through the read cache for an answer that depends on the caller. It is cached for each caller.
+    pub fn ask_recent_as_caller<Q: Query>(
+        &self,
+        of: KeyOf<Q::Kind>,
+        query: Q,
+    ) -> PendingStep<'_, Result<Q::Reply, Q::Error>> {
+        let done = self.query(requests([(of, query)]), Step::AskRecentAsCaller, Q::IS_NEW);
+        PendingStep { done, decode: reply_or_refusal }
+    }
+
+    /// As [`RequestContext::ask_many`], for an overview: an entity that does not answer within two seconds, because its
+    /// shard has no leader, is `None`, and does not end the operation.
+    pub fn ask_reachable<Q: Query>(
+        &self,
+        questions: impl IntoIterator<Item = (KeyOf<Q::Kind>, Q)>,
+    ) -> PendingStep<'_, ReachableAnswers<Q>> {
+        let decode = |done| {
+            // An empty list has taken no step.
+            let Done::Reached(all) = done else { return Ok(Vec::new()) };
+            all.iter().map(|it| it.as_ref().map(decode).transpose()).collect()
+        };
+        PendingStep { done: self.query(requests(questions), Step::AskReachable, Q::IS_NEW), decode }
+    }
+
+    /// Asks a view of the node, such as the search index. None if it is not there, is overloaded, or answers with no
+    /// bytes.
+    pub fn ask_view<Q: Data, A: Data>(
+        &self,
+        view: &'static str,
+        question: &Q,
+    ) -> PendingStep<'_, Option<A>> {
+        self.step(Step::AskView(view, question.encoded(Release::NEWEST)), |done| {
+            let Done::Viewed(answer) = done else { unreachable!("{WRONG_RESULT}") };
+            let answer = answer.filter(|it| !it.is_empty());
+            Ok(answer.map(|it| A::decode(&it).expect("encoded by this program")))
+        })
+    }
+
+    /// Has entities see an account as the caller of every later `ask` and `ask_many`. Commands and other queries keep
+    /// the real caller. The route must admit only those who may read all that the account can.
+    pub fn ask_as(&self, account: Id) {
+        assert_eq!(*self.0.asks_as.get_or_init(|| account), account, "a request asks as one account");
+    }
+
+    /// Sends a command within a second, merged with others to the same entity. There is no answer, and a crash of
+    /// the node may lose it. It is sent even if the operation then refuses. Workers cannot gather.
+    pub fn gather<C: Gather>(&self, to: &KeyOf<C::Kind>, command: C) {
+        if self.0.release.supports(C::IS_NEW) {
+            let gathered = self.0.gathered.as_ref().expect("only operations gather");
+            gathered.unbounded_send(Gathered::new(to, command)).expect("its execution is running");
         }
     }
 
     /// An id for something new. A repeat under the same `Idempotency-Key` gets the same one, with the
     /// time of the first attempt in it.
-    pub fn request(&mut self) -> Result<Id, Stop> {
-        let Done::Request(id) = self.step(|| Step::Request)? else { unreachable!("{MISPLACED}") };
-        Ok(*id)
+    pub fn request(&self) -> PendingStep<'_, Id> {
+        self.step(Step::Request, |done| {
+            let Done::Request(id) = done else { unreachable!("{WRONG_RESULT}") };
+            Ok(id)
+        })
+    }
+
+    /// Hashes a password with argon2id and a new salt.
+    pub fn hash_password(&self, password: &str) -> PendingStep<'_, String> {
+        self.step(Step::HashPassword(password.to_owned()), |done| {
+            let Done::Hash(hash) = done else { unreachable!("{WRONG_RESULT}") };
+            Ok(hash)
+        })
+    }
+
+    /// Whether `password` has `hash`. Takes as long and says no when there is no hash.
+    pub fn verify_password(&self, password: &str, hash: Option<&str>) -> PendingStep<'_, bool> {
+        let (password, hash) = (password.to_owned(), hash.map(ToOwned::to_owned));
+        self.step(Step::VerifyPassword { password, hash }, |done| {
+            let Done::Verified(is_verified) = done else { unreachable!("{WRONG_RESULT}") };
+            Ok(is_verified)
+        })
+    }
+
+    /// 32 bytes that cannot be guessed.
+    pub fn secret(&self) -> PendingStep<'_, [u8; 32]> {
+        self.step(Step::Secret, |done| {
+            let Done::Secret(secret) = done else { unreachable!("{WRONG_RESULT}") };
+            Ok(secret)
+        })
+    }
+
+    /// Signs a text, such as an address that is valid for some time. Every node of the cluster can check it; nobody else
+    /// can make it. Letters and digits, the same for the same text.
+    pub fn sign(&self, text: &str) -> PendingStep<'_, String> {
+        self.step(Step::Sign(text.to_owned()), |done| {
+            let Done::Signature(signature) = done else { unreachable!("{WRONG_RESULT}") };
+            Ok(signature)
+        })
+    }
+
+    /// Sleeps for a duration.
+    pub fn pause(&self, duration: Duration) -> PendingStep<'_, ()> {
+        self.step(Step::Pause(duration), |_| Ok(()))
     }
 
     /// Runs steps whose queries or commands are new in this release. On `None` the operation does what the previous
-    /// release did.
+    /// release did. Do not [`join`] it with other steps.
     ///
     /// A type that is [marked as new](MaybeNew) is unsupported until the cluster is finalized, and in every repeat of a
     /// request that began before. Any other is unsupported while a node of the previous release leads its shard. Send no
     /// other command in the place of such a one, because a repeat may meet a new leader, and both would take effect.
-    ///
-    /// # Errors
-    ///
-    /// Those of `steps`.
-    pub fn if_supported<T>(
-        &mut self,
-        steps: impl FnOnce(&mut Self) -> Result<T, Stop>,
-    ) -> Result<Option<T>, Stop> {
-        let result = steps(self);
-        if std::mem::take(&mut self.is_unsupported) { Ok(None) } else { result.map(Some) }
+    pub async fn if_supported<T>(
+        &self,
+        steps: impl Future<Output = Result<T, Problem>>,
+    ) -> Result<Option<T>, Problem> {
+        let result = steps.await;
+        if self.0.is_unsupported.swap(false, Ordering::Relaxed) { Ok(None) } else { result.map(Some) }
     }
 
     /// Is unsupported where a call of `T` would be: for a command that is sent indirectly, as the step of a saga.
-    pub fn require<T: MaybeNew>(&mut self) -> Result<(), Stop> {
+    pub fn require<T: MaybeNew>(&self) -> Result<(), Problem> {
         self.check_supported(T::IS_NEW)
     }
 
     /// Refuses a new command, query or route until the cluster is finalized. That takes no step.
-    pub(crate) fn check_supported(&mut self, is_new: bool) -> Result<(), Stop> {
-        if self.release.supports(is_new) {
+    pub(crate) fn check_supported(&self, is_new: bool) -> Result<(), Problem> {
+        if self.0.release.supports(is_new) && !self.is_unsupported() {
             return Ok(());
         }
-        if self.is_suspended {
-            return Err(Stop::Suspended);
-        }
-        self.is_unsupported = true;
-        Err(Stop::Refused(not_finalized()))
+        Err(self.unsupported())
     }
 
-    /// Asks one entity. To see what has changed since an earlier step, [pause](Self::pause) in between.
-    ///
-    /// # Errors
-    ///
-    /// [`Stop`]; the entity's own refusal is the inner result.
-    pub fn ask<Q: Query>(
-        &mut self,
-        of: &<Q::Kind as Kind>::Key,
-        query: &Q,
-    ) -> Result<Result<Q::Reply, Q::Error>, Stop> {
-        self.require::<Q>()?;
-        self.ask_one(request::<Q::Kind, _>(of, Q::TAG, query)).and_then(try_decode)
+    pub(crate) fn is_unsupported(&self) -> bool {
+        self.0.is_unsupported.load(Ordering::Relaxed)
     }
 
-    /// As [`Operating::ask`], for a query that is encoded already.
-    pub fn ask_one(&mut self, request: Request) -> Result<&'a Outcome, Stop> {
-        Ok(self.answers(vec![request], Step::Ask)?.last().expect("one answer for each question"))
+    fn unsupported(&self) -> Problem {
+        self.0.is_unsupported.store(true, Ordering::Relaxed);
+        not_finalized()
     }
 
-    /// Asks many entities at once: one message for each shard among them.
-    ///
-    /// # Errors
-    ///
-    /// As [`Operating::ask`].
-    ///
-    /// # Panics
-    ///
-    /// Above [`ASKED_MAX`] queries: the caller has to send them in pages.
-    pub fn ask_many<Q: Query>(
-        &mut self,
-        questions: impl IntoIterator<Item = (<Q::Kind as Kind>::Key, Q)>,
-    ) -> Result<Answers<Q>, Stop> {
-        self.questions(questions, Step::Ask)
+    fn step<T>(&self, step: Step, decode: fn(Done) -> Result<T, Problem>) -> PendingStep<'_, T> {
+        PendingStep { done: self.perform(step, false), decode }
     }
 
-    /// Queries many entities through the read cache: an answer may be up to a second old, and is usually free. All
-    /// callers share the cache, so the entities see [`Caller::Anyone`].
-    ///
-    /// # Errors
-    ///
-    /// As [`Operating::ask`].
-    ///
-    /// # Panics
-    ///
-    /// As [`Operating::ask_many`].
-    pub fn ask_many_recent<Q: Query>(
-        &mut self,
-        questions: impl IntoIterator<Item = (<Q::Kind as Kind>::Key, Q)>,
-    ) -> Result<Answers<Q>, Stop> {
-        self.questions(questions, Step::AskRecent)
-    }
-
-    /// Asks through the read cache for an answer that depends on the caller. It is kept for each caller apart.
-    pub fn ask_recent_as_caller<Q: Query>(
-        &mut self,
-        of: <Q::Kind as Kind>::Key,
-        query: Q,
-    ) -> Result<Result<Q::Reply, Q::Error>, Stop> {
-        Ok(self.questions([(of, query)], Step::AskRecentAsCaller)?.remove(0))
-    }
-
-    /// Sends two types of queries in one step, as [`Operating::ask_many_recent`] does.
-    ///
-    /// # Errors
-    ///
-    /// As [`Operating::ask`].
-    ///
-    /// # Panics
-    ///
-    /// As [`Operating::ask_many`], for all of them together.
-    pub fn ask_both_recent<A: Query, B: Query>(
-        &mut self,
-        first: impl IntoIterator<Item = (<A::Kind as Kind>::Key, A)>,
-        second: impl IntoIterator<Item = (<B::Kind as Kind>::Key, B)>,
-    ) -> Result<(Answers<A>, Answers<B>), Stop> {
-        self.both::<A, B>(requests(first), requests(second), Step::AskRecent)
-    }
-
-    /// Sends two types of queries in one step.
-    ///
-    /// # Errors
-    ///
-    /// As [`Operating::ask_both_recent`], and it panics likewise.
-    pub fn ask_both<A: Query, B: Query>(
-        &mut self,
-        first: impl IntoIterator<Item = (<A::Kind as Kind>::Key, A)>,
-        second: impl IntoIterator<Item = (<B::Kind as Kind>::Key, B)>,
-    ) -> Result<(Answers<A>, Answers<B>), Stop> {
-        self.both::<A, B>(requests(first), requests(second), Step::Ask)
-    }
-
-    fn both<A: Query, B: Query>(
-        &mut self,
-        mut asked: Vec<Request>,
-        mut second: Vec<Request>,
-        step: fn(Vec<Request>) -> Step,
-    ) -> Result<(Answers<A>, Answers<B>), Stop> {
-        self.check_supported(A::IS_NEW && !asked.is_empty() || B::IS_NEW && !second.is_empty())?;
-        let middle = asked.len();
-        asked.append(&mut second);
-        check_count(&asked);
-        let (first, second) = self.answers(asked, step)?.split_at(middle);
-        Ok((decode_all(first)?, decode_all(second)?))
-    }
-
-    /// Asks many entities for an overview: an entity that does not answer within two seconds, because its shard has no leader,
-    /// is `None`, and does not end the operation.
-    ///
-    /// # Panics
-    ///
-    /// As [`Operating::ask_many`].
-    pub fn ask_reachable<Q: Query>(
-        &mut self,
-        questions: impl IntoIterator<Item = (<Q::Kind as Kind>::Key, Q)>,
-    ) -> Result<ReachableAnswers<Q>, Stop> {
-        let asked = requests(questions);
-        if asked.is_empty() {
-            return Ok(Vec::new());
-        }
-        self.require::<Q>()?;
-        let Done::Reached(answers) = self.step(|| Step::AskReachable(asked))? else {
-            unreachable!("{MISPLACED}")
-        };
-        answers.iter().map(|it| it.as_ref().map(try_decode).transpose()).collect()
-    }
-
-    fn questions<Q: Query>(
-        &mut self,
-        questions: impl IntoIterator<Item = (<Q::Kind as Kind>::Key, Q)>,
-        step: fn(Vec<Request>) -> Step,
-    ) -> Result<Answers<Q>, Stop> {
-        let asked = requests(questions);
-        self.check_supported(Q::IS_NEW && !asked.is_empty())?;
-        self.answers(asked, step).and_then(decode_all)
-    }
-
-    /// The encoded answers to queries. An empty list takes no step.
-    fn answers(
-        &mut self,
+    /// An empty list takes no step.
+    fn query(
+        &self,
         asked: Vec<Request>,
         step: fn(Vec<Request>) -> Step,
-    ) -> Result<&'a [Outcome], Stop> {
+        is_new: bool,
+    ) -> BoxFuture<'_, Result<Done, Problem>> {
+        assert!(asked.len() <= ASKED_MAX, "{} questions in one step", asked.len());
         if asked.is_empty() {
-            return Ok(&[]);
+            return Box::pin(std::future::ready(Ok(Done::Answers(Vec::new()))));
         }
-        let step = match (step(asked), self.asks_as) {
-            (Step::Ask(asked), Some(account)) => Step::AskAs(account, asked),
-            (step, _) => step,
-        };
-        let Done::Answers(answers) = self.step(|| step)? else { unreachable!("{MISPLACED}") };
-        Ok(answers)
-    }
-
-    /// Asks a view of the node. None if it is not there, is overloaded, or answers with no bytes. `question` runs once.
-    pub fn ask_view<Q: Data, A: Data>(
-        &mut self,
-        view: &'static str,
-        question: impl FnOnce() -> Q,
-    ) -> Result<Option<A>, Stop> {
-        let step = || Step::AskView(view, question().encoded(Release::NEWEST));
-        let Done::Viewed(answer) = self.step(step)? else { unreachable!("{MISPLACED}") };
-        let answer = answer.as_ref().filter(|it| !it.is_empty());
-        Ok(answer.map(|it| A::decode(it).expect("encoded by this program")))
-    }
-
-    /// Sends a command to one entity. A retry of the whole request does not repeat its effect.
-    ///
-    /// # Errors
-    ///
-    /// [`Stop`]; the entity's own refusal is the inner result.
-    pub fn call<C: Command>(
-        &mut self,
-        to: &<C::Kind as Kind>::Key,
-        command: &C,
-    ) -> Result<Result<C::Reply, C::Error>, Stop> {
-        self.require::<C>()?;
-        self.call_one(&|| request::<C::Kind, _>(to, C::TAG, command)).and_then(try_decode)
-    }
-
-    /// As [`Operating::call`], for a command that is encoded already.
-    pub fn call_one(&mut self, request: &dyn Fn() -> Request) -> Result<&'a Outcome, Stop> {
-        let Done::Outcome(outcome) = self.step(|| Step::Call(request()))? else {
-            unreachable!("{MISPLACED}")
-        };
-        Ok(outcome)
-    }
-
-    /// Sends a command within a second, merged with others to the same entity. There is no answer, and a crash of
-    /// the node may lose it. It is sent even if the operation then refuses.
-    pub fn gather<C: Gather>(&mut self, to: &<C::Kind as Kind>::Key, command: C) {
-        if self.release.supports(C::IS_NEW) {
-            self.gathered.push(Gathered::new(to, command));
+        match (step(asked), self.0.asks_as.get()) {
+            (Step::Ask(asked), Some(account)) => self.perform(Step::AskAs(*account, asked), is_new),
+            (step, _) => self.perform(step, is_new),
         }
     }
 
-    /// The result of a command, if it is the next step and has been performed.
-    pub(crate) fn called<C: Command>(&mut self) -> Option<Result<C::Reply, C::Error>> {
-        let (first, rest) = self.done.split_first().filter(|it| *it.0 != Done::Unsupported)?;
-        let Done::Outcome(outcome) = first else { unreachable!("{MISPLACED}") };
-        // An unknown refusal is left for `call` to report.
-        let outcome = try_decode(outcome).ok()?;
-        self.done = rest;
-        Some(outcome)
-    }
-
-    /// The result of the next step, if it has been performed.
-    pub(crate) fn step(&mut self, step: impl FnOnce() -> Step) -> Result<&'a Done, Stop> {
-        if self.is_unsupported {
-            return Err(Stop::Suspended);
-        }
-        if let Some((first, rest)) = self.done.split_first() {
-            self.done = rest;
-            self.is_unsupported = matches!(first, Done::Unsupported);
-            return if self.is_unsupported { Err(Stop::Suspended) } else { Ok(first) };
-        }
-        // A run that ignores its suspension must not request further steps.
-        if self.is_suspended {
-            return Err(Stop::Suspended);
-        }
-        let done = if let Some(performer) = self.performer {
-            performer.begin(step())
-        } else {
-            self.next = Some(step());
-            None
-        };
-        self.is_suspended = done.is_none();
-        done.ok_or(Stop::Suspended)
+    fn perform(&self, step: Step, is_new: bool) -> BoxFuture<'_, Result<Done, Problem>> {
+        Box::pin(async move {
+            self.check_supported(is_new)?;
+            let done = self.0.port.perform(&self.0.caller, step).await?;
+            if done == Done::Unsupported { Err(self.unsupported()) } else { Ok(done) }
+        })
     }
 }
-
-/// The operation is for accounts only.
-pub const NO_ACCOUNT: ProblemClass = ProblemClass { status: 401, code: "unauthenticated" };
-
-/// The request needs a release that is not finalized.
-pub const NOT_FINALIZED: ProblemClass = ProblemClass { status: 409, code: "cluster_not_finalized" };
 
 /// The problem of a request that needs a release which is not finalized.
 pub fn not_finalized() -> Problem {
@@ -427,21 +382,14 @@ pub fn not_finalized() -> Problem {
     )
 }
 
-fn requests<Q: Query>(
-    questions: impl IntoIterator<Item = (<Q::Kind as Kind>::Key, Q)>,
-) -> Vec<Request> {
+fn requests<Q: Query>(questions: impl IntoIterator<Item = (KeyOf<Q::Kind>, Q)>) -> Vec<Request> {
     // Not `collect`, which would instantiate hundreds of lines for every caller.
     let questions = questions.into_iter();
     let mut asked = Vec::with_capacity(questions.size_hint().0);
     for (of, query) in questions {
         asked.push(request::<Q::Kind, _>(&of, Q::TAG, &query));
     }
-    check_count(&asked);
     asked
-}
-
-fn check_count(asked: &[Request]) {
-    assert!(asked.len() <= ASKED_MAX, "{} questions in one step", asked.len());
 }
 
 fn request<K: Kind, D: Data>(to: &K::Key, tag: u16, request: &D) -> Request {
@@ -449,158 +397,50 @@ fn request<K: Kind, D: Data>(to: &K::Key, tag: u16, request: &D) -> Request {
     Request { to: Address { kind: K::TAG, key: to.to_bytes() }, tag, body }
 }
 
-fn decode_all<R: Data, E: Data>(outcomes: &[Outcome]) -> Result<Vec<Result<R, E>>, Stop> {
-    outcomes.iter().map(try_decode).collect()
+/// The outcome of a command, or of a single query.
+fn outcome(done: Done) -> Outcome {
+    if let Done::Outcome(outcome) = done {
+        return outcome;
+    }
+    outcomes(done).pop().expect("one answer for each question")
+}
+
+fn outcomes(done: Done) -> Vec<Outcome> {
+    let Done::Answers(outcomes) = done else { unreachable!("{WRONG_RESULT}") };
+    outcomes
+}
+
+pub(crate) fn reply<R: Data, E: Refusal>(done: Done) -> Result<R, Problem> {
+    Ok(reply_or_refusal::<R, E>(done)??)
+}
+
+fn reply_or_refusal<R: Data, E: Data>(done: Done) -> Result<Result<R, E>, Problem> {
+    decode(&outcome(done))
+}
+
+fn answers<R: Data, E: Data>(done: Done) -> Result<Vec<Result<R, E>>, Problem> {
+    let outcomes = outcomes(done);
+    let mut answers = Vec::with_capacity(outcomes.len());
+    for outcome in &outcomes {
+        answers.push(decode(outcome)?);
+    }
+    Ok(answers)
+}
+
+fn decode<R: Data, E: Data>(outcome: &Outcome) -> Result<Result<R, E>, Problem> {
+    let decoded = match outcome {
+        Outcome::Reply(bytes) => R::decode(bytes).map(Ok),
+        Outcome::Refusal(bytes) => E::decode(bytes).map(Err),
+    };
+    decoded.map_err(|_layout| undecodable(outcome, E::IS_APPLICATION))
 }
 
 /// The refusals of an application gain cases without a version, so the leader may know one that this node does not.
-fn try_decode<R: Data, E: Data>(outcome: &Outcome) -> Result<Result<R, E>, Stop> {
-    if const { E::IS_APPLICATION }
-        && let Outcome::Refusal(bytes) = outcome
-    {
-        let why = "The request was refused for a reason that only another version of the program knows. Upgrade all nodes.";
-        return E::decode(bytes)
-            .ok()
-            .map(Err)
-            .ok_or_else(|| Stop::Refused(NOT_FINALIZED.because(why)));
+fn undecodable(outcome: &Outcome, is_application: bool) -> Problem {
+    if is_application && matches!(outcome, Outcome::Refusal(_)) {
+        return NOT_FINALIZED.because(
+            "The request was refused for a reason that only another version of the program knows. Upgrade all nodes.",
+        );
     }
-    Ok(decode(outcome))
-}
-
-fn decode<R: Data, E: Data>(outcome: &Outcome) -> Result<R, E> {
-    match outcome {
-        Outcome::Reply(bytes) => Ok(R::decode(bytes).expect("encoded by the contract's entity")),
-        Outcome::Refusal(bytes) => Err(E::decode(bytes).expect("encoded by the contract's entity")),
-    }
-}
-
-// Steps of an operation: its requests to the gateway, and their results.
-
-/// A request to one entity, encoded.
-#[derive(Clone, Debug, Eq, PartialEq)]
-pub struct Request {
-    /// The receiver.
-    pub to: Address,
-    /// Tag of the command or query.
-    pub tag: u16,
-    /// The encoded command or query.
-    pub body: Bytes,
-}
-
-/// The next request of an operation.
-#[derive(Clone, Debug, Eq, PartialEq)]
-pub enum Step {
-    /// Answers to queries, in this order.
-    Ask(Vec<Request>),
-    /// Answers to queries of an account that is not the caller.
-    AskAs(Id, Vec<Request>),
-    /// Answers to queries of [`Caller::Anyone`], each at most a second old.
-    AskRecent(Vec<Request>),
-    /// Answers to queries of the caller, each at most a second old.
-    AskRecentAsCaller(Vec<Request>),
-    /// Answers to queries, without those that time out.
-    AskReachable(Vec<Request>),
-    /// The answer of a view of the node, such as the search index: its name, and the encoded question.
-    AskView(&'static str, Bytes),
-    /// The outcome of a command.
-    Call(Request),
-    /// A salted hash of a password.
-    HashPassword(String),
-    /// Whether a password matches a hash. Takes as long when there is no hash.
-    VerifyPassword {
-        /// The password that the caller gave.
-        password: String,
-        /// The stored hash.
-        hash: Option<String>,
-    },
-    /// 32 cryptographically random bytes.
-    Secret,
-    /// An id that a repeat of the request gets again.
-    Request,
-    /// The signature of a text.
-    Sign(String),
-    /// A sleep.
-    Pause(Duration),
-}
-
-impl Operating<'_> {
-    /// Has entities see an account as the caller of every later `ask`, `ask_many` and `ask_both`. Commands and
-    /// other queries keep the real caller. The route must admit only those who may read all that the account can.
-    pub fn ask_as(&mut self, account: Id) {
-        self.asks_as = Some(account);
-    }
-
-    /// Hashes a password with argon2id and a new salt.
-    pub fn hash_password(&mut self, password: &str) -> Result<String, Stop> {
-        let Done::Hash(hash) = self.step(|| Step::HashPassword(password.to_owned()))? else {
-            unreachable!("{MISPLACED}")
-        };
-        Ok(hash.clone())
-    }
-
-    /// Whether `password` has `hash`. Takes as long and says no when there is no hash.
-    pub fn verify_password(&mut self, password: &str, hash: Option<&str>) -> Result<bool, Stop> {
-        let step = || Step::VerifyPassword {
-            password: password.to_owned(),
-            hash: hash.map(ToOwned::to_owned),
-        };
-        let Done::Verified(verified) = self.step(step)? else { unreachable!("{MISPLACED}") };
-        Ok(*verified)
-    }
-
-    /// 32 bytes that cannot be guessed.
-    pub fn secret(&mut self) -> Result<[u8; 32], Stop> {
-        let Done::Secret(secret) = self.step(|| Step::Secret)? else { unreachable!("{MISPLACED}") };
-        Ok(*secret)
-    }
-
-    /// Signs a text, such as an address that is valid for some time. Every node of the cluster can check it; nobody else
-    /// can make it. Letters and digits, the same for the same text.
-    pub fn sign(&mut self, text: &str) -> Result<String, Stop> {
-        let Done::Signature(signature) = self.step(|| Step::Sign(text.to_owned()))? else {
-            unreachable!("{MISPLACED}")
-        };
-        Ok(signature.clone())
-    }
-
-    /// Sleeps for a duration.
-    pub fn pause(&mut self, duration: Duration) -> Result<(), Stop> {
-        let Done::Paused = self.step(|| Step::Pause(duration))? else {
-            unreachable!("{MISPLACED}")
-        };
-        Ok(())
-    }
-}
-
-/// The result of a [`Step`].
-#[derive(Clone, Debug, Eq, PartialEq)]
-pub enum Done {
-    /// Of [`Step::Ask`], [`Step::AskAs`], [`Step::AskRecent`] and [`Step::AskRecentAsCaller`].
-    Answers(Vec<Outcome>),
-    /// Of [`Step::AskReachable`].
-    Reached(Vec<Option<Outcome>>),
-    /// Of [`Step::AskView`]; none if the view has not answered.
-    Viewed(Option<Bytes>),
-    /// Of [`Step::Call`].
-    Outcome(Outcome),
-    /// Of [`Step::HashPassword`].
-    Hash(String),
-    /// Of [`Step::VerifyPassword`].
-    Verified(bool),
-    /// Of [`Step::Secret`].
-    Secret([u8; 32]),
-    /// Of [`Step::Request`].
-    Request(Id),
-    /// Of [`Step::Sign`].
-    Signature(String),
-    /// Of [`Step::Pause`].
-    Paused,
-    /// Of any step, during an upgrade: a node of the previous release does not know its query or command.
-    Unsupported,
-}
-
-/// Performs the steps of a running operation.
-pub trait Performer: Debug + RefUnwindSafe + Sync {
-    /// Begins a step, and returns its result if that is there at once. Otherwise the operation is suspended.
-    fn begin(&self, step: Step) -> Option<&Done>;
+    UNREADABLE.because("The answer of an entity cannot be decoded: it is corrupt, or of a later release.")
 }

@@ -10,23 +10,19 @@
 //!     total: f64,
 //! }
 //!
-//! #[data]
-//! pub struct Add {
-//!     pub price: f64,
-//! }
-//!
 //! refusals! {
 //!     pub AddError { Price => 422 "cart_price" "A price is above zero." }
 //! }
 //!
 //! #[actor("shop.cart", key = String)]
 //! impl Cart {
+//!     /// Adds an item. This declares the command `Add { price }`.
 //!     #[command(1)]
-//!     fn add(&mut self, add: Add) -> Result<f64, AddError> {
-//!         if add.price <= 0.0 {
+//!     fn add(&mut self, _: &mut Context, price: f64) -> Result<f64, AddError> {
+//!         if price <= 0.0 {
 //!             return Err(AddError::Price);
 //!         }
-//!         self.total += add.price;
+//!         self.total += price;
 //!         Ok(self.total)
 //!     }
 //! }
@@ -38,16 +34,19 @@
 //! # fn main() { assert_eq!(service().routes[0].service, "cart"); }
 //! ```
 
-pub use entity_derive::{actor, application_data as data};
+pub use entity_derive::{
+    application_actor as actor, application_data as data, application_handlers as handlers,
+    application_operation as operation,
+};
 
+#[doc(inline)]
+pub use crate::application_refusals as refusals;
 pub use crate::channel::{Audience, View};
 pub use crate::inspection::Inspection;
 pub use crate::registry::{Items, Rows};
 pub use crate::route::Of;
 pub use crate::{
-    Answer, Caller, Channel, Context, Entity, Handle, Id, Method, Never, Offset, Operating,
-    Operation, Permission, ProblemClass, Refusal, Route, Service, Setting, Stop, Stream, Table,
-    Time, Upgrade, event, key,
+    Answer, Caller, Channel, Context, Entity, Handle, Id, Method, Never, Offset, Operation, Page,
+    Permission, Problem, ProblemClass, Refusal, RequestContext, Route, Service, Setting, Stream,
+    Table, Time, Upgrade, event, join, key, streams, tables,
 };
-#[doc(inline)]
-pub use crate::{application_contract as contract, application_refusals as refusals};

@@ -1,6 +1,6 @@
 //! Refusals: HTTP status, stable code, and a message that says what to do.
 
-use crate::kind::Form;
+use crate::kind::JsonType;
 use crate::{Data, Never};
 
 /// An error response: the problem details of RFC 9457.
@@ -10,6 +10,20 @@ pub struct Problem {
     pub class: ProblemClass,
     /// A sentence that describes this occurrence, and says what to do.
     pub detail: String,
+}
+
+impl std::fmt::Display for Problem {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str(&self.detail)
+    }
+}
+
+impl std::error::Error for Problem {}
+
+impl<R: Refusal> From<R> for Problem {
+    fn from(refusal: R) -> Self {
+        refusal.problem()
+    }
 }
 
 /// A type of error response, as part of an API's contract.
@@ -34,7 +48,7 @@ impl ProblemClass {
     note = "declare the error with refusals!, which gives each case a status, a code and a sentence"
 )]
 #[doc(alias("error"))]
-pub trait Refusal: Data + Form {
+pub trait Refusal: Data + JsonType {
     /// Every problem that [`Refusal::problem`] can yield, except those of retired cases.
     const PROBLEMS: &'static [ProblemClass];
 

@@ -9,7 +9,7 @@ use crate::application::{ApplicationError, Catalog, Versions, versions};
 use crate::event::Events;
 use crate::inspection::{self, Callable, Inspection, StateFormat, TableFormat};
 use crate::kind::{
-    APPLICATION_TAGS, Answer, Command, Durability, Entity, Form, Handle, Kind, Query,
+    APPLICATION_TAGS, Answer, Command, Durability, Entity, JsonType, Handle, Query,
 };
 #[cfg(feature = "simulated")]
 use crate::layout::{Layout, Layouts};
@@ -21,7 +21,7 @@ pub use crate::tables::{Items, Rows, TableEntry, TableLike, TableSet};
 use crate::transaction::{Effects, Limit, RowRequest, TransactionScope};
 use crate::{Context, Data, DataError, Key, MaybeNew, Problem, Refusal, Release};
 
-/// Every kind that a node can run, by [`Kind::TAG`].
+/// Every kind that a node can run, by [`Kind::TAG`](crate::Kind::TAG).
 #[derive(Debug, Default)]
 pub struct Registry {
     kinds: BTreeMap<u16, KindDescriptor>,
@@ -38,7 +38,7 @@ pub struct Registry {
 }
 
 impl Registry {
-    /// Adds a kind. Does not compile unless `E` fulfils its whole contract.
+    /// Adds a kind.
     ///
     /// # Panics
     ///
@@ -105,11 +105,11 @@ impl Registry {
 /// The type-erased descriptor of a kind.
 #[derive(Debug)]
 pub struct KindDescriptor {
-    /// [`Kind::NAME`]
+    /// [`Kind::NAME`](crate::Kind::NAME)
     pub name: &'static str,
-    /// [`Kind::TAG`]
+    /// [`Kind::TAG`](crate::Kind::TAG)
     pub tag: u16,
-    /// [`Kind::DURABILITY`]
+    /// [`Kind::DURABILITY`](crate::Kind::DURABILITY)
     durability: Durability,
     /// [`Entity::is_volatile`]
     pub is_volatile: fn(&[u8]) -> bool,
@@ -260,75 +260,94 @@ pub struct ChangedState {
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct NotInContract;
 
-/// The commands of a contract, all handled by `E`. Implemented for tuples.
-pub trait CommandSet<E> {
-    /// Finds the handler for a tag and runs it.
-    fn run(
-        head: &mut E,
-        cx: &mut Context<'_, E>,
-        tag: u16,
-        body: &[u8],
-    ) -> Result<Outcome, NotInContract>;
-
-    /// Describes the commands.
-    fn entries() -> Vec<Entry>;
+/// The handler of one command or query of `E`. The macros list them in [`Entity::HANDLERS`].
+pub struct Handler<E> {
+    tag: u16,
+    entry: fn() -> Entry,
+    run: RunHandler<E>,
 }
 
-/// The queries of a contract, all answered by `E`. Implemented for tuples.
-pub trait QuerySet<E> {
-    /// Finds the handler for a tag and runs it.
-    fn run(head: &E, cx: &Context<'_, E>, tag: u16, body: &[u8]) -> Result<Outcome, NotInContract>;
+type Handled = Result<Outcome, NotInContract>;
 
-    /// Describes the queries.
-    fn entries() -> Vec<Entry>;
+enum RunHandler<E> {
+    Command(fn(&mut E, &mut Context<'_, E>, &[u8]) -> Handled),
+    Query(fn(&E, &Context<'_, E>, &[u8]) -> Handled),
+}
+
+impl<E: Entity> Handler<E> {
+    /// The handler of a command.
+    pub const fn command<C: Command<Kind = E>>() -> Self
+    where
+        E: Handle<C>,
+    {
+        Self {
+            tag: C::TAG,
+            entry: || entry::<E, C, C::Reply, C::Error>(C::TAG, C::FREES_SPACE),
+            run: RunHandler::Command(|state, cx, body| {
+                let Ok(command) = C::decode(body) else { return Err(NotInContract) };
+                Ok(encoded(state.handle(command, cx), cx.release()))
+            }),
+        }
+    }
+
+    /// The handler of a query.
+    pub const fn query<Q: Query<Kind = E>>() -> Self
+    where
+        E: Answer<Q>,
+    {
+        Self {
+            tag: Q::TAG,
+            entry: || entry::<E, Q, Q::Reply, Q::Error>(Q::TAG, true),
+            run: RunHandler::Query(|state, cx, body| {
+                let Ok(query) = Q::decode(body) else { return Err(NotInContract) };
+                Ok(encoded(state.answer(query, cx), cx.release()))
+            }),
+        }
+    }
+
+    pub(crate) fn handle(state: &mut E, cx: &mut Context<'_, E>, tag: u16, body: &[u8]) -> Handled {
+        for block in E::HANDLERS {
+            for handler in *block {
+                if let (true, RunHandler::Command(run)) = (handler.tag == tag, &handler.run) {
+                    return run(state, cx, body);
+                }
+            }
+        }
+        Err(NotInContract)
+    }
+
+    pub(crate) fn answer(state: &E, cx: &Context<'_, E>, tag: u16, body: &[u8]) -> Handled {
+        for block in E::HANDLERS {
+            for handler in *block {
+                if let (true, RunHandler::Query(run)) = (handler.tag == tag, &handler.run) {
+                    return run(state, cx, body);
+                }
+            }
+        }
+        Err(NotInContract)
+    }
+
+    /// Describes the commands or the queries, in the order of their tags.
+    fn entries(of_queries: bool) -> Vec<Entry> {
+        let mut entries = Vec::new();
+        for block in E::HANDLERS {
+            for handler in *block {
+                if matches!(handler.run, RunHandler::Query(_)) == of_queries {
+                    entries.push((handler.entry)());
+                }
+            }
+        }
+        by_tag(entries)
+    }
+}
+
+fn by_tag(mut entries: Vec<Entry>) -> Vec<Entry> {
+    entries.sort_by_key(|it| it.tag);
+    entries
 }
 
 macro_rules! sets {
     ($($name:ident)*) => {
-        impl<E: Entity, $($name,)*> CommandSet<E> for ($($name,)*)
-        where $($name: Command<Kind = E::Kind>, E: Handle<$name>,)*
-        {
-            fn run(
-                _head: &mut E,
-                _cx: &mut Context<'_, E>,
-                tag: u16,
-                _body: &[u8],
-            ) -> Result<Outcome, NotInContract> {
-                $(if tag == $name::TAG {
-                    let command = $name::decode(_body).or(Err(NotInContract))?;
-                    return Ok(encoded(_head.handle(command, _cx), _cx.release()));
-                })*
-                let _ = tag;
-                Err(NotInContract)
-            }
-
-            fn entries() -> Vec<Entry> {
-                vec![$(entry::<E, $name, $name::Reply, $name::Error>($name::TAG, $name::FREES_SPACE),)*]
-            }
-        }
-
-        impl<E: Entity, $($name,)*> QuerySet<E> for ($($name,)*)
-        where $($name: Query<Kind = E::Kind>, E: Answer<$name>,)*
-        {
-            fn run(
-                _head: &E,
-                _cx: &Context<'_, E>,
-                tag: u16,
-                _body: &[u8],
-            ) -> Result<Outcome, NotInContract> {
-                $(if tag == $name::TAG {
-                    let query = $name::decode(_body).or(Err(NotInContract))?;
-                    return Ok(encoded(_head.answer(query, _cx), _cx.release()));
-                })*
-                let _ = tag;
-                Err(NotInContract)
-            }
-
-            fn entries() -> Vec<Entry> {
-                vec![$(entry::<E, $name, $name::Reply, $name::Error>($name::TAG, true),)*]
-            }
-        }
-
         impl<$($name: TableLike,)*> TableSet for ($($name,)*) {
             fn formats() -> Vec<TableFormat> {
                 vec![$($name::format(),)*]
@@ -346,7 +365,7 @@ macro_rules! sets {
     };
 }
 
-/// Implements the set traits for tuples of all lengths, up to that of the given list.
+/// Implements [`TableSet`] for tuples of all lengths, up to that of the given list.
 macro_rules! all_sets {
     ([$($name:ident)*]) => { sets!($($name)*); };
     ([$($name:ident)*] $next:ident $($rest:ident)*) => {
@@ -354,7 +373,7 @@ macro_rules! all_sets {
         all_sets!([$($name)* $next] $($rest)*);
     };
 }
-all_sets!([] A B C D F G H I J K L M N O P Q R S T U V W X Y Z A2 B2 C2 D2 F2 G2 H2 I2 J2 K2 L2 M2 N2 O2 P2 Q2 R2 S2 T2 U2 V2 W2 X2);
+all_sets!([] A B C D F G H I J K L M N O P Q R S T U V W X Y Z A2 B2 C2 D2 F2 G2 H2 I2);
 
 fn encoded<R: Data, F: Data>(result: Result<R, F>, release: Release) -> Outcome {
     match result {
@@ -369,12 +388,12 @@ impl KindDescriptor {
         E: Entity,
     {
         Self {
-            name: E::Kind::NAME,
-            tag: E::Kind::TAG,
-            durability: E::Kind::DURABILITY,
+            name: E::NAME,
+            tag: E::TAG,
+            durability: E::DURABILITY,
             is_volatile: E::is_volatile,
-            commands: <E::Kind as Kind>::Commands::entries(),
-            queries: <E::Kind as Kind>::Queries::entries(),
+            commands: Handler::<E>::entries(false),
+            queries: Handler::<E>::entries(true),
             tables: E::Tables::entries(),
             inspection: E::INSPECTION,
             format: if const { E::INSPECTION.shows_values() } {
@@ -382,15 +401,15 @@ impl KindDescriptor {
             } else {
                 None
             },
-            is_key: |bytes| <E::Kind as Kind>::Key::from_bytes(bytes).is_some(),
+            is_key: |bytes| E::Key::from_bytes(bytes).is_some(),
             show_key: |bytes| {
-                let key = <E::Kind as Kind>::Key::from_bytes(bytes);
+                let key = E::Key::from_bytes(bytes);
                 key.map_or_else(|| format!("{bytes:02x?}"), |key| key.to_string())
             },
-            key_of: |text| text.parse::<<E::Kind as Kind>::Key>().ok().map(|key| key.to_bytes()),
+            key_of: |text| text.parse::<E::Key>().ok().map(|key| key.to_bytes()),
             load: crate::active::load::<E>,
             is_application: E::IS_APPLICATION,
-            key_fingerprint: <E::Kind as Kind>::Key::KEY_FINGERPRINT,
+            key_fingerprint: E::Key::KEY_FINGERPRINT,
             versions: versions::<E>,
             #[cfg(feature = "simulated")]
             head: Layout::of::<E>(),
@@ -427,7 +446,7 @@ impl KindDescriptor {
     }
 }
 
-fn entry<E: Entity, R: Data + Form, Reply: Data + Form, Error: Refusal>(
+fn entry<E: Entity, R: Data + JsonType, Reply: Data + JsonType, Error: Refusal>(
     tag: u16,
     frees_space: bool,
 ) -> Entry {
@@ -454,7 +473,7 @@ fn entry<E: Entity, R: Data + Form, Reply: Data + Form, Error: Refusal>(
 }
 
 /// The JSON of an encoded value. Executors call it, so an application's upgrade that panics makes it unreadable.
-pub(crate) fn show<D: Data + Form>(bytes: &[u8]) -> Result<String, DataError> {
+pub(crate) fn show<D: Data + JsonType>(bytes: &[u8]) -> Result<String, DataError> {
     let show = || D::decode(bytes).map(|value| text(serde_json::to_string(&value)));
     if const { D::IS_APPLICATION } {
         std::panic::catch_unwind(show).unwrap_or(Err(DataError::Invalid))

@@ -1,6 +1,6 @@
 //! HTTP routes of operations: method, path, schema.
 //!
-//! Services declare routes in their `service.rs`; the gateway serves them and describes them in `OpenAPI`.
+//! Services declare routes in their `service()`; the gateway serves them and describes them in `OpenAPI`.
 //! A route that is one command to one entity, or one query, needs no code at all.
 
 use std::borrow::Cow;
@@ -8,16 +8,18 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::str::FromStr;
 
-use schemars::{Schema, SchemaGenerator};
-use serde::{Deserialize, Deserializer};
+use futures::future::BoxFuture;
+use schemars::{JsonSchema, Schema, SchemaGenerator};
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::value::to_raw_value;
 use serde_json::{Map, Value};
 
-use crate::kind::{Form, Kind};
+use crate::kind::Kind;
 use crate::names::{folder_name, type_name};
-use crate::operation::{NOT_FINALIZED, Operating, Operation, Stop};
+use crate::operation::{Done, NOT_FINALIZED, Operation, RequestContext, reply};
 use crate::reply::{Content, Redirect, Reply, ReplyForm};
-use crate::{Caller, Command, MaybeNew, Permission, ProblemClass, Query, Refusal};
+use crate::{Caller, Command, Data, MaybeNew, Permission, Problem, ProblemClass, Query, Refusal};
 
 /// An HTTP method.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
@@ -83,7 +85,10 @@ pub struct Input {
     pub fields: Map<String, Value>,
 }
 
-type Run = dyn Fn(&Input, &mut Operating<'_>) -> Result<Reply, Stop> + Send + Sync;
+type Running<'a> = BoxFuture<'a, Result<Reply, Problem>>;
+
+/// Parses the input of a route, and prepares its steps.
+type Start = for<'a> fn(&Route, &Input, &'a RequestContext) -> Result<Running<'a>, Problem>;
 
 /// One route.
 pub struct Route {
@@ -122,7 +127,7 @@ pub struct Route {
     /// The tag and name of the kind that it leads to, and which entity. An operation has none.
     pub(crate) target: Option<(u16, &'static str, Of)>,
     is_new: bool,
-    run: Box<Run>,
+    start: Start,
 }
 
 impl fmt::Debug for Route {
@@ -139,67 +144,52 @@ pub const NOT_FOUND: ProblemClass = ProblemClass { status: 404, code: "not_found
 
 impl Route {
     /// A route that sends one command to one entity.
-    pub fn command<C>(method: Method, path: &'static str, of: Of) -> Self
-    where
-        C: Command + Sync,
-    {
-        let run = move |input: &Input, cx: &mut Operating<'_>| {
-            // The replay after the command only needs to return its outcome.
-            if let Some(outcome) = cx.called::<C>() {
-                return Ok(json(&outcome?));
-            }
-            let (key, command) = parse::<<C::Kind as Kind>::Key, C>(of, input, cx)?;
-            Ok(json(&cx.call(&key, &command)??))
+    pub fn command<C: Command>(method: Method, path: &'static str, of: Of) -> Self {
+        let start: Start = |route, input, cx| {
+            let (key, command) = parse::<<C::Kind as Kind>::Key, C>(route, input, cx)?;
+            Ok(Box::pin(cx.call_with(&key, &command, reply_json::<C::Reply, C::Error>)))
         };
-        Self::new::<C, C::Reply>(method, path, C::Error::PROBLEMS.to_vec(), Box::new(run))
+        Self::new::<C, C::Reply>(method, path, C::Error::PROBLEMS.to_vec(), start)
             .leading_to(C::Kind::TAG, C::Kind::NAME, of)
             .marked_as::<C>()
     }
 
     /// A route that asks one query of one entity.
-    pub fn query<Q>(path: &'static str, of: Of) -> Self
-    where
-        Q: Query + Sync,
-    {
-        let run = move |input: &Input, cx: &mut Operating<'_>| {
-            let (key, query) = parse::<<Q::Kind as Kind>::Key, Q>(of, input, cx)?;
-            Ok(json(&cx.ask(&key, &query)??))
+    pub fn query<Q: Query>(path: &'static str, of: Of) -> Self {
+        let start: Start = |route, input, cx| {
+            let (key, query) = parse::<<Q::Kind as Kind>::Key, Q>(route, input, cx)?;
+            Ok(Box::pin(cx.ask_with(&key, &query, reply_json::<Q::Reply, Q::Error>)))
         };
-        Self::new::<Q, Q::Reply>(Method::Get, path, Q::Error::PROBLEMS.to_vec(), Box::new(run))
+        Self::new::<Q, Q::Reply>(Method::Get, path, Q::Error::PROBLEMS.to_vec(), start)
             .leading_to(Q::Kind::TAG, Q::Kind::NAME, of)
             .marked_as::<Q>()
     }
 
     /// A route to an operation. Parts of the path are fields of the operation.
     pub fn operation<O: Operation>(method: Method, path: &'static str) -> Self {
-        let run =
-            |input: &Input, cx: &mut Operating<'_>| Ok(json(&fields::<O>(input, None)?.run(cx)?));
-        Self::new::<O, O::Reply>(method, path, O::problems(), Box::new(run))
+        let start: Start = |_, input, cx| operate::<O>(input, cx, |it| json(&it));
+        Self::new::<O, O::Reply>(method, path, O::problems(), start)
     }
 
     /// A route that redirects.
     pub fn redirect<O: Operation<Reply = Redirect>>(path: &'static str) -> Self {
-        let run = |input: &Input, cx: &mut Operating<'_>| {
-            Ok(Reply::Redirect(fields::<O>(input, None)?.run(cx)?))
-        };
-        let route = Self::new::<O, Redirect>(Method::Get, path, O::problems(), Box::new(run));
+        let start: Start = |_, input, cx| operate::<O>(input, cx, Reply::Redirect);
+        let route = Self::new::<O, Redirect>(Method::Get, path, O::problems(), start);
         Self { form: ReplyForm::Redirect, ..route }
     }
 
     /// A route that answers with bytes of a type, such as `image/svg+xml`.
     pub fn content<O: Operation<Reply = Content>>(path: &'static str, of: &'static str) -> Self {
-        let run = |input: &Input, cx: &mut Operating<'_>| {
-            Ok(Reply::Content(fields::<O>(input, None)?.run(cx)?))
-        };
-        let route = Self::new::<O, Content>(Method::Get, path, O::problems(), Box::new(run));
+        let start: Start = |_, input, cx| operate::<O>(input, cx, Reply::Content);
+        let route = Self::new::<O, Content>(Method::Get, path, O::problems(), start);
         Self { form: ReplyForm::Content(of), ..route }
     }
 
-    fn new<F: Form, R: Form>(
+    fn new<F: JsonSchema, R: JsonSchema>(
         method: Method,
         path: &'static str,
         problems: Vec<ProblemClass>,
-        run: Box<Run>,
+        start: Start,
     ) -> Self {
         Self {
             method,
@@ -220,7 +210,7 @@ impl Route {
             max_age_seconds: None,
             target: None,
             is_new: false,
-            run,
+            start,
         }
     }
 
@@ -310,36 +300,51 @@ impl Route {
         self.path.split('/').filter_map(|part| part.strip_prefix('{')?.strip_suffix('}'))
     }
 
-    /// Runs the operation once; see [`crate::operation`].
-    ///
-    /// [`Stop`]
-    pub fn run(&self, input: &Input, cx: &mut Operating<'_>) -> Result<Reply, Stop> {
+    /// Runs its command, query or operation.
+    pub async fn run(&self, input: &Input, cx: &RequestContext) -> Result<Reply, Problem> {
         cx.check_supported(self.is_new)?;
-        (self.run)(input, cx)
+        (self.start)(self, input, cx)?.await
     }
 }
 
-fn parse<K: FromStr, F: Form>(of: Of, input: &Input, cx: &Operating<'_>) -> Result<(K, F), Stop> {
-    let (name, text) = key_text(of, input, cx)?;
+fn operate<'a, O: Operation>(
+    input: &Input,
+    cx: &'a RequestContext,
+    reply: fn(O::Reply) -> Reply,
+) -> Result<Running<'a>, Problem> {
+    let operation = fields::<O>(input, None)?;
+    Ok(Box::pin(async move { operation.run(cx).await.map(reply) }))
+}
+
+fn reply_json<R: Data + Serialize, E: Refusal>(done: Done) -> Result<Reply, Problem> {
+    Ok(json(&reply::<R, E>(done)?))
+}
+
+fn parse<K: FromStr, F: DeserializeOwned>(
+    route: &Route,
+    input: &Input,
+    cx: &RequestContext,
+) -> Result<(K, F), Problem> {
+    let (name, text) = key_text(route, input, cx)?;
     let Ok(key) = text.parse() else { return Err(not_found(name, &text)) };
     Ok((key, fields(input, Some(name))?))
 }
 
 /// The name and the text of the entity's key in a request.
-fn key_text(of: Of, input: &Input, cx: &Operating<'_>) -> Result<(&'static str, String), Stop> {
-    Ok(match of {
+fn key_text(route: &Route, input: &Input, cx: &RequestContext) -> Result<(&'static str, String), Problem> {
+    Ok(match route.target.expect("the route leads to an entity").2 {
         Of::Caller => ("account", cx.account()?.to_string()),
         Of::Path(name) => (name, input.path.get(name).expect("declared in the path").clone()),
         Of::Only(key) => ("entity", key.to_owned()),
     })
 }
 
-fn not_found(name: &str, text: &str) -> Stop {
-    Stop::Refused(NOT_FOUND.because(format!("There is no {name} called {text:?}.")))
+fn not_found(name: &str, text: &str) -> Problem {
+    NOT_FOUND.because(format!("There is no {name} called {text:?}."))
 }
 
 /// Deserializes the fields of a request. It is instantiated for every route: keep it small.
-fn fields<F: Form>(input: &Input, but: Option<&str>) -> Result<F, Stop> {
+fn fields<F: DeserializeOwned>(input: &Input, but: Option<&str>) -> Result<F, Problem> {
     serde_path_to_error::deserialize(&*merged(input, but)).map_err(invalid)
 }
 
@@ -356,16 +361,16 @@ fn merged<'a>(input: &'a Input, but: Option<&str>) -> Cow<'a, Map<String, Value>
     clippy::needless_pass_by_value,
     reason = "a closure would be instantiated for every route"
 )]
-fn invalid(error: serde_path_to_error::Error<serde_json::Error>) -> Stop {
+fn invalid(error: serde_path_to_error::Error<serde_json::Error>) -> Problem {
     let (path, reason) = (error.path(), error.inner());
     let detail = match path.iter().next() {
         Some(_) => format!("The field {:?} does not fit: {reason}.", path.to_string()),
         None => format!("The input does not fit: {reason}."),
     };
-    Stop::Refused(INVALID_INPUT.because(detail))
+    INVALID_INPUT.because(detail)
 }
 
-fn json<R: Form>(reply: &R) -> Reply {
+fn json<R: Serialize>(reply: &R) -> Reply {
     Reply::Json(to_raw_value(reply).expect("a reply is plain data"))
 }
 

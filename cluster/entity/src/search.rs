@@ -86,7 +86,7 @@ pub type MapRow<K, T> =
     fn(<K as Kind>::Key, <T as Table>::Key, <T as Table>::Row, &Related) -> Option<Document>;
 
 /// Maps an entity with its key.
-pub type MapEntity<E> = fn(<<E as Entity>::Kind as Kind>::Key, E, &Related) -> Option<Document>;
+pub type MapEntity<E> = fn(<E as Kind>::Key, E, &Related) -> Option<Document>;
 
 impl Searchable {
     /// The rows of a table. Those for which `document` yields nothing are not found.
@@ -111,7 +111,7 @@ impl Searchable {
             Ok(document(key(it.entity)?, head, it.related))
         };
         Self {
-            kind: E::Kind::TAG,
+            kind: E::TAG,
             table: None,
             related: Vec::new(),
             continuation: None,

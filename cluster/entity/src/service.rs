@@ -71,7 +71,7 @@ impl Service {
         self
     }
 
-    /// Adds an entity. Does not compile unless `E` fulfils its whole contract.
+    /// Adds an entity.
     #[must_use]
     pub fn entity<E>(mut self) -> Self
     where

@@ -69,7 +69,7 @@ pub use app::App;
 #[doc(inline)]
 pub use authentication as auth;
 pub use base::{accounts, ids, jobs, realtime, sagas, schedules};
-pub use entity::prelude::{actor, contract, data, refusals};
+pub use entity::prelude::{actor, data, handlers, operation, refusals};
 pub use entity::*;
 pub use gateway::Plugin;
 #[doc(inline)]

@@ -2,7 +2,7 @@
 
 use std::panic::resume_unwind;
 
-use entity::kind::Form;
+use entity::kind::JsonType;
 use entity::transaction::{Limit, UnwindReason};
 use entity::{Context, Entity, Id, Key, Time, data};
 
@@ -81,7 +81,7 @@ pub struct Place {
 
 impl NewJob {
     /// A job that may begin at once, with the JSON of `payload`.
-    pub fn new(id: JobId, payload: &impl Form) -> Self {
+    pub fn new(id: JobId, payload: &impl JsonType) -> Self {
         let payload = serde_json::to_string(payload).expect("plain data has a JSON form");
         Self::of_text(id, payload)
     }

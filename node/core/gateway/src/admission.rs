@@ -15,13 +15,14 @@ use cluster::request::Trace;
 use entity::digest::sha256;
 use entity::reply::Reply;
 use entity::route::{Access, Input};
-use entity::{Caller, Operating, Permission, Problem, Stop};
+use entity::{Caller, Permission, Problem, RequestContext};
+use futures::future::BoxFuture;
 use tokio::time::{Instant, timeout_at};
 
 use crate::Gateway;
 use crate::audit::AuditActor;
 use crate::delegation::{audited, unsupported};
-use crate::driver::RequestScope;
+use crate::driver::{RequestScope, AnyReply, StartOperation, erase, typed};
 use crate::endpoint::Endpoint;
 use crate::idempotency::IdempotencyKey;
 use crate::keys::{ApiKey, check_key, is_key, scope_missing};
@@ -364,7 +365,8 @@ impl Pass {
             input
         });
         let input = with_session.as_ref().unwrap_or(input);
-        self.schedule(weight_of(endpoint), |cx| endpoint.run(input, cx)).await
+        let start = erase(|cx| async move { endpoint.run(input, &cx).await });
+        typed(self.schedule(weight_of(endpoint), start)).await
     }
 
     async fn serve_operator(&self, endpoint: &Endpoint, input: &Input) -> Result<Reply, Problem> {
@@ -378,9 +380,8 @@ impl Pass {
             check_key(key, &permission, route.method.name(), resource)?;
         }
         gateway.check_limit(endpoint, input)?;
-        let begin = || self.drive_anew(|cx| endpoint.run(input, cx));
-        let running =
-            gateway.scheduler.run(self.flow(), weight_of(endpoint), Some(self.deadline()), begin);
+        let start = erase(|cx| async move { endpoint.run(input, &cx).await });
+        let running = typed(self.schedule_anew(weight_of(endpoint), Some(self.deadline()), start));
         let (recorder, named) = (&gateway.recorder, (route.name, route.path));
         let is_read = route.method == entity::Method::Get;
         let recording = if is_read {
@@ -410,20 +411,15 @@ impl Pass {
     /// # Errors
     ///
     /// The node is overloaded, the operation refuses, or a step of it fails.
-    pub fn run<T>(
-        &self,
-        operation: impl Fn(&mut Operating<'_>) -> Result<T, Stop>,
-    ) -> impl Future<Output = Result<T, Problem>> {
-        self.schedule(Weight::Write, operation)
+    pub fn run<'a, T: Send + 'static, F: Future<Output = Result<T, Problem>> + Send + 'a>(&'a self, operation: impl Fn(RequestContext) -> F + Send + Sync + 'a) -> impl Future<Output = Result<T, Problem>> + Send + 'a {
+        typed(self.schedule(Weight::Write, erase(operation)))
     }
 
-    fn schedule<T>(
-        &self,
-        weight: Weight,
-        operation: impl Fn(&mut Operating<'_>) -> Result<T, Stop>,
-    ) -> impl Future<Output = Result<T, Problem>> {
-        let begin = || self.gateway.driver.run(&self.drive, operation);
-        self.gateway.scheduler.run(self.flow(), weight, Some(self.deadline()), begin)
+    fn schedule<'a>(&'a self, weight: Weight, start: Box<StartOperation<'a>>) -> Running<'a> {
+        Box::pin(async move {
+            let begin = || self.gateway.driver.run_erased(&self.drive, &*start);
+            self.gateway.scheduler.run(self.flow(), weight, Some(self.deadline()), begin).await
+        })
     }
 
     fn flow(&self) -> Flow {
@@ -442,41 +438,38 @@ impl Pass {
     }
 
     /// Runs an operation as the caller, with a deadline of its own: after a body that streams, or a long poll.
-    pub async fn run_anew<T>(
-        &self,
-        operation: impl Fn(&mut Operating<'_>) -> Result<T, Stop>,
-    ) -> Result<T, Problem> {
-        self.gateway
-            .scheduler
-            .run(self.flow(), Weight::Write, None, || self.drive_anew(operation))
-            .await
+    pub fn run_anew<'a, T: Send + 'static, F: Future<Output = Result<T, Problem>> + Send + 'a>(&'a self, operation: impl Fn(RequestContext) -> F + Send + Sync + 'a) -> impl Future<Output = Result<T, Problem>> + Send + 'a {
+        typed(self.schedule_anew(Weight::Write, None, erase(operation)))
+    }
+
+    /// Waits for its turn until `turn_until`. The request timeout begins after that.
+    fn schedule_anew<'a>(&'a self, weight: Weight, turn_until: Option<Instant>, start: Box<StartOperation<'a>>) -> Running<'a> {
+        let begin = move || async move {
+            let deadline = Instant::now() + self.gateway.request_timeout;
+            let drive = RequestScope { deadline, ..self.drive.clone() };
+            self.gateway.driver.run_erased(&drive, &*start).await
+        };
+        Box::pin(self.gateway.scheduler.run(self.flow(), weight, turn_until, begin))
     }
 
     /// Like [`Pass::run_anew`], for slow handlers. Retries for a leader until `retry_until`, and waits until `deadline`
     /// for one that confirms that it is working on the request.
-    pub async fn run_long<T>(
-        &self,
-        retry_until: Instant,
-        deadline: Instant,
-        operation: impl Fn(&mut Operating<'_>) -> Result<T, Stop>,
-    ) -> Result<T, Problem> {
-        let (mut driver, drive) =
-            (self.gateway.driver.clone(), RequestScope { deadline, ..self.drive.clone() });
-        driver.client = driver.client.retried_for(retry_until - Instant::now());
-        self.gateway
-            .scheduler
-            .run(self.flow(), Weight::Write, None, || driver.run(&drive, operation))
-            .await
+    pub fn run_long<'a, T: Send + 'static, F: Future<Output = Result<T, Problem>> + Send + 'a>(&'a self, retry_until: Instant, deadline: Instant, operation: impl Fn(RequestContext) -> F + Send + Sync + 'a) -> impl Future<Output = Result<T, Problem>> + Send + 'a {
+        typed(self.schedule_long(retry_until, deadline, erase(operation)))
     }
 
-    async fn drive_anew<T>(
-        &self,
-        operation: impl Fn(&mut Operating<'_>) -> Result<T, Stop>,
-    ) -> Result<T, Problem> {
-        let deadline = Instant::now() + self.gateway.request_timeout;
-        self.gateway.driver.run(&RequestScope { deadline, ..self.drive.clone() }, operation).await
+    fn schedule_long<'a>(&'a self, retry_until: Instant, deadline: Instant, start: Box<StartOperation<'a>>) -> Running<'a> {
+        Box::pin(async move {
+            let (mut driver, drive) =
+                (self.gateway.driver.clone(), RequestScope { deadline, ..self.drive.clone() });
+            driver.client = driver.client.retried_for(retry_until - Instant::now());
+            let begin = || driver.run_erased(&drive, &*start);
+            self.gateway.scheduler.run(self.flow(), Weight::Write, None, begin).await
+        })
     }
 }
+
+type Running<'a> = BoxFuture<'a, Result<AnyReply, Problem>>;
 
 fn weight_of(endpoint: &Endpoint) -> Weight {
     if endpoint.route.method == entity::Method::Get { Weight::Read } else { Weight::Write }

@@ -1,10 +1,10 @@
-//! Operation driver: performs each step that an operation asks for. If it has to wait for one, it runs the
-//! operation again with the result.
+//! Operation driver: performs each step that an operation awaits, and resumes it with the result.
 //!
 //! A request with an `Idempotency-Key` takes the way of `keyed_run`. Only where there are no checkpoints does it stay
 //! here: in a cluster of release 4, and for a key that was first used there. Its commands are then named by position,
 //! so it takes the path of release 4 even after `roost finalize`: a repeat has to find their replies.
 
+use std::any::Any;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
@@ -19,10 +19,11 @@ use cluster::operator::TrackMessages;
 use cluster::request::{Answer, Failure, RequestId, Trace};
 use cluster::slots::{META, ShardId};
 use config::Config;
-use entity::operation::{Done, Operating, Request, STEPS_MAX, Step, Stop, not_finalized};
+use entity::operation::{Done, Request, Step, UNREADABLE};
 use entity::registry::Outcome;
-use entity::{Backoff, Caller, Data, Id, Problem, Release};
+use entity::{Backoff, Caller, Data, Execution, Id, Problem, Progress, Release, RequestContext};
 use futures::FutureExt;
+use futures::future::BoxFuture;
 use runtime::calls::ask;
 use runtime::client::Client;
 use runtime::meta;
@@ -33,16 +34,42 @@ use tokio::time::{Instant, sleep, timeout, timeout_at};
 use crate::batcher::CommandBatcher;
 use crate::idempotency::IdempotencyKey;
 use crate::idempotency_entity;
-use crate::in_place::{InPlace, StartedStep};
 use crate::keyed_run::RunAbort;
 use crate::passwords::Passwords;
 use crate::ports::Ports;
-use crate::problem::{Effect, INTERNAL, OUTCOME_UNKNOWN, is_repeated, late};
+use crate::problem::{Effect, OUTCOME_UNKNOWN, is_repeated, late};
 use crate::signer::Signer;
 use crate::write_check::WriteChecker;
 
 /// How long [`Step::AskReachable`] waits: longer than a typical leader election.
 const REACHABLE_MAX: Duration = Duration::from_secs(2);
+
+/// The reply of an operation with its type erased, so that the driver is compiled once.
+pub(crate) type AnyReply = Box<dyn Any + Send>;
+
+/// Starts an operation. A request with an `Idempotency-Key` starts it again when it finds an earlier attempt.
+pub(crate) type StartOperation<'a> =
+    dyn Fn(&Caller, Release) -> Execution<'a, AnyReply> + Send + Sync + 'a;
+
+/// Erases the types of an operation.
+pub(crate) fn erase<'a, T: Send + 'static, F: Future<Output = Result<T, Problem>> + Send + 'a>(
+    operation: impl Fn(RequestContext) -> F + Send + Sync + 'a,
+) -> Box<StartOperation<'a>> {
+    Box::new(move |caller, release| {
+        Execution::new(caller, release, |cx| operation(cx).map(boxed::<T>))
+    })
+}
+
+fn boxed<T: Send + 'static>(result: Result<T, Problem>) -> Result<AnyReply, Problem> {
+    Ok(Box::new(result?))
+}
+
+/// Restores the type of the reply of an [erased](erase) operation.
+pub(crate) async fn typed<T: 'static>(
+    running: BoxFuture<'_, Result<AnyReply, Problem>>,
+) -> Result<T, Problem> {
+    Ok(*running.await?.downcast().expect("it is the reply of this operation"))
+}
 
 /// The executor of operations.
 #[derive(Clone, Debug)]
@@ -91,20 +118,35 @@ impl Driver {
         }
     }
 
-    /// Reruns the operation after each step, until it replies or refuses.
-    pub async fn run<T>(
+    /// Runs an operation until it replies or refuses.
+    pub fn run<'a, T: Send + 'static, F: Future<Output = Result<T, Problem>> + Send + 'a>(
+        &'a self,
+        drive: &'a RequestScope,
+        operation: impl Fn(RequestContext) -> F + Send + Sync + 'a,
+    ) -> impl Future<Output = Result<T, Problem>> + Send + 'a {
+        typed(self.run_boxed(drive, erase(operation)))
+    }
+
+    fn run_boxed<'a>(
+        &'a self,
+        drive: &'a RequestScope,
+        start: Box<StartOperation<'a>>,
+    ) -> BoxFuture<'a, Result<AnyReply, Problem>> {
+        Box::pin(async move { self.run_erased(drive, &*start).await })
+    }
+
+    pub(crate) async fn run_erased(
         &self,
         drive: &RequestScope,
-        mut operation: impl Fn(&mut Operating<'_>) -> Result<T, Stop>,
-    ) -> Result<T, Problem> {
+        start: &StartOperation<'_>,
+    ) -> Result<AnyReply, Problem> {
         let mut taken = OperationProgress::default();
         let is_upgraded = self.is_upgraded(drive.deadline).await.ok_or_else(late)?;
         if let Some(key) = &drive.key
             && (key.has_token_ended || is_upgraded)
         {
-            // Boxed to keep the future small for other requests. A unique borrow, since the operation need not be
-            // `Sync`.
-            match Box::pin(self.run_keyed(drive, key, &mut operation)).await {
+            // Boxed to keep the future small for other requests.
+            match Box::pin(self.run_keyed(drive, key, start)).await {
                 Ok(reply) => return Ok(reply),
                 Err(RunAbort::Problem(problem)) => return Err(problem),
                 Err(RunAbort::NoCheckpoint) => taken.is_repeat = true,
@@ -112,52 +154,34 @@ impl Driver {
         }
         let release =
             if is_upgraded && !taken.is_repeat { Release::NEWEST } else { Release::OLDEST };
-        let (mut done, caught_up) = (Vec::new(), CaughtUp::default());
-        while done.len() <= STEPS_MAX {
-            let begun = {
-                let begin = |step| self.begin_step(drive, step, &caught_up);
-                let in_place = InPlace::new(&begin, STEPS_MAX - done.len());
-                let mut cx = Operating::new(&drive.caller, &done)
-                    .with_release(release)
-                    .with_performer(&in_place);
-                let result = if taken.may_differ(&done) {
-                    // The reply stored under a request id may be that of another command, which the operation cannot
-                    // decode.
-                    catch_unwind(AssertUnwindSafe(|| operation(&mut cx)))
-                        .map_err(|_panic| not_repeatable())?
-                } else {
-                    operation(&mut cx)
-                };
-                match result {
-                    Ok(reply) => {
-                        if drive.is_counted {
-                            self.batcher.take(cx.into_gathered());
-                        }
-                        return Ok(reply);
-                    }
-                    Err(Stop::Refused(problem)) => {
-                        if drive.is_counted {
-                            self.batcher.take(cx.into_gathered());
-                        }
-                        let is_doubtful = taken.may_differ(&done) && taken.calls == 0;
-                        return Err(if is_doubtful { not_repeatable() } else { problem });
-                    }
-                    Err(Stop::Suspended) => in_place.end(&mut done).ok_or_else(not_finalized)?,
-                }
+        let (mut execution, caught_up) = (start(&drive.caller, release), CaughtUp::default());
+        let result = loop {
+            let progress = if taken.may_differ {
+                // The reply stored under a request id may be that of another command.
+                catch_unwind(AssertUnwindSafe(|| execution.resume()))
+                    .map_err(|_panic| not_repeatable())?
+            } else {
+                execution.resume()
             };
-            let may_have_happened =
-                taken.calls > 0 || matches!(begun, StartedStep::Left(Step::Call(_)));
-            let performed = match begun {
-                StartedStep::Running(running) => timeout_at(drive.deadline, running).await,
-                StartedStep::Left(step) => {
-                    taken.only_recalls = taken.may_differ(&done);
-                    timeout_at(drive.deadline, self.perform(drive, step, &mut taken)).await
-                }
+            let step = match progress {
+                Progress::Step(step) => step,
+                Progress::Finished(result) => break result,
             };
+            let may_have_happened = taken.calls > 0 || matches!(step, Step::Call(_));
+            let performing = self.perform(drive, step, &caught_up, &mut taken);
+            let performed = timeout_at(drive.deadline, performing).await;
             let performed = performed.unwrap_or_else(|_late| Err(too_late(may_have_happened)));
-            done.push(self.or_unsupported(performed).map_err(|it| after(it, taken.calls))?);
+            let done = self.or_unsupported(performed).map_err(|it| after(it, taken.calls))?;
+            taken.may_differ |= taken.is_repeat && matches!(done, Done::Answers(_) | Done::Reached(_));
+            execution.complete(done);
+        };
+        if drive.is_counted {
+            self.batcher.take(execution.gathered());
         }
-        Err(too_many_steps())
+        result.map_err(|problem| {
+            let is_doubtful = taken.may_differ && (taken.calls == 0 || problem.class == UNREADABLE);
+            if is_doubtful { not_repeatable() } else { problem }
+        })
     }
 
     /// Whether the cluster is finalized. A node that has just started waits until it knows; none if that takes too long.
@@ -178,12 +202,8 @@ impl Driver {
         step: Step,
         caught_up: &CaughtUp,
     ) -> Result<Done, Problem> {
-        self.or_unsupported(match self.begin_step(drive, step, caught_up) {
-            StartedStep::Running(running) => running.await,
-            StartedStep::Left(step) => {
-                self.perform(drive, step, &mut OperationProgress::default()).await
-            }
-        })
+        let mut taken = OperationProgress::default();
+        self.or_unsupported(self.perform(drive, step, caught_up, &mut taken).await)
     }
 
     fn or_unsupported(&self, performed: Result<Done, Problem>) -> Result<Done, Problem> {
@@ -212,67 +232,31 @@ impl Driver {
         self.client.traced(drive.trace).wanted_for(drive.deadline - Instant::now())
     }
 
-    /// Starts a step whose result may be available immediately.
-    fn begin_step<'a>(
-        &'a self,
-        drive: &'a RequestScope,
-        step: Step,
-        caught_up: &'a CaughtUp,
-    ) -> StartedStep<'a> {
-        if !matches!(step, Step::Ask(_) | Step::Sign(_)) {
-            caught_up.forget();
-        }
-        let client = || self.client_for(drive);
-        let recent = |caller, requests| {
-            async move { answered(client().ask_recent(caller, requests).await) }.boxed()
-        };
-        StartedStep::Running(match step {
-            Step::Ask(requests) => async move {
-                answered(client().ask_after(caught_up, drive.caller.clone(), requests).await)
-            }
-            .boxed(),
-            Step::AskAs(account, requests) => {
-                async move { answered(client().ask(Caller::Account(account), requests).await) }
-                    .boxed()
-            }
-            Step::AskRecent(requests) => recent(Caller::Anyone, requests),
-            Step::AskRecentAsCaller(requests) => recent(drive.caller.clone(), requests),
-            Step::Sign(text) => async move { Ok(Done::Signature(self.signer.sign(&text))) }.boxed(),
-            Step::AskView(write_check::NEEDED_VIEW, _) => {
-                let answer = self.checks_writes().then(|| true.encoded(Release::NEWEST));
-                async move { Ok(Done::Viewed(answer)) }.boxed()
-            }
-            Step::AskReachable(_)
-            | Step::AskView(..)
-            | Step::Call(_)
-            | Step::HashPassword(_)
-            | Step::VerifyPassword { .. }
-            | Step::Secret
-            | Step::Request
-            | Step::Pause(_) => return StartedStep::Left(step),
-        })
-    }
-
     async fn perform(
         &self,
         drive: &RequestScope,
         step: Step,
+        caught_up: &CaughtUp,
         taken: &mut OperationProgress,
     ) -> Result<Done, Problem> {
+        if !matches!(step, Step::Ask(_) | Step::Sign(_)) {
+            caught_up.forget();
+        }
         if matches!(step, Step::Pause(_) | Step::HashPassword(_) | Step::VerifyPassword { .. }) {
             crate::scheduler::rest();
         }
+        let (client, caller) = (|| self.client_for(drive), || drive.caller.clone());
         Ok(match step {
-            Step::Ask(_)
-            | Step::AskAs(..)
-            | Step::AskRecent(_)
-            | Step::AskRecentAsCaller(_)
-            | Step::Sign(_) => {
-                unreachable!("these are begun in place")
+            Step::Ask(asked) => answered(client().ask_after(caught_up, caller(), asked).await)?,
+            Step::AskAs(account, asked) => answered(client().ask(Caller::Account(account), asked).await)?,
+            Step::AskRecent(asked) => answered(client().ask_recent(Caller::Anyone, asked).await)?,
+            Step::AskRecentAsCaller(asked) => answered(client().ask_recent(caller(), asked).await)?,
+            Step::Sign(text) => Done::Signature(self.signer.sign(&text)),
+            Step::AskView(write_check::NEEDED_VIEW, _) => {
+                Done::Viewed(self.checks_writes().then(|| true.encoded(Release::NEWEST)))
             }
             Step::AskReachable(requests) => {
-                let (client, caller) = (self.client_for(drive), drive.caller.clone());
-                let answers = client.ask_within(caller, requests, REACHABLE_MAX).await;
+                let answers = client().ask_within(caller(), requests, REACHABLE_MAX).await;
                 Done::Reached(answers.into_iter().map(|it| outcome(it).ok()).collect())
             }
             Step::AskView(write_check::VIEW, draft) => {
@@ -280,7 +264,7 @@ impl Driver {
                 Box::pin(self.check_write(&draft, &drive.caller, key, drive.deadline)).await?
             }
             Step::AskView(DELIVERY_VIEW, question) => {
-                let delivery = await_delivery(self.client_for(drive), &self.shard_count, &question);
+                let delivery = await_delivery(client(), &self.shard_count, &question);
                 Done::Viewed(Box::pin(delivery).await)
             }
             Step::AskView(view, question) => {
@@ -330,11 +314,11 @@ impl Driver {
             self.begin(drive, key, taken).await?;
         }
         let name = drive.key.as_ref().map(|key| taken.name(key));
-        if taken.only_recalls {
+        if taken.may_differ {
             request.body = Bytes::new();
         }
         let answer = self.client_for(drive).command(drive.caller.clone(), name, request).await;
-        if taken.only_recalls && answer == Answer::Failure(Failure::Malformed) {
+        if taken.may_differ && answer == Answer::Failure(Failure::Malformed) {
             return Err(not_repeatable());
         }
         let outcome = outcome(answer)?;
@@ -373,16 +357,12 @@ struct OperationProgress {
     secrets: u64,
     /// Whether it retries a request that has stored no checkpoints.
     is_repeat: bool,
-    /// Whether its commands are only looked up, and not executed.
-    only_recalls: bool,
+    /// Whether such a retry has read fresh data, and so may diverge from its first attempt. Its commands are then only
+    /// looked up, and not executed.
+    may_differ: bool,
 }
 
 impl OperationProgress {
-    /// Whether a retry has read fresh data, and so may diverge from its first attempt.
-    fn may_differ(&self, done: &[Done]) -> bool {
-        self.is_repeat && done.iter().any(|it| matches!(it, Done::Answers(_) | Done::Reached(_)))
-    }
-
     /// The request id of the next command. A retry derives the same ids.
     fn name(&mut self, key: &IdempotencyKey) -> RequestId {
         self.names += 1;
@@ -396,10 +376,6 @@ pub(crate) fn not_repeatable() -> Problem {
         "The first reply to this request cannot be restored. This repeat has changed nothing; check whether the first \
          request took effect.",
     )
-}
-
-pub(crate) fn too_many_steps() -> Problem {
-    INTERNAL.because(format!("The operation takes more than {STEPS_MAX} steps. Report it."))
 }
 
 /// The problem for an expired deadline. The client cannot know the outcome of a command that was sent.

@@ -17,14 +17,14 @@ use bytes::Bytes;
 use cluster::request::{Answer, CHECKPOINT_BYTES_MAX, Failure, FirstCommand};
 use entity::digest::{DIGEST_BYTES, sha256};
 use entity::gather::Gathered;
-use entity::operation::{Done, Operating, Request, STEPS_MAX, Step, Stop, not_finalized};
+use entity::operation::{Done, NOT_FINALIZED, Request, Step, not_finalized};
 use entity::registry::Outcome;
-use entity::{Caller, Data, Id, Key, Kind, Problem, ProblemClass, Release, data};
+use entity::{Caller, Data, Id, Key, Kind, Problem, ProblemClass, Progress, Release, data};
 use runtime::reads::CaughtUp;
 use tokio::time::timeout_at;
 
 use crate::authentication::token_invalid;
-use crate::driver::{Driver, RequestScope, after, not_repeatable, too_late, too_many_steps};
+use crate::driver::{AnyReply, Driver, RequestScope, StartOperation, after, not_repeatable, too_late};
 use crate::idempotency::{IdempotencyKey, is_final, read_refusal, write_refusal};
 use crate::idempotency_entity::{begin, begin_beside, keep};
 
@@ -74,29 +74,17 @@ enum LastCheckpoint {
 
 impl Driver {
     /// Runs an operation, or replays the earlier attempts under its key.
-    pub(crate) async fn run_keyed<T, F: Fn(&mut Operating<'_>) -> Result<T, Stop>>(
+    pub(crate) async fn run_keyed(
         &self,
         drive: &RequestScope,
         key: &IdempotencyKey,
-        operation: &mut F,
-    ) -> Result<T, RunAbort> {
+        start: &StartOperation<'_>,
+    ) -> Result<AnyReply, RunAbort> {
         let mut run = KeyedRun::new(self, drive, key);
         run.open().await.map_err(|it| run.explain(it))?;
-        // Terminates: each iteration takes a step or uses a name, and every name but the last has a step.
+        // Terminates: the operation starts again only after a name is used, and every name but the last has a step.
         loop {
-            let mut cx = Operating::new(&drive.caller, &run.done);
-            let result = match operation(&mut cx) {
-                Ok(reply) => Ok(reply),
-                Err(Stop::Refused(problem)) => Err(problem),
-                Err(Stop::Suspended) => {
-                    let step = cx.into_step();
-                    run.advance(step).await.map_err(|it| run.explain(it))?;
-                    continue;
-                }
-            };
-            let (gathered, problem) =
-                (cx.into_gathered(), result.as_ref().err().map(|it| it.class));
-            if run.end(problem, gathered).await.map_err(|it| run.explain(it))? {
+            if let Some(result) = run.execute(start).await.map_err(|it| run.explain(it))? {
                 return Ok(result?);
             }
         }
@@ -140,12 +128,33 @@ impl<'a> KeyedRun<'a> {
         timeout_at(deadline, opening).await.unwrap_or_else(|_late| Err(too_late(false).into()))
     }
 
-    /// Gets the result of the next step, or goes back to the results of an earlier attempt.
-    async fn advance(&mut self, step: Option<Step>) -> Result<(), RunAbort> {
-        let step = step.ok_or_else(not_finalized)?;
-        if self.done.len() >= STEPS_MAX {
-            return Err(too_many_steps().into());
+    /// Runs the operation from its start, on the results that are known and then on new steps. None if it has found an
+    /// earlier attempt, whose results replace its last ones.
+    async fn execute(
+        &mut self,
+        start: &StartOperation<'_>,
+    ) -> Result<Option<Result<AnyReply, Problem>>, RunAbort> {
+        let (mut execution, mut position) = (start(&self.drive.caller, Release::NEWEST), 0);
+        let result = loop {
+            match execution.resume() {
+                Progress::Step(step) if position == self.done.len() => self.advance(step).await?,
+                Progress::Step(_) => {}
+                Progress::Finished(result) => break result,
+            }
+            let Some(done) = self.done.get(position) else { return Ok(None) };
+            execution.complete(done.clone());
+            position += 1;
+        };
+        let problem = result.as_ref().err().map(|it| it.class);
+        // This end is not stored, because a retry may find the step supported.
+        if problem == Some(NOT_FINALIZED) && self.done.last() == Some(&Done::Unsupported) {
+            return Err(not_finalized().into());
         }
+        Ok(self.end(problem, execution.gathered()).await?.then_some(result))
+    }
+
+    /// Gets the result of the next step, or goes back to the results of an earlier attempt.
+    async fn advance(&mut self, step: Step) -> Result<(), RunAbort> {
         let may_have_happened = self.calls() > 0 || matches!(step, Step::Call(_));
         let deadline = self.drive.deadline;
         let advancing = async {
@@ -643,6 +652,7 @@ pub(crate) fn signature(step: &Step) -> u64 {
 mod tests {
     use entity::Address;
     use entity::digest::hex;
+    use entity::operation::STEPS_MAX;
 
     use super::*;
 

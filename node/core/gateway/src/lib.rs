@@ -28,7 +28,6 @@ mod generators;
 mod http2;
 pub mod idempotency;
 pub mod idempotency_entity;
-mod in_place;
 pub mod job_runner;
 pub mod json;
 mod keyed_run;

@@ -75,7 +75,7 @@ pub(crate) const TOO_MANY_REQUESTS: ProblemClass = class(429, "too_many_requests
 /// A header is too long.
 pub(crate) const HEADER_TOO_LARGE: ProblemClass = class(431, "header_too_large");
 /// A bug in roost.
-pub const INTERNAL: ProblemClass = class(500, "internal");
+pub const INTERNAL: ProblemClass = entity::execution::INTERNAL;
 /// Some shards do not serve.
 pub const NOT_READY: ProblemClass = class(503, "not_ready");
 /// The machine is busy with other requests of this kind. Nothing happened.

@@ -1,0 +1,159 @@
+//! One run of an operation, which its driver advances step by step.
+//!
+//! The gateway, simulations and tests all drive operations this way, so none of them needs an async runtime to do so.
+
+use std::task::{Context, Poll, Waker};
+
+use futures::channel::{mpsc, oneshot};
+use futures::future::BoxFuture;
+
+use crate::gather::Gathered;
+use crate::operation::{RequestContext, STEPS_MAX, not_finalized};
+use crate::step::{Done, Step, StepPort};
+use crate::{Caller, Problem, ProblemClass, Release};
+
+/// A defect of the program.
+pub const INTERNAL: ProblemClass = ProblemClass { status: 500, code: "internal" };
+
+/// A running operation. Dropping it ends the operation at the step that it awaits.
+pub struct Execution<'a, T> {
+    operation: BoxFuture<'a, Result<T, Problem>>,
+    steps: StepQueue,
+}
+
+/// The state of an [`Execution`] that cannot go on by itself.
+#[derive(Debug, Eq, PartialEq)]
+pub enum Progress<T> {
+    /// It awaits a step, whose result goes to [`Execution::complete`].
+    Step(Step),
+    /// It has replied or refused.
+    Finished(Result<T, Problem>),
+}
+
+impl<'a, T> Execution<'a, T> {
+    /// Prepares an operation. `release` decides whether [new](crate::MaybeNew) commands and queries are supported.
+    pub fn new<F: Future<Output = Result<T, Problem>> + Send + 'a>(
+        caller: &Caller,
+        release: Release,
+        operation: impl FnOnce(RequestContext) -> F,
+    ) -> Self {
+        let steps = StepQueue::new(caller, release);
+        Self { operation: Box::pin(operation(steps.cx.clone())), steps }
+    }
+
+    /// Runs the operation until it awaits a step or ends. Joined queries are one step, and other joined steps come in
+    /// the order in which they were awaited.
+    pub fn resume(&mut self) -> Progress<T> {
+        match self.operation.as_mut().poll(&mut Context::from_waker(Waker::noop())) {
+            // An operation cannot hide that it has missed a step.
+            Poll::Ready(_) if self.steps.cx.is_unsupported() => {
+                Progress::Finished(Err(not_finalized()))
+            }
+            Poll::Ready(result) => Progress::Finished(result),
+            Poll::Pending => match self.steps.next() {
+                Ok(step) => Progress::Step(step),
+                Err(problem) => Progress::Finished(Err(problem)),
+            },
+        }
+    }
+
+    /// Supplies the result of the step that [`Execution::resume`] has returned.
+    pub fn complete(&mut self, done: Done) {
+        self.steps.complete(done);
+    }
+
+    /// Takes the mergeable commands that the operation has gathered. They count only if it has finished.
+    pub fn gathered(&mut self) -> Vec<Gathered> {
+        std::iter::from_fn(|| self.steps.gathered.try_recv().ok()).collect()
+    }
+
+    /// Runs it to its end, where steps need no waiting. An error of `perform` ends it early.
+    pub fn run<E>(
+        &mut self,
+        mut perform: impl FnMut(Step) -> Result<Done, E>,
+    ) -> Result<Result<T, Problem>, E> {
+        loop {
+            match self.resume() {
+                Progress::Step(step) => self.complete(perform(step)?),
+                Progress::Finished(result) => return Ok(result),
+            }
+        }
+    }
+}
+
+type QueuedStep = (Step, oneshot::Sender<Done>);
+
+/// The port of an operation, which sends each step to the [`StepQueue`].
+#[derive(Debug)]
+struct StepSender(mpsc::UnboundedSender<QueuedStep>);
+
+impl StepPort for StepSender {
+    fn perform<'a>(&'a self, _: &'a Caller, step: Step) -> BoxFuture<'a, Result<Done, Problem>> {
+        let (sender, done) = oneshot::channel();
+        let queued = self.0.unbounded_send((step, sender));
+        Box::pin(async move {
+            let done = if queued.is_ok() { done.await.ok() } else { None };
+            done.ok_or_else(|| INTERNAL.because("The context of a request was used after its end."))
+        })
+    }
+}
+
+/// The part of an execution that does not depend on its reply, and is compiled once.
+struct StepQueue {
+    cx: RequestContext,
+    sent: mpsc::UnboundedReceiver<QueuedStep>,
+    queued: Vec<QueuedStep>,
+    /// The receivers of the current step's result, each with the number of its queries.
+    awaiting: Vec<(usize, oneshot::Sender<Done>)>,
+    gathered: mpsc::UnboundedReceiver<Gathered>,
+    step_count: usize,
+}
+
+impl StepQueue {
+    fn new(caller: &Caller, release: Release) -> Self {
+        let ((steps, sent), (gather, gathered)) = (mpsc::unbounded(), mpsc::unbounded());
+        let port = Box::new(StepSender(steps));
+        let cx = RequestContext::of_request(caller.clone(), release, port, Some(gather));
+        Self { cx, sent, queued: Vec::new(), awaiting: Vec::new(), gathered, step_count: 0 }
+    }
+
+    fn next(&mut self) -> Result<Step, Problem> {
+        assert!(self.awaiting.is_empty(), "a driver completes each step before it resumes");
+        self.queued.extend(std::iter::from_fn(|| self.sent.try_recv().ok()));
+        // A join that has failed drops its other steps.
+        self.queued.retain(|(_, sender)| !sender.is_canceled());
+        if self.queued.is_empty() {
+            return Err(INTERNAL.because("An operation may await only its context. Report it."));
+        }
+        self.step_count += 1;
+        if self.step_count > STEPS_MAX {
+            let detail = format!("The operation takes more than {STEPS_MAX} steps. Report it.");
+            return Err(INTERNAL.because(detail));
+        }
+
+        let (mut step, sender) = self.queued.remove(0);
+        self.awaiting.push((step.queries().len(), sender));
+        while let Some((other, _)) = self.queued.first_mut() {
+            let count = other.queries().len();
+            if !step.merge(other) {
+                break;
+            }
+            self.awaiting.push((count, self.queued.remove(0).1));
+        }
+        Ok(step)
+    }
+
+    fn complete(&mut self, mut done: Done) {
+        while let Some((count, sender)) = self.awaiting.pop() {
+            if self.awaiting.is_empty() {
+                return drop(sender.send(done));
+            }
+            let own = if let Done::Answers(all) = &mut done {
+                Done::Answers(all.split_off(all.len() - count))
+            } else {
+                done.clone()
+            };
+            drop(sender.send(own));
+        }
+    }
+}
