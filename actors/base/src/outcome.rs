@@ -5,7 +5,8 @@
 
 use std::time::Duration;
 
-use entity::{Backoff, Id, Key, Operating, Problem, ProblemClass, Stop, data};
+use entity::builtin::prelude::*;
+use entity::{Backoff, Key};
 
 /// The request has changed something, and a later step was refused.
 pub const PARTLY_DONE: ProblemClass = ProblemClass { status: 409, code: "partly_done" };
@@ -14,10 +15,10 @@ pub const PARTLY_DONE: ProblemClass = ProblemClass { status: 409, code: "partly_
 pub const UNFINISHED: ProblemClass = ProblemClass { status: 503, code: "outcome_unknown" };
 
 /// Turns a refusal that follows a change into [`PARTLY_DONE`], which names it.
-pub fn partly_done(stop: impl Into<Stop>) -> Stop {
+pub fn partly_done(stop: impl Into<Problem>) -> Problem {
     match stop.into() {
-        Stop::Refused(problem) => Stop::Refused(after_change(problem)),
-        Stop::Suspended => Stop::Suspended,
+        problem => after_change(problem),
+        Problem::Suspended => Problem::Suspended,
     }
 }
 
@@ -37,13 +38,13 @@ pub fn after_change(problem: Problem) -> Problem {
 /// # Errors
 ///
 /// Those of `ask`, or [`UNFINISHED`] if it takes too long.
-pub fn await_messages<T>(
-    cx: &mut Operating<'_>,
-    ask: impl Fn(&mut Operating<'_>) -> Result<Option<T>, Stop>,
-) -> Result<T, Stop> {
+pub async fn await_messages<T>(
+    cx: &RequestContext,
+    ask: impl Fn(&RequestContext) -> Result<Option<T>, Problem>,
+) -> Result<T, Problem> {
     let detail =
         "The request is accepted, and has not ended yet. Repeat it with the same Idempotency-Key.";
-    poll(cx, ask)?.ok_or_else(|| Stop::Refused(UNFINISHED.because(detail)))
+    poll(cx, ask).await?.ok_or_else(|| UNFINISHED.because(detail))
 }
 
 // Polling: operations that wait ask again until messages between entities have had their effect.
@@ -78,27 +79,23 @@ pub struct Delivery {
 /// # Errors
 ///
 /// [`UNDELIVERED`] if that is not known within two seconds.
-pub fn await_delivery(id: Id, to: &impl Key, cx: &mut Operating<'_>) -> Result<(), Stop> {
+pub async fn await_delivery(id: Id, to: &impl Key, cx: &RequestContext) -> Result<(), Problem> {
     let question = || Delivery { shard: id.shard(), key: to.to_bytes() };
     let detail = "Messages between shards are delayed, so this cannot be answered now. Try again.";
-    let answer = cx.ask_view::<_, bool>(DELIVERY_VIEW, question)?;
-    answer.map(drop).ok_or_else(|| Stop::Refused(UNDELIVERED.because(detail)))
+    let answer = cx.ask_view::<_, bool>(DELIVERY_VIEW, question).await?;
+    answer.map(drop).ok_or_else(|| UNDELIVERED.because(detail))
 }
 
 /// Asks until there is an answer; none when it takes too long.
-///
-/// # Errors
-///
-/// [`Stop`], as `ask` returns it.
-pub fn poll<T>(
-    cx: &mut Operating<'_>,
-    ask: impl Fn(&mut Operating<'_>) -> Result<Option<T>, Stop>,
-) -> Result<Option<T>, Stop> {
+pub async fn poll<T>(
+    cx: &RequestContext,
+    ask: impl Fn(&RequestContext) -> Result<Option<T>, Problem>,
+) -> Result<Option<T>, Problem> {
     for retries in 0..ASKS_MAX - 1 {
-        if let Some(answer) = ask(cx)? {
+        if let Some(answer) = ask(cx).await? {
             return Ok(Some(answer));
         }
-        cx.pause(Backoff::new(PAUSE_MIN, PAUSE_MAX).delay(retries))?;
+        cx.pause(Backoff::new(PAUSE_MIN, PAUSE_MAX).delay(retries)).await?;
     }
-    ask(cx)
+    ask(cx).await
 }

@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use entity::{Stop, data};
+use entity::{Problem, data};
 
 /// Most items of one page. Bounds an answer; a reader who wants more asks again.
 pub const PAGE_ITEMS_MAX: u32 = 100;
@@ -81,15 +81,11 @@ pub const READS_MAX: usize = 5;
 /// full. It may still have fewer items than wanted after [`READS_MAX`] reads; `next` tells whether more follow.
 ///
 /// `read` gets the cursor and how many items are still wanted, and yields what is left of them with the next cursor.
-///
-/// # Errors
-///
-/// [`Stop`], as `read` returns it.
 pub fn fill<K, T>(
     mut cursor: Option<K>,
     limit: PageLimit,
-    mut read: impl FnMut(Option<K>, PageLimit) -> Result<(Vec<T>, Option<K>), Stop>,
-) -> Result<(Vec<T>, Option<K>), Stop> {
+    mut read: impl FnMut(Option<K>, PageLimit) -> Result<(Vec<T>, Option<K>), Problem>,
+) -> Result<(Vec<T>, Option<K>), Problem> {
     let mut items = Vec::new();
     for _ in 0..READS_MAX {
         let Some(left) = limit.left(items.len()) else { break };

@@ -5,7 +5,8 @@
 
 use std::time::Duration;
 
-use entity::{Command, Context, Entity, Id, Table, data};
+use entity::Command;
+use entity::builtin::prelude::*;
 
 use crate::accounts::api::UserId;
 
@@ -35,34 +36,13 @@ pub struct Mark {
     pub is_suspended: bool,
 }
 
-/// Has one row while the account of the entity's user is suspended.
-pub enum Suspension {}
-
-impl Table for Suspension {
-    const NAME: &'static str = "suspension";
-    const TAG: u8 = 41;
-    type Key = ();
-    type Row = ();
-}
-
-/// The users that an entity leaves out of its count.
-pub enum Marked {}
-
-impl Table for Marked {
-    const NAME: &'static str = "marked";
-    const TAG: u8 = 44;
-    type Key = UserId;
-    type Row = ();
-}
-
-/// The number of rows of [`Marked`], unless there are none.
-pub enum MarkedCount {}
-
-impl Table for MarkedCount {
-    const NAME: &'static str = "marked_count";
-    const TAG: u8 = 43;
-    type Key = ();
-    type Row = u32;
+tables! {
+    /// Has one row while the account of the entity's user is suspended.
+    41: pub Suspension "suspension": () => ();
+    /// The users that an entity leaves out of its count.
+    44: pub Marked "marked": UserId => ();
+    /// The number of rows of [`Marked`], unless there are none.
+    43: pub MarkedCount "marked_count": () => u32;
 }
 
 impl Sweep {

@@ -1,7 +1,7 @@
 //! Write check: an operation shows a draft to the operator's function before it writes a post or a message.
 
+use entity::builtin::prelude::*;
 use entity::export::serde::Serialize;
-use entity::{Operating, ProblemClass, Stop, data};
 
 /// The view of a node that checks drafts. Its refusal ends the operation.
 pub const VIEW: &str = "write_check";
@@ -50,13 +50,13 @@ pub struct WriteDraft {
 /// # Errors
 ///
 /// [`Stop`], with one of [`CHECK_PROBLEMS`].
-pub fn check_write(
+pub async fn check_write(
     kind: WriteKind,
     draft: &impl Serialize,
-    cx: &mut Operating<'_>,
-) -> Result<(), Stop> {
+    cx: &RequestContext,
+) -> Result<(), Problem> {
     let author = cx.account()?;
-    if cx.ask_view::<(), bool>(NEEDED_VIEW, || ())? != Some(true) {
+    if cx.ask_view::<(), bool>(NEEDED_VIEW, || ()).await? != Some(true) {
         return Ok(());
     }
     let question = || {
@@ -64,5 +64,5 @@ pub fn check_write(
             .map(|it| it.expect("plain data has a JSON form"));
         WriteDraft { kind, json: format!(r#"{{"type":{name},"author":"{author}","data":{data}}}"#) }
     };
-    cx.ask_view::<_, ()>(VIEW, question).map(drop)
+    cx.ask_view::<_, ()>(VIEW, question).await.map(drop)
 }

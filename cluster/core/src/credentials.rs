@@ -1,8 +1,9 @@
 //! Sealed credentials of the shards: resealing under the current key, and listing those that no key opens.
 
 use data_encoding::HEXLOWER;
+use entity::builtin::prelude::*;
 use entity::route::INVALID_INPUT;
-use entity::{Command, Key, Never, Operating, Operation, ProblemClass, Query, Stop, data};
+use entity::{Command, Key, Query};
 
 use crate::meta::MetaKey;
 use crate::meta::api::Describe;
@@ -71,32 +72,28 @@ pub struct LockedCredential {
     pub name: String,
 }
 
-impl Operation for ListLockedCredentials {
-    type Reply = LockedCredentials;
+#[operation(errors(INVALID_INPUT))]
+async fn list_locked_credentials(
+    request: &ListLockedCredentials,
+    cx: &RequestContext,
+) -> Result<LockedCredentials, Problem> {
+    let start = request.cursor.as_deref().map_or(Some((ShardId(0), Vec::new())), read_cursor);
+    let invalid = || INVALID_INPUT.because("The field \"cursor\" is not the `next` of a page.");
+    let (first, mut from) = start.ok_or_else(|| invalid())?;
+    let cluster = cx.ask(&MetaKey, &Describe {}).await?.cluster;
+    let shards = (first.0..cluster.shards).map(ShardId);
+    let asked = shards.clone().map(|it| (it, FindLocked { from: std::mem::take(&mut from) }));
 
-    fn problems() -> Vec<ProblemClass> {
-        vec![INVALID_INPUT]
-    }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<LockedCredentials, Stop> {
-        let start = self.cursor.as_deref().map_or(Some((ShardId(0), Vec::new())), read_cursor);
-        let invalid = || INVALID_INPUT.because("The field \"cursor\" is not the `next` of a page.");
-        let (first, mut from) = start.ok_or_else(|| Stop::Refused(invalid()))?;
-        let cluster = cx.ask(&MetaKey, &Describe {})??.cluster;
-        let shards = (first.0..cluster.shards).map(ShardId);
-        let asked = shards.clone().map(|it| (it, FindLocked { from: std::mem::take(&mut from) }));
-
-        let mut all = LockedCredentials::default();
-        for (shard, Ok(page)) in shards.zip(cx.ask_many(asked)?) {
-            all.pending_shards.extend(page.pending_shards);
-            if all.credentials.is_empty() && all.next.is_none() {
-                (all.credentials, all.next) = (page.credentials, page.next);
-            } else if !page.credentials.is_empty() || page.next.is_some() {
-                all.next.get_or_insert_with(|| cursor(shard, &[]));
-            }
+    let mut all = LockedCredentials::default();
+    for (shard, Ok(page)) in shards.zip(cx.ask_many(asked).await?) {
+        all.pending_shards.extend(page.pending_shards);
+        if all.credentials.is_empty() && all.next.is_none() {
+            (all.credentials, all.next) = (page.credentials, page.next);
+        } else if !page.credentials.is_empty() || page.next.is_some() {
+            all.next.get_or_insert_with(|| cursor(shard, &[]));
         }
-        Ok(all)
     }
+    Ok(all)
 }
 
 pub(crate) fn cursor(shard: ShardId, from: &[u8]) -> String {

@@ -195,7 +195,6 @@ pub struct ConsumerList {
 /// A consumer of an event log.
 #[data]
 pub struct ConsumerView {
-    /// Its name.
     pub name: String,
     /// The last event that it has handled.
     pub position: Offset,

@@ -133,7 +133,6 @@ pub struct DeadLetterPage {
 /// A message that was not handled, for people.
 #[data]
 pub struct DeadLetterView {
-    /// Its id.
     pub id: Id,
     /// Kind and name of the sender.
     pub from: String,
@@ -202,7 +201,6 @@ refusals! {
 /// Commits a record that is later than a time, and replies with its own. No record up to that time can follow.
 #[data]
 pub struct Tick {
-    /// The time.
     pub after: Time,
 }
 
@@ -318,7 +316,6 @@ pub struct QuarantinedPage {
 /// A quarantined entity, for people.
 #[data]
 pub struct QuarantinedView {
-    /// Its kind.
     pub kind: String,
     /// Its name.
     pub key: String,
@@ -392,7 +389,6 @@ pub struct PendingPage {
 /// A timer or a waiting message.
 #[data]
 pub struct PendingView {
-    /// Its id.
     pub id: Id,
     /// When the timer is due, or the message has arrived.
     pub due_at: Time,

@@ -4,7 +4,7 @@ use std::ops::Range;
 
 use entity::{Address, Key, Kind, data};
 
-use crate::meta::Metas;
+use crate::meta::entity::Meta;
 use crate::operator::Shards;
 
 /// A hash partition of the key space. A key's slot never changes, but a slot may move to another shard.
@@ -125,7 +125,7 @@ impl Directory {
                 let shard = ShardId::from_bytes(&address.key)?;
                 (shard == META || shard.0 < self.count()).then_some(shard)
             }
-            Metas::TAG => Some(META),
+            Meta::TAG => Some(META),
             _ => Some(self.shard_of(&address.key)),
         }
     }

@@ -14,9 +14,12 @@ use crate::request::{RequestType, last_name};
 
 const USAGE: &str = "write #[actor(\"shop.cart\", key = String)] above `impl Cart { .. }`; tables(A, B), streams(C), \
     handlers(d), id = 61007, ephemeral and inspection = Hidden may follow the key";
-const HANDLERS: &str = "write #[handlers(pins)] above `impl Cart { .. }`, and handlers(pins) in its #[actor(..)]";
-const COMMAND: &str = "write #[command(1)] fn add(&mut self, cx: &mut Context, price: u64) -> Result<Reply, Refusal>";
-const QUERY: &str = "write #[query(1)] fn show(&self, cx: &Context, line: Id) -> Result<Reply, Refusal>";
+const HANDLERS: &str =
+    "write #[handlers(pins)] above `impl Cart { .. }`, and handlers(pins) in its #[actor(..)]";
+const COMMAND: &str =
+    "write #[command(1)] fn add(&mut self, cx: &mut Context, price: u64) -> Result<Reply, Refusal>";
+const QUERY: &str =
+    "write #[query(1)] fn show(&self, cx: &Context, line: Id) -> Result<Reply, Refusal>";
 
 /// The items of the two traits that the arguments of the attribute determine.
 struct ActorArguments {
@@ -41,7 +44,8 @@ pub(crate) fn actor(flavor: DataFlavor, arguments: TokenStream, item: TokenStrea
     expand(flavor, item, USAGE, |state, handlers| {
         let with_usage = |it: Error| Error::new(it.span(), format!("{it}; {USAGE}"));
         let parser = |input: ParseStream<'_>| parse_arguments(flavor, input);
-        let ActorArguments { kind, entity, blocks } = parser.parse2(arguments).map_err(with_usage)?;
+        let ActorArguments { kind, entity, blocks } =
+            parser.parse2(arguments).map_err(with_usage)?;
         let (lists, marks): (Vec<_>, Vec<_>) = blocks.iter().map(block_constants).unzip();
         let root = flavor.root();
         Ok(quote! {
@@ -56,7 +60,11 @@ pub(crate) fn actor(flavor: DataFlavor, arguments: TokenStream, item: TokenStrea
     })
 }
 
-pub(crate) fn handlers(flavor: DataFlavor, arguments: TokenStream, item: TokenStream) -> TokenStream {
+pub(crate) fn handlers(
+    flavor: DataFlavor,
+    arguments: TokenStream,
+    item: TokenStream,
+) -> TokenStream {
     expand(flavor, item, HANDLERS, |state, handlers| {
         let name = syn::parse2(arguments).map_err(|it| Error::new(it.span(), HANDLERS))?;
         let (root, (list, mark)) = (flavor.root(), block_constants(&name));
@@ -103,7 +111,8 @@ fn expand(
         check_tags(&handlers)?;
         let root = flavor.root();
         let requests: Vec<_> = handlers.iter().map(|it| &it.request.name).collect();
-        let roles = handlers.iter().map(|it| if it.is_command { quote!(command) } else { quote!(query) });
+        let roles =
+            handlers.iter().map(|it| if it.is_command { quote!(command) } else { quote!(query) });
         let list = list(&state, quote!(&[#(::#root::registry::Handler::#roles::<#requests>(),)*]))?;
         let implementations = handlers.iter().map(|it| it.implementation(flavor, &state));
         Ok(quote! {
@@ -133,9 +142,12 @@ fn complete_context(signature: &mut Signature) {
 /// Numbers that two blocks share are refused when the program starts.
 fn check_tags(handlers: &[HandlerMethod]) -> syn::Result<()> {
     for (at, handler) in handlers.iter().enumerate() {
-        let is_same = |it: &&HandlerMethod| (it.is_command, it.tag) == (handler.is_command, handler.tag);
+        let is_same =
+            |it: &&HandlerMethod| (it.is_command, it.tag) == (handler.is_command, handler.tag);
         if let Some(HandlerMethod { name, tag, .. }) = handlers[..at].iter().find(is_same) {
-            let why = format!("`{name}` has the number {tag} too; give the newer handler one that was never used");
+            let why = format!(
+                "`{name}` has the number {tag} too; give the newer handler one that was never used"
+            );
             return Err(Error::new(handler.name.span(), why));
         }
     }
@@ -144,7 +156,8 @@ fn check_tags(handlers: &[HandlerMethod]) -> syn::Result<()> {
 
 fn parse_arguments(flavor: DataFlavor, input: ParseStream<'_>) -> syn::Result<ActorArguments> {
     let (root, name) = (flavor.root(), input.parse::<LitStr>()?);
-    let tag_of = if flavor == DataFlavor::Builtin { quote!(tag_of) } else { quote!(application_tag_of) };
+    let tag_of =
+        if flavor == DataFlavor::Builtin { quote!(tag_of) } else { quote!(application_tag_of) };
     let (mut key, mut tag) = (None, quote!(::#root::kind::#tag_of(#name)));
     let (mut durability, mut entity) = (quote!(Durable), TokenStream::new());
     let (mut tables, mut blocks) = (Vec::new(), Vec::new());
@@ -154,7 +167,9 @@ fn parse_arguments(flavor: DataFlavor, input: ParseStream<'_>) -> syn::Result<Ac
             "key" => key = Some(value::<Type>(input)?),
             "id" => tag = value::<LitInt>(input)?.into_token_stream(),
             "ephemeral" => durability = quote!(Ephemeral),
-            "long_answers" => entity.extend(quote!(const HAS_LONG_ANSWERS: bool = true;)),
+            "long_answers" => entity.extend(quote!(
+                const HAS_LONG_ANSWERS: bool = true;
+            )),
             "volatile" => {
                 let rule = value::<syn::Path>(input)?;
                 entity.extend(quote!(fn is_volatile(key: &[u8]) -> bool { #rule(key) }));
@@ -215,7 +230,8 @@ impl HandlerMethod {
         let error =
             |at: &dyn ToTokens, why: &str| Error::new_spanned(at, format!("{why}; {usage}"));
         let parsed = marker.parse_args_with(parse_marker).ok();
-        let Some((tag, frees_space)) = parsed.filter(|it| it.0 < u16::MAX && (is_command || !it.1)) else {
+        let Some((tag, frees_space)) = parsed.filter(|it| it.0 < u16::MAX && (is_command || !it.1))
+        else {
             let why = "a handler needs a number below 65535, which never changes; only `frees_space` may follow that of a command";
             return Err(error(marker, why));
         };
@@ -226,9 +242,16 @@ impl HandlerMethod {
         }
         let fits = |it: &syn::Receiver| matches!(it.kind, syn::ReceiverKind::Reference(_, _, mutable) if is_command || mutable.is_none());
         if !signature.receiver().is_some_and(fits) {
-            return Err(error(&signature.ident, "a command takes `&mut self`, and a query `&self`"));
+            return Err(error(
+                &signature.ident,
+                "a command takes `&mut self`, and a query `&self`",
+            ));
         }
-        let data = if flavor == DataFlavor::Builtin { quote!(#[::entity::data]) } else { quote!(#[::roost::prelude::data]) };
+        let data = if flavor == DataFlavor::Builtin {
+            quote!(#[::entity::data])
+        } else {
+            quote!(#[::roost::prelude::data])
+        };
         let request = RequestType::of(&mut method.attrs, signature, &data)
             .map_err(|it| Error::new(it.span(), format!("{it}; {usage}")))?;
         let (reply, refusal) = outcome(&signature.output).ok_or_else(|| {
@@ -257,7 +280,9 @@ impl HandlerMethod {
         if flavor != DataFlavor::Builtin && needs_wrapper(&reply) {
             let wrapper = format_ident!("{}Reply", last_name(request));
             let doc = format!("The reply to `{}`.", last_name(request));
-            code.extend(quote!(#[::roost::prelude::data] #[doc = #doc] pub struct #wrapper(pub #reply);));
+            code.extend(
+                quote!(#[::roost::prelude::data] #[doc = #doc] pub struct #wrapper(pub #reply);),
+            );
             (call, reply) = (quote!(#call.map(#wrapper)), quote!(#wrapper));
         }
         let (role, handler, function, access) = if self.is_command {
@@ -265,7 +290,11 @@ impl HandlerMethod {
         } else {
             (quote!(Query), quote!(Answer), quote!(answer), quote!(&))
         };
-        let frees_space = self.frees_space.then(|| quote!(const FREES_SPACE: bool = true;));
+        let frees_space = self.frees_space.then(|| {
+            quote!(
+                const FREES_SPACE: bool = true;
+            )
+        });
         quote! {
             #code
             impl ::#root::#role for #request {
@@ -333,7 +362,9 @@ mod tests {
     }
 
     fn assert_error(arguments: &str, item: &str, expected: &str) {
-        let code = actor(DataFlavor::Application, arguments.parse().unwrap(), item.parse().unwrap()).to_string();
+        let code =
+            actor(DataFlavor::Application, arguments.parse().unwrap(), item.parse().unwrap())
+                .to_string();
         assert!(code.contains("compile_error") && code.contains(expected), "{code}");
     }
 

@@ -45,7 +45,12 @@ struct DataArguments {
 }
 
 /// `is_stored` is false for `#[json]`.
-pub(crate) fn expand(flavor: DataFlavor, is_stored: bool, arguments: TokenStream, item: TokenStream) -> TokenStream {
+pub(crate) fn expand(
+    flavor: DataFlavor,
+    is_stored: bool,
+    arguments: TokenStream,
+    item: TokenStream,
+) -> TokenStream {
     try_expand(flavor, is_stored, arguments, item.clone())
         .unwrap_or_else(|error| TokenStream::from_iter([error.into_compile_error(), item]))
 }
@@ -321,8 +326,12 @@ mod tests {
             ("", "fn a() {}", "goes on a struct or an enum"),
         ];
         for (arguments, item, expected) in cases {
-            let code =
-                expand(DataFlavor::Application, true, arguments.parse().unwrap(), item.parse().unwrap());
+            let code = expand(
+                DataFlavor::Application,
+                true,
+                arguments.parse().unwrap(),
+                item.parse().unwrap(),
+            );
             assert!(code.to_string().contains(expected), "{code}");
         }
     }

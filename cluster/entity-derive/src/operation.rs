@@ -19,18 +19,30 @@ pub(crate) fn expand(flavor: DataFlavor, arguments: TokenStream, item: TokenStre
     })
 }
 
-fn try_expand(flavor: DataFlavor, arguments: TokenStream, item: TokenStream) -> syn::Result<TokenStream> {
+fn try_expand(
+    flavor: DataFlavor,
+    arguments: TokenStream,
+    item: TokenStream,
+) -> syn::Result<TokenStream> {
     let (root, errors) = (flavor.root(), parse_errors.parse2(arguments)?);
     let mut function: ItemFn = syn::parse2(item)?;
-    let (true, Some((reply, Some(_)))) = (function.sig.asyncness.is_some(), outcome(&function.sig.output)) else {
+    let (true, Some((reply, Some(_)))) =
+        (function.sig.asyncness.is_some(), outcome(&function.sig.output))
+    else {
         return Err(Error::new(Span::call_site(), "an operation is async, and returns a `Result`"));
     };
-    let json = if flavor == DataFlavor::Builtin { quote!(#[::entity::json]) } else { quote!(#[::roost::export::application_json]) };
+    let json = if flavor == DataFlavor::Builtin {
+        quote!(#[::entity::json])
+    } else {
+        quote!(#[::roost::export::application_json])
+    };
     let RequestType { name, definition, pattern, arguments, is_borrowed } =
         RequestType::of(&mut function.attrs, &mut function.sig, &json)?;
     let request = if is_borrowed { quote!(self) } else { quote!(::std::clone::Clone::clone(self)) };
     let problems = errors.iter().map(|it| match it {
-        Expr::Path(of) if last_name(&of.path).contains(char::is_lowercase) => quote!(<#of as ::#root::Refusal>::PROBLEMS),
+        Expr::Path(of) if last_name(&of.path).contains(char::is_lowercase) => {
+            quote!(<#of as ::#root::Refusal>::PROBLEMS)
+        }
         value => quote!((#value).problems()),
     });
     let call = &function.sig.ident;
@@ -83,7 +95,8 @@ mod tests {
             ("problems(A)", "async fn a(cx: &C) -> Result<(), P> {}", "`problems` is unknown"),
         ];
         for (arguments, item, expected) in cases {
-            let code = expand(DataFlavor::Application, arguments.parse().unwrap(), item.parse().unwrap());
+            let code =
+                expand(DataFlavor::Application, arguments.parse().unwrap(), item.parse().unwrap());
             let code = code.to_string();
             assert!(code.contains(expected) && code.contains("write #[operation("), "{code}");
         }

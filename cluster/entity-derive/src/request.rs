@@ -43,7 +43,9 @@ impl RequestType {
             (Some(0), [_, fields @ ..]) | (None, fields @ []) => {
                 Self::of_fields(&name, attributes, fields, data, cx.as_ref())
             }
-            (Some(1), [request, _]) | (None, [request]) => Self::of_struct(&request.ty, cx.as_ref()),
+            (Some(1), [request, _]) | (None, [request]) => {
+                Self::of_struct(&request.ty, cx.as_ref())
+            }
             _ => Err(Error::new_spanned(&signature.inputs, MISPLACED)),
         }
     }
@@ -76,7 +78,8 @@ impl RequestType {
             fields.push(quote!(#(#attributes)* pub #name: #of));
             names.push(name.clone());
         }
-        let is_moved = |it: &mut Attribute| STRUCT_ATTRIBUTES.iter().any(|name| it.path().is_ident(name));
+        let is_moved =
+            |it: &mut Attribute| STRUCT_ATTRIBUTES.iter().any(|name| it.path().is_ident(name));
         let mut moved: Vec<_> = attributes.extract_if(.., is_moved).collect();
         let is_form = |it: &mut Attribute| it.path().is_ident("data") || it.path().is_ident("json");
         let form = moved.extract_if(.., is_form).next();

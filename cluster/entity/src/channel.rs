@@ -241,7 +241,10 @@ fn differing<'a, C: Channel>(
     Box::pin(async move { C::differing(&items, readers, cx).await })
 }
 
-fn show<'a, C: Channel>(items: &[Encoded<'_>], cx: &'a RequestContext) -> Running<'a, Vec<Box<RawValue>>> {
+fn show<'a, C: Channel>(
+    items: &[Encoded<'_>],
+    cx: &'a RequestContext,
+) -> Running<'a, Vec<Box<RawValue>>> {
     let read: Vec<_> =
         items.iter().map(|it| <C::Stream as Stream>::Item::decode(it).ok()).collect();
     let is_sound: Vec<_> = read.iter().map(Option::is_some).collect();

@@ -162,12 +162,18 @@ impl<'a, E: Entity> Context<'a, E> {
         after: Option<K>,
         limit: usize,
     ) -> Page<(K, T::Row), K> {
-        let (start, after) = (part_key(Part::Row, T::TAG, prefix), after.map(|it| (prefix.clone(), it)));
+        let (start, after) =
+            (part_key(Part::Row, T::TAG, prefix), after.map(|it| (prefix.clone(), it)));
         let page = self.page_from::<T>(start, after.as_ref(), limit);
         page.map(|((_, key), row)| (key, row)).map_next(|(_, key)| key)
     }
 
-    fn page_from<T: Table>(&self, prefix: Vec<u8>, after: Option<&T::Key>, limit: usize) -> RowPage<T> {
+    fn page_from<T: Table>(
+        &self,
+        prefix: Vec<u8>,
+        after: Option<&T::Key>,
+        limit: usize,
+    ) -> RowPage<T> {
         let to = prefix_end(&prefix);
         // No key lies between a key and its bytes followed by a zero.
         let from = after.map_or(prefix, |it| [&part_key(Part::Row, T::TAG, it)[..], &[0]].concat());

@@ -34,7 +34,10 @@ impl Layout {
     pub fn of<D: Data + JsonType>() -> Self {
         Self {
             name: if std::any::type_name::<D>().starts_with("entity::page::Page<") {
- page_name(std::any::type_name::<D>()) } else { type_name::<D>() },
+                page_name(std::any::type_name::<D>())
+            } else {
+                type_name::<D>()
+            },
             version: D::VERSION,
             schema: D::json_schema,
             show: show::<D>,

@@ -51,7 +51,8 @@ pub trait Operation: Clone + DeserializeOwned + JsonSchema + Send + Sync + 'stat
     fn problems() -> Vec<ProblemClass>;
 
     /// Computes the response.
-    fn run(&self, cx: &RequestContext) -> impl Future<Output = Result<Self::Reply, Problem>> + Send;
+    fn run(&self, cx: &RequestContext)
+    -> impl Future<Output = Result<Self::Reply, Problem>> + Send;
 }
 
 /// The results of one query to many entities.
@@ -249,7 +250,11 @@ impl RequestContext {
     /// Has entities see an account as the caller of every later `ask` and `ask_many`. Commands and other queries keep
     /// the real caller. The route must admit only those who may read all that the account can.
     pub fn ask_as(&self, account: Id) {
-        assert_eq!(*self.0.asks_as.get_or_init(|| account), account, "a request asks as one account");
+        assert_eq!(
+            *self.0.asks_as.get_or_init(|| account),
+            account,
+            "a request asks as one account"
+        );
     }
 
     /// Sends a command within a second, merged with others to the same entity. There is no answer, and a crash of
@@ -320,7 +325,11 @@ impl RequestContext {
         steps: impl Future<Output = Result<T, Problem>>,
     ) -> Result<Option<T>, Problem> {
         let result = steps.await;
-        if self.0.is_unsupported.swap(false, Ordering::Relaxed) { Ok(None) } else { result.map(Some) }
+        if self.0.is_unsupported.swap(false, Ordering::Relaxed) {
+            Ok(None)
+        } else {
+            result.map(Some)
+        }
     }
 
     /// Is unsupported where a call of `T` would be: for a command that is sent indirectly, as the step of a saga.
@@ -442,5 +451,6 @@ fn undecodable(outcome: &Outcome, is_application: bool) -> Problem {
             "The request was refused for a reason that only another version of the program knows. Upgrade all nodes.",
         );
     }
-    UNREADABLE.because("The answer of an entity cannot be decoded: it is corrupt, or of a later release.")
+    UNREADABLE
+        .because("The answer of an entity cannot be decoded: it is corrupt, or of a later release.")
 }

@@ -4,9 +4,18 @@ use crate::data::standard;
 use crate::storable::{Storable, hash};
 
 /// A part of a list, with the cursor at which the list goes on.
-#[derive(Clone, Debug, Eq, PartialEq)]
-#[derive(rkyv::Archive, rkyv::Deserialize, rkyv::Serialize)]
-#[derive(schemars::JsonSchema, serde::Deserialize, serde::Serialize)]
+#[derive(
+    Clone,
+    Debug,
+    Eq,
+    PartialEq,
+    rkyv::Archive,
+    rkyv::Deserialize,
+    rkyv::Serialize,
+    schemars::JsonSchema,
+    serde::Deserialize,
+    serde::Serialize,
+)]
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "{T}Page")]
 pub struct Page<T, C> {

@@ -8,9 +8,7 @@ use bytes::Bytes;
 use crate::application::{ApplicationError, Catalog, Versions, versions};
 use crate::event::Events;
 use crate::inspection::{self, Callable, Inspection, StateFormat, TableFormat};
-use crate::kind::{
-    APPLICATION_TAGS, Answer, Command, Durability, Entity, JsonType, Handle, Query,
-};
+use crate::kind::{APPLICATION_TAGS, Answer, Command, Durability, Entity, Handle, JsonType, Query};
 #[cfg(feature = "simulated")]
 use crate::layout::{Layout, Layouts};
 use crate::names::type_name;

@@ -331,7 +331,11 @@ fn parse<K: FromStr, F: DeserializeOwned>(
 }
 
 /// The name and the text of the entity's key in a request.
-fn key_text(route: &Route, input: &Input, cx: &RequestContext) -> Result<(&'static str, String), Problem> {
+fn key_text(
+    route: &Route,
+    input: &Input,
+    cx: &RequestContext,
+) -> Result<(&'static str, String), Problem> {
     Ok(match route.target.expect("the route leads to an entity").2 {
         Of::Caller => ("account", cx.account()?.to_string()),
         Of::Path(name) => (name, input.path.get(name).expect("declared in the path").clone()),

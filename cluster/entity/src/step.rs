@@ -16,7 +16,11 @@ pub const ASKED_MAX: usize = 1_000;
 /// client performs those of workers.
 pub trait StepPort: Debug + Send + Sync {
     /// Performs a step for a caller.
-    fn perform<'a>(&'a self, caller: &'a Caller, step: Step) -> BoxFuture<'a, Result<Done, Problem>>;
+    fn perform<'a>(
+        &'a self,
+        caller: &'a Caller,
+        step: Step,
+    ) -> BoxFuture<'a, Result<Done, Problem>>;
 }
 
 /// A request to one entity, encoded.

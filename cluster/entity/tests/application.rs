@@ -6,6 +6,7 @@ extern crate entity as roost;
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
+use entity::tables;
 use roost::application::{Application, ApplicationError, Catalog};
 use roost::operation::Done;
 use roost::prelude::*;
@@ -66,13 +67,8 @@ refusals! {
     }
 }
 
-enum Lines {}
-
-impl Table for Lines {
-    const NAME: &'static str = "lines";
-    const TAG: u8 = 1;
-    type Key = i64;
-    type Row = BTreeMap<Id, Option<i32>>;
+tables! {
+    1: Lines "lines": i64 => BTreeMap<Id, Option<i32>>;
 }
 
 #[actor("cart", key = String)]

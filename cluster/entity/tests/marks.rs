@@ -2,41 +2,19 @@
 #![expect(clippy::unwrap_used, reason = "a test")]
 
 use bytes::Bytes;
+use entity::builtin::prelude::*;
 use entity::operation::{NOT_FINALIZED, Step, not_finalized};
 use entity::registry::{HandlerResult, Outcome};
-use entity::route::{Input, Of};
+use entity::route::Input;
 use entity::service::registry;
 use entity::transaction::{Effects, Range, Read, RowSource, TransactionScope};
-use entity::{
-    Caller, Command, Context, Data, Durability, Entity, Handle, Kind, Method, Never, Operating,
-    Operation, ProblemClass, Release, Route, Service, Stop, Time, contract, data, event,
-};
+use entity::{Command, Data, Durability, Kind, Release};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-
-contract! {
-    Doors(u64) "house.door" {
-        commands {
-            1: Open -> bool,
-            2: Lock -> bool,
-        }
-    }
-}
 
 #[data]
 #[derive(Default)]
 struct Door {}
-
-impl Entity for Door {
-    type Kind = Doors;
-    type Tables = ();
-}
-
-#[data]
-struct Open {}
-
-#[data(release = 5)]
-struct Lock {}
 
 #[data]
 struct Opened {}
@@ -46,21 +24,23 @@ struct Creaked {}
 
 event! { Opened "house.opened" Creaked "house.creaked" }
 
-impl Handle<Open> for Door {
-    fn handle(&mut self, _: Open, cx: &mut Context<'_, Self>) -> Result<bool, Never> {
+#[actor("house.door", key = u64)]
+impl Door {
+    #[command(1)]
+    fn open(&mut self, cx: &mut Context) -> bool {
         cx.send(&1, &Lock {});
         cx.send_many([2], &Lock {});
         cx.send_or(&3, &Lock {}, &Open {});
         cx.wake_at(Time(2), &Lock {});
         cx.publish(&Opened {});
         cx.publish(&Creaked {});
-        Ok(cx.release().is_finalized())
+        cx.release().is_finalized()
     }
-}
 
-impl Handle<Lock> for Door {
-    fn handle(&mut self, _: Lock, cx: &mut Context<'_, Self>) -> Result<bool, Never> {
-        Ok(cx.release().is_finalized())
+    #[command(2)]
+    #[data(release = 5)]
+    fn lock(&mut self, cx: &mut Context) -> bool {
+        cx.release().is_finalized()
     }
 }
 
@@ -68,16 +48,9 @@ impl Handle<Lock> for Door {
 #[derive(Clone, Deserialize, JsonSchema, Serialize)]
 struct LockUp {}
 
-impl Operation for LockUp {
-    type Reply = bool;
-
-    fn problems() -> Vec<ProblemClass> {
-        vec![NOT_FINALIZED]
-    }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<bool, Stop> {
-        Ok(cx.call(&1, &Lock {})??)
-    }
+#[operation(errors(NOT_FINALIZED))]
+async fn lock_up(_: &LockUp, cx: &RequestContext) -> Result<bool, Problem> {
+    cx.call(&1, &Lock {}).await
 }
 
 struct NoRows;
@@ -107,7 +80,7 @@ fn run<C: Command>(release: Release, command: &C) -> (bool, [usize; 3]) {
         events: &registry.events,
         state: &NoRows,
     };
-    let (door, mut effects) = ((registry.kind(Doors::TAG).unwrap().load)(None), Effects::default());
+    let (door, mut effects) = ((registry.kind(Door::TAG).unwrap().load)(None), Effects::default());
     let ran = door.unwrap().run(&scope, &mut effects, C::TAG, &command.encoded(release));
     let HandlerResult::Done { outcome: Outcome::Reply(reply), .. } = ran else {
         panic!("it has no reply")
@@ -126,8 +99,8 @@ fn handlers_skip_new_commands_and_events() {
 fn an_operation_falls_back_without_a_step() {
     for (release, expected) in [(Release::OLDEST, Open::TAG), (Release::NEWEST, Lock::TAG)] {
         let mut cx = Operating::new(&Caller::Anyone, &[]).with_release(release);
-        if cx.if_supported(|cx| cx.call(&1, &Lock {})) == Ok(None) {
-            assert_eq!(cx.call(&1, &Open {}), Err(Stop::Suspended));
+        if cx.if_supported(async |cx| cx.try_call(&1, &Lock {}).await) == Ok(None) {
+            assert_eq!(cx.call(&1, &Open {}), Err(Problem::Suspended));
         }
         assert!(matches!(cx.into_step(), Some(Step::Call(it)) if it.tag == expected));
     }

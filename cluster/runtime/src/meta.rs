@@ -6,7 +6,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use cluster::meta::api::{Describe, Description, TakeIncarnations};
 use cluster::meta::application::FinalizeApplication;
-use cluster::meta::{Cluster, MetaKey, Metas};
+use cluster::meta::{Cluster, Meta, MetaKey};
 use cluster::request::{Answer, Request, RequestId, Trace, Verb};
 use cluster::slots::META;
 use entity::digest::sha256;
@@ -81,7 +81,7 @@ pub async fn once<C>(
     command: &C,
 ) -> Result<C::Reply, MetaError<C::Error>>
 where
-    C: Command<Kind = Metas, Error: Debug>,
+    C: Command<Kind = Meta, Error: Debug>,
 {
     let context = router.peers().context();
     let key = format!("{what} {:016x}{:016x}", context.seed(), context.seed());
@@ -96,7 +96,7 @@ pub async fn command<C>(
     command: &C,
 ) -> Result<C::Reply, MetaError<C::Error>>
 where
-    C: Command<Kind = Metas, Error: Debug>,
+    C: Command<Kind = Meta, Error: Debug>,
 {
     let body = command.encoded(Release::NEWEST);
     let name = RequestId::outside(Id(0), key, sha256(&body));
@@ -109,7 +109,7 @@ async fn send<R: Data, E: Data>(
     tag: u16,
     body: Bytes,
 ) -> Result<R, MetaError<E>> {
-    let to = Address { kind: Metas::TAG, key: MetaKey.to_bytes() };
+    let to = Address { kind: Meta::TAG, key: MetaKey.to_bytes() };
     let request =
         Request { to, caller: Caller::Operator, verb, tag, body, trace: Trace::default() };
     let deadline = router.peers().context().now() + TIMEOUT;

@@ -116,7 +116,6 @@ impl BlobReport {
 pub struct BlobCopies {
     /// How many there are.
     pub count: u64,
-    /// Their bytes.
     pub bytes: u64,
     /// Blobs with too few sound copies on nodes that are up. One node counts each.
     pub under_replicated: u64,

@@ -152,7 +152,7 @@ async fn answer(gateway: Arc<Gateway>, client: Accepted) {
     };
     let handle = async {
         let pass = gateway.enter(entry, Credentials::Token(token.trim())).await?;
-        pass.run(|cx| Me {}.run(cx)).await.map(|it| it.handle.to_string())
+        pass.run(async |cx| Me {}.run(&cx).await).await.map(|it| it.handle.to_string())
     };
     let line = handle.await.unwrap_or_else(|problem| problem.class.code.to_owned());
     stream.write_all(line.as_bytes()).await.expect("the client reads");

@@ -7,7 +7,7 @@ use config::Config;
 use entity::digest::{hex, sha256};
 use entity::operation::Request;
 use entity::{Address, Caller, Command, Data, Id, Key, Kind, Release};
-use rig::{Ask, Count, Probes, Rig, User, ask, quick, rig};
+use rig::{Ask, Count, Probe, Rig, User, ask, quick, rig};
 use serde_json::json;
 
 mod refusals;
@@ -153,7 +153,7 @@ async fn count_under(rig: &Rig, user: &User, key: &str, said: [&str; 4]) {
     let said = said.map(|it| [&(it.len() as u64).to_be_bytes()[..], it].concat()).concat();
     let (key, fingerprint) = (format!("{}#1", hex(&sha256(key.as_bytes()))), sha256(&said));
     let body = Count { what: "sheep".into(), is_loud: None }.encoded(Release::NEWEST);
-    let to = Address { kind: Probes::TAG, key: account.to_bytes() };
+    let to = Address { kind: Probe::TAG, key: account.to_bytes() };
     let name = RequestId::outside(account, key, fingerprint);
     let request = Request { to, tag: Count::TAG, body };
     let answer = rig.client.command(Caller::Account(account), Some(name), request).await;

@@ -6,27 +6,15 @@ use actors::notifications::api::{
 };
 use actors::notifications::unsubscribe::UnsubscribeToken;
 use cluster::request::Answer as Answered;
+use entity::builtin::prelude::*;
 use entity::operation::Request;
 use entity::registry::Outcome;
-use entity::route::Of;
-use entity::{
-    Caller, Command, Context, Data, Entity, Handle, Id, Key, Kind, Method, Never, Release, Route,
-    Service, contract, data, event,
-};
+use entity::{Command, Data, Key, Kind, Release};
 use rig::{Answer, Rig, User, ask, quick, rig};
 use serde_json::{Value, json};
 use testkit::{matching, until};
 
 use crate::socket::Socket;
-
-contract! {
-    /// The family of polls of a made-up service, one per account.
-    pub(crate) Polls(Id) "test.poll" {
-        commands {
-            1: ClosePoll -> (),
-        }
-    }
-}
 
 event! { PollClosed "test.poll_closed" }
 
@@ -35,10 +23,6 @@ event! { PollClosed "test.poll_closed" }
 #[derive(Default)]
 pub(crate) struct Poll {}
 
-/// Closes the poll.
-#[data]
-pub(crate) struct ClosePoll {}
-
 /// A poll was closed.
 #[data]
 pub(crate) struct PollClosed {
@@ -46,15 +30,12 @@ pub(crate) struct PollClosed {
     pub(crate) owner: UserId,
 }
 
-impl Entity for Poll {
-    type Kind = Polls;
-    type Tables = ();
-}
-
-impl Handle<ClosePoll> for Poll {
-    fn handle(&mut self, _: ClosePoll, cx: &mut Context<'_, Self>) -> Result<(), Never> {
+#[actor("test.poll", key = Id)]
+impl Poll {
+    /// Closes the poll.
+    #[command(1)]
+    fn close_poll(&mut self, cx: &mut Context) {
         cx.publish(&PollClosed { owner: UserId(cx.key()) });
-        Ok(())
     }
 }
 

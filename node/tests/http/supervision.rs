@@ -6,23 +6,18 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use config::{Config, SettingError};
 use entity::channel::{Audience, View};
-use entity::{Channel, Id, Operating, Service, Stop, Stream};
+use entity::{Channel, Id, Problem, RequestContext, Service, Stream, streams};
 use gateway::part::{Mount, OpenError, Part};
-use rig::{Probes, Rig, ask, quick};
+use rig::{Probe, Rig, ask, quick};
 use serde_json::json;
 use testkit::until;
 
 use crate::channels::{Reader, follow, publish};
 use crate::socket::Socket;
 
-/// A channel that panics in the session that subscribes to it.
-enum Fuse {}
-
-impl Stream for Fuse {
-    const NAME: &'static str = "fuse";
-    const TAG: u8 = 1;
-    const ITEMS_MAX: u64 = 1;
-    type Item = u64;
+streams! {
+    /// A channel that panics in the session that subscribes to it.
+    1: Fuse "fuse": [u64; 1];
 }
 
 impl Channel for Fuse {
@@ -31,15 +26,15 @@ impl Channel for Fuse {
     const ABOUT: &'static str = "Nothing.";
     const AUDIENCE: Audience = Audience::Authorized;
     const VIEW: View = View::Shared;
-    type Kind = Probes;
+    type Kind = Probe;
     type Stream = Self;
     type Shown = u64;
 
-    fn show(items: &[u64], _: &mut Operating<'_>) -> Result<Vec<u64>, Stop> {
+    async fn show(items: &[u64], _: &RequestContext) -> Result<Vec<u64>, Problem> {
         Ok(items.to_vec())
     }
 
-    fn authorizes(_: &Id, _: &mut Operating<'_>) -> Result<bool, Stop> {
+    async fn authorizes(_: &Id, _: &RequestContext) -> Result<bool, Problem> {
         panic!("canary: a defect of a session")
     }
 }

@@ -23,7 +23,6 @@ pub struct Scenario {
     /// The world: executors or nodes.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub world: Option<String>,
-    /// The seed.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub seed: Option<u64>,
     /// The mutant: a deliberate bug in the program.

@@ -5,7 +5,7 @@ use std::time::Duration;
 use entity::gather::Gathered;
 use entity::operation::{Done, STEPS_MAX, Step};
 use entity::registry::Outcome;
-use entity::{Caller, Data, Kind, Operating, Operation, Problem, Query, Stop, Time};
+use entity::{Caller, Data, Kind, Operation, Problem, Query, RequestContext, Time};
 
 use crate::Call;
 
@@ -105,14 +105,14 @@ impl<'a> View<'a> {
         caller: &Caller,
         operation: &O,
     ) -> Result<O::Reply, String> {
-        self.run(caller, |cx| operation.run(cx))
+        self.run(caller, async |cx| operation.run(&cx).await)
     }
 
     /// Runs a function as an operation, such as one that shows the items of a channel.
     pub fn run<T>(
         &mut self,
         caller: &Caller,
-        operation: impl Fn(&mut Operating<'_>) -> Result<T, Stop>,
+        operation: impl Fn(&RequestContext) -> Result<T, Problem>,
     ) -> Result<T, String> {
         let (outcome, _) = self.run_or_refusal(caller, operation)?;
         outcome.map_err(|problem| format!("refused: {problem:?}"))
@@ -127,15 +127,15 @@ impl<'a> View<'a> {
     pub fn run_or_refusal<T>(
         &mut self,
         caller: &Caller,
-        operation: impl Fn(&mut Operating<'_>) -> Result<T, Stop>,
+        operation: impl Fn(&RequestContext) -> Result<T, Problem>,
     ) -> Result<(Result<T, Problem>, Vec<Gathered>), String> {
         let mut done = Vec::new();
         while done.len() <= STEPS_MAX {
             let mut cx = Operating::new(caller, &done);
             match operation(&mut cx) {
                 Ok(reply) => return Ok((Ok(reply), cx.into_gathered())),
-                Err(Stop::Refused(problem)) => return Ok((Err(problem), cx.into_gathered())),
-                Err(Stop::Suspended) => {}
+                Err(problem) => return Ok((Err(problem), cx.into_gathered())),
+                Err(Problem::Suspended) => {}
             }
             let step = cx.into_step();
             let is_optional = matches!(step, Some(Step::AskReachable(_)));

@@ -7,11 +7,11 @@ use base::accounts::api::{FindOwner, FindOwnerError, HandleName, ReadStanding, U
 use base::page::PageLimit;
 use base::text::text;
 use data_encoding::HEXLOWER;
-use entity::{Id, Operating, Operation, ProblemClass, Refusal, Stop, data};
+use entity::builtin::prelude::*;
 
-use crate::exports::api::{ExportItem, ITEMS_MAX};
 use crate::exports::buckets;
 use crate::exports::section::{Section, SectionPage};
+use crate::exports::types::{ExportItem, ITEMS_MAX};
 
 /// Asks for one's own data, page by page; files are listed without their content. What is added meanwhile may be left out; nothing comes twice.
 #[data]
@@ -110,46 +110,35 @@ impl ExportCursor {
     }
 }
 
-impl Operation for Export {
-    type Reply = ExportPage;
-
-    fn problems() -> Vec<ProblemClass> {
-        Vec::new()
-    }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<ExportPage, Stop> {
-        self.page(UserId(cx.account()?), cx)
-    }
+#[operation]
+async fn export(request: &Export, cx: &RequestContext) -> Result<ExportPage, Problem> {
+    request.page(UserId(cx.account()?), cx).await
 }
 
-impl Operation for ExportAnyAccount {
-    type Reply = ExportPage;
-
-    fn problems() -> Vec<ProblemClass> {
-        FindOwnerError::PROBLEMS.to_vec()
-    }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<ExportPage, Stop> {
-        let owner = cx.ask(&self.handle, &FindOwner {})??.user;
-        // The handle learns of a deletion a moment after the account.
-        cx.ask(&owner, &ReadStanding {})?.or(Err(FindOwnerError::Unknown))?;
-        cx.ask_as(owner.0);
-        Export { cursor: self.cursor.clone(), limit: self.limit }.page(owner, cx)
-    }
+#[operation(errors(FindOwnerError))]
+async fn export_any_account(
+    request: &ExportAnyAccount,
+    cx: &RequestContext,
+) -> Result<ExportPage, Problem> {
+    let owner = cx.ask(&request.handle, &FindOwner {}).await?.user;
+    // The handle learns of a deletion a moment after the account.
+    cx.try_ask(&owner, &ReadStanding {}).await?.or(Err(FindOwnerError::Unknown))?;
+    cx.ask_as(owner.0);
+    Export { cursor: request.cursor.clone(), limit: request.limit }.page(owner, cx).await
 }
 
 impl Export {
     /// Reads each section once at most, so a page takes few steps, however little there is.
-    fn page(&self, owner: UserId, cx: &mut Operating<'_>) -> Result<ExportPage, Stop> {
+    async fn page(&self, owner: UserId, cx: &RequestContext) -> Result<ExportPage, Problem> {
         let (mut items, mut cursor) = (Vec::new(), self.cursor.clone().unwrap_or_default());
         while let Some(limit) = self.limit.unwrap_or(ITEMS_MAX).left(items.len()) {
             if let Some(position) = &cursor.buckets {
-                let (found, next) = buckets::read(owner, position, limit, cx)?;
+                let (found, next) = buckets::read(owner, position, limit, cx).await?;
                 items.extend(found);
                 return Ok(ExportPage { items, next: next.map(ExportCursor::in_buckets) });
             }
             let SectionPage { items: found, next } =
-                cursor.section.read(owner, cursor.after, limit, cx)?;
+                cursor.section.read(owner, cursor.after, limit, cx).await?;
             items.extend(found);
             cursor.after = next;
             if next.is_some() {

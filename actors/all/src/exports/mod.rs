@@ -2,12 +2,27 @@
 //!
 //! It has no state of its own: an operation walks through the lists of other services, one after the other.
 
-pub mod api;
 mod buckets;
 pub mod export;
 pub mod section;
-mod service;
+mod types;
 #[cfg(feature = "simulated")]
 pub mod workload;
 
-pub use service::service;
+use entity::builtin::prelude::*;
+
+use crate::exports::export::{Export, ExportAnyAccount};
+
+/// What other services and plugins may use.
+pub mod api {
+    pub use super::types::*;
+}
+
+/// Routes of exports.
+pub fn service() -> Service {
+    let any =
+        Route::operation::<ExportAnyAccount>(Method::Get, "/v2/operator/accounts/{handle}/export");
+    Service::new("exports")
+        .route(Route::operation::<Export>(Method::Get, "/v2/me/export"))
+        .route(any.scope(Permission::of("accounts").auditing_reads()))
+}

@@ -10,7 +10,7 @@ use discovery::lists::api::{AllMembers, ListId, ListOwnerId, ListView, MyLists};
 use discovery::recommendations::api::{ReadViewer, ViewHistory, ViewerId};
 use drive::drive::api::{DriveId, EntryId, EntryPage, PageEntries};
 use edge::identities::api::{IdentityOwnerId, ListIdentities};
-use entity::{Id, Operating, Stop, data};
+use entity::builtin::prelude::*;
 use files::media::api::{FileId, LibraryId, ListFiles};
 use links::links::api::{LinkOwnerId, ListLinks, ReadLink};
 use moderation::moderation::api::{DeskId, PageOwnReports};
@@ -24,7 +24,7 @@ use social::polls::api::{
 use social::posts::api::{AuthorId, ExportPosts, FindFollowers, PostId};
 use social::reactions::api::{ListOwn, Reaction, ReactorId};
 
-use crate::exports::api::{
+use crate::exports::types::{
     ExportItem, GivenReaction, OpenedPoll, OwnConversation, OwnFollower, OwnList, OwnMessage,
     OwnSearches, OwnVote,
 };
@@ -152,119 +152,131 @@ impl Section {
     }
 
     /// Reads one page, in three steps at most.
-    pub(super) fn read(
+    pub(super) async fn read(
         self,
         owner: UserId,
         after: Option<Id>,
         limit: PageLimit,
-        cx: &mut Operating<'_>,
-    ) -> Result<SectionPage, Stop> {
+        cx: &RequestContext,
+    ) -> Result<SectionPage, Problem> {
         let (before, user) = (after.map(PostId), after.map(UserId));
         let (author, blocker) = (AuthorId(owner), BlockerId(owner));
         let reacted = |reaction| ListOwn { reaction, before: after, limit };
         Ok(match self {
             Self::Profile => {
                 // An account that was deleted a moment ago has none.
-                let profile = cx.ask(&owner, &InspectAccount {})?.ok().map(|it| it.profile);
+                let profile =
+                    cx.try_ask(&owner, &InspectAccount {}).await?.ok().map(|it| it.profile);
                 SectionPage {
                     items: profile.into_iter().map(ExportItem::Profile).collect(),
                     next: None,
                 }
             }
             Self::Posts | Self::Comments => {
-                texts(author, &ExportPosts { before, limit, is_in_feeds: self == Self::Posts }, cx)?
+                texts(author, &ExportPosts { before, limit, is_in_feeds: self == Self::Posts }, cx)
+                    .await?
             }
-            Self::Likes => reactions(owner, &reacted(Reaction::Like), cx)?,
-            Self::Shares => reactions(owner, &reacted(Reaction::Share), cx)?,
-            Self::Bookmarks => reactions(owner, &reacted(Reaction::Bookmark), cx)?,
+            Self::Likes => reactions(owner, &reacted(Reaction::Like), cx).await?,
+            Self::Shares => reactions(owner, &reacted(Reaction::Share), cx).await?,
+            Self::Bookmarks => reactions(owner, &reacted(Reaction::Bookmark), cx).await?,
             Self::Following => {
-                let page = cx.ask(&FollowerId(owner), &Following { after: user, limit })??;
+                let page = cx.ask(&FollowerId(owner), &Following { after: user, limit }).await?;
                 let items = page.users.into_iter().map(ExportItem::Following).collect();
                 SectionPage { items, next: page.next.map(|it| it.0) }
             }
             Self::Followers => {
-                let page = cx.ask(&author, &FindFollowers { after: user, limit })??;
+                let page = cx.ask(&author, &FindFollowers { after: user, limit }).await?;
                 let follower = |user| ExportItem::Follower(OwnFollower { user });
                 let items = page.followers.into_iter().map(follower).collect();
                 SectionPage { items, next: page.next.map(|it| it.0) }
             }
-            Self::Blocks => {
-                barred(cx.ask(&blocker, &ListBlocked { cursor: user, limit })??, ExportItem::Block)
+            Self::Blocks => barred(
+                cx.ask(&blocker, &ListBlocked { cursor: user, limit }).await?,
+                ExportItem::Block,
+            ),
+            Self::Mutes => barred(
+                cx.ask(&blocker, &ListMuted { cursor: user, limit }).await?,
+                ExportItem::Mute,
+            ),
+            Self::Lists => lists(owner, after.map(ListId), limit, cx).await?,
+            Self::Polls => {
+                polls(owner, &PagePolls { before: after.map(PollId), limit }, cx).await?
             }
-            Self::Mutes => {
-                barred(cx.ask(&blocker, &ListMuted { cursor: user, limit })??, ExportItem::Mute)
-            }
-            Self::Lists => lists(owner, after.map(ListId), limit, cx)?,
-            Self::Polls => polls(owner, &PagePolls { before: after.map(PollId), limit }, cx)?,
-            Self::Links => links(owner, &ListLinks { cursor: after, limit }, cx)?,
+            Self::Links => links(owner, &ListLinks { cursor: after, limit }, cx).await?,
             Self::Files => {
                 let cursor = after.map(FileId);
-                let page = cx.ask(&LibraryId(owner), &ListFiles { cursor, limit })??;
+                let page = cx.ask(&LibraryId(owner), &ListFiles { cursor, limit }).await?;
                 let items = page.files.into_iter().map(ExportItem::File).collect();
                 SectionPage { items, next: page.next.map(|it| it.0) }
             }
-            Self::Conversations => conversations(owner, after, limit, cx)?,
-            Self::Messages => messages(owner, &PageWritten { cursor: after, limit }, cx)?,
+            Self::Conversations => conversations(owner, after, limit, cx).await?,
+            Self::Messages => messages(owner, &PageWritten { cursor: after, limit }, cx).await?,
             Self::Notifications => {
-                let settings = cx.ask(&DispatcherId(owner), &ReadPreferences {})??;
+                let settings = cx.ask(&DispatcherId(owner), &ReadPreferences {}).await?;
                 SectionPage { items: vec![ExportItem::NotificationSettings(settings)], next: None }
             }
-            Self::Searches => searches(owner, cx)?,
-            Self::Drive => entries(owner, PageEntries { after: after.map(EntryId), limit }, cx)?,
-            Self::Views => views(owner, cx)?,
-            Self::Votes => votes(owner, PagePolls { before: after.map(PollId), limit }, cx)?,
-            Self::Identities => identities(owner, after, limit, cx)?,
+            Self::Searches => searches(owner, cx).await?,
+            Self::Drive => {
+                entries(owner, PageEntries { after: after.map(EntryId), limit }, cx).await?
+            }
+            Self::Views => views(owner, cx).await?,
+            Self::Votes => votes(owner, PagePolls { before: after.map(PollId), limit }, cx).await?,
+            Self::Identities => identities(owner, after, limit, cx).await?,
             Self::Reports => {
-                reports(&PageOwnReports { reporter: owner, cursor: after, limit }, cx)?
+                reports(&PageOwnReports { reporter: owner, cursor: after, limit }, cx).await?
             }
         })
     }
 }
 
 /// They are few, so the cursor counts them.
-fn identities(
+async fn identities(
     owner: UserId,
     after: Option<Id>,
     limit: PageLimit,
-    cx: &mut Operating<'_>,
-) -> Result<SectionPage, Stop> {
-    let list = cx.ask(&IdentityOwnerId(owner), &ListIdentities {})?;
+    cx: &RequestContext,
+) -> Result<SectionPage, Problem> {
+    let list = cx.try_ask(&IdentityOwnerId(owner), &ListIdentities {}).await?;
     let all = (0..).map(Id).zip(list.into_iter().flat_map(|it| it.identities));
     let (rows, next) = page(all.filter(|it| Some(it.0) > after).collect(), limit.items());
     Ok(SectionPage { items: rows.into_iter().map(|it| ExportItem::Identity(it.1)).collect(), next })
 }
 
-fn reports(list: &PageOwnReports, cx: &mut Operating<'_>) -> Result<SectionPage, Stop> {
-    let page = cx.if_supported(|cx| Ok(cx.ask(&DeskId::ONLY, list)??))?;
+async fn reports(list: &PageOwnReports, cx: &RequestContext) -> Result<SectionPage, Problem> {
+    let page = cx.if_supported(cx.ask(&DeskId::ONLY, list)).await?;
     let (reports, next) = page.map_or_default(|it| (it.reports, it.next));
     Ok(SectionPage { items: reports.into_iter().map(ExportItem::Report).collect(), next })
 }
 
-fn searches(owner: UserId, cx: &mut Operating<'_>) -> Result<SectionPage, Stop> {
-    let recent = cx.ask(&SearcherId(owner), &ListSearches {})?;
+async fn searches(owner: UserId, cx: &RequestContext) -> Result<SectionPage, Problem> {
+    let recent = cx.try_ask(&SearcherId(owner), &ListSearches {}).await?;
     let recent = recent.into_iter().filter(|it| !it.items.is_empty());
     let items = recent.map(|it| ExportItem::Searches(OwnSearches { searches: it.items }));
     Ok(SectionPage { items: items.collect(), next: None })
 }
 
-fn views(owner: UserId, cx: &mut Operating<'_>) -> Result<SectionPage, Stop> {
-    let history = cx.ask(&ViewerId(owner), &ReadViewer {})??.history;
+async fn views(owner: UserId, cx: &RequestContext) -> Result<SectionPage, Problem> {
+    let history = cx.ask(&ViewerId(owner), &ReadViewer {}).await?.history;
     let history = [history].into_iter().filter(|it| *it != ViewHistory::default());
     Ok(SectionPage { items: history.map(ExportItem::Views).collect(), next: None })
 }
 
-fn entries(owner: UserId, list: PageEntries, cx: &mut Operating<'_>) -> Result<SectionPage, Stop> {
-    let EntryPage { entries, next } = cx.ask(&DriveId(owner), &list)??;
+async fn entries(
+    owner: UserId,
+    list: PageEntries,
+    cx: &RequestContext,
+) -> Result<SectionPage, Problem> {
+    let EntryPage { entries, next } = cx.ask(&DriveId(owner), &list).await?;
     let items = entries.into_iter().map(ExportItem::DriveEntry).collect();
     Ok(SectionPage { items, next: next.map(|it| it.0) })
 }
 
-fn texts(
+async fn texts(
     author: AuthorId,
     list: &ExportPosts,
-    cx: &mut Operating<'_>,
-) -> Result<SectionPage, Stop> {
-    let page = cx.ask(&author, list)??;
+    cx: &RequestContext,
+) -> Result<SectionPage, Problem> {
+    let page = cx.ask(&author, list).await?;
     let item = if list.is_in_feeds { ExportItem::Post } else { ExportItem::Comment };
     Ok(SectionPage {
         items: page.posts.into_iter().map(item).collect(),
@@ -279,26 +291,30 @@ fn barred(page: BarredPage, item: fn(BarredUser) -> ExportItem) -> SectionPage {
     }
 }
 
-fn reactions(owner: UserId, list: &ListOwn, cx: &mut Operating<'_>) -> Result<SectionPage, Stop> {
-    let page = cx.ask(&ReactorId(owner), list)??;
+async fn reactions(
+    owner: UserId,
+    list: &ListOwn,
+    cx: &RequestContext,
+) -> Result<SectionPage, Problem> {
+    let page = cx.ask(&ReactorId(owner), list).await?;
     let given = |of| ExportItem::Reaction(GivenReaction { reaction: list.reaction, of });
     Ok(SectionPage { items: page.posts.into_iter().map(given).collect(), next: page.next })
 }
 
-fn lists(
+async fn lists(
     owner: UserId,
     after: Option<ListId>,
     limit: PageLimit,
-    cx: &mut Operating<'_>,
-) -> Result<SectionPage, Stop> {
+    cx: &RequestContext,
+) -> Result<SectionPage, Problem> {
     let owner = ListOwnerId(owner);
-    let mut lists = cx.ask(&owner, &MyLists {})??.items;
+    let mut lists = cx.ask(&owner, &MyLists {}).await?.items;
     lists.retain(|it| Some(it.list) > after);
     let is_cut = lists.len() > limit.items();
     lists.truncate(limit.items());
     let next = lists.last().filter(|_| is_cut).map(|it| it.list.0);
 
-    let members = cx.ask_many(lists.iter().map(|it| (owner, AllMembers { list: it.list })))?;
+    let members = cx.ask_many(lists.iter().map(|it| (owner, AllMembers { list: it.list }))).await?;
     let mut items = Vec::new();
     for (ListView { list, name, created_at, .. }, members) in lists.into_iter().zip(members) {
         // One that was deleted a moment ago is not there any more.
@@ -308,9 +324,13 @@ fn lists(
     Ok(SectionPage { items, next })
 }
 
-fn polls(owner: UserId, list: &PagePolls, cx: &mut Operating<'_>) -> Result<SectionPage, Stop> {
-    let page = cx.ask(&PollsterId(owner), list)??;
-    let results = cx.ask_many(page.polls.iter().map(|poll| (*poll, Results {})))?;
+async fn polls(
+    owner: UserId,
+    list: &PagePolls,
+    cx: &RequestContext,
+) -> Result<SectionPage, Problem> {
+    let page = cx.ask(&PollsterId(owner), list).await?;
+    let results = cx.ask_many(page.polls.iter().map(|poll| (*poll, Results {}))).await?;
     let mut items = Vec::new();
     for (poll, results) in page.polls.into_iter().zip(results) {
         items.extend(results.ok().map(|results| ExportItem::Poll(OpenedPoll { poll, results })));
@@ -318,9 +338,13 @@ fn polls(owner: UserId, list: &PagePolls, cx: &mut Operating<'_>) -> Result<Sect
     Ok(SectionPage { items, next: page.next.map(|it| it.0) })
 }
 
-fn votes(owner: UserId, page: PagePolls, cx: &mut Operating<'_>) -> Result<SectionPage, Stop> {
-    let PollsPage { polls, next } = cx.ask(&PollsterId(owner), &PageVotedPolls { page })??;
-    let results = cx.ask_many(polls.iter().map(|poll| (*poll, Results {})))?;
+async fn votes(
+    owner: UserId,
+    page: PagePolls,
+    cx: &RequestContext,
+) -> Result<SectionPage, Problem> {
+    let PollsPage { polls, next } = cx.ask(&PollsterId(owner), &PageVotedPolls { page }).await?;
+    let results = cx.ask_many(polls.iter().map(|poll| (*poll, Results {}))).await?;
     let own = polls.into_iter().zip(results).filter_map(|(poll, it)| {
         let PollView { question, choices: offered, chosen, .. } = it.ok()?;
         let choice = chosen?;
@@ -330,19 +354,19 @@ fn votes(owner: UserId, page: PagePolls, cx: &mut Operating<'_>) -> Result<Secti
     Ok(SectionPage { items: own.collect(), next: next.map(|it| it.0) })
 }
 
-fn conversations(
+async fn conversations(
     owner: UserId,
     after: Option<Id>,
     limit: PageLimit,
-    cx: &mut Operating<'_>,
-) -> Result<SectionPage, Stop> {
-    let ids = listed_conversations(owner, after.map(ConversationId), cx)?;
+    cx: &RequestContext,
+) -> Result<SectionPage, Problem> {
+    let ids = listed_conversations(owner, after.map(ConversationId), cx).await?;
     let asked = ids.into_iter().map(|it| (it, Summarize {}));
     let (asked, next) = page(asked.collect(), limit.items());
-    let summaries = cx.ask_many(asked.iter().cloned())?;
+    let summaries = cx.ask_many(asked.iter().cloned()).await?;
     let found = asked.iter().zip(summaries).filter_map(|((id, _), it)| Some((*id, it.ok()?)));
     let joined: Vec<_> = found.filter(|(_, it)| it.role >= Some(ChatRole::Member)).collect();
-    let details = read_details(&joined, cx)?;
+    let details = read_details(&joined, cx).await?;
     let own =
         joined.into_iter().zip(details).map(|((conversation, summary), it)| OwnConversation {
             conversation,
@@ -356,19 +380,19 @@ fn conversations(
     })
 }
 
-fn messages(
+async fn messages(
     owner: UserId,
     list: &PageWritten,
-    cx: &mut Operating<'_>,
-) -> Result<SectionPage, Stop> {
-    let page = cx.ask(&ChatInboxId(owner), list)??;
+    cx: &RequestContext,
+) -> Result<SectionPage, Problem> {
+    let page = cx.ask(&ChatInboxId(owner), list).await?;
     let written = page.messages.iter().map(|it| (it.conversation, it.seq));
-    let mut found = find_messages(written.clone().collect(), cx)?;
+    let mut found = find_messages(written.clone().collect(), cx).await?;
     found.retain(|_, it| it.author.is_some());
 
     // The rest is deleted or taken down. The user may have left, so what others added stays out.
     let hidden: Vec<_> = written.filter(|it| !found.contains_key(it)).collect();
-    let held = cx.ask_many(hidden.iter().map(|&(id, seq)| (id, InspectMessage { seq })))?;
+    let held = cx.ask_many(hidden.iter().map(|&(id, seq)| (id, InspectMessage { seq }))).await?;
     found.extend(hidden.into_iter().zip(held).filter_map(|(key, it)| {
         let message = it.ok().filter(|it| it.author == owner)?.message;
         Some((key, ChatMessage { replies: 0, reactions: Vec::new(), ..message }))
@@ -381,9 +405,13 @@ fn messages(
     Ok(SectionPage { items: own.map(ExportItem::Message).collect(), next: page.next })
 }
 
-fn links(owner: UserId, list: &ListLinks, cx: &mut Operating<'_>) -> Result<SectionPage, Stop> {
-    let page = cx.ask(&LinkOwnerId(owner), list)??;
-    let links = cx.ask_many(page.codes.into_iter().map(|code| (code, ReadLink {})))?;
+async fn links(
+    owner: UserId,
+    list: &ListLinks,
+    cx: &RequestContext,
+) -> Result<SectionPage, Problem> {
+    let page = cx.ask(&LinkOwnerId(owner), list).await?;
+    let links = cx.ask_many(page.codes.into_iter().map(|code| (code, ReadLink {}))).await?;
     // One that was deleted a moment ago is not there any more.
     let items = links.into_iter().flatten().map(ExportItem::Link).collect();
     Ok(SectionPage { items, next: page.next })

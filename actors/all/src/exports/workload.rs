@@ -10,8 +10,8 @@ use social::posts::api::{AuthorId, PostId, PostRef, Publish};
 use social::reactions::api::{React, Reaction, ReactorId};
 use workload::{Call, Done, Fate, PendingOperations, Rng, Under, View, Workload, Wrong, holds};
 
-use crate::exports::api::ExportItem;
 use crate::exports::export::Export;
+use crate::exports::types::ExportItem;
 
 /// The first user of this workload.
 const USERS_FROM: u128 = 12_000_000;

@@ -162,7 +162,9 @@ fn only_readers_across_a_block_or_mute_get_a_rendering_of_their_own() {
     let mut differing = |change| {
         let item =
             [DeliverChange { conversation, change, reader: None, counts: None, message: None }];
-        world.operate(&Caller::Anyone, |cx| ConversationChannel::differing(&item, &readers, cx))
+        world.operate(&Caller::Anyone, async |cx| {
+            ConversationChannel::differing(&item, &readers, &cx).await
+        })
     };
     assert_eq!(differing(ChatChange::Settings), []);
     assert_eq!(differing(ChatChange::Sent(Seq(1))), [3, 4, 5].map(Id));
@@ -176,7 +178,7 @@ fn the_activity_of_a_suspended_member_is_hidden() {
     let mut world = world(0, 1..3);
     world.call(&user(MEMBER), &SetStanding { standing: Standing::Suspended }).unwrap();
     let items = [OWNER, MEMBER].map(|it| ChatActivity::Typing(user(it)));
-    let shown = world.operate(&Caller::Anyone, |cx| ActivityChannel::show(&items, cx));
+    let shown = world.operate(&Caller::Anyone, async |cx| ActivityChannel::show(&items, &cx).await);
     assert_eq!(shown, [ActivityEvent::Typing(user(OWNER)), ActivityEvent::Hidden {}]);
 }
 

@@ -166,7 +166,9 @@ fn webdav(world: &mut World, steps: &str) {
 fn found(world: &mut World, path: &str) -> Option<String> {
     let read = ReadDriveEntry { share: None, path: path.parse().expect("a path") };
     let entry = world.ask(&ANN, &read).expect("it is there").entry;
-    let found = world.operate(&Caller::Account(BEN.0.0), |cx| cx.ask(&ANN, &FindEntry { entry }));
+    let found = world.operate(&Caller::Account(BEN.0.0), async |cx| {
+        cx.try_ask(&ANN, &FindEntry { entry }).await
+    });
     found.ok().map(|it| it.entry.path.to_string())
 }
 
@@ -222,19 +224,26 @@ fn link(world: &mut World, path: &str, secret: u128) -> ShareKey {
 fn shown(world: &mut World, key: ShareKey) -> Option<u64> {
     let find =
         FindRevision { share: Some(key), path: "/".parse().expect("a path"), revision: None };
-    world.operate(&Caller::Account(BEN.0.0), |cx| cx.ask(&ANN, &find)).ok()?.file.map(|it| it.size)
+    world
+        .operate(&Caller::Account(BEN.0.0), async |cx| cx.try_ask(&ANN, &find).await)
+        .ok()?
+        .file
+        .map(|it| it.size)
 }
 
 /// The sizes of the revisions that Ben lists. He can read and restore no other.
 fn revisions(world: &mut World, key: ShareKey, [own, path]: [&str; 2]) -> Vec<u64> {
     let (ben, share) = (Caller::Account(BEN.0.0), Some(key));
     let list = ListDriveRevisions { share, path: path.parse().expect("a path") };
-    let listed = world.operate(&ben, |cx| cx.ask(&ANN, &list)).expect("he is a member").items;
+    let listed = world
+        .operate(&ben, async |cx| cx.try_ask(&ANN, &list).await)
+        .expect("he is a member")
+        .items;
     let all = ListDriveRevisions { share: None, path: own.parse().expect("a path") };
     for it in world.ask(&ANN, &all).expect("it is there").items {
         let (path, revision) = (list.path.clone(), it.revision);
         let find = FindRevision { share, path: path.clone(), revision: Some(revision) };
-        let found = world.operate(&ben, |cx| cx.ask(&ANN, &find));
+        let found = world.operate(&ben, async |cx| cx.try_ask(&ANN, &find).await);
         assert_eq!(found.is_ok(), listed.contains(&it));
         let restore = RestoreDriveRevision { share, path, revision };
         assert!(found.is_ok() || world.call_as(&ben, &ANN, &restore).is_err());

@@ -83,7 +83,8 @@ pub(crate) fn with_password(handle: &str) -> Value {
 
 /// The cookie of a browser that returns from a provider.
 pub(crate) fn visit_provider(world: &mut World) -> String {
-    let ticket = world.operate(&Caller::Anyone, |cx| issue_ticket("a", ["b", "c"], "", cx));
+    let ticket =
+        world.operate(&Caller::Anyone, async |cx| issue_ticket("a", ["b", "c"], "", &cx).await);
     format!("roost_identity={ticket}")
 }
 

@@ -146,7 +146,7 @@ fn a_feed_shows_an_edit_to_the_readers_of_its_post() {
     let items = [FeedItem::Edited { author: user(AUTHOR), post: post.parse().unwrap() }];
     let shown = [FOLLOWER, STRANGER].map(|reader| {
         let caller = Caller::Account(user(reader).0);
-        world.operate(&caller, |cx| FeedChannel::show(&items, cx)).remove(0)
+        world.operate(&caller, async |cx| FeedChannel::show(&items, &cx).await).remove(0)
     });
     assert!(matches!(&shown[0], FeedEvent::Edited(it) if it.body == "taken"), "{shown:?}");
     assert!(matches!(shown[1], FeedEvent::Withdrawn { .. }), "{shown:?}");

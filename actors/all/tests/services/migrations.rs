@@ -44,7 +44,7 @@ fn an_old_file_is_open_until_the_step_is_complete_and_then_follows_its_post() {
         world.call(&AuthorId(ANN), &from_value::<PublishPost>(publish).unwrap()).unwrap().post;
     let audiences = |world: &mut World| {
         let callers = [2, 3].map(|it| Caller::Account(user(it).0));
-        callers.map(|it| world.operate(&it, |cx| file_audience(ANN, FILE, cx)).ok())
+        callers.map(|it| world.operate(&it, async |cx| file_audience(ANN, FILE, &cx).await).ok())
     };
     assert_eq!(audiences(&mut world), [Some(FileAudience::Untracked); 2]);
 

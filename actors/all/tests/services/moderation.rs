@@ -123,7 +123,9 @@ fn evidence_outlasts_edit_deletion_and_suspension_in_any_order() {
         site.world.pass(MINUTE);
         assert_eq!(site.kept(), (json!(reported), reported.is_some()), "order {order}");
         let may_fetch = [ANN, BEN, MIA].map(|it| {
-            site.world.operate(&Caller::Account(it.0), |cx| file_audience(ANN, FILE, cx)).is_ok()
+            site.world
+                .operate(&Caller::Account(it.0), async |cx| file_audience(ANN, FILE, &cx).await)
+                .is_ok()
         });
         assert_eq!(may_fetch, [false, false, reported.is_some()], "order {order}");
     }
@@ -162,7 +164,9 @@ fn evidence_outlasts_the_action_on_its_report() {
     let kept = |site: &mut Site| {
         site.world.pass(MINUTE);
         let may_fetch = [ANN, BEN, MIA].map(|it| {
-            site.world.operate(&Caller::Account(it.0), |cx| file_audience(ANN, FILE, cx)).is_ok()
+            site.world
+                .operate(&Caller::Account(it.0), async |cx| file_audience(ANN, FILE, &cx).await)
+                .is_ok()
         });
         (site.closed()[0]["evidence"][0]["content"]["texts"][0].clone(), may_fetch)
     };
@@ -232,7 +236,9 @@ fn a_file_is_for_its_owner_until_it_is_attached() {
         site.world.call(&LibraryId(ANN), &NoteProcessed { file, outcome: Outcome::Ready(None) });
     let may_fetch = |site: &mut Site| {
         let callers = [Caller::Account(ANN.0), Caller::Account(BEN.0), Caller::Anyone];
-        callers.map(|it| site.world.operate(&it, |cx| file_audience(ANN, file, cx)).is_ok())
+        callers.map(|it| {
+            site.world.operate(&it, async |cx| file_audience(ANN, file, &cx).await).is_ok()
+        })
     };
     assert_eq!(may_fetch(&mut site), [true, false, false]);
 

@@ -85,7 +85,7 @@ fn stored(world: &World) -> Vec<Line> {
 /// The text that a worker sends now for a job with this line; nothing if it sends none.
 fn sent(world: &mut World, line: &Line) -> Option<String> {
     let delivery = Delivery::example(line.clone(), Language::default());
-    match world.operate(&caller(READER), |cx| sendable(&delivery, cx)) {
+    match world.operate(&caller(READER), async |cx| sendable(&delivery, &cx).await) {
         Sendable::Current(mut delivery, _) => delivery.lines.pop().map(|it| it.excerpt),
         Sendable::Obsolete => None,
     }

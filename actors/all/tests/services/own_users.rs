@@ -21,11 +21,11 @@ fn route(name: &str) -> Route {
 fn interrupt(world: &mut World, name: &str, fields: &Value, steps: usize) -> bool {
     let fields = fields.as_object().expect("an object").clone();
     let (route, input, runs) = (route(name), Input { fields, ..Input::default() }, Cell::new(0));
-    world.operate(&Caller::Operator, |cx| {
+    world.operate(&Caller::Operator, async |cx| {
         if runs.replace(runs.get() + 1) == steps {
             Ok(false)
         } else {
-            route.run(&input, cx).map(|_| true)
+            route.run(&input, &cx).await.map(|_| true)
         }
     })
 }
@@ -38,7 +38,8 @@ fn holder(world: &World) -> Option<Value> {
 #[test]
 fn a_log_in_completes_an_interrupted_registration_of_release_4() {
     let visit = |world: &mut World| {
-        let ticket = world.operate(&Caller::Anyone, |cx| issue_ticket("a", ["b", "c"], "", cx));
+        let ticket =
+            world.operate(&Caller::Anyone, async |cx| issue_ticket("a", ["b", "c"], "", &cx).await);
         format!("roost_identity={ticket}")
     };
     let is_reached = (0..64).any(|steps| {

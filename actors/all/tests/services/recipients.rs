@@ -42,7 +42,7 @@ fn log_in(world: &mut World, label: &str) -> SessionId {
     let session = world.call(&ANN, &start).expect("the account is active");
     let address = Address::Fcm { token: label.to_owned() };
     let add = AddAddress { address, label: label.to_owned(), session: Some(session) };
-    world.operate(&Caller::Account(ANN.0), |cx| add.run(cx));
+    world.operate(&Caller::Account(ANN.0), async |cx| add.run(&cx).await);
     world.pass(MINUTE);
     session
 }
@@ -86,7 +86,8 @@ fn a_waiting_delivery_is_not_sent_after_the_log_out() {
     let delivery = Delivery { user: ANN, target: address.target(), address, ..example };
     let is_sent = |world: &mut World| {
         world.pass(MINUTE);
-        world.operate(&Caller::Account(ANN.0), |cx| sendable(&delivery, cx)) != Sendable::Obsolete
+        world.operate(&Caller::Account(ANN.0), async |cx| sendable(&delivery, &cx).await)
+            != Sendable::Obsolete
     };
     assert!(is_sent(&mut world));
     world.call(&ANN, &EndSession { session }).unwrap();

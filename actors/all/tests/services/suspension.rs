@@ -191,8 +191,8 @@ fn notifications_of_a_suspended_account_come_back_as_they_were() {
         cursor = page["next"].clone();
     }
     let counts = |count| InboxCounts { unread: count, unseen: count };
-    let live = world.operate(&Caller::Account(user(1).0), |cx| {
-        NotificationsChannel::show(&[InboxChange::Counts(counts(4))], cx)
+    let live = world.operate(&Caller::Account(user(1).0), async |cx| {
+        NotificationsChannel::show(&[InboxChange::Counts(counts(4))], &cx).await
     });
     assert_eq!(live, [NotificationEvent::Counts(counts(2))]);
     set(world, 2, Active);

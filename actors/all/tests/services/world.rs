@@ -17,8 +17,8 @@ use entity::transaction::{
     UnwindReason,
 };
 use entity::{
-    Address, Caller, Command, Context, Data, Durability, Entity, Id, Key, Kind, Operating, Problem,
-    Query, Release, Service, Stop, Time,
+    Address, Caller, Command, Context, Data, Durability, Entity, Id, Key, Kind, Problem, Query,
+    Release, RequestContext, Service, Time,
 };
 use serde_json::Value;
 
@@ -162,7 +162,7 @@ impl World {
     pub(crate) fn operate<T>(
         &mut self,
         caller: &Caller,
-        operation: impl Fn(&mut Operating<'_>) -> Result<T, Stop>,
+        operation: impl Fn(&RequestContext) -> Result<T, Problem>,
     ) -> T {
         let mut done = Vec::new();
         loop {
@@ -297,7 +297,7 @@ impl World {
                     let reply = reply.into_json().expect("no route here answers with bytes");
                     return Ok(serde_json::from_str(reply.get()).expect("it is JSON"));
                 }
-                Err(Stop::Refused(Problem { class, .. })) => {
+                Err(Problem { class, .. }) => {
                     self.send_gathered(cx);
                     let is_of_edge =
                         [INVALID_INPUT, NOT_FOUND, NO_ACCOUNT, NOT_FINALIZED].contains(&class);
@@ -307,7 +307,7 @@ impl World {
                     );
                     return Err((class.status, class.code));
                 }
-                Err(Stop::Suspended) => {
+                Err(Problem::Suspended) => {
                     let step = cx.into_step().expect("suspended for a step");
                     assert!(done.len() < entity::operation::STEPS_MAX, "too many steps");
                     self.admit(&step)?;

@@ -2,26 +2,23 @@
 
 use std::time::Duration;
 
-use entity::registry::Rows;
-use entity::{
-    Answer, Context, Entity, Handle, Id, Never, Operating, Stop, Table, Time, contract, data,
-};
+use entity::builtin::prelude::*;
 
-use crate::accounts::api::{
-    AccountClosed, AccountCustomChanged, AccountOpened, AccountStatus, Accounts, AdmissionError,
-    ChangePassword, Close, CodeDigest, Confirm, Credentials, CredentialsError, Digest, EndSession,
-    EndSessionError, FactorCodeError, HANDLE_KEPT, HandleName, HandleOwned, HandleReserved,
-    HandleTaken, LABEL_CHARS_MAX, ListSessions, Open, OpenError, OpenReset, Opened,
-    OwnSessionError, PASSWORD_HASH_BYTES_MAX, PasswordHash, ProfileError, RESET_ATTEMPTS_MAX,
-    RESET_TTL, ReleaseHandle, ReplacePasswordHash, Reserve, Reset, ResetOutcome, SESSION_TTL,
-    SESSIONS_MAX, Secret, SessionId, SessionList, SessionView, StartSession, StartSessionError,
-    Status, Token, UserId, UserProfile, VerifySession, VerifySessionError,
-};
 use crate::accounts::external::{ExternalIdRows, release_external_id};
-use crate::accounts::handle::{HandleChanges, changes};
-use crate::accounts::profile::{Abouts, Names, remove_profile};
+use crate::accounts::handle::{Confirm, HandleChanges, ReleaseHandle, Reserve, changes};
+use crate::accounts::handle_name::HandleName;
+use crate::accounts::profile::{Abouts, AccountCustomChanged, Names, UserProfile, remove_profile};
 use crate::accounts::second_factor::{
-    SecondFactors, cancel_set_up, has_second_factor, remove_second_factor, use_code,
+    CodeDigest, SecondFactors, cancel_set_up, has_second_factor, remove_second_factor, use_code,
+};
+use crate::accounts::token::{Digest, Secret, Token};
+use crate::accounts::types::{
+    AccountClosed, AccountOpened, AccountStatus, AdmissionError, ChangePassword, Close,
+    CredentialsError, EndSessionError, FactorCodeError, HANDLE_KEPT, HandleReserved, HandleTaken,
+    LABEL_CHARS_MAX, Open, OpenError, Opened, OwnSessionError, PASSWORD_HASH_BYTES_MAX,
+    PasswordHash, ProfileError, RESET_ATTEMPTS_MAX, RESET_TTL, ResetOutcome, SESSION_TTL,
+    SESSIONS_MAX, SessionId, SessionList, SessionView, StartSession, StartSessionError, UserId,
+    VerifySessionError,
 };
 
 /// An account, from its reservation to its deletion.
@@ -40,7 +37,6 @@ pub enum Account {
     },
     /// It has an owner.
     Active {
-        /// Its handle.
         handle: HandleName,
         /// What its password is checked against.
         password_hash: PasswordHash,
@@ -54,28 +50,13 @@ pub enum Account {
     },
 }
 
-impl Entity for Account {
-    type Kind = Accounts;
-    type Tables = (
-        Rows<Sessions>,
-        Rows<HandleChanges>,
-        Rows<ResetCodes>,
-        Rows<Names>,
-        Rows<Abouts>,
-        Rows<Standings>,
-        Rows<SecondFactors>,
-        Rows<ExternalIdRows>,
-    );
-}
-
-/// The account's sessions, oldest first. Expired ones stay until the next one starts.
-pub enum Sessions {}
-
-impl Table for Sessions {
-    const NAME: &'static str = "sessions";
-    const TAG: u8 = 1;
-    type Key = SessionId;
-    type Row = Session;
+tables! {
+    /// The account's sessions, oldest first. Expired ones stay until the next one starts.
+    1: pub Sessions "sessions": SessionId => Session;
+    /// The code that may set another password; one at most.
+    3: pub ResetCodes "reset_codes": () => ResetCodeRow;
+    /// The standing: one row at most, and none for [`Standing::Active`].
+    6: pub Standings "standings": () => Standing;
 }
 
 /// One session.
@@ -91,8 +72,14 @@ pub struct Session {
     pub expires_at: Time,
 }
 
-impl Handle<Open> for Account {
-    fn handle(&mut self, open: Open, cx: &mut Context<'_, Self>) -> Result<Opened, OpenError> {
+#[actor(
+    "accounts.account", key = UserId, id = 1, tables(Sessions, HandleChanges, ResetCodes, Names,
+    Abouts, Standings, SecondFactors, ExternalIdRows), handlers(external, handle, migration,
+    profile, second_factor)
+)]
+impl Account {
+    #[command(1)]
+    fn open(&mut self, open: Open, cx: &mut Context) -> Result<Opened, OpenError> {
         match self.handle_name() {
             Some(handle) if *handle == open.handle => return Ok(Opened::Before),
             Some(_) => return Err(OpenError::OtherHandle),
@@ -105,19 +92,17 @@ impl Handle<Open> for Account {
         cx.send_or(&handle, &Reserve { account: cx.key() }, &HandleTaken {});
         Ok(Opened::Now)
     }
-}
 
-impl Handle<HandleReserved> for Account {
-    fn handle(&mut self, _: HandleReserved, cx: &mut Context<'_, Self>) -> Result<(), Never> {
+    #[command(2)]
+    fn handle_reserved(&mut self, _: HandleReserved, cx: &mut Context) {
         if let Self::Opening { handle, .. } = self {
             cx.send_or(handle, &Confirm { account: cx.key() }, &HandleTaken {});
         }
-        Ok(())
     }
-}
 
-impl Handle<HandleOwned> for Account {
-    fn handle(&mut self, _: HandleOwned, cx: &mut Context<'_, Self>) -> Result<(), Never> {
+    /// Tells an account that its handle is its own: it becomes active. A repeat changes nothing.
+    #[command(3)]
+    fn handle_owned(&mut self, cx: &mut Context) {
         if let Self::Opening { handle, password_hash } = self.clone() {
             *self = Self::Active { handle: handle.clone(), password_hash, created_at: cx.now() };
             cx.publish(&AccountOpened { user: cx.key(), handle });
@@ -128,12 +113,10 @@ impl Handle<HandleOwned> for Account {
                 cx.publish(&StandingChanged { user: cx.key(), standing: Standing::Pending });
             }
         }
-        Ok(())
     }
-}
 
-impl Handle<HandleTaken> for Account {
-    fn handle(&mut self, _: HandleTaken, cx: &mut Context<'_, Self>) -> Result<(), Never> {
+    #[command(4)]
+    fn handle_taken(&mut self, _: HandleTaken, cx: &mut Context) {
         if let Self::Opening { handle, .. } = self.clone() {
             *self = Self::Refused { handle };
             if cx.get::<Names>(&()).is_some() {
@@ -142,15 +125,13 @@ impl Handle<HandleTaken> for Account {
             remove_standing(cx);
             release_external_id(cx);
         }
-        Ok(())
     }
-}
 
-impl Handle<StartSession> for Account {
-    fn handle(
+    #[command(5, frees_space)]
+    fn start_session(
         &mut self,
         start: StartSession,
-        cx: &mut Context<'_, Self>,
+        cx: &mut Context,
     ) -> Result<SessionId, StartSessionError> {
         self.check(&start)?;
         if !is_password_enough(cx) {
@@ -158,34 +139,35 @@ impl Handle<StartSession> for Account {
         }
         Ok(add_session(start, cx))
     }
-}
 
-impl Handle<EndSession> for Account {
-    fn handle(
+    /// Ends a session: its token proves nothing any more.
+    #[command(6, frees_space)]
+    fn end_session(
         &mut self,
-        end: EndSession,
-        cx: &mut Context<'_, Self>,
+        cx: &mut Context,
+        /// Which session.
+        session: SessionId,
     ) -> Result<(), EndSessionError> {
-        let row = cx.get::<Sessions>(&end.session).ok_or(EndSessionError::Unknown)?;
-        remove_session(end.session, &row, cx);
+        let row = cx.get::<Sessions>(&session).ok_or(EndSessionError::Unknown)?;
+        remove_session(session, &row, cx);
         publish_end(Some(&row), cx);
         Ok(())
     }
-}
 
-impl Answer<Status> for Account {
-    fn answer(&self, _: Status, _: &Context<'_, Self>) -> Result<AccountStatus, Never> {
-        Ok(match self {
+    /// Asks how far an account is.
+    #[query(1)]
+    fn status(&self) -> AccountStatus {
+        match self {
             Self::Nobody => AccountStatus::Nobody,
             Self::Opening { .. } => AccountStatus::Opening,
             Self::Active { .. } => AccountStatus::Active,
             Self::Refused { .. } => AccountStatus::Refused,
-        })
+        }
     }
-}
 
-impl Answer<Credentials> for Account {
-    fn answer(&self, _: Credentials, _: &Context<'_, Self>) -> Result<PasswordHash, ProfileError> {
+    /// Asks for what a password is checked against. Never leaves the cluster.
+    #[query(2)]
+    fn credentials(&self) -> Result<PasswordHash, ProfileError> {
         match self {
             Self::Active { password_hash, .. } => Ok(password_hash.clone()),
             Self::Nobody | Self::Opening { .. } | Self::Refused { .. } => {
@@ -193,27 +175,347 @@ impl Answer<Credentials> for Account {
             }
         }
     }
-}
 
-impl Answer<VerifySession> for Account {
-    fn answer(
+    /// Asks whether a token's session is in force.
+    #[query(3)]
+    fn verify_session(
         &self,
-        verify: VerifySession,
-        view: &Context<'_, Self>,
+        cx: &Context,
+        /// The session that the token names.
+        session: SessionId,
+        /// The digest of the token's secret.
+        digest: Digest,
     ) -> Result<(), VerifySessionError> {
-        let session = view.get::<Sessions>(&verify.session);
-        let proved = session
-            .filter(|it| it.is_in_force(view.now()))
-            .is_some_and(|it| it.digest.is(&verify.digest));
+        let session = cx.get::<Sessions>(&session);
+        let proved =
+            session.filter(|it| it.is_in_force(cx.now())).is_some_and(|it| it.digest.is(&digest));
         proved.then_some(()).ok_or(VerifySessionError::Invalid)
     }
-}
 
-impl Answer<ListSessions> for Account {
-    fn answer(&self, _: ListSessions, view: &Context<'_, Self>) -> Result<SessionList, Never> {
-        let sessions = view.scan_all::<Sessions>(SESSIONS_MAX).into_iter();
-        let in_force = sessions.filter(|(_, it)| it.is_in_force(view.now()));
-        Ok(SessionList { sessions: in_force.map(|(session, it)| it.view(session)).collect() })
+    /// Asks for the sessions in force, oldest first.
+    #[query(5)]
+    fn list_sessions(&self, cx: &Context) -> SessionList {
+        let sessions = cx.scan_all::<Sessions>(SESSIONS_MAX).into_iter();
+        let in_force = sessions.filter(|(_, it)| it.is_in_force(cx.now()));
+        SessionList { sessions: in_force.map(|(session, it)| it.view(session)).collect() }
+    }
+
+    /// Starts a session if the standing allows it and the proof satisfies the second factor.
+    #[command(18, frees_space)]
+    fn admit_session(
+        &mut self,
+        cx: &mut Context,
+        start: StartSession,
+        /// The client's credentials besides the password.
+        proof: Proof,
+    ) -> Result<Admission, StartSessionError> {
+        self.check(&start)?;
+        if let Err(denial) = check_standing(cx) {
+            return Ok(Admission::Denied(denial));
+        }
+
+        if has_second_factor(cx) {
+            match proof {
+                Proof::None => return Ok(Admission::Denied(AdmissionError::SecondFactorRequired)),
+                Proof::Session => {}
+                Proof::Code(code) => {
+                    if let Err(refusal) = use_code(&code, cx) {
+                        return Ok(Admission::CodeRefused(refusal));
+                    }
+                }
+            }
+        }
+        Ok(Admission::Started(add_session(start, cx)))
+    }
+
+    /// As [`AdmitSession`]. Changes and yields nothing if the account has another password hash by now.
+    #[command(41, frees_space)]
+    #[data(release = 5)]
+    fn admit_with_password(
+        &mut self,
+        cx: &mut Context,
+        /// The session and its proof.
+        admit: AdmitSession,
+        /// The hash that the client's password was verified against.
+        password_hash: PasswordHash,
+    ) -> Result<Option<Admission>, StartSessionError> {
+        if self.password_hash().is_some_and(|it| *it != password_hash) {
+            return Ok(None);
+        }
+        self.handle(admit, cx).map(Some)
+    }
+
+    /// Replaces what the password is checked against by another hash of the same password. Changes nothing if that is
+    /// no longer `from`.
+    #[command(7, frees_space)]
+    fn replace_password_hash(
+        &mut self,
+        _: &mut Context,
+        /// The one that it has.
+        from: PasswordHash,
+        /// The one that it is to have.
+        to: PasswordHash,
+    ) {
+        if let Self::Active { password_hash, .. } = self
+            && *password_hash == from
+            && to.0.len() <= PASSWORD_HASH_BYTES_MAX
+        {
+            *password_hash = to;
+        }
+    }
+
+    #[command(11, frees_space)]
+    fn change_password(
+        &mut self,
+        change: ChangePassword,
+        cx: &mut Context,
+    ) -> Result<(), CredentialsError> {
+        let keeping =
+            ChangePasswordKeeping { change, keep_sessions: false, keep_access_keys: false };
+        self.handle(keeping, cx)
+    }
+
+    /// As [`ChangePassword`], but sessions or access keys may stay.
+    #[command(19, frees_space)]
+    fn change_password_keeping(
+        &mut self,
+        cx: &mut Context,
+        /// The old and the new hash.
+        change: ChangePassword,
+        /// Whether the sessions stay.
+        keep_sessions: bool,
+        /// Whether the access keys stay.
+        keep_access_keys: bool,
+    ) -> Result<(), CredentialsError> {
+        let ChangePassword { from, to } = change;
+        to.check()?;
+        let password_hash = self.password_hash().filter(|it| **it == from);
+
+        *password_hash.ok_or(CredentialsError::Changed)? = to;
+        if keep_sessions {
+            cancel_pending(cx);
+        } else {
+            end_sessions(cx);
+        }
+
+        cx.publish(&PasswordChanged { user: cx.key(), keep_access_keys });
+        Ok(())
+    }
+
+    /// As [`ChangePasswordKeeping`], and starts a session in the same transaction. Changes nothing if the standing allows none.
+    #[command(38, frees_space)]
+    #[data(release = 5)]
+    fn change_password_and_log_in(
+        &mut self,
+        cx: &mut Context,
+        keeping: ChangePasswordKeeping,
+        /// The digest of the new token's secret.
+        digest: Digest,
+    ) -> Result<Admission, CredentialsError> {
+        if let Err(denial) = check_standing(cx) {
+            return Ok(Admission::Denied(denial));
+        }
+        self.handle(keeping, cx)?;
+        let start = StartSession { digest, label: String::new() };
+        Ok(Admission::Started(add_session(start, cx)))
+    }
+
+    /// Makes a code valid for [`RESET_TTL`]; an earlier one is void. Yields when it expires.
+    #[command(12, frees_space)]
+    fn open_reset(
+        &mut self,
+        cx: &mut Context,
+        /// The digest of the code.
+        digest: Digest,
+    ) -> Result<Time, ProfileError> {
+        self.password_hash().ok_or(ProfileError::Unknown)?;
+
+        let expires_at = cx.now() + RESET_TTL;
+        let row = ResetCodeRow { digest, expires_at, failures: 0 };
+        cx.put::<ResetCodes>(&(), &row);
+        Ok(expires_at)
+    }
+
+    /// Replaces the password and ends all sessions and access keys, if the code is right.
+    #[command(13, frees_space)]
+    fn reset(
+        &mut self,
+        cx: &mut Context,
+        /// The digest of the code.
+        digest: Digest,
+        /// The hash of the new password.
+        to: PasswordHash,
+    ) -> Result<ResetOutcome, CredentialsError> {
+        to.check()?;
+        let code = cx.get::<ResetCodes>(&()).filter(|it| cx.now() < it.expires_at);
+        let (Some(code), Some(password_hash)) = (code, self.password_hash()) else {
+            return Ok(ResetOutcome::Wrong);
+        };
+
+        if code.digest.is(&digest) {
+            *password_hash = to;
+            end_sessions(cx);
+            cx.publish(&PasswordChanged { user: cx.key(), keep_access_keys: false });
+            return Ok(ResetOutcome::Done);
+        }
+        match code.failures + 1 {
+            RESET_ATTEMPTS_MAX.. => cx.remove::<ResetCodes>(&()),
+            failures => cx.put::<ResetCodes>(&(), &ResetCodeRow { failures, ..code }),
+        }
+        Ok(ResetOutcome::Wrong)
+    }
+
+    #[command(14, frees_space)]
+    fn close(&mut self, close: Close, cx: &mut Context) -> Result<(), CredentialsError> {
+        let handle = match self {
+            Self::Active { handle, password_hash, .. } if *password_hash == close.password_hash => {
+                handle.clone()
+            }
+            Self::Active { .. } | Self::Nobody | Self::Opening { .. } | Self::Refused { .. } => {
+                return Err(CredentialsError::Changed);
+            }
+        };
+
+        *self = Self::Nobody;
+        remove_sessions(cx);
+        remove_profile(cx);
+        remove_second_factor(cx);
+        remove_standing(cx);
+        release_external_id(cx);
+        for (saga, _) in changes(cx) {
+            cx.remove::<HandleChanges>(&saga);
+        }
+
+        let (user, until) = (cx.key(), cx.now() + HANDLE_KEPT);
+        cx.send(&handle, &ReleaseHandle { account: user, until });
+        cx.publish(&AccountClosed { user, handle });
+        Ok(())
+    }
+
+    /// As [`Close`], whatever the password is. Changes nothing for an account that is not active.
+    #[command(39, frees_space)]
+    #[data(release = 5)]
+    fn force_close(&mut self, cx: &mut Context) {
+        if let Some(password_hash) = self.password_hash().cloned() {
+            self.handle(Close { password_hash }, cx).expect("it is the account's own hash");
+        }
+    }
+
+    /// Starts a session for which an application vouches, so it needs no second factor. It cannot be rotated.
+    #[command(34, frees_space)]
+    fn start_short_session(
+        &mut self,
+        cx: &mut Context,
+        start: StartSession,
+        /// How long it lasts, up to [`SHORT_TTL_MAX`].
+        ttl_seconds: u32,
+    ) -> Result<SessionId, StartSessionError> {
+        self.check(&start)?;
+        if standing(cx) != Standing::Active {
+            return Err(StartSessionError::NotActive);
+        }
+
+        // Gateways read the expiry from the id, so the id is backdated.
+        let ttl = Duration::from_secs(ttl_seconds.into()).min(SHORT_TTL_MAX);
+        let session = SessionId(Id::random(cx.now() + ttl - SESSION_TTL, cx.entropy()));
+        Ok(store_session(session, start, cx.now(), cx))
+    }
+
+    /// Gives a session a new id, token and lifetime.
+    #[command(35, frees_space)]
+    fn rotate_session(
+        &mut self,
+        cx: &mut Context,
+        session: SessionId,
+        /// The digest of the new token's secret.
+        digest: Digest,
+    ) -> Result<SessionId, OwnSessionError> {
+        let old = cx.get::<Sessions>(&session).filter(|it| cx.now() < it.expires_at);
+        let old = old.ok_or(OwnSessionError::Missing)?;
+        if is_replaced(session, &old) || old.expires_at.since(old.created_at) <= SHORT_TTL_MAX {
+            return Err(OwnSessionError::NotRefreshable);
+        }
+
+        remove_session(session, &old, cx);
+        // An expiry before that of the id marks the row as replaced, also in its last minute.
+        let expires_at = (cx.now() + ROTATION_GRACE).min(old.expires_at - Duration::from_micros(1));
+        cx.put::<Sessions>(&session, &Session { expires_at, ..old.clone() });
+        cx.wake_at(expires_at, &ExpireSession(session));
+        let (next, start) = (SessionId(cx.id()), StartSession { digest, label: old.label });
+        Ok(store_session(next, start, old.created_at, cx))
+    }
+
+    #[command(36, frees_space)]
+    fn expire_session(&mut self, expire: ExpireSession, cx: &mut Context) {
+        cx.remove::<Sessions>(&expire.0);
+    }
+
+    /// Ends all sessions.
+    #[command(37, frees_space)]
+    fn end_all_sessions(&mut self, cx: &mut Context) {
+        end_sessions(cx);
+    }
+
+    /// Sets the standing. Any but `Active` ends all sessions. A repeat changes nothing.
+    ///
+    /// It has no route: the operation that sends it checks that its caller is a moderator.
+    #[command(16)]
+    fn set_standing(
+        &mut self,
+        cx: &mut Context,
+        /// The standing that the account is to have.
+        standing: Standing,
+    ) -> Result<(), ProfileError> {
+        if self.answer(ReadStanding {}, cx)? == standing {
+            return Ok(());
+        }
+
+        match standing {
+            Standing::Active => cx.remove::<Standings>(&()),
+            Standing::Pending | Standing::Suspended => {
+                cx.put::<Standings>(&(), &standing);
+                end_sessions(cx);
+            }
+        }
+
+        cx.publish(&StandingChanged { user: cx.key(), standing });
+        Ok(())
+    }
+
+    /// As [`Open`], but a new account is [`Standing::Pending`]. An account that was opened before keeps its standing.
+    #[command(17)]
+    fn open_pending(
+        &mut self,
+        cx: &mut Context,
+        /// Handle and password hash.
+        open: Open,
+    ) -> Result<Opened, OpenError> {
+        let opened = self.handle(open, cx)?;
+        if opened == Opened::Now {
+            cx.put::<Standings>(&(), &Standing::Pending);
+        }
+        Ok(opened)
+    }
+
+    /// Asks for the standing.
+    #[query(7)]
+    fn read_standing(&self, cx: &Context) -> Result<Standing, ProfileError> {
+        let Self::Active { .. } = self else { return Err(ProfileError::Unknown) };
+        Ok(standing(cx))
+    }
+
+    /// Asks for the profile whatever the standing is. For moderators.
+    #[query(8)]
+    fn inspect_account(&self, cx: &Context) -> Result<InspectedAccount, ProfileError> {
+        Ok(InspectedAccount { profile: self.whole_profile(cx)?, standing: standing(cx) })
+    }
+
+    /// Deletes a pending account, and frees its handle at once: it was never shown. Changes nothing for other accounts.
+    #[command(30, frees_space)]
+    fn reject_account(&mut self, cx: &mut Context) {
+        if standing(cx) == Standing::Pending {
+            self.close_and_free_handle(cx);
+        }
     }
 }
 
@@ -298,24 +600,6 @@ fn surplus(sessions: Vec<(SessionId, Session)>, now: Time) -> Vec<SessionId> {
 // `StartSession` refuses an account that is pending, suspended, or has a second factor. Operations then send
 // `AdmitSession`, which takes a proof and names the reason.
 
-/// Starts a session if the standing allows it and the proof satisfies the second factor.
-#[data]
-pub struct AdmitSession {
-    /// The session.
-    pub start: StartSession,
-    /// The client's credentials besides the password.
-    pub proof: Proof,
-}
-
-/// As [`AdmitSession`]. Changes and yields nothing if the account has another password hash by now.
-#[data(release = 5)]
-pub struct AdmitWithPassword {
-    /// The session and its proof.
-    pub admit: AdmitSession,
-    /// The hash that the client's password was verified against.
-    pub password_hash: PasswordHash,
-}
-
 /// A client's credentials besides the password.
 #[data]
 pub enum Proof {
@@ -338,48 +622,9 @@ pub enum Admission {
     CodeRefused(FactorCodeError),
 }
 
-impl Handle<AdmitSession> for Account {
-    fn handle(
-        &mut self,
-        admit: AdmitSession,
-        cx: &mut Context<'_, Self>,
-    ) -> Result<Admission, StartSessionError> {
-        self.check(&admit.start)?;
-        if let Err(denial) = check_standing(cx) {
-            return Ok(Admission::Denied(denial));
-        }
-
-        if has_second_factor(cx) {
-            match admit.proof {
-                Proof::None => return Ok(Admission::Denied(AdmissionError::SecondFactorRequired)),
-                Proof::Session => {}
-                Proof::Code(code) => {
-                    if let Err(refusal) = use_code(&code, cx) {
-                        return Ok(Admission::CodeRefused(refusal));
-                    }
-                }
-            }
-        }
-        Ok(Admission::Started(add_session(admit.start, cx)))
-    }
-}
-
-impl Handle<AdmitWithPassword> for Account {
-    fn handle(
-        &mut self,
-        AdmitWithPassword { admit, password_hash }: AdmitWithPassword,
-        cx: &mut Context<'_, Self>,
-    ) -> Result<Option<Admission>, StartSessionError> {
-        if self.password_hash().is_some_and(|it| *it != password_hash) {
-            return Ok(None);
-        }
-        self.handle(admit, cx).map(Some)
-    }
-}
-
 impl Admission {
     /// The session that has started.
-    pub fn session(self) -> Result<SessionId, Stop> {
+    pub fn session(self) -> Result<SessionId, Problem> {
         match self {
             Self::Started(session) => Ok(session),
             Self::Denied(refusal) => Err(refusal.into()),
@@ -403,17 +648,17 @@ fn is_password_enough(cx: &Context<'_, Account>) -> bool {
 }
 
 /// Starts a session for a client that has proved the password.
-pub(super) fn admit(
+pub(super) async fn admit(
     user: UserId,
     secret: Secret,
     label: String,
     proof: Proof,
-    cx: &mut Operating<'_>,
-) -> Result<Token, Stop> {
+    cx: &RequestContext,
+) -> Result<Token, Problem> {
     let start = StartSession { digest: secret.digest(), label };
-    let session = match cx.call(&user, &start)? {
+    let session = match cx.try_call(&user, &start).await? {
         Err(StartSessionError::NotActive) => {
-            cx.call(&user, &AdmitSession { start, proof })??.session()?
+            cx.call(&user, &AdmitSession { start, proof }).await?.session()?
         }
         started => started?,
     };
@@ -422,30 +667,6 @@ pub(super) fn admit(
 
 // Account entity: change of the password, reset codes, and deletion.
 
-/// As [`ChangePassword`], but sessions or access keys may stay.
-#[data]
-pub struct ChangePasswordKeeping {
-    /// The old and the new hash.
-    pub change: ChangePassword,
-    /// Whether the sessions stay.
-    pub keep_sessions: bool,
-    /// Whether the access keys stay.
-    pub keep_access_keys: bool,
-}
-
-/// As [`ChangePasswordKeeping`], and starts a session in the same transaction. Changes nothing if the standing allows none.
-#[data(release = 5)]
-pub struct ChangePasswordAndLogIn {
-    /// The change.
-    pub keeping: ChangePasswordKeeping,
-    /// The digest of the new token's secret.
-    pub digest: Digest,
-}
-
-/// As [`Close`], whatever the password is. Changes nothing for an account that is not active.
-#[data(release = 5)]
-pub struct ForceClose {}
-
 /// An account has another password, by a change or a reset.
 #[data]
 pub struct PasswordChanged {
@@ -453,16 +674,6 @@ pub struct PasswordChanged {
     pub user: UserId,
     /// Whether its access keys stay.
     pub keep_access_keys: bool,
-}
-
-/// The code that may set another password; one at most.
-pub enum ResetCodes {}
-
-impl Table for ResetCodes {
-    const NAME: &'static str = "reset_codes";
-    const TAG: u8 = 3;
-    type Key = ();
-    type Row = ResetCodeRow;
 }
 
 /// A reset code.
@@ -474,151 +685,6 @@ pub struct ResetCodeRow {
     pub expires_at: Time,
     /// Wrong codes that were tried instead.
     pub failures: u32,
-}
-
-impl Handle<ReplacePasswordHash> for Account {
-    fn handle(
-        &mut self,
-        replace: ReplacePasswordHash,
-        _: &mut Context<'_, Self>,
-    ) -> Result<(), Never> {
-        let ReplacePasswordHash { from, to } = replace;
-        if let Self::Active { password_hash, .. } = self
-            && *password_hash == from
-            && to.0.len() <= PASSWORD_HASH_BYTES_MAX
-        {
-            *password_hash = to;
-        }
-        Ok(())
-    }
-}
-
-impl Handle<ChangePassword> for Account {
-    fn handle(
-        &mut self,
-        change: ChangePassword,
-        cx: &mut Context<'_, Self>,
-    ) -> Result<(), CredentialsError> {
-        let keeping =
-            ChangePasswordKeeping { change, keep_sessions: false, keep_access_keys: false };
-        self.handle(keeping, cx)
-    }
-}
-
-impl Handle<ChangePasswordKeeping> for Account {
-    fn handle(
-        &mut self,
-        keeping: ChangePasswordKeeping,
-        cx: &mut Context<'_, Self>,
-    ) -> Result<(), CredentialsError> {
-        let ChangePasswordKeeping { change, keep_sessions, keep_access_keys } = keeping;
-        let ChangePassword { from, to } = change;
-        to.check()?;
-        let password_hash = self.password_hash().filter(|it| **it == from);
-
-        *password_hash.ok_or(CredentialsError::Changed)? = to;
-        if keep_sessions {
-            cancel_pending(cx);
-        } else {
-            end_sessions(cx);
-        }
-
-        cx.publish(&PasswordChanged { user: cx.key(), keep_access_keys });
-        Ok(())
-    }
-}
-
-impl Handle<ChangePasswordAndLogIn> for Account {
-    fn handle(
-        &mut self,
-        change: ChangePasswordAndLogIn,
-        cx: &mut Context<'_, Self>,
-    ) -> Result<Admission, CredentialsError> {
-        if let Err(denial) = check_standing(cx) {
-            return Ok(Admission::Denied(denial));
-        }
-        self.handle(change.keeping, cx)?;
-        let start = StartSession { digest: change.digest, label: String::new() };
-        Ok(Admission::Started(add_session(start, cx)))
-    }
-}
-
-impl Handle<OpenReset> for Account {
-    fn handle(
-        &mut self,
-        open: OpenReset,
-        cx: &mut Context<'_, Self>,
-    ) -> Result<Time, ProfileError> {
-        self.password_hash().ok_or(ProfileError::Unknown)?;
-
-        let expires_at = cx.now() + RESET_TTL;
-        let row = ResetCodeRow { digest: open.digest, expires_at, failures: 0 };
-        cx.put::<ResetCodes>(&(), &row);
-        Ok(expires_at)
-    }
-}
-
-impl Handle<Reset> for Account {
-    fn handle(
-        &mut self,
-        reset: Reset,
-        cx: &mut Context<'_, Self>,
-    ) -> Result<ResetOutcome, CredentialsError> {
-        reset.to.check()?;
-        let code = cx.get::<ResetCodes>(&()).filter(|it| cx.now() < it.expires_at);
-        let (Some(code), Some(password_hash)) = (code, self.password_hash()) else {
-            return Ok(ResetOutcome::Wrong);
-        };
-
-        if code.digest.is(&reset.digest) {
-            *password_hash = reset.to;
-            end_sessions(cx);
-            cx.publish(&PasswordChanged { user: cx.key(), keep_access_keys: false });
-            return Ok(ResetOutcome::Done);
-        }
-        match code.failures + 1 {
-            RESET_ATTEMPTS_MAX.. => cx.remove::<ResetCodes>(&()),
-            failures => cx.put::<ResetCodes>(&(), &ResetCodeRow { failures, ..code }),
-        }
-        Ok(ResetOutcome::Wrong)
-    }
-}
-
-impl Handle<Close> for Account {
-    fn handle(&mut self, close: Close, cx: &mut Context<'_, Self>) -> Result<(), CredentialsError> {
-        let handle = match self {
-            Self::Active { handle, password_hash, .. } if *password_hash == close.password_hash => {
-                handle.clone()
-            }
-            Self::Active { .. } | Self::Nobody | Self::Opening { .. } | Self::Refused { .. } => {
-                return Err(CredentialsError::Changed);
-            }
-        };
-
-        *self = Self::Nobody;
-        remove_sessions(cx);
-        remove_profile(cx);
-        remove_second_factor(cx);
-        remove_standing(cx);
-        release_external_id(cx);
-        for (saga, _) in changes(cx) {
-            cx.remove::<HandleChanges>(&saga);
-        }
-
-        let (user, until) = (cx.key(), cx.now() + HANDLE_KEPT);
-        cx.send(&handle, &ReleaseHandle { account: user, until });
-        cx.publish(&AccountClosed { user, handle });
-        Ok(())
-    }
-}
-
-impl Handle<ForceClose> for Account {
-    fn handle(&mut self, _: ForceClose, cx: &mut Context<'_, Self>) -> Result<(), Never> {
-        if let Some(password_hash) = self.password_hash().cloned() {
-            self.handle(Close { password_hash }, cx).expect("it is the account's own hash");
-        }
-        Ok(())
-    }
 }
 
 impl Account {
@@ -671,31 +737,9 @@ const ROTATION_GRACE: Duration = Duration::from_mins(1);
 
 type Cx<'a> = Context<'a, Account>;
 
-/// Starts a session for which an application vouches, so it needs no second factor. It cannot be rotated.
-#[data]
-pub struct StartShortSession {
-    /// The session.
-    pub start: StartSession,
-    /// How long it lasts, up to [`SHORT_TTL_MAX`].
-    pub ttl_seconds: u32,
-}
-
-/// Gives a session a new id, token and lifetime.
-#[data]
-pub struct RotateSession {
-    /// Which session.
-    pub session: SessionId,
-    /// The digest of the new token's secret.
-    pub digest: Digest,
-}
-
 /// Removes a replaced token, which the read cache would go on accepting. The account sends this to itself.
 #[data]
 pub struct ExpireSession(pub SessionId);
-
-/// Ends all sessions.
-#[data]
-pub struct EndAllSessions {}
 
 /// One session of an account was ended, or all were. A session that expires, or gives way to a new one, has no event.
 #[data(release = 5)]
@@ -707,61 +751,6 @@ pub struct SessionsEnded {
     pub session_created_at: Option<Time>,
     /// When it happened.
     pub ended_at: Time,
-}
-
-impl Handle<StartShortSession> for Account {
-    fn handle(
-        &mut self,
-        short: StartShortSession,
-        cx: &mut Cx<'_>,
-    ) -> Result<SessionId, StartSessionError> {
-        self.check(&short.start)?;
-        if standing(cx) != Standing::Active {
-            return Err(StartSessionError::NotActive);
-        }
-
-        // Gateways read the expiry from the id, so the id is backdated.
-        let ttl = Duration::from_secs(short.ttl_seconds.into()).min(SHORT_TTL_MAX);
-        let session = SessionId(Id::random(cx.now() + ttl - SESSION_TTL, cx.entropy()));
-        Ok(store_session(session, short.start, cx.now(), cx))
-    }
-}
-
-impl Handle<RotateSession> for Account {
-    fn handle(
-        &mut self,
-        rotate: RotateSession,
-        cx: &mut Cx<'_>,
-    ) -> Result<SessionId, OwnSessionError> {
-        let RotateSession { session, digest } = rotate;
-        let old = cx.get::<Sessions>(&session).filter(|it| cx.now() < it.expires_at);
-        let old = old.ok_or(OwnSessionError::Missing)?;
-        if is_replaced(session, &old) || old.expires_at.since(old.created_at) <= SHORT_TTL_MAX {
-            return Err(OwnSessionError::NotRefreshable);
-        }
-
-        remove_session(session, &old, cx);
-        // An expiry before that of the id marks the row as replaced, also in its last minute.
-        let expires_at = (cx.now() + ROTATION_GRACE).min(old.expires_at - Duration::from_micros(1));
-        cx.put::<Sessions>(&session, &Session { expires_at, ..old.clone() });
-        cx.wake_at(expires_at, &ExpireSession(session));
-        let (next, start) = (SessionId(cx.id()), StartSession { digest, label: old.label });
-        Ok(store_session(next, start, old.created_at, cx))
-    }
-}
-
-impl Handle<ExpireSession> for Account {
-    fn handle(&mut self, expire: ExpireSession, cx: &mut Cx<'_>) -> Result<(), Never> {
-        cx.remove::<Sessions>(&expire.0);
-        Ok(())
-    }
-}
-
-impl Handle<EndAllSessions> for Account {
-    fn handle(&mut self, _: EndAllSessions, cx: &mut Cx<'_>) -> Result<(), Never> {
-        end_sessions(cx);
-        Ok(())
-    }
 }
 
 /// Removes the row of a session, and the one that it has replaced or was replaced by.
@@ -802,36 +791,10 @@ pub enum Standing {
     Suspended,
 }
 
-/// Sets the standing. Any but `Active` ends all sessions. A repeat changes nothing.
-///
-/// It has no route: the operation that sends it checks that its caller is a moderator.
-#[data]
-pub struct SetStanding {
-    /// The standing that the account is to have.
-    pub standing: Standing,
-}
-
-/// As [`Open`], but a new account is [`Standing::Pending`]. An account that was opened before keeps its standing.
-#[data]
-pub struct OpenPending {
-    /// Handle and password hash.
-    pub open: Open,
-}
-
-/// Asks for the standing.
-#[data]
-pub struct ReadStanding {}
-
-/// Asks for the profile whatever the standing is. For moderators.
-#[data]
-pub struct InspectAccount {}
-
 /// An account as moderators see it.
 #[data(version = 2)]
 pub struct InspectedAccount {
-    /// Its profile.
     pub profile: UserProfile,
-    /// Its standing.
     pub standing: Standing,
 }
 
@@ -842,67 +805,6 @@ pub struct StandingChanged {
     pub user: UserId,
     /// Its standing from now on.
     pub standing: Standing,
-}
-
-/// The standing: one row at most, and none for [`Standing::Active`].
-pub enum Standings {}
-
-impl Table for Standings {
-    const NAME: &'static str = "standings";
-    const TAG: u8 = 6;
-    type Key = ();
-    type Row = Standing;
-}
-
-impl Handle<SetStanding> for Account {
-    fn handle(&mut self, set: SetStanding, cx: &mut Context<'_, Self>) -> Result<(), ProfileError> {
-        let SetStanding { standing } = set;
-        if self.answer(ReadStanding {}, cx)? == standing {
-            return Ok(());
-        }
-
-        match standing {
-            Standing::Active => cx.remove::<Standings>(&()),
-            Standing::Pending | Standing::Suspended => {
-                cx.put::<Standings>(&(), &standing);
-                end_sessions(cx);
-            }
-        }
-
-        cx.publish(&StandingChanged { user: cx.key(), standing });
-        Ok(())
-    }
-}
-
-impl Handle<OpenPending> for Account {
-    fn handle(
-        &mut self,
-        pending: OpenPending,
-        cx: &mut Context<'_, Self>,
-    ) -> Result<Opened, OpenError> {
-        let opened = self.handle(pending.open, cx)?;
-        if opened == Opened::Now {
-            cx.put::<Standings>(&(), &Standing::Pending);
-        }
-        Ok(opened)
-    }
-}
-
-impl Answer<ReadStanding> for Account {
-    fn answer(&self, _: ReadStanding, view: &Context<'_, Self>) -> Result<Standing, ProfileError> {
-        let Self::Active { .. } = self else { return Err(ProfileError::Unknown) };
-        Ok(standing(view))
-    }
-}
-
-impl Answer<InspectAccount> for Account {
-    fn answer(
-        &self,
-        _: InspectAccount,
-        view: &Context<'_, Self>,
-    ) -> Result<InspectedAccount, ProfileError> {
-        Ok(InspectedAccount { profile: self.whole_profile(view)?, standing: standing(view) })
-    }
 }
 
 /// The standing of the account.
@@ -918,19 +820,6 @@ fn remove_standing(cx: &mut Context<'_, Account>) {
 }
 
 // Account entity: the rejection of a pending account.
-
-/// Deletes a pending account, and frees its handle at once: it was never shown. Changes nothing for other accounts.
-#[data]
-pub struct RejectAccount {}
-
-impl Handle<RejectAccount> for Account {
-    fn handle(&mut self, _: RejectAccount, cx: &mut Context<'_, Self>) -> Result<(), Never> {
-        if standing(cx) == Standing::Pending {
-            self.close_and_free_handle(cx);
-        }
-        Ok(())
-    }
-}
 
 impl Account {
     /// Deletes the account if it is active, without keeping its handle.
@@ -948,15 +837,6 @@ impl Account {
 // Follows depend on accounts, so their contract cannot be imported here, and its one command that accounts send is
 // declared again. The event cannot stand in for it before release 5 is finalized. `golden/profile.txt` decodes the
 // message by the real contract, so the two cannot drift apart.
-
-contract! {
-    /// The family of followers, as far as accounts use it.
-    Followers(UserId) "follows.follower" = 10 {
-        commands {
-            10: AcceptAll -> (),
-        }
-    }
-}
 
 /// Accepts all pending follow requests.
 #[data]

@@ -7,22 +7,23 @@ use std::fmt;
 use std::str::FromStr;
 use std::time::Duration;
 
+use entity::builtin::prelude::*;
 use entity::digest::{hex, sha256};
 use entity::route::present;
-use entity::{
-    Answer, Command, Context, Entity, Handle, Id, Key, Never, Operating, Operation, ProblemClass,
-    Refusal, Stop, Table, Time, data,
-};
+use entity::{Command, Key};
 
-use crate::accounts::api::{
-    AccountStatus, AdmissionError, EndAllSessions, ExternalIds, ExternalUserError, HandleName,
-    InspectAccount, InspectedAccount, LABEL_CHARS_MAX, LoggedIn, Open, Opened, PasswordHash,
-    PatchProfile, ProfileError, PutProfile, PutProfileError, RegisterError, SHORT_TTL_MAX, Secret,
-    Standing, StartSession, StartSessionError, StartShortSession, Status, Token, UserId,
-    UserProfile,
+use crate::accounts::account::{
+    Account, EndAllSessions, InspectAccount, InspectedAccount, SHORT_TTL_MAX, Standing,
+    StartShortSession, Status,
 };
-use crate::accounts::profile::written;
-use crate::accounts::{Account, NameRow, Names};
+use crate::accounts::handle_name::HandleName;
+use crate::accounts::log_in::LoggedIn;
+use crate::accounts::profile::{NameRow, Names, PatchProfile, PutProfile, UserProfile, written};
+use crate::accounts::token::{Secret, Token};
+use crate::accounts::types::{
+    AccountStatus, AdmissionError, ExternalUserError, LABEL_CHARS_MAX, Open, Opened, PasswordHash,
+    ProfileError, PutProfileError, RegisterError, StartSession, StartSessionError, UserId,
+};
 use crate::custom::Custom;
 use crate::outcome::{PARTLY_DONE, partly_done, poll};
 use crate::text::text;
@@ -45,15 +46,6 @@ pub struct ExternalId(String);
 pub struct ClaimExternalId {
     /// The handle of a new account. Without it, one is generated.
     pub handle: Option<HandleName>,
-}
-
-/// As [`ClaimExternalId`]. A new account begins with a profile.
-#[data(release = 5)]
-pub struct ClaimWithProfile {
-    /// The claim.
-    pub claim: ClaimExternalId,
-    /// The profile of a new account.
-    pub profile: InitialProfile,
 }
 
 /// The profile with which an account begins. Its sender has checked it.
@@ -80,36 +72,6 @@ pub struct Claimed {
 #[data]
 pub struct ReleaseExternalId(pub UserId);
 
-/// Asks for the account of the id, which may not be open yet.
-#[data]
-pub struct FindExternalUser {}
-
-/// As [`Open`], for an account with an external id and no password.
-#[data]
-pub struct OpenExternal {
-    /// Its external id.
-    pub external_id: ExternalId,
-    /// The handle it is to have.
-    pub handle: HandleName,
-}
-
-/// As [`OpenExternal`], for an account that begins with a profile.
-#[data(release = 5)]
-pub struct OpenWithProfile {
-    /// External id and handle.
-    pub open: OpenExternal,
-    /// The profile.
-    pub profile: InitialProfile,
-}
-
-/// Deletes the account, and frees its handle at once. Yields whether it was active.
-#[data]
-pub struct CloseExternal {}
-
-/// Reads the application's own id of an account.
-#[data]
-pub struct ReadExternalId {}
-
 /// The application's own id of an account.
 #[data]
 pub struct UserExternalId {
@@ -120,40 +82,35 @@ pub struct UserExternalId {
 /// The account of an external id.
 #[data]
 #[derive(Default)]
-pub(super) struct ExternalLink {
+pub struct ExternalLink {
     user: Option<UserId>,
 }
 
-impl Entity for ExternalLink {
-    type Kind = ExternalIds;
-    type Tables = ();
+tables! {
+    /// The external id of an account; one row at most.
+    8: pub ExternalIdRows "external_ids": () => UserExternalId;
 }
 
-/// The external id of an account; one row at most.
-pub enum ExternalIdRows {}
-
-impl Table for ExternalIdRows {
-    const NAME: &'static str = "external_ids";
-    const TAG: u8 = 8;
-    type Key = ();
-    type Row = UserExternalId;
-}
-
-impl Handle<ClaimExternalId> for ExternalLink {
-    fn handle(
+#[actor("accounts.external_id", key = ExternalId)]
+impl ExternalLink {
+    #[command(1)]
+    fn claim_external_id(
         &mut self,
         claim: ClaimExternalId,
-        cx: &mut Context<'_, Self>,
+        cx: &mut Context,
     ) -> Result<Claimed, ExternalUserError> {
         self.handle(ClaimWithProfile { claim, profile: InitialProfile::default() }, cx)
     }
-}
 
-impl Handle<ClaimWithProfile> for ExternalLink {
-    fn handle(
+    /// As [`ClaimExternalId`]. A new account begins with a profile.
+    #[command(3)]
+    #[data(release = 5)]
+    fn claim_with_profile(
         &mut self,
-        ClaimWithProfile { claim, profile }: ClaimWithProfile,
-        cx: &mut Context<'_, Self>,
+        cx: &mut Context,
+        claim: ClaimExternalId,
+        /// The profile of a new account.
+        profile: InitialProfile,
     ) -> Result<Claimed, ExternalUserError> {
         if let Some(user) = self.user {
             return Ok(Claimed { user, opened: Opened::Before });
@@ -171,62 +128,67 @@ impl Handle<ClaimWithProfile> for ExternalLink {
         }
         Ok(Claimed { user, opened: Opened::Now })
     }
-}
 
-impl Handle<ReleaseExternalId> for ExternalLink {
-    fn handle(
-        &mut self,
-        release: ReleaseExternalId,
-        _: &mut Context<'_, Self>,
-    ) -> Result<(), Never> {
+    #[command(2, frees_space)]
+    fn release_external_id(&mut self, release: ReleaseExternalId) {
         self.user.take_if(|it| *it == release.0);
-        Ok(())
     }
-}
 
-impl Answer<FindExternalUser> for ExternalLink {
-    fn answer(&self, _: FindExternalUser, _: &Context<'_, Self>) -> Result<UserId, ProfileError> {
+    /// Asks for the account of the id, which may not be open yet.
+    #[query(1)]
+    fn find_external_user(&self) -> Result<UserId, ProfileError> {
         self.user.ok_or(ProfileError::Unknown)
     }
 }
 
-impl Handle<OpenExternal> for Account {
-    fn handle(&mut self, open: OpenExternal, cx: &mut Context<'_, Self>) -> Result<(), Never> {
-        let OpenExternal { external_id, handle } = open;
+#[handlers(external)]
+impl Account {
+    /// As [`Open`], for an account with an external id and no password.
+    #[command(32)]
+    fn open_external(
+        &mut self,
+        cx: &mut Context,
+        /// Its external id.
+        external_id: ExternalId,
+        /// The handle it is to have.
+        handle: HandleName,
+    ) {
         if self.handle(Open { handle, password_hash: PasswordHash::NONE }, cx) == Ok(Opened::Now) {
             cx.put::<ExternalIdRows>(&(), &UserExternalId { external_id });
         }
-        Ok(())
     }
-}
 
-impl Handle<OpenWithProfile> for Account {
-    fn handle(&mut self, with: OpenWithProfile, cx: &mut Context<'_, Self>) -> Result<(), Never> {
+    /// As [`OpenExternal`], for an account that begins with a profile.
+    #[command(40)]
+    #[data(release = 5)]
+    fn open_with_profile(
+        &mut self,
+        cx: &mut Context,
+        /// External id and handle.
+        open: OpenExternal,
+        profile: InitialProfile,
+    ) -> Result<(), Never> {
         if *self == Self::Nobody {
-            let InitialProfile { display_name, custom } = with.profile;
+            let InitialProfile { display_name, custom } = profile;
             let names =
                 NameRow { display_name: written(display_name), custom, ..NameRow::default() };
             cx.put::<Names>(&(), &names);
         }
-        self.handle(with.open, cx)
+        self.handle(open, cx)
     }
-}
 
-impl Handle<CloseExternal> for Account {
-    fn handle(&mut self, _: CloseExternal, cx: &mut Context<'_, Self>) -> Result<bool, Never> {
+    /// Deletes the account, and frees its handle at once. Yields whether it was active.
+    #[command(33, frees_space)]
+    fn close_external(&mut self, cx: &mut Context) -> bool {
         let was_active = matches!(self, Self::Active { .. });
         self.close_and_free_handle(cx);
-        Ok(was_active)
+        was_active
     }
-}
 
-impl Answer<ReadExternalId> for Account {
-    fn answer(
-        &self,
-        _: ReadExternalId,
-        view: &Context<'_, Self>,
-    ) -> Result<UserExternalId, ProfileError> {
-        view.get::<ExternalIdRows>(&()).ok_or(ProfileError::Unknown)
+    /// Reads the application's own id of an account.
+    #[query(10)]
+    fn read_external_id(&self, cx: &Context) -> Result<UserExternalId, ProfileError> {
+        cx.get::<ExternalIdRows>(&()).ok_or(ProfileError::Unknown)
     }
 }
 
@@ -284,21 +246,6 @@ pub const USERS_SCOPE: &str = "users";
 /// How long a token lasts unless the server chooses.
 const TOKEN_TTL_SECONDS: u32 = 3_600;
 
-/// Creates an account without a password under the application's own id, or changes the named fields of that account.
-#[data]
-pub struct PutExternalUser {
-    /// The application's own id of the user.
-    pub external_id: ExternalId,
-    /// The handle of the account. Without it, a new account gets a generated one.
-    pub handle: Option<HandleName>,
-    /// Name that is shown beside the handle, at most 50 characters on one line.
-    #[serde(default, deserialize_with = "present", skip_serializing_if = "Option::is_none")]
-    pub display_name: Option<Option<String>>,
-    /// The application's own fields. They are public, and the user can change them.
-    #[serde(default, deserialize_with = "present", skip_serializing_if = "Option::is_none")]
-    pub custom: Option<Option<Custom>>,
-}
-
 /// An account under an application's own id.
 #[data]
 pub struct ExternalUser {
@@ -355,121 +302,108 @@ pub(super) struct RevokeUserTokens {
     external_id: ExternalId,
 }
 
-impl Operation for PutExternalUser {
-    type Reply = ExternalUser;
+/// Creates an account without a password under the application's own id, or changes the named fields of that account.
+#[operation(errors(ReadExternalUser::problems(), RegisterError, PutProfileError, PARTLY_DONE))]
+async fn put_external_user(
+    cx: &RequestContext,
+    /// The application's own id of the user.
+    external_id: ExternalId,
+    /// The handle of the account. Without it, a new account gets a generated one.
+    handle: Option<HandleName>,
+    /// Name that is shown beside the handle, at most 50 characters on one line.
+    #[serde(default, deserialize_with = "present", skip_serializing_if = "Option::is_none")]
+    display_name: Option<Option<String>>,
+    /// The application's own fields. They are public, and the user can change them.
+    #[serde(default, deserialize_with = "present", skip_serializing_if = "Option::is_none")]
+    custom: Option<Option<Custom>>,
+) -> Result<ExternalUser, Problem> {
+    let profile = InitialProfile {
+        display_name: display_name.clone().flatten(),
+        custom: custom.clone().flatten(),
+    };
+    check_name(profile.display_name.as_deref())?;
 
-    fn problems() -> Vec<ProblemClass> {
-        let of_account = [RegisterError::PROBLEMS, PutProfileError::PROBLEMS].concat();
-        [ReadExternalUser::problems(), of_account, vec![PARTLY_DONE]].concat()
-    }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<ExternalUser, Stop> {
-        let Self { external_id, handle, display_name, custom } = self.clone();
-        let profile = InitialProfile {
-            display_name: display_name.clone().flatten(),
-            custom: custom.clone().flatten(),
-        };
-        check_name(profile.display_name.as_deref())?;
-
-        let mut account = if let Some(account) = external_id.find(cx)? {
-            account
-        } else {
-            if let Some(handle) = &handle
-                && handle.is_reserved(cx)?
-            {
-                return Err(RegisterError::HandleReserved.into());
-            }
-            let Claimed { user, opened } = external_id.open(handle.as_ref(), &profile, cx)?;
-            let account = cx.ask(&user, &InspectAccount {})?;
-            if opened == Opened::Now {
-                return Ok(ExternalUser::new(external_id, account.map_err(partly_done)?));
-            }
-            account?
-        };
-        if handle.is_some_and(|it| it != account.profile.handle) {
-            return Err(ExternalUserError::HandleDiffers.into());
-        }
-        let patch = PatchProfile { display_name, custom, ..PatchProfile::default() };
-        if patch != PatchProfile::default() {
-            account.profile = cx.call(&account.profile.user, &patch)??;
-        }
-        Ok(ExternalUser::new(external_id, account))
-    }
-}
-
-impl Operation for ReadExternalUser {
-    type Reply = ExternalUser;
-
-    fn problems() -> Vec<ProblemClass> {
-        [ExternalUserError::PROBLEMS, ProfileError::PROBLEMS].concat()
-    }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<ExternalUser, Stop> {
-        let account = self.external_id.find(cx)?.ok_or(ProfileError::Unknown)?;
-        Ok(ExternalUser::new(self.external_id.clone(), account))
-    }
-}
-
-impl Operation for DeleteExternalUser {
-    type Reply = ();
-
-    fn problems() -> Vec<ProblemClass> {
-        Vec::new()
-    }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<(), Stop> {
-        if let Some(user) = self.external_id.find(cx)?.map(|it| it.profile.user)
-            && cx.call(&user, &CloseExternal {})??
+    let mut account = if let Some(account) = external_id.find(cx).await? {
+        account
+    } else {
+        if let Some(handle) = &handle
+            && handle.is_reserved(cx).await?
         {
-            // The account sends this too, but the next request may come sooner.
-            cx.call(&self.external_id, &ReleaseExternalId(user))??;
+            return Err(RegisterError::HandleReserved.into());
         }
-        Ok(())
+        let Claimed { user, opened } = external_id.open(handle.as_ref(), &profile, cx).await?;
+        let account = cx.try_ask(&user, &InspectAccount {}).await?;
+        if opened == Opened::Now {
+            return Ok(ExternalUser::new(external_id, account.map_err(partly_done)?));
+        }
+        account?
+    };
+    if handle.is_some_and(|it| it != account.profile.handle) {
+        return Err(ExternalUserError::HandleDiffers.into());
     }
+    let patch = PatchProfile { display_name, custom, ..PatchProfile::default() };
+    if patch != PatchProfile::default() {
+        account.profile = cx.call(&account.profile.user, &patch).await?;
+    }
+    Ok(ExternalUser::new(external_id, account))
 }
 
-impl Operation for IssueUserToken {
-    type Reply = LoggedIn;
-
-    fn problems() -> Vec<ProblemClass> {
-        [&ReadExternalUser::problems()[..], AdmissionError::PROBLEMS, StartSessionError::PROBLEMS]
-            .concat()
-    }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<LoggedIn, Stop> {
-        let (ttl_seconds, seconds_max) =
-            (self.ttl_seconds.unwrap_or(TOKEN_TTL_SECONDS), SHORT_TTL_MAX.as_secs());
-        if !(1..=seconds_max).contains(&u64::from(ttl_seconds)) {
-            return Err(ExternalUserError::Ttl { seconds_max }.into());
-        }
-        let secret = Secret(cx.secret()?);
-        let UserProfile { user, handle, .. } = self.external_id.admitted(cx)?;
-
-        let start =
-            StartSession { digest: secret.digest(), label: self.label.clone().unwrap_or_default() };
-        let session = cx.call(&user, &StartShortSession { start, ttl_seconds })??;
-        let created_at = session.expires_at() - Duration::from_secs(ttl_seconds.into());
-        Ok(LoggedIn { created_at, ..LoggedIn::new(handle, Token { user, session, secret }) })
-    }
+#[operation(errors(ExternalUserError, ProfileError))]
+async fn read_external_user(
+    request: &ReadExternalUser,
+    cx: &RequestContext,
+) -> Result<ExternalUser, Problem> {
+    let account = request.external_id.find(cx).await?.ok_or(ProfileError::Unknown)?;
+    Ok(ExternalUser::new(request.external_id.clone(), account))
 }
 
-impl Operation for RevokeUserTokens {
-    type Reply = ();
-
-    fn problems() -> Vec<ProblemClass> {
-        ProfileError::PROBLEMS.to_vec()
+#[operation]
+async fn delete_external_user(
+    request: &DeleteExternalUser,
+    cx: &RequestContext,
+) -> Result<(), Problem> {
+    if let Some(user) = request.external_id.find(cx).await?.map(|it| it.profile.user)
+        && cx.call(&user, &CloseExternal {}).await?
+    {
+        // The account sends this too, but the next request may come sooner.
+        cx.call(&request.external_id, &ReleaseExternalId(user)).await?;
     }
+    Ok(())
+}
 
-    fn run(&self, cx: &mut Operating<'_>) -> Result<(), Stop> {
-        let account = self.external_id.find(cx)?.ok_or(ProfileError::Unknown)?;
-        Ok(cx.call(&account.profile.user, &EndAllSessions {})??)
+#[operation(errors(ReadExternalUser::problems(), AdmissionError, StartSessionError))]
+async fn issue_user_token(
+    request: &IssueUserToken,
+    cx: &RequestContext,
+) -> Result<LoggedIn, Problem> {
+    let (ttl_seconds, seconds_max) =
+        (request.ttl_seconds.unwrap_or(TOKEN_TTL_SECONDS), SHORT_TTL_MAX.as_secs());
+    if !(1..=seconds_max).contains(&u64::from(ttl_seconds)) {
+        return Err(ExternalUserError::Ttl { seconds_max }.into());
     }
+    let secret = Secret(cx.secret().await?);
+    let UserProfile { user, handle, .. } = request.external_id.admitted(cx).await?;
+
+    let start =
+        StartSession { digest: secret.digest(), label: request.label.clone().unwrap_or_default() };
+    let session = cx.call(&user, &StartShortSession { start, ttl_seconds }).await?;
+    let created_at = session.expires_at() - Duration::from_secs(ttl_seconds.into());
+    Ok(LoggedIn { created_at, ..LoggedIn::new(handle, Token { user, session, secret }) })
+}
+
+#[operation(errors(ProfileError))]
+async fn revoke_user_tokens(
+    request: &RevokeUserTokens,
+    cx: &RequestContext,
+) -> Result<(), Problem> {
+    let account = request.external_id.find(cx).await?.ok_or(ProfileError::Unknown)?;
+    cx.call(&account.profile.user, &EndAllSessions {}).await
 }
 
 impl ExternalId {
     /// Reads the profile of its account, if that may be used.
-    pub fn admitted(&self, cx: &mut Operating<'_>) -> Result<UserProfile, Stop> {
-        let account = self.find(cx)?.ok_or(ProfileError::Unknown)?;
+    pub async fn admitted(&self, cx: &RequestContext) -> Result<UserProfile, Problem> {
+        let account = self.find(cx).await?.ok_or(ProfileError::Unknown)?;
         match account.standing {
             Standing::Active => Ok(account.profile),
             Standing::Pending => Err(AdmissionError::Pending.into()),
@@ -478,61 +412,66 @@ impl ExternalId {
     }
 
     /// Finds its account, or opens one with a display name.
-    pub fn provision(&self, name: Option<&str>, cx: &mut Operating<'_>) -> Result<UserId, Stop> {
-        if let Some(account) = self.find(cx)? {
+    pub async fn provision(
+        &self,
+        name: Option<&str>,
+        cx: &RequestContext,
+    ) -> Result<UserId, Problem> {
+        if let Some(account) = self.find(cx).await? {
             return Ok(account.profile.user);
         }
         // A name that does not fit a profile must not lock its user out.
         let display_name = name.filter(|it| check_name(Some(it)).is_ok()).map(str::to_owned);
-        Ok(self.open(None, &InitialProfile { display_name, custom: None }, cx)?.user)
+        Ok(self.open(None, &InitialProfile { display_name, custom: None }, cx).await?.user)
     }
 
-    fn find(&self, cx: &mut Operating<'_>) -> Result<Option<InspectedAccount>, Stop> {
-        let Ok(user) = cx.ask(self, &FindExternalUser {})? else { return Ok(None) };
-        Ok(cx.ask(&user, &InspectAccount {})?.ok())
+    async fn find(&self, cx: &RequestContext) -> Result<Option<InspectedAccount>, Problem> {
+        let Ok(user) = cx.try_ask(self, &FindExternalUser {}).await? else { return Ok(None) };
+        Ok(cx.try_ask(&user, &InspectAccount {}).await?.ok())
     }
 
     /// Claims the id, and waits until its account is active. A new account gets the profile.
-    fn open(
+    async fn open(
         &self,
         handle: Option<&HandleName>,
         profile: &InitialProfile,
-        cx: &mut Operating<'_>,
-    ) -> Result<Claimed, Stop> {
+        cx: &RequestContext,
+    ) -> Result<Claimed, Problem> {
         let claim = ClaimExternalId { handle: handle.cloned() };
         if *profile == InitialProfile::default() {
-            return self.claim(&claim, cx);
+            return self.claim(&claim, cx).await;
         }
         let both = ClaimWithProfile { claim: claim.clone(), profile: profile.clone() };
-        if let Some(claimed) = cx.if_supported(|cx| self.claim(&both, cx))? {
+        if let Some(claimed) = cx.if_supported(self.claim(&both, cx)).await? {
             return Ok(claimed);
         }
-        let claimed = self.claim(&claim, cx)?;
+        let claimed = self.claim(&claim, cx).await?;
         if claimed.opened == Opened::Now {
             let (display_name, custom) =
                 (Some(profile.display_name.clone()), Some(profile.custom.clone()));
             let patch = PatchProfile { display_name, custom, ..PatchProfile::default() };
-            cx.call(&claimed.user, &patch)?.map_err(partly_done)?;
+            cx.try_call(&claimed.user, &patch).await?.map_err(partly_done)?;
         }
         Ok(claimed)
     }
 
-    fn claim<C>(&self, claim: &C, cx: &mut Operating<'_>) -> Result<Claimed, Stop>
+    async fn claim<C>(&self, claim: &C, cx: &RequestContext) -> Result<Claimed, Problem>
     where
-        C: Command<Kind = ExternalIds, Reply = Claimed, Error = ExternalUserError>,
+        C: Command<Kind = ExternalLink, Reply = Claimed, Error = ExternalUserError>,
     {
         // The first round may meet the account of another request, whose handle was taken.
         for _ in 0..2 {
-            let Claimed { user, opened } = cx.call(self, claim)??;
-            let status = poll(cx, |cx| {
-                let status = cx.ask(&user, &Status {})??;
+            let Claimed { user, opened } = cx.call(self, claim).await?;
+            let status = poll(cx, async || {
+                let status = cx.ask(&user, &Status {}).await?;
                 Ok(matches!(status, AccountStatus::Active | AccountStatus::Refused)
                     .then_some(status))
-            })?;
+            })
+            .await?;
             if status.ok_or(RegisterError::Opening)? == AccountStatus::Active {
                 return Ok(Claimed { user, opened });
             }
-            cx.call(self, &ReleaseExternalId(user))??;
+            cx.call(self, &ReleaseExternalId(user)).await?;
             if opened == Opened::Now {
                 break;
             }

@@ -1,53 +1,16 @@
 //! Handle entity, which reserves a name for one account, and the change of an account's handle.
 
-use entity::{
-    Answer, Context, Entity, Handle, Never, Operating, Operation, ProblemClass, Refusal, Stop,
-    Table, Time, data,
-};
+use entity::builtin::prelude::*;
 
-use crate::accounts::Account;
-use crate::accounts::api::{
-    AccountProfile, ChangeHandle, ChangeHandleError, FindOwnerError, HANDLE_CHANGES_MAX,
-    HANDLE_KEPT, HandleChange, HandleChangeEnded, HandleChanged, HandleName, HandleOwned,
-    HandleReserved, Handles, Profile, ProfileError, RESERVATION_TTL, SwitchHandle, TakenError,
-    UserId,
+use crate::accounts::account::{Account, HandleOwned};
+use crate::accounts::handle_name::HandleName;
+use crate::accounts::profile::Profile;
+use crate::accounts::types::{
+    AccountProfile, ChangeHandleError, FindOwnerError, HANDLE_CHANGES_MAX, HANDLE_KEPT,
+    HandleChange, HandleChanged, HandleReserved, ProfileError, RESERVATION_TTL, TakenError, UserId,
 };
 use crate::outcome::{PARTLY_DONE, partly_done};
 use crate::sagas::api::{Saga, SagaId, SagaState, await_end};
-
-/// Reserves the handle for [`RESERVATION_TTL`] and tells the account [`HandleReserved`]. A repeat
-/// by the same account begins that time anew.
-#[data]
-pub struct Reserve {
-    /// For whom.
-    pub account: UserId,
-}
-
-/// Makes the handle the account's own and tells it [`HandleOwned`]. Succeeds after the reservation
-/// has lapsed too, unless another account came meanwhile; a repeat changes nothing.
-#[data]
-pub struct Confirm {
-    /// The account that reserved it.
-    pub account: UserId,
-}
-
-/// Gives a handle up: it is kept for the account until a time, and free then. Changes nothing if the account does not
-/// own it.
-#[data]
-pub struct ReleaseHandle {
-    /// The account that owns it.
-    pub account: UserId,
-    /// Until when others cannot have it. A time that has passed frees it at once.
-    pub until: Time,
-}
-
-/// Frees a handle whose reservation is over. The handle sends this to itself.
-#[data]
-pub struct Lapse {}
-
-/// Asks whose the handle is.
-#[data]
-pub struct FindOwner {}
 
 /// The owner of a handle.
 #[data]
@@ -67,26 +30,20 @@ pub enum Holder {
     Nobody,
     /// An account is about to own it, or has given it up and may take it back.
     Reserved {
-        /// Who.
         account: UserId,
         /// From then on it is free.
         until: Time,
     },
     /// An account owns it.
-    Owned {
-        /// Whose.
-        account: UserId,
-    },
+    Owned { account: UserId },
 }
 
-impl Entity for Holder {
-    type Kind = Handles;
-    type Tables = ();
-}
-
-impl Handle<Reserve> for Holder {
-    fn handle(&mut self, reserve: Reserve, cx: &mut Context<'_, Self>) -> Result<(), TakenError> {
-        let Reserve { account } = reserve;
+#[actor("accounts.handle", key = HandleName, id = 2)]
+impl Holder {
+    /// Reserves the handle for [`RESERVATION_TTL`] and tells the account [`HandleReserved`]. A repeat
+    /// by the same account begins that time anew.
+    #[command(1)]
+    fn reserve(&mut self, cx: &mut Context, account: UserId) -> Result<(), TakenError> {
         self.check(account, cx.now())?;
 
         let until = cx.now() + RESERVATION_TTL;
@@ -99,11 +56,16 @@ impl Handle<Reserve> for Holder {
         cx.send(&account, &HandleReserved {});
         Ok(())
     }
-}
 
-impl Handle<Confirm> for Holder {
-    fn handle(&mut self, confirm: Confirm, cx: &mut Context<'_, Self>) -> Result<(), TakenError> {
-        let Confirm { account } = confirm;
+    /// Makes the handle the account's own and tells it [`HandleOwned`]. Succeeds after the reservation
+    /// has lapsed too, unless another account came meanwhile; a repeat changes nothing.
+    #[command(2)]
+    fn confirm(
+        &mut self,
+        cx: &mut Context,
+        /// The account that reserved it.
+        account: UserId,
+    ) -> Result<(), TakenError> {
         self.check(account, cx.now())?;
 
         *self = Self::Owned { account };
@@ -111,59 +73,52 @@ impl Handle<Confirm> for Holder {
         cx.send(&account, &HandleOwned {});
         Ok(())
     }
-}
 
-impl Handle<ReleaseHandle> for Holder {
-    fn handle(&mut self, release: ReleaseHandle, cx: &mut Context<'_, Self>) -> Result<(), Never> {
-        let ReleaseHandle { account, until } = release;
+    /// Gives a handle up: it is kept for the account until a time, and free then. Changes nothing if the account does not
+    /// own it.
+    #[command(4, frees_space)]
+    fn release_handle(
+        &mut self,
+        cx: &mut Context,
+        /// The account that owns it.
+        account: UserId,
+        /// Until when others cannot have it. A time that has passed frees it at once.
+        until: Time,
+    ) {
         if *self == (Self::Owned { account }) {
             // It needs no wake-up: the next account that wants it looks at the time.
             let is_kept = cx.now() < until;
             *self = if is_kept { Self::Reserved { account, until } } else { Self::Nobody };
         }
-        Ok(())
     }
-}
 
-impl Handle<Lapse> for Holder {
-    fn handle(&mut self, _: Lapse, cx: &mut Context<'_, Self>) -> Result<(), Never> {
+    /// Frees a handle whose reservation is over. The handle sends this to itself.
+    #[command(3)]
+    fn lapse(&mut self, cx: &mut Context) {
         // A later `Reserve` may have moved the end, a `Confirm` made it void.
         if let Self::Reserved { until, .. } = self
             && *until <= cx.now()
         {
             *self = Self::Nobody;
         }
-        Ok(())
     }
-}
 
-impl Answer<FindOwner> for Holder {
-    fn answer(
-        &self,
-        _: FindOwner,
-        view: &Context<'_, Self>,
-    ) -> Result<HandleOwner, FindOwnerError> {
+    /// Asks whose the handle is.
+    #[query(1)]
+    fn find_owner(&self, cx: &Context) -> Result<HandleOwner, FindOwnerError> {
         match self {
-            Self::Owned { account } => Ok(HandleOwner { user: *account, handle: view.key() }),
+            Self::Owned { account } => Ok(HandleOwner { user: *account, handle: cx.key() }),
             Self::Nobody | Self::Reserved { .. } => Err(FindOwnerError::Unknown),
         }
     }
-}
 
-/// Asks for the account that has the handle, or had it last. Links that were shared under a former handle need it.
-#[data]
-pub struct FindHolder {}
-
-impl Answer<FindHolder> for Holder {
-    fn answer(
-        &self,
-        _: FindHolder,
-        view: &Context<'_, Self>,
-    ) -> Result<HandleOwner, FindOwnerError> {
+    /// Asks for the account that has the handle, or had it last. Links that were shared under a former handle need it.
+    #[query(10)]
+    fn find_holder(&self, cx: &Context) -> Result<HandleOwner, FindOwnerError> {
         let (Self::Owned { account } | Self::Reserved { account, .. }) = *self else {
             return Err(FindOwnerError::Unknown);
         };
-        Ok(HandleOwner { user: account, handle: view.key() })
+        Ok(HandleOwner { user: account, handle: cx.key() })
     }
 }
 
@@ -181,14 +136,9 @@ impl Holder {
 
 // Account entity: changes of its handle.
 
-/// The changes of the handle, by their sagas, as long as they count.
-pub enum HandleChanges {}
-
-impl Table for HandleChanges {
-    const NAME: &'static str = "handle_changes";
-    const TAG: u8 = 2;
-    type Key = SagaId;
-    type Row = HandleChangeRow;
+tables! {
+    /// The changes of the handle, by their sagas, as long as they count.
+    2: pub HandleChanges "handle_changes": SagaId => HandleChangeRow;
 }
 
 /// One change of the handle.
@@ -216,16 +166,20 @@ pub enum Stage {
     Over,
 }
 
-impl Handle<ChangeHandle> for Account {
-    fn handle(
+#[handlers(handle)]
+impl Account {
+    /// Begins to change the handle of the account.
+    #[command(8)]
+    fn change_handle(
         &mut self,
-        change: ChangeHandle,
-        cx: &mut Context<'_, Self>,
+        cx: &mut Context,
+        /// The handle that it is to have.
+        handle: HandleName,
     ) -> Result<HandleChange, ChangeHandleError> {
         let Self::Active { handle: from, .. } = self else {
             return Err(ChangeHandleError::NotActive);
         };
-        let (from, to) = (from.clone(), change.handle);
+        let (from, to) = (from.clone(), handle);
         if from == to {
             return Ok(HandleChange::Unchanged);
         }
@@ -251,14 +205,10 @@ impl Handle<ChangeHandle> for Account {
         cx.put::<HandleChanges>(&saga, &row);
         Ok(HandleChange::Begun(saga))
     }
-}
 
-impl Handle<SwitchHandle> for Account {
-    fn handle(
-        &mut self,
-        _: SwitchHandle,
-        cx: &mut Context<'_, Self>,
-    ) -> Result<(), ChangeHandleError> {
+    /// Tells an account that it owns the handle that it is to have: it takes it.
+    #[command(9)]
+    fn switch_handle(&mut self, cx: &mut Context) -> Result<(), ChangeHandleError> {
         let (Self::Active { handle, .. }, Some((saga, change))) = (self, running(cx)) else {
             return Err(ChangeHandleError::NotActive);
         };
@@ -271,11 +221,11 @@ impl Handle<SwitchHandle> for Account {
         cx.publish(&HandleChanged { user: cx.key(), from, to });
         Ok(())
     }
-}
 
-impl Handle<HandleChangeEnded> for Account {
-    fn handle(&mut self, _: HandleChangeEnded, cx: &mut Context<'_, Self>) -> Result<(), Never> {
-        let Some((saga, change)) = running(cx) else { return Ok(()) };
+    /// Tells an account that the change of its handle is over: done, if it has taken the new one, otherwise refused.
+    #[command(10)]
+    fn handle_change_ended(&mut self, cx: &mut Context) {
+        let Some((saga, change)) = running(cx) else { return };
         match change.stage {
             // What was refused does not count.
             Stage::Claiming => cx.remove::<HandleChanges>(&saga),
@@ -283,7 +233,6 @@ impl Handle<HandleChangeEnded> for Account {
                 cx.put::<HandleChanges>(&saga, &HandleChangeRow { stage: Stage::Over, ..change });
             }
         }
-        Ok(())
     }
 }
 
@@ -309,32 +258,23 @@ fn check(changes: &[(SagaId, HandleChangeRow)]) -> Result<(), ChangeHandleError>
 /// Gives the account another handle. The old one is kept for the account for 30 days, then it is free.
 ///
 /// At most 3 changes within 30 days. Taking an old handle back is one of them.
-#[data]
-pub struct PutHandle {
+#[operation(errors(ChangeHandleError, ProfileError, PARTLY_DONE))]
+async fn put_handle(
+    cx: &RequestContext,
     /// The handle it is to have: 3 to 30 characters of a-z, 0-9 and `_`. Capital letters become small.
-    pub handle: HandleName,
-}
-
-impl Operation for PutHandle {
-    type Reply = AccountProfile;
-
-    fn problems() -> Vec<ProblemClass> {
-        [ChangeHandleError::PROBLEMS, ProfileError::PROBLEMS, &[PARTLY_DONE]].concat()
+    handle: HandleName,
+) -> Result<AccountProfile, Problem> {
+    let user = UserId(cx.account()?);
+    if handle.is_reserved(cx).await? && cx.ask(&user, &Profile {}).await?.handle != handle {
+        return Err(ChangeHandleError::HandleReserved.into());
     }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<AccountProfile, Stop> {
-        let user = UserId(cx.account()?);
-        if self.handle.is_reserved(cx)? && cx.ask(&user, &Profile {})??.handle != self.handle {
-            return Err(ChangeHandleError::HandleReserved.into());
+    let change = cx.call(&user, &ChangeHandle { handle: handle.clone() }).await?;
+    if let HandleChange::Begun(saga) = change {
+        match await_end(saga, cx).await? {
+            Some(SagaState::Compensated) => return Err(ChangeHandleError::HandleTaken.into()),
+            Some(_) => {}
+            None => return Err(ChangeHandleError::Unfinished.into()),
         }
-        let change = cx.call(&user, &ChangeHandle { handle: self.handle.clone() })??;
-        if let HandleChange::Begun(saga) = change {
-            match await_end(saga, cx)? {
-                Some(SagaState::Compensated) => return Err(ChangeHandleError::HandleTaken.into()),
-                Some(_) => {}
-                None => return Err(ChangeHandleError::Unfinished.into()),
-            }
-        }
-        cx.ask(&user, &Profile {})?.map_err(partly_done)
     }
+    cx.try_ask(&user, &Profile {}).await?.map_err(partly_done)
 }

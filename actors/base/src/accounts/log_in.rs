@@ -1,15 +1,22 @@
 //! Session operations: log-in with a password, refresh, log-out, and the list of the caller's sessions.
 
-use entity::{Gather, Operating, Operation, ProblemClass, Refusal, Stop, Time, data};
+use entity::Gather;
+use entity::builtin::prelude::*;
 
-use crate::accounts::account::admit;
-use crate::accounts::api::{
-    AdmissionError, AdmitSession, AdmitWithPassword, Credentials, EndSession, FactorCode,
-    FactorCodeError, FindOwner, HandleName, LABEL_CHARS_MAX, ListSessions, LogInError,
-    OwnSessionError, Password, PasswordHash, Profile, ProfileError, Proof, ReplacePasswordHash,
-    RotateSession, Secret, SessionId, SessionView, StartSession, StartSessionError, Token, UserId,
+use crate::accounts::account::{
+    AdmitSession, AdmitWithPassword, Credentials, EndSession, ListSessions, Proof,
+    ReplacePasswordHash, RotateSession, admit,
 };
-use crate::accounts::password::PasswordMatch;
+use crate::accounts::handle::FindOwner;
+use crate::accounts::handle_name::HandleName;
+use crate::accounts::password::{Password, PasswordMatch};
+use crate::accounts::profile::Profile;
+use crate::accounts::second_factor::FactorCode;
+use crate::accounts::token::{Secret, Token};
+use crate::accounts::types::{
+    AdmissionError, FactorCodeError, LABEL_CHARS_MAX, LogInError, OwnSessionError, PasswordHash,
+    ProfileError, SessionId, SessionView, StartSession, StartSessionError, UserId,
+};
 use crate::outcome::{PARTLY_DONE, partly_done};
 
 /// Starts a session for a client that knows the password.
@@ -43,55 +50,47 @@ pub struct LoggedIn {
     pub expires_at: Time,
 }
 
-impl Operation for LogIn {
-    type Reply = LoggedIn;
-
-    fn problems() -> Vec<ProblemClass> {
-        let of_admission = [AdmissionError::PROBLEMS, FactorCodeError::PROBLEMS].concat();
-        [LogInError::PROBLEMS, StartSessionError::PROBLEMS, &of_admission, &[PARTLY_DONE]].concat()
+#[operation(errors(LogInError, StartSessionError, AdmissionError, FactorCodeError, PARTLY_DONE))]
+async fn log_in(request: &LogIn, cx: &RequestContext) -> Result<LoggedIn, Problem> {
+    let secret = Secret(cx.secret().await?);
+    let AuthenticatedAccount { user, hash, replace } =
+        request.prove(cx).await?.ok_or(LogInError::CredentialsWrong)?;
+    let proof = request.code.as_ref().map_or(Proof::None, |it| Proof::Code(it.digest()));
+    let label = request.label.clone().unwrap_or_default();
+    let start = StartSession { digest: secret.digest(), label: label.clone() };
+    let session = AdmitSession { start, proof: proof.clone() };
+    let checked = AdmitWithPassword { admit: session, password_hash: hash.clone() };
+    let admission = cx.if_supported(cx.call(&user, &checked)).await?.flatten();
+    let token = if let Some(admission) = admission {
+        Token { user, session: admission.session()?, secret }
+    } else {
+        // Another hash may still be that of the same password.
+        let token = admit(user, secret, label, proof, cx).await?;
+        request.prove_again(&token, &hash, cx).await?;
+        token
+    };
+    if let Some(replace) = replace {
+        cx.gather(&user, replace);
     }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<LoggedIn, Stop> {
-        let secret = Secret(cx.secret()?);
-        let AuthenticatedAccount { user, hash, replace } =
-            self.prove(cx)?.ok_or(LogInError::CredentialsWrong)?;
-        let proof = self.code.as_ref().map_or(Proof::None, |it| Proof::Code(it.digest()));
-        let label = self.label.clone().unwrap_or_default();
-        let start = StartSession { digest: secret.digest(), label: label.clone() };
-        let session = AdmitSession { start, proof: proof.clone() };
-        let checked = AdmitWithPassword { admit: session, password_hash: hash.clone() };
-        let admission = cx.if_supported(|cx| Ok(cx.call(&user, &checked)??))?.flatten();
-        let token = if let Some(admission) = admission {
-            Token { user, session: admission.session()?, secret }
-        } else {
-            // Another hash may still be that of the same password.
-            let token = admit(user, secret, label, proof, cx)?;
-            self.prove_again(&token, &hash, cx)?;
-            token
-        };
-        if let Some(replace) = replace {
-            cx.gather(&user, replace);
-        }
-        Ok(LoggedIn::new(self.handle.clone(), token))
-    }
+    Ok(LoggedIn::new(request.handle.clone(), token))
 }
 
 impl LogIn {
     /// Finds the account with this handle and password. An account that still has the hash of what was typed once gets that
     /// of the normalized password.
-    fn prove(&self, cx: &mut Operating<'_>) -> Result<Option<AuthenticatedAccount>, Stop> {
-        let owner = cx.ask(&self.handle, &FindOwner {})?.ok();
+    async fn prove(&self, cx: &RequestContext) -> Result<Option<AuthenticatedAccount>, Problem> {
+        let owner = cx.try_ask(&self.handle, &FindOwner {}).await?.ok();
         let hash = match &owner {
-            Some(owner) => cx.ask(&owner.user, &Credentials {})?.ok(),
+            Some(owner) => cx.try_ask(&owner.user, &Credentials {}).await?.ok(),
             None => None,
         };
-        let verified = self.password.verify(hash.as_ref(), cx)?;
+        let verified = self.password.verify(hash.as_ref(), cx).await?;
         let (Some(owner), Some(hash)) = (owner, hash) else { return Ok(None) };
         let replace = match verified {
             PasswordMatch::Wrong => return Ok(None),
             PasswordMatch::Normalized => None,
             PasswordMatch::AsTyped => {
-                let to = self.password.hash(cx)?;
+                let to = self.password.hash(cx).await?;
                 Some(ReplacePasswordHash { from: hash.clone(), to })
             }
         };
@@ -99,20 +98,20 @@ impl LogIn {
     }
 
     /// Ends a session that started after the password was changed: that has ended only the sessions before it.
-    fn prove_again(
+    async fn prove_again(
         &self,
         token: &Token,
         hash: &PasswordHash,
-        cx: &mut Operating<'_>,
-    ) -> Result<(), Stop> {
-        let now = cx.ask(&token.user, &Credentials {})?.ok();
+        cx: &RequestContext,
+    ) -> Result<(), Problem> {
+        let now = cx.try_ask(&token.user, &Credentials {}).await?.ok();
         if now.as_ref() == Some(hash)
-            || self.password.verify(now.as_ref(), cx)? != PasswordMatch::Wrong
+            || self.password.verify(now.as_ref(), cx).await? != PasswordMatch::Wrong
         {
             return Ok(());
         }
         // A refusal says that another change has ended it.
-        cx.call(&token.user, &EndSession { session: token.session })?.ok();
+        cx.try_call(&token.user, &EndSession { session: token.session }).await?.ok();
         // A code stays spent.
         let wrong = LogInError::CredentialsWrong;
         Err(if self.code.is_some() { partly_done(wrong) } else { wrong.into() })
@@ -143,13 +142,13 @@ impl LoggedIn {
 
 /// Starts a session. `secret` was asked for first of all: a repeat, which may take other steps on its
 /// way here, then gets the same one, and so has the token of the session that it is told of.
-pub(crate) fn start_session(
+pub(crate) async fn start_session(
     user: UserId,
     secret: Secret,
     label: String,
-    cx: &mut Operating<'_>,
-) -> Result<Token, Stop> {
-    admit(user, secret, label, Proof::None, cx)
+    cx: &RequestContext,
+) -> Result<Token, Problem> {
+    admit(user, secret, label, Proof::None, cx).await
 }
 
 // Operations on the caller's own session: refresh, log-out, and the list that marks it.
@@ -204,58 +203,41 @@ pub(super) struct OwnSession {
     is_current: bool,
 }
 
-impl Operation for LogOut {
-    type Reply = ();
-
-    fn problems() -> Vec<ProblemClass> {
-        vec![OwnSessionError::Missing.problem().class]
-    }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<(), Stop> {
-        let (user, session) =
-            (UserId(cx.account()?), self.session.ok_or(OwnSessionError::Missing)?);
-        // A refusal says that it has ended meanwhile.
-        cx.call(&user, &EndSession { session })?.ok();
-        Ok(())
-    }
+#[operation(errors(OwnSessionError::Missing.problem().class))]
+async fn log_out(request: &LogOut, cx: &RequestContext) -> Result<(), Problem> {
+    let (user, session) = (UserId(cx.account()?), request.session.ok_or(OwnSessionError::Missing)?);
+    // A refusal says that it has ended meanwhile.
+    cx.try_call(&user, &EndSession { session }).await?.ok();
+    Ok(())
 }
 
-impl Operation for RefreshSession {
-    type Reply = LoggedIn;
-
-    fn problems() -> Vec<ProblemClass> {
-        [OwnSessionError::PROBLEMS, ProfileError::PROBLEMS].concat()
-    }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<LoggedIn, Stop> {
-        let (user, session) =
-            (UserId(cx.account()?), self.session.ok_or(OwnSessionError::Missing)?);
-        let secret = Secret(cx.secret()?);
-        let handle = cx.ask(&user, &Profile {})??.handle;
-        let session = cx.call(&user, &RotateSession { session, digest: secret.digest() })??;
-        Ok(LoggedIn::new(handle, Token { user, session, secret }))
-    }
+#[operation(errors(OwnSessionError, ProfileError))]
+async fn refresh_session(
+    request: &RefreshSession,
+    cx: &RequestContext,
+) -> Result<LoggedIn, Problem> {
+    let (user, session) = (UserId(cx.account()?), request.session.ok_or(OwnSessionError::Missing)?);
+    let secret = Secret(cx.secret().await?);
+    let handle = cx.ask(&user, &Profile {}).await?.handle;
+    let session = cx.call(&user, &RotateSession { session, digest: secret.digest() }).await?;
+    Ok(LoggedIn::new(handle, Token { user, session, secret }))
 }
 
-impl Operation for ListOwnSessions {
-    type Reply = OwnSessions;
-
-    fn problems() -> Vec<ProblemClass> {
-        Vec::new()
-    }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<OwnSessions, Stop> {
-        let user = UserId(cx.account()?);
-        let mut all = cx.ask(&user, &ListSessions {})??.sessions;
-        // A replaced token expires early, and its successor stands for it.
-        let is_replaced = |it: &SessionView| it.expires_at < it.session.expires_at();
-        let replaced = all.iter().find(|it| Some(it.session) == self.session && is_replaced(it));
-        let began = replaced.map(|it| it.created_at);
-        all.retain(|it| !is_replaced(it));
-        let mark = |SessionView { session, label, created_at, expires_at }| {
-            let is_current = Some(session) == self.session || Some(created_at) == began;
-            OwnSession { session, label, created_at, expires_at, is_current }
-        };
-        Ok(OwnSessions { items: all.into_iter().map(mark).collect() })
-    }
+#[operation]
+async fn list_own_sessions(
+    request: &ListOwnSessions,
+    cx: &RequestContext,
+) -> Result<OwnSessions, Problem> {
+    let user = UserId(cx.account()?);
+    let mut all = cx.ask(&user, &ListSessions {}).await?.sessions;
+    // A replaced token expires early, and its successor stands for it.
+    let is_replaced = |it: &SessionView| it.expires_at < it.session.expires_at();
+    let replaced = all.iter().find(|it| Some(it.session) == request.session && is_replaced(it));
+    let began = replaced.map(|it| it.created_at);
+    all.retain(|it| !is_replaced(it));
+    let mark = |SessionView { session, label, created_at, expires_at }| {
+        let is_current = Some(session) == request.session || Some(created_at) == began;
+        OwnSession { session, label, created_at, expires_at, is_current }
+    };
+    Ok(OwnSessions { items: all.into_iter().map(mark).collect() })
 }

@@ -1,19 +1,18 @@
 //! Migration of accounts that were locked before locks had an event.
 
-use entity::{Context, Handle, Never, data};
+use entity::builtin::prelude::*;
 
-use crate::accounts::account::lock_changed;
-use crate::accounts::{Account, Names};
+use crate::accounts::account::{Account, lock_changed};
+use crate::accounts::profile::Names;
 
-/// Publishes the lock of the account, if it has one.
-#[data(release = 5)]
-pub struct AnnounceLock {}
-
-impl Handle<AnnounceLock> for Account {
-    fn handle(&mut self, _: AnnounceLock, cx: &mut Context<'_, Self>) -> Result<(), Never> {
+#[handlers(migration)]
+impl Account {
+    /// Publishes the lock of the account, if it has one.
+    #[command(50)]
+    #[data(release = 5)]
+    fn announce_lock(&mut self, cx: &mut Context) {
         if cx.get::<Names>(&()).is_some_and(|it| it.is_locked) {
             lock_changed(true, cx);
         }
-        Ok(())
     }
 }

@@ -1,10 +1,12 @@
 //! Earlier layouts of profiles and second factors, with their conversions.
 
-use entity::{Id, Time, data};
+use entity::builtin::prelude::*;
 
-use crate::accounts::api::{Digest, HandleName, PatchProfile, ProfileLink, UserId, UserProfile};
-use crate::accounts::second_factor::TotpKey;
-use crate::accounts::{NameRow, SecondFactor};
+use crate::accounts::handle_name::HandleName;
+use crate::accounts::profile::{NameRow, PatchProfile, ProfileLink, UserProfile};
+use crate::accounts::second_factor::{SecondFactor, TotpKey};
+use crate::accounts::token::Digest;
+use crate::accounts::types::UserId;
 use crate::custom::Custom;
 use crate::released::Patched;
 

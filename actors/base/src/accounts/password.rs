@@ -1,17 +1,21 @@
 //! Passwords: validation and normalization, and the operations that change, reset or confirm one.
 
+use entity::builtin::prelude::*;
 use entity::digest::sha256;
-use entity::{Id, Operating, Operation, ProblemClass, Refusal, Stop, Time, data};
 use unicode_normalization::UnicodeNormalization;
 
-use crate::accounts::account::admit;
-use crate::accounts::api::{
-    AdmissionError, ChangePassword, ChangePasswordAndLogIn, ChangePasswordKeeping, Close,
-    Credentials, CredentialsError, Digest, FindOwner, FindOwnerError, HandleName, OpenReset,
-    PasswordError, PasswordHash, PasswordWrongError, Profile, ProfileError, Proof, Reset,
-    ResetError, ResetOutcome, Secret, Token, UserId,
+use crate::accounts::account::{
+    ChangePasswordAndLogIn, ChangePasswordKeeping, Credentials, OpenReset, Proof, Reset, admit,
 };
+use crate::accounts::handle::FindOwner;
+use crate::accounts::handle_name::HandleName;
 use crate::accounts::log_in::LoggedIn;
+use crate::accounts::profile::Profile;
+use crate::accounts::token::{Digest, Secret, Token};
+use crate::accounts::types::{
+    AdmissionError, ChangePassword, Close, CredentialsError, FindOwnerError, PasswordError,
+    PasswordHash, PasswordWrongError, ProfileError, ResetError, ResetOutcome, UserId,
+};
 use crate::outcome::{PARTLY_DONE, partly_done};
 
 /// Shortest password, in characters of its normal form. Source: NIST SP 800-63B, 3.1.1.2.
@@ -64,8 +68,8 @@ impl Password {
     }
 
     /// Hashes its normal form with a new salt.
-    pub fn hash(&self, cx: &mut Operating<'_>) -> Result<PasswordHash, Stop> {
-        Ok(PasswordHash(cx.hash_password(&self.normalized())?))
+    pub async fn hash(&self, cx: &RequestContext) -> Result<PasswordHash, Problem> {
+        Ok(PasswordHash(cx.hash_password(&self.normalized()).await?))
     }
 
     /// Yields the hash that an account has, if this is its password.
@@ -73,35 +77,35 @@ impl Password {
     /// # Errors
     ///
     /// [`PasswordWrongError`], or [`ProfileError`] if there is no such account.
-    pub fn prove(&self, user: UserId, cx: &mut Operating<'_>) -> Result<PasswordHash, Stop> {
-        let hash = cx.ask(&user, &Credentials {})??;
-        match self.verify(Some(&hash), cx)? {
+    pub async fn prove(&self, user: UserId, cx: &RequestContext) -> Result<PasswordHash, Problem> {
+        let hash = cx.ask(&user, &Credentials {}).await?;
+        match self.verify(Some(&hash), cx).await? {
             PasswordMatch::Normalized | PasswordMatch::AsTyped => Ok(hash),
             PasswordMatch::Wrong => Err(PasswordWrongError::PasswordWrong.into()),
         }
     }
 
     /// Whether this is the password that [`Password::hash`] has made a hash of.
-    pub fn matches(&self, hash: &PasswordHash, cx: &mut Operating<'_>) -> Result<bool, Stop> {
-        cx.verify_password(&self.normalized(), Some(&hash.0))
+    pub async fn matches(&self, hash: &PasswordHash, cx: &RequestContext) -> Result<bool, Problem> {
+        cx.verify_password(&self.normalized(), Some(&hash.0)).await
     }
 
     /// Finds out what a hash belongs to. Takes as long when there is none.
-    pub(crate) fn verify(
+    pub(crate) async fn verify(
         &self,
         hash: Option<&PasswordHash>,
-        cx: &mut Operating<'_>,
-    ) -> Result<PasswordMatch, Stop> {
+        cx: &RequestContext,
+    ) -> Result<PasswordMatch, Problem> {
         let hash = hash.filter(|it| **it != PasswordHash::NONE);
         let (hash, normalized) = (hash.map(|it| &it.0[..]), self.normalized());
-        if cx.verify_password(&normalized, hash)? {
+        if cx.verify_password(&normalized, hash).await? {
             return Ok(PasswordMatch::Normalized);
         }
         let decomposed: String = self.0.nfd().collect();
         let mut others = vec![&self.0, &decomposed];
         others.dedup();
         for other in others.into_iter().filter(|it| **it != normalized) {
-            if cx.verify_password(other, hash)? {
+            if cx.verify_password(other, hash).await? {
                 return Ok(PasswordMatch::AsTyped);
             }
         }
@@ -135,41 +139,39 @@ pub struct PutPassword {
     pub keep_access_keys: bool,
 }
 
-impl Operation for PutPassword {
-    type Reply = LoggedIn;
-
-    fn problems() -> Vec<ProblemClass> {
-        let of_passwords = [PasswordError::PROBLEMS, PasswordWrongError::PROBLEMS].concat();
-        let of_account = [CredentialsError::PROBLEMS, ProfileError::PROBLEMS].concat();
-        let of_session = [AdmissionError::PROBLEMS, &[PARTLY_DONE]].concat();
-        [of_passwords, of_account, of_session].concat()
+#[operation(errors(
+    PasswordError,
+    PasswordWrongError,
+    CredentialsError,
+    ProfileError,
+    AdmissionError,
+    PARTLY_DONE
+))]
+async fn put_password(request: &PutPassword, cx: &RequestContext) -> Result<LoggedIn, Problem> {
+    request.new.check()?;
+    let user = UserId(cx.account()?);
+    let secret = Secret(cx.secret().await?);
+    let from = request.old.prove(user, cx).await?;
+    let to = request.new.hash(cx).await?;
+    let handle = cx.ask(&user, &Profile {}).await?.handle;
+    let PutPassword { keep_sessions, keep_access_keys, .. } = *request;
+    let change = ChangePassword { from, to };
+    let keeping = ChangePasswordKeeping { change, keep_sessions, keep_access_keys };
+    let both = ChangePasswordAndLogIn { keeping: keeping.clone(), digest: secret.digest() };
+    if let Some(admission) = cx.if_supported(cx.try_call(&user, &both)).await? {
+        let session = admission?.session()?;
+        return Ok(LoggedIn::new(handle, Token { user, session, secret }));
     }
 
-    fn run(&self, cx: &mut Operating<'_>) -> Result<LoggedIn, Stop> {
-        self.new.check()?;
-        let user = UserId(cx.account()?);
-        let secret = Secret(cx.secret()?);
-        let from = self.old.prove(user, cx)?;
-        let to = self.new.hash(cx)?;
-        let handle = cx.ask(&user, &Profile {})??.handle;
-        let Self { keep_sessions, keep_access_keys, .. } = *self;
-        let change = ChangePassword { from, to };
-        let keeping = ChangePasswordKeeping { change, keep_sessions, keep_access_keys };
-        let both = ChangePasswordAndLogIn { keeping: keeping.clone(), digest: secret.digest() };
-        if let Some(admission) = cx.if_supported(|cx| cx.call(&user, &both))? {
-            let session = admission?.session()?;
-            return Ok(LoggedIn::new(handle, Token { user, session, secret }));
-        }
-
-        // The commands of release 4, whose stored replies a repeat has to find.
-        if keep_sessions || keep_access_keys {
-            cx.call(&user, &keeping)??;
-        } else {
-            cx.call(&user, &keeping.change)??;
-        }
-        let token = admit(user, secret, String::new(), Proof::Session, cx).map_err(partly_done)?;
-        Ok(LoggedIn::new(handle, token))
+    // The commands of release 4, whose stored replies a repeat has to find.
+    if keep_sessions || keep_access_keys {
+        cx.call(&user, &keeping).await?;
+    } else {
+        cx.call(&user, &keeping.change).await?;
     }
+    let token =
+        admit(user, secret, String::new(), Proof::Session, cx).await.map_err(partly_done)?;
+    Ok(LoggedIn::new(handle, token))
 }
 
 // Reset of a forgotten password, by a code that an operator makes.
@@ -179,13 +181,6 @@ impl Operation for PutPassword {
 #[derive(Copy)]
 #[schemars(inline)]
 pub struct ResetCode(pub Id);
-
-/// Makes a reset code for an account whose owner has forgotten the password. An earlier one is void.
-#[data]
-pub struct MakeResetCode {
-    /// The handle of the account.
-    pub handle: HandleName,
-}
 
 /// A reset code for the owner of an account.
 #[data]
@@ -198,58 +193,47 @@ pub struct ResetCodeMade {
     pub expires_at: Time,
 }
 
-/// Replaces a forgotten password and ends all sessions and access keys. Log in with the new password then.
-///
-/// A code is valid once, for an hour, and at most for 5 attempts.
-#[data]
-pub struct ResetPassword {
-    /// The handle of the account.
-    pub handle: HandleName,
-    /// The code that an operator made.
-    pub code: ResetCode,
-    /// The password it is to have: 8 to 128 characters.
-    pub password: Password,
-}
-
 impl ResetCode {
     fn digest(self) -> Digest {
         Digest(sha256(&self.0.0.to_be_bytes()))
     }
 }
 
-impl Operation for MakeResetCode {
-    type Reply = ResetCodeMade;
-
-    fn problems() -> Vec<ProblemClass> {
-        [FindOwnerError::PROBLEMS, ProfileError::PROBLEMS].concat()
-    }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<ResetCodeMade, Stop> {
-        let secret = cx.secret()?;
-        let (random, _) = secret.split_first_chunk().expect("32 bytes");
-        let code = ResetCode(Id(u128::from_be_bytes(*random)));
-        let owner = cx.ask(&self.handle, &FindOwner {})??;
-        let expires_at = cx.call(&owner.user, &OpenReset { digest: code.digest() })??;
-        Ok(ResetCodeMade { handle: owner.handle, code, expires_at })
-    }
+/// Makes a reset code for an account whose owner has forgotten the password. An earlier one is void.
+#[operation(errors(FindOwnerError, ProfileError))]
+async fn make_reset_code(
+    cx: &RequestContext,
+    /// The handle of the account.
+    handle: HandleName,
+) -> Result<ResetCodeMade, Problem> {
+    let secret = cx.secret().await?;
+    let (random, _) = secret.split_first_chunk().expect("32 bytes");
+    let code = ResetCode(Id(u128::from_be_bytes(*random)));
+    let owner = cx.ask(&handle, &FindOwner {}).await?;
+    let expires_at = cx.call(&owner.user, &OpenReset { digest: code.digest() }).await?;
+    Ok(ResetCodeMade { handle: owner.handle, code, expires_at })
 }
 
-impl Operation for ResetPassword {
-    type Reply = ();
-
-    fn problems() -> Vec<ProblemClass> {
-        [PasswordError::PROBLEMS, CredentialsError::PROBLEMS, ResetError::PROBLEMS].concat()
-    }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<(), Stop> {
-        self.password.check()?;
-        let to = self.password.hash(cx)?;
-        let owner = cx.ask(&self.handle, &FindOwner {})?;
-        let owner = owner.map_err(|_unknown| ResetError::ResetCodeWrong)?;
-        match cx.call(&owner.user, &Reset { digest: self.code.digest(), to })?? {
-            ResetOutcome::Done => Ok(()),
-            ResetOutcome::Wrong => Err(ResetError::ResetCodeWrong.into()),
-        }
+/// Replaces a forgotten password and ends all sessions and access keys. Log in with the new password then.
+///
+/// A code is valid once, for an hour, and at most for 5 attempts.
+#[operation(errors(PasswordError, CredentialsError, ResetError))]
+async fn reset_password(
+    cx: &RequestContext,
+    /// The handle of the account.
+    handle: HandleName,
+    /// The code that an operator made.
+    code: ResetCode,
+    /// The password it is to have: 8 to 128 characters.
+    password: Password,
+) -> Result<(), Problem> {
+    password.check()?;
+    let to = password.hash(cx).await?;
+    let owner = cx.try_ask(&handle, &FindOwner {}).await?;
+    let owner = owner.map_err(|_unknown| ResetError::ResetCodeWrong)?;
+    match cx.call(&owner.user, &Reset { digest: code.digest(), to }).await? {
+        ResetOutcome::Done => Ok(()),
+        ResetOutcome::Wrong => Err(ResetError::ResetCodeWrong.into()),
     }
 }
 
@@ -258,22 +242,13 @@ impl Operation for ResetPassword {
 /// Deletes the account and all sessions at once; posts and follows are removed soon after. There is no way back.
 ///
 /// The handle stays taken for 30 days.
-#[data]
-pub struct DeleteAccount {
+#[operation(errors(PasswordWrongError, CredentialsError, ProfileError))]
+async fn delete_account(
+    cx: &RequestContext,
     /// The password of the account.
-    pub password: Password,
-}
-
-impl Operation for DeleteAccount {
-    type Reply = ();
-
-    fn problems() -> Vec<ProblemClass> {
-        [PasswordWrongError::PROBLEMS, CredentialsError::PROBLEMS, ProfileError::PROBLEMS].concat()
-    }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<(), Stop> {
-        let user = UserId(cx.account()?);
-        let password_hash = self.password.prove(user, cx)?;
-        Ok(cx.call(&user, &Close { password_hash })??)
-    }
+    password: Password,
+) -> Result<(), Problem> {
+    let user = UserId(cx.account()?);
+    let password_hash = password.prove(user, cx).await?;
+    cx.call(&user, &Close { password_hash }).await
 }

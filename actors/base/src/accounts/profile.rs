@@ -1,17 +1,12 @@
 //! Profiles: their tables in the account entity, their validation, and the operation that reads the caller's own.
 
+use entity::builtin::prelude::*;
 use entity::route::present;
-use entity::{
-    Answer, Context, Handle, Id, Operating, Operation, ProblemClass, Refusal, Stop, Table, Time,
-    data,
-};
 
-use crate::accounts::Account;
-use crate::accounts::account::{lock_changed, standing};
-use crate::accounts::api::{
-    AccountProfile, HandleName, Profile, ProfileError, PutProfileError, Standing, UserId,
-};
+use crate::accounts::account::{Account, Standing, lock_changed, standing};
+use crate::accounts::handle_name::HandleName;
 use crate::accounts::old_layouts::{NameRowV1, PatchProfileV1, UserProfileV1};
+use crate::accounts::types::{AccountProfile, ProfileError, PutProfileError, UserId};
 use crate::custom::Custom;
 use crate::text::is_blank;
 use crate::url::normalize;
@@ -110,10 +105,6 @@ pub struct ProfileLink {
     pub url: String,
 }
 
-/// Asks for the whole profile.
-#[data]
-pub struct ReadProfile {}
-
 /// An account with its whole profile.
 #[data(version = 2, previous = UserProfileV1)]
 pub struct UserProfile {
@@ -141,14 +132,11 @@ pub struct UserProfile {
     pub custom: Option<Custom>,
 }
 
-/// The part of the profile that lists show: one row at most. Every page of a feed reads it.
-pub enum Names {}
-
-impl Table for Names {
-    const NAME: &'static str = "names";
-    const TAG: u8 = 4;
-    type Key = ();
-    type Row = NameRow;
+tables! {
+    /// The part of the profile that lists show: one row at most. Every page of a feed reads it.
+    4: pub Names "names": () => NameRow;
+    /// The rest of the profile: one row at most.
+    5: pub Abouts "abouts": () => AboutRow;
 }
 
 /// [`AccountProfile`] as far as users choose it, and the banner.
@@ -169,16 +157,6 @@ pub struct NameRow {
     pub custom: Option<Custom>,
 }
 
-/// The rest of the profile: one row at most.
-pub enum Abouts {}
-
-impl Table for Abouts {
-    const NAME: &'static str = "abouts";
-    const TAG: u8 = 5;
-    type Key = ();
-    type Row = AboutRow;
-}
-
 /// The part of the profile that only the user's page shows.
 #[data]
 #[derive(Default)]
@@ -189,12 +167,10 @@ pub struct AboutRow {
     pub links: Vec<ProfileLink>,
 }
 
-impl Handle<PutProfile> for Account {
-    fn handle(
-        &mut self,
-        put: PutProfile,
-        cx: &mut Context<'_, Self>,
-    ) -> Result<(), PutProfileError> {
+#[handlers(profile)]
+impl Account {
+    #[command(15)]
+    fn put_profile(&mut self, put: PutProfile, cx: &mut Context) -> Result<(), PutProfileError> {
         let Self::Active { .. } = self else { return Err(PutProfileError::NotActive) };
         put.check()?;
 
@@ -215,13 +191,12 @@ impl Handle<PutProfile> for Account {
         cx.put::<Abouts>(&(), &AboutRow { about: written(about), links });
         Ok(())
     }
-}
 
-impl Handle<PatchProfile> for Account {
-    fn handle(
+    #[command(31)]
+    fn patch_profile(
         &mut self,
         patch: PatchProfile,
-        cx: &mut Context<'_, Self>,
+        cx: &mut Context,
     ) -> Result<UserProfile, PutProfileError> {
         let old = self.whole_profile(cx).or(Err(PutProfileError::NotActive))?;
         let current = || {
@@ -258,23 +233,19 @@ impl Handle<PatchProfile> for Account {
         }
         Ok(self.whole_profile(cx).expect("the account is active"))
     }
-}
 
-impl Answer<Profile> for Account {
-    fn answer(&self, _: Profile, view: &Context<'_, Self>) -> Result<AccountProfile, ProfileError> {
-        check_shown(view)?;
-        self.short_profile(view)
+    /// Asks what everybody may know of an account. A pending or suspended account is unknown.
+    #[query(4)]
+    fn profile(&self, cx: &Context) -> Result<AccountProfile, ProfileError> {
+        check_shown(cx)?;
+        self.short_profile(cx)
     }
-}
 
-impl Answer<ReadProfile> for Account {
-    fn answer(
-        &self,
-        _: ReadProfile,
-        view: &Context<'_, Self>,
-    ) -> Result<UserProfile, ProfileError> {
-        check_shown(view)?;
-        self.whole_profile(view)
+    /// Asks for the whole profile.
+    #[query(6)]
+    fn read_profile(&self, cx: &Context) -> Result<UserProfile, ProfileError> {
+        check_shown(cx)?;
+        self.whole_profile(cx)
     }
 }
 
@@ -411,18 +382,8 @@ fn is_line_end(it: char) -> bool {
 // Profile of the calling user.
 
 /// Asks who the token's account is.
-#[data]
-pub struct Me {}
-
-impl Operation for Me {
-    type Reply = AccountProfile;
-
-    fn problems() -> Vec<ProblemClass> {
-        ProfileError::PROBLEMS.to_vec()
-    }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<AccountProfile, Stop> {
-        let user = UserId(cx.account()?);
-        Ok(cx.ask(&user, &Profile {})??)
-    }
+#[operation(errors(ProfileError))]
+async fn me(cx: &RequestContext) -> Result<AccountProfile, Problem> {
+    let user = UserId(cx.account()?);
+    cx.ask(&user, &Profile {}).await
 }

@@ -1,15 +1,18 @@
 //! Registration operation: opens an account and claims its handle.
 
-use entity::{Command, Operating, Operation, ProblemClass, Refusal, Release, Stop, data};
+use entity::builtin::prelude::*;
+use entity::{Command, Release};
 
-use crate::accounts::account::check_label;
-use crate::accounts::api::{
-    AccountStatus, Accounts, Confirm, Credentials, HandleName, LABEL_CHARS_MAX, Open, OpenError,
-    OpenPending, Opened, Password, PasswordError, PasswordHash, RegisterError, Secret,
-    StartSessionError, Status, UserId,
-};
+use crate::accounts::account::{Account, Credentials, OpenPending, Status, check_label};
+use crate::accounts::handle::Confirm;
+use crate::accounts::handle_name::HandleName;
 use crate::accounts::log_in::{LoggedIn, start_session};
-use crate::accounts::password::PasswordMatch;
+use crate::accounts::password::{Password, PasswordMatch};
+use crate::accounts::token::Secret;
+use crate::accounts::types::{
+    AccountStatus, LABEL_CHARS_MAX, Open, OpenError, Opened, PasswordError, PasswordHash,
+    RegisterError, StartSessionError, UserId,
+};
 use crate::outcome::{PARTLY_DONE, partly_done, poll};
 use crate::sagas::api::{ReadSaga, Saga, SagaId, SagaState, Step};
 
@@ -51,36 +54,35 @@ pub trait RegistrationMode: Operation + From<Register> {
     /// # Errors
     ///
     /// Those of the operation. A refused step counts as [`RegisterError::HandleTaken`].
-    fn run_with(&self, first: FirstSteps<'_>, cx: &mut Operating<'_>) -> Result<Self::Reply, Stop>;
+    fn run_with(&self, first: FirstSteps<'_>, cx: &RequestContext) -> Result<Self::Reply, Problem>;
 }
 
-impl Operation for Register {
-    type Reply = LoggedIn;
-
-    fn problems() -> Vec<ProblemClass> {
-        let of_account = [RegisterError::PROBLEMS, OpenError::PROBLEMS].concat();
-        [PasswordError::PROBLEMS, &of_account, StartSessionError::PROBLEMS, &[PARTLY_DONE]].concat()
-    }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<LoggedIn, Stop> {
-        self.run_with(&|_, saga| saga, cx)
-    }
+#[operation(errors(PasswordError, RegisterError, OpenError, StartSessionError, PARTLY_DONE))]
+async fn register(request: &Register, cx: &RequestContext) -> Result<LoggedIn, Problem> {
+    request.run_with(&|_, saga| saga, cx).await
 }
 
 impl RegistrationMode for Register {
-    fn run_with(&self, first: FirstSteps<'_>, cx: &mut Operating<'_>) -> Result<LoggedIn, Stop> {
-        let applicant = self.prepare(first, cx)?;
-        self.open(&applicant, cx)?;
-        self.log_in(applicant, cx)
+    async fn run_with(
+        &self,
+        first: FirstSteps<'_>,
+        cx: &RequestContext,
+    ) -> Result<LoggedIn, Problem> {
+        let applicant = self.prepare(first, cx).await?;
+        self.open(&applicant, cx).await?;
+        self.log_in(applicant, cx).await
     }
 }
 
 impl ValidatedRegistration {
     /// Waits until a saga has opened the account, or is undone.
-    pub fn await_saga(&self, saga: SagaId, cx: &mut Operating<'_>) -> Result<(), Stop> {
-        let opened = poll(cx, |cx| {
-            let (mut sagas, statuses) =
-                cx.ask_both([(saga.coordinator(), ReadSaga { saga })], [(self.user, Status {})])?;
+    pub async fn await_saga(&self, saga: SagaId, cx: &RequestContext) -> Result<(), Problem> {
+        let opened = poll(cx, async || {
+            let (mut sagas, statuses) = join(
+                cx.ask_many([(saga.coordinator(), ReadSaga { saga })]),
+                cx.ask_many([(self.user, Status {})]),
+            )
+            .await?;
             match sagas.remove(0).map(|it| it.state) {
                 Ok(SagaState::Compensated) => Err(RegisterError::HandleTaken.into()),
                 Ok(SagaState::Running | SagaState::Decided | SagaState::Compensating) => Ok(None),
@@ -89,7 +91,8 @@ impl ValidatedRegistration {
                     Ok((statuses[0] == Ok(AccountStatus::Active)).then_some(()))
                 }
             }
-        });
+        })
+        .await;
         Ok(opened?.ok_or(RegisterError::Opening)?)
     }
 }
@@ -105,20 +108,20 @@ impl Register {
     /// # Errors
     ///
     /// A field is invalid, or the handle is reserved.
-    pub fn prepare(
+    pub async fn prepare(
         &self,
         first: FirstSteps<'_>,
-        cx: &mut Operating<'_>,
-    ) -> Result<ValidatedRegistration, Stop> {
+        cx: &RequestContext,
+    ) -> Result<ValidatedRegistration, Problem> {
         self.password.check()?;
         check_label(self.label.as_deref().unwrap_or_default())?;
-        let secret = Secret(cx.secret()?);
+        let secret = Secret(cx.secret().await?);
         // A repeat has the same request id, so it finds the account of the first time.
-        let user = UserId(cx.request()?);
-        if self.handle.is_reserved(cx)? && status(user, cx)? == AccountStatus::Nobody {
+        let user = UserId(cx.request().await?);
+        if self.handle.is_reserved(cx).await? && status(user, cx).await? == AccountStatus::Nobody {
             return Err(RegisterError::HandleReserved.into());
         }
-        let password_hash = PasswordHash(cx.hash_password(&self.password.normalized())?);
+        let password_hash = PasswordHash(cx.hash_password(&self.password.normalized()).await?);
         let open = Open { handle: self.handle.clone(), password_hash };
         let applicant = ValidatedRegistration { user, secret, open, first_steps: Vec::new() };
         let first_steps = first(&applicant, new_saga()).command(SagaId(user.0)).steps;
@@ -126,21 +129,21 @@ impl Register {
     }
 
     /// Opens the account, and waits until it has its handle.
-    pub fn open(
+    pub async fn open(
         &self,
         applicant: &ValidatedRegistration,
-        cx: &mut Operating<'_>,
-    ) -> Result<(), Stop> {
-        self.open_by(applicant, &applicant.open, cx)
+        cx: &RequestContext,
+    ) -> Result<(), Problem> {
+        self.open_by(applicant, &applicant.open, cx).await
     }
 
     /// As [`Register::open`], but the account waits for approval.
-    pub fn open_pending(
+    pub async fn open_pending(
         &self,
         applicant: &ValidatedRegistration,
-        cx: &mut Operating<'_>,
-    ) -> Result<(), Stop> {
-        self.open_by(applicant, &OpenPending { open: applicant.open.clone() }, cx)
+        cx: &RequestContext,
+    ) -> Result<(), Problem> {
+        self.open_by(applicant, &OpenPending { open: applicant.open.clone() }, cx).await
     }
 
     /// Starts the first session.
@@ -148,23 +151,24 @@ impl Register {
     /// # Errors
     ///
     /// [`PARTLY_DONE`], if the account was suspended or deleted as soon as it was open.
-    pub fn log_in(
+    pub async fn log_in(
         &self,
         applicant: ValidatedRegistration,
-        cx: &mut Operating<'_>,
-    ) -> Result<LoggedIn, Stop> {
+        cx: &RequestContext,
+    ) -> Result<LoggedIn, Problem> {
         let label = self.label.clone().unwrap_or_default();
-        let token =
-            start_session(applicant.user, applicant.secret, label, cx).map_err(partly_done)?;
+        let token = start_session(applicant.user, applicant.secret, label, cx)
+            .await
+            .map_err(partly_done)?;
         Ok(LoggedIn::new(applicant.open.handle, token))
     }
 
-    fn open_by(
+    async fn open_by(
         &self,
         applicant: &ValidatedRegistration,
-        open: &impl Command<Kind = Accounts, Reply = Opened, Error = OpenError>,
-        cx: &mut Operating<'_>,
-    ) -> Result<(), Stop> {
+        open: &impl Command<Kind = Account, Reply = Opened, Error = OpenError>,
+        cx: &RequestContext,
+    ) -> Result<(), Problem> {
         let user = applicant.user;
         if !applicant.first_steps.is_empty() {
             // An account that owns its handle cannot be refused.
@@ -173,22 +177,24 @@ impl Register {
                 .pivot(&self.handle, &Confirm { account: user })
                 .then(&user, open)
                 .command(SagaId(user.0));
-            cx.call(&begin.saga.coordinator(), &begin)?.or(Err(RegisterError::Opening))?;
-            return applicant.await_saga(begin.saga, cx);
+            cx.try_call(&begin.saga.coordinator(), &begin)
+                .await?
+                .or(Err(RegisterError::Opening))?;
+            return applicant.await_saga(begin.saga, cx).await;
         }
-        let opened = cx.call(&user, open)??;
-        await_active(user, cx)?;
+        let opened = cx.call(&user, open).await?;
+        await_active(user, cx).await?;
         match opened {
             Opened::Now => Ok(()),
             // The password may be another one: what was opened before keeps its own.
-            Opened::Before => self.prove(user, cx),
+            Opened::Before => self.prove(user, cx).await,
         }
     }
 
     /// Refuses a client that repeats the request of another one: it lacks the password.
-    fn prove(&self, user: UserId, cx: &mut Operating<'_>) -> Result<(), Stop> {
-        let hash = cx.ask(&user, &Credentials {})??;
-        match self.password.verify(Some(&hash), cx)? {
+    async fn prove(&self, user: UserId, cx: &RequestContext) -> Result<(), Problem> {
+        let hash = cx.ask(&user, &Credentials {}).await?;
+        match self.password.verify(Some(&hash), cx).await? {
             PasswordMatch::Normalized | PasswordMatch::AsTyped => Ok(()),
             PasswordMatch::Wrong => Err(RegisterError::HandleTaken.into()),
         }
@@ -196,16 +202,17 @@ impl Register {
 }
 
 /// Asks until the account's handle is acquired.
-fn await_active(user: UserId, cx: &mut Operating<'_>) -> Result<(), Stop> {
-    let active = poll(cx, |cx| match status(user, cx)? {
+async fn await_active(user: UserId, cx: &RequestContext) -> Result<(), Problem> {
+    let active = poll(cx, async || match status(user, cx).await? {
         AccountStatus::Active => Ok(Some(())),
         AccountStatus::Opening => Ok(None),
         // It was opened before: `Nobody` means that it was deleted since, and its handle is kept.
         AccountStatus::Refused | AccountStatus::Nobody => Err(RegisterError::HandleTaken.into()),
-    });
+    })
+    .await;
     active?.ok_or_else(|| RegisterError::Opening.into())
 }
 
-fn status(user: UserId, cx: &mut Operating<'_>) -> Result<AccountStatus, Stop> {
-    Ok(cx.ask(&user, &Status {})??)
+async fn status(user: UserId, cx: &RequestContext) -> Result<AccountStatus, Problem> {
+    cx.ask(&user, &Status {}).await
 }

@@ -1,9 +1,8 @@
 //! Reserved handles, which no new account gets: the built-in ones, and the entity with those of the operators.
 
-use entity::registry::Rows;
-use entity::{Answer, Context, Entity, Handle, Never, Operating, Stop, Table, data};
+use entity::builtin::prelude::*;
 
-use crate::accounts::api::{HandleName, ReservedLists};
+use crate::accounts::handle_name::HandleName;
 use crate::page::{PageLimit, page};
 
 /// Names of those who run a site and of what it does by itself: a message from them would be believed.
@@ -86,9 +85,9 @@ const NO_ONE: [&str; 9] =
 
 impl HandleName {
     /// Whether no new account gets it, at any site or by the operators of this one.
-    pub(super) fn is_reserved(&self, cx: &mut Operating<'_>) -> Result<bool, Stop> {
+    pub(super) async fn is_reserved(&self, cx: &RequestContext) -> Result<bool, Problem> {
         let asked = IsReservedHandle { handle: self.clone() };
-        Ok(self.is_always_reserved() || cx.ask(&ReservedListId::ONLY, &asked)??)
+        Ok(self.is_always_reserved() || cx.ask(&ReservedListId::ONLY, &asked).await?)
     }
 
     /// Underscores make no other name of a reserved handle: `_admin_` reads like `admin`.
@@ -117,37 +116,6 @@ impl ReservedListId {
     pub const ONLY: Self = Self(0);
 }
 
-/// Keeps a handle from registrations and changes of handles. An account that has it keeps it. A repeat changes nothing.
-#[data]
-pub struct AddReservedHandle {
-    /// Which one. Underscores make no difference.
-    pub handle: HandleName,
-}
-
-/// Frees a handle that an operator has reserved. Those that roost reserves stay so. A repeat changes nothing.
-#[data]
-pub struct RemoveReservedHandle {
-    /// Which one. Underscores make no difference.
-    pub handle: HandleName,
-}
-
-/// Asks whether an operator has reserved a handle.
-#[data]
-pub struct IsReservedHandle {
-    /// Which one.
-    pub handle: HandleName,
-}
-
-/// Asks which handles operators have reserved, in alphabetical order.
-#[data]
-pub struct ListReservedHandles {
-    /// The `next` of the page before; begins with the first when not given.
-    pub cursor: Option<HandleName>,
-    /// Most handles wanted: 1 to 100, 20 when not given.
-    #[serde(default)]
-    pub limit: PageLimit,
-}
-
 /// Some reserved handles.
 #[data]
 pub struct ReservedHandlesPage {
@@ -160,56 +128,61 @@ pub struct ReservedHandlesPage {
 /// The reserved handles; all of it is in a table.
 #[data]
 #[derive(Default)]
-pub(super) struct ReservedList {}
+pub struct ReservedList {}
 
 type Cx<'a> = Context<'a, ReservedList>;
 
-impl Entity for ReservedList {
-    type Kind = ReservedLists;
-    type Tables = (Rows<Reserved>,);
+tables! {
+    /// The handles as operators wrote them, by their form without underscores.
+    1: pub(super) Reserved "reserved": String => HandleName;
 }
 
-/// The handles as operators wrote them, by their form without underscores.
-pub(super) enum Reserved {}
-
-impl Table for Reserved {
-    const NAME: &'static str = "reserved";
-    const TAG: u8 = 1;
-    type Key = String;
-    type Row = HandleName;
-}
-
-impl Handle<AddReservedHandle> for ReservedList {
-    fn handle(&mut self, add: AddReservedHandle, cx: &mut Cx<'_>) -> Result<(), Never> {
-        cx.put::<Reserved>(&add.handle.without_underscores(), &add.handle);
-        Ok(())
+#[actor("accounts.reserved", key = ReservedListId, tables(Reserved))]
+impl ReservedList {
+    /// Keeps a handle from registrations and changes of handles. An account that has it keeps it. A repeat changes nothing.
+    #[command(1)]
+    fn add_reserved_handle(
+        &mut self,
+        cx: &mut Context,
+        /// Which one. Underscores make no difference.
+        handle: HandleName,
+    ) {
+        cx.put::<Reserved>(&handle.without_underscores(), &handle);
     }
-}
 
-impl Handle<RemoveReservedHandle> for ReservedList {
-    fn handle(&mut self, remove: RemoveReservedHandle, cx: &mut Cx<'_>) -> Result<(), Never> {
-        cx.remove::<Reserved>(&remove.handle.without_underscores());
-        Ok(())
+    /// Frees a handle that an operator has reserved. Those that roost reserves stay so. A repeat changes nothing.
+    #[command(2, frees_space)]
+    fn remove_reserved_handle(
+        &mut self,
+        cx: &mut Context,
+        /// Which one. Underscores make no difference.
+        handle: HandleName,
+    ) {
+        cx.remove::<Reserved>(&handle.without_underscores());
     }
-}
 
-impl Answer<IsReservedHandle> for ReservedList {
-    fn answer(&self, asked: IsReservedHandle, cx: &Cx<'_>) -> Result<bool, Never> {
-        Ok(cx.get::<Reserved>(&asked.handle.without_underscores()).is_some())
+    /// Asks whether an operator has reserved a handle.
+    #[query(1)]
+    fn is_reserved_handle(&self, cx: &Context, handle: HandleName) -> bool {
+        cx.get::<Reserved>(&handle.without_underscores()).is_some()
     }
-}
 
-impl Answer<ListReservedHandles> for ReservedList {
-    fn answer(
+    /// Asks which handles operators have reserved, in alphabetical order.
+    #[query(2)]
+    fn list_reserved_handles(
         &self,
-        asked: ListReservedHandles,
-        cx: &Cx<'_>,
-    ) -> Result<ReservedHandlesPage, Never> {
+        cx: &Context,
+        /// The `next` of the page before; begins with the first when not given.
+        cursor: Option<HandleName>,
+        /// Most handles wanted: 1 to 100, 20 when not given.
+        #[serde(default)]
+        limit: PageLimit,
+    ) -> ReservedHandlesPage {
         // A space comes before every character of a handle.
-        let from = asked.cursor.map_or_else(String::new, |it| it.without_underscores() + " ");
-        let rows = cx.scan::<Reserved>(&from, asked.limit.items() + 1);
+        let from = cursor.map_or_else(String::new, |it| it.without_underscores() + " ");
+        let rows = cx.scan::<Reserved>(&from, limit.items() + 1);
         let rows = rows.into_iter().map(|(_, handle)| (handle, ())).collect();
-        let (rows, next) = page(rows, asked.limit.items());
-        Ok(ReservedHandlesPage { items: rows.into_iter().map(|it| it.0).collect(), next })
+        let (rows, next) = page(rows, limit.items());
+        ReservedHandlesPage { items: rows.into_iter().map(|it| it.0).collect(), next }
     }
 }

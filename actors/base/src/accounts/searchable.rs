@@ -2,8 +2,9 @@
 
 use entity::search::{Document, Related, Searchable};
 
-use crate::accounts::api::UserId;
-use crate::accounts::{Abouts, Account, Names, Standings};
+use crate::accounts::account::{Account, Standings};
+use crate::accounts::profile::{Abouts, Names};
+use crate::accounts::types::UserId;
 
 /// The accounts that others see.
 pub(super) fn people() -> Searchable {

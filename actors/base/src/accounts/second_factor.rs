@@ -3,22 +3,25 @@
 use std::time::Duration;
 
 use data_encoding::BASE32_NOPAD;
+use entity::Backoff;
+use entity::builtin::prelude::*;
 use entity::digest::sha256;
 use entity::sealing::Credentials;
-use entity::{
-    Answer, Backoff, Context, Handle, Never, Operating, Operation, ProblemClass, Refusal, Stop,
-    Table, Time, data,
-};
 use hmac::{Hmac, KeyInit, Mac};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use sha1::Sha1;
 
-use crate::accounts::Account;
-use crate::accounts::api::{
-    Digest, FactorCodeError, FindOwner, FindOwnerError, HandleName, IssuerError, Password,
-    PasswordWrongError, Profile, ProfileError, SecondFactorError, UserId,
-};
+use crate::accounts::account::Account;
+use crate::accounts::handle::FindOwner;
+use crate::accounts::handle_name::HandleName;
 use crate::accounts::old_layouts::SecondFactorV1;
+use crate::accounts::password::Password;
+use crate::accounts::profile::Profile;
+use crate::accounts::token::Digest;
+use crate::accounts::types::{
+    FactorCodeError, FindOwnerError, IssuerError, PasswordWrongError, ProfileError,
+    SecondFactorError, UserId,
+};
 use crate::qr;
 
 /// Recovery codes that are issued at once.
@@ -44,24 +47,6 @@ pub enum CodeDigest {
     Recovery(Digest),
 }
 
-/// Stores the key of a second factor, which is off until it is confirmed. Replaces a key that was never confirmed.
-#[data]
-pub struct BeginSecondFactor {
-    /// The key.
-    pub key: TotpKey,
-}
-
-/// Replaces the recovery codes and turns the second factor on, if the code is right.
-#[data]
-pub struct IssueRecoveryCodes {
-    /// A code of the second factor.
-    pub code: CodeDigest,
-    /// Digests of the new codes, [`RECOVERY_CODES_MAX`] of them.
-    pub digests: Vec<Digest>,
-    /// Whether the second factor has to be on already; otherwise it has to be unconfirmed.
-    pub is_renewal: bool,
-}
-
 /// The result of checking a code. A wrong one is a reply and no refusal, because it counts.
 #[data]
 pub enum CodeOutcome {
@@ -70,14 +55,6 @@ pub enum CodeOutcome {
     /// It was wrong, or not looked at.
     Refused(FactorCodeError),
 }
-
-/// Removes the second factor with its recovery codes. A repeat changes nothing.
-#[data]
-pub struct RemoveSecondFactor {}
-
-/// Asks whether the account has a second factor.
-#[data]
-pub struct ReadSecondFactor {}
 
 /// The second factor of an account, without its secrets.
 #[data]
@@ -115,58 +92,61 @@ pub struct SecondFactor {
     pub(super) locked_until: Time,
 }
 
-impl Handle<BeginSecondFactor> for Account {
-    fn handle(
+#[handlers(second_factor)]
+impl Account {
+    /// Stores the key of a second factor, which is off until it is confirmed. Replaces a key that was never confirmed.
+    #[command(20)]
+    fn begin_second_factor(
         &mut self,
-        begin: BeginSecondFactor,
-        cx: &mut Context<'_, Self>,
+        cx: &mut Context,
+        key: TotpKey,
     ) -> Result<(), SecondFactorError> {
         let Self::Active { .. } = self else { return Err(SecondFactorError::NotActive) };
         if has_second_factor(cx) {
             return Err(SecondFactorError::On);
         }
 
-        cx.put::<SecondFactors>(&(), &SecondFactor::new(&begin.key));
+        cx.put::<SecondFactors>(&(), &SecondFactor::new(&key));
         Ok(())
     }
-}
 
-impl Handle<IssueRecoveryCodes> for Account {
-    fn handle(
+    /// Replaces the recovery codes and turns the second factor on, if the code is right.
+    #[command(21)]
+    fn issue_recovery_codes(
         &mut self,
-        issue: IssueRecoveryCodes,
-        cx: &mut Context<'_, Self>,
+        cx: &mut Context,
+        /// A code of the second factor.
+        code: CodeDigest,
+        /// Digests of the new codes, [`RECOVERY_CODES_MAX`] of them.
+        digests: Vec<Digest>,
+        /// Whether the second factor has to be on already; otherwise it has to be unconfirmed.
+        is_renewal: bool,
     ) -> Result<CodeOutcome, SecondFactorError> {
         let mut factor = cx.get::<SecondFactors>(&()).ok_or(SecondFactorError::Off)?;
-        if factor.is_on != issue.is_renewal {
+        if factor.is_on != is_renewal {
             return Err(if factor.is_on { SecondFactorError::On } else { SecondFactorError::Off });
         }
 
-        let used = factor.use_code(&issue.code, cx.now());
+        let used = factor.use_code(&code, cx.now());
         if used.is_ok() {
-            (factor.is_on, factor.recovery_codes) = (true, issue.digests);
+            (factor.is_on, factor.recovery_codes) = (true, digests);
         }
         cx.put::<SecondFactors>(&(), &factor);
         Ok(used.map_or_else(CodeOutcome::Refused, |()| CodeOutcome::Accepted))
     }
-}
 
-impl Handle<RemoveSecondFactor> for Account {
-    fn handle(&mut self, _: RemoveSecondFactor, cx: &mut Context<'_, Self>) -> Result<(), Never> {
+    /// Removes the second factor with its recovery codes. A repeat changes nothing.
+    #[command(22, frees_space)]
+    fn remove_second_factor(&mut self, cx: &mut Context) {
         remove_second_factor(cx);
-        Ok(())
     }
-}
 
-impl Answer<ReadSecondFactor> for Account {
-    fn answer(
-        &self,
-        _: ReadSecondFactor,
-        view: &Context<'_, Self>,
-    ) -> Result<SecondFactorView, Never> {
-        let factor = view.get::<SecondFactors>(&());
+    /// Asks whether the account has a second factor.
+    #[query(9)]
+    fn read_second_factor(&self, cx: &Context) -> SecondFactorView {
+        let factor = cx.get::<SecondFactors>(&());
         let (is_on, left) = factor.map_or((false, 0), |it| (it.is_on, it.recovery_codes.len()));
-        Ok(SecondFactorView { is_on, recovery_codes_left: left as u64 })
+        SecondFactorView { is_on, recovery_codes_left: left as u64 }
     }
 }
 
@@ -268,16 +248,6 @@ pub const ISSUER_CHARS_MAX: usize = 64;
 /// Random bytes in a recovery code: 80 bits cannot be guessed, even from their digest.
 const RECOVERY_CODE_BYTES: usize = 10;
 
-/// Makes the key for an authenticator app. The second factor is off until a code confirms it.
-#[data]
-pub struct SetUpSecondFactor {
-    /// The password of the account.
-    pub password: Password,
-    /// The name of this site in the app, 1 to 64 characters; `roost` when not given.
-    #[schemars(length(min = 1, max = ISSUER_CHARS_MAX))]
-    pub issuer: Option<String>,
-}
-
 /// The key for an authenticator app, in three forms. It is told only once.
 #[data(secret)]
 pub struct SecondFactorKey {
@@ -289,22 +259,6 @@ pub struct SecondFactorKey {
     pub qr_code: String,
 }
 
-/// Turns the second factor on, and yields its recovery codes.
-#[data]
-pub struct ConfirmSecondFactor {
-    /// The code that the authenticator app shows.
-    pub code: FactorCode,
-}
-
-/// Replaces all recovery codes.
-#[data]
-pub struct RenewRecoveryCodes {
-    /// The password of the account.
-    pub password: Password,
-    /// The code that the authenticator app shows, or a recovery code.
-    pub code: FactorCode,
-}
-
 /// Codes for a log-in without the authenticator app. They are told only once.
 #[data(secret)]
 pub struct RecoveryCodes {
@@ -312,100 +266,81 @@ pub struct RecoveryCodes {
     pub recovery_codes: Vec<String>,
 }
 
-/// Turns the caller's second factor off.
-#[data]
-pub struct TurnOffSecondFactor {
+/// Makes the key for an authenticator app. The second factor is off until a code confirms it.
+#[operation(errors(of_password(), IssuerError, SecondFactorError))]
+async fn set_up_second_factor(
+    cx: &RequestContext,
     /// The password of the account.
-    pub password: Password,
+    password: Password,
+    /// The name of this site in the app, 1 to 64 characters; `roost` when not given.
+    #[schemars(length(min = 1, max = ISSUER_CHARS_MAX))]
+    issuer: Option<String>,
+) -> Result<SecondFactorKey, Problem> {
+    let issuer = issuer.as_deref().unwrap_or("roost");
+    let chars = issuer.chars().count();
+    if !(1..=ISSUER_CHARS_MAX).contains(&chars) {
+        return Err(IssuerError::Size { chars: chars as u64 }.into());
+    }
+    let user = UserId(cx.account()?);
+    let key = TotpKey(*cx.secret().await?.first_chunk().expect("32 bytes"));
+    password.prove(user, cx).await?;
+    let handle = cx.ask(&user, &Profile {}).await?.handle;
+    cx.call(&user, &BeginSecondFactor { key: key.clone() }).await?;
+
+    // Apps split the label at a colon, encoded or not.
+    let uri = key.uri(&issuer.replace(':', " "), &handle.to_string());
+    let qr_code = qr::svg(&uri).expect("the longest issuer fits");
+    Ok(SecondFactorKey { secret: key.base32(), uri, qr_code })
+}
+
+/// Turns the second factor on, and yields its recovery codes.
+#[operation(errors(SecondFactorError, FactorCodeError))]
+async fn confirm_second_factor(
+    cx: &RequestContext,
+    /// The code that the authenticator app shows.
+    code: FactorCode,
+) -> Result<RecoveryCodes, Problem> {
+    let codes = RecoveryCodes::new(&cx.secret().await?);
+    issue(&codes.command(&code), cx).await?;
+    Ok(codes)
+}
+
+/// Replaces all recovery codes.
+#[operation(errors(of_password(), ConfirmSecondFactor::problems()))]
+async fn renew_recovery_codes(
+    cx: &RequestContext,
+    /// The password of the account.
+    password: Password,
+    /// The code that the authenticator app shows, or a recovery code.
+    code: FactorCode,
+) -> Result<RecoveryCodes, Problem> {
+    let codes = RecoveryCodes::new(&cx.secret().await?);
+    password.prove(UserId(cx.account()?), cx).await?;
+    issue(&IssueRecoveryCodes { is_renewal: true, ..codes.command(&code) }, cx).await?;
+    Ok(codes)
+}
+
+/// Turns the caller's second factor off.
+#[operation(errors(of_password()))]
+async fn turn_off_second_factor(
+    cx: &RequestContext,
+    /// The password of the account.
+    password: Password,
+) -> Result<(), Problem> {
+    let user = UserId(cx.account()?);
+    password.prove(user, cx).await?;
+    cx.call(&user, &RemoveSecondFactor {}).await
 }
 
 /// Removes the second factor of a user who has lost both the app and the recovery codes.
-#[data]
-pub struct ClearSecondFactor {
+#[operation(errors(FindOwnerError))]
+async fn clear_second_factor(
+    cx: &RequestContext,
     /// The handle of the account.
-    pub handle: HandleName,
-}
-
-impl Operation for SetUpSecondFactor {
-    type Reply = SecondFactorKey;
-
-    fn problems() -> Vec<ProblemClass> {
-        [&of_password(), IssuerError::PROBLEMS, SecondFactorError::PROBLEMS].concat()
-    }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<SecondFactorKey, Stop> {
-        let issuer = self.issuer.as_deref().unwrap_or("roost");
-        let chars = issuer.chars().count();
-        if !(1..=ISSUER_CHARS_MAX).contains(&chars) {
-            return Err(IssuerError::Size { chars: chars as u64 }.into());
-        }
-        let user = UserId(cx.account()?);
-        let key = TotpKey(*cx.secret()?.first_chunk().expect("32 bytes"));
-        self.password.prove(user, cx)?;
-        let handle = cx.ask(&user, &Profile {})??.handle;
-        cx.call(&user, &BeginSecondFactor { key: key.clone() })??;
-
-        // Apps split the label at a colon, encoded or not.
-        let uri = key.uri(&issuer.replace(':', " "), &handle.to_string());
-        let qr_code = qr::svg(&uri).expect("the longest issuer fits");
-        Ok(SecondFactorKey { secret: key.base32(), uri, qr_code })
-    }
-}
-
-impl Operation for ConfirmSecondFactor {
-    type Reply = RecoveryCodes;
-
-    fn problems() -> Vec<ProblemClass> {
-        [SecondFactorError::PROBLEMS, FactorCodeError::PROBLEMS].concat()
-    }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<RecoveryCodes, Stop> {
-        let codes = RecoveryCodes::new(&cx.secret()?);
-        issue(&codes.command(&self.code), cx)?;
-        Ok(codes)
-    }
-}
-
-impl Operation for RenewRecoveryCodes {
-    type Reply = RecoveryCodes;
-
-    fn problems() -> Vec<ProblemClass> {
-        [of_password(), ConfirmSecondFactor::problems()].concat()
-    }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<RecoveryCodes, Stop> {
-        let codes = RecoveryCodes::new(&cx.secret()?);
-        self.password.prove(UserId(cx.account()?), cx)?;
-        issue(&IssueRecoveryCodes { is_renewal: true, ..codes.command(&self.code) }, cx)?;
-        Ok(codes)
-    }
-}
-
-impl Operation for TurnOffSecondFactor {
-    type Reply = ();
-
-    fn problems() -> Vec<ProblemClass> {
-        of_password()
-    }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<(), Stop> {
-        let user = UserId(cx.account()?);
-        self.password.prove(user, cx)?;
-        Ok(cx.call(&user, &RemoveSecondFactor {})??)
-    }
-}
-
-impl Operation for ClearSecondFactor {
-    type Reply = ();
-
-    fn problems() -> Vec<ProblemClass> {
-        FindOwnerError::PROBLEMS.to_vec()
-    }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<(), Stop> {
-        let owner = cx.ask(&self.handle, &FindOwner {})??;
-        Ok(cx.call(&owner.user, &RemoveSecondFactor {})??)
-    }
+    handle: HandleName,
+) -> Result<(), Problem> {
+    let owner = cx.ask(&handle, &FindOwner {}).await?;
+    cx.call(&owner.user, &RemoveSecondFactor {}).await
 }
 
 impl RecoveryCodes {
@@ -426,8 +361,8 @@ impl RecoveryCodes {
     }
 }
 
-fn issue(command: &IssueRecoveryCodes, cx: &mut Operating<'_>) -> Result<(), Stop> {
-    match cx.call(&UserId(cx.account()?), command)?? {
+async fn issue(command: &IssueRecoveryCodes, cx: &RequestContext) -> Result<(), Problem> {
+    match cx.call(&UserId(cx.account()?), command).await? {
         CodeOutcome::Accepted => Ok(()),
         CodeOutcome::Refused(refusal) => Err(refusal.into()),
     }

@@ -7,7 +7,7 @@ use entity::digest::{DIGEST_BYTES, same, sha256};
 use entity::id::ID_TEXT_CHARS;
 use entity::{Id, data};
 
-use crate::accounts::api::{SessionId, UserId};
+use crate::accounts::types::{SessionId, UserId};
 use crate::text::{read_hex, text, write_hex};
 
 /// How every token begins, so that scanners of leaked secrets find it.

@@ -4,22 +4,16 @@ use std::collections::BTreeSet;
 use std::fmt;
 use std::str::FromStr;
 
+use entity::builtin::prelude::*;
 use entity::limits::SCAN_ROWS_MAX;
-use entity::{Context, Entity, Operating, Operation, ProblemClass, Stop, Table, data};
 
-use crate::accounts::api::{AccountProfile, Profile, UserId};
+use crate::accounts::profile::Profile;
+use crate::accounts::types::{AccountProfile, UserId};
 use crate::page::PAGE_ITEMS_MAX;
 use crate::text::text;
 
 /// Most accounts in one [`Users`]. As many as a page has items.
 pub const USERS_MAX: usize = PAGE_ITEMS_MAX as usize;
-
-/// Asks for accounts by their ids.
-#[data]
-pub struct Users {
-    /// 1 to 100 ids with commas between them.
-    pub ids: UserIds,
-}
 
 /// Some accounts.
 #[data]
@@ -102,16 +96,13 @@ impl fmt::Display for UserIds {
 
 text!(UserIds);
 
-impl Operation for Users {
-    type Reply = UserList;
-
-    fn problems() -> Vec<ProblemClass> {
-        Vec::new()
-    }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<UserList, Stop> {
-        let found =
-            cx.ask_many_recent(self.ids.distinct().into_iter().map(|it| (it, Profile {})))?;
-        Ok(UserList { items: found.into_iter().flatten().collect() })
-    }
+/// Asks for accounts by their ids.
+#[operation]
+async fn users(
+    cx: &RequestContext,
+    /// 1 to 100 ids with commas between them.
+    ids: UserIds,
+) -> Result<UserList, Problem> {
+    let found = cx.ask_many_recent(ids.distinct().into_iter().map(|it| (it, Profile {}))).await?;
+    Ok(UserList { items: found.into_iter().flatten().collect() })
 }

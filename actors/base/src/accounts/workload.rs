@@ -10,10 +10,11 @@ use workload::{
     Call, Done, Fate, Odds, PendingOperations, Rng, Under, View, Workload, Wrong, holds,
 };
 
-use crate::accounts::api::{
-    AccountStatus, Digest, EndSession, FindOwner, HandleName, Open, PasswordHash, SessionId,
-    StartSession, Status, UserId, VerifySession,
-};
+use crate::accounts::account::{EndSession, Status, VerifySession};
+use crate::accounts::handle::FindOwner;
+use crate::accounts::handle_name::HandleName;
+use crate::accounts::token::Digest;
+use crate::accounts::types::{AccountStatus, Open, PasswordHash, SessionId, StartSession, UserId};
 
 pub(crate) use changes::Changes;
 

@@ -1,18 +1,17 @@
 //! Keyring entity: all keys, by id and by the digest of their secret.
 
+use entity::builtin::prelude::*;
 use entity::permission::ALL;
-use entity::registry::{Items, Rows};
 use entity::sealing::{Credentials, is_sealed};
-use entity::{Answer, Context, Entity, Handle, Id, Never, Table, data};
 
 use crate::accounts::api::Digest;
-use crate::api_keys::api::{
-    AddApiKey, AddKey, AddScopedKey, ApiKey, ApiKeyError, ApiKeyPage, ClientKey, ClientKeyPage,
-    DeleteApiKey, FindApiKey, ForgetKeyUse, KeyringChanges, KeyringError, Keyrings, ListApiKeys,
-    ListClientKeys, NAME, ReadScopedKeys, ReadSigningSecret, SCOPED_KEYS_MAX, SCOPED_KEYS_SHARED,
-    SCOPES, SCOPES_BYTES_MAX, ScopedKey, ScopedKeys, SigningSecret, SweepKeys, are_scopes, is_name,
-};
 use crate::api_keys::migration::{Complete, Owners, Revoked};
+use crate::api_keys::types::{
+    AddApiKey, AddScopedKey, ApiKey, ApiKeyError, ApiKeyPage, ClientKey, ClientKeyPage, FindApiKey,
+    ForgetKeyUse, KeyringChanges, KeyringError, KeyringId, ListApiKeys, ListClientKeys, NAME,
+    ReadSigningSecret, SCOPED_KEYS_MAX, SCOPED_KEYS_SHARED, SCOPES, SCOPES_BYTES_MAX, ScopedKey,
+    ScopedKeys, SigningSecret, SweepKeys, are_scopes, is_name,
+};
 
 /// The client keys that one [`SweepKeys`] reads.
 const SWEPT_KEYS_MAX: usize = 200;
@@ -22,52 +21,19 @@ pub(super) type Cx<'a> = Context<'a, Keyring>;
 /// All keys; they are in tables.
 #[data]
 #[derive(Default)]
-pub(super) struct Keyring {}
+pub struct Keyring {}
 
-impl Entity for Keyring {
-    type Kind = Keyrings;
-    type Tables = (
-        Rows<Keys>,
-        Rows<Digests>,
-        Rows<Scoped>,
-        Rows<Secrets>,
-        Items<KeyringChanges>,
-        Rows<Creators>,
-        Rows<ClientKeys>,
-        Rows<Revoked>,
-        Rows<Owners>,
-        Rows<Complete>,
-    );
-}
-
-/// The plain API keys by id.
-pub(super) enum Keys {}
-
-impl Table for Keys {
-    const NAME: &'static str = "keys";
-    const TAG: u8 = 1;
-    type Key = Id;
-    type Row = AddApiKey;
-}
-
-/// The plain API keys and the client keys by digest.
-pub(super) enum Digests {}
-
-impl Table for Digests {
-    const NAME: &'static str = "digests";
-    const TAG: u8 = 2;
-    type Key = String;
-    type Row = ApiKey;
-}
-
-/// The scoped keys.
-pub(super) enum Scoped {}
-
-impl Table for Scoped {
-    const NAME: &'static str = "scoped";
-    const TAG: u8 = 3;
-    type Key = Id;
-    type Row = ScopedKey;
+tables! {
+    /// The plain API keys by id.
+    1: pub(super) Keys "keys": Id => AddApiKey;
+    /// The plain API keys and the client keys by digest.
+    2: pub(super) Digests "digests": String => ApiKey;
+    /// The scoped keys.
+    3: pub(super) Scoped "scoped": Id => ScopedKey;
+    /// The creator of each scoped key that another one has created.
+    6: pub(super) Creators "creators": Id => Id;
+    /// The client keys by id.
+    7: pub(super) ClientKeys "client_keys": Id => ClientKey;
 }
 
 /// The secrets of the keys that sign requests.
@@ -82,28 +48,13 @@ impl Table for Secrets {
     type Row = SigningSecret;
 }
 
-/// The creator of each scoped key that another one has created.
-pub(super) enum Creators {}
-
-impl Table for Creators {
-    const NAME: &'static str = "creators";
-    const TAG: u8 = 6;
-    type Key = Id;
-    type Row = Id;
-}
-
-/// The client keys by id.
-pub(super) enum ClientKeys {}
-
-impl Table for ClientKeys {
-    const NAME: &'static str = "client_keys";
-    const TAG: u8 = 7;
-    type Key = Id;
-    type Row = ClientKey;
-}
-
-impl Handle<AddApiKey> for Keyring {
-    fn handle(&mut self, add: AddApiKey, cx: &mut Cx<'_>) -> Result<ApiKey, ApiKeyError> {
+#[actor(
+    "api_keys.keyring", key = KeyringId, tables(Keys, Digests, Scoped, Secrets, Creators,
+    ClientKeys, Revoked, Owners, Complete), streams(KeyringChanges), handlers(migration)
+)]
+impl Keyring {
+    #[command(1)]
+    fn add_api_key(&mut self, add: AddApiKey, cx: &mut Context) -> Result<ApiKey, ApiKeyError> {
         let ApiKey { id, expires_at, .. } = add.key;
         if let Some((field, expected)) = invalid_field(&add.key, add.digest, cx) {
             return Err(ApiKeyError::Invalid { field, expected });
@@ -117,10 +68,9 @@ impl Handle<AddApiKey> for Keyring {
         }
         Ok(add.key)
     }
-}
 
-impl Handle<AddScopedKey> for Keyring {
-    fn handle(&mut self, add: AddScopedKey, cx: &mut Cx<'_>) -> Result<(), KeyringError> {
+    #[command(3)]
+    fn add_scoped_key(&mut self, add: AddScopedKey, cx: &mut Context) -> Result<(), KeyringError> {
         let ScopedKey { key, digest } = &add.scoped;
         check_scoped(key, *digest, cx)?;
         if cx.scan_all::<Scoped>(SCOPED_KEYS_MAX).len() == SCOPED_KEYS_MAX {
@@ -134,11 +84,21 @@ impl Handle<AddScopedKey> for Keyring {
         cx.append::<KeyringChanges>(&key.id);
         Ok(())
     }
-}
 
-impl Handle<AddKey> for Keyring {
-    fn handle(&mut self, new: AddKey, cx: &mut Cx<'_>) -> Result<bool, KeyringError> {
-        let AddKey { add, client_digest: digest, creator } = new;
+    /// Adds a key, and replies whether it has become a scoped key. Otherwise it is a client key.
+    #[command(5)]
+    #[data(release = 5)]
+    fn add_key(
+        &mut self,
+        cx: &mut Context,
+        /// The new key.
+        add: AddScopedKey,
+        /// The digest of the secret that it has as a client key.
+        client_digest: Digest,
+        /// The id of the key that creates it, and with which it is deleted.
+        creator: Option<Id>,
+    ) -> Result<bool, KeyringError> {
+        let digest = client_digest;
         // It may have been revoked since the node has verified it.
         if is_orphan(creator, cx) {
             let (field, expected) = ("creator".to_owned(), "a key that is not revoked".to_owned());
@@ -159,10 +119,15 @@ impl Handle<AddKey> for Keyring {
         }
         Ok(true)
     }
-}
 
-impl Handle<DeleteApiKey> for Keyring {
-    fn handle(&mut self, DeleteApiKey { id }: DeleteApiKey, cx: &mut Cx<'_>) -> Result<(), Never> {
+    /// Deletes a key, and the keys that it has created: all nodes refuse them within a second. A repeat changes nothing.
+    #[command(2, frees_space)]
+    fn delete_api_key(
+        &mut self,
+        cx: &mut Context,
+        /// Which key.
+        id: Id,
+    ) {
         if let Some(row) = cx.get::<Keys>(&id) {
             cx.remove::<Keys>(&id);
             if !probe::mutant!(DeletedApiKeyWorks) {
@@ -185,12 +150,10 @@ impl Handle<DeleteApiKey> for Keyring {
             }
         }
         cx.send(&cx.key(), &ForgetKeyUse(id));
-        Ok(())
     }
-}
 
-impl Handle<SweepKeys> for Keyring {
-    fn handle(&mut self, sweep: SweepKeys, cx: &mut Cx<'_>) -> Result<(), Never> {
+    #[command(6, frees_space)]
+    fn sweep_keys(&mut self, sweep: SweepKeys, cx: &mut Context) {
         let rows = cx.scan::<ClientKeys>(&sweep.0, SWEPT_KEYS_MAX + 1);
         for (id, row) in rows.iter().take(SWEPT_KEYS_MAX) {
             if is_orphan(row.creator, cx) {
@@ -201,46 +164,50 @@ impl Handle<SweepKeys> for Keyring {
         if let Some((next, _)) = rows.get(SWEPT_KEYS_MAX) {
             cx.send(&cx.key(), &SweepKeys(*next));
         }
-        Ok(())
     }
-}
 
-impl Answer<FindApiKey> for Keyring {
-    fn answer(&self, it: FindApiKey, cx: &Cx<'_>) -> Result<ApiKey, ApiKeyError> {
+    #[query(1)]
+    fn find_api_key(&self, it: FindApiKey, cx: &Context) -> Result<ApiKey, ApiKeyError> {
         let creator = |key: &ApiKey| cx.get::<ClientKeys>(&key.id)?.creator;
         find(it.0, cx).filter(|key| !is_orphan(creator(key), cx)).ok_or(ApiKeyError::Unknown)
     }
-}
 
-impl Answer<ListApiKeys> for Keyring {
-    fn answer(&self, it: ListApiKeys, cx: &Cx<'_>) -> Result<ApiKeyPage, Never> {
+    #[query(2)]
+    fn list_api_keys(&self, it: ListApiKeys, cx: &Context) -> ApiKeyPage {
         let mut rows = cx.scan::<Keys>(&it.cursor.unwrap_or(Id::MIN), it.limit.items() + 1);
         let next = rows.drain(it.limit.items().min(rows.len())..).next().map(|it| it.0);
-        Ok(ApiKeyPage { api_keys: rows.into_iter().map(|it| it.1.key).collect(), next })
+        ApiKeyPage { api_keys: rows.into_iter().map(|it| it.1.key).collect(), next }
     }
-}
 
-impl Answer<ReadScopedKeys> for Keyring {
-    fn answer(&self, read: ReadScopedKeys, cx: &Cx<'_>) -> Result<ScopedKeys, Never> {
+    /// Asks for all scoped keys.
+    #[query(3)]
+    fn read_scoped_keys(
+        &self,
+        cx: &Context,
+        /// The version that the node has.
+        known: Option<Offset>,
+    ) -> ScopedKeys {
         let version = cx.last::<KeyringChanges>();
-        let is_known = read.known == Some(version);
+        let is_known = known == Some(version);
         let rows = if is_known { Vec::new() } else { cx.scan_all::<Scoped>(SCOPED_KEYS_MAX) };
-        Ok(ScopedKeys { version, keys: rows.into_iter().map(|it| it.1).collect() })
+        ScopedKeys { version, keys: rows.into_iter().map(|it| it.1).collect() }
     }
-}
 
-impl Answer<ReadSigningSecret> for Keyring {
-    fn answer(&self, read: ReadSigningSecret, cx: &Cx<'_>) -> Result<SigningSecret, ApiKeyError> {
+    #[query(4)]
+    fn read_signing_secret(
+        &self,
+        read: ReadSigningSecret,
+        cx: &Context,
+    ) -> Result<SigningSecret, ApiKeyError> {
         cx.get::<Secrets>(&read.0).filter(|it| !is_sealed(&it.0)).ok_or(ApiKeyError::Unknown)
     }
-}
 
-impl Answer<ListClientKeys> for Keyring {
-    fn answer(&self, list: ListClientKeys, cx: &Cx<'_>) -> Result<ClientKeyPage, Never> {
+    #[query(6)]
+    fn list_client_keys(&self, list: ListClientKeys, cx: &Context) -> ClientKeyPage {
         let ListApiKeys { limit, cursor } = list.0;
         let rows = cx.scan::<ClientKeys>(&cursor.unwrap_or(Id::MIN), limit.items() + 1);
         let keys = rows.into_iter().map(|it| it.1).collect();
-        Ok(ClientKeyPage { keys, creators: cx.scan_all::<Creators>(SCOPED_KEYS_MAX) })
+        ClientKeyPage { keys, creators: cx.scan_all::<Creators>(SCOPED_KEYS_MAX) }
     }
 }
 

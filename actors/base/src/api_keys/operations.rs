@@ -1,12 +1,13 @@
 //! Creation of keys.
 
+use entity::builtin::prelude::*;
 use entity::digest::{hex, sha256};
-use entity::{Id, Operating, Stop, Time, data};
 
 use crate::accounts::api::Digest;
-use crate::api_keys::api::{
-    API_KEY_PREFIX, AddKey, AddScopedKey, ApiKey, CLIENT_SEPARATOR, KeyringId, SCOPED_SEPARATOR,
-    ScopedKey, SigningSecret,
+use crate::api_keys::keyring::AddKey;
+use crate::api_keys::types::{
+    API_KEY_PREFIX, AddScopedKey, ApiKey, CLIENT_SEPARATOR, KeyringId, SCOPED_SEPARATOR, ScopedKey,
+    SigningSecret,
 };
 
 /// Random bytes in a secret.
@@ -26,15 +27,15 @@ pub struct CreateKey {
 impl CreateKey {
     /// Adds the key, and yields it with its secret, and with the `creator` if the keyring has recorded that.
     /// The keyring keeps the secret if a scope `signs` requests.
-    pub fn run(
+    pub async fn run(
         &self,
         creator: Option<Id>,
         signs: impl Fn(&str) -> bool,
-        cx: &mut Operating<'_>,
-    ) -> Result<(ApiKey, String, Option<Id>), Stop> {
+        cx: &RequestContext,
+    ) -> Result<(ApiKey, String, Option<Id>), Problem> {
         let Self { name, scopes, expires_at } = self.clone();
-        let key = ApiKey { id: cx.request()?, name, scopes, expires_at };
-        let random = hex(&cx.secret()?[..RANDOM_BYTES]);
+        let key = ApiKey { id: cx.request().await?, name, scopes, expires_at };
+        let random = hex(&cx.secret().await?[..RANDOM_BYTES]);
         let [secret, client_secret] = [SCOPED_SEPARATOR, CLIENT_SEPARATOR]
             .map(|separator| format!("{API_KEY_PREFIX}{}{separator}{random}", key.id));
         let add = AddScopedKey {
@@ -42,8 +43,8 @@ impl CreateKey {
             secret: key.scopes.iter().any(|it| signs(it)).then(|| SigningSecret(secret.clone())),
         };
         let new = AddKey { add, client_digest: digest(&client_secret), creator };
-        let Some(is_scoped) = cx.if_supported(|cx| cx.call(&KeyringId::ONLY, &new))? else {
-            cx.call(&KeyringId::ONLY, &new.add)??;
+        let Some(is_scoped) = cx.if_supported(cx.try_call(&KeyringId::ONLY, &new)).await? else {
+            cx.call(&KeyringId::ONLY, &new.add).await?;
             return Ok((key, secret, None));
         };
         Ok((key, if is_scoped? { secret } else { client_secret }, creator))

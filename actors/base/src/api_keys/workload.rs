@@ -10,9 +10,10 @@ use workload::model::{Model, Step, workload_of};
 use workload::{Rng, Workload};
 
 use crate::accounts::api::Digest;
-use crate::api_keys::api::{
-    AddApiKey, AddKey, AddScopedKey, ApiKey, ApiKeyPage, ClientKeyPage, DeleteApiKey, FindApiKey,
-    KeyringId, ListApiKeys, ListClientKeys, ReadScopedKeys, ScopedKey, ScopedKeys,
+use crate::api_keys::keyring::{AddKey, DeleteApiKey, ReadScopedKeys};
+use crate::api_keys::types::{
+    AddApiKey, AddScopedKey, ApiKey, ApiKeyPage, ClientKeyPage, FindApiKey, KeyringId, ListApiKeys,
+    ListClientKeys, ScopedKey, ScopedKeys,
 };
 use crate::page::PageLimit;
 

@@ -2,17 +2,14 @@
 
 use std::cmp::Reverse;
 
+use entity::builtin::prelude::*;
 use entity::limits::SCAN_ROWS_MAX;
-use entity::registry::Rows;
 use entity::transaction::Order;
-use entity::{
-    Answer, Context, Entity, Handle, Id, Never, Operating, Operation, ProblemClass, Stop, Table,
-    data,
-};
 
-use crate::audit::api::{
-    ACCESS_LOG, AddAuditEntries, AuditEntry, AuditLogs, AuditPage, CHANGE_LOG, EntriesKept,
-    SearchAuditLog, UNKNOWN,
+use crate::api_keys::api::KeyringId;
+use crate::audit::types::{
+    ACCESS_LOG, AuditEntry, AuditPage, BATCH_ENTRIES_MAX, CHANGE_LOG, EntriesKept, SearchAuditLog,
+    UNKNOWN,
 };
 use crate::page::page;
 
@@ -21,31 +18,29 @@ type Cx<'a> = Context<'a, AuditLog>;
 /// The audit log.
 #[data]
 #[derive(Default)]
-pub(super) struct AuditLog {
+pub struct AuditLog {
     count: u64,
     /// No entry is before it. Scans begin here, so that they need not skip the removed rows.
     first: Id,
 }
 
-impl Entity for AuditLog {
-    type Kind = AuditLogs;
-    type Tables = (Rows<Entries>,);
+tables! {
+    /// The entries by id.
+    1: pub(super) Entries "entries": Id => AuditEntry;
 }
 
-/// The entries by id.
-pub(super) enum Entries {}
-
-impl Table for Entries {
-    const NAME: &'static str = "entries";
-    const TAG: u8 = 1;
-    type Key = Id;
-    type Row = AuditEntry;
-}
-
-impl Handle<AddAuditEntries> for AuditLog {
-    fn handle(&mut self, add: AddAuditEntries, cx: &mut Cx<'_>) -> Result<(), Never> {
-        cx.prefetch::<Entries>(add.entries.iter().map(|it| it.id));
-        for entry in &add.entries {
+#[actor("audit.log", key = KeyringId, tables(Entries))]
+impl AuditLog {
+    /// Adds entries, or the results of entries that have none. A repeat changes nothing.
+    #[command(1, frees_space)]
+    fn add_audit_entries(
+        &mut self,
+        cx: &mut Context,
+        /// At most [`BATCH_ENTRIES_MAX`].
+        entries: Vec<AuditEntry>,
+    ) {
+        cx.prefetch::<Entries>(entries.iter().map(|it| it.id));
+        for entry in &entries {
             let known = cx.get::<Entries>(&entry.id);
             self.count += u64::from(known.is_none());
             self.first = self.first.min(entry.id);
@@ -62,17 +57,15 @@ impl Handle<AddAuditEntries> for AuditLog {
                 (self.count, self.first) = (self.count - 1, id);
             }
         }
-        Ok(())
     }
-}
 
-impl Answer<SearchAuditLog> for AuditLog {
-    fn answer(&self, search: SearchAuditLog, cx: &Cx<'_>) -> Result<AuditPage, Never> {
+    #[query(1)]
+    fn search_audit_log(&self, search: SearchAuditLog, cx: &Context) -> AuditPage {
         let from = Id::random(search.from.unwrap_or_default(), 0).max(self.first);
         let to = search.to.map_or(Id::MAX, |it| Id::random(it, u64::MAX));
         let to = to.min(search.cursor.unwrap_or(Id::MAX));
         if from >= to {
-            return Ok(AuditPage { items: Vec::new(), next: None });
+            return AuditPage { items: Vec::new(), next: None };
         }
         let mut rows = cx.scan_range::<Entries>((&from, &to), Order::Down, SCAN_ROWS_MAX);
         let examined = rows.get(SCAN_ROWS_MAX - 1).map(|it| it.0);
@@ -95,31 +88,27 @@ impl Answer<SearchAuditLog> for AuditLog {
                     .as_ref()
                     .is_none_or(|part| texts.iter().any(|it| it.to_lowercase().contains(part)))
         });
-        Ok(audit_page(rows, &search, examined))
+        audit_page(rows, &search, examined)
     }
 }
 
-impl Operation for SearchAuditLog {
-    type Reply = AuditPage;
+#[operation]
+async fn run_search_audit_log(
+    request: &SearchAuditLog,
+    cx: &RequestContext,
+) -> Result<AuditPage, Problem> {
+    let asked = [CHANGE_LOG, ACCESS_LOG].map(|it| (it, request.clone()));
+    let pages = cx.ask_many(asked).await?.into_iter().collect::<Result<Vec<_>, _>>()?;
 
-    fn problems() -> Vec<ProblemClass> {
-        Vec::new()
-    }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<AuditPage, Stop> {
-        let asked = [CHANGE_LOG, ACCESS_LOG].map(|it| (it, self.clone()));
-        let pages = cx.ask_many(asked)?.into_iter().collect::<Result<Vec<_>, _>>()?;
-
-        // Both entities have been examined only down to the later of their cursors.
-        let examined = pages.iter().filter_map(|it| it.next).max();
-        let entries = pages.into_iter().flat_map(|it| it.items);
-        let mut rows: Vec<_> =
-            entries.filter(|it| Some(it.id) >= examined).map(|it| (it.id, it)).collect();
-        // An entry that has waited on a node is in the log of changes, and its beginning may be in the other.
-        rows.sort_by_key(|(id, it)| (Reverse(*id), it.result == UNKNOWN));
-        rows.dedup_by_key(|it| it.0);
-        Ok(audit_page(rows, self, examined))
-    }
+    // Both entities have been examined only down to the later of their cursors.
+    let examined = pages.iter().filter_map(|it| it.next).max();
+    let entries = pages.into_iter().flat_map(|it| it.items);
+    let mut rows: Vec<_> =
+        entries.filter(|it| Some(it.id) >= examined).map(|it| (it.id, it)).collect();
+    // An entry that has waited on a node is in the log of changes, and its beginning may be in the other.
+    rows.sort_by_key(|(id, it)| (Reverse(*id), it.result == UNKNOWN));
+    rows.dedup_by_key(|it| it.0);
+    Ok(audit_page(rows, request, examined))
 }
 
 fn audit_page(

@@ -1,9 +1,26 @@
 //! The audit log: the changes that operators have made. The gateway writes it.
 
-pub mod api;
 mod log;
-mod service;
+mod types;
 #[cfg(feature = "simulated")]
 pub mod workload;
 
-pub use service::service;
+use entity::builtin::prelude::*;
+
+use crate::audit::log::AuditLog;
+use crate::audit::types::{EntriesKept, SearchAuditLog};
+
+/// What other services and plugins may use.
+pub mod api {
+    pub use super::log::*;
+    pub use super::types::*;
+}
+
+/// Entity, route and setting of the audit log.
+pub fn service() -> Service {
+    let search = Route::operation::<SearchAuditLog>(Method::Get, "/v2/operator/audit-log");
+    Service::new("audit")
+        .entity::<AuditLog>()
+        .setting::<EntriesKept>()
+        .route(search.scope(Permission::of("audit")))
+}

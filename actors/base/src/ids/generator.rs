@@ -1,9 +1,9 @@
 //! Generator entity: allocates ranges of ids.
 
-use entity::{Context, Entity, Handle, data};
+use entity::builtin::prelude::*;
 
-use crate::ids::api::{
-    AHEAD_MILLIS_MAX, EPOCH, Generators, IDS_MAX, Place, SEQUENCE_MAX, Take, TakeError, Taken,
+use crate::ids::types::{
+    AHEAD_MILLIS_MAX, EPOCH, GeneratorId, IDS_MAX, Place, SEQUENCE_MAX, TakeError, Taken,
 };
 
 /// A generator: the first place that it has not given out.
@@ -13,15 +13,16 @@ pub struct Generator {
     next: Place,
 }
 
-impl Entity for Generator {
-    const INSPECTION: entity::Inspection = entity::Inspection::Restricted;
-    type Kind = Generators;
-    type Tables = ();
-}
-
-impl Handle<Take> for Generator {
-    fn handle(&mut self, take: Take, cx: &mut Context<'_, Self>) -> Result<Taken, TakeError> {
-        let Take { count } = take;
+#[actor("ids.generator", key = GeneratorId, inspection = Restricted)]
+impl Generator {
+    /// Takes places that no other request gets.
+    #[command(1)]
+    fn take(
+        &mut self,
+        cx: &mut Context,
+        /// How many: 1 to [`IDS_MAX`].
+        count: u32,
+    ) -> Result<Taken, TakeError> {
         if !(1..=IDS_MAX).contains(&count) {
             return Err(TakeError::Count { count: count.into() });
         }

@@ -5,12 +5,29 @@
 //! places given out since, but the clock is past them: a generator runs at most
 //! [`AHEAD_MILLIS_MAX`](api::AHEAD_MILLIS_MAX) ahead of it. Everything else is arithmetic.
 
-pub mod api;
 mod generator;
 pub mod operations;
-mod service;
+mod types;
 #[cfg(feature = "simulated")]
 pub mod workload;
 
-pub use generator::Generator;
-pub use service::service;
+use entity::builtin::prelude::*;
+
+use crate::ids::generator::Generator;
+use crate::ids::operations::{DecodeId, MakeIds};
+
+/// What other services and plugins may use.
+pub mod api {
+    pub use super::generator::*;
+    pub use super::types::*;
+}
+
+/// The entity and the routes of ids.
+// Inline, so that its generic code is compiled only for applications that add this service.
+#[inline]
+pub fn service() -> Service {
+    Service::new("ids")
+        .entity::<Generator>()
+        .route(Route::operation::<MakeIds>(Method::Post, "/v2/ids"))
+        .route(Route::operation::<DecodeId>(Method::Get, "/v2/ids/{id}"))
+}

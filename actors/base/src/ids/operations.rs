@@ -1,22 +1,12 @@
 //! Operations that generate and decode ids, and their formats: 64 bits, ULID and `UUIDv7`.
 
+use entity::builtin::prelude::*;
 use entity::digest::sha256;
-use entity::{Operating, Operation, ProblemClass, Refusal, Stop, Time, data};
 
-use crate::ids::api::{
-    DecodeError, EPOCH, GENERATORS_MAX, GeneratorId, Place, SEQUENCE_MAX, Take, TakeError,
+use crate::ids::generator::Take;
+use crate::ids::types::{
+    DecodeError, EPOCH, GENERATORS_MAX, GeneratorId, Place, SEQUENCE_MAX, TakeError,
 };
-
-/// Makes unique ids that sort by the time when they were made. None of them is ever given out again.
-#[data]
-pub struct MakeIds {
-    /// `snowflake` (64 bits), `ulid` or `uuid` (version 7); `snowflake` when not given.
-    #[serde(default)]
-    pub format: IdFormat,
-    /// How many: 1 to 1,000, one when not given.
-    #[serde(default = "one")]
-    pub count: u32,
-}
 
 fn one() -> u32 {
     1
@@ -29,30 +19,25 @@ pub struct MadeIds {
     pub ids: Vec<String>,
 }
 
-impl Operation for MakeIds {
-    type Reply = MadeIds;
-
-    fn problems() -> Vec<ProblemClass> {
-        TakeError::PROBLEMS.to_vec()
-    }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<MadeIds, Stop> {
-        let generator = GeneratorId::of(cx.account()?);
-        let seed = if self.format == IdFormat::Snowflake { [0; 32] } else { cx.secret()? };
-        let first = cx.call(&generator, &Take { count: self.count })??.first.0;
-        let places = (first..first + u64::from(self.count)).map(Place);
-        Ok(MadeIds { ids: places.map(|it| write(self.format, generator, it, &seed)).collect() })
-    }
+/// Makes unique ids that sort by the time when they were made. None of them is ever given out again.
+#[operation(errors(TakeError))]
+async fn make_ids(
+    cx: &RequestContext,
+    /// `snowflake` (64 bits), `ulid` or `uuid` (version 7); `snowflake` when not given.
+    #[serde(default)]
+    format: IdFormat,
+    /// How many: 1 to 1,000, one when not given.
+    #[serde(default = "one")]
+    count: u32,
+) -> Result<MadeIds, Problem> {
+    let generator = GeneratorId::of(cx.account()?);
+    let seed = if format == IdFormat::Snowflake { [0; 32] } else { cx.secret().await? };
+    let first = cx.call(&generator, &Take { count }).await?.first.0;
+    let places = (first..first + u64::from(count)).map(Place);
+    Ok(MadeIds { ids: places.map(|it| write(format, generator, it, &seed)).collect() })
 }
 
 // Decode operation: time, generator and sequence of an id.
-
-/// Tells when an id was made, and where. Ids of other systems have a time, too, if they are ULIDs or UUIDs of version 7.
-#[data]
-pub struct DecodeId {
-    /// The id, as it was answered.
-    pub id: String,
-}
 
 /// The decoded fields of an id.
 #[data]
@@ -67,18 +52,15 @@ pub struct IdView {
     pub sequence: u16,
 }
 
-impl Operation for DecodeId {
-    type Reply = IdView;
-
-    fn problems() -> Vec<ProblemClass> {
-        DecodeError::PROBLEMS.to_vec()
-    }
-
-    fn run(&self, _: &mut Operating<'_>) -> Result<IdView, Stop> {
-        let IdFields { format, time, generator, sequence } =
-            read(&self.id).ok_or(DecodeError::Unknown)?;
-        Ok(IdView { format, time, generator: generator.0, sequence })
-    }
+/// Tells when an id was made, and where. Ids of other systems have a time, too, if they are ULIDs or UUIDs of version 7.
+#[operation(errors(DecodeError))]
+async fn decode_id(
+    _: &RequestContext,
+    /// The id, as it was answered.
+    id: String,
+) -> Result<IdView, Problem> {
+    let IdFields { format, time, generator, sequence } = read(&id).ok_or(DecodeError::Unknown)?;
+    Ok(IdView { format, time, generator: generator.0, sequence })
 }
 
 // Places of generators as ids: 64 bits, ULID and `UUIDv7`.

@@ -6,7 +6,8 @@ use std::collections::BTreeMap;
 use entity::setting::Settings;
 use workload::{Call, Done, Fate, PendingOperations, Rng, View, Workload, Wrong, holds};
 
-use crate::ids::api::{GeneratorId, IDS_MAX, Place, Take, Taken};
+use crate::ids::generator::Take;
+use crate::ids::types::{GeneratorId, IDS_MAX, Place, Taken};
 
 /// The workload of ids.
 pub fn workload(chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {

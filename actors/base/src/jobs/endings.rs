@@ -2,19 +2,20 @@
 
 use std::time::Duration;
 
-use entity::{Handle, Never, data};
+use entity::builtin::prelude::*;
 
-use crate::jobs::api::{
-    CancelJob, ERROR_BYTES_MAX, Ending, Enqueue, EnqueueError, Enqueued, FailedAttempt, Finish,
-    Finished, FinishedJob, JobError, JobId, LeaseError, NewJob, QueueEvent, QueueId, RetryJob,
-    Start,
-};
 use crate::jobs::leases::check_leases;
+use crate::jobs::new_job::{NewJob, Start};
 use crate::jobs::partition::{
     Attempts, Blocked, Cx, Dead, DeadJob, Due, Events, GATHERED, Groups, Job, Jobs, Partition,
     Running, RunningJob, Waiting, WaitingJob,
 };
 use crate::jobs::pieces::release_pieces;
+use crate::jobs::queue::QueueId;
+use crate::jobs::types::{
+    ERROR_BYTES_MAX, Ending, Enqueue, EnqueueError, Enqueued, FailedAttempt, Finish, Finished,
+    FinishedJob, JobError, JobId, LeaseError, QueueEvent,
+};
 
 /// Error text of a job whose lease has expired.
 const LEASE_ENDED: &str = "the lease ended: the worker is gone, or did not extend it in time";
@@ -35,8 +36,10 @@ pub(super) enum JobState {
     Dead(DeadJob),
 }
 
-impl Handle<Finish> for Partition {
-    fn handle(&mut self, finish: Finish, cx: &mut Cx<'_>) -> Result<Finished, LeaseError> {
+#[handlers(endings)]
+impl Partition {
+    #[command(4, frees_space)]
+    fn handle_finish(&mut self, finish: Finish, cx: &mut Context) -> Result<Finished, LeaseError> {
         check_leases(finish.jobs.len(), finish.jobs.iter().map(|it| &it.checkpoint))?;
 
         let was = self.takeable(cx);
@@ -44,11 +47,11 @@ impl Handle<Finish> for Partition {
         self.announce(was, cx);
         Ok(Finished { counted })
     }
-}
 
-impl Handle<CancelJob> for Partition {
-    fn handle(&mut self, cancel: CancelJob, cx: &mut Cx<'_>) -> Result<(), JobError> {
-        let id = cancel.job;
+    /// Cancels a job. One that runs ends when its worker says so, or its lease does; a dead letter is discarded.
+    #[command(6, frees_space)]
+    fn cancel_job(&mut self, cx: &mut Context, job: JobId) -> Result<(), JobError> {
+        let id = job;
         let job = cx.get::<Jobs>(&id).ok_or(JobError::Unknown)?;
         if let Some(running) = cx.get::<Running>(&id) {
             cx.put::<Running>(&id, &RunningJob { is_cancelled: true, ..running });
@@ -60,11 +63,11 @@ impl Handle<CancelJob> for Partition {
         self.announce(was, cx);
         Ok(())
     }
-}
 
-impl Handle<RetryJob> for Partition {
-    fn handle(&mut self, retry: RetryJob, cx: &mut Cx<'_>) -> Result<(), JobError> {
-        let id = retry.job;
+    /// Makes a dead letter a job again, with all its attempts.
+    #[command(7)]
+    fn retry_job(&mut self, cx: &mut Context, job: JobId) -> Result<(), JobError> {
+        let id = job;
         let job = cx.get::<Jobs>(&id).ok_or(JobError::Unknown)?;
         let dead = cx.get::<Dead>(&id).ok_or(JobError::Alive)?;
 
@@ -72,6 +75,66 @@ impl Handle<RetryJob> for Partition {
         self.revive(id, &job, dead, cx);
         self.announce(was, cx);
         Ok(())
+    }
+
+    /// Enqueues a dead letter of another queue, ready at once. Its attempts go on counting.
+    #[command(13)]
+    fn take_over(
+        &mut self,
+        cx: &mut Context,
+        /// The job, with its source.
+        job: NewJob,
+        /// Its attempts so far.
+        attempts: u32,
+    ) -> Result<Enqueued, EnqueueError> {
+        let (id, has_source) = (job.id, job.source.is_some());
+        let jobs = vec![NewJob { start: Start::After(0), ..job }];
+        let enqueued = self.handle(Enqueue { jobs }, cx)?;
+        if has_source && !enqueued.jobs[0].is_duplicate {
+            let past = Attempts { count: attempts, ..Attempts::default() };
+            cx.put::<Waiting>(&id, &WaitingJob { past, until: None });
+        }
+        Ok(enqueued)
+    }
+
+    /// Takes back a job that was handed over to a queue that does not exist any more. A partition tells itself so.
+    #[command(12, frees_space)]
+    fn take_back(
+        &mut self,
+        cx: &mut Context,
+        id: JobId,
+        /// The job as it was.
+        job: Job,
+        /// The history of its attempts, if it is a dead letter. Otherwise it waits again.
+        past: Option<Attempts>,
+    ) {
+        // This queue was deleted with all its jobs.
+        if !self.is_open(cx) {
+            release_pieces(id, &job.payload, cx);
+            return;
+        }
+        // The sender has enqueued the job again.
+        if cx.get::<Jobs>(&id).is_some() {
+            return;
+        }
+        let was = self.takeable(cx);
+        self.jobs_from = self.jobs_from.min(id);
+        cx.put::<Jobs>(&id, &job);
+        match past {
+            Some(past) => {
+                let error = past.error.as_deref().unwrap_or_default();
+                let error = format!("there is no queue for dead letters any more; {error}");
+                self.bury(id, failed(past, error), cx);
+            }
+            None => self.offer(id, &job, cx),
+        }
+        if let Some(seconds) = self.settings.retention_seconds {
+            self.schedule_wake_up(
+                job.enqueued_at + Duration::from_secs(seconds.into()) + GATHERED,
+                cx,
+            );
+        }
+        self.announce(was, cx);
     }
 }
 
@@ -301,72 +364,5 @@ impl Partition {
             Some(attempts) => cx.send_or(&to, &TakeOver { job: new, attempts }, &back),
             None => cx.send_or(&to, &Enqueue { jobs: vec![new] }, &back),
         }
-    }
-}
-
-/// Enqueues a dead letter of another queue, ready at once. Its attempts go on counting.
-#[data]
-pub struct TakeOver {
-    /// The job, with its source.
-    pub job: NewJob,
-    /// Its attempts so far.
-    pub attempts: u32,
-}
-
-impl Handle<TakeOver> for Partition {
-    fn handle(&mut self, over: TakeOver, cx: &mut Cx<'_>) -> Result<Enqueued, EnqueueError> {
-        let (id, has_source) = (over.job.id, over.job.source.is_some());
-        let jobs = vec![NewJob { start: Start::After(0), ..over.job }];
-        let enqueued = self.handle(Enqueue { jobs }, cx)?;
-        if has_source && !enqueued.jobs[0].is_duplicate {
-            let past = Attempts { count: over.attempts, ..Attempts::default() };
-            cx.put::<Waiting>(&id, &WaitingJob { past, until: None });
-        }
-        Ok(enqueued)
-    }
-}
-
-/// Takes back a job that was handed over to a queue that does not exist any more. A partition tells itself so.
-#[data]
-pub struct TakeBack {
-    /// Which one.
-    pub id: JobId,
-    /// The job as it was.
-    pub job: Job,
-    /// The history of its attempts, if it is a dead letter. Otherwise it waits again.
-    pub past: Option<Attempts>,
-}
-
-impl Handle<TakeBack> for Partition {
-    fn handle(&mut self, back: TakeBack, cx: &mut Cx<'_>) -> Result<(), Never> {
-        let TakeBack { id, job, past } = back;
-        // This queue was deleted with all its jobs.
-        if !self.is_open(cx) {
-            release_pieces(id, &job.payload, cx);
-            return Ok(());
-        }
-        // The sender has enqueued the job again.
-        if cx.get::<Jobs>(&id).is_some() {
-            return Ok(());
-        }
-        let was = self.takeable(cx);
-        self.jobs_from = self.jobs_from.min(id);
-        cx.put::<Jobs>(&id, &job);
-        match past {
-            Some(past) => {
-                let error = past.error.as_deref().unwrap_or_default();
-                let error = format!("there is no queue for dead letters any more; {error}");
-                self.bury(id, failed(past, error), cx);
-            }
-            None => self.offer(id, &job, cx),
-        }
-        if let Some(seconds) = self.settings.retention_seconds {
-            self.schedule_wake_up(
-                job.enqueued_at + Duration::from_secs(seconds.into()) + GATHERED,
-                cx,
-            );
-        }
-        self.announce(was, cx);
-        Ok(())
     }
 }

@@ -2,19 +2,19 @@
 
 use std::time::Duration;
 
-use entity::{Handle, Never};
+use entity::{Context, handlers};
 
-use crate::jobs::api::{
-    CHECKPOINT_BYTES_MAX, Extend, Extended, Extension, JobId, LEASE_SECONDS_MAX, LEASES_MAX, Lease,
-    LeaseError, LeaseState, PAYLOAD_BYTES_MAX, QueueError, Release, Renew, TAKEN_MAX, Take, Taken,
-    TakenJob, WorkerId,
-};
 use crate::jobs::endings::JobState;
 use crate::jobs::partition::{
     Attempts, Blocked, Cx, Due, Groups, Job, Jobs, PRIORITIES, Partition, Queued, Ready, Running,
     RunningJob, Waiting, WaitingJob, after,
 };
 use crate::jobs::pieces::long_payload;
+use crate::jobs::types::{
+    CHECKPOINT_BYTES_MAX, Extend, Extended, Extension, JobId, LEASE_SECONDS_MAX, LEASES_MAX, Lease,
+    LeaseError, LeaseState, PAYLOAD_BYTES_MAX, QueueError, Release, Renew, TAKEN_MAX, Take, Taken,
+    TakenJob, WorkerId,
+};
 
 /// Most bytes of jobs in a [`Taken`]: a reply has 64,000. The longest job fits.
 const TAKEN_BYTES_MAX: usize = 60_000;
@@ -22,8 +22,10 @@ const TAKEN_BYTES_MAX: usize = 60_000;
 /// Overhead of a job in a reply, in bytes, rounded up.
 const TAKEN_JOB_BYTES: usize = 200;
 
-impl Handle<Take> for Partition {
-    fn handle(&mut self, take: Take, cx: &mut Cx<'_>) -> Result<Taken, QueueError> {
+#[handlers(leases)]
+impl Partition {
+    #[command(2, frees_space)]
+    fn handle_take(&mut self, take: Take, cx: &mut Context) -> Result<Taken, QueueError> {
         if !self.is_open(cx) {
             return Err(QueueError::Unknown);
         }
@@ -43,6 +45,46 @@ impl Handle<Take> for Partition {
         }
         self.report_permits(cx);
         Ok(Taken { jobs: taking.jobs, left: self.takeable(cx) })
+    }
+
+    #[command(3, frees_space)]
+    fn handle_extend(&mut self, extend: Extend, cx: &mut Context) -> Result<Extended, LeaseError> {
+        check_extensions(&extend.leases)?;
+
+        let was = self.takeable(cx);
+        let leases = extend.leases.into_iter().map(|it| self.extend(it, cx)).collect();
+        self.announce(was, cx);
+        Ok(Extended { leases })
+    }
+
+    #[command(14, frees_space)]
+    fn handle_renew(&mut self, renew: Renew, cx: &mut Context) -> Result<Extended, LeaseError> {
+        check_extensions(&renew.leases)?;
+
+        let was = self.takeable(cx);
+        let leases = renew.leases.into_iter().map(|it| self.renew(it, cx)).collect();
+        self.announce(was, cx);
+        Ok(Extended { leases })
+    }
+
+    #[command(5, frees_space)]
+    fn release(&mut self, release: Release, cx: &mut Context) {
+        let was = self.takeable(cx);
+        let from = release.cursor.unwrap_or(JobId::MIN);
+        let limit = self.moved_max();
+        let rows = cx.scan::<Running>(&from, limit);
+        let next = rows.last().filter(|_| rows.len() == limit).map(|(id, _)| *id);
+        for (id, running) in rows {
+            let is_gone = |it: WorkerId| it.node == release.node && Some(it.life) != release.living;
+            if running.worker.is_some_and(is_gone) {
+                self.expire(id, running, cx);
+            }
+        }
+        if let Some(last) = next {
+            let cursor = Some(after(last));
+            cx.wake_at(cx.now(), &Release { cursor, ..release });
+        }
+        self.announce(was, cx);
     }
 }
 
@@ -191,28 +233,6 @@ impl Partition {
     }
 }
 
-impl Handle<Extend> for Partition {
-    fn handle(&mut self, extend: Extend, cx: &mut Cx<'_>) -> Result<Extended, LeaseError> {
-        check_extensions(&extend.leases)?;
-
-        let was = self.takeable(cx);
-        let leases = extend.leases.into_iter().map(|it| self.extend(it, cx)).collect();
-        self.announce(was, cx);
-        Ok(Extended { leases })
-    }
-}
-
-impl Handle<Renew> for Partition {
-    fn handle(&mut self, renew: Renew, cx: &mut Cx<'_>) -> Result<Extended, LeaseError> {
-        check_extensions(&renew.leases)?;
-
-        let was = self.takeable(cx);
-        let leases = renew.leases.into_iter().map(|it| self.renew(it, cx)).collect();
-        self.announce(was, cx);
-        Ok(Extended { leases })
-    }
-}
-
 fn check_extensions(leases: &[Extension]) -> Result<(), LeaseError> {
     check_leases(leases.len(), leases.iter().map(|it| &it.checkpoint))?;
     let long = leases.iter().find(|it| it.seconds > LEASE_SECONDS_MAX);
@@ -280,27 +300,5 @@ impl Partition {
         }
         cx.put::<Running>(&id, &running);
         LeaseState::Held
-    }
-}
-
-impl Handle<Release> for Partition {
-    fn handle(&mut self, release: Release, cx: &mut Cx<'_>) -> Result<(), Never> {
-        let was = self.takeable(cx);
-        let from = release.cursor.unwrap_or(JobId::MIN);
-        let limit = self.moved_max();
-        let rows = cx.scan::<Running>(&from, limit);
-        let next = rows.last().filter(|_| rows.len() == limit).map(|(id, _)| *id);
-        for (id, running) in rows {
-            let is_gone = |it: WorkerId| it.node == release.node && Some(it.life) != release.living;
-            if running.worker.is_some_and(is_gone) {
-                self.expire(id, running, cx);
-            }
-        }
-        if let Some(last) = next {
-            let cursor = Some(after(last));
-            cx.wake_at(cx.now(), &Release { cursor, ..release });
-        }
-        self.announce(was, cx);
-        Ok(())
     }
 }

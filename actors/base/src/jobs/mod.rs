@@ -3,7 +3,6 @@
 //! A queue has partitions, each an entity with its jobs in tables. A job is handed out under a lease, its attempts count
 //! before they begin, and it ends done or as a dead letter.
 
-pub mod api;
 mod endings;
 mod leases;
 pub mod new_job;
@@ -15,11 +14,59 @@ pub mod permits;
 pub mod pieces;
 pub mod queue;
 pub mod repeats;
-mod service;
+mod types;
 pub mod views;
 #[cfg(feature = "simulated")]
 pub mod workload;
 
-pub use owner::{OwnedQueue, QueueOwner, Queues};
-pub use partition::RunningSweep;
-pub use service::service;
+use entity::builtin::prelude::*;
+
+use crate::accounts::api::AccountClosed;
+use crate::jobs::operate::{
+    DropJob, EnqueueJob, InspectJob, InspectJobs, InspectQueues, PauseQueue, RetryDeadLetter,
+    SweepQueue,
+};
+use crate::jobs::owner::CloseAllQueues;
+use crate::jobs::partition::Partition;
+use crate::jobs::types::QueueOwnerId;
+
+pub use owner::{QueueOwner, Queues};
+
+/// What other services and plugins may use.
+pub mod api {
+    pub use super::endings::*;
+    pub use super::new_job::*;
+    pub use super::owner::*;
+    pub use super::partition::*;
+    pub use super::permits::*;
+    pub use super::pieces::*;
+    pub use super::queue::*;
+    pub use super::repeats::*;
+    pub use super::types::*;
+    pub use super::views::*;
+}
+
+/// Entities, subscriptions, routes of job queues.
+pub fn service() -> Service {
+    let queues = Permission::of("jobs").read_only().naming(&["is_paused", "sweep"]);
+    // Payloads are the data and the orders of every system, such as mails.
+    let payloads = Permission::ALL.sampled().naming(&["job"]);
+    let reads = Permission::ALL.auditing_access();
+    let jobs = "/v2/operator/queues/{queue}/jobs";
+    let job = "/v2/operator/queues/{queue}/jobs/{job}";
+    let pause = "/v2/operator/queues/{queue}/pause";
+    let retry = "/v2/operator/queues/{queue}/jobs/{job}/retry";
+    let sweep = "/v2/operator/queues/{queue}/sweep";
+    Service::new("jobs")
+        .entity::<Partition>()
+        .entity::<QueueOwner>()
+        .on(|it: &AccountClosed| vec![(QueueOwnerId(it.user.0), CloseAllQueues { is_last: false })])
+        .route(Route::operation::<InspectQueues>(Method::Get, "/v2/operator/queues").scope(queues))
+        .route(Route::operation::<InspectJobs>(Method::Get, jobs).scope(reads))
+        .route(Route::operation::<EnqueueJob>(Method::Post, jobs).scope(payloads).creates())
+        .route(Route::operation::<PauseQueue>(Method::Put, pause).scope(queues))
+        .route(Route::operation::<SweepQueue>(Method::Post, sweep).scope(queues))
+        .route(Route::operation::<InspectJob>(Method::Get, job).scope(reads))
+        .route(Route::operation::<RetryDeadLetter>(Method::Post, retry).scope(queues))
+        .route(Route::operation::<DropJob>(Method::Delete, job).scope(queues))
+}

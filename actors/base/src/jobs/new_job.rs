@@ -2,13 +2,15 @@
 
 use std::panic::resume_unwind;
 
+use entity::Key;
+use entity::builtin::prelude::*;
 use entity::kind::JsonType;
 use entity::transaction::{Limit, UnwindReason};
-use entity::{Context, Entity, Id, Key, Time, data};
 
-use crate::jobs::api::{
-    Enqueue, EnqueueError, GROUP_BYTES_MAX, JobId, PAYLOAD_BYTES_MAX, PartitionId, QueueId,
-    UNIQUE_BYTES_MAX, UNIQUE_SECONDS_MAX,
+use crate::jobs::queue::{PartitionId, QueueId};
+use crate::jobs::types::{
+    Enqueue, EnqueueError, GROUP_BYTES_MAX, JobId, PAYLOAD_BYTES_MAX, UNIQUE_BYTES_MAX,
+    UNIQUE_SECONDS_MAX,
 };
 
 /// A job that is to be enqueued.

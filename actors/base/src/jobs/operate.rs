@@ -2,31 +2,22 @@
 
 use std::collections::BTreeMap;
 
-use entity::{Operating, Operation, ProblemClass, Refusal, Stop, Time, data};
+use entity::builtin::prelude::*;
 
 use crate::dated::Dated;
-use crate::jobs::api::{
-    CancelJob, ControlQueue, Counts, Enqueue, EnqueueError, EnqueuedJob, IsControlApplied,
-    JobError, JobId, JobView, ListJobs, ListQueues, ListedJobs, NewJob, PartitionId, PartitionView,
-    Pause, Priority, QueueId, QueueOwnerId, ReadJob, ReadPartition, RetryJob, Start, StartSweep,
-    Sweep, SweepError, SweepView,
+use crate::jobs::endings::{CancelJob, RetryJob};
+use crate::jobs::new_job::{NewJob, Priority, Start};
+use crate::jobs::owner::ListQueues;
+use crate::jobs::partition::{
+    ControlQueue, IsControlApplied, ListJobs, Pause, ReadPartition, StartSweep,
 };
+use crate::jobs::queue::{PartitionId, QueueId};
+use crate::jobs::types::{
+    Enqueue, EnqueueError, EnqueuedJob, JobError, JobId, QueueOwnerId, Sweep, SweepError,
+};
+use crate::jobs::views::{Counts, JobView, ListedJobs, PartitionView, ReadJob, SweepView};
 use crate::outcome::{PARTLY_DONE, UNFINISHED, await_messages, partly_done};
 use crate::page::{PageLimit, page};
-
-/// Asks for the queues of the system, or of an account, with their counts.
-#[data]
-pub struct InspectQueues {
-    /// Of which account; of the system when not given.
-    #[serde(default)]
-    pub account: Option<QueueOwnerId>,
-    /// The `next` of the page before; the first page when not given.
-    #[serde(default)]
-    pub cursor: Option<QueueId>,
-    /// Most queues wanted: 1 to 100, 20 when not given.
-    #[serde(default)]
-    pub limit: PageLimit,
-}
 
 /// Queues for operators.
 #[data]
@@ -55,30 +46,34 @@ pub struct QueueStatus {
     pub silent_partitions: u32,
 }
 
-impl Operation for InspectQueues {
-    type Reply = QueueStatusPage;
-
-    fn problems() -> Vec<ProblemClass> {
-        Vec::new()
+/// Asks for the queues of the system, or of an account, with their counts.
+#[operation]
+async fn inspect_queues(
+    cx: &RequestContext,
+    /// Of which account; of the system when not given.
+    #[serde(default)]
+    account: Option<QueueOwnerId>,
+    /// The `next` of the page before; the first page when not given.
+    #[serde(default)]
+    cursor: Option<QueueId>,
+    /// Most queues wanted: 1 to 100, 20 when not given.
+    #[serde(default)]
+    limit: PageLimit,
+) -> Result<QueueStatusPage, Problem> {
+    let owner = account.unwrap_or(QueueOwnerId::SYSTEM);
+    let list = ListQueues { prefix: String::new(), cursor: cursor.clone(), limit };
+    let list = cx.try_ask(&owner, &list).await?.unwrap_or_else(|never| match never {});
+    let partitions: Vec<_> = list.queues.iter().flat_map(QueueId::partitions).collect();
+    let asked = partitions.iter().map(|it| (it.clone(), ReadPartition {}));
+    let answers = cx.ask_reachable(asked).await?;
+    let mut queues: BTreeMap<QueueId, QueueStatus> = BTreeMap::new();
+    for (partition, answer) in partitions.iter().zip(answers) {
+        // One that was deleted a moment ago is not there any more.
+        let Ok(view) = answer.transpose() else { continue };
+        let status = queues.entry(partition.queue().clone());
+        status.or_insert_with(|| QueueStatus::new(partition.queue().clone())).add(view);
     }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<QueueStatusPage, Stop> {
-        let owner = self.account.unwrap_or(QueueOwnerId::SYSTEM);
-        let list =
-            ListQueues { prefix: String::new(), cursor: self.cursor.clone(), limit: self.limit };
-        let list = cx.ask(&owner, &list)?.unwrap_or_else(|never| match never {});
-        let partitions: Vec<_> = list.queues.iter().flat_map(QueueId::partitions).collect();
-        let asked = partitions.iter().map(|it| (it.clone(), ReadPartition {}));
-        let answers = cx.ask_reachable(asked)?;
-        let mut queues: BTreeMap<QueueId, QueueStatus> = BTreeMap::new();
-        for (partition, answer) in partitions.iter().zip(answers) {
-            // One that was deleted a moment ago is not there any more.
-            let Ok(view) = answer.transpose() else { continue };
-            let status = queues.entry(partition.queue().clone());
-            status.or_insert_with(|| QueueStatus::new(partition.queue().clone())).add(view);
-        }
-        Ok(QueueStatusPage { items: queues.into_values().collect(), next: list.next })
-    }
+    Ok(QueueStatusPage { items: queues.into_values().collect(), next: list.next })
 }
 
 impl QueueStatus {
@@ -99,21 +94,6 @@ impl QueueStatus {
     }
 }
 
-/// Asks for the running jobs or the dead letters of a queue, the oldest first.
-#[data]
-pub struct InspectJobs {
-    /// Which queue.
-    pub queue: QueueId,
-    /// Which of its jobs.
-    pub of: ListedJobs,
-    /// The `next` of the page before; the first page when not given.
-    #[serde(default)]
-    pub cursor: Option<JobId>,
-    /// Most jobs wanted: 1 to 100, 20 when not given.
-    #[serde(default)]
-    pub limit: PageLimit,
-}
-
 /// Jobs of a queue for operators.
 #[data]
 pub struct JobPage {
@@ -125,24 +105,30 @@ pub struct JobPage {
     pub silent_partitions: u32,
 }
 
-impl Operation for InspectJobs {
-    type Reply = JobPage;
-
-    fn problems() -> Vec<ProblemClass> {
-        Vec::new()
-    }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<JobPage, Stop> {
-        let list = ListJobs { of: self.of, cursor: self.cursor, limit: self.limit };
-        let lists = cx.ask_reachable(self.queue.partitions().map(|it| (it, list.clone())))?;
-        let silent_partitions = lists.iter().map(|it| u32::from(it.is_none())).sum();
-        let jobs = lists.into_iter().flatten().flatten().flat_map(|it| it.jobs);
-        let by_age: BTreeMap<JobId, JobView> = jobs.map(|it| (it.job, it)).collect();
-        // A partition tells as many as are wanted: more of them than that are a sign of another page.
-        let (jobs, next) = page(by_age.into_iter().collect(), self.limit.items());
-        let jobs = jobs.into_iter().map(|(_, it)| it).collect();
-        Ok(JobPage { items: jobs, next, silent_partitions })
-    }
+/// Asks for the running jobs or the dead letters of a queue, the oldest first.
+#[operation]
+async fn inspect_jobs(
+    cx: &RequestContext,
+    /// Which queue.
+    queue: QueueId,
+    /// Which of its jobs.
+    of: ListedJobs,
+    /// The `next` of the page before; the first page when not given.
+    #[serde(default)]
+    cursor: Option<JobId>,
+    /// Most jobs wanted: 1 to 100, 20 when not given.
+    #[serde(default)]
+    limit: PageLimit,
+) -> Result<JobPage, Problem> {
+    let list = ListJobs { of, cursor, limit };
+    let lists = cx.ask_reachable(queue.partitions().map(|it| (it, list.clone()))).await?;
+    let silent_partitions = lists.iter().map(|it| u32::from(it.is_none())).sum();
+    let jobs = lists.into_iter().flatten().flatten().flat_map(|it| it.jobs);
+    let by_age: BTreeMap<JobId, JobView> = jobs.map(|it| (it.job, it)).collect();
+    // A partition tells as many as are wanted: more of them than that are a sign of another page.
+    let (jobs, next) = page(by_age.into_iter().collect(), limit.items());
+    let jobs = jobs.into_iter().map(|(_, it)| it).collect();
+    Ok(JobPage { items: jobs, next, silent_partitions })
 }
 
 /// Enqueues a job by hand.
@@ -163,170 +149,126 @@ pub struct EnqueueJob {
     pub group: Option<String>,
 }
 
-impl Operation for EnqueueJob {
-    type Reply = Dated<EnqueuedJob>;
-
-    fn problems() -> Vec<ProblemClass> {
-        EnqueueError::PROBLEMS.to_vec()
-    }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<Self::Reply, Stop> {
-        let id = JobId(cx.request()?);
-        let Self { queue, payload, priority, start, group } = self.clone();
-        let job = NewJob { priority, start, group, ..NewJob::of_text(id, payload) };
-        let enqueued = cx.call(&job.partition(&queue), &Enqueue { jobs: vec![job] })??;
-        Ok(Dated { created_at: id.0.time(), thing: enqueued.jobs[0] })
-    }
+#[operation(errors(EnqueueError))]
+async fn enqueue_job(
+    request: &EnqueueJob,
+    cx: &RequestContext,
+) -> Result<Dated<EnqueuedJob>, Problem> {
+    let id = JobId(cx.request().await?);
+    let EnqueueJob { queue, payload, priority, start, group } = request.clone();
+    let job = NewJob { priority, start, group, ..NewJob::of_text(id, payload) };
+    let enqueued = cx.call(&job.partition(&queue), &Enqueue { jobs: vec![job] }).await?;
+    Ok(Dated { created_at: id.0.time(), thing: enqueued.jobs[0] })
 }
 
 /// Pauses a queue, or lets it go on. Jobs that run are not interrupted.
-#[data]
-pub struct PauseQueue {
+#[operation(errors(UNFINISHED))]
+async fn pause_queue(
+    cx: &RequestContext,
     /// Which one.
-    pub queue: QueueId,
+    queue: QueueId,
     /// Whether it hands out nothing.
-    pub is_paused: bool,
-}
-
-impl Operation for PauseQueue {
-    type Reply = ();
-
-    fn problems() -> Vec<ProblemClass> {
-        vec![UNFINISHED]
+    is_paused: bool,
+) -> Result<(), Problem> {
+    if control(&queue, &ControlQueue::Pause(is_paused), cx).await? {
+        return Ok(());
     }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<(), Stop> {
-        if control(&self.queue, &ControlQueue::Pause(self.is_paused), cx)? {
-            return Ok(());
-        }
-        let pause = Pause { is_paused: self.is_paused };
-        for partition in self.queue.partitions() {
-            cx.call(&partition, &pause)?.unwrap_or_else(|never| match never {});
-        }
-        Ok(())
+    let pause = Pause { is_paused };
+    for partition in queue.partitions() {
+        cx.try_call(&partition, &pause).await?.unwrap_or_else(|never| match never {});
     }
+    Ok(())
 }
 
 /// Does something with all jobs of a queue, in the background.
-#[data]
-pub struct SweepQueue {
+#[operation(errors(SweepError, PARTLY_DONE, UNFINISHED))]
+async fn sweep_queue(
+    cx: &RequestContext,
     /// Which queue.
-    pub queue: QueueId,
+    queue: QueueId,
     /// The bulk action.
-    pub sweep: Sweep,
-}
-
-impl Operation for SweepQueue {
-    type Reply = ();
-
-    fn problems() -> Vec<ProblemClass> {
-        [SweepError::PROBLEMS, &[PARTLY_DONE, UNFINISHED]].concat()
+    sweep: Sweep,
+) -> Result<(), Problem> {
+    let views = cx.ask_many(queue.partitions().map(|it| (it, ReadPartition {}))).await?;
+    if views.iter().flatten().any(|it| it.sweep.is_some()) {
+        return Err(SweepError::Busy.into());
     }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<(), Stop> {
-        let views = cx.ask_many(self.queue.partitions().map(|it| (it, ReadPartition {})))?;
-        if views.iter().flatten().any(|it| it.sweep.is_some()) {
-            return Err(SweepError::Busy.into());
-        }
-        if control(&self.queue, &ControlQueue::Sweep(self.sweep.clone()), cx)? {
-            return Ok(());
-        }
-        let start = StartSweep { sweep: self.sweep.clone() };
-        cx.call(&self.queue.first_partition(), &start)??;
-        for partition in self.queue.partitions().skip(1) {
-            cx.call(&partition, &start)?.map_err(partly_done)?;
-        }
-        Ok(())
+    if control(&queue, &ControlQueue::Sweep(sweep.clone()), cx).await? {
+        return Ok(());
     }
+    let start = StartSweep { sweep: sweep.clone() };
+    cx.call(&queue.first_partition(), &start).await?;
+    for partition in queue.partitions().skip(1) {
+        cx.try_call(&partition, &start).await?.map_err(partly_done)?;
+    }
+    Ok(())
 }
 
 /// Waits for all partitions, so that a purge spares the jobs that are enqueued after the reply. In a cluster of release 4
 /// it does nothing and yields false: each partition then needs a command of its own.
-fn control(queue: &QueueId, control: &ControlQueue, cx: &mut Operating<'_>) -> Result<bool, Stop> {
+async fn control(
+    queue: &QueueId,
+    control: &ControlQueue,
+    cx: &RequestContext,
+) -> Result<bool, Problem> {
     let first = queue.first_partition();
-    let Some(number) = cx.if_supported(|cx| Ok(cx.call(&first, control)??))? else {
+    let Some(number) = cx.if_supported(cx.call(&first, control)).await? else {
         return Ok(false);
     };
-    await_messages(cx, |cx| {
+    await_messages(cx, async || {
         let others = queue.partitions().skip(1).map(|it| (it, IsControlApplied(number)));
-        Ok(cx.ask_many(others)?.into_iter().all(|Ok(is_applied)| is_applied).then_some(true))
+        Ok(cx.ask_many(others).await?.into_iter().all(|Ok(is_applied)| is_applied).then_some(true))
     })
+    .await
 }
 
 /// Asks for a job of a queue.
-#[data]
-pub struct InspectJob {
+#[operation(errors(JobError))]
+async fn inspect_job(
+    cx: &RequestContext,
     /// Which queue.
-    pub queue: QueueId,
+    queue: QueueId,
     /// Which job.
-    pub job: JobId,
+    job: JobId,
+) -> Result<JobView, Problem> {
+    Ok(find(&queue, job, cx).await?.1)
 }
 
 /// Sends a dead letter again, with all its attempts.
-#[data]
-pub struct RetryDeadLetter {
+#[operation(errors(JobError))]
+async fn retry_dead_letter(
+    cx: &RequestContext,
     /// Which queue.
-    pub queue: QueueId,
+    queue: QueueId,
     /// Which job.
-    pub job: JobId,
+    job: JobId,
+) -> Result<(), Problem> {
+    let (partition, _) = find(&queue, job, cx).await?;
+    cx.call(&partition, &RetryJob { job }).await
 }
 
 /// Cancels a job that waits or runs, or discards a dead letter.
-#[data]
-pub struct DropJob {
+#[operation(errors(JobError))]
+async fn drop_job(
+    cx: &RequestContext,
     /// Which queue.
-    pub queue: QueueId,
+    queue: QueueId,
     /// Which job.
-    pub job: JobId,
-}
-
-impl Operation for InspectJob {
-    type Reply = JobView;
-
-    fn problems() -> Vec<ProblemClass> {
-        JobError::PROBLEMS.to_vec()
-    }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<JobView, Stop> {
-        Ok(find(&self.queue, self.job, cx)?.1)
-    }
-}
-
-impl Operation for RetryDeadLetter {
-    type Reply = ();
-
-    fn problems() -> Vec<ProblemClass> {
-        JobError::PROBLEMS.to_vec()
-    }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<(), Stop> {
-        let (partition, _) = find(&self.queue, self.job, cx)?;
-        Ok(cx.call(&partition, &RetryJob { job: self.job })??)
-    }
-}
-
-impl Operation for DropJob {
-    type Reply = ();
-
-    fn problems() -> Vec<ProblemClass> {
-        JobError::PROBLEMS.to_vec()
-    }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<(), Stop> {
-        let (partition, _) = find(&self.queue, self.job, cx)?;
-        Ok(cx.call(&partition, &CancelJob { job: self.job })??)
-    }
+    job: JobId,
+) -> Result<(), Problem> {
+    let (partition, _) = find(&queue, job, cx).await?;
+    cx.call(&partition, &CancelJob { job }).await
 }
 
 /// Finds a job in any partition: its id does not say which.
-fn find(
+async fn find(
     queue: &QueueId,
     job: JobId,
-    cx: &mut Operating<'_>,
-) -> Result<(PartitionId, JobView), Stop> {
+    cx: &RequestContext,
+) -> Result<(PartitionId, JobView), Problem> {
     let read = |it: PartitionId| (it, ReadJob { job });
     let mut silent = Vec::new();
-    let answers = cx.ask_reachable(queue.partitions().map(read))?;
+    let answers = cx.ask_reachable(queue.partitions().map(read)).await?;
     for (partition, answer) in queue.partitions().zip(answers) {
         match answer {
             Some(Ok(view)) => return Ok((partition, view)),
@@ -335,7 +277,7 @@ fn find(
         }
     }
     // The job may be where nothing has answered. If nothing does now, that is the problem.
-    let answers = cx.ask_many(silent.iter().cloned().map(read))?;
+    let answers = cx.ask_many(silent.iter().cloned().map(read)).await?;
     let found = silent.into_iter().zip(answers).find_map(|(it, job)| Some((it, job.ok()?)));
     found.ok_or_else(|| JobError::Unknown.into())
 }

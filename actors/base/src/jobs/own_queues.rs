@@ -2,13 +2,15 @@
 //!
 //! When one has ended, the queue's partitions know of it: the next command finds it as it should be.
 
-use entity::{Operating, Operation, ProblemClass, Refusal, Stop, data};
+use entity::builtin::prelude::*;
 
 use crate::accounts::api::UserId;
-use crate::jobs::api::{
-    ChangeQueue, CloseQueue, Configure, OpenQueue, QueueClosed, QueueError, QueueId, QueueOwnerId,
-    QueueSettings, QueueView, SettingsError,
+use crate::jobs::owner::{
+    ChangeQueue, CloseQueue, OpenQueue, QueueClosed, QueueSettings, QueueView,
 };
+use crate::jobs::partition::Configure;
+use crate::jobs::queue::QueueId;
+use crate::jobs::types::{QueueError, QueueOwnerId, SettingsError};
 
 /// The text is no name of a queue.
 const NO_NAME: ProblemClass = ProblemClass { status: 422, code: "queue_name" };
@@ -35,75 +37,52 @@ pub struct ReplaceQueue {
     pub labels: Vec<(String, String)>,
 }
 
+#[operation(errors(SettingsError, NO_NAME))]
+async fn create_queue(request: &CreateQueue, cx: &RequestContext) -> Result<QueueView, Problem> {
+    let (owner, queue) = find(&request.name, cx).await?;
+    let CreateQueue { settings, labels, .. } = request.clone();
+    let view = cx.call(&owner, &OpenQueue { queue, settings, labels }).await?;
+    configure(&view, cx).await?;
+    Ok(view)
+}
+
+#[operation(errors(CreateQueue::problems()))]
+async fn replace_queue(request: &ReplaceQueue, cx: &RequestContext) -> Result<QueueView, Problem> {
+    let (owner, queue) = find(&request.name, cx).await?;
+    let ReplaceQueue { settings, labels, .. } = request.clone();
+    let view = cx.call(&owner, &ChangeQueue { queue, settings, labels }).await?;
+    configure(&view, cx).await?;
+    Ok(view)
+}
+
 /// Deletes a queue with all its jobs.
-#[data]
-pub struct DeleteQueue {
+#[operation(errors(QueueError, NO_NAME))]
+async fn delete_queue(
+    cx: &RequestContext,
     /// Its name.
-    pub name: String,
+    name: String,
+) -> Result<QueueClosed, Problem> {
+    let (owner, queue) = find(&name, cx).await?;
+    let closed = cx.call(&owner, &CloseQueue { queue: queue.clone() }).await?;
+    let configure = Configure { settings: None, changed_at: closed.changed_at };
+    for partition in queue.partitions() {
+        cx.try_call(&partition, &configure).await?.unwrap_or_else(|never| match never {});
+    }
+    Ok(closed)
 }
 
-impl Operation for CreateQueue {
-    type Reply = QueueView;
-
-    fn problems() -> Vec<ProblemClass> {
-        [SettingsError::PROBLEMS, &[NO_NAME]].concat()
-    }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<QueueView, Stop> {
-        let (owner, queue) = find(&self.name, cx)?;
-        let Self { settings, labels, .. } = self.clone();
-        let view = cx.call(&owner, &OpenQueue { queue, settings, labels })??;
-        configure(&view, cx)?;
-        Ok(view)
-    }
-}
-
-impl Operation for ReplaceQueue {
-    type Reply = QueueView;
-
-    fn problems() -> Vec<ProblemClass> {
-        CreateQueue::problems()
-    }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<QueueView, Stop> {
-        let (owner, queue) = find(&self.name, cx)?;
-        let Self { settings, labels, .. } = self.clone();
-        let view = cx.call(&owner, &ChangeQueue { queue, settings, labels })??;
-        configure(&view, cx)?;
-        Ok(view)
-    }
-}
-
-impl Operation for DeleteQueue {
-    type Reply = QueueClosed;
-
-    fn problems() -> Vec<ProblemClass> {
-        [QueueError::PROBLEMS, &[NO_NAME]].concat()
-    }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<QueueClosed, Stop> {
-        let (owner, queue) = find(&self.name, cx)?;
-        let closed = cx.call(&owner, &CloseQueue { queue: queue.clone() })??;
-        let configure = Configure { settings: None, changed_at: closed.changed_at };
-        for partition in queue.partitions() {
-            cx.call(&partition, &configure)?.unwrap_or_else(|never| match never {});
-        }
-        Ok(closed)
-    }
-}
-
-fn find(name: &str, cx: &Operating<'_>) -> Result<(QueueOwnerId, QueueId), Stop> {
+fn find(name: &str, cx: &RequestContext) -> Result<(QueueOwnerId, QueueId), Problem> {
     let account = cx.account()?;
     let queue = QueueId::of_account(UserId(account), name);
-    let queue = queue.map_err(|error| Stop::Refused(NO_NAME.because(error.to_string())))?;
+    let queue = queue.map_err(|error| NO_NAME.because(error.to_string()))?;
     Ok((QueueOwnerId(account), queue))
 }
 
-fn configure(view: &QueueView, cx: &mut Operating<'_>) -> Result<(), Stop> {
+async fn configure(view: &QueueView, cx: &RequestContext) -> Result<(), Problem> {
     let (settings, changed_at) = (Some(view.settings.clone()), view.changed_at);
     let configure = Configure { settings, changed_at };
     for partition in view.queue.partitions() {
-        cx.call(&partition, &configure)?.unwrap_or_else(|never| match never {});
+        cx.try_call(&partition, &configure).await?.unwrap_or_else(|never| match never {});
     }
     Ok(())
 }

@@ -2,16 +2,15 @@
 
 use std::time::Duration;
 
-use entity::registry::Rows;
-use entity::{Answer, Context, Entity, Handle, Never, Table, Time, data};
+use entity::builtin::prelude::*;
 
 use crate::accounts::api::UserId;
 use crate::closing::go_on;
-use crate::jobs::api::{
-    Configure, LABELS_BYTES_MAX, LEASE_SECONDS_MAX, QUEUES_MAX, QueueError, QueueId, QueueOwnerId,
-    QueueOwners, SettingsError,
+use crate::jobs::partition::Configure;
+use crate::jobs::queue::{QueueId, first_of};
+use crate::jobs::types::{
+    LABELS_BYTES_MAX, LEASE_SECONDS_MAX, QUEUES_MAX, QueueError, QueueOwnerId, SettingsError,
 };
-use crate::jobs::queue::first_of;
 use crate::page::PageLimit;
 
 /// The context of its handlers.
@@ -27,19 +26,9 @@ pub struct QueueOwner {
     count: u32,
 }
 
-impl Entity for QueueOwner {
-    type Kind = QueueOwners;
-    type Tables = (Rows<Queues>,);
-}
-
-/// Its queues.
-pub enum Queues {}
-
-impl Table for Queues {
-    const NAME: &'static str = "queues";
-    const TAG: u8 = 1;
-    type Key = QueueId;
-    type Row = OwnedQueue;
+tables! {
+    /// Its queues.
+    1: pub Queues "queues": QueueId => OwnedQueue;
 }
 
 /// A queue of an owner.
@@ -66,9 +55,22 @@ impl OwnedQueue {
     }
 }
 
-impl Handle<OpenQueue> for QueueOwner {
-    fn handle(&mut self, open: OpenQueue, cx: &mut Cx<'_>) -> Result<QueueView, SettingsError> {
-        let OpenQueue { queue, settings, labels } = open;
+#[actor("jobs.owner", key = QueueOwnerId, tables(Queues))]
+impl QueueOwner {
+    /// Creates a queue of an account. A repeat with the same settings changes nothing.
+    ///
+    /// The partition learns of it by a message. [`CreateQueue`](crate::jobs::own_queues::CreateQueue) waits for that.
+    #[command(1)]
+    fn open_queue(
+        &mut self,
+        cx: &mut Context,
+        /// Its name.
+        queue: QueueId,
+        /// How it hands out jobs.
+        settings: QueueSettings,
+        /// The metadata of a protocol adapter: names and values, at most 16,000 bytes together.
+        labels: Vec<(String, String)>,
+    ) -> Result<QueueView, SettingsError> {
         check(&queue, &settings, &labels, cx)?;
         if let Some(found) = cx.get::<Queues>(&queue) {
             let is_same = found.settings == settings && found.labels == labels;
@@ -82,74 +84,77 @@ impl Handle<OpenQueue> for QueueOwner {
         let (created_at, changed_at) = (cx.now(), cx.now());
         Ok(set(queue, OwnedQueue { settings, labels, created_at, changed_at }, cx))
     }
-}
 
-impl Handle<ChangeQueue> for QueueOwner {
-    fn handle(&mut self, change: ChangeQueue, cx: &mut Cx<'_>) -> Result<QueueView, SettingsError> {
-        let ChangeQueue { queue, settings, labels } = change;
+    /// Replaces settings and labels of a queue.
+    #[command(2)]
+    fn change_queue(
+        &mut self,
+        cx: &mut Context,
+        queue: QueueId,
+        /// The new settings.
+        settings: QueueSettings,
+        /// The new labels: at most 16,000 bytes together.
+        labels: Vec<(String, String)>,
+    ) -> Result<QueueView, SettingsError> {
         check(&queue, &settings, &labels, cx)?;
         let found = cx.get::<Queues>(&queue).ok_or(SettingsError::Unknown)?;
         let (created_at, changed_at) = (found.created_at, cx.now());
         Ok(set(queue, OwnedQueue { settings, labels, created_at, changed_at }, cx))
     }
-}
 
-impl Handle<CloseQueue> for QueueOwner {
-    fn handle(&mut self, close: CloseQueue, cx: &mut Cx<'_>) -> Result<QueueClosed, QueueError> {
-        cx.get::<Queues>(&close.queue).ok_or(QueueError::Unknown)?;
+    /// Deletes a queue of an account with all its jobs.
+    #[command(3, frees_space)]
+    fn close_queue(&mut self, cx: &mut Context, queue: QueueId) -> Result<QueueClosed, QueueError> {
+        cx.get::<Queues>(&queue).ok_or(QueueError::Unknown)?;
         let changed_at = cx.now();
 
         self.count -= 1;
-        cx.remove::<Queues>(&close.queue);
-        cx.send_many(close.queue.partitions(), &Configure { settings: None, changed_at });
+        cx.remove::<Queues>(&queue);
+        cx.send_many(queue.partitions(), &Configure { settings: None, changed_at });
         Ok(QueueClosed { changed_at })
     }
-}
 
-impl Handle<CloseAllQueues> for QueueOwner {
-    fn handle(&mut self, all: CloseAllQueues, cx: &mut Cx<'_>) -> Result<(), Never> {
+    #[command(5, frees_space)]
+    fn close_all_queues(&mut self, all: CloseAllQueues, cx: &mut Context) {
         let queues = cx.scan_all::<Queues>(PAGE);
         for (queue, _) in &queues {
             self.handle(CloseQueue { queue: queue.clone() }, cx).expect("it was just read");
         }
 
         go_on(!queues.is_empty(), all.is_last, |is_last| CloseAllQueues { is_last }, cx);
-        Ok(())
     }
-}
 
-impl Handle<NoteQueue> for QueueOwner {
-    fn handle(&mut self, note: NoteQueue, cx: &mut Cx<'_>) -> Result<(), Never> {
-        if note.queue.is_valid() && cx.get::<Queues>(&note.queue).is_none() {
+    /// Notes that the system has a queue: its first job has come. A repeat changes nothing.
+    #[command(4)]
+    fn note_queue(&mut self, cx: &mut Context, queue: QueueId) {
+        if queue.is_valid() && cx.get::<Queues>(&queue).is_none() {
             self.count += 1;
             let (settings, created_at) = (QueueSettings::default(), cx.now());
             let row = OwnedQueue { settings, labels: vec![], created_at, changed_at: created_at };
-            cx.put::<Queues>(&note.queue, &row);
+            cx.put::<Queues>(&queue, &row);
         }
-        Ok(())
     }
-}
 
-impl Answer<ListQueues> for QueueOwner {
-    fn answer(&self, list: ListQueues, view: &Cx<'_>) -> Result<QueueList, Never> {
-        let (prefix, limit) = (first_of(account(view), &list.prefix), list.limit.items());
+    #[query(1)]
+    fn list_queues(&self, list: ListQueues, cx: &Context) -> QueueList {
+        let (prefix, limit) = (first_of(account(cx), &list.prefix), list.limit.items());
         let from = list.cursor.clone().map_or(prefix.clone(), |it| it.max(prefix.clone()));
         // One more because of the cursor, which is not wanted again, and one that tells whether more follow.
-        let rows = view.scan::<Queues>(&from, limit + 2).into_iter().map(|(queue, _)| queue);
+        let rows = cx.scan::<Queues>(&from, limit + 2).into_iter().map(|(queue, _)| queue);
         let is_wanted =
             |it: &QueueId| Some(it) != list.cursor.as_ref() && it.name().starts_with(&list.prefix);
         let mut queues: Vec<_> = rows.filter(is_wanted).collect();
         let is_cut = queues.len() > limit;
         queues.truncate(limit);
         let next = queues.last().filter(|_| is_cut).cloned();
-        Ok(QueueList { queues, next })
+        QueueList { queues, next }
     }
-}
 
-impl Answer<ReadQueue> for QueueOwner {
-    fn answer(&self, read: ReadQueue, view: &Cx<'_>) -> Result<QueueView, QueueError> {
-        let found = view.get::<Queues>(&read.queue).ok_or(QueueError::Unknown)?;
-        Ok(found.view(read.queue))
+    /// Asks for the settings of a queue.
+    #[query(2)]
+    fn read_queue(&self, cx: &Context, queue: QueueId) -> Result<QueueView, QueueError> {
+        let found = cx.get::<Queues>(&queue).ok_or(QueueError::Unknown)?;
+        Ok(found.view(queue))
     }
 }
 
@@ -185,50 +190,12 @@ fn set(queue: QueueId, row: OwnedQueue, cx: &mut Cx<'_>) -> QueueView {
 
 // Commands and queries of the owners of queues.
 
-/// Creates a queue of an account. A repeat with the same settings changes nothing.
-///
-/// The partition learns of it by a message. [`CreateQueue`](crate::jobs::own_queues::CreateQueue) waits for that.
-#[data]
-pub struct OpenQueue {
-    /// Its name.
-    pub queue: QueueId,
-    /// How it hands out jobs.
-    pub settings: QueueSettings,
-    /// The metadata of a protocol adapter: names and values, at most 16,000 bytes together.
-    pub labels: Vec<(String, String)>,
-}
-
-/// Replaces settings and labels of a queue.
-#[data]
-pub struct ChangeQueue {
-    /// Which one.
-    pub queue: QueueId,
-    /// The new settings.
-    pub settings: QueueSettings,
-    /// The new labels: at most 16,000 bytes together.
-    pub labels: Vec<(String, String)>,
-}
-
-/// Deletes a queue of an account with all its jobs.
-#[data]
-pub struct CloseQueue {
-    /// Which one.
-    pub queue: QueueId,
-}
-
 /// A queue that was deleted.
 #[data]
 #[derive(Copy)]
 pub struct QueueClosed {
     /// The time of the last change.
     pub changed_at: Time,
-}
-
-/// Notes that the system has a queue: its first job has come. A repeat changes nothing.
-#[data]
-pub struct NoteQueue {
-    /// Which one.
-    pub queue: QueueId,
 }
 
 /// Asks for the queues of an owner, in the order of their names.
@@ -251,13 +218,6 @@ pub struct QueueList {
     pub queues: Vec<QueueId>,
     /// The cursor of the next page, if there is one.
     pub next: Option<QueueId>,
-}
-
-/// Asks for the settings of a queue.
-#[data]
-pub struct ReadQueue {
-    /// Which one.
-    pub queue: QueueId,
 }
 
 /// A queue as its owner sees it.

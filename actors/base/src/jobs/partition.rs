@@ -5,21 +5,23 @@
 
 use std::time::Duration;
 
-use entity::registry::{Items, Rows};
-use entity::{Answer, Context, Entity, Handle, Id, Never, Stream, Table, Time, data};
+use entity::builtin::prelude::*;
 
-use crate::jobs::api::{
-    Configure, Counts, ENQUEUED_MAX, Enqueue, EnqueueError, Enqueued, EnqueuedJob, JobError, JobId,
-    JobList, JobStage, JobView, LeaseView, ListJobs, ListedJobs, Look, NewJob, NoteQueue,
-    PREVIEW_BYTES_MAX, PartitionView, Partitions, Pause, Priority, Progress, QueueError,
-    QueueEvent, QueueId, QueueOwnerId, QueueSettings, ReadJob, ReadPartition, Start, StartSweep,
-    Sweep, SweepError, SweepView, Unique, WorkerId,
-};
 use crate::jobs::endings::JobState;
+use crate::jobs::new_job::{NewJob, Priority, Start, Unique};
+use crate::jobs::owner::{NoteQueue, QueueSettings};
 use crate::jobs::permits::Permits;
 use crate::jobs::pieces::{Pieces, Unclaimed, claim_pieces};
+use crate::jobs::queue::{PartitionId, QueueId};
 use crate::jobs::repeats::{TAKE_PREFIX, Takes};
-use crate::page::page;
+use crate::jobs::types::{
+    ENQUEUED_MAX, Enqueue, EnqueueError, Enqueued, EnqueuedJob, JobError, JobId, PREVIEW_BYTES_MAX,
+    Progress, QueueError, QueueEvent, QueueOwnerId, Sweep, SweepError, WorkerId,
+};
+use crate::jobs::views::{
+    Counts, JobList, JobStage, JobView, LeaseView, ListedJobs, PartitionView, ReadJob, SweepView,
+};
+use crate::page::{PageLimit, page};
 
 /// The context of its handlers.
 pub(super) type Cx<'a> = Context<'a, Partition>;
@@ -58,43 +60,36 @@ pub(super) const PRIORITIES: [Priority; 4] =
 #[data]
 #[derive(Copy, Default)]
 pub struct Lane {
-    /// How many.
     pub(super) count: u64,
     /// None has a smaller number. What was removed before it need not be read again.
     pub(super) from: u64,
 }
 
-impl Entity for Partition {
-    type Kind = Partitions;
-    type Tables = (
-        Rows<Jobs>,
-        Rows<Ready>,
-        Rows<Waiting>,
-        Rows<Running>,
-        Rows<Dead>,
-        Rows<Due>,
-        Rows<Groups>,
-        Rows<Blocked>,
-        Rows<Uniques>,
-        Rows<UniquesDue>,
-        Items<Events>,
-        Rows<Purged>,
-        Rows<Pieces>,
-        Rows<Unclaimed>,
-        Rows<Takes>,
-        Rows<Permits>,
-        Rows<AppliedControls>,
-    );
-}
-
-/// All jobs, by their ids.
-pub enum Jobs {}
-
-impl Table for Jobs {
-    const NAME: &'static str = "jobs";
-    const TAG: u8 = 1;
-    type Key = JobId;
-    type Row = Job;
+tables! {
+    /// All jobs, by their ids.
+    1: pub Jobs "jobs": JobId => Job;
+    /// Jobs that can be taken: by priority, then by number.
+    2: pub Ready "ready": (u8, u64) => Queued;
+    /// Jobs that wait for their time, or for another attempt. Those that were never taken and could be are not here.
+    3: pub Waiting "waiting": JobId => WaitingJob;
+    /// Jobs that run.
+    4: pub Running "running": JobId => RunningJob;
+    /// Dead letters.
+    5: pub Dead "dead": JobId => DeadJob;
+    /// Times at which something is to be done with a job.
+    6: pub Due "due": (Time, JobId) => ();
+    /// Groups that have jobs.
+    7: pub Groups "groups": String => Group;
+    /// Jobs that wait for others of their group, by its name and their numbers.
+    8: pub Blocked "blocked": (String, u64) => Queued;
+    /// Deduplication keys within their windows.
+    9: pub Uniques "uniques": String => UniqueJob;
+    /// When windows of deduplication keys and of [`Takes`] end.
+    10: pub UniquesDue "uniques_due": (Time, String) => ();
+    /// Number of the last job before the last purge: deduplication keys up to it do not count. Kept while there are keys.
+    12: pub Purged "purged": () => u64;
+    /// The number of the last control that was carried out; one row at most.
+    17: pub AppliedControls "applied_controls": () => u64;
 }
 
 /// A job as it was enqueued.
@@ -109,16 +104,6 @@ pub struct Job {
     pub(super) source: Option<QueueId>,
 }
 
-/// Jobs that can be taken: by priority, then by number.
-pub enum Ready {}
-
-impl Table for Ready {
-    const NAME: &'static str = "ready";
-    const TAG: u8 = 2;
-    type Key = (u8, u64);
-    type Row = Queued;
-}
-
 /// A job in an order.
 #[data]
 #[derive(Copy)]
@@ -126,16 +111,6 @@ pub struct Queued {
     pub(super) job: JobId,
     pub(super) priority: Priority,
     pub(super) since: Time,
-}
-
-/// Jobs that wait for their time, or for another attempt. Those that were never taken and could be are not here.
-pub enum Waiting {}
-
-impl Table for Waiting {
-    const NAME: &'static str = "waiting";
-    const TAG: u8 = 3;
-    type Key = JobId;
-    type Row = WaitingJob;
 }
 
 /// A job that waits for its time, or for another attempt.
@@ -160,16 +135,6 @@ pub struct Attempts {
     pub(super) error: Option<String>,
 }
 
-/// Jobs that run.
-pub enum Running {}
-
-impl Table for Running {
-    const NAME: &'static str = "running";
-    const TAG: u8 = 4;
-    type Key = JobId;
-    type Row = RunningJob;
-}
-
 /// A job with a lease.
 #[data]
 pub struct RunningJob {
@@ -183,41 +148,11 @@ pub struct RunningJob {
     pub(super) is_cancelled: bool,
 }
 
-/// Dead letters.
-pub enum Dead {}
-
-impl Table for Dead {
-    const NAME: &'static str = "dead";
-    const TAG: u8 = 5;
-    type Key = JobId;
-    type Row = DeadJob;
-}
-
 /// A job that was given up.
 #[data]
 pub struct DeadJob {
     pub(super) past: Attempts,
     pub(super) since: Time,
-}
-
-/// Times at which something is to be done with a job.
-pub enum Due {}
-
-impl Table for Due {
-    const NAME: &'static str = "due";
-    const TAG: u8 = 6;
-    type Key = (Time, JobId);
-    type Row = ();
-}
-
-/// Groups that have jobs.
-pub enum Groups {}
-
-impl Table for Groups {
-    const NAME: &'static str = "groups";
-    const TAG: u8 = 7;
-    type Key = String;
-    type Row = Group;
 }
 
 /// Jobs of a group.
@@ -234,26 +169,6 @@ pub struct Group {
     pub(super) from: u64,
 }
 
-/// Jobs that wait for others of their group, by its name and their numbers.
-pub enum Blocked {}
-
-impl Table for Blocked {
-    const NAME: &'static str = "blocked";
-    const TAG: u8 = 8;
-    type Key = (String, u64);
-    type Row = Queued;
-}
-
-/// Deduplication keys within their windows.
-pub enum Uniques {}
-
-impl Table for Uniques {
-    const NAME: &'static str = "uniques";
-    const TAG: u8 = 9;
-    type Key = String;
-    type Row = UniqueJob;
-}
-
 /// The job that has a deduplication key.
 #[data]
 #[derive(Copy)]
@@ -261,26 +176,6 @@ pub struct UniqueJob {
     pub(super) job: JobId,
     pub(super) sequence: u64,
     pub(super) until: Time,
-}
-
-/// When windows of deduplication keys and of [`Takes`] end.
-pub enum UniquesDue {}
-
-impl Table for UniquesDue {
-    const NAME: &'static str = "uniques_due";
-    const TAG: u8 = 10;
-    type Key = (Time, String);
-    type Row = ();
-}
-
-/// Number of the last job before the last purge: deduplication keys up to it do not count. Kept while there are keys.
-pub enum Purged {}
-
-impl Table for Purged {
-    const NAME: &'static str = "purged";
-    const TAG: u8 = 12;
-    type Key = ();
-    type Row = u64;
 }
 
 /// The stream that notifies waiting workers.
@@ -369,8 +264,18 @@ impl Partition {
 
 // Enqueueing: a job gets its number, and waits for its time or for a worker.
 
-impl Handle<Enqueue> for Partition {
-    fn handle(&mut self, enqueue: Enqueue, cx: &mut Cx<'_>) -> Result<Enqueued, EnqueueError> {
+#[actor(
+    "jobs.partition", key = PartitionId, tables(Jobs, Ready, Waiting, Running, Dead, Due, Groups,
+    Blocked, Uniques, UniquesDue, Purged, Pieces, Unclaimed, Takes, Permits, AppliedControls),
+    streams(Events), handlers(endings, leases, permits, pieces, repeats)
+)]
+impl Partition {
+    #[command(1)]
+    fn handle_enqueue(
+        &mut self,
+        enqueue: Enqueue,
+        cx: &mut Context,
+    ) -> Result<Enqueued, EnqueueError> {
         let count = enqueue.jobs.len();
         if !(1..=ENQUEUED_MAX).contains(&count) {
             return Err(EnqueueError::Count { count: count as u64 });
@@ -388,6 +293,176 @@ impl Handle<Enqueue> for Partition {
         let jobs = enqueue.jobs.into_iter().map(|it| self.enqueue(it, cx)).collect();
         self.announce(was, cx);
         Ok(Enqueued { jobs })
+    }
+
+    /// Timer tick of a partition: handles the delayed jobs, leases and sweeps that are due.
+    #[command(11, frees_space)]
+    fn look(&mut self, cx: &mut Context) {
+        let was = self.takeable(cx);
+        self.looks_at = self.looks_at.filter(|it| *it > cx.now());
+        self.handle_due(cx);
+        self.forget_uniques(cx);
+        self.delete_aged(cx);
+        self.sweep_on(cx);
+        self.announce(was, cx);
+        if let Some(next) = self.next_due(cx) {
+            self.schedule_wake_up(next.max(cx.now() + PACE), cx);
+        }
+    }
+
+    /// Asks how a partition is doing.
+    #[query(1)]
+    fn read_partition(&self, cx: &Context) -> Result<PartitionView, QueueError> {
+        if !self.is_open(cx) {
+            return Err(QueueError::Unknown);
+        }
+        let sweep = self.sweep.clone();
+        Ok(PartitionView {
+            settings: self.settings.clone(),
+            is_paused: self.is_paused,
+            counts: Counts { ready: self.ready(), ..self.counts },
+            oldest_ready_at: self.oldest_ready_at(cx),
+            sweep: sweep.map(|it| SweepView { sweep: it.sweep, handled: it.handled }),
+        })
+    }
+
+    #[query(2)]
+    fn read_job(&self, read: ReadJob, cx: &Context) -> Result<JobView, JobError> {
+        let job = cx.get::<Jobs>(&read.job).ok_or(JobError::Unknown)?;
+        Ok(self.show(read.job, job, cx))
+    }
+
+    /// Asks for jobs of a partition, the oldest first.
+    #[query(3)]
+    fn list_jobs(
+        &self,
+        cx: &Context,
+        of: ListedJobs,
+        /// Begins behind this one, with the first when not given.
+        cursor: Option<JobId>,
+        /// Most jobs wanted.
+        #[serde(default)]
+        limit: PageLimit,
+    ) -> JobList {
+        let (from, limit) = (cursor.map_or(JobId::MIN, after), limit.items());
+        // Behind the last row may be many that were removed.
+        let rows = |count: u64| usize::try_from(count).unwrap_or(usize::MAX).min(limit + 1);
+        let ids = match of {
+            ListedJobs::Running => ids(cx.scan::<Running>(&from, rows(self.counts.running))),
+            ListedJobs::Dead => ids(cx.scan::<Dead>(&from, rows(self.counts.dead))),
+        };
+        let (ids, next) = page(ids, limit);
+        let jobs = ids.into_iter().map(|(id, ())| {
+            let job = cx.get::<Jobs>(&id).expect("it is in a list");
+            self.show(id, job, cx).in_list()
+        });
+        JobList { jobs: jobs.collect(), next }
+    }
+
+    #[command(21, frees_space)]
+    fn control_queue(
+        &mut self,
+        control: ControlQueue,
+        cx: &mut Context,
+    ) -> Result<u64, SweepError> {
+        if let ControlQueue::Sweep(sweep) = &control {
+            self.check_sweep(sweep, cx)?;
+        }
+
+        let number = cx.get::<AppliedControls>(&()).unwrap_or(0) + 1;
+        let (apply, own) = (ApplyControl { number, control }, cx.key());
+        let Ok(()) = self.handle(apply.clone(), cx);
+
+        cx.send_many(own.queue().partitions().filter(|it| *it != own), &apply);
+        Ok(number)
+    }
+
+    /// Carries out a control that the first partition has accepted.
+    #[command(22, frees_space)]
+    #[data(release = 5)]
+    fn apply_control(
+        &mut self,
+        cx: &mut Context,
+        /// Its number among those of the queue, from 1.
+        number: u64,
+        control: ControlQueue,
+    ) -> Result<(), Never> {
+        cx.put::<AppliedControls>(&(), &number);
+        match control {
+            ControlQueue::Pause(is_paused) => self.handle(Pause { is_paused }, cx),
+            ControlQueue::Sweep(sweep) => {
+                let sweep = self.new_sweep(sweep, cx);
+                self.handle(sweep, cx)
+            }
+        }
+    }
+
+    #[query(5)]
+    fn is_control_applied(&self, asked: IsControlApplied, cx: &Context) -> bool {
+        cx.get::<AppliedControls>(&()).unwrap_or(0) >= asked.0
+    }
+
+    /// Does something with all jobs of a partition that are there now, in the background, one such thing after the other.
+    #[command(10, frees_space)]
+    fn start_sweep(
+        &mut self,
+        cx: &mut Context,
+        /// The bulk action.
+        sweep: Sweep,
+    ) -> Result<(), SweepError> {
+        self.check_sweep(&sweep, cx)?;
+        let sweep = self.new_sweep(sweep, cx);
+        let Ok(()) = self.handle(sweep, cx);
+        Ok(())
+    }
+
+    /// Runs a sweep that was accepted. While another one runs, the partition sends it to itself again.
+    #[command(23, frees_space)]
+    fn running_sweep(&mut self, sweep: RunningSweep, cx: &mut Context) {
+        if self.sweep.is_some() {
+            cx.wake_at(cx.now() + BUSY_RETRY, &sweep);
+        } else {
+            self.sweep = Some(sweep);
+            self.schedule_wake_up(cx.now(), cx);
+        }
+    }
+
+    /// Gives a partition the settings of its queue. The latest count, in whatever order they come.
+    #[command(8, frees_space)]
+    fn configure(
+        &mut self,
+        cx: &mut Context,
+        /// The settings; none if the queue was deleted.
+        settings: Option<QueueSettings>,
+        /// When they were made.
+        changed_at: Time,
+    ) {
+        if changed_at <= self.changed_at {
+            return;
+        }
+        let was = self.takeable(cx);
+        self.changed_at = changed_at;
+        self.is_created = settings.is_some();
+        if !self.is_created {
+            self.sweep = Some(self.new_sweep(Sweep::Purge, cx));
+        }
+        self.settings = settings.unwrap_or_default();
+        self.schedule_wake_up(cx.now(), cx);
+        self.grant_permits(cx);
+        self.announce(was, cx);
+    }
+
+    /// Pauses a partition, or lets it go on. Jobs that run are not interrupted.
+    #[command(9)]
+    fn pause(
+        &mut self,
+        cx: &mut Context,
+        /// Whether it hands out nothing.
+        is_paused: bool,
+    ) {
+        let was = self.takeable(cx);
+        self.is_paused = is_paused;
+        self.announce(was, cx);
     }
 }
 
@@ -484,22 +559,6 @@ const NEAR: Duration = Duration::from_secs(2);
 
 /// Ended windows of deduplication keys, and jobs past their retention, are removed together: they do no harm.
 pub(super) const GATHERED: Duration = Duration::from_secs(10);
-
-impl Handle<Look> for Partition {
-    fn handle(&mut self, _: Look, cx: &mut Cx<'_>) -> Result<(), Never> {
-        let was = self.takeable(cx);
-        self.looks_at = self.looks_at.filter(|it| *it > cx.now());
-        self.handle_due(cx);
-        self.forget_uniques(cx);
-        self.delete_aged(cx);
-        self.sweep_on(cx);
-        self.announce(was, cx);
-        if let Some(next) = self.next_due(cx) {
-            self.schedule_wake_up(next.max(cx.now() + PACE), cx);
-        }
-        Ok(())
-    }
-}
 
 impl Partition {
     /// Looks at a time, at the latest.
@@ -712,47 +771,6 @@ impl Partition {
 
 // Answers of a partition: its counts, and its jobs for people.
 
-impl Answer<ReadPartition> for Partition {
-    fn answer(&self, _: ReadPartition, view: &Cx<'_>) -> Result<PartitionView, QueueError> {
-        if !self.is_open(view) {
-            return Err(QueueError::Unknown);
-        }
-        let sweep = self.sweep.clone();
-        Ok(PartitionView {
-            settings: self.settings.clone(),
-            is_paused: self.is_paused,
-            counts: Counts { ready: self.ready(), ..self.counts },
-            oldest_ready_at: self.oldest_ready_at(view),
-            sweep: sweep.map(|it| SweepView { sweep: it.sweep, handled: it.handled }),
-        })
-    }
-}
-
-impl Answer<ReadJob> for Partition {
-    fn answer(&self, read: ReadJob, view: &Cx<'_>) -> Result<JobView, JobError> {
-        let job = view.get::<Jobs>(&read.job).ok_or(JobError::Unknown)?;
-        Ok(self.show(read.job, job, view))
-    }
-}
-
-impl Answer<ListJobs> for Partition {
-    fn answer(&self, list: ListJobs, view: &Cx<'_>) -> Result<JobList, Never> {
-        let (from, limit) = (list.cursor.map_or(JobId::MIN, after), list.limit.items());
-        // Behind the last row may be many that were removed.
-        let rows = |count: u64| usize::try_from(count).unwrap_or(usize::MAX).min(limit + 1);
-        let ids = match list.of {
-            ListedJobs::Running => ids(view.scan::<Running>(&from, rows(self.counts.running))),
-            ListedJobs::Dead => ids(view.scan::<Dead>(&from, rows(self.counts.dead))),
-        };
-        let (ids, next) = page(ids, limit);
-        let jobs = ids.into_iter().map(|(id, ())| {
-            let job = view.get::<Jobs>(&id).expect("it is in a list");
-            self.show(id, job, view).in_list()
-        });
-        Ok(JobList { jobs: jobs.collect(), next })
-    }
-}
-
 fn ids<R>(rows: Vec<(JobId, R)>) -> Vec<(JobId, ())> {
     rows.into_iter().map(|(id, _)| (id, ())).collect()
 }
@@ -805,62 +823,9 @@ pub enum ControlQueue {
     Sweep(Sweep),
 }
 
-/// Carries out a control that the first partition has accepted.
-#[data(release = 5)]
-pub struct ApplyControl {
-    /// Its number among those of the queue, from 1.
-    pub number: u64,
-    /// The control.
-    pub control: ControlQueue,
-}
-
 /// Asks whether a partition has carried out the controls up to a number.
 #[data(release = 5)]
 pub struct IsControlApplied(pub u64);
-
-/// The number of the last control that was carried out; one row at most.
-pub enum AppliedControls {}
-
-impl Table for AppliedControls {
-    const NAME: &'static str = "applied_controls";
-    const TAG: u8 = 17;
-    type Key = ();
-    type Row = u64;
-}
-
-impl Handle<ControlQueue> for Partition {
-    fn handle(&mut self, control: ControlQueue, cx: &mut Cx<'_>) -> Result<u64, SweepError> {
-        if let ControlQueue::Sweep(sweep) = &control {
-            self.check_sweep(sweep, cx)?;
-        }
-
-        let number = cx.get::<AppliedControls>(&()).unwrap_or(0) + 1;
-        let (apply, own) = (ApplyControl { number, control }, cx.key());
-        let Ok(()) = self.handle(apply.clone(), cx);
-
-        cx.send_many(own.queue().partitions().filter(|it| *it != own), &apply);
-        Ok(number)
-    }
-}
-
-impl Handle<ApplyControl> for Partition {
-    fn handle(&mut self, apply: ApplyControl, cx: &mut Cx<'_>) -> Result<(), Never> {
-        cx.put::<AppliedControls>(&(), &apply.number);
-        match apply.control {
-            ControlQueue::Pause(is_paused) => self.handle(Pause { is_paused }, cx),
-            ControlQueue::Sweep(sweep) => {
-                let sweep = self.new_sweep(sweep, cx);
-                self.handle(sweep, cx)
-            }
-        }
-    }
-}
-
-impl Answer<IsControlApplied> for Partition {
-    fn answer(&self, asked: IsControlApplied, view: &Cx<'_>) -> Result<bool, Never> {
-        Ok(view.get::<AppliedControls>(&()).unwrap_or(0) >= asked.0)
-    }
-}
 
 // Sweeps: something is done with all jobs of a partition, some at a time.
 
@@ -883,56 +848,6 @@ pub struct RunningSweep {
     /// Number of the last job that it concerns.
     until: u64,
     pub(super) handled: u64,
-}
-
-impl Handle<StartSweep> for Partition {
-    fn handle(&mut self, start: StartSweep, cx: &mut Cx<'_>) -> Result<(), SweepError> {
-        self.check_sweep(&start.sweep, cx)?;
-        let sweep = self.new_sweep(start.sweep, cx);
-        let Ok(()) = self.handle(sweep, cx);
-        Ok(())
-    }
-}
-
-/// Runs a sweep that was accepted. While another one runs, the partition sends it to itself again.
-impl Handle<RunningSweep> for Partition {
-    fn handle(&mut self, sweep: RunningSweep, cx: &mut Cx<'_>) -> Result<(), Never> {
-        if self.sweep.is_some() {
-            cx.wake_at(cx.now() + BUSY_RETRY, &sweep);
-        } else {
-            self.sweep = Some(sweep);
-            self.schedule_wake_up(cx.now(), cx);
-        }
-        Ok(())
-    }
-}
-
-impl Handle<Configure> for Partition {
-    fn handle(&mut self, configure: Configure, cx: &mut Cx<'_>) -> Result<(), Never> {
-        if configure.changed_at <= self.changed_at {
-            return Ok(());
-        }
-        let was = self.takeable(cx);
-        self.changed_at = configure.changed_at;
-        self.is_created = configure.settings.is_some();
-        if !self.is_created {
-            self.sweep = Some(self.new_sweep(Sweep::Purge, cx));
-        }
-        self.settings = configure.settings.unwrap_or_default();
-        self.schedule_wake_up(cx.now(), cx);
-        self.grant_permits(cx);
-        self.announce(was, cx);
-        Ok(())
-    }
-}
-
-impl Handle<Pause> for Partition {
-    fn handle(&mut self, pause: Pause, cx: &mut Cx<'_>) -> Result<(), Never> {
-        let was = self.takeable(cx);
-        self.is_paused = pause.is_paused;
-        self.announce(was, cx);
-        Ok(())
-    }
 }
 
 impl Partition {

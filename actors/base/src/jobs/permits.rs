@@ -6,10 +6,10 @@
 //! Rows and messages name the settings that they belong to, by the time of those. New settings void all permits, and none
 //! is granted until every partition has reported the jobs that still run.
 
-use entity::{Handle, Never, Table, Time, data};
+use entity::builtin::prelude::*;
 
-use crate::jobs::api::PartitionId;
 use crate::jobs::partition::{Cx, Partition};
+use crate::jobs::queue::PartitionId;
 
 /// Returns permits to the first partition, and asks it for more.
 #[data(release = 5)]
@@ -25,9 +25,7 @@ pub struct ReportPermits {
 /// The permits that a partition waits for.
 #[data]
 pub struct PermitDemand {
-    /// Which partition.
     pub partition: PartitionId,
-    /// How many.
     pub count: u64,
 }
 
@@ -36,18 +34,12 @@ pub struct PermitDemand {
 pub struct GrantPermits {
     /// When the settings were made.
     pub changed_at: Time,
-    /// How many.
     pub count: u64,
 }
 
-/// The permits of a partition of a limited queue; one row at most.
-pub enum Permits {}
-
-impl Table for Permits {
-    const NAME: &'static str = "permits";
-    const TAG: u8 = 16;
-    type Key = ();
-    type Row = PermitState;
+tables! {
+    /// The permits of a partition of a limited queue; one row at most.
+    16: pub Permits "permits": () => PermitState;
 }
 
 /// The permits of a partition.
@@ -85,13 +77,15 @@ pub struct PermitPool {
     demands: Vec<PermitDemand>,
 }
 
-impl Handle<ReportPermits> for Partition {
-    fn handle(&mut self, report: ReportPermits, cx: &mut Cx<'_>) -> Result<(), Never> {
+#[handlers(permits)]
+impl Partition {
+    #[command(19, frees_space)]
+    fn handle_report_permits(&mut self, report: ReportPermits, cx: &mut Context) {
         let ReportPermits { changed_at, change, demand } = report;
         let mut state = cx.get::<Permits>(&()).unwrap_or_default();
         let pool = &mut state.pool;
         if changed_at < pool.changed_at {
-            return Ok(());
+            return;
         }
         // The sender may know new settings before this partition does.
         if changed_at > pool.changed_at {
@@ -113,14 +107,12 @@ impl Handle<ReportPermits> for Partition {
         cx.put::<Permits>(&(), &state);
 
         self.grant_permits(cx);
-        Ok(())
     }
-}
 
-impl Handle<GrantPermits> for Partition {
-    fn handle(&mut self, grant: GrantPermits, cx: &mut Cx<'_>) -> Result<(), Never> {
+    #[command(20, frees_space)]
+    fn handle_grant_permits(&mut self, grant: GrantPermits, cx: &mut Context) {
         if grant.changed_at != self.changed_at {
-            return Ok(());
+            return;
         }
 
         let (was, mut state) = (self.takeable(cx), self.permits(cx));
@@ -130,7 +122,6 @@ impl Handle<GrantPermits> for Partition {
         cx.put::<Permits>(&(), &state);
 
         self.announce(was, cx);
-        Ok(())
     }
 }
 

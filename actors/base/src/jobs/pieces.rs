@@ -5,10 +5,11 @@
 
 use std::time::Duration;
 
-use entity::{Answer, Handle, Never, Table, data};
+use entity::builtin::prelude::*;
 
-use crate::jobs::api::{JobError, JobId, PartitionId, PieceError, QueueId};
 use crate::jobs::partition::{Cx, Jobs, Partition};
+use crate::jobs::queue::{PartitionId, QueueId};
+use crate::jobs::types::{JobError, JobId, PieceError};
 
 /// Longest piece, in bytes of UTF-8. It fits into a command.
 pub const PIECE_BYTES_MAX: usize = 60_000;
@@ -48,68 +49,26 @@ impl LongPayload {
     }
 }
 
-/// Stores a piece of the payload of a job that is about to be enqueued. A repeat replaces it.
-#[data]
-pub struct StorePiece {
-    /// Of which job.
-    pub job: JobId,
-    /// Which piece, from 0: below [`PIECES_MAX`].
-    pub number: u32,
-    /// At most [`PIECE_BYTES_MAX`].
-    pub text: String,
+tables! {
+    /// Pieces, by job and number.
+    13: pub Pieces "pieces": (JobId, u32) => String;
+    /// Jobs that have pieces and are not enqueued yet, with the count of their pieces.
+    14: pub Unclaimed "unclaimed": JobId => u32;
 }
 
-/// Asks for a piece. It is unknown once its job has ended.
-#[data]
-#[derive(Copy)]
-pub struct ReadPiece {
-    /// Of which job.
-    pub job: JobId,
-    /// Which piece, from 0.
-    pub number: u32,
-}
-
-/// Removes the pieces of a job that has ended. The partition in which it ended sends this.
-#[data]
-#[derive(Copy)]
-pub struct RemovePieces {
-    /// Of which job.
-    pub job: JobId,
-    /// How many it has.
-    pub count: u32,
-}
-
-/// Removes the pieces of a job unless it was enqueued. A partition tells itself so.
-#[data]
-#[derive(Copy)]
-pub struct ExpirePieces {
-    /// Of which job.
-    pub job: JobId,
-}
-
-/// Pieces, by job and number.
-pub enum Pieces {}
-
-impl Table for Pieces {
-    const NAME: &'static str = "pieces";
-    const TAG: u8 = 13;
-    type Key = (JobId, u32);
-    type Row = String;
-}
-
-/// Jobs that have pieces and are not enqueued yet, with the count of their pieces.
-pub enum Unclaimed {}
-
-impl Table for Unclaimed {
-    const NAME: &'static str = "unclaimed";
-    const TAG: u8 = 14;
-    type Key = JobId;
-    type Row = u32;
-}
-
-impl Handle<StorePiece> for Partition {
-    fn handle(&mut self, piece: StorePiece, cx: &mut Cx<'_>) -> Result<(), PieceError> {
-        let StorePiece { job, number, text } = piece;
+#[handlers(pieces)]
+impl Partition {
+    /// Stores a piece of the payload of a job that is about to be enqueued. A repeat replaces it.
+    #[command(15)]
+    fn store_piece(
+        &mut self,
+        cx: &mut Context,
+        job: JobId,
+        /// Which piece, from 0: below [`PIECES_MAX`].
+        number: u32,
+        /// At most [`PIECE_BYTES_MAX`].
+        text: String,
+    ) -> Result<(), PieceError> {
         if !self.is_created {
             return Err(PieceError::Unknown);
         }
@@ -128,28 +87,42 @@ impl Handle<StorePiece> for Partition {
         }
         Ok(())
     }
-}
 
-impl Handle<RemovePieces> for Partition {
-    fn handle(&mut self, remove: RemovePieces, cx: &mut Cx<'_>) -> Result<(), Never> {
-        for number in 0..remove.count.min(PIECES_MAX) {
-            cx.remove::<Pieces>(&(remove.job, number));
+    /// Removes the pieces of a job that has ended. The partition in which it ended sends this.
+    #[command(16, frees_space)]
+    #[derive(Copy)]
+    fn remove_pieces(
+        &mut self,
+        cx: &mut Context,
+        job: JobId,
+        /// How many it has.
+        count: u32,
+    ) {
+        for number in 0..count.min(PIECES_MAX) {
+            cx.remove::<Pieces>(&(job, number));
         }
-        Ok(())
     }
-}
 
-impl Handle<ExpirePieces> for Partition {
-    fn handle(&mut self, ExpirePieces { job }: ExpirePieces, cx: &mut Cx<'_>) -> Result<(), Never> {
+    /// Removes the pieces of a job unless it was enqueued. A partition tells itself so.
+    #[command(17, frees_space)]
+    #[derive(Copy)]
+    fn expire_pieces(&mut self, cx: &mut Context, job: JobId) -> Result<(), Never> {
         let Some(count) = cx.get::<Unclaimed>(&job) else { return Ok(()) };
         cx.remove::<Unclaimed>(&job);
         self.handle(RemovePieces { job, count }, cx)
     }
-}
 
-impl Answer<ReadPiece> for Partition {
-    fn answer(&self, read: ReadPiece, view: &Cx<'_>) -> Result<String, JobError> {
-        view.get::<Pieces>(&(read.job, read.number)).ok_or(JobError::Unknown)
+    /// Asks for a piece. It is unknown once its job has ended.
+    #[query(4)]
+    #[derive(Copy)]
+    fn read_piece(
+        &self,
+        cx: &Context,
+        job: JobId,
+        /// Which piece, from 0.
+        number: u32,
+    ) -> Result<String, JobError> {
+        cx.get::<Pieces>(&(job, number)).ok_or(JobError::Unknown)
     }
 }
 

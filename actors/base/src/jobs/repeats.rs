@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
-use entity::{Handle, Table, Time, data};
+use entity::builtin::prelude::*;
 
-use crate::jobs::api::{Extension, Lease, QueueError, Take, Taken, TakenJob, UNIQUE_BYTES_MAX};
 use crate::jobs::partition::{Cx, Jobs, Partition, UniquesDue};
+use crate::jobs::types::{Extension, Lease, QueueError, Take, Taken, TakenJob, UNIQUE_BYTES_MAX};
 
 /// How long a take can be repeated. Source: `ReceiveRequestAttemptId` of SQS.
 const WINDOW: Duration = Duration::from_mins(5);
@@ -23,14 +23,9 @@ pub struct TakeOnce {
     pub key: String,
 }
 
-/// Takes that can be repeated, by their keys with the prefix.
-pub enum Takes {}
-
-impl Table for Takes {
-    const NAME: &'static str = "takes";
-    const TAG: u8 = 15;
-    type Key = String;
-    type Row = RememberedTake;
+tables! {
+    /// Takes that can be repeated, by their keys with the prefix.
+    15: pub Takes "takes": String => RememberedTake;
 }
 
 /// The leases that a take has handed out.
@@ -42,8 +37,10 @@ pub struct RememberedTake {
     until: Time,
 }
 
-impl Handle<TakeOnce> for Partition {
-    fn handle(&mut self, it: TakeOnce, cx: &mut Cx<'_>) -> Result<Taken, QueueError> {
+#[handlers(repeats)]
+impl Partition {
+    #[command(18, frees_space)]
+    fn take_once(&mut self, it: TakeOnce, cx: &mut Context) -> Result<Taken, QueueError> {
         let TakeOnce { take, key } = it;
         let is_key = (1..=UNIQUE_BYTES_MAX).contains(&key.len());
         if !is_key || !self.is_open(cx) {

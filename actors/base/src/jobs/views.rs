@@ -2,17 +2,13 @@
 
 use entity::{Time, data};
 
-use crate::jobs::api::{JobId, Priority, Progress, QueueSettings, Sweep, WorkerId};
-use crate::page::PageLimit;
-
-/// Asks how a partition is doing.
-#[data]
-pub struct ReadPartition {}
+use crate::jobs::new_job::Priority;
+use crate::jobs::owner::QueueSettings;
+use crate::jobs::types::{JobId, Progress, Sweep, WorkerId};
 
 /// How a partition is doing.
 #[data]
 pub struct PartitionView {
-    /// Its settings.
     pub settings: QueueSettings,
     /// Whether it hands out nothing.
     pub is_paused: bool,
@@ -72,7 +68,6 @@ pub struct SweepView {
 /// Asks for a job.
 #[data]
 pub struct ReadJob {
-    /// Which one.
     pub job: JobId,
 }
 
@@ -137,18 +132,6 @@ pub enum ListedJobs {
     Running,
     /// Dead letters.
     Dead,
-}
-
-/// Asks for jobs of a partition, the oldest first.
-#[data]
-pub struct ListJobs {
-    /// Which ones.
-    pub of: ListedJobs,
-    /// Begins behind this one, with the first when not given.
-    pub cursor: Option<JobId>,
-    /// Most jobs wanted.
-    #[serde(default)]
-    pub limit: PageLimit,
 }
 
 /// Jobs of a partition.

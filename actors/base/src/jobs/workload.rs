@@ -9,11 +9,16 @@ use workload::{
     Call, Done, Fate, Odds, PendingOperations, Rng, Under, View, Workload, Wrong, holds,
 };
 
-use crate::jobs::api::{
-    Backoff, CancelJob, Configure, Ending, Enqueue, Enqueued, Extend, Extended, Extension,
-    FailedAttempt, Finish, Finished, FinishedJob, JobId, JobStage, Lease, LeaseState, NewJob,
-    PartitionId, QueueId, QueueSettings, ReadJob, Start, Take, Taken, TakenJob,
+use crate::jobs::endings::CancelJob;
+use crate::jobs::new_job::{NewJob, Start};
+use crate::jobs::owner::{Backoff, QueueSettings};
+use crate::jobs::partition::Configure;
+use crate::jobs::queue::{PartitionId, QueueId};
+use crate::jobs::types::{
+    Ending, Enqueue, Enqueued, Extend, Extended, Extension, FailedAttempt, Finish, Finished,
+    FinishedJob, JobId, Lease, LeaseState, Take, Taken, TakenJob,
 };
+use crate::jobs::views::{JobStage, ReadJob};
 
 /// The first job of this workload.
 const IDS_FROM: u128 = 7_000_000;

@@ -3,11 +3,11 @@
 
 use std::time::Duration;
 
-use entity::{Context, Entity, Handle, Never, Time, data};
+use entity::builtin::prelude::*;
 
-use crate::limits::api::{CounterId, Counters, PARTS, Settle, Settled};
 use crate::limits::meter::{Meter, Quota, RateLimitVerdict};
 use crate::limits::rule::Algorithm;
+use crate::limits::types::{CounterId, PARTS, Settle, Settled};
 
 /// Most nodes whose demand is compared. More have no part of their own, and are treated as one that is new.
 const NODES_MAX: usize = 100;
@@ -42,14 +42,11 @@ pub struct Demand {
     running: u32,
 }
 
-impl Entity for Counter {
-    type Kind = Counters;
-    type Tables = ();
-}
-
-impl Handle<Settle> for Counter {
-    fn handle(&mut self, settle: Settle, cx: &mut Context<'_, Self>) -> Result<Settled, Never> {
-        Ok(self.settle(cx.key(), cx.now(), settle))
+#[actor("limits.counter", key = CounterId, ephemeral)]
+impl Counter {
+    #[command(1, frees_space)]
+    fn handle_settle(&mut self, settle: Settle, cx: &mut Context) -> Settled {
+        self.settle(cx.key(), cx.now(), settle)
     }
 }
 

@@ -3,16 +3,40 @@
 //! A node decides about each request by itself, from its copy of a counter ([`Allowance`]). In the background it
 //! tells the counter what it has let through, and learns what is left for it.
 
-pub mod api;
 pub mod counter;
 pub mod meter;
 pub mod network;
 pub mod rule;
 pub mod rules;
-mod service;
+mod types;
 #[cfg(feature = "simulated")]
 pub mod workload;
 
-pub use counter::{Allowance, Counter, Demand};
-pub use rules::{Applied, Kept, RuleBook, Tally};
-pub use service::service;
+use entity::builtin::prelude::*;
+
+use crate::limits::rule::SetLimit;
+use crate::limits::rules::{DeleteLimit, ListLimits, RuleBook, Tally};
+
+pub use counter::{Allowance, Counter};
+pub use rules::{Applied, Kept};
+
+/// What other services and plugins may use.
+pub mod api {
+    pub use super::counter::*;
+    pub use super::rule::*;
+    pub use super::rules::*;
+    pub use super::types::*;
+}
+
+/// Entities and routes of rate limits.
+pub fn service() -> Service {
+    let limits = Permission::of("limits").read_only().naming(&["limit", "window_seconds", "mode"]);
+    let (path, book) = ("/v2/operator/limits/{name}", Of::Only("0"));
+    Service::new("limits")
+        .entity::<Counter>()
+        .entity::<RuleBook>()
+        .entity::<Tally>()
+        .route(Route::operation::<ListLimits>(Method::Get, "/v2/operator/limits").scope(limits))
+        .route(Route::command::<SetLimit>(Method::Put, path, book).scope(limits))
+        .route(Route::command::<DeleteLimit>(Method::Delete, path, book).scope(limits))
+}

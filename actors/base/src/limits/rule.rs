@@ -5,9 +5,9 @@ use std::str::FromStr;
 
 use entity::{Key, data};
 
-use crate::limits::api::SetLimitError;
 use crate::limits::meter::Quota;
 use crate::limits::network::Network;
+use crate::limits::types::SetLimitError;
 use crate::text::text;
 
 /// Longest name of a rule, in characters: clients see it in headers.

@@ -7,9 +7,10 @@ use entity::setting::Settings;
 use entity::{Id, Time};
 use workload::{Call, Done, PendingOperations, Rng, View, Workload, Wrong, holds};
 
-use crate::limits::Allowance;
-use crate::limits::api::{Algorithm, CounterId, Settled};
+use crate::limits::counter::Allowance;
 use crate::limits::meter::Quota;
+use crate::limits::rule::Algorithm;
+use crate::limits::types::{CounterId, Settled};
 
 /// The first counter of this workload.
 const IDS_FROM: u128 = 7_000_000;

@@ -2,12 +2,10 @@
 
 use std::time::Duration;
 
-use entity::registry::Items;
-use entity::{Answer, Context, Entity, Handle, Never, Offset, Stream, Time, data};
+use entity::builtin::prelude::*;
 
-use crate::realtime::api::{
-    AppendPublication, ChannelLogs, ChannelPublication, FindHistory, HISTORY_ITEMS_MAX,
-    HistoryRange, REDELIVERY, RemoveHistory, SweepLog,
+use crate::realtime::types::{
+    ChannelName, ChannelPublication, HISTORY_ITEMS_MAX, HistoryRange, REDELIVERY,
 };
 
 /// Most publications that one command removes. It has to read them.
@@ -25,49 +23,46 @@ pub struct ChannelLog {
     sweep_at: Option<Time>,
 }
 
-impl Entity for ChannelLog {
-    type Kind = ChannelLogs;
-    type Tables = (Items<Publications>,);
+streams! {
+    /// The recent publications.
+    1: pub Publications "publications": [ChannelPublication; HISTORY_ITEMS_MAX as u64];
 }
 
-/// The recent publications.
-pub enum Publications {}
-
-impl Stream for Publications {
-    const NAME: &'static str = "publications";
-    const TAG: u8 = 1;
-    const ITEMS_MAX: u64 = HISTORY_ITEMS_MAX as u64;
-    type Item = ChannelPublication;
-}
-
-impl Handle<AppendPublication> for ChannelLog {
-    fn handle(
+#[actor("realtime.log", key = ChannelName, streams(Publications))]
+impl ChannelLog {
+    /// Appends a publication, and yields its offset.
+    #[command(1)]
+    fn append_publication(
         &mut self,
-        append: AppendPublication,
-        cx: &mut Context<'_, Self>,
-    ) -> Result<Offset, Never> {
-        self.history_items = (self.items_at(cx.now()) + 1).min(append.history_size);
-        self.history_until = cx.now() + Duration::from_secs(append.history_ttl_seconds.into());
+        cx: &mut Context,
+        /// The message for subscribers.
+        publication: ChannelPublication,
+        /// How many publications are history from now on, at most [`HISTORY_ITEMS_MAX`].
+        history_size: u32,
+        /// How long the history lasts if nothing more is published.
+        history_ttl_seconds: u32,
+    ) -> Offset {
+        self.history_items = (self.items_at(cx.now()) + 1).min(history_size);
+        self.history_until = cx.now() + Duration::from_secs(history_ttl_seconds.into());
 
         self.sweep_by(cx.now() + REDELIVERY, cx);
-        Ok(cx.append::<Publications>(&append.publication))
+        cx.append::<Publications>(&publication)
     }
-}
 
-impl Handle<RemoveHistory> for ChannelLog {
-    fn handle(&mut self, _: RemoveHistory, cx: &mut Context<'_, Self>) -> Result<(), Never> {
+    /// Empties the history. Offsets go on.
+    #[command(2, frees_space)]
+    fn remove_history(&mut self, cx: &mut Context) {
         if self.history_items > 0 {
             self.history_items = 0;
             self.sweep_by(cx.now() + REDELIVERY, cx);
         }
-        Ok(())
     }
-}
 
-impl Handle<SweepLog> for ChannelLog {
-    fn handle(&mut self, _: SweepLog, cx: &mut Context<'_, Self>) -> Result<(), Never> {
+    /// Removes publications that are neither history nor recent. The channel tells itself so.
+    #[command(3, frees_space)]
+    fn sweep_log(&mut self, cx: &mut Context) {
         if self.sweep_at.take_if(|at| *at <= cx.now()).is_none() {
-            return Ok(());
+            return;
         }
 
         let HistoryRange { first, last } = self.history(cx);
@@ -87,13 +82,12 @@ impl Handle<SweepLog> for ChannelLog {
         } else {
             *self = Self::default();
         }
-        Ok(())
     }
-}
 
-impl Answer<FindHistory> for ChannelLog {
-    fn answer(&self, _: FindHistory, view: &Context<'_, Self>) -> Result<HistoryRange, Never> {
-        Ok(self.history(view))
+    /// Asks which publications are history.
+    #[query(1)]
+    fn find_history(&self, cx: &Context) -> HistoryRange {
+        self.history(cx)
     }
 }
 

@@ -2,13 +2,28 @@
 //!
 //! The gateway knows the namespaces, decides who may do what, and is the only caller.
 
-pub mod api;
 mod channel_log;
 mod presence_set;
-mod service;
+mod types;
 #[cfg(feature = "simulated")]
 pub mod workload;
 
-pub use channel_log::{ChannelLog, Publications};
-pub use presence_set::{Entries, Lease, Leases, PresenceChanges, PresenceSet, UserCount, Users};
-pub use service::service;
+use entity::Service;
+
+use crate::realtime::channel_log::ChannelLog;
+use crate::realtime::presence_set::PresenceSet;
+
+pub use channel_log::Publications;
+pub use presence_set::PresenceChanges;
+
+/// What other services and plugins may use.
+pub mod api {
+    pub use super::channel_log::*;
+    pub use super::presence_set::*;
+    pub use super::types::*;
+}
+
+/// Entities of the channels in namespaces.
+pub fn service() -> Service {
+    Service::new("realtime").entity::<ChannelLog>().entity::<PresenceSet>()
+}

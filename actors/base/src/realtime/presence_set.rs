@@ -3,14 +3,12 @@
 
 use std::time::Duration;
 
+use entity::builtin::prelude::*;
 use entity::limits::SCAN_ROWS_MAX;
-use entity::registry::{Items, Rows};
-use entity::{Answer, Context, Entity, Handle, Id, Never, Stream, Table, Time, data};
 
-use crate::realtime::api::{
-    CHANGES_MAX, ClientInfo, CountPresence, ExpireLease, JoinOrLeave, LeaseError, PAGE_ENTRIES_MAX,
-    PagePresence, PresenceEntry, PresencePage, PresenceSets, PresenceStats, REDELIVERY,
-    SweepChanges, UpdatePresence,
+use crate::realtime::types::{
+    CHANGES_MAX, ChannelName, ClientInfo, ExpireLease, JoinOrLeave, LeaseError, PAGE_ENTRIES_MAX,
+    PagePresence, PresenceEntry, PresencePage, PresenceStats, REDELIVERY,
 };
 
 /// A channel with its subscribers.
@@ -22,19 +20,13 @@ pub struct PresenceSet {
     left_at: Time,
 }
 
-impl Entity for PresenceSet {
-    type Kind = PresenceSets;
-    type Tables = (Rows<Leases>, Rows<Entries>, Rows<Users>, Items<PresenceChanges>);
-}
-
-/// The leases of nodes.
-pub enum Leases {}
-
-impl Table for Leases {
-    const NAME: &'static str = "leases";
-    const TAG: u8 = 1;
-    type Key = Id;
-    type Row = Lease;
+tables! {
+    /// The leases of nodes.
+    1: pub Leases "leases": Id => Lease;
+    /// The subscribers, by lease and number.
+    2: pub Entries "entries": (Id, u64) => ClientInfo;
+    /// The users among the subscribers.
+    3: pub Users "users": String => UserCount;
 }
 
 /// The lease of a node.
@@ -45,49 +37,37 @@ pub struct Lease {
     until: Time,
 }
 
-/// The subscribers, by lease and number.
-pub enum Entries {}
-
-impl Table for Entries {
-    const NAME: &'static str = "entries";
-    const TAG: u8 = 2;
-    type Key = (Id, u64);
-    type Row = ClientInfo;
-}
-
-/// The users among the subscribers.
-pub enum Users {}
-
-impl Table for Users {
-    const NAME: &'static str = "users";
-    const TAG: u8 = 3;
-    type Key = String;
-    type Row = UserCount;
-}
-
 /// How often a user is subscribed.
 #[data]
 pub struct UserCount {
     clients: u32,
 }
 
-/// The latest joins and leaves.
-pub enum PresenceChanges {}
-
-impl Stream for PresenceChanges {
-    const NAME: &'static str = "changes";
-    const TAG: u8 = 4;
-    const ITEMS_MAX: u64 = SCAN_ROWS_MAX as u64;
-    type Item = JoinOrLeave;
+streams! {
+    /// The latest joins and leaves.
+    4: pub PresenceChanges "changes": [JoinOrLeave; SCAN_ROWS_MAX as u64];
 }
 
-impl Handle<UpdatePresence> for PresenceSet {
-    fn handle(
+#[actor(
+    "realtime.presence", key = ChannelName, tables(Leases, Entries, Users), streams(PresenceChanges)
+)]
+impl PresenceSet {
+    /// Begins or renews the lease of a node, and changes its entries. A repeat changes nothing.
+    #[command(1)]
+    fn update_presence(
         &mut self,
-        update: UpdatePresence,
-        cx: &mut Context<'_, Self>,
+        cx: &mut Context,
+        /// Names the lease.
+        lease: Id,
+        /// Counts the updates of the lease from 1, without gaps.
+        sequence: u64,
+        /// How long the entries last without another update.
+        ttl_seconds: u32,
+        /// Numbers of entries that are removed, at most [`CHANGES_MAX`].
+        left: Vec<u64>,
+        /// New entries, at most [`CHANGES_MAX`].
+        joined: Vec<PresenceEntry>,
     ) -> Result<(), LeaseError> {
-        let UpdatePresence { lease, sequence, ttl_seconds, left, joined } = update;
         let until = cx.now() + Duration::from_secs(ttl_seconds.into());
         match cx.get::<Leases>(&lease) {
             Some(held) if held.until <= cx.now() => return Err(LeaseError::Expired),
@@ -107,14 +87,13 @@ impl Handle<UpdatePresence> for PresenceSet {
         }
         Ok(())
     }
-}
 
-impl Handle<ExpireLease> for PresenceSet {
-    fn handle(&mut self, expire: ExpireLease, cx: &mut Context<'_, Self>) -> Result<(), Never> {
-        let Some(Lease { until, .. }) = cx.get::<Leases>(&expire.lease) else { return Ok(()) };
+    #[command(2, frees_space)]
+    fn expire_lease(&mut self, expire: ExpireLease, cx: &mut Context) {
+        let Some(Lease { until, .. }) = cx.get::<Leases>(&expire.lease) else { return };
         if cx.now() < until {
             cx.wake_at(until, &expire);
-            return Ok(());
+            return;
         }
 
         let mut entries = cx.scan::<Entries>(&(expire.lease, 0), CHANGES_MAX);
@@ -129,33 +108,30 @@ impl Handle<ExpireLease> for PresenceSet {
             cx.remove::<Leases>(&expire.lease);
             cx.wake_at(cx.now() + REDELIVERY, &SweepChanges {});
         }
-        Ok(())
     }
-}
 
-impl Handle<SweepChanges> for PresenceSet {
-    fn handle(&mut self, _: SweepChanges, cx: &mut Context<'_, Self>) -> Result<(), Never> {
+    /// Removes the joins and leaves of a channel that has stayed empty. The channel tells itself so.
+    #[command(3, frees_space)]
+    fn sweep_changes(&mut self, cx: &mut Context) {
         if self.stats.num_clients == 0 && self.left_at + REDELIVERY <= cx.now() {
             cx.forget::<PresenceChanges>(SCAN_ROWS_MAX);
             *self = Self::default();
         }
-        Ok(())
     }
-}
 
-impl Answer<CountPresence> for PresenceSet {
-    fn answer(&self, _: CountPresence, _: &Context<'_, Self>) -> Result<PresenceStats, Never> {
-        Ok(self.stats)
+    /// Asks how many subscribers there are.
+    #[query(1)]
+    fn count_presence(&self) -> PresenceStats {
+        self.stats
     }
-}
 
-impl Answer<PagePresence> for PresenceSet {
-    fn answer(&self, from: PagePresence, view: &Context<'_, Self>) -> Result<PresencePage, Never> {
+    #[query(2)]
+    fn page_presence(&self, from: PagePresence, cx: &Context) -> PresencePage {
         let mut rows =
-            view.scan::<Entries>(&(from.lease, from.number), PAGE_ENTRIES_MAX + 1).into_iter();
+            cx.scan::<Entries>(&(from.lease, from.number), PAGE_ENTRIES_MAX + 1).into_iter();
         let clients = rows.by_ref().take(PAGE_ENTRIES_MAX).map(|(_, info)| info).collect();
         let next = rows.next().map(|((lease, number), _)| PagePresence { lease, number });
-        Ok(PresencePage { clients, next })
+        PresencePage { clients, next }
     }
 }
 

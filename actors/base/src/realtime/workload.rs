@@ -7,9 +7,11 @@ use entity::setting::Settings;
 use entity::{Id, Offset};
 use workload::{Call, Done, Fate, PendingOperations, Rng, View, Workload, Wrong, holds};
 
-use crate::realtime::api::{
-    AppendPublication, ChannelName, ChannelPublication, ClientInfo, CountPresence, FindHistory,
-    PagePresence, PresenceEntry, PresencePage, PresenceStats, UpdatePresence,
+use crate::realtime::channel_log::{AppendPublication, FindHistory};
+use crate::realtime::presence_set::{CountPresence, UpdatePresence};
+use crate::realtime::types::{
+    ChannelName, ChannelPublication, ClientInfo, PagePresence, PresenceEntry, PresencePage,
+    PresenceStats,
 };
 
 /// Publications that are history.

@@ -1,18 +1,14 @@
 //! Coordinator entity: runs sagas, and keeps the outcomes of the latest ones for operators.
 
-use entity::registry::Rows;
-use entity::{
-    Answer, Context, Entity, Handle, Never, Operating, Operation, ProblemClass, Refusal, Stop,
-    Table, Time, data,
-};
+use entity::builtin::prelude::*;
 
 use crate::page::{PageLimit, page};
-use crate::sagas::api::{
-    Advance, Begin, BeginError, Confirm, CoordinatorId, Coordinators, ENDED_MAX, ListRunning,
-    NAME_BYTES_MAX, RUNNING_MAX, ReadSaga, ReceiptId, Receipts, RunningSagas, STEPS_MAX,
-    STUCK_REFUSALS, SagaId, SagaState, SagaView, Sign, Step, StepCommand, UnknownSagaError,
-};
 use crate::sagas::progress::{NextSagaAction, Progress};
+use crate::sagas::saga::{Step, StepCommand};
+use crate::sagas::types::{
+    Begin, BeginError, CoordinatorId, ENDED_MAX, NAME_BYTES_MAX, RUNNING_MAX, ReadSaga, ReceiptId,
+    RunningSagas, STEPS_MAX, STUCK_REFUSALS, SagaId, SagaState, SagaView, Sign, UnknownSagaError,
+};
 
 /// A coordinator. Its sagas are in its tables.
 #[data]
@@ -22,19 +18,13 @@ pub struct Coordinator {
     ended_count: u32,
 }
 
-impl Entity for Coordinator {
-    type Kind = Coordinators;
-    type Tables = (Rows<Plans>, Rows<Positions>, Rows<Ended>);
-}
-
-/// The steps of the running sagas. Written once.
-pub enum Plans {}
-
-impl Table for Plans {
-    const NAME: &'static str = "plans";
-    const TAG: u8 = 1;
-    type Key = SagaId;
-    type Row = Plan;
+tables! {
+    /// The steps of the running sagas. Written once.
+    1: pub Plans "plans": SagaId => Plan;
+    /// How far the sagas are that run.
+    2: pub Positions "positions": SagaId => Progress;
+    /// The last sagas that have ended.
+    3: pub Ended "ended": SagaId => Outcome;
 }
 
 /// The steps of a saga.
@@ -48,26 +38,6 @@ pub struct Plan {
     pub steps: Vec<Step>,
 }
 
-/// How far the sagas are that run.
-pub enum Positions {}
-
-impl Table for Positions {
-    const NAME: &'static str = "positions";
-    const TAG: u8 = 2;
-    type Key = SagaId;
-    type Row = Progress;
-}
-
-/// The last sagas that have ended.
-pub enum Ended {}
-
-impl Table for Ended {
-    const NAME: &'static str = "ended";
-    const TAG: u8 = 3;
-    type Key = SagaId;
-    type Row = Outcome;
-}
-
 /// How a saga has ended.
 #[data]
 pub struct Outcome {
@@ -79,8 +49,10 @@ pub struct Outcome {
     pub refused: Option<String>,
 }
 
-impl Handle<Begin> for Coordinator {
-    fn handle(&mut self, begin: Begin, cx: &mut Context<'_, Self>) -> Result<(), BeginError> {
+#[actor("sagas.coordinator", key = CoordinatorId, tables(Plans, Positions, Ended))]
+impl Coordinator {
+    #[command(1)]
+    fn begin(&mut self, begin: Begin, cx: &mut Context) -> Result<(), BeginError> {
         let saga = begin.saga;
         begin.check()?;
         if cx.get::<Positions>(&saga).is_some() || cx.get::<Ended>(&saga).is_some() {
@@ -98,39 +70,48 @@ impl Handle<Begin> for Coordinator {
         self.go_on(RunningSaga { saga, plan, progress }, next, cx);
         Ok(())
     }
-}
 
-impl Handle<Advance> for Coordinator {
-    fn handle(&mut self, advance: Advance, cx: &mut Context<'_, Self>) -> Result<(), Never> {
-        let Advance { saga, attempt, sign } = advance;
+    /// Tells a coordinator what became of a command that it sent. Anything but the command that was sent last is ignored.
+    #[command(2)]
+    #[derive(Copy)]
+    fn advance(
+        &mut self,
+        cx: &mut Context,
+        saga: SagaId,
+        /// Number of the command among all that the saga has sent.
+        attempt: u32,
+        /// The outcome of the command.
+        sign: Sign,
+    ) {
         if let Some(mut running) = RunningSaga::read(saga, cx)
             && let Some(next) = running.progress.advance(attempt, sign, &running.plan.steps)
         {
             self.go_on(running, next, cx);
         }
-        Ok(())
     }
-}
 
-impl Answer<ReadSaga> for Coordinator {
-    fn answer(
-        &self,
-        read: ReadSaga,
-        view: &Context<'_, Self>,
-    ) -> Result<SagaView, UnknownSagaError> {
-        let running = RunningSaga::read(read.saga, view).map(RunningSaga::view);
-        let ended = || view.get::<Ended>(&read.saga).map(|it| it.view(read.saga));
+    #[query(1)]
+    fn read_saga(&self, read: ReadSaga, cx: &Context) -> Result<SagaView, UnknownSagaError> {
+        let running = RunningSaga::read(read.saga, cx).map(RunningSaga::view);
+        let ended = || cx.get::<Ended>(&read.saga).map(|it| it.view(read.saga));
         running.or_else(ended).ok_or(UnknownSagaError::Unknown)
     }
-}
 
-impl Answer<ListRunning> for Coordinator {
-    fn answer(&self, list: ListRunning, view: &Context<'_, Self>) -> Result<RunningSagas, Never> {
-        let from = list.after.map_or(SagaId::MIN, SagaId::next);
-        let found = view.scan::<Positions>(&from, list.limit.items() + 1).into_iter();
+    /// Asks for the sagas that run, oldest first.
+    #[query(2)]
+    fn list_running(
+        &self,
+        cx: &Context,
+        /// Begins behind this saga, with the first one when not given.
+        after: Option<SagaId>,
+        /// Most sagas wanted.
+        limit: PageLimit,
+    ) -> RunningSagas {
+        let from = after.map_or(SagaId::MIN, SagaId::next);
+        let found = cx.scan::<Positions>(&from, limit.items() + 1).into_iter();
         let sagas =
-            found.filter_map(|(saga, _)| RunningSaga::read(saga, view).map(RunningSaga::view));
-        Ok(RunningSagas { sagas: sagas.collect() })
+            found.filter_map(|(saga, _)| RunningSaga::read(saga, cx).map(RunningSaga::view));
+        RunningSagas { sagas: sagas.collect() }
     }
 }
 
@@ -239,30 +220,26 @@ impl Begin {
 #[derive(Default)]
 pub struct Receipt {}
 
-impl Entity for Receipt {
-    type Kind = Receipts;
-    type Tables = ();
-}
-
-impl Handle<Confirm> for Receipt {
-    fn handle(&mut self, confirm: Confirm, cx: &mut Context<'_, Self>) -> Result<(), Never> {
-        let Confirm { saga, attempt } = confirm;
+#[actor("sagas.receipt", key = ReceiptId, ephemeral)]
+impl Receipt {
+    /// Asks a receipt to tell the coordinator [`Sign::Handled`].
+    ///
+    /// It is sent behind the command, to the same key. Messages to one key keep their order, and so do the
+    /// answers: a refusal arrives first.
+    #[command(1)]
+    #[derive(Copy)]
+    fn confirm(
+        &mut self,
+        cx: &mut Context,
+        saga: SagaId,
+        /// Number of the command.
+        attempt: u32,
+    ) {
         cx.send(&saga.coordinator(), &Advance { saga, attempt, sign: Sign::Handled });
-        Ok(())
     }
 }
 
 // Operations for operators: the sagas that run, and one saga.
-
-/// Lists the sagas that run, oldest first: those that are stuck come before the others.
-#[data]
-pub struct ListSagas {
-    /// Begins behind this saga, with the first one when not given.
-    pub cursor: Option<SagaId>,
-    /// Most sagas wanted: 1 to 100, 20 when not given.
-    #[serde(default)]
-    pub limit: PageLimit,
-}
 
 /// Some of the sagas that run.
 #[data]
@@ -273,39 +250,31 @@ pub struct SagasPage {
     pub next: Option<SagaId>,
 }
 
+/// Lists the sagas that run, oldest first: those that are stuck come before the others.
+#[operation]
+async fn list_sagas(
+    cx: &RequestContext,
+    /// Begins behind this saga, with the first one when not given.
+    cursor: Option<SagaId>,
+    /// Most sagas wanted: 1 to 100, 20 when not given.
+    #[serde(default)]
+    limit: PageLimit,
+) -> Result<SagasPage, Problem> {
+    let wanted = ListRunning { after: cursor, limit };
+    let all = (0..=u8::MAX).map(|it| (CoordinatorId(it), wanted.clone()));
+    let found = cx.ask_many(all).await?.into_iter().flatten();
+    let mut found: Vec<_> = found.flat_map(|it| it.sagas).map(|it| (it.saga, it)).collect();
+    found.sort_by_key(|(saga, _)| *saga);
+    let (sagas, next) = page(found, limit.items());
+    Ok(SagasPage { items: sagas.into_iter().map(|(_, it)| it).collect(), next })
+}
+
 /// Asks for one saga. The outcome of a saga is kept until a thousand others have ended on its coordinator.
-#[data]
-pub struct FindSaga {
+#[operation(errors(UnknownSagaError))]
+async fn find_saga(
+    cx: &RequestContext,
     /// Which one.
-    pub saga: SagaId,
-}
-
-impl Operation for ListSagas {
-    type Reply = SagasPage;
-
-    fn problems() -> Vec<ProblemClass> {
-        Vec::new()
-    }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<SagasPage, Stop> {
-        let wanted = ListRunning { after: self.cursor, limit: self.limit };
-        let all = (0..=u8::MAX).map(|it| (CoordinatorId(it), wanted.clone()));
-        let found = cx.ask_many(all)?.into_iter().flatten();
-        let mut found: Vec<_> = found.flat_map(|it| it.sagas).map(|it| (it.saga, it)).collect();
-        found.sort_by_key(|(saga, _)| *saga);
-        let (sagas, next) = page(found, self.limit.items());
-        Ok(SagasPage { items: sagas.into_iter().map(|(_, it)| it).collect(), next })
-    }
-}
-
-impl Operation for FindSaga {
-    type Reply = SagaView;
-
-    fn problems() -> Vec<ProblemClass> {
-        UnknownSagaError::PROBLEMS.to_vec()
-    }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<SagaView, Stop> {
-        Ok(cx.ask(&self.saga.coordinator(), &ReadSaga { saga: self.saga })??)
-    }
+    saga: SagaId,
+) -> Result<SagaView, Problem> {
+    cx.ask(&saga.coordinator(), &ReadSaga { saga }).await
 }

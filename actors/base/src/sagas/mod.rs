@@ -3,14 +3,33 @@
 //! A saga is a list of encoded commands with their compensations. A coordinator stores it, sends one command
 //! after the other, and sends the compensations in reverse when one is refused.
 
-pub mod api;
 pub mod coordinator;
 mod progress;
 mod saga;
-mod service;
+mod types;
 #[cfg(feature = "simulated")]
 pub mod workload;
 
-pub use coordinator::{Coordinator, Ended, Outcome, Plan, Plans, Positions, Receipt};
+use entity::builtin::prelude::*;
+
+use crate::sagas::coordinator::{FindSaga, ListSagas, Receipt};
+
+pub use coordinator::{Coordinator, Outcome, Positions};
 pub use progress::{Phase, Progress};
-pub use service::service;
+
+/// What other services and plugins may use.
+pub mod api {
+    pub use super::coordinator::*;
+    pub use super::saga::*;
+    pub use super::types::*;
+}
+
+/// Entities and routes of sagas.
+pub fn service() -> Service {
+    let jobs = Permission::of("jobs").read_only();
+    Service::new("sagas")
+        .entity::<Coordinator>()
+        .entity::<Receipt>()
+        .route(Route::operation::<ListSagas>(Method::Get, "/v2/operator/sagas").scope(jobs))
+        .route(Route::operation::<FindSaga>(Method::Get, "/v2/operator/sagas/{saga}").scope(jobs))
+}

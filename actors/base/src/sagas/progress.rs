@@ -4,7 +4,8 @@ use std::time::Duration;
 
 use entity::data;
 
-use crate::sagas::api::{CONFIRM_AGAIN, RETRY_MAX, RETRY_MIN, SagaState, Sign, Step, StepCommand};
+use crate::sagas::saga::{Step, StepCommand};
+use crate::sagas::types::{CONFIRM_AGAIN, RETRY_MAX, RETRY_MIN, SagaState, Sign};
 
 /// How far a saga is.
 #[data]

@@ -1,10 +1,11 @@
 //! Declaration of a saga: its steps with their compensations, and waiting for its end.
 
+use entity::builtin::prelude::*;
 use entity::operation::Request;
-use entity::{Address, Command, Context, Entity, Key, Kind, Operating, Release, Stop, data};
+use entity::{Address, Command, Key, Kind, Release};
 
 use crate::outcome::poll;
-use crate::sagas::api::{Begin, ReadSaga, SagaId, SagaState};
+use crate::sagas::types::{Begin, ReadSaga, SagaId, SagaState};
 
 /// A saga that a handler declares and begins.
 ///
@@ -171,13 +172,14 @@ impl StepCommand {
 // End of a saga, for operations that wait for it.
 
 /// Waits until a saga is done or compensated; none when that takes longer than a second or two.
-pub fn await_end(saga: SagaId, cx: &mut Operating<'_>) -> Result<Option<SagaState>, Stop> {
-    poll(cx, |cx| {
+pub async fn await_end(saga: SagaId, cx: &RequestContext) -> Result<Option<SagaState>, Problem> {
+    poll(cx, async || {
         // The message that begins it may still be on its way.
-        let found = cx.ask(&saga.coordinator(), &ReadSaga { saga })?.ok();
+        let found = cx.try_ask(&saga.coordinator(), &ReadSaga { saga }).await?.ok();
         Ok(found.map(|it| it.state).filter(|it| match it {
             SagaState::Done | SagaState::Compensated => true,
             SagaState::Running | SagaState::Decided | SagaState::Compensating => false,
         }))
     })
+    .await
 }

@@ -5,11 +5,7 @@
 
 use std::time::Duration;
 
-use entity::registry::Rows;
-use entity::{
-    Answer, Caller, Context, Entity, Handle, Never, Operating, Operation, ProblemClass, Refusal,
-    Stop, Table, Time, data,
-};
+use entity::builtin::prelude::*;
 
 use crate::accounts::api::UserId;
 use crate::closing::go_on;
@@ -17,14 +13,15 @@ use crate::jobs::api::{
     Enqueue, JobId, NewJob, PAYLOAD_BYTES_MAX, PREVIEW_BYTES_MAX, QueueError, QueueId,
     QueueOwnerId, ReadQueue, Unique,
 };
-use crate::page::page;
-use crate::schedules::api::{
-    DeleteAllSchedules, DeleteSchedule, FailedRun, ListSchedules, LocalTime, Look, MADE_UP_MAX,
-    MISSED_SECONDS, Missed, NEXT_RUNS, NoteRefusal, PauseSchedule, PreviewSchedule, ReadSchedule,
-    SCHEDULES_MAX, ScheduleError, ScheduleList, ScheduleName, ScheduleOwners, SchedulePreview,
-    ScheduleView, SetSchedule, UnknownScheduleError,
-};
+use crate::page::{PageLimit, page};
+use crate::schedules::calendar_time::{CalendarTime, LocalTime};
+use crate::schedules::schedule_name::ScheduleName;
 use crate::schedules::timing::Timing;
+use crate::schedules::types::{
+    DeleteAllSchedules, FailedRun, MADE_UP_MAX, MISSED_SECONDS, Missed, NEXT_RUNS, SCHEDULES_MAX,
+    ScheduleError, ScheduleList, SchedulePreview, ScheduleView, SetSchedule, UnknownScheduleError,
+};
+use crate::zone::Zone;
 
 /// Most schedules that one [`Look`] handles.
 const LOOKED_MAX: usize = 32;
@@ -63,39 +60,13 @@ pub struct ScheduleOwner {
     looks_at: Option<Time>,
 }
 
-impl Entity for ScheduleOwner {
-    type Kind = ScheduleOwners;
-    type Tables = (Rows<Schedules>, Rows<Due>, Rows<Ended>);
-}
-
-/// Its schedules.
-pub enum Schedules {}
-
-impl Table for Schedules {
-    const NAME: &'static str = "schedules";
-    const TAG: u8 = 1;
-    type Key = ScheduleName;
-    type Row = Schedule;
-}
-
-/// Times at which something is to be done with a schedule.
-pub enum Due {}
-
-impl Table for Due {
-    const NAME: &'static str = "due";
-    const TAG: u8 = 2;
-    type Key = (Time, ScheduleName);
-    type Row = ();
-}
-
-/// Schedules without further runs, by the time at which they ended.
-pub enum Ended {}
-
-impl Table for Ended {
-    const NAME: &'static str = "ended";
-    const TAG: u8 = 3;
-    type Key = (Time, ScheduleName);
-    type Row = ();
+tables! {
+    /// Its schedules.
+    1: pub Schedules "schedules": ScheduleName => Schedule;
+    /// Times at which something is to be done with a schedule.
+    2: pub Due "due": (Time, ScheduleName) => ();
+    /// Schedules without further runs, by the time at which they ended.
+    3: pub Ended "ended": (Time, ScheduleName) => ();
 }
 
 /// A schedule.
@@ -182,8 +153,14 @@ impl Schedule {
     }
 }
 
-impl Handle<SetSchedule> for ScheduleOwner {
-    fn handle(&mut self, set: SetSchedule, cx: &mut Cx<'_>) -> Result<ScheduleView, ScheduleError> {
+#[actor("schedules.owner", key = QueueOwnerId, tables(Schedules, Due, Ended))]
+impl ScheduleOwner {
+    #[command(1)]
+    fn set_schedule(
+        &mut self,
+        set: SetSchedule,
+        cx: &mut Context,
+    ) -> Result<ScheduleView, ScheduleError> {
         let before = cx.get::<Schedules>(&set.name);
         if let Some(same) = before.as_ref().filter(|it| it.set == set) {
             return Ok(same.view(NEXT_RUNS));
@@ -214,56 +191,67 @@ impl Handle<SetSchedule> for ScheduleOwner {
         self.schedule_wake_up(cx);
         Ok(view)
     }
-}
 
-impl Handle<PauseSchedule> for ScheduleOwner {
-    fn handle(
+    /// Pauses a schedule, or lets it go on.
+    #[command(2, frees_space)]
+    fn pause_schedule(
         &mut self,
-        pause: PauseSchedule,
-        cx: &mut Cx<'_>,
+        cx: &mut Context,
+        /// Which one.
+        name: ScheduleName,
+        /// Whether it enqueues nothing.
+        is_paused: bool,
     ) -> Result<(), UnknownScheduleError> {
-        let schedule = find(&pause.name, cx)?;
-        if schedule.is_paused != pause.is_paused {
-            let (is_paused, changed_at) = (pause.is_paused, cx.now());
+        let schedule = find(&name, cx)?;
+        if schedule.is_paused != is_paused {
+            let changed_at = cx.now();
             keep(Schedule { is_paused, changed_at, ..schedule }, cx);
             self.schedule_wake_up(cx);
         }
         Ok(())
     }
-}
 
-impl Handle<DeleteSchedule> for ScheduleOwner {
-    fn handle(&mut self, it: DeleteSchedule, cx: &mut Cx<'_>) -> Result<(), UnknownScheduleError> {
-        let schedule = find(&it.name, cx)?;
+    /// Deletes a schedule. Jobs that it has enqueued stay in their queue.
+    #[command(3, frees_space)]
+    fn delete_schedule(
+        &mut self,
+        cx: &mut Context,
+        /// Which one.
+        name: ScheduleName,
+    ) -> Result<(), UnknownScheduleError> {
+        let schedule = find(&name, cx)?;
         self.remove(&schedule, cx);
         Ok(())
     }
-}
 
-impl Handle<DeleteAllSchedules> for ScheduleOwner {
-    fn handle(&mut self, all: DeleteAllSchedules, cx: &mut Cx<'_>) -> Result<(), Never> {
+    #[command(6, frees_space)]
+    fn delete_all_schedules(&mut self, all: DeleteAllSchedules, cx: &mut Context) {
         let schedules = cx.scan_all::<Schedules>(DELETED_MAX);
         for (_, schedule) in &schedules {
             self.remove(schedule, cx);
         }
 
         go_on(!schedules.is_empty(), all.is_last, |is_last| DeleteAllSchedules { is_last }, cx);
-        Ok(())
     }
-}
 
-impl Handle<NoteRefusal> for ScheduleOwner {
-    fn handle(&mut self, note: NoteRefusal, cx: &mut Cx<'_>) -> Result<(), Never> {
-        if let Some(schedule) = cx.get::<Schedules>(&note.name) {
-            let refused_at = Some(note.due_at);
-            cx.put::<Schedules>(&note.name, &Schedule { refused_at, ..schedule });
+    /// Notes that a queue has refused the job of a run.
+    #[command(5)]
+    fn note_refusal(
+        &mut self,
+        cx: &mut Context,
+        name: ScheduleName,
+        /// When the run was due.
+        due_at: Time,
+    ) {
+        if let Some(schedule) = cx.get::<Schedules>(&name) {
+            let refused_at = Some(due_at);
+            cx.put::<Schedules>(&name, &Schedule { refused_at, ..schedule });
         }
-        Ok(())
     }
-}
 
-impl Handle<Look> for ScheduleOwner {
-    fn handle(&mut self, _: Look, cx: &mut Cx<'_>) -> Result<(), Never> {
+    /// Timer tick of an owner: runs the schedules that are due.
+    #[command(4)]
+    fn look(&mut self, cx: &mut Context) {
         self.looks_at = self.looks_at.filter(|it| *it > cx.now());
         let mut bytes = 0;
         for ((at, name), ()) in cx.scan_all::<Due>(LOOKED_MAX) {
@@ -275,7 +263,57 @@ impl Handle<Look> for ScheduleOwner {
             run(schedule, cx);
         }
         self.schedule_wake_up(cx);
-        Ok(())
+    }
+
+    /// Asks for schedules, in the order of their names.
+    #[query(1)]
+    fn list_schedules(
+        &self,
+        cx: &Context,
+        /// The `next` of the page before; the first page when not given.
+        cursor: Option<ScheduleName>,
+        /// Most schedules wanted: 1 to 100, 20 when not given.
+        #[serde(default)]
+        limit: PageLimit,
+    ) -> ScheduleList {
+        let from = cursor.map_or(ScheduleName::MIN, |it| it.behind());
+        let items_max = limit.items();
+        let (rows, next) = page(cx.scan::<Schedules>(&from, items_max + 1), items_max);
+        let schedules = rows.into_iter().map(|(_, mut it)| {
+            let preview = it.set.payload.floor_char_boundary(PREVIEW_BYTES_MAX);
+            it.set.payload.truncate(preview);
+            it.view(1)
+        });
+        ScheduleList { items: schedules.collect(), next }
+    }
+
+    /// Asks for a schedule.
+    #[query(2)]
+    fn read_schedule(
+        &self,
+        cx: &Context,
+        /// Which one.
+        name: ScheduleName,
+    ) -> Result<ScheduleView, UnknownScheduleError> {
+        Ok(find(&name, cx)?.view(NEXT_RUNS))
+    }
+
+    /// Asks when a schedule would run, and creates none.
+    #[query(3)]
+    fn preview_schedule(
+        &self,
+        cx: &Context,
+        /// When it runs, or when its rule begins, as for a schedule.
+        start: CalendarTime,
+        /// Its time zone: UTC when not given.
+        #[serde(default)]
+        zone: Zone,
+        /// A recurrence rule of RFC 5545, or a cron expression: at most 500 bytes. It runs once when not given.
+        rule: Option<String>,
+    ) -> Result<SchedulePreview, ScheduleError> {
+        let timing = Timing::read(start, &zone, rule.as_deref(), &[])?;
+        let first = timing.first_after(cx.now())?;
+        Ok(SchedulePreview { upcoming: timing.runs(Some(first), NEXT_RUNS, &zone) })
     }
 }
 
@@ -362,56 +400,20 @@ fn find(name: &ScheduleName, cx: &Cx<'_>) -> Result<Schedule, UnknownScheduleErr
     cx.get::<Schedules>(name).ok_or(UnknownScheduleError::Unknown)
 }
 
-impl Answer<ListSchedules> for ScheduleOwner {
-    fn answer(&self, list: ListSchedules, view: &Cx<'_>) -> Result<ScheduleList, Never> {
-        let from = list.cursor.map_or(ScheduleName::MIN, |it| it.behind());
-        let items_max = list.limit.items();
-        let (rows, next) = page(view.scan::<Schedules>(&from, items_max + 1), items_max);
-        let schedules = rows.into_iter().map(|(_, mut it)| {
-            let preview = it.set.payload.floor_char_boundary(PREVIEW_BYTES_MAX);
-            it.set.payload.truncate(preview);
-            it.view(1)
-        });
-        Ok(ScheduleList { items: schedules.collect(), next })
-    }
-}
-
-impl Answer<ReadSchedule> for ScheduleOwner {
-    fn answer(
-        &self,
-        it: ReadSchedule,
-        view: &Cx<'_>,
-    ) -> Result<ScheduleView, UnknownScheduleError> {
-        Ok(find(&it.name, view)?.view(NEXT_RUNS))
-    }
-}
-
-impl Answer<PreviewSchedule> for ScheduleOwner {
-    fn answer(&self, it: PreviewSchedule, view: &Cx<'_>) -> Result<SchedulePreview, ScheduleError> {
-        let timing = Timing::read(it.start, &it.zone, it.rule.as_deref(), &[])?;
-        let first = timing.first_after(view.now())?;
-        Ok(SchedulePreview { upcoming: timing.runs(Some(first), NEXT_RUNS, &it.zone) })
-    }
-}
-
 // Operation that sets a schedule: its queue has to be there.
 
-impl Operation for SetSchedule {
-    type Reply = ScheduleView;
-
-    fn problems() -> Vec<ProblemClass> {
-        [ScheduleError::PROBLEMS, QueueError::PROBLEMS].concat()
+#[operation(errors(ScheduleError, QueueError))]
+async fn run_set_schedule(
+    request: &SetSchedule,
+    cx: &RequestContext,
+) -> Result<ScheduleView, Problem> {
+    let is_operator = matches!(cx.caller(), Caller::Operator);
+    let owner = if is_operator { QueueOwnerId::SYSTEM } else { QueueOwnerId(cx.account()?) };
+    request.check(owner)?;
+    let queue = request.queue_of(owner)?;
+    // A queue of the system is there as soon as it has a job.
+    if queue.account().is_some() {
+        cx.ask(&owner, &ReadQueue { queue }).await?;
     }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<ScheduleView, Stop> {
-        let is_operator = matches!(cx.caller(), Caller::Operator);
-        let owner = if is_operator { QueueOwnerId::SYSTEM } else { QueueOwnerId(cx.account()?) };
-        self.check(owner)?;
-        let queue = self.queue_of(owner)?;
-        // A queue of the system is there as soon as it has a job.
-        if queue.account().is_some() {
-            cx.ask(&owner, &ReadQueue { queue })??;
-        }
-        Ok(cx.call(&owner, self)??)
-    }
+    cx.call(&owner, request).await
 }

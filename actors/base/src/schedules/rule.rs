@@ -7,9 +7,8 @@ use std::ops::RangeInclusive;
 use jiff::ToSpan;
 use jiff::civil::{Date, DateTime};
 
-use crate::schedules::api::{
-    AHEAD_YEARS_MAX, COUNT_MAX, CalendarTime, RULE_BYTES_MAX, ScheduleError,
-};
+use crate::schedules::calendar_time::CalendarTime;
+use crate::schedules::types::{AHEAD_YEARS_MAX, COUNT_MAX, RULE_BYTES_MAX, ScheduleError};
 
 /// Prefix of rules in calendar files. People copy it, too.
 const PREFIX: &str = "RRULE:";

@@ -11,8 +11,9 @@ use entity::Time;
 use jiff::SignedDuration;
 use jiff::civil::DateTime;
 
-use crate::schedules::api::{CalendarTime, EXCEPTIONS_MAX, Exception, ScheduleError, ScheduledRun};
+use crate::schedules::calendar_time::{CalendarTime, Exception};
 use crate::schedules::rule::RecurrenceRule;
+use crate::schedules::types::{EXCEPTIONS_MAX, ScheduleError, ScheduledRun};
 use crate::zone::Zone;
 
 /// More than a change of the clock skips: two hours, at the Troll station.

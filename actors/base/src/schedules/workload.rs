@@ -13,10 +13,10 @@ use crate::accounts::api::UserId;
 use crate::jobs::api::{
     Configure, PartitionId, Priority, QueueId, QueueOwnerId, QueueSettings, ReadPartition,
 };
-use crate::schedules::api::{
-    CalendarTime, Missed, PauseSchedule, PreviewSchedule, ReadSchedule, ScheduleName,
-    SchedulePreview, ScheduleView, SetSchedule,
-};
+use crate::schedules::calendar_time::CalendarTime;
+use crate::schedules::owner::{PauseSchedule, PreviewSchedule, ReadSchedule};
+use crate::schedules::schedule_name::ScheduleName;
+use crate::schedules::types::{Missed, SchedulePreview, ScheduleView, SetSchedule};
 use crate::zone::Zone;
 
 /// The account that has the schedules.

@@ -4,15 +4,15 @@
 //! conversation as their caller. Blocks and mutes hide more; the blocks service has them, so operations apply them.
 
 use base::accounts::api::UserId;
-use entity::{Answer, Caller, Never, Offset, data};
+use entity::builtin::prelude::*;
 
-use crate::chat::api::{
-    ChatRole, ConversationError, ConversationKind, DEPARTURES_MAX, NoMemberError, Seq,
-};
 use crate::chat::conversation::{
     Conversation, Cx, Departures, FormerMembers, Invitations, Member, Members,
 };
+use crate::chat::limits::DEPARTURES_MAX;
 use crate::chat::members::role_of;
+use crate::chat::refusals::{ConversationError, NoMemberError};
+use crate::chat::values::{ChatRole, ConversationKind, Seq};
 
 /// What a user may do in a conversation. Each level includes the ones before it.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
@@ -32,22 +32,12 @@ pub(super) enum ConversationAccess {
     Own,
 }
 
-/// Asks who has recently lost access to a large conversation, and may still be subscribed to its channel.
-#[data]
-pub struct ListDepartures {}
-
 /// Users who have left a conversation. Some may be back.
 #[data]
 pub struct DepartedUsers {
     /// At most [`DEPARTURES_MAX`].
     pub users: Vec<UserId>,
 }
-
-/// Asks for the last message that the caller can read, or could read as a member of a group or channel. That is how
-/// far the caller can report messages.
-// Not marked as new: it stores nothing, so every leader that knows it may answer.
-#[data]
-pub struct FindLastReadable {}
 
 impl Conversation {
     /// What a user may do now.
@@ -116,15 +106,20 @@ impl Conversation {
     }
 }
 
-impl Answer<ListDepartures> for Conversation {
-    fn answer(&self, _: ListDepartures, cx: &Cx<'_>) -> Result<DepartedUsers, Never> {
+#[handlers(access)]
+impl Conversation {
+    /// Asks who has recently lost access to a large conversation, and may still be subscribed to its channel.
+    #[query(6)]
+    fn list_departures(&self, cx: &Context) -> DepartedUsers {
         let latest = cx.read_back::<Departures>(Offset(u64::MAX), DEPARTURES_MAX);
-        Ok(DepartedUsers { users: latest.into_iter().map(|it| it.1).collect() })
+        DepartedUsers { users: latest.into_iter().map(|it| it.1).collect() }
     }
-}
 
-impl Answer<FindLastReadable> for Conversation {
-    fn answer(&self, _: FindLastReadable, cx: &Cx<'_>) -> Result<Seq, NoMemberError> {
+    /// Asks for the last message that the caller can read, or could read as a member of a group or channel. That is how
+    /// far the caller can report messages.
+    // Not marked as new: it stores nothing, so every leader that knows it may answer.
+    #[query(30)]
+    fn find_last_readable(&self, cx: &Context) -> Result<Seq, NoMemberError> {
         let user = caller(cx)?;
         if self.access(user, cx) >= ConversationAccess::Read {
             return Ok(self.last);

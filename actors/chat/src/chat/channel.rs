@@ -5,17 +5,18 @@ use std::collections::BTreeSet;
 
 use base::accounts::api::UserId;
 use base::page::PageLimit;
-use entity::channel::{Audience, View};
-use entity::{Channel, Id, Operating, Stop, data};
+use entity::builtin::prelude::*;
 use social::blocks::api::{BarredPage, BlockerId, FindHidden, ListMuted};
 
-use crate::chat::api::{
-    ChatActivity, ChatChange, ChatInboxId, ChatInboxes, ChatMessage, ConversationId, Conversations,
-    DeliverChange, IsMember, ListDepartures, ReadReceipt, Summarize, Summary, UnreadCounts,
-    find_messages,
+use crate::chat::access::ListDepartures;
+use crate::chat::conversation::{Activities, Changes, Conversation, Summarize};
+use crate::chat::inbox::{ChatInbox, Deliveries, IsMember};
+use crate::chat::read::find_messages;
+use crate::chat::types::{DeliverChange, Summary};
+use crate::chat::values::{
+    ChatActivity, ChatChange, ChatInboxId, ChatMessage, ConversationId, ReadReceipt, UnreadCounts,
 };
 use crate::chat::view::{MessageView, Users};
-use crate::chat::{Activities, Changes, Deliveries};
 
 /// The channel `chat:USER`.
 #[derive(Debug)]
@@ -61,20 +62,20 @@ impl Channel for InboxChannel {
         roles and counts in large ones.";
     const AUDIENCE: Audience = Audience::Owner;
     const VIEW: View = View::PerReader;
-    type Kind = ChatInboxes;
+    type Kind = ChatInbox;
     type Stream = Deliveries;
     type Shown = ChatEvent;
 
-    fn show(items: &[DeliverChange], cx: &mut Operating<'_>) -> Result<Vec<ChatEvent>, Stop> {
-        show_changes(items, cx)
+    async fn show(items: &[DeliverChange], cx: &RequestContext) -> Result<Vec<ChatEvent>, Problem> {
+        show_changes(items, cx).await
     }
 
     /// A message that travels with its change was sent to a member. Any other is read as the user.
-    fn differing(
+    async fn differing(
         items: &[DeliverChange],
         readers: &[Id],
-        _: &mut Operating<'_>,
-    ) -> Result<Vec<Id>, Stop> {
+        _: &RequestContext,
+    ) -> Result<Vec<Id>, Problem> {
         let is_read = items.iter().any(|it| it.message.is_none() && it.change.seq().is_some());
         Ok(if is_read { readers.to_vec() } else { Vec::new() })
     }
@@ -86,42 +87,47 @@ impl Channel for ConversationChannel {
     const ABOUT: &'static str = "Messages and settings of a large conversation, for its members.";
     const AUDIENCE: Audience = Audience::Authorized;
     const VIEW: View = View::PerReader;
-    type Kind = Conversations;
+    type Kind = Conversation;
     type Stream = Changes;
     type Shown = ChatEvent;
 
-    fn show(items: &[DeliverChange], cx: &mut Operating<'_>) -> Result<Vec<ChatEvent>, Stop> {
-        show_changes(items, cx)
+    async fn show(items: &[DeliverChange], cx: &RequestContext) -> Result<Vec<ChatEvent>, Problem> {
+        show_changes(items, cx).await
     }
 
     /// Those from whom an author or a reaction is hidden, and former members while their subscriptions are still ending.
-    fn differing(
+    async fn differing(
         items: &[DeliverChange],
         readers: &[Id],
-        cx: &mut Operating<'_>,
-    ) -> Result<Vec<Id>, Stop> {
+        cx: &RequestContext,
+    ) -> Result<Vec<Id>, Problem> {
         let asked = items.first().map(|it| (it.conversation, ListDepartures {}));
-        let answers = cx.ask_reachable(asked)?.into_iter().flatten();
+        let answers = cx.ask_reachable(asked).await?.into_iter().flatten();
         let mut differing: BTreeSet<UserId> = answers.flat_map(|Ok(it)| it.users).collect();
         if !probe::mutant!(ChatBlockUnchecked) {
-            let messages = messages_of(items, cx)?;
+            let messages = messages_of(items, cx).await?;
             let actors = items
                 .iter()
                 .zip(&messages)
                 .flat_map(|(it, message)| actors(it, message.as_deref()));
-            differing.extend(hiding_readers(&actors.collect(), readers, cx)?);
+            differing.extend(hiding_readers(&actors.collect(), readers, cx).await?);
         }
         Ok(readers.iter().copied().filter(|it| differing.contains(&UserId(*it))).collect())
     }
 
     /// Asks the inbox first: its answer stays cached however busy the conversation is.
-    fn authorizes(conversation: &ConversationId, cx: &mut Operating<'_>) -> Result<bool, Stop> {
+    async fn authorizes(
+        conversation: &ConversationId,
+        cx: &RequestContext,
+    ) -> Result<bool, Problem> {
         let inbox = ChatInboxId(UserId(cx.account()?));
-        if cx.ask_many_recent([(inbox, IsMember { conversation: *conversation })])? == [Ok(true)] {
+        if cx.ask_many_recent([(inbox, IsMember { conversation: *conversation })]).await?
+            == [Ok(true)]
+        {
             return Ok(true);
         }
         // The user may have joined a moment ago. Only those who may read have counts.
-        let summary = cx.ask(conversation, &Summarize {})?;
+        let summary = cx.try_ask(conversation, &Summarize {}).await?;
         Ok(summary.is_ok_and(|it| it.counts.is_some() || probe::mutant!(ChatSubscriberUnchecked)))
     }
 }
@@ -133,15 +139,18 @@ impl Channel for ActivityChannel {
         "Typing notices and read receipts of a small conversation, for its members.";
     const AUDIENCE: Audience = Audience::Authorized;
     const VIEW: View = View::PerReader;
-    type Kind = Conversations;
+    type Kind = Conversation;
     type Stream = Activities;
     type Shown = ActivityEvent;
 
-    fn show(items: &[ChatActivity], cx: &mut Operating<'_>) -> Result<Vec<ActivityEvent>, Stop> {
+    async fn show(
+        items: &[ChatActivity],
+        cx: &RequestContext,
+    ) -> Result<Vec<ActivityEvent>, Problem> {
         let reader = cx.account().ok().map(UserId);
-        let users = Users::find(&items.iter().map(member).collect(), cx)?;
+        let users = Users::find(&items.iter().map(member).collect(), cx).await?;
         let pairs = items.iter().filter_map(|it| Some((reader?, member(it))));
-        let hidden = hidden_pairs(pairs.collect(), cx)?;
+        let hidden = hidden_pairs(pairs.collect(), cx).await?;
         let is_hidden =
             |user| !users.has(user) || reader.is_some_and(|it| hidden.contains(&(it, user)));
         let shown = items.iter().map(|it| match *it {
@@ -152,39 +161,46 @@ impl Channel for ActivityChannel {
         Ok(shown.collect())
     }
 
-    fn differing(
+    async fn differing(
         items: &[ChatActivity],
         readers: &[Id],
-        cx: &mut Operating<'_>,
-    ) -> Result<Vec<Id>, Stop> {
-        let hiding = hiding_readers(&items.iter().map(member).collect(), readers, cx)?;
+        cx: &RequestContext,
+    ) -> Result<Vec<Id>, Problem> {
+        let hiding = hiding_readers(&items.iter().map(member).collect(), readers, cx).await?;
         Ok(hiding.into_iter().map(|it| it.0).collect())
     }
 
-    fn authorizes(conversation: &ConversationId, cx: &mut Operating<'_>) -> Result<bool, Stop> {
+    async fn authorizes(
+        conversation: &ConversationId,
+        cx: &RequestContext,
+    ) -> Result<bool, Problem> {
         if conversation.is_direct()
             && let Ok(Summary { peer: Some(peer), .. }) =
-                cx.ask_recent_as_caller(*conversation, Summarize {})?
+                cx.ask_recent_as_caller(*conversation, Summarize {}).await?
         {
             let asked = (BlockerId(UserId(cx.account()?)), FindHidden { users: vec![peer] });
-            let Ok(hidden) = cx.ask_many_recent([asked])?.remove(0);
+            let Ok(hidden) = cx.ask_many_recent([asked]).await?.remove(0);
             if hidden.users.iter().any(|it| it.is_blocked || it.is_blocking) {
                 return Ok(false);
             }
         }
-        ConversationChannel::authorizes(conversation, cx)
+        ConversationChannel::authorizes(conversation, cx).await
     }
 }
 
 /// Shows changes with their messages, for the calling account or else for the reader that each names.
-fn show_changes(items: &[DeliverChange], cx: &mut Operating<'_>) -> Result<Vec<ChatEvent>, Stop> {
+async fn show_changes(
+    items: &[DeliverChange],
+    cx: &RequestContext,
+) -> Result<Vec<ChatEvent>, Problem> {
     let account = cx.account().ok().map(UserId);
-    let messages = messages_of(items, cx)?;
+    let messages = messages_of(items, cx).await?;
     let named = items.iter().zip(&messages).flat_map(|(it, message)| {
         actors(it, message.as_deref()).map(move |user| (it.reader.or(account), user))
     });
-    let users = Users::find(&named.clone().map(|it| it.1).collect(), cx)?;
-    let hidden = hidden_pairs(named.filter_map(|(it, user)| Some((it?, user))).collect(), cx)?;
+    let users = Users::find(&named.clone().map(|it| it.1).collect(), cx).await?;
+    let hidden =
+        hidden_pairs(named.filter_map(|(it, user)| Some((it?, user))).collect(), cx).await?;
     let shown = items.iter().zip(messages).map(|(it, message)| {
         let is_hidden = |user| it.reader.or(account).is_some_and(|it| hidden.contains(&(it, user)));
         let message = message.map(|it| users.show(it.into_owned(), is_hidden));
@@ -202,14 +218,15 @@ fn show_changes(items: &[DeliverChange], cx: &mut Operating<'_>) -> Result<Vec<C
 
 /// The message of each change. For an account, the conversation decides on each. Without one, it is the shared
 /// rendering of live items, which reads no message for an inbox.
-fn messages_of<'a>(
+async fn messages_of<'a>(
     items: &'a [DeliverChange],
-    cx: &mut Operating<'_>,
-) -> Result<Vec<Option<Cow<'a, ChatMessage>>>, Stop> {
+    cx: &RequestContext,
+) -> Result<Vec<Option<Cow<'a, ChatMessage>>>, Problem> {
     let has_account = cx.account().is_ok();
     let key = |it: &DeliverChange| Some((it.conversation, it.change.seq()?));
     let is_read = |it: &DeliverChange| has_account || it.message.is_none() && it.reader.is_none();
-    let found = find_messages(items.iter().filter(|it| is_read(it)).filter_map(key).collect(), cx)?;
+    let found =
+        find_messages(items.iter().filter(|it| is_read(it)).filter_map(key).collect(), cx).await?;
     let messages = items.iter().map(|it| {
         if is_read(it) {
             found.get(&key(it)?).cloned().map(Cow::Owned)
@@ -239,12 +256,12 @@ fn member(activity: &ChatActivity) -> UserId {
 // Routes ask the same of the blocks service without the read cache.
 
 /// Those pairs of reader and user in which the reader is not to see the user.
-fn hidden_pairs(
+async fn hidden_pairs(
     pairs: BTreeSet<(UserId, UserId)>,
-    cx: &mut Operating<'_>,
-) -> Result<BTreeSet<(UserId, UserId)>, Stop> {
+    cx: &RequestContext,
+) -> Result<BTreeSet<(UserId, UserId)>, Problem> {
     let question = |&(reader, user): &_| (BlockerId(reader), FindHidden { users: vec![user] });
-    let answers = cx.ask_many_recent(pairs.iter().map(question))?;
+    let answers = cx.ask_many_recent(pairs.iter().map(question)).await?;
     let answered = pairs.into_iter().zip(answers);
     Ok(answered.filter_map(|(pair, Ok(it))| (!it.users.is_empty()).then_some(pair)).collect())
 }
@@ -253,19 +270,20 @@ fn hidden_pairs(
 ///
 /// Both sides know a block, so each user is asked once about all readers. Only the reader knows a mute: that question is
 /// the same for every message, so the read cache answers it.
-fn hiding_readers(
+async fn hiding_readers(
     users: &BTreeSet<UserId>,
     readers: &[Id],
-    cx: &mut Operating<'_>,
-) -> Result<BTreeSet<UserId>, Stop> {
+    cx: &RequestContext,
+) -> Result<BTreeSet<UserId>, Problem> {
     if users.is_empty() {
         return Ok(BTreeSet::new());
     }
     let readers = readers.iter().copied().map(UserId);
     let blocks = FindHidden { users: readers.clone().collect() };
-    let blocks = cx.ask_many(users.iter().map(|it| (BlockerId(*it), blocks.clone())))?;
+    let blocks = cx.ask_many(users.iter().map(|it| (BlockerId(*it), blocks.clone()))).await?;
     let mutes = ListMuted { cursor: None, limit: PageLimit::MAX };
-    let mutes = cx.ask_many_recent(readers.clone().map(|it| (BlockerId(it), mutes.clone())))?;
+    let mutes =
+        cx.ask_many_recent(readers.clone().map(|it| (BlockerId(it), mutes.clone()))).await?;
 
     let blocked = blocks.into_iter().flat_map(|Ok(it)| it.users);
     let blocked = blocked.filter(|it| it.is_blocked || it.is_blocking).map(|it| it.user);

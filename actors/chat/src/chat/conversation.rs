@@ -7,36 +7,36 @@ use base::custom::Custom;
 use base::outcome::{PARTLY_DONE, partly_done};
 use base::text::is_blank;
 use base::version::{field, is_outdated};
+use entity::Data;
+use entity::builtin::prelude::*;
 use entity::limits::SCAN_ROWS_MAX;
-use entity::registry::{Items, Rows};
 use entity::route::present;
-use entity::{
-    Answer, Context, Data, Entity, Handle, Never, Operating, Operation, ProblemClass, Refusal,
-    Stop, Stream, Table, Time, data,
-};
 use files::media::api::{FileId, FileUse, LibraryId, ReadFile, attach_files, detach_files};
 
 use crate::chat::access::{ConversationAccess, caller};
-use crate::chat::api::{
-    CHANGES_MAX, ChatActivity, ChatChange, ChatInboxId, ChatMessage, ChatRole, ConversationDeleted,
-    ConversationError, ConversationId, ConversationKind, ConversationWritten, Conversations,
-    CreateConversation, DEPARTURES_MAX, DeliverChange, EditConversation, EraseUser, INVITED_MAX,
-    Invite, MessageDeleted, MuteConversation, NAME_CHARS_MAX, NoMemberError, Seq, StartDirect,
-    Summarize, Summary, TOPIC_CHARS_MAX,
-};
 use crate::chat::directory::delist;
+use crate::chat::events::{ConversationDeleted, ConversationWritten, MessageDeleted};
 use crate::chat::file_uses;
-use crate::chat::members::{InviteToConversation, role_of};
+use crate::chat::limits::{
+    CHANGES_MAX, DEPARTURES_MAX, INVITED_MAX, NAME_CHARS_MAX, TOPIC_CHARS_MAX,
+};
+use crate::chat::members::{CreateConversation, Invite, InviteToConversation, role_of};
 use crate::chat::messages::with_content;
 use crate::chat::old_layouts::{MemberV1, UpdateConversationV1};
 use crate::chat::read::{ConversationView, ReadConversation};
+use crate::chat::refusals::{ConversationError, NoMemberError};
 use crate::chat::suspension::{Suspension, forget_suspension};
+use crate::chat::types::{DeliverChange, EditConversation, EraseUser, StartDirect, Summary};
+use crate::chat::values::{
+    ChatActivity, ChatChange, ChatInboxId, ChatMessage, ChatRole, ConversationId, ConversationKind,
+    Seq,
+};
 use crate::chat::write::check_peer;
 
 /// A conversation. Until it is created it is a group that has no member, and so can get none.
 #[data]
 #[derive(Default)]
-pub(super) struct Conversation {
+pub struct Conversation {
     pub(super) kind: ConversationKind,
     /// A group or channel has one from its creation until its deletion.
     pub(super) name: Option<String>,
@@ -58,42 +58,20 @@ pub(super) struct Conversation {
 
 pub(super) type Cx<'a> = Context<'a, Conversation>;
 
-impl Entity for Conversation {
-    /// The longest pinned messages together are a little beyond the usual limit.
-    const HAS_LONG_ANSWERS: bool = true;
-    type Kind = Conversations;
-    type Tables = (
-        Rows<Members>,
-        Rows<Invitations>,
-        Rows<Bans>,
-        Rows<Messages>,
-        Rows<ClientIds>,
-        Rows<Threads>,
-        Rows<Reactions>,
-        Rows<Deletions>,
-        Rows<Notified>,
-        Rows<Admins>,
-        Rows<TakenDown>,
-        Rows<Inviters>,
-        Rows<Pins>,
-        Rows<Listing>,
-        Rows<Details>,
-        Rows<Suspensions>,
-        Rows<Uncounted>,
-        Rows<HeldInvitations>,
-        Rows<SuspendedCount>,
-        Rows<FormerMembers>,
-        Items<Departures>,
-        Items<Changes>,
-        Items<Activities>,
-    );
-}
-
-impl Handle<CreateConversation> for Conversation {
-    fn handle(
+// The longest pinned messages together are a little beyond the usual limit.
+#[actor(
+    "chat.conversation", key = ConversationId, tables(Members, Invitations, Bans, Messages,
+    ClientIds, Threads, Reactions, Deletions, Notified, Admins, TakenDown, Inviters, Pins, Listing,
+    Details, Suspensions, Uncounted, HeldInvitations, SuspendedCount, FormerMembers),
+    streams(Departures, Changes, Activities), long_answers, handlers(access, directory, inbox,
+    members, messages, migration, names, reminders, suspension, unread)
+)]
+impl Conversation {
+    #[command(1)]
+    fn create_conversation(
         &mut self,
         create: CreateConversation,
-        cx: &mut Cx<'_>,
+        cx: &mut Context,
     ) -> Result<(), ConversationError> {
         create.check()?;
         let owner = caller(cx)?;
@@ -107,10 +85,13 @@ impl Handle<CreateConversation> for Conversation {
         self.publish_settings(owner, cx);
         create.invited.into_iter().try_for_each(|user| self.handle(Invite { user }, cx))
     }
-}
 
-impl Handle<StartDirect> for Conversation {
-    fn handle(&mut self, start: StartDirect, cx: &mut Cx<'_>) -> Result<(), ConversationError> {
+    #[command(2)]
+    fn start_direct(
+        &mut self,
+        start: StartDirect,
+        cx: &mut Context,
+    ) -> Result<(), ConversationError> {
         let user = caller(cx)?;
         if user == start.user || cx.key() != ConversationId::direct(user, start.user) {
             return Err(ConversationError::Direct);
@@ -125,10 +106,13 @@ impl Handle<StartDirect> for Conversation {
         self.set_role(user, Some(ChatRole::Member), cx);
         Ok(())
     }
-}
 
-impl Handle<EditConversation> for Conversation {
-    fn handle(&mut self, edit: EditConversation, cx: &mut Cx<'_>) -> Result<(), ConversationError> {
+    #[command(3)]
+    fn edit_conversation(
+        &mut self,
+        edit: EditConversation,
+        cx: &mut Context,
+    ) -> Result<(), ConversationError> {
         self.require(ConversationAccess::Moderate, cx)?;
         if let Some(name) = edit.name {
             check_name(&name)?;
@@ -141,24 +125,202 @@ impl Handle<EditConversation> for Conversation {
         self.publish_settings(caller(cx)?, cx);
         Ok(())
     }
-}
 
-impl Handle<MuteConversation> for Conversation {
-    fn handle(&mut self, mute: MuteConversation, cx: &mut Cx<'_>) -> Result<(), NoMemberError> {
+    /// Turns the caller's notifications of a conversation off or on. Mentions notify all the same.
+    #[command(10)]
+    fn mute_conversation(
+        &mut self,
+        cx: &mut Context,
+        /// Whether they are off.
+        is_muted: bool,
+    ) -> Result<(), NoMemberError> {
         let (user, member) = self.calling_reader(cx)?;
-        cx.put::<Members>(&user, &Member { is_muted: mute.is_muted, ..member });
+        cx.put::<Members>(&user, &Member { is_muted, ..member });
         self.notify(user, ChatChange::Settings, cx);
         Ok(())
     }
-}
 
-impl Answer<Summarize> for Conversation {
-    fn answer(&self, _: Summarize, cx: &Cx<'_>) -> Result<Summary, NoMemberError> {
+    /// Asks how a conversation stands for the caller: a member, an invited user, or any user if it is a channel.
+    #[query(1)]
+    fn summarize(&self, cx: &Context) -> Result<Summary, NoMemberError> {
         let user = caller(cx)?;
         if self.access(user, cx) < ConversationAccess::Preview {
             return Err(NoMemberError::Unknown);
         }
         Ok(self.summary(user, cx))
+    }
+
+    /// Creates a group or a channel with custom fields.
+    #[command(35)]
+    fn create_with_custom(
+        &mut self,
+        cx: &mut Context,
+        create: CreateConversation,
+        /// The application's own fields.
+        custom: Custom,
+    ) -> Result<(), ConversationError> {
+        if self.version == 0 {
+            store_details(|it| it.custom = Some(custom), cx);
+            self.handle(create, cx)?;
+        }
+        Ok(())
+    }
+
+    #[command(36)]
+    fn update_conversation(
+        &mut self,
+        update: UpdateConversation,
+        cx: &mut Context,
+    ) -> Result<(), ConversationError> {
+        let (actor, _) = self.calling_reader(cx)?;
+        let current = || {
+            let ConversationDetails { topic, category, picture, custom, .. } = details(cx);
+            vec![
+                field("name", &self.name),
+                field("is_read_only", &self.is_read_only),
+                field("topic", &topic),
+                field("category", &category),
+                field("picture", &picture),
+                field("custom", &custom),
+            ]
+        };
+        if is_outdated(update.if_match.as_deref(), current) {
+            return Err(ConversationError::Outdated);
+        }
+        let UpdateConversation { name, is_read_only, topic, category, picture, custom, .. } =
+            update;
+        let is_for_groups = topic.is_some() || category.is_some() || picture.is_some();
+        if is_for_groups {
+            self.require(ConversationAccess::Moderate, cx)?;
+        }
+        if topic.iter().flatten().any(|it| !fits(it, TOPIC_CHARS_MAX)) {
+            return Err(ConversationError::Topic);
+        }
+        if category.iter().flatten().any(|it| !fits(it, NAME_CHARS_MAX)) {
+            return Err(ConversationError::Category);
+        }
+
+        // The event of the edit needs the new fields. If the edit is refused, the transaction stores nothing.
+        if is_for_groups || custom.is_some() {
+            let own = |file| ConversationPicture { owner: actor, file };
+            let change = |it: &mut ConversationDetails| {
+                it.topic = topic.unwrap_or(it.topic.take());
+                it.category = category.unwrap_or(it.category.take());
+                it.picture = picture.map_or(it.picture, |file| file.map(own));
+                it.custom = custom.unwrap_or(it.custom.take());
+            };
+            store_details(change, cx);
+        }
+
+        if self.kind == ConversationKind::Direct && name.is_none() && is_read_only.is_none() {
+            self.notify_all(&ChatChange::Settings, None, cx);
+            self.publish_settings(actor, cx);
+        } else {
+            self.handle(EditConversation { name, is_read_only }, cx)?;
+        }
+        Ok(())
+    }
+
+    /// Asks for the details of a conversation. Users who see its name get them.
+    #[query(10)]
+    fn read_details(&self, cx: &Context) -> Result<ConversationDetails, NoMemberError> {
+        if self.access(caller(cx)?, cx) < ConversationAccess::Preview {
+            return Err(NoMemberError::Unknown);
+        }
+        Ok(details(cx))
+    }
+
+    #[command(37, frees_space)]
+    fn delete_conversation(
+        &mut self,
+        _: DeleteConversation,
+        cx: &mut Context,
+    ) -> Result<(), ConversationError> {
+        self.require(ConversationAccess::Own, cx)?;
+
+        self.name = None;
+        store_details(|it| it.picture = None, cx);
+        cx.remove::<Details>(&());
+
+        delist(cx);
+        cx.publish(&ConversationDeleted { conversation: cx.key() });
+        cx.wake_at(cx.now(), &PurgeConversation {});
+        Ok(())
+    }
+
+    #[command(38, frees_space)]
+    fn purge_conversation(&mut self, purge: PurgeConversation, cx: &mut Context) {
+        if self.exists() {
+            return;
+        }
+        // Messages go last: other handlers expect those that the other tables name.
+        if self.remove_users(cx) > 0
+            || remove_references(cx) > 0
+            || remove_messages::<TakenDown>(cx) > 0
+            || remove_messages::<Messages>(cx) > 0
+        {
+            cx.wake_at(cx.now() + DELETION_PAUSE, &purge);
+        }
+    }
+
+    #[command(21, frees_space)]
+    fn erase_user(&mut self, erase: EraseUser, cx: &mut Context) {
+        let user = erase.user;
+        if self.pair.contains(&user) {
+            store_details(|it| it.custom = None, cx);
+        }
+        if cx.get::<Details>(&()).and_then(|it| it.picture).is_some_and(|it| it.owner == user) {
+            store_details(|it| it.picture = None, cx);
+        }
+        self.pair.retain(|it| *it != user);
+        self.remove(user, cx);
+        cx.remove::<Bans>(&user);
+        if cx.get::<FormerMembers>(&user).is_some() {
+            cx.remove::<FormerMembers>(&user);
+        }
+        forget_suspension(user, cx);
+
+        let written = cx.scan::<ClientIds>(&(user, String::new()), 1).pop();
+        let reacted = cx.scan::<Reactions>(&(user, Seq(0)), 1).pop();
+        let message = |seq, cx: &Cx<'_>| with_content(seq, cx).expect("messages keep their place");
+        if let Some((name, seq)) = written.filter(|(key, _)| key.0 == user) {
+            cx.remove::<ClientIds>(&name);
+            self.delete(&message(seq, cx), cx);
+        } else if let Some(((_, seq), mut emojis)) = reacted.filter(|(key, _)| key.0 == user) {
+            let emoji = emojis.0.pop().expect("a row goes with its last reaction");
+            self.remove_reaction(user, message(seq, cx), emoji, cx);
+        } else {
+            return;
+        }
+        cx.wake_at(cx.now() + REMOVAL_PAUSE, &erase);
+    }
+
+    /// Asks for a group or channel as a moderator sees it. A direct conversation is unknown.
+    #[query(19)]
+    fn inspect_conversation(&self, cx: &Context) -> Result<InspectedConversation, NoMemberError> {
+        let name = self.name.clone().ok_or(NoMemberError::Unknown)?;
+        let details = cx.get::<Details>(&()).unwrap_or_default();
+        let texts: Vec<_> =
+            [name].into_iter().chain(details.topic).chain(details.category).collect();
+        let (picture, custom) = (details.picture, details.custom);
+        let is_reset = texts == [RESET_NAME] && picture.is_none() && custom.is_none();
+        Ok(InspectedConversation { owner: owner(cx), texts, picture, custom, is_reset })
+    }
+
+    /// Replaces the name with a placeholder, removes topic, category, picture and custom fields, and delists a channel.
+    #[command(50)]
+    fn reset_conversation(&mut self, cx: &mut Context) -> Result<(), NoMemberError> {
+        RESET_NAME.clone_into(self.name.as_mut().ok_or(NoMemberError::Unknown)?);
+        store_details(
+            |it| (it.topic, it.category, it.picture, it.custom) = (None, None, None, None),
+            cx,
+        );
+
+        delist(cx);
+        self.reword_invitations(UserId::MIN, cx);
+        self.notify_all(&ChatChange::Settings, None, cx);
+        self.publish_settings(owner(cx), cx);
+        Ok(())
     }
 }
 
@@ -237,114 +399,54 @@ pub(super) struct Emojis(pub(super) Vec<String>);
 #[derive(Default)]
 pub(super) struct NotifiedUsers(pub(super) Vec<UserId>);
 
-/// Members, admins and the owner, and the receiver of a request.
-pub(super) enum Members {}
-
-impl Table for Members {
-    const NAME: &'static str = "members";
-    const TAG: u8 = 1;
-    type Key = UserId;
-    type Row = Member;
+tables! {
+    /// Members, admins and the owner, and the receiver of a request.
+    1: pub(super) Members "members": UserId => Member;
+    /// Invited users, and since when.
+    2: pub(super) Invitations "invitations": UserId => Time;
+    /// Banned users, and since when.
+    3: pub(super) Bans "bans": UserId => Time;
+    /// All messages, deleted ones included.
+    4: pub(super) Messages "messages": Seq => ChatMessage;
+    /// Messages by author and the id that the author's client gave them.
+    5: pub(super) ClientIds "client_ids": (UserId, String) => Seq;
+    /// Messages by the first one of their thread.
+    6: pub(super) Threads "threads": (Seq, Seq) => ();
+    /// Reactions by user and message.
+    7: pub(super) Reactions "reactions": (UserId, Seq) => Emojis;
+    /// Nodes of a Fenwick tree that counts deleted messages; see `unread`.
+    8: pub(super) Deletions "deletions": u64 => u64;
+    /// Whose notifications to withdraw when a message is deleted.
+    9: pub(super) Notified "notified": Seq => NotifiedUsers;
+    /// Members who are admins: the first one succeeds an owner who leaves.
+    10: pub(super) Admins "admins": UserId => ();
+    /// The content of messages that are taken down.
+    13: pub(super) TakenDown "taken_down": Seq => ChatMessage;
+    /// The inviter of each invited user. Older invitations have no row.
+    14: pub(super) Inviters "inviters": UserId => UserId;
+    /// Pinned messages.
+    15: pub(super) Pins "pins": Seq => ();
+    /// One row if the conversation is in the directory of public channels.
+    16: pub(super) Listing "listing": () => ();
+    /// One row if the conversation has been given details, or is a direct one. Older direct ones lack it.
+    18: pub(super) Details "details": () => ConversationDetails;
+    /// Suspended users who have or had a role.
+    19: pub(super) Suspensions "suspensions": UserId => Suspension;
+    /// Messages that [`Deletions`] counts because their authors are suspended.
+    20: pub(super) Uncounted "uncounted": Seq => ();
+    /// Invited users and their inviters, while those are suspended.
+    21: pub(super) HeldInvitations "held_invitations": UserId => UserId;
+    /// How many users are in both [`Members`] and [`Suspensions`]. There is no row for zero.
+    22: pub(super) SuspendedCount "suspended_count": () => u32;
+    /// Users who have left a group or channel or were removed from it, with the last message that they could read.
+    30: pub(super) FormerMembers "former_members": UserId => Seq;
 }
 
-/// Invited users, and since when.
-pub(super) enum Invitations {}
-
-impl Table for Invitations {
-    const NAME: &'static str = "invitations";
-    const TAG: u8 = 2;
-    type Key = UserId;
-    type Row = Time;
-}
-
-/// Banned users, and since when.
-pub(super) enum Bans {}
-
-impl Table for Bans {
-    const NAME: &'static str = "bans";
-    const TAG: u8 = 3;
-    type Key = UserId;
-    type Row = Time;
-}
-
-/// All messages, deleted ones included.
-pub(super) enum Messages {}
-
-impl Table for Messages {
-    const NAME: &'static str = "messages";
-    const TAG: u8 = 4;
-    type Key = Seq;
-    type Row = ChatMessage;
-}
-
-/// Messages by author and the id that the author's client gave them.
-pub(super) enum ClientIds {}
-
-impl Table for ClientIds {
-    const NAME: &'static str = "client_ids";
-    const TAG: u8 = 5;
-    type Key = (UserId, String);
-    type Row = Seq;
-}
-
-/// Messages by the first one of their thread.
-pub(super) enum Threads {}
-
-impl Table for Threads {
-    const NAME: &'static str = "threads";
-    const TAG: u8 = 6;
-    type Key = (Seq, Seq);
-    type Row = ();
-}
-
-/// Reactions by user and message.
-pub(super) enum Reactions {}
-
-impl Table for Reactions {
-    const NAME: &'static str = "reactions";
-    const TAG: u8 = 7;
-    type Key = (UserId, Seq);
-    type Row = Emojis;
-}
-
-/// Nodes of a Fenwick tree that counts deleted messages; see `unread`.
-pub(super) enum Deletions {}
-
-impl Table for Deletions {
-    const NAME: &'static str = "deletions";
-    const TAG: u8 = 8;
-    type Key = u64;
-    type Row = u64;
-}
-
-/// Whose notifications to withdraw when a message is deleted.
-pub(super) enum Notified {}
-
-impl Table for Notified {
-    const NAME: &'static str = "notified";
-    const TAG: u8 = 9;
-    type Key = Seq;
-    type Row = NotifiedUsers;
-}
-
-/// Members who are admins: the first one succeeds an owner who leaves.
-pub(super) enum Admins {}
-
-impl Table for Admins {
-    const NAME: &'static str = "admins";
-    const TAG: u8 = 10;
-    type Key = UserId;
-    type Row = ();
-}
-
-/// Changes of a large conversation.
-pub enum Changes {}
-
-impl Stream for Changes {
-    const NAME: &'static str = "changes";
-    const TAG: u8 = 11;
-    const ITEMS_MAX: u64 = CHANGES_MAX;
-    type Item = DeliverChange;
+streams! {
+    /// Changes of a large conversation.
+    11: pub Changes "changes": [DeliverChange; CHANGES_MAX];
+    /// The users who last left a large conversation, or were removed from it.
+    17: pub(super) Departures "departures": [UserId; DEPARTURES_MAX as u64];
 }
 
 /// Typing notices and read receipts of a small conversation.
@@ -358,128 +460,9 @@ impl Stream for Activities {
     type Item = ChatActivity;
 }
 
-/// The content of messages that are taken down.
-pub(super) enum TakenDown {}
-
-impl Table for TakenDown {
-    const NAME: &'static str = "taken_down";
-    const TAG: u8 = 13;
-    type Key = Seq;
-    type Row = ChatMessage;
-}
-
-/// The inviter of each invited user. Older invitations have no row.
-pub(super) enum Inviters {}
-
-impl Table for Inviters {
-    const NAME: &'static str = "inviters";
-    const TAG: u8 = 14;
-    type Key = UserId;
-    type Row = UserId;
-}
-
-/// Pinned messages.
-pub(super) enum Pins {}
-
-impl Table for Pins {
-    const NAME: &'static str = "pins";
-    const TAG: u8 = 15;
-    type Key = Seq;
-    type Row = ();
-}
-
-/// One row if the conversation is in the directory of public channels.
-pub(super) enum Listing {}
-
-impl Table for Listing {
-    const NAME: &'static str = "listing";
-    const TAG: u8 = 16;
-    type Key = ();
-    type Row = ();
-}
-
-/// The users who last left a large conversation, or were removed from it.
-pub(super) enum Departures {}
-
-impl Stream for Departures {
-    const NAME: &'static str = "departures";
-    const TAG: u8 = 17;
-    const ITEMS_MAX: u64 = DEPARTURES_MAX as u64;
-    type Item = UserId;
-}
-
-/// One row if the conversation has been given details, or is a direct one. Older direct ones lack it.
-pub(super) enum Details {}
-
-impl Table for Details {
-    const NAME: &'static str = "details";
-    const TAG: u8 = 18;
-    type Key = ();
-    type Row = ConversationDetails;
-}
-
-/// Suspended users who have or had a role.
-pub(super) enum Suspensions {}
-
-impl Table for Suspensions {
-    const NAME: &'static str = "suspensions";
-    const TAG: u8 = 19;
-    type Key = UserId;
-    type Row = Suspension;
-}
-
-/// Messages that [`Deletions`] counts because their authors are suspended.
-pub(super) enum Uncounted {}
-
-impl Table for Uncounted {
-    const NAME: &'static str = "uncounted";
-    const TAG: u8 = 20;
-    type Key = Seq;
-    type Row = ();
-}
-
-/// Invited users and their inviters, while those are suspended.
-pub(super) enum HeldInvitations {}
-
-impl Table for HeldInvitations {
-    const NAME: &'static str = "held_invitations";
-    const TAG: u8 = 21;
-    type Key = UserId;
-    type Row = UserId;
-}
-
-/// How many users are in both [`Members`] and [`Suspensions`]. There is no row for zero.
-pub(super) enum SuspendedCount {}
-
-impl Table for SuspendedCount {
-    const NAME: &'static str = "suspended_count";
-    const TAG: u8 = 22;
-    type Key = ();
-    type Row = u32;
-}
-
-/// Users who have left a group or channel or were removed from it, with the last message that they could read.
-pub(super) enum FormerMembers {}
-
-impl Table for FormerMembers {
-    const NAME: &'static str = "former_members";
-    const TAG: u8 = 30;
-    type Key = UserId;
-    type Row = Seq;
-}
-
 // Details of a conversation: its topic, category, picture and custom fields, and the time of its creation.
 //
 // They are a row with a query of its own, because every message rewrites the head, and every list reads all summaries.
-
-/// Creates a group or a channel with custom fields.
-#[data]
-pub struct CreateWithCustom {
-    /// The conversation.
-    pub create: CreateConversation,
-    /// The application's own fields.
-    pub custom: Custom,
-}
 
 /// Changes a conversation, and returns it. What is not given stays as it is. For admins; both users of a direct
 /// conversation may change its `custom`.
@@ -514,10 +497,6 @@ pub struct UpdateConversation {
     pub if_match: Option<String>,
 }
 
-/// Asks for the details of a conversation. Users who see its name get them.
-#[data]
-pub struct ReadDetails {}
-
 /// The details of a conversation.
 #[data]
 #[derive(Default)]
@@ -530,7 +509,6 @@ pub struct ConversationDetails {
     /// The heading under which lists group it with others.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub category: Option<String>,
-    /// Its picture.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub picture: Option<ConversationPicture>,
     /// The application's own fields.
@@ -553,103 +531,25 @@ impl ConversationPicture {
     pub const SEQ: u64 = 0;
 }
 
-impl Operation for UpdateConversation {
-    type Reply = ConversationView;
-
-    fn problems() -> Vec<ProblemClass> {
-        [InviteToConversation::problems(), vec![PARTLY_DONE]].concat()
+#[operation(errors(InviteToConversation::problems(), PARTLY_DONE))]
+async fn run_update_conversation(
+    request: &UpdateConversation,
+    cx: &RequestContext,
+) -> Result<ConversationView, Problem> {
+    let conversation = request.conversation;
+    check_peer(conversation, cx).await?;
+    if let Some(file) = request.picture.flatten() {
+        let library = LibraryId(UserId(cx.account()?));
+        if !cx
+            .try_ask(&library, &ReadFile { file })
+            .await?
+            .is_ok_and(|it| it.is_shown() && it.picture.is_some())
+        {
+            return Err(ConversationError::Picture.into());
+        }
     }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<ConversationView, Stop> {
-        let conversation = self.conversation;
-        check_peer(conversation, cx)?;
-        if let Some(file) = self.picture.flatten() {
-            let library = LibraryId(UserId(cx.account()?));
-            if !cx
-                .ask(&library, &ReadFile { file })?
-                .is_ok_and(|it| it.is_shown() && it.picture.is_some())
-            {
-                return Err(ConversationError::Picture.into());
-            }
-        }
-        cx.call(&conversation, self)??;
-        ReadConversation { conversation }.run(cx).map_err(partly_done)
-    }
-}
-
-impl Handle<CreateWithCustom> for Conversation {
-    fn handle(&mut self, with: CreateWithCustom, cx: &mut Cx<'_>) -> Result<(), ConversationError> {
-        if self.version == 0 {
-            store_details(|it| it.custom = Some(with.custom), cx);
-            self.handle(with.create, cx)?;
-        }
-        Ok(())
-    }
-}
-
-impl Handle<UpdateConversation> for Conversation {
-    fn handle(
-        &mut self,
-        update: UpdateConversation,
-        cx: &mut Cx<'_>,
-    ) -> Result<(), ConversationError> {
-        let (actor, _) = self.calling_reader(cx)?;
-        let current = || {
-            let ConversationDetails { topic, category, picture, custom, .. } = details(cx);
-            vec![
-                field("name", &self.name),
-                field("is_read_only", &self.is_read_only),
-                field("topic", &topic),
-                field("category", &category),
-                field("picture", &picture),
-                field("custom", &custom),
-            ]
-        };
-        if is_outdated(update.if_match.as_deref(), current) {
-            return Err(ConversationError::Outdated);
-        }
-        let UpdateConversation { name, is_read_only, topic, category, picture, custom, .. } =
-            update;
-        let is_for_groups = topic.is_some() || category.is_some() || picture.is_some();
-        if is_for_groups {
-            self.require(ConversationAccess::Moderate, cx)?;
-        }
-        if topic.iter().flatten().any(|it| !fits(it, TOPIC_CHARS_MAX)) {
-            return Err(ConversationError::Topic);
-        }
-        if category.iter().flatten().any(|it| !fits(it, NAME_CHARS_MAX)) {
-            return Err(ConversationError::Category);
-        }
-
-        // The event of the edit needs the new fields. If the edit is refused, the transaction stores nothing.
-        if is_for_groups || custom.is_some() {
-            let own = |file| ConversationPicture { owner: actor, file };
-            let change = |it: &mut ConversationDetails| {
-                it.topic = topic.unwrap_or(it.topic.take());
-                it.category = category.unwrap_or(it.category.take());
-                it.picture = picture.map_or(it.picture, |file| file.map(own));
-                it.custom = custom.unwrap_or(it.custom.take());
-            };
-            store_details(change, cx);
-        }
-
-        if self.kind == ConversationKind::Direct && name.is_none() && is_read_only.is_none() {
-            self.notify_all(&ChatChange::Settings, None, cx);
-            self.publish_settings(actor, cx);
-        } else {
-            self.handle(EditConversation { name, is_read_only }, cx)?;
-        }
-        Ok(())
-    }
-}
-
-impl Answer<ReadDetails> for Conversation {
-    fn answer(&self, _: ReadDetails, cx: &Cx<'_>) -> Result<ConversationDetails, NoMemberError> {
-        if self.access(caller(cx)?, cx) < ConversationAccess::Preview {
-            return Err(NoMemberError::Unknown);
-        }
-        Ok(details(cx))
-    }
+    cx.call(&conversation, request).await?;
+    ReadConversation { conversation }.run(cx).await.map_err(partly_done)
 }
 
 impl Conversation {
@@ -696,11 +596,11 @@ fn store_details(change: impl FnOnce(&mut ConversationDetails), cx: &mut Cx<'_>)
 }
 
 /// The details of each conversation. A user may have left a moment ago.
-pub fn read_details(
+pub async fn read_details(
     all: &[(ConversationId, Summary)],
-    cx: &mut Operating<'_>,
-) -> Result<Vec<ConversationDetails>, Stop> {
-    let found = cx.ask_many(all.iter().map(|it| (it.0, ReadDetails {})))?;
+    cx: &RequestContext,
+) -> Result<Vec<ConversationDetails>, Problem> {
+    let found = cx.ask_many(all.iter().map(|it| (it.0, ReadDetails {}))).await?;
     let details = all.iter().zip(found).map(|((id, summary), found)| {
         found.unwrap_or_else(|_| unstored(*id, || summary.active_at))
     });
@@ -740,48 +640,12 @@ pub struct DeleteConversation {
 #[data]
 pub struct PurgeConversation {}
 
-impl Operation for DeleteConversation {
-    type Reply = ();
-
-    fn problems() -> Vec<ProblemClass> {
-        ConversationError::PROBLEMS.to_vec()
-    }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<(), Stop> {
-        Ok(cx.call(&self.conversation, self)??)
-    }
-}
-
-impl Handle<DeleteConversation> for Conversation {
-    fn handle(&mut self, _: DeleteConversation, cx: &mut Cx<'_>) -> Result<(), ConversationError> {
-        self.require(ConversationAccess::Own, cx)?;
-
-        self.name = None;
-        store_details(|it| it.picture = None, cx);
-        cx.remove::<Details>(&());
-
-        delist(cx);
-        cx.publish(&ConversationDeleted { conversation: cx.key() });
-        cx.wake_at(cx.now(), &PurgeConversation {});
-        Ok(())
-    }
-}
-
-impl Handle<PurgeConversation> for Conversation {
-    fn handle(&mut self, purge: PurgeConversation, cx: &mut Cx<'_>) -> Result<(), Never> {
-        if self.exists() {
-            return Ok(());
-        }
-        // Messages go last: other handlers expect those that the other tables name.
-        if self.remove_users(cx) > 0
-            || remove_references(cx) > 0
-            || remove_messages::<TakenDown>(cx) > 0
-            || remove_messages::<Messages>(cx) > 0
-        {
-            cx.wake_at(cx.now() + DELETION_PAUSE, &purge);
-        }
-        Ok(())
-    }
+#[operation(errors(ConversationError))]
+async fn run_delete_conversation(
+    request: &DeleteConversation,
+    cx: &RequestContext,
+) -> Result<(), Problem> {
+    cx.call(&request.conversation, request).await
 }
 
 impl Conversation {
@@ -894,40 +758,6 @@ impl DeliverChange {
 /// Pause between two removals: each is told to all members.
 const REMOVAL_PAUSE: Duration = Duration::from_millis(20);
 
-impl Handle<EraseUser> for Conversation {
-    fn handle(&mut self, erase: EraseUser, cx: &mut Cx<'_>) -> Result<(), Never> {
-        let user = erase.user;
-        if self.pair.contains(&user) {
-            store_details(|it| it.custom = None, cx);
-        }
-        if cx.get::<Details>(&()).and_then(|it| it.picture).is_some_and(|it| it.owner == user) {
-            store_details(|it| it.picture = None, cx);
-        }
-        self.pair.retain(|it| *it != user);
-        self.remove(user, cx);
-        cx.remove::<Bans>(&user);
-        if cx.get::<FormerMembers>(&user).is_some() {
-            cx.remove::<FormerMembers>(&user);
-        }
-        forget_suspension(user, cx);
-
-        let written = cx.scan::<ClientIds>(&(user, String::new()), 1).pop();
-        let reacted = cx.scan::<Reactions>(&(user, Seq(0)), 1).pop();
-        let message = |seq, cx: &Cx<'_>| with_content(seq, cx).expect("messages keep their place");
-        if let Some((name, seq)) = written.filter(|(key, _)| key.0 == user) {
-            cx.remove::<ClientIds>(&name);
-            self.delete(&message(seq, cx), cx);
-        } else if let Some(((_, seq), mut emojis)) = reacted.filter(|(key, _)| key.0 == user) {
-            let emoji = emojis.0.pop().expect("a row goes with its last reaction");
-            self.remove_reaction(user, message(seq, cx), emoji, cx);
-        } else {
-            return Ok(());
-        }
-        cx.wake_at(cx.now() + REMOVAL_PAUSE, &erase);
-        Ok(())
-    }
-}
-
 // Review of a group's or channel's name, topic, category and picture by the moderators of the site.
 //
 // These handlers check no membership: no route of chat leads here.
@@ -938,10 +768,6 @@ const RESET_NAME: &str = "…";
 /// Most pages of members in which the owner is sought. Bounds the work of a query in a large channel.
 const PAGES_MAX: usize = 10;
 
-/// Asks for a group or channel as a moderator sees it. A direct conversation is unknown.
-#[data]
-pub struct InspectConversation {}
-
 /// A group or channel as a moderator sees it.
 #[data]
 pub struct InspectedConversation {
@@ -949,48 +775,11 @@ pub struct InspectedConversation {
     pub owner: UserId,
     /// Its name, and its topic and category if it has them.
     pub texts: Vec<String>,
-    /// Its picture.
     pub picture: Option<ConversationPicture>,
     /// The application's own fields.
     pub custom: Option<Custom>,
     /// Whether it is as [`ResetConversation`] leaves it.
     pub is_reset: bool,
-}
-
-/// Replaces the name with a placeholder, removes topic, category, picture and custom fields, and delists a channel.
-#[data]
-pub struct ResetConversation {}
-
-impl Answer<InspectConversation> for Conversation {
-    fn answer(
-        &self,
-        _: InspectConversation,
-        cx: &Cx<'_>,
-    ) -> Result<InspectedConversation, NoMemberError> {
-        let name = self.name.clone().ok_or(NoMemberError::Unknown)?;
-        let details = cx.get::<Details>(&()).unwrap_or_default();
-        let texts: Vec<_> =
-            [name].into_iter().chain(details.topic).chain(details.category).collect();
-        let (picture, custom) = (details.picture, details.custom);
-        let is_reset = texts == [RESET_NAME] && picture.is_none() && custom.is_none();
-        Ok(InspectedConversation { owner: owner(cx), texts, picture, custom, is_reset })
-    }
-}
-
-impl Handle<ResetConversation> for Conversation {
-    fn handle(&mut self, _: ResetConversation, cx: &mut Cx<'_>) -> Result<(), NoMemberError> {
-        RESET_NAME.clone_into(self.name.as_mut().ok_or(NoMemberError::Unknown)?);
-        store_details(
-            |it| (it.topic, it.category, it.picture, it.custom) = (None, None, None, None),
-            cx,
-        );
-
-        delist(cx);
-        self.reword_invitations(UserId::MIN, cx);
-        self.notify_all(&ChatChange::Settings, None, cx);
-        self.publish_settings(owner(cx), cx);
-        Ok(())
-    }
 }
 
 fn owner(cx: &Cx<'_>) -> UserId {

@@ -1,50 +1,14 @@
 //! Directory of public channels: those that an admin has listed. Other channels are found only by their ids.
 
 use base::page::{PageLimit, page};
-use entity::registry::Rows;
-use entity::{
-    Answer, Context, Entity, Handle, Id, Never, Operating, Operation, ProblemClass, Stop, Table,
-    data,
-};
+use entity::builtin::prelude::*;
 
 use crate::chat::access::ConversationAccess;
-use crate::chat::api::{
-    ChannelDirectories, ChannelDirectoryId, ConversationId, ConversationKind, ListingError,
-    NoMemberError, Summarize,
-};
-use crate::chat::conversation::{Conversation, Cx, Listing};
+use crate::chat::conversation::{Conversation, Cx, Listing, Summarize};
 use crate::chat::read::{ConversationView, show};
+use crate::chat::refusals::{ListingError, NoMemberError};
 use crate::chat::suspension::cancel_relisting;
-
-/// Puts a channel into the public list, or takes it out. For admins. A repeat changes nothing.
-#[data]
-pub struct SetChannelListing {
-    /// Whether every account finds it in `GET /v2/channels`.
-    pub is_listed: bool,
-}
-
-/// Asks whether a channel is in the public list. For members.
-#[data]
-pub struct ReadChannelListing {}
-
-/// Tells the directory that a channel is listed, or no longer.
-#[data]
-pub struct NoteListing {
-    /// Which channel.
-    pub conversation: ConversationId,
-    /// Whether it is listed.
-    pub is_listed: bool,
-}
-
-/// Asks for public channels, the newest first.
-#[data]
-pub struct PublicChannels {
-    /// The `next` of the page before; begins with the first when not given.
-    pub cursor: Option<ConversationId>,
-    /// Most channels wanted: 1 to 100, 20 when not given.
-    #[serde(default)]
-    pub limit: PageLimit,
-}
+use crate::chat::values::{ChannelDirectoryId, ConversationId, ConversationKind};
 
 /// Some ids of the directory.
 #[data]
@@ -67,66 +31,71 @@ pub struct PublicChannelsPage {
 /// The directory.
 #[data]
 #[derive(Default)]
-pub(super) struct ChannelDirectory {}
+pub struct ChannelDirectory {}
 
-impl Entity for ChannelDirectory {
-    type Kind = ChannelDirectories;
-    type Tables = (Rows<Channels>,);
+tables! {
+    /// Listed channels.
+    1: pub(super) Channels "channels": ConversationId => ();
 }
 
-/// Listed channels.
-pub(super) enum Channels {}
-
-impl Table for Channels {
-    const NAME: &'static str = "channels";
-    const TAG: u8 = 1;
-    type Key = ConversationId;
-    type Row = ();
+#[operation]
+async fn run_public_channels(
+    request: &PublicChannels,
+    cx: &RequestContext,
+) -> Result<PublicChannelsPage, Problem> {
+    let ListedChannels { conversations, next } = cx.ask(&ChannelDirectoryId::ONLY, request).await?;
+    let summaries = cx.ask_many(conversations.iter().map(|it| (*it, Summarize {}))).await?;
+    // The last member of one may have left a moment ago.
+    let open = conversations.into_iter().zip(summaries).filter_map(|(id, it)| Some((id, it.ok()?)));
+    Ok(PublicChannelsPage { items: show(open.collect(), cx).await?, next })
 }
 
-impl Operation for PublicChannels {
-    type Reply = PublicChannelsPage;
-
-    fn problems() -> Vec<ProblemClass> {
-        Vec::new()
-    }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<PublicChannelsPage, Stop> {
-        let ListedChannels { conversations, next } = cx.ask(&ChannelDirectoryId::ONLY, self)??;
-        let summaries = cx.ask_many(conversations.iter().map(|it| (*it, Summarize {})))?;
-        // The last member of one may have left a moment ago.
-        let open =
-            conversations.into_iter().zip(summaries).filter_map(|(id, it)| Some((id, it.ok()?)));
-        Ok(PublicChannelsPage { items: show(open.collect(), cx)?, next })
-    }
-}
-
-impl Handle<NoteListing> for ChannelDirectory {
-    fn handle(&mut self, note: NoteListing, cx: &mut Context<'_, Self>) -> Result<(), Never> {
-        if note.is_listed {
-            cx.put::<Channels>(&note.conversation, &());
+#[actor("chat.directory", key = ChannelDirectoryId, tables(Channels))]
+impl ChannelDirectory {
+    /// Tells the directory that a channel is listed, or no longer.
+    #[command(1)]
+    fn note_listing(
+        &mut self,
+        cx: &mut Context,
+        /// Which channel.
+        conversation: ConversationId,
+        /// Whether it is listed.
+        is_listed: bool,
+    ) {
+        if is_listed {
+            cx.put::<Channels>(&conversation, &());
         } else {
-            cx.remove::<Channels>(&note.conversation);
+            cx.remove::<Channels>(&conversation);
         }
-        Ok(())
     }
-}
 
-impl Answer<PublicChannels> for ChannelDirectory {
-    fn answer(
+    /// Asks for public channels, the newest first.
+    #[query(1)]
+    fn public_channels(
         &self,
-        asked: PublicChannels,
-        cx: &Context<'_, Self>,
-    ) -> Result<ListedChannels, Never> {
-        let (before, wanted) =
-            (asked.cursor.unwrap_or(ConversationId(Id::MAX)), asked.limit.items());
+        cx: &Context,
+        /// The `next` of the page before; begins with the first when not given.
+        cursor: Option<ConversationId>,
+        /// Most channels wanted: 1 to 100, 20 when not given.
+        #[serde(default)]
+        limit: PageLimit,
+    ) -> ListedChannels {
+        let (before, wanted) = (cursor.unwrap_or(ConversationId(Id::MAX)), limit.items());
         let (rows, next) = page(cx.scan_back::<Channels>(&before, wanted + 1), wanted);
-        Ok(ListedChannels { conversations: rows.into_iter().map(|it| it.0).collect(), next })
+        ListedChannels { conversations: rows.into_iter().map(|it| it.0).collect(), next }
     }
 }
 
-impl Handle<SetChannelListing> for Conversation {
-    fn handle(&mut self, set: SetChannelListing, cx: &mut Cx<'_>) -> Result<(), ListingError> {
+#[handlers(directory)]
+impl Conversation {
+    /// Puts a channel into the public list, or takes it out. For admins. A repeat changes nothing.
+    #[command(29)]
+    fn set_channel_listing(
+        &mut self,
+        cx: &mut Context,
+        /// Whether every account finds it in `GET /v2/channels`.
+        is_listed: bool,
+    ) -> Result<(), ListingError> {
         let (user, _) = self.calling_reader(cx).or(Err(ListingError::NoMember))?;
         if self.kind != ConversationKind::Channel {
             return Err(ListingError::NoChannel);
@@ -135,21 +104,17 @@ impl Handle<SetChannelListing> for Conversation {
             return Err(ListingError::Forbidden);
         }
 
-        if set.is_listed {
+        if is_listed {
             list(cx);
         } else {
             delist(cx);
         }
         Ok(())
     }
-}
 
-impl Answer<ReadChannelListing> for Conversation {
-    fn answer(
-        &self,
-        _: ReadChannelListing,
-        cx: &Cx<'_>,
-    ) -> Result<SetChannelListing, NoMemberError> {
+    /// Asks whether a channel is in the public list. For members.
+    #[query(8)]
+    fn read_channel_listing(&self, cx: &Context) -> Result<SetChannelListing, NoMemberError> {
         self.calling_reader(cx)?;
         Ok(SetChannelListing { is_listed: cx.get::<Listing>(&()).is_some() })
     }

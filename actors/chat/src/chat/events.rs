@@ -4,8 +4,9 @@ use base::accounts::api::UserId;
 use base::custom::Custom;
 use entity::{data, event};
 
-use crate::chat::api::{ConversationId, ConversationKind, ConversationPicture, Seq};
+use crate::chat::conversation::ConversationPicture;
 use crate::chat::old_layouts::MessageWrittenV1;
+use crate::chat::values::{ConversationId, ConversationKind, Seq};
 
 event! {
     MessageWritten "chat.written"

@@ -3,8 +3,8 @@
 use base::accounts::api::UserId;
 use files::media::api::{FileId, FileUse, attach_files, detach_files};
 
-use crate::chat::api::ChatMessage;
 use crate::chat::conversation::Cx;
+use crate::chat::values::ChatMessage;
 
 /// Reports the files of a new message.
 pub(super) fn sent(author: UserId, message: &ChatMessage, cx: &mut Cx<'_>) {

@@ -7,19 +7,21 @@ use std::collections::BTreeMap;
 use base::accounts::api::UserId;
 use base::closing::go_on;
 use base::page::{PageLimit, page};
+use entity::Query;
+use entity::builtin::prelude::*;
 use entity::limits::SCAN_ROWS_MAX;
-use entity::registry::{Items, Rows};
-use entity::{
-    Answer, Context, Entity, Handle, Id, Never, Operating, Query, Stop, Stream, Table, Time, data,
-};
 
-use crate::chat::api::{
-    CHANGES_MAX, ChatInboxId, ChatInboxes, ChatRole, ConversationId, DeliverChange,
-    DeliveredChanges, EndInvitationFrom, EndPending, EraseInbox, EraseUser, InboxFullError,
-    LARGE_CONVERSATIONS_MAX, NoteRole, NoteWritten, POLLED_MAX, PageWritten, ReadDeliveries,
-    Summary, UNINDEXED_MAX, WAITING_MAX, WithdrawOffers, WrittenPage,
-};
 use crate::chat::conversation::{self, Conversation};
+use crate::chat::limits::{
+    CHANGES_MAX, LARGE_CONVERSATIONS_MAX, POLLED_MAX, UNINDEXED_MAX, WAITING_MAX,
+};
+use crate::chat::members::{EndInvitationFrom, EndPending};
+use crate::chat::refusals::InboxFullError;
+use crate::chat::suspension::WithdrawOffers;
+use crate::chat::types::{
+    DeliverChange, DeliveredChanges, EraseInbox, EraseUser, NoteWritten, Summary, WrittenPage,
+};
+use crate::chat::values::{ChatInboxId, ChatRole, ConversationId};
 
 /// Most rows of each table that are removed at once for a deleted account.
 const ERASED_MAX: usize = 200;
@@ -27,21 +29,10 @@ const ERASED_MAX: usize = 200;
 /// A user as a member of conversations.
 #[data]
 #[derive(Default)]
-pub(super) struct ChatInbox {
+pub struct ChatInbox {
     /// Rows of [`Listed`]. Once it is above [`UNINDEXED_MAX`] it stays there, and the list keeps its index.
     pub(super) listed: u32,
 }
-
-/// Asks which conversations a user is in, or is invited to: the next 1,000 by their ids.
-#[data]
-pub struct PageListed {
-    /// Begins behind this one.
-    pub after: Option<ConversationId>,
-}
-
-/// Asks which conversations a user is in, or is invited to: the first [`UNINDEXED_MAX`], which in release 4 are all.
-#[data]
-pub struct ListedConversations {}
 
 /// A user's conversations.
 #[data]
@@ -50,100 +41,57 @@ pub struct ConversationIds {
     pub conversations: Vec<ConversationId>,
 }
 
-/// Asks whether a conversation is in the user's list, or has room there.
-#[data]
-pub struct CheckRoom {
-    /// Which one.
-    pub conversation: ConversationId,
-}
-
-/// Asks whether the inbox knows its user as a member.
-#[data]
-pub struct IsMember {
-    /// Of which conversation.
-    pub conversation: ConversationId,
-}
-
 pub(super) type Cx<'a> = Context<'a, ChatInbox>;
 
-impl Entity for ChatInbox {
-    type Kind = ChatInboxes;
-    type Tables = (
-        Rows<Listed>,
-        Rows<Known>,
-        Rows<Written>,
-        Rows<Waiting>,
-        Rows<Blocks>,
-        Rows<Suspended>,
-        Rows<Polled>,
-        Rows<Positions>,
-        Rows<ByActivity>,
-        Rows<Totals>,
-        Items<Deliveries>,
-    );
+tables! {
+    /// Conversations that the user is in, or is invited to.
+    1: pub(super) Listed "listed": ConversationId => ChatRole;
+    /// Conversations in which the user has ever had a role: they are told when the account is deleted.
+    2: pub(super) Known "known": ConversationId => ();
+    /// The user's messages, in the order in which they were written.
+    3: pub(super) Written "written": Id => NoteWritten;
+    /// One row while the account is suspended.
+    7: pub(super) Suspended "suspended": () => ();
+    /// The conversations of an indexed list that have no position.
+    8: pub(super) Polled "polled": ConversationId => ();
+    /// The other conversations of an indexed list.
+    9: pub(super) Positions "positions": ConversationId => ListPosition;
+    /// [`Positions`] by [`sort_key`], behind 1 for a request and 0 for any other.
+    10: pub(super) ByActivity "by_activity": (u8, (Id, ConversationId)) => ();
+    /// The sum of [`Positions`]. There is no row for zero.
+    11: pub(super) Totals "totals": () => UnreadTotals;
+    /// Invitations and requests among the listed conversations. Older invitations have no row.
+    5: pub(super) Waiting "waiting": ConversationId => WaitingEntry;
+    /// Blocks by and of the user, as blocker and blocked. They stop invitations that were under way when the block came.
+    6: pub(super) Blocks "blocks": (UserId, UserId) => ();
 }
 
-/// Conversations that the user is in, or is invited to.
-pub(super) enum Listed {}
-
-impl Table for Listed {
-    const NAME: &'static str = "listed";
-    const TAG: u8 = 1;
-    type Key = ConversationId;
-    type Row = ChatRole;
+streams! {
+    /// Changes of the user's conversations.
+    4: pub Deliveries "deliveries": [DeliverChange; CHANGES_MAX];
 }
 
-/// Conversations in which the user has ever had a role: they are told when the account is deleted.
-pub(super) enum Known {}
-
-impl Table for Known {
-    const NAME: &'static str = "known";
-    const TAG: u8 = 2;
-    type Key = ConversationId;
-    type Row = ();
-}
-
-/// The user's messages, in the order in which they were written.
-pub(super) enum Written {}
-
-impl Table for Written {
-    const NAME: &'static str = "written";
-    const TAG: u8 = 3;
-    type Key = Id;
-    type Row = NoteWritten;
-}
-
-/// One row while the account is suspended.
-pub(super) enum Suspended {}
-
-impl Table for Suspended {
-    const NAME: &'static str = "suspended";
-    const TAG: u8 = 7;
-    type Key = ();
-    type Row = ();
-}
-
-/// Changes of the user's conversations.
-pub enum Deliveries {}
-
-impl Stream for Deliveries {
-    const NAME: &'static str = "deliveries";
-    const TAG: u8 = 4;
-    const ITEMS_MAX: u64 = CHANGES_MAX;
-    type Item = DeliverChange;
-}
-
-impl Handle<DeliverChange> for ChatInbox {
-    fn handle(&mut self, told: DeliverChange, cx: &mut Cx<'_>) -> Result<(), Never> {
+#[actor(
+    "chat.inbox", key = ChatInboxId, tables(Listed, Known, Written, Waiting, Blocks, Suspended,
+    Polled, Positions, ByActivity, Totals), streams(Deliveries), handlers(names, searchable,
+    suspension)
+)]
+impl ChatInbox {
+    #[command(1)]
+    fn deliver_change(&mut self, told: DeliverChange, cx: &mut Context) {
         cx.append_enriched::<Deliveries>(&told.stored(), &told);
         self.reindex(told.conversation, cx);
-        Ok(())
     }
-}
 
-impl Handle<NoteRole> for ChatInbox {
-    fn handle(&mut self, note: NoteRole, cx: &mut Cx<'_>) -> Result<(), InboxFullError> {
-        let NoteRole { conversation, role } = note;
+    /// Tells an inbox what its user is in a conversation.
+    #[command(2)]
+    fn note_role(
+        &mut self,
+        cx: &mut Context,
+        conversation: ConversationId,
+        /// None: the user has left.
+        role: Option<ChatRole>,
+    ) -> Result<(), InboxFullError> {
         let before = cx.get::<Listed>(&conversation);
         if let Some(role) = role.filter(|it| *it >= ChatRole::Invited) {
             if let Some(displaced) = self.room_for(conversation, cx)? {
@@ -159,18 +107,15 @@ impl Handle<NoteRole> for ChatInbox {
         cx.put::<Known>(&conversation, &());
         Ok(())
     }
-}
 
-impl Handle<NoteWritten> for ChatInbox {
-    fn handle(&mut self, written: NoteWritten, cx: &mut Cx<'_>) -> Result<(), Never> {
+    #[command(3)]
+    fn note_written(&mut self, written: NoteWritten, cx: &mut Context) {
         let id = cx.id();
         cx.put::<Written>(&id, &written);
-        Ok(())
     }
-}
 
-impl Handle<EraseInbox> for ChatInbox {
-    fn handle(&mut self, erase: EraseInbox, cx: &mut Cx<'_>) -> Result<(), Never> {
+    #[command(4, frees_space)]
+    fn erase_inbox(&mut self, erase: EraseInbox, cx: &mut Context) {
         let (known, written) =
             (cx.scan_all::<Known>(ERASED_MAX), cx.scan_all::<Written>(ERASED_MAX));
         for (conversation, ()) in &known {
@@ -186,53 +131,157 @@ impl Handle<EraseInbox> for ChatInbox {
         }
         let removed = known.len() + written.len() + cx.forget::<Deliveries>(ERASED_MAX);
         go_on(removed > 0, erase.is_last, |is_last| EraseInbox { is_last }, cx);
-        Ok(())
     }
-}
 
-impl Answer<ListedConversations> for ChatInbox {
-    fn answer(&self, _: ListedConversations, cx: &Cx<'_>) -> Result<ConversationIds, Never> {
+    /// Asks which conversations a user is in, or is invited to: the first [`UNINDEXED_MAX`], which in release 4 are all.
+    #[query(1)]
+    fn listed_conversations(&self, cx: &Context) -> Result<ConversationIds, Never> {
         self.answer(PageListed { after: None }, cx)
     }
-}
 
-impl Answer<PageListed> for ChatInbox {
-    fn answer(&self, asked: PageListed, cx: &Cx<'_>) -> Result<ConversationIds, Never> {
-        let from = asked.after.map_or(ConversationId(Id::MIN), ConversationId::next);
+    /// Asks which conversations a user is in, or is invited to: the next 1,000 by their ids.
+    #[query(8)]
+    fn page_listed(
+        &self,
+        cx: &Context,
+        /// Begins behind this one.
+        after: Option<ConversationId>,
+    ) -> ConversationIds {
+        let from = after.map_or(ConversationId(Id::MIN), ConversationId::next);
         let rows = cx.scan::<Listed>(&from, SCAN_ROWS_MAX);
-        Ok(ConversationIds { conversations: rows.into_iter().map(|it| it.0).collect() })
+        ConversationIds { conversations: rows.into_iter().map(|it| it.0).collect() }
     }
-}
 
-impl Answer<CheckRoom> for ChatInbox {
-    fn answer(&self, asked: CheckRoom, cx: &Cx<'_>) -> Result<(), InboxFullError> {
-        let is_new = || cx.get::<Listed>(&asked.conversation).is_none();
+    /// Asks whether a conversation is in the user's list, or has room there.
+    #[query(2)]
+    fn check_room(&self, cx: &Context, conversation: ConversationId) -> Result<(), InboxFullError> {
+        let is_new = || cx.get::<Listed>(&conversation).is_none();
         if self.is_indexed() && is_new() && self.polled(cx).len() >= LARGE_CONVERSATIONS_MAX {
             return Err(InboxFullError::Full);
         }
-        self.room_for(asked.conversation, cx).map(drop)
+        self.room_for(conversation, cx).map(drop)
     }
-}
 
-impl Answer<IsMember> for ChatInbox {
-    fn answer(&self, asked: IsMember, cx: &Cx<'_>) -> Result<bool, Never> {
-        Ok(cx.get::<Listed>(&asked.conversation) >= Some(ChatRole::Member))
+    /// Asks whether the inbox knows its user as a member.
+    #[query(3)]
+    fn is_member(&self, cx: &Context, conversation: ConversationId) -> bool {
+        cx.get::<Listed>(&conversation) >= Some(ChatRole::Member)
     }
-}
 
-impl Answer<PageWritten> for ChatInbox {
-    fn answer(&self, asked: PageWritten, cx: &Cx<'_>) -> Result<WrittenPage, Never> {
-        let items_max = asked.limit.items();
-        let rows = cx.scan_back::<Written>(&asked.cursor.unwrap_or(Id::MAX), items_max + 1);
+    /// Asks which messages a user has written, the latest first.
+    #[query(4)]
+    fn page_written(
+        &self,
+        cx: &Context,
+        /// The `next` of the page before.
+        cursor: Option<Id>,
+        /// Most messages wanted.
+        limit: PageLimit,
+    ) -> WrittenPage {
+        let items_max = limit.items();
+        let rows = cx.scan_back::<Written>(&cursor.unwrap_or(Id::MAX), items_max + 1);
         let (rows, next) = page(rows, items_max);
-        Ok(WrittenPage { messages: rows.into_iter().map(|it| it.1).collect(), next })
+        WrittenPage { messages: rows.into_iter().map(|it| it.1).collect(), next }
     }
-}
 
-impl Answer<ReadDeliveries> for ChatInbox {
-    fn answer(&self, asked: ReadDeliveries, cx: &Cx<'_>) -> Result<DeliveredChanges, Never> {
-        let items = cx.read::<Deliveries>(asked.from, SCAN_ROWS_MAX);
-        Ok(DeliveredChanges { changes: items.into_iter().map(|it| it.1).collect() })
+    /// Asks what the devices of a user were handed.
+    #[query(5)]
+    fn read_deliveries(
+        &self,
+        cx: &Context,
+        /// The first item wanted.
+        from: Offset,
+    ) -> DeliveredChanges {
+        let items = cx.read::<Deliveries>(from, SCAN_ROWS_MAX);
+        DeliveredChanges { changes: items.into_iter().map(|it| it.1).collect() }
+    }
+
+    /// Tells an inbox the position of a small conversation that its user reads.
+    #[command(9)]
+    #[data(release = 5)]
+    fn note_position(
+        &mut self,
+        cx: &mut Context,
+        /// Of which conversation.
+        conversation: ConversationId,
+        /// Its position.
+        position: ListPosition,
+    ) {
+        // Otherwise it has left the list, or an earlier answer with the same position has arrived.
+        if cx.get::<Polled>(&conversation).is_some() {
+            cx.remove::<Polled>(&conversation);
+            cx.put::<Positions>(&conversation, &position);
+            cx.put::<ByActivity>(&position.key(conversation), &());
+            change_totals(position.totals, u64::saturating_add, cx);
+        }
+    }
+
+    #[query(7)]
+    fn page_inbox(&self, asked: PageInbox, cx: &Context) -> InboxPage {
+        let polled = self.polled(cx);
+        if !self.is_indexed() {
+            return InboxPage { polled, ..InboxPage::default() };
+        }
+        let (before, wanted) = (asked.cursor.unwrap_or(Id::MAX), asked.limit.items() + 1);
+        let parts = [false, true].into_iter().filter(|it| asked.is_request != Some(!it));
+        let mut indexed: Vec<_> =
+            parts.flat_map(|is_request| latest(is_request, before, wanted, cx)).collect();
+        indexed.sort_unstable_by(|one, other| other.cmp(one));
+        indexed.truncate(wanted);
+        InboxPage { polled, indexed, totals: cx.get::<Totals>(&()).unwrap_or_default() }
+    }
+
+    #[command(5)]
+    fn note_sender(&mut self, note: NoteSender, cx: &mut Context) {
+        let (NoteSender { conversation, sender }, user) = (note, cx.key().0);
+        if cx.get::<Listed>(&conversation) != Some(ChatRole::Invited) {
+            return;
+        }
+        if [(user, sender), (sender, user)].iter().any(|it| cx.get::<Blocks>(it).is_some()) {
+            self.dismiss(conversation, cx);
+        } else {
+            let entry = WaitingEntry { sender, is_followed: false, since: cx.now() };
+            self.keep(conversation, entry, cx);
+        }
+    }
+
+    /// Tells an inbox that its user follows the sender of an invitation.
+    #[command(6)]
+    fn note_followed_sender(&mut self, cx: &mut Context, conversation: ConversationId) {
+        if let Some(entry) = cx.get::<Waiting>(&conversation) {
+            self.keep(conversation, WaitingEntry { is_followed: true, ..entry }, cx);
+        }
+    }
+
+    /// Tells the inboxes on both sides of a block that it begins or ends. It ends what waits from the other side.
+    #[command(7)]
+    #[derive(Copy)]
+    fn note_chat_block(
+        &mut self,
+        cx: &mut Context,
+        /// Who blocks.
+        blocker: UserId,
+        blocked: UserId,
+        /// Whether the block begins.
+        is_active: bool,
+    ) {
+        let (user, pair) = (cx.key().0, (blocker, blocked));
+        let other = if blocker == user { blocked } else { blocker };
+        // Also when a block ends: older blocks have no row.
+        cx.send_many(self.without_sender(cx), &EndInvitationFrom { user, inviter: other });
+        if !is_active {
+            cx.remove::<Blocks>(&pair);
+            return;
+        }
+
+        cx.put::<Blocks>(&pair, &());
+        for (conversation, _) in entries(|it| it.sender == other, cx) {
+            self.dismiss(conversation, cx);
+        }
+        let request = ConversationId::direct(user, other);
+        if cx.get::<Waiting>(&request).is_some() {
+            self.dismiss(request, cx);
+        }
     }
 }
 
@@ -252,28 +301,28 @@ impl ChatInbox {
 }
 
 /// The next conversations that a user is in or is invited to, by their ids: more than a page, unless they are the last.
-pub fn listed_conversations(
+pub async fn listed_conversations(
     user: UserId,
     after: Option<ConversationId>,
-    cx: &mut Operating<'_>,
-) -> Result<Vec<ConversationId>, Stop> {
+    cx: &RequestContext,
+) -> Result<Vec<ConversationId>, Problem> {
     let all = |conversations| ConversationIds { conversations };
-    let mut found = ask_inbox(user, &PageListed { after }, all, cx)?.conversations;
+    let mut found = ask_inbox(user, &PageListed { after }, all, cx).await?.conversations;
     found.retain(|it| Some(*it) > after);
     Ok(found)
 }
 
 /// Asks for a part of a user's list. A leader of release 4 only gives all of it, which `convert` makes the reply.
-pub(super) fn ask_inbox<Q: Query<Kind = ChatInboxes, Error = Never>>(
+pub(super) async fn ask_inbox<Q: Query<Kind = ChatInbox, Error = Never>>(
     user: UserId,
     query: &Q,
     convert: fn(Vec<ConversationId>) -> Q::Reply,
-    cx: &mut Operating<'_>,
-) -> Result<Q::Reply, Stop> {
+    cx: &RequestContext,
+) -> Result<Q::Reply, Problem> {
     let inbox = ChatInboxId(user);
-    match cx.if_supported(|cx| cx.ask(&inbox, query))? {
+    match cx.if_supported(cx.try_ask(&inbox, query)).await? {
         Some(Ok(reply)) => Ok(reply),
-        None => Ok(convert(cx.ask(&inbox, &ListedConversations {})??.conversations)),
+        None => Ok(convert(cx.ask(&inbox, &ListedConversations {}).await?.conversations)),
     }
 }
 
@@ -283,22 +332,6 @@ pub(super) fn ask_inbox<Q: Query<Kind = ChatInboxes, Error = Never>>(
 // list a conversation is either *polled* or has a *position*. Every change that reaches the inbox makes it polled, and
 // asks it for a new position. Its changes and its answer arrive in order, so no position is outdated for longer than a
 // message takes. Large conversations send an inbox no messages, and stay polled, as do invitations.
-
-/// Asks a conversation to send its position to the inbox of a user.
-#[data(release = 5)]
-pub struct ReportPosition {
-    /// Whose inbox.
-    pub user: UserId,
-}
-
-/// Tells an inbox the position of a small conversation that its user reads.
-#[data(release = 5)]
-pub struct NotePosition {
-    /// Of which conversation.
-    pub conversation: ConversationId,
-    /// Its position.
-    pub position: ListPosition,
-}
 
 /// Where a conversation is in a user's list, and what it adds to the totals.
 #[data]
@@ -345,87 +378,21 @@ pub struct InboxPage {
     pub totals: UnreadTotals,
 }
 
-/// The conversations of an indexed list that have no position.
-pub(super) enum Polled {}
-
-impl Table for Polled {
-    const NAME: &'static str = "polled";
-    const TAG: u8 = 8;
-    type Key = ConversationId;
-    type Row = ();
-}
-
-/// The other conversations of an indexed list.
-pub(super) enum Positions {}
-
-impl Table for Positions {
-    const NAME: &'static str = "positions";
-    const TAG: u8 = 9;
-    type Key = ConversationId;
-    type Row = ListPosition;
-}
-
-/// [`Positions`] by [`sort_key`], behind 1 for a request and 0 for any other.
-pub(super) enum ByActivity {}
-
-impl Table for ByActivity {
-    const NAME: &'static str = "by_activity";
-    const TAG: u8 = 10;
-    type Key = (u8, (Id, ConversationId));
-    type Row = ();
-}
-
-/// The sum of [`Positions`]. There is no row for zero.
-pub(super) enum Totals {}
-
-impl Table for Totals {
-    const NAME: &'static str = "totals";
-    const TAG: u8 = 11;
-    type Key = ();
-    type Row = UnreadTotals;
-}
-
-impl Handle<ReportPosition> for Conversation {
-    fn handle(
+#[handlers(inbox)]
+impl Conversation {
+    /// Asks a conversation to send its position to the inbox of a user.
+    #[command(60)]
+    #[data(release = 5)]
+    fn report_position(
         &mut self,
-        ReportPosition { user }: ReportPosition,
-        cx: &mut conversation::Cx<'_>,
-    ) -> Result<(), Never> {
+        cx: &mut Context,
+        /// Whose inbox.
+        user: UserId,
+    ) {
         if !self.is_large && self.reader(user, cx).is_some() {
             let position = self.summary(user, cx).position();
             cx.send(&ChatInboxId(user), &NotePosition { conversation: cx.key(), position });
         }
-        Ok(())
-    }
-}
-
-impl Handle<NotePosition> for ChatInbox {
-    fn handle(&mut self, note: NotePosition, cx: &mut Cx<'_>) -> Result<(), Never> {
-        let NotePosition { conversation, position } = note;
-        // Otherwise it has left the list, or an earlier answer with the same position has arrived.
-        if cx.get::<Polled>(&conversation).is_some() {
-            cx.remove::<Polled>(&conversation);
-            cx.put::<Positions>(&conversation, &position);
-            cx.put::<ByActivity>(&position.key(conversation), &());
-            change_totals(position.totals, u64::saturating_add, cx);
-        }
-        Ok(())
-    }
-}
-
-impl Answer<PageInbox> for ChatInbox {
-    fn answer(&self, asked: PageInbox, cx: &Cx<'_>) -> Result<InboxPage, Never> {
-        let polled = self.polled(cx);
-        if !self.is_indexed() {
-            return Ok(InboxPage { polled, ..InboxPage::default() });
-        }
-        let (before, wanted) = (asked.cursor.unwrap_or(Id::MAX), asked.limit.items() + 1);
-        let parts = [false, true].into_iter().filter(|it| asked.is_request != Some(!it));
-        let mut indexed: Vec<_> =
-            parts.flat_map(|is_request| latest(is_request, before, wanted, cx)).collect();
-        indexed.sort_unstable_by(|one, other| other.cmp(one));
-        indexed.truncate(wanted);
-        Ok(InboxPage { polled, indexed, totals: cx.get::<Totals>(&()).unwrap_or_default() })
     }
 }
 
@@ -579,29 +546,9 @@ fn first_keys<T: Table<Key = ConversationId>>(cx: &Cx<'_>) -> Vec<ConversationId
 /// Tells an inbox from whom an invitation or a request is.
 #[data]
 pub struct NoteSender {
-    /// Of which conversation.
     pub conversation: ConversationId,
     /// Who has invited or written.
     pub sender: UserId,
-}
-
-/// Tells an inbox that its user follows the sender of an invitation.
-#[data]
-pub struct NoteFollowedSender {
-    /// Of which conversation.
-    pub conversation: ConversationId,
-}
-
-/// Tells the inboxes on both sides of a block that it begins or ends. It ends what waits from the other side.
-#[data]
-#[derive(Copy)]
-pub struct NoteChatBlock {
-    /// Who blocks.
-    pub blocker: UserId,
-    /// Whom.
-    pub blocked: UserId,
-    /// Whether the block begins.
-    pub is_active: bool,
 }
 
 /// An invitation or a request.
@@ -611,74 +558,6 @@ pub(super) struct WaitingEntry {
     sender: UserId,
     is_followed: bool,
     since: Time,
-}
-
-/// Invitations and requests among the listed conversations. Older invitations have no row.
-pub(super) enum Waiting {}
-
-impl Table for Waiting {
-    const NAME: &'static str = "waiting";
-    const TAG: u8 = 5;
-    type Key = ConversationId;
-    type Row = WaitingEntry;
-}
-
-/// Blocks by and of the user, as blocker and blocked. They stop invitations that were under way when the block came.
-pub(super) enum Blocks {}
-
-impl Table for Blocks {
-    const NAME: &'static str = "blocks";
-    const TAG: u8 = 6;
-    type Key = (UserId, UserId);
-    type Row = ();
-}
-
-impl Handle<NoteSender> for ChatInbox {
-    fn handle(&mut self, note: NoteSender, cx: &mut Cx<'_>) -> Result<(), Never> {
-        let (NoteSender { conversation, sender }, user) = (note, cx.key().0);
-        if cx.get::<Listed>(&conversation) != Some(ChatRole::Invited) {
-            return Ok(());
-        }
-        if [(user, sender), (sender, user)].iter().any(|it| cx.get::<Blocks>(it).is_some()) {
-            self.dismiss(conversation, cx);
-        } else {
-            let entry = WaitingEntry { sender, is_followed: false, since: cx.now() };
-            self.keep(conversation, entry, cx);
-        }
-        Ok(())
-    }
-}
-
-impl Handle<NoteFollowedSender> for ChatInbox {
-    fn handle(&mut self, note: NoteFollowedSender, cx: &mut Cx<'_>) -> Result<(), Never> {
-        if let Some(entry) = cx.get::<Waiting>(&note.conversation) {
-            self.keep(note.conversation, WaitingEntry { is_followed: true, ..entry }, cx);
-        }
-        Ok(())
-    }
-}
-
-impl Handle<NoteChatBlock> for ChatInbox {
-    fn handle(&mut self, note: NoteChatBlock, cx: &mut Cx<'_>) -> Result<(), Never> {
-        let (user, pair) = (cx.key().0, (note.blocker, note.blocked));
-        let other = if note.blocker == user { note.blocked } else { note.blocker };
-        // Also when a block ends: older blocks have no row.
-        cx.send_many(self.without_sender(cx), &EndInvitationFrom { user, inviter: other });
-        if !note.is_active {
-            cx.remove::<Blocks>(&pair);
-            return Ok(());
-        }
-
-        cx.put::<Blocks>(&pair, &());
-        for (conversation, _) in entries(|it| it.sender == other, cx) {
-            self.dismiss(conversation, cx);
-        }
-        let request = ConversationId::direct(user, other);
-        if cx.get::<Waiting>(&request).is_some() {
-            self.dismiss(request, cx);
-        }
-        Ok(())
-    }
 }
 
 impl ChatInbox {

@@ -5,39 +5,39 @@ use std::collections::BTreeSet;
 use base::accounts::api::{Profile, ProfileError, ReadStanding, UserId};
 use base::custom::Custom;
 use base::outcome::{PARTLY_DONE, partly_done};
-use base::page::page;
-use entity::{
-    Answer, Handle, Id, Never, Operating, Operation, Problem, ProblemClass, Refusal, Stop, Table,
-    Time, data,
-};
+use base::page::{PageLimit, page};
+use entity::builtin::prelude::*;
 use social::blocks::api::{BlockedError, BlockerId, FindHidden};
 use social::follows::api::{FindRelation, FollowerId};
 
 use crate::chat::access::{ConversationAccess, caller};
-use crate::chat::api::{
-    Append, AppendWithCustom, Ban, CHANNEL_MEMBERS_MAX, ChatChange, ChatInboxId, ChatMessage,
-    ChatRole, CheckRoom, ConversationError, ConversationId, ConversationKind, CreateWithCustom,
-    Evict, FindMessage, GROUP_MEMBERS_MAX, INVITED_MAX, InboxFullError, Invite, Join,
-    LargeAboveMembers, LiftBan, MessageError, NAME_CHARS_MAX, NoMemberError, NoteFollowedSender,
-    NoteRole, NoteSender, PageRoster, RemoveFromConversation, RoleChange, Roster, RosterEntry,
-    RosterPage, SentMessage, Seq, SetChatRole, StartDirect, UserInvited,
-};
 use crate::chat::conversation::{
-    Admins, Bans, ClientIds, Conversation, Cx, Departures, FormerMembers, Invitations, Inviters,
-    Member, Members,
+    Admins, Bans, ClientIds, Conversation, CreateWithCustom, Cx, Departures, FormerMembers,
+    Invitations, Inviters, Member, Members,
 };
 use crate::chat::directory::delist;
+use crate::chat::events::UserInvited;
+use crate::chat::inbox::{CheckRoom, NoteFollowedSender, NoteRole, NoteSender};
+use crate::chat::limits::{
+    CHANNEL_MEMBERS_MAX, GROUP_MEMBERS_MAX, INVITED_MAX, LargeAboveMembers, NAME_CHARS_MAX,
+};
+use crate::chat::messages::{AppendWithCustom, FindMessage};
 use crate::chat::read::{ConversationView, ReadConversation, show_own};
+use crate::chat::refusals::{ConversationError, InboxFullError, MessageError, NoMemberError};
 use crate::chat::reminders::follow_role;
 use crate::chat::suspension::{active_heir, count_if_suspended, is_suspended};
+use crate::chat::types::{Append, RosterEntry, RosterPage, SentMessage, SetChatRole, StartDirect};
+use crate::chat::values::{
+    ChatChange, ChatInboxId, ChatMessage, ChatRole, ConversationId, ConversationKind, RoleChange,
+    Roster, Seq,
+};
 use crate::chat::view::{MessageView, Users};
 
-impl Handle<Invite> for Conversation {
-    fn handle(
-        &mut self,
-        Invite { user }: Invite,
-        cx: &mut Cx<'_>,
-    ) -> Result<(), ConversationError> {
+#[handlers(members)]
+impl Conversation {
+    /// Invites a user. A repeat changes nothing.
+    #[command(4)]
+    fn invite(&mut self, cx: &mut Context, user: UserId) -> Result<(), ConversationError> {
         self.require(ConversationAccess::Read, cx)?;
         match role_of(user, cx) {
             Some(ChatRole::Banned) => return Err(ConversationError::Banned),
@@ -53,10 +53,10 @@ impl Handle<Invite> for Conversation {
         cx.publish(&UserInvited { conversation: cx.key(), name, actor, user });
         Ok(())
     }
-}
 
-impl Handle<Join> for Conversation {
-    fn handle(&mut self, _: Join, cx: &mut Cx<'_>) -> Result<(), ConversationError> {
+    /// Accepts an invitation or a request, or joins a channel. A repeat changes nothing.
+    #[command(5)]
+    fn join(&mut self, cx: &mut Context) -> Result<(), ConversationError> {
         let user = caller(cx)?;
         if !self.exists() {
             return Err(ConversationError::Unknown);
@@ -78,44 +78,46 @@ impl Handle<Join> for Conversation {
         }
         Ok(())
     }
-}
 
-impl Handle<RemoveFromConversation> for Conversation {
-    fn handle(
+    /// Removes a member, an invitation or a request: one's own, or as an admin that of a user with a lower role. An owner who leaves is
+    /// succeeded by an admin, or else by a member. A repeat changes nothing.
+    #[command(6, frees_space)]
+    fn remove_from_conversation(
         &mut self,
-        remove: RemoveFromConversation,
-        cx: &mut Cx<'_>,
+        cx: &mut Context,
+        /// Whom.
+        user: UserId,
     ) -> Result<(), ConversationError> {
-        if remove.user != caller(cx)? {
-            self.require_above(remove.user, cx)?;
-            self.revoke_invitations(remove.user, UserId::MIN, cx);
+        if user != caller(cx)? {
+            self.require_above(user, cx)?;
+            self.revoke_invitations(user, UserId::MIN, cx);
         }
-        self.remove(remove.user, cx);
-        Ok(())
-    }
-}
-
-impl Handle<Evict> for Conversation {
-    fn handle(&mut self, Evict { user }: Evict, cx: &mut Cx<'_>) -> Result<(), Never> {
         self.remove(user, cx);
         Ok(())
     }
-}
 
-impl Handle<Ban> for Conversation {
-    fn handle(&mut self, Ban { user }: Ban, cx: &mut Cx<'_>) -> Result<(), ConversationError> {
+    /// Removes a user whose list of conversations is full, which happens only in release 4.
+    #[command(20, frees_space)]
+    fn evict(&mut self, cx: &mut Context, user: UserId) {
+        self.remove(user, cx);
+    }
+
+    /// Removes a user with a lower role for good. A repeat changes nothing.
+    #[command(7)]
+    fn ban(&mut self, cx: &mut Context, user: UserId) -> Result<(), ConversationError> {
         self.require_above(user, cx)?;
         self.revoke_invitations(user, UserId::MIN, cx);
         self.set_role(user, Some(ChatRole::Banned), cx);
         Ok(())
     }
-}
 
-impl Handle<LiftBan> for Conversation {
-    fn handle(
+    /// Lifts a ban. For admins. A repeat changes nothing.
+    #[command(8, frees_space)]
+    fn lift_ban(
         &mut self,
-        LiftBan { user }: LiftBan,
-        cx: &mut Cx<'_>,
+        cx: &mut Context,
+        /// Whose.
+        user: UserId,
     ) -> Result<(), ConversationError> {
         self.require(ConversationAccess::Moderate, cx)?;
         if role_of(user, cx) == Some(ChatRole::Banned) {
@@ -123,10 +125,13 @@ impl Handle<LiftBan> for Conversation {
         }
         Ok(())
     }
-}
 
-impl Handle<SetChatRole> for Conversation {
-    fn handle(&mut self, set: SetChatRole, cx: &mut Cx<'_>) -> Result<(), ConversationError> {
+    #[command(9)]
+    fn set_chat_role(
+        &mut self,
+        set: SetChatRole,
+        cx: &mut Context,
+    ) -> Result<(), ConversationError> {
         let (SetChatRole { user, role }, owner) = (set, caller(cx)?);
         self.require(ConversationAccess::Own, cx)?;
         if user == owner || role < ChatRole::Member || role_of(user, cx) < Some(ChatRole::Member) {
@@ -142,19 +147,28 @@ impl Handle<SetChatRole> for Conversation {
         }
         Ok(())
     }
-}
 
-impl Answer<PageRoster> for Conversation {
-    fn answer(&self, asked: PageRoster, cx: &Cx<'_>) -> Result<RosterPage, ConversationError> {
+    /// Asks for users of a conversation, in the order of their ids.
+    #[query(4)]
+    fn page_roster(
+        &self,
+        cx: &Context,
+        /// Which users.
+        roster: Roster,
+        /// Begins behind this user.
+        cursor: Option<UserId>,
+        /// Most users wanted.
+        limit: PageLimit,
+    ) -> Result<RosterPage, ConversationError> {
         if !probe::mutant!(ChatRosterUnchecked) {
             self.calling_reader(cx)?;
         }
-        let from = UserId(asked.cursor.map_or(Id::MIN, |it| Id(it.0.0.saturating_add(1))));
-        let wanted = asked.limit.items() + 1;
+        let from = UserId(cursor.map_or(Id::MIN, |it| Id(it.0.0.saturating_add(1))));
+        let wanted = limit.items() + 1;
         let outside = |rows: Vec<(UserId, Time)>, role| {
             rows.into_iter().map(|(user, _)| (user, (role, None))).collect()
         };
-        let rows = match asked.roster {
+        let rows = match roster {
             Roster::Members => {
                 let rows = cx.scan::<Members>(&from, wanted).into_iter();
                 let entry = |it: Member| {
@@ -168,9 +182,86 @@ impl Answer<PageRoster> for Conversation {
                 outside(cx.scan::<Bans>(&from, wanted), ChatRole::Banned)
             }
         };
-        let (rows, next) = page(rows, asked.limit.items());
+        let (rows, next) = page(rows, limit.items());
         let users = rows.into_iter().map(|(user, (role, read))| RosterEntry { user, role, read });
         Ok(RosterPage { users: users.collect(), next })
+    }
+
+    /// Says that pending users follow the caller: a request needs no acceptance, and strangers do not displace an invitation.
+    #[command(24)]
+    fn admit_followers(
+        &mut self,
+        cx: &mut Context,
+        /// Who, at most 100.
+        users: Vec<UserId>,
+    ) -> Result<(), NoMemberError> {
+        let (sender, _) = self.calling_reader(cx)?;
+        for user in users {
+            if self.kind == ConversationKind::Direct {
+                self.accept(user, cx);
+            } else if cx.get::<Inviters>(&user) == Some(sender) {
+                cx.send(&ChatInboxId(user), &NoteFollowedSender { conversation: cx.key() });
+            }
+        }
+        Ok(())
+    }
+
+    /// An invitation or a message, and [`AdmitFollowers`], in one transaction. Yields the message, if it is one.
+    #[command(51)]
+    #[data(release = 5)]
+    fn reach_followers(
+        &mut self,
+        cx: &mut Context,
+        /// The invitation or message.
+        outreach: Outreach,
+        /// The followers of the caller among those whom it reaches.
+        admit: AdmitFollowers,
+    ) -> Result<Option<ChatMessage>, OutreachError> {
+        let invited = |it: Result<(), _>| it.map(|()| None).map_err(OutreachError::Conversation);
+        let written = |it: Result<_, _>| it.map(Some).map_err(OutreachError::Message);
+        let sent = match outreach {
+            Outreach::Create(it) => invited(self.handle(it, cx)),
+            Outreach::CreateWithCustom(it) => invited(self.handle(it, cx)),
+            Outreach::Invite(it) => invited(self.handle(it, cx)),
+            Outreach::Append(it) => written(self.handle(it, cx)),
+            Outreach::AppendWithCustom(it) => written(self.handle(it, cx)),
+        }?;
+        // A caller who is no member stays a stranger.
+        let (Ok(()) | Err(NoMemberError::Unknown)) = self.handle(admit, cx);
+        let find = |it: SentMessage| self.answer(FindMessage { seq: it.seq }, cx);
+        sent.map(find).transpose().map_err(OutreachError::Message)
+    }
+
+    #[command(25, frees_space)]
+    fn handle_end_pending(&mut self, EndPending { user }: EndPending, cx: &mut Context) {
+        self.end_pending(user, cx);
+    }
+
+    #[command(26, frees_space)]
+    fn handle_revoke_invitations(&mut self, revoke: RevokeInvitations, cx: &mut Context) {
+        self.revoke_invitations(revoke.inviter, revoke.from, cx);
+    }
+
+    /// Asks who may have invited the caller. Refused if the caller has no invitation.
+    #[query(9)]
+    fn find_inviters(&self, cx: &Context) -> Result<PossibleInviters, NoMemberError> {
+        let users = possible_inviters(caller(cx)?, cx).ok_or(NoMemberError::Unknown)?;
+        Ok(PossibleInviters { users })
+    }
+
+    /// Ends the invitation of a user if another one may have made it.
+    #[command(32, frees_space)]
+    fn end_invitation_from(
+        &mut self,
+        cx: &mut Context,
+        /// Who is invited.
+        user: UserId,
+        /// The other side of a block.
+        inviter: UserId,
+    ) {
+        if possible_inviters(user, cx).is_some_and(|it| it.contains(&inviter)) {
+            self.end_pending(user, cx);
+        }
     }
 }
 
@@ -294,22 +385,6 @@ const SCANNED_MAX: usize = 500;
 /// Most invitations that one command revokes: all members are sent each change.
 const REVOKED_MAX: usize = 4;
 
-/// Says that pending users follow the caller: a request needs no acceptance, and strangers do not displace an invitation.
-#[data]
-pub struct AdmitFollowers {
-    /// Who, at most 100.
-    pub users: Vec<UserId>,
-}
-
-/// An invitation or a message, and [`AdmitFollowers`], in one transaction. Yields the message, if it is one.
-#[data(release = 5)]
-pub struct ReachFollowers {
-    /// The invitation or message.
-    pub outreach: Outreach,
-    /// The followers of the caller among those whom it reaches.
-    pub admit: AdmitFollowers,
-}
-
 /// A command that may make users pending.
 #[data]
 pub enum Outreach {
@@ -355,7 +430,6 @@ impl Refusal for OutreachError {
 /// Ends the invitation or the request of a user. Changes nothing if the user has accepted it meanwhile.
 #[data]
 pub struct EndPending {
-    /// Whose.
     pub user: UserId,
 }
 
@@ -366,56 +440,6 @@ pub struct RevokeInvitations {
     pub inviter: UserId,
     /// The first invited user to look at.
     pub from: UserId,
-}
-
-impl Handle<AdmitFollowers> for Conversation {
-    fn handle(&mut self, admit: AdmitFollowers, cx: &mut Cx<'_>) -> Result<(), NoMemberError> {
-        let (sender, _) = self.calling_reader(cx)?;
-        for user in admit.users {
-            if self.kind == ConversationKind::Direct {
-                self.accept(user, cx);
-            } else if cx.get::<Inviters>(&user) == Some(sender) {
-                cx.send(&ChatInboxId(user), &NoteFollowedSender { conversation: cx.key() });
-            }
-        }
-        Ok(())
-    }
-}
-
-impl Handle<ReachFollowers> for Conversation {
-    fn handle(
-        &mut self,
-        ReachFollowers { outreach, admit }: ReachFollowers,
-        cx: &mut Cx<'_>,
-    ) -> Result<Option<ChatMessage>, OutreachError> {
-        let invited = |it: Result<(), _>| it.map(|()| None).map_err(OutreachError::Conversation);
-        let written = |it: Result<_, _>| it.map(Some).map_err(OutreachError::Message);
-        let sent = match outreach {
-            Outreach::Create(it) => invited(self.handle(it, cx)),
-            Outreach::CreateWithCustom(it) => invited(self.handle(it, cx)),
-            Outreach::Invite(it) => invited(self.handle(it, cx)),
-            Outreach::Append(it) => written(self.handle(it, cx)),
-            Outreach::AppendWithCustom(it) => written(self.handle(it, cx)),
-        }?;
-        // A caller who is no member stays a stranger.
-        let (Ok(()) | Err(NoMemberError::Unknown)) = self.handle(admit, cx);
-        let find = |it: SentMessage| self.answer(FindMessage { seq: it.seq }, cx);
-        sent.map(find).transpose().map_err(OutreachError::Message)
-    }
-}
-
-impl Handle<EndPending> for Conversation {
-    fn handle(&mut self, EndPending { user }: EndPending, cx: &mut Cx<'_>) -> Result<(), Never> {
-        self.end_pending(user, cx);
-        Ok(())
-    }
-}
-
-impl Handle<RevokeInvitations> for Conversation {
-    fn handle(&mut self, revoke: RevokeInvitations, cx: &mut Cx<'_>) -> Result<(), Never> {
-        self.revoke_invitations(revoke.inviter, revoke.from, cx);
-        Ok(())
-    }
 }
 
 impl Conversation {
@@ -481,9 +505,10 @@ pub(super) fn made_by<T: Table<Key = UserId, Row = UserId>>(
 }
 
 /// Those of some users who follow the caller.
-fn followers_among(users: &[UserId], cx: &mut Operating<'_>) -> Result<Vec<UserId>, Stop> {
+async fn followers_among(users: &[UserId], cx: &RequestContext) -> Result<Vec<UserId>, Problem> {
     let user = UserId(cx.account()?);
-    let relations = cx.ask_many(users.iter().map(|it| (FollowerId(*it), FindRelation { user })))?;
+    let relations =
+        cx.ask_many(users.iter().map(|it| (FollowerId(*it), FindRelation { user }))).await?;
     let related = users.iter().zip(relations);
     Ok(related.filter_map(|(user, Ok(it))| it.is_following.then_some(*user)).collect())
 }
@@ -491,49 +516,45 @@ fn followers_among(users: &[UserId], cx: &mut Operating<'_>) -> Result<Vec<UserI
 impl Outreach {
     /// Sends it to a conversation, and admits those of the users whom it reaches that follow the caller. Yields the message,
     /// if it is one.
-    pub(super) fn send(
+    pub(super) async fn send(
         self,
         conversation: ConversationId,
         reached: &[UserId],
-        cx: &mut Operating<'_>,
-    ) -> Result<Option<MessageView>, Stop> {
-        let admit = AdmitFollowers { users: followers_among(reached, cx)? };
+        cx: &RequestContext,
+    ) -> Result<Option<MessageView>, Problem> {
+        let admit = AdmitFollowers { users: followers_among(reached, cx).await? };
         let has_followers = !admit.users.is_empty();
         let is_message = matches!(self, Self::Append(_) | Self::AppendWithCustom(_));
         let authors = is_message.then_some(UserId(cx.account()?)).into_iter().collect();
-        let both = |cx: &mut Operating<'_>| {
+        let both = async || {
             cx.require::<ReachFollowers>()?;
-            let author = Users::find(&authors, cx)?;
+            let author = Users::find(&authors, cx).await?;
             let reach = ReachFollowers { outreach: self.clone(), admit: admit.clone() };
-            Ok(cx.call(&conversation, &reach)??.map(|it| author.show(it, |_| false)))
+            Ok(cx.call(&conversation, &reach).await?.map(|it| author.show(it, |_| false)))
         };
         if (has_followers || is_message)
-            && let Some(sent) = cx.if_supported(both)?
+            && let Some(sent) = cx.if_supported(both()).await?
         {
             return Ok(sent);
         }
         let sent = match &self {
-            Self::Create(it) => cx.call(&conversation, it)?.map(|()| None)?,
-            Self::CreateWithCustom(it) => cx.call(&conversation, it)?.map(|()| None)?,
-            Self::Invite(it) => cx.call(&conversation, it)?.map(|()| None)?,
-            Self::Append(it) => Some(cx.call(&conversation, it)??),
-            Self::AppendWithCustom(it) => Some(cx.call(&conversation, it)??),
+            Self::Create(it) => cx.try_call(&conversation, it).await?.map(|()| None)?,
+            Self::CreateWithCustom(it) => cx.try_call(&conversation, it).await?.map(|()| None)?,
+            Self::Invite(it) => cx.try_call(&conversation, it).await?.map(|()| None)?,
+            Self::Append(it) => Some(cx.call(&conversation, it).await?),
+            Self::AppendWithCustom(it) => Some(cx.call(&conversation, it).await?),
         };
         if has_followers {
             // A caller who has left meanwhile stays a stranger; the invitation or message stands.
-            let (Ok(()) | Err(NoMemberError::Unknown)) = cx.call(&conversation, &admit)?;
+            let (Ok(()) | Err(NoMemberError::Unknown)) = cx.try_call(&conversation, &admit).await?;
         }
-        sent.map(|it| show_own(conversation, it.seq, cx).map_err(partly_done)).transpose()
+        sent.map(|it| show_own(conversation, it.seq, cx).await.map_err(partly_done)).transpose()
     }
 }
 
 // Invitations across a block: who may have made an invitation, and the check when it is listed, read or accepted.
 //
 // Older data lacks inviters and blocks. Such invitations count as made by each member of that time.
-
-/// Asks who may have invited the caller. Refused if the caller has no invitation.
-#[data]
-pub struct FindInviters {}
 
 /// Users who may have made an invitation.
 #[data]
@@ -542,46 +563,21 @@ pub struct PossibleInviters {
     pub users: Vec<UserId>,
 }
 
-/// Ends the invitation of a user if another one may have made it.
-#[data]
-pub struct EndInvitationFrom {
-    /// Who is invited.
-    pub user: UserId,
-    /// The other side of a block.
-    pub inviter: UserId,
-}
-
-impl Answer<FindInviters> for Conversation {
-    fn answer(&self, _: FindInviters, cx: &Cx<'_>) -> Result<PossibleInviters, NoMemberError> {
-        let users = possible_inviters(caller(cx)?, cx).ok_or(NoMemberError::Unknown)?;
-        Ok(PossibleInviters { users })
-    }
-}
-
-impl Handle<EndInvitationFrom> for Conversation {
-    fn handle(&mut self, end: EndInvitationFrom, cx: &mut Cx<'_>) -> Result<(), Never> {
-        if possible_inviters(end.user, cx).is_some_and(|it| it.contains(&end.inviter)) {
-            self.end_pending(end.user, cx);
-        }
-        Ok(())
-    }
-}
-
 /// Those of some conversations in which the caller's invitation is from the other side of a block.
-pub(super) fn invited_across_block(
+pub(super) async fn invited_across_block(
     conversations: &[ConversationId],
-    cx: &mut Operating<'_>,
-) -> Result<BTreeSet<ConversationId>, Stop> {
+    cx: &RequestContext,
+) -> Result<BTreeSet<ConversationId>, Problem> {
     if conversations.is_empty() {
         return Ok(BTreeSet::new());
     }
     let caller = BlockerId(UserId(cx.account()?));
-    let answers = cx.ask_reachable(conversations.iter().map(|it| (*it, FindInviters {})))?;
+    let answers = cx.ask_reachable(conversations.iter().map(|it| (*it, FindInviters {}))).await?;
     let answered = conversations.iter().zip(answers);
     let (invitations, questions): (Vec<_>, Vec<_>) = answered
         .filter_map(|(id, it)| Some((*id, (caller, FindHidden { users: it?.ok()?.users }))))
         .unzip();
-    let answered = invitations.into_iter().zip(cx.ask_many(questions)?);
+    let answered = invitations.into_iter().zip(cx.ask_many(questions).await?);
     let across = answered.filter_map(|(id, Ok(hidden))| {
         hidden.users.iter().any(|it| it.is_blocked || it.is_blocking).then_some(id)
     });
@@ -639,23 +635,6 @@ pub struct CreateConversation {
     pub invited: Vec<UserId>,
 }
 
-/// Opens the one conversation of the caller and another user, who sees it with the first message: as a request,
-/// unless they follow the caller. A repeat changes nothing.
-#[data]
-pub struct OpenDirectConversation {
-    /// The other user.
-    pub user: UserId,
-}
-
-/// Invites a user to a group or a channel. A repeat changes nothing.
-#[data]
-pub struct InviteToConversation {
-    /// To which.
-    pub conversation: ConversationId,
-    /// Whom.
-    pub user: UserId,
-}
-
 /// Accepts an invitation or a message request, or joins a channel. Earlier messages of a group or channel can be read, and
 /// count as read. A repeat changes nothing.
 #[data]
@@ -664,113 +643,90 @@ pub struct JoinConversation {
     pub conversation: ConversationId,
 }
 
-/// Removes a user with a lower role, who cannot come back until the ban is lifted. For admins. A repeat changes nothing.
-#[data]
-pub struct BanFromConversation {
-    /// From which.
-    pub conversation: ConversationId,
+#[operation(errors(InviteToConversation::problems(), InboxFullError, PARTLY_DONE))]
+async fn new_conversation(
+    request: &NewConversation,
+    cx: &RequestContext,
+) -> Result<ConversationView, Problem> {
+    let NewConversation { kind, name, is_read_only, invited, custom } = request.clone();
+    let create = CreateConversation { kind, name, is_read_only, invited };
+    create.check()?;
+    let conversation = ConversationId(cx.request().await?);
+    check_reachable(&request.invited, cx).await?;
+    check_room(conversation, cx).await?;
+    let outreach = match custom {
+        Some(custom) => Outreach::CreateWithCustom(CreateWithCustom { create, custom }),
+        None => Outreach::Create(create),
+    };
+    outreach.send(conversation, &request.invited, cx).await?;
+    ReadConversation { conversation }.run(cx).await.map_err(partly_done)
+}
+
+/// Opens the one conversation of the caller and another user, who sees it with the first message: as a request,
+/// unless they follow the caller. A repeat changes nothing.
+#[operation(errors(NewConversation::problems()))]
+async fn open_direct_conversation(
+    cx: &RequestContext,
+    /// The other user.
+    user: UserId,
+) -> Result<ConversationView, Problem> {
+    let conversation = ConversationId::direct(UserId(cx.account()?), user);
+    check_reachable(&[user], cx).await?;
+    check_room(conversation, cx).await?;
+    cx.call(&conversation, &StartDirect { user }).await?;
+    ReadConversation { conversation }.run(cx).await.map_err(partly_done)
+}
+
+/// Invites a user to a group or a channel. A repeat changes nothing.
+#[operation(errors(ConversationError, ProfileError, BlockedError))]
+async fn invite_to_conversation(
+    cx: &RequestContext,
+    /// To which.
+    conversation: ConversationId,
     /// Whom.
-    pub user: UserId,
+    user: UserId,
+) -> Result<(), Problem> {
+    check_reachable(&[user], cx).await?;
+    Outreach::Invite(Invite { user }).send(conversation, &[user], cx).await.map(drop)
 }
 
-impl Operation for NewConversation {
-    type Reply = ConversationView;
-
-    fn problems() -> Vec<ProblemClass> {
-        [&InviteToConversation::problems(), InboxFullError::PROBLEMS, &[PARTLY_DONE]].concat()
+#[operation(errors(ConversationError, InboxFullError))]
+async fn join_conversation(request: &JoinConversation, cx: &RequestContext) -> Result<(), Problem> {
+    check_room(request.conversation, cx).await?;
+    for conversation in invited_across_block(&[request.conversation], cx).await? {
+        let user = UserId(cx.account()?);
+        cx.call(&conversation, &EndPending { user }).await?;
     }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<ConversationView, Stop> {
-        let Self { kind, name, is_read_only, invited, custom } = self.clone();
-        let create = CreateConversation { kind, name, is_read_only, invited };
-        create.check()?;
-        let conversation = ConversationId(cx.request()?);
-        check_reachable(&self.invited, cx)?;
-        check_room(conversation, cx)?;
-        let outreach = match custom {
-            Some(custom) => Outreach::CreateWithCustom(CreateWithCustom { create, custom }),
-            None => Outreach::Create(create),
-        };
-        outreach.send(conversation, &self.invited, cx)?;
-        ReadConversation { conversation }.run(cx).map_err(partly_done)
-    }
+    cx.call(&request.conversation, &Join {}).await
 }
 
-impl Operation for OpenDirectConversation {
-    type Reply = ConversationView;
-
-    fn problems() -> Vec<ProblemClass> {
-        NewConversation::problems()
-    }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<ConversationView, Stop> {
-        let conversation = ConversationId::direct(UserId(cx.account()?), self.user);
-        check_reachable(&[self.user], cx)?;
-        check_room(conversation, cx)?;
-        cx.call(&conversation, &StartDirect { user: self.user })??;
-        ReadConversation { conversation }.run(cx).map_err(partly_done)
-    }
-}
-
-impl Operation for InviteToConversation {
-    type Reply = ();
-
-    fn problems() -> Vec<ProblemClass> {
-        [ConversationError::PROBLEMS, ProfileError::PROBLEMS, BlockedError::PROBLEMS].concat()
-    }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<(), Stop> {
-        check_reachable(&[self.user], cx)?;
-        Outreach::Invite(Invite { user: self.user })
-            .send(self.conversation, &[self.user], cx)
-            .map(drop)
-    }
-}
-
-impl Operation for JoinConversation {
-    type Reply = ();
-
-    fn problems() -> Vec<ProblemClass> {
-        [ConversationError::PROBLEMS, InboxFullError::PROBLEMS].concat()
-    }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<(), Stop> {
-        check_room(self.conversation, cx)?;
-        for conversation in invited_across_block(&[self.conversation], cx)? {
-            let user = UserId(cx.account()?);
-            cx.call(&conversation, &EndPending { user })??;
-        }
-        Ok(cx.call(&self.conversation, &Join {})??)
-    }
-}
-
-impl Operation for BanFromConversation {
-    type Reply = ();
-
-    fn problems() -> Vec<ProblemClass> {
-        [ConversationError::PROBLEMS, ProfileError::PROBLEMS].concat()
-    }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<(), Stop> {
-        // A suspended account has no profile, and can be banned before it returns.
-        cx.ask(&self.user, &ReadStanding {})??;
-        Ok(cx.call(&self.conversation, &Ban { user: self.user })??)
-    }
+/// Removes a user with a lower role, who cannot come back until the ban is lifted. For admins. A repeat changes nothing.
+#[operation(errors(ConversationError, ProfileError))]
+async fn ban_from_conversation(
+    cx: &RequestContext,
+    /// From which.
+    conversation: ConversationId,
+    /// Whom.
+    user: UserId,
+) -> Result<(), Problem> {
+    // A suspended account has no profile, and can be banned before it returns.
+    cx.ask(&user, &ReadStanding {}).await?;
+    cx.call(&conversation, &Ban { user }).await
 }
 
 /// Checks that users exist, and that no block stands between them and the caller.
-fn check_reachable(users: &[UserId], cx: &mut Operating<'_>) -> Result<(), Stop> {
-    for profile in cx.ask_many(users.iter().map(|it| (*it, Profile {})))? {
+async fn check_reachable(users: &[UserId], cx: &RequestContext) -> Result<(), Problem> {
+    for profile in cx.ask_many(users.iter().map(|it| (*it, Profile {}))).await? {
         profile?;
     }
     let caller = BlockerId(UserId(cx.account()?));
-    let hidden = cx.ask(&caller, &FindHidden { users: users.to_vec() })??.users;
+    let hidden = cx.ask(&caller, &FindHidden { users: users.to_vec() }).await?.users;
     if hidden.iter().any(|it| it.is_blocked || it.is_blocking) {
         return Err(BlockedError::Blocked.into());
     }
     Ok(())
 }
 
-fn check_room(conversation: ConversationId, cx: &mut Operating<'_>) -> Result<(), Stop> {
-    Ok(cx.ask(&ChatInboxId(UserId(cx.account()?)), &CheckRoom { conversation })??)
+async fn check_room(conversation: ConversationId, cx: &RequestContext) -> Result<(), Problem> {
+    cx.ask(&ChatInboxId(UserId(cx.account()?)), &CheckRoom { conversation }).await
 }

@@ -5,40 +5,34 @@ use base::custom::Custom;
 use base::page::{PageLimit, page};
 use base::text::is_blank;
 use base::version::{field, is_outdated};
+use entity::Data;
+use entity::builtin::prelude::*;
 use entity::limits::ANSWER_BYTES_MAX;
 use entity::route::present;
-use entity::{
-    Answer, Data, Handle, Operating, Operation, ProblemClass, Refusal, Stop, Table, data,
-};
 use social::posts::api::Mention;
 
 use crate::chat::access::{ConversationAccess, caller};
-use crate::chat::api::{
-    AddReaction, Append, BODY_CHARS_MAX, CLIENT_ID_CHARS_MAX, ChatChange, ChatInboxId, ChatMessage,
-    ConversationId, ConversationKind, DeleteMessage, EmojiCount, MessageDeleted, MessageError,
-    MessageWritten, NEW_REACTIONS_MAX, NoMemberError, NoteWritten, PINS_MAX, PinMessageError,
-    REACTIONS_MAX, ReactionChange, RemoveChatReaction, Rewrite, SentMessage, Seq,
-};
 use crate::chat::conversation::{
     ClientIds, Conversation, Cx, Emojis, Messages, Pins, Reactions, TakenDown, Threads, Uncounted,
 };
+use crate::chat::events::{MessageDeleted, MessageWritten};
 use crate::chat::file_uses;
+use crate::chat::limits::{
+    BODY_CHARS_MAX, CLIENT_ID_CHARS_MAX, NEW_REACTIONS_MAX, PINS_MAX, REACTIONS_MAX,
+};
 use crate::chat::old_layouts::ChangeMessageV1;
 use crate::chat::read::show_messages;
+use crate::chat::refusals::{MessageError, NoMemberError, PinMessageError};
 use crate::chat::reminders::{follow_edit, withdraw_notifications};
 use crate::chat::suspension::is_suspended;
+use crate::chat::types::{AddReaction, Append, NoteWritten, SentMessage};
 use crate::chat::unread::{count_mentions, discount_mentions, read};
+use crate::chat::values::{
+    ChatChange, ChatInboxId, ChatMessage, ConversationId, ConversationKind, EmojiCount,
+    ReactionChange, Seq,
+};
 use crate::chat::view::MessageView;
 use crate::chat::write::{SendTyping, check_peer};
-
-/// Appends a message with custom fields.
-#[data]
-pub struct AppendWithCustom {
-    /// The message.
-    pub append: Append,
-    /// The application's own fields.
-    pub custom: Custom,
-}
 
 /// Changes what it names of an own message. A repeat changes nothing.
 #[data(version = 2, release = 5, previous = ChangeMessageV1)]
@@ -57,19 +51,304 @@ pub struct ChangeMessage {
     pub if_match: Option<String>,
 }
 
-impl Handle<Append> for Conversation {
-    fn handle(&mut self, append: Append, cx: &mut Cx<'_>) -> Result<SentMessage, MessageError> {
+#[handlers(messages)]
+impl Conversation {
+    #[command(11)]
+    fn handle_append(
+        &mut self,
+        append: Append,
+        cx: &mut Context,
+    ) -> Result<SentMessage, MessageError> {
         self.append(append, None, cx)
     }
-}
 
-impl Handle<AppendWithCustom> for Conversation {
-    fn handle(
+    /// Appends a message with custom fields.
+    #[command(33)]
+    fn append_with_custom(
         &mut self,
-        with: AppendWithCustom,
-        cx: &mut Cx<'_>,
+        cx: &mut Context,
+        /// The message.
+        append: Append,
+        /// The application's own fields.
+        custom: Custom,
     ) -> Result<SentMessage, MessageError> {
-        self.append(with.append, Some(with.custom), cx)
+        self.append(append, Some(custom), cx)
+    }
+
+    /// Replaces the text of an own message.
+    #[command(12)]
+    fn rewrite(
+        &mut self,
+        cx: &mut Context,
+        /// Which message.
+        seq: Seq,
+        /// The text, at most [`BODY_CHARS_MAX`] characters.
+        body: String,
+        /// Users whom the text names: at most 100, and all members for `@everyone`.
+        mentions: Vec<Mention>,
+    ) -> Result<(), MessageError> {
+        self.handle(
+            ChangeMessage { seq, body: Some(body), mentions, custom: None, if_match: None },
+            cx,
+        )
+    }
+
+    #[command(34)]
+    fn change_message(
+        &mut self,
+        change: ChangeMessage,
+        cx: &mut Context,
+    ) -> Result<(), MessageError> {
+        let ChangeMessage { seq, body, mentions, custom, if_match } = change;
+        let author = self.writer(cx)?;
+        let before = undeleted(seq, cx)?;
+        if before.author != Some(author) {
+            return Err(MessageError::NotOwn);
+        }
+        if is_outdated(if_match.as_deref(), || {
+            vec![field("body", &before.body), field("custom", &before.custom)]
+        }) {
+            return Err(MessageError::Outdated);
+        }
+        let body = body.unwrap_or_else(|| before.body.clone());
+        let custom = custom.unwrap_or_else(|| before.custom.clone());
+        check_size(&body)?;
+        if is_blank(&body) && before.files.is_empty() {
+            return Err(MessageError::Blank);
+        }
+        if body == before.body && custom == before.custom {
+            return Ok(());
+        }
+
+        let mut message = ChatMessage { body, custom, ..before.clone() };
+        if message.body != before.body {
+            (message.mentions, message.edited_at) = (mentions, Some(cx.now()));
+            discount_mentions(&before, cx);
+            count_mentions(&mut message, cx);
+        }
+        self.store(&mut message, cx);
+
+        self.notify_all(&ChatChange::Changed(seq), None, cx);
+        self.report_counts(before.mentioned().chain(message.mentioned()), cx);
+        follow_edit(self, &message, cx);
+        publish_written(author, message, cx);
+        Ok(())
+    }
+
+    /// Deletes an own message, or as an admin any. It keeps its place, without author and content. A repeat changes nothing.
+    #[command(13, frees_space)]
+    fn delete_message(
+        &mut self,
+        cx: &mut Context,
+        /// Which message.
+        seq: Seq,
+    ) -> Result<(), MessageError> {
+        let (user, _) = self.calling_reader(cx)?;
+        let message = with_content(seq, cx)?;
+        if message.author.is_some_and(|it| it != user)
+            && self.access(user, cx) < ConversationAccess::Moderate
+        {
+            return Err(MessageError::NotOwn);
+        }
+        self.delete(&message, cx);
+        Ok(())
+    }
+
+    #[command(14)]
+    fn add_reaction(&mut self, add: AddReaction, cx: &mut Context) -> Result<(), MessageError> {
+        add.check()?;
+        let (AddReaction { seq, emoji }, (user, _)) = (add, self.calling_reader(cx)?);
+        let (mut message, mut own) = (undeleted(seq, cx)?, reactions_of(user, seq, cx));
+        if own.contains(&emoji) {
+            return Ok(());
+        }
+
+        match message.reactions.iter().position(|it| it.emoji == emoji) {
+            Some(at) => message.reactions[at].count += 1,
+            None if message.reactions.len() >= REACTIONS_MAX || own.len() >= NEW_REACTIONS_MAX => {
+                return Err(MessageError::Reactions);
+            }
+            None => message.reactions.push(EmojiCount { emoji: emoji.clone(), count: 1 }),
+        }
+        self.accept(user, cx);
+        own.push(emoji.clone());
+        cx.put::<Reactions>(&(user, seq), &Emojis(own));
+        self.store(&mut message, cx);
+
+        let change = ReactionChange { seq, user, emoji, is_given: true };
+        self.notify_all(&ChatChange::Reacted(change), None, cx);
+        Ok(())
+    }
+
+    /// Takes a reaction back. A repeat changes nothing.
+    #[command(15, frees_space)]
+    fn remove_chat_reaction(
+        &mut self,
+        cx: &mut Context,
+        /// Which message.
+        seq: Seq,
+        /// Which reaction, at most 16 characters.
+        emoji: String,
+    ) -> Result<(), MessageError> {
+        let (user, _) = self.calling_reader(cx)?;
+        self.remove_reaction(user, undeleted(seq, cx)?, emoji, cx);
+        Ok(())
+    }
+
+    #[query(2)]
+    fn page_messages(
+        &self,
+        asked: PageMessages,
+        cx: &Context,
+    ) -> Result<StoredMessages, NoMemberError> {
+        let user = caller(cx)?;
+        if self.access(user, cx) < ConversationAccess::Read && !probe::mutant!(ChatHistoryUnchecked)
+        {
+            return Err(NoMemberError::Unknown);
+        }
+        let rows = match asked.thread {
+            None => asked.scan::<Messages>(|seq| seq, cx),
+            Some(first) => {
+                let keys = asked.scan::<Threads>(|seq| (first, seq), cx).into_iter().map(|it| it.0);
+                let row = |(_, seq)| (seq, stored(seq, cx).expect("messages keep their place"));
+                keys.take_while(|it| it.0 == first).map(row).collect()
+            }
+        };
+        let mut bytes = 0;
+        let fitting = rows.iter().take(asked.limit.items()).take_while(|(_, it)| {
+            bytes += it.encoded(cx.release()).len();
+            bytes <= PAGE_BYTES_MAX
+        });
+        let fitting = fitting.count();
+        let (rows, next) = page(rows, fitting);
+        let messages = rows.into_iter().map(|(_, message)| found(message, user, cx));
+        Ok(StoredMessages { messages: messages.collect(), next })
+    }
+
+    /// Asks for a message, deleted or not. An account gets it as a member, or as its author. No route leads here: callers
+    /// without an account are the nodes, which show the channel of a large conversation.
+    #[query(3)]
+    fn find_message(&self, cx: &Context, seq: Seq) -> Result<ChatMessage, MessageError> {
+        if !self.exists() {
+            return Err(MessageError::NoMember);
+        }
+        let found = stored(seq, cx);
+        let Ok(user) = caller(cx) else { return found };
+        if probe::mutant!(ChatChannelUnchecked) || probe::mutant!(ChatPreviewUnchecked) {
+            return found;
+        }
+        if self.access(user, cx) >= ConversationAccess::Read {
+            return found;
+        }
+        // Former members export what they wrote, which only they could have edited, without what others add to it.
+        let own = found.ok().filter(|it| it.author == Some(user)).ok_or(MessageError::NoMember)?;
+        Ok(ChatMessage { replies: 0, reactions: Vec::new(), ..own })
+    }
+
+    #[command(27)]
+    fn pin_message(&mut self, pin: PinMessage, cx: &mut Context) -> Result<(), PinMessageError> {
+        let user = self.pinner(cx)?;
+        undeleted(pin.seq, cx).or(Err(PinMessageError::Unknown { seq: pin.seq.0 }))?;
+        if cx.get::<Pins>(&pin.seq).is_some() {
+            return Ok(());
+        }
+        if cx.scan_all::<Pins>(PINS_MAX).len() == PINS_MAX {
+            return Err(PinMessageError::Full);
+        }
+
+        self.accept(user, cx);
+        cx.put::<Pins>(&pin.seq, &());
+        self.notify_all(&ChatChange::Settings, None, cx);
+        Ok(())
+    }
+
+    /// Takes the pin from a message. For those who may pin. A repeat changes nothing.
+    #[command(28, frees_space)]
+    fn unpin_message(
+        &mut self,
+        cx: &mut Context,
+        /// Which message.
+        seq: Seq,
+    ) -> Result<(), PinMessageError> {
+        self.pinner(cx)?;
+        self.unpin(seq, cx);
+        Ok(())
+    }
+
+    #[query(7)]
+    fn pinned_messages(
+        &self,
+        _: PinnedMessages,
+        cx: &Context,
+    ) -> Result<StoredMessages, NoMemberError> {
+        let (user, _) = self.calling_reader(cx)?;
+        // A message that is taken down keeps its pin, for the case that it is restored.
+        let pins = cx.scan_all::<Pins>(PINS_MAX).into_iter().rev();
+        let pinned = pins.filter_map(|(seq, ())| undeleted(seq, cx).ok());
+        Ok(StoredMessages { messages: pinned.map(|it| found(it, user, cx)).collect(), next: None })
+    }
+
+    /// Makes a message look deleted to all members. A repeat changes nothing; a deleted message is unknown.
+    #[command(22, frees_space)]
+    fn take_down_message(
+        &mut self,
+        cx: &mut Context,
+        /// Which message.
+        seq: Seq,
+    ) -> Result<(), MessageError> {
+        let found = self.answer(InspectMessage { seq }, cx)?;
+        if found.is_taken_down {
+            return Ok(());
+        }
+
+        cx.put::<TakenDown>(&seq, &found.message);
+        self.vacate(&found.message, cx);
+        Ok(())
+    }
+
+    /// Undoes a take-down. A repeat changes nothing; a message that was deleted meanwhile is unknown.
+    #[command(23)]
+    fn restore_message(
+        &mut self,
+        cx: &mut Context,
+        /// Which message.
+        seq: Seq,
+    ) -> Result<(), MessageError> {
+        let InspectedMessage { author, mut message, is_taken_down } =
+            self.answer(InspectMessage { seq }, cx)?;
+        if !is_taken_down {
+            return Ok(());
+        }
+
+        cx.remove::<TakenDown>(&seq);
+        message.replies = stored(seq, cx)?.replies;
+        count_mentions(&mut message, cx);
+        Self::count_restored(seq, cx);
+        self.recount(&mut message, cx);
+        self.store(&mut message, cx);
+
+        self.notify_all(&ChatChange::Changed(seq), None, cx);
+        self.report_counts(message.mentioned(), cx);
+        publish_written(author, message, cx);
+        Ok(())
+    }
+
+    /// Asks for a message as a moderator sees it, taken down or not. A deleted message is unknown.
+    #[query(5)]
+    fn inspect_message(
+        &self,
+        cx: &Context,
+        /// Which message.
+        seq: Seq,
+    ) -> Result<InspectedMessage, MessageError> {
+        if !self.exists() {
+            return Err(MessageError::Unknown { seq: seq.0 });
+        }
+        let held = cx.get::<TakenDown>(&seq);
+        let is_taken_down = held.is_some();
+        let message = held.map_or_else(|| undeleted(seq, cx), Ok)?;
+        let author = message.author.expect("only deleted messages have no author");
+        Ok(InspectedMessage { author, message, is_taken_down })
     }
 }
 
@@ -128,104 +407,6 @@ impl Conversation {
             self.add_to_thread(stored(first, cx)?, seq, cx);
         }
         Ok(SentMessage { seq, sent_at })
-    }
-}
-
-impl Handle<Rewrite> for Conversation {
-    fn handle(&mut self, rewrite: Rewrite, cx: &mut Cx<'_>) -> Result<(), MessageError> {
-        let Rewrite { seq, body, mentions } = rewrite;
-        self.handle(
-            ChangeMessage { seq, body: Some(body), mentions, custom: None, if_match: None },
-            cx,
-        )
-    }
-}
-
-impl Handle<ChangeMessage> for Conversation {
-    fn handle(&mut self, change: ChangeMessage, cx: &mut Cx<'_>) -> Result<(), MessageError> {
-        let ChangeMessage { seq, body, mentions, custom, if_match } = change;
-        let author = self.writer(cx)?;
-        let before = undeleted(seq, cx)?;
-        if before.author != Some(author) {
-            return Err(MessageError::NotOwn);
-        }
-        if is_outdated(if_match.as_deref(), || {
-            vec![field("body", &before.body), field("custom", &before.custom)]
-        }) {
-            return Err(MessageError::Outdated);
-        }
-        let body = body.unwrap_or_else(|| before.body.clone());
-        let custom = custom.unwrap_or_else(|| before.custom.clone());
-        check_size(&body)?;
-        if is_blank(&body) && before.files.is_empty() {
-            return Err(MessageError::Blank);
-        }
-        if body == before.body && custom == before.custom {
-            return Ok(());
-        }
-
-        let mut message = ChatMessage { body, custom, ..before.clone() };
-        if message.body != before.body {
-            (message.mentions, message.edited_at) = (mentions, Some(cx.now()));
-            discount_mentions(&before, cx);
-            count_mentions(&mut message, cx);
-        }
-        self.store(&mut message, cx);
-
-        self.notify_all(&ChatChange::Changed(seq), None, cx);
-        self.report_counts(before.mentioned().chain(message.mentioned()), cx);
-        follow_edit(self, &message, cx);
-        publish_written(author, message, cx);
-        Ok(())
-    }
-}
-
-impl Handle<DeleteMessage> for Conversation {
-    fn handle(&mut self, delete: DeleteMessage, cx: &mut Cx<'_>) -> Result<(), MessageError> {
-        let (user, _) = self.calling_reader(cx)?;
-        let message = with_content(delete.seq, cx)?;
-        if message.author.is_some_and(|it| it != user)
-            && self.access(user, cx) < ConversationAccess::Moderate
-        {
-            return Err(MessageError::NotOwn);
-        }
-        self.delete(&message, cx);
-        Ok(())
-    }
-}
-
-impl Handle<AddReaction> for Conversation {
-    fn handle(&mut self, add: AddReaction, cx: &mut Cx<'_>) -> Result<(), MessageError> {
-        add.check()?;
-        let (AddReaction { seq, emoji }, (user, _)) = (add, self.calling_reader(cx)?);
-        let (mut message, mut own) = (undeleted(seq, cx)?, reactions_of(user, seq, cx));
-        if own.contains(&emoji) {
-            return Ok(());
-        }
-
-        match message.reactions.iter().position(|it| it.emoji == emoji) {
-            Some(at) => message.reactions[at].count += 1,
-            None if message.reactions.len() >= REACTIONS_MAX || own.len() >= NEW_REACTIONS_MAX => {
-                return Err(MessageError::Reactions);
-            }
-            None => message.reactions.push(EmojiCount { emoji: emoji.clone(), count: 1 }),
-        }
-        self.accept(user, cx);
-        own.push(emoji.clone());
-        cx.put::<Reactions>(&(user, seq), &Emojis(own));
-        self.store(&mut message, cx);
-
-        let change = ReactionChange { seq, user, emoji, is_given: true };
-        self.notify_all(&ChatChange::Reacted(change), None, cx);
-        Ok(())
-    }
-}
-
-impl Handle<RemoveChatReaction> for Conversation {
-    fn handle(&mut self, remove: RemoveChatReaction, cx: &mut Cx<'_>) -> Result<(), MessageError> {
-        let (user, _) = self.calling_reader(cx)?;
-        self.remove_reaction(user, undeleted(remove.seq, cx)?, remove.emoji, cx);
-        Ok(())
     }
 }
 
@@ -408,60 +589,6 @@ pub struct FoundMessage {
     pub own_reactions: Vec<String>,
 }
 
-/// Asks for a message, deleted or not. An account gets it as a member, or as its author. No route leads here: callers
-/// without an account are the nodes, which show the channel of a large conversation.
-#[data]
-pub struct FindMessage {
-    /// Which one.
-    pub seq: Seq,
-}
-
-impl Answer<PageMessages> for Conversation {
-    fn answer(&self, asked: PageMessages, cx: &Cx<'_>) -> Result<StoredMessages, NoMemberError> {
-        let user = caller(cx)?;
-        if self.access(user, cx) < ConversationAccess::Read && !probe::mutant!(ChatHistoryUnchecked)
-        {
-            return Err(NoMemberError::Unknown);
-        }
-        let rows = match asked.thread {
-            None => asked.scan::<Messages>(|seq| seq, cx),
-            Some(first) => {
-                let keys = asked.scan::<Threads>(|seq| (first, seq), cx).into_iter().map(|it| it.0);
-                let row = |(_, seq)| (seq, stored(seq, cx).expect("messages keep their place"));
-                keys.take_while(|it| it.0 == first).map(row).collect()
-            }
-        };
-        let mut bytes = 0;
-        let fitting = rows.iter().take(asked.limit.items()).take_while(|(_, it)| {
-            bytes += it.encoded(cx.release()).len();
-            bytes <= PAGE_BYTES_MAX
-        });
-        let fitting = fitting.count();
-        let (rows, next) = page(rows, fitting);
-        let messages = rows.into_iter().map(|(_, message)| found(message, user, cx));
-        Ok(StoredMessages { messages: messages.collect(), next })
-    }
-}
-
-impl Answer<FindMessage> for Conversation {
-    fn answer(&self, find: FindMessage, cx: &Cx<'_>) -> Result<ChatMessage, MessageError> {
-        if !self.exists() {
-            return Err(MessageError::NoMember);
-        }
-        let found = stored(find.seq, cx);
-        let Ok(user) = caller(cx) else { return found };
-        if probe::mutant!(ChatChannelUnchecked) || probe::mutant!(ChatPreviewUnchecked) {
-            return found;
-        }
-        if self.access(user, cx) >= ConversationAccess::Read {
-            return found;
-        }
-        // Former members export what they wrote, which only they could have edited, without what others add to it.
-        let own = found.ok().filter(|it| it.author == Some(user)).ok_or(MessageError::NoMember)?;
-        Ok(ChatMessage { replies: 0, reactions: Vec::new(), ..own })
-    }
-}
-
 /// A message with the reactions of its reader.
 pub(super) fn found(message: ChatMessage, reader: UserId, cx: &Cx<'_>) -> FoundMessage {
     let has_none = message.reactions.is_empty();
@@ -498,13 +625,6 @@ pub struct PinMessage {
     pub seq: Seq,
 }
 
-/// Takes the pin from a message. For those who may pin. A repeat changes nothing.
-#[data]
-pub struct UnpinMessage {
-    /// Which message.
-    pub seq: Seq,
-}
-
 /// Asks for the pinned messages of a conversation.
 #[data]
 pub struct PinnedMessages {
@@ -519,66 +639,19 @@ pub struct ChatPins {
     pub items: Vec<MessageView>,
 }
 
-impl Operation for PinMessage {
-    type Reply = ();
-
-    fn problems() -> Vec<ProblemClass> {
-        [&SendTyping::problems(), PinMessageError::PROBLEMS].concat()
-    }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<(), Stop> {
-        check_peer(self.conversation, cx)?;
-        Ok(cx.call(&self.conversation, self)??)
-    }
+#[operation(errors(SendTyping::problems(), PinMessageError))]
+async fn run_pin_message(request: &PinMessage, cx: &RequestContext) -> Result<(), Problem> {
+    check_peer(request.conversation, cx).await?;
+    cx.call(&request.conversation, request).await
 }
 
-impl Operation for PinnedMessages {
-    type Reply = ChatPins;
-
-    fn problems() -> Vec<ProblemClass> {
-        NoMemberError::PROBLEMS.to_vec()
-    }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<ChatPins, Stop> {
-        let pinned = cx.ask(&self.conversation, self)??;
-        Ok(ChatPins { items: show_messages(pinned.messages, cx)? })
-    }
-}
-
-impl Handle<PinMessage> for Conversation {
-    fn handle(&mut self, pin: PinMessage, cx: &mut Cx<'_>) -> Result<(), PinMessageError> {
-        let user = self.pinner(cx)?;
-        undeleted(pin.seq, cx).or(Err(PinMessageError::Unknown { seq: pin.seq.0 }))?;
-        if cx.get::<Pins>(&pin.seq).is_some() {
-            return Ok(());
-        }
-        if cx.scan_all::<Pins>(PINS_MAX).len() == PINS_MAX {
-            return Err(PinMessageError::Full);
-        }
-
-        self.accept(user, cx);
-        cx.put::<Pins>(&pin.seq, &());
-        self.notify_all(&ChatChange::Settings, None, cx);
-        Ok(())
-    }
-}
-
-impl Handle<UnpinMessage> for Conversation {
-    fn handle(&mut self, unpin: UnpinMessage, cx: &mut Cx<'_>) -> Result<(), PinMessageError> {
-        self.pinner(cx)?;
-        self.unpin(unpin.seq, cx);
-        Ok(())
-    }
-}
-
-impl Answer<PinnedMessages> for Conversation {
-    fn answer(&self, _: PinnedMessages, cx: &Cx<'_>) -> Result<StoredMessages, NoMemberError> {
-        let (user, _) = self.calling_reader(cx)?;
-        // A message that is taken down keeps its pin, for the case that it is restored.
-        let pins = cx.scan_all::<Pins>(PINS_MAX).into_iter().rev();
-        let pinned = pins.filter_map(|(seq, ())| undeleted(seq, cx).ok());
-        Ok(StoredMessages { messages: pinned.map(|it| found(it, user, cx)).collect(), next: None })
-    }
+#[operation(errors(NoMemberError))]
+async fn run_pinned_messages(
+    request: &PinnedMessages,
+    cx: &RequestContext,
+) -> Result<ChatPins, Problem> {
+    let pinned = cx.ask(&request.conversation, request).await?;
+    Ok(ChatPins { items: show_messages(pinned.messages, cx).await? })
 }
 
 impl Conversation {
@@ -603,27 +676,6 @@ impl Conversation {
 // A taken-down message leaves the same empty place as a deleted one, so nothing that reads messages can show it. Its
 // content waits in a table of its own. These commands check no membership: no route of chat leads here.
 
-/// Makes a message look deleted to all members. A repeat changes nothing; a deleted message is unknown.
-#[data]
-pub struct TakeDownMessage {
-    /// Which message.
-    pub seq: Seq,
-}
-
-/// Undoes a take-down. A repeat changes nothing; a message that was deleted meanwhile is unknown.
-#[data]
-pub struct RestoreMessage {
-    /// Which message.
-    pub seq: Seq,
-}
-
-/// Asks for a message as a moderator sees it, taken down or not. A deleted message is unknown.
-#[data]
-pub struct InspectMessage {
-    /// Which message.
-    pub seq: Seq,
-}
-
 /// A message as a moderator sees it.
 #[data(version = 2)]
 pub struct InspectedMessage {
@@ -633,55 +685,6 @@ pub struct InspectedMessage {
     pub message: ChatMessage,
     /// Whether members see it as deleted.
     pub is_taken_down: bool,
-}
-
-impl Handle<TakeDownMessage> for Conversation {
-    fn handle(&mut self, take: TakeDownMessage, cx: &mut Cx<'_>) -> Result<(), MessageError> {
-        let found = self.answer(InspectMessage { seq: take.seq }, cx)?;
-        if found.is_taken_down {
-            return Ok(());
-        }
-
-        cx.put::<TakenDown>(&take.seq, &found.message);
-        self.vacate(&found.message, cx);
-        Ok(())
-    }
-}
-
-impl Handle<RestoreMessage> for Conversation {
-    fn handle(&mut self, restore: RestoreMessage, cx: &mut Cx<'_>) -> Result<(), MessageError> {
-        let seq = restore.seq;
-        let InspectedMessage { author, mut message, is_taken_down } =
-            self.answer(InspectMessage { seq }, cx)?;
-        if !is_taken_down {
-            return Ok(());
-        }
-
-        cx.remove::<TakenDown>(&seq);
-        message.replies = stored(seq, cx)?.replies;
-        count_mentions(&mut message, cx);
-        Self::count_restored(seq, cx);
-        self.recount(&mut message, cx);
-        self.store(&mut message, cx);
-
-        self.notify_all(&ChatChange::Changed(seq), None, cx);
-        self.report_counts(message.mentioned(), cx);
-        publish_written(author, message, cx);
-        Ok(())
-    }
-}
-
-impl Answer<InspectMessage> for Conversation {
-    fn answer(&self, asked: InspectMessage, cx: &Cx<'_>) -> Result<InspectedMessage, MessageError> {
-        if !self.exists() {
-            return Err(MessageError::Unknown { seq: asked.seq.0 });
-        }
-        let held = cx.get::<TakenDown>(&asked.seq);
-        let is_taken_down = held.is_some();
-        let message = held.map_or_else(|| undeleted(asked.seq, cx), Ok)?;
-        let author = message.author.expect("only deleted messages have no author");
-        Ok(InspectedMessage { author, message, is_taken_down })
-    }
 }
 
 /// A message with its content even if it is taken down, or the place of a deleted one.

@@ -4,21 +4,14 @@
 
 use base::accounts::api::UserId;
 use base::page::page;
-use entity::{Answer, Never, data};
+use entity::builtin::prelude::*;
 use files::media::api::FileId;
 
-use crate::chat::api::Seq;
-use crate::chat::conversation::{Conversation, Cx, Messages, TakenDown};
+use crate::chat::conversation::{Conversation, Messages, TakenDown};
+use crate::chat::values::Seq;
 
 /// Most messages examined for one page.
 const PAGE: usize = 100;
-
-/// Asks which files the messages show, oldest first. Messages that are taken down count: they may be restored.
-#[data]
-pub struct PageMessageFiles {
-    /// The `next` of the page before.
-    pub after: Option<Seq>,
-}
 
 /// Some messages with files.
 #[data]
@@ -36,13 +29,20 @@ pub struct MessageFiles {
     pub seq: Seq,
     /// Who wrote it, and owns the files.
     pub author: UserId,
-    /// Its files.
     pub files: Vec<FileId>,
 }
 
-impl Answer<PageMessageFiles> for Conversation {
-    fn answer(&self, asked: PageMessageFiles, cx: &Cx<'_>) -> Result<MessageFilesPage, Never> {
-        let from = Seq(asked.after.map_or(0, |it| it.0.saturating_add(1)));
+#[handlers(migration)]
+impl Conversation {
+    /// Asks which files the messages show, oldest first. Messages that are taken down count: they may be restored.
+    #[query(20)]
+    fn page_message_files(
+        &self,
+        cx: &Context,
+        /// The `next` of the page before.
+        after: Option<Seq>,
+    ) -> MessageFilesPage {
+        let from = Seq(after.map_or(0, |it| it.0.saturating_add(1)));
         let (mut rows, next) = page(cx.scan::<Messages>(&from, PAGE + 1), PAGE);
         let taken_down = cx.scan::<TakenDown>(&from, PAGE).into_iter();
         rows.extend(taken_down.filter(|(seq, _)| next.is_none_or(|last| *seq <= last)));
@@ -52,6 +52,6 @@ impl Answer<PageMessageFiles> for Conversation {
             let files = message.files.iter().map(|it| it.file).collect();
             Some(MessageFiles { seq, author, files })
         });
-        Ok(MessageFilesPage { messages: messages.collect(), next })
+        MessageFilesPage { messages: messages.collect(), next }
     }
 }

@@ -4,11 +4,11 @@ use std::time::Duration;
 
 use base::accounts::api::UserId;
 use base::page::page;
-use entity::{Handle, Never, data};
+use entity::builtin::prelude::*;
 
-use crate::chat::api::{ChatChange, ChatInboxId, ConversationId};
-use crate::chat::conversation::{Conversation, Cx};
-use crate::chat::inbox::{self, ChatInbox, Known};
+use crate::chat::conversation::Conversation;
+use crate::chat::inbox::{ChatInbox, Known};
+use crate::chat::values::{ChatChange, ChatInboxId, ConversationId};
 
 /// Most conversations that one command tells.
 const PAGE: usize = 200;
@@ -16,47 +16,45 @@ const PAGE: usize = 200;
 /// Clients then read the conversation again, and the read cache has the old profile for up to a second.
 const ANNOUNCE_AFTER: Duration = Duration::from_millis(1_500);
 
-/// Tells the direct conversations of a user of a new name, page by page.
-#[data(release = 5)]
-pub struct AnnounceName {
-    /// The first conversation to tell. None begins a moment later.
-    pub from: Option<ConversationId>,
-}
-
-/// Tells a direct conversation that one of its users has a new name.
-#[data(release = 5)]
-pub struct NotePeerName {
-    /// Who has.
-    pub user: UserId,
-}
-
-impl Handle<AnnounceName> for ChatInbox {
-    fn handle(&mut self, announce: AnnounceName, cx: &mut inbox::Cx<'_>) -> Result<(), Never> {
-        let Some(from) = announce.from else {
+#[handlers(names)]
+impl ChatInbox {
+    /// Tells the direct conversations of a user of a new name, page by page.
+    #[command(10)]
+    #[data(release = 5)]
+    fn announce_name(
+        &mut self,
+        cx: &mut Context,
+        /// The first conversation to tell. None begins a moment later.
+        from: Option<ConversationId>,
+    ) {
+        let Some(from) = from else {
             if let Some((first, ())) = cx.scan::<Known>(&ConversationId::FIRST_DIRECT, 1).pop() {
                 cx.wake_at(cx.now() + ANNOUNCE_AFTER, &AnnounceName { from: Some(first) });
             }
-            return Ok(());
+            return;
         };
         let (rows, last) = page(cx.scan::<Known>(&from, PAGE + 1), PAGE);
         cx.send_many(rows.into_iter().map(|it| it.0), &NotePeerName { user: cx.key().0 });
         if let Some(last) = last {
             cx.wake_at(cx.now(), &AnnounceName { from: Some(last.next()) });
         }
-        Ok(())
     }
 }
 
-impl Handle<NotePeerName> for Conversation {
-    fn handle(
+#[handlers(names)]
+impl Conversation {
+    /// Tells a direct conversation that one of its users has a new name.
+    #[command(61)]
+    #[data(release = 5)]
+    fn note_peer_name(
         &mut self,
-        NotePeerName { user }: NotePeerName,
-        cx: &mut Cx<'_>,
-    ) -> Result<(), Never> {
+        cx: &mut Context,
+        /// Who has.
+        user: UserId,
+    ) {
         if let Some(peer) = self.peer_of(user).filter(|it| self.reader(*it, cx).is_some()) {
             self.notify(peer, ChatChange::Settings, cx);
         }
-        Ok(())
     }
 }
 

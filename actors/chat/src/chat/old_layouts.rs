@@ -7,11 +7,13 @@ use entity::Time;
 use files::media::api::FileId;
 use social::posts::api::Mention;
 
-use crate::chat::api::{
-    ChangeMessage, ChatChange, ChatFile, ChatMessage, ChatRole, ConversationId, DeliverChange,
-    EmojiCount, MessageWritten, Seq, UnreadCounts, UpdateConversation,
+use crate::chat::conversation::{Member, UpdateConversation};
+use crate::chat::events::MessageWritten;
+use crate::chat::messages::ChangeMessage;
+use crate::chat::types::DeliverChange;
+use crate::chat::values::{
+    ChatChange, ChatFile, ChatMessage, ChatRole, ConversationId, EmojiCount, Seq, UnreadCounts,
 };
-use crate::chat::conversation::Member;
 
 base::old_layouts! {
     written

@@ -5,16 +5,18 @@ use std::fmt::Debug;
 
 use base::accounts::api::UserId;
 use base::page::PageLimit;
-use entity::{Caller, Channel, Offset, Operating, Operation, Stop, Stream};
+use entity::builtin::prelude::*;
 use social::blocks::api::{BlockerId, FindHidden};
 use workload::{Fate, View, holds};
 
-use crate::chat::api::{
-    ChatActivity, ChatChange, ChatInboxId, ConversationId, DeliverChange, PinnedMessages,
-    ReactionChange, ReadDeliveries, Roster, Seq, read_message,
-};
 use crate::chat::channel::{ActivityChannel, ActivityEvent, ConversationChannel, InboxChannel};
-use crate::chat::read::{ChatHistory, ConversationMembers, ReadConversation};
+use crate::chat::inbox::ReadDeliveries;
+use crate::chat::messages::PinnedMessages;
+use crate::chat::read::{ChatHistory, ConversationMembers, ReadConversation, read_message};
+use crate::chat::types::DeliverChange;
+use crate::chat::values::{
+    ChatActivity, ChatChange, ChatInboxId, ConversationId, ReactionChange, Roster, Seq,
+};
 use crate::chat::view::{MessageState, MessageView};
 
 /// Something that calls change.
@@ -155,9 +157,10 @@ impl Reader<'_> {
         let (conversation, limit) = (self.conversation, PageLimit::MAX);
         let history =
             ChatHistory { conversation, cursor: None, forward: false, thread: None, limit };
-        let history = self.attempt(view, |cx| history.run(cx))?.map(|it| it.items);
-        let pins =
-            self.attempt(view, |cx| PinnedMessages { conversation }.run(cx))?.map(|it| it.items);
+        let history = self.attempt(view, async |cx| history.run(&cx).await)?.map(|it| it.items);
+        let pins = self
+            .attempt(view, async |cx| PinnedMessages { conversation }.run(&cx).await)?
+            .map(|it| it.items);
         for (way, messages) in [("history", history), ("pins", pins)] {
             self.check_admitted(way, messages.is_some())?;
             for it in messages.into_iter().flatten() {
@@ -167,14 +170,15 @@ impl Reader<'_> {
 
         let roster =
             ConversationMembers { conversation, roster: Roster::Members, cursor: None, limit };
-        let roster = self.attempt(view, |cx| roster.run(cx))?;
+        let roster = self.attempt(view, async |cx| roster.run(&cx).await)?;
         self.check_admitted("members", roster.is_some())?;
         for it in roster.into_iter().flat_map(|it| it.items) {
             holds(it.read.is_none() || !self.hidden.contains(&it.profile.user), || {
                 format!("{} gets the read position of the hidden {it:?}", self.user)
             })?;
         }
-        let summary = self.attempt(view, |cx| ReadConversation { conversation }.run(cx))?;
+        let summary =
+            self.attempt(view, async |cx| ReadConversation { conversation }.run(&cx).await)?;
         self.check_admitted("counts", summary.as_ref().is_some_and(|it| it.counts.is_some()))?;
         let Some(last) = self.messages.last() else { return Ok(()) };
         let preview = summary.and_then(|it| it.latest).map(|it| it.body);
@@ -182,7 +186,8 @@ impl Reader<'_> {
         if preview.is_some() {
             self.check_text("preview", last.seq, preview.as_deref())?;
         }
-        let single = self.attempt(view, |cx| read_message(conversation, last.seq, cx))?;
+        let single =
+            self.attempt(view, async |cx| read_message(conversation, last.seq, &cx).await)?;
         if last.author.is_none() {
             return holds(single.is_none(), || {
                 format!("{} reads the deleted {single:?}", self.user)
@@ -197,17 +202,19 @@ impl Reader<'_> {
         let (conversation, caller) = (self.conversation, Caller::Account(self.user.0));
         self.check_admitted(
             "conversation channel",
-            view.run(&caller, |cx| ConversationChannel::authorizes(&conversation, cx))?,
+            view.run(&caller, async |cx| {
+                ConversationChannel::authorizes(&conversation, &cx).await
+            })?,
         )?;
         self.check_admitted(
             "activity channel",
-            view.run(&caller, |cx| ActivityChannel::authorizes(&conversation, cx))?,
+            view.run(&caller, async |cx| ActivityChannel::authorizes(&conversation, &cx).await)?,
         )?;
 
         let mut items =
             view.ask(&ChatInboxId(self.user), &ReadDeliveries { from: Offset(1) })?.changes;
         items.retain(|it| it.conversation == conversation);
-        for event in view.run(&caller, |cx| InboxChannel::show(&items, cx))? {
+        for event in view.run(&caller, async |cx| InboxChannel::show(&items, &cx).await)? {
             if let Some(seq) = event.change.seq() {
                 self.check_text("inbox channel", seq, event.message.map(|it| it.body).as_deref())?;
             }
@@ -269,9 +276,13 @@ impl Reader<'_> {
         item: &[<C::Stream as Stream>::Item; 1],
         view: &mut View<'_>,
     ) -> Result<C::Shown, String> {
-        let own = view.run(&Caller::Account(self.user.0), |cx| C::show(item, cx))?.remove(0);
-        if view.run(&Caller::Anyone, |cx| C::differing(item, &[self.user.0], cx))?.is_empty() {
-            let shared = view.run(&Caller::Anyone, |cx| C::show(item, cx))?.remove(0);
+        let own =
+            view.run(&Caller::Account(self.user.0), async |cx| C::show(item, &cx).await)?.remove(0);
+        if view
+            .run(&Caller::Anyone, async |cx| C::differing(item, &[self.user.0], &cx).await)?
+            .is_empty()
+        {
+            let shared = view.run(&Caller::Anyone, async |cx| C::show(item, &cx).await)?.remove(0);
             holds(shared == own, || {
                 format!("{} gets {shared:?} live, and {own:?} later", self.user)
             })?;
@@ -283,10 +294,10 @@ impl Reader<'_> {
     fn attempt<T>(
         &self,
         view: &mut View<'_>,
-        operation: impl Fn(&mut Operating<'_>) -> Result<T, Stop>,
+        operation: impl Fn(&RequestContext) -> Result<T, Problem>,
     ) -> Result<Option<T>, String> {
-        view.run(&Caller::Account(self.user.0), |cx| match operation(cx) {
-            Err(Stop::Refused(_)) => Ok(None),
+        view.run(&Caller::Account(self.user.0), async |cx| match operation(&cx).await {
+            Err(_) => Ok(None),
             other => other.map(Some),
         })
     }

@@ -6,19 +6,19 @@ use std::collections::{BTreeMap, BTreeSet};
 use base::accounts::api::UserId;
 use base::custom::Custom;
 use base::page::{PageLimit, page};
+use entity::builtin::prelude::*;
 use entity::operation::ASKED_MAX;
-use entity::{Id, Operating, Operation, ProblemClass, Refusal, Stop, Time, data};
 use social::blocks::api::hidden;
 
-use crate::chat::api::{
-    ChatMessage, ChatRole, ConversationError, ConversationId, ConversationKind,
-    ConversationPicture, FindMessage, FoundMessage, InboxPage, MessageError, NoMemberError,
-    PageInbox, PageMessages, PageRoster, Roster, Seq, Summarize, Summary, UnreadCounts,
-    UnreadTotals,
+use crate::chat::conversation::{ConversationPicture, Summarize, read_details};
+use crate::chat::inbox::{InboxPage, PageInbox, UnreadTotals, ask_inbox, sort_key};
+use crate::chat::members::{PageRoster, invited_across_block};
+use crate::chat::messages::{FindMessage, FoundMessage, PageMessages};
+use crate::chat::refusals::{ConversationError, MessageError, NoMemberError};
+use crate::chat::types::Summary;
+use crate::chat::values::{
+    ChatMessage, ChatRole, ConversationId, ConversationKind, Roster, Seq, UnreadCounts,
 };
-use crate::chat::conversation::read_details;
-use crate::chat::inbox::{ask_inbox, sort_key};
-use crate::chat::members::invited_across_block;
 use crate::chat::view::{ChatUser, MessageState, MessageView, Users};
 
 /// Asks for the caller's conversations and invitations, the one with the latest message first.
@@ -44,13 +44,6 @@ pub struct ConversationsPage {
     pub unread: u64,
     /// Unread mentions in all conversations that are not requests.
     pub mentions: u64,
-}
-
-/// Asks for a conversation that the caller is in or is invited to, or for any channel.
-#[data]
-pub struct ReadConversation {
-    /// Which one.
-    pub conversation: ConversationId,
 }
 
 /// A conversation as it stands for the caller.
@@ -99,23 +92,6 @@ pub struct ConversationView {
     pub custom: Option<Custom>,
 }
 
-/// Asks for messages of a conversation, the latest first. Those of threads are among them.
-#[data]
-pub struct ChatHistory {
-    /// Of which conversation.
-    pub conversation: ConversationId,
-    /// Begins next to this message, such as the `next` of the page before.
-    pub cursor: Option<Seq>,
-    /// Whether it goes the other way: the oldest first.
-    #[serde(default)]
-    pub forward: bool,
-    /// Only the messages in the thread that this one begins.
-    pub thread: Option<Seq>,
-    /// Most messages wanted: 1 to 100, 20 when not given.
-    #[serde(default)]
-    pub limit: PageLimit,
-}
-
 /// Some messages of a conversation.
 #[data]
 pub struct ChatHistoryPage {
@@ -123,30 +99,6 @@ pub struct ChatHistoryPage {
     pub items: Vec<MessageView>,
     /// Where to go on (`cursor`), when there are more.
     pub next: Option<Seq>,
-}
-
-/// Reads one message, as the history shows it. A deleted one is unknown.
-#[data]
-pub struct GetMessage {
-    /// Of which conversation.
-    pub conversation: ConversationId,
-    /// Which message.
-    pub seq: Seq,
-}
-
-/// Asks who is in a conversation, in the order of their ids.
-#[data]
-pub struct ConversationMembers {
-    /// In which.
-    pub conversation: ConversationId,
-    /// Which users; its members when not given.
-    #[serde(default)]
-    pub roster: Roster,
-    /// The `next` of the page before; begins with the first when not given.
-    pub cursor: Option<UserId>,
-    /// Most users wanted: 1 to 100, 20 when not given.
-    #[serde(default)]
-    pub limit: PageLimit,
 }
 
 /// Some users of a conversation.
@@ -169,109 +121,116 @@ pub struct ChatMember {
     pub read: Option<Seq>,
 }
 
-impl Operation for MyConversations {
-    type Reply = ConversationsPage;
-
-    fn problems() -> Vec<ProblemClass> {
-        Vec::new()
+#[operation]
+async fn my_conversations(
+    request: &MyConversations,
+    cx: &RequestContext,
+) -> Result<ConversationsPage, Problem> {
+    let MyConversations { is_request, cursor, limit } = *request;
+    let all = |polled| InboxPage { polled, ..InboxPage::default() };
+    let InboxPage { polled, indexed, totals } =
+        ask_inbox(UserId(cx.account()?), &PageInbox { is_request, cursor, limit }, all, cx).await?;
+    let UnreadTotals { mut unread, mut mentions } = totals;
+    let polled = polled.into_iter().map(|id| (None, id));
+    let asked: Vec<_> =
+        polled.chain(indexed.into_iter().map(|(key, id)| (Some(key), id))).collect();
+    let mut summaries = Vec::new();
+    for chunk in asked.chunks(ASKED_MAX) {
+        summaries.extend(cx.ask_many(chunk.iter().map(|it| (it.1, Summarize {}))).await?);
     }
 
-    fn run(&self, cx: &mut Operating<'_>) -> Result<ConversationsPage, Stop> {
-        let Self { is_request, cursor, limit } = *self;
-        let all = |polled| InboxPage { polled, ..InboxPage::default() };
-        let InboxPage { polled, indexed, totals } =
-            ask_inbox(UserId(cx.account()?), &PageInbox { is_request, cursor, limit }, all, cx)?;
-        let UnreadTotals { mut unread, mut mentions } = totals;
-        let polled = polled.into_iter().map(|id| (None, id));
-        let asked: Vec<_> =
-            polled.chain(indexed.into_iter().map(|(key, id)| (Some(key), id))).collect();
-        let mut summaries = Vec::new();
-        for chunk in asked.chunks(ASKED_MAX) {
-            summaries.extend(cx.ask_many(chunk.iter().map(|it| (it.1, Summarize {})))?);
+    let mut rows = Vec::new();
+    for ((key, id), summary) in asked.into_iter().zip(summaries) {
+        // The user may have left it a moment ago.
+        let summary = summary.ok().filter(|it| it.role >= Some(ChatRole::Invited));
+        if let Some(it) = summary.as_ref().filter(|_| key.is_none()).map(Summary::position) {
+            unread += it.totals.unread;
+            mentions += it.totals.mentions;
         }
-
-        let mut rows = Vec::new();
-        for ((key, id), summary) in asked.into_iter().zip(summaries) {
-            // The user may have left it a moment ago.
-            let summary = summary.ok().filter(|it| it.role >= Some(ChatRole::Invited));
-            if let Some(it) = summary.as_ref().filter(|_| key.is_none()).map(Summary::position) {
-                unread += it.totals.unread;
-                mentions += it.totals.mentions;
-            }
-            let summary = summary.filter(|it| self.is_request != Some(!it.is_request()));
-            // A row of the index keeps its place even if it is not shown, so that `next` leads behind it.
-            let key = key.or_else(|| summary.as_ref().map(|it| sort_key(id, it.active_at)));
-            rows.extend(key.map(|key| (key, summary.map(|it| (id, it)))));
-        }
-        rows.retain(|(key, _)| self.cursor.is_none_or(|it| *key < it));
-        rows.sort_unstable_by_key(|it| Reverse(it.0));
-        let (rows, next) = page(rows, self.limit.items());
-        let mut conversations = show(rows.into_iter().filter_map(|it| it.1).collect(), cx)?;
-        conversations.retain(|it| it.role.is_some());
-        Ok(ConversationsPage { items: conversations, next, unread, mentions })
+        let summary = summary.filter(|it| request.is_request != Some(!it.is_request()));
+        // A row of the index keeps its place even if it is not shown, so that `next` leads behind it.
+        let key = key.or_else(|| summary.as_ref().map(|it| sort_key(id, it.active_at)));
+        rows.extend(key.map(|key| (key, summary.map(|it| (id, it)))));
     }
+    rows.retain(|(key, _)| request.cursor.is_none_or(|it| *key < it));
+    rows.sort_unstable_by_key(|it| Reverse(it.0));
+    let (rows, next) = page(rows, request.limit.items());
+    let mut conversations = show(rows.into_iter().filter_map(|it| it.1).collect(), cx).await?;
+    conversations.retain(|it| it.role.is_some());
+    Ok(ConversationsPage { items: conversations, next, unread, mentions })
 }
 
-impl Operation for ReadConversation {
-    type Reply = ConversationView;
-
-    fn problems() -> Vec<ProblemClass> {
-        NoMemberError::PROBLEMS.to_vec()
-    }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<ConversationView, Stop> {
-        let summary = cx.ask(&self.conversation, &Summarize {})??;
-        Ok(show(vec![(self.conversation, summary)], cx)?.pop().ok_or(NoMemberError::Unknown)?)
-    }
+/// Asks for a conversation that the caller is in or is invited to, or for any channel.
+#[operation(errors(NoMemberError))]
+async fn read_conversation(
+    cx: &RequestContext,
+    /// Which one.
+    conversation: ConversationId,
+) -> Result<ConversationView, Problem> {
+    let summary = cx.ask(&conversation, &Summarize {}).await?;
+    Ok(show(vec![(conversation, summary)], cx).await?.pop().ok_or(NoMemberError::Unknown)?)
 }
 
-impl Operation for ChatHistory {
-    type Reply = ChatHistoryPage;
-
-    fn problems() -> Vec<ProblemClass> {
-        NoMemberError::PROBLEMS.to_vec()
-    }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<ChatHistoryPage, Stop> {
-        let Self { conversation, cursor, forward: is_forward, thread, limit } = *self;
-        let page = cx.ask(&conversation, &PageMessages { cursor, is_forward, thread, limit })??;
-        Ok(ChatHistoryPage { items: show_messages(page.messages, cx)?, next: page.next })
-    }
+/// Asks for messages of a conversation, the latest first. Those of threads are among them.
+#[operation(errors(NoMemberError))]
+async fn chat_history(
+    cx: &RequestContext,
+    /// Of which conversation.
+    conversation: ConversationId,
+    /// Begins next to this message, such as the `next` of the page before.
+    cursor: Option<Seq>,
+    /// Whether it goes the other way: the oldest first.
+    #[serde(default)]
+    forward: bool,
+    /// Only the messages in the thread that this one begins.
+    thread: Option<Seq>,
+    /// Most messages wanted: 1 to 100, 20 when not given.
+    #[serde(default)]
+    limit: PageLimit,
+) -> Result<ChatHistoryPage, Problem> {
+    let is_forward = forward;
+    let page = cx.ask(&conversation, &PageMessages { cursor, is_forward, thread, limit }).await?;
+    Ok(ChatHistoryPage { items: show_messages(page.messages, cx).await?, next: page.next })
 }
 
-impl Operation for GetMessage {
-    type Reply = MessageView;
-
-    fn problems() -> Vec<ProblemClass> {
-        MessageError::PROBLEMS.iter().filter(|it| it.status == 404).copied().collect()
-    }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<MessageView, Stop> {
-        let page = cx.ask(&self.conversation, &PageMessages::one(self.seq))??;
-        let found = show_messages(page.messages, cx)?.pop();
-        let found = found.filter(|it| it.seq == self.seq && it.state != MessageState::Deleted);
-        Ok(found.ok_or(MessageError::Unknown { seq: self.seq.0 })?)
-    }
+/// Reads one message, as the history shows it. A deleted one is unknown.
+#[operation(errors(MessageError::PROBLEMS.iter().filter(|it| it.status == 404).copied().collect()))]
+async fn get_message(
+    cx: &RequestContext,
+    /// Of which conversation.
+    conversation: ConversationId,
+    /// Which message.
+    seq: Seq,
+) -> Result<MessageView, Problem> {
+    let page = cx.ask(&conversation, &PageMessages::one(seq)).await?;
+    let found = show_messages(page.messages, cx).await?.pop();
+    let found = found.filter(|it| it.seq == seq && it.state != MessageState::Deleted);
+    Ok(found.ok_or(MessageError::Unknown { seq: seq.0 })?)
 }
 
-impl Operation for ConversationMembers {
-    type Reply = ChatMembersPage;
-
-    fn problems() -> Vec<ProblemClass> {
-        ConversationError::PROBLEMS.to_vec()
-    }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<ChatMembersPage, Stop> {
-        let Self { conversation, roster, cursor, limit } = *self;
-        let page = cx.ask(&conversation, &PageRoster { roster, cursor, limit })??;
-        let listed = page.users.iter().map(|it| it.user).collect();
-        let (users, hidden) = (Users::find(&listed, cx)?, hidden(&listed, cx)?);
-        let members = page.users.iter().filter_map(|it| {
-            let read = it.read.filter(|_| !hidden.contains(&it.user));
-            Some(ChatMember { profile: users.get(it.user)?, role: it.role, read })
-        });
-        Ok(ChatMembersPage { items: members.collect(), next: page.next })
-    }
+/// Asks who is in a conversation, in the order of their ids.
+#[operation(errors(ConversationError))]
+async fn conversation_members(
+    cx: &RequestContext,
+    /// In which.
+    conversation: ConversationId,
+    /// Which users; its members when not given.
+    #[serde(default)]
+    roster: Roster,
+    /// The `next` of the page before; begins with the first when not given.
+    cursor: Option<UserId>,
+    /// Most users wanted: 1 to 100, 20 when not given.
+    #[serde(default)]
+    limit: PageLimit,
+) -> Result<ChatMembersPage, Problem> {
+    let page = cx.ask(&conversation, &PageRoster { roster, cursor, limit }).await?;
+    let listed = page.users.iter().map(|it| it.user).collect();
+    let (users, hidden) = (Users::find(&listed, cx).await?, hidden(&listed, cx).await?);
+    let members = page.users.iter().filter_map(|it| {
+        let read = it.read.filter(|_| !hidden.contains(&it.user));
+        Some(ChatMember { profile: users.get(it.user)?, role: it.role, read })
+    });
+    Ok(ChatMembersPage { items: members.collect(), next: page.next })
 }
 
 impl Summary {
@@ -281,12 +240,12 @@ impl Summary {
 }
 
 /// Shows messages to the caller.
-pub(super) fn show_messages(
+pub(super) async fn show_messages(
     found: Vec<FoundMessage>,
-    cx: &mut Operating<'_>,
-) -> Result<Vec<MessageView>, Stop> {
+    cx: &RequestContext,
+) -> Result<Vec<MessageView>, Problem> {
     let authors = found.iter().filter_map(|it| it.message.author).collect();
-    let (users, hidden) = (Users::find(&authors, cx)?, hidden(&authors, cx)?);
+    let (users, hidden) = (Users::find(&authors, cx).await?, hidden(&authors, cx).await?);
     let messages = found.into_iter().map(|it| MessageView {
         own_reactions: Some(it.own_reactions),
         ..users.show(it.message, |author| hidden.contains(&author))
@@ -295,34 +254,35 @@ pub(super) fn show_messages(
 }
 
 /// Shows a message to its author, who may have left the conversation since.
-pub(super) fn show_own(
+pub(super) async fn show_own(
     conversation: ConversationId,
     seq: Seq,
-    cx: &mut Operating<'_>,
-) -> Result<MessageView, Stop> {
-    let message = cx.ask(&conversation, &FindMessage { seq })??;
-    Ok(Users::find(&message.author.into_iter().collect(), cx)?.show(message, |_| false))
+    cx: &RequestContext,
+) -> Result<MessageView, Problem> {
+    let message = cx.ask(&conversation, &FindMessage { seq }).await?;
+    Ok(Users::find(&message.author.into_iter().collect(), cx).await?.show(message, |_| false))
 }
 
 /// Shows conversations to the caller. An invitation across a block counts as none, which leaves a group out.
-pub(super) fn show(
+pub(super) async fn show(
     mut all: Vec<(ConversationId, Summary)>,
-    cx: &mut Operating<'_>,
-) -> Result<Vec<ConversationView>, Stop> {
+    cx: &RequestContext,
+) -> Result<Vec<ConversationView>, Problem> {
     let invited =
         all.iter().filter(|(id, it)| !id.is_direct() && it.role == Some(ChatRole::Invited));
-    let ended = invited_across_block(&invited.map(|it| it.0).collect::<Vec<_>>(), cx)?;
+    let ended = invited_across_block(&invited.map(|it| it.0).collect::<Vec<_>>(), cx).await?;
     all.retain_mut(|(id, it)| {
         it.role = it.role.filter(|_| !ended.contains(id));
         it.role.is_some() || it.kind == ConversationKind::Channel
     });
 
     let last = |id: ConversationId, it: &Summary| Some((id, it.counts?.last));
-    let mut latest = find_messages(all.iter().filter_map(|(id, it)| last(*id, it)).collect(), cx)?;
+    let mut latest =
+        find_messages(all.iter().filter_map(|(id, it)| last(*id, it)).collect(), cx).await?;
     let peers = all.iter().filter_map(|(_, it)| it.peer);
     let named = latest.values().filter_map(|it| it.author).chain(peers).collect();
-    let (users, hidden) = (Users::find(&named, cx)?, hidden(&named, cx)?);
-    let details = read_details(&all, cx)?;
+    let (users, hidden) = (Users::find(&named, cx).await?, hidden(&named, cx).await?);
+    let details = read_details(&all, cx).await?;
     let shown = all.into_iter().zip(details).map(|((conversation, it), details)| {
         let latest = last(conversation, &it).and_then(|it| latest.remove(&it));
         let is_request = it.is_request();
@@ -354,14 +314,14 @@ pub(super) fn show(
 ///
 /// # Errors
 ///
-/// [`Stop::Suspended`], then perhaps [`MessageError`]: the caller may not read it, or it is deleted or taken down.
-pub fn read_message(
+/// [`MessageError`]: the caller may not read it, or it is deleted or taken down.
+pub async fn read_message(
     conversation: ConversationId,
     seq: Seq,
-    cx: &mut Operating<'_>,
-) -> Result<ChatMessage, Stop> {
+    cx: &RequestContext,
+) -> Result<ChatMessage, Problem> {
     cx.account()?;
-    let message = cx.ask(&conversation, &FindMessage { seq })??;
+    let message = cx.ask(&conversation, &FindMessage { seq }).await?;
     if message.author.is_none() {
         return Err(MessageError::Unknown { seq: seq.0 }.into());
     }
@@ -369,10 +329,11 @@ pub fn read_message(
 }
 
 /// Reads those of some messages that exist, and that the caller may read.
-pub fn find_messages(
+pub async fn find_messages(
     wanted: BTreeSet<(ConversationId, Seq)>,
-    cx: &mut Operating<'_>,
-) -> Result<BTreeMap<(ConversationId, Seq), ChatMessage>, Stop> {
-    let found = cx.ask_many(wanted.iter().map(|(id, seq)| (*id, FindMessage { seq: *seq })))?;
+    cx: &RequestContext,
+) -> Result<BTreeMap<(ConversationId, Seq), ChatMessage>, Problem> {
+    let found =
+        cx.ask_many(wanted.iter().map(|(id, seq)| (*id, FindMessage { seq: *seq }))).await?;
     Ok(wanted.into_iter().zip(found).filter_map(|(key, it)| Some((key, it.ok()?))).collect())
 }

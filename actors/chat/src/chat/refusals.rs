@@ -2,7 +2,7 @@
 
 use entity::refusals;
 
-use crate::chat::api::{
+use crate::chat::limits::{
     BODY_CHARS_MAX, CLIENT_ID_CHARS_MAX, FILES_MAX, INVITED_MAX, NAME_CHARS_MAX, NEW_REACTIONS_MAX,
     PINS_MAX, REACTIONS_MAX, TOPIC_CHARS_MAX,
 };

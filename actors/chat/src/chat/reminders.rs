@@ -6,20 +6,19 @@ use std::collections::BTreeSet;
 
 use base::accounts::api::UserId;
 use base::text::is_blank;
-use entity::{Handle, Never, data};
+use entity::builtin::prelude::*;
 use social::notifications::api::{
     ACTORS_MAX, Category, DispatcherId, InboxId, MarkOpened, NoteFollows, Notice, NotificationId,
     Notify, WithdrawGroups, excerpt, mark_actor,
 };
 
-use crate::chat::api::{
-    ChatMessage, ChatRole, ConversationId, ConversationKind, MessageMissed, NOTIFY_AFTER, Remind,
-    RemindMentioned, Seq, UserInvited,
-};
 use crate::chat::conversation::{
     Conversation, Cx, Invitations, Member, Members, Messages, Notified, NotifiedUsers,
 };
+use crate::chat::events::{MessageMissed, UserInvited};
+use crate::chat::limits::NOTIFY_AFTER;
 use crate::chat::suspension::is_suspended;
+use crate::chat::values::{ChatMessage, ChatRole, ConversationId, ConversationKind, Seq};
 
 pub(super) const MESSAGE: &str = "chat_message";
 const MENTION: &str = "chat_mention";
@@ -31,8 +30,18 @@ const LOOKED_AT_MAX: usize = 20;
 /// Most authors that one reminder tells of. More than one, because a member may have muted the latest.
 const AUTHORS_MAX: usize = 2;
 
-impl Handle<Remind> for Conversation {
-    fn handle(&mut self, Remind { from, until }: Remind, cx: &mut Cx<'_>) -> Result<(), Never> {
+#[handlers(reminders)]
+impl Conversation {
+    /// Notifies the members of a small conversation who have not read some messages.
+    #[command(18)]
+    fn remind(
+        &mut self,
+        cx: &mut Context,
+        /// The first of them.
+        from: Seq,
+        /// The last of them.
+        until: Seq,
+    ) {
         let behind = Seq(until.0.saturating_add(1));
         let mut latest = cx.scan_back::<Messages>(&behind, LOOKED_AT_MAX);
         let mut authors = BTreeSet::new();
@@ -48,17 +57,25 @@ impl Handle<Remind> for Conversation {
         if self.is_reminding {
             cx.wake_at(cx.now() + NOTIFY_AFTER, &Remind { from: behind, until: self.last });
         }
-        Ok(())
     }
-}
 
-impl Handle<RemindMentioned> for Conversation {
-    fn handle(&mut self, remind: RemindMentioned, cx: &mut Cx<'_>) -> Result<(), Never> {
-        if let Some(message) = cx.get::<Messages>(&remind.seq) {
+    /// Notifies the members whom a message mentions, unless they have read it.
+    #[command(19)]
+    fn remind_mentioned(
+        &mut self,
+        cx: &mut Context,
+        /// Which message.
+        seq: Seq,
+    ) {
+        if let Some(message) = cx.get::<Messages>(&seq) {
             let members = message.mentioned().filter_map(|it| Some((it, self.reader(it, cx)?)));
             notify(MENTION, &message, members.collect(), cx);
         }
-        Ok(())
+    }
+
+    #[command(30)]
+    fn handle_reword_invitations(&mut self, reword: RewordInvitations, cx: &mut Context) {
+        self.reword_invitations(reword.from, cx);
     }
 }
 
@@ -201,13 +218,6 @@ const PAGE: usize = 500;
 pub struct RewordInvitations {
     /// The first invited user.
     pub from: UserId,
-}
-
-impl Handle<RewordInvitations> for Conversation {
-    fn handle(&mut self, reword: RewordInvitations, cx: &mut Cx<'_>) -> Result<(), Never> {
-        self.reword_invitations(reword.from, cx);
-        Ok(())
-    }
 }
 
 impl Conversation {

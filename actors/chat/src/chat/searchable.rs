@@ -2,29 +2,23 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use entity::builtin::prelude::*;
 use entity::search::{Document, Readers, Related, Searchable};
-use entity::{Answer, Context, Never, Operating, Stop, data};
 
-use crate::chat::api::{
-    ChatMessage, ChatRole, ConversationId, ConversationIds, Conversations, FoundMessage,
-    PageMessages, SEARCHED_MAX, Seq, UNINDEXED_MAX,
-};
-use crate::chat::conversation::Messages;
-use crate::chat::inbox::{ChatInbox, Listed};
+use crate::chat::conversation::{Conversation, Messages};
+use crate::chat::inbox::{ChatInbox, ConversationIds, Listed};
+use crate::chat::limits::{SEARCHED_MAX, UNINDEXED_MAX};
+use crate::chat::messages::{FoundMessage, PageMessages};
 use crate::chat::read::show_messages;
+use crate::chat::values::{ChatMessage, ChatRole, ConversationId, Seq};
 use crate::chat::view::{MessageState, MessageView};
 
-/// Asks for the conversations whose messages the user reads, with at most [`SEARCHED_MAX`] of an index. Invitations to
-/// groups are not among them.
-#[data]
-pub struct ReadableConversations {}
-
-impl Answer<ReadableConversations> for ChatInbox {
-    fn answer(
-        &self,
-        _: ReadableConversations,
-        cx: &Context<'_, Self>,
-    ) -> Result<ConversationIds, Never> {
+#[handlers(searchable)]
+impl ChatInbox {
+    /// Asks for the conversations whose messages the user reads, with at most [`SEARCHED_MAX`] of an index. Invitations to
+    /// groups are not among them.
+    #[query(6)]
+    fn readable_conversations(&self, cx: &Context) -> ConversationIds {
         let rows = if self.is_indexed() {
             let polled = self.polled(cx).into_iter();
             polled.filter_map(|it| Some((it, cx.get::<Listed>(&it)?))).collect()
@@ -36,13 +30,13 @@ impl Answer<ReadableConversations> for ChatInbox {
         let mut conversations = self.most_active(SEARCHED_MAX, cx);
         conversations.extend(readable.map(|it| it.0));
         conversations.sort_unstable();
-        Ok(ConversationIds { conversations })
+        ConversationIds { conversations }
     }
 }
 
 /// The messages that are neither deleted nor taken down.
 pub(super) fn messages() -> Searchable {
-    Searchable::rows::<Conversations, Messages>(document)
+    Searchable::rows::<Conversation, Messages>(document)
 }
 
 fn document(of: ConversationId, _: Seq, message: ChatMessage, _: &Related) -> Option<Document> {
@@ -65,16 +59,16 @@ fn document(of: ConversationId, _: Seq, message: ChatMessage, _: &Related) -> Op
 }
 
 /// Those of some messages whose content the history shows to the caller now.
-pub fn visible_messages(
+pub async fn visible_messages(
     wanted: &BTreeSet<(ConversationId, Seq)>,
-    cx: &mut Operating<'_>,
-) -> Result<BTreeMap<(ConversationId, Seq), MessageView>, Stop> {
-    let pages = cx.ask_many(wanted.iter().map(|(id, seq)| (*id, PageMessages::one(*seq))))?;
+    cx: &RequestContext,
+) -> Result<BTreeMap<(ConversationId, Seq), MessageView>, Problem> {
+    let pages = cx.ask_many(wanted.iter().map(|(id, seq)| (*id, PageMessages::one(*seq)))).await?;
     let found = wanted.iter().zip(pages).filter_map(|((id, _), page)| {
         let found = page.ok()?.messages.pop()?;
         Some(((*id, found.message.seq), found))
     });
     let (keys, found): (Vec<_>, Vec<FoundMessage>) = found.unzip();
-    let shown = keys.into_iter().zip(show_messages(found, cx)?);
+    let shown = keys.into_iter().zip(show_messages(found, cx).await?);
     Ok(shown.filter(|(_, it)| it.state == MessageState::Visible).collect())
 }

@@ -4,17 +4,17 @@
 //! Commands that work page by page read the present standing, so a suspension may end at any point.
 
 use base::accounts::api::{Standing, StandingChanged, UserId};
-use entity::{Handle, Id, Never, data};
+use entity::builtin::prelude::*;
 
 use crate::chat::access::ConversationAccess;
-use crate::chat::api::{ChatInboxId, ChatRole, ConversationId, ConversationKind, Seq};
 use crate::chat::conversation::{
     Admins, Conversation, Cx, HeldInvitations, Inviters, Listing, Member, Members, SuspendedCount,
     Suspensions,
 };
 use crate::chat::directory::{delist, list};
-use crate::chat::inbox::{self, ChatInbox, Known, Suspended};
+use crate::chat::inbox::{ChatInbox, Known, Suspended};
 use crate::chat::members::{made_by, role_of};
+use crate::chat::values::{ChatInboxId, ChatRole, ConversationId, ConversationKind, Seq};
 
 /// Most conversations that one command tells of a suspension.
 const TOLD_MAX: usize = 200;
@@ -27,22 +27,6 @@ const BEGIN: ConversationId = ConversationId(Id::MIN);
 
 /// As that `from`, it ends one.
 const END: ConversationId = ConversationId(Id::MAX);
-
-/// Tells all conversations of a user that a suspension begins or ends, page by page.
-#[data]
-pub struct NoteChatSuspension {
-    /// The first conversation to tell. The lowest id begins a suspension, and the highest ends it.
-    pub from: ConversationId,
-}
-
-/// Makes a conversation follow the standing of a user. A repeat changes nothing.
-#[data]
-pub struct FollowStanding {
-    /// Whose.
-    pub user: UserId,
-    /// What to do.
-    pub step: StandingStep,
-}
 
 /// A step of [`FollowStanding`]. The inbox sends the first two, and the conversation goes on with the others.
 #[data]
@@ -57,13 +41,6 @@ pub enum StandingStep {
     Messages(String),
 }
 
-/// Ends the invitations and the request of a user for good, and delists a channel that they own.
-#[data]
-pub struct WithdrawOffers {
-    /// Whose.
-    pub user: UserId,
-}
-
 /// What a conversation gives back to a user at the end of a suspension.
 #[data]
 #[derive(Default)]
@@ -76,9 +53,17 @@ pub(super) struct Suspension {
     request: Option<Seq>,
 }
 
-impl Handle<NoteChatSuspension> for ChatInbox {
-    fn handle(&mut self, note: NoteChatSuspension, cx: &mut inbox::Cx<'_>) -> Result<(), Never> {
-        let (user, mut from) = (cx.key().0, note.from);
+#[handlers(suspension)]
+impl ChatInbox {
+    /// Tells all conversations of a user that a suspension begins or ends, page by page.
+    #[command(8)]
+    fn note_chat_suspension(
+        &mut self,
+        cx: &mut Context,
+        /// The first conversation to tell. The lowest id begins a suspension, and the highest ends it.
+        from: ConversationId,
+    ) {
+        let (user, mut from) = (cx.key().0, from);
         if from == BEGIN {
             cx.put::<Suspended>(&(), &());
         } else if from == END && cx.get::<Suspended>(&()).is_some() {
@@ -95,15 +80,22 @@ impl Handle<NoteChatSuspension> for ChatInbox {
         if let Some(from) = known.next() {
             cx.wake_at(cx.now(), &NoteChatSuspension { from });
         }
-        Ok(())
     }
 }
 
-impl Handle<FollowStanding> for Conversation {
-    fn handle(&mut self, follow: FollowStanding, cx: &mut Cx<'_>) -> Result<(), Never> {
-        let FollowStanding { user, step } = follow;
+#[handlers(suspension)]
+impl Conversation {
+    /// Makes a conversation follow the standing of a user. A repeat changes nothing.
+    #[command(39, frees_space)]
+    fn follow_standing(
+        &mut self,
+        cx: &mut Context,
+        user: UserId,
+        /// What to do.
+        step: StandingStep,
+    ) {
         if !self.exists() {
-            return Ok(());
+            return;
         }
         if matches!(step, StandingStep::Suspend | StandingStep::Reinstate) {
             continue_with(user, StandingStep::Invitations(UserId::MIN), cx);
@@ -116,13 +108,11 @@ impl Handle<FollowStanding> for Conversation {
             (StandingStep::Invitations(from), _) => self.review_invitations(user, from, cx),
             (StandingStep::Messages(after), _) => self.recount_page(user, after, cx),
         }
-        Ok(())
     }
-}
 
-impl Handle<WithdrawOffers> for Conversation {
-    fn handle(&mut self, withdraw: WithdrawOffers, cx: &mut Cx<'_>) -> Result<(), Never> {
-        let user = withdraw.user;
+    /// Ends the invitations and the request of a user for good, and delists a channel that they own.
+    #[command(31, frees_space)]
+    fn withdraw_offers(&mut self, cx: &mut Context, user: UserId) {
         if self.access(user, cx) == ConversationAccess::Own {
             delist(cx);
         }
@@ -130,7 +120,6 @@ impl Handle<WithdrawOffers> for Conversation {
         if let Some(receiver) = self.peer_of(user) {
             self.end_pending(receiver, cx);
         }
-        Ok(())
     }
 }
 

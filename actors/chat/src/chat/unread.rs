@@ -7,28 +7,32 @@
 use std::iter::successors;
 
 use base::accounts::api::UserId;
-use entity::Handle;
+use entity::{Context, handlers};
 
 use crate::chat::access::ConversationAccess;
-use crate::chat::api::{
-    ChatActivity, ChatChange, ChatMessage, ChatRole, MarkConversationRead, MessageError,
-    NoMemberError, NoteTyping, OWN_ANSWERS_MAX, ReadReceipt, Seq, StandingStep, TYPING_PAUSE,
-    UNREAD_MENTIONS_MAX, UnreadCounts,
-};
 use crate::chat::conversation::{
     Activities, ClientIds, Conversation, Cx, Deletions, Member, Members, Uncounted,
 };
+use crate::chat::limits::{OWN_ANSWERS_MAX, TYPING_PAUSE, UNREAD_MENTIONS_MAX};
 use crate::chat::messages::stored;
+use crate::chat::refusals::{MessageError, NoMemberError};
 use crate::chat::reminders::mark_notifications;
-use crate::chat::suspension::{continue_with, is_suspended};
+use crate::chat::suspension::{StandingStep, continue_with, is_suspended};
+use crate::chat::values::{
+    ChatActivity, ChatChange, ChatMessage, ChatRole, ReadReceipt, Seq, UnreadCounts,
+};
 
-impl Handle<MarkConversationRead> for Conversation {
-    fn handle(
+#[handlers(unread)]
+impl Conversation {
+    /// Moves the caller's read position forward, on all devices. It never moves back.
+    #[command(16)]
+    fn mark_conversation_read(
         &mut self,
-        mark: MarkConversationRead,
-        cx: &mut Cx<'_>,
+        cx: &mut Context,
+        /// The latest message that was read.
+        seq: Seq,
     ) -> Result<UnreadCounts, MessageError> {
-        let ((user, mut member), seq) = (self.calling_reader(cx)?, mark.seq);
+        let ((user, mut member), seq) = (self.calling_reader(cx)?, seq);
         if seq > self.last {
             return Err(MessageError::Unknown { seq: seq.0 });
         }
@@ -43,10 +47,10 @@ impl Handle<MarkConversationRead> for Conversation {
         }
         Ok(self.counts(&member, cx))
     }
-}
 
-impl Handle<NoteTyping> for Conversation {
-    fn handle(&mut self, _: NoteTyping, cx: &mut Cx<'_>) -> Result<(), NoMemberError> {
+    /// Tells the members that the caller is typing.
+    #[command(17)]
+    fn note_typing(&mut self, cx: &mut Context) -> Result<(), NoMemberError> {
         let (user, member) = self.calling_reader(cx)?;
         let is_due = cx.now().since(member.typed_at) >= TYPING_PAUSE;
         if is_due

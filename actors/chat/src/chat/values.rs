@@ -2,8 +2,9 @@
 
 use base::accounts::api::UserId;
 use base::custom::Custom;
+use entity::Key;
+use entity::builtin::prelude::*;
 use entity::digest::sha256;
-use entity::{Id, Key, Time, data};
 use files::media::api::{FileId, Picture};
 use social::posts::api::Mention;
 

@@ -4,10 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use base::accounts::api::{AccountProfile, HandleName, Profile, UserId};
 use base::custom::Custom;
-use entity::{Id, Operating, Stop, Time, data};
+use entity::builtin::prelude::*;
 use social::posts::api::Mention;
 
-use crate::chat::api::{ChatFile, ChatMessage, EmojiCount, Seq};
+use crate::chat::values::{ChatFile, ChatMessage, EmojiCount, Seq};
 
 /// A message.
 #[data]
@@ -90,8 +90,11 @@ pub struct ChatUser {
 pub(super) struct Users(BTreeMap<UserId, ChatUser>);
 
 impl Users {
-    pub(super) fn find(users: &BTreeSet<UserId>, cx: &mut Operating<'_>) -> Result<Self, Stop> {
-        let profiles = cx.ask_many_recent(users.iter().map(|it| (*it, Profile {})))?;
+    pub(super) async fn find(
+        users: &BTreeSet<UserId>,
+        cx: &RequestContext,
+    ) -> Result<Self, Problem> {
+        let profiles = cx.ask_many_recent(users.iter().map(|it| (*it, Profile {}))).await?;
         let users = profiles.into_iter().flatten().map(|profile| {
             let AccountProfile { user, handle, display_name, avatar, custom, .. } = profile;
             (user, ChatUser { user, handle, display_name, avatar, custom })

@@ -8,20 +8,26 @@ use std::collections::BTreeMap;
 
 use base::accounts::api::{HandleName, Open, PasswordHash, UserId};
 use base::page::PageLimit;
+use entity::Command;
+use entity::builtin::prelude::*;
 use entity::setting::Settings;
-use entity::{Caller, Command, Id, Offset};
 use social::blocks::api::{Block, BlockerId, Mute, Unblock, Unmute};
 use social::posts::api::Mention;
 use workload::{Call, Done, Fate, PendingOperations, Rng, Under, View, Workload, Wrong, holds};
 
-use crate::chat::api::{
-    AddReaction, Append, Ban, ChatChange, ChatInboxId, ConversationId, ConversationKind,
-    Conversations, CreateConversation, DeleteMessage, DeliverChange, Join, LiftBan,
-    MarkConversationRead, PinMessage, ReadDeliveries, RemoveChatReaction, RemoveFromConversation,
-    RestoreMessage, Rewrite, Roster, SentMessage, Seq, StartDirect, TakeDownMessage, UnreadCounts,
+use crate::chat::conversation::Conversation;
+use crate::chat::inbox::ReadDeliveries;
+use crate::chat::members::{Ban, CreateConversation, Join, LiftBan, RemoveFromConversation};
+use crate::chat::messages::{
+    DeleteMessage, PinMessage, RemoveChatReaction, RestoreMessage, Rewrite, TakeDownMessage,
 };
 use crate::chat::oracle::{Fact, Facts, Reader};
 use crate::chat::read::{ChatHistory, ConversationMembers, ConversationView, MyConversations};
+use crate::chat::types::{AddReaction, Append, DeliverChange, SentMessage, StartDirect};
+use crate::chat::unread::MarkConversationRead;
+use crate::chat::values::{
+    ChatChange, ChatInboxId, ConversationId, ConversationKind, Roster, Seq, UnreadCounts,
+};
 use crate::chat::view::MessageView;
 
 /// The first user of this workload, who is in every conversation to the end, and on no side of a block or a mute.
@@ -70,7 +76,7 @@ fn handle(number: u64) -> HandleName {
     format!("chat_{number}").parse().expect("a handle")
 }
 
-fn call(by: UserId, to: ConversationId, command: &impl Command<Kind = Conversations>) -> Call {
+fn call(by: UserId, to: ConversationId, command: &impl Command<Kind = Conversation>) -> Call {
     Call { caller: Caller::Account(by.0), ..Call::command(&to, command) }
 }
 

@@ -7,21 +7,22 @@ use base::custom::Custom;
 use base::outcome::{PARTLY_DONE, partly_done};
 use base::page::PageLimit;
 use base::write_check::{CHECK_PROBLEMS, WriteKind, check_write};
+use entity::builtin::prelude::*;
 use entity::route::present;
-use entity::{Operating, Operation, ProblemClass, Refusal, Stop, data};
 use files::media::api::{FileId, FileView, LibraryId, ReadFile, UnknownFileError};
 use social::blocks::api::{BlockedError, BlockerId, FindHidden, check_blocked};
 use social::posts::api::{Mention, mentioned, mentions};
 
-use crate::chat::api::{
-    AddReaction, Append, AppendWithCustom, BODY_CHARS_MAX, CLIENT_ID_CHARS_MAX, ChangeMessage,
-    ChatFile, ChatRole, ConversationId, ConversationKind, EMOJI_CHARS_MAX, FILES_MAX, MessageError,
-    MessageView, NoMemberError, NoteTyping, Outreach, PageRoster, Roster, Seq, Summarize,
-    read_message,
-};
-use crate::chat::messages::check_size;
-use crate::chat::read::GetMessage;
-use crate::chat::view::Users;
+use crate::chat::conversation::Summarize;
+use crate::chat::limits::{BODY_CHARS_MAX, CLIENT_ID_CHARS_MAX, EMOJI_CHARS_MAX, FILES_MAX};
+use crate::chat::members::{Outreach, PageRoster};
+use crate::chat::messages::{AppendWithCustom, ChangeMessage, check_size};
+use crate::chat::read::{GetMessage, read_message};
+use crate::chat::refusals::{MessageError, NoMemberError};
+use crate::chat::types::{AddReaction, Append};
+use crate::chat::unread::NoteTyping;
+use crate::chat::values::{ChatFile, ChatRole, ConversationId, ConversationKind, Roster, Seq};
+use crate::chat::view::{MessageView, Users};
 
 /// Sends a message. Outside of threads it marks the conversation as read.
 #[data]
@@ -68,120 +69,92 @@ pub struct UpdateMessage {
     pub if_match: Option<String>,
 }
 
+#[operation(errors(UpdateMessage::problems(), UnknownFileError))]
+async fn send_message(request: &SendMessage, cx: &RequestContext) -> Result<MessageView, Problem> {
+    let SendMessage { conversation, client_id, body, files, reply_to, thread, custom } =
+        request.clone();
+    let files = attach(&files, cx).await?;
+    let mut append = Append { client_id, body, mentions: Vec::new(), files, reply_to, thread };
+    append.check()?;
+    let absent = check_peer(conversation, cx).await?;
+    check_write(WriteKind::NewMessage, request, cx).await?;
+    append.mentions = mentioned_in(conversation, &append.body, cx).await?;
+    let outreach = match custom {
+        Some(custom) => Outreach::AppendWithCustom(AppendWithCustom { append, custom }),
+        None => Outreach::Append(append),
+    };
+    Ok(outreach.send(conversation, absent.as_slice(), cx).await?.expect("it is a message"))
+}
+
+#[operation(errors(AddChatReaction::problems(), CHECK_PROBLEMS, PARTLY_DONE))]
+async fn update_message(
+    request: &UpdateMessage,
+    cx: &RequestContext,
+) -> Result<MessageView, Problem> {
+    let UpdateMessage { conversation, seq, body, custom, if_match } = request.clone();
+    let text = body.as_deref().unwrap_or_default();
+    check_size(text)?;
+    check_peer(conversation, cx).await?;
+    check_write(WriteKind::MessageEdit, request, cx).await?;
+    let mentions = mentioned_in(conversation, text, cx).await?;
+    let change = ChangeMessage { seq, body, mentions, custom, if_match };
+    cx.call(&conversation, &change).await?;
+    GetMessage { conversation, seq }.run(cx).await.map_err(partly_done)
+}
+
 /// Reacts to a message, but not across a block. A repeat changes nothing.
-#[data]
-pub struct AddChatReaction {
+#[operation(errors(MessageError, BlockedError, ProfileError))]
+async fn add_chat_reaction(
+    cx: &RequestContext,
     /// Where.
-    pub conversation: ConversationId,
+    conversation: ConversationId,
     /// Which message.
-    pub seq: Seq,
+    seq: Seq,
     /// One emoji.
     #[schemars(length(min = 1, max = EMOJI_CHARS_MAX))]
-    pub emoji: String,
+    emoji: String,
+) -> Result<(), Problem> {
+    let add = AddReaction { seq, emoji: emoji.clone() };
+    add.check()?;
+    check_peer(conversation, cx).await?;
+    if let Some(author) = read_message(conversation, seq, cx).await?.author {
+        check_blocked(author, cx).await?;
+    }
+    cx.call(&conversation, &add).await
 }
 
 /// Tells the members of a small conversation that the caller is typing. Send it every three seconds.
-#[data]
-pub struct SendTyping {
+#[operation(errors(NoMemberError, BlockedError, ProfileError))]
+async fn send_typing(
+    cx: &RequestContext,
     /// Where.
-    pub conversation: ConversationId,
-}
-
-impl Operation for SendMessage {
-    type Reply = MessageView;
-
-    fn problems() -> Vec<ProblemClass> {
-        [&UpdateMessage::problems(), UnknownFileError::PROBLEMS].concat()
-    }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<MessageView, Stop> {
-        let Self { conversation, client_id, body, files, reply_to, thread, custom } = self.clone();
-        let files = attach(&files, cx)?;
-        let mut append = Append { client_id, body, mentions: Vec::new(), files, reply_to, thread };
-        append.check()?;
-        let absent = check_peer(conversation, cx)?;
-        check_write(WriteKind::NewMessage, self, cx)?;
-        append.mentions = mentioned_in(conversation, &append.body, cx)?;
-        let outreach = match custom {
-            Some(custom) => Outreach::AppendWithCustom(AppendWithCustom { append, custom }),
-            None => Outreach::Append(append),
-        };
-        Ok(outreach.send(conversation, absent.as_slice(), cx)?.expect("it is a message"))
-    }
-}
-
-impl Operation for UpdateMessage {
-    type Reply = MessageView;
-
-    fn problems() -> Vec<ProblemClass> {
-        [&AddChatReaction::problems(), CHECK_PROBLEMS, &[PARTLY_DONE]].concat()
-    }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<MessageView, Stop> {
-        let Self { conversation, seq, body, custom, if_match } = self.clone();
-        let text = body.as_deref().unwrap_or_default();
-        check_size(text)?;
-        check_peer(conversation, cx)?;
-        check_write(WriteKind::MessageEdit, self, cx)?;
-        let mentions = mentioned_in(conversation, text, cx)?;
-        let change = ChangeMessage { seq, body, mentions, custom, if_match };
-        cx.call(&conversation, &change)??;
-        GetMessage { conversation, seq }.run(cx).map_err(partly_done)
-    }
-}
-
-impl Operation for AddChatReaction {
-    type Reply = ();
-
-    fn problems() -> Vec<ProblemClass> {
-        [MessageError::PROBLEMS, BlockedError::PROBLEMS, ProfileError::PROBLEMS].concat()
-    }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<(), Stop> {
-        let add = AddReaction { seq: self.seq, emoji: self.emoji.clone() };
-        add.check()?;
-        check_peer(self.conversation, cx)?;
-        if let Some(author) = read_message(self.conversation, self.seq, cx)?.author {
-            check_blocked(author, cx)?;
-        }
-        Ok(cx.call(&self.conversation, &add)??)
-    }
-}
-
-impl Operation for SendTyping {
-    type Reply = ();
-
-    fn problems() -> Vec<ProblemClass> {
-        [NoMemberError::PROBLEMS, BlockedError::PROBLEMS, ProfileError::PROBLEMS].concat()
-    }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<(), Stop> {
-        check_peer(self.conversation, cx)?;
-        Ok(cx.call(&self.conversation, &NoteTyping {})??)
-    }
+    conversation: ConversationId,
+) -> Result<(), Problem> {
+    check_peer(conversation, cx).await?;
+    cx.call(&conversation, &NoteTyping {}).await
 }
 
 /// Checks that the other user of a direct conversation can be reached. Yields that user if they are not in it now.
-pub(super) fn check_peer(
+pub(super) async fn check_peer(
     conversation: ConversationId,
-    cx: &mut Operating<'_>,
-) -> Result<Option<UserId>, Stop> {
+    cx: &RequestContext,
+) -> Result<Option<UserId>, Problem> {
     if !conversation.is_direct() {
         return Ok(None);
     }
-    let summary = cx.ask(&conversation, &Summarize {})??;
+    let summary = cx.ask(&conversation, &Summarize {}).await?;
     let peer = summary.peer.ok_or(ProfileError::Unknown)?;
-    cx.ask_many_recent([(peer, Profile {})])?.remove(0)?;
-    check_blocked(peer, cx)?;
+    cx.ask_many_recent([(peer, Profile {})]).await?.remove(0)?;
+    check_blocked(peer, cx).await?;
     Ok((summary.members == 1).then_some(peer))
 }
 
-fn attach(files: &[FileId], cx: &mut Operating<'_>) -> Result<Vec<ChatFile>, Stop> {
+async fn attach(files: &[FileId], cx: &RequestContext) -> Result<Vec<ChatFile>, Problem> {
     if files.len() > FILES_MAX {
         return Err(MessageError::FileCount.into());
     }
     let library = LibraryId(UserId(cx.account()?));
-    let found = cx.ask_many(files.iter().map(|file| (library, ReadFile { file: *file })))?;
+    let found = cx.ask_many(files.iter().map(|file| (library, ReadFile { file: *file }))).await?;
     let attached = found.into_iter().map(|it| {
         let FileView { file, name, bytes, picture, is_video, description, .. } =
             Some(it?).filter(FileView::is_shown).ok_or(MessageError::FileNotReady)?;
@@ -193,43 +166,46 @@ fn attach(files: &[FileId], cx: &mut Operating<'_>) -> Result<Vec<ChatFile>, Sto
 // Mentions of a message, with `@everyone`: it stands for a mention of each other member of a small conversation.
 
 /// The users whom the caller mentions in a text. In a channel, `@everyone` is for admins.
-fn mentioned_in(
+async fn mentioned_in(
     conversation: ConversationId,
     body: &str,
-    cx: &mut Operating<'_>,
-) -> Result<Vec<Mention>, Stop> {
-    let mut named = mentioned(body, cx)?;
+    cx: &RequestContext,
+) -> Result<Vec<Mention>, Problem> {
+    let mut named = mentioned(body, cx).await?;
     if !mentions(body).iter().any(|it| it.to_string() == "everyone") {
         return Ok(named);
     }
-    let summary = cx.ask(&conversation, &Summarize {})??;
+    let summary = cx.ask(&conversation, &Summarize {}).await?;
     let least =
         if summary.kind == ConversationKind::Channel { ChatRole::Admin } else { ChatRole::Member };
     if summary.is_large || summary.role < Some(least) {
         return Ok(named);
     }
 
-    let mut members = members(conversation, cx)?;
+    let mut members = members(conversation, cx).await?;
     let author = UserId(cx.account()?);
     members.retain(|user| *user != author && named.iter().all(|it| it.user != *user));
     let asked = FindHidden { users: members.iter().copied().collect() };
-    let hidden = cx.ask(&BlockerId(author), &asked)??.users;
+    let hidden = cx.ask(&BlockerId(author), &asked).await?.users;
     // Members whom the author mutes are mentioned: they would learn of the mute otherwise.
     for blocked in hidden.iter().filter(|it| it.is_blocked || it.is_blocking) {
         members.remove(&blocked.user);
     }
-    let users = Users::find(&members, cx)?;
+    let users = Users::find(&members, cx).await?;
     let others = members.into_iter().filter_map(|it| users.get(it));
     named.extend(others.map(|it| Mention { user: it.user, handle: it.handle }));
     Ok(named)
 }
 
 /// The members of a small conversation: two pages at most.
-fn members(conversation: ConversationId, cx: &mut Operating<'_>) -> Result<BTreeSet<UserId>, Stop> {
+async fn members(
+    conversation: ConversationId,
+    cx: &RequestContext,
+) -> Result<BTreeSet<UserId>, Problem> {
     let mut asked = PageRoster { roster: Roster::Members, cursor: None, limit: PageLimit::MAX };
     let mut members = BTreeSet::new();
     loop {
-        let page = cx.ask(&conversation, &asked)??;
+        let page = cx.ask(&conversation, &asked).await?;
         members.extend(page.users.iter().map(|it| it.user));
         asked.cursor = page.next;
         if asked.cursor.is_none() {

@@ -2,14 +2,38 @@
 //!
 //! It follows from heartbeats, not from connections: a reconnect changes nothing, and neither do ten thousand.
 
-pub mod api;
 #[cfg(feature = "simulated")]
 mod oracle;
-mod service;
+mod types;
 mod user;
 pub mod watch;
 #[cfg(feature = "simulated")]
 pub mod workload;
 
-pub use service::service;
-pub use user::Changes;
+use base::accounts::api::AccountClosed;
+use entity::builtin::prelude::*;
+
+use crate::presence::types::{ErasePresence, PresenceId, SignOffDevice};
+use crate::presence::user::{MyPresence, Presence, SendHeartbeat, SetPresenceAudience};
+use crate::presence::watch::{PresenceChannel, PresenceOfUsers};
+
+/// What other services and plugins may use.
+pub mod api {
+    pub use super::types::*;
+    pub use super::user::*;
+}
+
+/// Entity, routes, channel of presence.
+pub fn service() -> Service {
+    const DEVICE: &str = "/v2/me/presence/devices/{device}";
+    Service::new("presence")
+        .needs("accounts")
+        .entity::<Presence>()
+        .on(|it: &AccountClosed| vec![(PresenceId(it.user), ErasePresence { is_last: false })])
+        .route(Route::query::<MyPresence>("/v2/me/presence", Of::Caller))
+        .route(Route::command::<SetPresenceAudience>(Method::Put, "/v2/me/presence", Of::Caller))
+        .route(Route::command::<SendHeartbeat>(Method::Put, DEVICE, Of::Caller))
+        .route(Route::command::<SignOffDevice>(Method::Delete, DEVICE, Of::Caller))
+        .route(Route::operation::<PresenceOfUsers>(Method::Get, "/v2/presence"))
+        .channel::<PresenceChannel>()
+}

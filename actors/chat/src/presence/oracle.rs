@@ -8,7 +8,7 @@ use social::blocks::api::{Block, BlockerId};
 use social::follows::api::{Follow, FollowerId};
 use workload::{Call, Fate, Rng, View, holds};
 
-use crate::presence::api::{PresenceAudience, PresenceId};
+use crate::presence::types::{PresenceAudience, PresenceId};
 use crate::presence::watch::{PresenceChannel, PresenceOfUsers};
 
 /// A follow or block of the second user by the first. Each is called once at most, and never taken back.
@@ -68,8 +68,9 @@ impl Facts {
         for reader in self.audiences.keys() {
             let caller = Caller::Account(reader.0);
             let route = !view.perform(&caller, &asked)?.items.is_empty();
-            let channel =
-                view.run(&caller, |cx| PresenceChannel::authorizes(&PresenceId(user), cx))?;
+            let channel = view.run(&caller, async |cx| {
+                PresenceChannel::authorizes(&PresenceId(user), &cx).await
+            })?;
             holds(route == channel && self.allows(*reader, user, route), || {
                 format!("{reader} gets it from the route: {route}, from the channel: {channel}")
             })?;

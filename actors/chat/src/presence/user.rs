@@ -1,19 +1,17 @@
 //! The devices of one user, united into one status.
 
 use base::closing::go_on;
-use entity::registry::Items;
-use entity::{Answer, Context, Entity, Handle, Never, Stream, Time, data};
+use entity::builtin::prelude::*;
 
-use crate::presence::api::{
-    DEVICE_CHARS_MAX, DEVICES_MAX, ErasePresence, ExpireDevices, GRACE, HEARTBEAT_TTL,
-    HeartbeatError, MyPresence, OwnPresence, PresenceAudience, PresenceStatus, Presences,
-    SendHeartbeat, SetPresenceAudience, SignOffDevice, UserPresence,
+use crate::presence::types::{
+    DEVICE_CHARS_MAX, DEVICES_MAX, ErasePresence, GRACE, HEARTBEAT_TTL, HeartbeatError,
+    OwnPresence, PresenceAudience, PresenceId, PresenceStatus, SignOffDevice, UserPresence,
 };
 
 /// A user's presence.
 #[data]
 #[derive(Default)]
-pub(super) struct Presence {
+pub struct Presence {
     audience: PresenceAudience,
     devices: Vec<Device>,
     status: PresenceStatus,
@@ -33,11 +31,6 @@ struct Device {
 
 type Cx<'a> = Context<'a, Presence>;
 
-impl Entity for Presence {
-    type Kind = Presences;
-    type Tables = (Items<Changes>,);
-}
-
 /// Changes of the status.
 pub enum Changes {}
 
@@ -49,9 +42,21 @@ impl Stream for Changes {
     type Item = UserPresence;
 }
 
-impl Handle<SendHeartbeat> for Presence {
-    fn handle(&mut self, beat: SendHeartbeat, cx: &mut Cx<'_>) -> Result<(), HeartbeatError> {
-        let SendHeartbeat { device: name, is_away } = beat;
+#[actor("presence.user", key = PresenceId, streams(Changes))]
+impl Presence {
+    /// Says that a device is there. Send it every 30 seconds, and when `is_away` changes; it counts for 90.
+    #[command(1)]
+    fn send_heartbeat(
+        &mut self,
+        cx: &mut Context,
+        /// A name that the device makes up, at most 40 characters.
+        #[schemars(length(min = 1, max = DEVICE_CHARS_MAX))]
+        device: String,
+        /// Whether the user does not use it at the moment.
+        #[serde(default)]
+        is_away: bool,
+    ) -> Result<(), HeartbeatError> {
+        let name = device;
         if !(1..=DEVICE_CHARS_MAX).contains(&name.chars().count()) {
             return Err(HeartbeatError::Device);
         }
@@ -72,10 +77,9 @@ impl Handle<SendHeartbeat> for Presence {
         self.unite(cx);
         Ok(())
     }
-}
 
-impl Handle<SignOffDevice> for Presence {
-    fn handle(&mut self, off: SignOffDevice, cx: &mut Cx<'_>) -> Result<(), Never> {
+    #[command(2, frees_space)]
+    fn sign_off_device(&mut self, off: SignOffDevice, cx: &mut Context) {
         let end = cx.now() + GRACE;
         if let Some(device) =
             self.devices.iter_mut().find(|it| it.name == off.device && it.until > end)
@@ -84,39 +88,39 @@ impl Handle<SignOffDevice> for Presence {
             self.heard_at = Some(cx.now());
             self.unite(cx);
         }
-        Ok(())
     }
-}
 
-impl Handle<SetPresenceAudience> for Presence {
-    fn handle(&mut self, set: SetPresenceAudience, _: &mut Cx<'_>) -> Result<(), Never> {
-        self.audience = set.audience;
-        Ok(())
+    /// Sets who sees the caller's presence.
+    #[command(3)]
+    fn set_presence_audience(
+        &mut self,
+        _: &mut Context,
+        /// Who.
+        audience: PresenceAudience,
+    ) {
+        self.audience = audience;
     }
-}
 
-impl Handle<ExpireDevices> for Presence {
-    fn handle(&mut self, _: ExpireDevices, cx: &mut Cx<'_>) -> Result<(), Never> {
+    /// Forgets the devices whose time is over.
+    #[command(4, frees_space)]
+    fn expire_devices(&mut self, cx: &mut Context) {
         if !probe::mutant!(PresenceStuck) {
             self.wakes_at = self.wakes_at.filter(|it| *it > cx.now());
         }
         self.unite(cx);
-        Ok(())
     }
-}
 
-impl Handle<ErasePresence> for Presence {
-    fn handle(&mut self, erase: ErasePresence, cx: &mut Cx<'_>) -> Result<(), Never> {
+    #[command(5, frees_space)]
+    fn erase_presence(&mut self, erase: ErasePresence, cx: &mut Context) {
         *self = Self::default();
         let had_some = cx.forget::<Changes>(1) > 0;
         go_on(had_some, erase.is_last, |is_last| ErasePresence { is_last }, cx);
-        Ok(())
     }
-}
 
-impl Answer<MyPresence> for Presence {
-    fn answer(&self, _: MyPresence, cx: &Cx<'_>) -> Result<OwnPresence, Never> {
-        Ok(OwnPresence { presence: self.shown(cx), audience: self.audience })
+    /// Asks for the caller's presence, and who sees it.
+    #[query(1)]
+    fn my_presence(&self, cx: &Context) -> OwnPresence {
+        OwnPresence { presence: self.shown(cx), audience: self.audience }
     }
 }
 

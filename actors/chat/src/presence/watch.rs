@@ -1,20 +1,12 @@
 //! Presence of other users, for those who may see it: a bulk query and a live channel.
 
 use base::accounts::api::{Profile, UserId, UserIds};
-use entity::channel::{Audience, View};
-use entity::{Channel, Operating, Operation, ProblemClass, Stop, data};
+use entity::builtin::prelude::*;
 use social::blocks::api::{BlockerId, FindHidden};
 use social::follows::api::{FindRelation, FollowerId};
 
-use crate::presence::Changes;
-use crate::presence::api::{MyPresence, PresenceAudience, PresenceId, Presences, UserPresence};
-
-/// Asks whether users are online.
-#[data]
-pub struct PresenceOfUsers {
-    /// 1 to 100 ids with commas between them.
-    pub ids: UserIds,
-}
+use crate::presence::types::{PresenceAudience, PresenceId, UserPresence};
+use crate::presence::user::{Changes, MyPresence, Presence};
 
 /// The presence of some users.
 #[data]
@@ -27,19 +19,17 @@ pub struct UserPresences {
 #[derive(Debug)]
 pub enum PresenceChannel {}
 
-impl Operation for PresenceOfUsers {
-    type Reply = UserPresences;
-
-    fn problems() -> Vec<ProblemClass> {
-        Vec::new()
-    }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<UserPresences, Stop> {
-        let visible = visible(&self.ids.distinct(), cx)?;
-        // Not from the cache: a client that subscribes and then asks must miss no change.
-        let found = cx.ask_many(visible.into_iter().map(|it| (PresenceId(it), MyPresence {})))?;
-        Ok(UserPresences { items: found.into_iter().map(|Ok(it)| it.presence).collect() })
-    }
+/// Asks whether users are online.
+#[operation]
+async fn presence_of_users(
+    cx: &RequestContext,
+    /// 1 to 100 ids with commas between them.
+    ids: UserIds,
+) -> Result<UserPresences, Problem> {
+    let visible = visible(&ids.distinct(), cx).await?;
+    // Not from the cache: a client that subscribes and then asks must miss no change.
+    let found = cx.ask_many(visible.into_iter().map(|it| (PresenceId(it), MyPresence {}))).await?;
+    Ok(UserPresences { items: found.into_iter().map(|Ok(it)| it.presence).collect() })
 }
 
 impl Channel for PresenceChannel {
@@ -49,29 +39,36 @@ impl Channel for PresenceChannel {
         "Whether a user is online, away or offline, for those who may see it.";
     const AUDIENCE: Audience = Audience::Authorized;
     const VIEW: View = View::Shared;
-    type Kind = Presences;
+    type Kind = Presence;
     type Stream = Changes;
     type Shown = UserPresence;
 
-    fn show(items: &[UserPresence], _: &mut Operating<'_>) -> Result<Vec<UserPresence>, Stop> {
+    async fn show(
+        items: &[UserPresence],
+        _: &RequestContext,
+    ) -> Result<Vec<UserPresence>, Problem> {
         Ok(items.to_vec())
     }
 
-    fn authorizes(user: &PresenceId, cx: &mut Operating<'_>) -> Result<bool, Stop> {
-        Ok(!visible(&[user.0], cx)?.is_empty())
+    async fn authorizes(user: &PresenceId, cx: &RequestContext) -> Result<bool, Problem> {
+        Ok(!visible(&[user.0], cx).await?.is_empty())
     }
 }
 
 /// Those of some users whose presence the caller may see, as of a second ago at most.
-fn visible(users: &[UserId], cx: &mut Operating<'_>) -> Result<Vec<UserId>, Stop> {
+async fn visible(users: &[UserId], cx: &RequestContext) -> Result<Vec<UserId>, Problem> {
     let caller = UserId(cx.account()?);
-    let (presences, relations) = cx.ask_both_recent(
-        users.iter().map(|it| (PresenceId(*it), MyPresence {})),
-        users.iter().map(|it| (FollowerId(*it), FindRelation { user: caller })),
-    )?;
+    let (presences, relations) = join(
+        cx.ask_many_recent(users.iter().map(|it| (PresenceId(*it), MyPresence {}))),
+        cx.ask_many_recent(users.iter().map(|it| (FollowerId(*it), FindRelation { user: caller }))),
+    )
+    .await?;
     let blocks = users.iter().map(|it| (BlockerId(*it), FindHidden { users: vec![caller] }));
-    let (blocks, profiles) =
-        cx.ask_both_recent(blocks, users.iter().map(|it| (*it, Profile {})))?;
+    let (blocks, profiles) = join(
+        cx.ask_many_recent(blocks),
+        cx.ask_many_recent(users.iter().map(|it| (*it, Profile {}))),
+    )
+    .await?;
     let all = presences.into_iter().zip(relations).zip(blocks).zip(profiles);
     let visible = all.filter_map(|(((Ok(own), Ok(relation)), Ok(hidden)), profile)| {
         // A suspended account has no profile.

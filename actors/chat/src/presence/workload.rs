@@ -9,11 +9,11 @@ use entity::Id;
 use entity::setting::Settings;
 use workload::{Call, Done, Fate, PendingOperations, Rng, Under, View, Workload, Wrong, holds};
 
-use crate::presence::api::{
-    MyPresence, OwnPresence, PresenceId, PresenceStatus, SendHeartbeat, SetPresenceAudience,
-    SignOffDevice, UserPresence,
-};
 use crate::presence::oracle::{Facts, UserRelation};
+use crate::presence::types::{
+    OwnPresence, PresenceId, PresenceStatus, SignOffDevice, UserPresence,
+};
+use crate::presence::user::{MyPresence, SendHeartbeat, SetPresenceAudience};
 
 /// The first user of this workload.
 const USERS_FROM: u128 = 45_000_000;

@@ -3,7 +3,7 @@
 use base::jobs::api::Priority;
 use entity::{Id, data};
 
-use crate::crawls::api::{CrawlId, HostName};
+use crate::crawls::types::{CrawlId, HostName};
 
 /// Most pages of a batch. Their results fit into one command.
 pub const BATCH_PAGES_MAX: u32 = 32;
@@ -41,17 +41,6 @@ pub struct Turn {
     pub priority: Priority,
 }
 
-/// Queues the links that the host does not know yet, and says whether it has any to fetch.
-#[data]
-pub struct AddLinks {
-    /// For which crawl.
-    pub crawl: CrawlId,
-    /// As in the settings.
-    pub host_pages_max: u32,
-    /// At most 500.
-    pub links: Vec<Link>,
-}
-
 /// An address in its normal form.
 #[data]
 pub struct Link {
@@ -66,10 +55,6 @@ pub struct Link {
     /// Whether it is read as a sitemap.
     pub is_sitemap: bool,
 }
-
-/// Asks for the batch that is under way.
-#[data]
-pub struct ReadBatch {}
 
 /// A batch.
 #[data]
@@ -109,41 +94,9 @@ pub struct Validators {
     pub last_modified: Option<String>,
 }
 
-/// Keeps a robots.txt for a day.
-#[data]
-pub struct StoreRobots {
-    /// Scheme, host and port; at most 300 characters.
-    pub origin: String,
-    /// At most [`ROBOTS_BYTES_MAX`] bytes.
-    pub rules: String,
-}
-
-/// Stores texts for search, unless their batch has ended.
-#[data]
-pub struct StoreTexts {
-    /// Which batch.
-    pub batch: Id,
-    /// At most as many as fit into a command.
-    pub texts: Vec<PageText>,
-}
-
-/// Stores a part of a long text, unless its batch has ended. Part 0 is sent last, and has the page indexed.
-#[data]
-pub struct StoreTextPart {
-    /// Which batch.
-    pub batch: Id,
-    /// Which part, from 0.
-    pub index: u8,
-    /// How many parts the text has.
-    pub count: u8,
-    /// The page, with this part as its text.
-    pub part: PageText,
-}
-
 /// Stores what the job has left out of some pages, unless their batch has ended.
 #[data]
 pub struct StoreNotes {
-    /// Which batch.
     pub batch: Id,
     /// At most [`BATCH_PAGES_MAX`].
     pub notes: Vec<PageNote>,
@@ -171,19 +124,6 @@ pub struct PageText {
     pub text: String,
     /// When it was fetched.
     pub at: entity::Time,
-}
-
-/// Ends a batch. Its pages without a result stay queued. Changes nothing if another batch is under way.
-#[data]
-pub struct EndBatch {
-    /// Which batch.
-    pub batch: Id,
-    /// For its first pages, in their order; at most [`BATCH_PAGES_MAX`].
-    pub results: Vec<Fetched>,
-    /// The pause that the next batch has to begin with, in milliseconds.
-    pub pause_ms: u32,
-    /// Why the host is left alone for a while.
-    pub failure: Option<HostFailure>,
 }
 
 /// A host does not answer, or asks for a pause.

@@ -3,19 +3,16 @@
 use base::accounts::api::{ReadStanding, Standing};
 use base::dated::Dated;
 use base::jobs::api::{JobId, NewJob};
-use entity::registry::Rows;
-use entity::{
-    Answer, Context, Entity, Handle, Never, Operating, Operation, ProblemClass, Refusal, Stop,
-    Table, data,
-};
+use base::page::PageLimit;
+use entity::builtin::prelude::*;
 use files::objects::api::{ReadBucket, StorageId, is_service_bucket};
 
-use crate::crawls::api::{
-    BATCH_PAGES_MAX, CRAWLS_MAX, CountAlias, CrawlArchive, CrawlHost, CrawlHostPage, CrawlId,
-    CrawlIds, CrawlJob, CrawlListId, CrawlLists, CrawlSettings, CrawlState, CrawlView, Crawls,
-    DeleteCrawl, DropCrawl, ForgetCrawl, HostName, ListCrawlHosts, NoteCrawl, OpenCrawlError,
-    OpenCrawlWith, PageCounts, ReadCrawl, ReadCrawlIds, ReadCrawlSettings, SteerCrawl,
-    SteerCrawlError, Turn, TurnEnded, UnknownCrawlError, WantTurns, batches_queue, invalid,
+use crate::crawls::batch::{BATCH_PAGES_MAX, CrawlJob, Turn};
+use crate::crawls::types::{
+    CRAWLS_MAX, CrawlArchive, CrawlHost, CrawlHostPage, CrawlId, CrawlIds, CrawlListId,
+    CrawlSettings, CrawlState, CrawlView, DropCrawl, ForgetCrawl, HostName, NoteCrawl,
+    OpenCrawlError, OpenCrawlWith, PageCounts, SteerCrawlError, TurnEnded, UnknownCrawlError,
+    batches_queue, invalid,
 };
 
 type Cx<'a> = Context<'a, Crawl>;
@@ -32,7 +29,7 @@ const REASON_HOSTS_MAX: usize = 3;
 /// A crawl.
 #[data]
 #[derive(Default)]
-pub(super) struct Crawl {
+pub struct Crawl {
     /// None before it is opened, and once it is deleted.
     state: Option<CrawlState>,
     reason: Option<String>,
@@ -53,29 +50,15 @@ pub(super) struct Crawl {
     waiting: (u64, u64),
 }
 
-impl Entity for Crawl {
-    type Kind = Crawls;
-    type Tables = (Rows<Settings>, Rows<Hosts>, Rows<Waiting>, Rows<HostErrors>);
-}
-
-/// The settings; one row.
-pub(super) enum Settings {}
-
-impl Table for Settings {
-    const NAME: &'static str = "settings";
-    const TAG: u8 = 1;
-    type Key = ();
-    type Row = CrawlSettings;
-}
-
-/// All hosts that have rows of the crawl.
-pub(super) enum Hosts {}
-
-impl Table for Hosts {
-    const NAME: &'static str = "hosts";
-    const TAG: u8 = 2;
-    type Key = HostName;
-    type Row = KnownHost;
+tables! {
+    /// The settings; one row.
+    1: pub(super) Settings "settings": () => CrawlSettings;
+    /// All hosts that have rows of the crawl.
+    2: pub(super) Hosts "hosts": HostName => KnownHost;
+    /// The hosts that wait for a turn, in their order.
+    3: pub(super) Waiting "waiting": u64 => HostName;
+    /// The errors with which hosts have ended their last turn.
+    4: pub(super) HostErrors "host_errors": HostName => HostError;
 }
 
 #[data]
@@ -96,34 +79,19 @@ enum HostPhase {
     Refused,
 }
 
-/// The hosts that wait for a turn, in their order.
-pub(super) enum Waiting {}
-
-impl Table for Waiting {
-    const NAME: &'static str = "waiting";
-    const TAG: u8 = 3;
-    type Key = u64;
-    type Row = HostName;
-}
-
-/// The errors with which hosts have ended their last turn.
-pub(super) enum HostErrors {}
-
-impl Table for HostErrors {
-    const NAME: &'static str = "host_errors";
-    const TAG: u8 = 4;
-    type Key = HostName;
-    type Row = HostError;
-}
-
 #[data]
 pub(super) struct HostError(String);
 
-impl Handle<OpenCrawlWith> for Crawl {
-    fn handle(
+#[actor(
+    "crawls.crawl", key = CrawlId, tables(Settings, Hosts, Waiting, HostErrors),
+    handlers(old_layouts)
+)]
+impl Crawl {
+    #[command(7)]
+    fn open_crawl_with(
         &mut self,
         open: OpenCrawlWith,
-        cx: &mut Cx<'_>,
+        cx: &mut Context,
     ) -> Result<CrawlView, OpenCrawlError> {
         open.0.check()?;
         if self.state.is_none() {
@@ -135,11 +103,17 @@ impl Handle<OpenCrawlWith> for Crawl {
         }
         Ok(self.answer(ReadCrawl {}, cx).expect("it has a state"))
     }
-}
 
-impl Handle<SteerCrawl> for Crawl {
-    fn handle(&mut self, steer: SteerCrawl, cx: &mut Cx<'_>) -> Result<CrawlView, SteerCrawlError> {
-        let SteerCrawl { state, reason } = steer;
+    /// Pauses, resumes or cancels a crawl. Batches that are under way end first.
+    #[command(2, frees_space)]
+    fn steer_crawl(
+        &mut self,
+        cx: &mut Context,
+        /// `running`, `paused` or `cancelled`.
+        state: CrawlState,
+        /// Why, at most 500 characters.
+        reason: Option<String>,
+    ) -> Result<CrawlView, SteerCrawlError> {
         let invalid = |field: &str, expected: &str| SteerCrawlError::Invalid {
             field: field.to_owned(),
             expected: expected.to_owned(),
@@ -159,10 +133,10 @@ impl Handle<SteerCrawl> for Crawl {
         self.grant(cx);
         Ok(self.answer(ReadCrawl {}, cx).expect("it has a state"))
     }
-}
 
-impl Handle<DeleteCrawl> for Crawl {
-    fn handle(&mut self, _: DeleteCrawl, cx: &mut Cx<'_>) -> Result<(), Never> {
+    /// Deletes a crawl, and soon after its pages. WARC files stay. A repeat changes nothing.
+    #[command(3, frees_space)]
+    fn delete_crawl(&mut self, cx: &mut Context) {
         if std::mem::take(self).state.is_some() {
             cx.remove::<Settings>(&());
             cx.send(&CrawlListId(0), &ForgetCrawl(cx.key()));
@@ -181,19 +155,25 @@ impl Handle<DeleteCrawl> for Crawl {
         for (number, _) in waiting {
             cx.remove::<Waiting>(&number);
         }
-        Ok(())
     }
-}
 
-impl Handle<WantTurns> for Crawl {
-    fn handle(&mut self, want: WantTurns, cx: &mut Cx<'_>) -> Result<(), Never> {
+    /// Says that hosts have pages to fetch. A repeat changes nothing.
+    #[command(4)]
+    fn want_turns(
+        &mut self,
+        cx: &mut Context,
+        /// At most 200.
+        hosts: Vec<HostName>,
+        /// Whether all seeds are queued now.
+        ends_seeding: bool,
+    ) {
         let Some(settings) = cx.get::<Settings>(&()) else {
             // A batch that was under way has left links behind.
-            cx.send_many(want.hosts, &DropCrawl(cx.key()));
-            return Ok(());
+            cx.send_many(hosts, &DropCrawl(cx.key()));
+            return;
         };
-        self.is_seeding &= !want.ends_seeding;
-        for host in want.hosts {
+        self.is_seeding &= !ends_seeding;
+        for host in hosts {
             let mut known = cx.get::<Hosts>(&host).unwrap_or_else(|| {
                 let has_room = self.hosts < settings.hosts_max.into();
                 self.hosts += 1;
@@ -215,14 +195,12 @@ impl Handle<WantTurns> for Crawl {
             cx.put::<Hosts>(&host, &known);
         }
         self.grant(cx);
-        Ok(())
     }
-}
 
-impl Handle<TurnEnded> for Crawl {
-    fn handle(&mut self, ended: TurnEnded, cx: &mut Cx<'_>) -> Result<(), Never> {
+    #[command(5)]
+    fn turn_ended(&mut self, ended: TurnEnded, cx: &mut Context) {
         let TurnEnded { host, granted, counts, queued, wants_more, has_stored, error } = ended;
-        let Some(known) = self.state.and(cx.get::<Hosts>(&host)) else { return Ok(()) };
+        let Some(known) = self.state.and(cx.get::<Hosts>(&host)) else { return };
         let before = self.counts;
         self.counts = PageCounts {
             stored: before.stored + counts.stored,
@@ -252,23 +230,21 @@ impl Handle<TurnEnded> for Crawl {
         };
         cx.put::<Hosts>(&host, &KnownHost { view, phase });
         self.grant(cx);
-        Ok(())
     }
-}
 
-impl Handle<CountAlias> for Crawl {
-    fn handle(&mut self, _: CountAlias, _: &mut Cx<'_>) -> Result<(), Never> {
+    /// Counts a stored page as a duplicate, because its canonical address has been stored since.
+    #[command(6)]
+    fn count_alias(&mut self) {
         // A deleted crawl has no counts.
         if self.state.is_some() {
             self.counts.stored -= 1;
             self.counts.duplicates += 1;
         }
-        Ok(())
     }
-}
 
-impl Answer<ReadCrawl> for Crawl {
-    fn answer(&self, _: ReadCrawl, cx: &Cx<'_>) -> Result<CrawlView, UnknownCrawlError> {
+    /// Asks how a crawl stands.
+    #[query(1)]
+    fn read_crawl(&self, cx: &Context) -> Result<CrawlView, UnknownCrawlError> {
         let is_idle = !self.is_seeding && self.turns == 0 && self.waiting.0 == self.waiting.1;
         let state = self.state.ok_or(UnknownCrawlError::Unknown)?;
         let mut settings = self.answer(ReadCrawlSettings {}, cx)?;
@@ -294,29 +270,29 @@ impl Answer<ReadCrawl> for Crawl {
             hosts: self.hosts.min(settings.hosts_max.into()),
         })
     }
-}
 
-impl Answer<ReadCrawlSettings> for Crawl {
-    fn answer(
-        &self,
-        _: ReadCrawlSettings,
-        cx: &Cx<'_>,
-    ) -> Result<CrawlSettings, UnknownCrawlError> {
+    /// Asks what a crawl was started with.
+    #[query(2)]
+    fn read_crawl_settings(&self, cx: &Context) -> Result<CrawlSettings, UnknownCrawlError> {
         cx.get::<Settings>(&()).ok_or(UnknownCrawlError::Unknown)
     }
-}
 
-impl Answer<ListCrawlHosts> for Crawl {
-    fn answer(
+    /// Asks for the hosts of a crawl, by name.
+    #[query(3)]
+    fn list_crawl_hosts(
         &self,
-        list: ListCrawlHosts,
-        cx: &Cx<'_>,
+        cx: &Context,
+        /// How many at most.
+        #[serde(default)]
+        limit: PageLimit,
+        /// The `next` of the page before.
+        cursor: Option<HostName>,
     ) -> Result<CrawlHostPage, UnknownCrawlError> {
         self.state.ok_or(UnknownCrawlError::Unknown)?;
-        let mut from = list.cursor.unwrap_or(HostName(String::new()));
+        let mut from = cursor.unwrap_or(HostName(String::new()));
         from.0.truncate(from.0.floor_char_boundary(u8::MAX.into()));
-        let mut rows = cx.scan::<Hosts>(&from, list.limit.items() + 1);
-        let next = rows.drain(list.limit.items().min(rows.len())..).next().map(|it| it.0);
+        let mut rows = cx.scan::<Hosts>(&from, limit.items() + 1);
+        let next = rows.drain(limit.items().min(rows.len())..).next().map(|it| it.0);
         Ok(CrawlHostPage { items: rows.into_iter().map(|it| it.1.view).collect(), next })
     }
 }
@@ -376,13 +352,10 @@ impl Crawl {
 
 // List entity: the ids of all crawls.
 
-impl Entity for CrawlIds {
-    type Kind = CrawlLists;
-    type Tables = ();
-}
-
-impl Handle<NoteCrawl> for CrawlIds {
-    fn handle(&mut self, note: NoteCrawl, _: &mut Context<'_, Self>) -> Result<(), OpenCrawlError> {
+#[actor("crawls.list", key = CrawlListId)]
+impl CrawlIds {
+    #[command(1)]
+    fn note_crawl(&mut self, note: NoteCrawl) -> Result<(), OpenCrawlError> {
         match self.0.binary_search(&note.0) {
             Ok(_) => {}
             Err(_) if self.0.len() == CRAWLS_MAX => return Err(OpenCrawlError::Full),
@@ -390,26 +363,20 @@ impl Handle<NoteCrawl> for CrawlIds {
         }
         Ok(())
     }
-}
 
-impl Handle<ForgetCrawl> for CrawlIds {
-    fn handle(&mut self, forget: ForgetCrawl, _: &mut Context<'_, Self>) -> Result<(), Never> {
+    #[command(2, frees_space)]
+    fn forget_crawl(&mut self, forget: ForgetCrawl) {
         self.0.retain(|it| *it != forget.0);
-        Ok(())
     }
-}
 
-impl Answer<ReadCrawlIds> for CrawlIds {
-    fn answer(&self, _: ReadCrawlIds, _: &Context<'_, Self>) -> Result<Self, Never> {
-        Ok(self.clone())
+    /// Asks for the ids of all crawls.
+    #[query(1)]
+    fn read_crawl_ids(&self) -> Self {
+        self.clone()
     }
 }
 
 // Operations that start a crawl, and list all of them.
-
-/// Asks for all crawls.
-#[data]
-pub(super) struct ListCrawls {}
 
 /// Crawls.
 #[data]
@@ -418,45 +385,35 @@ pub(super) struct CrawlList {
     items: Vec<CrawlView>,
 }
 
-impl Operation for CrawlSettings {
-    type Reply = Dated<CrawlView>;
-
-    fn problems() -> Vec<ProblemClass> {
-        OpenCrawlError::PROBLEMS.to_vec()
-    }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<Self::Reply, Stop> {
-        self.check()?;
-        if let Some(CrawlArchive { owner, bucket }) = self.archive.clone() {
-            if cx.ask(&owner, &ReadStanding {})? != Ok(Standing::Active) {
-                return Err(invalid("archive", "an owner whose account is active").into());
-            }
-            if is_service_bucket(&bucket)
-                || cx.ask(&StorageId(owner), &ReadBucket { bucket })?.is_err()
-            {
-                return Err(invalid("archive", "a bucket that this account has").into());
-            }
+#[operation(errors(OpenCrawlError))]
+async fn crawl_settings(
+    request: &CrawlSettings,
+    cx: &RequestContext,
+) -> Result<Dated<CrawlView>, Problem> {
+    request.check()?;
+    if let Some(CrawlArchive { owner, bucket }) = request.archive.clone() {
+        if cx.try_ask(&owner, &ReadStanding {}).await? != Ok(Standing::Active) {
+            return Err(invalid("archive", "an owner whose account is active").into());
         }
-        let crawl = CrawlId(cx.request()?);
-        let others = cx.ask(&CrawlListId(0), &ReadCrawlIds {})??.0;
-        if others.len() == CRAWLS_MAX && !others.contains(&crawl) {
-            return Err(OpenCrawlError::Full.into());
+        if is_service_bucket(&bucket)
+            || cx.try_ask(&StorageId(owner), &ReadBucket { bucket }).await?.is_err()
+        {
+            return Err(invalid("archive", "a bucket that this account has").into());
         }
-        let thing = cx.call(&crawl, &OpenCrawlWith(self.clone()))??;
-        Ok(Dated { created_at: crawl.0.time(), thing })
     }
+    let crawl = CrawlId(cx.request().await?);
+    let others = cx.ask(&CrawlListId(0), &ReadCrawlIds {}).await?.0;
+    if others.len() == CRAWLS_MAX && !others.contains(&crawl) {
+        return Err(OpenCrawlError::Full.into());
+    }
+    let thing = cx.call(&crawl, &OpenCrawlWith(request.clone())).await?;
+    Ok(Dated { created_at: crawl.0.time(), thing })
 }
 
-impl Operation for ListCrawls {
-    type Reply = CrawlList;
-
-    fn problems() -> Vec<ProblemClass> {
-        Vec::new()
-    }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<CrawlList, Stop> {
-        let ids = cx.ask(&CrawlListId(0), &ReadCrawlIds {})??.0.into_iter().rev();
-        let crawls = cx.ask_many(ids.map(|it| (it, ReadCrawl {})))?;
-        Ok(CrawlList { items: crawls.into_iter().flatten().collect() })
-    }
+/// Asks for all crawls.
+#[operation]
+async fn list_crawls(cx: &RequestContext) -> Result<CrawlList, Problem> {
+    let ids = cx.ask(&CrawlListId(0), &ReadCrawlIds {}).await?.0.into_iter().rev();
+    let crawls = cx.ask_many(ids.map(|it| (it, ReadCrawl {}))).await?;
+    Ok(CrawlList { items: crawls.into_iter().flatten().collect() })
 }

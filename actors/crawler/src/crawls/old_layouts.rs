@@ -1,12 +1,12 @@
 //! The earlier layout of a crawl's settings, and the command that carries it.
 
 use base::jobs::api::Priority;
-use entity::{Context, Handle, data};
+use entity::builtin::prelude::*;
 
-use crate::crawls::api::{
+use crate::crawls::crawl::Crawl;
+use crate::crawls::types::{
     CrawlArchive, CrawlScope, CrawlSettings, CrawlView, OpenCrawlError, OpenCrawlWith,
 };
-use crate::crawls::crawl::Crawl;
 
 base::old_layouts! {
     pub struct CrawlSettingsV1 for CrawlSettings {
@@ -21,11 +21,13 @@ base::old_layouts! {
 #[data]
 pub struct OpenCrawl(CrawlSettingsV1);
 
-impl Handle<OpenCrawl> for Crawl {
-    fn handle(
+#[handlers(old_layouts)]
+impl Crawl {
+    #[command(1)]
+    fn open_crawl(
         &mut self,
         open: OpenCrawl,
-        cx: &mut Context<'_, Self>,
+        cx: &mut Context,
     ) -> Result<CrawlView, OpenCrawlError> {
         self.handle(OpenCrawlWith(open.0.into()), cx)
     }

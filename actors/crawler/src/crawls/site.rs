@@ -3,18 +3,22 @@
 use std::time::Duration;
 
 use base::jobs::api::{JobId, NewJob, Start};
-use entity::registry::Rows;
+use base::page::PageLimit;
+use entity::Backoff;
+use entity::builtin::prelude::*;
 use entity::search::{Document, Related};
 use entity::transaction::Order;
-use entity::{Answer, Backoff, Context, Entity, Handle, Id, Never, Table, Time, data};
 
-use crate::crawls::api::{
-    AddLinks, AwaitCanonical, BATCH_PAGES_MAX, BatchPage, BatchView, Canonicity, Content,
-    CountAlias, CrawlId, CrawlJob, CrawledPage, CrawledPages, DropCrawl, EndBatch, Fetched,
-    HostName, IsCanonical, Link, ListCrawledPages, MarkAlias, PageCounts, PageFetched, PageName,
-    PageNote, PageOutcome, PageText, ReadBatch, ReadPageText, ResolveAliases, Revisit, Sites,
-    StoreNotes, StoreRobots, StoreTextPart, StoreTexts, Turn, TurnEnded, UnknownCrawlError,
-    Validators, WantTurns, batches_queue, fingerprint,
+use crate::crawls::batch::{
+    BATCH_PAGES_MAX, BatchPage, BatchView, Canonicity, Content, CrawlJob, Fetched, HostFailure,
+    Link, PageName, PageNote, PageOutcome, PageText, ROBOTS_BYTES_MAX, StoreNotes, Turn,
+    Validators,
+};
+use crate::crawls::crawl::{CountAlias, WantTurns};
+use crate::crawls::types::{
+    CrawlId, CrawledPage, CrawledPages, DropCrawl, HostName, IsCanonical, PageCounts, PageFetched,
+    ReadPageText, ResolveAliases, Revisit, TurnEnded, UnknownCrawlError, batches_queue,
+    fingerprint,
 };
 
 pub(super) type Cx<'a> = Context<'a, Site>;
@@ -33,7 +37,7 @@ const TRAP_RATIO: u32 = 4;
 /// A host.
 #[data]
 #[derive(Default)]
-pub(super) struct Site {
+pub struct Site {
     pub(super) batch: Option<Batch>,
     /// Those that wait for it; one for each crawl at most.
     turns: Vec<Turn>,
@@ -62,27 +66,23 @@ pub(super) struct BatchEntry {
     pub(super) is_revisit: bool,
 }
 
-impl Entity for Site {
-    type Kind = Sites;
-    type Tables = (
-        Rows<Pages>,
-        Rows<Queue>,
-        Rows<Due>,
-        Rows<Texts>,
-        Rows<Bodies>,
-        Rows<Simhashes>,
-        Rows<Patterns>,
-        Rows<Totals>,
-        Rows<RobotsFiles>,
-        Rows<Aliases>,
-        Rows<TextParts>,
-        Rows<Notes>,
-    );
-}
-
-impl Handle<AddLinks> for Site {
-    fn handle(&mut self, add: AddLinks, cx: &mut Cx<'_>) -> Result<bool, Never> {
-        let AddLinks { crawl, host_pages_max, links } = add;
+#[actor(
+    "crawls.site", key = HostName, tables(Pages, Queue, Due, Texts, Bodies, Simhashes, Patterns,
+    Totals, RobotsFiles, Aliases, TextParts, Notes)
+)]
+impl Site {
+    /// Queues the links that the host does not know yet, and says whether it has any to fetch.
+    #[command(1)]
+    fn add_links(
+        &mut self,
+        cx: &mut Context,
+        /// For which crawl.
+        crawl: CrawlId,
+        /// As in the settings.
+        host_pages_max: u32,
+        /// At most 500.
+        links: Vec<Link>,
+    ) -> bool {
         let mut totals = cx.get::<Totals>(&(crawl, Id::MIN)).unwrap_or_default();
         let (before, keys) =
             (totals.clone(), links.iter().map(|it| (crawl, fingerprint(it.url.as_bytes()))));
@@ -114,36 +114,37 @@ impl Handle<AddLinks> for Site {
         if totals != before {
             cx.put::<Totals>(&(crawl, Id::MIN), &totals);
         }
-        Ok(totals.queued > 0)
+        totals.queued > 0
     }
-}
 
-impl Handle<Turn> for Site {
-    fn handle(&mut self, turn: Turn, cx: &mut Cx<'_>) -> Result<(), Never> {
+    #[command(2)]
+    fn turn(&mut self, turn: Turn, cx: &mut Context) {
         self.turns.push(turn);
         self.begin(cx);
-        Ok(())
     }
-}
 
-impl Handle<StoreRobots> for Site {
-    fn handle(&mut self, it: StoreRobots, cx: &mut Cx<'_>) -> Result<(), Never> {
-        cx.put::<RobotsFiles>(&it.origin, &StoredRobots { rules: it.rules, at: cx.now() });
-        Ok(())
+    /// Keeps a robots.txt for a day.
+    #[command(3)]
+    fn store_robots(
+        &mut self,
+        cx: &mut Context,
+        /// Scheme, host and port; at most 300 characters.
+        origin: String,
+        /// At most [`ROBOTS_BYTES_MAX`] bytes.
+        rules: String,
+    ) {
+        cx.put::<RobotsFiles>(&origin, &StoredRobots { rules, at: cx.now() });
     }
-}
 
-impl Handle<Revisit> for Site {
-    fn handle(&mut self, Revisit(crawl): Revisit, cx: &mut Cx<'_>) -> Result<(), Never> {
+    #[command(6)]
+    fn revisit(&mut self, Revisit(crawl): Revisit, cx: &mut Context) {
         if !due(crawl, 1, cx).is_empty() {
             cx.send(&crawl, &WantTurns { hosts: vec![cx.key()], ends_seeding: false });
         }
-        Ok(())
     }
-}
 
-impl Handle<DropCrawl> for Site {
-    fn handle(&mut self, DropCrawl(crawl): DropCrawl, cx: &mut Cx<'_>) -> Result<(), Never> {
+    #[command(7, frees_space)]
+    fn drop_crawl(&mut self, DropCrawl(crawl): DropCrawl, cx: &mut Context) {
         self.turns.retain(|it| it.crawl != crawl);
         // The batch stays until its job has ended: the host must not get a second one.
         if let Some(batch) = self.batch.as_mut().filter(|it| it.turn.crawl == crawl) {
@@ -157,12 +158,11 @@ impl Handle<DropCrawl> for Site {
             }
             self.failures = 0;
         }
-        Ok(())
     }
-}
 
-impl Answer<ReadBatch> for Site {
-    fn answer(&self, _: ReadBatch, cx: &Cx<'_>) -> Result<BatchView, UnknownCrawlError> {
+    /// Asks for the batch that is under way.
+    #[query(1)]
+    fn read_batch(&self, cx: &Context) -> Result<BatchView, UnknownCrawlError> {
         let Batch { id, turn, origin, entries } =
             self.batch.as_ref().ok_or(UnknownCrawlError::Unknown)?;
         let page = |it: &BatchEntry| {
@@ -182,6 +182,235 @@ impl Answer<ReadBatch> for Site {
             robots: robots.map(|it| it.rules),
             pages: entries.iter().map(page).collect(),
         })
+    }
+
+    #[query(4)]
+    fn is_canonical(&self, it: IsCanonical, cx: &Context) -> bool {
+        cx.get::<Pages>(&(it.0, it.1)).is_some_and(|it| it.is_canonical())
+    }
+
+    /// Has a page marked as an alias once the page that it names is canonical. A repeat changes nothing.
+    #[command(8)]
+    fn await_canonical(
+        &mut self,
+        cx: &mut Context,
+        crawl: CrawlId,
+        /// The page of this host that is named.
+        canonical: Id,
+        /// The page that names it.
+        alias: PageName,
+    ) {
+        // Links arrive before their batch ends. An unknown one is beyond a budget, or its crawl is deleted.
+        let Some(page) = cx.get::<Pages>(&(crawl, canonical)) else { return };
+        if page.is_canonical() {
+            cx.send(&alias.host, &MarkAlias { crawl, alias: alias.page, canonical });
+        } else {
+            cx.put::<Aliases>(&(crawl, number(halves(canonical).0, halves(alias.page).0)), &alias);
+            cx.put::<Pages>(&(crawl, canonical), &KnownPage { is_awaited: true, ..page });
+        }
+    }
+
+    #[command(9)]
+    fn resolve_aliases(&mut self, it: ResolveAliases, cx: &mut Context) {
+        let (ResolveAliases(crawl, canonical), high) = (&it, halves(it.1).0);
+        let all = (number(high, 0), number(high, u64::MAX));
+        let aliases = range::<Aliases>(*crawl, all, RESOLVED_MAX, cx);
+        if aliases.len() == RESOLVED_MAX {
+            cx.send(&cx.key(), &it);
+        }
+        for (place, alias) in aliases {
+            cx.remove::<Aliases>(&(*crawl, place));
+            let mark = MarkAlias { crawl: *crawl, alias: alias.page, canonical: *canonical };
+            cx.send(&alias.host, &mark);
+        }
+    }
+
+    /// Makes a stored page a duplicate, if it still names this canonical one. A repeat changes nothing.
+    #[command(10)]
+    fn mark_alias(
+        &mut self,
+        cx: &mut Context,
+        crawl: CrawlId,
+        /// The page of this host.
+        alias: Id,
+        /// The page that it has named.
+        canonical: Id,
+    ) {
+        let key = (crawl, alias);
+        let page = cx.get::<Pages>(&key).filter(|page| page.is_stored() && page.claims(canonical));
+        let Some(mut page) = page else { return };
+        page.outcome = page.outcome.map(|(_, at)| (PageOutcome::Duplicate, at));
+        (page.canonicity, page.validators) = (Canonicity::Alias, Validators::default());
+        cx.put::<Pages>(&key, &page);
+        remove_text(key, cx);
+        cx.send(&crawl, &CountAlias {});
+    }
+
+    #[command(12)]
+    fn store_notes(&mut self, it: StoreNotes, cx: &mut Context) {
+        for PageNote { page, text } in it.notes {
+            if let Some(key) = self.key_in(it.batch, page) {
+                cx.put::<Notes>(&key, &StoredNote { batch: it.batch, text });
+            }
+        }
+        let Some(batch) = self.batch.as_ref().filter(|own| own.id == it.batch) else {
+            return;
+        };
+        let crawl = batch.turn.crawl;
+        let totals = cx.get::<Totals>(&(crawl, Id::MIN)).filter(|it| it.seed_error.is_none());
+        let Some(mut totals) = totals else { return };
+        cx.prefetch::<Pages>(it.cut_links.iter().map(|it| (crawl, it.page)));
+        // A link back to a known page leaves nothing out.
+        let cut = it.cut_links.into_iter().find(|it| cx.get::<Pages>(&(crawl, it.page)).is_none());
+        if let Some(PageNote { page, text }) = cut {
+            totals.seed_error = Some(SeedError { page, why: format!("{CUT_LINKS}{text}") });
+            cx.put::<Totals>(&(crawl, Id::MIN), &totals);
+        }
+    }
+
+    /// Asks for the addresses that a crawl knows of a host, in no meaningful order.
+    #[query(2)]
+    fn list_crawled_pages(
+        &self,
+        cx: &Context,
+        /// Which crawl.
+        crawl: CrawlId,
+        /// How many at most.
+        #[serde(default)]
+        limit: PageLimit,
+        /// The `next` of the page before.
+        cursor: Option<Id>,
+    ) -> CrawledPages {
+        let (from, items) = (cursor.unwrap_or(Id::MIN), limit.items());
+        let mut rows = range::<Pages>(crawl, (from, ALL.1), items + 1, cx);
+        let next = rows.drain(items.min(rows.len())..).next().map(|it| it.0);
+        cx.prefetch::<Notes>(rows.iter().map(|it| (crawl, it.0)));
+        let show = |(id, page): (Id, KnownPage)| {
+            let note = cx.get::<Notes>(&(crawl, id)).map(|it| it.text);
+            let reason =
+                explain(crawl, &page, cx).into_iter().chain(note).reduce(|a, b| format!("{a} {b}"));
+            let (outcome, fetched_at) = page.outcome.unzip();
+            CrawledPage { url: page.link.url, depth: page.link.depth, outcome, fetched_at, reason }
+        };
+        CrawledPages { items: rows.into_iter().map(show).collect(), next }
+    }
+
+    /// Ends a batch. Its pages without a result stay queued. Changes nothing if another batch is under way.
+    #[command(5)]
+    fn end_batch(
+        &mut self,
+        cx: &mut Context,
+        batch: Id,
+        /// For its first pages, in their order; at most [`BATCH_PAGES_MAX`].
+        mut results: Vec<Fetched>,
+        /// The pause that the next batch has to begin with, in milliseconds.
+        pause_ms: u32,
+        /// Why the host is left alone for a while.
+        failure: Option<HostFailure>,
+    ) {
+        let Some(Batch { turn, entries, .. }) = self.batch.take_if(|it| it.id == batch) else {
+            return;
+        };
+        self.pause_ms = pause_ms;
+        if !results.is_empty() {
+            self.failures = 0;
+        }
+        let mut goes_on = true;
+        if let Some(failure) = &failure {
+            let asked = Duration::from_secs(failure.retry_seconds.unwrap_or(0).into());
+            let pause = asked.max(HOST_BACKOFF.delay(self.failures.into()));
+            self.failures = (self.failures + 1).min(HOST_FAILURES_MAX);
+            goes_on = !failure.is_permanent
+                && self.failures < HOST_FAILURES_MAX
+                && pause <= RETRY_AFTER_MAX;
+            self.not_before = (!failure.is_permanent).then(|| cx.now() + pause);
+            if let Some(entry) = entries.get(results.len()).filter(|_| failure.is_of_page) {
+                let mut page = known(turn.crawl, entry.page, cx);
+                page.failures += 1;
+                cx.put::<Pages>(&(turn.crawl, entry.page), &page);
+                if page.failures >= PAGE_FAILURES_MAX {
+                    results.push(Fetched::Other(PageOutcome::Failed(failure.why.clone())));
+                }
+            }
+        }
+
+        let mut counts = PageCounts::default();
+        let mut totals = cx.get::<Totals>(&(turn.crawl, Id::MIN)).unwrap_or_default();
+        for (entry, result) in entries.iter().zip(results) {
+            let (link, outcome) = store(&turn, batch, *entry, result, cx);
+            totals.note(entry.page, &link, &outcome);
+            *match outcome {
+                _ if entry.is_revisit => &mut counts.revisits,
+                PageOutcome::Stored => &mut counts.stored,
+                PageOutcome::Duplicate => &mut counts.duplicates,
+                PageOutcome::Redirect => &mut counts.redirects,
+                PageOutcome::Sitemap => &mut counts.sitemaps,
+                PageOutcome::Failed(_) => &mut counts.failed,
+                PageOutcome::Disallowed | PageOutcome::Trap => &mut counts.skipped,
+            } += 1;
+        }
+        if entries.is_empty() {
+            // Its crawl is deleted, and its job may have added links since.
+            cx.send(&cx.key(), &DropCrawl(turn.crawl));
+        } else {
+            totals.queued -= counts.fetched() + counts.skipped;
+            settle(&turn, totals, cx);
+            end_turn(&turn, counts, failure.map(|it| it.why), goes_on, cx);
+        }
+        self.begin(cx);
+    }
+
+    /// Stores texts for search, unless their batch has ended.
+    #[command(4)]
+    fn store_texts(
+        &mut self,
+        cx: &mut Context,
+        batch: Id,
+        /// At most as many as fit into a command.
+        texts: Vec<PageText>,
+    ) -> Result<(), Never> {
+        for part in texts {
+            self.handle(StoreTextPart { batch, index: 0, count: 1, part }, cx)?;
+        }
+        Ok(())
+    }
+
+    /// Stores a part of a long text, unless its batch has ended. Part 0 is sent last, and has the page indexed.
+    #[command(11)]
+    fn store_text_part(
+        &mut self,
+        cx: &mut Context,
+        batch: Id,
+        /// Which part, from 0.
+        index: u8,
+        /// How many parts the text has.
+        count: u8,
+        /// The page, with this part as its text.
+        part: PageText,
+    ) {
+        let Some(key) = self.key_in(batch, fingerprint(part.url.as_bytes())) else {
+            return;
+        };
+        if index == 0 {
+            remove_parts(key, count, cx);
+            cx.put::<Texts>(&key, &part);
+        } else {
+            cx.put::<TextParts>(&(key, index), &part.text);
+        }
+    }
+
+    #[query(3)]
+    fn read_page_text(
+        &self,
+        it: ReadPageText,
+        cx: &Context,
+    ) -> Result<PageText, UnknownCrawlError> {
+        let key = (it.0, it.1);
+        let mut page = cx.get::<Texts>(&key).ok_or(UnknownCrawlError::Unknown)?;
+        let parts =
+            cx.scan_range::<TextParts>((&(key, 1), &(key, u8::MAX)), Order::Up, ANSWER_PARTS_MAX);
+        page.text.extend(parts.into_iter().map(|it| it.1));
+        Ok(page)
     }
 }
 
@@ -310,24 +539,11 @@ tables! {
     Notes "notes" 12: StoredNote;
 }
 
-/// The further parts of long [`Texts`], from 1 on.
-pub(super) enum TextParts {}
-
-impl Table for TextParts {
-    const NAME: &'static str = "text_parts";
-    const TAG: u8 = 11;
-    type Key = ((CrawlId, Id), u8);
-    type Row = String;
-}
-
-/// The robots.txt of each origin.
-pub(super) enum RobotsFiles {}
-
-impl Table for RobotsFiles {
-    const NAME: &'static str = "robots";
-    const TAG: u8 = 9;
-    type Key = String;
-    type Row = StoredRobots;
+tables! {
+    /// The further parts of long [`Texts`], from 1 on.
+    11: pub(super) TextParts "text_parts": ((CrawlId, Id), u8) => String;
+    /// The robots.txt of each origin.
+    9: pub(super) RobotsFiles "robots": String => StoredRobots;
 }
 
 /// Most rows of a table that one command removes.
@@ -443,59 +659,6 @@ fn remove_of<T: Table<Key = (CrawlId, Id)>>(crawl: CrawlId, cx: &mut Context<'_,
 /// Most aliases that one command resolves.
 const RESOLVED_MAX: usize = 200;
 
-impl Answer<IsCanonical> for Site {
-    fn answer(&self, it: IsCanonical, cx: &Cx<'_>) -> Result<bool, Never> {
-        Ok(cx.get::<Pages>(&(it.0, it.1)).is_some_and(|it| it.is_canonical()))
-    }
-}
-
-impl Handle<AwaitCanonical> for Site {
-    fn handle(&mut self, it: AwaitCanonical, cx: &mut Cx<'_>) -> Result<(), Never> {
-        let AwaitCanonical { crawl, canonical, alias } = it;
-        // Links arrive before their batch ends. An unknown one is beyond a budget, or its crawl is deleted.
-        let Some(page) = cx.get::<Pages>(&(crawl, canonical)) else { return Ok(()) };
-        if page.is_canonical() {
-            cx.send(&alias.host, &MarkAlias { crawl, alias: alias.page, canonical });
-        } else {
-            cx.put::<Aliases>(&(crawl, number(halves(canonical).0, halves(alias.page).0)), &alias);
-            cx.put::<Pages>(&(crawl, canonical), &KnownPage { is_awaited: true, ..page });
-        }
-        Ok(())
-    }
-}
-
-impl Handle<ResolveAliases> for Site {
-    fn handle(&mut self, it: ResolveAliases, cx: &mut Cx<'_>) -> Result<(), Never> {
-        let (ResolveAliases(crawl, canonical), high) = (&it, halves(it.1).0);
-        let all = (number(high, 0), number(high, u64::MAX));
-        let aliases = range::<Aliases>(*crawl, all, RESOLVED_MAX, cx);
-        if aliases.len() == RESOLVED_MAX {
-            cx.send(&cx.key(), &it);
-        }
-        for (place, alias) in aliases {
-            cx.remove::<Aliases>(&(*crawl, place));
-            let mark = MarkAlias { crawl: *crawl, alias: alias.page, canonical: *canonical };
-            cx.send(&alias.host, &mark);
-        }
-        Ok(())
-    }
-}
-
-impl Handle<MarkAlias> for Site {
-    fn handle(&mut self, it: MarkAlias, cx: &mut Cx<'_>) -> Result<(), Never> {
-        let key = (it.crawl, it.alias);
-        let page =
-            cx.get::<Pages>(&key).filter(|page| page.is_stored() && page.claims(it.canonical));
-        let Some(mut page) = page else { return Ok(()) };
-        page.outcome = page.outcome.map(|(_, at)| (PageOutcome::Duplicate, at));
-        (page.canonicity, page.validators) = (Canonicity::Alias, Validators::default());
-        cx.put::<Pages>(&key, &page);
-        remove_text(key, cx);
-        cx.send(&it.crawl, &CountAlias {});
-        Ok(())
-    }
-}
-
 // Host entity: the list of addresses, with the reasons why something is left out.
 
 const TRAP: &str = "Too many addresses like it had nothing new; follows_traps fetches it.";
@@ -507,47 +670,6 @@ impl SiteTotals {
     /// Whether it has no error, or only a link that is not followed, which any other error replaces.
     fn takes_error(&self) -> bool {
         self.seed_error.as_ref().is_none_or(|it| it.why.starts_with(CUT_LINKS))
-    }
-}
-
-impl Handle<StoreNotes> for Site {
-    fn handle(&mut self, it: StoreNotes, cx: &mut Cx<'_>) -> Result<(), Never> {
-        for PageNote { page, text } in it.notes {
-            if let Some(key) = self.key_in(it.batch, page) {
-                cx.put::<Notes>(&key, &StoredNote { batch: it.batch, text });
-            }
-        }
-        let Some(batch) = self.batch.as_ref().filter(|own| own.id == it.batch) else {
-            return Ok(());
-        };
-        let crawl = batch.turn.crawl;
-        let totals = cx.get::<Totals>(&(crawl, Id::MIN)).filter(|it| it.seed_error.is_none());
-        let Some(mut totals) = totals else { return Ok(()) };
-        cx.prefetch::<Pages>(it.cut_links.iter().map(|it| (crawl, it.page)));
-        // A link back to a known page leaves nothing out.
-        let cut = it.cut_links.into_iter().find(|it| cx.get::<Pages>(&(crawl, it.page)).is_none());
-        if let Some(PageNote { page, text }) = cut {
-            totals.seed_error = Some(SeedError { page, why: format!("{CUT_LINKS}{text}") });
-            cx.put::<Totals>(&(crawl, Id::MIN), &totals);
-        }
-        Ok(())
-    }
-}
-
-impl Answer<ListCrawledPages> for Site {
-    fn answer(&self, list: ListCrawledPages, cx: &Cx<'_>) -> Result<CrawledPages, Never> {
-        let (crawl, from, items) = (list.crawl, list.cursor.unwrap_or(Id::MIN), list.limit.items());
-        let mut rows = range::<Pages>(crawl, (from, ALL.1), items + 1, cx);
-        let next = rows.drain(items.min(rows.len())..).next().map(|it| it.0);
-        cx.prefetch::<Notes>(rows.iter().map(|it| (crawl, it.0)));
-        let show = |(id, page): (Id, KnownPage)| {
-            let note = cx.get::<Notes>(&(crawl, id)).map(|it| it.text);
-            let reason =
-                explain(crawl, &page, cx).into_iter().chain(note).reduce(|a, b| format!("{a} {b}"));
-            let (outcome, fetched_at) = page.outcome.unzip();
-            CrawledPage { url: page.link.url, depth: page.link.depth, outcome, fetched_at, reason }
-        };
-        Ok(CrawledPages { items: rows.into_iter().map(show).collect(), next })
     }
 }
 
@@ -591,63 +713,6 @@ const WITHDRAWALS: [&str; 5] =
 
 /// Longest error of a host, in characters.
 const ERROR_CHARS_MAX: usize = 300;
-
-impl Handle<EndBatch> for Site {
-    fn handle(&mut self, end: EndBatch, cx: &mut Cx<'_>) -> Result<(), Never> {
-        let EndBatch { batch, mut results, pause_ms, failure } = end;
-        let Some(Batch { turn, entries, .. }) = self.batch.take_if(|it| it.id == batch) else {
-            return Ok(());
-        };
-        self.pause_ms = pause_ms;
-        if !results.is_empty() {
-            self.failures = 0;
-        }
-        let mut goes_on = true;
-        if let Some(failure) = &failure {
-            let asked = Duration::from_secs(failure.retry_seconds.unwrap_or(0).into());
-            let pause = asked.max(HOST_BACKOFF.delay(self.failures.into()));
-            self.failures = (self.failures + 1).min(HOST_FAILURES_MAX);
-            goes_on = !failure.is_permanent
-                && self.failures < HOST_FAILURES_MAX
-                && pause <= RETRY_AFTER_MAX;
-            self.not_before = (!failure.is_permanent).then(|| cx.now() + pause);
-            if let Some(entry) = entries.get(results.len()).filter(|_| failure.is_of_page) {
-                let mut page = known(turn.crawl, entry.page, cx);
-                page.failures += 1;
-                cx.put::<Pages>(&(turn.crawl, entry.page), &page);
-                if page.failures >= PAGE_FAILURES_MAX {
-                    results.push(Fetched::Other(PageOutcome::Failed(failure.why.clone())));
-                }
-            }
-        }
-
-        let mut counts = PageCounts::default();
-        let mut totals = cx.get::<Totals>(&(turn.crawl, Id::MIN)).unwrap_or_default();
-        for (entry, result) in entries.iter().zip(results) {
-            let (link, outcome) = store(&turn, batch, *entry, result, cx);
-            totals.note(entry.page, &link, &outcome);
-            *match outcome {
-                _ if entry.is_revisit => &mut counts.revisits,
-                PageOutcome::Stored => &mut counts.stored,
-                PageOutcome::Duplicate => &mut counts.duplicates,
-                PageOutcome::Redirect => &mut counts.redirects,
-                PageOutcome::Sitemap => &mut counts.sitemaps,
-                PageOutcome::Failed(_) => &mut counts.failed,
-                PageOutcome::Disallowed | PageOutcome::Trap => &mut counts.skipped,
-            } += 1;
-        }
-        if entries.is_empty() {
-            // Its crawl is deleted, and its job may have added links since.
-            cx.send(&cx.key(), &DropCrawl(turn.crawl));
-        } else {
-            totals.queued -= counts.fetched() + counts.skipped;
-            settle(&turn, totals, cx);
-            end_turn(&turn, counts, failure.map(|it| it.why), goes_on, cx);
-        }
-        self.begin(cx);
-        Ok(())
-    }
-}
 
 impl SiteTotals {
     /// Notes whether the host has yielded a page, why a seed has not, and its first trap.
@@ -835,41 +900,6 @@ const ANSWER_PARTS_MAX: usize = 19;
 
 /// Most parts that one command removes of a deleted crawl.
 const REMOVED_PARTS_MAX: usize = 32;
-
-impl Handle<StoreTexts> for Site {
-    fn handle(&mut self, it: StoreTexts, cx: &mut Cx<'_>) -> Result<(), Never> {
-        for part in it.texts {
-            self.handle(StoreTextPart { batch: it.batch, index: 0, count: 1, part }, cx)?;
-        }
-        Ok(())
-    }
-}
-
-impl Handle<StoreTextPart> for Site {
-    fn handle(&mut self, it: StoreTextPart, cx: &mut Cx<'_>) -> Result<(), Never> {
-        let Some(key) = self.key_in(it.batch, fingerprint(it.part.url.as_bytes())) else {
-            return Ok(());
-        };
-        if it.index == 0 {
-            remove_parts(key, it.count, cx);
-            cx.put::<Texts>(&key, &it.part);
-        } else {
-            cx.put::<TextParts>(&(key, it.index), &it.part.text);
-        }
-        Ok(())
-    }
-}
-
-impl Answer<ReadPageText> for Site {
-    fn answer(&self, it: ReadPageText, cx: &Cx<'_>) -> Result<PageText, UnknownCrawlError> {
-        let key = (it.0, it.1);
-        let mut page = cx.get::<Texts>(&key).ok_or(UnknownCrawlError::Unknown)?;
-        let parts =
-            cx.scan_range::<TextParts>((&(key, 1), &(key, u8::MAX)), Order::Up, ANSWER_PARTS_MAX);
-        page.text.extend(parts.into_iter().map(|it| it.1));
-        Ok(page)
-    }
-}
 
 /// Takes a page out of search. Removing a text that is not there would be work for the index of each replica too.
 fn remove_text(key: (CrawlId, Id), cx: &mut Cx<'_>) {

@@ -9,10 +9,13 @@ use entity::Id;
 use entity::setting::Settings;
 use workload::{Call, Done, Rng, View, Workload, Wrong, holds};
 
-use crate::crawls::api::{
-    AddLinks, BatchView, Canonicity, Content, CrawlId, CrawlScope, CrawlSettings, CrawlState,
-    EndBatch, Fetched, HostName, Link, ListCrawledPages, OpenCrawlWith, PageOutcome, ReadBatch,
-    ReadCrawl, Validators, WantTurns, fingerprint,
+use crate::crawls::batch::{
+    BatchView, Canonicity, Content, Fetched, Link, PageOutcome, Validators,
+};
+use crate::crawls::crawl::{ReadCrawl, WantTurns};
+use crate::crawls::site::{AddLinks, EndBatch, ListCrawledPages, ReadBatch};
+use crate::crawls::types::{
+    CrawlId, CrawlScope, CrawlSettings, CrawlState, HostName, OpenCrawlWith, fingerprint,
 };
 
 const CRAWL: CrawlId = CrawlId(Id(61_000_000));

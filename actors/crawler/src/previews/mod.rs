@@ -1,9 +1,32 @@
 //! Previews of links: title, description and picture of a page, fetched once for all readers.
 
-pub mod api;
 mod preview;
-mod service;
+mod types;
 #[cfg(feature = "simulated")]
 pub mod workload;
 
-pub use service::service;
+use entity::builtin::prelude::*;
+
+use crate::previews::preview::{FetchPreview, Preview, ShowPreview, ShowPreviewPicture};
+use crate::previews::types::PreviewsEnabled;
+
+/// What other services and plugins may use.
+pub mod api {
+    pub use super::preview::*;
+    pub use super::types::*;
+}
+
+/// For how many seconds a browser keeps a picture.
+const PICTURE_SECONDS: u32 = 24 * 60 * 60;
+
+/// Entity, setting and routes of previews.
+pub fn service() -> Service {
+    let picture =
+        Route::content::<ShowPreviewPicture>("/v2/previews/{preview}/picture", "image/webp");
+    Service::new("previews")
+        .entity::<Preview>()
+        .setting::<PreviewsEnabled>()
+        .route(Route::operation::<ShowPreview>(Method::Get, "/v2/previews").anyone())
+        .route(Route::operation::<FetchPreview>(Method::Post, "/v2/previews"))
+        .route(picture.anyone().cached(PICTURE_SECONDS))
+}

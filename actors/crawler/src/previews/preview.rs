@@ -4,18 +4,13 @@ use std::time::Duration;
 
 use base::jobs::api::{JobId, NewJob};
 use base::outcome::poll;
-use entity::registry::Rows;
+use entity::builtin::prelude::*;
 use entity::reply::Content;
-use entity::{
-    Answer, Context, Entity, Handle, Never, Operating, Operation, ProblemClass, Refusal, Stop,
-    Table, Time, data,
-};
 
 use crate::crawls::api::fingerprint;
-use crate::previews::api::{
-    ExpirePreview, LinkPreview, PreviewError, PreviewId, PreviewJob, PreviewPicture, PreviewState,
-    Previews, PreviewsEnabled, ReadPreview, ReadPreviewPicture, StorePreview, WantPreview,
-    previews_queue,
+use crate::previews::types::{
+    LinkPreview, PreviewError, PreviewId, PreviewJob, PreviewPicture, PreviewState,
+    PreviewsEnabled, StorePreview, previews_queue,
 };
 
 type Cx<'a> = Context<'a, Preview>;
@@ -29,67 +24,62 @@ pub(super) const EMPTY_TTL: Duration = Duration::from_hours(1);
 /// A preview with its expiry.
 #[data]
 #[derive(Default)]
-pub(super) struct Preview(Option<(LinkPreview, Time)>);
+pub struct Preview(Option<(LinkPreview, Time)>);
 
-impl Entity for Preview {
-    type Kind = Previews;
-    type Tables = (Rows<Pictures>,);
+tables! {
+    /// The picture; one row at most.
+    1: pub(super) Pictures "pictures": () => PreviewPicture;
 }
 
-/// The picture; one row at most.
-pub(super) enum Pictures {}
-
-impl Table for Pictures {
-    const NAME: &'static str = "pictures";
-    const TAG: u8 = 1;
-    type Key = ();
-    type Row = PreviewPicture;
-}
-
-impl Handle<WantPreview> for Preview {
-    fn handle(&mut self, want: WantPreview, cx: &mut Cx<'_>) -> Result<(), PreviewError> {
+#[actor("previews.preview", key = PreviewId, tables(Pictures))]
+impl Preview {
+    /// Has an address fetched, unless it was.
+    #[command(1)]
+    fn want_preview(
+        &mut self,
+        cx: &mut Context,
+        /// At most 2,048 characters.
+        url: String,
+    ) -> Result<(), PreviewError> {
         check_enabled(cx)?;
         if self.0.is_none() {
             self.keep(PreviewState::Fetching, StorePreview::default(), cx);
-            let job = PreviewJob { preview: cx.key(), url: want.url };
+            let job = PreviewJob { preview: cx.key(), url };
             NewJob::new(JobId(cx.id()), &job).enqueue(cx, &previews_queue());
         }
         Ok(())
     }
-}
 
-impl Handle<StorePreview> for Preview {
-    fn handle(&mut self, fetched: StorePreview, cx: &mut Cx<'_>) -> Result<(), Never> {
+    #[command(2)]
+    fn store_preview(&mut self, fetched: StorePreview, cx: &mut Context) {
         if self.0.as_ref().is_none_or(|it| it.0.state != PreviewState::Fetching) {
-            return Ok(());
+            return;
         }
         if fetched.title.is_empty() {
             self.keep(PreviewState::Empty, StorePreview::default(), cx);
         } else {
             self.keep(PreviewState::Ready, fetched, cx);
         }
-        Ok(())
     }
-}
 
-impl Handle<ExpirePreview> for Preview {
-    fn handle(&mut self, _: ExpirePreview, cx: &mut Cx<'_>) -> Result<(), Never> {
+    /// Forgets a preview whose time is over. It sends this to itself.
+    #[command(3, frees_space)]
+    fn expire_preview(&mut self, cx: &mut Context) {
         if self.0.take_if(|it| it.1 <= cx.now()).is_some() {
             cx.remove::<Pictures>(&());
         }
-        Ok(())
     }
-}
 
-impl Answer<ReadPreview> for Preview {
-    fn answer(&self, _: ReadPreview, cx: &Cx<'_>) -> Result<LinkPreview, PreviewError> {
+    /// Asks for a preview.
+    #[query(1)]
+    fn read_preview(&self, cx: &Context) -> Result<LinkPreview, PreviewError> {
         check_enabled(cx)?;
         self.0.as_ref().map(|it| it.0.clone()).ok_or(PreviewError::Unknown)
     }
-}
 
-impl Answer<ReadPreviewPicture> for Preview {
-    fn answer(&self, _: ReadPreviewPicture, cx: &Cx<'_>) -> Result<PreviewPicture, PreviewError> {
+    /// Asks for its picture.
+    #[query(2)]
+    fn read_preview_picture(&self, cx: &Context) -> Result<PreviewPicture, PreviewError> {
         check_enabled(cx)?;
         cx.get::<Pictures>(&()).ok_or(PreviewError::Unknown)
     }
@@ -144,49 +134,38 @@ pub(super) struct ShowPreviewPicture {
     preview: PreviewId,
 }
 
-impl Operation for ShowPreview {
-    type Reply = LinkPreview;
-
-    fn problems() -> Vec<ProblemClass> {
-        PreviewError::PROBLEMS.to_vec()
-    }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<LinkPreview, Stop> {
-        let (preview, _) = name(&self.url, self.context.as_deref(), cx)?;
-        Ok(shown(preview, cx.ask_many_recent([(entity_of(preview), ReadPreview {})])?.remove(0)?))
-    }
+#[operation(errors(PreviewError))]
+async fn show_preview(request: &ShowPreview, cx: &RequestContext) -> Result<LinkPreview, Problem> {
+    let (preview, _) = name(&request.url, request.context.as_deref(), cx).await?;
+    Ok(shown(preview, cx.ask_many_recent([(entity_of(preview), ReadPreview {})]).await?.remove(0)?))
 }
 
-impl Operation for FetchPreview {
-    type Reply = LinkPreview;
-
-    fn problems() -> Vec<ProblemClass> {
-        PreviewError::PROBLEMS.to_vec()
-    }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<LinkPreview, Stop> {
-        let (preview, url) = name(&self.url, self.context.as_deref(), cx)?;
-        let entity = entity_of(preview);
-        cx.call(&entity, &WantPreview { url })??;
-        let read = |cx: &mut Operating<'_>| Ok(shown(preview, cx.ask(&entity, &ReadPreview {})??));
-        let fetched =
-            poll(cx, |cx| Ok(Some(read(cx)?).filter(|it| it.state != PreviewState::Fetching)))?;
-        fetched.map_or_else(|| read(cx), Ok)
-    }
+#[operation(errors(PreviewError))]
+async fn fetch_preview(
+    request: &FetchPreview,
+    cx: &RequestContext,
+) -> Result<LinkPreview, Problem> {
+    let (preview, url) = name(&request.url, request.context.as_deref(), cx).await?;
+    let entity = entity_of(preview);
+    cx.call(&entity, &WantPreview { url }).await?;
+    let read = async || Ok(shown(preview, cx.ask(&entity, &ReadPreview {}).await?));
+    let fetched =
+        poll(
+            cx,
+            async || Ok(Some(read(cx).await?).filter(|it| it.state != PreviewState::Fetching)),
+        )
+        .await?;
+    fetched.map_or_else(|| read(cx).await, Ok)
 }
 
-impl Operation for ShowPreviewPicture {
-    type Reply = Content;
-
-    fn problems() -> Vec<ProblemClass> {
-        [PreviewError::Unknown, PreviewError::Off].map(|it| it.problem().class).to_vec()
-    }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<Content, Stop> {
-        let asked = [(entity_of(self.preview), ReadPreviewPicture {})];
-        let picture = cx.ask_many_recent(asked)?.remove(0)?;
-        Ok(Content { bytes: picture.0 })
-    }
+#[operation(errors([PreviewError::Unknown, PreviewError::Off].map(|it| it.problem().class)))]
+async fn show_preview_picture(
+    request: &ShowPreviewPicture,
+    cx: &RequestContext,
+) -> Result<Content, Problem> {
+    let asked = [(entity_of(request.preview), ReadPreviewPicture {})];
+    let picture = cx.ask_many_recent(asked).await?.remove(0)?;
+    Ok(Content { bytes: picture.0 })
 }
 
 /// The entity of a preview. Addresses cannot name one directly, since older entities have the plain hash of their URL as
@@ -202,11 +181,11 @@ fn shown(preview: PreviewId, stored: LinkPreview) -> LinkPreview {
 }
 
 /// The preview of a link, and its URL without the fragment.
-fn name(
+async fn name(
     url: &str,
     context: Option<&str>,
-    cx: &mut Operating<'_>,
-) -> Result<(PreviewId, String), Stop> {
+    cx: &RequestContext,
+) -> Result<(PreviewId, String), Problem> {
     let url = url.split('#').next().unwrap_or_default();
     let url = base::url::normalize(url).or(Err(PreviewError::Url))?;
     let readers = match (context.filter(|it| !it.is_empty()), cx.account()) {
@@ -215,6 +194,6 @@ fn name(
         (None, Err(_)) => "visitor".to_owned(),
     };
     // The address of the picture has the id, so no client may be able to compute that.
-    let signature = cx.sign(&format!("preview {readers} {url}"))?;
+    let signature = cx.sign(&format!("preview {readers} {url}")).await?;
     Ok((PreviewId(fingerprint(signature.as_bytes())), url))
 }

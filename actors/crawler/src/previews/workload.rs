@@ -9,11 +9,10 @@ use entity::setting::Settings;
 use workload::model::{Model, Step, Transition, workload_of};
 use workload::{Rng, Workload};
 
-use crate::previews::api::{
-    LinkPreview, PreviewId, PreviewPicture, ReadPreview, ReadPreviewPicture, StorePreview,
-    WantPreview,
+use crate::previews::preview::{
+    EMPTY_TTL, READY_TTL, ReadPreview, ReadPreviewPicture, WantPreview,
 };
-use crate::previews::preview::{EMPTY_TTL, READY_TTL};
+use crate::previews::types::{LinkPreview, PreviewId, PreviewPicture, StorePreview};
 
 const PREVIEW: PreviewId = PreviewId(Id(61_000_001));
 

@@ -1,11 +1,42 @@
 //! Lists: users whom a user reads together, followed or not.
 
-pub mod api;
 pub mod operations;
 mod owner;
-mod service;
+mod types;
 #[cfg(feature = "simulated")]
 pub mod workload;
 
-pub use owner::{ListOwner, Lists, Members, UserList};
-pub use service::service;
+use base::accounts::api::AccountClosed;
+use entity::builtin::prelude::*;
+
+use crate::lists::operations::{AddToList, ListFeed, ListMembers, NewList, ShowLists};
+use crate::lists::owner::{DeleteList, ListOwner, RemoveMember, RenameList, blocked};
+use crate::lists::types::{DeleteAllLists, ListOwnerId};
+
+pub use owner::Lists;
+
+/// What other services and plugins may use.
+pub mod api {
+    pub use super::owner::*;
+    pub use super::types::*;
+}
+
+/// Entities, subscriptions, routes of lists.
+pub fn service() -> Service {
+    const LIST: &str = "/v2/me/lists/{list}";
+    const MEMBER: &str = "/v2/me/lists/{list}/members/{user}";
+    Service::new("lists")
+        .entity::<ListOwner>()
+        .on(|it: &AccountClosed| vec![(ListOwnerId(it.user), DeleteAllLists { is_last: false })])
+        .on(blocked)
+        .route(Route::operation::<ShowLists>(Method::Get, "/v2/me/lists").named("MyLists"))
+        .route(
+            Route::operation::<NewList>(Method::Post, "/v2/me/lists").named("CreateList").creates(),
+        )
+        .route(Route::command::<RenameList>(Method::Put, LIST, Of::Caller))
+        .route(Route::command::<DeleteList>(Method::Delete, LIST, Of::Caller))
+        .route(Route::operation::<ListFeed>(Method::Get, "/v2/me/lists/{list}/feed"))
+        .route(Route::operation::<ListMembers>(Method::Get, "/v2/me/lists/{list}/members"))
+        .route(Route::operation::<AddToList>(Method::Put, MEMBER))
+        .route(Route::command::<RemoveMember>(Method::Delete, MEMBER, Of::Caller))
+}

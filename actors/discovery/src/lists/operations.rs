@@ -5,43 +5,19 @@ use std::collections::BTreeSet;
 use base::accounts::api::{AccountProfile, HandleName, Profile, ProfileError, UserId};
 use base::custom::Custom;
 use base::page::PageLimit;
+use entity::builtin::prelude::*;
 use entity::operation::ASKED_MAX;
-use entity::{Id, Operating, Operation, ProblemClass, Refusal, Stop, Time, data};
 use social::blocks::api::{BlockedError, unless_blocked};
 use social::feeds::api::{FeedPageRequest, HomeFeedError, HomePage, members_feed};
 
-use crate::lists::api::{
-    AddMember, AddMemberError, AllMembers, CreateList, ListId, ListOverview, ListOwnerId, ListView,
-    Member, MyLists, NAME_CHARS_MAX, PageMembers, RemoveMember, SaveListError, UnknownListError,
+use crate::lists::owner::{AddMember, AllMembers, CreateList, MyLists, PageMembers, RemoveMember};
+use crate::lists::types::{
+    AddMemberError, ListId, ListOverview, ListOwnerId, ListView, Member, NAME_CHARS_MAX,
+    SaveListError, UnknownListError,
 };
 
 /// Most distinct members whose accounts one [`ShowLists`] checks: ten full lists. Further ones are counted as active.
 const CHECKED_MAX: usize = 5 * ASKED_MAX;
-
-/// Asks for the user's lists, the oldest first.
-#[data]
-pub struct ShowLists {}
-
-/// Adds a user to a list. A repeat changes nothing. They need not be followed, and do not learn of it.
-#[data]
-pub struct AddToList {
-    /// Which list.
-    pub list: ListId,
-    /// Whom.
-    pub user: UserId,
-}
-
-/// Asks who is on a list, in the order of their ids.
-#[data]
-pub struct ListMembers {
-    /// Which list.
-    pub list: ListId,
-    /// The `next` of the page before; begins with the first when not given.
-    pub cursor: Option<UserId>,
-    /// Most users wanted: 1 to 100, 20 when not given.
-    #[serde(default)]
-    pub limit: PageLimit,
-}
 
 /// Some of the members of a list.
 #[data]
@@ -74,69 +50,66 @@ pub struct ListMember {
     pub since: Time,
 }
 
-impl Operation for ShowLists {
-    type Reply = ListOverview;
-
-    fn problems() -> Vec<ProblemClass> {
-        Vec::new()
+/// Asks for the user's lists, the oldest first.
+#[operation]
+async fn show_lists(cx: &RequestContext) -> Result<ListOverview, Problem> {
+    let owner = ListOwnerId(UserId(cx.account()?));
+    let mut lists = cx.ask(&owner, &MyLists {}).await?.items;
+    let members = cx.ask_many(lists.iter().map(|it| (owner, AllMembers { list: it.list }))).await?;
+    let users: BTreeSet<_> = members.iter().flatten().flat_map(|it| &it.users).collect();
+    let users: Vec<UserId> = users.into_iter().take(CHECKED_MAX).copied().collect();
+    let mut absent = BTreeSet::<UserId>::new();
+    for batch in users.chunks(ASKED_MAX) {
+        let profiles = cx.ask_many_recent(batch.iter().map(|it| (*it, Profile {}))).await?;
+        absent.extend(batch.iter().zip(profiles).filter(|it| it.1.is_err()).map(|it| *it.0));
     }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<ListOverview, Stop> {
-        let owner = ListOwnerId(UserId(cx.account()?));
-        let mut lists = cx.ask(&owner, &MyLists {})??.items;
-        let members = cx.ask_many(lists.iter().map(|it| (owner, AllMembers { list: it.list })))?;
-        let users: BTreeSet<_> = members.iter().flatten().flat_map(|it| &it.users).collect();
-        let users: Vec<UserId> = users.into_iter().take(CHECKED_MAX).copied().collect();
-        let mut absent = BTreeSet::<UserId>::new();
-        for batch in users.chunks(ASKED_MAX) {
-            let profiles = cx.ask_many_recent(batch.iter().map(|it| (*it, Profile {})))?;
-            absent.extend(batch.iter().zip(profiles).filter(|it| it.1.is_err()).map(|it| *it.0));
-        }
-        for (list, found) in lists.iter_mut().zip(members) {
-            let listed = found.iter().flat_map(|it| &it.users);
-            list.members = listed.map(|it| u32::from(!absent.contains(it))).sum();
-        }
-        Ok(ListOverview { items: lists })
+    for (list, found) in lists.iter_mut().zip(members) {
+        let listed = found.iter().flat_map(|it| &it.users);
+        list.members = listed.map(|it| u32::from(!absent.contains(it))).sum();
     }
+    Ok(ListOverview { items: lists })
 }
 
-impl Operation for AddToList {
-    type Reply = ();
-
-    fn problems() -> Vec<ProblemClass> {
-        [ProfileError::PROBLEMS, BlockedError::PROBLEMS, AddMemberError::PROBLEMS].concat()
-    }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<(), Stop> {
-        let Self { list, user } = *self;
-        let owner = ListOwnerId(UserId(cx.account()?));
-        cx.ask(&user, &Profile {})??;
-        unless_blocked(
-            user,
-            cx,
-            |cx| Ok(cx.call(&owner, &AddMember { list, user })??),
-            |cx| Ok(cx.call(&owner, &RemoveMember { list, user })??),
-        )
-    }
+/// Adds a user to a list. A repeat changes nothing. They need not be followed, and do not learn of it.
+#[operation(errors(ProfileError, BlockedError, AddMemberError))]
+async fn add_to_list(
+    cx: &RequestContext,
+    /// Which list.
+    list: ListId,
+    /// Whom.
+    user: UserId,
+) -> Result<(), Problem> {
+    let owner = ListOwnerId(UserId(cx.account()?));
+    cx.ask(&user, &Profile {}).await?;
+    unless_blocked(
+        user,
+        cx,
+        async || cx.call(&owner, &AddMember { list, user }).await,
+        async || cx.call(&owner, &RemoveMember { list, user }).await,
+    )
+    .await
 }
 
-impl Operation for ListMembers {
-    type Reply = ListMembersPage;
-
-    fn problems() -> Vec<ProblemClass> {
-        UnknownListError::PROBLEMS.to_vec()
-    }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<ListMembersPage, Stop> {
-        let Self { list, cursor: after, limit } = *self;
-        let owner = ListOwnerId(UserId(cx.account()?));
-        let page = cx.ask(&owner, &PageMembers { list, after, limit })??;
-        let profiles = page.members.iter().map(|it| (it.user, Profile {}));
-        let profiles = cx.ask_many_recent(profiles)?.into_iter();
-        let users = page.members.iter().zip(profiles);
-        let users = users.filter_map(|(member, it)| Some(ListMember::new(*member, it.ok()?)));
-        Ok(ListMembersPage { items: users.collect(), next: page.next })
-    }
+/// Asks who is on a list, in the order of their ids.
+#[operation(errors(UnknownListError))]
+async fn list_members(
+    cx: &RequestContext,
+    /// Which list.
+    list: ListId,
+    /// The `next` of the page before; begins with the first when not given.
+    cursor: Option<UserId>,
+    /// Most users wanted: 1 to 100, 20 when not given.
+    #[serde(default)]
+    limit: PageLimit,
+) -> Result<ListMembersPage, Problem> {
+    let after = cursor;
+    let owner = ListOwnerId(UserId(cx.account()?));
+    let page = cx.ask(&owner, &PageMembers { list, after, limit }).await?;
+    let profiles = page.members.iter().map(|it| (it.user, Profile {}));
+    let profiles = cx.ask_many_recent(profiles).await?.into_iter();
+    let users = page.members.iter().zip(profiles);
+    let users = users.filter_map(|(member, it)| Some(ListMember::new(*member, it.ok()?)));
+    Ok(ListMembersPage { items: users.collect(), next: page.next })
 }
 
 impl ListMember {
@@ -151,53 +124,35 @@ impl ListMember {
 // Operation that creates a list and shows it.
 
 /// Creates a list without members.
-#[data]
-pub struct NewList {
+#[operation(errors(SaveListError))]
+async fn new_list(
+    cx: &RequestContext,
     /// What it is called, at most 100 characters. Two lists may have one name.
     #[schemars(length(min = 1, max = NAME_CHARS_MAX))]
-    pub name: String,
-}
-
-impl Operation for NewList {
-    type Reply = ListView;
-
-    fn problems() -> Vec<ProblemClass> {
-        SaveListError::PROBLEMS.to_vec()
-    }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<ListView, Stop> {
-        let owner = ListOwnerId(UserId(cx.account()?));
-        let create = CreateList { name: self.name.clone() };
-        let list = cx.call(&owner, &create)??.list;
-        Ok(ListView { list, name: create.name, members: 0, created_at: list.0.time() })
-    }
+    name: String,
+) -> Result<ListView, Problem> {
+    let owner = ListOwnerId(UserId(cx.account()?));
+    let create = CreateList { name: name.clone() };
+    let list = cx.call(&owner, &create).await?.list;
+    Ok(ListView { list, name: create.name, members: 0, created_at: list.0.time() })
 }
 
 // List feed operation: a page of the posts of all members of a list.
 
 /// Asks for the newest posts of all members of a list, newest first. What they share is not among them.
-#[data]
-pub struct ListFeed {
+#[operation(errors(HomeFeedError, UnknownListError))]
+async fn list_feed(
+    cx: &RequestContext,
     /// Which list.
-    pub list: ListId,
+    list: ListId,
     /// The `next` of the page before, at most 47 bytes. Begins with the newest when not given.
-    pub cursor: Option<String>,
+    cursor: Option<String>,
     /// Most items wanted: 1 to 100, 20 when not given.
     #[serde(default)]
-    pub limit: PageLimit,
-}
-
-impl Operation for ListFeed {
-    type Reply = HomePage;
-
-    fn problems() -> Vec<ProblemClass> {
-        [HomeFeedError::PROBLEMS, UnknownListError::PROBLEMS].concat()
-    }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<HomePage, Stop> {
-        let owner = ListOwnerId(UserId(cx.account()?));
-        let members = cx.ask(&owner, &AllMembers { list: self.list })??;
-        let wanted = FeedPageRequest { cursor: self.cursor.as_deref(), limit: self.limit };
-        members_feed(members.users.into_iter().collect(), wanted, cx)
-    }
+    limit: PageLimit,
+) -> Result<HomePage, Problem> {
+    let owner = ListOwnerId(UserId(cx.account()?));
+    let members = cx.ask(&owner, &AllMembers { list }).await?;
+    let wanted = FeedPageRequest { cursor: cursor.as_deref(), limit };
+    members_feed(members.users.into_iter().collect(), wanted, cx).await
 }

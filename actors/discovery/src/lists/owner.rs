@@ -2,17 +2,15 @@
 
 use base::accounts::api::UserId;
 use base::closing::go_on;
-use base::page::page;
+use base::page::{PageLimit, page};
 use base::text::is_blank;
-use entity::registry::Rows;
-use entity::{Answer, Context, Entity, Handle, Never, Table, Time, data};
+use entity::builtin::prelude::*;
 use social::blocks::api::{UserBlocked, undo_if_blocked};
 
-use crate::lists::api::{
-    AddMember, AddMemberError, AllMembers, CreateList, CreatedList, DeleteAllLists, DeleteList,
-    LISTS_MAX, ListId, ListOverview, ListOwnerId, ListOwners, ListView, MEMBERS_MAX, Member,
-    MemberIds, MemberIdsPage, MyLists, NAME_CHARS_MAX, PageMembers, RemoveMember, RenameList,
-    SaveListError, UnknownListError,
+use crate::lists::types::{
+    AddMemberError, CreatedList, DeleteAllLists, LISTS_MAX, ListId, ListOverview, ListOwnerId,
+    ListView, MEMBERS_MAX, Member, MemberIds, MemberIdsPage, NAME_CHARS_MAX, SaveListError,
+    UnknownListError,
 };
 
 /// A user as the owner of lists. All of it is in tables.
@@ -20,19 +18,11 @@ use crate::lists::api::{
 #[derive(Default)]
 pub struct ListOwner {}
 
-impl Entity for ListOwner {
-    type Kind = ListOwners;
-    type Tables = (Rows<Lists>, Rows<Members>);
-}
-
-/// The lists.
-pub enum Lists {}
-
-impl Table for Lists {
-    const NAME: &'static str = "lists";
-    const TAG: u8 = 1;
-    type Key = ListId;
-    type Row = UserList;
+tables! {
+    /// The lists.
+    1: pub Lists "lists": ListId => UserList;
+    /// The members of each list, with the time at which they were added.
+    2: pub Members "members": (ListId, UserId) => Time;
 }
 
 /// A list without its members.
@@ -44,60 +34,67 @@ pub struct UserList {
     pub members: u32,
 }
 
-/// The members of each list, with the time at which they were added.
-pub enum Members {}
-
-impl Table for Members {
-    const NAME: &'static str = "members";
-    const TAG: u8 = 2;
-    type Key = (ListId, UserId);
-    type Row = Time;
-}
-
-impl Handle<CreateList> for ListOwner {
-    fn handle(
+#[actor("lists.owner", key = ListOwnerId, tables(Lists, Members))]
+impl ListOwner {
+    /// Creates a list without members.
+    #[command(1)]
+    fn create_list(
         &mut self,
-        create: CreateList,
-        cx: &mut Context<'_, Self>,
+        cx: &mut Context,
+        /// What it is called, at most 100 characters. Two lists may have one name.
+        #[schemars(length(min = 1, max = NAME_CHARS_MAX))]
+        name: String,
     ) -> Result<CreatedList, SaveListError> {
-        check_name(&create.name)?;
+        check_name(&name)?;
         if cx.scan_all::<Lists>(LISTS_MAX).len() == LISTS_MAX {
             return Err(SaveListError::Full);
         }
 
         let list = ListId(cx.id());
-        cx.put::<Lists>(&list, &UserList { name: create.name, members: 0 });
+        cx.put::<Lists>(&list, &UserList { name, members: 0 });
         Ok(CreatedList { list })
     }
-}
 
-impl Handle<RenameList> for ListOwner {
-    fn handle(
+    /// Gives a list another name. A repeat changes nothing.
+    #[command(2)]
+    fn rename_list(
         &mut self,
-        rename: RenameList,
-        cx: &mut Context<'_, Self>,
+        cx: &mut Context,
+        /// Which list.
+        list: ListId,
+        /// What it is called from now on, at most 100 characters.
+        #[schemars(length(min = 1, max = NAME_CHARS_MAX))]
+        name: String,
     ) -> Result<(), SaveListError> {
-        check_name(&rename.name)?;
-        let found = cx.get::<Lists>(&rename.list).ok_or(SaveListError::Unknown)?;
+        check_name(&name)?;
+        let found = cx.get::<Lists>(&list).ok_or(SaveListError::Unknown)?;
 
-        cx.put::<Lists>(&rename.list, &UserList { name: rename.name, ..found });
+        cx.put::<Lists>(&list, &UserList { name, ..found });
         Ok(())
     }
-}
 
-impl Handle<DeleteList> for ListOwner {
-    fn handle(&mut self, delete: DeleteList, cx: &mut Context<'_, Self>) -> Result<(), Never> {
-        for member in members(delete.list, None, MEMBERS_MAX as usize, cx) {
-            cx.remove::<Members>(&(delete.list, member.user));
+    /// Deletes a list. A repeat changes nothing.
+    #[command(3, frees_space)]
+    fn delete_list(
+        &mut self,
+        cx: &mut Context,
+        /// Which list.
+        list: ListId,
+    ) {
+        for member in members(list, None, MEMBERS_MAX as usize, cx) {
+            cx.remove::<Members>(&(list, member.user));
         }
-        cx.remove::<Lists>(&delete.list);
-        Ok(())
+        cx.remove::<Lists>(&list);
     }
-}
 
-impl Handle<AddMember> for ListOwner {
-    fn handle(&mut self, add: AddMember, cx: &mut Context<'_, Self>) -> Result<(), AddMemberError> {
-        let AddMember { list, user } = add;
+    /// Adds a user to a list. A repeat changes nothing. Whether there is such a user is not asked here.
+    #[command(4)]
+    fn add_member(
+        &mut self,
+        cx: &mut Context,
+        list: ListId,
+        user: UserId,
+    ) -> Result<(), AddMemberError> {
         let mut found = cx.get::<Lists>(&list).ok_or(AddMemberError::Unknown)?;
         if cx.get::<Members>(&(list, user)).is_some() {
             return Ok(());
@@ -112,25 +109,29 @@ impl Handle<AddMember> for ListOwner {
         undo_if_blocked((cx.key().0, user), &RemoveMember { list, user }, cx);
         Ok(())
     }
-}
 
-impl Handle<RemoveMember> for ListOwner {
-    fn handle(&mut self, remove: RemoveMember, cx: &mut Context<'_, Self>) -> Result<(), Never> {
-        let RemoveMember { list, user } = remove;
+    /// Removes a user from a list. A repeat changes nothing.
+    #[command(5, frees_space)]
+    fn remove_member(
+        &mut self,
+        cx: &mut Context,
+        /// Which list.
+        list: ListId,
+        /// Whom.
+        user: UserId,
+    ) {
         if cx.get::<Members>(&(list, user)).is_none() {
-            return Ok(());
+            return;
         }
 
         let mut found = cx.get::<Lists>(&list).expect("its members go with a list");
         found.members -= 1;
         cx.put::<Lists>(&list, &found);
         cx.remove::<Members>(&(list, user));
-        Ok(())
     }
-}
 
-impl Handle<DeleteAllLists> for ListOwner {
-    fn handle(&mut self, all: DeleteAllLists, cx: &mut Context<'_, Self>) -> Result<(), Never> {
+    #[command(6, frees_space)]
+    fn delete_all_lists(&mut self, all: DeleteAllLists, cx: &mut Context) -> Result<(), Never> {
         let first = cx.scan_all::<Lists>(1).pop();
         if let Some((list, _)) = first {
             self.handle(DeleteList { list }, cx)?;
@@ -138,42 +139,51 @@ impl Handle<DeleteAllLists> for ListOwner {
         go_on(first.is_some(), all.is_last, |is_last| DeleteAllLists { is_last }, cx);
         Ok(())
     }
-}
 
-impl Answer<MyLists> for ListOwner {
-    fn answer(&self, _: MyLists, view: &Context<'_, Self>) -> Result<ListOverview, Never> {
+    /// Asks for the user's lists, the oldest first.
+    #[query(1)]
+    fn my_lists(&self, cx: &Context) -> ListOverview {
         let shown = |(list, UserList { name, members }): (ListId, _)| {
             let created_at = list.0.time();
             ListView { list, name, members, created_at }
         };
-        let lists = view.scan_all::<Lists>(LISTS_MAX);
-        Ok(ListOverview { items: lists.into_iter().map(shown).collect() })
+        let lists = cx.scan_all::<Lists>(LISTS_MAX);
+        ListOverview { items: lists.into_iter().map(shown).collect() }
     }
-}
 
-impl Answer<PageMembers> for ListOwner {
-    fn answer(
+    /// Asks who is on a list, in the order of their ids.
+    #[query(2)]
+    fn page_members(
         &self,
-        wanted: PageMembers,
-        view: &Context<'_, Self>,
+        cx: &Context,
+        list: ListId,
+        /// Begins behind this user, with the first one when not given.
+        after: Option<UserId>,
+        /// Most users wanted.
+        limit: PageLimit,
     ) -> Result<MemberIdsPage, UnknownListError> {
-        check_list(wanted.list, view)?;
-        let items_max = wanted.limit.items();
-        let found = members(wanted.list, wanted.after, items_max + 1, view);
+        check_list(list, cx)?;
+        let items_max = limit.items();
+        let found = members(list, after, items_max + 1, cx);
         let (rows, next) = page(found.into_iter().map(|it| (it.user, it)).collect(), items_max);
         Ok(MemberIdsPage { members: rows.into_iter().map(|(_, it)| it).collect(), next })
     }
-}
 
-impl Answer<AllMembers> for ListOwner {
-    fn answer(
-        &self,
-        wanted: AllMembers,
-        view: &Context<'_, Self>,
-    ) -> Result<MemberIds, UnknownListError> {
-        check_list(wanted.list, view)?;
-        let found = members(wanted.list, None, MEMBERS_MAX as usize, view);
+    /// Asks who is on a list.
+    #[query(3)]
+    fn all_members(&self, cx: &Context, list: ListId) -> Result<MemberIds, UnknownListError> {
+        check_list(list, cx)?;
+        let found = members(list, None, MEMBERS_MAX as usize, cx);
         Ok(MemberIds { users: found.into_iter().map(|it| it.user).collect() })
+    }
+
+    /// Takes a user off all lists. A repeat changes nothing.
+    #[command(7, frees_space)]
+    fn remove_from_lists(&mut self, cx: &mut Context, user: UserId) -> Result<(), Never> {
+        for (list, _) in cx.scan_all::<Lists>(LISTS_MAX) {
+            self.handle(RemoveMember { list, user }, cx)?;
+        }
+        Ok(())
     }
 }
 
@@ -203,22 +213,6 @@ fn members(
 }
 
 // Owner entity: a block takes each of the two users off the lists of the other.
-
-/// Takes a user off all lists. A repeat changes nothing.
-#[data]
-pub struct RemoveFromLists {
-    /// Whom.
-    pub user: UserId,
-}
-
-impl Handle<RemoveFromLists> for ListOwner {
-    fn handle(&mut self, remove: RemoveFromLists, cx: &mut Context<'_, Self>) -> Result<(), Never> {
-        for (list, _) in cx.scan_all::<Lists>(LISTS_MAX) {
-            self.handle(RemoveMember { list, user: remove.user }, cx)?;
-        }
-        Ok(())
-    }
-}
 
 pub(super) fn blocked(it: &UserBlocked) -> Vec<(ListOwnerId, RemoveFromLists)> {
     it.sides().map(|(owner, user)| (ListOwnerId(owner), RemoveFromLists { user })).into()

@@ -12,11 +12,9 @@ use workload::{
     Call, Done, Fate, Odds, PendingOperations, Rng, Under, View, Workload, Wrong, holds,
 };
 
-use crate::lists::api::{
-    AddMember, AllMembers, CreateList, CreatedList, DeleteList, ListId, ListOwnerId, MyLists,
-    RemoveMember,
-};
 use crate::lists::operations::ListFeed;
+use crate::lists::owner::{AddMember, AllMembers, CreateList, DeleteList, MyLists, RemoveMember};
+use crate::lists::types::{CreatedList, ListId, ListOwnerId};
 
 /// The first user of this workload. All of them are authors, the first ones keep lists.
 const USERS_FROM: u128 = 11_000_000;

@@ -1,56 +1,39 @@
 //! Chart entity: the posts with the most recent views, or the newest posts.
 
-use entity::registry::{Items, Rows};
-use entity::{Answer, Context, Entity, Handle, Never, Offset, Stream, Table, data};
+use entity::builtin::prelude::*;
 use social::posts::api::PostId;
 
-use crate::recommendations::api::{
-    CHART_AUTHOR_MAX, CHART_MAX, ChartId, Charts, CorrectHeat, EnterChart, Heat, HotPost, HotPosts,
-    LeaveChart, ListChart,
+use crate::recommendations::heat::Heat;
+use crate::recommendations::types::{
+    CHART_AUTHOR_MAX, CHART_MAX, ChartId, HotPost, HotPosts, LeaveChart,
 };
+use crate::recommendations::viewer::CorrectHeat;
 
 /// A chart.
 #[data]
 #[derive(Default)]
-pub(super) struct Chart {
+pub struct Chart {
     top: Top,
 }
 
-impl Entity for Chart {
-    type Kind = Charts;
-    type Tables = (Rows<Hottest>, Items<Latest>, Items<Removed>);
+streams! {
+    /// The posts of a chart of new posts. Deleted ones stay until they are pushed out, and requests skip them.
+    2: pub(super) Latest "latest": [HotPost; CHART_MAX as u64];
+    /// The posts that have left lately because they were hidden, with their heat.
+    3: pub(super) Removed "removed": [HotPost; CHART_MAX as u64];
 }
 
-/// The posts of a chart of new posts. Deleted ones stay until they are pushed out, and requests skip them.
-pub(super) enum Latest {}
-
-impl Stream for Latest {
-    const NAME: &'static str = "latest";
-    const TAG: u8 = 2;
-    const ITEMS_MAX: u64 = CHART_MAX as u64;
-    type Item = HotPost;
-}
-
-/// The posts that have left lately because they were hidden, with their heat.
-pub(super) enum Removed {}
-
-impl Stream for Removed {
-    const NAME: &'static str = "removed";
-    const TAG: u8 = 3;
-    const ITEMS_MAX: u64 = CHART_MAX as u64;
-    type Item = HotPost;
-}
-
-/// Lets posts that are shown again compete with the heat that they had. Requests skip those that are still hidden.
-#[data]
-pub struct ReturnToChart {
-    /// What is undone.
-    pub undone: LeaveChart,
-}
-
-impl Handle<ReturnToChart> for Chart {
-    fn handle(&mut self, back: ReturnToChart, cx: &mut Context<'_, Self>) -> Result<(), Never> {
-        let LeaveChart { author, post: only } = back.undone;
+#[actor("recommendations.chart", key = ChartId, tables(Hottest), streams(Latest, Removed))]
+impl Chart {
+    /// Lets posts that are shown again compete with the heat that they had. Requests skip those that are still hidden.
+    #[command(3)]
+    fn return_to_chart(
+        &mut self,
+        cx: &mut Context,
+        /// What is undone.
+        undone: LeaveChart,
+    ) -> Result<(), Never> {
+        let LeaveChart { author, post: only } = undone;
         for (_, post) in cx.read_back::<Removed>(Offset(u64::MAX), CHART_MAX) {
             let is_meant = post.of.author == author && only.is_none_or(|it| it == post.of.post);
             if is_meant && cx.get::<Hottest>(&post.of.post).is_none() {
@@ -59,42 +42,42 @@ impl Handle<ReturnToChart> for Chart {
         }
         Ok(())
     }
-}
 
-impl Handle<EnterChart> for Chart {
-    fn handle(&mut self, enter: EnterChart, cx: &mut Context<'_, Self>) -> Result<(), Never> {
-        let EnterChart { post } = enter;
+    /// Tells a chart the heat of a post. The chart keeps the hottest, of all and of each author; one of new posts keeps the latest.
+    #[command(1)]
+    fn enter_chart(
+        &mut self,
+        cx: &mut Context,
+        /// The post, with the heat of all its views.
+        post: HotPost,
+    ) {
         if ChartId::NEWEST.contains(&cx.key()) {
             cx.append::<Latest>(&post);
-            return Ok(());
+            return;
         }
         if cx.get::<Hottest>(&post.of.post).is_none() && self.top.may_take(post.heat, CHART_MAX) {
             let mut own = list(cx).posts;
             own.retain(|it| it.of.author == post.of.author);
             match own.iter().min_by_key(|it| it.heat).filter(|_| own.len() >= CHART_AUTHOR_MAX) {
-                Some(coldest) if coldest.heat >= post.heat => return Ok(()),
+                Some(coldest) if coldest.heat >= post.heat => return,
                 Some(coldest) => self.top.remove(coldest.of.post, cx),
                 None => {}
             }
         }
         self.top.put(post, CHART_MAX, cx);
-        Ok(())
     }
-}
 
-impl Handle<CorrectHeat> for Chart {
-    fn handle(&mut self, correct: CorrectHeat, cx: &mut Context<'_, Self>) -> Result<(), Never> {
+    #[command(4)]
+    fn correct_heat(&mut self, correct: CorrectHeat, cx: &mut Context) {
         if let Some(post) = cx.get::<Hottest>(&correct.post) {
             // The removal has the table look for its coldest post again.
             self.top.remove(correct.post, cx);
             self.top.put(HotPost { heat: correct.heat, ..post }, CHART_MAX, cx);
         }
-        Ok(())
     }
-}
 
-impl Handle<LeaveChart> for Chart {
-    fn handle(&mut self, leave: LeaveChart, cx: &mut Context<'_, Self>) -> Result<(), Never> {
+    #[command(2, frees_space)]
+    fn leave_chart(&mut self, leave: LeaveChart, cx: &mut Context) {
         let found = match leave.post {
             Some(post) => Vec::from_iter(cx.get::<Hottest>(&post)),
             None => list(cx).posts,
@@ -103,30 +86,24 @@ impl Handle<LeaveChart> for Chart {
             self.top.remove(it.of.post, cx);
             cx.append::<Removed>(&it);
         }
-        Ok(())
     }
-}
 
-impl Answer<ListChart> for Chart {
-    fn answer(&self, _: ListChart, view: &Context<'_, Self>) -> Result<HotPosts, Never> {
-        if ChartId::NEWEST.contains(&view.key()) {
-            let latest = view.read_back::<Latest>(Offset(u64::MAX), CHART_MAX);
-            return Ok(HotPosts { posts: latest.into_iter().map(|it| it.1).collect() });
+    /// Asks for the posts of a chart.
+    #[query(1)]
+    fn list_chart(&self, cx: &Context) -> HotPosts {
+        if ChartId::NEWEST.contains(&cx.key()) {
+            let latest = cx.read_back::<Latest>(Offset(u64::MAX), CHART_MAX);
+            return HotPosts { posts: latest.into_iter().map(|it| it.1).collect() };
         }
-        Ok(list(view))
+        list(cx)
     }
 }
 
 // Bounded table of the hottest posts, for charts and co-visits.
 
-/// The posts that are kept.
-pub(super) enum Hottest {}
-
-impl Table for Hottest {
-    const NAME: &'static str = "hottest";
-    const TAG: u8 = 1;
-    type Key = PostId;
-    type Row = HotPost;
+tables! {
+    /// The posts that are kept.
+    1: pub(super) Hottest "hottest": PostId => HotPost;
 }
 
 /// The part of a head that goes with [`Hottest`].

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use base::accounts::api::{Profile, UserId};
 use base::page::PageLimit;
-use entity::{Id, Operating, Operation, ProblemClass, Refusal, Stop, Time, data};
+use entity::builtin::prelude::*;
 use files::media::api::{FileView, LibraryId, ReadFile};
 use social::blocks::api::hidden;
 use social::feeds::api::{FeedId, Page};
@@ -14,11 +14,13 @@ use social::follows::api::{
 use social::posts::api::{PostCard, PostId, PostRef, Visibility, cards, look_up};
 use social::reactions::api::{ListOwn, Reaction, ReactorId};
 
-use crate::recommendations::api::{
-    ChartId, GetDiscoverability, Heat, ListChart, ListCovisits, ReadAudience, ReadViewer,
-    RecommendError, Taste, ViewHistory, ViewedPostId, ViewerId, ViewerState,
+use crate::recommendations::chart::ListChart;
+use crate::recommendations::heat::Heat;
+use crate::recommendations::types::{
+    ChartId, RecommendError, ViewHistory, ViewedPostId, ViewerId, ViewerState,
 };
-use crate::recommendations::viewer::videos;
+use crate::recommendations::viewed_post::{ListCovisits, ReadAudience, Taste};
+use crate::recommendations::viewer::{GetDiscoverability, ReadViewer, videos};
 use crate::trends::api::{BoardId, ListLeaders, Subject};
 
 /// Asks for people to follow, or for posts or videos to see. For more of them, report views and ask again.
@@ -94,25 +96,18 @@ pub struct Acquaintance {
     pub user: UserId,
 }
 
-impl Operation for Recommend {
-    type Reply = Recommendations;
-
-    fn problems() -> Vec<ProblemClass> {
-        RecommendError::PROBLEMS.to_vec()
-    }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<Recommendations, Stop> {
-        let items = match (self.kind, self.after) {
-            (RecommendationKind::People, Some(_)) => return Err(RecommendError::PeopleAfter.into()),
-            (RecommendationKind::People, None) => {
-                people(self.limit.items(), &ReaderProfile::read(cx)?, cx)?
-            }
-            (RecommendationKind::Posts | RecommendationKind::Videos, _) => {
-                posts(self, &ReaderProfile::read(cx)?, cx)?
-            }
-        };
-        Ok(Recommendations { items })
-    }
+#[operation(errors(RecommendError))]
+async fn recommend(request: &Recommend, cx: &RequestContext) -> Result<Recommendations, Problem> {
+    let items = match (request.kind, request.after) {
+        (RecommendationKind::People, Some(_)) => return Err(RecommendError::PeopleAfter.into()),
+        (RecommendationKind::People, None) => {
+            people(request.limit.items(), &ReaderProfile::read(cx).await?, cx).await?
+        }
+        (RecommendationKind::Posts | RecommendationKind::Videos, _) => {
+            posts(request, &ReaderProfile::read(cx).await?, cx).await?
+        }
+    };
+    Ok(Recommendations { items })
 }
 
 // The reader of recommendations, and the scores of candidates.
@@ -130,10 +125,13 @@ struct ReaderProfile {
 }
 
 impl ReaderProfile {
-    fn read(cx: &mut Operating<'_>) -> Result<Self, Stop> {
+    async fn read(cx: &RequestContext) -> Result<Self, Problem> {
         let user = UserId(cx.account()?);
-        let (mut viewer, mut followed) =
-            cx.ask_both([(ViewerId(user), ReadViewer {})], [(FollowerId(user), AllFollowed {})])?;
+        let (mut viewer, mut followed) = join(
+            cx.ask_many([(ViewerId(user), ReadViewer {})]),
+            cx.ask_many([(FollowerId(user), AllFollowed {})]),
+        )
+        .await?;
         let ViewerState { history, now } = viewer.remove(0)?;
         Ok(Self { user, followed: followed.remove(0)?.users, history, now })
     }
@@ -148,33 +146,37 @@ impl ReaderProfile {
     }
 
     /// Those of some users who are not recommended: they are hidden, have rejected the reader, or have opted out.
-    fn excluded(
+    async fn excluded(
         &self,
         users: &BTreeSet<UserId>,
-        cx: &mut Operating<'_>,
-    ) -> Result<BTreeSet<UserId>, Stop> {
+        cx: &RequestContext,
+    ) -> Result<BTreeSet<UserId>, Problem> {
         if users.is_empty() {
             return Ok(BTreeSet::new());
         }
-        let mut excluded = hidden(users, cx)?;
+        let mut excluded = hidden(users, cx).await?;
         let find = FindRejecters { users: users.iter().copied().collect() };
-        excluded.extend(cx.ask(&FollowerId(self.user), &find)??.users);
+        excluded.extend(cx.ask(&FollowerId(self.user), &find).await?.users);
         let asked = users.iter().map(|it| (ViewerId(*it), GetDiscoverability {}));
-        let choices = users.iter().zip(cx.ask_many_recent(asked)?.into_iter().flatten());
+        let choices = users.iter().zip(cx.ask_many_recent(asked).await?.into_iter().flatten());
         excluded.extend(choices.filter(|it| !it.1.is_discoverable).map(|it| *it.0));
         Ok(excluded)
     }
 
     /// Some of the followed users, other ones each hour. A reason may name them: none is muted, suspended or deleted.
-    fn acquaintances(&self, most: usize, cx: &mut Operating<'_>) -> Result<Vec<UserId>, Stop> {
+    async fn acquaintances(
+        &self,
+        most: usize,
+        cx: &RequestContext,
+    ) -> Result<Vec<UserId>, Problem> {
         let step = self.followed.len().div_ceil(most).max(1);
         let hour =
             usize::try_from(self.now.micros() / 3_600_000_000).expect("years have four digits");
         let sample = self.followed.iter().copied().skip(hour % step).step_by(step);
         let sample: BTreeSet<UserId> = sample.filter(|it| self.wants(it.0)).collect();
-        let hidden = hidden(&sample, cx)?;
+        let hidden = hidden(&sample, cx).await?;
         let profiles =
-            cx.ask_many_recent(sample.difference(&hidden).map(|it| (*it, Profile {})))?;
+            cx.ask_many_recent(sample.difference(&hidden).map(|it| (*it, Profile {}))).await?;
         Ok(profiles.into_iter().flatten().map(|it| it.user).collect())
     }
 }
@@ -251,43 +253,45 @@ type Candidates = Vec<ScoredCandidate<PostRef>>;
 /// The posts of a chart with their heat.
 type Heats = BTreeMap<PostRef, Heat>;
 
-fn posts(
+async fn posts(
     wanted: &Recommend,
     reader: &ReaderProfile,
-    cx: &mut Operating<'_>,
-) -> Result<Vec<Recommendation>, Stop> {
+    cx: &RequestContext,
+) -> Result<Vec<Recommendation>, Problem> {
     let only_videos = wanted.kind == RecommendationKind::Videos;
-    let chart = most_viewed(if only_videos { ChartId::VIDEOS } else { ChartId::POSTS }, cx)?;
+    let chart = most_viewed(if only_videos { ChartId::VIDEOS } else { ChartId::POSTS }, cx).await?;
     let seen: BTreeSet<_> =
         reader.history.seen.iter().map(|it| it.post).chain(wanted.after).collect();
     let related = match wanted.after {
-        Some(post) => seen_next(post, &seen, reader, cx)?,
-        None => covisited(wanted.kind, &chart, reader, cx)?,
+        Some(post) => seen_next(post, &seen, reader, cx).await?,
+        None => covisited(wanted.kind, &chart, reader, cx).await?,
     };
-    let all = [liked(reader, cx)?, related, for_everyone(&chart, reader, cx)?].concat();
+    let all = [liked(reader, cx).await?, related, for_everyone(&chart, reader, cx).await?].concat();
 
     let is_wanted = |of: PostRef| {
         !seen.contains(&of.post) && reader.wants(of.post.0) && reader.wants(of.author.0)
     };
-    let mut ranked = with_newest(all, is_wanted, reader, cx)?;
+    let mut ranked = with_newest(all, is_wanted, reader, cx).await?;
     if wanted.after.is_none() {
-        rerank(&mut ranked, reader, cx)?;
+        rerank(&mut ranked, reader, cx).await?;
     }
     let mut ranked = varied(ranked);
-    let hidden = hidden(&ranked.iter().map(|it| it.item.author).collect(), cx)?;
+    let hidden = hidden(&ranked.iter().map(|it| it.item.author).collect(), cx).await?;
     ranked.retain(|it| !hidden.contains(&it.item.author));
 
     // Mostly the first ones fill the page, and the others are not read.
     let (limit, mut items) = (wanted.limit.items(), Vec::new());
     let (first, others) = ranked.split_at(ranked.len().min(limit + limit / 2));
     for some in [first].into_iter().chain(others.chunks(PageLimit::MAX.items())).take(BATCHES_MAX) {
-        let mut cards = cards(&some.iter().map(|it| it.item).collect::<Vec<_>>(), cx)?;
+        let mut cards = cards(&some.iter().map(|it| it.item).collect::<Vec<_>>(), cx).await?;
         cards.retain(|it| !only_videos || videos(&it.attachments).next().is_some());
         cards.retain(is_recommendable);
-        items.extend(without_unavailable(cards, reader, cx)?.into_iter().filter_map(|card| {
-            let reason = some.iter().find(|it| it.item.post == card.post)?.reason;
-            Some(Recommendation { post: Some(card), person: None, reason })
-        }));
+        items.extend(without_unavailable(cards, reader, cx).await?.into_iter().filter_map(
+            |card| {
+                let reason = some.iter().find(|it| it.item.post == card.post)?.reason;
+                Some(Recommendation { post: Some(card), person: None, reason })
+            },
+        ));
         if items.len() >= limit {
             break;
         }
@@ -297,20 +301,23 @@ fn posts(
 }
 
 /// Reads a chart.
-fn most_viewed(chart: ChartId, cx: &mut Operating<'_>) -> Result<Heats, Stop> {
-    let posts = cx.ask_many_recent([(chart, ListChart {})])?.remove(0)?.posts;
+async fn most_viewed(chart: ChartId, cx: &RequestContext) -> Result<Heats, Problem> {
+    let posts = cx.ask_many_recent([(chart, ListChart {})]).await?.remove(0)?.posts;
     Ok(posts.into_iter().map(|it| (it.of, it.heat)).collect())
 }
 
 /// Candidates that need no history: those of a chart, of the trends, and of the public feed.
-fn for_everyone(
+async fn for_everyone(
     chart: &Heats,
     reader: &ReaderProfile,
-    cx: &mut Operating<'_>,
-) -> Result<Candidates, Stop> {
+    cx: &RequestContext,
+) -> Result<Candidates, Problem> {
     let newest = Page { before: None, limit: PageLimit::default() };
-    let (mut newest, mut trends) =
-        cx.ask_both_recent([(FeedId::PUBLIC, newest)], [(BoardId::POSTS, ListLeaders {})])?;
+    let (mut newest, mut trends) = join(
+        cx.ask_many_recent([(FeedId::PUBLIC, newest)]),
+        cx.ask_many_recent([(BoardId::POSTS, ListLeaders {})]),
+    )
+    .await?;
     let (newest, trends) = (newest.remove(0)?.items, trends.remove(0)?.leaders);
 
     // A chart whose first post weighs less than one new view has faded.
@@ -329,17 +336,17 @@ fn for_everyone(
 }
 
 /// The wanted candidates, summed and sorted, and behind them new posts if they are few.
-fn with_newest(
+async fn with_newest(
     all: Candidates,
     is_wanted: impl Fn(PostRef) -> bool,
     reader: &ReaderProfile,
-    cx: &mut Operating<'_>,
-) -> Result<Candidates, Stop> {
+    cx: &RequestContext,
+) -> Result<Candidates, Problem> {
     let ranked = summed(all.into_iter().filter(|it| is_wanted(it.item)));
     if ranked.len() >= CANDIDATES_MIN {
         return Ok(ranked);
     }
-    let charts = cx.ask_many_recent(ChartId::NEWEST.map(|it| (it, ListChart {})))?;
+    let charts = cx.ask_many_recent(ChartId::NEWEST.map(|it| (it, ListChart {}))).await?;
     let new = charts.into_iter().flatten().flat_map(|it| it.posts).filter(|it| is_wanted(it.of));
     let new = new.map(|it| {
         let score = FALLBACK_SCORE * freshness(it.of, reader);
@@ -349,16 +356,16 @@ fn with_newest(
 }
 
 /// Weights the best candidates by how well their audiences match the reader's taste, and sorts again.
-fn rerank(
+async fn rerank(
     ranked: &mut [ScoredCandidate<PostRef>],
     reader: &ReaderProfile,
-    cx: &mut Operating<'_>,
-) -> Result<(), Stop> {
+    cx: &RequestContext,
+) -> Result<(), Problem> {
     let history = reader.history.seen.iter().map(|it| it.post).filter(|it| reader.wants(it.0));
     let Some(taste) = Taste::of(history) else { return Ok(()) };
     let best = ranked.iter().take(RERANKED_MAX);
     let asked: Vec<_> = best.map(|it| (ViewedPostId(it.item.post), ReadAudience {})).collect();
-    let audiences: Vec<_> = cx.ask_many_recent(asked)?.into_iter().flatten().collect();
+    let audiences: Vec<_> = cx.ask_many_recent(asked).await?.into_iter().flatten().collect();
     for (candidate, lift) in ranked.iter_mut().zip(taste.lifts(&audiences)) {
         candidate.score *= lift;
     }
@@ -367,13 +374,14 @@ fn rerank(
 }
 
 /// The posts that others have seen after one.
-fn seen_next(
+async fn seen_next(
     post: PostId,
     seen: &BTreeSet<PostId>,
     reader: &ReaderProfile,
-    cx: &mut Operating<'_>,
-) -> Result<Candidates, Stop> {
-    let mut next = cx.ask_many_recent([(ViewedPostId(post), ListCovisits {})])?.remove(0)?.posts;
+    cx: &RequestContext,
+) -> Result<Candidates, Problem> {
+    let mut next =
+        cx.ask_many_recent([(ViewedPostId(post), ListCovisits {})]).await?.remove(0)?.posts;
     next.retain(|it| !seen.contains(&it.of.post));
     let best = next.iter().map(|it| it.heat.0).max().unwrap_or(reader.now);
     let scored = next.iter().map(|it| {
@@ -385,16 +393,16 @@ fn seen_next(
 
 /// The posts that others have seen after the reader's latest ones, by squared cosine similarity. So a niche scores as
 /// much as a crowd, and a post that follows everything scores little.
-fn covisited(
+async fn covisited(
     kind: RecommendationKind,
     chart: &Heats,
     reader: &ReaderProfile,
-    cx: &mut Operating<'_>,
-) -> Result<Candidates, Stop> {
+    cx: &RequestContext,
+) -> Result<Candidates, Problem> {
     let history = reader.history.seen.iter();
     let seeds = history.filter(|it| it.is_video || kind != RecommendationKind::Videos);
     let seeds = seeds.map(|it| it.post).filter(|it| reader.wants(it.0)).take(SEEDS_MAX);
-    let lists = cx.ask_many_recent(seeds.map(|it| (ViewedPostId(it), ListCovisits {})))?;
+    let lists = cx.ask_many_recent(seeds.map(|it| (ViewedPostId(it), ListCovisits {}))).await?;
     let scored = lists.into_iter().flatten().flat_map(|list| {
         let total: f64 = list.posts.iter().map(|it| it.heat.weight(reader.now)).sum();
         list.posts.into_iter().map(move |it| {
@@ -410,10 +418,10 @@ fn covisited(
 }
 
 /// The posts that followed users have liked last.
-fn liked(reader: &ReaderProfile, cx: &mut Operating<'_>) -> Result<Candidates, Stop> {
-    let users = reader.acquaintances(LIKERS_MAX, cx)?;
+async fn liked(reader: &ReaderProfile, cx: &RequestContext) -> Result<Candidates, Problem> {
+    let users = reader.acquaintances(LIKERS_MAX, cx).await?;
     let latest = ListOwn { reaction: Reaction::Like, before: None, limit: PageLimit::default() };
-    let pages = cx.ask_many_recent(users.iter().map(|it| (ReactorId(*it), latest.clone())))?;
+    let pages = cx.ask_many_recent(users.iter().map(|it| (ReactorId(*it), latest.clone()))).await?;
     let liked = users.into_iter().zip(pages.into_iter().flatten()).flat_map(|(user, page)| {
         let reason = RecommendationReason::LikedBy(Acquaintance { user });
         let of_others = page.posts.into_iter().filter(move |it| it.author != user);
@@ -446,15 +454,15 @@ fn varied(mut ranked: Candidates) -> Candidates {
 
 /// Drops posts of excluded authors, posts with a video that does not play, and quotes of posts that are gone or by
 /// excluded or dismissed authors.
-fn without_unavailable(
+async fn without_unavailable(
     mut cards: Vec<PostCard>,
     reader: &ReaderProfile,
-    cx: &mut Operating<'_>,
-) -> Result<Vec<PostCard>, Stop> {
+    cx: &RequestContext,
+) -> Result<Vec<PostCard>, Problem> {
     let quoted: Vec<_> = cards.iter().filter_map(|it| it.quote).collect();
     let authors = cards.iter().map(|it| it.author).chain(quoted.iter().map(|it| it.author));
-    let excluded = reader.excluded(&authors.collect(), cx)?;
-    let found = look_up(&quoted, cx)?;
+    let excluded = reader.excluded(&authors.collect(), cx).await?;
+    let found = look_up(&quoted, cx).await?;
     let is_shown = |of: PostRef| {
         let is_wanted = of.author == reader.user || reader.wants(of.author.0);
         is_wanted && found.contains_key(&of.post) && !excluded.contains(&of.author)
@@ -464,7 +472,7 @@ fn without_unavailable(
     let files = cards.iter().flat_map(|it| {
         videos(&it.attachments).map(|file| (LibraryId(it.author), ReadFile { file }))
     });
-    let files = cx.ask_many_recent(files.collect::<Vec<_>>())?.into_iter().flatten();
+    let files = cx.ask_many_recent(files.collect::<Vec<_>>()).await?.into_iter().flatten();
     let playing: BTreeSet<_> = files.filter(FileView::is_shown).map(|it| it.file).collect();
     cards.retain(|it| videos(&it.attachments).all(|it| playing.contains(&it)));
     Ok(cards)
@@ -491,30 +499,30 @@ const FOLLOWS_MAX: u32 = 5_000;
 /// Candidates that are checked beyond the wanted ones, for those that turn out to be gone or requested.
 const SPARE: usize = 20;
 
-fn people(
+async fn people(
     limit: usize,
     reader: &ReaderProfile,
-    cx: &mut Operating<'_>,
-) -> Result<Vec<Recommendation>, Stop> {
-    let near = from_graph(reader, cx)?;
-    let mut items = shown(&near, limit, reader, cx)?;
+    cx: &RequestContext,
+) -> Result<Vec<Recommendation>, Problem> {
+    let near = from_graph(reader, cx).await?;
+    let mut items = shown(&near, limit, reader, cx).await?;
     if items.len() < limit {
-        let mut authors = authors(reader, cx)?;
+        let mut authors = authors(reader, cx).await?;
         let is_shown = |user| items.iter().flat_map(|it| &it.person).any(|it| it.user == user);
         authors.retain(|it| !is_shown(it.item));
-        items.extend(shown(&authors, limit - items.len(), reader, cx)?);
+        items.extend(shown(&authors, limit - items.len(), reader, cx).await?);
     }
     Ok(items)
 }
 
 /// Resource allocation: each followed user spreads a vote over those whom they follow. The vote is larger the more
 /// follows they have in common with the reader.
-fn from_graph(
+async fn from_graph(
     reader: &ReaderProfile,
-    cx: &mut Operating<'_>,
-) -> Result<Vec<ScoredCandidate<UserId>>, Stop> {
-    let users = reader.acquaintances(ACQUAINTANCES_MAX, cx)?;
-    let counts = cx.ask_many_recent(users.iter().map(|it| (FollowerId(*it), Counts {})))?;
+    cx: &RequestContext,
+) -> Result<Vec<ScoredCandidate<UserId>>, Problem> {
+    let users = reader.acquaintances(ACQUAINTANCES_MAX, cx).await?;
+    let counts = cx.ask_many_recent(users.iter().map(|it| (FollowerId(*it), Counts {}))).await?;
     let mut voters: Vec<_> =
         counts.into_iter().flatten().map(|it| it.following).zip(users).collect();
     voters.sort_unstable();
@@ -524,7 +532,8 @@ fn from_graph(
         follows <= FOLLOWS_MAX
     });
 
-    let lists = cx.ask_many_recent(voters.iter().map(|it| (FollowerId(it.1), AllFollowed {})))?;
+    let lists =
+        cx.ask_many_recent(voters.iter().map(|it| (FollowerId(it.1), AllFollowed {}))).await?;
     let shares =
         voters.into_iter().zip(lists.into_iter().flatten()).flat_map(|((count, user), list)| {
             let mut others = list.users;
@@ -537,14 +546,14 @@ fn from_graph(
 }
 
 /// The authors of the public posts that a new account would get.
-fn authors(
+async fn authors(
     reader: &ReaderProfile,
-    cx: &mut Operating<'_>,
-) -> Result<Vec<ScoredCandidate<UserId>>, Stop> {
-    let popular = for_everyone(&most_viewed(ChartId::POSTS, cx)?, reader, cx)?;
-    let mut posts = with_newest(popular, |of| !reader.follows(of.author), reader, cx)?;
+    cx: &RequestContext,
+) -> Result<Vec<ScoredCandidate<UserId>>, Problem> {
+    let popular = for_everyone(&most_viewed(ChartId::POSTS, cx).await?, reader, cx).await?;
+    let mut posts = with_newest(popular, |of| !reader.follows(of.author), reader, cx).await?;
     posts.truncate(CHECKED_MAX);
-    let found = look_up(&posts.iter().map(|it| it.item).collect::<Vec<_>>(), cx)?;
+    let found = look_up(&posts.iter().map(|it| it.item).collect::<Vec<_>>(), cx).await?;
     posts.retain(|it| {
         found.get(&it.item.post).is_some_and(|it| it.visibility == Visibility::Public)
     });
@@ -555,22 +564,22 @@ fn authors(
 }
 
 /// The first candidates that the reader wants, may see, and has not asked to follow.
-fn shown(
+async fn shown(
     candidates: &[ScoredCandidate<UserId>],
     limit: usize,
     reader: &ReaderProfile,
-    cx: &mut Operating<'_>,
-) -> Result<Vec<Recommendation>, Stop> {
+    cx: &RequestContext,
+) -> Result<Vec<Recommendation>, Problem> {
     let wanted = candidates.iter().filter(|it| reader.wants(it.item.0)).take(CHECKED_MAX);
-    let excluded = reader.excluded(&wanted.clone().map(|it| it.item).collect(), cx)?;
+    let excluded = reader.excluded(&wanted.clone().map(|it| it.item).collect(), cx).await?;
     let best: Vec<_> =
         wanted.filter(|it| !excluded.contains(&it.item)).take(limit + SPARE).collect();
 
     let asked = best.iter().map(|it| (FollowerId(reader.user), FindRelation { user: it.item }));
-    let relations = cx.ask_many(asked)?.into_iter().flatten();
+    let relations = cx.ask_many(asked).await?.into_iter().flatten();
     let open = best.iter().zip(relations).filter(|(_, it)| !it.is_requested);
     let listed: Vec<_> = open.map(|(it, _)| ListedUser { user: it.item, since: None }).collect();
-    let items = with_profiles(&listed, cx)?.into_iter().filter_map(|person| {
+    let items = with_profiles(&listed, cx).await?.into_iter().filter_map(|person| {
         let reason = best.iter().find(|it| it.item == person.user)?.reason;
         Some(Recommendation { post: None, person: Some(person), reason })
     });

@@ -1,16 +1,16 @@
 //! Viewed post entity: the heat of one post, and the posts that its viewers have seen before and next.
 
+use entity::builtin::prelude::*;
 use entity::digest::sha256;
-use entity::registry::Rows;
-use entity::{Answer, Context, Entity, Handle, Never, Table, Time, data};
 use social::posts::api::PostId;
 
-use crate::recommendations::api::{
-    COUNTS_TTL, COVISIT_VIEWERS_MIN, COVISITS_MAX, ChartId, CorrectHeat, CountCovisit, CountTaste,
-    CountViewer, EnterChart, ExpireViews, Heat, HotPost, HotPosts, ListCovisits, MarkViewer,
-    ReadAudience, ViewedPosts,
+use crate::recommendations::chart::{EnterChart, Hottest, Top, list};
+use crate::recommendations::heat::Heat;
+use crate::recommendations::types::{
+    COUNTS_TTL, COVISIT_VIEWERS_MIN, COVISITS_MAX, ChartId, ExpireViews, HotPost, HotPosts,
+    ViewedPostId,
 };
-use crate::recommendations::chart::{Hottest, Top, list};
+use crate::recommendations::viewer::{CorrectHeat, MarkViewer};
 
 /// Growth of the heat at which the charts are told again: a million views are some two hundred messages.
 const REPORTED_GROWTH: f64 = 1.0625;
@@ -18,7 +18,7 @@ const REPORTED_GROWTH: f64 = 1.0625;
 /// The counts of a post. They name no viewer.
 #[data]
 #[derive(Default)]
-pub(super) struct ViewedPost {
+pub struct ViewedPost {
     viewers: u32,
     heat: Heat,
     /// The heat that the charts know.
@@ -28,41 +28,39 @@ pub(super) struct ViewedPost {
     expires_at: Option<Time>,
 }
 
-impl Entity for ViewedPost {
-    type Kind = ViewedPosts;
-    type Tables = (Rows<Hottest>, Rows<Tastes>);
+tables! {
+    /// The audience, in one row of at most 4 KiB.
+    2: pub(super) Tastes "tastes": () => Audience;
 }
 
-/// The audience, in one row of at most 4 KiB.
-pub(super) enum Tastes {}
-
-impl Table for Tastes {
-    const NAME: &'static str = "tastes";
-    const TAG: u8 = 2;
-    type Key = ();
-    type Row = Audience;
-}
-
-impl Handle<CountViewer> for ViewedPost {
-    fn handle(&mut self, count: CountViewer, cx: &mut Context<'_, Self>) -> Result<(), Never> {
+#[actor("recommendations.post", key = ViewedPostId, tables(Hottest, Tastes))]
+impl ViewedPost {
+    /// Counts a viewer of the post.
+    #[command(1)]
+    fn count_viewer(
+        &mut self,
+        cx: &mut Context,
+        /// The post, with the heat of this one view.
+        view: HotPost,
+        /// Whether its video was watched.
+        is_video: bool,
+    ) {
         self.viewers = self.viewers.saturating_add(1);
-        self.heat = self.heat.plus(count.view.heat);
+        self.heat = self.heat.plus(view.heat);
         self.keep(cx);
 
         if self.heat.weight(self.reported.0) >= REPORTED_GROWTH {
             self.reported = self.heat;
-            let charts = count.is_video.then_some(ChartId::VIDEOS).into_iter();
-            let post = HotPost { heat: self.heat, ..count.view };
+            let charts = is_video.then_some(ChartId::VIDEOS).into_iter();
+            let post = HotPost { heat: self.heat, ..view };
             cx.send_many(charts.chain([ChartId::POSTS]), &EnterChart { post });
         }
-        Ok(())
     }
-}
 
-impl Handle<MarkViewer> for ViewedPost {
-    fn handle(&mut self, mark: MarkViewer, cx: &mut Context<'_, Self>) -> Result<(), Never> {
+    #[command(5)]
+    fn mark_viewer(&mut self, mark: MarkViewer, cx: &mut Context) {
         if self.expires_at.is_none() {
-            return Ok(());
+            return;
         }
         if mark.is_suspended {
             self.viewers = self.viewers.saturating_sub(1);
@@ -80,61 +78,62 @@ impl Handle<MarkViewer> for ViewedPost {
             let correct = CorrectHeat { post: cx.key().0, heat: self.heat };
             cx.send_many([ChartId::POSTS, ChartId::VIDEOS], &correct);
         }
-        Ok(())
     }
-}
 
-impl Handle<CountCovisit> for ViewedPost {
-    fn handle(&mut self, count: CountCovisit, cx: &mut Context<'_, Self>) -> Result<(), Never> {
-        let HotPost { of, heat } = count.view;
+    /// Counts that a viewer of the post has seen another one soon afterwards.
+    #[command(2)]
+    fn count_covisit(
+        &mut self,
+        cx: &mut Context,
+        /// The other post, with the heat of this one view.
+        view: HotPost,
+    ) {
+        let HotPost { of, heat } = view;
         let heat = cx.get::<Hottest>(&of.post).map_or(heat, |it| it.heat.plus(heat));
         self.covisits.put(HotPost { of, heat }, COVISITS_MAX, cx);
         self.keep(cx);
-        Ok(())
     }
-}
 
-impl Handle<CountTaste> for ViewedPost {
-    fn handle(&mut self, count: CountTaste, cx: &mut Context<'_, Self>) -> Result<(), Never> {
+    /// Adds a viewer to the audience of the post.
+    #[command(4)]
+    fn count_taste(
+        &mut self,
+        cx: &mut Context,
+        /// What the viewer had seen before.
+        taste: Taste,
+    ) {
         if self.viewers <= AUDIENCE_VIEWERS_MAX {
             let mut audience = cx.get::<Tastes>(&()).unwrap_or_default();
-            audience.add(&count.taste);
+            audience.add(&taste);
             cx.put::<Tastes>(&(), &audience);
             self.keep(cx);
         }
-        Ok(())
     }
-}
 
-impl Handle<ExpireViews> for ViewedPost {
-    fn handle(&mut self, expire: ExpireViews, cx: &mut Context<'_, Self>) -> Result<(), Never> {
+    #[command(3, frees_space)]
+    fn expire_views(&mut self, expire: ExpireViews, cx: &mut Context) {
         if let Some(later) = self.expires_at.filter(|it| *it > cx.now()) {
             cx.wake_at(later, &expire);
-            return Ok(());
+            return;
         }
         for it in list(cx).posts {
             cx.remove::<Hottest>(&it.of.post);
         }
         cx.remove::<Tastes>(&());
         *self = Self::default();
-        Ok(())
     }
-}
 
-impl Answer<ListCovisits> for ViewedPost {
-    fn answer(&self, _: ListCovisits, view: &Context<'_, Self>) -> Result<HotPosts, Never> {
-        Ok(if self.viewers < COVISIT_VIEWERS_MIN {
-            HotPosts { posts: Vec::new() }
-        } else {
-            list(view)
-        })
+    /// Asks what the viewers of the post have seen next: nothing with fewer than [`COVISIT_VIEWERS_MIN`].
+    #[query(1)]
+    fn list_covisits(&self, cx: &Context) -> HotPosts {
+        if self.viewers < COVISIT_VIEWERS_MIN { HotPosts { posts: Vec::new() } } else { list(cx) }
     }
-}
 
-impl Answer<ReadAudience> for ViewedPost {
-    fn answer(&self, _: ReadAudience, view: &Context<'_, Self>) -> Result<Audience, Never> {
-        let audience = view.get::<Tastes>(&()).filter(|_| self.viewers >= COVISIT_VIEWERS_MIN);
-        Ok(audience.unwrap_or_default())
+    /// Asks what the viewers of the post had seen before: nothing with fewer than [`COVISIT_VIEWERS_MIN`].
+    #[query(2)]
+    fn read_audience(&self, cx: &Context) -> Audience {
+        let audience = cx.get::<Tastes>(&()).filter(|_| self.viewers >= COVISIT_VIEWERS_MIN);
+        audience.unwrap_or_default()
     }
 }
 

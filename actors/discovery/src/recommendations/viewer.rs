@@ -5,74 +5,60 @@ use std::time::Duration;
 use base::accounts::api::UserId;
 use base::closing::go_on;
 use base::suspension::{Suspension, forget_suspension, is_suspended};
+use entity::builtin::prelude::*;
 use entity::limits::SCAN_ROWS_MAX;
-use entity::registry::{Items, Rows};
-use entity::{
-    Answer, Context, Entity, Handle, Id, Never, Offset, Operating, Operation, ProblemClass,
-    Refusal, Stop, Stream, Table, Time, data,
-};
 use files::media::api::FileId;
 use files::videos::api::{MarkView, VideoId};
 use social::posts::api::{Attachment, PostId, PostRef, PostView, Visibility, look_up};
 
-use crate::recommendations::api::{
-    AGE_SECONDS_MAX, COUNTS_TTL, COVISIT_WINDOW, CheckedView, CountCovisit, CountTaste,
-    CountViewer, DISMISSED_MAX, Discoverability, Dismiss, DismissError, EraseViewer,
-    GetDiscoverability, HISTORY_MAX, Heat, HotPost, NoteViews, ReadViewer, RecordViewsError,
-    ReportedView, SeenPost, SetDiscoverability, SetDiscoverabilityError, Taste, Undismiss,
-    VIEWS_MAX, ViewHistory, ViewRecorded, ViewedKind, ViewedPostId, ViewerId, ViewerState, Viewers,
-    WATCHED_MS_MAX,
+use crate::recommendations::heat::Heat;
+use crate::recommendations::types::{
+    AGE_SECONDS_MAX, COUNTS_TTL, COVISIT_WINDOW, CheckedView, DISMISSED_MAX, Discoverability,
+    DismissError, EraseViewer, HISTORY_MAX, HotPost, RecordViewsError, ReportedView, SeenPost,
+    SetDiscoverabilityError, VIEWS_MAX, ViewHistory, ViewRecorded, ViewedKind, ViewedPostId,
+    ViewerId, ViewerState, WATCHED_MS_MAX,
 };
+use crate::recommendations::viewed_post::{CountCovisit, CountTaste, CountViewer, Taste};
 
 /// A user as a viewer.
 #[data]
 #[derive(Default)]
-pub(super) struct Viewer {
+pub struct Viewer {
     dismissed_count: u32,
 }
 
-impl Entity for Viewer {
-    type Kind = Viewers;
-    type Tables = (Items<Seen>, Rows<Dismissed>, Rows<OptOut>, Items<VideoViews>, Rows<Suspension>);
+streams! {
+    /// Recommendable posts that the user has seen, each once.
+    1: pub(super) Seen "seen": [SeenPost; HISTORY_MAX as u64];
+    /// The latest views of the user that videos have counted.
+    4: pub(super) VideoViews "video_views": [NoteVideoView; HISTORY_MAX as u64];
 }
 
-/// Recommendable posts that the user has seen, each once.
-pub(super) enum Seen {}
-
-impl Stream for Seen {
-    const NAME: &'static str = "seen";
-    const TAG: u8 = 1;
-    const ITEMS_MAX: u64 = HISTORY_MAX as u64;
-    type Item = SeenPost;
-}
-
-/// Posts and users in which the user is not interested.
-pub(super) enum Dismissed {}
-
-impl Table for Dismissed {
-    const NAME: &'static str = "dismissed";
-    const TAG: u8 = 2;
-    type Key = Id;
-    type Row = ();
-}
-
-/// Has a row if the user has asked not to be recommended.
-pub(super) enum OptOut {}
-
-impl Table for OptOut {
-    const NAME: &'static str = "opt_out";
-    const TAG: u8 = 3;
-    type Key = ();
-    type Row = ();
+tables! {
+    /// Posts and users in which the user is not interested.
+    2: pub(super) Dismissed "dismissed": Id => ();
+    /// Has a row if the user has asked not to be recommended.
+    3: pub(super) OptOut "opt_out": () => ();
 }
 
 type Cx<'a> = Context<'a, Viewer>;
 
-impl Handle<NoteViews> for Viewer {
-    fn handle(&mut self, note: NoteViews, cx: &mut Cx<'_>) -> Result<(), Never> {
+#[actor(
+    "recommendations.viewer", key = ViewerId, tables(Dismissed, OptOut, Suspension), streams(Seen,
+    VideoViews)
+)]
+impl Viewer {
+    /// Publishes views, and counts those of recommendable posts that are not in the history yet.
+    #[command(1)]
+    fn note_views(
+        &mut self,
+        cx: &mut Context,
+        /// The oldest first, at most [`VIEWS_MAX`].
+        views: Vec<CheckedView>,
+    ) {
         let mut history = seen(cx);
         let is_counting = !is_suspended(cx);
-        for CheckedView { view, is_counted } in note.views {
+        for CheckedView { view, is_counted } in views {
             if is_counted && is_counting && history.iter().all(|it| it.post != view.post) {
                 history.insert(0, count(view, &history, cx));
             }
@@ -83,13 +69,17 @@ impl Handle<NoteViews> for Viewer {
             let (account, watched_ms) = (cx.key().0, view.watched_ms);
             cx.publish(&ViewRecorded { account, item, kind, watched_ms });
         }
-        Ok(())
     }
-}
 
-impl Handle<Dismiss> for Viewer {
-    fn handle(&mut self, dismiss: Dismiss, cx: &mut Cx<'_>) -> Result<(), DismissError> {
-        if cx.get::<Dismissed>(&dismiss.item).is_some() {
+    /// Says "not interested": the post, or the person and their posts, are not recommended any more. A repeat changes nothing.
+    #[command(2)]
+    fn dismiss(
+        &mut self,
+        cx: &mut Context,
+        /// The id of a post or of a user.
+        item: Id,
+    ) -> Result<(), DismissError> {
+        if cx.get::<Dismissed>(&item).is_some() {
             return Ok(());
         }
         if self.dismissed_count == DISMISSED_MAX {
@@ -97,44 +87,48 @@ impl Handle<Dismiss> for Viewer {
         }
 
         self.dismissed_count += 1;
-        cx.put::<Dismissed>(&dismiss.item, &());
+        cx.put::<Dismissed>(&item, &());
         Ok(())
     }
-}
 
-impl Handle<Undismiss> for Viewer {
-    fn handle(&mut self, undo: Undismiss, cx: &mut Cx<'_>) -> Result<(), Never> {
-        if cx.get::<Dismissed>(&undo.item).is_some() {
-            self.dismissed_count -= 1;
-            cx.remove::<Dismissed>(&undo.item);
-        }
-        Ok(())
-    }
-}
-
-impl Handle<SetDiscoverability> for Viewer {
-    fn handle(
+    /// Takes "not interested" back. A repeat changes nothing.
+    #[command(3, frees_space)]
+    fn undismiss(
         &mut self,
-        set: SetDiscoverability,
-        cx: &mut Cx<'_>,
+        cx: &mut Context,
+        /// The id of a post or of a user.
+        item: Id,
+    ) {
+        if cx.get::<Dismissed>(&item).is_some() {
+            self.dismissed_count -= 1;
+            cx.remove::<Dismissed>(&item);
+        }
+    }
+
+    /// Sets whether the user and their posts are recommended to others. A repeat changes nothing.
+    #[command(5)]
+    fn set_discoverability(
+        &mut self,
+        cx: &mut Context,
+        /// Whether they may be recommended.
+        is_discoverable: bool,
     ) -> Result<(), SetDiscoverabilityError> {
-        if set.is_discoverable {
+        if is_discoverable {
             cx.remove::<OptOut>(&());
         } else {
             cx.put::<OptOut>(&(), &());
         }
         Ok(())
     }
-}
 
-impl Answer<GetDiscoverability> for Viewer {
-    fn answer(&self, _: GetDiscoverability, view: &Cx<'_>) -> Result<Discoverability, Never> {
-        Ok(Discoverability { is_discoverable: view.get::<OptOut>(&()).is_none() })
+    /// Asks whether the user and their posts are recommended to others.
+    #[query(2)]
+    fn get_discoverability(&self, cx: &Context) -> Discoverability {
+        Discoverability { is_discoverable: cx.get::<OptOut>(&()).is_none() }
     }
-}
 
-impl Handle<EraseViewer> for Viewer {
-    fn handle(&mut self, erase: EraseViewer, cx: &mut Cx<'_>) -> Result<(), Never> {
+    #[command(4, frees_space)]
+    fn erase_viewer(&mut self, erase: EraseViewer, cx: &mut Context) -> Result<(), Never> {
         cx.forget::<Seen>(HISTORY_MAX);
         if cx.last::<VideoViews>() > Offset(0) {
             cx.forget::<VideoViews>(HISTORY_MAX);
@@ -149,17 +143,55 @@ impl Handle<EraseViewer> for Viewer {
         go_on(self.dismissed_count > 0, erase.is_last, |is_last| EraseViewer { is_last }, cx);
         Ok(())
     }
-}
 
-impl Answer<ReadViewer> for Viewer {
-    fn answer(&self, _: ReadViewer, view: &Cx<'_>) -> Result<ViewerState, Never> {
+    /// Asks what the user has seen and dismissed.
+    #[query(1)]
+    fn read_viewer(&self, cx: &Context) -> ViewerState {
         let mut dismissed = Vec::new();
         for _ in 0..(self.dismissed_count as usize).div_ceil(SCAN_ROWS_MAX) {
             let from = dismissed.last().map_or(Id::MIN, |it: &Id| Id(it.0 + 1));
-            let page = view.scan::<Dismissed>(&from, SCAN_ROWS_MAX);
+            let page = cx.scan::<Dismissed>(&from, SCAN_ROWS_MAX);
             dismissed.extend(page.into_iter().map(|(item, ())| item));
         }
-        Ok(ViewerState { history: ViewHistory { seen: seen(view), dismissed }, now: view.now() })
+        ViewerState { history: ViewHistory { seen: seen(cx), dismissed }, now: cx.now() }
+    }
+
+    #[command(6)]
+    fn note_video_view(&mut self, view: NoteVideoView, cx: &mut Context) {
+        // The end of the suspension would count it a second time.
+        if !is_suspended(cx) {
+            cx.append::<VideoViews>(&view);
+        }
+    }
+
+    #[command(7)]
+    fn suspend_views(&mut self, set: SuspendViews, cx: &mut Context) {
+        match (is_suspended(cx), set.is_suspended) {
+            (false, true) => cx.put::<Suspension>(&(), &()),
+            (true, false) => cx.remove::<Suspension>(&()),
+            (false, false) | (true, true) => return,
+        }
+        let (is_suspended, now) = (set.is_suspended, cx.now());
+        for it in seen(cx).into_iter().filter(|it| now.since(it.at) < COUNTS_TTL) {
+            cx.send(&ViewedPostId(it.post), &MarkViewer { at: it.at, is_suspended });
+        }
+        if cx.last::<VideoViews>() > Offset(0) {
+            cx.send(&cx.key(), &SuspendVideoViews { is_suspended });
+        }
+    }
+
+    /// Goes on with the views of videos, for which [`SuspendViews`] has no messages left. Viewers send this to themselves.
+    #[command(8)]
+    #[data(release = 5)]
+    fn suspend_video_views(
+        &mut self,
+        cx: &mut Context,
+        /// Whether the account is suspended.
+        is_suspended: bool,
+    ) {
+        for (_, view) in cx.read_back::<VideoViews>(Offset::MAX, HISTORY_MAX) {
+            cx.send(&view.video, &MarkView { is_suspended });
+        }
     }
 }
 
@@ -205,36 +237,32 @@ pub struct RecordedViews {
     pub unknown: Vec<PostId>,
 }
 
-impl Operation for RecordViews {
-    type Reply = RecordedViews;
+#[operation(errors(RecordViewsError))]
+async fn record_views(
+    request: &RecordViews,
+    cx: &RequestContext,
+) -> Result<RecordedViews, Problem> {
+    let viewer = UserId(cx.account()?);
+    request.check()?;
+    let of = |it: &ReportedView| PostRef { author: it.author, post: it.post };
+    let found = look_up(&request.views.iter().map(of).collect::<Vec<_>>(), cx).await?;
 
-    fn problems() -> Vec<ProblemClass> {
-        RecordViewsError::PROBLEMS.to_vec()
-    }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<RecordedViews, Stop> {
-        let viewer = UserId(cx.account()?);
-        self.check()?;
-        let of = |it: &ReportedView| PostRef { author: it.author, post: it.post };
-        let found = look_up(&self.views.iter().map(of).collect::<Vec<_>>(), cx)?;
-
-        let (mut views, mut unknown) = (Vec::new(), Vec::new());
-        for &view in &self.views {
-            let post = found.get(&view.post).filter(|it| it.share_of.is_none());
-            let has_video = |it: &&PostView| {
-                view.video.is_none_or(|video| videos(&it.attachments).any(|it| it == video))
-            };
-            match post.filter(has_video) {
-                Some(post) => {
-                    let is_counted = view.author != viewer && is_counted(view, post);
-                    views.push(CheckedView { view, is_counted });
-                }
-                None => unknown.push(view.post),
+    let (mut views, mut unknown) = (Vec::new(), Vec::new());
+    for &view in &request.views {
+        let post = found.get(&view.post).filter(|it| it.share_of.is_none());
+        let has_video = |it: &&PostView| {
+            view.video.is_none_or(|video| videos(&it.attachments).any(|it| it == video))
+        };
+        match post.filter(has_video) {
+            Some(post) => {
+                let is_counted = view.author != viewer && is_counted(view, post);
+                views.push(CheckedView { view, is_counted });
             }
+            None => unknown.push(view.post),
         }
-        cx.call(&ViewerId(viewer), &NoteViews { views })??;
-        Ok(RecordedViews { unknown })
     }
+    cx.call(&ViewerId(viewer), &NoteViews { views }).await?;
+    Ok(RecordedViews { unknown })
 }
 
 impl RecordViews {
@@ -283,17 +311,9 @@ pub struct SuspendViews {
     pub is_suspended: bool,
 }
 
-/// Goes on with the views of videos, for which [`SuspendViews`] has no messages left. Viewers send this to themselves.
-#[data(release = 5)]
-pub struct SuspendVideoViews {
-    /// Whether the account is suspended.
-    pub is_suspended: bool,
-}
-
 /// Notes that a video has counted a view of the user.
 #[data(release = 5)]
 pub struct NoteVideoView {
-    /// Which video.
     pub video: VideoId,
 }
 
@@ -309,55 +329,7 @@ pub struct MarkViewer {
 /// Corrects the heat of a post, if the chart has it.
 #[data(release = 5)]
 pub struct CorrectHeat {
-    /// Which post.
     pub post: PostId,
     /// Its heat from now on.
     pub heat: Heat,
-}
-
-/// The latest views of the user that videos have counted.
-pub(super) enum VideoViews {}
-
-impl Stream for VideoViews {
-    const NAME: &'static str = "video_views";
-    const TAG: u8 = 4;
-    const ITEMS_MAX: u64 = HISTORY_MAX as u64;
-    type Item = NoteVideoView;
-}
-
-impl Handle<NoteVideoView> for Viewer {
-    fn handle(&mut self, view: NoteVideoView, cx: &mut Cx<'_>) -> Result<(), Never> {
-        // The end of the suspension would count it a second time.
-        if !is_suspended(cx) {
-            cx.append::<VideoViews>(&view);
-        }
-        Ok(())
-    }
-}
-
-impl Handle<SuspendViews> for Viewer {
-    fn handle(&mut self, set: SuspendViews, cx: &mut Cx<'_>) -> Result<(), Never> {
-        match (is_suspended(cx), set.is_suspended) {
-            (false, true) => cx.put::<Suspension>(&(), &()),
-            (true, false) => cx.remove::<Suspension>(&()),
-            (false, false) | (true, true) => return Ok(()),
-        }
-        let (is_suspended, now) = (set.is_suspended, cx.now());
-        for it in seen(cx).into_iter().filter(|it| now.since(it.at) < COUNTS_TTL) {
-            cx.send(&ViewedPostId(it.post), &MarkViewer { at: it.at, is_suspended });
-        }
-        if cx.last::<VideoViews>() > Offset(0) {
-            cx.send(&cx.key(), &SuspendVideoViews { is_suspended });
-        }
-        Ok(())
-    }
-}
-
-impl Handle<SuspendVideoViews> for Viewer {
-    fn handle(&mut self, set: SuspendVideoViews, cx: &mut Cx<'_>) -> Result<(), Never> {
-        for (_, view) in cx.read_back::<VideoViews>(Offset::MAX, HISTORY_MAX) {
-            cx.send(&view.video, &MarkView { is_suspended: set.is_suspended });
-        }
-        Ok(())
-    }
 }

@@ -10,10 +10,10 @@ use entity::setting::Settings;
 use social::posts::api::PostId;
 use workload::{Call, Done, Fate, PendingOperations, Rng, View, Workload, Wrong, holds};
 
-use crate::recommendations::api::{
-    COUNTS_TTL, ChartId, CheckedView, Heat, ListChart, NoteViews, ReadViewer, ReportedView,
-    ViewerId,
-};
+use crate::recommendations::chart::ListChart;
+use crate::recommendations::heat::Heat;
+use crate::recommendations::types::{COUNTS_TTL, ChartId, CheckedView, ReportedView, ViewerId};
+use crate::recommendations::viewer::{NoteViews, ReadViewer};
 
 /// The first user of this workload, and the first post.
 const IDS_FROM: u128 = 63_000_000;

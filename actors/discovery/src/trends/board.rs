@@ -2,12 +2,10 @@
 
 use std::cmp::Reverse;
 
-use entity::registry::Rows;
-use entity::{Answer, Context, Entity, Handle, Never, Table, data};
+use entity::builtin::prelude::*;
 
-use crate::trends::api::{
-    Boards, LEADERS_MAX, Leader, LeaderList, ListLeaders, Rank, Score, Standing, Subject, Unrank,
-    VOTE_POINTS,
+use crate::trends::types::{
+    BoardId, LEADERS_MAX, Leader, LeaderList, Score, Standing, Subject, VOTE_POINTS,
 };
 
 /// A board.
@@ -20,58 +18,54 @@ pub struct Board {
     bar: Score,
 }
 
-impl Entity for Board {
-    type Kind = Boards;
-    type Tables = (Rows<Leaders>,);
+tables! {
+    /// Subjects on the board, as last reported.
+    1: pub Leaders "leaders": Subject => Standing;
 }
 
-/// Subjects on the board, as last reported.
-pub enum Leaders {}
-
-impl Table for Leaders {
-    const NAME: &'static str = "leaders";
-    const TAG: u8 = 1;
-    type Key = Subject;
-    type Row = Standing;
-}
-
-impl Handle<Rank> for Board {
-    fn handle(&mut self, rank: Rank, cx: &mut Context<'_, Self>) -> Result<(), Never> {
-        let Rank { subject, standing } = rank;
+#[actor("trends.board", key = BoardId, tables(Leaders))]
+impl Board {
+    /// Tells a board how a hashtag or post stands. A board that is full keeps those with the highest scores.
+    #[command(1)]
+    fn rank(
+        &mut self,
+        cx: &mut Context,
+        subject: Subject,
+        /// How it stands.
+        standing: Standing,
+    ) {
         if cx.get::<Leaders>(&subject).is_none() {
             if self.count as usize == LEADERS_MAX && !self.make_room(standing.score, cx) {
-                return Ok(());
+                return;
             }
             self.count += 1;
         }
         cx.put::<Leaders>(&subject, &standing);
-        Ok(())
     }
-}
 
-impl Handle<Unrank> for Board {
-    fn handle(&mut self, unrank: Unrank, cx: &mut Context<'_, Self>) -> Result<(), Never> {
-        if cx.get::<Leaders>(&unrank.subject).is_some() {
+    /// Removes a hashtag or post from a board. A repeat changes nothing.
+    #[command(2, frees_space)]
+    fn unrank(&mut self, cx: &mut Context, subject: Subject) {
+        if cx.get::<Leaders>(&subject).is_some() {
             self.count -= 1;
             self.bar = Score::default();
-            cx.remove::<Leaders>(&unrank.subject);
+            cx.remove::<Leaders>(&subject);
         }
-        Ok(())
     }
-}
 
-impl Answer<ListLeaders> for Board {
-    fn answer(&self, _: ListLeaders, view: &Context<'_, Self>) -> Result<LeaderList, Never> {
-        let now = view.now();
+    /// Asks what trends.
+    #[query(1)]
+    fn list_leaders(&self, cx: &Context) -> LeaderList {
+        let now = cx.now();
         let leader = |(subject, Standing { score, posts })| {
             let score = score.points(now);
             Leader { subject, score, posts }
         };
-        let rows = view.scan_all::<Leaders>(LEADERS_MAX).into_iter();
+        let rows = cx.scan_all::<Leaders>(LEADERS_MAX).into_iter();
         // What no account has used for long is no trend, even where nothing else is.
         let mut leaders: Vec<_> = rows.map(leader).filter(|it| it.score >= VOTE_POINTS).collect();
         leaders.sort_by_key(|it| Reverse(it.score));
-        Ok(LeaderList { leaders })
+        LeaderList { leaders }
     }
 }
 

@@ -1,13 +1,10 @@
 //! Counter entity: the votes for one hashtag or post.
 
 use base::accounts::api::UserId;
-use entity::registry::Rows;
-use entity::{Answer, Context, Entity, Handle, Never, Table, Time, data};
+use entity::builtin::prelude::*;
 
-use crate::trends::api::{
-    AddVote, Counters, REPORT_INTERVAL, Rank, ReadStanding, RemoveVote, Score, Standing,
-    TREND_POINTS_MIN, TellStanding, Unrank, UseTag, Withdraw, day,
-};
+use crate::trends::board::{Rank, Unrank};
+use crate::trends::types::{REPORT_INTERVAL, Score, Standing, Subject, TREND_POINTS_MIN, day};
 
 /// Old rows that are removed by one vote: more than it adds, so a hashtag keeps those of a few days at most.
 const FORGOTTEN_MAX: usize = 2;
@@ -29,77 +26,70 @@ pub struct Counter {
     is_telling: bool,
 }
 
-impl Entity for Counter {
-    type Kind = Counters;
-    type Tables = (Rows<Voters>,);
+tables! {
+    /// Users of the hashtag, by day.
+    1: pub Voters "voters": (u32, UserId) => ();
 }
 
-/// Users of the hashtag, by day.
-pub enum Voters {}
-
-impl Table for Voters {
-    const NAME: &'static str = "voters";
-    const TAG: u8 = 1;
-    type Key = (u32, UserId);
-    type Row = ();
-}
-
-impl Handle<UseTag> for Counter {
-    fn handle(&mut self, used: UseTag, cx: &mut Context<'_, Self>) -> Result<(), Never> {
+#[actor("trends.counter", key = Subject, tables(Voters))]
+impl Counter {
+    /// Tells that a public post has the hashtag. Its author votes for the tag, unless they did so today or yesterday.
+    #[command(1)]
+    fn use_tag(
+        &mut self,
+        cx: &mut Context,
+        /// Who has published the post.
+        user: UserId,
+    ) {
         let today = day(cx.now());
         let yesterday = today.saturating_sub(1);
         self.count_post(today);
 
-        let has_voted = |day| cx.get::<Voters>(&(day, used.user)).is_some();
+        let has_voted = |day| cx.get::<Voters>(&(day, user)).is_some();
         if !has_voted(today) && !has_voted(yesterday) {
             for (voter, ()) in cx.scan_all::<Voters>(FORGOTTEN_MAX) {
                 if voter.0 < yesterday {
                     cx.remove::<Voters>(&voter);
                 }
             }
-            cx.put::<Voters>(&(today, used.user), &());
+            cx.put::<Voters>(&(today, user), &());
             self.score.add_vote(cx.now());
         }
         self.changed(cx);
-        Ok(())
     }
-}
 
-impl Handle<AddVote> for Counter {
-    fn handle(&mut self, _: AddVote, cx: &mut Context<'_, Self>) -> Result<(), Never> {
+    /// Tells that a user likes or shares the post: one vote for it.
+    #[command(2)]
+    fn add_vote(&mut self, cx: &mut Context) {
         self.score.add_vote(cx.now());
         self.changed(cx);
-        Ok(())
     }
-}
 
-impl Handle<RemoveVote> for Counter {
-    fn handle(&mut self, _: RemoveVote, cx: &mut Context<'_, Self>) -> Result<(), Never> {
+    /// Tells that a user has taken a like or a share back: one vote less.
+    #[command(3, frees_space)]
+    fn remove_vote(&mut self, cx: &mut Context) {
         self.score.remove_vote(cx.now());
         self.changed(cx);
-        Ok(())
     }
-}
 
-impl Handle<TellStanding> for Counter {
-    fn handle(&mut self, _: TellStanding, cx: &mut Context<'_, Self>) -> Result<(), Never> {
+    /// Tells the board how the counter stands. Counters send this to themselves, at most once per [`REPORT_INTERVAL`].
+    #[command(5)]
+    fn tell_standing(&mut self, cx: &mut Context) {
         self.is_telling = false;
         self.report(cx);
-        Ok(())
     }
-}
 
-impl Handle<Withdraw> for Counter {
-    fn handle(&mut self, _: Withdraw, cx: &mut Context<'_, Self>) -> Result<(), Never> {
+    /// Takes the post out of the trends, because it is deleted.
+    #[command(4, frees_space)]
+    fn withdraw(&mut self, cx: &mut Context) {
         self.score = Score::default();
         self.report(cx);
-        Ok(())
     }
-}
 
-impl Answer<ReadStanding> for Counter {
-    fn answer(&self, _: ReadStanding, _: &Context<'_, Self>) -> Result<Standing, Never> {
-        Ok(self.standing())
+    /// Asks how a counter stands.
+    #[query(1)]
+    fn read_standing(&self) -> Standing {
+        self.standing()
     }
 }
 

@@ -3,14 +3,57 @@
 //! Every hashtag and post has a counter, which events of posts and reactions tell who uses it. Votes lose weight as they
 //! age. Counters tell one of two boards how they stand, and operations read the boards.
 
-pub mod api;
 mod board;
 mod counter;
-mod service;
 pub mod trending;
+mod types;
 #[cfg(feature = "simulated")]
 pub mod workload;
 
-pub use board::{Board, Leaders};
-pub use counter::{Counter, Voters};
-pub use service::service;
+use base::accounts::api::UserId;
+use entity::builtin::prelude::*;
+use entity::event::Commands;
+use social::posts::api::{PostDeleted, PostId, PostPublished, PostRef, tags};
+use social::reactions::api::{PostLiked, PostShared, PostUnliked, PostUnshared};
+
+use crate::trends::board::Board;
+use crate::trends::counter::{AddVote, Counter, RemoveVote, UseTag, Withdraw};
+use crate::trends::trending::{TrendingPosts, TrendingTags};
+use crate::trends::types::Subject;
+
+/// What other services and plugins may use.
+pub mod api {
+    pub use super::board::*;
+    pub use super::counter::*;
+    pub use super::types::*;
+}
+
+/// Entities, subscriptions, routes of trends.
+pub fn service() -> Service {
+    Service::new("trends")
+        .entity::<Counter>()
+        .entity::<Board>()
+        .on(published)
+        .on(|it: &PostLiked| others(it.actor, it.author, it.post, AddVote {}))
+        .on(|it: &PostShared| others(it.actor, it.author, it.post, AddVote {}))
+        .on(|it: &PostUnliked| others(it.actor, it.author, it.post, RemoveVote {}))
+        .on(|it: &PostUnshared| others(it.actor, it.author, it.post, RemoveVote {}))
+        .on(|it: &PostDeleted| vec![(subject(it.author, it.post), Withdraw {})])
+        .route(Route::operation::<TrendingTags>(Method::Get, "/v2/trends/tags"))
+        .route(Route::operation::<TrendingPosts>(Method::Get, "/v2/trends/posts"))
+}
+
+/// The hashtags of a post.
+fn published(event: &PostPublished) -> Commands<UseTag> {
+    let used = |tag| (Subject::Tag(tag), UseTag { user: event.author });
+    tags(&event.body).into_iter().map(used).collect()
+}
+
+/// Tells the counter of a post what another account has done. Authors have no vote for their own.
+fn others<C>(actor: UserId, author: UserId, post: PostId, vote: C) -> Vec<(Subject, C)> {
+    if actor == author { Vec::new() } else { vec![(subject(author, post), vote)] }
+}
+
+fn subject(author: UserId, post: PostId) -> Subject {
+    Subject::Post(PostRef { author, post })
+}

@@ -7,14 +7,15 @@ use std::collections::BTreeSet;
 
 use base::accounts::api::Profile;
 use base::page::PageLimit;
-use entity::{Operating, Operation, ProblemClass, Stop, data};
+use entity::builtin::prelude::*;
 use search::search::api::{BlocklistId, ReadBlocklist};
 use social::blocks::api::hidden;
 use social::posts::api::{
     PostCard, PostRef, ReadUsage, TagName, TagUsage, USAGE_AUTHORS_MAX, Visibility, cards,
 };
 
-use crate::trends::api::{BoardId, Leader, ListLeaders, Subject, VOTE_POINTS, aged};
+use crate::trends::board::ListLeaders;
+use crate::trends::types::{BoardId, Leader, Subject, VOTE_POINTS, aged};
 
 /// Fewest votes behind a trend.
 const VOTES_MIN: u32 = 2;
@@ -24,14 +25,6 @@ const BATCH_LEADERS: usize = 40;
 
 /// Items with their scores.
 type Scored<T> = Vec<(u32, T)>;
-
-/// Asks for the hashtags that many accounts use lately.
-#[data]
-pub struct TrendingTags {
-    /// Most hashtags wanted: 1 to 100, 20 when not given.
-    #[serde(default)]
-    pub limit: PageLimit,
-}
 
 /// Hashtags that trend.
 #[data]
@@ -51,14 +44,6 @@ pub struct TagTrend {
     pub score: u32,
 }
 
-/// Asks for the public posts that many accounts like and share lately.
-#[data]
-pub struct TrendingPosts {
-    /// Most posts wanted: 1 to 100, 20 when not given.
-    #[serde(default)]
-    pub limit: PageLimit,
-}
-
 /// Posts that trend.
 #[data]
 pub struct PostTrends {
@@ -66,56 +51,54 @@ pub struct PostTrends {
     pub items: Vec<PostCard>,
 }
 
-impl Operation for TrendingTags {
-    type Reply = TagTrends;
-
-    fn problems() -> Vec<ProblemClass> {
-        Vec::new()
-    }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<TagTrends, Stop> {
-        let (board, list) =
-            ((BoardId::TAGS, ListLeaders {}), (BlocklistId::ONLY, ReadBlocklist {}));
-        let (mut boards, mut lists) = cx.ask_both_recent([board], [list])?;
-        let (board, blocklist) = (boards.remove(0)?, lists.remove(0)?);
-        let tags = board.leaders.into_iter().filter_map(|Leader { subject, score, posts }| {
-            let Subject::Tag(tag) = subject else { return None };
-            Some((score, TagTrend { tag, posts, score }))
-        });
-        let tags = best(&tags.collect::<Vec<_>>(), self.limit, |batch| {
-            let allowed = batch.iter().filter(|it| !blocklist.blocks(&it.1.tag.to_string()));
-            check_tags(allowed.cloned().collect(), cx)
-        })?;
-        Ok(TagTrends { items: tags })
-    }
+/// Asks for the hashtags that many accounts use lately.
+#[operation]
+async fn trending_tags(
+    cx: &RequestContext,
+    /// Most hashtags wanted: 1 to 100, 20 when not given.
+    #[serde(default)]
+    limit: PageLimit,
+) -> Result<TagTrends, Problem> {
+    let (board, list) = ((BoardId::TAGS, ListLeaders {}), (BlocklistId::ONLY, ReadBlocklist {}));
+    let (mut boards, mut lists) =
+        join(cx.ask_many_recent([board]), cx.ask_many_recent([list])).await?;
+    let (board, blocklist) = (boards.remove(0)?, lists.remove(0)?);
+    let tags = board.leaders.into_iter().filter_map(|Leader { subject, score, posts }| {
+        let Subject::Tag(tag) = subject else { return None };
+        Some((score, TagTrend { tag, posts, score }))
+    });
+    let tags = best(&tags.collect::<Vec<_>>(), limit, |batch| {
+        let allowed = batch.iter().filter(|it| !blocklist.blocks(&it.1.tag.to_string()));
+        check_tags(allowed.cloned().collect(), cx).await
+    })?;
+    Ok(TagTrends { items: tags })
 }
 
-impl Operation for TrendingPosts {
-    type Reply = PostTrends;
-
-    fn problems() -> Vec<ProblemClass> {
-        Vec::new()
-    }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<PostTrends, Stop> {
-        let board = cx.ask_many_recent([(BoardId::POSTS, ListLeaders {})])?.remove(0)?;
-        let post = |it: Leader| match it.subject {
-            Subject::Post(of) => Some((it.score, of)),
-            Subject::Tag(_) => None,
-        };
-        let mut posts: Scored<PostRef> = board.leaders.into_iter().filter_map(post).collect();
-        let hidden = hidden(&posts.iter().map(|it| it.1.author).collect(), cx)?;
-        posts.retain(|it| !hidden.contains(&it.1.author));
-        Ok(PostTrends { items: best(&posts, self.limit, |batch| check_posts(batch, cx))? })
-    }
+/// Asks for the public posts that many accounts like and share lately.
+#[operation]
+async fn trending_posts(
+    cx: &RequestContext,
+    /// Most posts wanted: 1 to 100, 20 when not given.
+    #[serde(default)]
+    limit: PageLimit,
+) -> Result<PostTrends, Problem> {
+    let board = cx.ask_many_recent([(BoardId::POSTS, ListLeaders {})]).await?.remove(0)?;
+    let post = |it: Leader| match it.subject {
+        Subject::Post(of) => Some((it.score, of)),
+        Subject::Tag(_) => None,
+    };
+    let mut posts: Scored<PostRef> = board.leaders.into_iter().filter_map(post).collect();
+    let hidden = hidden(&posts.iter().map(|it| it.1.author).collect(), cx).await?;
+    posts.retain(|it| !hidden.contains(&it.1.author));
+    Ok(PostTrends { items: best(&posts, limit, |batch| check_posts(batch, cx).await)? })
 }
 
 /// Fills a page from a board. `check` drops leaders or lowers their scores, so those below may take their places.
 fn best<L, T>(
     leaders: &[(u32, L)],
     limit: PageLimit,
-    mut check: impl FnMut(&[(u32, L)]) -> Result<Scored<T>, Stop>,
-) -> Result<Vec<T>, Stop> {
+    mut check: impl FnMut(&[(u32, L)]) -> Result<Scored<T>, Problem>,
+) -> Result<Vec<T>, Problem> {
     let mut found: Scored<T> = Vec::new();
     let (first, others) = leaders.split_at(limit.items().min(leaders.len()));
     for batch in [first].into_iter().chain(others.chunks(BATCH_LEADERS)) {
@@ -129,14 +112,17 @@ fn best<L, T>(
 }
 
 /// Limits the scores of hashtags to what the posts that they list now are worth.
-fn check_tags(tags: Scored<TagTrend>, cx: &mut Operating<'_>) -> Result<Scored<TagTrend>, Stop> {
+async fn check_tags(
+    tags: Scored<TagTrend>,
+    cx: &RequestContext,
+) -> Result<Scored<TagTrend>, Problem> {
     let asked = tags.iter().map(|it| (it.1.tag.clone(), ReadUsage {}));
-    let usages: Vec<TagUsage> = cx.ask_many_recent(asked)?.into_iter().flatten().collect();
+    let usages: Vec<TagUsage> = cx.ask_many_recent(asked).await?.into_iter().flatten().collect();
     // The posts of a large account take a while to leave their tags, but its profile goes at once.
     let has_few = |it: &TagUsage| it.authors.len() < USAGE_AUTHORS_MAX;
     let few: BTreeSet<_> =
         usages.iter().filter(|it| has_few(it)).flat_map(|it| &it.authors).collect();
-    let profiles = cx.ask_many_recent(few.into_iter().map(|it| (*it, Profile {})))?;
+    let profiles = cx.ask_many_recent(few.into_iter().map(|it| (*it, Profile {}))).await?;
     let active: BTreeSet<_> = profiles.into_iter().flatten().map(|it| it.user).collect();
 
     let checked = tags.into_iter().zip(usages).filter_map(|((_, mut trend), usage)| {
@@ -154,8 +140,11 @@ fn check_tags(tags: Scored<TagTrend>, cx: &mut Operating<'_>) -> Result<Scored<T
 }
 
 /// Keeps the public posts, and limits their scores to the likes and shares that are counted now.
-fn check_posts(posts: &[(u32, PostRef)], cx: &mut Operating<'_>) -> Result<Scored<PostCard>, Stop> {
-    let cards = cards(&posts.iter().map(|it| it.1).collect::<Vec<_>>(), cx)?;
+async fn check_posts(
+    posts: &[(u32, PostRef)],
+    cx: &RequestContext,
+) -> Result<Scored<PostCard>, Problem> {
+    let cards = cards(&posts.iter().map(|it| it.1).collect::<Vec<_>>(), cx).await?;
     let checked = cards.into_iter().filter_map(|card| {
         let votes = card.engagement.likes + card.engagement.shares;
         let score = posts.iter().find(|it| it.1.post == card.post)?.0;

@@ -2,12 +2,13 @@
 //! `DriveScope` of members and links, in the transaction that reads or writes.
 
 use base::accounts::api::{Profile, UserId};
-use entity::{Caller, Offset, Operating, Stop, data};
+use entity::builtin::prelude::*;
 use social::blocks::api::check_blocked;
 
-use crate::drive::api::{DriveEntry, DriveError, DriveId, DrivePath, ShareKey};
-use crate::drive::sharing::{Members, Pins, admit};
+use crate::drive::path::DrivePath;
+use crate::drive::sharing::{Members, Pins, ShareKey, admit};
 use crate::drive::tree::{Cx, DriveNode, ROOT, locate};
+use crate::drive::types::{DriveEntry, DriveError, DriveId};
 
 /// [`DriveScope::since`] of callers who get no earlier revisions.
 const NEVER: Offset = Offset(u64::MAX);
@@ -31,13 +32,13 @@ pub enum Role {
 /// # Errors
 ///
 /// The owner is suspended or deleted, or there is a block between them and the caller; or the caller has no account.
-pub fn open_drive(share: Option<ShareKey>, cx: &mut Operating<'_>) -> Result<DriveId, Stop> {
+pub async fn open_drive(share: Option<ShareKey>, cx: &RequestContext) -> Result<DriveId, Problem> {
     let Some(ShareKey { owner, .. }) = share else { return Ok(DriveId(UserId(cx.account()?))) };
-    if cx.ask_many_recent([(owner, Profile {})])?.remove(0).is_err() {
+    if cx.ask_many_recent([(owner, Profile {})]).await?.remove(0).is_err() {
         return Err(DriveError::ShareUnknown.into());
     }
-    match check_blocked(owner, cx) {
-        Err(Stop::Refused(_)) => Err(DriveError::ShareUnknown.into()),
+    match check_blocked(owner, cx).await {
+        Err(_) => Err(DriveError::ShareUnknown.into()),
         checked => checked.map(|()| DriveId(owner)),
     }
 }

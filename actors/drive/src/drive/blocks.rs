@@ -6,17 +6,17 @@
 use std::ops::Range;
 
 use base::outcome::poll;
+use entity::builtin::prelude::*;
 use entity::transaction::Order;
-use entity::{Answer, Handle, Never, Operating, Stop, Table, Time, data};
 use files::objects::api::{
     Blob, BlobId, ContentHash, HeldBlob, HoldBlobs, NewPack, ReleaseBlobs, StorageId, StoreError,
 };
 
-use crate::drive::api::{
-    BLOCK_BYTES_MIN, BlockHash, DriveError, DriveId, FILE_BYTES_MAX, HASHES_MAX, LIST_HASHES_MAX,
-    LISTED_MAX, UNUSED_KEPT,
-};
+use crate::drive::content::{BLOCK_BYTES_MIN, BlockHash, LIST_HASHES_MAX};
 use crate::drive::tree::{Cx, Drive, page_size};
+use crate::drive::types::{
+    DriveError, DriveId, FILE_BYTES_MAX, HASHES_MAX, LISTED_MAX, UNUSED_KEPT,
+};
 
 /// Most levels of lists. Five are enough for the largest file.
 const HEIGHT_MAX: u8 = 12;
@@ -24,14 +24,13 @@ const HEIGHT_MAX: u8 = 12;
 /// Bytes that one command of a removal writes before it leaves the rest to the next. With them it stays below the limit of rows.
 pub(super) const STEP_BYTES: usize = 60_000;
 
-/// Blocks and lists by their hash.
-pub(super) enum Blocks {}
-
-impl Table for Blocks {
-    const NAME: &'static str = "blocks";
-    const TAG: u8 = 4;
-    type Key = BlockHash;
-    type Row = Block;
+tables! {
+    /// Blocks and lists by their hash.
+    4: pub(super) Blocks "blocks": BlockHash => Block;
+    /// Blocks without references, by the time at which they go.
+    5: pub(super) Unused "unused": (Time, BlockHash) => ();
+    /// How many blocks each blob has left. The drive has one reference to it in the storage.
+    6: pub(super) Packs "packs": BlobId => u64;
 }
 
 /// A block or a list.
@@ -50,48 +49,6 @@ pub(super) struct Block {
 pub(super) enum Body {
     Bytes { blob: Blob, offset: u64 },
     List { height: u8, children: Vec<(BlockHash, u64)> },
-}
-
-/// Blocks without references, by the time at which they go.
-pub(super) enum Unused {}
-
-impl Table for Unused {
-    const NAME: &'static str = "unused";
-    const TAG: u8 = 5;
-    type Key = (Time, BlockHash);
-    type Row = ();
-}
-
-/// How many blocks each blob has left. The drive has one reference to it in the storage.
-pub(super) enum Packs {}
-
-impl Table for Packs {
-    const NAME: &'static str = "packs";
-    const TAG: u8 = 6;
-    type Key = BlobId;
-    type Row = u64;
-}
-
-/// Takes over the blobs that the storage holds for the drive.
-#[data]
-pub struct NoteBlocks {
-    /// With at most 900 blocks.
-    pub blobs: Vec<HeldBlob>,
-}
-
-/// Adds lists of blocks or of other lists. The hash of a list is BLAKE3 of its hashes, in the mode that derives keys,
-/// with the context `roost drive list`.
-#[data]
-pub struct AddDriveLists {
-    /// The lower ones first; at most 900 hashes in all.
-    pub lists: Vec<Vec<BlockHash>>,
-}
-
-/// Asks which blocks and lists have to be sent before a commit can name them.
-#[data]
-pub struct FindMissingBlocks {
-    /// At most 900.
-    pub hashes: Vec<BlockHash>,
 }
 
 /// Blocks and lists that have to be sent.
@@ -113,52 +70,44 @@ pub enum ScanVerdict {
     TooLarge,
 }
 
-/// Notes what a virus scanner has found.
-#[data]
-#[derive(Copy)]
-pub struct NoteScanned {
-    /// In which content.
-    pub content: BlockHash,
-    /// What.
-    pub verdict: ScanVerdict,
-}
-
-/// Removes the unused blocks that are due, and releases blobs that have none left.
-#[data]
-pub struct SweepBlocks {}
-
-/// Gives up the uploads that are not committed yet, so that they take no quota.
-#[data]
-pub struct DiscardUnused {}
-
 /// Hands blobs that were written to the storage of a drive, and waits until the drive has their blocks. The inner error
 /// says that the storage has not taken them.
 ///
 /// # Errors
 ///
 /// [`Stop`], also when the drive takes too long.
-pub fn hold_blocks(
+pub async fn hold_blocks(
     drive: DriveId,
     packs: &[NewPack],
-    cx: &mut Operating<'_>,
-) -> Result<Result<(), StoreError>, Stop> {
-    if let Err(refusal) = cx.call(&StorageId(drive.0), &HoldBlobs { packs: packs.to_vec() })? {
-        cx.call(&drive, &DiscardUnused {})??;
+    cx: &RequestContext,
+) -> Result<Result<(), StoreError>, Problem> {
+    if let Err(refusal) =
+        cx.try_call(&StorageId(drive.0), &HoldBlobs { packs: packs.to_vec() }).await?
+    {
+        cx.call(&drive, &DiscardUnused {}).await?;
         return Ok(Err(refusal));
     }
     let hashes = packs.iter().flat_map(|it| &it.blocks).map(|it| BlockHash(it.hash)).collect();
     let question = FindMissingBlocks { hashes };
-    let arrived = poll(cx, |cx| Ok(cx.ask(&drive, &question)??.missing.is_empty().then_some(())))?;
+    let arrived =
+        poll(cx, async || Ok(cx.ask(&drive, &question).await?.missing.is_empty().then_some(())))
+            .await?;
     Ok(Ok(arrived.ok_or(DriveError::BlocksLate)?))
 }
 
-impl Handle<NoteBlocks> for Drive {
-    fn handle(&mut self, note: NoteBlocks, cx: &mut Cx<'_>) -> Result<(), Never> {
+#[handlers(blocks)]
+impl Drive {
+    /// Takes over the blobs that the storage holds for the drive.
+    #[command(1)]
+    fn note_blocks(
+        &mut self,
+        cx: &mut Context,
+        /// With at most 900 blocks.
+        blobs: Vec<HeldBlob>,
+    ) {
         let mut needless = Vec::new();
-        cx.prefetch::<Blocks>(
-            note.blobs.iter().flat_map(|it| &it.blocks).map(|it| BlockHash(it.hash)),
-        );
-        for HeldBlob { blob, blocks } in note.blobs {
+        cx.prefetch::<Blocks>(blobs.iter().flat_map(|it| &it.blocks).map(|it| BlockHash(it.hash)));
+        for HeldBlob { blob, blocks } in blobs {
             let had = cx.get::<Packs>(&blob.id);
             let (mut offset, mut count) = (0_u64, had.unwrap_or(0));
             for block in blocks {
@@ -174,15 +123,20 @@ impl Handle<NoteBlocks> for Drive {
             }
         }
         release_blobs(needless, cx);
-        Ok(())
     }
-}
 
-impl Handle<AddDriveLists> for Drive {
-    fn handle(&mut self, add: AddDriveLists, cx: &mut Cx<'_>) -> Result<(), DriveError> {
-        check_batch(add.lists.iter().map(Vec::len).sum(), HASHES_MAX)?;
-        cx.prefetch::<Blocks>(add.lists.iter().flatten().copied());
-        for hashes in add.lists {
+    /// Adds lists of blocks or of other lists. The hash of a list is BLAKE3 of its hashes, in the mode that derives keys,
+    /// with the context `roost drive list`.
+    #[command(2)]
+    fn add_drive_lists(
+        &mut self,
+        cx: &mut Context,
+        /// The lower ones first; at most 900 hashes in all.
+        lists: Vec<Vec<BlockHash>>,
+    ) -> Result<(), DriveError> {
+        check_batch(lists.iter().map(Vec::len).sum(), HASHES_MAX)?;
+        cx.prefetch::<Blocks>(lists.iter().flatten().copied());
+        for hashes in lists {
             let (mut children, mut height, mut size) = (Vec::new(), 1, 0);
             for hash in &hashes {
                 let child = cx.get::<Blocks>(hash).ok_or(DriveError::BlocksMissing)?;
@@ -203,6 +157,120 @@ impl Handle<AddDriveLists> for Drive {
             }
         }
         Ok(())
+    }
+
+    /// Removes the unused blocks that are due, and releases blobs that have none left.
+    #[command(15, frees_space)]
+    fn sweep_blocks(&mut self, cx: &mut Context) {
+        let due = cx.now().max(self.discarded_until);
+        // A wake-up that an earlier one has overtaken.
+        let Some(from) = self.sweeps_at.filter(|it| *it <= due) else { return };
+        let mut emptied = Vec::new();
+        for (until, hash) in unused(from, LISTED_MAX / 4, cx) {
+            if until > due || cx.effects_bytes() > STEP_BYTES {
+                break;
+            }
+            let block = cx.get::<Blocks>(&hash).expect("an unused block is there");
+            cx.remove::<Unused>(&(until, hash));
+            cx.remove::<Blocks>(&hash);
+            match block.body {
+                Body::List { children, .. } => {
+                    for (child, _) in children {
+                        self.release(child, cx);
+                    }
+                }
+                Body::Bytes { blob, .. } => {
+                    if let Some(count @ 2..) = cx.get::<Packs>(&blob.id) {
+                        cx.put::<Packs>(&blob.id, &(count - 1));
+                    } else {
+                        cx.remove::<Packs>(&blob.id);
+                        emptied.push(blob.id);
+                    }
+                }
+            }
+        }
+
+        self.sweeps_at = unused(from.min(cx.now()), 1, cx).pop().map(|it| it.0);
+        if let Some(next) = self.sweeps_at {
+            cx.wake_at(if next <= due { cx.now() } else { next }, &SweepBlocks {});
+        }
+        release_blobs(emptied, cx);
+    }
+
+    /// Gives up the uploads that are not committed yet, so that they take no quota.
+    #[command(16, frees_space)]
+    fn discard_unused(&mut self, cx: &mut Context) -> Result<(), Never> {
+        if self.sweeps_at.is_some() {
+            self.discarded_until = cx.now() + UNUSED_KEPT;
+            self.handle(SweepBlocks {}, cx)?;
+        }
+        Ok(())
+    }
+
+    /// Notes what a virus scanner has found.
+    #[command(17)]
+    #[derive(Copy)]
+    fn note_scanned(&mut self, cx: &mut Context, content: BlockHash, verdict: ScanVerdict) {
+        if let Some(block) = cx.get::<Blocks>(&content) {
+            cx.put::<Blocks>(&content, &Block { verdict: Some(verdict), ..block });
+        }
+    }
+
+    /// Asks which blocks and lists have to be sent before a commit can name them.
+    #[query(7)]
+    fn find_missing_blocks(
+        &self,
+        cx: &Context,
+        /// At most 900.
+        hashes: Vec<BlockHash>,
+    ) -> Result<CheckedBlocks, DriveError> {
+        check_batch(hashes.len(), HASHES_MAX)?;
+        // One that could go before the commit is sent again.
+        let soon = self.discarded_until.max(cx.now() + UNUSED_KEPT / 2);
+        let stays = |it: Block| it.references > 0 || it.until > soon;
+        let (mut missing, empty) = (hashes, BlockHash::empty());
+        cx.prefetch::<Blocks>(missing.iter().copied());
+        missing.retain(|it| *it != empty && !cx.get::<Blocks>(it).is_some_and(stays));
+        Ok(CheckedBlocks { missing })
+    }
+
+    /// Asks for the blocks of some content of one's own drive.
+    #[query(8)]
+    #[derive(Copy)]
+    fn list_content_blocks(
+        &self,
+        cx: &Context,
+        /// The `content` of a revision.
+        content: BlockHash,
+        /// The `next` of the page before.
+        cursor: Option<u64>,
+        /// Most blocks wanted: 1 to 1,000, all of these when not given.
+        #[schemars(range(min = 1, max = LISTED_MAX))]
+        limit: Option<u16>,
+    ) -> Result<ContentBlocks, DriveError> {
+        let (size, _) = describe(content, cx)?;
+        let (mut found, from) = (Vec::new(), cursor.unwrap_or(0));
+        collect(content, from..size, page_size(limit)?, &mut found, cx);
+        let to = from + found.iter().map(|(_, it)| it.to - it.from).sum::<u64>();
+        let blocks = found.into_iter().map(|it| it.0).collect();
+        Ok(ContentBlocks { items: blocks, next: Some(to).filter(|it| *it < size) })
+    }
+
+    /// Asks where the bytes of a range are. The caller has found the content through the access rule.
+    #[query(9)]
+    #[derive(Copy)]
+    fn locate_content(
+        &self,
+        cx: &Context,
+        content: BlockHash,
+        /// The first byte.
+        from: u64,
+        /// Behind the last byte.
+        to: u64,
+    ) -> Result<Located, DriveError> {
+        let ((size, verdict), mut found) = (describe(content, cx)?, Vec::new());
+        collect(content, from..to.min(size), PIECES_MAX, &mut found, cx);
+        Ok(Located { size, verdict, pieces: found.into_iter().map(|it| it.1).collect() })
     }
 }
 
@@ -259,77 +327,6 @@ pub(super) fn refer(hash: BlockHash, cx: &mut Cx<'_>) -> Result<u64, DriveError>
     Ok(block.size)
 }
 
-impl Handle<SweepBlocks> for Drive {
-    fn handle(&mut self, _: SweepBlocks, cx: &mut Cx<'_>) -> Result<(), Never> {
-        let due = cx.now().max(self.discarded_until);
-        // A wake-up that an earlier one has overtaken.
-        let Some(from) = self.sweeps_at.filter(|it| *it <= due) else { return Ok(()) };
-        let mut emptied = Vec::new();
-        for (until, hash) in unused(from, LISTED_MAX / 4, cx) {
-            if until > due || cx.effects_bytes() > STEP_BYTES {
-                break;
-            }
-            let block = cx.get::<Blocks>(&hash).expect("an unused block is there");
-            cx.remove::<Unused>(&(until, hash));
-            cx.remove::<Blocks>(&hash);
-            match block.body {
-                Body::List { children, .. } => {
-                    for (child, _) in children {
-                        self.release(child, cx);
-                    }
-                }
-                Body::Bytes { blob, .. } => {
-                    if let Some(count @ 2..) = cx.get::<Packs>(&blob.id) {
-                        cx.put::<Packs>(&blob.id, &(count - 1));
-                    } else {
-                        cx.remove::<Packs>(&blob.id);
-                        emptied.push(blob.id);
-                    }
-                }
-            }
-        }
-
-        self.sweeps_at = unused(from.min(cx.now()), 1, cx).pop().map(|it| it.0);
-        if let Some(next) = self.sweeps_at {
-            cx.wake_at(if next <= due { cx.now() } else { next }, &SweepBlocks {});
-        }
-        release_blobs(emptied, cx);
-        Ok(())
-    }
-}
-
-impl Handle<DiscardUnused> for Drive {
-    fn handle(&mut self, _: DiscardUnused, cx: &mut Cx<'_>) -> Result<(), Never> {
-        if self.sweeps_at.is_some() {
-            self.discarded_until = cx.now() + UNUSED_KEPT;
-            self.handle(SweepBlocks {}, cx)?;
-        }
-        Ok(())
-    }
-}
-
-impl Handle<NoteScanned> for Drive {
-    fn handle(&mut self, note: NoteScanned, cx: &mut Cx<'_>) -> Result<(), Never> {
-        if let Some(block) = cx.get::<Blocks>(&note.content) {
-            cx.put::<Blocks>(&note.content, &Block { verdict: Some(note.verdict), ..block });
-        }
-        Ok(())
-    }
-}
-
-impl Answer<FindMissingBlocks> for Drive {
-    fn answer(&self, find: FindMissingBlocks, cx: &Cx<'_>) -> Result<CheckedBlocks, DriveError> {
-        check_batch(find.hashes.len(), HASHES_MAX)?;
-        // One that could go before the commit is sent again.
-        let soon = self.discarded_until.max(cx.now() + UNUSED_KEPT / 2);
-        let stays = |it: Block| it.references > 0 || it.until > soon;
-        let (mut missing, empty) = (find.hashes, BlockHash::empty());
-        cx.prefetch::<Blocks>(missing.iter().copied());
-        missing.retain(|it| *it != empty && !cx.get::<Blocks>(it).is_some_and(stays));
-        Ok(CheckedBlocks { missing })
-    }
-}
-
 fn unused(from: Time, limit: usize, cx: &Cx<'_>) -> Vec<(Time, BlockHash)> {
     let [least, most] = [0, u8::MAX].map(|it| BlockHash(ContentHash([it; 32])));
     let rows = cx.scan_range::<Unused>((&(from, least), &(Time::MAX, most)), Order::Up, limit);
@@ -351,19 +348,6 @@ pub(super) fn check_batch(count: usize, most: usize) -> Result<(), DriveError> {
 /// Most pieces in one answer: a download asks again after some 300 MiB.
 const PIECES_MAX: usize = 256;
 
-/// Asks for the blocks of some content of one's own drive.
-#[data]
-#[derive(Copy)]
-pub struct ListContentBlocks {
-    /// The `content` of a revision.
-    pub content: BlockHash,
-    /// The `next` of the page before.
-    pub cursor: Option<u64>,
-    /// Most blocks wanted: 1 to 1,000, all of these when not given.
-    #[schemars(range(min = 1, max = LISTED_MAX))]
-    pub limit: Option<u16>,
-}
-
 /// Blocks in the order of their file.
 #[data]
 pub struct ContentBlocks {
@@ -381,18 +365,6 @@ pub struct ContentBlock {
     pub hash: BlockHash,
     /// How long it is, in bytes.
     pub size: u64,
-}
-
-/// Asks where the bytes of a range are. The caller has found the content through the access rule.
-#[data]
-#[derive(Copy)]
-pub struct LocateContent {
-    /// The content.
-    pub content: BlockHash,
-    /// The first byte.
-    pub from: u64,
-    /// Behind the last byte.
-    pub to: u64,
 }
 
 /// Where bytes are.
@@ -416,25 +388,6 @@ pub struct Piece {
     pub from: u64,
     /// Behind the last byte.
     pub to: u64,
-}
-
-impl Answer<ListContentBlocks> for Drive {
-    fn answer(&self, list: ListContentBlocks, cx: &Cx<'_>) -> Result<ContentBlocks, DriveError> {
-        let (size, _) = describe(list.content, cx)?;
-        let (mut found, from) = (Vec::new(), list.cursor.unwrap_or(0));
-        collect(list.content, from..size, page_size(list.limit)?, &mut found, cx);
-        let to = from + found.iter().map(|(_, it)| it.to - it.from).sum::<u64>();
-        let blocks = found.into_iter().map(|it| it.0).collect();
-        Ok(ContentBlocks { items: blocks, next: Some(to).filter(|it| *it < size) })
-    }
-}
-
-impl Answer<LocateContent> for Drive {
-    fn answer(&self, locate: LocateContent, cx: &Cx<'_>) -> Result<Located, DriveError> {
-        let ((size, verdict), mut found) = (describe(locate.content, cx)?, Vec::new());
-        collect(locate.content, locate.from..locate.to.min(size), PIECES_MAX, &mut found, cx);
-        Ok(Located { size, verdict, pieces: found.into_iter().map(|it| it.1).collect() })
-    }
 }
 
 fn describe(content: BlockHash, cx: &Cx<'_>) -> Result<(u64, Option<ScanVerdict>), DriveError> {

@@ -8,26 +8,18 @@ use std::fmt;
 use std::str::FromStr;
 
 use base::text::text;
-use entity::channel::{Audience, View};
-use entity::{Answer, Channel, Offset, Operating, Stop, Stream, Table, Time, data};
+use entity::builtin::prelude::*;
 
-use crate::drive::access::DriveScope;
-use crate::drive::api::{
-    CHANGES_MAX, DriveEntry, DriveError, DrivePath, Drives, EntryId, LISTED_MAX, MARKS_MAX, Role,
-    ShareKey, fold,
-};
+use crate::drive::access::{DriveScope, Role};
 use crate::drive::old_layouts::TouchV1;
+use crate::drive::path::{DrivePath, fold};
+use crate::drive::sharing::ShareKey;
 use crate::drive::tree::{Cx, Drive, Location, PAGE_PATH_BYTES, child, locate, page_size};
+use crate::drive::types::{CHANGES_MAX, DriveEntry, DriveError, EntryId, LISTED_MAX, MARKS_MAX};
 
-/// The places that have changed lately.
-#[derive(Debug)]
-pub enum ChangeLog {}
-
-impl Stream for ChangeLog {
-    const NAME: &'static str = "changes";
-    const TAG: u8 = 13;
-    const ITEMS_MAX: u64 = CHANGES_MAX;
-    type Item = Touch;
+streams! {
+    /// The places that have changed lately.
+    13: pub ChangeLog "changes": [Touch; CHANGES_MAX];
 }
 
 /// A name in a folder has changed.
@@ -43,21 +35,6 @@ pub struct Touch {
     pub at: Time,
     /// A random number, which tells this change from one that a restored cluster has lost.
     pub mark: u64,
-}
-
-/// Asks what has changed below a folder.
-#[data]
-pub struct ListDriveChanges {
-    /// A shared folder, if it is not about one's own drive.
-    pub share: Option<ShareKey>,
-    /// The folder; the root when not given.
-    #[serde(default)]
-    pub path: DrivePath,
-    /// The `changes` of a listing, or the `next` of the changes before.
-    pub cursor: ChangeCursor,
-    /// Most changes wanted: 1 to 1,000, all of these when not given.
-    #[schemars(range(min = 1, max = LISTED_MAX))]
-    pub limit: Option<u16>,
 }
 
 /// Some changes.
@@ -77,7 +54,6 @@ pub struct DriveChanges {
 /// A path that has changed.
 #[data]
 pub struct DriveChange {
-    /// The path.
     pub path: DrivePath,
     /// What is there now; none if it is gone with all that was below it.
     pub entry: Option<DriveEntry>,
@@ -85,20 +61,35 @@ pub struct DriveChange {
     pub is_tree: bool,
 }
 
-impl Answer<ListDriveChanges> for Drive {
-    fn answer(&self, list: ListDriveChanges, cx: &Cx<'_>) -> Result<DriveChanges, DriveError> {
-        let (scope, limit) =
-            (DriveScope::open(list.share, Role::Viewer, cx)?, page_size(list.limit)?);
-        let folder = scope.find(&list.path, cx)?;
+#[handlers(changes)]
+impl Drive {
+    /// Asks what has changed below a folder.
+    #[query(3)]
+    fn list_drive_changes(
+        &self,
+        cx: &Context,
+        /// A shared folder, if it is not about one's own drive.
+        share: Option<ShareKey>,
+        /// The folder; the root when not given.
+        #[serde(default)]
+        path: DrivePath,
+        /// The `changes` of a listing, or the `next` of the changes before.
+        cursor: ChangeCursor,
+        /// Most changes wanted: 1 to 1,000, all of these when not given.
+        #[schemars(range(min = 1, max = LISTED_MAX))]
+        limit: Option<u16>,
+    ) -> Result<DriveChanges, DriveError> {
+        let (scope, limit) = (DriveScope::open(share, Role::Viewer, cx)?, page_size(limit)?);
+        let folder = scope.find(&path, cx)?;
         let Location { path, placed } =
             locate(folder.id, scope.root.id, cx).expect("it was found here");
         if !folder.is_folder() {
             return Err(DriveError::NotFolder);
         }
-        if list.cursor.offset < scope.since || !list.cursor.is_kept(cx) {
+        if cursor.offset < scope.since || !cursor.is_kept(cx) {
             return Err(DriveError::CursorExpired);
         }
-        if placed > list.cursor.offset {
+        if placed > cursor.offset {
             let change = DriveChange { entry: Some(scope.show(&folder, cx)), path, is_tree: true };
             let next = ChangeCursor::latest(cx);
             return Ok(DriveChanges {
@@ -109,7 +100,7 @@ impl Answer<ListDriveChanges> for Drive {
             });
         }
 
-        let (mut changes, mut next, mut bytes) = (Vec::<DriveChange>::new(), list.cursor, 0);
+        let (mut changes, mut next, mut bytes) = (Vec::<DriveChange>::new(), cursor, 0);
         let (mut folders, mut seen) = (BTreeMap::new(), BTreeMap::new());
         for (offset, touch) in cx.read::<ChangeLog>(Offset(next.offset.0 + 1), limit) {
             if bytes > PAGE_PATH_BYTES {
@@ -141,6 +132,27 @@ impl Answer<ListDriveChanges> for Drive {
             latest: Some(latest),
         })
     }
+
+    /// Asks whether a cursor is part of the drive's history. That tells an old cursor from one whose changes were lost when the
+    /// cluster was put back from a copy or a backup.
+    #[query(19)]
+    #[derive(Copy)]
+    fn check_drive_history(
+        &self,
+        cx: &Context,
+        /// A shared folder, if it is not about one's own drive.
+        share: Option<ShareKey>,
+        /// The cursor.
+        cursor: ChangeCursor,
+    ) -> Result<DriveHistory, DriveError> {
+        DriveScope::open(share, Role::Viewer, cx)?;
+        let before = cursor.offset.0.saturating_sub(1);
+        let row = cx.get::<Marks>(&(before - before % u64::from(ROW_MARKS)));
+        let is_known = cursor == ChangeCursor::default()
+            || cursor.is_kept(cx)
+            || row.is_some_and(|it| it.0.contains(&cursor.mark));
+        Ok(DriveHistory { is_known })
+    }
 }
 
 /// The channel `drive:USER`.
@@ -153,11 +165,11 @@ impl Channel for DriveChannel {
     const ABOUT: &'static str = "The names that change in the drive of a user.";
     const AUDIENCE: Audience = Audience::Owner;
     const VIEW: View = View::Shared;
-    type Kind = Drives;
+    type Kind = Drive;
     type Stream = ChangeLog;
     type Shown = Touch;
 
-    fn show(items: &[Touch], _: &mut Operating<'_>) -> Result<Vec<Touch>, Stop> {
+    async fn show(items: &[Touch], _: &RequestContext) -> Result<Vec<Touch>, Problem> {
         Ok(items.to_vec())
     }
 }
@@ -173,14 +185,9 @@ const ROW_MARKS: u16 = 500;
 /// Bits of a mark: what a number in JavaScript holds.
 const MARK_BITS: u32 = 53;
 
-/// The marks of changes that have left the log, by the offset before the first of them.
-pub(super) enum Marks {}
-
-impl Table for Marks {
-    const NAME: &'static str = "marks";
-    const TAG: u8 = 14;
-    type Key = u64;
-    type Row = ChangeMarks;
+tables! {
+    /// The marks of changes that have left the log, by the offset before the first of them.
+    14: pub(super) Marks "marks": u64 => ChangeMarks;
 }
 
 #[data]
@@ -200,17 +207,6 @@ pub struct ChangeCursor {
 /// The text is no cursor.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct NoChangeCursor;
-
-/// Asks whether a cursor is part of the drive's history. That tells an old cursor from one whose changes were lost when the
-/// cluster was put back from a copy or a backup.
-#[data]
-#[derive(Copy)]
-pub struct CheckDriveHistory {
-    /// A shared folder, if it is not about one's own drive.
-    pub share: Option<ShareKey>,
-    /// The cursor.
-    pub cursor: ChangeCursor,
-}
 
 /// What a drive knows of a cursor.
 #[data]
@@ -236,19 +232,6 @@ impl ChangeCursor {
 
     fn first_from(offset: Offset, cx: &Cx<'_>) -> Option<Self> {
         cx.read::<ChangeLog>(offset, 1).pop().map(|(offset, it)| Self { offset, mark: it.mark })
-    }
-}
-
-impl Answer<CheckDriveHistory> for Drive {
-    fn answer(&self, check: CheckDriveHistory, cx: &Cx<'_>) -> Result<DriveHistory, DriveError> {
-        let CheckDriveHistory { share, cursor } = check;
-        DriveScope::open(share, Role::Viewer, cx)?;
-        let before = cursor.offset.0.saturating_sub(1);
-        let row = cx.get::<Marks>(&(before - before % u64::from(ROW_MARKS)));
-        let is_known = cursor == ChangeCursor::default()
-            || cursor.is_kept(cx)
-            || row.is_some_and(|it| it.0.contains(&cursor.mark));
-        Ok(DriveHistory { is_known })
     }
 }
 

@@ -1,12 +1,16 @@
 //! Stored layouts of the drive of earlier releases, with their conversions. Nodes of release 4 still send these commands.
 
-use entity::{Offset, Time, data};
+use entity::builtin::prelude::*;
 
-use crate::drive::api::{
-    BlockHash, CommitDriveFiles, Committed, CommittedFile, CreateDriveFolder, DriveEntry,
-    DrivePath, EntryId, MoveDriveEntry, NewFile, PutFile, Revision, RevisionId, ShareKey, Touch,
+use crate::drive::changes::Touch;
+use crate::drive::content::BlockHash;
+use crate::drive::path::DrivePath;
+use crate::drive::sharing::ShareKey;
+use crate::drive::tree::{
+    CommitDriveFiles, Committed, CommittedFile, CreateDriveFolder, Entry, MoveDriveEntry, NewFile,
+    PutFile, Renamed,
 };
-use crate::drive::tree::{Entry, Renamed};
+use crate::drive::types::{DriveEntry, EntryId, Revision, RevisionId};
 
 base::old_layouts! {
     pub struct CommitDriveFilesV1 for CommitDriveFiles { files: Vec<NewFileV1> => list }

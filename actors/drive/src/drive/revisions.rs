@@ -3,19 +3,19 @@
 use std::time::Duration;
 
 use base::accounts::api::UserId;
-use entity::{
-    Answer, Handle, Id, Never, Offset, Operating, Operation, ProblemClass, Stop, Table, Time,
-    Upgrade, data,
-};
+use entity::builtin::prelude::*;
 
-use crate::drive::access::DriveScope;
-use crate::drive::api::{
-    BlockHash, ChangeLog, DriveEntry, DriveError, DriveId, DrivePath, EntryId, FileMode,
-    HISTORY_KEPT, REVISIONS_KEPT, REVISIONS_MAX, Revision, RevisionId, Role, ShareKey,
-};
+use crate::drive::access::{DriveScope, Role};
 use crate::drive::blocks::refer;
-use crate::drive::sharing::pin_if_announced;
-use crate::drive::tree::{Cx, Drive, DriveNode, Entry, child, locate, rows_of};
+use crate::drive::changes::ChangeLog;
+use crate::drive::content::BlockHash;
+use crate::drive::path::DrivePath;
+use crate::drive::sharing::{ShareKey, pin_if_announced};
+use crate::drive::tree::{Cx, Drive, DriveNode, Entry, FileMode, child, locate, rows_of};
+use crate::drive::types::{
+    DriveEntry, DriveError, DriveId, EntryId, HISTORY_KEPT, REVISIONS_KEPT, REVISIONS_MAX,
+    Revision, RevisionId,
+};
 use crate::drive::webdav::LockReach;
 
 const DAY: Duration = Duration::from_hours(24);
@@ -23,14 +23,9 @@ const DAY: Duration = Duration::from_hours(24);
 /// Effects of some twenty edits. Beyond them messages set the wake-ups, of which one command may have only 64.
 const BATCH_BYTES_MIN: usize = 8_000;
 
-/// The revisions of each file, with the current one.
-pub(super) enum Revisions {}
-
-impl Table for Revisions {
-    const NAME: &'static str = "revisions";
-    const TAG: u8 = 3;
-    type Key = (EntryId, Id);
-    type Row = StoredRevision;
+tables! {
+    /// The revisions of each file, with the current one.
+    3: pub(super) Revisions "revisions": (EntryId, Id) => StoredRevision;
 }
 
 /// A revision, and for how long it was the current one.
@@ -52,16 +47,6 @@ impl Upgrade<Revision> for StoredRevision {
     }
 }
 
-/// Asks for the revisions of a file. Each is kept for 7 days after it was replaced, the last of each day for 30, and a
-/// file has at most 100. A member gets none that was replaced before the file was shared with them.
-#[data]
-pub struct ListDriveRevisions {
-    /// A shared folder or file, if it is not about one's own drive.
-    pub share: Option<ShareKey>,
-    /// The file.
-    pub path: DrivePath,
-}
-
 /// The revisions of a file.
 #[data]
 pub struct DriveRevisions {
@@ -79,17 +64,6 @@ pub struct FindRevision {
     pub path: DrivePath,
     /// Which revision; the current one when not given.
     pub revision: Option<RevisionId>,
-}
-
-/// Makes the content of an earlier revision the current one, as a new revision.
-#[data]
-pub struct RestoreDriveRevision {
-    /// A shared folder or file, if it is not about one's own drive.
-    pub share: Option<ShareKey>,
-    /// The file.
-    pub path: DrivePath,
-    /// The earlier revision.
-    pub revision: RevisionId,
 }
 
 /// Removes the revisions of a file that are not kept any more. It comes daily while the file has earlier ones.
@@ -260,40 +234,53 @@ pub fn expired(stored: &[Time], now: Time) -> Vec<usize> {
     expired
 }
 
-impl Handle<ThinRevisions> for Drive {
-    fn handle(&mut self, thin: ThinRevisions, cx: &mut Cx<'_>) -> Result<(), Never> {
+#[handlers(revisions)]
+impl Drive {
+    #[command(14, frees_space)]
+    fn thin_revisions(&mut self, thin: ThinRevisions, cx: &mut Context) {
         if self.thin(thin.entry, cx) {
             cx.wake_at(cx.now() + DAY, &thin);
         }
-        Ok(())
     }
-}
 
-impl Handle<RestoreDriveRevision> for Drive {
-    fn handle(
+    /// Makes the content of an earlier revision the current one, as a new revision.
+    #[command(7)]
+    fn restore_drive_revision(
         &mut self,
-        it: RestoreDriveRevision,
-        cx: &mut Cx<'_>,
+        cx: &mut Context,
+        /// A shared folder or file, if it is not about one's own drive.
+        share: Option<ShareKey>,
+        /// The file.
+        path: DrivePath,
+        /// The earlier revision.
+        revision: RevisionId,
     ) -> Result<DriveEntry, DriveError> {
-        let scope = DriveScope::open(it.share, Role::Editor, cx)?;
-        let node = scope.find_editable(&it.path, cx)?;
-        let earlier = find_readable(&scope, &node, it.revision, cx)?;
-        self.check_locks(&scope, &it.path, LockReach::Content, &[], cx)?;
+        let scope = DriveScope::open(share, Role::Editor, cx)?;
+        let node = scope.find_editable(&path, cx)?;
+        let earlier = find_readable(&scope, &node, revision, cx)?;
+        self.check_locks(&scope, &path, LockReach::Content, &[], cx)?;
 
         let node = self.overwrite(&scope, node, FileWrite::of(earlier.content), cx)?;
         Ok(scope.show(&node, cx))
     }
-}
 
-impl Answer<ListDriveRevisions> for Drive {
-    fn answer(&self, list: ListDriveRevisions, cx: &Cx<'_>) -> Result<DriveRevisions, DriveError> {
-        let scope = DriveScope::open(list.share, Role::Viewer, cx)?;
-        Ok(DriveRevisions { items: readable(&scope, &scope.find(&list.path, cx)?, cx)? })
+    /// Asks for the revisions of a file. Each is kept for 7 days after it was replaced, the last of each day for 30, and a
+    /// file has at most 100. A member gets none that was replaced before the file was shared with them.
+    #[query(4)]
+    fn list_drive_revisions(
+        &self,
+        cx: &Context,
+        /// A shared folder or file, if it is not about one's own drive.
+        share: Option<ShareKey>,
+        /// The file.
+        path: DrivePath,
+    ) -> Result<DriveRevisions, DriveError> {
+        let scope = DriveScope::open(share, Role::Viewer, cx)?;
+        Ok(DriveRevisions { items: readable(&scope, &scope.find(&path, cx)?, cx)? })
     }
-}
 
-impl Answer<FindRevision> for Drive {
-    fn answer(&self, find: FindRevision, cx: &Cx<'_>) -> Result<DriveEntry, DriveError> {
+    #[query(5)]
+    fn find_revision(&self, find: FindRevision, cx: &Context) -> Result<DriveEntry, DriveError> {
         let scope = DriveScope::open(find.share, Role::Visitor, cx)?;
         let mut node = scope.find(&find.path, cx)?;
         let current = node.entry.file.ok_or(DriveError::NotFile)?.revision;
@@ -339,19 +326,15 @@ struct FileRevision {
     author: UserId,
 }
 
-impl Operation for ListFileRevisions {
-    type Reply = FileRevisions;
-
-    fn problems() -> Vec<ProblemClass> {
-        ListDriveRevisions::problems()
-    }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<FileRevisions, Stop> {
-        let list = ListDriveRevisions { share: self.share, path: self.path.clone() };
-        let revisions = list.run(cx)?.items.into_iter().map(|it| {
-            let Revision { revision, content, size, modified_at, created_at, author } = it;
-            FileRevision { revision, content, size, modified_at, stored_at: created_at, author }
-        });
-        Ok(FileRevisions { revisions: revisions.collect() })
-    }
+#[operation(errors(ListDriveRevisions::problems()))]
+async fn list_file_revisions(
+    request: &ListFileRevisions,
+    cx: &RequestContext,
+) -> Result<FileRevisions, Problem> {
+    let list = ListDriveRevisions { share: request.share, path: request.path.clone() };
+    let revisions = list.run(cx).await?.items.into_iter().map(|it| {
+        let Revision { revision, content, size, modified_at, created_at, author } = it;
+        FileRevision { revision, content, size, modified_at, stored_at: created_at, author }
+    });
+    Ok(FileRevisions { revisions: revisions.collect() })
 }

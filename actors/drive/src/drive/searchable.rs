@@ -3,45 +3,28 @@
 //! The index sees one row at a time, so each entry is labelled with the shares that it lies in. Labels follow a move or a
 //! new share page by page. They only narrow hits and counts: [`FindEntry`] decides who sees a hit.
 
+use entity::Gather;
+use entity::builtin::prelude::*;
 use entity::search::{Document, Readers, Related};
-use entity::{Answer, Gather, Handle, Never, Table, data};
 
-use crate::drive::access::DriveScope;
-use crate::drive::api::{DriveEntry, DriveError, DriveId, EntryId, LISTED_MAX, Role, ShareKey};
-use crate::drive::sharing::{Members, Shares};
+use crate::drive::access::{DriveScope, Role};
+use crate::drive::sharing::{Members, ShareKey, Shares};
 use crate::drive::trash::STEP_ENTRIES;
 use crate::drive::tree::{Cx, Drive, DriveNode, Entry, children, locate, rows_of};
+use crate::drive::types::{DriveEntry, DriveError, DriveId, EntryId, LISTED_MAX};
 
-/// Has a row once [`LabelShares`] has run.
-pub(super) enum Labelled {}
-
-impl Table for Labelled {
-    const NAME: &'static str = "labelled";
-    const TAG: u8 = 15;
-    type Key = ();
-    type Row = ();
-}
-
-/// Asks for an entry that is not in the trash, as its owner or as a member.
-#[data]
-#[derive(Copy)]
-pub struct FindEntry {
-    /// Which one.
-    pub entry: EntryId,
+tables! {
+    /// Has a row once [`LabelShares`] has run.
+    15: pub(super) Labelled "labelled": () => ();
 }
 
 /// An entry as the caller reaches it.
 #[data(version = 2)]
 pub struct FoundEntry {
-    /// The entry.
     pub entry: DriveEntry,
     /// The share at which its path begins; none for its owner.
     pub share: Option<ShareKey>,
 }
-
-/// Asks what others share with the owner of this drive.
-#[data]
-pub struct ReadableShares {}
 
 /// What others share with an account.
 #[data]
@@ -51,19 +34,6 @@ pub struct ShareIds {
     pub shares: Vec<EntryId>,
     /// Whether [`LabelShares`] is due.
     pub needs_labels: bool,
-}
-
-/// Has all that is shared with the owner of this drive labelled: older entries lack labels.
-#[data]
-pub struct LabelShares {}
-
-/// Renews the labels of an entry and of all below it.
-#[data]
-pub struct LabelEntries {
-    /// The entry.
-    pub entry: EntryId,
-    /// The last name in it that is done, at most 255 characters; none to begin with the entry itself.
-    pub after: Option<String>,
 }
 
 /// What lies below a folder in the trash stays in the index, and [`FindEntry`] hides it.
@@ -85,9 +55,13 @@ pub(super) fn document(
     })
 }
 
-impl Answer<FindEntry> for Drive {
-    fn answer(&self, find: FindEntry, cx: &Cx<'_>) -> Result<FoundEntry, DriveError> {
-        let node = DriveNode::get(find.entry, cx).ok_or(DriveError::Unknown)?;
+#[handlers(searchable)]
+impl Drive {
+    /// Asks for an entry that is not in the trash, as its owner or as a member.
+    #[query(17)]
+    #[derive(Copy)]
+    fn find_entry(&self, cx: &Context, entry: EntryId) -> Result<FoundEntry, DriveError> {
+        let node = DriveNode::get(entry, cx).ok_or(DriveError::Unknown)?;
         let shares = node.entry.shares.iter().map(|it| Some(ShareKey::of(cx.key().0, *it)));
         let found = [None].into_iter().chain(shares).find_map(|share| {
             let scope = DriveScope::open(share, Role::Viewer, cx).ok()?;
@@ -97,33 +71,33 @@ impl Answer<FindEntry> for Drive {
         });
         found.ok_or(DriveError::Unknown)
     }
-}
 
-impl Answer<ReadableShares> for Drive {
-    fn answer(&self, _: ReadableShares, cx: &Cx<'_>) -> Result<ShareIds, Never> {
+    /// Asks what others share with the owner of this drive.
+    #[query(20)]
+    fn readable_shares(&self, cx: &Context) -> ShareIds {
         let shares: Vec<_> = cx.scan_all::<Shares>(LISTED_MAX).iter().map(|it| it.0).collect();
         let needs_labels = !shares.is_empty() && cx.get::<Labelled>(&()).is_none();
-        Ok(ShareIds { shares, needs_labels })
+        ShareIds { shares, needs_labels }
     }
-}
 
-impl Gather for LabelShares {
-    fn gather(&mut self, _: Self) {}
-}
-
-impl Handle<LabelShares> for Drive {
-    fn handle(&mut self, _: LabelShares, cx: &mut Cx<'_>) -> Result<(), Never> {
+    /// Has all that is shared with the owner of this drive labelled: older entries lack labels.
+    #[command(32)]
+    fn label_shares(&mut self, cx: &mut Context) {
         for (entry, owner) in cx.scan_all::<Shares>(LISTED_MAX) {
             cx.put::<Labelled>(&(), &());
             cx.send(&DriveId(owner), &LabelEntries { entry, after: None });
         }
-        Ok(())
     }
-}
 
-impl Handle<LabelEntries> for Drive {
-    fn handle(&mut self, label: LabelEntries, cx: &mut Cx<'_>) -> Result<(), Never> {
-        let LabelEntries { entry, after } = label;
+    /// Renews the labels of an entry and of all below it.
+    #[command(31)]
+    fn label_entries(
+        &mut self,
+        cx: &mut Context,
+        entry: EntryId,
+        /// The last name in it that is done, at most 255 characters; none to begin with the entry itself.
+        after: Option<String>,
+    ) {
         let nodes = match after {
             Some(after) => children(entry, &after, STEP_ENTRIES, cx),
             None => DriveNode::get(entry, cx).into_iter().collect(),
@@ -134,8 +108,11 @@ impl Handle<LabelEntries> for Drive {
         for mut node in nodes {
             node.relabel(cx);
         }
-        Ok(())
     }
+}
+
+impl Gather for LabelShares {
+    fn gather(&mut self, _: Self) {}
 }
 
 impl DriveNode {

@@ -7,33 +7,33 @@ use std::str::FromStr;
 use base::accounts::api::{Password, PasswordError, PasswordHash, Profile, UserId};
 use base::page::{PageLimit, fill, page};
 use base::text::text;
+use entity::builtin::prelude::*;
 use entity::digest::sha256;
 use entity::sealing::Credentials;
-use entity::{
-    Answer, Handle, Id, Never, Offset, Operating, Operation, ProblemClass, Refusal, Stop, Table,
-    Time, data,
-};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use social::blocks::api::{BlockedError, check_blocked, hidden};
 use social::notifications::api::{InboxId, Notice, Notify};
 
-use crate::drive::access::DriveScope;
-use crate::drive::api::{
-    BlockHash, COMMITTED_MAX, ChangeLog, DriveError, DriveId, DrivePath, EntryId, LINKS_MAX,
-    MEMBERS_MAX, Revision, RevisionId, Role, open_drive,
-};
+use crate::drive::access::{DriveScope, Role, open_drive};
 use crate::drive::blocks::{check_batch, refer};
+use crate::drive::changes::ChangeLog;
+use crate::drive::content::BlockHash;
+use crate::drive::path::DrivePath;
 use crate::drive::tree::{Cx, Drive, DriveNode, ROOT, locate, rows_of};
+use crate::drive::types::{
+    COMMITTED_MAX, DriveError, DriveId, EntryId, LINKS_MAX, MEMBERS_MAX, Revision, RevisionId,
+};
 use crate::drive::webdav::LockReach;
 
-/// The members of each shared folder.
-pub(super) enum Members {}
-
-impl Table for Members {
-    const NAME: &'static str = "members";
-    const TAG: u8 = 8;
-    type Key = (EntryId, Id);
-    type Row = Member;
+tables! {
+    /// The members of each shared folder.
+    8: pub(super) Members "members": (EntryId, Id) => Member;
+    /// The folders of others that the owner of this drive is a member of, each with its owner.
+    9: pub(super) Shares "shares": EntryId => UserId;
+    /// The pinned revisions of each file, by the id of a member or the digest of a link. Each has a reference to its content.
+    16: pub(super) Pins "pins": (EntryId, Id) => Revision;
+    /// The files whose next content may be another document.
+    17: pub(super) Replaced "replaced": EntryId => ();
 }
 
 #[data]
@@ -42,16 +42,6 @@ pub(super) struct Member {
     pub(super) role: Role,
     /// The last change before they joined.
     pub(super) since: Offset,
-}
-
-/// The folders of others that the owner of this drive is a member of, each with its owner.
-pub(super) enum Shares {}
-
-impl Table for Shares {
-    const NAME: &'static str = "shares";
-    const TAG: u8 = 9;
-    type Key = EntryId;
-    type Row = UserId;
 }
 
 /// Shares a folder or a file with an account, which is notified, or changes its role.
@@ -65,31 +55,12 @@ pub struct ShareDriveFolder {
     pub role: Role,
 }
 
-/// Ends the access of a member at once. A repeat changes nothing.
-#[data]
-pub struct UnshareDriveFolder {
-    /// The folder or file.
-    pub path: DrivePath,
-    /// The member.
-    pub user: UserId,
-}
-
 /// Leaves a shared folder. A repeat changes nothing.
 #[data]
 #[derive(Copy)]
 pub(super) struct LeaveDriveShare {
     /// Which one.
     share: ShareKey,
-}
-
-/// Removes a member who has left, or whose account is deleted.
-#[data]
-#[derive(Copy)]
-pub struct ForgetMember {
-    /// The folder or file.
-    pub entry: EntryId,
-    /// The member.
-    pub user: UserId,
 }
 
 /// Notes that the owner of this drive is a member of a folder, or no longer.
@@ -100,13 +71,6 @@ pub struct NoteShare {
     pub entry: EntryId,
     /// Its owner; none when the membership has ended.
     pub owner: Option<UserId>,
-}
-
-/// Asks for the members of a folder or file of one's own.
-#[data]
-pub struct ListDriveMembers {
-    /// The folder or file.
-    pub path: DrivePath,
 }
 
 /// The members of a folder or file.
@@ -126,17 +90,6 @@ pub struct DriveMember {
     pub role: Role,
 }
 
-/// Asks for the folders and files that others share with the caller.
-#[data]
-#[derive(Copy)]
-pub struct PageShares {
-    /// The `next` of the page before.
-    pub cursor: Option<EntryId>,
-    /// Most folders wanted.
-    #[serde(default)]
-    pub limit: PageLimit,
-}
-
 /// Notes of shared folders. Their owners say whether they still hold.
 #[data]
 pub struct SharePage {
@@ -144,14 +97,6 @@ pub struct SharePage {
     pub shares: Vec<ShareKey>,
     /// Where to go on, when there are more.
     pub next: Option<EntryId>,
-}
-
-/// Asks for a shared folder.
-#[data]
-#[derive(Copy)]
-pub struct ReadShare {
-    /// Which one.
-    pub share: ShareKey,
 }
 
 /// A folder or file that another account shares with the caller.
@@ -183,62 +128,53 @@ pub(super) struct SharedFolders {
 #[serde(transparent)]
 pub(super) struct ListDriveShares(PageShares);
 
-impl Operation for ShareDriveFolder {
-    type Reply = ();
-
-    fn problems() -> Vec<ProblemClass> {
-        [DriveError::PROBLEMS, BlockedError::PROBLEMS, <Profile as entity::Query>::Error::PROBLEMS]
-            .concat()
-    }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<(), Stop> {
-        let own = DriveId(UserId(cx.account()?));
-        cx.ask(&self.user, &Profile {})??;
-        check_blocked(self.user, cx)?;
-        Ok(cx.call(&own, self)??)
-    }
+#[operation(errors(DriveError, BlockedError, <Profile as entity::Query>::Error::PROBLEMS))]
+async fn run_share_drive_folder(
+    request: &ShareDriveFolder,
+    cx: &RequestContext,
+) -> Result<(), Problem> {
+    let own = DriveId(UserId(cx.account()?));
+    cx.ask(&request.user, &Profile {}).await?;
+    check_blocked(request.user, cx).await?;
+    cx.call(&own, request).await
 }
 
-impl Operation for LeaveDriveShare {
-    type Reply = ();
-
-    fn problems() -> Vec<ProblemClass> {
-        Vec::new()
-    }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<(), Stop> {
-        let leave = ForgetMember { entry: self.share.entry, user: UserId(cx.account()?) };
-        Ok(cx.call(&DriveId(self.share.owner), &leave)??)
-    }
+#[operation]
+async fn leave_drive_share(request: &LeaveDriveShare, cx: &RequestContext) -> Result<(), Problem> {
+    let leave = ForgetMember { entry: request.share.entry, user: UserId(cx.account()?) };
+    cx.call(&DriveId(request.share.owner), &leave).await
 }
 
-impl Operation for ListDriveShares {
-    type Reply = SharedFolders;
-
-    fn problems() -> Vec<ProblemClass> {
-        Vec::new()
-    }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<SharedFolders, Stop> {
-        let own = DriveId(UserId(cx.account()?));
-        let (shares, next) = fill(self.0.cursor, self.0.limit, |cursor, limit| {
-            let SharePage { shares, next } = cx.ask(&own, &PageShares { cursor, limit })??;
-            let hidden = hidden(&shares.iter().map(|it| it.owner).collect(), cx)?;
-            let owners = cx.ask_many_recent(shares.iter().map(|it| (it.owner, Profile {})))?;
-            let shown = shares
-                .into_iter()
-                .zip(owners)
-                .filter(|(it, owner)| owner.is_ok() && !hidden.contains(&it.owner));
-            let found =
-                cx.ask_many(shown.map(|(share, _)| (DriveId(share.owner), ReadShare { share })))?;
-            Ok((found.into_iter().flatten().collect(), next))
-        })?;
-        Ok(SharedFolders { items: shares, next })
-    }
+#[operation]
+async fn list_drive_shares(
+    request: &ListDriveShares,
+    cx: &RequestContext,
+) -> Result<SharedFolders, Problem> {
+    let own = DriveId(UserId(cx.account()?));
+    let (shares, next) = fill(request.0.cursor, request.0.limit, async |cursor, limit| {
+        let SharePage { shares, next } = cx.ask(&own, &PageShares { cursor, limit }).await?;
+        let hidden = hidden(&shares.iter().map(|it| it.owner).collect(), cx).await?;
+        let owners = cx.ask_many_recent(shares.iter().map(|it| (it.owner, Profile {}))).await?;
+        let shown = shares
+            .into_iter()
+            .zip(owners)
+            .filter(|(it, owner)| owner.is_ok() && !hidden.contains(&it.owner));
+        let found = cx
+            .ask_many(shown.map(|(share, _)| (DriveId(share.owner), ReadShare { share })))
+            .await?;
+        Ok((found.into_iter().flatten().collect(), next))
+    })?;
+    Ok(SharedFolders { items: shares, next })
 }
 
-impl Handle<ShareDriveFolder> for Drive {
-    fn handle(&mut self, share: ShareDriveFolder, cx: &mut Cx<'_>) -> Result<(), DriveError> {
+#[handlers(sharing)]
+impl Drive {
+    #[command(18)]
+    fn share_drive_folder(
+        &mut self,
+        share: ShareDriveFolder,
+        cx: &mut Context,
+    ) -> Result<(), DriveError> {
         let (ShareDriveFolder { path, user, role }, owner) = (share, cx.key().0);
         let node = DriveScope::open(None, Role::Owner, cx)?.find_below(&path, cx)?;
         let before = cx.get::<Members>(&(node.id, user.0));
@@ -261,72 +197,245 @@ impl Handle<ShareDriveFolder> for Drive {
         }
         Ok(())
     }
-}
 
-impl Handle<UnshareDriveFolder> for Drive {
-    fn handle(&mut self, it: UnshareDriveFolder, cx: &mut Cx<'_>) -> Result<(), DriveError> {
-        let entry = DriveScope::open(None, Role::Owner, cx)?.find(&it.path, cx)?.id;
-        let Ok(()) = self.handle(ForgetMember { entry, user: it.user }, cx);
+    /// Ends the access of a member at once. A repeat changes nothing.
+    #[command(19, frees_space)]
+    fn unshare_drive_folder(
+        &mut self,
+        cx: &mut Context,
+        /// The folder or file.
+        path: DrivePath,
+        /// The member.
+        user: UserId,
+    ) -> Result<(), DriveError> {
+        let entry = DriveScope::open(None, Role::Owner, cx)?.find(&path, cx)?.id;
+        let Ok(()) = self.handle(ForgetMember { entry, user }, cx);
         Ok(())
     }
-}
 
-impl Handle<ForgetMember> for Drive {
-    fn handle(
+    /// Removes a member who has left, or whose account is deleted.
+    #[command(20, frees_space)]
+    #[derive(Copy)]
+    fn forget_member(
         &mut self,
-        ForgetMember { entry, user }: ForgetMember,
-        cx: &mut Cx<'_>,
-    ) -> Result<(), Never> {
+        cx: &mut Context,
+        /// The folder or file.
+        entry: EntryId,
+        /// The member.
+        user: UserId,
+    ) {
         if cx.get::<Members>(&(entry, user.0)).is_some() {
             remove_member(entry, user, cx);
             self.unpin((entry, user.0), cx);
             self.unlock_member(entry, user, cx);
             mark_shared(entry, cx);
         }
-        Ok(())
     }
-}
 
-impl Handle<NoteShare> for Drive {
-    fn handle(&mut self, note: NoteShare, cx: &mut Cx<'_>) -> Result<(), Never> {
+    #[command(21)]
+    fn note_share(&mut self, note: NoteShare, cx: &mut Context) {
         match note.owner {
             Some(owner) => cx.put::<Shares>(&note.entry, &owner),
             None => cx.remove::<Shares>(&note.entry),
         }
-        Ok(())
     }
-}
 
-impl Answer<ListDriveMembers> for Drive {
-    fn answer(&self, list: ListDriveMembers, cx: &Cx<'_>) -> Result<DriveMembers, DriveError> {
-        let entry = DriveScope::open(None, Role::Owner, cx)?.find(&list.path, cx)?.id;
+    /// Asks for the members of a folder or file of one's own.
+    #[query(10)]
+    fn list_drive_members(
+        &self,
+        cx: &Context,
+        /// The folder or file.
+        path: DrivePath,
+    ) -> Result<DriveMembers, DriveError> {
+        let entry = DriveScope::open(None, Role::Owner, cx)?.find(&path, cx)?.id;
         let members = rows_of::<Members>(entry, MEMBERS_MAX, cx).into_iter();
         let members = members.map(|(user, it)| DriveMember { user: UserId(user), role: it.role });
         Ok(DriveMembers { items: members.collect() })
     }
-}
 
-impl Answer<PageShares> for Drive {
-    fn answer(&self, list: PageShares, cx: &Cx<'_>) -> Result<SharePage, Never> {
-        let rows = cx
-            .scan_back::<Shares>(&list.cursor.unwrap_or(EntryId(Id::MAX)), list.limit.items() + 1);
-        let (rows, next) = page(rows, list.limit.items());
-        Ok(SharePage {
+    /// Asks for the folders and files that others share with the caller.
+    #[query(11)]
+    #[derive(Copy)]
+    fn page_shares(
+        &self,
+        cx: &Context,
+        /// The `next` of the page before.
+        cursor: Option<EntryId>,
+        /// Most folders wanted.
+        #[serde(default)]
+        limit: PageLimit,
+    ) -> SharePage {
+        let rows = cx.scan_back::<Shares>(&cursor.unwrap_or(EntryId(Id::MAX)), limit.items() + 1);
+        let (rows, next) = page(rows, limit.items());
+        SharePage {
             shares: rows.into_iter().map(|(entry, owner)| ShareKey::of(owner, entry)).collect(),
             next,
-        })
+        }
     }
-}
 
-impl Answer<ReadShare> for Drive {
-    fn answer(
-        &self,
-        ReadShare { share }: ReadShare,
-        cx: &Cx<'_>,
-    ) -> Result<SharedFolder, DriveError> {
+    /// Asks for a shared folder.
+    #[query(12)]
+    #[derive(Copy)]
+    fn read_share(&self, cx: &Context, share: ShareKey) -> Result<SharedFolder, DriveError> {
         let DriveScope { root, role, .. } = DriveScope::open(Some(share), Role::Viewer, cx)?;
         let is_file = !root.is_folder();
         Ok(SharedFolder { share, owner: share.owner, name: root.entry.name, role, is_file })
+    }
+
+    /// Adds a link.
+    #[command(22)]
+    #[data(secret)]
+    fn add_link(
+        &mut self,
+        cx: &mut Context,
+        /// The file or folder.
+        path: DrivePath,
+        /// Its secret.
+        link: Id,
+        /// What guards it.
+        secrets: LinkSecrets,
+    ) -> Result<DriveLink, DriveError> {
+        let entry = DriveScope::open(None, Role::Owner, cx)?.find_below(&path, cx)?.id;
+        if secrets.expires_at.is_some_and(|it| it <= cx.now()) {
+            return Err(DriveError::Expiry);
+        }
+        if rows_of::<Links>(entry, LINKS_MAX, cx).len() == LINKS_MAX {
+            return Err(DriveError::LinksFull);
+        }
+
+        let mut row = StoredLink::from(secrets.clone());
+        let key = Links::conceal_key((entry, link), &mut row);
+        cx.put::<Links>(&key, &row);
+        mark_shared(entry, cx);
+        Ok(secrets.show(ShareKey { link: Some(link), ..ShareKey::of(cx.key().0, entry) }))
+    }
+
+    /// Deletes a link of one's own: it stops working at once. A repeat changes nothing.
+    #[command(23, frees_space)]
+    #[derive(Copy)]
+    fn delete_drive_link(
+        &mut self,
+        cx: &mut Context,
+        /// Which one.
+        share: ShareKey,
+    ) {
+        if let Some(link) = share.link {
+            let keys = link_keys(share.entry, cx);
+            for digest in [link, digest_of(link)].into_iter().filter(|it| keys.contains_key(it)) {
+                self.unpin((share.entry, digest), cx);
+            }
+            cx.remove::<Links>(&(share.entry, link));
+            cx.remove::<Links>(&(share.entry, digest_of(link)));
+            mark_shared(share.entry, cx);
+        }
+    }
+
+    /// Asks for the links to a file or folder of one's own.
+    #[query(13)]
+    fn list_drive_links(
+        &self,
+        cx: &Context,
+        /// The file or folder.
+        path: DrivePath,
+    ) -> Result<DriveLinks, DriveError> {
+        let entry = DriveScope::open(None, Role::Owner, cx)?.find(&path, cx)?.id;
+        let links = rows_of::<Links>(entry, LINKS_MAX, cx).into_iter();
+        let show = |(id, row): (Id, StoredLink)| DriveLink {
+            share: row.key((entry, id), cx),
+            has_password: row.password.is_some(),
+            expires_at: row.expires_at,
+        };
+        let mut links: Vec<_> = links.map(show).collect();
+        links.sort_by_key(|it| it.share.link);
+        Ok(DriveLinks { items: links })
+    }
+
+    /// Asks what guards a link that has not expired.
+    #[query(14)]
+    #[derive(Copy)]
+    fn read_link_secrets(
+        &self,
+        cx: &Context,
+        /// The link.
+        share: ShareKey,
+    ) -> Result<LinkSecrets, DriveError> {
+        find(share, cx)
+    }
+
+    /// Announces that the next content of some files may be another document. The write that brings it pins their links and
+    /// members to the revision before, and notifies the owner. A repeat changes nothing.
+    #[command(34)]
+    #[data(release = 5)]
+    fn pin_drive_files(
+        &mut self,
+        cx: &mut Context,
+        /// A shared folder, if it is not about one's own drive.
+        share: Option<ShareKey>,
+        /// At most 100.
+        entries: Vec<EntryId>,
+    ) -> Result<(), DriveError> {
+        check_batch(entries.len(), COMMITTED_MAX)?;
+        let scope = DriveScope::open(share, Role::Editor, cx)?;
+        for entry in entries {
+            let path = locate(entry, scope.root.id, cx).ok_or(DriveError::Changed)?.path;
+            let node = scope.find_editable(&path, cx)?;
+            self.check_locks(&scope, &path, LockReach::Content, &[], cx)?;
+            node.entry.file.ok_or(DriveError::NotFile)?;
+            cx.put::<Replaced>(&entry, &());
+        }
+        Ok(())
+    }
+
+    /// Lets a pinned link or member have the current revision of one's own file, and later ones. A repeat changes nothing.
+    #[command(35)]
+    #[data(release = 5)]
+    fn delete_drive_pin(
+        &mut self,
+        cx: &mut Context,
+        /// The file.
+        path: DrivePath,
+        /// The pin.
+        pin: Id,
+        /// Refuses unless this is the current revision.
+        base: RevisionId,
+    ) -> Result<(), DriveError> {
+        let node = DriveScope::open(None, Role::Owner, cx)?.find(&path, cx)?;
+        let (key, current) = ((node.id, pin), node.entry.file.ok_or(DriveError::NotFile)?);
+        if cx.get::<Pins>(&key).is_none() {
+            return Ok(());
+        }
+        if current.revision != base {
+            return Err(DriveError::Changed);
+        }
+
+        self.unpin(key, cx);
+        // The owner has confirmed this revision, and none of those in between.
+        if let Some(member) = cx.get::<Members>(&key) {
+            let since = cx.last::<ChangeLog>();
+            cx.put::<Members>(&key, &Member { since, ..member });
+        }
+        Ok(())
+    }
+
+    /// Asks for the links and members of one's own file that are pinned to a revision.
+    #[query(21)]
+    #[data(release = 5)]
+    fn list_drive_pins(
+        &self,
+        cx: &Context,
+        /// The file.
+        path: DrivePath,
+    ) -> Result<DrivePins, DriveError> {
+        let entry = DriveScope::open(None, Role::Owner, cx)?.find(&path, cx)?.id;
+        let links = link_keys(entry, cx);
+        let show = |(pin, file)| {
+            let share = links.get(&pin).copied();
+            DrivePin { pin, share, user: share.is_none().then_some(UserId(pin)), file }
+        };
+        Ok(DrivePins {
+            items: rows_of::<Pins>(entry, PINS_MAX, cx).into_iter().map(show).collect(),
+        })
     }
 }
 
@@ -486,17 +595,6 @@ pub(super) struct CreateDriveLink {
     expires_at: Option<Time>,
 }
 
-/// Adds a link.
-#[data(secret)]
-pub struct AddLink {
-    /// The file or folder.
-    pub path: DrivePath,
-    /// Its secret.
-    pub link: Id,
-    /// What guards it.
-    pub secrets: LinkSecrets,
-}
-
 /// A link.
 #[data]
 pub struct DriveLink {
@@ -508,26 +606,11 @@ pub struct DriveLink {
     pub expires_at: Option<Time>,
 }
 
-/// Asks for the links to a file or folder of one's own.
-#[data]
-pub struct ListDriveLinks {
-    /// The file or folder.
-    pub path: DrivePath,
-}
-
 /// The links to a file or folder.
 #[data]
 pub struct DriveLinks {
     /// At most 100.
     pub items: Vec<DriveLink>,
-}
-
-/// Deletes a link of one's own: it stops working at once. A repeat changes nothing.
-#[data]
-#[derive(Copy)]
-pub struct DeleteDriveLink {
-    /// Which one.
-    pub share: ShareKey,
 }
 
 /// Exchanges the password of a link for a `share` that works without it.
@@ -539,107 +622,33 @@ pub(super) struct UnlockDriveLink {
     password: Password,
 }
 
-/// Asks what guards a link that has not expired.
-#[data]
-#[derive(Copy)]
-pub struct ReadLinkSecrets {
-    /// The link.
-    pub share: ShareKey,
+#[operation(errors(DriveError, PasswordError))]
+async fn create_drive_link(
+    request: &CreateDriveLink,
+    cx: &RequestContext,
+) -> Result<DriveLink, Problem> {
+    let own = DriveId(UserId(cx.account()?));
+    request.password.as_ref().map(Password::check).transpose()?;
+    let password = request.password.as_ref().map(|it| it.hash(cx).await).transpose()?;
+    let secret = cx.secret().await?;
+    let [link, proof] = [0, 1].map(|at| Id(u128::from_be_bytes(secret.as_chunks().0[at])));
+    let secrets = LinkSecrets { password, proof, expires_at: request.expires_at };
+    cx.call(&own, &AddLink { path: request.path.clone(), link, secrets }).await
 }
 
-impl Operation for CreateDriveLink {
-    type Reply = DriveLink;
-
-    fn problems() -> Vec<ProblemClass> {
-        [DriveError::PROBLEMS, PasswordError::PROBLEMS].concat()
+#[operation(errors(DriveError))]
+async fn unlock_drive_link(
+    request: &UnlockDriveLink,
+    cx: &RequestContext,
+) -> Result<DriveLink, Problem> {
+    let drive = open_drive(Some(request.share), cx).await?;
+    let secrets = cx.ask(&drive, &ReadLinkSecrets { share: request.share }).await?;
+    if let Some(hash) = &secrets.password
+        && !request.password.matches(hash, cx).await?
+    {
+        return Err(DriveError::LinkPassword.into());
     }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<DriveLink, Stop> {
-        let own = DriveId(UserId(cx.account()?));
-        self.password.as_ref().map(Password::check).transpose()?;
-        let password = self.password.as_ref().map(|it| it.hash(cx)).transpose()?;
-        let secret = cx.secret()?;
-        let [link, proof] = [0, 1].map(|at| Id(u128::from_be_bytes(secret.as_chunks().0[at])));
-        let secrets = LinkSecrets { password, proof, expires_at: self.expires_at };
-        Ok(cx.call(&own, &AddLink { path: self.path.clone(), link, secrets })??)
-    }
-}
-
-impl Operation for UnlockDriveLink {
-    type Reply = DriveLink;
-
-    fn problems() -> Vec<ProblemClass> {
-        DriveError::PROBLEMS.to_vec()
-    }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<DriveLink, Stop> {
-        let drive = open_drive(Some(self.share), cx)?;
-        let secrets = cx.ask(&drive, &ReadLinkSecrets { share: self.share })??;
-        if let Some(hash) = &secrets.password
-            && !self.password.matches(hash, cx)?
-        {
-            return Err(DriveError::LinkPassword.into());
-        }
-        Ok(secrets.show(ShareKey { proof: Some(secrets.proof), ..self.share }))
-    }
-}
-
-impl Handle<AddLink> for Drive {
-    fn handle(&mut self, add: AddLink, cx: &mut Cx<'_>) -> Result<DriveLink, DriveError> {
-        let entry = DriveScope::open(None, Role::Owner, cx)?.find_below(&add.path, cx)?.id;
-        if add.secrets.expires_at.is_some_and(|it| it <= cx.now()) {
-            return Err(DriveError::Expiry);
-        }
-        if rows_of::<Links>(entry, LINKS_MAX, cx).len() == LINKS_MAX {
-            return Err(DriveError::LinksFull);
-        }
-
-        let mut row = StoredLink::from(add.secrets.clone());
-        let key = Links::conceal_key((entry, add.link), &mut row);
-        cx.put::<Links>(&key, &row);
-        mark_shared(entry, cx);
-        Ok(add.secrets.show(ShareKey { link: Some(add.link), ..ShareKey::of(cx.key().0, entry) }))
-    }
-}
-
-impl Handle<DeleteDriveLink> for Drive {
-    fn handle(
-        &mut self,
-        DeleteDriveLink { share }: DeleteDriveLink,
-        cx: &mut Cx<'_>,
-    ) -> Result<(), Never> {
-        if let Some(link) = share.link {
-            let keys = link_keys(share.entry, cx);
-            for digest in [link, digest_of(link)].into_iter().filter(|it| keys.contains_key(it)) {
-                self.unpin((share.entry, digest), cx);
-            }
-            cx.remove::<Links>(&(share.entry, link));
-            cx.remove::<Links>(&(share.entry, digest_of(link)));
-            mark_shared(share.entry, cx);
-        }
-        Ok(())
-    }
-}
-
-impl Answer<ListDriveLinks> for Drive {
-    fn answer(&self, list: ListDriveLinks, cx: &Cx<'_>) -> Result<DriveLinks, DriveError> {
-        let entry = DriveScope::open(None, Role::Owner, cx)?.find(&list.path, cx)?.id;
-        let links = rows_of::<Links>(entry, LINKS_MAX, cx).into_iter();
-        let show = |(id, row): (Id, StoredLink)| DriveLink {
-            share: row.key((entry, id), cx),
-            has_password: row.password.is_some(),
-            expires_at: row.expires_at,
-        };
-        let mut links: Vec<_> = links.map(show).collect();
-        links.sort_by_key(|it| it.share.link);
-        Ok(DriveLinks { items: links })
-    }
-}
-
-impl Answer<ReadLinkSecrets> for Drive {
-    fn answer(&self, read: ReadLinkSecrets, cx: &Cx<'_>) -> Result<LinkSecrets, DriveError> {
-        find(read.share, cx)
-    }
+    Ok(secrets.show(ShareKey { proof: Some(secrets.proof), ..request.share }))
 }
 
 impl LinkSecrets {
@@ -708,43 +717,6 @@ const BATCH_BYTES_MAX: usize = 250_000;
 /// Longest link of a notification, in bytes.
 const NOTICE_LINK_BYTES_MAX: usize = 300;
 
-/// The pinned revisions of each file, by the id of a member or the digest of a link. Each has a reference to its content.
-pub(super) enum Pins {}
-
-impl Table for Pins {
-    const NAME: &'static str = "pins";
-    const TAG: u8 = 16;
-    type Key = (EntryId, Id);
-    type Row = Revision;
-}
-
-/// The files whose next content may be another document.
-pub(super) enum Replaced {}
-
-impl Table for Replaced {
-    const NAME: &'static str = "replaced";
-    const TAG: u8 = 17;
-    type Key = EntryId;
-    type Row = ();
-}
-
-/// Announces that the next content of some files may be another document. The write that brings it pins their links and
-/// members to the revision before, and notifies the owner. A repeat changes nothing.
-#[data(release = 5)]
-pub struct PinDriveFiles {
-    /// A shared folder, if it is not about one's own drive.
-    pub share: Option<ShareKey>,
-    /// At most 100.
-    pub entries: Vec<EntryId>,
-}
-
-/// Asks for the links and members of one's own file that are pinned to a revision.
-#[data(release = 5)]
-pub struct ListDrivePins {
-    /// The file.
-    pub path: DrivePath,
-}
-
 /// The pins of a file.
 #[data]
 pub struct DrivePins {
@@ -764,67 +736,6 @@ pub struct DrivePin {
     pub user: Option<UserId>,
     /// What they get.
     pub file: Revision,
-}
-
-/// Lets a pinned link or member have the current revision of one's own file, and later ones. A repeat changes nothing.
-#[data(release = 5)]
-pub struct DeleteDrivePin {
-    /// The file.
-    pub path: DrivePath,
-    /// The pin.
-    pub pin: Id,
-    /// Refuses unless this is the current revision.
-    pub base: RevisionId,
-}
-
-impl Handle<PinDriveFiles> for Drive {
-    fn handle(&mut self, it: PinDriveFiles, cx: &mut Cx<'_>) -> Result<(), DriveError> {
-        check_batch(it.entries.len(), COMMITTED_MAX)?;
-        let scope = DriveScope::open(it.share, Role::Editor, cx)?;
-        for entry in it.entries {
-            let path = locate(entry, scope.root.id, cx).ok_or(DriveError::Changed)?.path;
-            let node = scope.find_editable(&path, cx)?;
-            self.check_locks(&scope, &path, LockReach::Content, &[], cx)?;
-            node.entry.file.ok_or(DriveError::NotFile)?;
-            cx.put::<Replaced>(&entry, &());
-        }
-        Ok(())
-    }
-}
-
-impl Handle<DeleteDrivePin> for Drive {
-    fn handle(&mut self, it: DeleteDrivePin, cx: &mut Cx<'_>) -> Result<(), DriveError> {
-        let node = DriveScope::open(None, Role::Owner, cx)?.find(&it.path, cx)?;
-        let (key, current) = ((node.id, it.pin), node.entry.file.ok_or(DriveError::NotFile)?);
-        if cx.get::<Pins>(&key).is_none() {
-            return Ok(());
-        }
-        if current.revision != it.base {
-            return Err(DriveError::Changed);
-        }
-
-        self.unpin(key, cx);
-        // The owner has confirmed this revision, and none of those in between.
-        if let Some(member) = cx.get::<Members>(&key) {
-            let since = cx.last::<ChangeLog>();
-            cx.put::<Members>(&key, &Member { since, ..member });
-        }
-        Ok(())
-    }
-}
-
-impl Answer<ListDrivePins> for Drive {
-    fn answer(&self, list: ListDrivePins, cx: &Cx<'_>) -> Result<DrivePins, DriveError> {
-        let entry = DriveScope::open(None, Role::Owner, cx)?.find(&list.path, cx)?.id;
-        let links = link_keys(entry, cx);
-        let show = |(pin, file)| {
-            let share = links.get(&pin).copied();
-            DrivePin { pin, share, user: share.is_none().then_some(UserId(pin)), file }
-        };
-        Ok(DrivePins {
-            items: rows_of::<Pins>(entry, PINS_MAX, cx).into_iter().map(show).collect(),
-        })
-    }
 }
 
 impl Drive {

@@ -4,21 +4,21 @@ use std::cell::LazyCell;
 use std::iter::successors;
 
 use base::page::{PageLimit, page};
+use entity::builtin::prelude::*;
 use entity::transaction::Order;
-use entity::{Answer, Handle, Id, Never, Offset, Table, Time, data};
 
-use crate::drive::access::DriveScope;
-use crate::drive::api::{
-    ChangeCursor, ChangeLog, DEPTH_MAX, DriveEntry, DriveError, DrivePath, EntryId, FileMode,
-    HISTORY_KEPT, ListDriveChanges, REVISIONS_MAX, RevisionId, Role, ShareKey, fold,
-};
+use crate::drive::access::{DriveScope, Role};
 use crate::drive::blocks::STEP_BYTES;
-use crate::drive::changes::Touch;
+use crate::drive::changes::{ChangeCursor, ChangeLog, ListDriveChanges, Touch};
+use crate::drive::path::{DEPTH_MAX, DrivePath, fold};
 use crate::drive::revisions::Revisions;
-use crate::drive::sharing::unshare;
+use crate::drive::sharing::{ShareKey, unshare};
 use crate::drive::tree::{
-    Cx, Drive, DriveNode, Entries, Location, Names, ROOT, child, children, free_copy, locate,
-    rows_of,
+    Cx, Drive, DriveNode, Entries, FileMode, Location, Names, ROOT, child, children, free_copy,
+    locate, rows_of,
+};
+use crate::drive::types::{
+    DriveEntry, DriveError, EntryId, HISTORY_KEPT, REVISIONS_MAX, RevisionId,
 };
 use crate::drive::webdav::{LockReach, Properties};
 
@@ -28,14 +28,9 @@ pub(super) const STEP_ENTRIES: usize = 50;
 /// Most changes after a deletion in which a restore traces the moves of a shared folder: one page of the log.
 const TRACED_MAX: usize = 1_000;
 
-/// Deleted entries, oldest first.
-pub(super) enum Trash {}
-
-impl Table for Trash {
-    const NAME: &'static str = "trash";
-    const TAG: u8 = 7;
-    type Key = Id;
-    type Row = TrashItem;
+tables! {
+    /// Deleted entries, oldest first.
+    7: pub(super) Trash "trash": Id => TrashItem;
 }
 
 /// A deleted file, or a deleted folder with all that was in it.
@@ -51,30 +46,6 @@ pub struct TrashItem {
     pub size: Option<u64>,
     /// When it was deleted. It goes for good 30 days later.
     pub deleted_at: Time,
-}
-
-/// Moves a file or folder into the trash of the drive's owner.
-#[data]
-pub struct DeleteDriveEntry {
-    /// A shared folder, if it is not about one's own drive.
-    pub share: Option<ShareKey>,
-    /// Where it is.
-    pub path: DrivePath,
-    /// Refuses unless it is a file with this revision.
-    pub base: Option<RevisionId>,
-    /// Refuses unless it is a folder in which nothing has changed since this cursor of changes.
-    pub since: Option<ChangeCursor>,
-}
-
-/// Asks for the trash, the latest first.
-#[data]
-#[derive(Copy)]
-pub struct ListDriveTrash {
-    /// The `next` of the page before.
-    pub cursor: Option<Id>,
-    /// Most items wanted.
-    #[serde(default)]
-    pub limit: PageLimit,
 }
 
 /// A page of the trash.
@@ -102,20 +73,6 @@ pub struct PurgeDriveTrash {
     pub item: Id,
 }
 
-/// Deletes all items of the trash for good.
-#[data]
-pub struct EmptyDriveTrash {}
-
-/// Deletes a range of the trash for good, page by page.
-#[data]
-#[derive(Copy)]
-pub struct ExpireTrash {
-    /// The first item.
-    pub from: Id,
-    /// Behind the last item.
-    pub to: Id,
-}
-
 /// Removes what is in a folder that is gone, page by page.
 #[data]
 pub struct Purge {
@@ -125,9 +82,22 @@ pub struct Purge {
     pub after: String,
 }
 
-impl Handle<DeleteDriveEntry> for Drive {
-    fn handle(&mut self, delete: DeleteDriveEntry, cx: &mut Cx<'_>) -> Result<(), DriveError> {
-        let DeleteDriveEntry { share, path, base, since } = delete;
+#[handlers(trash)]
+impl Drive {
+    /// Moves a file or folder into the trash of the drive's owner.
+    #[command(8, frees_space)]
+    fn delete_drive_entry(
+        &mut self,
+        cx: &mut Context,
+        /// A shared folder, if it is not about one's own drive.
+        share: Option<ShareKey>,
+        /// Where it is.
+        path: DrivePath,
+        /// Refuses unless it is a file with this revision.
+        base: Option<RevisionId>,
+        /// Refuses unless it is a folder in which nothing has changed since this cursor of changes.
+        since: Option<ChangeCursor>,
+    ) -> Result<(), DriveError> {
         let scope = DriveScope::open(share, Role::Editor, cx)?;
         let file = scope.find_below(&path, cx)?.entry.file;
         let has_changed = |cursor| {
@@ -141,6 +111,106 @@ impl Handle<DeleteDriveEntry> for Drive {
             return Err(DriveError::Changed);
         }
         self.delete(&scope, &path, &[], cx)
+    }
+
+    #[command(9)]
+    fn restore_drive_trash(
+        &mut self,
+        it: RestoreDriveTrash,
+        cx: &mut Context,
+    ) -> Result<DriveEntry, DriveError> {
+        let scope = DriveScope::open(None, Role::Owner, cx)?;
+        let TrashItem { entry, path, .. } =
+            cx.get::<Trash>(&it.item).ok_or(DriveError::TrashUnknown)?;
+        let mut node = DriveNode::get(entry, cx).expect("the trash keeps its entries");
+        let own = own_folder(&node, &path, cx);
+        if own.as_ref().is_none_or(|it| it.placed > node.entry.placed) {
+            // The mode of a folder on its old path may have been all that kept it private.
+            let usual = if node.is_folder() { 0o700 } else { 0o600 };
+            node.entry.mode =
+                Some(FileMode::new(node.entry.mode.map_or(usual, FileMode::bits) & 0o700));
+        }
+        let mut path = match own {
+            Some(folder) => folder.path.child(&node.entry.name),
+            None => beside_later_share(&node, &path, cx).unwrap_or(path),
+        };
+        let folder = scope.root.make_folders(&path.split().ok_or(DriveError::Root)?.0, cx)?.id;
+        if child(folder, &node.entry.name, cx).is_some() {
+            path = free_copy(folder, &path, |_| false, cx)?;
+        }
+        self.check_locks(&scope, &path, LockReach::Name, &[], cx)?;
+
+        cx.remove::<Trash>(&it.item);
+        node.attach(folder, path.names().next_back().expect("it is not the root"), cx)?;
+        Ok(scope.show(&node, cx))
+    }
+
+    #[command(10, frees_space)]
+    fn purge_drive_trash(&mut self, purge: PurgeDriveTrash, cx: &mut Context) {
+        if let Some(item) = cx.get::<Trash>(&purge.item) {
+            cx.remove::<Trash>(&purge.item);
+            self.purge(&DriveNode::get(item.entry, cx).expect("the trash keeps its entries"), cx);
+        }
+    }
+
+    /// Deletes all items of the trash for good.
+    #[command(11, frees_space)]
+    fn empty_drive_trash(&mut self, cx: &mut Context) -> Result<(), Never> {
+        let to = cx.id();
+        self.handle(ExpireTrash { from: Id::MIN, to }, cx)
+    }
+
+    /// Deletes a range of the trash for good, page by page.
+    #[command(12, frees_space)]
+    #[derive(Copy)]
+    fn expire_trash(
+        &mut self,
+        cx: &mut Context,
+        /// The first item.
+        from: Id,
+        /// Behind the last item.
+        to: Id,
+    ) -> Result<(), Never> {
+        // A command that lacks rows runs again, with a later `to`. A range that ended there would never be fetched.
+        let items = cx.scan_range::<Trash>((&from, &Id::MAX), Order::Up, STEP_ENTRIES + 1);
+        for (at, (item, _)) in items.into_iter().take_while(|it| it.0 < to).enumerate() {
+            if at == STEP_ENTRIES || cx.effects_bytes() > STEP_BYTES {
+                cx.wake_at(cx.now(), &ExpireTrash { from: item, to });
+                break;
+            }
+            self.handle(PurgeDriveTrash { item }, cx)?;
+        }
+        Ok(())
+    }
+
+    #[command(13, frees_space)]
+    fn handle_purge(&mut self, Purge { folder, mut after }: Purge, cx: &mut Context) {
+        for (at, node) in children(folder, &after, STEP_ENTRIES + 1, cx).into_iter().enumerate() {
+            if at == STEP_ENTRIES || cx.effects_bytes() > STEP_BYTES {
+                cx.wake_at(cx.now(), &Purge { folder, after });
+                break;
+            }
+            cx.remove::<Names>(&(folder, fold(&node.entry.name)));
+            self.purge(&node, cx);
+            after = node.entry.name;
+        }
+    }
+
+    /// Asks for the trash, the latest first.
+    #[query(6)]
+    #[derive(Copy)]
+    fn list_drive_trash(
+        &self,
+        cx: &Context,
+        /// The `next` of the page before.
+        cursor: Option<Id>,
+        /// Most items wanted.
+        #[serde(default)]
+        limit: PageLimit,
+    ) -> TrashPage {
+        let rows = cx.scan_back::<Trash>(&cursor.unwrap_or(Id::MAX), limit.items() + 1);
+        let (rows, next) = page(rows, limit.items());
+        TrashPage { items: rows.into_iter().map(|it| it.1).collect(), next }
     }
 }
 
@@ -181,35 +251,6 @@ impl Drive {
             cx.remove::<Revisions>(&(*id, revision));
             self.release(row.file.content, cx);
         }
-    }
-}
-
-impl Handle<RestoreDriveTrash> for Drive {
-    fn handle(&mut self, it: RestoreDriveTrash, cx: &mut Cx<'_>) -> Result<DriveEntry, DriveError> {
-        let scope = DriveScope::open(None, Role::Owner, cx)?;
-        let TrashItem { entry, path, .. } =
-            cx.get::<Trash>(&it.item).ok_or(DriveError::TrashUnknown)?;
-        let mut node = DriveNode::get(entry, cx).expect("the trash keeps its entries");
-        let own = own_folder(&node, &path, cx);
-        if own.as_ref().is_none_or(|it| it.placed > node.entry.placed) {
-            // The mode of a folder on its old path may have been all that kept it private.
-            let usual = if node.is_folder() { 0o700 } else { 0o600 };
-            node.entry.mode =
-                Some(FileMode::new(node.entry.mode.map_or(usual, FileMode::bits) & 0o700));
-        }
-        let mut path = match own {
-            Some(folder) => folder.path.child(&node.entry.name),
-            None => beside_later_share(&node, &path, cx).unwrap_or(path),
-        };
-        let folder = scope.root.make_folders(&path.split().ok_or(DriveError::Root)?.0, cx)?.id;
-        if child(folder, &node.entry.name, cx).is_some() {
-            path = free_copy(folder, &path, |_| false, cx)?;
-        }
-        self.check_locks(&scope, &path, LockReach::Name, &[], cx)?;
-
-        cx.remove::<Trash>(&it.item);
-        node.attach(folder, path.names().next_back().expect("it is not the root"), cx)?;
-        Ok(scope.show(&node, cx))
     }
 }
 
@@ -263,63 +304,4 @@ fn beside_later_share(item: &DriveNode, path: &DrivePath, cx: &Cx<'_>) -> Option
         above = above.child(name);
     }
     None
-}
-
-impl Handle<PurgeDriveTrash> for Drive {
-    fn handle(&mut self, purge: PurgeDriveTrash, cx: &mut Cx<'_>) -> Result<(), Never> {
-        if let Some(item) = cx.get::<Trash>(&purge.item) {
-            cx.remove::<Trash>(&purge.item);
-            self.purge(&DriveNode::get(item.entry, cx).expect("the trash keeps its entries"), cx);
-        }
-        Ok(())
-    }
-}
-
-impl Handle<EmptyDriveTrash> for Drive {
-    fn handle(&mut self, _: EmptyDriveTrash, cx: &mut Cx<'_>) -> Result<(), Never> {
-        let to = cx.id();
-        self.handle(ExpireTrash { from: Id::MIN, to }, cx)
-    }
-}
-
-impl Handle<ExpireTrash> for Drive {
-    fn handle(
-        &mut self,
-        ExpireTrash { from, to }: ExpireTrash,
-        cx: &mut Cx<'_>,
-    ) -> Result<(), Never> {
-        // A command that lacks rows runs again, with a later `to`. A range that ended there would never be fetched.
-        let items = cx.scan_range::<Trash>((&from, &Id::MAX), Order::Up, STEP_ENTRIES + 1);
-        for (at, (item, _)) in items.into_iter().take_while(|it| it.0 < to).enumerate() {
-            if at == STEP_ENTRIES || cx.effects_bytes() > STEP_BYTES {
-                cx.wake_at(cx.now(), &ExpireTrash { from: item, to });
-                break;
-            }
-            self.handle(PurgeDriveTrash { item }, cx)?;
-        }
-        Ok(())
-    }
-}
-
-impl Handle<Purge> for Drive {
-    fn handle(&mut self, Purge { folder, mut after }: Purge, cx: &mut Cx<'_>) -> Result<(), Never> {
-        for (at, node) in children(folder, &after, STEP_ENTRIES + 1, cx).into_iter().enumerate() {
-            if at == STEP_ENTRIES || cx.effects_bytes() > STEP_BYTES {
-                cx.wake_at(cx.now(), &Purge { folder, after });
-                break;
-            }
-            cx.remove::<Names>(&(folder, fold(&node.entry.name)));
-            self.purge(&node, cx);
-            after = node.entry.name;
-        }
-        Ok(())
-    }
-}
-
-impl Answer<ListDriveTrash> for Drive {
-    fn answer(&self, list: ListDriveTrash, cx: &Cx<'_>) -> Result<TrashPage, Never> {
-        let rows = cx.scan_back::<Trash>(&list.cursor.unwrap_or(Id::MAX), list.limit.items() + 1);
-        let (rows, next) = page(rows, list.limit.items());
-        Ok(TrashPage { items: rows.into_iter().map(|it| it.1).collect(), next })
-    }
 }

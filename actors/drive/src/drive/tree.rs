@@ -6,25 +6,24 @@ use std::str::FromStr;
 
 use base::closing::go_on;
 use base::page::{PageLimit, page};
-use entity::registry::{Items, Rows};
+use entity::builtin::prelude::*;
 use entity::transaction::Order;
-use entity::{Answer, Context, Entity, Handle, Id, Never, Offset, Table, Time, data};
 
-use crate::drive::access::DriveScope;
-use crate::drive::api::{
-    BlockHash, COMMITTED_MAX, ChangeCursor, ChangeLog, DEPTH_MAX, DiscardUnused, DriveEntry,
-    DriveError, DriveId, DrivePath, Drives, EmptyDriveTrash, EntryId, FindEntry, ForgetMember,
-    LISTED_MAX, PATH_BYTES_MAX, Purge, Revision, RevisionId, Role, ShareKey, fold,
-};
-use crate::drive::blocks::{Blocks, Packs, Unused, check_batch};
-use crate::drive::changes::{Marks, record};
+use crate::drive::access::{DriveScope, Role};
+use crate::drive::blocks::{Blocks, DiscardUnused, Packs, Unused, check_batch};
+use crate::drive::changes::{ChangeCursor, ChangeLog, Marks, record};
+use crate::drive::content::BlockHash;
 use crate::drive::old_layouts::{
     CommitDriveFilesV1, CommittedV1, CreateDriveFolderV1, EntryV1, MoveDriveEntryV1, PutFileV1,
 };
+use crate::drive::path::{DEPTH_MAX, DrivePath, PATH_BYTES_MAX, fold};
 use crate::drive::revisions::{FileWrite, Revisions, put_current};
-use crate::drive::searchable::Labelled;
-use crate::drive::sharing::{Links, Members, Pins, Replaced, Shares};
-use crate::drive::trash::Trash;
+use crate::drive::searchable::{FindEntry, Labelled};
+use crate::drive::sharing::{ForgetMember, Links, Members, Pins, Replaced, ShareKey, Shares};
+use crate::drive::trash::{EmptyDriveTrash, Purge, Trash};
+use crate::drive::types::{
+    COMMITTED_MAX, DriveEntry, DriveError, DriveId, EntryId, LISTED_MAX, Revision, RevisionId,
+};
 use crate::drive::webdav::{LockReach, Locks, Properties};
 
 /// An entry with its id.
@@ -198,7 +197,7 @@ pub(super) const ROOT: EntryId = EntryId(Id::MIN);
 /// A drive.
 #[data]
 #[derive(Default)]
-pub(super) struct Drive {
+pub struct Drive {
     /// When the first unused block is due, if there is any.
     pub(super) sweeps_at: Option<Time>,
     /// Unused blocks that would be kept until this time go at once.
@@ -207,37 +206,11 @@ pub(super) struct Drive {
     pub(super) locked_until: Time,
 }
 
-impl Entity for Drive {
-    type Kind = Drives;
-    type Tables = (
-        Rows<Entries>,
-        Rows<Names>,
-        Rows<Revisions>,
-        Rows<Blocks>,
-        Rows<Unused>,
-        Rows<Packs>,
-        Rows<Trash>,
-        Rows<Members>,
-        Rows<Shares>,
-        Rows<Links>,
-        Rows<Locks>,
-        Rows<Properties>,
-        Items<ChangeLog>,
-        Rows<Marks>,
-        Rows<Labelled>,
-        Rows<Pins>,
-        Rows<Replaced>,
-    );
-}
-
-/// Files and folders, also those in the trash.
-pub(super) enum Entries {}
-
-impl Table for Entries {
-    const NAME: &'static str = "entries";
-    const TAG: u8 = 1;
-    type Key = EntryId;
-    type Row = Entry;
+tables! {
+    /// Files and folders, also those in the trash.
+    1: pub(super) Entries "entries": EntryId => Entry;
+    /// The entries of each folder, by their folded names. A move changes one row of it.
+    2: pub(super) Names "names": (EntryId, String) => EntryId;
 }
 
 /// A file or folder.
@@ -271,16 +244,6 @@ pub(super) struct Renamed {
     pub(super) at: Time,
 }
 
-/// The entries of each folder, by their folded names. A move changes one row of it.
-pub(super) enum Names {}
-
-impl Table for Names {
-    const NAME: &'static str = "names";
-    const TAG: u8 = 2;
-    type Key = (EntryId, String);
-    type Row = EntryId;
-}
-
 // Queries of the tree: one entry, pages of a folder, and pages of all entries.
 
 /// Bytes of paths after which a page ends early, so that it fits into an answer.
@@ -288,34 +251,6 @@ pub(super) const PAGE_PATH_BYTES: usize = 300_000;
 
 /// Entries of a folder that a recursive listing reads at once. What is below the first of them may fill the page.
 const SIBLINGS_AHEAD: usize = 128;
-
-/// Asks for a file or folder.
-#[data]
-pub struct ReadDriveEntry {
-    /// A shared folder or link, if it is not about one's own drive.
-    pub share: Option<ShareKey>,
-    /// Where it is; the root when not given.
-    #[serde(default)]
-    pub path: DrivePath,
-}
-
-/// Lists a folder in the order of the names, without regard to their case.
-#[data]
-pub struct ListDriveEntries {
-    /// A shared folder or link, if it is not about one's own drive.
-    pub share: Option<ShareKey>,
-    /// The folder; the root when not given.
-    #[serde(default)]
-    pub path: DrivePath,
-    /// Whether each folder is followed by all that is below it.
-    #[serde(default)]
-    pub is_recursive: bool,
-    /// The `next` of the page before.
-    pub cursor: Option<DrivePath>,
-    /// Most entries wanted: 1 to 1,000, all of these when not given.
-    #[schemars(range(min = 1, max = LISTED_MAX))]
-    pub limit: Option<u16>,
-}
 
 /// A page of a folder.
 #[data(version = 2)]
@@ -331,16 +266,6 @@ pub struct DriveEntries {
     pub changes: Option<ChangeCursor>,
 }
 
-/// Asks for the entries of one's own drive that are not in the trash, the oldest first.
-#[data]
-#[derive(Copy)]
-pub struct PageEntries {
-    /// The `next` of the page before.
-    pub after: Option<EntryId>,
-    /// Most entries wanted.
-    pub limit: PageLimit,
-}
-
 /// Some entries.
 #[data(version = 2)]
 pub struct EntryPage {
@@ -350,26 +275,57 @@ pub struct EntryPage {
     pub next: Option<EntryId>,
 }
 
-impl Answer<ReadDriveEntry> for Drive {
-    fn answer(&self, read: ReadDriveEntry, cx: &Cx<'_>) -> Result<DriveEntry, DriveError> {
-        let scope = DriveScope::open(read.share, Role::Visitor, cx)?;
-        Ok(scope.show(&scope.find(&read.path, cx)?, cx))
+#[actor(
+    "drive.drive", key = DriveId, tables(Entries, Names, Revisions, Blocks, Unused, Packs, Trash,
+    Members, Shares, Links, Locks, Properties, Marks, Labelled, Pins, Replaced), streams(ChangeLog),
+    handlers(blocks, changes, revisions, searchable, sharing, trash, webdav)
+)]
+impl Drive {
+    /// Asks for a file or folder.
+    #[query(1)]
+    fn read_drive_entry(
+        &self,
+        cx: &Context,
+        /// A shared folder or link, if it is not about one's own drive.
+        share: Option<ShareKey>,
+        /// Where it is; the root when not given.
+        #[serde(default)]
+        path: DrivePath,
+    ) -> Result<DriveEntry, DriveError> {
+        let scope = DriveScope::open(share, Role::Visitor, cx)?;
+        Ok(scope.show(&scope.find(&path, cx)?, cx))
     }
-}
 
-impl Answer<ListDriveEntries> for Drive {
-    fn answer(&self, list: ListDriveEntries, cx: &Cx<'_>) -> Result<DriveEntries, DriveError> {
-        let scope = DriveScope::open(list.share, Role::Visitor, cx)?;
-        let folder = scope.find(&list.path, cx)?;
+    /// Lists a folder in the order of the names, without regard to their case.
+    #[query(2)]
+    fn list_drive_entries(
+        &self,
+        cx: &Context,
+        /// A shared folder or link, if it is not about one's own drive.
+        share: Option<ShareKey>,
+        /// The folder; the root when not given.
+        #[serde(default)]
+        path: DrivePath,
+        /// Whether each folder is followed by all that is below it.
+        #[serde(default)]
+        is_recursive: bool,
+        /// The `next` of the page before.
+        cursor: Option<DrivePath>,
+        /// Most entries wanted: 1 to 1,000, all of these when not given.
+        #[schemars(range(min = 1, max = LISTED_MAX))]
+        limit: Option<u16>,
+    ) -> Result<DriveEntries, DriveError> {
+        let scope = DriveScope::open(share, Role::Visitor, cx)?;
+        let folder = scope.find(&path, cx)?;
         if !folder.is_folder() {
             return Err(DriveError::NotFolder);
         }
-        let after = list.cursor.unwrap_or_default();
+        let after = cursor.unwrap_or_default();
         let mut walk = ListingWalk {
             scope: &scope,
-            is_recursive: list.is_recursive,
+            is_recursive,
             entries: Vec::new(),
-            left: page_size(list.limit)?,
+            left: page_size(limit)?,
             bytes: 0,
         };
         let path = scope.show(&folder, cx).path;
@@ -382,6 +338,134 @@ impl Answer<ListDriveEntries> for Drive {
             role: scope.role,
             changes: (scope.role >= Role::Viewer).then(|| ChangeCursor::latest(cx)),
         })
+    }
+
+    /// Asks for the entries of one's own drive that are not in the trash, the oldest first.
+    #[query(18)]
+    #[derive(Copy)]
+    fn page_entries(
+        &self,
+        cx: &Context,
+        /// The `next` of the page before.
+        after: Option<EntryId>,
+        /// Most entries wanted.
+        limit: PageLimit,
+    ) -> EntryPage {
+        let from = EntryId(Id(after.map_or(0, |it| it.0.0.saturating_add(1))));
+        let (rows, next) = page(cx.scan::<Entries>(&from, limit.items() + 1), limit.items());
+        let entries = rows.into_iter().flat_map(|(entry, _)| self.answer(FindEntry { entry }, cx));
+        EntryPage { entries: entries.map(|it| it.entry).collect(), next }
+    }
+
+    #[command(3)]
+    fn commit_drive_files(
+        &mut self,
+        commit: CommitDriveFiles,
+        cx: &mut Context,
+    ) -> Result<Committed, DriveError> {
+        check_batch(commit.files.len(), COMMITTED_MAX)?;
+        let (scope, mut files) = (DriveScope::open(None, Role::Owner, cx)?, Vec::new());
+        for file in &commit.files {
+            let (DriveNode { id, entry }, is_copy) = self.write(&scope, file, cx)?;
+            let revision = entry.file.expect("a file was written").revision;
+            files.push(CommittedFile {
+                entry: id,
+                revision,
+                conflicted_name: is_copy.then_some(entry.name),
+            });
+        }
+        Ok(Committed { files, changes: Some(ChangeCursor::latest(cx)) })
+    }
+
+    #[command(4)]
+    fn put_file(&mut self, put: PutFile, cx: &mut Context) -> Result<DriveEntry, DriveError> {
+        let scope = DriveScope::open(put.share, Role::Editor, cx)?;
+        let (node, _) = self.write(&scope, &put.file, cx)?;
+        Ok(scope.show(&node, cx))
+    }
+
+    #[command(5)]
+    fn create_drive_folder(
+        &mut self,
+        create: CreateDriveFolder,
+        cx: &mut Context,
+    ) -> Result<DriveEntry, DriveError> {
+        let scope = DriveScope::open(create.share, Role::Editor, cx)?;
+        check_folder(&scope, &create.path, create.folder, cx)?;
+        let is_new = scope.root.find(&create.path, cx).is_none();
+        if is_new {
+            self.check_locks(&scope, &create.path, LockReach::Name, &[], cx)?;
+        }
+        let mut folder = scope.root.make_folders(&create.path, cx)?;
+        folder.set_attributes(create.mode.filter(|_| is_new), None, cx)?;
+        Ok(scope.show(&folder, cx))
+    }
+
+    #[command(6)]
+    fn move_drive_entry(
+        &mut self,
+        it: MoveDriveEntry,
+        cx: &mut Context,
+    ) -> Result<DriveEntry, DriveError> {
+        let scope = DriveScope::open(it.share, Role::Editor, cx)?;
+        check_folder(&scope, &it.to, it.folder, cx)?;
+        if it.entry.is_some_and(|entry| scope.find(&it.from, cx).is_ok_and(|node| node.id != entry))
+        {
+            return Err(DriveError::Changed);
+        }
+        let node = self.relocate(&scope, (&it.from, &it.to), &[], cx)?;
+        Ok(scope.show(&node, cx))
+    }
+
+    /// Sets modes and times without a new revision: all of them or none. A repeat changes nothing.
+    #[command(30)]
+    fn set_drive_attributes(
+        &mut self,
+        cx: &mut Context,
+        /// A shared folder or file, if it is not about one's own drive.
+        share: Option<ShareKey>,
+        /// At most 100.
+        entries: Vec<EntryAttributes>,
+    ) -> Result<(), DriveError> {
+        check_batch(entries.len(), COMMITTED_MAX)?;
+        let scope = DriveScope::open(share, Role::Editor, cx)?;
+        for EntryAttributes { entry, base, mode, modified_at } in entries {
+            let path = locate(entry, scope.root.id, cx).ok_or(DriveError::Changed)?.path;
+            let mut node = scope.find_editable(&path, cx)?;
+            if base.is_some() && base != node.entry.file.map(|it| it.revision) {
+                return Err(DriveError::Changed);
+            }
+            self.check_locks(&scope, &path, LockReach::Content, &[], cx)?;
+            node.set_attributes(mode, modified_at, cx)?;
+        }
+        Ok(())
+    }
+
+    #[command(29, frees_space)]
+    fn close_drive(&mut self, close: CloseDrive, cx: &mut Context) {
+        let (user, shares) = (cx.key().0, cx.scan_all::<Shares>(LEFT_MAX));
+        for (entry, owner) in &shares {
+            cx.remove::<Shares>(entry);
+            cx.send(&DriveId(*owner), &ForgetMember { entry: *entry, user });
+        }
+        if cx.get::<Labelled>(&()).is_some() {
+            cx.remove::<Labelled>(&());
+        }
+        let marks = cx.scan_all::<Marks>(LEFT_MAX);
+        for (offset, _) in &marks {
+            cx.remove::<Marks>(offset);
+        }
+        // Every entry has been in the change log.
+        let changes = cx.forget::<ChangeLog>(LISTED_MAX);
+        if changes > 0 {
+            cx.wake_at(cx.now(), &Purge { folder: ROOT, after: String::new() });
+            cx.wake_at(cx.now(), &EmptyDriveTrash {});
+        }
+        if self.sweeps_at.is_some() {
+            cx.wake_at(cx.now(), &DiscardUnused {});
+        }
+        let has_removed = changes + shares.len() + marks.len() > 0;
+        go_on(has_removed, close.is_last, |is_last| CloseDrive { is_last }, cx);
     }
 }
 
@@ -428,16 +512,6 @@ impl ListingWalk<'_> {
         if self.is_recursive && node.is_folder() {
             self.folder(node.id, &path, &[], cx);
         }
-    }
-}
-
-impl Answer<PageEntries> for Drive {
-    fn answer(&self, list: PageEntries, cx: &Cx<'_>) -> Result<EntryPage, Never> {
-        let from = EntryId(Id(list.after.map_or(0, |it| it.0.0.saturating_add(1))));
-        let (rows, next) =
-            page(cx.scan::<Entries>(&from, list.limit.items() + 1), list.limit.items());
-        let entries = rows.into_iter().flat_map(|(entry, _)| self.answer(FindEntry { entry }, cx));
-        Ok(EntryPage { entries: entries.map(|it| it.entry).collect(), next })
     }
 }
 
@@ -502,7 +576,6 @@ pub struct CommittedFile {
 pub struct PutFile {
     /// A shared folder, if it is not about one's own drive.
     pub share: Option<ShareKey>,
-    /// The file.
     pub file: NewFile,
 }
 
@@ -532,66 +605,6 @@ pub struct MoveDriveEntry {
     pub entry: Option<EntryId>,
     /// Refuses unless the new path is in this folder.
     pub folder: Option<EntryId>,
-}
-
-impl Handle<CommitDriveFiles> for Drive {
-    fn handle(
-        &mut self,
-        commit: CommitDriveFiles,
-        cx: &mut Cx<'_>,
-    ) -> Result<Committed, DriveError> {
-        check_batch(commit.files.len(), COMMITTED_MAX)?;
-        let (scope, mut files) = (DriveScope::open(None, Role::Owner, cx)?, Vec::new());
-        for file in &commit.files {
-            let (DriveNode { id, entry }, is_copy) = self.write(&scope, file, cx)?;
-            let revision = entry.file.expect("a file was written").revision;
-            files.push(CommittedFile {
-                entry: id,
-                revision,
-                conflicted_name: is_copy.then_some(entry.name),
-            });
-        }
-        Ok(Committed { files, changes: Some(ChangeCursor::latest(cx)) })
-    }
-}
-
-impl Handle<PutFile> for Drive {
-    fn handle(&mut self, put: PutFile, cx: &mut Cx<'_>) -> Result<DriveEntry, DriveError> {
-        let scope = DriveScope::open(put.share, Role::Editor, cx)?;
-        let (node, _) = self.write(&scope, &put.file, cx)?;
-        Ok(scope.show(&node, cx))
-    }
-}
-
-impl Handle<CreateDriveFolder> for Drive {
-    fn handle(
-        &mut self,
-        create: CreateDriveFolder,
-        cx: &mut Cx<'_>,
-    ) -> Result<DriveEntry, DriveError> {
-        let scope = DriveScope::open(create.share, Role::Editor, cx)?;
-        check_folder(&scope, &create.path, create.folder, cx)?;
-        let is_new = scope.root.find(&create.path, cx).is_none();
-        if is_new {
-            self.check_locks(&scope, &create.path, LockReach::Name, &[], cx)?;
-        }
-        let mut folder = scope.root.make_folders(&create.path, cx)?;
-        folder.set_attributes(create.mode.filter(|_| is_new), None, cx)?;
-        Ok(scope.show(&folder, cx))
-    }
-}
-
-impl Handle<MoveDriveEntry> for Drive {
-    fn handle(&mut self, it: MoveDriveEntry, cx: &mut Cx<'_>) -> Result<DriveEntry, DriveError> {
-        let scope = DriveScope::open(it.share, Role::Editor, cx)?;
-        check_folder(&scope, &it.to, it.folder, cx)?;
-        if it.entry.is_some_and(|entry| scope.find(&it.from, cx).is_ok_and(|node| node.id != entry))
-        {
-            return Err(DriveError::Changed);
-        }
-        let node = self.relocate(&scope, (&it.from, &it.to), &[], cx)?;
-        Ok(scope.show(&node, cx))
-    }
 }
 
 impl Drive {
@@ -713,15 +726,6 @@ pub struct FileMode(u32);
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct NoFileMode;
 
-/// Sets modes and times without a new revision: all of them or none. A repeat changes nothing.
-#[data]
-pub struct SetDriveAttributes {
-    /// A shared folder or file, if it is not about one's own drive.
-    pub share: Option<ShareKey>,
-    /// At most 100.
-    pub entries: Vec<EntryAttributes>,
-}
-
 /// New attributes of a file or folder. Those that are not given stay.
 #[data]
 #[derive(Copy)]
@@ -734,23 +738,6 @@ pub struct EntryAttributes {
     pub mode: Option<FileMode>,
     /// When the content of a file was changed.
     pub modified_at: Option<Time>,
-}
-
-impl Handle<SetDriveAttributes> for Drive {
-    fn handle(&mut self, set: SetDriveAttributes, cx: &mut Cx<'_>) -> Result<(), DriveError> {
-        check_batch(set.entries.len(), COMMITTED_MAX)?;
-        let scope = DriveScope::open(set.share, Role::Editor, cx)?;
-        for EntryAttributes { entry, base, mode, modified_at } in set.entries {
-            let path = locate(entry, scope.root.id, cx).ok_or(DriveError::Changed)?.path;
-            let mut node = scope.find_editable(&path, cx)?;
-            if base.is_some() && base != node.entry.file.map(|it| it.revision) {
-                return Err(DriveError::Changed);
-            }
-            self.check_locks(&scope, &path, LockReach::Content, &[], cx)?;
-            node.set_attributes(mode, modified_at, cx)?;
-        }
-        Ok(())
-    }
 }
 
 impl DriveNode {
@@ -834,33 +821,4 @@ const LEFT_MAX: usize = 100;
 pub struct CloseDrive {
     /// Whether it is the last time: the first time it comes again later, for requests that were still under way.
     pub is_last: bool,
-}
-
-impl Handle<CloseDrive> for Drive {
-    fn handle(&mut self, close: CloseDrive, cx: &mut Cx<'_>) -> Result<(), Never> {
-        let (user, shares) = (cx.key().0, cx.scan_all::<Shares>(LEFT_MAX));
-        for (entry, owner) in &shares {
-            cx.remove::<Shares>(entry);
-            cx.send(&DriveId(*owner), &ForgetMember { entry: *entry, user });
-        }
-        if cx.get::<Labelled>(&()).is_some() {
-            cx.remove::<Labelled>(&());
-        }
-        let marks = cx.scan_all::<Marks>(LEFT_MAX);
-        for (offset, _) in &marks {
-            cx.remove::<Marks>(offset);
-        }
-        // Every entry has been in the change log.
-        let changes = cx.forget::<ChangeLog>(LISTED_MAX);
-        if changes > 0 {
-            cx.wake_at(cx.now(), &Purge { folder: ROOT, after: String::new() });
-            cx.wake_at(cx.now(), &EmptyDriveTrash {});
-        }
-        if self.sweeps_at.is_some() {
-            cx.wake_at(cx.now(), &DiscardUnused {});
-        }
-        let has_removed = changes + shares.len() + marks.len() > 0;
-        go_on(has_removed, close.is_last, |is_last| CloseDrive { is_last }, cx);
-        Ok(())
-    }
 }

@@ -6,36 +6,34 @@
 use std::time::Duration;
 
 use base::accounts::api::UserId;
-use entity::{Answer, Handle, Id, Never, Table, Time, data};
+use entity::builtin::prelude::*;
 use unicode_normalization::UnicodeNormalization;
 
-use crate::drive::access::DriveScope;
-use crate::drive::api::{
-    BlockHash, DriveEntry, DriveError, DrivePath, EntryId, FileMode, LOCK_OWNER_BYTES_MAX,
-    LOCK_TTL_MAX, LOCKS_MAX, MEMBER_LOCKS_MAX, PROPERTIES_BYTES_MAX, RevisionId, Role, ShareKey,
-};
+use crate::drive::access::{DriveScope, Role};
 use crate::drive::blocks::{check_batch, refer};
+use crate::drive::content::BlockHash;
+use crate::drive::path::DrivePath;
 use crate::drive::revisions::{FileWrite, create_file};
-use crate::drive::sharing::{is_replaceable, pin_before};
-use crate::drive::tree::{Cx, Drive, DriveNode, Entry, ROOT, Renamed, child, locate};
+use crate::drive::sharing::{ShareKey, is_replaceable, pin_before};
+use crate::drive::tree::{Cx, Drive, DriveNode, Entry, FileMode, ROOT, Renamed, child, locate};
+use crate::drive::types::{
+    DriveEntry, DriveError, EntryId, LOCK_OWNER_BYTES_MAX, LOCK_TTL_MAX, LOCKS_MAX,
+    MEMBER_LOCKS_MAX, PROPERTIES_BYTES_MAX, RevisionId,
+};
 
 /// Most entries whose properties fit into one answer.
 pub const DESCRIBED_MAX: usize = 150;
 
-/// The properties of the entries that have any.
-pub(super) enum Properties {}
-
-impl Table for Properties {
-    const NAME: &'static str = "properties";
-    const TAG: u8 = 12;
-    type Key = EntryId;
-    type Row = EntryProperties;
+tables! {
+    /// The properties of the entries that have any.
+    12: pub(super) Properties "properties": EntryId => EntryProperties;
+    /// Locks by their token, with paths from the root of the drive.
+    11: pub(super) Locks "locks": Id => Lock;
 }
 
 /// The properties of an entry.
 #[data]
 pub struct EntryProperties {
-    /// The entry.
     pub entry: EntryId,
     /// At most 4,096 bytes together.
     pub properties: Vec<Property>,
@@ -46,19 +44,9 @@ pub struct EntryProperties {
 pub struct Property {
     /// The XML namespace of its name.
     pub namespace: String,
-    /// Its name.
     pub name: String,
     /// Its whole element; none to remove it.
     pub xml: Option<String>,
-}
-
-/// Asks what a request has to know before it changes a path.
-#[data]
-pub struct Inspect {
-    /// A shared folder or link, if it is not about one's own drive.
-    pub share: Option<ShareKey>,
-    /// The path.
-    pub path: DrivePath,
 }
 
 /// What is at a path.
@@ -70,15 +58,6 @@ pub struct Inspected {
     pub entry: Option<DriveEntry>,
     /// All locks of the drive or share, at most 150.
     pub locks: Vec<Lock>,
-}
-
-/// Asks for properties.
-#[data]
-pub struct ReadProperties {
-    /// A shared folder or link, if it is not about one's own drive.
-    pub share: Option<ShareKey>,
-    /// Whose; at most 150.
-    pub entries: Vec<EntryId>,
 }
 
 /// Properties.
@@ -93,33 +72,17 @@ pub struct FoundProperties {
 pub struct ChangeGuarded {
     /// A shared folder, if it is not about one's own drive.
     pub share: Option<ShareKey>,
-    /// The path.
     pub path: DrivePath,
     /// What the conditions of the request have seen.
     pub expected: Vec<Expected>,
     /// The tokens of locks that the client holds.
     pub tokens: Vec<Id>,
-    /// The change.
     pub change: Change,
-}
-
-/// As [`ChangeGuarded`] with [`Change::Delete`]. It is taken on a nearly full disk.
-#[data(release = 5)]
-pub struct DeleteGuarded {
-    /// A shared folder, if it is not about one's own drive.
-    pub share: Option<ShareKey>,
-    /// The path.
-    pub path: DrivePath,
-    /// What the conditions of the request have seen.
-    pub expected: Vec<Expected>,
-    /// The tokens of locks that the client holds.
-    pub tokens: Vec<Id>,
 }
 
 /// What has to be at a path.
 #[data]
 pub struct Expected {
-    /// The path.
     pub path: DrivePath,
     /// The entry; none for nothing.
     pub entry: Option<EntryId>,
@@ -132,7 +95,6 @@ pub struct Expected {
 pub enum Change {
     /// Writes a file.
     Put {
-        /// Its content.
         content: BlockHash,
         /// When that was changed; now when not given.
         modified_at: Option<Time>,
@@ -172,15 +134,31 @@ impl Expected {
     }
 }
 
-impl Handle<DeleteGuarded> for Drive {
-    fn handle(&mut self, it: DeleteGuarded, cx: &mut Cx<'_>) -> Result<Changed, DriveError> {
-        let DeleteGuarded { share, path, expected, tokens } = it;
+#[handlers(webdav)]
+impl Drive {
+    /// As [`ChangeGuarded`] with [`Change::Delete`]. It is taken on a nearly full disk.
+    #[command(33, frees_space)]
+    #[data(release = 5)]
+    fn delete_guarded(
+        &mut self,
+        cx: &mut Context,
+        /// A shared folder, if it is not about one's own drive.
+        share: Option<ShareKey>,
+        path: DrivePath,
+        /// What the conditions of the request have seen.
+        expected: Vec<Expected>,
+        /// The tokens of locks that the client holds.
+        tokens: Vec<Id>,
+    ) -> Result<Changed, DriveError> {
         self.handle(ChangeGuarded { share, path, expected, tokens, change: Change::Delete }, cx)
     }
-}
 
-impl Handle<ChangeGuarded> for Drive {
-    fn handle(&mut self, it: ChangeGuarded, cx: &mut Cx<'_>) -> Result<Changed, DriveError> {
+    #[command(24)]
+    fn change_guarded(
+        &mut self,
+        it: ChangeGuarded,
+        cx: &mut Context,
+    ) -> Result<Changed, DriveError> {
         let ChangeGuarded { share, path, expected, tokens, change } = it;
         let scope = DriveScope::open(share, Role::Editor, cx)?;
         check_case(&scope, &path, cx)?;
@@ -240,6 +218,117 @@ impl Handle<ChangeGuarded> for Drive {
         let revision =
             scope.root.find(&target, cx).and_then(|it| it.entry.file).map(|it| it.revision);
         Ok(Changed { is_new, revision })
+    }
+
+    /// Asks what a request has to know before it changes a path.
+    #[query(15)]
+    fn inspect(
+        &self,
+        cx: &Context,
+        /// A shared folder or link, if it is not about one's own drive.
+        share: Option<ShareKey>,
+        path: DrivePath,
+    ) -> Result<Inspected, DriveError> {
+        let scope = DriveScope::open(share, Role::Visitor, cx)?;
+        let locks = self.locks(cx).into_iter().filter(|_| scope.role >= Role::Viewer);
+        Ok(Inspected {
+            role: scope.role,
+            entry: find(&scope, &path, cx).map(|it| scope.show(&it, cx)),
+            locks: locks.filter_map(|it| it.seen_from(&scope)).collect(),
+        })
+    }
+
+    /// Asks for properties.
+    #[query(16)]
+    fn read_properties(
+        &self,
+        cx: &Context,
+        /// A shared folder or link, if it is not about one's own drive.
+        share: Option<ShareKey>,
+        /// Whose; at most 150.
+        entries: Vec<EntryId>,
+    ) -> Result<FoundProperties, DriveError> {
+        check_batch(entries.len(), DESCRIBED_MAX)?;
+        let root = DriveScope::open(share, Role::Visitor, cx)?.root.id;
+        cx.prefetch::<Properties>(entries.iter().copied());
+        let found = entries.iter().filter_map(|it| cx.get::<Properties>(it));
+        Ok(FoundProperties {
+            found: found.filter(|it| locate(it.entry, root, cx).is_some()).collect(),
+        })
+    }
+
+    #[command(25)]
+    fn lock_path(&mut self, it: LockPath, cx: &mut Context) -> Result<Lock, DriveError> {
+        let LockPath { share, path, is_deep, is_shared, owner, seconds, tokens } = it;
+        let scope = DriveScope::open(share, Role::Editor, cx)?;
+        check_case(&scope, &path, cx)?;
+        let (token, user, until) = (cx.id(), scope.user, cx.now());
+        let lock =
+            Lock { token, user, path: scope.absolute(&path)?, is_deep, is_shared, owner, until };
+        let overlaps = |it: &Lock| it.covers(&lock.path) || lock.covers(&it.path);
+        if self.locks(cx).iter().any(|it| overlaps(it) && !(it.is_shared && is_shared)) {
+            return Err(DriveError::Locked);
+        }
+        let (all, holder) = (cx.scan_all::<Locks>(LOCKS_MAX), cx.key().0);
+        let of_members = all.iter().filter(|it| it.1.user != holder).count();
+        if all.len() == LOCKS_MAX
+            || (user != holder && of_members == MEMBER_LOCKS_MAX)
+            || lock.owner.len() > LOCK_OWNER_BYTES_MAX
+        {
+            return Err(DriveError::Full);
+        }
+
+        if scope.root.find(&path, cx).is_none() {
+            self.check_locks(&scope, &path, LockReach::Name, &tokens, cx)?;
+            reclaim_name(&scope, &path, None, cx)?;
+            self.store(&scope, place(&scope, &path, cx)?, FileWrite::of(BlockHash::empty()), cx)?;
+        }
+        Ok(self.hold(&scope, lock, seconds, cx))
+    }
+
+    /// Prolongs a lock of the caller.
+    #[command(26)]
+    fn refresh_lock(
+        &mut self,
+        cx: &mut Context,
+        /// A shared folder, if it is not about one's own drive.
+        share: Option<ShareKey>,
+        /// A path that it covers.
+        path: DrivePath,
+        token: Id,
+        /// [`LockPath::seconds`]
+        seconds: u32,
+    ) -> Result<Lock, DriveError> {
+        let scope = DriveScope::open(share, Role::Editor, cx)?;
+        let lock = self.find_lock(&scope, &path, token, cx)?;
+        Ok(self.hold(&scope, lock, seconds, cx))
+    }
+
+    /// Ends a lock of the caller, or any lock in the caller's own drive.
+    #[command(27, frees_space)]
+    fn unlock(
+        &mut self,
+        cx: &mut Context,
+        /// A shared folder, if it is not about one's own drive.
+        share: Option<ShareKey>,
+        /// A path that it covers.
+        path: DrivePath,
+        token: Id,
+    ) -> Result<(), DriveError> {
+        let scope = DriveScope::open(share, Role::Editor, cx)?;
+        let lock = self.find_lock(&scope, &path, token, cx)?;
+        cx.remove::<Locks>(&lock.token);
+        Ok(())
+    }
+
+    /// Removes the locks that have ended.
+    #[command(28, frees_space)]
+    fn expire_locks(&mut self, cx: &mut Context) {
+        for (token, lock) in cx.scan_all::<Locks>(LOCKS_MAX) {
+            if lock.until <= cx.now() {
+                cx.remove::<Locks>(&token);
+            }
+        }
     }
 }
 
@@ -364,41 +453,7 @@ pub(super) fn describe(
     Ok(())
 }
 
-impl Answer<Inspect> for Drive {
-    fn answer(&self, inspect: Inspect, cx: &Cx<'_>) -> Result<Inspected, DriveError> {
-        let scope = DriveScope::open(inspect.share, Role::Visitor, cx)?;
-        let locks = self.locks(cx).into_iter().filter(|_| scope.role >= Role::Viewer);
-        Ok(Inspected {
-            role: scope.role,
-            entry: find(&scope, &inspect.path, cx).map(|it| scope.show(&it, cx)),
-            locks: locks.filter_map(|it| it.seen_from(&scope)).collect(),
-        })
-    }
-}
-
-impl Answer<ReadProperties> for Drive {
-    fn answer(&self, read: ReadProperties, cx: &Cx<'_>) -> Result<FoundProperties, DriveError> {
-        check_batch(read.entries.len(), DESCRIBED_MAX)?;
-        let root = DriveScope::open(read.share, Role::Visitor, cx)?.root.id;
-        cx.prefetch::<Properties>(read.entries.iter().copied());
-        let found = read.entries.iter().filter_map(|it| cx.get::<Properties>(it));
-        Ok(FoundProperties {
-            found: found.filter(|it| locate(it.entry, root, cx).is_some()).collect(),
-        })
-    }
-}
-
 // Write locks of `WebDAV` (RFC 4918, 6 and 7). They are on paths, and hold against every way of writing.
-
-/// Locks by their token, with paths from the root of the drive.
-pub(super) enum Locks {}
-
-impl Table for Locks {
-    const NAME: &'static str = "locks";
-    const TAG: u8 = 11;
-    type Key = Id;
-    type Row = Lock;
-}
 
 /// A lock.
 #[data]
@@ -437,34 +492,6 @@ pub struct LockPath {
     /// The tokens of locks that the client holds.
     pub tokens: Vec<Id>,
 }
-
-/// Prolongs a lock of the caller.
-#[data]
-pub struct RefreshLock {
-    /// A shared folder, if it is not about one's own drive.
-    pub share: Option<ShareKey>,
-    /// A path that it covers.
-    pub path: DrivePath,
-    /// Which one.
-    pub token: Id,
-    /// [`LockPath::seconds`]
-    pub seconds: u32,
-}
-
-/// Ends a lock of the caller, or any lock in the caller's own drive.
-#[data]
-pub struct Unlock {
-    /// A shared folder, if it is not about one's own drive.
-    pub share: Option<ShareKey>,
-    /// A path that it covers.
-    pub path: DrivePath,
-    /// Which one.
-    pub token: Id,
-}
-
-/// Removes the locks that have ended.
-#[data]
-pub struct ExpireLocks {}
 
 /// Extent of a change at a path, which decides the locks that it conflicts with.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -570,64 +597,6 @@ impl Drive {
         let lock = self.locks(cx).into_iter().find(|it| it.token == token && it.covers(&path));
         let is_allowed = |it: &Lock| it.user == scope.user || scope.role == Role::Owner;
         Some(lock.ok_or(DriveError::LockUnknown)?).filter(is_allowed).ok_or(DriveError::Role)
-    }
-}
-
-impl Handle<LockPath> for Drive {
-    fn handle(&mut self, it: LockPath, cx: &mut Cx<'_>) -> Result<Lock, DriveError> {
-        let LockPath { share, path, is_deep, is_shared, owner, seconds, tokens } = it;
-        let scope = DriveScope::open(share, Role::Editor, cx)?;
-        check_case(&scope, &path, cx)?;
-        let (token, user, until) = (cx.id(), scope.user, cx.now());
-        let lock =
-            Lock { token, user, path: scope.absolute(&path)?, is_deep, is_shared, owner, until };
-        let overlaps = |it: &Lock| it.covers(&lock.path) || lock.covers(&it.path);
-        if self.locks(cx).iter().any(|it| overlaps(it) && !(it.is_shared && is_shared)) {
-            return Err(DriveError::Locked);
-        }
-        let (all, holder) = (cx.scan_all::<Locks>(LOCKS_MAX), cx.key().0);
-        let of_members = all.iter().filter(|it| it.1.user != holder).count();
-        if all.len() == LOCKS_MAX
-            || (user != holder && of_members == MEMBER_LOCKS_MAX)
-            || lock.owner.len() > LOCK_OWNER_BYTES_MAX
-        {
-            return Err(DriveError::Full);
-        }
-
-        if scope.root.find(&path, cx).is_none() {
-            self.check_locks(&scope, &path, LockReach::Name, &tokens, cx)?;
-            reclaim_name(&scope, &path, None, cx)?;
-            self.store(&scope, place(&scope, &path, cx)?, FileWrite::of(BlockHash::empty()), cx)?;
-        }
-        Ok(self.hold(&scope, lock, seconds, cx))
-    }
-}
-
-impl Handle<RefreshLock> for Drive {
-    fn handle(&mut self, it: RefreshLock, cx: &mut Cx<'_>) -> Result<Lock, DriveError> {
-        let scope = DriveScope::open(it.share, Role::Editor, cx)?;
-        let lock = self.find_lock(&scope, &it.path, it.token, cx)?;
-        Ok(self.hold(&scope, lock, it.seconds, cx))
-    }
-}
-
-impl Handle<Unlock> for Drive {
-    fn handle(&mut self, it: Unlock, cx: &mut Cx<'_>) -> Result<(), DriveError> {
-        let scope = DriveScope::open(it.share, Role::Editor, cx)?;
-        let lock = self.find_lock(&scope, &it.path, it.token, cx)?;
-        cx.remove::<Locks>(&lock.token);
-        Ok(())
-    }
-}
-
-impl Handle<ExpireLocks> for Drive {
-    fn handle(&mut self, _: ExpireLocks, cx: &mut Cx<'_>) -> Result<(), Never> {
-        for (token, lock) in cx.scan_all::<Locks>(LOCKS_MAX) {
-            if lock.until <= cx.now() {
-                cx.remove::<Locks>(&token);
-            }
-        }
-        Ok(())
     }
 }
 

@@ -19,15 +19,19 @@ use files::objects::api::{
 };
 use workload::{Call, Done, Odds, Rng, View, Workload, Wrong, holds};
 
-use crate::drive::api::{
-    AddDriveLists, BLOCK_BYTES_MIN, BlockHash, ChangeCursor, CommitDriveFiles, Committed,
-    CreateDriveFolder, DeleteDriveEntry, DriveChanges, DriveEntries, DriveEntry, DriveError,
-    DriveId, DrivePath, EmptyDriveTrash, EntryId, HISTORY_KEPT, ListDriveChanges, ListDriveEntries,
-    LocateContent, MoveDriveEntry, NewFile, content_of,
+use crate::drive::blocks::{AddDriveLists, LocateContent};
+use crate::drive::changes::{ChangeCursor, DriveChanges, ListDriveChanges};
+use crate::drive::content::{BLOCK_BYTES_MIN, BlockHash, content_of};
+use crate::drive::path::DrivePath;
+use crate::drive::reconcile::agreed::Base;
+use crate::drive::reconcile::plan::{SyncAction, SyncStep};
+use crate::drive::reconcile::trees::{Excluded, Item, Side, Tree, apply, key, take};
+use crate::drive::trash::{DeleteDriveEntry, EmptyDriveTrash};
+use crate::drive::tree::{
+    CommitDriveFiles, Committed, CreateDriveFolder, DriveEntries, ListDriveEntries, MoveDriveEntry,
+    NewFile,
 };
-use crate::drive::reconcile::{
-    Base, Excluded, Item, Side, SyncAction, SyncStep, Tree, apply, key, take,
-};
+use crate::drive::types::{DriveEntry, DriveError, DriveId, EntryId, HISTORY_KEPT};
 
 const OWNER: DriveId = DriveId(UserId(Id(31_000_000)));
 

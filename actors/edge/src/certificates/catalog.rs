@@ -3,19 +3,18 @@
 use std::time::Duration;
 
 use base::jobs::api::{JobId, NewJob};
-use entity::registry::{Items, Rows};
+use entity::Backoff;
+use entity::builtin::prelude::*;
 use entity::sealing::{Credentials, is_sealed};
-use entity::{Answer, Backoff, Context, Entity, Handle, Never, Table, data};
 
-use crate::certificates::api::{
-    AcmeAccount, AdoptAcmeDirectory, CERTIFICATES_MAX, CHAIN_BYTES_MAX, CertificateCatalogs,
-    CertificateChanges, CertificateError, CertificateKeys, CertificateList, CertificateOwner,
-    CertificateView, DeleteCertificate, ForgetAcmeAccount, HostKeys, KeepAcmeAccount,
-    ListCertificates, OrderAttempt, OrderCertificate, OrderDetails, OrderProgress,
-    OrderRouteCertificate, ReadCertificateKeys, ReadOrderDetails, RenewCertificate, ReportAttempt,
-    ReportOrder, ScheduleRenewal, orders_queue,
+use crate::certificates::types::{
+    AcmeAccount, AdoptAcmeDirectory, CERTIFICATES_MAX, CHAIN_BYTES_MAX, CertificateChanges,
+    CertificateError, CertificateKeys, CertificateList, CertificateOwner, CertificateView,
+    ForgetAcmeAccount, HostKeys, KeepAcmeAccount, OrderAttempt, OrderDetails, OrderProgress,
+    RenewCertificate, ReportAttempt, ReportOrder, orders_queue,
 };
 use crate::syntax::is_host;
+use crate::upstreams::api::CatalogId;
 
 type Cx<'a> = Context<'a, CertificateCatalog>;
 
@@ -34,15 +33,9 @@ const ERROR_CHARS_MAX: usize = 500;
 /// The certificates and the account are in tables.
 #[data]
 #[derive(Default)]
-pub(super) struct CertificateCatalog {
+pub struct CertificateCatalog {
     /// Where older catalogs have the account.
     account: Option<AcmeAccount>,
-}
-
-impl Entity for CertificateCatalog {
-    type Kind = CertificateCatalogs;
-    type Tables =
-        (Rows<Hosts>, Items<CertificateChanges>, Rows<Accounts>, Rows<Attempts>, Rows<Owners>);
 }
 
 /// The certificates by host.
@@ -72,24 +65,11 @@ impl Table for Accounts {
         Some(|row, visit| visit("ACME account", &mut row.credentials));
 }
 
-/// The latest order by host. Older orders have no row.
-pub(super) enum Attempts {}
-
-impl Table for Attempts {
-    const NAME: &'static str = "attempts";
-    const TAG: u8 = 4;
-    type Key = String;
-    type Row = OrderAttempt;
-}
-
-/// The owner by host. Older orders have no row.
-pub(super) enum Owners {}
-
-impl Table for Owners {
-    const NAME: &'static str = "owners";
-    const TAG: u8 = 5;
-    type Key = String;
-    type Row = CertificateOwner;
+tables! {
+    /// The latest order by host. Older orders have no row.
+    4: pub(super) Attempts "attempts": String => OrderAttempt;
+    /// The owner by host. Older orders have no row.
+    5: pub(super) Owners "owners": String => CertificateOwner;
 }
 
 impl CertificateCatalog {
@@ -98,11 +78,18 @@ impl CertificateCatalog {
     }
 }
 
-impl Handle<OrderCertificate> for CertificateCatalog {
-    fn handle(
+#[actor(
+    "certificates.catalog", key = CatalogId, tables(Hosts, Accounts, Attempts, Owners),
+    streams(CertificateChanges)
+)]
+impl CertificateCatalog {
+    /// Orders a certificate for a host, and renews it from then on. A repeat changes nothing, but tries a failed order again.
+    #[command(1)]
+    fn order_certificate(
         &mut self,
-        OrderCertificate { host }: OrderCertificate,
-        cx: &mut Cx<'_>,
+        cx: &mut Context,
+        /// The host in lower case, which may begin with `*.`; at most 253 characters.
+        host: String,
     ) -> Result<CertificateView, CertificateError> {
         let Some(row) = find(&host, cx) else { return add(host, CertificateOwner::Operator, cx) };
         let is_repeated = row.view.renews_at.is_some()
@@ -117,13 +104,14 @@ impl Handle<OrderCertificate> for CertificateCatalog {
         }
         Ok(if is_repeated { order(row, cx) } else { row.view })
     }
-}
 
-impl Handle<OrderRouteCertificate> for CertificateCatalog {
-    fn handle(
+    /// Orders the certificate of a route if it is missing or due. Nothing else renews it, so it ends with its route.
+    #[command(10, frees_space)]
+    fn order_route_certificate(
         &mut self,
-        OrderRouteCertificate { host }: OrderRouteCertificate,
-        cx: &mut Cx<'_>,
+        cx: &mut Context,
+        /// The host, at most 253 characters.
+        host: String,
     ) -> Result<(), CertificateError> {
         let Some(row) = find(&host, cx) else {
             return add(host, CertificateOwner::Route, cx).map(drop);
@@ -136,26 +124,124 @@ impl Handle<OrderRouteCertificate> for CertificateCatalog {
         }
         Ok(())
     }
-}
 
-impl Handle<RenewCertificate> for CertificateCatalog {
-    fn handle(&mut self, it: RenewCertificate, cx: &mut Cx<'_>) -> Result<(), Never> {
+    #[command(4, frees_space)]
+    fn renew_certificate(&mut self, it: RenewCertificate, cx: &mut Context) {
         if let Some(row) = find(&it.host, cx).filter(|it| is_due(it, cx)) {
             renew(row, cx);
         }
-        Ok(())
     }
-}
 
-impl Handle<ReportOrder> for CertificateCatalog {
-    fn handle(&mut self, it: ReportOrder, cx: &mut Cx<'_>) -> Result<(), CertificateError> {
+    #[command(3, frees_space)]
+    fn report_order(&mut self, it: ReportOrder, cx: &mut Context) -> Result<(), CertificateError> {
         report(it, None, cx)
     }
-}
 
-impl Handle<ReportAttempt> for CertificateCatalog {
-    fn handle(&mut self, it: ReportAttempt, cx: &mut Cx<'_>) -> Result<(), CertificateError> {
+    #[command(7, frees_space)]
+    fn report_attempt(
+        &mut self,
+        it: ReportAttempt,
+        cx: &mut Context,
+    ) -> Result<(), CertificateError> {
         report(it.report, Some(it.attempt), cx)
+    }
+
+    /// Moves a renewal to the time that the authority suggests. Changes nothing once the renewal has begun.
+    #[command(8, frees_space)]
+    fn schedule_renewal(
+        &mut self,
+        cx: &mut Context,
+        /// The host, at most 253 characters.
+        host: String,
+        /// The expiry of the certificate that the suggestion is about.
+        expires_at: Time,
+        /// When to renew it.
+        renews_at: Time,
+    ) {
+        let renews_at = renews_at.max(cx.now());
+        let is_moved = |HostKeys { view, failures, .. }: &HostKeys| {
+            *failures == 0
+                && view.expires_at == Some(expires_at)
+                && view.renews_at.is_some_and(|at| at != renews_at && at > cx.now())
+        };
+        if let Some(mut row) = find(&host, cx).filter(is_moved) {
+            row.view.renews_at = Some(renews_at);
+            cx.put::<Hosts>(&host, &row);
+            if is_due(&row, cx) {
+                renew(row, cx);
+            } else {
+                cx.wake_at(renews_at, &RenewCertificate { host });
+            }
+        }
+    }
+
+    #[command(9)]
+    fn adopt_acme_directory(&mut self, it: AdoptAcmeDirectory, cx: &mut Context) {
+        // All rows together may exceed the usual limit of a command.
+        cx.allow_bulk();
+        let of_account = self.account(cx).map(|it| it.directory);
+        for (host, row) in cx.scan_all::<Hosts>(CERTIFICATES_MAX) {
+            let asked = cx.get::<Attempts>(&host).map(|it| it.directory);
+            if row.view.renews_at.is_some()
+                && asked.as_ref().or(of_account.as_ref()) != Some(&it.directory)
+            {
+                order(HostKeys { failures: 0, ..row }, cx);
+            }
+        }
+    }
+
+    /// Deletes a certificate, without revoking it. A repeat changes nothing.
+    #[command(2, frees_space)]
+    fn delete_certificate(
+        &mut self,
+        cx: &mut Context,
+        /// The host, at most 253 characters.
+        host: String,
+    ) {
+        if find(&host, cx).is_some() {
+            delete(&host, cx);
+        }
+    }
+
+    #[command(5)]
+    fn keep_acme_account(&mut self, it: KeepAcmeAccount, cx: &mut Context) -> AcmeAccount {
+        let stored = self.account(cx);
+        let known =
+            stored.filter(|own| own.directory == it.0.directory && !is_sealed(&own.credentials));
+        if known.is_none() && !it.0.credentials.is_empty() {
+            self.account = Some(it.0.clone());
+        }
+        if let Some(account) = self.account.take() {
+            cx.put::<Accounts>(&(), &account);
+        }
+        known.unwrap_or(it.0)
+    }
+
+    #[command(6)]
+    fn forget_acme_account(&mut self, it: ForgetAcmeAccount, cx: &mut Context) {
+        if self.account(cx) == Some(it.0) && self.account.take().is_none() {
+            cx.remove::<Accounts>(&());
+        }
+    }
+
+    /// Asks for the pending HTTP-01 challenges, and the owners of certificates.
+    #[query(3)]
+    fn read_order_details(&self, cx: &Context) -> OrderDetails {
+        let attempts = cx.scan_all::<Attempts>(CERTIFICATES_MAX).into_iter();
+        let owners = cx.scan_all::<Owners>(CERTIFICATES_MAX).into_iter().collect();
+        OrderDetails { owners, answers: attempts.filter_map(|it| it.1.http_answer).collect() }
+    }
+
+    /// Asks for the hosts with certificates.
+    #[query(1)]
+    fn list_certificates(&self, cx: &Context) -> CertificateList {
+        CertificateList { certificates: all(cx).into_iter().map(|it| it.view).collect() }
+    }
+
+    /// Asks for what nodes need in handshakes. Never leaves the cluster.
+    #[query(2)]
+    fn read_certificate_keys(&self, cx: &Context) -> CertificateKeys {
+        CertificateKeys { hosts: all(cx) }
     }
 }
 
@@ -202,98 +288,6 @@ fn report(
         cx.wake_at(at, &RenewCertificate { host });
     }
     Ok(())
-}
-
-impl Handle<ScheduleRenewal> for CertificateCatalog {
-    fn handle(&mut self, it: ScheduleRenewal, cx: &mut Cx<'_>) -> Result<(), Never> {
-        let ScheduleRenewal { host, expires_at, renews_at } = it;
-        let renews_at = renews_at.max(cx.now());
-        let is_moved = |HostKeys { view, failures, .. }: &HostKeys| {
-            *failures == 0
-                && view.expires_at == Some(expires_at)
-                && view.renews_at.is_some_and(|at| at != renews_at && at > cx.now())
-        };
-        if let Some(mut row) = find(&host, cx).filter(is_moved) {
-            row.view.renews_at = Some(renews_at);
-            cx.put::<Hosts>(&host, &row);
-            if is_due(&row, cx) {
-                renew(row, cx);
-            } else {
-                cx.wake_at(renews_at, &RenewCertificate { host });
-            }
-        }
-        Ok(())
-    }
-}
-
-impl Handle<AdoptAcmeDirectory> for CertificateCatalog {
-    fn handle(&mut self, it: AdoptAcmeDirectory, cx: &mut Cx<'_>) -> Result<(), Never> {
-        // All rows together may exceed the usual limit of a command.
-        cx.allow_bulk();
-        let of_account = self.account(cx).map(|it| it.directory);
-        for (host, row) in cx.scan_all::<Hosts>(CERTIFICATES_MAX) {
-            let asked = cx.get::<Attempts>(&host).map(|it| it.directory);
-            if row.view.renews_at.is_some()
-                && asked.as_ref().or(of_account.as_ref()) != Some(&it.directory)
-            {
-                order(HostKeys { failures: 0, ..row }, cx);
-            }
-        }
-        Ok(())
-    }
-}
-
-impl Handle<DeleteCertificate> for CertificateCatalog {
-    fn handle(&mut self, it: DeleteCertificate, cx: &mut Cx<'_>) -> Result<(), Never> {
-        if find(&it.host, cx).is_some() {
-            delete(&it.host, cx);
-        }
-        Ok(())
-    }
-}
-
-impl Handle<KeepAcmeAccount> for CertificateCatalog {
-    fn handle(&mut self, it: KeepAcmeAccount, cx: &mut Cx<'_>) -> Result<AcmeAccount, Never> {
-        let stored = self.account(cx);
-        let known =
-            stored.filter(|own| own.directory == it.0.directory && !is_sealed(&own.credentials));
-        if known.is_none() && !it.0.credentials.is_empty() {
-            self.account = Some(it.0.clone());
-        }
-        if let Some(account) = self.account.take() {
-            cx.put::<Accounts>(&(), &account);
-        }
-        Ok(known.unwrap_or(it.0))
-    }
-}
-
-impl Handle<ForgetAcmeAccount> for CertificateCatalog {
-    fn handle(&mut self, it: ForgetAcmeAccount, cx: &mut Cx<'_>) -> Result<(), Never> {
-        if self.account(cx) == Some(it.0) && self.account.take().is_none() {
-            cx.remove::<Accounts>(&());
-        }
-        Ok(())
-    }
-}
-
-impl Answer<ReadOrderDetails> for CertificateCatalog {
-    fn answer(&self, _: ReadOrderDetails, cx: &Cx<'_>) -> Result<OrderDetails, Never> {
-        let attempts = cx.scan_all::<Attempts>(CERTIFICATES_MAX).into_iter();
-        let owners = cx.scan_all::<Owners>(CERTIFICATES_MAX).into_iter().collect();
-        Ok(OrderDetails { owners, answers: attempts.filter_map(|it| it.1.http_answer).collect() })
-    }
-}
-
-impl Answer<ListCertificates> for CertificateCatalog {
-    fn answer(&self, _: ListCertificates, cx: &Cx<'_>) -> Result<CertificateList, Never> {
-        Ok(CertificateList { certificates: all(cx).into_iter().map(|it| it.view).collect() })
-    }
-}
-
-impl Answer<ReadCertificateKeys> for CertificateCatalog {
-    fn answer(&self, _: ReadCertificateKeys, cx: &Cx<'_>) -> Result<CertificateKeys, Never> {
-        Ok(CertificateKeys { hosts: all(cx) })
-    }
 }
 
 fn add(

@@ -1,9 +1,31 @@
 //! Certificates: TLS certificates that the cluster orders by ACME, and renews.
 
-pub mod api;
 mod catalog;
-mod service;
+mod types;
 #[cfg(feature = "simulated")]
 pub mod workload;
 
-pub use service::service;
+use entity::builtin::prelude::*;
+
+use crate::certificates::catalog::{
+    CertificateCatalog, DeleteCertificate, ListCertificates, OrderCertificate,
+};
+
+/// What other services and plugins may use.
+pub mod api {
+    pub use super::catalog::*;
+    pub use super::types::*;
+}
+
+/// Entity and routes of certificates.
+pub fn service() -> Service {
+    let certificates = Permission::of("certificates").read_only();
+    let (path, only) = ("/v2/operator/certificates/{host}", Of::Only("0"));
+    let routes = [
+        Route::query::<ListCertificates>("/v2/operator/certificates", only),
+        Route::command::<OrderCertificate>(Method::Put, path, only),
+        Route::command::<DeleteCertificate>(Method::Delete, path, only),
+    ];
+    let service = Service::new("certificates").entity::<CertificateCatalog>();
+    routes.into_iter().map(|it| it.scope(certificates)).fold(service, Service::route)
+}

@@ -10,13 +10,15 @@ use entity::setting::Settings;
 use workload::model::{Model, Step, Transition, workload_of};
 use workload::{Rng, Workload};
 
-use crate::certificates::api::{
-    AcmeAccount, AdoptAcmeDirectory, CertificateKeys, CertificateOwner, CertificateView,
-    CertifiedChain, DeleteCertificate, ForgetAcmeAccount, HostKeys, KeepAcmeAccount, OrderAttempt,
-    OrderCertificate, OrderDetails, OrderProgress, OrderRouteCertificate, ReadCertificateKeys,
-    ReadOrderDetails, ReportAttempt, ReportOrder, ScheduleRenewal,
+use crate::certificates::catalog::{
+    DeleteCertificate, GRACE, OrderCertificate, OrderRouteCertificate, RETRY_MIN,
+    ReadCertificateKeys, ReadOrderDetails, ScheduleRenewal,
 };
-use crate::certificates::catalog::{GRACE, RETRY_MIN};
+use crate::certificates::types::{
+    AcmeAccount, AdoptAcmeDirectory, CertificateKeys, CertificateOwner, CertificateView,
+    CertifiedChain, ForgetAcmeAccount, HostKeys, KeepAcmeAccount, OrderAttempt, OrderDetails,
+    OrderProgress, ReportAttempt, ReportOrder,
+};
 use crate::upstreams::api::CatalogId;
 
 const HOSTS: [&str; 2] = ["a.example", "b.example"];

@@ -1,14 +1,14 @@
 //! Catalog entity: all flags, and their validation.
 
-use entity::registry::Rows;
-use entity::{Answer, Context, Data, Entity, Handle, Never, Release, Table, data};
+use entity::builtin::prelude::*;
+use entity::{Data, Release};
 
-use crate::flags::api::{
-    DeleteFlag, FLAG_BYTES_MAX, FLAGS_BYTES_MAX, FLAGS_MAX, FlagCatalogs, FlagError, FlagList,
-    ListFlags, ReadFlag, SetFlag,
-};
 use crate::flags::targeting;
+use crate::flags::types::{
+    FLAG_BYTES_MAX, FLAGS_BYTES_MAX, FLAGS_MAX, FlagError, FlagList, SetFlag,
+};
 use crate::syntax::{Checked, NAME, from_invalid, is_name, need, within};
+use crate::upstreams::api::CatalogId;
 
 type Cx<'a> = Context<'a, FlagCatalog>;
 
@@ -21,30 +21,22 @@ const NO_TARGETING_BYTES: u64 = 9;
 /// All flags; they are in a table.
 #[data]
 #[derive(Default)]
-pub(super) struct FlagCatalog {
+pub struct FlagCatalog {
     count: u64,
     bytes: u64,
 }
 
-impl Entity for FlagCatalog {
-    type Kind = FlagCatalogs;
-    type Tables = (Rows<Flags>,);
-}
-
-/// The flags by key.
-pub(super) enum Flags {}
-
-impl Table for Flags {
-    const NAME: &'static str = "flags";
-    const TAG: u8 = 1;
-    type Key = String;
-    type Row = SetFlag;
+tables! {
+    /// The flags by key.
+    1: pub(super) Flags "flags": String => SetFlag;
 }
 
 from_invalid!(FlagError);
 
-impl Handle<SetFlag> for FlagCatalog {
-    fn handle(&mut self, flag: SetFlag, cx: &mut Cx<'_>) -> Result<SetFlag, FlagError> {
+#[actor("flags.catalog", key = CatalogId, tables(Flags))]
+impl FlagCatalog {
+    #[command(1, frees_space)]
+    fn set_flag(&mut self, flag: SetFlag, cx: &mut Context) -> Result<SetFlag, FlagError> {
         if flag.bytes() > FLAG_BYTES_MAX as u64 {
             return Err(FlagError::Size);
         }
@@ -62,27 +54,36 @@ impl Handle<SetFlag> for FlagCatalog {
         }
         Ok(flag)
     }
-}
 
-impl Handle<DeleteFlag> for FlagCatalog {
-    fn handle(&mut self, it: DeleteFlag, cx: &mut Cx<'_>) -> Result<(), Never> {
-        if let Some(flag) = find(&it.key, cx) {
+    /// Deletes a flag. A repeat changes nothing.
+    #[command(2, frees_space)]
+    fn delete_flag(
+        &mut self,
+        cx: &mut Context,
+        /// Its key, at most 100 characters.
+        key: String,
+    ) {
+        if let Some(flag) = find(&key, cx) {
             *self = Self { count: self.count - 1, bytes: self.bytes.saturating_sub(flag.bytes()) };
-            cx.remove::<Flags>(&it.key);
+            cx.remove::<Flags>(&key);
         }
-        Ok(())
     }
-}
 
-impl Answer<ListFlags> for FlagCatalog {
-    fn answer(&self, _: ListFlags, cx: &Cx<'_>) -> Result<FlagList, Never> {
-        Ok(FlagList { flags: cx.scan_all::<Flags>(FLAGS_MAX).into_iter().map(|it| it.1).collect() })
+    /// Asks for all flags.
+    #[query(1)]
+    fn list_flags(&self, cx: &Context) -> FlagList {
+        FlagList { flags: cx.scan_all::<Flags>(FLAGS_MAX).into_iter().map(|it| it.1).collect() }
     }
-}
 
-impl Answer<ReadFlag> for FlagCatalog {
-    fn answer(&self, it: ReadFlag, cx: &Cx<'_>) -> Result<SetFlag, FlagError> {
-        find(&it.key, cx).ok_or(FlagError::Unknown)
+    /// Asks for a flag.
+    #[query(2)]
+    fn read_flag(
+        &self,
+        cx: &Context,
+        /// Its key, at most 100 characters.
+        key: String,
+    ) -> Result<SetFlag, FlagError> {
+        find(&key, cx).ok_or(FlagError::Unknown)
     }
 }
 

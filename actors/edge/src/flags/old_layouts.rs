@@ -1,6 +1,6 @@
 //! The layout of flags without targeting, which nodes of release 4 still send.
 
-use crate::flags::api::{FlagRule, FlagVariant, SetFlag};
+use crate::flags::types::{FlagRule, FlagVariant, SetFlag};
 
 base::old_layouts! {
     pub struct SetFlagV1 for SetFlag {

@@ -7,8 +7,8 @@ use std::ops::RangeInclusive;
 use entity::digest::sha256;
 use serde::Deserialize;
 
-use crate::flags::api::{FlagCondition, FlagVariant, SetFlag};
 use crate::flags::targeting::Operand::{Bool, List, Null, Number, Object, Text};
+use crate::flags::types::{FlagCondition, FlagVariant, SetFlag};
 use crate::json::AnyJson;
 use crate::syntax::{Checked, need};
 
@@ -260,7 +260,6 @@ pub struct EvaluationContext {
 pub struct Evaluation<'a> {
     /// Which variant. Without one the program uses its own default.
     pub variant: Option<&'a FlagVariant>,
-    /// Why.
     pub reason: Reason,
 }
 

@@ -7,7 +7,8 @@ use entity::setting::Settings;
 use workload::model::{Model, Step, workload_of};
 use workload::{Rng, Workload};
 
-use crate::flags::api::{DeleteFlag, FlagList, FlagRule, ListFlags, ReadFlag, SetFlag, on_and_off};
+use crate::flags::catalog::{DeleteFlag, ListFlags, ReadFlag};
+use crate::flags::types::{FlagList, FlagRule, SetFlag, on_and_off};
 use crate::upstreams::api::CatalogId;
 
 const KEYS: [&str; 2] = ["a", "b"];

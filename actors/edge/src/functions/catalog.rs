@@ -3,18 +3,13 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use entity::registry::Rows;
+use entity::builtin::prelude::*;
 use entity::sealing::{Credentials, is_sealed};
-use entity::{
-    Answer, Context, Entity, Handle, Id, Never, Operating, ProblemClass, Stop, Table, data,
-};
 
-use crate::functions::api::{
-    ActivateFunction, AddFunctionVersion, AddUnlessPinned, DeleteFunction, DeleteFunctionSecret,
-    ExpireUpload, FUNCTIONS_MAX, FunctionCatalogs, FunctionError, FunctionList, FunctionVersion,
-    FunctionVersions, FunctionView, IDENTIFIER, ListFunctionVersions, ListFunctions, LoadFunction,
-    LoadedFunction, NAMES_MAX, ReadSourceChunk, SETTINGS_BYTES_MAX, SOURCE_BYTES_MAX,
-    SOURCE_CHUNK_BYTES_MAX, SetFunctionSecret, StoreSourceChunk, Subscribed, VERSIONS_MAX,
+use crate::functions::types::{
+    AddFunctionVersion, ExpireUpload, FUNCTIONS_MAX, FunctionError, FunctionList, FunctionVersion,
+    FunctionVersions, FunctionView, IDENTIFIER, LoadedFunction, NAMES_MAX, SETTINGS_BYTES_MAX,
+    SOURCE_BYTES_MAX, SOURCE_CHUNK_BYTES_MAX, SetFunctionSecret, Subscribed, VERSIONS_MAX,
     VersionAddition, is_identifier,
 };
 use crate::syntax::{is_name, need};
@@ -31,12 +26,7 @@ const CHUNKS_MAX: u32 = 51;
 /// All functions; they are in tables.
 #[data]
 #[derive(Default)]
-pub(super) struct FunctionCatalog {}
-
-impl Entity for FunctionCatalog {
-    type Kind = FunctionCatalogs;
-    type Tables = (Rows<Functions>, Rows<Versions>, Rows<Chunks>, Rows<Uploads>);
-}
+pub struct FunctionCatalog {}
 
 /// The functions by name.
 pub(super) enum Functions {}
@@ -62,39 +52,29 @@ pub(super) struct StoredFunction {
     events: Vec<Subscribed>,
 }
 
-/// The versions by function and number.
-pub(super) enum Versions {}
-
-impl Table for Versions {
-    const NAME: &'static str = "versions";
-    const TAG: u8 = 2;
-    type Key = (String, u32);
-    type Row = FunctionVersion;
+tables! {
+    /// The versions by function and number.
+    2: pub(super) Versions "versions": (String, u32) => FunctionVersion;
+    /// Source code by upload and index.
+    3: pub(super) Chunks "chunks": (Id, u32) => String;
+    /// How many chunks the uploads without a version have.
+    4: pub(super) Uploads "uploads": Id => u32;
 }
 
-/// Source code by upload and index.
-pub(super) enum Chunks {}
-
-impl Table for Chunks {
-    const NAME: &'static str = "chunks";
-    const TAG: u8 = 3;
-    type Key = (Id, u32);
-    type Row = String;
-}
-
-/// How many chunks the uploads without a version have.
-pub(super) enum Uploads {}
-
-impl Table for Uploads {
-    const NAME: &'static str = "uploads";
-    const TAG: u8 = 4;
-    type Key = Id;
-    type Row = u32;
-}
-
-impl Handle<StoreSourceChunk> for FunctionCatalog {
-    fn handle(&mut self, it: StoreSourceChunk, cx: &mut Cx<'_>) -> Result<(), FunctionError> {
-        let StoreSourceChunk { upload, index, text } = it;
+#[actor("functions.catalog", key = CatalogId, tables(Functions, Versions, Chunks, Uploads))]
+impl FunctionCatalog {
+    /// Stores a piece of source code. It is removed unless a version names its upload within ten minutes.
+    #[command(1)]
+    fn store_source_chunk(
+        &mut self,
+        cx: &mut Context,
+        /// Names the source code.
+        upload: Id,
+        /// Which piece, from 0.
+        index: u32,
+        /// At most [`SOURCE_CHUNK_BYTES_MAX`] bytes.
+        text: String,
+    ) -> Result<(), FunctionError> {
         need(text.len() <= SOURCE_CHUNK_BYTES_MAX && index < CHUNKS_MAX, "source", "fewer bytes")?;
         let is_next = cx.get::<Uploads>(&upload).unwrap_or(0) == index;
         if !is_next || cx.get::<Chunks>(&(upload, index)).is_some() {
@@ -108,23 +88,20 @@ impl Handle<StoreSourceChunk> for FunctionCatalog {
         }
         Ok(())
     }
-}
 
-impl Handle<ExpireUpload> for FunctionCatalog {
-    fn handle(&mut self, ExpireUpload(upload): ExpireUpload, cx: &mut Cx<'_>) -> Result<(), Never> {
+    #[command(7, frees_space)]
+    fn expire_upload(&mut self, ExpireUpload(upload): ExpireUpload, cx: &mut Context) {
         if let Some(chunks) = cx.get::<Uploads>(&upload) {
             cx.remove::<Uploads>(&upload);
             (0..chunks).for_each(|index| cx.remove::<Chunks>(&(upload, index)));
         }
-        Ok(())
     }
-}
 
-impl Handle<AddFunctionVersion> for FunctionCatalog {
-    fn handle(
+    #[command(2)]
+    fn add_function_version(
         &mut self,
         add: AddFunctionVersion,
-        cx: &mut Cx<'_>,
+        cx: &mut Context,
     ) -> Result<FunctionView, FunctionError> {
         let AddFunctionVersion { name, upload, chunks, settings, is_staged } = add;
         settings.check(&name)?;
@@ -155,13 +132,16 @@ impl Handle<AddFunctionVersion> for FunctionCatalog {
         cx.put::<Functions>(&name, &function);
         self.handle(ActivateFunction { name, version: active }, cx)
     }
-}
 
-impl Handle<AddUnlessPinned> for FunctionCatalog {
-    fn handle(
+    /// Adds a version, unless that would remove a pinned one.
+    #[command(8)]
+    fn add_unless_pinned(
         &mut self,
-        AddUnlessPinned { add, pinned }: AddUnlessPinned,
-        cx: &mut Cx<'_>,
+        cx: &mut Context,
+        /// The new version.
+        add: AddFunctionVersion,
+        /// The versions that upstreams name: at most one for each of their servers.
+        pinned: Vec<u32>,
     ) -> Result<VersionAddition, FunctionError> {
         if let Ok(function) = find(&add.name, cx)
             && let Some(oldest) = function.displaced(add.is_staged.then_some(function.active))
@@ -171,13 +151,16 @@ impl Handle<AddUnlessPinned> for FunctionCatalog {
         }
         self.handle(add, cx).map(VersionAddition::Added)
     }
-}
 
-impl Handle<ActivateFunction> for FunctionCatalog {
-    fn handle(
+    /// Makes a version the active one: it holds on all nodes within a second.
+    #[command(3, frees_space)]
+    fn activate_function(
         &mut self,
-        ActivateFunction { name, version }: ActivateFunction,
-        cx: &mut Cx<'_>,
+        cx: &mut Context,
+        /// The function, at most 63 characters.
+        name: String,
+        /// Which version.
+        version: u32,
     ) -> Result<FunctionView, FunctionError> {
         let function = find(&name, cx)?;
         let mut names = find_version(&name, version, cx)?.settings.events;
@@ -193,22 +176,29 @@ impl Handle<ActivateFunction> for FunctionCatalog {
         cx.put::<Functions>(&name, &function);
         Ok(function.view(name))
     }
-}
 
-impl Handle<DeleteFunction> for FunctionCatalog {
-    fn handle(&mut self, it: DeleteFunction, cx: &mut Cx<'_>) -> Result<(), Never> {
-        if let Ok(function) = find(&it.name, cx) {
+    /// Deletes a function with its versions and secrets. A repeat changes nothing.
+    #[command(4, frees_space)]
+    fn delete_function(
+        &mut self,
+        cx: &mut Context,
+        /// Its name, at most 63 characters.
+        name: String,
+    ) {
+        if let Ok(function) = find(&name, cx) {
             for version in function.versions {
-                remove_version(&it.name, version, cx);
+                remove_version(&name, version, cx);
             }
-            cx.remove::<Functions>(&it.name);
+            cx.remove::<Functions>(&name);
         }
-        Ok(())
     }
-}
 
-impl Handle<SetFunctionSecret> for FunctionCatalog {
-    fn handle(&mut self, it: SetFunctionSecret, cx: &mut Cx<'_>) -> Result<(), FunctionError> {
+    #[command(5)]
+    fn set_function_secret(
+        &mut self,
+        it: SetFunctionSecret,
+        cx: &mut Context,
+    ) -> Result<(), FunctionError> {
         let mut function = find(&it.name, cx)?;
         need(is_identifier(&it.secret), "secret", IDENTIFIER)?;
         need(!is_sealed(&it.value), "value", "a text that is not sealed")?;
@@ -228,46 +218,68 @@ impl Handle<SetFunctionSecret> for FunctionCatalog {
         cx.put::<Functions>(&it.name, &function);
         Ok(())
     }
-}
 
-impl Handle<DeleteFunctionSecret> for FunctionCatalog {
-    fn handle(&mut self, it: DeleteFunctionSecret, cx: &mut Cx<'_>) -> Result<(), FunctionError> {
-        let mut function = find(&it.name, cx)?;
-        function.secrets.retain(|other| other.0 != it.secret);
-        cx.put::<Functions>(&it.name, &function);
+    /// Deletes a secret. A repeat changes nothing.
+    #[command(6, frees_space)]
+    fn delete_function_secret(
+        &mut self,
+        cx: &mut Context,
+        /// The function, at most 63 characters.
+        name: String,
+        /// The name of the secret, at most 63 characters.
+        secret: String,
+    ) -> Result<(), FunctionError> {
+        let mut function = find(&name, cx)?;
+        function.secrets.retain(|other| other.0 != secret);
+        cx.put::<Functions>(&name, &function);
         Ok(())
     }
-}
 
-impl Answer<ListFunctions> for FunctionCatalog {
-    fn answer(&self, _: ListFunctions, cx: &Cx<'_>) -> Result<FunctionList, Never> {
+    /// Asks for all functions.
+    #[query(1)]
+    fn list_functions(&self, cx: &Context) -> FunctionList {
         let all = cx.scan_all::<Functions>(FUNCTIONS_MAX).into_iter();
-        Ok(FunctionList { functions: all.map(|(name, it)| it.view(name)).collect() })
+        FunctionList { functions: all.map(|(name, it)| it.view(name)).collect() }
     }
-}
 
-impl Answer<ListFunctionVersions> for FunctionCatalog {
-    fn answer(
+    /// Asks for the versions of a function that are kept.
+    #[query(2)]
+    fn list_function_versions(
         &self,
-        ListFunctionVersions { name }: ListFunctionVersions,
-        cx: &Cx<'_>,
+        cx: &Context,
+        /// Its name, at most 63 characters.
+        name: String,
     ) -> Result<FunctionVersions, FunctionError> {
         let versions = find(&name, cx)?.versions.into_iter().map(|it| find_version(&name, it, cx));
         Ok(FunctionVersions { items: versions.collect::<Result<_, _>>()? })
     }
-}
 
-impl Answer<LoadFunction> for FunctionCatalog {
-    fn answer(&self, it: LoadFunction, cx: &Cx<'_>) -> Result<LoadedFunction, FunctionError> {
-        let StoredFunction { active, secrets, .. } = find(&it.name, cx)?;
-        let version = find_version(&it.name, it.version.unwrap_or(active), cx)?;
+    /// Asks for all that a node needs to run a function but its source code. Never leaves the cluster.
+    #[query(3)]
+    fn load_function(
+        &self,
+        cx: &Context,
+        /// Its name, at most 63 characters.
+        name: String,
+        /// Which version; the active one when not given.
+        version: Option<u32>,
+    ) -> Result<LoadedFunction, FunctionError> {
+        let StoredFunction { active, secrets, .. } = find(&name, cx)?;
+        let version = find_version(&name, version.unwrap_or(active), cx)?;
         Ok(LoadedFunction { version, secrets })
     }
-}
 
-impl Answer<ReadSourceChunk> for FunctionCatalog {
-    fn answer(&self, it: ReadSourceChunk, cx: &Cx<'_>) -> Result<String, FunctionError> {
-        cx.get::<Chunks>(&(it.upload, it.index)).ok_or(FunctionError::Unknown)
+    /// Asks for a piece of source code.
+    #[query(4)]
+    fn read_source_chunk(
+        &self,
+        cx: &Context,
+        /// Names the source code.
+        upload: Id,
+        /// Which piece.
+        index: u32,
+    ) -> Result<String, FunctionError> {
+        cx.get::<Chunks>(&(upload, index)).ok_or(FunctionError::Unknown)
     }
 }
 
@@ -313,35 +325,35 @@ pub const REFUSED: ProblemClass = ProblemClass { status: 422, code: "function_re
 /// # Errors
 ///
 /// [`FunctionError`], or [`REFUSED`] if an upstream names the version that this one would remove.
-pub fn deploy(
+pub async fn deploy(
     mut add: AddFunctionVersion,
     mut source: &str,
-    cx: &mut Operating<'_>,
-) -> Result<FunctionView, Stop> {
+    cx: &RequestContext,
+) -> Result<FunctionView, Problem> {
     let expected = format!("1 to {SOURCE_BYTES_MAX} bytes");
     need((1..=SOURCE_BYTES_MAX).contains(&source.len()), "source", &expected)
         .map_err(FunctionError::from)?;
     while !source.is_empty() {
         let (text, rest) = source.split_at(source.floor_char_boundary(SOURCE_CHUNK_BYTES_MAX));
         let chunk = StoreSourceChunk { upload: add.upload, index: add.chunks, text: text.into() };
-        cx.call(&CatalogId::ONLY, &chunk)??;
+        cx.call(&CatalogId::ONLY, &chunk).await?;
         (add.chunks, source) = (add.chunks + 1, rest);
     }
-    let pins = pins(&add.name, cx)?;
+    let pins = pins(&add.name, cx).await?;
     let guarded = AddUnlessPinned { add, pinned: pins.keys().copied().collect() };
-    match cx.call(&CatalogId::ONLY, &guarded)?? {
+    match cx.call(&CatalogId::ONLY, &guarded).await? {
         VersionAddition::Added(function) => Ok(function),
-        VersionAddition::Pinned(version) => Err(Stop::Refused(REFUSED.because(format!(
+        VersionAddition::Pinned(version) => Err(REFUSED.because(format!(
             "A new version would remove version {version}, which the upstream {} names. Change that upstream first.",
             pins[&version]
-        )))),
+        ))),
     }
 }
 
 /// The versions of a function that upstreams name, each with one of those upstreams.
-fn pins(name: &str, cx: &mut Operating<'_>) -> Result<BTreeMap<u32, String>, Stop> {
+async fn pins(name: &str, cx: &RequestContext) -> Result<BTreeMap<u32, String>, Problem> {
     let (prefix, mut pins) = (format!("{FUNCTION_SCHEME}{name}:"), BTreeMap::new());
-    let all = cx.ask(&CatalogId::ONLY, &ListUpstreams {})??;
+    let all = cx.ask(&CatalogId::ONLY, &ListUpstreams {}).await?;
     for stored in all.upstreams {
         let servers = stored.upstream.servers.iter();
         for version in servers.filter_map(|it| it.url.strip_prefix(&prefix)?.parse::<u32>().ok()) {
@@ -356,8 +368,12 @@ fn pins(name: &str, cx: &mut Operating<'_>) -> Result<BTreeMap<u32, String>, Sto
 /// # Errors
 ///
 /// [`FunctionError::Unknown`] if it has just been removed.
-pub fn read_source(version: &FunctionVersion, cx: &mut Operating<'_>) -> Result<String, Stop> {
-    let chunk =
-        |index| cx.ask(&CatalogId::ONLY, &ReadSourceChunk { upload: version.upload, index });
+pub async fn read_source(
+    version: &FunctionVersion,
+    cx: &RequestContext,
+) -> Result<String, Problem> {
+    let chunk = async |index| {
+        cx.try_ask(&CatalogId::ONLY, &ReadSourceChunk { upload: version.upload, index }).await
+    };
     (0..version.chunks).map(chunk).map(|it| Ok(it??)).collect()
 }

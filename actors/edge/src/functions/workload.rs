@@ -10,12 +10,14 @@ use entity::setting::Settings;
 use workload::model::{Model, Step, Transition, workload_of};
 use workload::{Rng, Workload};
 
-use crate::functions::api::{
-    ActivateFunction, AddFunctionVersion, DeleteFunction, FunctionList, FunctionSettings,
-    FunctionVersions, FunctionView, ListFunctionVersions, ListFunctions, ReadSourceChunk,
-    StoreSourceChunk, VERSIONS_MAX,
+use crate::functions::catalog::{
+    ActivateFunction, DeleteFunction, ListFunctionVersions, ListFunctions, ReadSourceChunk,
+    StoreSourceChunk, UPLOAD_TTL,
 };
-use crate::functions::catalog::UPLOAD_TTL;
+use crate::functions::types::{
+    AddFunctionVersion, FunctionList, FunctionSettings, FunctionVersions, FunctionView,
+    VERSIONS_MAX,
+};
 use crate::upstreams::api::CatalogId;
 
 const NAMES: [&str; 2] = ["a", "b"];

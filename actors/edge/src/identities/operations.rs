@@ -11,20 +11,21 @@ use base::accounts::api::{
 };
 use base::outcome::{PARTLY_DONE, UNFINISHED, await_messages, partly_done};
 use base::sagas::api::Saga;
+use entity::builtin::prelude::*;
 use entity::digest::{hex, sha256};
 use entity::route::INVALID_INPUT;
-use entity::{
-    Id, Method, Operating, Operation, ProblemClass, Refusal, Route, Service, Stop, Time, data,
-};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::identities::api::{
+use crate::identities::identity::{
+    ReadIdentityUser, ReadRegistration, RestoreTicket, SpendNonce, TradeTicket,
+};
+use crate::identities::owner::{ListIdentities, ReadGeneratedPasswords, UnlinkAllIdentities};
+use crate::identities::types::{
     AddIdentity, IDENTITIES_MAX, IdentityError, IdentityId, IdentityOwnerId, IssueTicket,
-    LinkTicket, LinkedIdentity, ListIdentities, NoteGeneratedPassword, NoteRegistration,
-    PasswordlessError, ReadGeneratedPasswords, ReadIdentityUser, ReadRegistration, ReadTicket,
-    RestoreTicket, SetTemporaryPassword, SpendNonce, TICKET_COOKIE, Ticket, TradeTicket,
-    UnlinkAllIdentities, UnlinkIdentity, UnlinkSpareIdentity, UseTicket,
+    LinkTicket, LinkedIdentity, NoteGeneratedPassword, NoteRegistration, PasswordlessError,
+    ReadTicket, SetTemporaryPassword, TICKET_COOKIE, Ticket, UnlinkIdentity, UnlinkSpareIdentity,
+    UseTicket,
 };
 
 /// Starts a session for a browser that has returned from a provider with a linked identity.
@@ -52,29 +53,29 @@ pub(super) struct LinkIdentity {
 /// # Errors
 ///
 /// The identity does not answer.
-pub fn issue_ticket(
+pub async fn issue_ticket(
     provider: &str,
     subject: [&str; 2],
     label: &str,
-    cx: &mut Operating<'_>,
-) -> Result<String, Stop> {
+    cx: &RequestContext,
+) -> Result<String, Problem> {
     let identity = IdentityId(digest_id(&subject));
     let label = label.chars().filter(|it| !it.is_control()).take(LABEL_CHARS_MAX).collect();
     let shown = LinkedIdentity { identity, provider: provider.to_owned(), label };
-    let secret = hex(&cx.secret()?);
-    cx.call(&identity, &IssueTicket { digest: Digest(sha256(secret.as_bytes())), shown })??;
+    let secret = hex(&cx.secret().await?);
+    cx.call(&identity, &IssueTicket { digest: Digest(sha256(secret.as_bytes())), shown }).await?;
     Ok(format!("{}.{secret}", identity.0))
 }
 
 /// Notes the nonce of an ID token of an issuer and subject until a time.
-pub fn spend_nonce(
+pub async fn spend_nonce(
     subject: [&str; 2],
     nonce: &str,
     until: Time,
-    cx: &mut Operating<'_>,
-) -> Result<(), Stop> {
+    cx: &RequestContext,
+) -> Result<(), Problem> {
     let command = SpendNonce { nonce: digest_id(&[nonce]), until };
-    Ok(cx.call(&IdentityId(digest_id(&subject)), &command)??)
+    cx.call(&IdentityId(digest_id(&subject)), &command).await
 }
 
 fn digest_id(words: &[&str]) -> Id {
@@ -82,82 +83,83 @@ fn digest_id(words: &[&str]) -> Id {
     Id(u128::from_be_bytes(digest.as_chunks().0[0]))
 }
 
-impl Operation for LogInByIdentity {
-    type Reply = LoggedIn;
-
-    fn problems() -> Vec<ProblemClass> {
-        let of_admission = [AdmissionError::PROBLEMS, FactorCodeError::PROBLEMS].concat();
-        let of_account = [StartSessionError::PROBLEMS, ProfileError::PROBLEMS].concat();
-        [IdentityError::PROBLEMS, &of_admission, &of_account, &[PARTLY_DONE]].concat()
+#[operation(errors(
+    IdentityError,
+    AdmissionError,
+    FactorCodeError,
+    StartSessionError,
+    ProfileError,
+    PARTLY_DONE
+))]
+async fn log_in_by_identity(
+    request: &LogInByIdentity,
+    cx: &RequestContext,
+) -> Result<LoggedIn, Problem> {
+    let secret = Secret(cx.secret().await?);
+    let ticket = read_ticket(request.cookie.as_deref(), cx).await?;
+    let user =
+        owner(&ticket, cx).await?.map_or_else(|| complete_registration(&ticket, cx).await, Ok)?;
+    let label = request.label.clone().unwrap_or_default();
+    let start = StartSession { digest: secret.digest(), label };
+    let proof = request.code.as_ref().map_or(Proof::None, |it| Proof::Code(it.digest()));
+    let session = cx.call(&user, &AdmitSession { start, proof }).await?.session()?;
+    // Only now, because a second factor takes two requests.
+    let IssueTicket { digest, shown } = ticket.issued;
+    if let Err(used) = cx.try_call(&shown.identity, &UseTicket { digest, user }).await? {
+        cx.try_call(&user, &EndSession { session }).await?.ok();
+        // A code stays spent.
+        return Err(if request.code.is_some() { partly_done(used) } else { used.into() });
     }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<LoggedIn, Stop> {
-        let secret = Secret(cx.secret()?);
-        let ticket = read_ticket(self.cookie.as_deref(), cx)?;
-        let user = owner(&ticket, cx)?.map_or_else(|| complete_registration(&ticket, cx), Ok)?;
-        let label = self.label.clone().unwrap_or_default();
-        let start = StartSession { digest: secret.digest(), label };
-        let proof = self.code.as_ref().map_or(Proof::None, |it| Proof::Code(it.digest()));
-        let session = cx.call(&user, &AdmitSession { start, proof })??.session()?;
-        // Only now, because a second factor takes two requests.
-        let IssueTicket { digest, shown } = ticket.issued;
-        if let Err(used) = cx.call(&shown.identity, &UseTicket { digest, user })? {
-            cx.call(&user, &EndSession { session })?.ok();
-            // A code stays spent.
-            return Err(if self.code.is_some() { partly_done(used) } else { used.into() });
-        }
-        let handle = cx.ask(&user, &Profile {})?.map_err(partly_done)?.handle;
-        Ok(LoggedIn::new(handle, Token { user, session, secret }))
-    }
+    let handle = cx.try_ask(&user, &Profile {}).await?.map_err(partly_done)?.handle;
+    Ok(LoggedIn::new(handle, Token { user, session, secret }))
 }
 
-impl Operation for LinkIdentity {
-    type Reply = LinkedIdentity;
-
-    fn problems() -> Vec<ProblemClass> {
-        let of_account = [PasswordWrongError::PROBLEMS, ProfileError::PROBLEMS].concat();
-        [IdentityError::PROBLEMS, &of_account, &[PARTLY_DONE, UNFINISHED]].concat()
+#[operation(errors(IdentityError, PasswordWrongError, ProfileError, PARTLY_DONE, UNFINISHED))]
+async fn link_identity(
+    request: &LinkIdentity,
+    cx: &RequestContext,
+) -> Result<LinkedIdentity, Problem> {
+    let user = UserId(cx.account()?);
+    let ticket = read_ticket(request.cookie.as_deref(), cx).await?;
+    request.password.prove(user, cx).await?;
+    if owner(&ticket, cx).await?.is_some_and(|it| it != user) {
+        return Err(IdentityError::Taken.into());
+    }
+    let IssueTicket { digest, shown } = ticket.issued;
+    let (owner, identity) = (IdentityOwnerId(user), shown.identity);
+    let is_listed = |list: &[LinkedIdentity]| list.iter().any(|it| it.identity == identity);
+    let listed = cx.ask(&owner, &ListIdentities {}).await?.identities;
+    if listed.len() == IDENTITIES_MAX && !is_listed(&listed) {
+        return Err(IdentityError::Full.into());
     }
 
-    fn run(&self, cx: &mut Operating<'_>) -> Result<LinkedIdentity, Stop> {
-        let user = UserId(cx.account()?);
-        let ticket = read_ticket(self.cookie.as_deref(), cx)?;
-        self.password.prove(user, cx)?;
-        if owner(&ticket, cx)?.is_some_and(|it| it != user) {
-            return Err(IdentityError::Taken.into());
-        }
-        let IssueTicket { digest, shown } = ticket.issued;
-        let (owner, identity) = (IdentityOwnerId(user), shown.identity);
-        let is_listed = |list: &[LinkedIdentity]| list.iter().any(|it| it.identity == identity);
-        let listed = cx.ask(&owner, &ListIdentities {})??.identities;
-        if listed.len() == IDENTITIES_MAX && !is_listed(&listed) {
-            return Err(IdentityError::Full.into());
-        }
-
-        let spend = UseTicket { digest, user };
-        if !restores_tickets(cx)? {
-            cx.call(&identity, &spend)??;
-            cx.call(&owner, &AddIdentity(shown.clone()))?.map_err(partly_done)?;
-            return Ok(shown);
-        }
-        cx.call(&identity, &LinkTicket(spend))??;
-        await_messages(cx, |cx| {
-            let (mut lists, tickets) =
-                cx.ask_both([(owner, ListIdentities {})], [(identity, ReadTicket(digest))])?;
-            if is_listed(&lists.remove(0)?.identities) {
-                return Ok(Some(()));
-            }
-            // The ticket comes back if another request has filled the list meanwhile.
-            if tickets[0].is_ok() { Err(IdentityError::Full.into()) } else { Ok(None) }
-        })?;
-        Ok(shown)
+    let spend = UseTicket { digest, user };
+    if !restores_tickets(cx).await? {
+        cx.call(&identity, &spend).await?;
+        cx.try_call(&owner, &AddIdentity(shown.clone())).await?.map_err(partly_done)?;
+        return Ok(shown);
     }
+    cx.call(&identity, &LinkTicket(spend)).await?;
+    await_messages(cx, async || {
+        let (mut lists, tickets) = join(
+            cx.ask_many([(owner, ListIdentities {})]),
+            cx.ask_many([(identity, ReadTicket(digest))]),
+        )
+        .await?;
+        if is_listed(&lists.remove(0)?.identities) {
+            return Ok(Some(()));
+        }
+        // The ticket comes back if another request has filled the list meanwhile.
+        if tickets[0].is_ok() { Err(IdentityError::Full.into()) } else { Ok(None) }
+    })
+    .await?;
+    Ok(shown)
 }
 
 /// Whether a spent ticket comes back if what it was spent on fails. In a cluster of release 4 it does not, and an
 /// operation sends each command itself.
-fn restores_tickets(cx: &mut Operating<'_>) -> Result<bool, Stop> {
-    Ok(cx.if_supported(Operating::require::<RestoreTicket>)?.is_some())
+async fn restores_tickets(cx: &RequestContext) -> Result<bool, Problem> {
+    Ok(cx.if_supported(async { cx.require::<RestoreTicket>() }).await?.is_some())
 }
 
 /// The identity and the secret in the cookie with the ticket.
@@ -166,16 +168,19 @@ fn ticket_cookie(cookies: Option<&str>) -> Option<(&str, &str)> {
     pairs.find(|it| it.0.trim() == TICKET_COOKIE)?.1.split_once('.')
 }
 
-pub(super) fn read_ticket(cookies: Option<&str>, cx: &mut Operating<'_>) -> Result<Ticket, Stop> {
+pub(super) async fn read_ticket(
+    cookies: Option<&str>,
+    cx: &RequestContext,
+) -> Result<Ticket, Problem> {
     let (identity, secret) = ticket_cookie(cookies).ok_or(IdentityError::Ticket)?;
     let identity = IdentityId(identity.parse().or(Err(IdentityError::Ticket))?);
-    Ok(cx.ask(&identity, &ReadTicket(Digest(sha256(secret.as_bytes()))))??)
+    cx.ask(&identity, &ReadTicket(Digest(sha256(secret.as_bytes())))).await
 }
 
 /// The account that lists the identity of a ticket.
-pub(super) fn owner(ticket: &Ticket, cx: &mut Operating<'_>) -> Result<Option<UserId>, Stop> {
+pub(super) async fn owner(ticket: &Ticket, cx: &RequestContext) -> Result<Option<UserId>, Problem> {
     let Some(user) = ticket.user else { return Ok(None) };
-    let listed = cx.ask(&IdentityOwnerId(user), &ListIdentities {})??.identities;
+    let listed = cx.ask(&IdentityOwnerId(user), &ListIdentities {}).await?.identities;
     Ok(listed.iter().any(|it| it.identity == ticket.issued.shown.identity).then_some(user))
 }
 
@@ -226,46 +231,46 @@ impl<O: RegistrationMode> Operation for Registration<O> {
         [&O::problems()[..], IdentityError::PROBLEMS, PasswordlessError::PROBLEMS].concat()
     }
 
-    fn run(&self, cx: &mut Operating<'_>) -> Result<O::Reply, Stop> {
+    async fn run(&self, cx: &RequestContext) -> Result<O::Reply, Problem> {
         let Self { handle, password, label, invitation, reason, cookie, .. } = self.clone();
         let register = |password| O::from(Register { handle, password, label, invitation, reason });
         if let Some(password) = password {
-            return register(password).run(cx);
+            return register(password).run(cx).await;
         }
-        let ticket = unlinked_ticket(cookie.as_deref(), cx)?;
+        let ticket = unlinked_ticket(cookie.as_deref(), cx).await?;
         // A repeat under the same `Idempotency-Key` has the same seed only with the same ticket.
-        let seed = Digest(sha256(&[cx.secret()?, ticket.issued.digest.0].concat()));
+        let seed = Digest(sha256(&[cx.secret().await?, ticket.issued.digest.0].concat()));
         let note = NoteRegistration { handle: self.handle.clone(), seed };
-        if let Some(earlier) = begun(&ticket, cx)?.filter(|it| *it != note)
-            && earlier.account(cx)?.is_some()
+        if let Some(earlier) = begun(&ticket, cx).await?.filter(|it| *it != note)
+            && earlier.account(cx).await?.is_some()
         {
             return Err(PasswordlessError::Registered.into());
         }
         let identity = ticket.issued.shown.identity;
-        if restores_tickets(cx)? {
+        if restores_tickets(cx).await? {
             let link = |applicant: &ValidatedRegistration, saga| link(&ticket, applicant, saga);
-            let result = register(note.password(cx)?).run_with(&link, cx);
+            let result = register(note.password(cx).await?).run_with(&link, cx).await;
             if result.as_ref().err() == Some(&RegisterError::HandleTaken.into()) {
                 // The step that was refused may be that of the ticket.
-                read_ticket(cookie.as_deref(), cx)?;
+                read_ticket(cookie.as_deref(), cx).await?;
             }
             return result;
         }
-        cx.call(&identity, &note)??;
-        let reply = register(note.password(cx)?).run(cx)?;
-        link_first(ticket.issued, &note, cx).map_err(partly_done)?;
+        cx.call(&identity, &note).await?;
+        let reply = register(note.password(cx).await?).run(cx).await?;
+        link_first(ticket.issued, &note, cx).await.map_err(partly_done)?;
         Ok(reply)
     }
 }
 
 /// Reads the ticket of an identity with which an account may begin.
-fn unlinked_ticket(cookies: Option<&str>, cx: &mut Operating<'_>) -> Result<Ticket, Stop> {
+async fn unlinked_ticket(cookies: Option<&str>, cx: &RequestContext) -> Result<Ticket, Problem> {
     if ticket_cookie(cookies).is_none() {
         let detail = "The input does not fit: missing field `password`.";
-        return Err(Stop::Refused(INVALID_INPUT.because(detail)));
+        return Err(INVALID_INPUT.because(detail));
     }
-    let ticket = read_ticket(cookies, cx)?;
-    if owner(&ticket, cx)?.is_some() {
+    let ticket = read_ticket(cookies, cx).await?;
+    if owner(&ticket, cx).await?.is_some() {
         return Err(IdentityError::Taken.into());
     }
     Ok(ticket)
@@ -283,60 +288,63 @@ fn link(ticket: &Ticket, applicant: &ValidatedRegistration, saga: Saga) -> Saga 
 }
 
 /// Links an identity to the new account, in a cluster of release 4. The ticket is used last, so that a repeat completes an interrupted request.
-fn link_first(
+async fn link_first(
     IssueTicket { digest, shown }: IssueTicket,
     note: &NoteRegistration,
-    cx: &mut Operating<'_>,
-) -> Result<(), Stop> {
-    let (user, password_hash) = note.account(cx)?.ok_or(RegisterError::HandleTaken)?;
-    list_identity(user, &password_hash, &shown, cx)?;
-    let Err(refusal) = cx.call(&shown.identity, &UseTicket { digest, user })? else {
+    cx: &RequestContext,
+) -> Result<(), Problem> {
+    let (user, password_hash) = note.account(cx).await?.ok_or(RegisterError::HandleTaken)?;
+    list_identity(user, &password_hash, &shown, cx).await?;
+    let Err(refusal) = cx.try_call(&shown.identity, &UseTicket { digest, user }).await? else {
         return Ok(());
     };
 
     // A log-in may have used the ticket to complete this registration.
-    if cx.ask(&shown.identity, &ReadIdentityUser {})? == Ok(user) {
+    if cx.try_ask(&shown.identity, &ReadIdentityUser {}).await? == Ok(user) {
         return Ok(());
     }
     // The ticket has ended meanwhile, so the account would have no way to log in.
-    cx.call(&note.handle, &ReleaseHandle { account: user, until: Time(0) })??;
-    cx.call(&user, &Close { password_hash })??;
+    cx.call(&note.handle, &ReleaseHandle { account: user, until: Time(0) }).await?;
+    cx.call(&user, &Close { password_hash }).await?;
     Err(refusal.into())
 }
 
 /// Links the identity of a ticket to the account that its interrupted registration has opened.
-fn complete_registration(ticket: &Ticket, cx: &mut Operating<'_>) -> Result<UserId, Stop> {
-    let note = begun(ticket, cx)?.ok_or(IdentityError::Unlinked)?;
-    let (user, password_hash) = note.account(cx)?.ok_or(IdentityError::Unlinked)?;
-    list_identity(user, &password_hash, &ticket.issued.shown, cx)?;
+async fn complete_registration(ticket: &Ticket, cx: &RequestContext) -> Result<UserId, Problem> {
+    let note = begun(ticket, cx).await?.ok_or(IdentityError::Unlinked)?;
+    let (user, password_hash) = note.account(cx).await?.ok_or(IdentityError::Unlinked)?;
+    list_identity(user, &password_hash, &ticket.issued.shown, cx).await?;
     Ok(user)
 }
 
-fn list_identity(
+async fn list_identity(
     user: UserId,
     generated: &PasswordHash,
     shown: &LinkedIdentity,
-    cx: &mut Operating<'_>,
-) -> Result<(), Stop> {
-    cx.call(&IdentityOwnerId(user), &NoteGeneratedPassword(generated.clone()))??;
-    Ok(cx.call(&IdentityOwnerId(user), &AddIdentity(shown.clone()))??)
+    cx: &RequestContext,
+) -> Result<(), Problem> {
+    cx.call(&IdentityOwnerId(user), &NoteGeneratedPassword(generated.clone())).await?;
+    cx.call(&IdentityOwnerId(user), &AddIdentity(shown.clone())).await
 }
 
-fn begun(ticket: &Ticket, cx: &mut Operating<'_>) -> Result<Option<NoteRegistration>, Stop> {
+async fn begun(ticket: &Ticket, cx: &RequestContext) -> Result<Option<NoteRegistration>, Problem> {
     let identity = ticket.issued.shown.identity;
-    Ok(cx.ask(&identity, &ReadRegistration {})?.ok())
+    Ok(cx.try_ask(&identity, &ReadRegistration {}).await?.ok())
 }
 
 impl NoteRegistration {
-    fn password(&self, cx: &mut Operating<'_>) -> Result<Password, Stop> {
-        cx.sign(&format!("generated password {}", self.seed)).map(Password)
+    async fn password(&self, cx: &RequestContext) -> Result<Password, Problem> {
+        cx.sign(&format!("generated password {}", self.seed)).await.map(Password)
     }
 
     /// The account that this registration has opened, with its hash. The password tells it from another owner of the handle.
-    fn account(&self, cx: &mut Operating<'_>) -> Result<Option<(UserId, PasswordHash)>, Stop> {
-        let Ok(holder) = cx.ask(&self.handle, &FindOwner {})? else { return Ok(None) };
-        let Ok(hash) = cx.ask(&holder.user, &Credentials {})? else { return Ok(None) };
-        Ok(self.password(cx)?.matches(&hash, cx)?.then_some((holder.user, hash)))
+    async fn account(
+        &self,
+        cx: &RequestContext,
+    ) -> Result<Option<(UserId, PasswordHash)>, Problem> {
+        let Ok(holder) = cx.try_ask(&self.handle, &FindOwner {}).await? else { return Ok(None) };
+        let Ok(hash) = cx.try_ask(&holder.user, &Credentials {}).await? else { return Ok(None) };
+        Ok(self.password(cx).await?.matches(&hash, cx).await?.then_some((holder.user, hash)))
     }
 }
 
@@ -344,10 +352,6 @@ impl NoteRegistration {
 //
 // Such an account has a generated password that is never revealed. A visit to its provider replaces that by a temporary one,
 // so routes that ask for the password need not know of identities.
-
-/// Asks whether the caller's account has a password.
-#[data]
-pub(super) struct ReadPasswordStatus {}
 
 /// Whether an account has a password.
 #[data]
@@ -377,87 +381,73 @@ pub(super) struct Unlink {
     identity: IdentityId,
 }
 
-impl Operation for ReadPasswordStatus {
-    type Reply = PasswordStatus;
-
-    fn problems() -> Vec<ProblemClass> {
-        ProfileError::PROBLEMS.to_vec()
-    }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<PasswordStatus, Stop> {
-        Ok(PasswordStatus { has_password: generated_hash(UserId(cx.account()?), cx)?.is_none() })
-    }
+/// Asks whether the caller's account has a password.
+#[operation(errors(ProfileError))]
+async fn read_password_status(cx: &RequestContext) -> Result<PasswordStatus, Problem> {
+    Ok(PasswordStatus { has_password: generated_hash(UserId(cx.account()?), cx).await?.is_none() })
 }
 
-impl Operation for IssueTemporaryPassword {
-    type Reply = TemporaryPassword;
-
-    fn problems() -> Vec<ProblemClass> {
-        [IdentityError::PROBLEMS, &Unlink::problems(), &[PARTLY_DONE, UNFINISHED]].concat()
+#[operation(errors(IdentityError, Unlink::problems(), PARTLY_DONE, UNFINISHED))]
+async fn issue_temporary_password(
+    request: &IssueTemporaryPassword,
+    cx: &RequestContext,
+) -> Result<TemporaryPassword, Problem> {
+    let user = UserId(cx.account()?);
+    let ticket = read_ticket(request.cookie.as_deref(), cx).await?;
+    if owner(&ticket, cx).await? != Some(user) {
+        return Err(PasswordlessError::Foreign.into());
     }
+    let password = generate_password(&ticket, cx).await?;
+    let hash = password.hash(cx).await?;
+    let from = generated_hash(user, cx).await?.ok_or(PasswordlessError::HasPassword)?;
 
-    fn run(&self, cx: &mut Operating<'_>) -> Result<TemporaryPassword, Stop> {
-        let user = UserId(cx.account()?);
-        let ticket = read_ticket(self.cookie.as_deref(), cx)?;
-        if owner(&ticket, cx)? != Some(user) {
-            return Err(PasswordlessError::Foreign.into());
-        }
-        let password = generate_password(&ticket, cx)?;
-        let hash = password.hash(cx)?;
-        let from = generated_hash(user, cx)?.ok_or(PasswordlessError::HasPassword)?;
-
-        let IssueTicket { digest, shown } = ticket.issued;
-        let spend = UseTicket { digest, user };
-        if restores_tickets(cx)? {
-            let password =
-                SetTemporaryPassword(ReplacePasswordHash { from: from.clone(), to: hash });
-            cx.call(&shown.identity, &TradeTicket { used: spend, password })??;
-        } else {
-            cx.call(&shown.identity, &spend)??;
-            // Its expiry is scheduled before it is valid, so a crash cannot make it permanent.
-            let to = cx.call(&IdentityOwnerId(user), &NoteGeneratedPassword(hash))??;
-            cx.call(&user, &ReplacePasswordHash { from: from.clone(), to })??;
-        }
-        let current = await_messages(cx, |cx| {
-            let current = cx.ask(&user, &Credentials {})?.map_err(partly_done)?;
-            Ok(Some(current).filter(|it| *it != from))
-        })?;
-        // The account ignores the hash if its password has expired or changed meanwhile.
-        if !password.matches(&current, cx)? {
-            return Err(partly_done(CredentialsError::Changed));
-        }
-        Ok(TemporaryPassword { password })
+    let IssueTicket { digest, shown } = ticket.issued;
+    let spend = UseTicket { digest, user };
+    if restores_tickets(cx).await? {
+        let password = SetTemporaryPassword(ReplacePasswordHash { from: from.clone(), to: hash });
+        cx.call(&shown.identity, &TradeTicket { used: spend, password }).await?;
+    } else {
+        cx.call(&shown.identity, &spend).await?;
+        // Its expiry is scheduled before it is valid, so a crash cannot make it permanent.
+        let to = cx.call(&IdentityOwnerId(user), &NoteGeneratedPassword(hash)).await?;
+        cx.call(&user, &ReplacePasswordHash { from: from.clone(), to }).await?;
     }
+    let current = await_messages(cx, async || {
+        let current = cx.try_ask(&user, &Credentials {}).await?.map_err(partly_done)?;
+        Ok(Some(current).filter(|it| *it != from))
+    })
+    .await?;
+    // The account ignores the hash if its password has expired or changed meanwhile.
+    if !password.matches(&current, cx).await? {
+        return Err(partly_done(CredentialsError::Changed));
+    }
+    Ok(TemporaryPassword { password })
 }
 
-impl Operation for Unlink {
-    type Reply = ();
-
-    fn problems() -> Vec<ProblemClass> {
-        [PasswordlessError::PROBLEMS, ProfileError::PROBLEMS].concat()
+#[operation(errors(PasswordlessError, ProfileError))]
+async fn unlink(request: &Unlink, cx: &RequestContext) -> Result<(), Problem> {
+    let (user, unlink) = (UserId(cx.account()?), UnlinkIdentity { identity: request.identity });
+    if generated_hash(user, cx).await?.is_some() {
+        return cx.call(&IdentityOwnerId(user), &UnlinkSpareIdentity(unlink)).await;
     }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<(), Stop> {
-        let (user, unlink) = (UserId(cx.account()?), UnlinkIdentity { identity: self.identity });
-        if generated_hash(user, cx)?.is_some() {
-            return Ok(cx.call(&IdentityOwnerId(user), &UnlinkSpareIdentity(unlink))??);
-        }
-        Ok(cx.call(&IdentityOwnerId(user), &unlink)??)
-    }
+    cx.call(&IdentityOwnerId(user), &unlink).await
 }
 
 /// Generates a password. A repeat under the same `Idempotency-Key` gets the same one only with the same ticket.
-fn generate_password(ticket: &Ticket, cx: &mut Operating<'_>) -> Result<Password, Stop> {
-    Ok(Password(hex(&sha256(&[cx.secret()?, ticket.issued.digest.0].concat()))))
+async fn generate_password(ticket: &Ticket, cx: &RequestContext) -> Result<Password, Problem> {
+    Ok(Password(hex(&sha256(&[cx.secret().await?, ticket.issued.digest.0].concat()))))
 }
 
 /// The password hash of an account, unless its user has chosen that password.
-fn generated_hash(user: UserId, cx: &mut Operating<'_>) -> Result<Option<PasswordHash>, Stop> {
+async fn generated_hash(
+    user: UserId,
+    cx: &RequestContext,
+) -> Result<Option<PasswordHash>, Problem> {
     // A hash is noted before the account gets it, so the account is read first.
-    let hash = cx.ask(&user, &Credentials {})??;
+    let hash = cx.ask(&user, &Credentials {}).await?;
     if hash == PasswordHash::NONE {
         return Ok(Some(hash));
     }
-    let noted = cx.ask(&IdentityOwnerId(user), &ReadGeneratedPasswords {})??;
+    let noted = cx.ask(&IdentityOwnerId(user), &ReadGeneratedPasswords {}).await?;
     Ok(noted.password_hashes.contains(&hash).then_some(hash))
 }

@@ -1,36 +1,25 @@
 //! Owner entity: the identities that log in to an account, and the passwords that were generated for it.
 
 use base::accounts::api::{PasswordHash, ReplacePasswordHash};
-use entity::registry::Rows;
-use entity::{Answer, Context, Entity, Handle, Never, Table};
+use entity::builtin::prelude::*;
 
-use crate::identities::api::{
-    AddIdentity, ExpireGeneratedPassword, GENERATED_PASSWORDS_MAX, GeneratedPasswords,
-    IDENTITIES_MAX, IdentityError, IdentityList, IdentityOwners, ListIdentities,
-    NoteGeneratedPassword, PasswordlessError, ReadGeneratedPasswords, ReleaseIdentity,
-    SetTemporaryPassword, TEMPORARY_PASSWORD_TTL, UnlinkAllIdentities, UnlinkIdentity,
-    UnlinkSpareIdentity,
+use crate::identities::types::{
+    AddIdentity, GENERATED_PASSWORDS_MAX, GeneratedPasswords, IDENTITIES_MAX, IdentityError,
+    IdentityList, IdentityOwnerId, NoteGeneratedPassword, PasswordlessError, ReleaseIdentity,
+    SetTemporaryPassword, TEMPORARY_PASSWORD_TTL, UnlinkIdentity, UnlinkSpareIdentity,
 };
 
 type Cx<'a> = Context<'a, IdentityList>;
 
-impl Entity for IdentityList {
-    type Kind = IdentityOwners;
-    type Tables = (Rows<Generated>,);
+tables! {
+    /// The generated passwords of an account that began with an identity; one row at most.
+    1: pub Generated "generated_passwords": () => GeneratedPasswords;
 }
 
-/// The generated passwords of an account that began with an identity; one row at most.
-pub enum Generated {}
-
-impl Table for Generated {
-    const NAME: &'static str = "generated_passwords";
-    const TAG: u8 = 1;
-    type Key = ();
-    type Row = GeneratedPasswords;
-}
-
-impl Handle<AddIdentity> for IdentityList {
-    fn handle(&mut self, add: AddIdentity, _: &mut Cx<'_>) -> Result<(), IdentityError> {
+#[actor("identities.owner", key = IdentityOwnerId, tables(Generated))]
+impl IdentityList {
+    #[command(1, frees_space)]
+    fn add_identity(&mut self, add: AddIdentity) -> Result<(), IdentityError> {
         if self.identities.iter().any(|it| it.identity == add.0.identity) {
             return Ok(());
         }
@@ -40,22 +29,19 @@ impl Handle<AddIdentity> for IdentityList {
         self.identities.push(add.0);
         Ok(())
     }
-}
 
-impl Handle<UnlinkIdentity> for IdentityList {
-    fn handle(&mut self, unlink: UnlinkIdentity, cx: &mut Cx<'_>) -> Result<(), Never> {
+    #[command(2, frees_space)]
+    fn unlink_identity(&mut self, unlink: UnlinkIdentity, cx: &mut Context) {
         for gone in self.identities.extract_if(.., |it| it.identity == unlink.identity) {
             cx.send(&gone.identity, &ReleaseIdentity(cx.key().0));
         }
-        Ok(())
     }
-}
 
-impl Handle<UnlinkSpareIdentity> for IdentityList {
-    fn handle(
+    #[command(6, frees_space)]
+    fn unlink_spare_identity(
         &mut self,
         unlink: UnlinkSpareIdentity,
-        cx: &mut Cx<'_>,
+        cx: &mut Context,
     ) -> Result<(), PasswordlessError> {
         if matches!(&self.identities[..], [only] if only.identity == unlink.0.identity) {
             return Err(PasswordlessError::Last);
@@ -63,26 +49,24 @@ impl Handle<UnlinkSpareIdentity> for IdentityList {
         let Ok(()) = self.handle(unlink.0, cx);
         Ok(())
     }
-}
 
-impl Handle<UnlinkAllIdentities> for IdentityList {
-    fn handle(&mut self, _: UnlinkAllIdentities, cx: &mut Cx<'_>) -> Result<(), Never> {
+    /// Unlinks all identities of an account.
+    #[command(3, frees_space)]
+    fn unlink_all_identities(&mut self, cx: &mut Context) {
         if cx.get::<Generated>(&()).is_some() {
             cx.remove::<Generated>(&());
         }
         for gone in self.identities.drain(..) {
             cx.send(&gone.identity, &ReleaseIdentity(cx.key().0));
         }
-        Ok(())
     }
-}
 
-impl Handle<NoteGeneratedPassword> for IdentityList {
-    fn handle(
+    #[command(4, frees_space)]
+    fn note_generated_password(
         &mut self,
         note: NoteGeneratedPassword,
-        cx: &mut Cx<'_>,
-    ) -> Result<PasswordHash, Never> {
+        cx: &mut Context,
+    ) -> PasswordHash {
         let mut hashes = cx.get::<Generated>(&()).unwrap_or_default().password_hashes;
         if hashes.len() == GENERATED_PASSWORDS_MAX {
             hashes.remove(1);
@@ -93,39 +77,41 @@ impl Handle<NoteGeneratedPassword> for IdentityList {
         }
         hashes.push(note.0.clone());
         cx.put::<Generated>(&(), &GeneratedPasswords { password_hashes: hashes });
-        Ok(note.0)
+        note.0
     }
-}
 
-impl Handle<SetTemporaryPassword> for IdentityList {
-    fn handle(&mut self, set: SetTemporaryPassword, cx: &mut Cx<'_>) -> Result<(), Never> {
+    #[command(7, frees_space)]
+    fn set_temporary_password(
+        &mut self,
+        set: SetTemporaryPassword,
+        cx: &mut Context,
+    ) -> Result<(), Never> {
         self.handle(NoteGeneratedPassword(set.0.to.clone()), cx)?;
         let user = cx.key().0;
         cx.send(&user, &set.0);
         Ok(())
     }
-}
 
-impl Handle<ExpireGeneratedPassword> for IdentityList {
-    fn handle(&mut self, expire: ExpireGeneratedPassword, cx: &mut Cx<'_>) -> Result<(), Never> {
+    /// Ends a temporary password. The entity sends this to itself.
+    #[command(5, frees_space)]
+    fn expire_generated_password(&mut self, cx: &mut Context, password_hash: PasswordHash) {
         if let Some(to) =
             cx.get::<Generated>(&()).and_then(|it| it.password_hashes.into_iter().next())
         {
             let user = cx.key().0;
-            cx.send(&user, &ReplacePasswordHash { from: expire.password_hash, to });
+            cx.send(&user, &ReplacePasswordHash { from: password_hash, to });
         }
-        Ok(())
     }
-}
 
-impl Answer<ReadGeneratedPasswords> for IdentityList {
-    fn answer(&self, _: ReadGeneratedPasswords, cx: &Cx<'_>) -> Result<GeneratedPasswords, Never> {
-        Ok(cx.get::<Generated>(&()).unwrap_or_default())
+    /// Asks for the generated passwords of an account.
+    #[query(2)]
+    fn read_generated_passwords(&self, cx: &Context) -> GeneratedPasswords {
+        cx.get::<Generated>(&()).unwrap_or_default()
     }
-}
 
-impl Answer<ListIdentities> for IdentityList {
-    fn answer(&self, _: ListIdentities, _: &Cx<'_>) -> Result<Self, Never> {
-        Ok(self.clone())
+    /// Asks for the identities that log in to the caller's account.
+    #[query(1)]
+    fn list_identities(&self) -> Self {
+        self.clone()
     }
 }

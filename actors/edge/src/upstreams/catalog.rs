@@ -1,30 +1,22 @@
 //! Catalog entity: each upstream as it is, and as it was before its last change.
 
-use entity::registry::{Items, Rows};
+use entity::builtin::prelude::*;
 use entity::sealing::Credentials;
-use entity::{Answer, Context, Entity, Handle, Never, Table, data};
 
 use crate::syntax::is_name;
-use crate::upstreams::api::{
-    AbortCanary, Catalogs, DeleteUpstream, ListUpstreams, ProxyRoute, ReadUpstream,
-    RollBackUpstream, SetUpstream, SetUpstreamRelease, StoredUpstream, UPSTREAMS_MAX,
-    UpstreamChange, UpstreamChanges, UpstreamError, UpstreamList, UpstreamRelease,
-};
+use crate::upstreams::definition::{Canary, Mirror, SetUpstream, UpstreamRelease};
 use crate::upstreams::old_layouts::PreviousUpstreamV1;
+use crate::upstreams::types::{
+    AbortCanary, CatalogId, ProxyRoute, StoredUpstream, UPSTREAMS_MAX, UpstreamChange,
+    UpstreamChanges, UpstreamError, UpstreamList,
+};
 
 type Cx<'a> = Context<'a, Catalog>;
 
 /// All upstreams; they are in tables.
 #[data]
 #[derive(Default)]
-pub(super) struct Catalog {}
-
-impl Entity for Catalog {
-    type Kind = Catalogs;
-    type Tables = (Rows<Current>, Rows<Previous>, Items<UpstreamChanges>);
-    // The limit of an upstream leaves out some bytes of each route.
-    const HAS_LONG_ANSWERS: bool = true;
-}
+pub struct Catalog {}
 
 /// The upstreams by name.
 pub(super) enum Current {}
@@ -62,11 +54,17 @@ pub struct PreviousUpstream {
     pub(super) upstream: Option<SetUpstream>,
 }
 
-impl Handle<SetUpstream> for Catalog {
-    fn handle(
+// The limit of an upstream leaves out some bytes of each route.
+#[actor(
+    "upstreams.catalog", key = CatalogId, tables(Current, Previous), streams(UpstreamChanges),
+    long_answers
+)]
+impl Catalog {
+    #[command(1, frees_space)]
+    fn set_upstream(
         &mut self,
         it: SetUpstream,
-        cx: &mut Cx<'_>,
+        cx: &mut Context,
     ) -> Result<StoredUpstream, UpstreamError> {
         it.check()?;
         // A repeat keeps the way back.
@@ -91,43 +89,58 @@ impl Handle<SetUpstream> for Catalog {
         cx.put::<Current>(&stored.upstream.name, &stored);
         Ok(stored)
     }
-}
 
-impl Handle<DeleteUpstream> for Catalog {
-    fn handle(&mut self, it: DeleteUpstream, cx: &mut Cx<'_>) -> Result<(), Never> {
-        if find(&it.name, cx).is_ok() {
-            note_change(&it.name, cx);
-            cx.remove::<Current>(&it.name);
-        }
-        Ok(())
-    }
-}
-
-impl Handle<SetUpstreamRelease> for Catalog {
-    fn handle(
+    /// Removes an upstream. Requests in flight go on. A repeat changes nothing.
+    #[command(2, frees_space)]
+    fn delete_upstream(
         &mut self,
-        it: SetUpstreamRelease,
-        cx: &mut Cx<'_>,
+        cx: &mut Context,
+        /// Its name, at most 63 characters.
+        name: String,
+    ) {
+        if find(&name, cx).is_ok() {
+            note_change(&name, cx);
+            cx.remove::<Current>(&name);
+        }
+    }
+
+    /// Says which servers of an upstream get its requests: switches between blue and green, starts or ends a canary.
+    #[command(3, frees_space)]
+    fn set_upstream_release(
+        &mut self,
+        cx: &mut Context,
+        /// The name of the upstream, at most 63 characters.
+        name: String,
+        /// The version that gets the requests, at most 63 characters; the servers without one when not given.
+        #[serde(default)]
+        version: String,
+        /// Another version that gets some of the requests.
+        canary: Option<Canary>,
+        /// Another version that gets copies of requests.
+        mirror: Option<Mirror>,
     ) -> Result<StoredUpstream, UpstreamError> {
-        let SetUpstreamRelease { name, version, canary, mirror } = it;
         let release = UpstreamRelease { version, canary, mirror };
         self.handle(SetUpstream { release, ..find(&name, cx)?.upstream }, cx)
     }
-}
 
-impl Handle<RollBackUpstream> for Catalog {
-    fn handle(&mut self, it: RollBackUpstream, cx: &mut Cx<'_>) -> Result<(), UpstreamError> {
-        let previous = is_name(&it.name).then(|| cx.get::<Previous>(&it.name)).flatten();
+    /// Takes back the last change of an upstream, also its creation or deletion. That is a change too.
+    #[command(4, frees_space)]
+    fn roll_back_upstream(
+        &mut self,
+        cx: &mut Context,
+        /// Its name, at most 63 characters.
+        name: String,
+    ) -> Result<(), UpstreamError> {
+        let previous = is_name(&name).then(|| cx.get::<Previous>(&name)).flatten();
         if let Some(upstream) = previous.ok_or(UpstreamError::Unknown)?.upstream {
             return self.handle(upstream, cx).map(|_stored| ());
         }
-        let Ok(()) = self.handle(DeleteUpstream { name: it.name }, cx);
+        let Ok(()) = self.handle(DeleteUpstream { name }, cx);
         Ok(())
     }
-}
 
-impl Handle<AbortCanary> for Catalog {
-    fn handle(&mut self, it: AbortCanary, cx: &mut Cx<'_>) -> Result<(), Never> {
+    #[command(5, frees_space)]
+    fn abort_canary(&mut self, it: AbortCanary, cx: &mut Context) {
         if let Ok(StoredUpstream { revision, mut upstream, .. }) = find(&it.name, cx)
             && revision == it.revision
             && upstream.release.canary.take().is_some()
@@ -138,20 +151,24 @@ impl Handle<AbortCanary> for Catalog {
                 &StoredUpstream { revision, changed_at: cx.now(), upstream, aborted },
             );
         }
-        Ok(())
     }
-}
 
-impl Answer<ListUpstreams> for Catalog {
-    fn answer(&self, _: ListUpstreams, cx: &Cx<'_>) -> Result<UpstreamList, Never> {
+    /// Asks for the upstreams that operators have set. Those of the settings are not among them.
+    #[query(1)]
+    fn list_upstreams(&self, cx: &Context) -> UpstreamList {
         let all = cx.scan_all::<Current>(UPSTREAMS_MAX).into_iter();
-        Ok(UpstreamList { upstreams: all.map(|it| it.1).collect() })
+        UpstreamList { upstreams: all.map(|it| it.1).collect() }
     }
-}
 
-impl Answer<ReadUpstream> for Catalog {
-    fn answer(&self, it: ReadUpstream, cx: &Cx<'_>) -> Result<StoredUpstream, UpstreamError> {
-        find(&it.name, cx)
+    /// Asks for an upstream.
+    #[query(2)]
+    fn read_upstream(
+        &self,
+        cx: &Context,
+        /// Its name, at most 63 characters.
+        name: String,
+    ) -> Result<StoredUpstream, UpstreamError> {
+        find(&name, cx)
     }
 }
 

@@ -2,9 +2,8 @@
 
 use entity::data;
 
-use crate::syntax::number;
-use crate::upstreams::api::{HeaderMatch, ProxyRoute};
 use crate::upstreams::old_layouts::SetUpstreamV1;
+use crate::upstreams::types::{HeaderMatch, ProxyRoute};
 
 /// Creates or replaces an upstream: it holds on all nodes within two seconds. It has at most 9,000 bytes.
 #[data(version = 2, previous = SetUpstreamV1)]

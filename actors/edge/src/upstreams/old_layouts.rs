@@ -2,12 +2,15 @@
 
 use entity::{Offset, Time};
 
-use crate::upstreams::api::{
-    AbortReason, ApiKeyRule, Balancing, CircuitBreaker, FieldRule, HeaderMatch, HeaderRule,
-    HealthCheck, JwtRule, ProxyRoute, SetUpstream, StoredUpstream, UpstreamProtocol,
-    UpstreamRelease, UpstreamServer, WafRule,
-};
 use crate::upstreams::catalog::PreviousUpstream;
+use crate::upstreams::definition::{
+    Balancing, CircuitBreaker, HealthCheck, SetUpstream, UpstreamProtocol, UpstreamRelease,
+    UpstreamServer,
+};
+use crate::upstreams::types::{
+    AbortReason, ApiKeyRule, FieldRule, HeaderMatch, HeaderRule, JwtRule, ProxyRoute,
+    StoredUpstream, WafRule,
+};
 
 base::old_layouts! {
     struct JwtRuleV1 for JwtRule {

@@ -3,10 +3,12 @@
 use entity::{Data, Release};
 
 use crate::syntax::{Checked, NAME, check_scopes, from_invalid, is_host, is_name, need, within};
-use crate::upstreams::api::{
-    Balancing, ClientKey, FUNCTION_SCHEME, FieldAction, FieldRule, HeaderMatch, HeaderRule,
-    IDENTITY_HEADERS, JwtRule, ProxyRoute, RedirectRule, SetUpstream, UNIX_SCHEME,
-    UPSTREAM_BYTES_MAX, UpstreamError, UpstreamProtocol, UpstreamRelease,
+use crate::upstreams::definition::{
+    Balancing, ClientKey, SetUpstream, UpstreamProtocol, UpstreamRelease,
+};
+use crate::upstreams::types::{
+    FUNCTION_SCHEME, FieldAction, FieldRule, HeaderMatch, HeaderRule, IDENTITY_HEADERS, JwtRule,
+    ProxyRoute, RedirectRule, UNIX_SCHEME, UPSTREAM_BYTES_MAX, UpstreamError,
 };
 
 /// Longest path, and longest value of a header, in bytes.

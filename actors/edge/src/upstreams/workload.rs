@@ -8,10 +8,9 @@ use entity::setting::Settings;
 use workload::model::{Model, Step, workload_of};
 use workload::{Rng, Workload};
 
-use crate::upstreams::api::{
-    CatalogId, DeleteUpstream, ListUpstreams, RollBackUpstream, SetUpstream, StoredUpstream,
-    UpstreamList,
-};
+use crate::upstreams::catalog::{DeleteUpstream, ListUpstreams, RollBackUpstream};
+use crate::upstreams::definition::SetUpstream;
+use crate::upstreams::types::{CatalogId, StoredUpstream, UpstreamList};
 
 /// The workload of upstreams.
 pub fn workload(_chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {

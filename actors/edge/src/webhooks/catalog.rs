@@ -3,17 +3,15 @@
 use std::time::Duration;
 
 use base::url::{URL_CHARS_MAX, normalize};
-use entity::registry::{Items, Rows};
+use entity::builtin::prelude::*;
 use entity::sealing::Credentials;
-use entity::{Answer, Context, Entity, Handle, Id, Never, Stream, Table, data};
 
 use crate::syntax::{Checked, NAME, is_name, need, within};
-use crate::webhooks::api::{
-    DeleteWebhook, DeleteWriteCheck, DisableWebhook, ExpirePayloads, ListWebhooks, ListWriteChecks,
-    LoadWebhooks, LoadedWebhooks, PATTERNS_MAX, RETRIES_MAX, RETRY_SECONDS_MAX, RUNNING_MAX,
-    ReadWebhook, ReadWebhookSecret, SetWriteCheck, StoreWebhook, StoreWebhookSecret, StoredWebhook,
-    WEBHOOKS_MAX, Webhook, WebhookCatalogs, WebhookError, WebhookList, WebhookSecret,
-    WebhookSettings, WriteCheck, WriteCheckList,
+use crate::upstreams::api::CatalogId;
+use crate::webhooks::types::{
+    CheckSubject, ExpirePayloads, LoadedWebhooks, PATTERNS_MAX, RETRIES_MAX, RETRY_SECONDS_MAX,
+    RUNNING_MAX, SetWriteCheck, StoreWebhookSecret, StoredWebhook, WEBHOOKS_MAX, Webhook,
+    WebhookError, WebhookList, WebhookSecret, WebhookSettings, WriteCheck, WriteCheckList,
 };
 
 type Cx<'a> = Context<'a, WebhookCatalog>;
@@ -33,13 +31,8 @@ const CHECK_MS_MAX: u32 = 5_000;
 /// The checks; the webhooks are in a table.
 #[data]
 #[derive(Default)]
-pub(super) struct WebhookCatalog {
+pub struct WebhookCatalog {
     checks: Vec<WriteCheck>,
-}
-
-impl Entity for WebhookCatalog {
-    type Kind = WebhookCatalogs;
-    type Tables = (Rows<Webhooks>, Items<WebhookChanges>);
 }
 
 /// The webhooks by name.
@@ -58,19 +51,24 @@ impl Table for Webhooks {
     });
 }
 
-/// The stream that notifies nodes of a change.
-pub enum WebhookChanges {}
-
-impl Stream for WebhookChanges {
-    const NAME: &'static str = "changes";
-    const TAG: u8 = 2;
-    const ITEMS_MAX: u64 = 1;
-    type Item = ();
+streams! {
+    /// The stream that notifies nodes of a change.
+    2: pub WebhookChanges "changes": [(); 1];
 }
 
-impl Handle<StoreWebhook> for WebhookCatalog {
-    fn handle(&mut self, it: StoreWebhook, cx: &mut Cx<'_>) -> Result<Webhook, WebhookError> {
-        let StoreWebhook { name, mut settings, secret } = it;
+#[actor("webhooks.catalog", key = CatalogId, tables(Webhooks), streams(WebhookChanges))]
+impl WebhookCatalog {
+    /// Creates a webhook, or replaces its settings.
+    #[command(1)]
+    fn store_webhook(
+        &mut self,
+        cx: &mut Context,
+        /// Its name, at most 63 characters.
+        name: String,
+        mut settings: WebhookSettings,
+        /// Its secret, if it is new.
+        secret: WebhookSecret,
+    ) -> Result<Webhook, WebhookError> {
         need(is_name(&name), "name", NAME)?;
         settings.url = normalize(&settings.url).unwrap_or_default();
         settings.check()?;
@@ -88,33 +86,44 @@ impl Handle<StoreWebhook> for WebhookCatalog {
         store(&row, cx);
         Ok(row.webhook)
     }
-}
 
-impl Handle<DeleteWebhook> for WebhookCatalog {
-    fn handle(&mut self, it: DeleteWebhook, cx: &mut Cx<'_>) -> Result<(), Never> {
-        if let Ok(row) = find(&it.name, cx) {
-            cx.remove::<Webhooks>(&it.name);
+    /// Deletes a webhook with its log and its pending deliveries. A repeat changes nothing.
+    #[command(2, frees_space)]
+    fn delete_webhook(
+        &mut self,
+        cx: &mut Context,
+        /// Its name, at most 63 characters.
+        name: String,
+    ) {
+        if let Ok(row) = find(&name, cx) {
+            cx.remove::<Webhooks>(&name);
             cx.append::<WebhookChanges>(&());
             cx.send(&row.webhook.id, &ExpirePayloads { from: Id::MIN, is_deleted: true });
         }
-        Ok(())
     }
-}
 
-impl Handle<DisableWebhook> for WebhookCatalog {
-    fn handle(&mut self, it: DisableWebhook, cx: &mut Cx<'_>) -> Result<(), Never> {
-        if let Ok(mut row) = find(&it.webhook.name, cx)
-            && row.webhook == it.webhook
+    /// Disables a webhook whose receiver is gone, unless it has changed meanwhile.
+    #[command(3)]
+    fn disable_webhook(
+        &mut self,
+        cx: &mut Context,
+        /// The webhook as it was called.
+        webhook: Webhook,
+    ) {
+        if let Ok(mut row) = find(&webhook.name, cx)
+            && row.webhook == webhook
         {
             row.webhook.settings.is_disabled = true;
             store(&row, cx);
         }
-        Ok(())
     }
-}
 
-impl Handle<StoreWebhookSecret> for WebhookCatalog {
-    fn handle(&mut self, it: StoreWebhookSecret, cx: &mut Cx<'_>) -> Result<(), WebhookError> {
+    #[command(4)]
+    fn store_webhook_secret(
+        &mut self,
+        it: StoreWebhookSecret,
+        cx: &mut Context,
+    ) -> Result<(), WebhookError> {
         let StoredWebhook { webhook, secret, .. } = find(&it.name, cx)?;
         it.secret.check()?;
         within(it.overlap_seconds, 0, OVERLAP_SECONDS_MAX, "overlap_seconds")?;
@@ -127,10 +136,13 @@ impl Handle<StoreWebhookSecret> for WebhookCatalog {
         }
         Ok(())
     }
-}
 
-impl Handle<SetWriteCheck> for WebhookCatalog {
-    fn handle(&mut self, it: SetWriteCheck, cx: &mut Cx<'_>) -> Result<WriteCheck, WebhookError> {
+    #[command(5)]
+    fn set_write_check(
+        &mut self,
+        it: SetWriteCheck,
+        cx: &mut Context,
+    ) -> Result<WriteCheck, WebhookError> {
         let SetWriteCheck { subject, function, on_failure, timeout_ms } = it;
         need(is_name(&function), "function", NAME)?;
         within(timeout_ms, CHECK_MS_MIN, CHECK_MS_MAX, "timeout_ms")?;
@@ -142,47 +154,61 @@ impl Handle<SetWriteCheck> for WebhookCatalog {
         cx.append::<WebhookChanges>(&());
         Ok(check)
     }
-}
 
-impl Handle<DeleteWriteCheck> for WebhookCatalog {
-    fn handle(&mut self, delete: DeleteWriteCheck, cx: &mut Cx<'_>) -> Result<(), Never> {
-        if let Some(at) = self.checks.iter().position(|it| it.subject == delete.subject) {
+    /// Ends the check of posts or messages. A repeat changes nothing.
+    #[command(6, frees_space)]
+    fn delete_write_check(
+        &mut self,
+        cx: &mut Context,
+        /// The writes that it sees.
+        subject: CheckSubject,
+    ) {
+        if let Some(at) = self.checks.iter().position(|it| it.subject == subject) {
             self.checks.remove(at);
             cx.append::<WebhookChanges>(&());
         }
-        Ok(())
     }
-}
 
-impl Answer<ListWebhooks> for WebhookCatalog {
-    fn answer(&self, _: ListWebhooks, cx: &Cx<'_>) -> Result<WebhookList, Never> {
-        Ok(WebhookList { items: all(cx).into_iter().map(|it| it.webhook).collect() })
+    /// Lists the webhooks.
+    #[query(1)]
+    fn list_webhooks(&self, cx: &Context) -> WebhookList {
+        WebhookList { items: all(cx).into_iter().map(|it| it.webhook).collect() }
     }
-}
 
-impl Answer<ReadWebhook> for WebhookCatalog {
-    fn answer(&self, it: ReadWebhook, cx: &Cx<'_>) -> Result<Webhook, WebhookError> {
-        Ok(find(&it.name, cx)?.webhook)
+    /// Reads a webhook.
+    #[query(2)]
+    fn read_webhook(
+        &self,
+        cx: &Context,
+        /// Its name, at most 63 characters.
+        name: String,
+    ) -> Result<Webhook, WebhookError> {
+        Ok(find(&name, cx)?.webhook)
     }
-}
 
-impl Answer<ReadWebhookSecret> for WebhookCatalog {
-    fn answer(&self, it: ReadWebhookSecret, cx: &Cx<'_>) -> Result<WebhookSecret, WebhookError> {
-        let secret = find(&it.name, cx)?.secret;
+    /// Reads the secret that signs the requests of a webhook.
+    #[query(3)]
+    fn read_webhook_secret(
+        &self,
+        cx: &Context,
+        /// Its name, at most 63 characters.
+        name: String,
+    ) -> Result<WebhookSecret, WebhookError> {
+        let secret = find(&name, cx)?.secret;
         if secret.key().is_some() { Ok(secret) } else { Err(WebhookError::Locked) }
     }
-}
 
-impl Answer<ListWriteChecks> for WebhookCatalog {
-    fn answer(&self, _: ListWriteChecks, _: &Cx<'_>) -> Result<WriteCheckList, Never> {
-        Ok(WriteCheckList { items: self.checks.clone() })
+    /// Lists the functions that check writes.
+    #[query(4)]
+    fn list_write_checks(&self) -> WriteCheckList {
+        WriteCheckList { items: self.checks.clone() }
     }
-}
 
-impl Answer<LoadWebhooks> for WebhookCatalog {
-    fn answer(&self, _: LoadWebhooks, cx: &Cx<'_>) -> Result<LoadedWebhooks, Never> {
+    /// Asks for the whole catalog, which each node keeps in memory.
+    #[query(5)]
+    fn load_webhooks(&self, cx: &Context) -> LoadedWebhooks {
         let version = cx.last::<WebhookChanges>();
-        Ok(LoadedWebhooks { version, webhooks: all(cx), checks: self.checks.clone() })
+        LoadedWebhooks { version, webhooks: all(cx), checks: self.checks.clone() }
     }
 }
 

@@ -8,18 +8,16 @@ use std::time::Duration;
 use base::erasure::{Erasure, TextSource, sources_of};
 use base::jobs::api::{Enqueue, JobId, NewJob, Start};
 use base::page::page;
-use entity::registry::Rows;
+use entity::builtin::prelude::*;
 use entity::transaction::Order;
-use entity::{Answer, Context, Entity, Handle, Id, Never, Setting, Table, Time, data};
 
 use crate::json::AnyJson;
 use crate::syntax::need;
 use crate::webhooks::api::WebhookDeliveryState::{Delivered, Failed, Pending};
-use crate::webhooks::api::{
-    ATTEMPTS_MAX, AddPayloads, AttemptReport, BATCH_MAX, ExpirePayloads, ListPayloads, ReadPayload,
-    RecordAttempts, ReplayPayload, ReplayPayloads, WebhookCounts, WebhookDelivery,
-    WebhookDeliveryList, WebhookDeliveryState, WebhookError, WebhookJob, WebhookLogs,
-    WebhookPayload, attempts_queue,
+use crate::webhooks::types::{
+    ATTEMPTS_MAX, AttemptReport, BATCH_MAX, ExpirePayloads, ListPayloads, ReadPayload,
+    ReplayPayloads, WebhookCounts, WebhookDelivery, WebhookDeliveryList, WebhookDeliveryState,
+    WebhookError, WebhookJob, WebhookPayload, attempts_queue,
 };
 
 pub(super) type Cx<'a> = Context<'a, WebhookLog>;
@@ -47,7 +45,7 @@ const DELIVERED_MAX: u64 = 100_000;
 /// The totals of a log; the deliveries are in tables.
 #[data]
 #[derive(Default)]
-pub(super) struct WebhookLog {
+pub struct WebhookLog {
     counts: WebhookCounts,
     /// No successful delivery has a lower id, so the removed rows before it are not scanned again.
     delivered_from: Id,
@@ -55,48 +53,30 @@ pub(super) struct WebhookLog {
     is_expiring: bool,
 }
 
-impl Entity for WebhookLog {
-    type Kind = WebhookLogs;
-    type Tables = (Rows<Deliveries>, Rows<Payloads>, Rows<States>);
+tables! {
+    /// The deliveries without their payloads, oldest first.
+    1: pub(super) Deliveries "deliveries": Id => WebhookDelivery;
+    /// The payloads, which are written once.
+    2: pub(super) Payloads "payloads": Id => AnyJson;
+    /// Index of the deliveries by state.
+    3: pub(super) States "states": (u8, Id) => ();
 }
 
-/// The deliveries without their payloads, oldest first.
-pub(super) enum Deliveries {}
+#[actor("webhooks.log", key = Id, tables(Deliveries, Payloads, States))]
+impl WebhookLog {
+    /// Logs deliveries and enqueues their first attempts. Those that the log has already are skipped.
+    #[command(1)]
+    fn add_payloads(
+        &mut self,
+        cx: &mut Context,
+        /// At most [`BATCH_MAX`].
+        payloads: Vec<WebhookPayload>,
+    ) -> Result<(), WebhookError> {
+        need(payloads.len() <= BATCH_MAX, "payloads", "fewer items")?;
 
-impl Table for Deliveries {
-    const NAME: &'static str = "deliveries";
-    const TAG: u8 = 1;
-    type Key = Id;
-    type Row = WebhookDelivery;
-}
-
-/// The payloads, which are written once.
-pub(super) enum Payloads {}
-
-impl Table for Payloads {
-    const NAME: &'static str = "payloads";
-    const TAG: u8 = 2;
-    type Key = Id;
-    type Row = AnyJson;
-}
-
-/// Index of the deliveries by state.
-pub(super) enum States {}
-
-impl Table for States {
-    const NAME: &'static str = "states";
-    const TAG: u8 = 3;
-    type Key = (u8, Id);
-    type Row = ();
-}
-
-impl Handle<AddPayloads> for WebhookLog {
-    fn handle(&mut self, add: AddPayloads, cx: &mut Cx<'_>) -> Result<(), WebhookError> {
-        need(add.payloads.len() <= BATCH_MAX, "payloads", "fewer items")?;
-
-        cx.prefetch::<Deliveries>(add.payloads.iter().map(|it| it.id));
+        cx.prefetch::<Deliveries>(payloads.iter().map(|it| it.id));
         let mut jobs = Vec::new();
-        for WebhookPayload { id, event, body } in add.payloads {
+        for WebhookPayload { id, event, body } in payloads {
             if cx.get::<Deliveries>(&id).is_some() {
                 continue;
             }
@@ -119,30 +99,34 @@ impl Handle<AddPayloads> for WebhookLog {
         self.schedule_expiry(cx.now(), cx);
         Ok(())
     }
-}
 
-impl Handle<RecordAttempts> for WebhookLog {
-    fn handle(&mut self, record: RecordAttempts, cx: &mut Cx<'_>) -> Result<(), WebhookError> {
-        need(record.reports.len() <= BATCH_MAX, "reports", "fewer items")?;
+    /// Logs attempts, and enqueues their retries. The report of a void job changes nothing.
+    #[command(2, frees_space)]
+    fn record_attempts(
+        &mut self,
+        cx: &mut Context,
+        /// At most [`BATCH_MAX`].
+        reports: Vec<AttemptReport>,
+    ) -> Result<(), WebhookError> {
+        need(reports.len() <= BATCH_MAX, "reports", "fewer items")?;
 
         self.trim(cx);
-        cx.prefetch::<Deliveries>(record.reports.iter().map(|it| it.job.delivery));
-        let jobs = record.reports.into_iter().filter_map(|it| self.record(it, cx)).collect();
+        cx.prefetch::<Deliveries>(reports.iter().map(|it| it.job.delivery));
+        let jobs = reports.into_iter().filter_map(|it| self.record(it, cx)).collect();
         enqueue(jobs, cx);
         Ok(())
     }
-}
 
-impl Handle<ReplayPayload> for WebhookLog {
-    fn handle(&mut self, it: ReplayPayload, cx: &mut Cx<'_>) -> Result<(), WebhookError> {
-        let delivery = cx.get::<Deliveries>(&it.delivery).ok_or(WebhookError::DeliveryUnknown)?;
+    /// Sends a delivery again now, with all its retries.
+    #[command(3)]
+    fn replay_payload(&mut self, cx: &mut Context, delivery: Id) -> Result<(), WebhookError> {
+        let delivery = cx.get::<Deliveries>(&delivery).ok_or(WebhookError::DeliveryUnknown)?;
         self.replay(vec![delivery], cx);
         Ok(())
     }
-}
 
-impl Handle<ReplayPayloads> for WebhookLog {
-    fn handle(&mut self, it: ReplayPayloads, cx: &mut Cx<'_>) -> Result<(), Never> {
+    #[command(4)]
+    fn replay_payloads(&mut self, it: ReplayPayloads, cx: &mut Context) {
         // The range of the scan must not depend on the time: a handler may run again for rows that are not in memory.
         let mut found = in_state(it.state, (it.from, Id::MAX), Order::Up, BATCH_MAX + 1, cx);
         let until = it.until.unwrap_or(Time::MAX).min(cx.now());
@@ -153,12 +137,10 @@ impl Handle<ReplayPayloads> for WebhookLog {
             cx.wake_at(cx.now(), &ReplayPayloads { from, until: Some(until), ..it });
         }
         self.replay(found.into_iter().map(|it| it.1).collect(), cx);
-        Ok(())
     }
-}
 
-impl Handle<ExpirePayloads> for WebhookLog {
-    fn handle(&mut self, it: ExpirePayloads, cx: &mut Cx<'_>) -> Result<(), Never> {
+    #[command(5, frees_space)]
+    fn expire_payloads(&mut self, it: ExpirePayloads, cx: &mut Context) {
         let retention = Duration::from_hours(cx.setting::<KeptHours>());
         let rows = cx.scan::<Deliveries>(&it.from, BATCH_MAX).into_iter();
         let (old, kept): (Vec<_>, Vec<_>) =
@@ -174,12 +156,10 @@ impl Handle<ExpirePayloads> for WebhookLog {
             let due = kept.first().map_or(cx.now(), |(id, _)| id.time() + retention);
             self.schedule_expiry(due, cx);
         }
-        Ok(())
     }
-}
 
-impl Answer<ListPayloads> for WebhookLog {
-    fn answer(&self, it: ListPayloads, cx: &Cx<'_>) -> Result<WebhookDeliveryList, Never> {
+    #[query(1)]
+    fn list_payloads(&self, it: ListPayloads, cx: &Context) -> WebhookDeliveryList {
         let (before, limit) = (it.cursor.unwrap_or(Id::MAX), it.limit.items());
         let rows = match it.state {
             Some(state) => in_state(state, (Id::MIN, before), Order::Down, limit + 1, cx),
@@ -187,14 +167,70 @@ impl Answer<ListPayloads> for WebhookLog {
         };
         let (rows, next) = page(rows, limit);
         let items = rows.into_iter().map(|it| it.1).collect();
-        Ok(WebhookDeliveryList { items, next, counts: self.counts })
+        WebhookDeliveryList { items, next, counts: self.counts }
     }
-}
 
-impl Answer<ReadPayload> for WebhookLog {
-    fn answer(&self, it: ReadPayload, cx: &Cx<'_>) -> Result<WebhookDelivery, WebhookError> {
+    #[query(2)]
+    fn read_payload(&self, it: ReadPayload, cx: &Context) -> Result<WebhookDelivery, WebhookError> {
         let delivery = cx.get::<Deliveries>(&it.delivery).ok_or(WebhookError::DeliveryUnknown)?;
         Ok(WebhookDelivery { payload: cx.get::<Payloads>(&it.delivery), ..delivery })
+    }
+
+    /// Removes the deliveries of deleted accounts from one page of the log.
+    #[command(6, frees_space)]
+    fn erase_payloads(
+        &mut self,
+        cx: &mut Context,
+        /// The accounts and their events.
+        erasure: Erasure,
+        /// The lowest id.
+        from: Id,
+    ) -> ErasedPayloads {
+        let (rows, next) = deliveries_from(from, cx);
+        for (delivery, body) in rows {
+            if erasure.covers(&delivery.event, &body) {
+                self.remove(delivery.id, delivery.state, cx);
+            }
+        }
+        ErasedPayloads { next }
+    }
+
+    /// Asks which texts the deliveries on one page of the log have.
+    #[query(3)]
+    #[data(release = 5)]
+    fn list_payload_sources(
+        &self,
+        cx: &Context,
+        /// The lowest id.
+        from: Id,
+    ) -> PayloadSourcesPage {
+        let (rows, next) = deliveries_from(from, cx);
+        let items = rows.into_iter().map(|(it, body)| PayloadSources {
+            delivery: it.id,
+            event: it.event,
+            sources: sources_of(&body),
+        });
+        PayloadSourcesPage { items: items.collect(), next }
+    }
+
+    /// Removes deliveries. Unknown ones are skipped.
+    #[command(7, frees_space)]
+    #[data(release = 5)]
+    fn remove_payloads(
+        &mut self,
+        cx: &mut Context,
+        /// At most [`BATCH_MAX`].
+        deliveries: Vec<Id>,
+    ) -> Result<(), WebhookError> {
+        need(deliveries.len() <= BATCH_MAX, "deliveries", "fewer items")?;
+
+        cx.prefetch::<Deliveries>(deliveries.iter().copied());
+        for id in deliveries {
+            if let Some(delivery) = cx.get::<Deliveries>(&id) {
+                self.remove(id, delivery.state, cx);
+            }
+        }
+        Ok(())
     }
 }
 
@@ -322,27 +358,11 @@ fn enqueue(jobs: Vec<NewJob>, cx: &mut Cx<'_>) {
 
 // Erasure in the log of a webhook: the deliveries of deleted accounts, posts and messages.
 
-/// Removes the deliveries of deleted accounts from one page of the log.
-#[data]
-pub struct ErasePayloads {
-    /// The accounts and their events.
-    pub erasure: Erasure,
-    /// The lowest id.
-    pub from: Id,
-}
-
 /// The result of [`ErasePayloads`].
 #[data]
 pub struct ErasedPayloads {
     /// Where the next page begins, if there is one.
     pub next: Option<Id>,
-}
-
-/// Asks which texts the deliveries on one page of the log have.
-#[data(release = 5)]
-pub struct ListPayloadSources {
-    /// The lowest id.
-    pub from: Id,
 }
 
 /// The answer to [`ListPayloadSources`].
@@ -357,57 +377,11 @@ pub struct PayloadSourcesPage {
 /// The texts of a delivery.
 #[data]
 pub struct PayloadSources {
-    /// Its id.
     pub delivery: Id,
     /// The name of the event, at most as long as its service has declared it.
     pub event: String,
     /// At most two.
     pub sources: Vec<TextSource>,
-}
-
-/// Removes deliveries. Unknown ones are skipped.
-#[data(release = 5)]
-pub struct RemovePayloads {
-    /// At most [`BATCH_MAX`].
-    pub deliveries: Vec<Id>,
-}
-
-impl Handle<ErasePayloads> for WebhookLog {
-    fn handle(&mut self, erase: ErasePayloads, cx: &mut Cx<'_>) -> Result<ErasedPayloads, Never> {
-        let (rows, next) = deliveries_from(erase.from, cx);
-        for (delivery, body) in rows {
-            if erase.erasure.covers(&delivery.event, &body) {
-                self.remove(delivery.id, delivery.state, cx);
-            }
-        }
-        Ok(ErasedPayloads { next })
-    }
-}
-
-impl Answer<ListPayloadSources> for WebhookLog {
-    fn answer(&self, list: ListPayloadSources, cx: &Cx<'_>) -> Result<PayloadSourcesPage, Never> {
-        let (rows, next) = deliveries_from(list.from, cx);
-        let items = rows.into_iter().map(|(it, body)| PayloadSources {
-            delivery: it.id,
-            event: it.event,
-            sources: sources_of(&body),
-        });
-        Ok(PayloadSourcesPage { items: items.collect(), next })
-    }
-}
-
-impl Handle<RemovePayloads> for WebhookLog {
-    fn handle(&mut self, remove: RemovePayloads, cx: &mut Cx<'_>) -> Result<(), WebhookError> {
-        need(remove.deliveries.len() <= BATCH_MAX, "deliveries", "fewer items")?;
-
-        cx.prefetch::<Deliveries>(remove.deliveries.iter().copied());
-        for id in remove.deliveries {
-            if let Some(delivery) = cx.get::<Deliveries>(&id) {
-                self.remove(id, delivery.state, cx);
-            }
-        }
-        Ok(())
-    }
 }
 
 /// Some deliveries with their payloads, and the id of the next one.

@@ -2,15 +2,16 @@
 
 use base::outcome::{PARTLY_DONE, partly_done};
 use base::page::PageLimit;
-use entity::{Id, Operating, Operation, ProblemClass, Refusal, Stop, Time, data};
+use entity::builtin::prelude::*;
 
 use crate::functions::api::{FunctionError, LoadFunction};
-use crate::syntax::number;
 use crate::upstreams::api::CatalogId;
-use crate::webhooks::api::{
-    AddPayloads, ListPayloads, ReadPayload, ReadWebhook, ReplayPayload, ReplayPayloads,
-    SetWriteCheck, StoreWebhookSecret, Webhook, WebhookDelivery, WebhookDeliveryList,
-    WebhookDeliveryState, WebhookError, WebhookPayload, WebhookSecret, WriteCheck,
+use crate::webhooks::catalog::ReadWebhook;
+use crate::webhooks::log::{AddPayloads, ReplayPayload};
+use crate::webhooks::types::{
+    ListPayloads, ReadPayload, ReplayPayloads, SetWriteCheck, StoreWebhookSecret, Webhook,
+    WebhookDelivery, WebhookDeliveryList, WebhookDeliveryState, WebhookError, WebhookPayload,
+    WebhookSecret, WriteCheck,
 };
 
 /// Lists the deliveries of a webhook, newest first.
@@ -27,18 +28,14 @@ pub(super) struct ListWebhookDeliveries {
     limit: PageLimit,
 }
 
-impl Operation for ListWebhookDeliveries {
-    type Reply = WebhookDeliveryList;
-
-    fn problems() -> Vec<ProblemClass> {
-        WebhookError::PROBLEMS.to_vec()
-    }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<WebhookDeliveryList, Stop> {
-        let log = find(&self.name, cx)?.id;
-        let Self { state, cursor, limit, .. } = *self;
-        Ok(cx.ask(&log, &ListPayloads { state, cursor, limit })??)
-    }
+#[operation(errors(WebhookError))]
+async fn list_webhook_deliveries(
+    request: &ListWebhookDeliveries,
+    cx: &RequestContext,
+) -> Result<WebhookDeliveryList, Problem> {
+    let log = find(&request.name, cx).await?.id;
+    let ListWebhookDeliveries { state, cursor, limit, .. } = *request;
+    cx.ask(&log, &ListPayloads { state, cursor, limit }).await
 }
 
 /// Reads a delivery with its payload and attempts.
@@ -50,17 +47,13 @@ pub(super) struct ReadWebhookDelivery {
     delivery: Id,
 }
 
-impl Operation for ReadWebhookDelivery {
-    type Reply = WebhookDelivery;
-
-    fn problems() -> Vec<ProblemClass> {
-        WebhookError::PROBLEMS.to_vec()
-    }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<WebhookDelivery, Stop> {
-        let log = find(&self.name, cx)?.id;
-        Ok(cx.ask(&log, &ReadPayload { delivery: self.delivery })??)
-    }
+#[operation(errors(WebhookError))]
+async fn read_webhook_delivery(
+    request: &ReadWebhookDelivery,
+    cx: &RequestContext,
+) -> Result<WebhookDelivery, Problem> {
+    let log = find(&request.name, cx).await?.id;
+    cx.ask(&log, &ReadPayload { delivery: request.delivery }).await
 }
 
 /// Sends a delivery again now, under its id and with all its retries.
@@ -72,17 +65,13 @@ pub(super) struct ReplayWebhookDelivery {
     delivery: Id,
 }
 
-impl Operation for ReplayWebhookDelivery {
-    type Reply = ();
-
-    fn problems() -> Vec<ProblemClass> {
-        WebhookError::PROBLEMS.to_vec()
-    }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<(), Stop> {
-        let log = enabled(&self.name, cx)?;
-        Ok(cx.call(&log, &ReplayPayload { delivery: self.delivery })??)
-    }
+#[operation(errors(WebhookError))]
+async fn replay_webhook_delivery(
+    request: &ReplayWebhookDelivery,
+    cx: &RequestContext,
+) -> Result<(), Problem> {
+    let log = enabled(&request.name, cx).await?;
+    cx.call(&log, &ReplayPayload { delivery: request.delivery }).await
 }
 
 /// Sends many deliveries again, in the background.
@@ -98,19 +87,12 @@ pub(super) struct ReplayWebhook {
     until: Option<Time>,
 }
 
-impl Operation for ReplayWebhook {
-    type Reply = ();
-
-    fn problems() -> Vec<ProblemClass> {
-        WebhookError::PROBLEMS.to_vec()
-    }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<(), Stop> {
-        let log = enabled(&self.name, cx)?;
-        let state = self.state.unwrap_or(WebhookDeliveryState::Failed);
-        let from = self.since.map_or(Id::MIN, |it| Id::random(it, 0));
-        Ok(cx.call(&log, &ReplayPayloads { state, from, until: self.until })??)
-    }
+#[operation(errors(WebhookError))]
+async fn replay_webhook(request: &ReplayWebhook, cx: &RequestContext) -> Result<(), Problem> {
+    let log = enabled(&request.name, cx).await?;
+    let state = request.state.unwrap_or(WebhookDeliveryState::Failed);
+    let from = request.since.map_or(Id::MIN, |it| Id::random(it, 0));
+    cx.call(&log, &ReplayPayloads { state, from, until: request.until }).await
 }
 
 /// Sends the event `webhooks.test` to a webhook.
@@ -120,19 +102,15 @@ pub(super) struct TestWebhook {
     name: String,
 }
 
-impl Operation for TestWebhook {
-    type Reply = WebhookDelivery;
-
-    fn problems() -> Vec<ProblemClass> {
-        [WebhookError::PROBLEMS, &[PARTLY_DONE]].concat()
-    }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<WebhookDelivery, Stop> {
-        let (log, delivery) = (enabled(&self.name, cx)?, cx.request()?);
-        let payloads = vec![WebhookPayload::new(delivery, "webhooks.test", "{}")];
-        cx.call(&log, &AddPayloads { payloads })??;
-        cx.ask(&log, &ReadPayload { delivery })?.map_err(partly_done)
-    }
+#[operation(errors(WebhookError, PARTLY_DONE))]
+async fn test_webhook(
+    request: &TestWebhook,
+    cx: &RequestContext,
+) -> Result<WebhookDelivery, Problem> {
+    let (log, delivery) = (enabled(&request.name, cx).await?, cx.request().await?);
+    let payloads = vec![WebhookPayload::new(delivery, "webhooks.test", "{}")];
+    cx.call(&log, &AddPayloads { payloads }).await?;
+    cx.try_ask(&log, &ReadPayload { delivery }).await?.map_err(partly_done)
 }
 
 /// Replaces the secret of a webhook.
@@ -147,43 +125,36 @@ pub(super) struct RotateWebhookSecret {
     overlap_seconds: u32,
 }
 
-impl Operation for RotateWebhookSecret {
-    type Reply = WebhookSecret;
-
-    fn problems() -> Vec<ProblemClass> {
-        WebhookError::PROBLEMS.to_vec()
-    }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<WebhookSecret, Stop> {
-        let Self { name, secret, overlap_seconds } = self.clone();
-        let secret = match secret {
-            Some(secret) => WebhookSecret { secret },
-            None => WebhookSecret::of(&cx.secret()?),
-        };
-        let store = StoreWebhookSecret { name, secret, overlap_seconds };
-        cx.call(&CatalogId::ONLY, &store)??;
-        Ok(store.secret)
-    }
+#[operation(errors(WebhookError))]
+async fn rotate_webhook_secret(
+    request: &RotateWebhookSecret,
+    cx: &RequestContext,
+) -> Result<WebhookSecret, Problem> {
+    let RotateWebhookSecret { name, secret, overlap_seconds } = request.clone();
+    let secret = match secret {
+        Some(secret) => WebhookSecret { secret },
+        None => WebhookSecret::of(&cx.secret().await?),
+    };
+    let store = StoreWebhookSecret { name, secret, overlap_seconds };
+    cx.call(&CatalogId::ONLY, &store).await?;
+    Ok(store.secret)
 }
 
-impl Operation for SetWriteCheck {
-    type Reply = WriteCheck;
-
-    fn problems() -> Vec<ProblemClass> {
-        [WebhookError::PROBLEMS, &[FunctionError::Unknown.problem().class]].concat()
-    }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<WriteCheck, Stop> {
-        cx.ask(&CatalogId::ONLY, &LoadFunction { name: self.function.clone(), version: None })??;
-        Ok(cx.call(&CatalogId::ONLY, self)??)
-    }
+#[operation(errors(WebhookError, FunctionError::Unknown.problem().class))]
+async fn set_write_check(
+    request: &SetWriteCheck,
+    cx: &RequestContext,
+) -> Result<WriteCheck, Problem> {
+    cx.ask(&CatalogId::ONLY, &LoadFunction { name: request.function.clone(), version: None })
+        .await?;
+    cx.call(&CatalogId::ONLY, request).await
 }
 
-fn find(name: &str, cx: &mut Operating<'_>) -> Result<Webhook, Stop> {
-    Ok(cx.ask(&CatalogId::ONLY, &ReadWebhook { name: name.to_owned() })??)
+async fn find(name: &str, cx: &RequestContext) -> Result<Webhook, Problem> {
+    cx.ask(&CatalogId::ONLY, &ReadWebhook { name: name.to_owned() }).await
 }
 
-fn enabled(name: &str, cx: &mut Operating<'_>) -> Result<Id, Stop> {
-    let webhook = find(name, cx)?;
+async fn enabled(name: &str, cx: &RequestContext) -> Result<Id, Problem> {
+    let webhook = find(name, cx).await?;
     if webhook.settings.is_disabled { Err(WebhookError::Disabled.into()) } else { Ok(webhook.id) }
 }

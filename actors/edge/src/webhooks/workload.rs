@@ -11,12 +11,12 @@ use entity::{Id, Time};
 use workload::model::{Model, Step, Transition, workload_of};
 use workload::{Rng, Workload};
 
-use crate::webhooks::api::WebhookDeliveryState::{self, Delivered, Failed, Pending};
-use crate::webhooks::api::{
-    AddPayloads, AttemptReport, ListPayloads, RecordAttempts, ReplayPayload, WebhookAttempt,
-    WebhookDeliveryList, WebhookJob, WebhookPayload,
+use crate::webhooks::api::WebhookDeliveryState::{Delivered, Failed, Pending};
+use crate::webhooks::log::{AddPayloads, EXPIRY_PERIOD, RecordAttempts, ReplayPayload};
+use crate::webhooks::types::{
+    AttemptReport, ListPayloads, WebhookAttempt, WebhookDeliveryList, WebhookDeliveryState,
+    WebhookJob, WebhookPayload,
 };
-use crate::webhooks::log::EXPIRY_PERIOD;
 
 const LOG: Id = Id(1);
 

@@ -4,10 +4,11 @@ use base::accounts::api::{
     PatchProfile, ProfileError, PutProfileError, ReadProfile, UserId, UserProfile,
 };
 use base::version::versioned;
+use entity::builtin::prelude::*;
 use entity::export::schemars::JsonSchema;
-use entity::{Id, Method, Operating, Operation, ProblemClass, Refusal, Route, Stop, data};
 
-use crate::media::api::{FileId, LibraryId, ReadFile, UnknownFileError};
+use crate::media::library::ReadFile;
+use crate::media::types::{FileId, LibraryId, UnknownFileError};
 
 /// [`PatchProfile`], after a check that avatar and banner are pictures of the caller.
 #[data]
@@ -21,32 +22,28 @@ pub(super) fn route() -> Route {
     versioned(route).named("PatchProfile")
 }
 
-impl Operation for AmendProfile {
-    type Reply = UserProfile;
-
-    fn problems() -> Vec<ProblemClass> {
-        [PutProfileError::PROBLEMS, ProfileError::PROBLEMS, UnknownFileError::PROBLEMS].concat()
-    }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<UserProfile, Stop> {
-        let user = UserId(cx.account()?);
-        check_picture(user, self.0.avatar.flatten(), |it| it.avatar, cx)?;
-        check_picture(user, self.0.banner.flatten(), |it| it.banner, cx)?;
-        Ok(cx.call(&user, &self.0)??)
-    }
+#[operation(errors(PutProfileError, ProfileError, UnknownFileError))]
+async fn amend_profile(
+    request: &AmendProfile,
+    cx: &RequestContext,
+) -> Result<UserProfile, Problem> {
+    let user = UserId(cx.account()?);
+    check_picture(user, request.0.avatar.flatten(), |it| it.avatar, cx).await?;
+    check_picture(user, request.0.banner.flatten(), |it| it.banner, cx).await?;
+    cx.call(&user, &request.0).await
 }
 
-fn check_picture(
+async fn check_picture(
     user: UserId,
     picture: Option<Id>,
     current: fn(&UserProfile) -> Option<Id>,
-    cx: &mut Operating<'_>,
-) -> Result<(), Stop> {
+    cx: &RequestContext,
+) -> Result<(), Problem> {
     // One that stays may be deleted by now: that is no reason to refuse another name.
     if let Some(picture) = picture
-        && current(&cx.ask(&user, &ReadProfile {})??) != Some(picture)
+        && current(&cx.ask(&user, &ReadProfile {}).await?) != Some(picture)
     {
-        let file = cx.ask(&LibraryId(user), &ReadFile { file: FileId(picture) })??;
+        let file = cx.ask(&LibraryId(user), &ReadFile { file: FileId(picture) }).await?;
         if !file.is_shown() || file.picture.is_none() {
             return Err(PutProfileError::Avatar.into());
         }

@@ -5,19 +5,18 @@ use std::time::Duration;
 use base::accounts::api::UserId;
 use base::closing::go_on;
 use base::jobs::api::{JobId, NewJob};
-use base::page::page;
+use base::page::{PageLimit, page};
 use base::text::is_blank;
-use entity::registry::Rows;
+use entity::builtin::prelude::*;
 use entity::search::{Document, Readers, Related};
-use entity::{Answer, Context, Entity, Handle, Id, Never, Table, Time, data};
 
-use crate::media::api::{
-    AddFile, AddFileError, AnySize, CONTENT_TYPE_BYTES_MAX, CheckUpload, DESCRIPTION_CHARS_MAX,
-    DeleteAllFiles, DeleteFile, DescribeFile, DescribeFileError, FILE_BYTES_MAX, FILES_MAX,
-    FileAdded, FileDeleted, FileId, FileList, FileObject, FileReady, FileRefused, FileState,
-    FileView, FindFileError, Libraries, LibraryId, ListFiles, LocateFile, Located, MediaJob,
-    NAME_CHARS_MAX, NoteProcessed, Outcome, Picture, REASON_BYTES_MAX, ReadFile, Size, Task,
-    UnknownFileError, VideoUploaded, WAITING_MAX, cache_tag, queue,
+use crate::media::size::{AnySize, FileObject, Size};
+use crate::media::types::{
+    AddFileError, CONTENT_TYPE_BYTES_MAX, DESCRIPTION_CHARS_MAX, DeleteAllFiles, DescribeFileError,
+    FILE_BYTES_MAX, FILES_MAX, FileAdded, FileDeleted, FileId, FileList, FileReady, FileRefused,
+    FileState, FileView, FindFileError, LibraryId, LocateFile, Located, MediaJob, NAME_CHARS_MAX,
+    Outcome, Picture, REASON_BYTES_MAX, Task, UnknownFileError, VideoUploaded, WAITING_MAX,
+    cache_tag, queue,
 };
 use crate::objects::api::{RetainObjects, StorageId};
 use crate::purges::api::{OrderPurge, PurgeLogId};
@@ -39,19 +38,15 @@ pub struct Library {
     waiting: u32,
 }
 
-impl Entity for Library {
-    type Kind = Libraries;
-    type Tables = (Rows<Files>, Rows<Uses>, Rows<Retentions>, Rows<DeletedFiles>);
-}
-
-/// The files.
-pub enum Files {}
-
-impl Table for Files {
-    const NAME: &'static str = "files";
-    const TAG: u8 = 1;
-    type Key = FileId;
-    type Row = StoredFile;
+tables! {
+    /// The files.
+    1: pub Files "files": FileId => StoredFile;
+    /// When each retention of a file ends.
+    3: pub Retentions "retentions": (FileId, Id) => Time;
+    /// The retained files that their owner has deleted.
+    4: pub DeletedFiles "deleted_files": FileId => StoredFile;
+    /// The uses of files. A file without a row is older than this table, and no use of it was found.
+    2: pub Uses "uses": FileId => FileUses;
 }
 
 /// A file.
@@ -71,9 +66,25 @@ pub struct StoredFile {
 
 pub(super) type Cx<'a> = Context<'a, Library>;
 
-impl Handle<AddFile> for Library {
-    fn handle(&mut self, add: AddFile, cx: &mut Cx<'_>) -> Result<FileView, AddFileError> {
-        let AddFile { file, name, content_type, bytes } = add;
+#[actor(
+    "media.library", key = LibraryId, tables(Files, Uses, Retentions, DeletedFiles),
+    handlers(migration)
+)]
+impl Library {
+    /// Adds a file whose bytes are stored already. It waits for being processed. A repeat changes nothing.
+    #[command(1)]
+    fn add_file(
+        &mut self,
+        cx: &mut Context,
+        /// Its id, which nothing else has.
+        file: FileId,
+        /// What it is called: at most 255 characters, one of them visible at least.
+        name: String,
+        /// Its media type, as the client says it: at most 100 bytes.
+        content_type: String,
+        /// Its size.
+        bytes: u64,
+    ) -> Result<FileView, AddFileError> {
         if let Some(stored) = listed_or_retained(file, cx) {
             return Ok(view(file, stored, cx));
         }
@@ -105,14 +116,19 @@ impl Handle<AddFile> for Library {
         cx.publish(&FileAdded { owner: cx.key().0, file });
         Ok(view(file, stored, cx))
     }
-}
 
-impl Handle<NoteProcessed> for Library {
-    fn handle(&mut self, note: NoteProcessed, cx: &mut Cx<'_>) -> Result<(), Never> {
-        let NoteProcessed { file, outcome } = note;
-        let Some(mut stored) = cx.get::<Files>(&file) else { return Ok(()) };
+    /// Reports what became of a file. Only the first report of a file that waits counts.
+    #[command(2)]
+    fn note_processed(
+        &mut self,
+        cx: &mut Context,
+        file: FileId,
+        /// What became of it.
+        outcome: Outcome,
+    ) {
+        let Some(mut stored) = cx.get::<Files>(&file) else { return };
         if stored.state != FileState::Waiting {
-            return Ok(());
+            return;
         }
 
         stored.is_video = outcome == Outcome::Video;
@@ -135,17 +151,19 @@ impl Handle<NoteProcessed> for Library {
         } else {
             cx.publish(&FileRefused { owner, file, state: stored.state });
         }
-        Ok(())
     }
-}
 
-impl Handle<DescribeFile> for Library {
-    fn handle(
+    /// Sets the text for those who cannot see a file.
+    #[command(3)]
+    fn describe_file(
         &mut self,
-        describe: DescribeFile,
-        cx: &mut Cx<'_>,
+        cx: &mut Context,
+        /// Which one.
+        file: FileId,
+        /// The text, at most 1,500 characters. An empty one removes it.
+        #[schemars(length(max = DESCRIPTION_CHARS_MAX))]
+        description: String,
     ) -> Result<FileView, DescribeFileError> {
-        let DescribeFile { file, description } = describe;
         let mut stored = cx.get::<Files>(&file).ok_or(DescribeFileError::Unknown)?;
         let chars = description.chars().count();
         if chars > DESCRIPTION_CHARS_MAX {
@@ -156,11 +174,15 @@ impl Handle<DescribeFile> for Library {
         cx.put::<Files>(&file, &stored);
         Ok(view(file, stored, cx))
     }
-}
 
-impl Handle<DeleteFile> for Library {
-    fn handle(&mut self, delete: DeleteFile, cx: &mut Cx<'_>) -> Result<(), UnknownFileError> {
-        let file = delete.file;
+    /// Deletes a file with all sizes. Posts that show it keep an empty place.
+    #[command(4, frees_space)]
+    fn delete_file(
+        &mut self,
+        cx: &mut Context,
+        /// Which one.
+        file: FileId,
+    ) -> Result<(), UnknownFileError> {
         let stored = cx.get::<Files>(&file).ok_or(UnknownFileError::Unknown)?;
         self.remove(file, &stored, cx);
         if !keep_if_retained(file, &stored, cx) {
@@ -168,10 +190,9 @@ impl Handle<DeleteFile> for Library {
         }
         Ok(())
     }
-}
 
-impl Handle<DeleteAllFiles> for Library {
-    fn handle(&mut self, all: DeleteAllFiles, cx: &mut Cx<'_>) -> Result<(), Never> {
+    #[command(5, frees_space)]
+    fn delete_all_files(&mut self, all: DeleteAllFiles, cx: &mut Context) {
         let files = cx.scan_all::<Files>(PAGE);
         for (file, stored) in &files {
             self.remove(*file, stored, cx);
@@ -181,59 +202,54 @@ impl Handle<DeleteAllFiles> for Library {
         }
 
         go_on(!files.is_empty(), all.is_last, |is_last| DeleteAllFiles { is_last }, cx);
-        Ok(())
-    }
-}
-
-impl Library {
-    fn check(&self, name: &str, bytes: Option<u64>) -> Result<(), AddFileError> {
-        let chars = name.chars().count();
-        let is_name =
-            chars <= NAME_CHARS_MAX && !is_blank(name) && !name.contains(char::is_control);
-        match bytes {
-            _ if !is_name => Err(AddFileError::Name { chars: chars as u64 }),
-            Some(0) => Err(AddFileError::Empty),
-            Some(bytes) if bytes > FILE_BYTES_MAX => Err(AddFileError::FileSize { bytes }),
-            _ if self.files >= FILES_MAX => Err(AddFileError::TooMany),
-            _ if self.waiting >= WAITING_MAX => Err(AddFileError::TooManyWaiting),
-            _ => Ok(()),
-        }
     }
 
-    fn remove(&mut self, file: FileId, stored: &StoredFile, cx: &mut Cx<'_>) {
-        cx.remove::<Files>(&file);
-        cx.remove::<Uses>(&file);
-        self.files -= 1;
-        if stored.state == FileState::Waiting {
-            self.waiting -= 1;
-        }
+    /// Asks whether a file could be added, before its bytes are sent.
+    #[query(1)]
+    fn check_upload(
+        &self,
+        _: &Context,
+        /// What it is called: at most 255 characters, one of them visible at least.
+        name: String,
+        /// Its size, if the client says it.
+        bytes: Option<u64>,
+    ) -> Result<(), AddFileError> {
+        self.check(&name, bytes)
     }
-}
 
-impl Answer<CheckUpload> for Library {
-    fn answer(&self, asked: CheckUpload, _: &Cx<'_>) -> Result<(), AddFileError> {
-        self.check(&asked.name, asked.bytes)
+    /// Asks for a file of one's own.
+    #[query(2)]
+    #[derive(Copy)]
+    fn read_file(
+        &self,
+        cx: &Context,
+        /// Which one.
+        file: FileId,
+    ) -> Result<FileView, UnknownFileError> {
+        let stored = cx.get::<Files>(&file).ok_or(UnknownFileError::Unknown)?;
+        Ok(view(file, stored, cx))
     }
-}
 
-impl Answer<ReadFile> for Library {
-    fn answer(&self, asked: ReadFile, cx: &Cx<'_>) -> Result<FileView, UnknownFileError> {
-        let stored = cx.get::<Files>(&asked.file).ok_or(UnknownFileError::Unknown)?;
-        Ok(view(asked.file, stored, cx))
-    }
-}
-
-impl Answer<ListFiles> for Library {
-    fn answer(&self, asked: ListFiles, cx: &Cx<'_>) -> Result<FileList, Never> {
-        let (before, items_max) = (asked.cursor.unwrap_or(FileId::MAX), asked.limit.items());
+    /// Asks for one's own files, the latest first.
+    #[query(3)]
+    fn list_files(
+        &self,
+        cx: &Context,
+        /// The `next` of the page before; the first page when not given.
+        #[serde(default)]
+        cursor: Option<FileId>,
+        /// Most files wanted: 1 to 100, 20 when not given.
+        #[serde(default)]
+        limit: PageLimit,
+    ) -> FileList {
+        let (before, items_max) = (cursor.unwrap_or(FileId::MAX), limit.items());
         let (rows, next) = page(cx.scan_back::<Files>(&before, items_max + 1), items_max);
         let files = rows.into_iter().map(|(file, stored)| view(file, stored, cx)).collect();
-        Ok(FileList { files, next })
+        FileList { files, next }
     }
-}
 
-impl Answer<LocateFile> for Library {
-    fn answer(&self, asked: LocateFile, cx: &Cx<'_>) -> Result<Located, FindFileError> {
+    #[query(4)]
+    fn locate_file(&self, asked: LocateFile, cx: &Context) -> Result<Located, FindFileError> {
         let LocateFile { file, size, takes_webp } = asked;
         let stored = listed_or_retained(file, cx).ok_or(FindFileError::Unknown)?;
         match stored.state {
@@ -261,6 +277,156 @@ impl Answer<LocateFile> for Library {
             (None, _) => return Err(FindFileError::NoPicture),
         };
         Ok(Located { key: object.key(file), content_type, name, picture })
+    }
+
+    /// Keeps the bytes of files for a time, even if their owner deletes them. A repeat sets the time anew.
+    #[command(11)]
+    fn retain_files(
+        &mut self,
+        cx: &mut Context,
+        /// At most as many as a post or message has.
+        mut files: Vec<FileId>,
+        /// Names the retention. A file may have several.
+        retention: Id,
+        /// How long it lasts from now on. Zero ends it.
+        seconds: u64,
+    ) -> RetainedFiles {
+        files.retain(|file| {
+            cx.get::<Retentions>(&(*file, retention)).is_some()
+                || cx.get::<Files>(file).is_some_and(|it| it.state == FileState::Ready)
+        });
+
+        let until = cx.now() + Duration::from_secs(seconds);
+        for &file in &files {
+            cx.put::<Retentions>(&(file, retention), &until);
+            cx.wake_at(until, &ExpireRetention { file, retention });
+            announce(file, cx);
+        }
+        RetainedFiles { files }
+    }
+
+    /// Ends a retention whose time is over. The library sends this to itself.
+    #[command(12, frees_space)]
+    fn expire_retention(
+        &mut self,
+        cx: &mut Context,
+        file: FileId,
+        /// Which of its retentions.
+        retention: Id,
+    ) {
+        if cx.get::<Retentions>(&(file, retention)).is_none_or(|until| until > cx.now()) {
+            return;
+        }
+
+        cx.remove::<Retentions>(&(file, retention));
+        announce(file, cx);
+        if !is_retained(file, cx) && cx.get::<DeletedFiles>(&file).is_some() {
+            cx.remove::<DeletedFiles>(&file);
+            destroy(file, cx);
+        }
+    }
+
+    /// Stops serving a file in all its forms, except as evidence, and refuses to attach it. A repeat changes nothing.
+    #[command(6, frees_space)]
+    #[derive(Copy)]
+    fn take_down_file(&mut self, cx: &mut Context, file: FileId) -> Result<(), UnknownFileError> {
+        let mut stored = cx.get::<Files>(&file).ok_or(UnknownFileError::Unknown)?;
+        if stored.is_refused() || stored.is_taken_down() {
+            return Ok(());
+        }
+
+        stored.reason = Some(REASON.to_owned());
+        cx.put::<Files>(&file, &stored);
+        cx.send(&PurgeLogId::ONLY, &OrderPurge::tag(cache_tag(file)));
+        Ok(())
+    }
+
+    /// Undoes [`TakeDownFile`]. A repeat changes nothing.
+    #[command(7)]
+    #[derive(Copy)]
+    fn restore_file(&mut self, cx: &mut Context, file: FileId) -> Result<(), UnknownFileError> {
+        let mut stored = cx.get::<Files>(&file).ok_or(UnknownFileError::Unknown)?;
+        if stored.is_taken_down() {
+            stored.reason = None;
+            cx.put::<Files>(&file, &stored);
+        }
+        Ok(())
+    }
+
+    /// Asks for a file on behalf of a moderator.
+    #[query(5)]
+    #[derive(Copy)]
+    fn inspect_file(&self, cx: &Context, file: FileId) -> Result<InspectedFile, UnknownFileError> {
+        let stored = cx.get::<Files>(&file).ok_or(UnknownFileError::Unknown)?;
+        let is_taken_down = stored.is_taken_down();
+        Ok(InspectedFile { file: view(file, stored, cx), is_taken_down })
+    }
+
+    /// Records a use of files. A repeat changes nothing.
+    #[command(8)]
+    fn attach_files(
+        &mut self,
+        cx: &mut Context,
+        /// The files of one post or message.
+        files: Vec<FileId>,
+        /// What shows them.
+        by: FileUse,
+    ) {
+        let add = |uses: &mut Vec<FileUse>| {
+            if !uses.contains(&by) {
+                uses.push(by);
+            }
+        };
+        update(&files, add, cx);
+    }
+
+    /// Removes a use of files. The files stay in the library. A repeat changes nothing.
+    #[command(9, frees_space)]
+    fn detach_files(
+        &mut self,
+        cx: &mut Context,
+        /// The files of one post or message.
+        files: Vec<FileId>,
+        /// What showed them.
+        by: FileUse,
+    ) {
+        update(&files, |uses| uses.retain(|it| *it != by), cx);
+    }
+
+    /// Asks for the uses of a file. Refuses a file that is taken down.
+    #[query(6)]
+    #[derive(Copy)]
+    fn read_uses(&self, cx: &Context, file: FileId) -> Result<FileUses, FindFileError> {
+        let stored = cx.get::<Files>(&file).ok_or(FindFileError::Unknown)?;
+        if stored.is_taken_down() {
+            return Err(FindFileError::Refused);
+        }
+        Ok(cx.get::<Uses>(&file).unwrap_or(FileUses::Untracked))
+    }
+}
+
+impl Library {
+    fn check(&self, name: &str, bytes: Option<u64>) -> Result<(), AddFileError> {
+        let chars = name.chars().count();
+        let is_name =
+            chars <= NAME_CHARS_MAX && !is_blank(name) && !name.contains(char::is_control);
+        match bytes {
+            _ if !is_name => Err(AddFileError::Name { chars: chars as u64 }),
+            Some(0) => Err(AddFileError::Empty),
+            Some(bytes) if bytes > FILE_BYTES_MAX => Err(AddFileError::FileSize { bytes }),
+            _ if self.files >= FILES_MAX => Err(AddFileError::TooMany),
+            _ if self.waiting >= WAITING_MAX => Err(AddFileError::TooManyWaiting),
+            _ => Ok(()),
+        }
+    }
+
+    fn remove(&mut self, file: FileId, stored: &StoredFile, cx: &mut Cx<'_>) {
+        cx.remove::<Files>(&file);
+        cx.remove::<Uses>(&file);
+        self.files -= 1;
+        if stored.state == FileState::Waiting {
+            self.waiting -= 1;
+        }
     }
 }
 
@@ -341,86 +507,11 @@ fn cut(mut reason: String) -> String {
 // The owner can delete a retained file, or the account. The file then leaves the library, and only `LocateFile` finds it, which callers reach
 // through the access rule. Its bytes are deleted when its last retention ends.
 
-/// Keeps the bytes of files for a time, even if their owner deletes them. A repeat sets the time anew.
-#[data]
-pub struct RetainFiles {
-    /// At most as many as a post or message has.
-    pub files: Vec<FileId>,
-    /// Names the retention. A file may have several.
-    pub retention: Id,
-    /// How long it lasts from now on. Zero ends it.
-    pub seconds: u64,
-}
-
 /// The files that a retention includes.
 #[data]
 pub struct RetainedFiles {
     /// At most those that were asked for: files that are deleted or not ready are left out.
     pub files: Vec<FileId>,
-}
-
-/// Ends a retention whose time is over. The library sends this to itself.
-#[data]
-pub struct ExpireRetention {
-    /// The file.
-    pub file: FileId,
-    /// Which of its retentions.
-    pub retention: Id,
-}
-
-/// When each retention of a file ends.
-pub enum Retentions {}
-
-impl Table for Retentions {
-    const NAME: &'static str = "retentions";
-    const TAG: u8 = 3;
-    type Key = (FileId, Id);
-    type Row = Time;
-}
-
-/// The retained files that their owner has deleted.
-pub enum DeletedFiles {}
-
-impl Table for DeletedFiles {
-    const NAME: &'static str = "deleted_files";
-    const TAG: u8 = 4;
-    type Key = FileId;
-    type Row = StoredFile;
-}
-
-impl Handle<RetainFiles> for Library {
-    fn handle(&mut self, retain: RetainFiles, cx: &mut Cx<'_>) -> Result<RetainedFiles, Never> {
-        let RetainFiles { mut files, retention, seconds } = retain;
-        files.retain(|file| {
-            cx.get::<Retentions>(&(*file, retention)).is_some()
-                || cx.get::<Files>(file).is_some_and(|it| it.state == FileState::Ready)
-        });
-
-        let until = cx.now() + Duration::from_secs(seconds);
-        for &file in &files {
-            cx.put::<Retentions>(&(file, retention), &until);
-            cx.wake_at(until, &ExpireRetention { file, retention });
-            announce(file, cx);
-        }
-        Ok(RetainedFiles { files })
-    }
-}
-
-impl Handle<ExpireRetention> for Library {
-    fn handle(&mut self, expire: ExpireRetention, cx: &mut Cx<'_>) -> Result<(), Never> {
-        let ExpireRetention { file, retention } = expire;
-        if cx.get::<Retentions>(&(file, retention)).is_none_or(|until| until > cx.now()) {
-            return Ok(());
-        }
-
-        cx.remove::<Retentions>(&(file, retention));
-        announce(file, cx);
-        if !is_retained(file, cx) && cx.get::<DeletedFiles>(&file).is_some() {
-            cx.remove::<DeletedFiles>(&file);
-            destroy(file, cx);
-        }
-        Ok(())
-    }
 }
 
 /// Sets a deleted file aside if it is retained, and returns whether it is.
@@ -458,70 +549,12 @@ fn listed_or_retained(file: FileId, cx: &Cx<'_>) -> Option<StoredFile> {
 /// The `reason` of the file, as its owner sees it.
 const REASON: &str = "A moderator has taken this file down.";
 
-/// Stops serving a file in all its forms, except as evidence, and refuses to attach it. A repeat changes nothing.
-#[data]
-#[derive(Copy)]
-pub struct TakeDownFile {
-    /// Which one.
-    pub file: FileId,
-}
-
-/// Undoes [`TakeDownFile`]. A repeat changes nothing.
-#[data]
-#[derive(Copy)]
-pub struct RestoreFile {
-    /// Which one.
-    pub file: FileId,
-}
-
-/// Asks for a file on behalf of a moderator.
-#[data]
-#[derive(Copy)]
-pub struct InspectFile {
-    /// Which one.
-    pub file: FileId,
-}
-
 /// A file as a moderator sees it.
 #[data]
 pub struct InspectedFile {
-    /// The file.
     pub file: FileView,
     /// Whether it is taken down.
     pub is_taken_down: bool,
-}
-
-impl Handle<TakeDownFile> for Library {
-    fn handle(&mut self, take: TakeDownFile, cx: &mut Cx<'_>) -> Result<(), UnknownFileError> {
-        let mut stored = cx.get::<Files>(&take.file).ok_or(UnknownFileError::Unknown)?;
-        if stored.is_refused() || stored.is_taken_down() {
-            return Ok(());
-        }
-
-        stored.reason = Some(REASON.to_owned());
-        cx.put::<Files>(&take.file, &stored);
-        cx.send(&PurgeLogId::ONLY, &OrderPurge::tag(cache_tag(take.file)));
-        Ok(())
-    }
-}
-
-impl Handle<RestoreFile> for Library {
-    fn handle(&mut self, restore: RestoreFile, cx: &mut Cx<'_>) -> Result<(), UnknownFileError> {
-        let mut stored = cx.get::<Files>(&restore.file).ok_or(UnknownFileError::Unknown)?;
-        if stored.is_taken_down() {
-            stored.reason = None;
-            cx.put::<Files>(&restore.file, &stored);
-        }
-        Ok(())
-    }
-}
-
-impl Answer<InspectFile> for Library {
-    fn answer(&self, asked: InspectFile, cx: &Cx<'_>) -> Result<InspectedFile, UnknownFileError> {
-        let stored = cx.get::<Files>(&asked.file).ok_or(UnknownFileError::Unknown)?;
-        let is_taken_down = stored.is_taken_down();
-        Ok(InspectedFile { file: view(asked.file, stored, cx), is_taken_down })
-    }
 }
 
 impl StoredFile {
@@ -543,16 +576,6 @@ impl StoredFile {
 /// Most uses of one file that are kept; the oldest are forgotten. Bounds the questions of one download.
 pub const USES_MAX: usize = 500;
 
-/// The uses of files. A file without a row is older than this table, and no use of it was found.
-pub enum Uses {}
-
-impl Table for Uses {
-    const NAME: &'static str = "uses";
-    const TAG: u8 = 2;
-    type Key = FileId;
-    type Row = FileUses;
-}
-
 /// A post or a message of the owner that shows a file.
 #[data]
 #[derive(Copy)]
@@ -561,7 +584,6 @@ pub enum FileUse {
     Post(Id),
     /// A chat message.
     Message {
-        /// Its conversation.
         conversation: Id,
         /// Its number there.
         seq: u64,
@@ -592,32 +614,6 @@ pub enum FileAudience {
     Untracked,
     /// Its owner, and the readers of a post or message that shows it.
     Readers,
-}
-
-/// Records a use of files. A repeat changes nothing.
-#[data]
-pub struct AttachFiles {
-    /// The files of one post or message.
-    pub files: Vec<FileId>,
-    /// What shows them.
-    pub by: FileUse,
-}
-
-/// Removes a use of files. The files stay in the library. A repeat changes nothing.
-#[data]
-pub struct DetachFiles {
-    /// The files of one post or message.
-    pub files: Vec<FileId>,
-    /// What showed them.
-    pub by: FileUse,
-}
-
-/// Asks for the uses of a file. Refuses a file that is taken down.
-#[data]
-#[derive(Copy)]
-pub struct ReadUses {
-    /// Which one.
-    pub file: FileId,
 }
 
 /// Tells the library of `owner` that a new post or message shows `files`.
@@ -661,34 +657,5 @@ pub(super) fn update(files: &[FileId], change: impl Fn(&mut Vec<FileUse>), cx: &
         if before.as_ref() != Some(&after) {
             cx.put::<Uses>(file, &after);
         }
-    }
-}
-
-impl Handle<AttachFiles> for Library {
-    fn handle(&mut self, attach: AttachFiles, cx: &mut Cx<'_>) -> Result<(), Never> {
-        let add = |uses: &mut Vec<FileUse>| {
-            if !uses.contains(&attach.by) {
-                uses.push(attach.by);
-            }
-        };
-        update(&attach.files, add, cx);
-        Ok(())
-    }
-}
-
-impl Handle<DetachFiles> for Library {
-    fn handle(&mut self, detach: DetachFiles, cx: &mut Cx<'_>) -> Result<(), Never> {
-        update(&detach.files, |uses| uses.retain(|it| *it != detach.by), cx);
-        Ok(())
-    }
-}
-
-impl Answer<ReadUses> for Library {
-    fn answer(&self, asked: ReadUses, cx: &Cx<'_>) -> Result<FileUses, FindFileError> {
-        let stored = cx.get::<Files>(&asked.file).ok_or(FindFileError::Unknown)?;
-        if stored.is_taken_down() {
-            return Err(FindFileError::Refused);
-        }
-        Ok(cx.get::<Uses>(&asked.file).unwrap_or(FileUses::Untracked))
     }
 }

@@ -1,30 +1,30 @@
 //! Migration of files that were attached before their uses were recorded.
 
-use entity::{Handle, Never, data};
+use entity::{Context, handlers};
 
-use crate::media::api::{FileId, FileUse};
-use crate::media::library::{Cx, Library, update};
+use crate::media::library::{FileUse, Library, update};
+use crate::media::types::FileId;
 
-/// Records a use that the backfill has found. One whose post or message was deleted meanwhile grants no access. A repeat
-/// changes nothing.
-#[data]
-pub struct BackfillUse {
-    /// The files of one post or message.
-    pub files: Vec<FileId>,
-    /// What shows them.
-    pub by: FileUse,
-    /// Whether that is a public post. Of more than `USES_MAX` uses, the others are forgotten first.
-    pub is_public: bool,
-}
-
-impl Handle<BackfillUse> for Library {
-    fn handle(&mut self, found: BackfillUse, cx: &mut Cx<'_>) -> Result<(), Never> {
+#[handlers(migration)]
+impl Library {
+    /// Records a use that the backfill has found. One whose post or message was deleted meanwhile grants no access. A repeat
+    /// changes nothing.
+    #[command(10)]
+    fn backfill_use(
+        &mut self,
+        cx: &mut Context,
+        /// The files of one post or message.
+        files: Vec<FileId>,
+        /// What shows them.
+        by: FileUse,
+        /// Whether that is a public post. Of more than `USES_MAX` uses, the others are forgotten first.
+        is_public: bool,
+    ) {
         let add = |uses: &mut Vec<FileUse>| {
-            if !uses.contains(&found.by) {
-                uses.insert(if found.is_public { uses.len() } else { 0 }, found.by);
+            if !uses.contains(&by) {
+                uses.insert(if is_public { uses.len() } else { 0 }, by);
             }
         };
-        update(&found.files, add, cx);
-        Ok(())
+        update(&files, add, cx);
     }
 }

@@ -3,12 +3,11 @@
 use std::fmt;
 
 use base::accounts::api::UserId;
-use entity::{Caller, Operating, Stop, Time, data};
+use entity::builtin::prelude::*;
 
-use crate::media::api::{
-    AnySize, CustomSize, FileAudience, FileId, FindFileError, LibraryId, LocateFile, PictureShape,
-    SignPictureError, Size, WIDTH_MAX, WIDTH_MIN,
-};
+use crate::media::library::FileAudience;
+use crate::media::size::{AnySize, CustomSize, PictureShape, Size, WIDTH_MAX, WIDTH_MIN};
+use crate::media::types::{FileId, FindFileError, LibraryId, LocateFile, SignPictureError};
 use crate::videos::api::address_until;
 
 /// Signs the address of a picture in any size. The address needs no token. If the picture is not public, the address
@@ -37,17 +36,17 @@ pub struct PictureAddress {
 
 impl SignPicture {
     /// Signs the address for a caller who may fetch the picture.
-    pub fn sign(
+    pub async fn sign(
         &self,
         audience: FileAudience,
-        cx: &mut Operating<'_>,
-    ) -> Result<PictureAddress, Stop> {
+        cx: &RequestContext,
+    ) -> Result<PictureAddress, Problem> {
         let Self { user, file, width, shape } = *self;
         if !(WIDTH_MIN..=WIDTH_MAX).contains(&width) {
             return Err(SignPictureError::Width { width }.into());
         }
         let locate = LocateFile { file, size: AnySize::Named(Size::Small), takes_webp: true };
-        let located = cx.ask(&LibraryId(user), &locate)??;
+        let located = cx.ask(&LibraryId(user), &locate).await?;
         let picture = located.picture.ok_or(FindFileError::NoPicture)?;
 
         let size = CustomSize { width, shape };
@@ -58,7 +57,8 @@ impl SignPicture {
             let address = format!("/media/{user}/{file}/{size}");
             format!("{address}-{}", cx.sign(&address)?)
         };
-        let query = ViewerKey::sign(&address, audience, cx)?.map(|key| format!("?viewer={key}"));
+        let query =
+            ViewerKey::sign(&address, audience, cx).await?.map(|key| format!("?viewer={key}"));
         Ok(PictureAddress { address: address + query.as_deref().unwrap_or_default() })
     }
 }
@@ -79,16 +79,16 @@ pub struct ViewerKey {
 
 impl ViewerKey {
     /// Makes the caller's key for the path `subject`. None if the file needs no account, or the caller has none.
-    pub fn sign(
+    pub async fn sign(
         subject: &str,
         audience: FileAudience,
-        cx: &mut Operating<'_>,
-    ) -> Result<Option<Self>, Stop> {
+        cx: &RequestContext,
+    ) -> Result<Option<Self>, Problem> {
         let (FileAudience::Readers, &Caller::Account(account)) = (audience, cx.caller()) else {
             return Ok(None);
         };
-        let (until, viewer) = (address_until(cx.request()?.time()), UserId(account));
-        let signature = cx.sign(&signed_text(subject, until, viewer))?;
+        let (until, viewer) = (address_until(cx.request().await?.time()), UserId(account));
+        let signature = cx.sign(&signed_text(subject, until, viewer)).await?;
         Ok(Some(Self { until, viewer, signature }))
     }
 

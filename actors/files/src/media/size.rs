@@ -4,9 +4,9 @@ use std::fmt;
 use std::str::FromStr;
 
 use base::accounts::api::UserId;
-use entity::{Operating, Operation, ProblemClass, Refusal, Stop, data};
+use entity::builtin::prelude::*;
 
-use crate::media::api::{FileId, FindFileError, LibraryId, LocateFile, Located, Picture};
+use crate::media::types::{FileId, FindFileError, LibraryId, LocateFile, Located, Picture};
 
 /// In which size a file is wanted.
 #[data]
@@ -252,28 +252,18 @@ impl FromStr for CustomSize {
 // Operation that finds the object of a file in a size. Its caller has checked access.
 
 /// Asks which object has the bytes of a file in a size.
-#[data]
+#[operation(errors(FindFileError))]
 #[derive(Copy)]
-pub struct FindFile {
+async fn find_file(
+    cx: &RequestContext,
     /// Whose file it is.
-    pub owner: UserId,
+    owner: UserId,
     /// Which one.
-    pub file: FileId,
+    file: FileId,
     /// In which size.
-    pub size: AnySize,
+    size: AnySize,
     /// Whether the client takes WebP.
-    pub takes_webp: bool,
-}
-
-impl Operation for FindFile {
-    type Reply = Located;
-
-    fn problems() -> Vec<ProblemClass> {
-        FindFileError::PROBLEMS.to_vec()
-    }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<Located, Stop> {
-        let Self { owner, file, size, takes_webp } = *self;
-        Ok(cx.ask(&LibraryId(owner), &LocateFile { file, size, takes_webp })??)
-    }
+    takes_webp: bool,
+) -> Result<Located, Problem> {
+    cx.ask(&LibraryId(owner), &LocateFile { file, size, takes_webp }).await
 }

@@ -12,10 +12,8 @@ use workload::{
     Call, Done, Fate, Odds, PendingOperations, Rng, Under, View, Workload, Wrong, holds,
 };
 
-use crate::media::api::{
-    AddFile, DeleteFile, FileId, FileState, FileView, LibraryId, ListFiles, NoteProcessed, Outcome,
-    queue,
-};
+use crate::media::library::{AddFile, DeleteFile, ListFiles, NoteProcessed};
+use crate::media::types::{FileId, FileState, FileView, LibraryId, Outcome, queue};
 
 /// The first user of this workload.
 const USERS_FROM: u128 = 13_000_000;

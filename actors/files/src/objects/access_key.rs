@@ -76,29 +76,12 @@ pub struct AddKey {
 #[data]
 #[derive(Copy)]
 pub struct AddedKey {
-    /// Which one.
     pub number: u32,
-}
-
-/// Deletes an access key. A repeat changes nothing.
-#[data]
-#[derive(Copy)]
-pub struct DeleteKey {
-    /// Which one.
-    pub access_key_id: AccessKeyId,
 }
 
 /// Deletes all access keys, because the password has changed.
 #[data]
 pub struct DeleteAllKeys {}
-
-/// Asks for an access key with its secret.
-#[data]
-#[derive(Copy)]
-pub struct FindKey {
-    /// Which one.
-    pub number: u32,
-}
 
 /// An access key with its secret.
 #[data(secret)]
@@ -128,10 +111,6 @@ impl AccessKey {
         Some((owner.parse().ok()?, Self { secret, label, is_read_only, bucket, created_at }))
     }
 }
-
-/// Asks for all access keys.
-#[data]
-pub struct ListKeys {}
 
 /// All access keys of an account.
 #[data]

@@ -1,21 +1,21 @@
 //! Access keys of a storage, and the operation that creates one.
 
 use base::accounts::api::UserId;
+use entity::builtin::prelude::*;
 use entity::digest::hex;
 use entity::route::INVALID_INPUT;
 use entity::sealing::is_sealed;
-use entity::{
-    Answer, Handle, Never, Operating, Operation, ProblemClass, Refusal, Stop, Time, data,
-};
 
-use crate::objects::api::{
-    ACCESS_KEYS_MAX, AccessKey, AccessKeyId, AccessKeyList, AccessKeyView, AddKey, AddKeyError,
-    AddedKey, DeleteAllKeys, DeleteKey, FindKey, ListKeys, StorageId, UnknownKeyError,
+use crate::objects::access_key::{
+    AccessKey, AccessKeyId, AccessKeyList, AccessKeyView, AddKey, AddedKey, DeleteAllKeys,
 };
-use crate::objects::storage::{AccessKeys, Cx, Storage};
+use crate::objects::storage::{AccessKeys, Storage};
+use crate::objects::types::{ACCESS_KEYS_MAX, AddKeyError, StorageId, UnknownKeyError};
 
-impl Handle<AddKey> for Storage {
-    fn handle(&mut self, add: AddKey, cx: &mut Cx<'_>) -> Result<AddedKey, AddKeyError> {
+#[handlers(access_keys)]
+impl Storage {
+    #[command(14)]
+    fn add_key(&mut self, add: AddKey, cx: &mut Context) -> Result<AddedKey, AddKeyError> {
         if cx.scan_all::<AccessKeys>(ACCESS_KEYS_MAX).len() == ACCESS_KEYS_MAX {
             return Err(AddKeyError::Full);
         }
@@ -26,44 +26,48 @@ impl Handle<AddKey> for Storage {
         cx.put::<AccessKeys>(&self.access_keys, &key);
         Ok(AddedKey { number: self.access_keys })
     }
-}
 
-impl Handle<DeleteKey> for Storage {
-    fn handle(&mut self, delete: DeleteKey, cx: &mut Cx<'_>) -> Result<(), Never> {
-        let AccessKeyId { owner, number } = delete.access_key_id;
+    /// Deletes an access key. A repeat changes nothing.
+    #[command(15, frees_space)]
+    #[derive(Copy)]
+    fn delete_key(
+        &mut self,
+        cx: &mut Context,
+        /// Which one.
+        access_key_id: AccessKeyId,
+    ) {
+        let AccessKeyId { owner, number } = access_key_id;
         if owner == cx.key().0 {
             cx.remove::<AccessKeys>(&number);
         }
-        Ok(())
     }
-}
 
-impl Handle<DeleteAllKeys> for Storage {
-    fn handle(&mut self, _: DeleteAllKeys, cx: &mut Cx<'_>) -> Result<(), Never> {
+    #[command(23, frees_space)]
+    fn delete_all_keys(&mut self, _: DeleteAllKeys, cx: &mut Context) {
         for (number, _) in cx.scan_all::<AccessKeys>(ACCESS_KEYS_MAX) {
             cx.remove::<AccessKeys>(&number);
         }
-        Ok(())
     }
-}
 
-impl Answer<FindKey> for Storage {
-    fn answer(&self, find: FindKey, view: &Cx<'_>) -> Result<AccessKey, UnknownKeyError> {
-        let key = view.get::<AccessKeys>(&find.number);
+    /// Asks for an access key with its secret.
+    #[query(9)]
+    #[derive(Copy)]
+    fn find_key(&self, cx: &Context, number: u32) -> Result<AccessKey, UnknownKeyError> {
+        let key = cx.get::<AccessKeys>(&number);
         key.filter(|it| !is_sealed(&it.secret)).ok_or(UnknownKeyError::Unknown)
     }
-}
 
-impl Answer<ListKeys> for Storage {
-    fn answer(&self, _: ListKeys, view: &Cx<'_>) -> Result<AccessKeyList, Never> {
-        let owner = view.key().0;
+    /// Asks for all access keys.
+    #[query(10)]
+    fn list_keys(&self, cx: &Context) -> AccessKeyList {
+        let owner = cx.key().0;
         let show = |(number, key): (u32, AccessKey)| {
             let AccessKey { label, is_read_only, bucket, created_at, .. } = key;
             let access_key_id = AccessKeyId { owner, number };
             AccessKeyView { access_key_id, label, is_read_only, bucket, created_at }
         };
-        let access_keys = view.scan_all::<AccessKeys>(ACCESS_KEYS_MAX);
-        Ok(AccessKeyList { items: access_keys.into_iter().map(show).collect() })
+        let access_keys = cx.scan_all::<AccessKeys>(ACCESS_KEYS_MAX);
+        AccessKeyList { items: access_keys.into_iter().map(show).collect() }
     }
 }
 
@@ -101,36 +105,32 @@ pub struct CreatedAccessKey {
     pub created_at: Time,
 }
 
-impl Operation for CreateAccessKey {
-    type Reply = CreatedAccessKey;
-
-    fn problems() -> Vec<ProblemClass> {
-        AddKeyError::PROBLEMS.to_vec()
-    }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<CreatedAccessKey, Stop> {
-        let owner = UserId(cx.account()?);
-        check_length("label", &self.label, LABEL_CHARS_MAX)?;
-        check_length("bucket", self.bucket.as_deref().unwrap_or_default(), BUCKET_CHARS_MAX)?;
-        let secret: String = hex(&cx.secret()?);
-        let Self { label, is_read_only, bucket } = self.clone();
-        let add = AddKey { secret: secret.clone(), label, is_read_only, bucket };
-        let number = cx.call(&StorageId(owner), &add)??.number;
-        let access_key_id = AccessKeyId { owner, number };
-        let all = cx.ask(&StorageId(owner), &ListKeys {})??.items;
-        let created_at = match all.iter().find(|it| it.access_key_id == access_key_id) {
-            Some(key) => key.created_at,
-            // A repeat may come after the key was deleted.
-            None => cx.request()?.time(),
-        };
-        Ok(CreatedAccessKey { access_key_id, secret_access_key: secret, created_at })
-    }
+#[operation(errors(AddKeyError))]
+async fn create_access_key(
+    request: &CreateAccessKey,
+    cx: &RequestContext,
+) -> Result<CreatedAccessKey, Problem> {
+    let owner = UserId(cx.account()?);
+    check_length("label", &request.label, LABEL_CHARS_MAX)?;
+    check_length("bucket", request.bucket.as_deref().unwrap_or_default(), BUCKET_CHARS_MAX)?;
+    let secret: String = hex(&cx.secret().await?);
+    let CreateAccessKey { label, is_read_only, bucket } = request.clone();
+    let add = AddKey { secret: secret.clone(), label, is_read_only, bucket };
+    let number = cx.call(&StorageId(owner), &add).await?.number;
+    let access_key_id = AccessKeyId { owner, number };
+    let all = cx.ask(&StorageId(owner), &ListKeys {}).await?.items;
+    let created_at = match all.iter().find(|it| it.access_key_id == access_key_id) {
+        Some(key) => key.created_at,
+        // A repeat may come after the key was deleted.
+        None => cx.request().await?.time(),
+    };
+    Ok(CreatedAccessKey { access_key_id, secret_access_key: secret, created_at })
 }
 
-fn check_length(field: &str, text: &str, chars_max: usize) -> Result<(), Stop> {
+fn check_length(field: &str, text: &str, chars_max: usize) -> Result<(), Problem> {
     if text.chars().count() <= chars_max {
         return Ok(());
     }
     let detail = format!("The field {field:?} is too long; use at most {chars_max} characters.");
-    Err(Stop::Refused(INVALID_INPUT.because(detail)))
+    Err(INVALID_INPUT.because(detail))
 }

@@ -2,21 +2,12 @@
 //! could not read the blobs of the others.
 
 use base::accounts::api::UserId;
-use entity::registry::Rows;
-use entity::{Answer, Context, Entity, Handle, Id, Never, Table, Time, data};
+use entity::builtin::prelude::*;
 
-use crate::objects::api::{BlobId, BlobStores};
+use crate::objects::types::{BlobId, BlobStoreId};
 
 /// Most damaged blobs that a report names.
 pub const DAMAGED_MAX: usize = 100;
-
-/// Notes a blob store, if none is noted yet.
-#[data]
-#[derive(Copy)]
-pub struct RegisterStore {
-    /// What the store itself says that it is.
-    pub store: Id,
-}
 
 /// The blob store that nodes have to use.
 #[data]
@@ -24,13 +15,6 @@ pub struct RegisterStore {
 pub struct RegisteredStore {
     /// The one that was noted first.
     pub store: Id,
-}
-
-/// Notes how a check of the store went.
-#[data]
-pub struct NoteCheck {
-    /// What was found.
-    pub report: CheckReport,
 }
 
 /// What a check of the blob store has found.
@@ -63,11 +47,6 @@ pub struct DamagedBlob {
     pub blob: BlobId,
 }
 
-/// Asks how the last check of the blob store went.
-#[data]
-#[derive(Copy)]
-pub struct ReadStore {}
-
 /// The blob store of the cluster.
 #[data]
 pub struct StoreView {
@@ -85,47 +64,66 @@ pub struct BlobStore {
     last_check: Option<CheckReport>,
 }
 
-impl Entity for BlobStore {
-    type Kind = BlobStores;
-    type Tables = (Rows<Spaces>,);
-}
-
-impl Handle<RegisterStore> for BlobStore {
-    fn handle(
+#[actor("objects.blob_store", key = BlobStoreId, tables(Spaces))]
+impl BlobStore {
+    /// Notes a blob store, if none is noted yet.
+    #[command(1)]
+    #[derive(Copy)]
+    fn register_store(
         &mut self,
-        register: RegisterStore,
-        _: &mut Context<'_, Self>,
-    ) -> Result<RegisteredStore, Never> {
-        let store = *self.store.get_or_insert(register.store);
-        Ok(RegisteredStore { store })
+        _: &mut Context,
+        /// What the store itself says that it is.
+        store: Id,
+    ) -> RegisteredStore {
+        let store = *self.store.get_or_insert(store);
+        RegisteredStore { store }
     }
-}
 
-impl Handle<NoteCheck> for BlobStore {
-    fn handle(&mut self, note: NoteCheck, _: &mut Context<'_, Self>) -> Result<(), Never> {
-        let mut report = note.report;
+    /// Notes how a check of the store went.
+    #[command(2)]
+    fn note_check(
+        &mut self,
+        _: &mut Context,
+        /// What was found.
+        report: CheckReport,
+    ) {
+        let mut report = report;
         report.damaged_blobs.truncate(DAMAGED_MAX);
         self.last_check = Some(report);
-        Ok(())
     }
-}
 
-impl Answer<ReadStore> for BlobStore {
-    fn answer(&self, _: ReadStore, _: &Context<'_, Self>) -> Result<StoreView, Never> {
-        Ok(StoreView { store: self.store, last_check: self.last_check.clone() })
+    /// Asks how the last check of the blob store went.
+    #[query(1)]
+    #[derive(Copy)]
+    fn read_store(&self) -> StoreView {
+        StoreView { store: self.store, last_check: self.last_check.clone() }
+    }
+
+    /// Notes how much space a check has found.
+    #[command(3)]
+    #[derive(Copy)]
+    fn note_space(
+        &mut self,
+        cx: &mut Context,
+        /// How much.
+        space: StoreSpace,
+    ) {
+        cx.put::<Spaces>(&ONLY, &space);
+    }
+
+    /// Asks how much space the last check of the blob store has found, by what it is for.
+    #[query(2)]
+    #[derive(Copy)]
+    fn read_space(&self, cx: &Context) -> StoreSpace {
+        cx.get::<Spaces>(&ONLY).unwrap_or_default()
     }
 }
 
 // Blob store entity: how much space the last check has found, by what it is for.
 
-/// The space, in one row.
-pub enum Spaces {}
-
-impl Table for Spaces {
-    const NAME: &'static str = "spaces";
-    const TAG: u8 = 1;
-    type Key = u8;
-    type Row = StoreSpace;
+tables! {
+    /// The space, in one row.
+    1: pub Spaces "spaces": u8 => StoreSpace;
 }
 
 /// The key of the only row.
@@ -143,30 +141,4 @@ pub struct StoreSpace {
     pub object_bytes: u64,
     /// What is in cold storage, of any kind.
     pub cold_bytes: u64,
-}
-
-/// Notes how much space a check has found.
-#[data]
-#[derive(Copy)]
-pub struct NoteSpace {
-    /// How much.
-    pub space: StoreSpace,
-}
-
-/// Asks how much space the last check of the blob store has found, by what it is for.
-#[data]
-#[derive(Copy)]
-pub struct ReadSpace {}
-
-impl Handle<NoteSpace> for BlobStore {
-    fn handle(&mut self, note: NoteSpace, cx: &mut Context<'_, Self>) -> Result<(), Never> {
-        cx.put::<Spaces>(&ONLY, &note.space);
-        Ok(())
-    }
-}
-
-impl Answer<ReadSpace> for BlobStore {
-    fn answer(&self, _: ReadSpace, view: &Context<'_, Self>) -> Result<StoreSpace, Never> {
-        Ok(view.get::<Spaces>(&ONLY).unwrap_or_default())
-    }
 }

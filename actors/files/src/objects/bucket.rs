@@ -8,13 +8,6 @@ pub fn is_service_bucket(name: &str) -> bool {
     name.starts_with('.')
 }
 
-/// Creates a bucket.
-#[data]
-pub struct CreateBucket {
-    /// Its name, 3 to 63 characters. Other accounts may have one of the same name.
-    pub bucket: String,
-}
-
 /// Deletes a bucket that is empty.
 #[data]
 pub struct DeleteBucket {
@@ -78,10 +71,6 @@ pub struct ExpiryRule {
     /// Whether it is applied.
     pub is_enabled: bool,
 }
-
-/// Asks for all buckets.
-#[data]
-pub struct ListBuckets {}
 
 /// All buckets, by name.
 #[data]

@@ -3,20 +3,20 @@
 use std::time::Duration;
 
 use base::accounts::api::{FindOwner, FindOwnerError, HandleName};
-use entity::{
-    Answer, Handle, Id, Never, Operating, Operation, ProblemClass, Refusal, Stop, Table, Time, data,
-};
+use entity::builtin::prelude::*;
 
-use crate::objects::api::{
-    BUCKETS_MAX, Blob, BlobKind, BucketError, BucketList, BucketRules, BucketView, Content,
-    CorsRule, CreateBucket, CreateBucketError, DeleteBucket, DeleteBucketError,
-    DeleteBucketWithUploads, DeletedKey, ExpiryRule, GRACE, ImportBucketError, ListBuckets,
-    NewBody, Object, ReadBucket, SetOptionError, StorageId, StoredBlob, TextPair, UPLOADS_MAX,
-    Versioning, is_service_bucket,
+use crate::objects::bucket::{
+    BucketList, BucketRules, BucketView, CorsRule, DeleteBucket, DeleteBucketWithUploads,
+    ExpiryRule, ReadBucket, Versioning, is_service_bucket,
 };
+use crate::objects::object::{Blob, Content, DeletedKey, NewBody, Object, StoredBlob, TextPair};
 use crate::objects::storage::{
-    Bucket, Buckets, Cx, Hashes, Joined, ObjectKey, Objects, OverQuota, PartKey, PartRow, Parts,
-    Storage, Unreferenced, UploadMinutes, Uploads, Version, VersionKey, Versions,
+    BlobKind, Bucket, Buckets, Cx, GRACE, Hashes, Joined, ObjectKey, Objects, OverQuota, PartKey,
+    PartRow, Parts, Storage, Unreferenced, UploadMinutes, Uploads, Version, VersionKey, Versions,
+};
+use crate::objects::types::{
+    BUCKETS_MAX, BucketError, CreateBucketError, DeleteBucketError, ImportBucketError,
+    SetOptionError, StorageId, UPLOADS_MAX,
 };
 use crate::objects::versions::{earlier, is_latest_marker};
 
@@ -73,17 +73,28 @@ fn check_new_bucket(name: &str, cx: &Cx<'_>) -> Result<(), CreateBucketError> {
     Ok(())
 }
 
-impl Handle<CreateBucket> for Storage {
-    fn handle(&mut self, new: CreateBucket, cx: &mut Cx<'_>) -> Result<(), CreateBucketError> {
-        check_new_bucket(&new.bucket, cx)?;
+#[handlers(buckets)]
+impl Storage {
+    /// Creates a bucket.
+    #[command(1)]
+    fn create_bucket(
+        &mut self,
+        cx: &mut Context,
+        /// Its name, 3 to 63 characters. Other accounts may have one of the same name.
+        bucket: String,
+    ) -> Result<(), CreateBucketError> {
+        check_new_bucket(&bucket, cx)?;
 
-        self.add_bucket(&new.bucket, cx);
+        self.add_bucket(&bucket, cx);
         Ok(())
     }
-}
 
-impl Handle<DeleteBucket> for Storage {
-    fn handle(&mut self, delete: DeleteBucket, cx: &mut Cx<'_>) -> Result<(), DeleteBucketError> {
+    #[command(2, frees_space)]
+    fn delete_bucket(
+        &mut self,
+        delete: DeleteBucket,
+        cx: &mut Context,
+    ) -> Result<(), DeleteBucketError> {
         let bucket = find_bucket(&delete.bucket, cx).ok_or(DeleteBucketError::Unknown)?;
         let first = ObjectKey { bucket: bucket.number, key: String::new() };
         let is_here = |key: &ObjectKey| key.bucket == bucket.number;
@@ -99,13 +110,12 @@ impl Handle<DeleteBucket> for Storage {
         remove_bucket(&delete.bucket, cx);
         Ok(())
     }
-}
 
-impl Handle<DeleteBucketWithUploads> for Storage {
-    fn handle(
+    #[command(34, frees_space)]
+    fn delete_bucket_with_uploads(
         &mut self,
         DeleteBucketWithUploads(delete): DeleteBucketWithUploads,
-        cx: &mut Cx<'_>,
+        cx: &mut Context,
     ) -> Result<(), DeleteBucketError> {
         for (upload, row) in cx.scan_all::<Uploads>(UPLOADS_MAX) {
             if row.place.bucket == delete.bucket {
@@ -114,20 +124,192 @@ impl Handle<DeleteBucketWithUploads> for Storage {
         }
         self.handle(delete, cx)
     }
-}
 
-impl Answer<ListBuckets> for Storage {
-    fn answer(&self, _: ListBuckets, view: &Cx<'_>) -> Result<BucketList, Never> {
-        let mut buckets = view.scan_all::<Buckets>(BUCKETS_MAX);
+    /// Asks for all buckets.
+    #[query(1)]
+    fn list_buckets(&self, cx: &Context) -> BucketList {
+        let mut buckets = cx.scan_all::<Buckets>(BUCKETS_MAX);
         buckets.retain(|(name, _)| !is_service_bucket(name));
-        Ok(BucketList { buckets: buckets.into_iter().map(|(name, it)| it.view(name)).collect() })
+        BucketList { buckets: buckets.into_iter().map(|(name, it)| it.view(name)).collect() }
     }
-}
 
-impl Answer<ReadBucket> for Storage {
-    fn answer(&self, read: ReadBucket, view: &Cx<'_>) -> Result<BucketView, BucketError> {
-        let bucket = find_bucket(&read.bucket, view).ok_or(BucketError::Unknown)?;
+    #[query(2)]
+    fn read_bucket(&self, read: ReadBucket, cx: &Context) -> Result<BucketView, BucketError> {
+        let bucket = find_bucket(&read.bucket, cx).ok_or(BucketError::Unknown)?;
         Ok(bucket.view(read.bucket))
+    }
+
+    #[command(24)]
+    fn set_option(&mut self, set: SetOption, cx: &mut Context) -> Result<(), SetOptionError> {
+        let SetOption { bucket: name, option } = set;
+        let mut bucket = find_bucket(&name, cx).ok_or(SetOptionError::Unknown)?;
+        let before = cx.get::<Options>(&name).unwrap_or_default();
+        let mut options = before.clone();
+        match option {
+            BucketOption::Versioning(versioning) => bucket.rules.versioning = versioning,
+            BucketOption::Cors(rules) => {
+                (options.cors_names, bucket.rules.cors) =
+                    rules.into_iter().map(|it| (it.name, it.rule)).unzip();
+                if options.cors_names.iter().all(Option::is_none) {
+                    options.cors_names.clear();
+                }
+            }
+            // Rules that only delete by prefix and age are stored in the row of the bucket.
+            BucketOption::Lifecycle(rules) => {
+                (bucket.rules.expiry, options.lifecycle) =
+                    match rules.iter().map(LifecycleRule::as_expiry).collect() {
+                        Some(expiry) => (expiry, Vec::new()),
+                        None => (Vec::new(), rules),
+                    };
+            }
+            BucketOption::Policy(policy) => options.policy = policy,
+            BucketOption::Tags(tags) => options.tags = tags,
+        }
+
+        cx.put::<Buckets>(&name, &bucket);
+        if options != before {
+            cx.put::<Options>(&name, &options);
+        }
+        if !enabled_rules(&name, &bucket, cx).is_empty() {
+            self.expire_at(cx.now() + PERIOD, cx);
+        }
+        Ok(())
+    }
+
+    #[query(15)]
+    fn read_options(&self, read: ReadOptions, cx: &Context) -> Result<BucketOptions, BucketError> {
+        let bucket = find_bucket(&read.bucket, cx).ok_or(BucketError::Unknown)?;
+        Ok(options(&read.bucket, &bucket, cx))
+    }
+
+    #[command(20, frees_space)]
+    fn expire(&mut self, expire: Expire, cx: &mut Context) {
+        let Expire { bucket: name, key } = expire;
+        if name.is_empty() {
+            // An earlier wake-up has taken its place.
+            if self.expires_at.is_none_or(|it| it > cx.now()) {
+                return;
+            }
+            self.expires_at = None;
+            self.expire_uploads(cx);
+        }
+        let buckets = cx.scan::<Buckets>(&name, BUCKETS_MAX);
+        let with_rules = |(name, bucket): (String, Bucket)| {
+            let rules = enabled_rules(&name, &bucket, cx);
+            (!rules.is_empty()).then_some((name, bucket, rules))
+        };
+        let Some((found, bucket, rules)) = buckets.into_iter().find_map(with_rules) else {
+            // There were some.
+            if !name.is_empty() {
+                self.expire_at(cx.now() + PERIOD, cx);
+            }
+            return;
+        };
+        let from = if found == name { key } else { String::new() };
+        if from.is_empty() && rules.iter().any(|it| it.upload_days.is_some()) {
+            self.abort_old_uploads(&found, &rules, cx);
+        }
+        match self.expire_objects(&bucket, &rules, from, cx) {
+            Some(key) => cx.wake_at(cx.now(), &Expire { bucket: found, key }),
+            None => cx.wake_at(cx.now(), &ExpireVersions { bucket: found, after: None }),
+        }
+    }
+
+    #[command(27, frees_space)]
+    fn expire_versions(&mut self, expire: ExpireVersions, cx: &mut Context) {
+        let ExpireVersions { bucket: name, mut after } = expire;
+        let (mut rows, mut rules) = (Vec::new(), Vec::new());
+        if let Some(bucket) = find_bucket(&name, cx) {
+            let object = |key: &str| ObjectKey { bucket: bucket.number, key: key.to_owned() };
+            let from = match &after {
+                Some(it) => VersionKey::behind(object(&it.key), it.version),
+                None => VersionKey::first(object("")),
+            };
+            (rows, rules) =
+                (cx.scan::<Versions>(&from, EXPIRY_PAGE), enabled_rules(&name, &bucket, cx));
+            rows.retain(|(key, _)| key.object.bucket == bucket.number);
+        }
+
+        // Later versions may have been deleted since the page before.
+        after = after.filter(|_| rows.first().is_some_and(|(key, _)| !is_latest_marker(key, cx)));
+        for (key, version) in &rows {
+            let later = match after.filter(|it| it.key == key.object.key) {
+                Some(it) => Some((it.modified_at, it.noncurrent)),
+                None => cx.get::<Objects>(&key.object).map(|it| (it.modified_at, 0)),
+            };
+            if rules.iter().any(|it| it.removes(key, version, later, cx)) {
+                self.remove_version(key, version, cx);
+            }
+            after = Some(PassedVersion {
+                key: key.object.key.clone(),
+                version: key.version(),
+                modified_at: version.modified_at(),
+                noncurrent: later.map_or(0, |(_, noncurrent)| noncurrent.saturating_add(1)),
+            });
+        }
+        if rows.len() == EXPIRY_PAGE {
+            cx.wake_at(cx.now(), &ExpireVersions { bucket: name, after });
+        } else {
+            cx.wake_at(cx.now(), &Expire::behind(&name));
+        }
+    }
+
+    /// Takes a step in the import of a bucket. Each step can be repeated.
+    #[command(40)]
+    fn import_bucket(
+        &mut self,
+        cx: &mut Context,
+        /// Names the import. The blobs that are written for it have later ids.
+        id: Id,
+        /// The name that the bucket is to get, at most 63 characters.
+        bucket: String,
+        /// What is done.
+        step: BucketImportStep,
+    ) -> Result<(), ImportBucketError> {
+        let expire = |from| ImportBucket {
+            id,
+            bucket: bucket.clone(),
+            step: BucketImportStep::Expire(from),
+        };
+        let lease = |number, seconds: u32, cx: &mut Cx<'_>| {
+            let until = cx.now() + Duration::from_secs(seconds.into());
+            cx.put::<Imports>(&id, &BucketImport { number, until });
+            cx.wake_at(until, &expire(String::new()));
+        };
+        match (step, cx.get::<Imports>(&id).map(|it| (it.number, it.until > cx.now()))) {
+            (BucketImportStep::Begin(seconds), None) => {
+                check_new_bucket(&bucket, cx)?;
+                self.buckets += 1;
+                lease(self.buckets, seconds, cx);
+            }
+            (BucketImportStep::Renew(seconds), Some((number, true))) => lease(number, seconds, cx),
+            (BucketImportStep::Add(items), Some((number, true))) => {
+                let before = self.used_bytes;
+                items.into_iter().try_for_each(|it| self.import(id, number, it, cx))?;
+                if self.used_bytes > before {
+                    let over = |it: OverQuota| ImportBucketError::Quota { quota_mib: it.quota_mib };
+                    self.check_room(0, cx).map_err(over)?;
+                }
+            }
+            (BucketImportStep::End(rules, options), Some((number, true))) => {
+                check_new_bucket(&bucket, cx)?;
+                cx.put::<Buckets>(&bucket, &Bucket { number, created_at: id.time(), rules });
+                cx.put::<Options>(&bucket, &options);
+                cx.remove::<Imports>(&id);
+            }
+            (BucketImportStep::Expire(key), Some((number, false))) => {
+                match self.remove_imported(ObjectKey { bucket: number, key }, cx) {
+                    Some(next) => cx.wake_at(cx.now(), &expire(next)),
+                    None => cx.remove::<Imports>(&id),
+                }
+            }
+            (BucketImportStep::Begin(_) | BucketImportStep::Expire(_), _) => {}
+            _ => {
+                let named = find_bucket(&bucket, cx).filter(|it| it.created_at == id.time());
+                named.ok_or(ImportBucketError::Ended)?;
+            }
+        }
+        Ok(())
     }
 }
 
@@ -139,14 +321,11 @@ impl Bucket {
 
 // Storage entity: options of a bucket, each set by itself: versioning, CORS, lifecycle, policy, tags.
 
-/// Options that the row of a bucket has no field for, by the name of the bucket.
-pub enum Options {}
-
-impl Table for Options {
-    const NAME: &'static str = "options";
-    const TAG: u8 = 14;
-    type Key = String;
-    type Row = BucketOptions;
+tables! {
+    /// Options that the row of a bucket has no field for, by the name of the bucket.
+    14: pub Options "options": String => BucketOptions;
+    /// Imports under way.
+    20: pub Imports "imports": Id => BucketImport;
 }
 
 /// Options of a bucket besides its [`crate::objects::api::BucketRules`].
@@ -246,7 +425,6 @@ pub enum BucketOption {
 pub struct NamedCorsRule {
     /// At most 255 characters.
     pub name: Option<String>,
-    /// The rule.
     pub rule: CorsRule,
 }
 
@@ -255,51 +433,6 @@ pub struct NamedCorsRule {
 pub struct ReadOptions {
     /// Its name, at most 63 characters.
     pub bucket: String,
-}
-
-impl Handle<SetOption> for Storage {
-    fn handle(&mut self, set: SetOption, cx: &mut Cx<'_>) -> Result<(), SetOptionError> {
-        let SetOption { bucket: name, option } = set;
-        let mut bucket = find_bucket(&name, cx).ok_or(SetOptionError::Unknown)?;
-        let before = cx.get::<Options>(&name).unwrap_or_default();
-        let mut options = before.clone();
-        match option {
-            BucketOption::Versioning(versioning) => bucket.rules.versioning = versioning,
-            BucketOption::Cors(rules) => {
-                (options.cors_names, bucket.rules.cors) =
-                    rules.into_iter().map(|it| (it.name, it.rule)).unzip();
-                if options.cors_names.iter().all(Option::is_none) {
-                    options.cors_names.clear();
-                }
-            }
-            // Rules that only delete by prefix and age are stored in the row of the bucket.
-            BucketOption::Lifecycle(rules) => {
-                (bucket.rules.expiry, options.lifecycle) =
-                    match rules.iter().map(LifecycleRule::as_expiry).collect() {
-                        Some(expiry) => (expiry, Vec::new()),
-                        None => (Vec::new(), rules),
-                    };
-            }
-            BucketOption::Policy(policy) => options.policy = policy,
-            BucketOption::Tags(tags) => options.tags = tags,
-        }
-
-        cx.put::<Buckets>(&name, &bucket);
-        if options != before {
-            cx.put::<Options>(&name, &options);
-        }
-        if !enabled_rules(&name, &bucket, cx).is_empty() {
-            self.expire_at(cx.now() + PERIOD, cx);
-        }
-        Ok(())
-    }
-}
-
-impl Answer<ReadOptions> for Storage {
-    fn answer(&self, read: ReadOptions, view: &Cx<'_>) -> Result<BucketOptions, BucketError> {
-        let bucket = find_bucket(&read.bucket, view).ok_or(BucketError::Unknown)?;
-        Ok(options(&read.bucket, &bucket, view))
-    }
 }
 
 fn options(name: &str, bucket: &Bucket, cx: &Cx<'_>) -> BucketOptions {
@@ -374,7 +507,6 @@ pub struct ExpireVersions {
 pub struct PassedVersion {
     /// The key of its object, at most 1,024 bytes.
     pub key: String,
-    /// Its id.
     pub version: Id,
     /// When it replaced the version before it.
     pub modified_at: Time,
@@ -453,82 +585,6 @@ impl Storage {
     }
 }
 
-impl Handle<Expire> for Storage {
-    fn handle(&mut self, expire: Expire, cx: &mut Cx<'_>) -> Result<(), Never> {
-        let Expire { bucket: name, key } = expire;
-        if name.is_empty() {
-            // An earlier wake-up has taken its place.
-            if self.expires_at.is_none_or(|it| it > cx.now()) {
-                return Ok(());
-            }
-            self.expires_at = None;
-            self.expire_uploads(cx);
-        }
-        let buckets = cx.scan::<Buckets>(&name, BUCKETS_MAX);
-        let with_rules = |(name, bucket): (String, Bucket)| {
-            let rules = enabled_rules(&name, &bucket, cx);
-            (!rules.is_empty()).then_some((name, bucket, rules))
-        };
-        let Some((found, bucket, rules)) = buckets.into_iter().find_map(with_rules) else {
-            // There were some.
-            if !name.is_empty() {
-                self.expire_at(cx.now() + PERIOD, cx);
-            }
-            return Ok(());
-        };
-        let from = if found == name { key } else { String::new() };
-        if from.is_empty() && rules.iter().any(|it| it.upload_days.is_some()) {
-            self.abort_old_uploads(&found, &rules, cx);
-        }
-        match self.expire_objects(&bucket, &rules, from, cx) {
-            Some(key) => cx.wake_at(cx.now(), &Expire { bucket: found, key }),
-            None => cx.wake_at(cx.now(), &ExpireVersions { bucket: found, after: None }),
-        }
-        Ok(())
-    }
-}
-
-impl Handle<ExpireVersions> for Storage {
-    fn handle(&mut self, expire: ExpireVersions, cx: &mut Cx<'_>) -> Result<(), Never> {
-        let ExpireVersions { bucket: name, mut after } = expire;
-        let (mut rows, mut rules) = (Vec::new(), Vec::new());
-        if let Some(bucket) = find_bucket(&name, cx) {
-            let object = |key: &str| ObjectKey { bucket: bucket.number, key: key.to_owned() };
-            let from = match &after {
-                Some(it) => VersionKey::behind(object(&it.key), it.version),
-                None => VersionKey::first(object("")),
-            };
-            (rows, rules) =
-                (cx.scan::<Versions>(&from, EXPIRY_PAGE), enabled_rules(&name, &bucket, cx));
-            rows.retain(|(key, _)| key.object.bucket == bucket.number);
-        }
-
-        // Later versions may have been deleted since the page before.
-        after = after.filter(|_| rows.first().is_some_and(|(key, _)| !is_latest_marker(key, cx)));
-        for (key, version) in &rows {
-            let later = match after.filter(|it| it.key == key.object.key) {
-                Some(it) => Some((it.modified_at, it.noncurrent)),
-                None => cx.get::<Objects>(&key.object).map(|it| (it.modified_at, 0)),
-            };
-            if rules.iter().any(|it| it.removes(key, version, later, cx)) {
-                self.remove_version(key, version, cx);
-            }
-            after = Some(PassedVersion {
-                key: key.object.key.clone(),
-                version: key.version(),
-                modified_at: version.modified_at(),
-                noncurrent: later.map_or(0, |(_, noncurrent)| noncurrent.saturating_add(1)),
-            });
-        }
-        if rows.len() == EXPIRY_PAGE {
-            cx.wake_at(cx.now(), &ExpireVersions { bucket: name, after });
-        } else {
-            cx.wake_at(cx.now(), &Expire::behind(&name));
-        }
-        Ok(())
-    }
-}
-
 impl Expire {
     /// Goes on with the bucket behind this one.
     fn behind(bucket: &str) -> Self {
@@ -589,16 +645,6 @@ impl LifecycleFilter {
 /// Most objects, and most versions, that one command removes.
 const REMOVAL_PAGE: usize = 100;
 
-/// Imports under way.
-pub enum Imports {}
-
-impl Table for Imports {
-    const NAME: &'static str = "imports";
-    const TAG: u8 = 20;
-    type Key = Id;
-    type Row = BucketImport;
-}
-
 /// An import under way.
 #[data]
 #[derive(Copy)]
@@ -607,17 +653,6 @@ pub struct BucketImport {
     number: u32,
     /// When its lease ends.
     until: Time,
-}
-
-/// Takes a step in the import of a bucket. Each step can be repeated.
-#[data]
-pub struct ImportBucket {
-    /// Names the import. The blobs that are written for it have later ids.
-    pub id: Id,
-    /// The name that the bucket is to get, at most 63 characters.
-    pub bucket: String,
-    /// What is done.
-    pub step: BucketImportStep,
 }
 
 /// A step in the import of a bucket.
@@ -655,56 +690,6 @@ pub struct ImportedVersion {
     pub version: Version,
     /// Its content, unless that is in parts.
     pub body: Option<NewBody>,
-}
-
-impl Handle<ImportBucket> for Storage {
-    fn handle(&mut self, import: ImportBucket, cx: &mut Cx<'_>) -> Result<(), ImportBucketError> {
-        let ImportBucket { id, bucket, step } = import;
-        let expire = |from| ImportBucket {
-            id,
-            bucket: bucket.clone(),
-            step: BucketImportStep::Expire(from),
-        };
-        let lease = |number, seconds: u32, cx: &mut Cx<'_>| {
-            let until = cx.now() + Duration::from_secs(seconds.into());
-            cx.put::<Imports>(&id, &BucketImport { number, until });
-            cx.wake_at(until, &expire(String::new()));
-        };
-        match (step, cx.get::<Imports>(&id).map(|it| (it.number, it.until > cx.now()))) {
-            (BucketImportStep::Begin(seconds), None) => {
-                check_new_bucket(&bucket, cx)?;
-                self.buckets += 1;
-                lease(self.buckets, seconds, cx);
-            }
-            (BucketImportStep::Renew(seconds), Some((number, true))) => lease(number, seconds, cx),
-            (BucketImportStep::Add(items), Some((number, true))) => {
-                let before = self.used_bytes;
-                items.into_iter().try_for_each(|it| self.import(id, number, it, cx))?;
-                if self.used_bytes > before {
-                    let over = |it: OverQuota| ImportBucketError::Quota { quota_mib: it.quota_mib };
-                    self.check_room(0, cx).map_err(over)?;
-                }
-            }
-            (BucketImportStep::End(rules, options), Some((number, true))) => {
-                check_new_bucket(&bucket, cx)?;
-                cx.put::<Buckets>(&bucket, &Bucket { number, created_at: id.time(), rules });
-                cx.put::<Options>(&bucket, &options);
-                cx.remove::<Imports>(&id);
-            }
-            (BucketImportStep::Expire(key), Some((number, false))) => {
-                match self.remove_imported(ObjectKey { bucket: number, key }, cx) {
-                    Some(next) => cx.wake_at(cx.now(), &expire(next)),
-                    None => cx.remove::<Imports>(&id),
-                }
-            }
-            (BucketImportStep::Begin(_) | BucketImportStep::Expire(_), _) => {}
-            _ => {
-                let named = find_bucket(&bucket, cx).filter(|it| it.created_at == id.time());
-                named.ok_or(ImportBucketError::Ended)?;
-            }
-        }
-        Ok(())
-    }
 }
 
 impl Storage {
@@ -805,69 +790,42 @@ impl From<CreateBucketError> for ImportBucketError {
 // Operations with which an operator lists, creates and deletes the buckets of an account.
 
 /// Lists the buckets of an account.
-#[data]
-pub struct ListAccountBuckets {
+#[operation(errors(FindOwnerError))]
+async fn list_account_buckets(
+    cx: &RequestContext,
     /// The handle of the account.
-    pub handle: HandleName,
+    handle: HandleName,
+) -> Result<BucketList, Problem> {
+    let storage = storage_of(&handle, cx).await?;
+    cx.ask(&storage, &ListBuckets {}).await
 }
 
 /// Creates a bucket for an account.
-#[data]
-pub struct CreateAccountBucket {
+#[operation(errors(FindOwnerError, CreateBucketError))]
+async fn create_account_bucket(
+    cx: &RequestContext,
     /// The handle of the account.
-    pub handle: HandleName,
+    handle: HandleName,
     /// The name of the bucket, 3 to 63 characters.
-    pub bucket: String,
+    bucket: String,
+) -> Result<(), Problem> {
+    let storage = storage_of(&handle, cx).await?;
+    cx.call(&storage, &CreateBucket { bucket: bucket.clone() }).await
 }
 
 /// Deletes an empty bucket of an account.
-#[data]
-pub struct DeleteAccountBucket {
+#[operation(errors(FindOwnerError, DeleteBucketError))]
+async fn delete_account_bucket(
+    cx: &RequestContext,
     /// The handle of the account.
-    pub handle: HandleName,
+    handle: HandleName,
     /// The name of the bucket, at most 63 characters.
-    pub bucket: String,
+    bucket: String,
+) -> Result<(), Problem> {
+    let storage = storage_of(&handle, cx).await?;
+    cx.call(&storage, &DeleteBucket { bucket: bucket.clone() }).await
 }
 
-impl Operation for ListAccountBuckets {
-    type Reply = BucketList;
-
-    fn problems() -> Vec<ProblemClass> {
-        FindOwnerError::PROBLEMS.to_vec()
-    }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<BucketList, Stop> {
-        let storage = storage_of(&self.handle, cx)?;
-        Ok(cx.ask(&storage, &ListBuckets {})??)
-    }
-}
-
-impl Operation for CreateAccountBucket {
-    type Reply = ();
-
-    fn problems() -> Vec<ProblemClass> {
-        [FindOwnerError::PROBLEMS, CreateBucketError::PROBLEMS].concat()
-    }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<(), Stop> {
-        let storage = storage_of(&self.handle, cx)?;
-        Ok(cx.call(&storage, &CreateBucket { bucket: self.bucket.clone() })??)
-    }
-}
-
-impl Operation for DeleteAccountBucket {
-    type Reply = ();
-
-    fn problems() -> Vec<ProblemClass> {
-        [FindOwnerError::PROBLEMS, DeleteBucketError::PROBLEMS].concat()
-    }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<(), Stop> {
-        let storage = storage_of(&self.handle, cx)?;
-        Ok(cx.call(&storage, &DeleteBucket { bucket: self.bucket.clone() })??)
-    }
-}
-
-fn storage_of(handle: &HandleName, cx: &mut Operating<'_>) -> Result<StorageId, Stop> {
-    Ok(StorageId(cx.ask(handle, &FindOwner {})??.user))
+async fn storage_of(handle: &HandleName, cx: &RequestContext) -> Result<StorageId, Problem> {
+    Ok(StorageId(cx.ask(handle, &FindOwner {}).await?.user))
 }

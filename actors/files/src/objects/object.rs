@@ -1,8 +1,9 @@
 //! Contract of objects: their stored form, commands and queries.
 
-use entity::{Id, Key, Time, data};
+use entity::Key;
+use entity::builtin::prelude::*;
 
-use crate::objects::api::{BlobId, UploadId};
+use crate::objects::types::{BlobId, UploadId};
 
 /// Where an object is.
 #[data]
@@ -178,9 +179,7 @@ pub enum NewBody {
 /// Stores an object. One with the same key is replaced, or becomes an earlier version.
 #[data]
 pub struct PutObject {
-    /// Where.
     pub place: ObjectPlace,
-    /// What.
     pub body: NewBody,
     /// [`Object::etag`], at most 40 characters.
     pub etag: String,
@@ -222,23 +221,6 @@ pub struct ObjectPut {
     pub modified_at: Time,
 }
 
-/// Copies an object. The bytes are not copied.
-#[data]
-pub struct CopyObject {
-    /// What is copied.
-    pub from: ObjectPlace,
-    /// Which version of it; the present one when not given.
-    pub version: Option<VersionName>,
-    /// Where to.
-    pub to: ObjectPlace,
-    /// Headers and metadata in the place of those that it has.
-    pub replaced: Option<ObjectNotes>,
-    /// Tags in the place of those that it has, at most 10.
-    pub tags: Option<Vec<TextPair>>,
-    /// The `ETag` that it has to have, at most 40 characters.
-    pub etag: Option<String>,
-}
-
 /// What is noted with the content of an object.
 #[data]
 pub struct ObjectNotes {
@@ -246,15 +228,6 @@ pub struct ObjectNotes {
     pub headers: ObjectHeaders,
     /// What its client notes with it, at most 2,048 bytes.
     pub metadata: Vec<TextPair>,
-}
-
-/// Deletes objects. Those that do not exist count as deleted.
-#[data]
-pub struct DeleteObjects {
-    /// The bucket, at most 63 characters.
-    pub bucket: String,
-    /// Which ones, at most [`crate::objects::api::DELETED_MAX`].
-    pub objects: Vec<DeletedKey>,
 }
 
 /// An object that is to be deleted.
@@ -281,30 +254,9 @@ pub struct DeletedObject {
     pub marker: Option<VersionName>,
 }
 
-/// Replaces the tags of an object.
-#[data]
-pub struct TagObject {
-    /// Where it is.
-    pub place: ObjectPlace,
-    /// Which version; the present one when not given.
-    pub version: Option<VersionName>,
-    /// At most 10, each with a name of its own.
-    pub tags: Vec<TextPair>,
-}
-
-/// Asks for an object.
-#[data]
-pub struct FindObject {
-    /// Where it is.
-    pub place: ObjectPlace,
-    /// Which version; the present one when not given.
-    pub version: Option<VersionName>,
-}
-
 /// An object, with its bytes if they are in a row.
 #[data]
 pub struct FoundObject {
-    /// The object.
     pub object: Object,
     /// Its bytes, at most [`crate::objects::api::INLINE_BYTES_MAX`].
     pub bytes: Option<Vec<u8>>,
@@ -374,7 +326,6 @@ pub struct VersionList {
 /// A version in a list.
 #[data]
 pub struct ListedVersion {
-    /// The object.
     pub object: ListedObject,
     /// Names the version.
     pub version: VersionName,

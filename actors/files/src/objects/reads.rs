@@ -1,49 +1,17 @@
 //! Read record entity: when the blobs of an account were read. It is kept for cold storage, and only if there is one.
 
-use entity::registry::Rows;
-use entity::{Answer, Context, Entity, Handle, Never, Table, Time, data};
+use entity::builtin::prelude::*;
 
-use crate::objects::api::{BlobId, ReadRecords};
+use crate::objects::types::{BlobId, StorageId};
 
 /// The record of an account; all of it is in a table.
 #[data]
 #[derive(Default)]
 pub struct ReadRecord {}
 
-impl Entity for ReadRecord {
-    type Kind = ReadRecords;
-    type Tables = (Rows<Reads>,);
-}
-
-/// About when blobs were read last.
-pub enum Reads {}
-
-impl Table for Reads {
-    const NAME: &'static str = "reads";
-    const TAG: u8 = 1;
-    type Key = BlobId;
-    type Row = Time;
-}
-
-/// Notes that blobs were read.
-#[data]
-pub struct NoteReads {
-    /// Which ones, at most 1,000.
-    pub blobs: Vec<BlobId>,
-}
-
-/// Forgets when blobs were read, because they are removed or cold.
-#[data]
-pub struct ForgetReads {
-    /// Which ones, at most 1,000.
-    pub blobs: Vec<BlobId>,
-}
-
-/// Asks when blobs were read.
-#[data]
-pub struct FindReads {
-    /// Which ones, at most 1,000.
-    pub blobs: Vec<BlobId>,
+tables! {
+    /// About when blobs were read last.
+    1: pub Reads "reads": BlobId => Time;
 }
 
 /// When blobs were read.
@@ -53,29 +21,45 @@ pub struct FoundReads {
     pub read_at: Vec<Option<Time>>,
 }
 
-impl Handle<NoteReads> for ReadRecord {
-    fn handle(&mut self, note: NoteReads, cx: &mut Context<'_, Self>) -> Result<(), Never> {
-        for blob in note.blobs {
+#[actor("objects.read_record", key = StorageId, tables(Reads))]
+impl ReadRecord {
+    /// Notes that blobs were read.
+    #[command(1)]
+    fn note_reads(
+        &mut self,
+        cx: &mut Context,
+        /// Which ones, at most 1,000.
+        blobs: Vec<BlobId>,
+    ) {
+        for blob in blobs {
             cx.put::<Reads>(&blob, &cx.now());
         }
-        Ok(())
     }
-}
 
-impl Handle<ForgetReads> for ReadRecord {
-    fn handle(&mut self, forget: ForgetReads, cx: &mut Context<'_, Self>) -> Result<(), Never> {
-        for blob in forget.blobs {
+    /// Forgets when blobs were read, because they are removed or cold.
+    #[command(2, frees_space)]
+    fn forget_reads(
+        &mut self,
+        cx: &mut Context,
+        /// Which ones, at most 1,000.
+        blobs: Vec<BlobId>,
+    ) {
+        for blob in blobs {
             if cx.get::<Reads>(&blob).is_some() {
                 cx.remove::<Reads>(&blob);
             }
         }
-        Ok(())
     }
-}
 
-impl Answer<FindReads> for ReadRecord {
-    fn answer(&self, find: FindReads, view: &Context<'_, Self>) -> Result<FoundReads, Never> {
-        let read_at = find.blobs.iter().map(|it| view.get::<Reads>(it)).collect();
-        Ok(FoundReads { read_at })
+    /// Asks when blobs were read.
+    #[query(1)]
+    fn find_reads(
+        &self,
+        cx: &Context,
+        /// Which ones, at most 1,000.
+        blobs: Vec<BlobId>,
+    ) -> FoundReads {
+        let read_at = blobs.iter().map(|it| cx.get::<Reads>(it)).collect();
+        FoundReads { read_at }
     }
 }

@@ -5,17 +5,21 @@ use std::time::Duration;
 use base::accounts::api::UserId;
 use base::closing::go_on;
 use base::jobs::api::{JobId, NewJob, QueueId};
-use entity::registry::Rows;
+use entity::Key;
+use entity::builtin::prelude::*;
 use entity::sealing::Credentials;
-use entity::{Answer, Context, Entity, Handle, Id, Key, Never, Setting, Table, Time, data, event};
 
 use crate::media::api::{BUCKET, FileId, is_picture_key};
-use crate::objects::api::{
-    AccessKey, BUCKETS_MAX, Blob, BlobForm, BlobId, BucketRules, Checksum, ChecksumKind, Content,
-    ContentHash, DeleteAllKeys, LISTED_MAX, NewBody, Object, ObjectHeaders, ObjectPlace, ReadUsage,
-    StorageId, Storages, StoreError, StoredBlob, TextPair, UploadId, Usage,
-};
+use crate::objects::access_key::{AccessKey, DeleteAllKeys};
+use crate::objects::bucket::BucketRules;
 use crate::objects::buckets::{Imports, Options, find_bucket, remove_bucket};
+use crate::objects::object::{
+    Blob, BlobForm, Checksum, ChecksumKind, Content, ContentHash, NewBody, Object, ObjectHeaders,
+    ObjectPlace, StoredBlob, TextPair,
+};
+use crate::objects::types::{
+    BUCKETS_MAX, BlobId, LISTED_MAX, StorageId, StoreError, UploadId, Usage,
+};
 
 /// What handlers of a storage get.
 pub(super) type Cx<'a> = Context<'a, Storage>;
@@ -40,29 +44,6 @@ pub struct Storage {
     pub(super) removes_parts: bool,
     /// When objects and uploads that have expired are looked for next, if that is set.
     pub(super) expires_at: Option<Time>,
-}
-
-impl Entity for Storage {
-    type Kind = Storages;
-    type Tables = (
-        Rows<Buckets>,
-        Rows<Objects>,
-        Rows<Versions>,
-        Rows<Inline>,
-        Rows<Blobs>,
-        Rows<Hashes>,
-        Rows<Unreferenced>,
-        Rows<Uploads>,
-        Rows<Parts>,
-        Rows<Joined>,
-        Rows<AccessKeys>,
-        Rows<Abandoned>,
-        Rows<Kinds>,
-        Rows<Options>,
-        Rows<Imports>,
-        Rows<Retained>,
-        Rows<Closing>,
-    );
 }
 
 /// How much each account may store, in MiB.
@@ -102,23 +83,233 @@ impl Storage {
     }
 }
 
-impl Answer<ReadUsage> for Storage {
-    fn answer(&self, _: ReadUsage, view: &Cx<'_>) -> Result<Usage, Never> {
+#[actor(
+    "objects.storage", key = StorageId, tables(Buckets, Objects, Versions, Inline, Blobs, Hashes,
+    Unreferenced, Uploads, Parts, Joined, AccessKeys, Abandoned, Kinds, Options, Imports, Retained,
+    Closing), handlers(access_keys, buckets, uploads, versions)
+)]
+impl Storage {
+    /// Asks how much an account stores.
+    #[query(11)]
+    fn read_usage(&self, cx: &Context) -> Usage {
         let Self { used_bytes, objects, .. } = *self;
-        Ok(Usage { used_bytes, quota_bytes: view.setting::<QuotaMib>() << 20, objects })
+        Usage { used_bytes, quota_bytes: cx.setting::<QuotaMib>() << 20, objects }
+    }
+
+    /// Gives back a blob that was written, and that no command has taken.
+    #[command(16, frees_space)]
+    #[derive(Copy)]
+    fn discard(
+        &mut self,
+        cx: &mut Context,
+        /// Which one.
+        blob: BlobId,
+    ) {
+        // The command may have taken it after all, although its answer did not arrive.
+        if cx.get::<Blobs>(&blob).is_none() {
+            self.forget(blob, cx);
+        }
+    }
+
+    /// Has the bytes of unreferenced blobs removed.
+    #[command(17, frees_space)]
+    #[derive(Copy)]
+    fn collect_blobs(&mut self, cx: &mut Context) {
+        let storage = cx.key();
+        let job = NewJob::new(JobId(cx.id()), &CollectJob { storage });
+        job.enqueue(cx, &QueueId::system(COLLECT_QUEUE));
+
+        // What was forgotten meanwhile has its own hour.
+        let due_at = self.forgotten_at + GRACE;
+        self.collects = due_at > cx.now();
+        if self.collects {
+            cx.wake_at(due_at, &CollectBlobs {});
+        }
+    }
+
+    /// Notes that the bytes of blobs are removed.
+    #[command(18, frees_space)]
+    fn removed_blobs(
+        &mut self,
+        cx: &mut Context,
+        /// Which ones, at most 1,000.
+        blobs: Vec<BlobId>,
+    ) {
+        for blob in blobs {
+            cx.remove::<Unreferenced>(&blob);
+        }
+    }
+
+    /// Asks for blobs that nothing refers to.
+    #[query(12)]
+    #[derive(Copy)]
+    fn list_garbage(
+        &self,
+        cx: &Context,
+        /// Since before this time. Choose it [`GRACE`] ago: what is read has begun before.
+        before: Time,
+    ) -> Garbage {
+        let rows = cx.scan_all::<Unreferenced>(LISTED_MAX as usize);
+        let over = rows.into_iter().filter(|(_, since)| *since < before);
+        Garbage { blobs: over.map(|(blob, _)| blob).collect() }
+    }
+
+    /// Asks which blobs are known: bytes of others were written for commands that never came.
+    #[query(13)]
+    fn are_known(
+        &self,
+        cx: &Context,
+        /// At most 1,000.
+        blobs: Vec<BlobId>,
+    ) -> KnownBlobs {
+        let known = |id: &BlobId| match cx.get::<Blobs>(id) {
+            Some(row) => KnownBlob::Referenced(row.stored(*id)),
+            None if cx.get::<Unreferenced>(id).is_some() => KnownBlob::Unreferenced,
+            None => KnownBlob::Unknown,
+        };
+        KnownBlobs { blobs: blobs.iter().map(known).collect() }
+    }
+
+    /// Asks what blobs are for.
+    #[query(14)]
+    fn read_kinds(
+        &self,
+        cx: &Context,
+        /// Which ones, at most 1,000.
+        blobs: Vec<BlobId>,
+    ) -> BlobKinds {
+        let kind = |it: &BlobId| cx.get::<Kinds>(it).unwrap_or_default();
+        BlobKinds { kinds: blobs.iter().map(kind).collect() }
+    }
+
+    /// Takes one reference to each of some blobs that were written, and publishes [`BlobsHeld`].
+    #[command(30)]
+    fn hold_blobs(
+        &mut self,
+        cx: &mut Context,
+        /// With at most 900 blocks together.
+        packs: Vec<NewPack>,
+    ) -> Result<(), StoreError> {
+        let mut blobs = Vec::new();
+        for NewPack { stored, blocks } in packs {
+            if cx.get::<Hashes>(&stored.hash).is_none() {
+                let room = self.check_room(stored.blob.size, cx);
+                room.map_err(|OverQuota { quota_mib }| StoreError::Quota { quota_mib })?;
+            }
+            blobs.push(HeldBlob { blob: self.take_blob(stored, BlobKind::File, cx), blocks });
+        }
+        cx.publish(&BlobsHeld { owner: cx.key().0, blobs });
+        Ok(())
+    }
+
+    /// Gives back one reference to each of some blobs.
+    #[command(31, frees_space)]
+    fn release_blobs(
+        &mut self,
+        cx: &mut Context,
+        /// At most 900.
+        blobs: Vec<BlobId>,
+    ) {
+        for blob in blobs {
+            if cx.get::<Blobs>(&blob).is_some() {
+                self.release_blob(blob, cx);
+            }
+        }
+    }
+
+    /// Exempts the objects of files from [`CloseStorage`], or ends that. A repeat changes nothing.
+    #[command(33, frees_space)]
+    fn retain_objects(
+        &mut self,
+        cx: &mut Context,
+        /// At most as many as a post or message has.
+        files: Vec<FileId>,
+        /// Whether they are exempt from now on.
+        is_retained: bool,
+    ) {
+        for file in &files {
+            if is_retained {
+                cx.put::<Retained>(file, &());
+            } else {
+                cx.remove::<Retained>(file);
+            }
+        }
+        if !is_retained && cx.get::<Closing>(&()).is_some() {
+            cx.remove::<Closing>(&());
+            cx.wake_at(cx.now(), &CloseStorage { is_last: false });
+        }
+    }
+
+    #[command(21, frees_space)]
+    fn close_storage(&mut self, close: CloseStorage, cx: &mut Context) -> Result<(), Never> {
+        self.handle(DeleteAllKeys {}, cx)?;
+        let has_retained = !cx.scan_all::<Retained>(1).is_empty();
+        if has_retained {
+            cx.put::<Closing>(&(), &());
+        }
+        for (name, _) in cx.scan_all::<Buckets>(BUCKETS_MAX) {
+            if !has_retained || name != BUCKET {
+                remove_bucket(&name, cx);
+            }
+        }
+        for (import, _) in cx.scan_all::<Imports>(PAGE) {
+            cx.remove::<Imports>(&import);
+        }
+        let uploads = cx.scan_all::<Uploads>(PAGE);
+        for (upload, _) in &uploads {
+            self.abort(*upload, cx);
+        }
+        let objects = removable_objects(cx);
+        for (key, object) in &objects {
+            cx.remove::<Objects>(key);
+            self.objects -= 1;
+            self.release(object.content, cx);
+        }
+        let versions = cx.scan_all::<Versions>(PAGE);
+        for (key, version) in &versions {
+            cx.remove::<Versions>(key);
+            if let Version::Object(object) = version {
+                self.release(object.content, cx);
+            }
+        }
+
+        let had_some = uploads.len() + objects.len() + versions.len() > 0;
+        go_on(had_some, close.is_last, |is_last| CloseStorage { is_last }, cx);
+        Ok(())
     }
 }
 
 // Tables of a storage.
 
-/// Buckets by name.
-pub enum Buckets {}
-
-impl Table for Buckets {
-    const NAME: &'static str = "buckets";
-    const TAG: u8 = 1;
-    type Key = String;
-    type Row = Bucket;
+tables! {
+    /// Buckets by name.
+    1: pub Buckets "buckets": String => Bucket;
+    /// Objects by bucket and key, each in its present version.
+    2: pub Objects "objects": ObjectKey => Object;
+    /// The files whose objects outlast the account, as the evidence of a report.
+    15: pub Retained "retained": FileId => ();
+    /// One row while the account is deleted and files are retained.
+    16: pub Closing "closing": () => ();
+    /// Earlier versions of objects, and delete markers.
+    3: pub Versions "versions": VersionKey => Version;
+    /// Contents of at most [`crate::objects::api::INLINE_BYTES_MAX`].
+    4: pub Inline "inline": BlobId => InlineBytes;
+    /// Blobs that objects and parts refer to.
+    5: pub Blobs "blobs": BlobId => BlobRow;
+    /// Blobs by their hash: equal contents are stored once.
+    6: pub Hashes "hashes": ContentHash => BlobId;
+    /// Blobs that nothing refers to any more, with the time since when. Their bytes are still there.
+    7: pub Unreferenced "unreferenced": BlobId => Time;
+    /// Uploads under way.
+    8: pub Uploads "uploads": UploadId => Upload;
+    /// Parts of uploads, and of objects that were uploaded so.
+    9: pub Parts "parts": PartKey => PartRow;
+    /// Completed uploads, and how many objects and versions have their parts.
+    10: pub Joined "joined": UploadId => u64;
+    /// Uploads whose parts are to be removed.
+    12: pub Abandoned "abandoned": UploadId => ();
+    /// The purpose of each blob. Blobs of S3 objects have no row.
+    13: pub Kinds "kinds": BlobId => BlobKind;
 }
 
 /// A bucket. Its objects are found by its number.
@@ -129,36 +320,6 @@ pub struct Bucket {
     pub(super) created_at: Time,
     /// What holds for its objects.
     pub rules: BucketRules,
-}
-
-/// Objects by bucket and key, each in its present version.
-pub enum Objects {}
-
-impl Table for Objects {
-    const NAME: &'static str = "objects";
-    const TAG: u8 = 2;
-    type Key = ObjectKey;
-    type Row = Object;
-}
-
-/// The files whose objects outlast the account, as the evidence of a report.
-pub enum Retained {}
-
-impl Table for Retained {
-    const NAME: &'static str = "retained";
-    const TAG: u8 = 15;
-    type Key = FileId;
-    type Row = ();
-}
-
-/// One row while the account is deleted and files are retained.
-pub enum Closing {}
-
-impl Table for Closing {
-    const NAME: &'static str = "closing";
-    const TAG: u8 = 16;
-    type Key = ();
-    type Row = ();
 }
 
 /// Names an object within a storage.
@@ -182,21 +343,10 @@ impl Key for ObjectKey {
     }
 }
 
-/// Earlier versions of objects, and delete markers.
-pub enum Versions {}
-
-impl Table for Versions {
-    const NAME: &'static str = "versions";
-    const TAG: u8 = 3;
-    type Key = VersionKey;
-    type Row = Version;
-}
-
 /// Names a version. Later ones come first.
 #[data]
 #[derive(Ord, PartialOrd)]
 pub struct VersionKey {
-    /// Its object.
     pub object: ObjectKey,
     /// The complement of its id.
     complement: u128,
@@ -247,29 +397,9 @@ pub enum Version {
     NullMarker(Time),
 }
 
-/// Contents of at most [`crate::objects::api::INLINE_BYTES_MAX`].
-pub enum Inline {}
-
-impl Table for Inline {
-    const NAME: &'static str = "inline";
-    const TAG: u8 = 4;
-    type Key = BlobId;
-    type Row = InlineBytes;
-}
-
 /// Short content.
 #[data]
 pub struct InlineBytes(pub Vec<u8>);
-
-/// Blobs that objects and parts refer to.
-pub enum Blobs {}
-
-impl Table for Blobs {
-    const NAME: &'static str = "blobs";
-    const TAG: u8 = 5;
-    type Key = BlobId;
-    type Row = BlobRow;
-}
 
 /// A blob, and how often it is referred to.
 #[data]
@@ -288,36 +418,6 @@ impl BlobRow {
     }
 }
 
-/// Blobs by their hash: equal contents are stored once.
-pub enum Hashes {}
-
-impl Table for Hashes {
-    const NAME: &'static str = "hashes";
-    const TAG: u8 = 6;
-    type Key = ContentHash;
-    type Row = BlobId;
-}
-
-/// Blobs that nothing refers to any more, with the time since when. Their bytes are still there.
-pub enum Unreferenced {}
-
-impl Table for Unreferenced {
-    const NAME: &'static str = "unreferenced";
-    const TAG: u8 = 7;
-    type Key = BlobId;
-    type Row = Time;
-}
-
-/// Uploads under way.
-pub enum Uploads {}
-
-impl Table for Uploads {
-    const NAME: &'static str = "uploads";
-    const TAG: u8 = 8;
-    type Key = UploadId;
-    type Row = Upload;
-}
-
 /// An upload under way.
 #[data]
 pub struct Upload {
@@ -334,21 +434,10 @@ pub struct Upload {
     pub(super) changes: u32,
 }
 
-/// Parts of uploads, and of objects that were uploaded so.
-pub enum Parts {}
-
-impl Table for Parts {
-    const NAME: &'static str = "parts";
-    const TAG: u8 = 9;
-    type Key = PartKey;
-    type Row = PartRow;
-}
-
 /// Names a part.
 #[data]
 #[derive(Copy, Ord, PartialOrd)]
 pub struct PartKey {
-    /// Its upload.
     pub upload: UploadId,
     /// Its place there, from 1.
     pub number: u16,
@@ -374,26 +463,6 @@ pub struct PartRow {
     pub(super) md5: [u8; 16],
     pub(super) checksum: Option<Checksum>,
     pub(super) at: Time,
-}
-
-/// Completed uploads, and how many objects and versions have their parts.
-pub enum Joined {}
-
-impl Table for Joined {
-    const NAME: &'static str = "joined";
-    const TAG: u8 = 10;
-    type Key = UploadId;
-    type Row = u64;
-}
-
-/// Uploads whose parts are to be removed.
-pub enum Abandoned {}
-
-impl Table for Abandoned {
-    const NAME: &'static str = "abandoned";
-    const TAG: u8 = 12;
-    type Key = UploadId;
-    type Row = ();
 }
 
 /// Access keys by number.
@@ -427,44 +496,9 @@ pub struct CollectJob {
     pub storage: StorageId,
 }
 
-/// Gives back a blob that was written, and that no command has taken.
-#[data]
-#[derive(Copy)]
-pub struct Discard {
-    /// Which one.
-    pub blob: BlobId,
-}
-
-/// Has the bytes of unreferenced blobs removed.
-#[data]
-#[derive(Copy)]
-pub struct CollectBlobs {}
-
-/// Asks for blobs that nothing refers to.
-#[data]
-#[derive(Copy)]
-pub struct ListGarbage {
-    /// Since before this time. Choose it [`GRACE`] ago: what is read has begun before.
-    pub before: Time,
-}
-
 /// Blobs that nothing refers to.
 #[data]
 pub struct Garbage {
-    /// At most 1,000.
-    pub blobs: Vec<BlobId>,
-}
-
-/// Notes that the bytes of blobs are removed.
-#[data]
-pub struct RemovedBlobs {
-    /// Which ones, at most 1,000.
-    pub blobs: Vec<BlobId>,
-}
-
-/// Asks which blobs are known: bytes of others were written for commands that never came.
-#[data]
-pub struct AreKnown {
     /// At most 1,000.
     pub blobs: Vec<BlobId>,
 }
@@ -602,71 +636,7 @@ pub(super) fn find_blob(id: BlobId, cx: &Cx<'_>) -> Blob {
     Blob { id, size: row.size, form: row.form }
 }
 
-impl Handle<Discard> for Storage {
-    fn handle(&mut self, discard: Discard, cx: &mut Cx<'_>) -> Result<(), Never> {
-        // The command may have taken it after all, although its answer did not arrive.
-        if cx.get::<Blobs>(&discard.blob).is_none() {
-            self.forget(discard.blob, cx);
-        }
-        Ok(())
-    }
-}
-
-impl Handle<CollectBlobs> for Storage {
-    fn handle(&mut self, _: CollectBlobs, cx: &mut Cx<'_>) -> Result<(), Never> {
-        let storage = cx.key();
-        let job = NewJob::new(JobId(cx.id()), &CollectJob { storage });
-        job.enqueue(cx, &QueueId::system(COLLECT_QUEUE));
-
-        // What was forgotten meanwhile has its own hour.
-        let due_at = self.forgotten_at + GRACE;
-        self.collects = due_at > cx.now();
-        if self.collects {
-            cx.wake_at(due_at, &CollectBlobs {});
-        }
-        Ok(())
-    }
-}
-
-impl Handle<RemovedBlobs> for Storage {
-    fn handle(&mut self, removed: RemovedBlobs, cx: &mut Cx<'_>) -> Result<(), Never> {
-        for blob in removed.blobs {
-            cx.remove::<Unreferenced>(&blob);
-        }
-        Ok(())
-    }
-}
-
-impl Answer<ListGarbage> for Storage {
-    fn answer(&self, list: ListGarbage, view: &Cx<'_>) -> Result<Garbage, Never> {
-        let rows = view.scan_all::<Unreferenced>(LISTED_MAX as usize);
-        let over = rows.into_iter().filter(|(_, since)| *since < list.before);
-        Ok(Garbage { blobs: over.map(|(blob, _)| blob).collect() })
-    }
-}
-
-impl Answer<AreKnown> for Storage {
-    fn answer(&self, asked: AreKnown, view: &Cx<'_>) -> Result<KnownBlobs, Never> {
-        let known = |id: &BlobId| match view.get::<Blobs>(id) {
-            Some(row) => KnownBlob::Referenced(row.stored(*id)),
-            None if view.get::<Unreferenced>(id).is_some() => KnownBlob::Unreferenced,
-            None => KnownBlob::Unknown,
-        };
-        Ok(KnownBlobs { blobs: asked.blobs.iter().map(known).collect() })
-    }
-}
-
 // Storage entity: the purposes of blobs.
-
-/// The purpose of each blob. Blobs of S3 objects have no row.
-pub enum Kinds {}
-
-impl Table for Kinds {
-    const NAME: &'static str = "kinds";
-    const TAG: u8 = 13;
-    type Key = BlobId;
-    type Row = BlobKind;
-}
 
 /// What a blob is for. That of equal contents is for what came first.
 #[data]
@@ -679,13 +649,6 @@ pub enum BlobKind {
     Picture,
     /// Uploaded videos and other files, and the drive.
     File,
-}
-
-/// Asks what blobs are for.
-#[data]
-pub struct ReadKinds {
-    /// Which ones, at most 1,000.
-    pub blobs: Vec<BlobId>,
 }
 
 /// What blobs are for.
@@ -720,26 +683,11 @@ impl BlobKind {
     }
 }
 
-impl Answer<ReadKinds> for Storage {
-    fn answer(&self, asked: ReadKinds, view: &Cx<'_>) -> Result<BlobKinds, Never> {
-        let kind = |it: &BlobId| view.get::<Kinds>(it).unwrap_or_default();
-        Ok(BlobKinds { kinds: asked.blobs.iter().map(kind).collect() })
-    }
-}
-
 // Storage entity: blobs that another service names, such as the blocks of the drive. They count in the quota.
-
-/// Takes one reference to each of some blobs that were written, and publishes [`BlobsHeld`].
-#[data]
-pub struct HoldBlobs {
-    /// With at most 900 blocks together.
-    pub packs: Vec<NewPack>,
-}
 
 /// A blob that was written, and the blocks that it consists of.
 #[data]
 pub struct NewPack {
-    /// The blob.
     pub stored: StoredBlob,
     /// In the order of their bytes.
     pub blocks: Vec<PackedBlock>,
@@ -775,39 +723,6 @@ pub struct HeldBlob {
     pub blocks: Vec<PackedBlock>,
 }
 
-/// Gives back one reference to each of some blobs.
-#[data]
-pub struct ReleaseBlobs {
-    /// At most 900.
-    pub blobs: Vec<BlobId>,
-}
-
-impl Handle<HoldBlobs> for Storage {
-    fn handle(&mut self, hold: HoldBlobs, cx: &mut Cx<'_>) -> Result<(), StoreError> {
-        let mut blobs = Vec::new();
-        for NewPack { stored, blocks } in hold.packs {
-            if cx.get::<Hashes>(&stored.hash).is_none() {
-                let room = self.check_room(stored.blob.size, cx);
-                room.map_err(|OverQuota { quota_mib }| StoreError::Quota { quota_mib })?;
-            }
-            blobs.push(HeldBlob { blob: self.take_blob(stored, BlobKind::File, cx), blocks });
-        }
-        cx.publish(&BlobsHeld { owner: cx.key().0, blobs });
-        Ok(())
-    }
-}
-
-impl Handle<ReleaseBlobs> for Storage {
-    fn handle(&mut self, release: ReleaseBlobs, cx: &mut Cx<'_>) -> Result<(), Never> {
-        for blob in release.blobs {
-            if cx.get::<Blobs>(&blob).is_some() {
-                self.release_blob(blob, cx);
-            }
-        }
-        Ok(())
-    }
-}
-
 // Storage entity: removal of everything, because the account was deleted. Retained files go when their retention ends.
 
 /// Most objects, versions and uploads removed by one command.
@@ -819,71 +734,6 @@ const PAGE: usize = 250;
 pub struct CloseStorage {
     /// Whether it is the last time: the first time it comes again later, for requests that were still under way.
     pub is_last: bool,
-}
-
-/// Exempts the objects of files from [`CloseStorage`], or ends that. A repeat changes nothing.
-#[data]
-pub struct RetainObjects {
-    /// At most as many as a post or message has.
-    pub files: Vec<FileId>,
-    /// Whether they are exempt from now on.
-    pub is_retained: bool,
-}
-
-impl Handle<RetainObjects> for Storage {
-    fn handle(&mut self, retain: RetainObjects, cx: &mut Cx<'_>) -> Result<(), Never> {
-        for file in &retain.files {
-            if retain.is_retained {
-                cx.put::<Retained>(file, &());
-            } else {
-                cx.remove::<Retained>(file);
-            }
-        }
-        if !retain.is_retained && cx.get::<Closing>(&()).is_some() {
-            cx.remove::<Closing>(&());
-            cx.wake_at(cx.now(), &CloseStorage { is_last: false });
-        }
-        Ok(())
-    }
-}
-
-impl Handle<CloseStorage> for Storage {
-    fn handle(&mut self, close: CloseStorage, cx: &mut Cx<'_>) -> Result<(), Never> {
-        self.handle(DeleteAllKeys {}, cx)?;
-        let has_retained = !cx.scan_all::<Retained>(1).is_empty();
-        if has_retained {
-            cx.put::<Closing>(&(), &());
-        }
-        for (name, _) in cx.scan_all::<Buckets>(BUCKETS_MAX) {
-            if !has_retained || name != BUCKET {
-                remove_bucket(&name, cx);
-            }
-        }
-        for (import, _) in cx.scan_all::<Imports>(PAGE) {
-            cx.remove::<Imports>(&import);
-        }
-        let uploads = cx.scan_all::<Uploads>(PAGE);
-        for (upload, _) in &uploads {
-            self.abort(*upload, cx);
-        }
-        let objects = removable_objects(cx);
-        for (key, object) in &objects {
-            cx.remove::<Objects>(key);
-            self.objects -= 1;
-            self.release(object.content, cx);
-        }
-        let versions = cx.scan_all::<Versions>(PAGE);
-        for (key, version) in &versions {
-            cx.remove::<Versions>(key);
-            if let Version::Object(object) = version {
-                self.release(object.content, cx);
-            }
-        }
-
-        let had_some = uploads.len() + objects.len() + versions.len() > 0;
-        go_on(had_some, close.is_last, |is_last| CloseStorage { is_last }, cx);
-        Ok(())
-    }
 }
 
 /// The first page of the objects that belong to no retained file. The keys of a file begin with its id and a slash.

@@ -1,26 +1,27 @@
 //! Multipart uploads of a storage, from beginning to completion.
 
-use entity::{Answer, Handle, Never};
+use entity::{Context, handlers};
 
-use crate::objects::api::{
-    AbortUpload, AppendPart, AppendedPart, BeginUpload, BucketError, CompleteUpload,
-    CompleteUploadError, Content, FindUpload, JOINED_MAX, JoinUpload, JoinUploadError, LISTED_MAX,
-    ListParts, ListUploads, MergeParts, ObjectNotes, ObjectPut, PARTS_MAX, Part, PartError,
-    PartList, PartNumbers, PartView, PutPart, RemoveParts, SetLength, TakeOver, UPLOAD_NOTE,
-    UPLOADS_MAX, UploadError, UploadId, UploadList, UploadView,
-};
 use crate::objects::buckets::{find_bucket, upload_ttl};
+use crate::objects::object::{Content, ObjectNotes, ObjectPut};
 use crate::objects::storage::{
     Abandoned, BlobKind, Cx, Joined, ObjectKey, Objects, OverQuota, PartKey, PartRow, Parts,
     Storage, Upload, Uploads, find_blob,
+};
+use crate::objects::types::{
+    AppendedPart, BeginUpload, BucketError, CompleteUpload, CompleteUploadError, JOINED_MAX,
+    JoinUploadError, LISTED_MAX, PARTS_MAX, Part, PartError, PartList, PartNumbers, PartView,
+    PutPart, RemoveParts, UPLOAD_NOTE, UPLOADS_MAX, UploadError, UploadId, UploadList, UploadView,
 };
 use crate::objects::versions::{NewObject, are_notes, is_key};
 
 /// Most parts that an upload may leave out when it is completed: they are removed at once.
 const LEFT_OUT_MAX: usize = 500;
 
-impl Handle<BeginUpload> for Storage {
-    fn handle(&mut self, begin: BeginUpload, cx: &mut Cx<'_>) -> Result<(), UploadError> {
+#[handlers(uploads)]
+impl Storage {
+    #[command(8)]
+    fn begin_upload(&mut self, begin: BeginUpload, cx: &mut Context) -> Result<(), UploadError> {
         let BeginUpload { upload, place, headers, metadata, tags, checksum, length } = begin;
         if cx.get::<Uploads>(&upload).is_some() {
             return Ok(());
@@ -57,60 +58,55 @@ impl Handle<BeginUpload> for Storage {
         self.expire_at(cx.now() + upload_ttl(cx), cx);
         Ok(())
     }
-}
 
-impl Handle<TakeOver> for Storage {
-    fn handle(&mut self, take: TakeOver, cx: &mut Cx<'_>) -> Result<UploadView, PartError> {
-        let mut row = cx.get::<Uploads>(&take.upload).ok_or(PartError::Unknown)?;
+    /// Takes an upload over: requests that go on with it from before are refused from now on.
+    #[command(10)]
+    #[derive(Copy)]
+    fn take_over(&mut self, cx: &mut Context, upload: UploadId) -> Result<UploadView, PartError> {
+        let mut row = cx.get::<Uploads>(&upload).ok_or(PartError::Unknown)?;
 
         row.turn += 1;
-        cx.put::<Uploads>(&take.upload, &row);
-        Ok(row.view(take.upload, cx))
+        cx.put::<Uploads>(&upload, &row);
+        Ok(row.view(upload, cx))
     }
-}
 
-impl Handle<SetLength> for Storage {
-    fn handle(&mut self, set: SetLength, cx: &mut Cx<'_>) -> Result<(), PartError> {
-        let row = cx.get::<Uploads>(&set.upload).ok_or(PartError::Unknown)?;
-        if let Some(bytes) = row.length.filter(|it| *it != set.length) {
+    /// Says how long an upload will be that began without a length. A repeat changes nothing.
+    #[command(28)]
+    #[derive(Copy)]
+    fn set_length(
+        &mut self,
+        cx: &mut Context,
+        upload: UploadId,
+        /// In bytes, at least as many as it has.
+        length: u64,
+    ) -> Result<(), PartError> {
+        let row = cx.get::<Uploads>(&upload).ok_or(PartError::Unknown)?;
+        if let Some(bytes) = row.length.filter(|it| *it != length) {
             return Err(PartError::Length { bytes });
         }
-        let rest = set.length.checked_sub(row.offset);
+        let rest = length.checked_sub(row.offset);
         let rest = rest.ok_or(PartError::Offset { offset: row.offset })?;
         let over = |it: OverQuota| PartError::Quota { quota_mib: it.quota_mib };
         self.check_room(rest, cx).map_err(over)?;
 
-        cx.put::<Uploads>(&set.upload, &Upload { length: Some(set.length), ..row });
+        cx.put::<Uploads>(&upload, &Upload { length: Some(length), ..row });
         Ok(())
     }
-}
 
-impl Handle<AbortUpload> for Storage {
-    fn handle(&mut self, abort: AbortUpload, cx: &mut Cx<'_>) -> Result<(), PartError> {
-        cx.get::<Uploads>(&abort.upload).ok_or(PartError::Unknown)?;
-        self.abort(abort.upload, cx);
+    /// Aborts an upload, and removes its parts.
+    #[command(13, frees_space)]
+    #[derive(Copy)]
+    fn abort_upload(&mut self, cx: &mut Context, upload: UploadId) -> Result<(), PartError> {
+        cx.get::<Uploads>(&upload).ok_or(PartError::Unknown)?;
+        self.abort(upload, cx);
         Ok(())
     }
-}
 
-impl Storage {
-    /// Ends an upload, and has its parts removed.
-    pub(super) fn abort(&mut self, upload: UploadId, cx: &mut Cx<'_>) {
-        cx.remove::<Uploads>(&upload);
-        self.abandon(upload, cx);
-    }
-}
-
-/// Whether a part is among those that were named.
-fn is_named(number: u16, ranges: &[PartNumbers]) -> bool {
-    ranges.is_empty() || ranges.iter().any(|it| (it.first..=it.last).contains(&number))
-}
-
-impl Handle<CompleteUpload> for Storage {
-    fn handle(
+    #[command(12)]
+    fn complete_upload(
         &mut self,
         complete: CompleteUpload,
-        cx: &mut Cx<'_>,
+        cx: &mut Context,
     ) -> Result<ObjectPut, CompleteUploadError> {
         let CompleteUpload { upload, changes, parts: named, etag, checksum, condition } = complete;
         let row = cx.get::<Uploads>(&upload).ok_or(CompleteUploadError::Unknown)?;
@@ -151,25 +147,204 @@ impl Handle<CompleteUpload> for Storage {
         let new = NewObject { content, size, etag, notes, tags: row.tags, checksum };
         Ok(self.replace(&bucket, &key, new, cx))
     }
-}
 
-impl Answer<FindUpload> for Storage {
-    fn answer(&self, find: FindUpload, view: &Cx<'_>) -> Result<UploadView, PartError> {
-        let row = view.get::<Uploads>(&find.upload).ok_or(PartError::Unknown)?;
-        Ok(row.view(find.upload, view))
+    /// Asks for an upload.
+    #[query(7)]
+    #[derive(Copy)]
+    fn find_upload(&self, cx: &Context, upload: UploadId) -> Result<UploadView, PartError> {
+        let row = cx.get::<Uploads>(&upload).ok_or(PartError::Unknown)?;
+        Ok(row.view(upload, cx))
     }
-}
 
-impl Answer<ListUploads> for Storage {
-    fn answer(&self, list: ListUploads, view: &Cx<'_>) -> Result<UploadList, BucketError> {
-        find_bucket(&list.bucket, view).ok_or(BucketError::Unknown)?;
-        let mut uploads = view.scan_all::<Uploads>(UPLOADS_MAX);
-        uploads.retain(|(_, it)| {
-            it.place.bucket == list.bucket && it.place.key.starts_with(&list.prefix)
-        });
+    /// Asks for the uploads under way, by key.
+    #[query(6)]
+    fn list_uploads(
+        &self,
+        cx: &Context,
+        /// The bucket, at most 63 characters.
+        bucket: String,
+        /// How the keys of their objects begin, at most 1,024 bytes.
+        prefix: String,
+    ) -> Result<UploadList, BucketError> {
+        find_bucket(&bucket, cx).ok_or(BucketError::Unknown)?;
+        let mut uploads = cx.scan_all::<Uploads>(UPLOADS_MAX);
+        uploads.retain(|(_, it)| it.place.bucket == bucket && it.place.key.starts_with(&prefix));
         uploads.sort_by(|(one, a), (other, b)| (&a.place.key, one).cmp(&(&b.place.key, other)));
-        Ok(UploadList { uploads: uploads.into_iter().map(|(id, it)| it.view(id, view)).collect() })
+        Ok(UploadList { uploads: uploads.into_iter().map(|(id, it)| it.view(id, cx)).collect() })
     }
+
+    #[command(9)]
+    fn handle_put_part(&mut self, put: PutPart, cx: &mut Context) -> Result<(), PartError> {
+        let mut row = cx.get::<Uploads>(&put.upload).ok_or(PartError::Unknown)?;
+        if !(1..=PARTS_MAX).contains(&put.number) {
+            return Err(PartError::Number);
+        }
+        self.put_part(put.upload, &mut row, put, cx)
+    }
+
+    /// Adds the next part of an upload that comes in one stream.
+    #[command(11)]
+    fn append_part(
+        &mut self,
+        cx: &mut Context,
+        /// To which upload.
+        upload: UploadId,
+        /// [`UploadView::turn`] of the request that has taken the upload over.
+        turn: u32,
+        /// Where it begins.
+        offset: u64,
+        /// Its content.
+        part: Part,
+    ) -> Result<AppendedPart, PartError> {
+        let mut row = cx.get::<Uploads>(&upload).ok_or(PartError::Unknown)?;
+        if row.turn != turn && !probe::mutant!(UploadUnfenced) {
+            return Err(PartError::TakenOver);
+        }
+        if row.offset != offset {
+            return Err(PartError::Offset { offset: row.offset });
+        }
+        if let Some(bytes) = row.length.filter(|it| offset + part.stored.blob.size > *it) {
+            return Err(PartError::Length { bytes });
+        }
+        let number = next_number(upload, cx);
+        if number > PARTS_MAX {
+            return Err(PartError::Number);
+        }
+
+        self.put_part(upload, &mut row, PutPart { upload, number, part }, cx)?;
+        Ok(AppendedPart { offset: row.offset })
+    }
+
+    /// Replaces the last parts of an upload that comes in one stream by one part with the same bytes.
+    #[command(29)]
+    fn merge_parts(
+        &mut self,
+        cx: &mut Context,
+        upload: UploadId,
+        /// [`UploadView::changes`] when the parts were listed.
+        changes: u32,
+        /// The number of the first one. At most 250 parts are merged.
+        first: u16,
+        /// Their content.
+        part: Part,
+    ) -> Result<(), PartError> {
+        let mut row = cx.get::<Uploads>(&upload).ok_or(PartError::Unknown)?;
+        if row.changes != changes {
+            return Err(PartError::TakenOver);
+        }
+        let mut parts = cx.scan::<Parts>(&PartKey { upload, number: first }, PAGE + 1);
+        parts.retain(|(key, _)| key.upload == upload);
+        let size: u64 = parts.iter().map(|(_, it)| it.size).sum();
+        if !(1..=PAGE).contains(&parts.len()) || size != part.stored.blob.size {
+            return Err(PartError::Number);
+        }
+
+        // The quota is not checked: an upload that fills it may still be completed.
+        let Part { stored, md5, checksum } = part;
+        let blob = self.take_blob(stored, BlobKind::of(&row.place), cx).id;
+        for (key, part) in parts {
+            cx.remove::<Parts>(&key);
+            self.release_blob(part.blob, cx);
+        }
+        let merged = PartRow { blob, size, md5, checksum, at: cx.now() };
+        cx.put::<Parts>(&PartKey { upload, number: first }, &merged);
+        row.changes += 1;
+        cx.put::<Uploads>(&upload, &row);
+        Ok(())
+    }
+
+    /// Adds all parts of an upload behind those of another one, and ends it.
+    #[command(22)]
+    #[derive(Copy)]
+    fn join_upload(
+        &mut self,
+        cx: &mut Context,
+        /// Which one gets the parts.
+        upload: UploadId,
+        /// Which one has them: at most [`JOINED_MAX`].
+        from: UploadId,
+    ) -> Result<(), JoinUploadError> {
+        let mut row = cx.get::<Uploads>(&upload).ok_or(JoinUploadError::Unknown)?;
+        let joined = cx.get::<Uploads>(&from).ok_or(JoinUploadError::Unknown)?;
+        let parts = parts_of(from, cx);
+        if upload == from || parts.len() > JOINED_MAX {
+            return Err(JoinUploadError::Size);
+        }
+        let next = next_number(upload, cx);
+        if usize::from(next) + parts.len() > usize::from(PARTS_MAX) + 1 {
+            return Err(JoinUploadError::Number);
+        }
+
+        for (number, (key, part)) in (next..).zip(parts) {
+            cx.remove::<Parts>(&key);
+            cx.put::<Parts>(&PartKey { upload, number }, &part);
+        }
+        cx.remove::<Uploads>(&from);
+        row.offset += joined.offset;
+        row.changes += 1;
+        row.changed_at = cx.now();
+        cx.put::<Uploads>(&upload, &row);
+        Ok(())
+    }
+
+    #[command(19, frees_space)]
+    fn remove_parts(&mut self, remove: RemoveParts, cx: &mut Context) {
+        let Some((upload, ())) = cx.scan_all::<Abandoned>(1).pop() else {
+            self.removes_parts = false;
+            return;
+        };
+        let mut parts = cx.scan::<Parts>(&PartKey::first(upload), PAGE);
+        parts.retain(|(key, _)| key.upload == upload);
+        for (key, part) in &parts {
+            cx.remove::<Parts>(key);
+            self.release_blob(part.blob, cx);
+        }
+        if parts.len() < PAGE {
+            cx.remove::<Abandoned>(&upload);
+        }
+        cx.wake_at(cx.now(), &remove);
+    }
+
+    /// Asks for the parts of an upload, or of an object that was uploaded so.
+    #[query(8)]
+    #[derive(Copy)]
+    fn list_parts(
+        &self,
+        cx: &Context,
+        upload: UploadId,
+        /// Lists those behind this one.
+        after: u16,
+        /// Most parts, at most [`LISTED_MAX`].
+        limit: u32,
+    ) -> Result<PartList, PartError> {
+        if cx.get::<Uploads>(&upload).is_none() && cx.get::<Joined>(&upload).is_none() {
+            return Err(PartError::Unknown);
+        }
+        let limit = limit.clamp(1, LISTED_MAX - 1) as usize;
+        let from = PartKey { upload, number: after.saturating_add(1) };
+        let mut rows = cx.scan::<Parts>(&from, limit + 1);
+        rows.retain(|(key, _)| key.upload == upload);
+        let has_more = rows.len() > limit;
+        rows.truncate(limit);
+        let part = |(key, row): (PartKey, PartRow)| {
+            let PartRow { blob, md5, checksum, at, .. } = row;
+            PartView { number: key.number, blob: find_blob(blob, cx), md5, checksum, at }
+        };
+        Ok(PartList { parts: rows.into_iter().map(part).collect(), has_more })
+    }
+}
+
+impl Storage {
+    /// Ends an upload, and has its parts removed.
+    pub(super) fn abort(&mut self, upload: UploadId, cx: &mut Cx<'_>) {
+        cx.remove::<Uploads>(&upload);
+        self.abandon(upload, cx);
+    }
+}
+
+/// Whether a part is among those that were named.
+fn is_named(number: u16, ranges: &[PartNumbers]) -> bool {
+    ranges.is_empty() || ranges.iter().any(|it| (it.first..=it.last).contains(&number))
 }
 
 impl Upload {
@@ -247,95 +422,6 @@ impl Storage {
     }
 }
 
-impl Handle<PutPart> for Storage {
-    fn handle(&mut self, put: PutPart, cx: &mut Cx<'_>) -> Result<(), PartError> {
-        let mut row = cx.get::<Uploads>(&put.upload).ok_or(PartError::Unknown)?;
-        if !(1..=PARTS_MAX).contains(&put.number) {
-            return Err(PartError::Number);
-        }
-        self.put_part(put.upload, &mut row, put, cx)
-    }
-}
-
-impl Handle<AppendPart> for Storage {
-    fn handle(&mut self, append: AppendPart, cx: &mut Cx<'_>) -> Result<AppendedPart, PartError> {
-        let AppendPart { upload, turn, offset, part } = append;
-        let mut row = cx.get::<Uploads>(&upload).ok_or(PartError::Unknown)?;
-        if row.turn != turn && !probe::mutant!(UploadUnfenced) {
-            return Err(PartError::TakenOver);
-        }
-        if row.offset != offset {
-            return Err(PartError::Offset { offset: row.offset });
-        }
-        if let Some(bytes) = row.length.filter(|it| offset + part.stored.blob.size > *it) {
-            return Err(PartError::Length { bytes });
-        }
-        let number = next_number(upload, cx);
-        if number > PARTS_MAX {
-            return Err(PartError::Number);
-        }
-
-        self.put_part(upload, &mut row, PutPart { upload, number, part }, cx)?;
-        Ok(AppendedPart { offset: row.offset })
-    }
-}
-
-impl Handle<MergeParts> for Storage {
-    fn handle(&mut self, merge: MergeParts, cx: &mut Cx<'_>) -> Result<(), PartError> {
-        let MergeParts { upload, changes, first, part } = merge;
-        let mut row = cx.get::<Uploads>(&upload).ok_or(PartError::Unknown)?;
-        if row.changes != changes {
-            return Err(PartError::TakenOver);
-        }
-        let mut parts = cx.scan::<Parts>(&PartKey { upload, number: first }, PAGE + 1);
-        parts.retain(|(key, _)| key.upload == upload);
-        let size: u64 = parts.iter().map(|(_, it)| it.size).sum();
-        if !(1..=PAGE).contains(&parts.len()) || size != part.stored.blob.size {
-            return Err(PartError::Number);
-        }
-
-        // The quota is not checked: an upload that fills it may still be completed.
-        let Part { stored, md5, checksum } = part;
-        let blob = self.take_blob(stored, BlobKind::of(&row.place), cx).id;
-        for (key, part) in parts {
-            cx.remove::<Parts>(&key);
-            self.release_blob(part.blob, cx);
-        }
-        let merged = PartRow { blob, size, md5, checksum, at: cx.now() };
-        cx.put::<Parts>(&PartKey { upload, number: first }, &merged);
-        row.changes += 1;
-        cx.put::<Uploads>(&upload, &row);
-        Ok(())
-    }
-}
-
-impl Handle<JoinUpload> for Storage {
-    fn handle(&mut self, join: JoinUpload, cx: &mut Cx<'_>) -> Result<(), JoinUploadError> {
-        let JoinUpload { upload, from } = join;
-        let mut row = cx.get::<Uploads>(&upload).ok_or(JoinUploadError::Unknown)?;
-        let joined = cx.get::<Uploads>(&from).ok_or(JoinUploadError::Unknown)?;
-        let parts = parts_of(from, cx);
-        if upload == from || parts.len() > JOINED_MAX {
-            return Err(JoinUploadError::Size);
-        }
-        let next = next_number(upload, cx);
-        if usize::from(next) + parts.len() > usize::from(PARTS_MAX) + 1 {
-            return Err(JoinUploadError::Number);
-        }
-
-        for (number, (key, part)) in (next..).zip(parts) {
-            cx.remove::<Parts>(&key);
-            cx.put::<Parts>(&PartKey { upload, number }, &part);
-        }
-        cx.remove::<Uploads>(&from);
-        row.offset += joined.offset;
-        row.changes += 1;
-        row.changed_at = cx.now();
-        cx.put::<Uploads>(&upload, &row);
-        Ok(())
-    }
-}
-
 /// The number of the part behind the last one.
 fn next_number(upload: UploadId, cx: &Cx<'_>) -> u16 {
     let last = cx.scan_back::<Parts>(&PartKey { upload, number: u16::MAX }, 1).pop();
@@ -351,45 +437,5 @@ impl Storage {
             self.removes_parts = true;
             cx.wake_at(cx.now(), &RemoveParts {});
         }
-    }
-}
-
-impl Handle<RemoveParts> for Storage {
-    fn handle(&mut self, remove: RemoveParts, cx: &mut Cx<'_>) -> Result<(), Never> {
-        let Some((upload, ())) = cx.scan_all::<Abandoned>(1).pop() else {
-            self.removes_parts = false;
-            return Ok(());
-        };
-        let mut parts = cx.scan::<Parts>(&PartKey::first(upload), PAGE);
-        parts.retain(|(key, _)| key.upload == upload);
-        for (key, part) in &parts {
-            cx.remove::<Parts>(key);
-            self.release_blob(part.blob, cx);
-        }
-        if parts.len() < PAGE {
-            cx.remove::<Abandoned>(&upload);
-        }
-        cx.wake_at(cx.now(), &remove);
-        Ok(())
-    }
-}
-
-impl Answer<ListParts> for Storage {
-    fn answer(&self, list: ListParts, view: &Cx<'_>) -> Result<PartList, PartError> {
-        let ListParts { upload, after, limit } = list;
-        if view.get::<Uploads>(&upload).is_none() && view.get::<Joined>(&upload).is_none() {
-            return Err(PartError::Unknown);
-        }
-        let limit = limit.clamp(1, LISTED_MAX - 1) as usize;
-        let from = PartKey { upload, number: after.saturating_add(1) };
-        let mut rows = view.scan::<Parts>(&from, limit + 1);
-        rows.retain(|(key, _)| key.upload == upload);
-        let has_more = rows.len() > limit;
-        rows.truncate(limit);
-        let part = |(key, row): (PartKey, PartRow)| {
-            let PartRow { blob, md5, checksum, at, .. } = row;
-            PartView { number: key.number, blob: find_blob(blob, view), md5, checksum, at }
-        };
-        Ok(PartList { parts: rows.into_iter().map(part).collect(), has_more })
     }
 }

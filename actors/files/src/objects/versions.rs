@@ -3,21 +3,23 @@
 use std::mem::take;
 use std::time::Duration;
 
+use entity::builtin::prelude::*;
 use entity::digest::{hex, sha256};
-use entity::{Answer, Context, Handle, Id, Time, data};
 
-use crate::objects::api::{
-    BucketError, Condition, Content, CopyObject, CopyObjectError, DELETED_MAX, DeleteIfError,
-    DeleteObjects, DeletedKey, DeletedObject, DeletedObjects, FindObject, FoundObject,
-    KEY_BYTES_MAX, LISTED_MAX, ListObjects, ListVersions, ListedObject, ListedVersion,
-    METADATA_BYTES_MAX, NewBody, Object, ObjectList, ObjectNotes, ObjectPlace, ObjectPut,
-    PutObject, ReadObjectError, SERVICE_METADATA_BYTES_MAX, StoreError, TAGS_MAX, TagObject,
-    TextPair, VersionList, VersionName, Versioning, is_service_bucket,
-};
+use crate::objects::bucket::{Versioning, is_service_bucket};
 use crate::objects::buckets::find_bucket;
+use crate::objects::object::{
+    Condition, Content, DeletedKey, DeletedObject, DeletedObjects, FoundObject, ListObjects,
+    ListVersions, ListedObject, ListedVersion, NewBody, Object, ObjectList, ObjectNotes,
+    ObjectPlace, ObjectPut, PutObject, TextPair, VersionList, VersionName,
+};
 use crate::objects::storage::{
     BlobKind, Bucket, Cx, Inline, ObjectKey, Objects, OverQuota, Storage, Version, VersionKey,
     Versions,
+};
+use crate::objects::types::{
+    BucketError, CopyObjectError, DELETED_MAX, DeleteIfError, KEY_BYTES_MAX, LISTED_MAX,
+    METADATA_BYTES_MAX, ReadObjectError, SERVICE_METADATA_BYTES_MAX, StoreError, TAGS_MAX,
 };
 
 /// Versions that the first scan for the one called `null` reads, and each further one. Most objects have few.
@@ -210,16 +212,272 @@ impl Storage {
     }
 }
 
-impl Handle<DeleteObjects> for Storage {
-    fn handle(
+#[handlers(versions)]
+impl Storage {
+    /// Deletes objects. Those that do not exist count as deleted.
+    #[command(6, frees_space)]
+    fn delete_objects(
         &mut self,
-        delete: DeleteObjects,
-        cx: &mut Cx<'_>,
+        cx: &mut Context,
+        /// The bucket, at most 63 characters.
+        bucket: String,
+        /// Which ones, at most [`crate::objects::api::DELETED_MAX`].
+        objects: Vec<DeletedKey>,
     ) -> Result<DeletedObjects, BucketError> {
-        let bucket = find_bucket(&delete.bucket, cx).ok_or(BucketError::Unknown)?;
-        let wanted = delete.objects.into_iter().take(DELETED_MAX);
+        let bucket = find_bucket(&bucket, cx).ok_or(BucketError::Unknown)?;
+        let wanted = objects.into_iter().take(DELETED_MAX);
         let objects = wanted.map(|it| self.delete(&bucket, it, cx)).collect();
         Ok(DeletedObjects { objects })
+    }
+
+    #[command(4)]
+    fn put_object(&mut self, put: PutObject, cx: &mut Context) -> Result<ObjectPut, StoreError> {
+        let PutObject { place, body, etag, headers, metadata, tags, checksum, condition } = put;
+        if !is_key(&place.key) {
+            return Err(StoreError::Key);
+        }
+        if !are_notes(&place, &metadata, &tags) {
+            return Err(StoreError::Metadata);
+        }
+        let bucket = self.open_bucket(&place.bucket, cx).ok_or(StoreError::UnknownBucket)?;
+        let kind = BlobKind::of(&place);
+        let key = ObjectKey { bucket: bucket.number, key: place.key };
+        let is_free = matches!(condition, Condition::Any);
+        if !is_free && !condition.holds(cx.get::<Objects>(&key).as_ref()) {
+            return Err(StoreError::Condition);
+        }
+        let size = body.size();
+        let over = |it: OverQuota| StoreError::Quota { quota_mib: it.quota_mib };
+        self.check_room(size, cx).map_err(over)?;
+
+        let content = self.take(body, kind, cx);
+        let notes = ObjectNotes { headers, metadata };
+        let new = NewObject { content, size, etag, notes, tags, checksum };
+        Ok(self.replace(&bucket, &key, new, cx))
+    }
+
+    /// Copies an object. The bytes are not copied.
+    #[command(5)]
+    fn copy_object(
+        &mut self,
+        cx: &mut Context,
+        /// What is copied.
+        from: ObjectPlace,
+        /// Which version of it; the present one when not given.
+        version: Option<VersionName>,
+        /// Where to.
+        to: ObjectPlace,
+        /// Headers and metadata in the place of those that it has.
+        replaced: Option<ObjectNotes>,
+        /// Tags in the place of those that it has, at most 10.
+        tags: Option<Vec<TextPair>>,
+        /// The `ETag` that it has to have, at most 40 characters.
+        etag: Option<String>,
+    ) -> Result<ObjectPut, CopyObjectError> {
+        if !is_key(&to.key) {
+            return Err(CopyObjectError::Key);
+        }
+        let source = find_bucket(&from.bucket, cx).ok_or(CopyObjectError::UnknownBucket)?;
+        let source = ObjectKey { bucket: source.number, key: from.key };
+        let superseded = || find_superseded(&source, cx).filter(|_| version.is_none());
+        let found = find_version(&source, version, cx)
+            .or_else(superseded)
+            .and_then(ResolvedVersion::into_object);
+        let object = found.ok_or(CopyObjectError::Unknown)?;
+        if etag.is_some_and(|it| it != object.etag) {
+            return Err(CopyObjectError::Changed);
+        }
+        let notes = ObjectNotes { headers: object.headers, metadata: object.metadata };
+        let (notes, tags) = (replaced.unwrap_or(notes), tags.unwrap_or(object.tags));
+        if !are_notes(&to, &notes.metadata, &tags) {
+            return Err(CopyObjectError::Metadata);
+        }
+        let bucket = self.open_bucket(&to.bucket, cx).ok_or(CopyObjectError::UnknownBucket)?;
+        if matches!(object.content, Content::Inline(_)) {
+            let over = |it: OverQuota| CopyObjectError::Quota { quota_mib: it.quota_mib };
+            self.check_room(object.size, cx).map_err(over)?;
+        }
+
+        // First the copy, then what was there: it may be the same object.
+        let content = self.share(object.content, cx);
+        let Object { size, etag, checksum, .. } = object;
+        let new = NewObject { content, size, etag, notes, tags, checksum };
+        Ok(self.replace(&bucket, &ObjectKey { bucket: bucket.number, key: to.key }, new, cx))
+    }
+
+    /// Replaces the tags of an object.
+    #[command(7)]
+    fn tag_object(
+        &mut self,
+        cx: &mut Context,
+        /// Where it is.
+        place: ObjectPlace,
+        /// Which version; the present one when not given.
+        version: Option<VersionName>,
+        /// At most 10, each with a name of its own.
+        tags: Vec<TextPair>,
+    ) -> Result<(), ReadObjectError> {
+        let bucket = find_bucket(&place.bucket, cx).ok_or(ReadObjectError::UnknownBucket)?;
+        let key = ObjectKey { bucket: bucket.number, key: place.key };
+        if tags.len() > TAGS_MAX {
+            return Err(ReadObjectError::Tags);
+        }
+        match find_version(&key, version, cx).ok_or(ReadObjectError::Unknown)? {
+            ResolvedVersion::Present(object) => cx.put::<Objects>(&key, &Object { tags, ..object }),
+            ResolvedVersion::Earlier { key, version: Version::Object(object) } => {
+                cx.put::<Versions>(&key, &Version::Object(Object { tags, ..object }));
+            }
+            ResolvedVersion::Earlier { .. } => {
+                return Err(ReadObjectError::IsMarker);
+            }
+        }
+        Ok(())
+    }
+
+    /// Asks for an object.
+    #[query(3)]
+    fn find_object(
+        &self,
+        cx: &Context,
+        /// Where it is.
+        place: ObjectPlace,
+        /// Which version; the present one when not given.
+        version: Option<VersionName>,
+    ) -> Result<FoundObject, ReadObjectError> {
+        let bucket = find_bucket(&place.bucket, cx).ok_or(ReadObjectError::UnknownBucket)?;
+        let key = ObjectKey { bucket: bucket.number, key: place.key };
+        let superseded = || find_superseded(&key, cx).filter(|_| version.is_none());
+        let found = find_version(&key, version, cx).or_else(superseded);
+        let found = found.ok_or(ReadObjectError::Unknown)?;
+        let marker =
+            if version.is_none() { ReadObjectError::Deleted } else { ReadObjectError::IsMarker };
+        let object = found.into_object().ok_or(marker)?;
+        let bytes = match object.content {
+            Content::Inline(id) => cx.get::<Inline>(&id).map(|it| it.0),
+            Content::Blob(_) | Content::Parts(_) => None,
+        };
+        Ok(FoundObject { object, bytes })
+    }
+
+    /// Deletes an object or a version, if it is still the one that was read.
+    #[command(25, frees_space)]
+    fn delete_if_unchanged(
+        &mut self,
+        cx: &mut Context,
+        /// The bucket, at most 63 characters.
+        bucket: String,
+        object: DeletedKey,
+        /// Its [`crate::objects::api::Object::version`] when it was read.
+        read: Id,
+    ) -> Result<DeletedObject, DeleteIfError> {
+        let bucket = find_bucket(&bucket, cx).ok_or(DeleteIfError::UnknownBucket)?;
+        let key = ObjectKey { bucket: bucket.number, key: object.key.clone() };
+        let found = find_version(&key, object.version, cx).and_then(ResolvedVersion::into_object);
+        if found.is_none_or(|it| it.version != read) {
+            return Err(DeleteIfError::Changed);
+        }
+
+        Ok(self.delete(&bucket, object, cx))
+    }
+
+    #[command(26)]
+    fn copy_if(&mut self, copy: CopyIf, cx: &mut Context) -> Result<ObjectPut, CopyObjectError> {
+        let CopyIf { copy, condition } = copy;
+        let bucket = find_bucket(&copy.to.bucket, cx).ok_or(CopyObjectError::UnknownBucket)?;
+        let key = ObjectKey { bucket: bucket.number, key: copy.to.key.clone() };
+        if !condition.holds(cx.get::<Objects>(&key).as_ref()) {
+            return Err(CopyObjectError::Condition);
+        }
+
+        self.handle(copy, cx)
+    }
+
+    #[command(32)]
+    fn supersede_object(
+        &mut self,
+        it: SupersedeObject,
+        cx: &mut Context,
+    ) -> Result<ObjectPut, StoreError> {
+        let SupersedeObject { put, old, last_in, kept_seconds } = it;
+        let bucket = find_bucket(&put.place.bucket, cx).ok_or(StoreError::UnknownBucket)?.number;
+        let old = old.map(|key| ObjectKey { bucket, key });
+        let object = old.as_ref().and_then(|it| cx.get::<Objects>(it));
+        let is_overtaken = last_in.is_some_and(|prefix| {
+            let later = cx.scan::<Objects>(&ObjectKey { bucket, key: put.place.key.clone() }, 1);
+            later.iter().any(|(it, _)| it.bucket == bucket && it.key.starts_with(&prefix))
+        });
+        if is_overtaken || !put.condition.holds(object.as_ref()) {
+            return Err(StoreError::Condition);
+        }
+
+        let stored = self.handle(PutObject { condition: Condition::Absent, ..put }, cx)?;
+        let Some((old, object)) = old.zip(object) else { return Ok(stored) };
+        let waiting = self.open_bucket(BUCKET, cx).expect("it is a service's").number;
+        let key = waiting_key(&old);
+        cx.remove::<Objects>(&old);
+        let objects = vec![DeletedKey { key: key.clone(), version: None }];
+        let delete = DeleteObjects { bucket: BUCKET.to_owned(), objects };
+        // The owner may have used the old key a second time.
+        self.handle(delete.clone(), cx).expect("the bucket was just opened");
+        cx.put::<Objects>(&ObjectKey { bucket: waiting, key }, &object);
+
+        let has_room = self.check_room(object.size * SPARE_OBJECTS, cx).is_ok();
+        let kept = Duration::from_secs(if has_room { kept_seconds.into() } else { 0 });
+        cx.wake_at(cx.now() + kept, &delete);
+        Ok(stored)
+    }
+
+    #[query(4)]
+    fn list_objects(&self, list: ListObjects, cx: &Context) -> Result<ObjectList, BucketError> {
+        let bucket = find_bucket(&list.bucket, cx).ok_or(BucketError::Unknown)?;
+        let empty = ObjectList { objects: Vec::new(), folders: Vec::new(), next: None };
+        let left = list.limit.clamp(1, LISTED_MAX) as usize;
+        let mut page = ObjectPageBuilder { list: empty, left, bytes: 0, last: None };
+        let mut from = Some(first_key(bucket.number, &list.prefix, list.after.as_deref()));
+        // What comes behind a folder is not in it.
+        let listed = list.after.as_deref().filter(|it| it.starts_with(&list.prefix));
+        if let Some(folder) = listed.and_then(|it| folder(it, &list).filter(|found| *found == it)) {
+            from = above(folder).map(|key| ObjectKey { bucket: bucket.number, key });
+        }
+        for _ in 0..SCANS_MAX {
+            let Some(key) = take(&mut from) else { break };
+            from = fill(&mut page, &list, &key, cx);
+            if page.is_full() {
+                break;
+            }
+        }
+        // A page without entries cannot say where it ends. It has looked at whole folders only, so it had some.
+        page.list.next = page.last.filter(|_| from.is_some());
+        Ok(page.list)
+    }
+
+    #[query(16)]
+    fn page_versions(&self, page: PageVersions, cx: &Context) -> Result<VersionList, BucketError> {
+        let bucket = find_bucket(&page.list.bucket, cx).ok_or(BucketError::Unknown)?.number;
+        let limit = page.list.limit.clamp(1, PAGE_MAX) as usize;
+        let from = page.start(bucket, cx);
+        let present = cx.scan::<Objects>(&from.object, limit + 2).into_iter();
+        let present = present.map(|(key, it)| (VersionKey::new(key, it.version), it));
+        let present = present.map(|(key, it)| (key, Version::Object(it), true));
+        let earlier = cx.scan::<Versions>(&from, limit + 1).into_iter();
+        let mut rows: Vec<_> = present.chain(earlier.map(|(key, it)| (key, it, false))).collect();
+        rows.retain(|(key, ..)| {
+            let object = &key.object;
+            *key >= from && object.bucket == bucket && object.key.starts_with(&page.list.prefix)
+        });
+        rows.sort_by(|one, other| one.0.cmp(&other.0));
+        let has_more = rows.len() > limit;
+
+        let mut versions: Vec<ListedVersion> = Vec::new();
+        for (key, version, is_present) in rows.into_iter().take(limit) {
+            let is_latest = match versions.last() {
+                Some(before) => before.object.key != key.object.key,
+                None => is_present || is_latest_marker(&key, cx),
+            };
+            versions.push(listed(key, &version, is_latest));
+        }
+        let next = versions.last().filter(|_| has_more).map(|it| it.object.key.clone());
+        Ok(VersionList { versions, next })
     }
 }
 
@@ -308,159 +566,14 @@ impl Storage {
     }
 }
 
-impl Handle<PutObject> for Storage {
-    fn handle(&mut self, put: PutObject, cx: &mut Cx<'_>) -> Result<ObjectPut, StoreError> {
-        let PutObject { place, body, etag, headers, metadata, tags, checksum, condition } = put;
-        if !is_key(&place.key) {
-            return Err(StoreError::Key);
-        }
-        if !are_notes(&place, &metadata, &tags) {
-            return Err(StoreError::Metadata);
-        }
-        let bucket = self.open_bucket(&place.bucket, cx).ok_or(StoreError::UnknownBucket)?;
-        let kind = BlobKind::of(&place);
-        let key = ObjectKey { bucket: bucket.number, key: place.key };
-        let is_free = matches!(condition, Condition::Any);
-        if !is_free && !condition.holds(cx.get::<Objects>(&key).as_ref()) {
-            return Err(StoreError::Condition);
-        }
-        let size = body.size();
-        let over = |it: OverQuota| StoreError::Quota { quota_mib: it.quota_mib };
-        self.check_room(size, cx).map_err(over)?;
-
-        let content = self.take(body, kind, cx);
-        let notes = ObjectNotes { headers, metadata };
-        let new = NewObject { content, size, etag, notes, tags, checksum };
-        Ok(self.replace(&bucket, &key, new, cx))
-    }
-}
-
-impl Handle<CopyObject> for Storage {
-    fn handle(&mut self, copy: CopyObject, cx: &mut Cx<'_>) -> Result<ObjectPut, CopyObjectError> {
-        let CopyObject { from, version, to, replaced, tags, etag } = copy;
-        if !is_key(&to.key) {
-            return Err(CopyObjectError::Key);
-        }
-        let source = find_bucket(&from.bucket, cx).ok_or(CopyObjectError::UnknownBucket)?;
-        let source = ObjectKey { bucket: source.number, key: from.key };
-        let superseded = || find_superseded(&source, cx).filter(|_| version.is_none());
-        let found = find_version(&source, version, cx)
-            .or_else(superseded)
-            .and_then(ResolvedVersion::into_object);
-        let object = found.ok_or(CopyObjectError::Unknown)?;
-        if etag.is_some_and(|it| it != object.etag) {
-            return Err(CopyObjectError::Changed);
-        }
-        let notes = ObjectNotes { headers: object.headers, metadata: object.metadata };
-        let (notes, tags) = (replaced.unwrap_or(notes), tags.unwrap_or(object.tags));
-        if !are_notes(&to, &notes.metadata, &tags) {
-            return Err(CopyObjectError::Metadata);
-        }
-        let bucket = self.open_bucket(&to.bucket, cx).ok_or(CopyObjectError::UnknownBucket)?;
-        if matches!(object.content, Content::Inline(_)) {
-            let over = |it: OverQuota| CopyObjectError::Quota { quota_mib: it.quota_mib };
-            self.check_room(object.size, cx).map_err(over)?;
-        }
-
-        // First the copy, then what was there: it may be the same object.
-        let content = self.share(object.content, cx);
-        let Object { size, etag, checksum, .. } = object;
-        let new = NewObject { content, size, etag, notes, tags, checksum };
-        Ok(self.replace(&bucket, &ObjectKey { bucket: bucket.number, key: to.key }, new, cx))
-    }
-}
-
-impl Handle<TagObject> for Storage {
-    fn handle(&mut self, tag: TagObject, cx: &mut Cx<'_>) -> Result<(), ReadObjectError> {
-        let TagObject { place, version, tags } = tag;
-        let bucket = find_bucket(&place.bucket, cx).ok_or(ReadObjectError::UnknownBucket)?;
-        let key = ObjectKey { bucket: bucket.number, key: place.key };
-        if tags.len() > TAGS_MAX {
-            return Err(ReadObjectError::Tags);
-        }
-        match find_version(&key, version, cx).ok_or(ReadObjectError::Unknown)? {
-            ResolvedVersion::Present(object) => cx.put::<Objects>(&key, &Object { tags, ..object }),
-            ResolvedVersion::Earlier { key, version: Version::Object(object) } => {
-                cx.put::<Versions>(&key, &Version::Object(Object { tags, ..object }));
-            }
-            ResolvedVersion::Earlier { .. } => {
-                return Err(ReadObjectError::IsMarker);
-            }
-        }
-        Ok(())
-    }
-}
-
-impl Answer<FindObject> for Storage {
-    fn answer(&self, find: FindObject, view: &Cx<'_>) -> Result<FoundObject, ReadObjectError> {
-        let FindObject { place, version } = find;
-        let bucket = find_bucket(&place.bucket, view).ok_or(ReadObjectError::UnknownBucket)?;
-        let key = ObjectKey { bucket: bucket.number, key: place.key };
-        let superseded = || find_superseded(&key, view).filter(|_| version.is_none());
-        let found = find_version(&key, version, view).or_else(superseded);
-        let found = found.ok_or(ReadObjectError::Unknown)?;
-        let marker =
-            if version.is_none() { ReadObjectError::Deleted } else { ReadObjectError::IsMarker };
-        let object = found.into_object().ok_or(marker)?;
-        let bytes = match object.content {
-            Content::Inline(id) => view.get::<Inline>(&id).map(|it| it.0),
-            Content::Blob(_) | Content::Parts(_) => None,
-        };
-        Ok(FoundObject { object, bytes })
-    }
-}
-
 // Storage entity: deletes and copies that depend on the object which they would remove.
-
-/// Deletes an object or a version, if it is still the one that was read.
-#[data]
-pub struct DeleteIfUnchanged {
-    /// The bucket, at most 63 characters.
-    pub bucket: String,
-    /// Which one.
-    pub object: DeletedKey,
-    /// Its [`crate::objects::api::Object::version`] when it was read.
-    pub read: Id,
-}
 
 /// Copies an object, if its destination is as a condition says.
 #[data]
 pub struct CopyIf {
-    /// The copy.
     pub copy: CopyObject,
     /// How the destination has to be before.
     pub condition: Condition,
-}
-
-impl Handle<DeleteIfUnchanged> for Storage {
-    fn handle(
-        &mut self,
-        delete: DeleteIfUnchanged,
-        cx: &mut Cx<'_>,
-    ) -> Result<DeletedObject, DeleteIfError> {
-        let DeleteIfUnchanged { bucket, object, read } = delete;
-        let bucket = find_bucket(&bucket, cx).ok_or(DeleteIfError::UnknownBucket)?;
-        let key = ObjectKey { bucket: bucket.number, key: object.key.clone() };
-        let found = find_version(&key, object.version, cx).and_then(ResolvedVersion::into_object);
-        if found.is_none_or(|it| it.version != read) {
-            return Err(DeleteIfError::Changed);
-        }
-
-        Ok(self.delete(&bucket, object, cx))
-    }
-}
-
-impl Handle<CopyIf> for Storage {
-    fn handle(&mut self, copy: CopyIf, cx: &mut Cx<'_>) -> Result<ObjectPut, CopyObjectError> {
-        let CopyIf { copy, condition } = copy;
-        let bucket = find_bucket(&copy.to.bucket, cx).ok_or(CopyObjectError::UnknownBucket)?;
-        let key = ObjectKey { bucket: bucket.number, key: copy.to.key.clone() };
-        if !condition.holds(cx.get::<Objects>(&key).as_ref()) {
-            return Err(CopyObjectError::Condition);
-        }
-
-        self.handle(copy, cx)
-    }
 }
 
 // Storage entity: replaces an object by one with another key, while the old key stays readable for a time.
@@ -484,38 +597,6 @@ pub struct SupersedeObject {
     pub last_in: Option<String>,
     /// For how long the old one can still be read by its key.
     pub kept_seconds: u32,
-}
-
-impl Handle<SupersedeObject> for Storage {
-    fn handle(&mut self, it: SupersedeObject, cx: &mut Cx<'_>) -> Result<ObjectPut, StoreError> {
-        let SupersedeObject { put, old, last_in, kept_seconds } = it;
-        let bucket = find_bucket(&put.place.bucket, cx).ok_or(StoreError::UnknownBucket)?.number;
-        let old = old.map(|key| ObjectKey { bucket, key });
-        let object = old.as_ref().and_then(|it| cx.get::<Objects>(it));
-        let is_overtaken = last_in.is_some_and(|prefix| {
-            let later = cx.scan::<Objects>(&ObjectKey { bucket, key: put.place.key.clone() }, 1);
-            later.iter().any(|(it, _)| it.bucket == bucket && it.key.starts_with(&prefix))
-        });
-        if is_overtaken || !put.condition.holds(object.as_ref()) {
-            return Err(StoreError::Condition);
-        }
-
-        let stored = self.handle(PutObject { condition: Condition::Absent, ..put }, cx)?;
-        let Some((old, object)) = old.zip(object) else { return Ok(stored) };
-        let waiting = self.open_bucket(BUCKET, cx).expect("it is a service's").number;
-        let key = waiting_key(&old);
-        cx.remove::<Objects>(&old);
-        let objects = vec![DeletedKey { key: key.clone(), version: None }];
-        let delete = DeleteObjects { bucket: BUCKET.to_owned(), objects };
-        // The owner may have used the old key a second time.
-        self.handle(delete.clone(), cx).expect("the bucket was just opened");
-        cx.put::<Objects>(&ObjectKey { bucket: waiting, key }, &object);
-
-        let has_room = self.check_room(object.size * SPARE_OBJECTS, cx).is_ok();
-        let kept = Duration::from_secs(if has_room { kept_seconds.into() } else { 0 });
-        cx.wake_at(cx.now() + kept, &delete);
-        Ok(stored)
-    }
 }
 
 /// Finds an object that was superseded and is still kept.
@@ -595,31 +676,6 @@ impl ObjectPageBuilder {
     }
 }
 
-impl Answer<ListObjects> for Storage {
-    fn answer(&self, list: ListObjects, view: &Cx<'_>) -> Result<ObjectList, BucketError> {
-        let bucket = find_bucket(&list.bucket, view).ok_or(BucketError::Unknown)?;
-        let empty = ObjectList { objects: Vec::new(), folders: Vec::new(), next: None };
-        let left = list.limit.clamp(1, LISTED_MAX) as usize;
-        let mut page = ObjectPageBuilder { list: empty, left, bytes: 0, last: None };
-        let mut from = Some(first_key(bucket.number, &list.prefix, list.after.as_deref()));
-        // What comes behind a folder is not in it.
-        let listed = list.after.as_deref().filter(|it| it.starts_with(&list.prefix));
-        if let Some(folder) = listed.and_then(|it| folder(it, &list).filter(|found| *found == it)) {
-            from = above(folder).map(|key| ObjectKey { bucket: bucket.number, key });
-        }
-        for _ in 0..SCANS_MAX {
-            let Some(key) = take(&mut from) else { break };
-            from = fill(&mut page, &list, &key, view);
-            if page.is_full() {
-                break;
-            }
-        }
-        // A page without entries cannot say where it ends. It has looked at whole folders only, so it had some.
-        page.list.next = page.last.filter(|_| from.is_some());
-        Ok(page.list)
-    }
-}
-
 /// Reads some rows, and yields where to go on.
 fn fill(
     page: &mut ObjectPageBuilder,
@@ -676,36 +732,6 @@ pub struct PageVersions {
     pub list: ListVersions,
     /// Lists the versions of the key [`ListVersions::after`] too, those before this one.
     pub after_version: Option<VersionName>,
-}
-
-impl Answer<PageVersions> for Storage {
-    fn answer(&self, page: PageVersions, view: &Cx<'_>) -> Result<VersionList, BucketError> {
-        let bucket = find_bucket(&page.list.bucket, view).ok_or(BucketError::Unknown)?.number;
-        let limit = page.list.limit.clamp(1, PAGE_MAX) as usize;
-        let from = page.start(bucket, view);
-        let present = view.scan::<Objects>(&from.object, limit + 2).into_iter();
-        let present = present.map(|(key, it)| (VersionKey::new(key, it.version), it));
-        let present = present.map(|(key, it)| (key, Version::Object(it), true));
-        let earlier = view.scan::<Versions>(&from, limit + 1).into_iter();
-        let mut rows: Vec<_> = present.chain(earlier.map(|(key, it)| (key, it, false))).collect();
-        rows.retain(|(key, ..)| {
-            let object = &key.object;
-            *key >= from && object.bucket == bucket && object.key.starts_with(&page.list.prefix)
-        });
-        rows.sort_by(|one, other| one.0.cmp(&other.0));
-        let has_more = rows.len() > limit;
-
-        let mut versions: Vec<ListedVersion> = Vec::new();
-        for (key, version, is_present) in rows.into_iter().take(limit) {
-            let is_latest = match versions.last() {
-                Some(before) => before.object.key != key.object.key,
-                None => is_present || is_latest_marker(&key, view),
-            };
-            versions.push(listed(key, &version, is_latest));
-        }
-        let next = versions.last().filter(|_| has_more).map(|it| it.object.key.clone());
-        Ok(VersionList { versions, next })
-    }
 }
 
 impl PageVersions {

@@ -10,12 +10,14 @@ use workload::{
     Call, Done, Fate, Odds, PendingOperations, Rng, Under, View, Workload, Wrong, holds,
 };
 
-use crate::objects::api::{
-    AppendPart, AreKnown, BeginUpload, Blob, BlobForm, BlobId, Condition, Content, ContentHash,
-    CopyObject, DeleteObjects, DeletedKey, Discard, FindObject, FindUpload, KnownBlob, ListGarbage,
-    ListParts, NewBody, ObjectHeaders, ObjectPlace, Part, PutObject, StorageId, StoredBlob,
-    TakeOver, UploadId, UploadView,
+use crate::objects::object::{
+    Blob, BlobForm, Condition, Content, ContentHash, DeletedKey, NewBody, ObjectHeaders,
+    ObjectPlace, PutObject, StoredBlob,
 };
+use crate::objects::storage::{AreKnown, Discard, KnownBlob, ListGarbage};
+use crate::objects::types::{BeginUpload, BlobId, Part, StorageId, UploadId, UploadView};
+use crate::objects::uploads::{AppendPart, FindUpload, ListParts, TakeOver};
+use crate::objects::versions::{CopyObject, DeleteObjects, FindObject};
 
 /// Whose storage it is.
 const OWNER: StorageId = StorageId(UserId(Id(14_000_000)));

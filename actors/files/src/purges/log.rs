@@ -1,11 +1,10 @@
 //! Purge log entity: the latest purges, as a stream that every node follows.
 
-use entity::registry::Items;
-use entity::{Answer, Context, Entity, Handle, Never, Offset, Stream, data};
+use entity::builtin::prelude::*;
 
-use crate::purges::api::{
-    LISTED_MAX, ListPurges, OrderPurge, PURGES_MAX, Purge, PurgeError, PurgeList, PurgeLogs,
-    TARGET_BYTES_MAX, Target,
+use crate::purges::types::{
+    LISTED_MAX, OrderPurge, PURGES_MAX, Purge, PurgeError, PurgeList, PurgeLogId, TARGET_BYTES_MAX,
+    Target,
 };
 
 /// The latest purges; all of it is in a stream.
@@ -13,33 +12,25 @@ use crate::purges::api::{
 #[derive(Default)]
 pub struct PurgeLog {}
 
-impl Entity for PurgeLog {
-    type Kind = PurgeLogs;
-    type Tables = (Items<Purges>,);
+streams! {
+    /// The purges in the order in which they were ordered.
+    1: pub Purges "purges": [Purge; PURGES_MAX];
 }
 
-/// The purges in the order in which they were ordered.
-pub enum Purges {}
-
-impl Stream for Purges {
-    const NAME: &'static str = "purges";
-    const TAG: u8 = 1;
-    const ITEMS_MAX: u64 = PURGES_MAX;
-    type Item = Purge;
-}
-
-impl Handle<OrderPurge> for PurgeLog {
-    fn handle(&mut self, order: OrderPurge, cx: &mut Context<'_, Self>) -> Result<(), PurgeError> {
+#[actor("purges.log", key = PurgeLogId, streams(Purges))]
+impl PurgeLog {
+    #[command(1, frees_space)]
+    fn order_purge(&mut self, order: OrderPurge, cx: &mut Context) -> Result<(), PurgeError> {
         let target = order.target()?;
         cx.append::<Purges>(&Purge { created_at: cx.now(), target });
         Ok(())
     }
-}
 
-impl Answer<ListPurges> for PurgeLog {
-    fn answer(&self, _: ListPurges, view: &Context<'_, Self>) -> Result<PurgeList, Never> {
-        let purges = view.read_back::<Purges>(Offset(u64::MAX), LISTED_MAX);
-        Ok(PurgeList { items: purges.into_iter().map(|(_, purge)| purge).collect() })
+    /// Asks for the latest purges.
+    #[query(1)]
+    fn list_purges(&self, cx: &Context) -> PurgeList {
+        let purges = cx.read_back::<Purges>(Offset(u64::MAX), LISTED_MAX);
+        PurgeList { items: purges.into_iter().map(|(_, purge)| purge).collect() }
     }
 }
 

@@ -1,10 +1,31 @@
 //! Purges: operators drop responses from the edge caches of all nodes.
 
-pub mod api;
 mod log;
-mod service;
+mod types;
 #[cfg(feature = "simulated")]
 pub mod workload;
 
-pub use log::{PurgeLog, Purges};
-pub use service::service;
+use entity::builtin::prelude::*;
+
+use crate::media::api::{FileDeleted, cache_tag};
+use crate::purges::log::{ListPurges, PurgeLog};
+use crate::purges::types::{OrderPurge, PurgeLogId};
+
+pub use log::Purges;
+
+/// What other services and plugins may use.
+pub mod api {
+    pub use super::log::*;
+    pub use super::types::*;
+}
+
+/// Entity and routes of purges.
+pub fn service() -> Service {
+    let cache = Permission::of("cache").sampled().naming(&["url", "tag", "all"]);
+    let (path, log) = ("/v2/operator/purges", Of::Only("0"));
+    Service::new("purges")
+        .entity::<PurgeLog>()
+        .on(|it: &FileDeleted| vec![(PurgeLogId::ONLY, OrderPurge::tag(cache_tag(it.file)))])
+        .route(Route::command::<OrderPurge>(Method::Post, path, log).scope(cache))
+        .route(Route::query::<ListPurges>(path, log).scope(cache))
+}

@@ -1,17 +1,64 @@
 //! Videos: renditions that players can switch between, made of an uploaded file by many nodes.
 
-pub mod api;
 pub mod plan;
-mod service;
+mod types;
 mod video;
 pub mod watcher;
 #[cfg(feature = "simulated")]
 pub mod workload;
 
-pub use api::VideoProgress;
-pub use service::service;
-pub use video::{
-    Attempts, BegunTask, Changes, Details, Plans, Rendering, Results, Retention, Tasks, Video,
-    Viewers, Waiting,
+use base::accounts::api::AccountClosed;
+use entity::builtin::prelude::*;
+
+use crate::media::api::{FileDeleted, VideoUploaded};
+use crate::videos::types::{
+    ForgetPositions, RetryVideo, VideoEnded, VideoId, VideoPlayable, VideoViewed, WatcherId,
 };
-pub use watcher::{ByTime, NotedPosition, Positions, Watcher};
+use crate::videos::video::{
+    CancelVideo, CountView, DeleteVideo, ListTasks, ReportMinutes, StartVideo,
+};
+use crate::videos::watcher::{NotePosition, Watcher};
+
+pub use api::VideoProgress;
+pub use video::{Attempts, Changes, Results, Tasks, Video, Viewers, Waiting};
+
+/// What other services and plugins may use.
+pub mod api {
+    pub use super::plan::*;
+    pub use super::types::*;
+    pub use super::video::*;
+    pub use super::watcher::*;
+}
+
+/// Entities, events, subscriptions, routes, setting of videos.
+///
+/// Operators may do what owners may, so the entity checks who retries, cancels and lists tasks, and not the route.
+/// Moderation registers the route of `WatchVideo`, together with the access rule.
+pub fn service() -> Service {
+    let jobs = Permission::of("jobs");
+    let video = Of::Path("video");
+    let position = "/v2/videos/{video}/position";
+    Service::new("videos")
+        .entity::<Video>()
+        .entity::<Watcher>()
+        .publishes::<VideoPlayable>()
+        .publishes::<VideoEnded>()
+        .publishes::<VideoViewed>()
+        .on(|it: &VideoUploaded| vec![(VideoId(it.file), StartVideo { owner: it.owner })])
+        .on(|it: &FileDeleted| vec![(VideoId(it.file), DeleteVideo {})])
+        .on(|it: &AccountClosed| vec![(WatcherId(it.user), ForgetPositions { is_last: false })])
+        .route(Route::query::<ListTasks>("/v2/videos/{video}/tasks", video).anyone().scope(jobs))
+        .route(Route::command::<CountView>(Method::Post, "/v2/videos/{video}/views", video))
+        .route(Route::command::<NotePosition>(Method::Put, position, Of::Caller))
+        .route(
+            Route::command::<RetryVideo>(Method::Post, "/v2/videos/{video}/retry", video)
+                .anyone()
+                .scope(jobs),
+        )
+        .route(
+            Route::command::<CancelVideo>(Method::Post, "/v2/videos/{video}/cancel", video)
+                .anyone()
+                .scope(jobs),
+        )
+        .setting::<ReportMinutes>()
+}

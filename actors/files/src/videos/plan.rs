@@ -5,7 +5,7 @@ use std::ops::Range;
 
 use entity::{Id, Key, data};
 
-use crate::videos::api::{DURATION_SECONDS_MAX, TRACKS_MAX, VideoId};
+use crate::videos::types::{DURATION_SECONDS_MAX, TRACKS_MAX, VideoId};
 
 /// Length of a segment, in seconds: players switch between renditions as often.
 pub const SEGMENT_SECONDS: u32 = 4;

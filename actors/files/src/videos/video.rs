@@ -6,24 +6,18 @@ use std::time::Duration;
 use base::accounts::api::UserId;
 use base::closing::PAUSE;
 use base::jobs::api::{JobId, NewJob, Priority};
+use entity::builtin::prelude::*;
 use entity::limits::SCAN_ROWS_MAX;
-use entity::registry::{Items, Rows};
-use entity::{
-    Answer, Caller, Context, Entity, Handle, Id, Never, Setting, Stream, Table, Time, data,
-};
 
 use crate::media::api::cache_tag;
 use crate::purges::api::{OrderPurge, PurgeLogId};
-use crate::videos::api::{
-    CancelVideo, ChangeVideoError, CheckProgress, CountView, DeleteVideo, ListTasks, LocatePart,
-    LocatedPart, Made, MarkView, NoteTask, Outcome, PROGRESS_MAX, Part, Plan, PlannedTask,
-    REASON_BYTES_MAX, ReadPlan, ReadTracks, ReadVideo, Rendition, RetainVideo, RetryVideo,
-    SegmentedTrack, SoundTrack, StartVideo, TASKS_AT_ONCE, TRACKS_MAX, TaskId, TaskList, TaskNoted,
-    TaskState, TaskView, TrackList, UnknownVideoError, VideoEnded, VideoId, VideoJob,
-    VideoPlayable, VideoProgress, VideoState, VideoTrack, VideoView, VideoViewed, Videos, Work,
-    queue,
+use crate::videos::plan::{CHUNKS_MAX, Made, Outcome, Plan, Rendition, SegmentedTrack, TaskId};
+use crate::videos::types::{
+    ChangeVideoError, LocatedPart, PROGRESS_MAX, Part, PlannedTask, REASON_BYTES_MAX, RetryVideo,
+    SoundTrack, TASKS_AT_ONCE, TRACKS_MAX, TaskList, TaskNoted, TaskState, TaskView, TrackList,
+    UnknownVideoError, VideoEnded, VideoId, VideoJob, VideoPlayable, VideoProgress, VideoState,
+    VideoTrack, VideoView, VideoViewed, Work, queue,
 };
-use crate::videos::plan::CHUNKS_MAX;
 
 /// A video; nothing for a file that is none, or was deleted.
 #[data]
@@ -59,89 +53,27 @@ pub struct Details {
     pub(super) views: u64,
 }
 
-impl Entity for Video {
-    type Kind = Videos;
-    type Tables = (
-        Rows<Plans>,
-        Rows<Waiting>,
-        Rows<Tasks>,
-        Rows<Results>,
-        Rows<Viewers>,
-        Items<Changes>,
-        Rows<Attempts>,
-        Rows<Retention>,
-    );
+tables! {
+    /// The plan, once the file was looked at.
+    1: pub Plans "plan": () => Plan;
+    /// Tasks that are to be enqueued, the next one first.
+    2: pub Waiting "waiting": TaskId => ();
+    /// Tasks that were enqueued, and what became of them.
+    3: pub Tasks "tasks": TaskId => BegunTask;
+    /// Outputs of the tasks.
+    4: pub Results "results": TaskId => Made;
+    /// The latest attempt at each task that has counted. It stays when the task is made anew: its worker deletes the objects of
+    /// earlier attempts, so none of those may count later.
+    7: pub Attempts "attempts": TaskId => Id;
+    /// One row while the video is the evidence of a report.
+    8: pub Retention "retention": () => ();
+    /// Today's viewers of the video, and some of earlier days, keyed by the day since 1970.
+    5: pub Viewers "viewers": (u32, UserId) => ();
 }
 
-/// The plan, once the file was looked at.
-pub enum Plans {}
-
-impl Table for Plans {
-    const NAME: &'static str = "plan";
-    const TAG: u8 = 1;
-    type Key = ();
-    type Row = Plan;
-}
-
-/// Tasks that are to be enqueued, the next one first.
-pub enum Waiting {}
-
-impl Table for Waiting {
-    const NAME: &'static str = "waiting";
-    const TAG: u8 = 2;
-    type Key = TaskId;
-    type Row = ();
-}
-
-/// Tasks that were enqueued, and what became of them.
-pub enum Tasks {}
-
-impl Table for Tasks {
-    const NAME: &'static str = "tasks";
-    const TAG: u8 = 3;
-    type Key = TaskId;
-    type Row = BegunTask;
-}
-
-/// Outputs of the tasks.
-pub enum Results {}
-
-impl Table for Results {
-    const NAME: &'static str = "results";
-    const TAG: u8 = 4;
-    type Key = TaskId;
-    type Row = Made;
-}
-
-/// How far the video was lately.
-pub enum Changes {}
-
-impl Stream for Changes {
-    const NAME: &'static str = "changes";
-    const TAG: u8 = 6;
-    const ITEMS_MAX: u64 = PROGRESS_MAX;
-    type Item = VideoProgress;
-}
-
-/// The latest attempt at each task that has counted. It stays when the task is made anew: its worker deletes the objects of
-/// earlier attempts, so none of those may count later.
-pub enum Attempts {}
-
-impl Table for Attempts {
-    const NAME: &'static str = "attempts";
-    const TAG: u8 = 7;
-    type Key = TaskId;
-    type Row = Id;
-}
-
-/// One row while the video is the evidence of a report.
-pub enum Retention {}
-
-impl Table for Retention {
-    const NAME: &'static str = "retention";
-    const TAG: u8 = 8;
-    type Key = ();
-    type Row = ();
+streams! {
+    /// How far the video was lately.
+    6: pub Changes "changes": [VideoProgress; PROGRESS_MAX];
 }
 
 /// A task that was enqueued.
@@ -156,23 +88,45 @@ pub struct BegunTask {
 
 pub(super) type Cx<'a> = Context<'a, Video>;
 
-impl Handle<StartVideo> for Video {
-    fn handle(&mut self, start: StartVideo, cx: &mut Cx<'_>) -> Result<(), Never> {
+#[actor(
+    "videos.video", key = VideoId, tables(Plans, Waiting, Tasks, Results, Viewers, Attempts,
+    Retention), streams(Changes)
+)]
+impl Video {
+    /// Makes an uploaded file a video: its tasks begin. A repeat changes nothing.
+    #[command(1)]
+    #[derive(Copy)]
+    fn start_video(
+        &mut self,
+        cx: &mut Context,
+        /// Whose file it is.
+        owner: UserId,
+    ) {
         if self.details.is_some() {
-            return Ok(());
+            return;
         }
-        let mut video = Details::new(start.owner, cx.now());
+        let mut video = Details::new(owner, cx.now());
         cx.put::<Waiting>(&TaskId::Probe, &());
         video.go_on(cx);
         self.details = Some(Box::new(video));
-        Ok(())
     }
-}
 
-impl Handle<NoteTask> for Video {
-    fn handle(&mut self, note: NoteTask, cx: &mut Cx<'_>) -> Result<TaskNoted, Never> {
-        let NoteTask { task, node, outcome, attempt } = note;
-        let Some(video) = &mut self.details else { return Ok(TaskNoted::Obsolete) };
+    /// Reports what became of a task. Only the first report of a task that is under way counts. What is made of a task that
+    /// still waits for its turn counts too.
+    #[command(2)]
+    fn note_task(
+        &mut self,
+        cx: &mut Context,
+        task: TaskId,
+        /// Number of the node that has run it, for people.
+        node: u32,
+        /// What became of it.
+        outcome: Outcome,
+        /// Names the object that it has stored, if any: see [`TaskId::object_key`]. Later attempts have larger ids.
+        #[serde(default)]
+        attempt: Option<Id>,
+    ) -> TaskNoted {
+        let Some(video) = &mut self.details else { return TaskNoted::Obsolete };
         let counted = cx.get::<Attempts>(&task);
         let begun = cx.get::<Tasks>(&task).map(|it| it.state);
         match begun {
@@ -182,12 +136,12 @@ impl Handle<NoteTask> for Video {
             Some(TaskState::Done | TaskState::Failed)
                 if attempt.is_none() || attempt == counted =>
             {
-                return Ok(TaskNoted::Taken);
+                return TaskNoted::Taken;
             }
-            Some(_) | None => return Ok(TaskNoted::Obsolete),
+            Some(_) | None => return TaskNoted::Obsolete,
         }
         if !video.fits(task, &outcome, cx) {
-            return Ok(TaskNoted::OtherEncoder);
+            return TaskNoted::OtherEncoder;
         }
 
         if begun.is_some() {
@@ -208,7 +162,247 @@ impl Handle<NoteTask> for Video {
         }
 
         video.go_on(cx);
-        Ok(TaskNoted::Taken)
+        TaskNoted::Taken
+    }
+
+    #[command(3)]
+    fn retry_video(
+        &mut self,
+        retry: RetryVideo,
+        cx: &mut Context,
+    ) -> Result<VideoView, ChangeVideoError> {
+        let video = self.own(cx.caller())?;
+        if let Some(rendition) = retry.rendition {
+            if usize::from(rendition) >= video.renditions.len() {
+                return Err(ChangeVideoError::Rendition);
+            }
+            check_unlocked(cx)?;
+            video.make_anew(rendition, cx);
+        }
+        // Parts keep their addresses, and playlists of a ready video are cached for ever, also those that lack a track.
+        if retry.rendition.is_some() || (video.state == VideoState::Ready && video.reason.is_some())
+        {
+            cx.send(&PurgeLogId::ONLY, &OrderPurge::tag(cache_tag(cx.key().0)));
+        }
+        video.retry(retry.rendition, cx);
+        Ok(video.view(cx))
+    }
+
+    /// Stops making anything more of a video. What can be watched already stays.
+    #[command(4, frees_space)]
+    #[derive(Copy)]
+    fn cancel_video(&mut self, cx: &mut Context) -> Result<VideoView, ChangeVideoError> {
+        let video = self.own(cx.caller())?;
+        if video.is_under_way() {
+            if !video.is_playable() {
+                check_unlocked(cx)?;
+            }
+            video.stop(cx);
+            video.end(VideoState::Cancelled, cx);
+        }
+        Ok(video.view(cx))
+    }
+
+    /// Makes a reported video playable and keeps it so, whatever its owner does, or ends that. A repeat changes nothing.
+    #[command(8)]
+    fn retain_video(
+        &mut self,
+        cx: &mut Context,
+        /// Whether it is retained from now on.
+        is_retained: bool,
+    ) {
+        if !is_retained {
+            cx.remove::<Retention>(&());
+        } else if cx.get::<Retention>(&()).is_none() {
+            cx.put::<Retention>(&(), &());
+            // The owner may have cancelled it before this arrived.
+            if let Some(video) = self.details.as_deref_mut().filter(|it| !it.is_playable()) {
+                video.retry(None, cx);
+            }
+        }
+    }
+
+    /// Asks for a video.
+    #[query(1)]
+    #[derive(Copy)]
+    fn read_video(&self, cx: &Context) -> Result<VideoView, UnknownVideoError> {
+        Ok(self.known()?.view(cx))
+    }
+
+    /// Asks for the plan of a video, to run a task of it.
+    #[query(2)]
+    #[derive(Copy)]
+    fn read_plan(&self, cx: &Context, task: TaskId) -> Result<PlannedTask, UnknownVideoError> {
+        self.known()?;
+        let begun = cx.get::<Tasks>(&task);
+        let is_wanted = begun.is_some_and(|it| it.state == TaskState::Enqueued);
+        Ok(PlannedTask { is_wanted, plan: cx.get::<Plans>(&()) })
+    }
+
+    /// Asks for all tasks of a video.
+    #[query(3)]
+    #[derive(Copy)]
+    fn list_tasks(&self, cx: &Context) -> Result<TaskList, UnknownVideoError> {
+        let video = self.known()?;
+        if !video.is_of(cx.caller()) {
+            return Err(UnknownVideoError::Unknown);
+        }
+        let begun = BTreeMap::from_iter(cx.scan_all::<Tasks>(SCAN_ROWS_MAX));
+        let waiting = BTreeMap::from_iter(cx.scan_all::<Waiting>(SCAN_ROWS_MAX));
+        let planned = cx.get::<Plans>(&()).map_or(Vec::new(), |it| it.tasks());
+        let tasks = [TaskId::Probe].into_iter().chain(planned).map(|task| match begun.get(&task) {
+            Some(begun) => TaskView { task, state: begun.state, node: begun.node },
+            None if waiting.contains_key(&task) => {
+                TaskView { task, state: TaskState::Waiting, node: None }
+            }
+            // Given up with its rendition, or with the video.
+            None => TaskView { task, state: TaskState::Failed, node: None },
+        });
+        Ok(TaskList { tasks: tasks.collect() })
+    }
+
+    /// Asks for everything that manifests need.
+    #[query(4)]
+    #[derive(Copy)]
+    fn read_tracks(&self, cx: &Context) -> Result<TrackList, UnknownVideoError> {
+        let video = self.known()?;
+        let plan = cx.get::<Plans>(&()).ok_or(UnknownVideoError::Unknown)?;
+        let duration_ms = plan.source.duration_ms;
+        let (mut renditions, mut sounds, mut captions) = (Vec::new(), Vec::new(), Vec::new());
+        if video.is_playable() {
+            let whole = video.whole(&plan).filter_map(|(number, rendition)| {
+                let track = joined(number, cx)?;
+                Some(VideoTrack { number, rendition, rate: plan.source.rate, track })
+            });
+            renditions = whole.collect();
+            for (number, source) in (0..).zip(&plan.source.sounds) {
+                if let Some(Made::Track(track)) = cx.get::<Results>(&TaskId::Sound(number)) {
+                    sounds.push(SoundTrack { number, source: source.clone(), track });
+                }
+            }
+            for (number, source) in (0..).zip(&plan.source.captions) {
+                if cx.get::<Results>(&TaskId::Captions(number)).is_some() {
+                    captions.push((number, source.clone()));
+                }
+            }
+        }
+        Ok(TrackList { duration_ms, renditions, sounds, captions })
+    }
+
+    /// Asks where the bytes of a part are.
+    #[query(5)]
+    #[derive(Copy)]
+    fn locate_part(&self, cx: &Context, part: Part) -> Result<LocatedPart, UnknownVideoError> {
+        let owner = self.known()?.owner;
+        let (task, segment) = match part {
+            Part::VideoHeader(rendition) => (TaskId::Encode(rendition, 0), None),
+            Part::VideoSegment(rendition, number) => {
+                let plan = cx.get::<Plans>(&()).ok_or(UnknownVideoError::Unknown)?;
+                let (chunk, segment) = chunk_of(&plan, number);
+                (TaskId::Encode(rendition, chunk), Some(segment))
+            }
+            Part::SoundHeader(track) => (TaskId::Sound(track), None),
+            Part::SoundSegment(track, number) => (TaskId::Sound(track), Some(number)),
+            Part::Captions(track) => (TaskId::Captions(track), None),
+            Part::Poster | Part::Previews => (TaskId::Pictures, None),
+        };
+        let made = cx.get::<Results>(&task).ok_or(UnknownVideoError::Unknown)?;
+        let (from, bytes) = match (made, segment) {
+            (Made::Track(track), None) => (0, track.header_bytes),
+            (Made::Track(track), Some(number)) => {
+                track.locate(number).ok_or(UnknownVideoError::Unknown)?
+            }
+            (Made::Pictures { poster_bytes, previews }, _) if part == Part::Previews => {
+                (poster_bytes.into(), previews.bytes)
+            }
+            (Made::Pictures { poster_bytes: bytes, .. } | Made::Captions { bytes }, _) => {
+                (0, bytes)
+            }
+        };
+        let attempt = cx.get::<Attempts>(&task);
+        Ok(LocatedPart { owner, task, attempt, from, bytes: bytes.into() })
+    }
+
+    /// Deletes a video with all that was made of it. Files that are no videos have none.
+    #[command(5, frees_space)]
+    #[derive(Copy)]
+    fn delete_video(&mut self, cx: &mut Context) {
+        if let Some(video) = self.details.take() {
+            let job = VideoJob { owner: video.owner, video: cx.key(), work: Work::Delete };
+            NewJob::new(JobId(cx.id()), &job).enqueue(cx, &queue());
+            // The purge for the deleted file may have come before this: caches may have asked for parts since.
+            cx.send(&PurgeLogId::ONLY, &OrderPurge::tag(cache_tag(cx.key().0)));
+        } else if *cx.caller() != Caller::Itself {
+            return;
+        }
+        let removed = [
+            remove_page::<Plans>(cx),
+            remove_page::<Waiting>(cx),
+            remove_page::<Tasks>(cx),
+            remove_page::<Results>(cx),
+            remove_page::<Attempts>(cx),
+            remove_page::<Viewers>(cx),
+            cx.forget::<Changes>(PAGE),
+        ];
+        if removed.contains(&PAGE) {
+            cx.wake_at(cx.now() + PAUSE, &DeleteVideo {});
+        }
+    }
+
+    /// Gives a video up whose tasks do not get on. It tells itself so.
+    #[command(7)]
+    #[derive(Copy)]
+    fn check_progress(&mut self, cx: &mut Context) {
+        let Some(video) = &mut self.details else { return };
+        video.is_guarded = false;
+        if !video.is_under_way() {
+            return;
+        }
+        if cx.now() < video.reported_at + stall_timeout(cx) {
+            video.guard(cx);
+            return;
+        }
+        video.stop(cx);
+        video.reason = Some(STALLED.to_owned());
+        video.end(VideoState::Failed, cx);
+    }
+
+    /// Counts the caller as a viewer: once a day.
+    #[command(6)]
+    #[derive(Copy)]
+    fn count_view(&mut self, cx: &mut Context) {
+        let Caller::Account(viewer) = *cx.caller() else { return };
+        let Some(video) = self.details.as_mut().filter(|it| it.is_playable()) else {
+            return;
+        };
+        let (today, viewer) = (day(cx.now()), UserId(viewer));
+        if cx.get::<Viewers>(&(today, viewer)).is_some() {
+            return;
+        }
+
+        for (key, ()) in cx.scan_all::<Viewers>(FORGOTTEN) {
+            if key.0 < today {
+                cx.remove::<Viewers>(&key);
+            }
+        }
+        cx.put::<Viewers>(&(today, viewer), &());
+        video.views += 1;
+
+        cx.publish(&VideoViewed { owner: video.owner, video: cx.key(), viewer });
+    }
+
+    /// Leaves one view out of the count, because its viewer is suspended, or counts it again.
+    #[command(20)]
+    #[data(release = 5)]
+    fn mark_view(
+        &mut self,
+        _: &mut Context,
+        /// Whether it is left out from now on.
+        is_suspended: bool,
+    ) {
+        if let Some(video) = &mut self.details {
+            video.views = video.views.saturating_add_signed(if is_suspended { -1 } else { 1 });
+        }
     }
 }
 
@@ -374,59 +568,6 @@ fn job_id(video: VideoId, round: u16, task: TaskId) -> JobId {
 
 // Video entity: owners and operators make what is missing again, or stop it.
 
-impl Handle<RetryVideo> for Video {
-    fn handle(
-        &mut self,
-        retry: RetryVideo,
-        cx: &mut Cx<'_>,
-    ) -> Result<VideoView, ChangeVideoError> {
-        let video = self.own(cx.caller())?;
-        if let Some(rendition) = retry.rendition {
-            if usize::from(rendition) >= video.renditions.len() {
-                return Err(ChangeVideoError::Rendition);
-            }
-            check_unlocked(cx)?;
-            video.make_anew(rendition, cx);
-        }
-        // Parts keep their addresses, and playlists of a ready video are cached for ever, also those that lack a track.
-        if retry.rendition.is_some() || (video.state == VideoState::Ready && video.reason.is_some())
-        {
-            cx.send(&PurgeLogId::ONLY, &OrderPurge::tag(cache_tag(cx.key().0)));
-        }
-        video.retry(retry.rendition, cx);
-        Ok(video.view(cx))
-    }
-}
-
-impl Handle<CancelVideo> for Video {
-    fn handle(&mut self, _: CancelVideo, cx: &mut Cx<'_>) -> Result<VideoView, ChangeVideoError> {
-        let video = self.own(cx.caller())?;
-        if video.is_under_way() {
-            if !video.is_playable() {
-                check_unlocked(cx)?;
-            }
-            video.stop(cx);
-            video.end(VideoState::Cancelled, cx);
-        }
-        Ok(video.view(cx))
-    }
-}
-
-impl Handle<RetainVideo> for Video {
-    fn handle(&mut self, retain: RetainVideo, cx: &mut Cx<'_>) -> Result<(), Never> {
-        if !retain.is_retained {
-            cx.remove::<Retention>(&());
-        } else if cx.get::<Retention>(&()).is_none() {
-            cx.put::<Retention>(&(), &());
-            // The owner may have cancelled it before this arrived.
-            if let Some(video) = self.details.as_deref_mut().filter(|it| !it.is_playable()) {
-                video.retry(None, cx);
-            }
-        }
-        Ok(())
-    }
-}
-
 /// Refuses the owner of a retained video.
 fn check_unlocked(cx: &Cx<'_>) -> Result<(), ChangeVideoError> {
     let is_locked = *cx.caller() != Caller::Operator && cx.get::<Retention>(&()).is_some();
@@ -497,102 +638,6 @@ impl Details {
 }
 
 // Video entity: queries, for people, for workers, and for the gateway.
-
-impl Answer<ReadVideo> for Video {
-    fn answer(&self, _: ReadVideo, cx: &Cx<'_>) -> Result<VideoView, UnknownVideoError> {
-        Ok(self.known()?.view(cx))
-    }
-}
-
-impl Answer<ReadPlan> for Video {
-    fn answer(&self, asked: ReadPlan, cx: &Cx<'_>) -> Result<PlannedTask, UnknownVideoError> {
-        self.known()?;
-        let begun = cx.get::<Tasks>(&asked.task);
-        let is_wanted = begun.is_some_and(|it| it.state == TaskState::Enqueued);
-        Ok(PlannedTask { is_wanted, plan: cx.get::<Plans>(&()) })
-    }
-}
-
-impl Answer<ListTasks> for Video {
-    fn answer(&self, _: ListTasks, cx: &Cx<'_>) -> Result<TaskList, UnknownVideoError> {
-        let video = self.known()?;
-        if !video.is_of(cx.caller()) {
-            return Err(UnknownVideoError::Unknown);
-        }
-        let begun = BTreeMap::from_iter(cx.scan_all::<Tasks>(SCAN_ROWS_MAX));
-        let waiting = BTreeMap::from_iter(cx.scan_all::<Waiting>(SCAN_ROWS_MAX));
-        let planned = cx.get::<Plans>(&()).map_or(Vec::new(), |it| it.tasks());
-        let tasks = [TaskId::Probe].into_iter().chain(planned).map(|task| match begun.get(&task) {
-            Some(begun) => TaskView { task, state: begun.state, node: begun.node },
-            None if waiting.contains_key(&task) => {
-                TaskView { task, state: TaskState::Waiting, node: None }
-            }
-            // Given up with its rendition, or with the video.
-            None => TaskView { task, state: TaskState::Failed, node: None },
-        });
-        Ok(TaskList { tasks: tasks.collect() })
-    }
-}
-
-impl Answer<ReadTracks> for Video {
-    fn answer(&self, _: ReadTracks, cx: &Cx<'_>) -> Result<TrackList, UnknownVideoError> {
-        let video = self.known()?;
-        let plan = cx.get::<Plans>(&()).ok_or(UnknownVideoError::Unknown)?;
-        let duration_ms = plan.source.duration_ms;
-        let (mut renditions, mut sounds, mut captions) = (Vec::new(), Vec::new(), Vec::new());
-        if video.is_playable() {
-            let whole = video.whole(&plan).filter_map(|(number, rendition)| {
-                let track = joined(number, cx)?;
-                Some(VideoTrack { number, rendition, rate: plan.source.rate, track })
-            });
-            renditions = whole.collect();
-            for (number, source) in (0..).zip(&plan.source.sounds) {
-                if let Some(Made::Track(track)) = cx.get::<Results>(&TaskId::Sound(number)) {
-                    sounds.push(SoundTrack { number, source: source.clone(), track });
-                }
-            }
-            for (number, source) in (0..).zip(&plan.source.captions) {
-                if cx.get::<Results>(&TaskId::Captions(number)).is_some() {
-                    captions.push((number, source.clone()));
-                }
-            }
-        }
-        Ok(TrackList { duration_ms, renditions, sounds, captions })
-    }
-}
-
-impl Answer<LocatePart> for Video {
-    fn answer(&self, asked: LocatePart, cx: &Cx<'_>) -> Result<LocatedPart, UnknownVideoError> {
-        let owner = self.known()?.owner;
-        let (task, segment) = match asked.part {
-            Part::VideoHeader(rendition) => (TaskId::Encode(rendition, 0), None),
-            Part::VideoSegment(rendition, number) => {
-                let plan = cx.get::<Plans>(&()).ok_or(UnknownVideoError::Unknown)?;
-                let (chunk, segment) = chunk_of(&plan, number);
-                (TaskId::Encode(rendition, chunk), Some(segment))
-            }
-            Part::SoundHeader(track) => (TaskId::Sound(track), None),
-            Part::SoundSegment(track, number) => (TaskId::Sound(track), Some(number)),
-            Part::Captions(track) => (TaskId::Captions(track), None),
-            Part::Poster | Part::Previews => (TaskId::Pictures, None),
-        };
-        let made = cx.get::<Results>(&task).ok_or(UnknownVideoError::Unknown)?;
-        let (from, bytes) = match (made, segment) {
-            (Made::Track(track), None) => (0, track.header_bytes),
-            (Made::Track(track), Some(number)) => {
-                track.locate(number).ok_or(UnknownVideoError::Unknown)?
-            }
-            (Made::Pictures { poster_bytes, previews }, _) if asked.part == Part::Previews => {
-                (poster_bytes.into(), previews.bytes)
-            }
-            (Made::Pictures { poster_bytes: bytes, .. } | Made::Captions { bytes }, _) => {
-                (0, bytes)
-            }
-        };
-        let attempt = cx.get::<Attempts>(&task);
-        Ok(LocatedPart { owner, task, attempt, from, bytes: bytes.into() })
-    }
-}
 
 /// The chunk that has a segment, and the segment's number there. All chunks but the last have the same number of segments;
 /// a file that ends before its stated length has no more behind its end.
@@ -665,32 +710,6 @@ impl Details {
 
 /// Most rows of each table removed by one command.
 const PAGE: usize = 500;
-
-impl Handle<DeleteVideo> for Video {
-    fn handle(&mut self, _: DeleteVideo, cx: &mut Cx<'_>) -> Result<(), Never> {
-        if let Some(video) = self.details.take() {
-            let job = VideoJob { owner: video.owner, video: cx.key(), work: Work::Delete };
-            NewJob::new(JobId(cx.id()), &job).enqueue(cx, &queue());
-            // The purge for the deleted file may have come before this: caches may have asked for parts since.
-            cx.send(&PurgeLogId::ONLY, &OrderPurge::tag(cache_tag(cx.key().0)));
-        } else if *cx.caller() != Caller::Itself {
-            return Ok(());
-        }
-        let removed = [
-            remove_page::<Plans>(cx),
-            remove_page::<Waiting>(cx),
-            remove_page::<Tasks>(cx),
-            remove_page::<Results>(cx),
-            remove_page::<Attempts>(cx),
-            remove_page::<Viewers>(cx),
-            cx.forget::<Changes>(PAGE),
-        ];
-        if removed.contains(&PAGE) {
-            cx.wake_at(cx.now() + PAUSE, &DeleteVideo {});
-        }
-        Ok(())
-    }
-}
 
 /// Removes rows of a table, at most [`PAGE`], and yields how many there were.
 fn remove_page<T: Table>(cx: &mut Cx<'_>) -> usize {
@@ -800,24 +819,6 @@ impl Setting for ReportMinutes {
 /// Why a video is given up.
 const STALLED: &str = "No node has finished a task of the video for hours; try again.";
 
-impl Handle<CheckProgress> for Video {
-    fn handle(&mut self, _: CheckProgress, cx: &mut Cx<'_>) -> Result<(), Never> {
-        let Some(video) = &mut self.details else { return Ok(()) };
-        video.is_guarded = false;
-        if !video.is_under_way() {
-            return Ok(());
-        }
-        if cx.now() < video.reported_at + stall_timeout(cx) {
-            video.guard(cx);
-            return Ok(());
-        }
-        video.stop(cx);
-        video.reason = Some(STALLED.to_owned());
-        video.end(VideoState::Failed, cx);
-        Ok(())
-    }
-}
-
 impl Details {
     /// Sets a wake-up that checks for stalled tasks, unless one is pending.
     fn guard(&mut self, cx: &mut Cx<'_>) {
@@ -836,49 +837,6 @@ fn stall_timeout(cx: &Cx<'_>) -> Duration {
 
 /// Viewers of earlier days that each view removes. More than one, so that they become fewer.
 const FORGOTTEN: usize = 2;
-
-/// Today's viewers of the video, and some of earlier days, keyed by the day since 1970.
-pub enum Viewers {}
-
-impl Table for Viewers {
-    const NAME: &'static str = "viewers";
-    const TAG: u8 = 5;
-    type Key = (u32, UserId);
-    type Row = ();
-}
-
-impl Handle<CountView> for Video {
-    fn handle(&mut self, _: CountView, cx: &mut Cx<'_>) -> Result<(), Never> {
-        let Caller::Account(viewer) = *cx.caller() else { return Ok(()) };
-        let Some(video) = self.details.as_mut().filter(|it| it.is_playable()) else {
-            return Ok(());
-        };
-        let (today, viewer) = (day(cx.now()), UserId(viewer));
-        if cx.get::<Viewers>(&(today, viewer)).is_some() {
-            return Ok(());
-        }
-
-        for (key, ()) in cx.scan_all::<Viewers>(FORGOTTEN) {
-            if key.0 < today {
-                cx.remove::<Viewers>(&key);
-            }
-        }
-        cx.put::<Viewers>(&(today, viewer), &());
-        video.views += 1;
-
-        cx.publish(&VideoViewed { owner: video.owner, video: cx.key(), viewer });
-        Ok(())
-    }
-}
-
-impl Handle<MarkView> for Video {
-    fn handle(&mut self, mark: MarkView, _: &mut Cx<'_>) -> Result<(), Never> {
-        if let Some(video) = &mut self.details {
-            video.views = video.views.saturating_add_signed(if mark.is_suspended { -1 } else { 1 });
-        }
-        Ok(())
-    }
-}
 
 /// The day of a time, counted from 1970, in UTC.
 fn day(now: Time) -> u32 {

@@ -4,13 +4,13 @@ use std::time::Duration;
 
 use base::accounts::api::UserId;
 use base::closing::go_on;
-use entity::registry::Rows;
-use entity::{Answer, Caller, Context, Entity, Handle, Never, Operating, Stop, Table, Time, data};
+use entity::builtin::prelude::*;
 
 use crate::media::api::{FileAudience, ViewerKey};
-use crate::videos::api::{
-    ADDRESS_SECONDS, ForgetPositions, NotePosition, POSITIONS_MAX, Previews, ReadPosition,
-    Rendition, Source, VideoId, VideoState, VideoView, WatchPosition, WatcherId, Watchers,
+use crate::videos::plan::{Previews, Rendition, Source};
+use crate::videos::types::{
+    ADDRESS_SECONDS, ForgetPositions, POSITIONS_MAX, VideoId, VideoState, VideoView, WatchPosition,
+    WatcherId,
 };
 
 /// Most positions forgotten by one command.
@@ -24,29 +24,11 @@ pub struct Watcher {
     positions: u32,
 }
 
-impl Entity for Watcher {
-    type Kind = Watchers;
-    type Tables = (Rows<Positions>, Rows<ByTime>);
-}
-
-/// The user's playback position in each video.
-pub enum Positions {}
-
-impl Table for Positions {
-    const NAME: &'static str = "positions";
-    const TAG: u8 = 1;
-    type Key = VideoId;
-    type Row = NotedPosition;
-}
-
-/// Watched videos, in the order in which they were watched last.
-pub enum ByTime {}
-
-impl Table for ByTime {
-    const NAME: &'static str = "by_time";
-    const TAG: u8 = 2;
-    type Key = (Time, VideoId);
-    type Row = ();
+tables! {
+    /// The user's playback position in each video.
+    1: pub Positions "positions": VideoId => NotedPosition;
+    /// Watched videos, in the order in which they were watched last.
+    2: pub ByTime "by_time": (Time, VideoId) => ();
 }
 
 /// A position in a video.
@@ -59,14 +41,24 @@ pub struct NotedPosition {
 
 type Cx<'a> = Context<'a, Watcher>;
 
-impl Handle<NotePosition> for Watcher {
-    fn handle(&mut self, note: NotePosition, cx: &mut Cx<'_>) -> Result<(), Never> {
-        let NotePosition { video, position_ms } = note;
+#[actor("videos.watcher", key = WatcherId, tables(Positions, ByTime))]
+impl Watcher {
+    /// Notes where a user is in a video. The latest counts.
+    #[command(1)]
+    #[derive(Copy)]
+    fn note_position(
+        &mut self,
+        cx: &mut Context,
+        /// In which video.
+        video: VideoId,
+        /// Where, in milliseconds from its beginning. At 0 the video is forgotten: it was watched to its end.
+        position_ms: u64,
+    ) {
         if let Some(before) = cx.get::<Positions>(&video) {
             self.forget(video, before.noted_at, cx);
         }
         if position_ms == 0 {
-            return Ok(());
+            return;
         }
         if self.positions as usize >= POSITIONS_MAX {
             for ((noted_at, oldest), ()) in cx.scan_all::<ByTime>(1) {
@@ -78,25 +70,23 @@ impl Handle<NotePosition> for Watcher {
         cx.put::<Positions>(&video, &NotedPosition { position_ms, noted_at });
         cx.put::<ByTime>(&(noted_at, video), &());
         self.positions += 1;
-        Ok(())
     }
-}
 
-impl Handle<ForgetPositions> for Watcher {
-    fn handle(&mut self, forget: ForgetPositions, cx: &mut Cx<'_>) -> Result<(), Never> {
+    #[command(2, frees_space)]
+    fn forget_positions(&mut self, forget: ForgetPositions, cx: &mut Context) {
         let positions = cx.scan_all::<ByTime>(PAGE);
         for ((noted_at, video), ()) in &positions {
             self.forget(*video, *noted_at, cx);
         }
         go_on(!positions.is_empty(), forget.is_last, |is_last| ForgetPositions { is_last }, cx);
-        Ok(())
     }
-}
 
-impl Answer<ReadPosition> for Watcher {
-    fn answer(&self, asked: ReadPosition, cx: &Cx<'_>) -> Result<WatchPosition, Never> {
-        let position_ms = cx.get::<Positions>(&asked.video).map_or(0, |it| it.position_ms);
-        Ok(WatchPosition { position_ms })
+    /// Asks where the user has stopped.
+    #[query(1)]
+    #[derive(Copy)]
+    fn read_position(&self, cx: &Context, video: VideoId) -> WatchPosition {
+        let position_ms = cx.get::<Positions>(&video).map_or(0, |it| it.position_ms);
+        WatchPosition { position_ms }
     }
 }
 
@@ -156,27 +146,28 @@ pub struct WatchedVideo {
 
 impl WatchedVideo {
     /// Adds position and address to a video that the caller may fetch.
-    pub fn for_caller(
+    pub async fn for_caller(
         view: VideoView,
         audience: FileAudience,
-        cx: &mut Operating<'_>,
-    ) -> Result<Self, Stop> {
+        cx: &RequestContext,
+    ) -> Result<Self, Problem> {
         let video = view.video;
         let position_ms = match *cx.caller() {
             Caller::Account(account) => {
-                cx.ask(&WatcherId(UserId(account)), &ReadPosition { video })??.position_ms
+                cx.ask(&WatcherId(UserId(account)), &ReadPosition { video }).await?.position_ms
             }
             Caller::Anyone | Caller::Operator | Caller::Entity(_) | Caller::Itself => 0,
         };
         let mut watched = Self::of(view, position_ms);
         if watched.is_playable {
             let subject = key_subject(video);
-            let (address, until) = if let Some(key) = ViewerKey::sign(&subject, audience, cx)? {
-                (format!("{subject}{key}/"), key.until)
-            } else {
-                let until = address_until(cx.request()?.time());
-                (address(video, until, &cx.sign(&signed_text(video, until))?), until)
-            };
+            let (address, until) =
+                if let Some(key) = ViewerKey::sign(&subject, audience, cx).await? {
+                    (format!("{subject}{key}/"), key.until)
+                } else {
+                    let until = address_until(cx.request().await?.time());
+                    (address(video, until, &cx.sign(&signed_text(video, until)).await?), until)
+                };
             watched.address = Some(address);
             watched.until = Some(Time::default() + Duration::from_secs(until));
         }

@@ -1,17 +1,15 @@
 //! Link entity: target, expiry, and counts of visits.
 
 use base::accounts::api::UserId;
-use entity::registry::Rows;
-use entity::{Answer, Caller, Context, Entity, Handle, Id, Never, Table, Time, data};
+use entity::builtin::prelude::*;
 
-use crate::links::api::{
-    Abandon, Change, Claim, ClaimError, CountVisits, DayVisits, DeleteLink, Expire, Forget,
-    LinkError, LinkOwnerId, LinkView, LinkVisited, Links, Note, REFERRERS_MAX, REFERRERS_TOLD_MAX,
-    ReadLink, ReadStatistics, ReferrerVisits, Resolve, Resolved, Statistics, StatisticsError,
-    Terms, VISITS_DAYS_MAX, Visit, VisitError,
-};
 use crate::links::code::LinkCode;
 use crate::links::redirect::path;
+use crate::links::types::{
+    ClaimError, CountVisits, DayVisits, Forget, LinkError, LinkOwnerId, LinkView, LinkVisited,
+    Note, REFERRERS_MAX, REFERRERS_TOLD_MAX, ReadStatistics, ReferrerVisits, Resolve, Resolved,
+    Statistics, StatisticsError, Terms, VISITS_DAYS_MAX, Visit, VisitError,
+};
 use crate::links::visit::Tally;
 
 /// A link.
@@ -41,11 +39,6 @@ pub struct Details {
     bots: u64,
     /// Rows of [`Referrers`].
     hosts: u32,
-}
-
-impl Entity for Link {
-    type Kind = Links;
-    type Tables = (Rows<Days>, Rows<Referrers>);
 }
 
 impl Details {
@@ -104,9 +97,18 @@ fn wake(terms: &Terms, cx: &mut Context<'_, Link>) {
     }
 }
 
-impl Handle<Claim> for Link {
-    fn handle(&mut self, claim: Claim, cx: &mut Context<'_, Self>) -> Result<LinkView, ClaimError> {
-        let Claim { owner, terms } = claim;
+#[actor("links.link", key = LinkCode, tables(Days, Referrers))]
+impl Link {
+    /// Claims a code for a link. A claimed code stays taken for good: no link inherits the visitors of another.
+    #[command(1)]
+    fn claim(
+        &mut self,
+        cx: &mut Context,
+        /// Whose link it is.
+        owner: UserId,
+        /// How it redirects.
+        terms: Terms,
+    ) -> Result<LinkView, ClaimError> {
         if *self != Self::Free {
             return Err(ClaimError::Taken);
         }
@@ -125,20 +127,21 @@ impl Handle<Claim> for Link {
         *self = Self::Claimed(details);
         Ok(view)
     }
-}
 
-impl Handle<Change> for Link {
-    fn handle(
+    /// Replaces the terms of a link.
+    #[command(2)]
+    fn change(
         &mut self,
-        change: Change,
-        cx: &mut Context<'_, Self>,
+        cx: &mut Context,
+        /// The new ones.
+        terms: Terms,
     ) -> Result<LinkView, LinkError> {
         let mut details = self.own(cx.caller()).ok_or(LinkError::Unknown)?.clone();
-        if change.terms.expires_at.is_some_and(|it| it <= cx.now()) {
+        if terms.expires_at.is_some_and(|it| it <= cx.now()) {
             return Err(LinkError::Past);
         }
 
-        let (code, before) = (cx.key(), std::mem::replace(&mut details.terms, change.terms));
+        let (code, before) = (cx.key(), std::mem::replace(&mut details.terms, terms));
         details.is_over = false;
 
         wake(&details.terms, cx);
@@ -152,18 +155,18 @@ impl Handle<Change> for Link {
         *self = Self::Claimed(details);
         Ok(view)
     }
-}
 
-impl Handle<DeleteLink> for Link {
-    fn handle(&mut self, _: DeleteLink, cx: &mut Context<'_, Self>) -> Result<(), LinkError> {
+    /// Deletes a link with its statistics. Its code stays taken.
+    #[command(3, frees_space)]
+    fn delete_link(&mut self, cx: &mut Context) -> Result<(), LinkError> {
         self.own(cx.caller()).ok_or(LinkError::Unknown)?;
         self.handle(Abandon {}, cx).map_err(|never| match never {})
     }
-}
 
-impl Handle<Abandon> for Link {
-    fn handle(&mut self, _: Abandon, cx: &mut Context<'_, Self>) -> Result<(), Never> {
-        let Self::Claimed(details) = self else { return Ok(()) };
+    /// Deletes the link as [`DeleteLink`] does, because the account of its owner was deleted.
+    #[command(7, frees_space)]
+    fn abandon(&mut self, cx: &mut Context) {
+        let Self::Claimed(details) = self else { return };
         let (owner, link) = (LinkOwnerId(details.owner), details.link);
         let forget = Forget { link, target: details.terms.target.clone(), is_deleted: true };
 
@@ -171,41 +174,35 @@ impl Handle<Abandon> for Link {
         remove(cx);
 
         cx.send(&owner, &forget);
-        Ok(())
     }
-}
 
-impl Handle<Visit> for Link {
-    fn handle(&mut self, visit: Visit, cx: &mut Context<'_, Self>) -> Result<(), VisitError> {
+    #[command(4)]
+    fn visit(&mut self, visit: Visit, cx: &mut Context) -> Result<(), VisitError> {
         let mut details = self.open(cx.now())?.clone();
         details.count(&Tally::of(&visit.visitor), cx);
         *self = Self::Claimed(details);
         Ok(())
     }
-}
 
-impl Handle<CountVisits> for Link {
-    fn handle(&mut self, count: CountVisits, cx: &mut Context<'_, Self>) -> Result<(), Never> {
+    #[command(5)]
+    fn count_visits(&mut self, count: CountVisits, cx: &mut Context) {
         // A link that was deleted meanwhile has no statistics any more.
         if let Self::Claimed(details) = self {
             details.count(&count.tally, cx);
         }
-        Ok(())
     }
-}
 
-impl Handle<Expire> for Link {
-    fn handle(&mut self, _: Expire, cx: &mut Context<'_, Self>) -> Result<(), Never> {
+    /// Wake-up of a link: expires it if its time has come.
+    #[command(6)]
+    fn expire(&mut self, cx: &mut Context) {
         // The end may have been moved: wake-ups are never cancelled.
         if let Self::Claimed(details) = self {
             details.is_over = details.terms.expires_at.is_some_and(|it| it <= cx.now());
         }
-        Ok(())
     }
-}
 
-impl Answer<Resolve> for Link {
-    fn answer(&self, _: Resolve, cx: &Context<'_, Self>) -> Result<Resolved, VisitError> {
+    #[query(1)]
+    fn resolve(&self, _: Resolve, cx: &Context) -> Result<Resolved, VisitError> {
         let details = self.open(cx.now())?;
         let Terms { target, status, visits_max, .. } = details.terms.clone();
         Ok(Resolved {
@@ -215,19 +212,18 @@ impl Answer<Resolve> for Link {
             is_limited: visits_max.is_some(),
         })
     }
-}
 
-impl Answer<ReadLink> for Link {
-    fn answer(&self, _: ReadLink, cx: &Context<'_, Self>) -> Result<LinkView, LinkError> {
+    /// Asks for a link of one's own.
+    #[query(2)]
+    fn read_link(&self, cx: &Context) -> Result<LinkView, LinkError> {
         Ok(self.own(cx.caller()).ok_or(LinkError::Unknown)?.view(cx.key()))
     }
-}
 
-impl Answer<ReadStatistics> for Link {
-    fn answer(
+    #[query(3)]
+    fn read_statistics(
         &self,
         asked: ReadStatistics,
-        cx: &Context<'_, Self>,
+        cx: &Context,
     ) -> Result<Statistics, StatisticsError> {
         let details = self.own(cx.caller()).ok_or(StatisticsError::Unknown)?;
         let (days, referrers) = (days(asked.days, cx)?, referrers(cx));
@@ -246,14 +242,11 @@ const DAYS_REMOVED_MAX: usize = 8;
 /// Microseconds of a day.
 const DAY_MICROS: u64 = 24 * 60 * 60 * 1_000_000;
 
-/// Visits by day, counted from 1970-01-01.
-pub enum Days {}
-
-impl Table for Days {
-    const NAME: &'static str = "days";
-    const TAG: u8 = 1;
-    type Key = u32;
-    type Row = DayRow;
+tables! {
+    /// Visits by day, counted from 1970-01-01.
+    1: pub Days "days": u32 => DayRow;
+    /// Visits by host. Those of hosts for which there was no room are under the empty name.
+    2: pub Referrers "referrers": String => u64;
 }
 
 /// Visits of a day.
@@ -265,16 +258,6 @@ pub struct DayRow {
     computers: u64,
     others: u64,
     bots: u64,
-}
-
-/// Visits by host. Those of hosts for which there was no room are under the empty name.
-pub enum Referrers {}
-
-impl Table for Referrers {
-    const NAME: &'static str = "referrers";
-    const TAG: u8 = 2;
-    type Key = String;
-    type Row = u64;
 }
 
 fn day_of(time: Time) -> u32 {

@@ -3,18 +3,57 @@
 //! A link is an entity under its code, so a code is claimed before it can be used, and never twice. Nodes redirect
 //! from their memory, and count visits there; a second of visits reaches the link as one command.
 
-pub mod api;
 pub mod code;
 mod link;
 pub mod owner;
 pub mod redirect;
-mod service;
 pub mod shorten;
 pub mod target;
+mod types;
 pub mod visit;
 #[cfg(feature = "simulated")]
 pub mod workload;
 
-pub use link::{DayRow, Days, Details, Link, Referrers};
-pub use owner::{Codes, OwnedLink, Owner, Targets};
-pub use service::service;
+use base::accounts::api::AccountClosed;
+use entity::builtin::prelude::*;
+
+use crate::links::link::{DeleteLink, ReadLink};
+use crate::links::owner::{ChangeLink, MyLinks, Owner};
+use crate::links::redirect::{DrawLink, FollowLink, PATH};
+use crate::links::shorten::{Shorten, ShortenMany};
+use crate::links::types::{AbandonAll, LinkOwnerId, LinkVisited, ReadStatistics};
+
+pub use link::Link;
+
+/// What other services and plugins may use.
+pub mod api {
+    pub use super::link::*;
+    pub use super::owner::*;
+    pub use super::target::*;
+    pub use super::types::*;
+}
+
+/// Entities, subscriptions, routes of links.
+pub fn service() -> Service {
+    let (one, code) = ("/v2/me/links/{code}", Of::Path("code"));
+    let follow = Route::redirect::<FollowLink>(PATH).anyone();
+    Service::new("links")
+        .needs("accounts")
+        .entity::<Link>()
+        .entity::<Owner>()
+        .publishes::<LinkVisited>()
+        .on(|it: &AccountClosed| vec![(LinkOwnerId(it.user), AbandonAll { is_last: false })])
+        .route(follow.header("user-agent", "agent").header("referer", "referrer"))
+        .route(Route::operation::<Shorten>(Method::Post, "/v2/me/links").creates())
+        .route(Route::operation::<ShortenMany>(Method::Post, "/v2/me/links/batch").creates())
+        .route(Route::operation::<MyLinks>(Method::Get, "/v2/me/links"))
+        .route(Route::query::<ReadLink>(one, code))
+        .route(Route::operation::<ChangeLink>(Method::Put, one))
+        .route(Route::command::<DeleteLink>(Method::Delete, one, code))
+        .route(
+            Route::content::<DrawLink>("/v2/links/{code}/qr", "image/svg+xml")
+                .anyone()
+                .header("host", "host"),
+        )
+        .route(Route::query::<ReadStatistics>("/v2/me/links/{code}/visits", code))
+}

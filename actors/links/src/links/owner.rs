@@ -3,20 +3,17 @@
 use base::accounts::api::UserId;
 use base::closing::go_on;
 use base::page::{PageLimit, page};
+use entity::builtin::prelude::*;
 use entity::digest::sha256;
-use entity::registry::Rows;
 use entity::reply::RedirectStatus;
-use entity::{
-    Answer, Context, Entity, Handle, Id, Never, Operating, Operation, ProblemClass, Refusal, Stop,
-    Table, Time, data,
-};
 
-use crate::links::api::{
-    Abandon, AbandonAll, Change, FindTarget, Forget, FoundLink, LinkError, LinkList, LinkOwnerId,
-    LinkOwners, LinkView, ListLinks, Note, ReadLink, TargetError, Terms, TermsError,
-};
 use crate::links::code::LinkCode;
+use crate::links::link::{Abandon, Change, ReadLink};
 use crate::links::target::Target;
+use crate::links::types::{
+    AbandonAll, Forget, FoundLink, LinkError, LinkList, LinkOwnerId, LinkView, Note, TargetError,
+    Terms, TermsError,
+};
 
 /// Most links deleted by one command.
 const PAGE: usize = 100;
@@ -26,29 +23,11 @@ const PAGE: usize = 100;
 #[derive(Default)]
 pub struct Owner {}
 
-impl Entity for Owner {
-    type Kind = LinkOwners;
-    type Tables = (Rows<Codes>, Rows<Targets>);
-}
-
-/// Links by the order in which they were made.
-pub enum Codes {}
-
-impl Table for Codes {
-    const NAME: &'static str = "codes";
-    const TAG: u8 = 1;
-    type Key = Id;
-    type Row = LinkCode;
-}
-
-/// The latest link to each address, by a digest of the address.
-pub enum Targets {}
-
-impl Table for Targets {
-    const NAME: &'static str = "targets";
-    const TAG: u8 = 2;
-    type Key = u128;
-    type Row = OwnedLink;
+tables! {
+    /// Links by the order in which they were made.
+    1: pub Codes "codes": Id => LinkCode;
+    /// The latest link to each address, by a digest of the address.
+    2: pub Targets "targets": u128 => OwnedLink;
 }
 
 /// One of the user's links.
@@ -63,17 +42,17 @@ fn digest(target: &Target) -> u128 {
     u128::from_be_bytes(*digest.first_chunk().expect("a digest has 32 bytes"))
 }
 
-impl Handle<Note> for Owner {
-    fn handle(&mut self, note: Note, cx: &mut Context<'_, Self>) -> Result<(), Never> {
+#[actor("links.owner", key = LinkOwnerId, tables(Codes, Targets))]
+impl Owner {
+    #[command(1)]
+    fn note(&mut self, note: Note, cx: &mut Context) {
         let Note { link, code, target } = note;
         cx.put::<Codes>(&link, &code);
         cx.put::<Targets>(&digest(&target), &OwnedLink { link, code });
-        Ok(())
     }
-}
 
-impl Handle<Forget> for Owner {
-    fn handle(&mut self, forget: Forget, cx: &mut Context<'_, Self>) -> Result<(), Never> {
+    #[command(2, frees_space)]
+    fn forget(&mut self, forget: Forget, cx: &mut Context) {
         let Forget { link, target, is_deleted } = forget;
         let target = digest(&target);
         // A later link may lead there, too.
@@ -83,12 +62,10 @@ impl Handle<Forget> for Owner {
         if is_deleted {
             cx.remove::<Codes>(&link);
         }
-        Ok(())
     }
-}
 
-impl Handle<AbandonAll> for Owner {
-    fn handle(&mut self, all: AbandonAll, cx: &mut Context<'_, Self>) -> Result<(), Never> {
+    #[command(3, frees_space)]
+    fn abandon_all(&mut self, all: AbandonAll, cx: &mut Context) {
         let links = cx.scan_all::<Codes>(PAGE);
         for (link, code) in &links {
             cx.remove::<Codes>(link);
@@ -97,38 +74,38 @@ impl Handle<AbandonAll> for Owner {
         }
 
         go_on(!links.is_empty(), all.is_last, |is_last| AbandonAll { is_last }, cx);
-        Ok(())
     }
-}
 
-impl Answer<ListLinks> for Owner {
-    fn answer(&self, asked: ListLinks, cx: &Context<'_, Self>) -> Result<LinkList, Never> {
-        let items_max = asked.limit.items();
-        let rows = cx.scan_back::<Codes>(&asked.cursor.unwrap_or(Id::MAX), items_max + 1);
+    /// Asks for the links of a user, the latest first.
+    #[query(1)]
+    fn list_links(
+        &self,
+        cx: &Context,
+        /// Begins behind this one, with the latest when not given.
+        cursor: Option<Id>,
+        /// Most links wanted.
+        limit: PageLimit,
+    ) -> LinkList {
+        let items_max = limit.items();
+        let rows = cx.scan_back::<Codes>(&cursor.unwrap_or(Id::MAX), items_max + 1);
         let (rows, next) = page(rows, items_max);
-        Ok(LinkList { codes: rows.into_iter().map(|(_, code)| code).collect(), next })
+        LinkList { codes: rows.into_iter().map(|(_, code)| code).collect(), next }
     }
-}
 
-impl Answer<FindTarget> for Owner {
-    fn answer(&self, asked: FindTarget, cx: &Context<'_, Self>) -> Result<FoundLink, Never> {
-        let found = cx.get::<Targets>(&digest(&asked.target));
-        Ok(FoundLink { code: found.map(|it| it.code) })
+    /// Asks for a link that leads to an address.
+    #[query(2)]
+    fn find_target(
+        &self,
+        cx: &Context,
+        /// Which address.
+        target: Target,
+    ) -> FoundLink {
+        let found = cx.get::<Targets>(&digest(&target));
+        FoundLink { code: found.map(|it| it.code) }
     }
 }
 
 // List operation: the links of the calling user.
-
-/// Asks for one's own links, the latest first.
-#[data]
-pub struct MyLinks {
-    /// The `next` of the page before; the first page when not given.
-    #[serde(default)]
-    pub cursor: Option<Id>,
-    /// Most links wanted: 1 to 100, 20 when not given.
-    #[serde(default)]
-    pub limit: PageLimit,
-}
 
 /// Links of a user.
 #[data]
@@ -139,50 +116,43 @@ pub struct LinkPage {
     pub next: Option<Id>,
 }
 
+/// Asks for one's own links, the latest first.
+#[operation]
+async fn my_links(
+    cx: &RequestContext,
+    /// The `next` of the page before; the first page when not given.
+    #[serde(default)]
+    cursor: Option<Id>,
+    /// Most links wanted: 1 to 100, 20 when not given.
+    #[serde(default)]
+    limit: PageLimit,
+) -> Result<LinkPage, Problem> {
+    let owner = LinkOwnerId(UserId(cx.account()?));
+    let asked = ListLinks { cursor, limit };
+    let list = cx.ask(&owner, &asked).await?;
+    let links = cx.ask_many(list.codes.into_iter().map(|code| (code, ReadLink {}))).await?;
+    // One that was deleted a moment ago is not there any more.
+    Ok(LinkPage { items: links.into_iter().flatten().collect(), next: list.next })
+}
+
 /// Replaces where a link leads, and on what terms. Nodes redirect accordingly within a second.
-#[data]
-pub struct ChangeLink {
+#[operation(errors(TargetError, TermsError, LinkError))]
+async fn change_link(
+    cx: &RequestContext,
     /// Its code.
-    pub code: LinkCode,
+    code: LinkCode,
     /// Where it leads from now on: at most 2,048 characters.
-    pub url: String,
+    url: String,
     /// HTTP status of the redirect, 302 when not given.
     #[serde(default)]
-    pub status: RedirectStatus,
+    status: RedirectStatus,
     /// When it ceases to redirect.
     #[serde(default)]
-    pub expires_at: Option<Time>,
+    expires_at: Option<Time>,
     /// After how many visits it does, those so far included.
     #[serde(default)]
-    pub visits_max: Option<u32>,
-}
-
-impl Operation for MyLinks {
-    type Reply = LinkPage;
-
-    fn problems() -> Vec<ProblemClass> {
-        Vec::new()
-    }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<LinkPage, Stop> {
-        let owner = LinkOwnerId(UserId(cx.account()?));
-        let asked = ListLinks { cursor: self.cursor, limit: self.limit };
-        let list = cx.ask(&owner, &asked)??;
-        let links = cx.ask_many(list.codes.into_iter().map(|code| (code, ReadLink {})))?;
-        // One that was deleted a moment ago is not there any more.
-        Ok(LinkPage { items: links.into_iter().flatten().collect(), next: list.next })
-    }
-}
-
-impl Operation for ChangeLink {
-    type Reply = LinkView;
-
-    fn problems() -> Vec<ProblemClass> {
-        [TargetError::PROBLEMS, TermsError::PROBLEMS, LinkError::PROBLEMS].concat()
-    }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<LinkView, Stop> {
-        let terms = Terms::read(&self.url, self.status, self.expires_at, self.visits_max)?;
-        Ok(cx.call(&self.code, &Change { terms })??)
-    }
+    visits_max: Option<u32>,
+) -> Result<LinkView, Problem> {
+    let terms = Terms::read(&url, status, expires_at, visits_max)?;
+    cx.call(&code, &Change { terms }).await
 }

@@ -1,16 +1,17 @@
 //! Shorten operations: create one link, or many at once.
 
 use base::accounts::api::UserId;
+use entity::builtin::prelude::*;
 use entity::digest::sha256;
 use entity::reply::RedirectStatus;
-use entity::{Operating, Operation, ProblemClass, Refusal, Stop, Time, data};
 
-use crate::links::api::{
-    Claim, ClaimError, FindTarget, LINKS_AT_ONCE_MAX, LinkOwnerId, LinkView, ManyError, ReadLink,
-    TargetError, Terms, TermsError,
-};
 use crate::links::code::LinkCode;
+use crate::links::link::{Claim, ReadLink};
+use crate::links::owner::FindTarget;
 use crate::links::target::Target;
+use crate::links::types::{
+    ClaimError, LINKS_AT_ONCE_MAX, LinkOwnerId, LinkView, ManyError, TargetError, Terms, TermsError,
+};
 
 /// How often another code is drawn when one is taken.
 const DRAWS_MAX: u32 = 4;
@@ -35,13 +36,6 @@ pub struct Shorten {
     /// Whether one's latest link to the same address will do, if there is one.
     #[serde(default)]
     pub reuse: bool,
-}
-
-/// Makes up to 50 short links. One that is refused keeps none of the others back.
-#[data]
-pub struct ShortenMany {
-    /// What to shorten, at most [`LINKS_AT_ONCE_MAX`].
-    pub links: Vec<Shorten>,
 }
 
 /// What became of each link.
@@ -81,7 +75,7 @@ impl Terms {
         status: RedirectStatus,
         expires_at: Option<Time>,
         visits_max: Option<u32>,
-    ) -> Result<Self, Stop> {
+    ) -> Result<Self, Problem> {
         let target = Target::read(url)?;
         if visits_max == Some(0) {
             return Err(TermsError::NoVisits.into());
@@ -98,72 +92,61 @@ fn problems() -> Vec<ProblemClass> {
 }
 
 impl Shorten {
-    fn make(
+    async fn make(
         &self,
         owner: UserId,
         draws: &mut CodeGenerator,
-        cx: &mut Operating<'_>,
-    ) -> Result<LinkView, Stop> {
+        cx: &RequestContext,
+    ) -> Result<LinkView, Problem> {
         let Self { url, code, status, expires_at, visits_max, reuse } = self;
         let terms = Terms::read(url, *status, *expires_at, *visits_max)?;
         if *reuse && code.is_none() {
             let found =
-                cx.ask(&LinkOwnerId(owner), &FindTarget { target: terms.target.clone() })??;
+                cx.ask(&LinkOwnerId(owner), &FindTarget { target: terms.target.clone() }).await?;
             // It may have been deleted a moment ago.
             if let Some(code) = found.code
-                && let Ok(link) = cx.ask(&code, &ReadLink {})?
+                && let Ok(link) = cx.try_ask(&code, &ReadLink {}).await?
             {
                 return Ok(link);
             }
         }
         let claim = Claim { owner, terms };
         if let Some(code) = code {
-            return Ok(cx.call(code, &claim)??);
+            return cx.call(code, &claim).await;
         }
         for _ in 1..DRAWS_MAX {
-            match cx.call(&draws.next(), &claim)? {
+            match cx.try_call(&draws.next(), &claim).await? {
                 Err(ClaimError::Taken) => {}
                 claimed => return Ok(claimed?),
             }
         }
-        Ok(cx.call(&draws.next(), &claim)??)
+        cx.call(&draws.next(), &claim).await
     }
 }
 
-impl Operation for Shorten {
-    type Reply = LinkView;
-
-    fn problems() -> Vec<ProblemClass> {
-        problems()
-    }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<LinkView, Stop> {
-        let (owner, secret) = (UserId(cx.account()?), cx.secret()?);
-        self.make(owner, &mut CodeGenerator { secret, drawn: 0 }, cx)
-    }
+#[operation(errors(problems()))]
+async fn shorten(request: &Shorten, cx: &RequestContext) -> Result<LinkView, Problem> {
+    let (owner, secret) = (UserId(cx.account()?), cx.secret().await?);
+    request.make(owner, &mut CodeGenerator { secret, drawn: 0 }, cx).await
 }
 
-impl Operation for ShortenMany {
-    type Reply = ShortenedMany;
-
-    fn problems() -> Vec<ProblemClass> {
-        ManyError::PROBLEMS.to_vec()
+/// Makes up to 50 short links. One that is refused keeps none of the others back.
+#[operation(errors(ManyError))]
+async fn shorten_many(
+    cx: &RequestContext,
+    /// What to shorten, at most [`LINKS_AT_ONCE_MAX`].
+    links: Vec<Shorten>,
+) -> Result<ShortenedMany, Problem> {
+    let count = links.len();
+    if !(1..=LINKS_AT_ONCE_MAX).contains(&count) {
+        return Err(ManyError::Count { count: count as u64 }.into());
     }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<ShortenedMany, Stop> {
-        let count = self.links.len();
-        if !(1..=LINKS_AT_ONCE_MAX).contains(&count) {
-            return Err(ManyError::Count { count: count as u64 }.into());
-        }
-        let (owner, secret) = (UserId(cx.account()?), cx.secret()?);
-        let mut draws = CodeGenerator { secret, drawn: 0 };
-        let mut made = |it: &Shorten| match it.make(owner, &mut draws, cx) {
-            Ok(link) => Ok(Shortened { link: Some(link), problem: None }),
-            Err(Stop::Refused(problem)) => {
-                Ok(Shortened { link: None, problem: Some(problem.class.code.to_owned()) })
-            }
-            Err(Stop::Suspended) => Err(Stop::Suspended),
-        };
-        Ok(ShortenedMany { links: self.links.iter().map(&mut made).collect::<Result<_, _>>()? })
-    }
+    let (owner, secret) = (UserId(cx.account()?), cx.secret().await?);
+    let mut draws = CodeGenerator { secret, drawn: 0 };
+    let mut made = async |it: &Shorten| match it.make(owner, &mut draws, cx).await {
+        Ok(link) => Ok(Shortened { link: Some(link), problem: None }),
+        Err(problem) => Ok(Shortened { link: None, problem: Some(problem.class.code.to_owned()) }),
+        Err(Problem::Suspended) => Err(Problem::Suspended),
+    };
+    Ok(ShortenedMany { links: links.iter().map(&mut made).collect::<Result<_, _>>()? })
 }

@@ -3,7 +3,7 @@
 use base::url::{self, URL_CHARS_MAX, UrlError};
 use entity::data;
 
-use crate::links::api::TargetError;
+use crate::links::types::TargetError;
 
 /// Longest address of a link, in characters.
 pub const TARGET_CHARS_MAX: usize = URL_CHARS_MAX;

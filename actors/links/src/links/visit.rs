@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use entity::{Gather, data};
 
-use crate::links::api::CountVisits;
+use crate::links::types::CountVisits;
 
 /// Most hosts that one [`Tally`] tells apart. Bounds what a second of visits brings along.
 pub const HOSTS_MAX: usize = 100;
@@ -47,7 +47,6 @@ pub enum Device {
 /// Who follows a link, as far as the request says.
 #[data]
 pub struct Visitor {
-    /// With what.
     pub device: Device,
     /// From a page of which host, at most 253 bytes; empty if unknown.
     pub referrer: String,

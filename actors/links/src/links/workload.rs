@@ -12,9 +12,11 @@ use workload::{
     Call, Done, Fate, Odds, PendingOperations, Rng, Under, View, Workload, Wrong, holds,
 };
 
-use crate::links::api::{Claim, CountVisits, DeleteLink, LinkOwnerId, ListLinks, ReadLink, Terms};
 use crate::links::code::LinkCode;
+use crate::links::link::{Claim, DeleteLink, ReadLink};
+use crate::links::owner::ListLinks;
 use crate::links::target::Target;
+use crate::links::types::{CountVisits, LinkOwnerId, Terms};
 use crate::links::visit::{Device, Tally, Visitor};
 
 /// The first user of this workload.

@@ -1,88 +1,104 @@
 //! Account list entity: an index of all accounts by age and standing, kept up to date by their events.
 
 use base::accounts::api::{Standing, UserId};
-use base::page::page;
-use entity::registry::Rows;
-use entity::{Answer, Context, Entity, Handle, Id, Never, Table, data};
+use base::page::{PageLimit, page};
+use entity::builtin::prelude::*;
 
-use crate::moderation::api::{
-    AccountLists, AddAccounts, ListedAccount, ListedAccounts, NoteApplication, NoteStanding,
-    PageAccounts, RemoveAccount,
-};
+use crate::moderation::types::{ADDED_ACCOUNTS_MAX, ListedAccount, ListedAccounts};
+use crate::moderation::values::AccountListId;
 
 /// The list of accounts; all of it is in tables.
 #[data]
 #[derive(Default)]
-pub(super) struct AccountList {}
+pub struct AccountList {}
 
 type Cx<'a> = Context<'a, AccountList>;
 
-impl Entity for AccountList {
-    type Kind = AccountLists;
-    type Tables = (Rows<Listed>,);
+tables! {
+    /// Every account twice: in the section of all accounts, and in that of its standing.
+    1: pub(super) Listed "listed": (u8, UserId) => ListedAccount;
 }
 
-/// Every account twice: in the section of all accounts, and in that of its standing.
-pub(super) enum Listed {}
-
-impl Table for Listed {
-    const NAME: &'static str = "listed";
-    const TAG: u8 = 1;
-    type Key = (u8, UserId);
-    type Row = ListedAccount;
-}
-
-impl Handle<AddAccounts> for AccountList {
-    fn handle(&mut self, add: AddAccounts, cx: &mut Cx<'_>) -> Result<(), Never> {
-        for user in add.users {
+#[actor("moderation.accounts", key = AccountListId, tables(Listed))]
+impl AccountList {
+    /// Lists accounts as active. Those that are listed already stay as they are.
+    #[command(1)]
+    fn add_accounts(
+        &mut self,
+        cx: &mut Context,
+        /// At most [`ADDED_ACCOUNTS_MAX`].
+        users: Vec<UserId>,
+    ) {
+        for user in users {
             if cx.get::<Listed>(&key(None, user)).is_none() {
                 put(&ListedAccount { user, standing: Standing::Active, reason: None }, cx);
             }
         }
-        Ok(())
     }
-}
 
-impl Handle<NoteStanding> for AccountList {
-    fn handle(&mut self, note: NoteStanding, cx: &mut Cx<'_>) -> Result<(), Never> {
-        let NoteStanding { user, standing } = note;
+    /// Lists an account with this standing.
+    #[command(2)]
+    fn note_standing(
+        &mut self,
+        cx: &mut Context,
+        /// The account.
+        user: UserId,
+        standing: Standing,
+    ) {
         let reason = take(user, cx).and_then(|it| it.reason);
         let reason = reason.filter(|_| standing == Standing::Pending);
         put(&ListedAccount { user, standing, reason }, cx);
-        Ok(())
     }
-}
 
-impl Handle<NoteApplication> for AccountList {
-    fn handle(&mut self, note: NoteApplication, cx: &mut Cx<'_>) -> Result<(), Never> {
-        let NoteApplication { user, reason } = note;
+    /// Keeps what an applicant wrote for the moderators. It is shown as long as the account is pending.
+    #[command(3)]
+    fn note_application(
+        &mut self,
+        cx: &mut Context,
+        /// The account.
+        user: UserId,
+        /// At most 500 characters.
+        reason: String,
+    ) {
         // It may come before the two events of a pending account, or between them, when that is listed as active.
         let standing =
             cx.get::<Listed>(&key(None, user)).map_or(Standing::Pending, |it| it.standing);
         put(&ListedAccount { user, standing, reason: Some(reason) }, cx);
-        Ok(())
     }
-}
 
-impl Handle<RemoveAccount> for AccountList {
-    fn handle(&mut self, remove: RemoveAccount, cx: &mut Cx<'_>) -> Result<(), Never> {
-        take(remove.user, cx);
-        Ok(())
+    /// Removes a deleted account from the list.
+    #[command(4, frees_space)]
+    fn remove_account(
+        &mut self,
+        cx: &mut Context,
+        /// The account.
+        user: UserId,
+    ) {
+        take(user, cx);
     }
-}
 
-impl Answer<PageAccounts> for AccountList {
-    fn answer(&self, asked: PageAccounts, cx: &Cx<'_>) -> Result<ListedAccounts, Never> {
-        let before = key(asked.standing, asked.cursor.unwrap_or(UserId(Id::MAX)));
-        let mut rows = cx.scan_back::<Listed>(&before, asked.limit.items() + 1);
+    /// Asks for accounts, newest first.
+    #[query(1)]
+    fn page_accounts(
+        &self,
+        cx: &Context,
+        /// Only those with this standing.
+        standing: Option<Standing>,
+        /// The `next` of the page before.
+        cursor: Option<UserId>,
+        /// Most items wanted.
+        limit: PageLimit,
+    ) -> ListedAccounts {
+        let before = key(standing, cursor.unwrap_or(UserId(Id::MAX)));
+        let mut rows = cx.scan_back::<Listed>(&before, limit.items() + 1);
         rows.retain(|((section, _), _)| *section == before.0);
-        let (rows, next) = page(rows, asked.limit.items());
+        let (rows, next) = page(rows, limit.items());
         let shown = |(_, it): (_, ListedAccount)| ListedAccount {
             reason: it.reason.filter(|_| it.standing == Standing::Pending),
             ..it
         };
         let accounts = rows.into_iter().map(shown).collect();
-        Ok(ListedAccounts { accounts, next: next.map(|it| it.1) })
+        ListedAccounts { accounts, next: next.map(|it| it.1) }
     }
 }
 

@@ -9,42 +9,39 @@ use base::page::{PageLimit, page};
 use chat::chat::api::{
     ConversationId, FindLastReadable, FindMessage, InspectMessage, Seq, Summarize,
 };
+use entity::builtin::prelude::*;
 use entity::operation::NOT_FINALIZED;
-use entity::{
-    Answer, Handle, Id, Never, Operating, Operation, ProblemClass, Refusal, Stop, Table, Time, data,
-};
 use files::media::api::{FileId, LibraryId, RetainFiles};
 use files::objects::api::{RetainObjects, StorageId};
 use social::notifications::api::{InboxId, Notice, Notify};
 use social::posts::api::{AuthorId, PostView, ReadPost, Visibility, look_up};
 
-use crate::moderation::api::{
-    AddReport, CASE_REPORTS_MAX, COMMENT_CHARS_MAX, CasePage, CaseState, DeskId, IsFileReported,
-    MessageRef, OPEN_REPORTS_MAX, PAGE_CASES_MAX, PageCases, ReportCase, ReportError, ReportReason,
-    ReportSubject, UserReport, file_audience,
-};
 use crate::moderation::desk::{Cx, Desk, Moderators, unlist_case};
+use crate::moderation::file_access::file_audience;
 use crate::moderation::inspect::{SubjectContent, inspect};
-use crate::moderation::values::{SUBJECT_KEY_MIN, SubjectKey};
+use crate::moderation::refusals::ReportError;
+use crate::moderation::types::{
+    AddReport, CASE_REPORTS_MAX, COMMENT_CHARS_MAX, CasePage, IsFileReported, OPEN_REPORTS_MAX,
+    PAGE_CASES_MAX,
+};
+use crate::moderation::values::{
+    CaseState, DeskId, MessageRef, ReportCase, ReportReason, ReportSubject, SUBJECT_KEY_MIN,
+    SubjectKey, UserReport,
+};
 
-/// The cases by state, and by the time when they got it.
-pub(super) enum Cases {}
-
-impl Table for Cases {
-    const NAME: &'static str = "cases";
-    const TAG: u8 = 3;
-    type Key = (u8, Id);
-    type Row = ReportCase;
-}
-
-/// The open case of each subject that has one.
-pub(super) enum OpenCases {}
-
-impl Table for OpenCases {
-    const NAME: &'static str = "open_cases";
-    const TAG: u8 = 4;
-    type Key = SubjectKey;
-    type Row = OpenCaseRow;
+tables! {
+    /// The cases by state, and by the time when they got it.
+    3: pub(super) Cases "cases": (u8, Id) => ReportCase;
+    /// The open case of each subject that has one.
+    4: pub(super) OpenCases "open_cases": SubjectKey => OpenCaseRow;
+    /// For each file, the subjects whose open case or evidence includes it.
+    9: pub(super) ReportedFiles "reported_files": (FileId, SubjectKey) => ();
+    /// The number of open reports of each reporter that has some.
+    5: pub(super) ReportCounts "report_counts": UserId => u32;
+    /// The copies of each subject.
+    11: pub(super) Copies "copies": (SubjectKey, Id) => CaseEvidence;
+    /// The copies of each account's content, with their subjects.
+    12: pub(super) CopiesByOwner "copies_by_owner": (UserId, Id) => ReportSubject;
 }
 
 /// Index entry of an open case.
@@ -54,26 +51,6 @@ pub(super) struct OpenCaseRow {
     id: Id,
     /// The files that its subject had at any of the reports.
     files: Vec<FileId>,
-}
-
-/// For each file, the subjects whose open case or evidence includes it.
-pub(super) enum ReportedFiles {}
-
-impl Table for ReportedFiles {
-    const NAME: &'static str = "reported_files";
-    const TAG: u8 = 9;
-    type Key = (FileId, SubjectKey);
-    type Row = ();
-}
-
-/// The number of open reports of each reporter that has some.
-pub(super) enum ReportCounts {}
-
-impl Table for ReportCounts {
-    const NAME: &'static str = "report_counts";
-    const TAG: u8 = 5;
-    type Key = UserId;
-    type Row = u32;
 }
 
 impl CaseState {
@@ -86,9 +63,174 @@ impl CaseState {
     }
 }
 
-impl Handle<AddReport> for Desk {
-    fn handle(&mut self, add: AddReport, cx: &mut Cx<'_>) -> Result<(), ReportError> {
+#[handlers(cases)]
+impl Desk {
+    #[command(3)]
+    fn add_report(&mut self, add: AddReport, cx: &mut Context) -> Result<(), ReportError> {
         add_report(add, cx).map(drop)
+    }
+
+    /// Asks for cases: open ones oldest first, others newest first.
+    #[query(3)]
+    fn page_cases(
+        &self,
+        cx: &Context,
+        state: CaseState,
+        /// The `next` of the page before.
+        cursor: Option<Id>,
+        /// Most items wanted.
+        limit: PageLimit,
+    ) -> CasePage {
+        let limit = limit.items().min(PAGE_CASES_MAX);
+        let mut rows = match state {
+            CaseState::Open => {
+                let from = cursor.map_or(Id::MIN, |it| Id(it.0.saturating_add(1)));
+                cx.scan::<Cases>(&state.key(from), limit + 1)
+            }
+            CaseState::TakenDown => {
+                cx.scan_back::<Cases>(&state.key(cursor.unwrap_or(Id::MAX)), limit + 1)
+            }
+        };
+        rows.retain(|(key, _)| *key == state.key(key.1));
+        let (rows, next) = page(rows, limit);
+        CasePage { cases: rows.into_iter().map(|it| it.1).collect(), next: next.map(|it| it.1) }
+    }
+
+    #[query(6)]
+    fn is_file_reported(&self, asked: IsFileReported, cx: &Context) -> bool {
+        let rows = cx.scan::<ReportedFiles>(&(asked.file, SUBJECT_KEY_MIN), 1);
+        rows.iter().any(|((file, _), ())| *file == asked.file)
+    }
+
+    /// Adds a report with a copy of its subject, and notifies the moderators.
+    #[command(11)]
+    fn add_report_with_evidence(
+        &mut self,
+        cx: &mut Context,
+        report: AddReport,
+        /// Names the copy, and the retention of its files.
+        id: Id,
+        /// The subject as it is reported.
+        content: SubjectContent,
+    ) -> Result<(), ReportError> {
+        let (subject, owner) = (report.subject, content.owner);
+        let case = add_report(report, cx)?;
+
+        let (created_at, expires_at) = (cx.now(), cx.now() + EVIDENCE_TTL);
+        let copy = CaseEvidence { content, created_at, expires_at };
+        cx.put::<Copies>(&(subject.key(), id), &copy);
+        for user in owners(&copy.content) {
+            cx.put::<CopiesByOwner>(&(user, id), &subject);
+        }
+
+        cx.wake_at(expires_at, &ExpireEvidence { subject, id });
+        if let Some((library, retain)) = retention(&copy.content, id, EVIDENCE_TTL) {
+            cx.send(&library, &retain);
+        }
+        announce_case(case, owner, cx);
+        Ok(())
+    }
+
+    /// Erases a copy whose time is over. The desk sends this to itself.
+    #[command(12, frees_space)]
+    fn expire_evidence(
+        &mut self,
+        cx: &mut Context,
+        /// What it is a copy of.
+        subject: ReportSubject,
+        /// Which copy.
+        id: Id,
+    ) {
+        erase_copy(subject, id, cx);
+    }
+
+    #[command(13, frees_space)]
+    fn erase_evidence(&mut self, erase: EraseEvidence, cx: &mut Context) -> bool {
+        let mut rows = cx.scan::<CopiesByOwner>(&(erase.owner, Id::MIN), PAGE);
+        rows.retain(|((owner, _), _)| *owner == erase.owner);
+        for &((_, id), subject) in &rows {
+            erase_copy(subject, id, cx);
+        }
+
+        if rows.len() == PAGE {
+            cx.wake_at(cx.now() + PAUSE, &erase);
+        } else if !erase.is_last {
+            cx.wake_at(cx.now() + CLOSED_SETTLES_AFTER, &EraseEvidence { is_last: true, ..erase });
+        }
+        !rows.is_empty()
+    }
+
+    /// Erases the copies of an owner, and has the account deleted.
+    #[command(17, frees_space)]
+    #[data(release = 5)]
+    fn erase_owner(
+        &mut self,
+        cx: &mut Context,
+        /// The account.
+        owner: UserId,
+    ) -> Result<(), Never> {
+        self.handle(EraseEvidence { owner, is_last: false }, cx)?;
+        cx.send(&owner, &ForceClose {});
+        Ok(())
+    }
+
+    /// Always answered with yes. Nodes of release 4 ask it before they report or erase.
+    #[query(7)]
+    fn is_evidence_kept(&self) -> bool {
+        true
+    }
+
+    /// Asks for the evidence of a subject.
+    #[query(8)]
+    fn read_evidence(
+        &self,
+        cx: &Context,
+        subject: ReportSubject,
+        /// Whether to leave out the items of a full first answer.
+        is_rest: bool,
+    ) -> EvidenceList {
+        let mut items: Vec<_> = copies(subject, cx).into_iter().map(|it| it.1).collect();
+        items.sort_by_key(|it| it.created_at);
+        items.dedup_by(|later, earlier| {
+            let is_equal = later.content == earlier.content;
+            if is_equal {
+                earlier.expires_at = later.expires_at;
+            }
+            is_equal
+        });
+        let rest = items.split_off(items.len().min(ANSWERED_MAX));
+        EvidenceList { items: if is_rest { rest } else { items } }
+    }
+
+    /// Asks for the reports of a user in the cases that are kept.
+    #[query(20)]
+    fn page_own_reports(
+        &self,
+        cx: &Context,
+        reporter: UserId,
+        /// The `next` of the page before.
+        cursor: Option<Id>,
+        /// Most reports wanted.
+        limit: PageLimit,
+    ) -> OwnReports {
+        let (from, mut found, mut ends) = (cursor.unwrap_or(Id::MIN), Vec::new(), Vec::new());
+        for state in [CaseState::Open, CaseState::TakenDown] {
+            let mut rows = cx.scan::<Cases>(&state.key(from), SCANNED_MAX + 1);
+            rows.retain(|(key, _)| *key == state.key(key.1));
+            ends.extend(rows.get(SCANNED_MAX).map(|((_, id), _)| *id));
+            for ((_, id), case) in rows {
+                let own = case.reports.into_iter().find(|it| it.reporter == reporter);
+                found.extend(own.map(|it| {
+                    let (reason, comment, created_at) = (it.reason, it.comment, it.created_at);
+                    (id, OwnReport { subject: case.subject, reason, comment, created_at })
+                }));
+            }
+        }
+        found.sort_by_key(|it| it.0);
+        ends.extend(found.get(limit.items()).map(|it| it.0));
+        let next = ends.into_iter().min();
+        found.retain(|(id, _)| next.is_none_or(|it| *id < it));
+        OwnReports { reports: found.into_iter().map(|it| it.1).collect(), next }
     }
 }
 
@@ -126,32 +268,6 @@ fn add_report(add: AddReport, cx: &mut Cx<'_>) -> Result<Id, ReportError> {
     }
     cx.put::<ReportCounts>(&reporter, &(count + 1));
     Ok(row.id)
-}
-
-impl Answer<PageCases> for Desk {
-    fn answer(&self, asked: PageCases, cx: &Cx<'_>) -> Result<CasePage, Never> {
-        let PageCases { state, cursor, limit } = asked;
-        let limit = limit.items().min(PAGE_CASES_MAX);
-        let mut rows = match state {
-            CaseState::Open => {
-                let from = cursor.map_or(Id::MIN, |it| Id(it.0.saturating_add(1)));
-                cx.scan::<Cases>(&state.key(from), limit + 1)
-            }
-            CaseState::TakenDown => {
-                cx.scan_back::<Cases>(&state.key(cursor.unwrap_or(Id::MAX)), limit + 1)
-            }
-        };
-        rows.retain(|(key, _)| *key == state.key(key.1));
-        let (rows, next) = page(rows, limit);
-        Ok(CasePage { cases: rows.into_iter().map(|it| it.1).collect(), next: next.map(|it| it.1) })
-    }
-}
-
-impl Answer<IsFileReported> for Desk {
-    fn answer(&self, asked: IsFileReported, cx: &Cx<'_>) -> Result<bool, Never> {
-        let rows = cx.scan::<ReportedFiles>(&(asked.file, SUBJECT_KEY_MIN), 1);
-        Ok(rows.iter().any(|((file, _), ())| *file == asked.file))
-    }
 }
 
 /// Closes a case, and erases the evidence of its reports. That of an earlier case of the subject stays.
@@ -228,26 +344,6 @@ pub(super) const ANSWERED_MAX: usize = 15;
 /// Most copies that one command erases.
 const PAGE: usize = 20;
 
-/// Adds a report with a copy of its subject, and notifies the moderators.
-#[data]
-pub struct AddReportWithEvidence {
-    /// The report.
-    pub report: AddReport,
-    /// Names the copy, and the retention of its files.
-    pub id: Id,
-    /// The subject as it is reported.
-    pub content: SubjectContent,
-}
-
-/// Erases a copy whose time is over. The desk sends this to itself.
-#[data]
-pub struct ExpireEvidence {
-    /// What it is a copy of.
-    pub subject: ReportSubject,
-    /// Which copy.
-    pub id: Id,
-}
-
 /// Erases the copies of an account's content, page by page. Replies whether there were any.
 #[data]
 pub struct EraseEvidence {
@@ -255,19 +351,6 @@ pub struct EraseEvidence {
     pub owner: UserId,
     /// Whether this is the final pass, which finds reports that were under way at the erasure.
     pub is_last: bool,
-}
-
-/// Always answered with yes. Nodes of release 4 ask it before they report or erase.
-#[data]
-pub struct IsEvidenceKept {}
-
-/// Asks for the evidence of a subject.
-#[data]
-pub struct ReadEvidence {
-    /// The subject.
-    pub subject: ReportSubject,
-    /// Whether to leave out the items of a full first answer.
-    pub is_rest: bool,
 }
 
 /// The evidence of a case.
@@ -286,109 +369,6 @@ pub struct CaseEvidence {
     pub created_at: Time,
     /// When this copy is erased, unless its report is dismissed.
     pub expires_at: Time,
-}
-
-/// The copies of each subject.
-pub(super) enum Copies {}
-
-impl Table for Copies {
-    const NAME: &'static str = "copies";
-    const TAG: u8 = 11;
-    type Key = (SubjectKey, Id);
-    type Row = CaseEvidence;
-}
-
-/// The copies of each account's content, with their subjects.
-pub(super) enum CopiesByOwner {}
-
-impl Table for CopiesByOwner {
-    const NAME: &'static str = "copies_by_owner";
-    const TAG: u8 = 12;
-    type Key = (UserId, Id);
-    type Row = ReportSubject;
-}
-
-impl Handle<AddReportWithEvidence> for Desk {
-    fn handle(&mut self, add: AddReportWithEvidence, cx: &mut Cx<'_>) -> Result<(), ReportError> {
-        let AddReportWithEvidence { report, id, content } = add;
-        let (subject, owner) = (report.subject, content.owner);
-        let case = add_report(report, cx)?;
-
-        let (created_at, expires_at) = (cx.now(), cx.now() + EVIDENCE_TTL);
-        let copy = CaseEvidence { content, created_at, expires_at };
-        cx.put::<Copies>(&(subject.key(), id), &copy);
-        for user in owners(&copy.content) {
-            cx.put::<CopiesByOwner>(&(user, id), &subject);
-        }
-
-        cx.wake_at(expires_at, &ExpireEvidence { subject, id });
-        if let Some((library, retain)) = retention(&copy.content, id, EVIDENCE_TTL) {
-            cx.send(&library, &retain);
-        }
-        announce_case(case, owner, cx);
-        Ok(())
-    }
-}
-
-impl Handle<ExpireEvidence> for Desk {
-    fn handle(&mut self, expire: ExpireEvidence, cx: &mut Cx<'_>) -> Result<(), Never> {
-        erase_copy(expire.subject, expire.id, cx);
-        Ok(())
-    }
-}
-
-impl Handle<EraseEvidence> for Desk {
-    fn handle(&mut self, erase: EraseEvidence, cx: &mut Cx<'_>) -> Result<bool, Never> {
-        let mut rows = cx.scan::<CopiesByOwner>(&(erase.owner, Id::MIN), PAGE);
-        rows.retain(|((owner, _), _)| *owner == erase.owner);
-        for &((_, id), subject) in &rows {
-            erase_copy(subject, id, cx);
-        }
-
-        if rows.len() == PAGE {
-            cx.wake_at(cx.now() + PAUSE, &erase);
-        } else if !erase.is_last {
-            cx.wake_at(cx.now() + CLOSED_SETTLES_AFTER, &EraseEvidence { is_last: true, ..erase });
-        }
-        Ok(!rows.is_empty())
-    }
-}
-
-/// Erases the copies of an owner, and has the account deleted.
-#[data(release = 5)]
-pub struct EraseOwner {
-    /// The account.
-    pub owner: UserId,
-}
-
-impl Handle<EraseOwner> for Desk {
-    fn handle(&mut self, EraseOwner { owner }: EraseOwner, cx: &mut Cx<'_>) -> Result<(), Never> {
-        self.handle(EraseEvidence { owner, is_last: false }, cx)?;
-        cx.send(&owner, &ForceClose {});
-        Ok(())
-    }
-}
-
-impl Answer<IsEvidenceKept> for Desk {
-    fn answer(&self, _: IsEvidenceKept, _: &Cx<'_>) -> Result<bool, Never> {
-        Ok(true)
-    }
-}
-
-impl Answer<ReadEvidence> for Desk {
-    fn answer(&self, asked: ReadEvidence, cx: &Cx<'_>) -> Result<EvidenceList, Never> {
-        let mut items: Vec<_> = copies(asked.subject, cx).into_iter().map(|it| it.1).collect();
-        items.sort_by_key(|it| it.created_at);
-        items.dedup_by(|later, earlier| {
-            let is_equal = later.content == earlier.content;
-            if is_equal {
-                earlier.expires_at = later.expires_at;
-            }
-            is_equal
-        });
-        let rest = items.split_off(items.len().min(ANSWERED_MAX));
-        Ok(EvidenceList { items: if asked.is_rest { rest } else { items } })
-    }
 }
 
 /// The latest copies of a subject with their ids, oldest first: as many as a case has reports.
@@ -460,17 +440,6 @@ fn notice(case: Id) -> Notice {
 /// Most cases of each state that one query reads. Reports have no index by reporter.
 const SCANNED_MAX: usize = 200;
 
-/// Asks for the reports of a user in the cases that are kept.
-#[data]
-pub struct PageOwnReports {
-    /// The user.
-    pub reporter: UserId,
-    /// The `next` of the page before.
-    pub cursor: Option<Id>,
-    /// Most reports wanted.
-    pub limit: PageLimit,
-}
-
 /// Some reports of a user.
 #[data]
 pub struct OwnReports {
@@ -491,29 +460,6 @@ pub struct OwnReport {
     pub comment: String,
     /// When it was reported.
     pub created_at: Time,
-}
-
-impl Answer<PageOwnReports> for Desk {
-    fn answer(&self, asked: PageOwnReports, cx: &Cx<'_>) -> Result<OwnReports, Never> {
-        let (from, mut found, mut ends) = (asked.cursor.unwrap_or(Id::MIN), Vec::new(), Vec::new());
-        for state in [CaseState::Open, CaseState::TakenDown] {
-            let mut rows = cx.scan::<Cases>(&state.key(from), SCANNED_MAX + 1);
-            rows.retain(|(key, _)| *key == state.key(key.1));
-            ends.extend(rows.get(SCANNED_MAX).map(|((_, id), _)| *id));
-            for ((_, id), case) in rows {
-                let own = case.reports.into_iter().find(|it| it.reporter == asked.reporter);
-                found.extend(own.map(|it| {
-                    let (reason, comment, created_at) = (it.reason, it.comment, it.created_at);
-                    (id, OwnReport { subject: case.subject, reason, comment, created_at })
-                }));
-            }
-        }
-        found.sort_by_key(|it| it.0);
-        ends.extend(found.get(asked.limit.items()).map(|it| it.0));
-        let next = ends.into_iter().min();
-        found.retain(|(id, _)| next.is_none_or(|it| *id < it));
-        Ok(OwnReports { reports: found.into_iter().map(|it| it.1).collect(), next })
-    }
 }
 
 // Operation that reports a subject to the moderators.
@@ -537,81 +483,79 @@ pub struct SendReport {
     pub comment: String,
 }
 
-impl Operation for SendReport {
-    type Reply = ();
-
-    fn problems() -> Vec<ProblemClass> {
-        [ReportError::PROBLEMS, &[NOT_FINALIZED]].concat()
+#[operation(errors(ReportError, NOT_FINALIZED))]
+async fn send_report(request: &SendReport, cx: &RequestContext) -> Result<(), Problem> {
+    let (reporter, SendReport { subject, reason, comment }) =
+        (UserId(cx.account()?), request.clone());
+    let is_conversation = matches!(subject, ReportSubject::Conversation(_));
+    let content =
+        if may_report(reporter, subject, cx).await? { inspect(subject, cx).await? } else { None };
+    let content = content.filter(|it| !it.is_taken_down).ok_or(ReportError::SubjectUnknown)?;
+    let files = content.files.iter().map(|it| it.file).collect();
+    let report = AddReport { reporter, subject, files, reason, comment };
+    // The content of an erased account is removed page by page, and no copy may outlast it.
+    if !is_conversation && cx.try_ask(&content.owner, &ReadStanding {}).await?.is_err() {
+        return Err(ReportError::SubjectUnknown.into());
     }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<(), Stop> {
-        let (reporter, Self { subject, reason, comment }) = (UserId(cx.account()?), self.clone());
-        let is_conversation = matches!(subject, ReportSubject::Conversation(_));
-        let content = if may_report(reporter, subject, cx)? { inspect(subject, cx)? } else { None };
-        let content = content.filter(|it| !it.is_taken_down).ok_or(ReportError::SubjectUnknown)?;
-        let files = content.files.iter().map(|it| it.file).collect();
-        let report = AddReport { reporter, subject, files, reason, comment };
-        // The content of an erased account is removed page by page, and no copy may outlast it.
-        if !is_conversation && cx.ask(&content.owner, &ReadStanding {})?.is_err() {
-            return Err(ReportError::SubjectUnknown.into());
-        }
-        add_with_evidence(report, content, cx)
-    }
+    add_with_evidence(report, content, cx).await
 }
 
 /// Retains the files first, so that no deletion after the answer can overtake it.
-fn add_with_evidence(
+async fn add_with_evidence(
     report: AddReport,
     mut content: SubjectContent,
-    cx: &mut Operating<'_>,
-) -> Result<(), Stop> {
-    let id = cx.request()?;
+    cx: &RequestContext,
+) -> Result<(), Problem> {
+    let id = cx.request().await?;
     if let Some((library, retain)) = retention(&content, id, PROVISIONAL_TTL) {
-        let retained = cx.call(&library, &retain)??.files;
+        let retained = cx.call(&library, &retain).await?.files;
         content.files.retain(|it| retained.contains(&it.file));
         // The library sends this too, but the deletion of the account could arrive sooner.
-        cx.call(&StorageId(library.0), &RetainObjects { files: retained, is_retained: true })??;
+        cx.call(&StorageId(library.0), &RetainObjects { files: retained, is_retained: true })
+            .await?;
     }
     let mut bytes_left = EVIDENCE_BYTES_MAX;
     for text in content.texts.iter_mut().chain(&mut content.other_texts) {
         text.truncate(text.floor_char_boundary(bytes_left));
         bytes_left -= text.len();
     }
-    Ok(cx.call(&DeskId::ONLY, &AddReportWithEvidence { report, id, content })??)
+    cx.call(&DeskId::ONLY, &AddReportWithEvidence { report, id, content }).await
 }
 
 /// Asks the access rule of the subject's service. A block does not protect from reports: public posts, mentions and direct
 /// messages can be reported across it.
-fn may_report(
+async fn may_report(
     reporter: UserId,
     subject: ReportSubject,
-    cx: &mut Operating<'_>,
-) -> Result<bool, Stop> {
+    cx: &RequestContext,
+) -> Result<bool, Problem> {
     Ok(match subject {
         ReportSubject::Post(it) => {
             let is_addressed = |post: PostView| {
                 post.visibility == Visibility::Public
                     || post.mentions.iter().any(|it| it.user == reporter)
             };
-            cx.ask(&AuthorId(it.author), &ReadPost { post: it.post })?.is_ok_and(is_addressed)
-                || !look_up(&[it], cx)?.is_empty()
+            cx.try_ask(&AuthorId(it.author), &ReadPost { post: it.post })
+                .await?
+                .is_ok_and(is_addressed)
+                || !look_up(&[it], cx).await?.is_empty()
         }
         ReportSubject::Message(MessageRef { conversation, seq }) => {
-            let found = cx.ask(&conversation, &InspectMessage { seq })?;
-            let is_readable = cx.ask(&conversation, &FindMessage { seq })?.is_ok();
+            let found = cx.try_ask(&conversation, &InspectMessage { seq }).await?;
+            let is_readable = cx.try_ask(&conversation, &FindMessage { seq }).await?.is_ok();
             is_readable
                 || found.is_ok_and(|it| conversation == ConversationId::direct(it.author, reporter))
-                || last_readable(conversation, cx)? >= Some(seq)
+                || last_readable(conversation, cx).await? >= Some(seq)
         }
-        ReportSubject::File(it) => file_audience(it.owner, it.file, cx)?.is_ok(),
-        ReportSubject::Account(user) => cx.ask(&user, &Profile {})?.is_ok(),
+        ReportSubject::File(it) => file_audience(it.owner, it.file, cx).await?.is_ok(),
+        ReportSubject::Account(user) => cx.try_ask(&user, &Profile {}).await?.is_ok(),
         ReportSubject::Conversation(it) => {
-            cx.ask(&it, &Summarize {})?.is_ok() || last_readable(it, cx)?.is_some()
+            cx.try_ask(&it, &Summarize {}).await?.is_ok() || last_readable(it, cx).await?.is_some()
         }
     })
 }
 
 /// The last message that the caller could read as a member: removing a member does not protect from reports.
-fn last_readable(of: ConversationId, cx: &mut Operating<'_>) -> Result<Option<Seq>, Stop> {
-    Ok(cx.ask(&of, &FindLastReadable {})?.ok())
+async fn last_readable(of: ConversationId, cx: &RequestContext) -> Result<Option<Seq>, Problem> {
+    Ok(cx.try_ask(&of, &FindLastReadable {}).await?.ok())
 }

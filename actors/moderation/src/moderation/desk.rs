@@ -3,73 +3,45 @@
 use base::accounts::api::{RejectAccount, SetStanding, Standing, UserId};
 use base::page::{PageLimit, page};
 use chat::chat::api::{ResetConversation, RestoreMessage, TakeDownMessage};
+use entity::builtin::prelude::*;
 use entity::limits::SCAN_ROWS_MAX;
-use entity::registry::Rows;
-use entity::{
-    Answer, Caller, Context, Entity, Handle, Id, Never, Operating, Operation, ProblemClass,
-    Refusal, Stop, Table, Time, data,
-};
 use files::media::api::{FileId, LibraryId, RestoreFile, TakeDownFile};
 use social::posts::api::{AuthorId, BarTag, RestorePost, TagName, TakeDownPost};
 
 use crate::moderation::access::{authorize, problems};
-use crate::moderation::api::{
-    ActionError, CASE_REPORTS_MAX, COMMENT_CHARS_MAX, CaseState, DeskId, Desks, FileRef,
-    ForgetModerator, IsModerator, LoggedAction, LoggedChange, ModerationAction, ModerationEntries,
-    ModerationEntry, ModeratorError, ModeratorIds, NoteSubjectGone, PageModerationLog,
-    PageModerators, ReportCase, ReportSubject, SetModerator, TakeAction,
-};
 use crate::moderation::cases::{
     Cases, Copies, CopiesByOwner, OpenCases, ReportCounts, ReportedFiles, close_case, copies,
     dismiss_case, erase_evidence,
 };
 use crate::moderation::invitations::{Invitations, InvitationsByModerator, end_invitations};
-use crate::moderation::values::{SUBJECT_KEY_MIN, SubjectKey};
+use crate::moderation::refusals::{ActionError, ModeratorError};
+use crate::moderation::types::{
+    CASE_REPORTS_MAX, COMMENT_CHARS_MAX, IsModerator, ModerationEntries, ModeratorIds,
+    SetModerator, TakeAction,
+};
+use crate::moderation::values::{
+    CaseState, DeskId, FileRef, LoggedAction, LoggedChange, ModerationAction, ModerationEntry,
+    ReportCase, ReportSubject, SUBJECT_KEY_MIN, SubjectKey,
+};
 
 /// The desk; all of it is in tables.
 #[data]
 #[derive(Default)]
-pub(super) struct Desk {}
+pub struct Desk {}
 
 pub(super) type Cx<'a> = Context<'a, Desk>;
 
-impl Entity for Desk {
-    type Kind = Desks;
-    type Tables = (
-        Rows<Moderators>,
-        Rows<Log>,
-        Rows<Cases>,
-        Rows<OpenCases>,
-        Rows<ReportCounts>,
-        Rows<TakeDowns>,
-        Rows<FileHolds>,
-        Rows<Invitations>,
-        Rows<ReportedFiles>,
-        Rows<InvitationsByModerator>,
-        Rows<Copies>,
-        Rows<CopiesByOwner>,
-        Rows<Bars>,
-    );
-}
-
-/// The accounts with the role of a moderator.
-pub(super) enum Moderators {}
-
-impl Table for Moderators {
-    const NAME: &'static str = "moderators";
-    const TAG: u8 = 1;
-    type Key = UserId;
-    type Row = ();
-}
-
-/// The log, oldest first. Entries are never removed.
-pub(super) enum Log {}
-
-impl Table for Log {
-    const NAME: &'static str = "log";
-    const TAG: u8 = 2;
-    type Key = Id;
-    type Row = ModerationEntry;
+tables! {
+    /// The accounts with the role of a moderator.
+    1: pub(super) Moderators "moderators": UserId => ();
+    /// The log, oldest first. Entries are never removed.
+    2: pub(super) Log "log": Id => ModerationEntry;
+    /// The subjects that are taken down, and the accounts and conversations whose closed case still has evidence.
+    6: pub(super) TakeDowns "take_downs": SubjectKey => TakeDownRow;
+    /// For each file, the take-downs that include it. A file of two posts comes back only with the second.
+    7: pub(super) FileHolds "file_holds": (FileId, SubjectKey) => ();
+    /// The barred hashtags with the reasons.
+    13: pub(super) Bars "bars": TagName => BarredHashtag;
 }
 
 /// The caller of a command that needs the role.
@@ -115,8 +87,14 @@ pub(super) fn is_moderator(user: UserId, cx: &Cx<'_>) -> bool {
     cx.get::<Moderators>(&user).is_some()
 }
 
-impl Handle<SetModerator> for Desk {
-    fn handle(&mut self, set: SetModerator, cx: &mut Cx<'_>) -> Result<(), ModeratorError> {
+#[actor(
+    "moderation.desk", key = DeskId, tables(Moderators, Log, Cases, OpenCases, ReportCounts,
+    TakeDowns, FileHolds, Invitations, ReportedFiles, InvitationsByModerator, Copies, CopiesByOwner,
+    Bars), handlers(cases, invitations, registration)
+)]
+impl Desk {
+    #[command(1, frees_space)]
+    fn set_moderator(&mut self, set: SetModerator, cx: &mut Context) -> Result<(), ModeratorError> {
         if Actor::of(cx) != Some(Actor::Operator) {
             return Err(ModeratorError::NoModerator);
         }
@@ -135,75 +113,58 @@ impl Handle<SetModerator> for Desk {
         Actor::Operator.log(change, Some(set.user), String::new(), cx);
         Ok(())
     }
-}
 
-impl Handle<ForgetModerator> for Desk {
-    fn handle(&mut self, forget: ForgetModerator, cx: &mut Cx<'_>) -> Result<(), Never> {
-        if is_moderator(forget.user, cx) {
-            cx.remove::<Moderators>(&forget.user);
-            end_invitations(forget.user, cx);
+    /// Removes the role of a deleted account.
+    #[command(2, frees_space)]
+    fn forget_moderator(
+        &mut self,
+        cx: &mut Context,
+        /// The account.
+        user: UserId,
+    ) {
+        if is_moderator(user, cx) {
+            cx.remove::<Moderators>(&user);
+            end_invitations(user, cx);
         }
-        Ok(())
     }
-}
 
-impl Answer<IsModerator> for Desk {
-    fn answer(&self, asked: IsModerator, cx: &Cx<'_>) -> Result<bool, Never> {
-        Ok(is_moderator(asked.user, cx))
+    #[query(1)]
+    fn is_moderator(&self, asked: IsModerator, cx: &Context) -> bool {
+        is_moderator(asked.user, cx)
     }
-}
 
-impl Answer<PageModerators> for Desk {
-    fn answer(&self, asked: PageModerators, cx: &Cx<'_>) -> Result<ModeratorIds, Never> {
-        let (from, limit) = (asked.cursor.map_or(UserId::MIN, UserId::next), asked.limit.items());
+    /// Asks for the moderators, in the order of their ids.
+    #[query(2)]
+    fn page_moderators(
+        &self,
+        cx: &Context,
+        /// The `next` of the page before.
+        cursor: Option<UserId>,
+        /// Most items wanted.
+        limit: PageLimit,
+    ) -> ModeratorIds {
+        let (from, limit) = (cursor.map_or(UserId::MIN, UserId::next), limit.items());
         let (rows, next) = page(cx.scan::<Moderators>(&from, limit + 1), limit);
-        Ok(ModeratorIds { users: rows.into_iter().map(|it| it.0).collect(), next })
+        ModeratorIds { users: rows.into_iter().map(|it| it.0).collect(), next }
     }
-}
 
-impl Answer<PageModerationLog> for Desk {
-    fn answer(&self, asked: PageModerationLog, cx: &Cx<'_>) -> Result<ModerationEntries, Never> {
-        let (before, limit) = (asked.cursor.unwrap_or(Id::MAX), asked.limit.items());
+    /// Asks for entries of the log, newest first.
+    #[query(5)]
+    fn page_moderation_log(
+        &self,
+        cx: &Context,
+        /// The `next` of the page before.
+        cursor: Option<Id>,
+        /// Most items wanted.
+        limit: PageLimit,
+    ) -> ModerationEntries {
+        let (before, limit) = (cursor.unwrap_or(Id::MAX), limit.items());
         let (rows, next) = page(cx.scan_back::<Log>(&before, limit + 1), limit);
-        Ok(ModerationEntries { entries: rows.into_iter().map(|it| it.1).collect(), next })
+        ModerationEntries { entries: rows.into_iter().map(|it| it.1).collect(), next }
     }
-}
 
-// Actions of the desk: take-downs, suspensions and decisions about pending accounts.
-
-const GONE: &NoteSubjectGone = &NoteSubjectGone {};
-
-/// The subjects that are taken down, and the accounts and conversations whose closed case still has evidence.
-pub(super) enum TakeDowns {}
-
-impl Table for TakeDowns {
-    const NAME: &'static str = "take_downs";
-    const TAG: u8 = 6;
-    type Key = SubjectKey;
-    type Row = TakeDownRow;
-}
-
-/// What a restoration has to undo.
-#[data]
-pub(super) struct TakeDownRow {
-    /// The files that went with the subject.
-    files: Vec<FileRef>,
-    /// Its case among those that are taken down, if it was reported.
-    case: Option<Id>,
-}
-
-/// For each file, the take-downs that include it. A file of two posts comes back only with the second.
-pub(super) enum FileHolds {}
-
-impl Table for FileHolds {
-    const NAME: &'static str = "file_holds";
-    const TAG: u8 = 7;
-    type Key = (FileId, SubjectKey);
-    type Row = ();
-}
-
-impl Handle<TakeAction> for Desk {
-    fn handle(&mut self, take: TakeAction, cx: &mut Cx<'_>) -> Result<(), ActionError> {
+    #[command(4, frees_space)]
+    fn take_action(&mut self, take: TakeAction, cx: &mut Context) -> Result<(), ActionError> {
         use ModerationAction::{Approve, Dismiss, Reject, Restore, Suspend, TakeDown, Unsuspend};
         let actor = Actor::of(cx).ok_or(ActionError::NoModerator)?;
         take.check(actor, cx)?;
@@ -241,12 +202,78 @@ impl Handle<TakeAction> for Desk {
         }
         Ok(())
     }
-}
 
-impl Handle<NoteSubjectGone> for Desk {
-    fn handle(&mut self, _: NoteSubjectGone, _: &mut Cx<'_>) -> Result<(), Never> {
+    /// Comes back to the desk when the subject of an action was deleted meanwhile. Changes nothing.
+    #[command(5)]
+    fn note_subject_gone(&mut self) {}
+
+    /// Bars a hashtag: it does not trend, is not suggested, and its page is empty. Its posts stay. For moderators. A repeat
+    /// changes nothing.
+    #[command(14)]
+    fn bar_hashtag(
+        &mut self,
+        cx: &mut Context,
+        /// The hashtag.
+        tag: TagName,
+        /// The reason, for the log: at most 500 characters.
+        #[serde(default)]
+        #[schemars(length(max = COMMENT_CHARS_MAX))]
+        note: String,
+    ) -> Result<(), ActionError> {
+        let actor = Actor::of(cx).ok_or(ActionError::NoModerator)?;
+        check_note(&note)?;
+        if cx.get::<Bars>(&tag).is_some() {
+            return Ok(());
+        }
+
+        let row = BarredHashtag { tag: tag.clone(), note, created_at: cx.now() };
+        cx.put::<Bars>(&tag, &row);
+        actor.log(LoggedChange::TagBarred(row.tag), None, row.note, cx);
+        cx.send(&tag, &BarTag { is_barred: true });
         Ok(())
     }
+
+    /// Lifts the bar of a hashtag. For moderators. A repeat changes nothing.
+    #[command(15, frees_space)]
+    fn unbar_hashtag(
+        &mut self,
+        cx: &mut Context,
+        /// The hashtag.
+        tag: TagName,
+    ) -> Result<(), ActionError> {
+        let actor = Actor::of(cx).ok_or(ActionError::NoModerator)?;
+        let Some(row) = cx.get::<Bars>(&tag) else { return Ok(()) };
+
+        cx.remove::<Bars>(&tag);
+        actor.log(LoggedChange::TagUnbarred(row.tag), None, String::new(), cx);
+        cx.send(&tag, &BarTag { is_barred: false });
+        Ok(())
+    }
+
+    #[query(9)]
+    fn list_barred_hashtags(&self, asked: ListBarredHashtags, cx: &Context) -> BarredHashtagPage {
+        let limit = asked.limit.items();
+        let mut rows = match &asked.cursor {
+            Some(cursor) => cx.scan::<Bars>(cursor, limit + 2),
+            None => cx.scan_all::<Bars>(limit + 1),
+        };
+        rows.retain(|(tag, _)| Some(tag) != asked.cursor.as_ref());
+        let (rows, next) = page(rows, limit);
+        BarredHashtagPage { items: rows.into_iter().map(|it| it.1).collect(), next }
+    }
+}
+
+// Actions of the desk: take-downs, suspensions and decisions about pending accounts.
+
+const GONE: &NoteSubjectGone = &NoteSubjectGone {};
+
+/// What a restoration has to undo.
+#[data]
+pub(super) struct TakeDownRow {
+    /// The files that went with the subject.
+    files: Vec<FileRef>,
+    /// Its case among those that are taken down, if it was reported.
+    case: Option<Id>,
 }
 
 impl TakeAction {
@@ -388,25 +415,6 @@ fn holds(file: FileId, limit: usize, cx: &Cx<'_>) -> Vec<(FileId, SubjectKey)> {
 
 // Barring of hashtags by moderators. The desk logs each decision, and the service of posts carries it out.
 
-/// Bars a hashtag: it does not trend, is not suggested, and its page is empty. Its posts stay. For moderators. A repeat
-/// changes nothing.
-#[data]
-pub struct BarHashtag {
-    /// The hashtag.
-    pub tag: TagName,
-    /// The reason, for the log: at most 500 characters.
-    #[serde(default)]
-    #[schemars(length(max = COMMENT_CHARS_MAX))]
-    pub note: String,
-}
-
-/// Lifts the bar of a hashtag. For moderators. A repeat changes nothing.
-#[data]
-pub struct UnbarHashtag {
-    /// The hashtag.
-    pub tag: TagName,
-}
-
 /// Lists the barred hashtags in alphabetical order. For moderators.
 #[data]
 pub struct ListBarredHashtags {
@@ -437,93 +445,23 @@ pub struct BarredHashtag {
     pub created_at: Time,
 }
 
-/// The barred hashtags with the reasons.
-pub(super) enum Bars {}
-
-impl Table for Bars {
-    const NAME: &'static str = "bars";
-    const TAG: u8 = 13;
-    type Key = TagName;
-    type Row = BarredHashtag;
+#[operation(errors(problems(ActionError::PROBLEMS)))]
+async fn run_bar_hashtag(request: &BarHashtag, cx: &RequestContext) -> Result<(), Problem> {
+    authorize(cx).await?;
+    cx.call(&DeskId::ONLY, request).await
 }
 
-impl Operation for BarHashtag {
-    type Reply = ();
-
-    fn problems() -> Vec<ProblemClass> {
-        problems(ActionError::PROBLEMS)
-    }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<(), Stop> {
-        authorize(cx)?;
-        Ok(cx.call(&DeskId::ONLY, self)??)
-    }
+#[operation(errors(BarHashtag::problems()))]
+async fn run_unbar_hashtag(request: &UnbarHashtag, cx: &RequestContext) -> Result<(), Problem> {
+    authorize(cx).await?;
+    cx.call(&DeskId::ONLY, request).await
 }
 
-impl Operation for UnbarHashtag {
-    type Reply = ();
-
-    fn problems() -> Vec<ProblemClass> {
-        BarHashtag::problems()
-    }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<(), Stop> {
-        authorize(cx)?;
-        Ok(cx.call(&DeskId::ONLY, self)??)
-    }
-}
-
-impl Operation for ListBarredHashtags {
-    type Reply = BarredHashtagPage;
-
-    fn problems() -> Vec<ProblemClass> {
-        problems(&[])
-    }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<BarredHashtagPage, Stop> {
-        authorize(cx)?;
-        Ok(cx.ask(&DeskId::ONLY, self)??)
-    }
-}
-
-impl Handle<BarHashtag> for Desk {
-    fn handle(&mut self, bar: BarHashtag, cx: &mut Cx<'_>) -> Result<(), ActionError> {
-        let BarHashtag { tag, note } = bar;
-        let actor = Actor::of(cx).ok_or(ActionError::NoModerator)?;
-        check_note(&note)?;
-        if cx.get::<Bars>(&tag).is_some() {
-            return Ok(());
-        }
-
-        let row = BarredHashtag { tag: tag.clone(), note, created_at: cx.now() };
-        cx.put::<Bars>(&tag, &row);
-        actor.log(LoggedChange::TagBarred(row.tag), None, row.note, cx);
-        cx.send(&tag, &BarTag { is_barred: true });
-        Ok(())
-    }
-}
-
-impl Handle<UnbarHashtag> for Desk {
-    fn handle(&mut self, unbar: UnbarHashtag, cx: &mut Cx<'_>) -> Result<(), ActionError> {
-        let actor = Actor::of(cx).ok_or(ActionError::NoModerator)?;
-        let Some(row) = cx.get::<Bars>(&unbar.tag) else { return Ok(()) };
-
-        cx.remove::<Bars>(&unbar.tag);
-        actor.log(LoggedChange::TagUnbarred(row.tag), None, String::new(), cx);
-        cx.send(&unbar.tag, &BarTag { is_barred: false });
-        Ok(())
-    }
-}
-
-impl Answer<ListBarredHashtags> for Desk {
-    fn answer(&self, asked: ListBarredHashtags, cx: &Cx<'_>) -> Result<BarredHashtagPage, Never> {
-        let limit = asked.limit.items();
-        let mut rows = match &asked.cursor {
-            Some(cursor) => cx.scan::<Bars>(cursor, limit + 2),
-            None => cx.scan_all::<Bars>(limit + 1),
-        };
-        rows.retain(|(tag, _)| Some(tag) != asked.cursor.as_ref());
-        let (rows, next) = page(rows, limit);
-        Ok(BarredHashtagPage { items: rows.into_iter().map(|it| it.1).collect(), next })
-    }
+#[operation(errors(problems(&[])))]
+async fn run_list_barred_hashtags(
+    request: &ListBarredHashtags,
+    cx: &RequestContext,
+) -> Result<BarredHashtagPage, Problem> {
+    authorize(cx).await?;
+    cx.ask(&DeskId::ONLY, request).await
 }

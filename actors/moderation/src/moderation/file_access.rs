@@ -7,25 +7,24 @@ use base::accounts::api::{InspectAccount, Profile, ReadProfile, UserId};
 use base::outcome::poll;
 use base::page::PageLimit;
 use chat::chat::api::{ConversationId, ConversationPicture, PageMessages, ReadDetails, Seq};
-use entity::channel::{Audience, View};
+use entity::ChannelType;
+use entity::builtin::prelude::*;
 use entity::export::schemars::JsonSchema;
-use entity::{
-    Caller, Channel, ChannelType, Method, Operating, Operation, ProblemClass, Refusal, Route, Stop,
-    data,
-};
 use files::media::api::{
     FileAudience, FileId, FileUse, FileUses, FindFileError, LibraryId, PictureAddress, ReadUses,
     SignPicture, SignPictureError,
 };
 use files::videos::api::{
-    Changes, ReadVideo, UnknownVideoError, VideoId, VideoProgress, VideoView, Videos, WatchVideo,
+    Changes, ReadVideo, UnknownVideoError, Video, VideoId, VideoProgress, VideoView, WatchVideo,
     WatchedVideo,
 };
 use social::blocks::api::check_blocked;
 use social::posts::api::{AuthorId, InspectPost, PostId, PostRef, Visibility, look_up};
 
 use crate::moderation::access::may_moderate;
-use crate::moderation::api::{DeskId, IsFileReported, IsMigrated, MigrationId};
+use crate::moderation::migration::{IsMigrated, MigrationId};
+use crate::moderation::types::IsFileReported;
+use crate::moderation::values::DeskId;
 
 /// Decides whether the caller may fetch a file now, in any size or form. Every way to its bytes asks this.
 ///
@@ -33,18 +32,18 @@ use crate::moderation::api::{DeskId, IsFileReported, IsMigrated, MigrationId};
 ///
 /// # Errors
 ///
-/// [`Stop::Suspended`]. The inner error is the refusal: a file that the caller may not fetch is unknown.
-pub fn file_audience(
+/// [`Problem::Suspended`]. The inner error is the refusal: a file that the caller may not fetch is unknown.
+pub async fn file_audience(
     owner: UserId,
     file: FileId,
-    cx: &mut Operating<'_>,
-) -> Result<Result<FileAudience, FindFileError>, Stop> {
+    cx: &RequestContext,
+) -> Result<Result<FileAudience, FindFileError>, Problem> {
     let (uses, profile) = ([(LibraryId(owner), ReadUses { file })], [(owner, Profile {})]);
-    let (mut uses, profile) = cx.ask_both_recent(uses, profile)?;
+    let (mut uses, profile) = join(cx.ask_many_recent(uses), cx.ask_many_recent(profile)).await?;
     let uses = match uses.remove(0) {
         Ok(uses) => uses,
         // A file that is deleted or taken down may be retained as evidence.
-        Err(_) if is_reviewer(owner, cx)? && is_reported(file, cx)? => {
+        Err(_) if is_reviewer(owner, cx).await? && is_reported(file, cx).await? => {
             return Ok(Ok(FileAudience::Readers));
         }
         Err(refusal) => return Ok(Err(refusal)),
@@ -53,13 +52,13 @@ pub fn file_audience(
     if let Some(Ok(profile)) = profile.first() {
         let audience = match &uses {
             _ if profile.avatar == Some(file.0) => Some(FileAudience::Public),
-            FileUses::Untracked => audience_of_backfilled(owner, file, &[], cx)?,
-            FileUses::Unattached if is_banner(owner, file, cx)? => Some(FileAudience::Public),
-            FileUses::Unattached => audience_of_unattached(owner, file, cx)?,
-            FileUses::Attached(uses) => audience_of_uses(owner, file, uses, cx)?,
-            FileUses::Backfilled(uses) => audience_of_backfilled(owner, file, uses, cx)?,
+            FileUses::Untracked => audience_of_backfilled(owner, file, &[], cx).await?,
+            FileUses::Unattached if is_banner(owner, file, cx).await? => Some(FileAudience::Public),
+            FileUses::Unattached => audience_of_unattached(owner, file, cx).await?,
+            FileUses::Attached(uses) => audience_of_uses(owner, file, uses, cx).await?,
+            FileUses::Backfilled(uses) => audience_of_backfilled(owner, file, uses, cx).await?,
         };
-        if audience != Some(FileAudience::Public) && is_banner(owner, file, cx)? {
+        if audience != Some(FileAudience::Public) && is_banner(owner, file, cx).await? {
             return Ok(Ok(FileAudience::Public));
         }
         if let Some(audience) = audience {
@@ -67,52 +66,54 @@ pub fn file_audience(
         }
     }
     let is_allowed = *cx.caller() == Caller::Operator
-        || (is_reviewer(owner, cx)?
-            && (is_reported(file, cx)? || is_published(owner, file, &uses, cx)?));
+        || (is_reviewer(owner, cx).await?
+            && (is_reported(file, cx).await? || is_published(owner, file, &uses, cx).await?));
     Ok(is_allowed.then_some(FileAudience::Readers).ok_or(FindFileError::Unknown))
 }
 
-fn is_banner(owner: UserId, file: FileId, cx: &mut Operating<'_>) -> Result<bool, Stop> {
-    let profile = cx.ask_many_recent([(owner, ReadProfile {})])?.remove(0);
+async fn is_banner(owner: UserId, file: FileId, cx: &RequestContext) -> Result<bool, Problem> {
+    let profile = cx.ask_many_recent([(owner, ReadProfile {})]).await?.remove(0);
     Ok(profile.is_ok_and(|it| it.banner == Some(file.0)))
 }
 
 /// The audience of a file without a known use: its owner. The read cache may lack its first use.
-fn audience_of_unattached(
+async fn audience_of_unattached(
     owner: UserId,
     file: FileId,
-    cx: &mut Operating<'_>,
-) -> Result<Option<FileAudience>, Stop> {
+    cx: &RequestContext,
+) -> Result<Option<FileAudience>, Problem> {
     if *cx.caller() == Caller::Account(owner.0) {
         return Ok(Some(FileAudience::Readers));
     }
-    let profile = cx.ask(&owner, &ReadProfile {})?;
+    let profile = cx.try_ask(&owner, &ReadProfile {}).await?;
     if profile.is_ok_and(|it| [it.avatar, it.banner].contains(&Some(file.0))) {
         return Ok(Some(FileAudience::Public));
     }
-    let first_uses = |cx: &mut Operating<'_>| {
-        let Ok(FileUses::Attached(uses)) = cx.ask(&LibraryId(owner), &ReadUses { file })? else {
+    let first_uses = async || {
+        let Ok(FileUses::Attached(uses)) =
+            cx.try_ask(&LibraryId(owner), &ReadUses { file }).await?
+        else {
             return Ok(None);
         };
         Ok(Some(uses))
     };
     // A chat message may reach its readers before the library, which is on another shard, has heard of it.
-    let uses = if cx.account().is_ok() { poll(cx, first_uses)? } else { first_uses(cx)? };
-    uses.map_or(Ok(None), |uses| audience_of_uses(owner, file, &uses, cx))
+    let uses = if cx.account().is_ok() { poll(cx, first_uses).await? } else { first_uses(cx)? };
+    uses.map_or(Ok(None), |uses| audience_of_uses(owner, file, &uses, cx).await)
 }
 
 /// The audience of an attached file. None if the caller is not its owner, and reads nothing that shows it.
-fn audience_of_uses(
+async fn audience_of_uses(
     owner: UserId,
     file: FileId,
     uses: &[FileUse],
-    cx: &mut Operating<'_>,
-) -> Result<Option<FileAudience>, Stop> {
+    cx: &RequestContext,
+) -> Result<Option<FileAudience>, Problem> {
     let posts = uses.iter().filter_map(|it| match *it {
         FileUse::Post(post) => Some(PostRef { author: owner, post: PostId(post) }),
         FileUse::Message { .. } => None,
     });
-    let posts = look_up(&posts.collect::<Vec<_>>(), cx)?;
+    let posts = look_up(&posts.collect::<Vec<_>>(), cx).await?;
     if posts.values().any(|it| it.visibility == Visibility::Public) {
         return Ok(Some(FileAudience::Public));
     }
@@ -120,42 +121,43 @@ fn audience_of_uses(
     let is_reader = account == owner.0
         || !posts.is_empty()
         || probe::mutant!(FileUnchecked)
-        || sees_a_conversation(file, uses, cx)?
-        || (reads_a_message(file, uses, cx)? && !is_blocked(owner, cx)?);
+        || sees_a_conversation(file, uses, cx).await?
+        || (reads_a_message(file, uses, cx).await? && !is_blocked(owner, cx).await?);
     Ok(is_reader.then_some(FileAudience::Readers))
 }
 
 /// As [`audience_of_uses`], for a file of an earlier release. It stays open until all its uses are known.
-fn audience_of_backfilled(
+async fn audience_of_backfilled(
     owner: UserId,
     file: FileId,
     uses: &[FileUse],
-    cx: &mut Operating<'_>,
-) -> Result<Option<FileAudience>, Stop> {
-    let mut audience = audience_of_uses(owner, file, uses, cx)?;
+    cx: &RequestContext,
+) -> Result<Option<FileAudience>, Problem> {
+    let mut audience = audience_of_uses(owner, file, uses, cx).await?;
     if audience != Some(FileAudience::Public) {
         let asked = [(MigrationId::ATTACHMENTS, IsMigrated {})];
-        if !cx.ask_many_recent(asked)?.remove(0)? {
+        if !cx.ask_many_recent(asked).await?.remove(0)? {
             return Ok(Some(FileAudience::Untracked));
         }
     }
     // `uses` came from the read cache, and may lack what the backfill has found last.
     if audience.is_none()
-        && let Ok(FileUses::Backfilled(latest)) = cx.ask(&LibraryId(owner), &ReadUses { file })?
+        && let Ok(FileUses::Backfilled(latest)) =
+            cx.try_ask(&LibraryId(owner), &ReadUses { file }).await?
         && latest != uses
     {
-        audience = audience_of_uses(owner, file, &latest, cx)?;
+        audience = audience_of_uses(owner, file, &latest, cx).await?;
     }
     let is_public = audience == Some(FileAudience::Public);
     Ok(if is_public { Some(FileAudience::PublicBackfilled) } else { audience })
 }
 
 /// Whether there is a block between the caller and a user. It hides their messages in groups too.
-fn is_blocked(user: UserId, cx: &mut Operating<'_>) -> Result<bool, Stop> {
-    match check_blocked(user, cx) {
+async fn is_blocked(user: UserId, cx: &RequestContext) -> Result<bool, Problem> {
+    match check_blocked(user, cx).await {
         Ok(()) => Ok(false),
-        Err(Stop::Refused(_)) => Ok(true),
-        Err(Stop::Suspended) => Err(Stop::Suspended),
+        Err(_) => Ok(true),
+        Err(Problem::Suspended) => Err(Problem::Suspended),
     }
 }
 
@@ -164,26 +166,33 @@ fn is_blocked(user: UserId, cx: &mut Operating<'_>) -> Result<bool, Stop> {
 /// # Errors
 ///
 /// [`UnknownVideoError`] if the caller may not fetch it.
-pub fn video_audience(video: &VideoView, cx: &mut Operating<'_>) -> Result<FileAudience, Stop> {
-    Ok(file_audience(video.owner, video.video.0, cx)?.or(Err(UnknownVideoError::Unknown))?)
+pub async fn video_audience(
+    video: &VideoView,
+    cx: &RequestContext,
+) -> Result<FileAudience, Problem> {
+    Ok(file_audience(video.owner, video.video.0, cx).await?.or(Err(UnknownVideoError::Unknown))?)
 }
 
 /// Whether the file is the picture of a conversation whose name the caller sees.
-fn sees_a_conversation(
+async fn sees_a_conversation(
     file: FileId,
     uses: &[FileUse],
-    cx: &mut Operating<'_>,
-) -> Result<bool, Stop> {
+    cx: &RequestContext,
+) -> Result<bool, Problem> {
     let asked = uses.iter().filter_map(|it| {
         let FileUse::Message { conversation, seq } = *it else { return None };
         (seq == ConversationPicture::SEQ).then_some((ConversationId(conversation), ReadDetails {}))
     });
-    let mut pictures = cx.ask_many(asked)?.into_iter().flatten().filter_map(|it| it.picture);
+    let mut pictures = cx.ask_many(asked).await?.into_iter().flatten().filter_map(|it| it.picture);
     Ok(pictures.any(|it| it.file == file))
 }
 
 /// Whether the history of a conversation shows the caller one of these messages with the file.
-fn reads_a_message(file: FileId, uses: &[FileUse], cx: &mut Operating<'_>) -> Result<bool, Stop> {
+async fn reads_a_message(
+    file: FileId,
+    uses: &[FileUse],
+    cx: &RequestContext,
+) -> Result<bool, Problem> {
     let limit = PageLimit::try_from(1).expect("a page may have one item");
     let pages = uses.iter().filter_map(|it| {
         let FileUse::Message { conversation, seq } = *it else { return None };
@@ -191,31 +200,31 @@ fn reads_a_message(file: FileId, uses: &[FileUse], cx: &mut Operating<'_>) -> Re
             PageMessages { cursor: Some(Seq(seq + 1)), is_forward: false, thread: None, limit };
         Some((ConversationId(conversation), page))
     });
-    let mut messages = cx.ask_many(pages)?.into_iter().flatten().flat_map(|it| it.messages);
+    let mut messages = cx.ask_many(pages).await?.into_iter().flatten().flat_map(|it| it.messages);
     Ok(messages.any(|it| it.message.files.iter().any(|it| it.file == file)))
 }
 
 /// Whether the caller is the operator, or a moderator other than the owner.
-fn is_reviewer(owner: UserId, cx: &mut Operating<'_>) -> Result<bool, Stop> {
+async fn is_reviewer(owner: UserId, cx: &RequestContext) -> Result<bool, Problem> {
     Ok(match *cx.caller() {
-        Caller::Account(account) => account != owner.0 && may_moderate(UserId(account), cx)?,
+        Caller::Account(account) => account != owner.0 && may_moderate(UserId(account), cx).await?,
         Caller::Operator => true,
         Caller::Anyone | Caller::Entity(_) | Caller::Itself => false,
     })
 }
 
-fn is_reported(file: FileId, cx: &mut Operating<'_>) -> Result<bool, Stop> {
-    Ok(cx.ask(&DeskId::ONLY, &IsFileReported { file })??)
+async fn is_reported(file: FileId, cx: &RequestContext) -> Result<bool, Problem> {
+    cx.ask(&DeskId::ONLY, &IsFileReported { file }).await
 }
 
 /// Whether the profile or a public post of an account shows the file, or would if the account were not suspended.
-fn is_published(
+async fn is_published(
     owner: UserId,
     file: FileId,
     uses: &FileUses,
-    cx: &mut Operating<'_>,
-) -> Result<bool, Stop> {
-    let Ok(account) = cx.ask(&owner, &InspectAccount {})? else { return Ok(false) };
+    cx: &RequestContext,
+) -> Result<bool, Problem> {
+    let Ok(account) = cx.try_ask(&owner, &InspectAccount {}).await? else { return Ok(false) };
     if [account.profile.avatar, account.profile.banner].contains(&Some(file.0)) {
         return Ok(true);
     }
@@ -224,7 +233,7 @@ fn is_published(
         let FileUse::Post(post) = *it else { return None };
         Some((AuthorId(owner), InspectPost { post: PostId(post) }))
     });
-    let mut posts = cx.ask_many(asked)?.into_iter().flatten();
+    let mut posts = cx.ask_many(asked).await?.into_iter().flatten();
     Ok(posts.any(|it| it.post.visibility == Visibility::Public && !it.is_taken_down))
 }
 
@@ -253,31 +262,23 @@ pub(super) fn video_route() -> Route {
     route.anyone()
 }
 
-impl Operation for SignAllowedPicture {
-    type Reply = PictureAddress;
-
-    fn problems() -> Vec<ProblemClass> {
-        [SignPictureError::PROBLEMS, FindFileError::PROBLEMS].concat()
-    }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<PictureAddress, Stop> {
-        let audience = file_audience(self.0.user, self.0.file, cx)??;
-        self.0.sign(audience, cx)
-    }
+#[operation(errors(SignPictureError, FindFileError))]
+async fn sign_allowed_picture(
+    request: &SignAllowedPicture,
+    cx: &RequestContext,
+) -> Result<PictureAddress, Problem> {
+    let audience = file_audience(request.0.user, request.0.file, cx).await??;
+    request.0.sign(audience, cx).await
 }
 
-impl Operation for WatchAllowedVideo {
-    type Reply = WatchedVideo;
-
-    fn problems() -> Vec<ProblemClass> {
-        UnknownVideoError::PROBLEMS.to_vec()
-    }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<WatchedVideo, Stop> {
-        let view = cx.ask(&self.0.video, &ReadVideo {})??;
-        let audience = video_audience(&view, cx)?;
-        WatchedVideo::for_caller(view, audience, cx)
-    }
+#[operation(errors(UnknownVideoError))]
+async fn watch_allowed_video(
+    request: &WatchAllowedVideo,
+    cx: &RequestContext,
+) -> Result<WatchedVideo, Problem> {
+    let view = cx.ask(&request.0.video, &ReadVideo {}).await?;
+    let audience = video_audience(&view, cx).await?;
+    WatchedVideo::for_caller(view, audience, cx).await
 }
 
 // Live channel of a video's progress. It is here because it asks the access rule for files.
@@ -299,19 +300,22 @@ impl Channel for VideoChannel {
     const ABOUT: &'static str = "How far a video is, each time that one of its tasks has ended.";
     const AUDIENCE: Audience = Audience::Authorized;
     const VIEW: View = View::Shared;
-    type Kind = Videos;
+    type Kind = Video;
     type Stream = Changes;
     type Shown = VideoProgress;
 
-    fn show(items: &[VideoProgress], _: &mut Operating<'_>) -> Result<Vec<VideoProgress>, Stop> {
+    async fn show(
+        items: &[VideoProgress],
+        _: &RequestContext,
+    ) -> Result<Vec<VideoProgress>, Problem> {
         Ok(items.to_vec())
     }
 
-    fn authorizes(video: &VideoId, cx: &mut Operating<'_>) -> Result<bool, Stop> {
+    async fn authorizes(video: &VideoId, cx: &RequestContext) -> Result<bool, Problem> {
         // Clients subscribe right after the upload, before there is a video.
-        let Ok(view) = cx.ask_many_recent([(*video, ReadVideo {})])?.remove(0) else {
+        let Ok(view) = cx.ask_many_recent([(*video, ReadVideo {})]).await?.remove(0) else {
             return Ok(true);
         };
-        Ok(file_audience(view.owner, video.0, cx)?.is_ok())
+        Ok(file_audience(view.owner, video.0, cx).await?.is_ok())
     }
 }

@@ -7,12 +7,12 @@ use base::custom::Custom;
 use chat::chat::api::{
     InspectConversation, InspectMessage, InspectedConversation, InspectedMessage,
 };
-use entity::{Operating, Stop, Time, data};
+use entity::builtin::prelude::*;
 use files::media::api::{FileId, FileState, InspectFile, InspectedFile, LibraryId};
 use social::polls::api::Results;
 use social::posts::api::{Attachment, AuthorId, InspectPost, PostView};
 
-use crate::moderation::api::ReportSubject;
+use crate::moderation::values::ReportSubject;
 
 /// The content of a post, message, file, profile or conversation.
 #[data]
@@ -65,49 +65,55 @@ pub struct AccountSummary {
 }
 
 /// Reads a subject whatever its audience is; none if it is deleted.
-pub(super) fn inspect(
+pub(super) async fn inspect(
     subject: ReportSubject,
-    cx: &mut Operating<'_>,
-) -> Result<Option<SubjectContent>, Stop> {
+    cx: &RequestContext,
+) -> Result<Option<SubjectContent>, Problem> {
     Ok(match subject {
         ReportSubject::Post(it) => {
-            let found = cx.ask(&AuthorId(it.author), &InspectPost { post: it.post })?;
+            let found = cx.try_ask(&AuthorId(it.author), &InspectPost { post: it.post }).await?;
             let Ok(found) = found else { return Ok(None) };
-            let content = of_post(it.author, found.post, cx)?;
+            let content = of_post(it.author, found.post, cx).await?;
             Some(SubjectContent { is_taken_down: found.is_taken_down, ..content })
         }
-        ReportSubject::Message(it) => {
-            cx.ask(&it.conversation, &InspectMessage { seq: it.seq })?.ok().map(of_message)
+        ReportSubject::Message(it) => cx
+            .try_ask(&it.conversation, &InspectMessage { seq: it.seq })
+            .await?
+            .ok()
+            .map(of_message),
+        ReportSubject::File(it) => cx
+            .try_ask(&LibraryId(it.owner), &InspectFile { file: it.file })
+            .await?
+            .ok()
+            .and_then(of_file),
+        ReportSubject::Account(user) => {
+            cx.try_ask(&user, &InspectAccount {}).await?.ok().map(of_account)
         }
-        ReportSubject::File(it) => {
-            cx.ask(&LibraryId(it.owner), &InspectFile { file: it.file })?.ok().and_then(of_file)
-        }
-        ReportSubject::Account(user) => cx.ask(&user, &InspectAccount {})?.ok().map(of_account),
         ReportSubject::Conversation(it) => {
-            cx.ask(&it, &InspectConversation {})?.ok().map(of_conversation)
+            cx.try_ask(&it, &InspectConversation {}).await?.ok().map(of_conversation)
         }
     })
 }
 
 /// Reads in one step whether a subject is taken down; none if it is deleted.
-pub(super) fn is_taken_down(
+pub(super) async fn is_taken_down(
     subject: ReportSubject,
-    cx: &mut Operating<'_>,
-) -> Result<Option<bool>, Stop> {
+    cx: &RequestContext,
+) -> Result<Option<bool>, Problem> {
     if let ReportSubject::Post(it) = subject {
-        let found = cx.ask(&AuthorId(it.author), &InspectPost { post: it.post })?;
+        let found = cx.try_ask(&AuthorId(it.author), &InspectPost { post: it.post }).await?;
         return Ok(found.ok().map(|it| it.is_taken_down));
     }
-    Ok(inspect(subject, cx)?.map(|it| it.is_taken_down))
+    Ok(inspect(subject, cx).await?.map(|it| it.is_taken_down))
 }
 
 /// Reads accounts, each once and in the order of their ids. Deleted ones are left out.
-pub(super) fn summaries(
+pub(super) async fn summaries(
     users: impl IntoIterator<Item = UserId>,
-    cx: &mut Operating<'_>,
-) -> Result<Vec<AccountSummary>, Stop> {
+    cx: &RequestContext,
+) -> Result<Vec<AccountSummary>, Problem> {
     let users: BTreeSet<UserId> = users.into_iter().collect();
-    let found = cx.ask_many(users.into_iter().map(|it| (it, InspectAccount {})))?;
+    let found = cx.ask_many(users.into_iter().map(|it| (it, InspectAccount {}))).await?;
     Ok(found.into_iter().flatten().map(summary).collect())
 }
 
@@ -123,11 +129,11 @@ pub(super) fn summary(InspectedAccount { profile, standing }: InspectedAccount) 
 }
 
 /// Reads the polls of a post too, in one step.
-pub(super) fn of_post(
+pub(super) async fn of_post(
     owner: UserId,
     post: PostView,
-    cx: &mut Operating<'_>,
-) -> Result<SubjectContent, Stop> {
+    cx: &RequestContext,
+) -> Result<SubjectContent, Problem> {
     let mut texts: Vec<String> = post.warning.into_iter().chain([post.body]).collect();
     let (mut attached, mut polls) = (Vec::new(), Vec::new());
     for attachment in post.attachments {
@@ -137,7 +143,7 @@ pub(super) fn of_post(
         }
     }
     let mut other_texts = Vec::new();
-    for poll in cx.ask_many(polls)?.into_iter().flatten() {
+    for poll in cx.ask_many(polls).await?.into_iter().flatten() {
         other_texts.push(poll.question);
         other_texts.extend(poll.choices.into_iter().map(|it| it.text));
     }

@@ -4,47 +4,39 @@ use std::time::Duration;
 
 use base::accounts::api::UserId;
 use base::dated::Dated;
-use base::page::page;
-use entity::{
-    Answer, Handle, Id, Never, Operating, Operation, ProblemClass, Refusal, Stop, Table, data,
-};
+use base::page::{PageLimit, page};
+use entity::builtin::prelude::*;
 
 use crate::moderation::access::{authorize, problems};
-use crate::moderation::api::{
-    AddInvitation, DeskId, ExpireInvitation, INVITATION_HOURS_DEFAULT, INVITATION_HOURS_MAX,
-    INVITATION_USES_MAX, InvitationCode, ListSiteInvitations, LoggedChange,
-    MODERATOR_INVITATIONS_MAX, NotAdmittedError, RedeemInvitation, RefundInvitation,
-    RevokeSiteInvitation, SiteInvitation, SiteInvitationError, SiteInvitationPage,
-};
 use crate::moderation::desk::{Actor, Cx, Desk};
+use crate::moderation::refusals::{NotAdmittedError, SiteInvitationError};
+use crate::moderation::types::{
+    INVITATION_HOURS_DEFAULT, INVITATION_HOURS_MAX, INVITATION_USES_MAX, MODERATOR_INVITATIONS_MAX,
+    SiteInvitationPage,
+};
+use crate::moderation::values::{DeskId, InvitationCode, LoggedChange, SiteInvitation};
 
-/// The invitations, oldest first. Those that are used up stay until they expire.
-pub(super) enum Invitations {}
-
-impl Table for Invitations {
-    const NAME: &'static str = "invitations";
-    const TAG: u8 = 8;
-    type Key = InvitationCode;
-    type Row = SiteInvitation;
+tables! {
+    /// The invitations, oldest first. Those that are used up stay until they expire.
+    8: pub(super) Invitations "invitations": InvitationCode => SiteInvitation;
+    /// The invitations of each moderator.
+    10: pub(super) InvitationsByModerator "invitations_by_moderator": (UserId, InvitationCode) => ();
 }
 
-/// The invitations of each moderator.
-pub(super) enum InvitationsByModerator {}
-
-impl Table for InvitationsByModerator {
-    const NAME: &'static str = "invitations_by_moderator";
-    const TAG: u8 = 10;
-    type Key = (UserId, InvitationCode);
-    type Row = ();
-}
-
-impl Handle<AddInvitation> for Desk {
-    fn handle(
+#[handlers(invitations)]
+impl Desk {
+    /// Makes an invitation of the caller.
+    #[command(6)]
+    fn add_invitation(
         &mut self,
-        add: AddInvitation,
-        cx: &mut Cx<'_>,
+        cx: &mut Context,
+        /// The random part of its code.
+        bits: u64,
+        /// 1 to [`INVITATION_USES_MAX`].
+        uses_max: u32,
+        /// How long it is valid: 1 to [`INVITATION_HOURS_MAX`].
+        hours: u32,
     ) -> Result<SiteInvitation, SiteInvitationError> {
-        let AddInvitation { bits, uses_max, hours } = add;
         let actor = Actor::of(cx).ok_or(SiteInvitationError::NoModerator)?;
         if !(1..=INVITATION_USES_MAX).contains(&uses_max) {
             return Err(SiteInvitationError::Uses);
@@ -69,13 +61,14 @@ impl Handle<AddInvitation> for Desk {
         cx.wake_at(expires_at, &ExpireInvitation { code });
         Ok(invitation)
     }
-}
 
-impl Handle<RevokeSiteInvitation> for Desk {
-    fn handle(
+    /// Revokes an invitation. Accounts that were registered with it stay.
+    #[command(7, frees_space)]
+    fn revoke_site_invitation(
         &mut self,
-        RevokeSiteInvitation { code }: RevokeSiteInvitation,
-        cx: &mut Cx<'_>,
+        cx: &mut Context,
+        /// Its code.
+        code: InvitationCode,
     ) -> Result<(), SiteInvitationError> {
         let actor = Actor::of(cx).ok_or(SiteInvitationError::NoModerator)?;
         let invitation = cx.get::<Invitations>(&code).ok_or(SiteInvitationError::Unknown)?;
@@ -84,51 +77,56 @@ impl Handle<RevokeSiteInvitation> for Desk {
         actor.log(LoggedChange::InvitationRevoked(code), None, String::new(), cx);
         Ok(())
     }
-}
 
-impl Handle<RedeemInvitation> for Desk {
-    fn handle(
+    /// Takes one use of an invitation.
+    #[command(8)]
+    fn redeem_invitation(
         &mut self,
-        redeem: RedeemInvitation,
-        cx: &mut Cx<'_>,
+        cx: &mut Context,
+        code: InvitationCode,
     ) -> Result<(), NotAdmittedError> {
         let valid = cx
-            .get::<Invitations>(&redeem.code)
+            .get::<Invitations>(&code)
             .filter(|it| it.uses < it.uses_max && cx.now() < it.expires_at)
             .ok_or(NotAdmittedError::InvitationInvalid)?;
 
-        cx.put::<Invitations>(&redeem.code, &SiteInvitation { uses: valid.uses + 1, ..valid });
+        cx.put::<Invitations>(&code, &SiteInvitation { uses: valid.uses + 1, ..valid });
         Ok(())
     }
-}
 
-impl Handle<RefundInvitation> for Desk {
-    fn handle(&mut self, refund: RefundInvitation, cx: &mut Cx<'_>) -> Result<(), Never> {
-        if let Some(invitation) = cx.get::<Invitations>(&refund.code) {
+    /// Gives a use back, because the registration has failed.
+    #[command(9)]
+    fn refund_invitation(&mut self, cx: &mut Context, code: InvitationCode) {
+        if let Some(invitation) = cx.get::<Invitations>(&code) {
             let uses = invitation.uses.saturating_sub(1);
-            cx.put::<Invitations>(&refund.code, &SiteInvitation { uses, ..invitation });
+            cx.put::<Invitations>(&code, &SiteInvitation { uses, ..invitation });
         }
-        Ok(())
     }
-}
 
-impl Handle<ExpireInvitation> for Desk {
-    fn handle(&mut self, expire: ExpireInvitation, cx: &mut Cx<'_>) -> Result<(), Never> {
-        if let Some(invitation) = cx.get::<Invitations>(&expire.code)
+    /// Removes an invitation that has expired. The desk sends this to itself.
+    #[command(10, frees_space)]
+    fn expire_invitation(&mut self, cx: &mut Context, code: InvitationCode) {
+        if let Some(invitation) = cx.get::<Invitations>(&code)
             && invitation.expires_at <= cx.now()
         {
-            remove(expire.code, invitation.moderator, cx);
+            remove(code, invitation.moderator, cx);
         }
-        Ok(())
     }
-}
 
-impl Answer<ListSiteInvitations> for Desk {
-    fn answer(&self, asked: ListSiteInvitations, cx: &Cx<'_>) -> Result<SiteInvitationPage, Never> {
-        let (before, limit) =
-            (asked.cursor.unwrap_or(InvitationCode(Id::MAX)), asked.limit.items());
+    /// Lists the invitations that are neither expired nor revoked, newest first.
+    #[query(4)]
+    fn list_site_invitations(
+        &self,
+        cx: &Context,
+        /// The `next` of the page before; the first page when not given.
+        cursor: Option<InvitationCode>,
+        /// Most invitations wanted: 1 to 100, 20 when not given.
+        #[serde(default)]
+        limit: PageLimit,
+    ) -> SiteInvitationPage {
+        let (before, limit) = (cursor.unwrap_or(InvitationCode(Id::MAX)), limit.items());
         let (rows, next) = page(cx.scan_back::<Invitations>(&before, limit + 1), limit);
-        Ok(SiteInvitationPage { items: rows.into_iter().map(|it| it.1).collect(), next })
+        SiteInvitationPage { items: rows.into_iter().map(|it| it.1).collect(), next }
     }
 }
 
@@ -155,55 +153,37 @@ fn remove(code: InvitationCode, moderator: Option<UserId>, cx: &mut Cx<'_>) {
 // Operations that make, list and revoke invitations.
 
 /// Makes an invitation code. For moderators.
-#[data]
-pub struct CreateSiteInvitation {
+#[operation(errors(problems(SiteInvitationError::PROBLEMS)))]
+async fn create_site_invitation(
+    cx: &RequestContext,
     /// Most accounts that can be registered with it: 1 to 10,000, 1 when not given.
     #[schemars(range(min = 1, max = INVITATION_USES_MAX))]
-    pub uses_max: Option<u32>,
+    uses_max: Option<u32>,
     /// How long it is valid: 1 to 8,784 hours, a week when not given.
     #[schemars(range(min = 1, max = INVITATION_HOURS_MAX))]
-    pub hours: Option<u32>,
+    hours: Option<u32>,
+) -> Result<Dated<SiteInvitation>, Problem> {
+    authorize(cx).await?;
+    let bits = u64::from_be_bytes(*cx.secret().await?.first_chunk().expect("a secret is longer"));
+    let (uses_max, hours) = (uses_max.unwrap_or(1), hours.unwrap_or(INVITATION_HOURS_DEFAULT));
+    let thing = cx.call(&DeskId::ONLY, &AddInvitation { bits, uses_max, hours }).await?;
+    Ok(Dated { created_at: thing.code.0.time(), thing })
 }
 
-impl Operation for CreateSiteInvitation {
-    type Reply = Dated<SiteInvitation>;
-
-    fn problems() -> Vec<ProblemClass> {
-        problems(SiteInvitationError::PROBLEMS)
-    }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<Self::Reply, Stop> {
-        authorize(cx)?;
-        let bits = u64::from_be_bytes(*cx.secret()?.first_chunk().expect("a secret is longer"));
-        let (uses_max, hours) =
-            (self.uses_max.unwrap_or(1), self.hours.unwrap_or(INVITATION_HOURS_DEFAULT));
-        let thing = cx.call(&DeskId::ONLY, &AddInvitation { bits, uses_max, hours })??;
-        Ok(Dated { created_at: thing.code.0.time(), thing })
-    }
+#[operation(errors(problems(&[])))]
+async fn run_list_site_invitations(
+    request: &ListSiteInvitations,
+    cx: &RequestContext,
+) -> Result<SiteInvitationPage, Problem> {
+    authorize(cx).await?;
+    cx.ask(&DeskId::ONLY, request).await
 }
 
-impl Operation for ListSiteInvitations {
-    type Reply = SiteInvitationPage;
-
-    fn problems() -> Vec<ProblemClass> {
-        problems(&[])
-    }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<SiteInvitationPage, Stop> {
-        authorize(cx)?;
-        Ok(cx.ask(&DeskId::ONLY, self)??)
-    }
-}
-
-impl Operation for RevokeSiteInvitation {
-    type Reply = ();
-
-    fn problems() -> Vec<ProblemClass> {
-        problems(SiteInvitationError::PROBLEMS)
-    }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<(), Stop> {
-        authorize(cx)?;
-        Ok(cx.call(&DeskId::ONLY, self)??)
-    }
+#[operation(errors(problems(SiteInvitationError::PROBLEMS)))]
+async fn run_revoke_site_invitation(
+    request: &RevokeSiteInvitation,
+    cx: &RequestContext,
+) -> Result<(), Problem> {
+    authorize(cx).await?;
+    cx.call(&DeskId::ONLY, request).await
 }

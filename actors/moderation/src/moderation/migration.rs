@@ -1,20 +1,6 @@
 //! Migration entity: how far one step of the crate `migrations` has scanned each shard.
 
-use entity::registry::Rows;
-use entity::{Answer, Context, Entity, Handle, Never, Table, contract, data};
-
-contract! {
-    /// The family of the steps. Its stored name is that of the first one.
-    pub Migrations(MigrationId) "moderation.attachment_backfill" {
-        commands {
-            1: NoteScanProgress -> (),
-        }
-        queries {
-            1: ReadScanProgress -> ScanProgress,
-            2: IsMigrated -> bool,
-        }
-    }
-}
+use entity::builtin::prelude::*;
 
 /// The number of a step.
 #[data]
@@ -38,56 +24,35 @@ pub enum ScanProgress {
     Done,
 }
 
-/// Notes how far a shard was scanned. A repeat changes nothing, nor does a late note of a former leader.
-#[data]
-pub struct NoteScanProgress {
-    /// Number of the shard.
-    pub shard: u32,
-    /// How many shards the step has to scan.
-    pub shard_count: u32,
-    /// How far it was scanned.
-    pub progress: ScanProgress,
-}
-
-/// Asks how far a shard was scanned.
-#[data]
-pub struct ReadScanProgress {
-    /// Number of the shard.
-    pub shard: u32,
-}
-
-/// Asks whether all shards were scanned.
-#[data]
-pub struct IsMigrated {}
-
 /// The progress of all shards.
 #[data]
 #[derive(Default)]
-pub(super) struct Migration {
+pub struct Migration {
     done_count: u32,
     is_complete: bool,
 }
 
 type Cx<'a> = Context<'a, Migration>;
 
-impl Entity for Migration {
-    type Kind = Migrations;
-    type Tables = (Rows<Scans>,);
+tables! {
+    /// The progress of each shard whose scan has begun.
+    1: pub(super) Scans "scans": u32 => ScanProgress;
 }
 
-/// The progress of each shard whose scan has begun.
-pub(super) enum Scans {}
-
-impl Table for Scans {
-    const NAME: &'static str = "scans";
-    const TAG: u8 = 1;
-    type Key = u32;
-    type Row = ScanProgress;
-}
-
-impl Handle<NoteScanProgress> for Migration {
-    fn handle(&mut self, note: NoteScanProgress, cx: &mut Cx<'_>) -> Result<(), Never> {
-        let NoteScanProgress { shard, shard_count, progress } = note;
+#[actor("moderation.attachment_backfill", key = MigrationId, tables(Scans))]
+impl Migration {
+    /// Notes how far a shard was scanned. A repeat changes nothing, nor does a late note of a former leader.
+    #[command(1)]
+    fn note_scan_progress(
+        &mut self,
+        cx: &mut Context,
+        /// Number of the shard.
+        shard: u32,
+        /// How many shards the step has to scan.
+        shard_count: u32,
+        /// How far it was scanned.
+        progress: ScanProgress,
+    ) -> Result<(), Never> {
         if progress <= self.answer(ReadScanProgress { shard }, cx)? {
             return Ok(());
         }
@@ -100,16 +65,21 @@ impl Handle<NoteScanProgress> for Migration {
         }
         Ok(())
     }
-}
 
-impl Answer<ReadScanProgress> for Migration {
-    fn answer(&self, asked: ReadScanProgress, cx: &Cx<'_>) -> Result<ScanProgress, Never> {
-        Ok(cx.get::<Scans>(&asked.shard).unwrap_or(ScanProgress::NextSlot(0)))
+    /// Asks how far a shard was scanned.
+    #[query(1)]
+    fn read_scan_progress(
+        &self,
+        cx: &Context,
+        /// Number of the shard.
+        shard: u32,
+    ) -> ScanProgress {
+        cx.get::<Scans>(&shard).unwrap_or(ScanProgress::NextSlot(0))
     }
-}
 
-impl Answer<IsMigrated> for Migration {
-    fn answer(&self, _: IsMigrated, _: &Cx<'_>) -> Result<bool, Never> {
-        Ok(self.is_complete)
+    /// Asks whether all shards were scanned.
+    #[query(2)]
+    fn is_migrated(&self) -> bool {
+        self.is_complete
     }
 }

@@ -8,22 +8,25 @@ use base::accounts::api::{
 };
 use base::outcome::{PARTLY_DONE, partly_done, poll};
 use base::page::PageLimit;
-use entity::{
-    Caller, Id, Method, Operating, Operation, Permission, ProblemClass, Refusal, Route, Stop, Time,
-    data,
-};
+use entity::builtin::prelude::*;
 use social::posts::api::{AuthorId, InspectPosts, PostId, Visibility};
 
 use crate::moderation::access::{authorize, problems};
-use crate::moderation::api::{
-    AccountListId, ActionError, COMMENT_CHARS_MAX, CaseEvidence, CaseState, DeskId, EraseEvidence,
-    EraseOwner, FileRef, IsModerator, LoggedChange, ModerationAction, ModerationEntries,
-    ModerationEntry, ModeratorError, PageAccounts, PageCases, PageModerationLog, PageModerators,
-    ReadEvidence, ReportCase, ReportSubject, SetModerator, TakeAction, UserReport,
+use crate::moderation::account_list::PageAccounts;
+use crate::moderation::cases::{
+    ANSWERED_MAX, CaseEvidence, EraseEvidence, EraseOwner, PageCases, ReadEvidence,
 };
-use crate::moderation::cases::ANSWERED_MAX;
+use crate::moderation::desk::{PageModerationLog, PageModerators};
 use crate::moderation::inspect::{
     AccountSummary, SubjectContent, inspect, is_taken_down, of_account, of_post, summaries, summary,
+};
+use crate::moderation::refusals::{ActionError, ModeratorError};
+use crate::moderation::types::{
+    COMMENT_CHARS_MAX, IsModerator, ModerationEntries, SetModerator, TakeAction,
+};
+use crate::moderation::values::{
+    AccountListId, CaseState, DeskId, FileRef, LoggedChange, ModerationAction, ModerationEntry,
+    ReportCase, ReportSubject, UserReport,
 };
 
 /// Dismisses reports, takes down or restores content, suspends or unsuspends an account, or approves or rejects a pending
@@ -42,114 +45,115 @@ pub struct Moderate {
     pub note: String,
 }
 
-impl Operation for Moderate {
-    type Reply = ();
-
-    fn problems() -> Vec<ProblemClass> {
-        problems(ActionError::PROBLEMS)
-    }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<(), Stop> {
-        use ModerationAction::{Approve, Dismiss, Reject, Restore, Suspend, TakeDown, Unsuspend};
-        use Standing::{Active, Pending, Suspended};
-        authorize(cx)?;
-        match (self.action, self.subject) {
-            (Suspend, ReportSubject::Account(it)) => self.change(it, Active, Some(Suspended), cx),
-            (Unsuspend, ReportSubject::Account(it)) => self.change(it, Suspended, Some(Active), cx),
-            (Approve, ReportSubject::Account(it)) => self.change(it, Pending, Some(Active), cx),
-            (Reject, ReportSubject::Account(it)) => self.change(it, Pending, None, cx),
-            (TakeDown | Restore, ReportSubject::Account(_))
-            | (Suspend | Unsuspend | Approve | Reject, _) => Err(ActionError::Mismatch.into()),
-            (Dismiss | TakeDown | Restore, _) => self.decide(cx),
+#[operation(errors(problems(ActionError::PROBLEMS)))]
+async fn moderate(request: &Moderate, cx: &RequestContext) -> Result<(), Problem> {
+    use ModerationAction::{Approve, Dismiss, Reject, Restore, Suspend, TakeDown, Unsuspend};
+    use Standing::{Active, Pending, Suspended};
+    authorize(cx).await?;
+    match (request.action, request.subject) {
+        (Suspend, ReportSubject::Account(it)) => {
+            request.change(it, Active, Some(Suspended), cx).await
         }
+        (Unsuspend, ReportSubject::Account(it)) => {
+            request.change(it, Suspended, Some(Active), cx).await
+        }
+        (Approve, ReportSubject::Account(it)) => {
+            request.change(it, Pending, Some(Active), cx).await
+        }
+        (Reject, ReportSubject::Account(it)) => request.change(it, Pending, None, cx).await,
+        (TakeDown | Restore, ReportSubject::Account(_))
+        | (Suspend | Unsuspend | Approve | Reject, _) => Err(ActionError::Mismatch.into()),
+        (Dismiss | TakeDown | Restore, _) => request.decide(cx).await,
     }
 }
 
 impl Moderate {
     /// Moves an account from one standing to another. No standing means that it is deleted.
-    fn change(
+    async fn change(
         &self,
         user: UserId,
         from: Standing,
         to: Option<Standing>,
-        cx: &mut Operating<'_>,
-    ) -> Result<(), Stop> {
-        match cx.ask(&user, &ReadStanding {})?.ok() {
+        cx: &RequestContext,
+    ) -> Result<(), Problem> {
+        match cx.try_ask(&user, &ReadStanding {}).await?.ok() {
             None => return Err(ActionError::SubjectUnknown.into()),
             now if now == to => return Ok(()),
             now if now == Some(from) => {}
             Some(_) => return Err(ActionError::Standing.into()),
         }
-        self.take(Some(user), Vec::new(), cx)?;
-        await_effect(cx, |cx| Ok(cx.ask(&user, &ReadStanding {})? != Ok(from)))
+        self.take(Some(user), Vec::new(), cx).await?;
+        await_effect(cx, async || Ok(cx.try_ask(&user, &ReadStanding {}).await? != Ok(from))).await
     }
 
     /// Dismisses, takes down or restores. The reports and files of a deleted subject can still be dealt with.
-    fn decide(&self, cx: &mut Operating<'_>) -> Result<(), Stop> {
+    async fn decide(&self, cx: &RequestContext) -> Result<(), Problem> {
         let is_take_down = self.action == ModerationAction::TakeDown;
-        let Some(content) = inspect(self.subject, cx)? else {
+        let Some(content) = inspect(self.subject, cx).await? else {
             // A take-down closes the case of a deleted subject without erasing its evidence.
             let asked = ReadEvidence { subject: self.subject, is_rest: false };
-            let Ok(evidence) = cx.ask(&DeskId::ONLY, &asked)?;
+            let evidence = cx.ask(&DeskId::ONLY, &asked).await?;
             let owner = evidence.items.first().map(|it| it.content.owner);
             return if is_take_down && owner.is_none() {
                 Err(ActionError::SubjectUnknown.into())
             } else {
-                self.take(owner.filter(|_| is_take_down), Vec::new(), cx)
+                self.take(owner.filter(|_| is_take_down), Vec::new(), cx).await
             };
         };
         let owner = content.owner;
         if is_take_down
             && content.is_taken_down
             && matches!(self.subject, ReportSubject::Conversation(_))
-            && !may_have_open_evidence(self.subject, cx)?
+            && !may_have_open_evidence(self.subject, cx).await?
         {
             // The desk keeps no record of a reset, so it would log the repeat.
-            return Self { action: ModerationAction::Dismiss, ..self.clone() }.take(
-                Some(owner),
-                Vec::new(),
-                cx,
-            );
+            return Self { action: ModerationAction::Dismiss, ..self.clone() }
+                .take(Some(owner), Vec::new(), cx)
+                .await;
         }
         let files =
             content.files.iter().map(|it| FileRef { owner: it.owner, file: it.file }).collect();
-        self.take(Some(owner), files, cx)?;
+        self.take(Some(owner), files, cx).await?;
         if self.action == ModerationAction::Dismiss {
             return Ok(());
         }
-        await_effect(cx, |cx| {
-            Ok(is_taken_down(self.subject, cx)?.is_none_or(|it| it == is_take_down))
+        await_effect(cx, async || {
+            Ok(is_taken_down(self.subject, cx).await?.is_none_or(|it| it == is_take_down))
         })
+        .await
     }
 
-    fn take(
+    async fn take(
         &self,
         owner: Option<UserId>,
         files: Vec<FileRef>,
-        cx: &mut Operating<'_>,
-    ) -> Result<(), Stop> {
+        cx: &RequestContext,
+    ) -> Result<(), Problem> {
         let Self { action, subject, note } = self.clone();
-        Ok(cx.call(&DeskId::ONLY, &TakeAction { action, subject, owner, files, note })??)
+        cx.call(&DeskId::ONLY, &TakeAction { action, subject, owner, files, note }).await
     }
 }
 
 /// Whether a subject has a copy that belongs to none of the latest closed cases. A dismissal might erase that.
-fn may_have_open_evidence(subject: ReportSubject, cx: &mut Operating<'_>) -> Result<bool, Stop> {
+async fn may_have_open_evidence(
+    subject: ReportSubject,
+    cx: &RequestContext,
+) -> Result<bool, Problem> {
     let asked = ReadEvidence { subject, is_rest: false };
-    let Ok(evidence) = cx.ask(&DeskId::ONLY, &asked)?;
+    let evidence = cx.ask(&DeskId::ONLY, &asked).await?;
     let page = PageCases { state: CaseState::TakenDown, cursor: None, limit: PageLimit::default() };
-    let cases = cx.ask(&DeskId::ONLY, &page)??.cases;
+    let cases = cx.ask(&DeskId::ONLY, &page).await?.cases;
     let reports = cases.into_iter().filter(|it| it.subject == subject).flat_map(|it| it.reports);
     let closed: Vec<_> = reports.map(|it| it.created_at).collect();
     Ok(evidence.items.iter().any(|it| !closed.contains(&it.created_at)))
 }
 
 /// Waits until the messages of the desk have been handled.
-fn await_effect(
-    cx: &mut Operating<'_>,
-    is_done: impl Fn(&mut Operating<'_>) -> Result<bool, Stop>,
-) -> Result<(), Stop> {
-    Ok(poll(cx, |cx| Ok(is_done(cx)?.then_some(())))?.ok_or(ActionError::Unfinished)?)
+async fn await_effect(
+    cx: &RequestContext,
+    is_done: impl Fn(&RequestContext) -> Result<bool, Problem>,
+) -> Result<(), Problem> {
+    Ok(poll(cx, |cx| Ok(is_done(cx)?.then_some(()))).await?.ok_or(ActionError::Unfinished)?)
 }
 
 // Operations that list the queue, the accounts and the log for moderators.
@@ -236,72 +240,60 @@ pub struct ModerationLogPage {
     pub next: Option<Id>,
 }
 
-impl Operation for ListCases {
-    type Reply = CaseList;
-
-    fn problems() -> Vec<ProblemClass> {
-        problems(&[])
-    }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<CaseList, Stop> {
-        authorize(cx)?;
-        let Self { state, cursor, limit } = *self;
-        let page = cx.ask(&DeskId::ONLY, &PageCases { state, cursor, limit })??;
-        let asked = page
-            .cases
-            .iter()
-            .map(|it| (DeskId::ONLY, ReadEvidence { subject: it.subject, is_rest: false }));
-        let kept = cx.ask_many(asked)?;
-        let (mut cases, mut users) = (Vec::new(), Vec::new());
-        for (ReportCase { subject, reports }, Ok(kept)) in page.cases.into_iter().zip(kept) {
-            let content = inspect(subject, cx)?;
-            let mut evidence = kept.items;
-            if evidence.len() == ANSWERED_MAX {
-                evidence.extend(
-                    cx.ask(&DeskId::ONLY, &ReadEvidence { subject, is_rest: true })??.items,
-                );
-            }
-            let versions = content.iter().chain(evidence.iter().map(|it| &it.content));
-            let owners: Vec<_> = versions.map(|it| it.owner).chain(subject.owner()).collect();
-            if owners.iter().any(|it| *cx.caller() == Caller::Account(it.0)) {
-                continue;
-            }
-            users.extend(owners);
-            users.extend(reports.iter().map(|it| it.reporter));
-            cases.push(CaseView { subject, content, evidence, reports });
+#[operation(errors(problems(&[])))]
+async fn list_cases(request: &ListCases, cx: &RequestContext) -> Result<CaseList, Problem> {
+    authorize(cx).await?;
+    let ListCases { state, cursor, limit } = *request;
+    let page = cx.ask(&DeskId::ONLY, &PageCases { state, cursor, limit }).await?;
+    let asked = page
+        .cases
+        .iter()
+        .map(|it| (DeskId::ONLY, ReadEvidence { subject: it.subject, is_rest: false }));
+    let kept = cx.ask_many(asked).await?;
+    let (mut cases, mut users) = (Vec::new(), Vec::new());
+    for (ReportCase { subject, reports }, Ok(kept)) in page.cases.into_iter().zip(kept) {
+        let content = inspect(subject, cx).await?;
+        let mut evidence = kept.items;
+        if evidence.len() == ANSWERED_MAX {
+            evidence.extend(
+                cx.ask(&DeskId::ONLY, &ReadEvidence { subject, is_rest: true }).await?.items,
+            );
         }
-        Ok(CaseList { items: cases, accounts: summaries(users, cx)?, next: page.next })
+        let versions = content.iter().chain(evidence.iter().map(|it| &it.content));
+        let owners: Vec<_> = versions.map(|it| it.owner).chain(subject.owner()).collect();
+        if owners.iter().any(|it| *cx.caller() == Caller::Account(it.0)) {
+            continue;
+        }
+        users.extend(owners);
+        users.extend(reports.iter().map(|it| it.reporter));
+        cases.push(CaseView { subject, content, evidence, reports });
     }
+    Ok(CaseList { items: cases, accounts: summaries(users, cx).await?, next: page.next })
 }
 
-impl Operation for ListAllAccounts {
-    type Reply = AccountSummaryPage;
-
-    fn problems() -> Vec<ProblemClass> {
-        problems(&[])
+#[operation(errors(problems(&[])))]
+async fn list_all_accounts(
+    request: &ListAllAccounts,
+    cx: &RequestContext,
+) -> Result<AccountSummaryPage, Problem> {
+    authorize(cx).await?;
+    let ListAllAccounts { standing, cursor, limit, .. } = *request;
+    let (mut reasons, next) = if let Some(handle) = &request.handle {
+        let owner = cx.try_ask(handle, &FindOwner {}).await?.into_iter().map(|it| it.user);
+        let on_page = owner.filter(|user| cursor.is_none_or(|it| *user < it));
+        (on_page.map(|user| (user, None)).collect::<BTreeMap<_, _>>(), None)
+    } else {
+        let page = cx.ask(&AccountListId::ONLY, &PageAccounts { standing, cursor, limit }).await?;
+        (page.accounts.into_iter().map(|it| (it.user, it.reason)).collect(), page.next)
+    };
+    let mut accounts = summaries(reasons.keys().copied(), cx).await?;
+    // The list follows the accounts with a delay.
+    accounts.retain(|it| standing.is_none_or(|wanted| it.standing == wanted));
+    accounts.reverse();
+    for account in &mut accounts {
+        account.reason = reasons.remove(&account.user).flatten();
     }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<AccountSummaryPage, Stop> {
-        authorize(cx)?;
-        let Self { standing, cursor, limit, .. } = *self;
-        let (mut reasons, next) = if let Some(handle) = &self.handle {
-            let owner = cx.ask(handle, &FindOwner {})?.into_iter().map(|it| it.user);
-            let on_page = owner.filter(|user| cursor.is_none_or(|it| *user < it));
-            (on_page.map(|user| (user, None)).collect::<BTreeMap<_, _>>(), None)
-        } else {
-            let page =
-                cx.ask(&AccountListId::ONLY, &PageAccounts { standing, cursor, limit })??;
-            (page.accounts.into_iter().map(|it| (it.user, it.reason)).collect(), page.next)
-        };
-        let mut accounts = summaries(reasons.keys().copied(), cx)?;
-        // The list follows the accounts with a delay.
-        accounts.retain(|it| standing.is_none_or(|wanted| it.standing == wanted));
-        accounts.reverse();
-        for account in &mut accounts {
-            account.reason = reasons.remove(&account.user).flatten();
-        }
-        Ok(AccountSummaryPage { items: accounts, next })
-    }
+    Ok(AccountSummaryPage { items: accounts, next })
 }
 
 /// Whether another caller has decided on a subject that is the reader's, or whose owner is unknown.
@@ -311,38 +303,27 @@ fn may_concern(entry: &ModerationEntry, reader: Id) -> bool {
         && entry.user.or(action.subject.owner()).is_none_or(|it| it.0 == reader)
 }
 
-impl Operation for ListModerationLog {
-    type Reply = ModerationLogPage;
-
-    fn problems() -> Vec<ProblemClass> {
-        problems(&[])
-    }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<ModerationLogPage, Stop> {
-        authorize(cx)?;
-        let Self { cursor, limit } = *self;
-        let ModerationEntries { mut entries, next } =
-            cx.ask(&DeskId::ONLY, &PageModerationLog { cursor, limit })??;
-        if let Caller::Account(reader) = *cx.caller() {
-            for entry in entries.iter_mut().filter(|it| may_concern(it, reader)) {
-                // It could name the reporter.
-                entry.note.clear();
-            }
+#[operation(errors(problems(&[])))]
+async fn list_moderation_log(
+    request: &ListModerationLog,
+    cx: &RequestContext,
+) -> Result<ModerationLogPage, Problem> {
+    authorize(cx).await?;
+    let ListModerationLog { cursor, limit } = *request;
+    let ModerationEntries { mut entries, next } =
+        cx.ask(&DeskId::ONLY, &PageModerationLog { cursor, limit }).await?;
+    if let Caller::Account(reader) = *cx.caller() {
+        for entry in entries.iter_mut().filter(|it| may_concern(it, reader)) {
+            // It could name the reporter.
+            entry.note.clear();
         }
-        let accounts =
-            summaries(entries.iter().flat_map(|it| [it.moderator, it.user]).flatten(), cx)?;
-        Ok(ModerationLogPage { items: entries, accounts, next })
     }
+    let accounts =
+        summaries(entries.iter().flat_map(|it| [it.moderator, it.user]).flatten(), cx).await?;
+    Ok(ModerationLogPage { items: entries, accounts, next })
 }
 
 // Operations that show moderators the profile and the public posts of an account, also while it is suspended.
-
-/// Shows the profile of an account, whatever its standing is. For moderators.
-#[data]
-pub struct ReviewAccount {
-    /// The account.
-    pub user: UserId,
-}
 
 /// An account with its profile.
 #[data]
@@ -385,62 +366,38 @@ pub struct ReviewedPost {
     pub content: SubjectContent,
 }
 
-impl Operation for ReviewAccount {
-    type Reply = ReviewedAccount;
-
-    fn problems() -> Vec<ProblemClass> {
-        problems(ProfileError::PROBLEMS)
-    }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<ReviewedAccount, Stop> {
-        authorize(cx)?;
-        let found = cx.ask(&self.user, &InspectAccount {})??;
-        Ok(ReviewedAccount { account: summary(found.clone()), content: of_account(found) })
-    }
+/// Shows the profile of an account, whatever its standing is. For moderators.
+#[operation(errors(problems(ProfileError::PROBLEMS)))]
+async fn review_account(
+    cx: &RequestContext,
+    /// The account.
+    user: UserId,
+) -> Result<ReviewedAccount, Problem> {
+    authorize(cx).await?;
+    let found = cx.ask(&user, &InspectAccount {}).await?;
+    Ok(ReviewedAccount { account: summary(found.clone()), content: of_account(found) })
 }
 
-impl Operation for ReviewPosts {
-    type Reply = ReviewedPostPage;
-
-    fn problems() -> Vec<ProblemClass> {
-        problems(ProfileError::PROBLEMS)
-    }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<ReviewedPostPage, Stop> {
-        authorize(cx)?;
-        let Self { user, cursor, limit } = *self;
-        cx.ask(&user, &ReadStanding {})??;
-        let page = cx.ask(&AuthorId(user), &InspectPosts { before: cursor, limit })??;
-        let mut items = Vec::new();
-        for view in page.posts {
-            if view.visibility == Visibility::Public && view.share_of.is_none() {
-                let (post, created_at) = (view.post, view.created_at);
-                items.push(ReviewedPost { post, created_at, content: of_post(user, view, cx)? });
-            }
+#[operation(errors(problems(ProfileError::PROBLEMS)))]
+async fn review_posts(
+    request: &ReviewPosts,
+    cx: &RequestContext,
+) -> Result<ReviewedPostPage, Problem> {
+    authorize(cx).await?;
+    let ReviewPosts { user, cursor, limit } = *request;
+    cx.ask(&user, &ReadStanding {}).await?;
+    let page = cx.ask(&AuthorId(user), &InspectPosts { before: cursor, limit }).await?;
+    let mut items = Vec::new();
+    for view in page.posts {
+        if view.visibility == Visibility::Public && view.share_of.is_none() {
+            let (post, created_at) = (view.post, view.created_at);
+            items.push(ReviewedPost { post, created_at, content: of_post(user, view, cx).await? });
         }
-        Ok(ReviewedPostPage { items, next: page.next })
     }
+    Ok(ReviewedPostPage { items, next: page.next })
 }
 
 // Operations that grant, revoke and read the role of a moderator.
-
-/// Makes an account a moderator. A repeat changes nothing.
-#[data]
-pub struct GrantModerator {
-    /// Handle of the account.
-    pub handle: HandleName,
-}
-
-/// Takes the role of a moderator from an account. A repeat changes nothing.
-#[data]
-pub struct RevokeModerator {
-    /// Handle of the account.
-    pub handle: HandleName,
-}
-
-/// Asks whether the caller is a moderator.
-#[data]
-pub struct ReadOwnRole {}
 
 /// The role of the caller.
 #[data]
@@ -468,58 +425,44 @@ pub struct ModeratorPage {
     pub next: Option<UserId>,
 }
 
-impl Operation for GrantModerator {
-    type Reply = ();
-
-    fn problems() -> Vec<ProblemClass> {
-        [FindOwnerError::PROBLEMS, ModeratorError::PROBLEMS].concat()
-    }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<(), Stop> {
-        let user = cx.ask(&self.handle, &FindOwner {})??.user;
-        Ok(cx.call(&DeskId::ONLY, &SetModerator { user, is_moderator: true })??)
-    }
+/// Makes an account a moderator. A repeat changes nothing.
+#[operation(errors(FindOwnerError, ModeratorError))]
+async fn grant_moderator(
+    cx: &RequestContext,
+    /// Handle of the account.
+    handle: HandleName,
+) -> Result<(), Problem> {
+    let user = cx.ask(&handle, &FindOwner {}).await?.user;
+    cx.call(&DeskId::ONLY, &SetModerator { user, is_moderator: true }).await
 }
 
-impl Operation for RevokeModerator {
-    type Reply = ();
-
-    fn problems() -> Vec<ProblemClass> {
-        GrantModerator::problems()
-    }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<(), Stop> {
-        let user = cx.ask(&self.handle, &FindOwner {})??.user;
-        Ok(cx.call(&DeskId::ONLY, &SetModerator { user, is_moderator: false })??)
-    }
+/// Takes the role of a moderator from an account. A repeat changes nothing.
+#[operation(errors(GrantModerator::problems()))]
+async fn revoke_moderator(
+    cx: &RequestContext,
+    /// Handle of the account.
+    handle: HandleName,
+) -> Result<(), Problem> {
+    let user = cx.ask(&handle, &FindOwner {}).await?.user;
+    cx.call(&DeskId::ONLY, &SetModerator { user, is_moderator: false }).await
 }
 
-impl Operation for ReadOwnRole {
-    type Reply = OwnRole;
-
-    fn problems() -> Vec<ProblemClass> {
-        Vec::new()
-    }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<OwnRole, Stop> {
-        let user = UserId(cx.account()?);
-        Ok(OwnRole { is_moderator: cx.ask(&DeskId::ONLY, &IsModerator { user })?? })
-    }
+/// Asks whether the caller is a moderator.
+#[operation]
+async fn read_own_role(cx: &RequestContext) -> Result<OwnRole, Problem> {
+    let user = UserId(cx.account()?);
+    Ok(OwnRole { is_moderator: cx.ask(&DeskId::ONLY, &IsModerator { user }).await? })
 }
 
-impl Operation for ListModerators {
-    type Reply = ModeratorPage;
-
-    fn problems() -> Vec<ProblemClass> {
-        problems(&[])
-    }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<ModeratorPage, Stop> {
-        authorize(cx)?;
-        let Self { cursor, limit } = *self;
-        let page = cx.ask(&DeskId::ONLY, &PageModerators { cursor, limit })??;
-        Ok(ModeratorPage { items: summaries(page.users, cx)?, next: page.next })
-    }
+#[operation(errors(problems(&[])))]
+async fn list_moderators(
+    request: &ListModerators,
+    cx: &RequestContext,
+) -> Result<ModeratorPage, Problem> {
+    authorize(cx).await?;
+    let ListModerators { cursor, limit } = *request;
+    let page = cx.ask(&DeskId::ONLY, &PageModerators { cursor, limit }).await?;
+    Ok(ModeratorPage { items: summaries(page.users, cx).await?, next: page.next })
 }
 
 // Erasure of an account by the operator. It is here because it includes the evidence of reports.
@@ -541,37 +484,30 @@ pub(super) fn erasure_route() -> Route {
     route.scope(Permission::of("accounts"))
 }
 
-impl Operation for EraseAccount {
-    type Reply = ();
-
-    fn problems() -> Vec<ProblemClass> {
-        [FindOwnerError::PROBLEMS, &[PARTLY_DONE]].concat()
-    }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<(), Stop> {
-        if let Ok(owner) = cx.ask(&self.handle, &FindOwner {})?
-            && let Ok(password_hash) = cx.ask(&owner.user, &Credentials {})?
-        {
-            let erase = EraseOwner { owner: owner.user };
-            if cx.if_supported(|cx| cx.call(&DeskId::ONLY, &erase))?.is_some() {
-                // The desk sends this too, but the next request may come sooner.
-                return Ok(cx.call(&owner.user, &ForceClose {})??);
-            }
-            erase_evidence(owner.user, cx)?;
-            return cx.call(&owner.user, &Close { password_hash })?.map_err(partly_done);
+#[operation(errors(FindOwnerError, PARTLY_DONE))]
+async fn erase_account(request: &EraseAccount, cx: &RequestContext) -> Result<(), Problem> {
+    if let Ok(owner) = cx.try_ask(&request.handle, &FindOwner {}).await?
+        && let Ok(password_hash) = cx.try_ask(&owner.user, &Credentials {}).await?
+    {
+        let erase = EraseOwner { owner: owner.user };
+        if cx.if_supported(cx.try_call(&DeskId::ONLY, &erase)).await?.is_some() {
+            // The desk sends this too, but the next request may come sooner.
+            return cx.call(&owner.user, &ForceClose {}).await;
         }
-        // The last holder may have deleted the account, or only changed its handle.
-        if let Ok(last) = cx.ask(&self.handle, &FindHolder {})?
-            && cx.ask(&last.user, &ReadStanding {})?.is_err()
-            && erase_evidence(last.user, cx)?
-        {
-            return Ok(());
-        }
-        Err(FindOwnerError::Unknown.into())
+        erase_evidence(owner.user, cx).await?;
+        return cx.try_call(&owner.user, &Close { password_hash }).await?.map_err(partly_done);
     }
+    // The last holder may have deleted the account, or only changed its handle.
+    if let Ok(last) = cx.try_ask(&request.handle, &FindHolder {}).await?
+        && cx.try_ask(&last.user, &ReadStanding {}).await?.is_err()
+        && erase_evidence(last.user, cx).await?
+    {
+        return Ok(());
+    }
+    Err(FindOwnerError::Unknown.into())
 }
 
 /// Returns whether there was any.
-fn erase_evidence(owner: UserId, cx: &mut Operating<'_>) -> Result<bool, Stop> {
-    Ok(cx.call(&DeskId::ONLY, &EraseEvidence { owner, is_last: false })??)
+async fn erase_evidence(owner: UserId, cx: &RequestContext) -> Result<bool, Problem> {
+    cx.call(&DeskId::ONLY, &EraseEvidence { owner, is_last: false }).await
 }

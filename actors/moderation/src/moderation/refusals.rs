@@ -2,7 +2,7 @@
 
 use entity::refusals;
 
-use crate::moderation::api::{
+use crate::moderation::types::{
     CASE_REPORTS_MAX, COMMENT_CHARS_MAX, INVITATION_HOURS_MAX, INVITATION_USES_MAX,
     MODERATOR_INVITATIONS_MAX, OPEN_REPORTS_MAX,
 };

@@ -5,26 +5,14 @@ use base::accounts::api::{
     RegistrationMode, Standing, Status, Token, UserId, ValidatedRegistration,
 };
 use base::sagas::api::{Saga, SagaId, Step};
-use entity::{Caller, Handle, Operating, Operation, ProblemClass, Refusal, Stop, Time, data};
+use entity::builtin::prelude::*;
 
-use crate::moderation::api::{
-    AccountListId, COMMENT_CHARS_MAX, DeskId, InvitationCode, NotAdmittedError, NoteApplication,
-    RedeemInvitation, RefundInvitation,
-};
-use crate::moderation::desk::{Cx, Desk};
-
-/// Begins the saga that takes the handle and opens the account. A taken handle costs no use of an invitation.
-#[data(release = 5)]
-pub struct BeginRegistration {
-    /// The account.
-    pub user: UserId,
-    /// Its handle and password hash.
-    pub open: Open,
-    /// What admits it.
-    pub basis: RegistrationBasis,
-    /// What the saga does before it takes the handle.
-    pub first_steps: Vec<Step>,
-}
+use crate::moderation::account_list::NoteApplication;
+use crate::moderation::desk::Desk;
+use crate::moderation::invitations::{RedeemInvitation, RefundInvitation};
+use crate::moderation::refusals::NotAdmittedError;
+use crate::moderation::types::COMMENT_CHARS_MAX;
+use crate::moderation::values::{AccountListId, DeskId, InvitationCode};
 
 /// What admits an account to a restricted site.
 #[data]
@@ -82,45 +70,41 @@ impl From<Register> for RegisterClosed {
     }
 }
 
-impl Operation for RegisterInvited {
-    type Reply = LoggedIn;
-
-    fn problems() -> Vec<ProblemClass> {
-        [&Register::problems()[..], NotAdmittedError::PROBLEMS].concat()
-    }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<LoggedIn, Stop> {
-        self.run_with(&|_, saga| saga, cx)
-    }
+#[operation(errors(Register::problems(), NotAdmittedError))]
+async fn register_invited(
+    request: &RegisterInvited,
+    cx: &RequestContext,
+) -> Result<LoggedIn, Problem> {
+    request.run_with(&|_, saga| saga, cx).await
 }
 
 impl RegistrationMode for RegisterInvited {
-    fn run_with(&self, first: FirstSteps<'_>, cx: &mut Operating<'_>) -> Result<LoggedIn, Stop> {
-        Ok(admit(&self.0, first, cx)?.ok_or(NotAdmittedError::InvitationRequired)?)
+    async fn run_with(
+        &self,
+        first: FirstSteps<'_>,
+        cx: &RequestContext,
+    ) -> Result<LoggedIn, Problem> {
+        Ok(admit(&self.0, first, cx).await?.ok_or(NotAdmittedError::InvitationRequired)?)
     }
 }
 
-impl Operation for RegisterForApproval {
-    type Reply = RegisteredAccount;
-
-    fn problems() -> Vec<ProblemClass> {
-        RegisterInvited::problems()
-    }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<RegisteredAccount, Stop> {
-        self.run_with(&|_, saga| saga, cx)
-    }
+#[operation(errors(RegisterInvited::problems()))]
+async fn register_for_approval(
+    request: &RegisterForApproval,
+    cx: &RequestContext,
+) -> Result<RegisteredAccount, Problem> {
+    request.run_with(&|_, saga| saga, cx).await
 }
 
 impl RegistrationMode for RegisterForApproval {
-    fn run_with(
+    async fn run_with(
         &self,
         first: FirstSteps<'_>,
-        cx: &mut Operating<'_>,
-    ) -> Result<RegisteredAccount, Stop> {
+        cx: &RequestContext,
+    ) -> Result<RegisteredAccount, Problem> {
         let register = &self.0;
         if let Some(LoggedIn { user, handle, token, created_at, expires_at }) =
-            admit(register, first, cx)?
+            admit(register, first, cx).await?
         {
             let (standing, token, expires_at) = (Standing::Active, Some(token), Some(expires_at));
             return Ok(RegisteredAccount { user, handle, standing, token, expires_at, created_at });
@@ -130,15 +114,16 @@ impl RegistrationMode for RegisterForApproval {
             return Err(NotAdmittedError::ReasonSize { chars: chars as u64 }.into());
         }
 
-        let applicant = register.prepare(first, cx)?;
+        let applicant = register.prepare(first, cx).await?;
         let user = applicant.user;
         if let Some(reason) = register.reason.clone() {
-            if !open_by_saga(&applicant, RegistrationBasis::Application(reason.clone()), cx)? {
-                register.open_pending(&applicant, cx)?;
-                cx.call(&AccountListId::ONLY, &NoteApplication { user, reason })??;
+            if !open_by_saga(&applicant, RegistrationBasis::Application(reason.clone()), cx).await?
+            {
+                register.open_pending(&applicant, cx).await?;
+                cx.call(&AccountListId::ONLY, &NoteApplication { user, reason }).await?;
             }
         } else {
-            register.open_pending(&applicant, cx)?;
+            register.open_pending(&applicant, cx).await?;
         }
         let (handle, standing, created_at) =
             (register.handle.clone(), Standing::Pending, user.0.time());
@@ -146,22 +131,22 @@ impl RegistrationMode for RegisterForApproval {
     }
 }
 
-impl Operation for RegisterClosed {
-    type Reply = LoggedIn;
-
-    fn problems() -> Vec<ProblemClass> {
-        RegisterInvited::problems()
-    }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<LoggedIn, Stop> {
-        self.run_with(&|_, saga| saga, cx)
-    }
+#[operation(errors(RegisterInvited::problems()))]
+async fn register_closed(
+    request: &RegisterClosed,
+    cx: &RequestContext,
+) -> Result<LoggedIn, Problem> {
+    request.run_with(&|_, saga| saga, cx).await
 }
 
 impl RegistrationMode for RegisterClosed {
-    fn run_with(&self, first: FirstSteps<'_>, cx: &mut Operating<'_>) -> Result<LoggedIn, Stop> {
+    async fn run_with(
+        &self,
+        first: FirstSteps<'_>,
+        cx: &RequestContext,
+    ) -> Result<LoggedIn, Problem> {
         if *cx.caller() == Caller::Operator {
-            self.0.run_with(first, cx)
+            self.0.run_with(first, cx).await
         } else {
             Err(NotAdmittedError::Closed.into())
         }
@@ -169,53 +154,64 @@ impl RegistrationMode for RegisterClosed {
 }
 
 /// Registers an active account for the operator or for an invitation code. Does nothing for other requests.
-fn admit(
+async fn admit(
     register: &Register,
     first: FirstSteps<'_>,
-    cx: &mut Operating<'_>,
-) -> Result<Option<LoggedIn>, Stop> {
+    cx: &RequestContext,
+) -> Result<Option<LoggedIn>, Problem> {
     if *cx.caller() == Caller::Operator {
-        return register.run_with(first, cx).map(Some);
+        return register.run_with(first, cx).await.map(Some);
     }
     let Some(code) = &register.invitation else { return Ok(None) };
     let code = code.parse().ok().ok_or(NotAdmittedError::InvitationInvalid)?;
 
-    let applicant = register.prepare(first, cx)?;
-    if open_by_saga(&applicant, RegistrationBasis::Invitation(code), cx)? {
-        return register.log_in(applicant, cx).map(Some);
+    let applicant = register.prepare(first, cx).await?;
+    if open_by_saga(&applicant, RegistrationBasis::Invitation(code), cx).await? {
+        return register.log_in(applicant, cx).await.map(Some);
     }
-    cx.call(&DeskId::ONLY, &RedeemInvitation { code })??;
-    let opened = register.open(&applicant, cx);
+    cx.call(&DeskId::ONLY, &RedeemInvitation { code }).await?;
+    let opened = register.open(&applicant, cx).await;
     // An account whose handle was taken stays refused, so a repeat of the request sends the same commands.
     if matches!(opened, Err(Stop::Refused(_)))
-        && cx.ask(&applicant.user, &Status {})?? == AccountStatus::Refused
+        && cx.ask(&applicant.user, &Status {}).await? == AccountStatus::Refused
     {
-        cx.call(&DeskId::ONLY, &RefundInvitation { code })??;
+        cx.call(&DeskId::ONLY, &RefundInvitation { code }).await?;
     }
     opened?;
-    register.log_in(applicant, cx).map(Some)
+    register.log_in(applicant, cx).await.map(Some)
 }
 
 /// Has the desk open the account, and waits until it is active or the saga is undone. In a cluster of release 4 it
 /// does nothing and yields false.
-fn open_by_saga(
+async fn open_by_saga(
     applicant: &ValidatedRegistration,
     basis: RegistrationBasis,
-    cx: &mut Operating<'_>,
-) -> Result<bool, Stop> {
+    cx: &RequestContext,
+) -> Result<bool, Problem> {
     let (user, open) = (applicant.user, applicant.open.clone());
     let begin = BeginRegistration { user, open, basis, first_steps: applicant.first_steps.clone() };
-    let Some(saga) = cx.if_supported(|cx| cx.call(&DeskId::ONLY, &begin))? else {
+    let Some(saga) = cx.if_supported(cx.try_call(&DeskId::ONLY, &begin)).await? else {
         return Ok(false);
     };
-    applicant.await_saga(saga?, cx).map(|()| true)
+    applicant.await_saga(saga?, cx).await.map(|()| true)
 }
 
-impl Handle<BeginRegistration> for Desk {
-    fn handle(
+#[handlers(registration)]
+impl Desk {
+    /// Begins the saga that takes the handle and opens the account. A taken handle costs no use of an invitation.
+    #[command(16)]
+    #[data(release = 5)]
+    fn begin_registration(
         &mut self,
-        BeginRegistration { user, open, basis, first_steps }: BeginRegistration,
-        cx: &mut Cx<'_>,
+        cx: &mut Context,
+        /// The account.
+        user: UserId,
+        /// Its handle and password hash.
+        open: Open,
+        /// What admits it.
+        basis: RegistrationBasis,
+        /// What the saga does before it takes the handle.
+        first_steps: Vec<Step>,
     ) -> Result<SagaId, NotAdmittedError> {
         // An account that owns its handle cannot be refused.
         let saga = Saga::new("moderation.registration", cx.release())

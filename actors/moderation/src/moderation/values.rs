@@ -2,7 +2,7 @@
 
 use base::accounts::api::UserId;
 use chat::chat::api::{ConversationId, Seq};
-use entity::{Id, Time, data};
+use entity::builtin::prelude::*;
 use files::media::api::FileId;
 use social::posts::api::{PostRef, TagName};
 

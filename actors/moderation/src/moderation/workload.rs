@@ -10,10 +10,14 @@ use entity::setting::Settings;
 use files::media::api::{AddFile, FileId, InspectFile, LibraryId};
 use workload::{Call, Done, Fate, PendingOperations, Rng, View, Workload, Wrong, holds};
 
-use crate::moderation::api::{
-    AccountListId, AddInvitation, AddReport, CaseState, DeskId, FileRef, InvitationCode,
-    LoggedAction, LoggedChange, ModerationAction, PageAccounts, PageCases, PageModerationLog,
-    RedeemInvitation, ReportReason, ReportSubject, SiteInvitation, TakeAction,
+use crate::moderation::account_list::PageAccounts;
+use crate::moderation::cases::PageCases;
+use crate::moderation::desk::PageModerationLog;
+use crate::moderation::invitations::{AddInvitation, RedeemInvitation};
+use crate::moderation::types::{AddReport, TakeAction};
+use crate::moderation::values::{
+    AccountListId, CaseState, DeskId, FileRef, InvitationCode, LoggedAction, LoggedChange,
+    ModerationAction, ReportReason, ReportSubject, SiteInvitation,
 };
 
 /// Ids of the accounts: no other workload has these.

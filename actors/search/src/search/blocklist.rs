@@ -1,42 +1,35 @@
 //! Blocklist entity: words and phrases that are not suggested and do not trend.
 
-use entity::registry::Rows;
-use entity::{Answer, Context, Entity, Handle, Never, Table, data};
+use entity::builtin::prelude::*;
 
-use crate::search::api::{
-    BLOCKED_MAX, BlockSuggestion, BlockSuggestionError, BlockedPhrases, BlockedSuggestions,
-    Blocklists, ListBlockedSuggestions, REMEMBERED_CHARS_MAX, ReadBlocklist, UnblockSuggestion,
-};
 use crate::search::popularity::normal_form;
-use crate::search::text::{runs, tokens};
+use crate::search::text::tokens::{self, runs};
+use crate::search::types::{
+    BLOCKED_MAX, BlockSuggestionError, BlockedPhrases, BlockedSuggestions, BlocklistId,
+    REMEMBERED_CHARS_MAX, UnblockSuggestion,
+};
 
 /// The blocklist. All of it is in its table.
 #[data]
 #[derive(Default)]
-pub(super) struct Blocklist {}
+pub struct Blocklist {}
 
-impl Entity for Blocklist {
-    type Kind = Blocklists;
-    type Tables = (Rows<Texts>,);
+tables! {
+    /// Blocked texts in their normal form.
+    1: pub(super) Texts "texts": String => ();
 }
 
-/// Blocked texts in their normal form.
-pub(super) enum Texts {}
-
-impl Table for Texts {
-    const NAME: &'static str = "texts";
-    const TAG: u8 = 1;
-    type Key = String;
-    type Row = ();
-}
-
-impl Handle<BlockSuggestion> for Blocklist {
-    fn handle(
+#[actor("search.blocklist", key = BlocklistId, tables(Texts))]
+impl Blocklist {
+    /// Keeps searches and hashtags that have a word or a phrase out of suggestions and trends. A repeat changes nothing.
+    #[command(1)]
+    fn block_suggestion(
         &mut self,
-        block: BlockSuggestion,
-        cx: &mut Context<'_, Self>,
+        cx: &mut Context,
+        /// At most 80 characters. It matches as a phrase of a search does.
+        text: String,
     ) -> Result<(), BlockSuggestionError> {
-        let text = key(&block.text).ok_or(BlockSuggestionError::Text)?;
+        let text = key(&text).ok_or(BlockSuggestionError::Text)?;
         let all = texts(cx);
         if all.len() >= BLOCKED_MAX && !all.contains(&text) {
             return Err(BlockSuggestionError::Full);
@@ -44,34 +37,24 @@ impl Handle<BlockSuggestion> for Blocklist {
         cx.put::<Texts>(&text, &());
         Ok(())
     }
-}
 
-impl Handle<UnblockSuggestion> for Blocklist {
-    fn handle(
-        &mut self,
-        unblock: UnblockSuggestion,
-        cx: &mut Context<'_, Self>,
-    ) -> Result<(), Never> {
+    #[command(2, frees_space)]
+    fn unblock_suggestion(&mut self, unblock: UnblockSuggestion, cx: &mut Context) {
         if let Some(text) = key(&unblock.text) {
             cx.remove::<Texts>(&text);
         }
-        Ok(())
     }
-}
 
-impl Answer<ListBlockedSuggestions> for Blocklist {
-    fn answer(
-        &self,
-        _: ListBlockedSuggestions,
-        cx: &Context<'_, Self>,
-    ) -> Result<BlockedSuggestions, Never> {
-        Ok(BlockedSuggestions { items: texts(cx) })
+    /// Asks for the blocklist of suggestions.
+    #[query(1)]
+    fn list_blocked_suggestions(&self, cx: &Context) -> BlockedSuggestions {
+        BlockedSuggestions { items: texts(cx) }
     }
-}
 
-impl Answer<ReadBlocklist> for Blocklist {
-    fn answer(&self, _: ReadBlocklist, cx: &Context<'_, Self>) -> Result<BlockedPhrases, Never> {
-        Ok(BlockedPhrases { phrases: texts(cx).iter().map(|it| phrase(it)).collect() })
+    /// Asks for the blocklist in the form in which it is matched.
+    #[query(2)]
+    fn read_blocklist(&self, cx: &Context) -> BlockedPhrases {
+        BlockedPhrases { phrases: texts(cx).iter().map(|it| phrase(it)).collect() }
     }
 }
 

@@ -8,26 +8,27 @@ use chat::chat::api::{
     ChatInboxId, ConversationId, NoMemberError, PageMessages, ReadableConversations,
 };
 use drive::drive::api::{DriveId, LabelShares, ReadableShares, ShareIds};
+use entity::builtin::prelude::*;
 use entity::operation::{NO_ACCOUNT, STEPS_MAX};
 use entity::search::Readers;
-use entity::{Caller, Data, Operating, Operation, ProblemClass, Refusal, Release, Stop};
+use entity::{Data, Release};
 use social::blocks::api::{AllHidden, BlockerId};
 use social::follows::api::{AllFollowed, FollowerId};
-use social::posts::api::{Authors, PostId, Visibility};
+use social::posts::api::{Author, PostId, Visibility};
 
-use crate::search::api::{NoteSearches, QUERY_CHARS_MAX, SearchError, Searched, SearcherId};
 use crate::search::hits::{LOAD_STEPS_MAX, Loaded, keys, load};
-use crate::search::index::{
-    FACETS, FRESH_MAX_AGE_MS, Hits, HitsOrSynonyms, IndexQueries, IndexQuery, Keyword, Matcher,
-    THESAURUS_VIEW, VIEW, hit_id,
+use crate::search::index::entry::{FACETS, Keyword, hit_id};
+use crate::search::index::query::{
+    FRESH_MAX_AGE_MS, Hits, HitsOrSynonyms, IndexQueries, IndexQuery, Matcher, THESAURUS_VIEW, VIEW,
 };
 use crate::search::parse::{Matching, ParsedQuery};
-use crate::search::popularity::QUERY_KIND;
+use crate::search::popularity::{NoteSearches, QUERY_KIND};
 use crate::search::request::{
     AuthorCount, KindCount, Search, SearchCursor, SearchFacets, SearchKind, SearchPage,
     SearchResult, TagCount,
 };
 use crate::search::snippet::snippet;
+use crate::search::types::{QUERY_CHARS_MAX, SearchError, Searched, SearcherId};
 
 /// The kinds that only their owner or a member finds.
 const PRIVATE: [SearchKind; 3] = [SearchKind::File, SearchKind::Message, SearchKind::Drive];
@@ -50,44 +51,38 @@ struct CheckedHits {
     authors: BTreeMap<UserId, AccountProfile>,
 }
 
-impl Operation for Search {
-    type Reply = SearchPage;
-
-    fn problems() -> Vec<ProblemClass> {
-        [SearchError::PROBLEMS, NoMemberError::PROBLEMS, &[NO_ACCOUNT]].concat()
+#[operation(errors(SearchError, NoMemberError, NO_ACCOUNT))]
+async fn search(request: &Search, cx: &RequestContext) -> Result<SearchPage, Problem> {
+    let mut parsed = request.parse()?;
+    let mut scope = request.scope(cx).await?;
+    parsed.filters.resolve(cx).await?;
+    let given = request.cursor.as_ref().map(|it| it.matching).or(request.matching);
+    let (mut matching, mut checked) = (given.unwrap_or(Matching::All), CheckedHits::default());
+    let plain = || scope.queries(request.filtered(&parsed, matching));
+    let (mut first, mut lacks_synonyms, mut rounds) = (None, false, 0);
+    match ask_index::<HitsOrSynonyms>(THESAURUS_VIEW, plain, cx).await? {
+        HitsOrSynonyms::Hits(hits) => first = Some(hits),
+        HitsOrSynonyms::Synonyms(Some(thesaurus)) => parsed.add_synonyms(&thesaurus),
+        HitsOrSynonyms::Synonyms(None) => lacks_synonyms = true,
     }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<SearchPage, Stop> {
-        let mut parsed = self.parse()?;
-        let mut scope = self.scope(cx)?;
-        parsed.filters.resolve(cx)?;
-        let given = self.cursor.as_ref().map(|it| it.matching).or(self.matching);
-        let (mut matching, mut checked) = (given.unwrap_or(Matching::All), CheckedHits::default());
-        let plain = || scope.queries(self.filtered(&parsed, matching));
-        let (mut first, mut lacks_synonyms, mut rounds) = (None, false, 0);
-        match ask_index::<HitsOrSynonyms>(THESAURUS_VIEW, plain, cx)? {
-            HitsOrSynonyms::Hits(hits) => first = Some(hits),
-            HitsOrSynonyms::Synonyms(Some(thesaurus)) => parsed.add_synonyms(&thesaurus),
-            HitsOrSynonyms::Synonyms(None) => lacks_synonyms = true,
+    loop {
+        let queries = || {
+            let dropped = checked.dropped.clone();
+            scope.queries(IndexQuery { dropped, ..request.filtered(&parsed, matching) })
+        };
+        let mut found: Hits =
+            first.take().map_or_else(|| ask_index(VIEW, queries, cx).await, Ok)?;
+        found.is_partial |= lacks_synonyms;
+        let is_open = found.total == 0 && given.is_none();
+        if let Some(looser) = is_open.then(|| parsed.looser(matching)).flatten() {
+            matching = looser;
+            continue;
         }
-        loop {
-            let queries = || {
-                let dropped = checked.dropped.clone();
-                scope.queries(IndexQuery { dropped, ..self.filtered(&parsed, matching) })
-            };
-            let mut found: Hits = first.take().map_or_else(|| ask_index(VIEW, queries, cx), Ok)?;
-            found.is_partial |= lacks_synonyms;
-            let is_open = found.total == 0 && given.is_none();
-            if let Some(looser) = is_open.then(|| parsed.looser(matching)).flatten() {
-                matching = looser;
-                continue;
-            }
-            rounds += 1;
-            if checked.check(&found, self.limit, &mut scope, cx)? || rounds == ROUNDS_MAX {
-                let page = self.page(found, checked, (matching, &parsed.to_index(matching)));
-                self.remember(&parsed, &page, cx);
-                return Ok(page);
-            }
+        rounds += 1;
+        if checked.check(&found, request.limit, &mut scope, cx).await? || rounds == ROUNDS_MAX {
+            let page = request.page(found, checked, (matching, &parsed.to_index(matching)));
+            request.remember(&parsed, &page, cx).await;
+            return Ok(page);
         }
     }
 }
@@ -124,17 +119,20 @@ impl Search {
         self.kind.as_ref().is_some_and(|kinds| kinds.0.iter().all(|it| of.contains(it)))
     }
 
-    fn scope(&self, cx: &mut Operating<'_>) -> Result<CallerSearchScope, Stop> {
+    async fn scope(&self, cx: &RequestContext) -> Result<CallerSearchScope, Problem> {
         match self.conversation {
-            Some(conversation) => CallerSearchScope::conversation(conversation, cx),
+            Some(conversation) => CallerSearchScope::conversation(conversation, cx).await,
             None if self.is_only(&[SearchKind::Person, SearchKind::Tag, SearchKind::Page]) => {
-                CallerSearchScope::public(cx)
+                CallerSearchScope::public(cx).await
             }
             None if self.is_only(&PRIVATE) => {
                 cx.account()?;
-                Ok(CallerSearchScope { is_private_only: true, ..CallerSearchScope::whole(cx)? })
+                Ok(CallerSearchScope {
+                    is_private_only: true,
+                    ..CallerSearchScope::whole(cx).await?
+                })
             }
-            None => CallerSearchScope::whole(cx),
+            None => CallerSearchScope::whole(cx).await,
         }
     }
 
@@ -188,7 +186,7 @@ impl Search {
     }
 
     /// Adds a search to the caller's history. It counts for suggestions if it has found something public as it was typed.
-    fn remember(&self, parsed: &ParsedQuery, page: &SearchPage, cx: &mut Operating<'_>) {
+    async fn remember(&self, parsed: &ParsedQuery, page: &SearchPage, cx: &RequestContext) {
         let is_new = !self.typing && self.cursor.is_none() && self.conversation.is_none();
         let is_public = |it: &SearchResult| match &it.post {
             Some(post) => post.visibility == Visibility::Public,
@@ -211,26 +209,26 @@ impl Search {
 impl CheckedHits {
     /// Loads the hits of a page and the authors of the facets. Returns whether the caller may see all; if not, the next
     /// query leaves out the others.
-    fn check(
+    async fn check(
         &mut self,
         found: &Hits,
         limit: PageLimit,
         scope: &mut CallerSearchScope,
-        cx: &mut Operating<'_>,
-    ) -> Result<bool, Stop> {
+        cx: &RequestContext,
+    ) -> Result<bool, Problem> {
         let page = found.hits.iter().take(limit.items());
         let new: Vec<_> =
             page.filter(|it| !self.results.contains_key(&it.place.id)).cloned().collect();
-        self.results.append(&mut load(&new, cx)?);
+        self.results.append(&mut load(&new, cx).await?);
         let named = values(found, FACETS[1]).filter_map(|it| it.0.parse().ok());
         // The posts of a deleted account are removed page by page.
         let dropped: Vec<_> =
             new.into_iter().filter(|it| !self.results.contains_key(&it.place.id)).collect();
         let named =
-            named.chain(keys::<Authors, UserId, PostId>(&dropped).into_keys().map(|it| it.0));
+            named.chain(keys::<Author, UserId, PostId>(&dropped).into_keys().map(|it| it.0));
         let named = named.chain(self.results.values().filter_map(|it| Some(it.0.share?.owner)));
         let named: BTreeSet<UserId> = named.filter(|it| !self.authors.contains_key(it)).collect();
-        let profiles = cx.ask_many_recent(named.iter().map(|it| (*it, Profile {})))?;
+        let profiles = cx.ask_many_recent(named.iter().map(|it| (*it, Profile {}))).await?;
         self.authors.extend(profiles.into_iter().flatten().map(|it| (it.user, it)));
         // A drive does not know that its owner is suspended.
         self.results
@@ -277,28 +275,30 @@ pub(super) struct CallerSearchScope {
 }
 
 /// The calling account.
-pub(super) fn caller(cx: &Operating<'_>) -> Option<UserId> {
+pub(super) fn caller(cx: &RequestContext) -> Option<UserId> {
     if let Caller::Account(account) = cx.caller() { Some(UserId(*account)) } else { None }
 }
 
 impl CallerSearchScope {
     /// The scope of public content, without hidden users.
-    pub(super) fn public(cx: &mut Operating<'_>) -> Result<Self, Stop> {
+    pub(super) async fn public(cx: &RequestContext) -> Result<Self, Problem> {
         let Some(user) = caller(cx) else { return Ok(Self::default()) };
         let (hidden, followed) =
             ([(BlockerId(user), AllHidden {})], [(FollowerId(user), AllFollowed {})]);
-        let (mut hidden, mut followed) = cx.ask_both_recent(hidden, followed)?;
+        let (mut hidden, mut followed) =
+            join(cx.ask_many_recent(hidden), cx.ask_many_recent(followed)).await?;
         let (hidden, followed) = (hidden.remove(0)?.users, followed.remove(0)?.users);
         Ok(Self { followed, hidden, ..Self::default() })
     }
 
     /// All that the caller may find.
-    pub(super) fn whole(cx: &mut Operating<'_>) -> Result<Self, Stop> {
-        let mut scope = Self::public(cx)?;
+    pub(super) async fn whole(cx: &RequestContext) -> Result<Self, Problem> {
+        let mut scope = Self::public(cx).await?;
         let Some(user) = caller(cx) else { return Ok(scope) };
         let inbox = [(ChatInboxId(user), ReadableConversations {})];
         let drive = [(DriveId(user), ReadableShares {})];
-        let (mut inboxes, mut drives) = cx.ask_both_recent(inbox, drive)?;
+        let (mut inboxes, mut drives) =
+            join(cx.ask_many_recent(inbox), cx.ask_many_recent(drive)).await?;
         let conversations = inboxes.remove(0)?.conversations;
         scope.readers.push(Readers::Account(user.0));
         scope.readers.extend(scope.followed.iter().map(|it| Readers::FollowersOf(it.0)));
@@ -313,17 +313,24 @@ impl CallerSearchScope {
     }
 
     /// One conversation, which the caller has to read.
-    pub(super) fn conversation(of: ConversationId, cx: &mut Operating<'_>) -> Result<Self, Stop> {
+    pub(super) async fn conversation(
+        of: ConversationId,
+        cx: &RequestContext,
+    ) -> Result<Self, Problem> {
         cx.account()?;
         let limit = 1.try_into().expect("a page may have one item");
-        cx.ask(&of, &PageMessages { cursor: None, is_forward: false, thread: None, limit })??;
+        cx.ask(&of, &PageMessages { cursor: None, is_forward: false, thread: None, limit }).await?;
         let readers = vec![Readers::MembersOf(of.0)];
-        Ok(Self { is_private_only: true, readers, ..Self::public(cx)? })
+        Ok(Self { is_private_only: true, readers, ..Self::public(cx).await? })
     }
 
     /// Runs a query on the public entries and on the private ones, as far as they are in the scope.
-    pub(super) fn ask(&self, query: &IndexQuery, cx: &mut Operating<'_>) -> Result<Hits, Stop> {
-        ask_index(VIEW, || self.queries(query.clone()), cx)
+    pub(super) async fn ask(
+        &self,
+        query: &IndexQuery,
+        cx: &RequestContext,
+    ) -> Result<Hits, Problem> {
+        ask_index(VIEW, || self.queries(query.clone()), cx).await
     }
 
     /// The queries that [`Self::ask`] runs.
@@ -347,10 +354,10 @@ impl CallerSearchScope {
 }
 
 /// Asks a view of the index. The queries are built once, however often the operation runs again.
-fn ask_index<A: Data>(
+async fn ask_index<A: Data>(
     view: &'static str,
     queries: impl FnOnce() -> IndexQueries,
-    cx: &mut Operating<'_>,
-) -> Result<A, Stop> {
-    Ok(cx.ask_view(view, queries)?.ok_or(SearchError::Unavailable)?)
+    cx: &RequestContext,
+) -> Result<A, Problem> {
+    Ok(cx.ask_view(view, queries).await?.ok_or(SearchError::Unavailable)?)
 }

@@ -2,19 +2,20 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use base::accounts::api::{Accounts, ReadProfile, UserId};
-use chat::chat::api::{ConversationId, Conversations, Seq, visible_messages};
-use crawler::crawls::api::{CrawlId, HostName, PageText, ReadPageText, Sites};
-use drive::drive::api::{DriveId, Drives, EntryId, FindEntry, FoundEntry};
-use entity::{Id, Key, Kind, Operating, Stop};
-use files::media::api::{FileId, Libraries, LibraryId, ReadFile};
+use base::accounts::api::{Account, ReadProfile, UserId};
+use chat::chat::api::{Conversation, ConversationId, Seq, visible_messages};
+use crawler::crawls::api::{CrawlId, HostName, PageText, ReadPageText, Site};
+use drive::drive::api::{Drive, DriveId, EntryId, FindEntry, FoundEntry};
+use entity::builtin::prelude::*;
+use entity::{Key, Kind};
+use files::media::api::{FileId, Library, LibraryId, ReadFile};
 use social::blocks::api::hidden;
 use social::posts::api::{
-    Attachment, Authors, PostCard, PostId, PostRef, TagName, TaggedPosts, Tags, current_cards,
+    Attachment, Author, PostCard, PostId, PostRef, Tag, TagName, TaggedPosts, current_cards,
     look_up,
 };
 
-use crate::search::index::Hit;
+use crate::search::index::query::Hit;
 use crate::search::request::{FoundPage, SearchKind, SearchResult};
 
 /// Most steps of [`load`].
@@ -27,19 +28,24 @@ const TAG_POSTS_CHECKED: u32 = 3;
 pub(super) type Loaded = (SearchResult, String);
 
 /// The results of some hits, by their ids.
-pub(super) fn load(hits: &[Hit], cx: &mut Operating<'_>) -> Result<BTreeMap<u64, Loaded>, Stop> {
-    let mut all = posts(&keys::<Authors, _, _>(hits), cx)?;
-    all.extend(people_and_pages(&keys::<Accounts, _, _>(hits), &keys::<Sites, _, _>(hits), cx)?);
-    all.extend(hashtags(&keys::<Tags, _, _>(hits), cx)?);
-    all.extend(files(&keys::<Libraries, _, _>(hits), &keys::<Drives, _, _>(hits), cx)?);
-    all.extend(messages(&keys::<Conversations, _, _>(hits), cx)?);
+pub(super) async fn load(
+    hits: &[Hit],
+    cx: &RequestContext,
+) -> Result<BTreeMap<u64, Loaded>, Problem> {
+    let mut all = posts(&keys::<Author, _, _>(hits), cx).await?;
+    all.extend(
+        people_and_pages(&keys::<Account, _, _>(hits), &keys::<Site, _, _>(hits), cx).await?,
+    );
+    all.extend(hashtags(&keys::<Tag, _, _>(hits), cx).await?);
+    all.extend(files(&keys::<Library, _, _>(hits), &keys::<Drive, _, _>(hits), cx).await?);
+    all.extend(messages(&keys::<Conversation, _, _>(hits), cx).await?);
     Ok(all.into_iter().collect())
 }
 
 /// The ids of the hits in one kind of entities, by the keys of entity and row.
 type Keys<E, R> = BTreeMap<(E, R), u64>;
 
-type Results = Result<Vec<(u64, Loaded)>, Stop>;
+type Results = Result<Vec<(u64, Loaded)>, Problem>;
 
 pub(super) fn keys<K: Kind, E: Key, R: Key>(hits: &[Hit]) -> Keys<E, R> {
     let key =
@@ -70,7 +76,7 @@ fn lines<'a>(texts: impl IntoIterator<Item = Option<&'a String>>) -> String {
     texts.collect::<Vec<_>>().join("\n")
 }
 
-fn posts(keys: &Keys<UserId, PostId>, cx: &mut Operating<'_>) -> Results {
+async fn posts(keys: &Keys<UserId, PostId>, cx: &RequestContext) -> Results {
     let posts: Vec<_> = keys.keys().map(|&(author, post)| PostRef { author, post }).collect();
     let load = |card: PostCard| {
         let files = card.attachments.iter().flat_map(|it| match it {
@@ -86,21 +92,24 @@ fn posts(keys: &Keys<UserId, PostId>, cx: &mut Operating<'_>) -> Results {
         let text = card.warning.clone().unwrap_or_else(|| lines(texts));
         (keys[&(card.author, card.post)], (SearchResult { post: Some(card), ..result(kind) }, text))
     };
-    Ok(current_cards(&posts, cx)?.into_iter().map(load).collect())
+    Ok(current_cards(&posts, cx).await?.into_iter().map(load).collect())
 }
 
 /// Both in one step, of which a search has few.
-fn people_and_pages(
+async fn people_and_pages(
     keys: &Keys<UserId, ()>,
     pages: &Keys<HostName, (CrawlId, Id)>,
-    cx: &mut Operating<'_>,
+    cx: &RequestContext,
 ) -> Results {
     let users: BTreeSet<_> = keys.keys().map(|it| it.0).collect();
-    let hidden = hidden(&users, cx)?;
-    let (profiles, texts) = cx.ask_both(
-        users.difference(&hidden).map(|it| (*it, ReadProfile {})),
-        pages.keys().map(|(host, (crawl, page))| (host.clone(), ReadPageText(*crawl, *page))),
-    )?;
+    let hidden = hidden(&users, cx).await?;
+    let (profiles, texts) = join(
+        cx.ask_many(users.difference(&hidden).map(|it| (*it, ReadProfile {}))),
+        cx.ask_many(
+            pages.keys().map(|(host, (crawl, page))| (host.clone(), ReadPageText(*crawl, *page))),
+        ),
+    )
+    .await?;
     let pages = pages.values().zip(texts).filter_map(|(id, text)| {
         let PageText { url, title, text, at } = text.ok()?;
         let (text, page) =
@@ -119,12 +128,12 @@ fn people_and_pages(
 }
 
 /// A hashtag belongs to nobody. One that few posts have must not give away those of blocked or suspended authors.
-pub(super) fn hashtags(keys: &Keys<TagName, ()>, cx: &mut Operating<'_>) -> Results {
+pub(super) async fn hashtags(keys: &Keys<TagName, ()>, cx: &RequestContext) -> Results {
     let limit = TAG_POSTS_CHECKED.try_into().expect("it is a small page");
     let latest = keys.keys().map(|it| (it.0.clone(), TaggedPosts { before: None, limit }));
-    let pages: Vec<_> = cx.ask_many(latest)?.into_iter().map(|Ok(it)| it).collect();
+    let pages: Vec<_> = cx.ask_many(latest).await?.into_iter().map(|Ok(it)| it).collect();
     let few = pages.iter().filter(|it| it.next.is_none()).flat_map(|it| &it.posts);
-    let readable = look_up(&few.copied().collect::<Vec<_>>(), cx)?;
+    let readable = look_up(&few.copied().collect::<Vec<_>>(), cx).await?;
     let shown = keys.iter().zip(pages).filter(|(_, page)| {
         page.next.is_some() || page.posts.iter().any(|it| readable.contains_key(&it.post))
     });
@@ -135,16 +144,17 @@ pub(super) fn hashtags(keys: &Keys<TagName, ()>, cx: &mut Operating<'_>) -> Resu
 }
 
 /// Uploaded files, which are for their owner alone, and entries of drives.
-fn files(
+async fn files(
     files: &Keys<UserId, FileId>,
     entries: &Keys<DriveId, EntryId>,
-    cx: &mut Operating<'_>,
+    cx: &RequestContext,
 ) -> Results {
     let own: Vec<_> = files.keys().filter(|it| cx.account() == Ok(it.0.0)).collect();
-    let (found, in_drive) = cx.ask_both(
-        own.into_iter().map(|&(owner, file)| (LibraryId(owner), ReadFile { file })),
-        entries.keys().map(|&(drive, entry)| (drive, FindEntry { entry })),
-    )?;
+    let (found, in_drive) = join(
+        cx.ask_many(own.into_iter().map(|&(owner, file)| (LibraryId(owner), ReadFile { file }))),
+        cx.ask_many(entries.keys().map(|&(drive, entry)| (drive, FindEntry { entry }))),
+    )
+    .await?;
     let uploaded = found.into_iter().flatten().map(|it| {
         let text = lines([Some(&it.name), it.description.as_ref()]);
         (
@@ -160,8 +170,8 @@ fn files(
     Ok(uploaded.chain(in_drive).collect())
 }
 
-fn messages(keys: &Keys<ConversationId, Seq>, cx: &mut Operating<'_>) -> Results {
-    let visible = visible_messages(&keys.keys().copied().collect(), cx)?;
+async fn messages(keys: &Keys<ConversationId, Seq>, cx: &RequestContext) -> Results {
+    let visible = visible_messages(&keys.keys().copied().collect(), cx).await?;
     let loaded = visible.into_iter().filter_map(|(key, it)| {
         let files = it.files.iter().flat_map(|it| [Some(&it.name), it.description.as_ref()]);
         let text = lines([Some(&it.body)].into_iter().chain(files));

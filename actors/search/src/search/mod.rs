@@ -1,6 +1,5 @@
 //! Search and suggestions. The index is a view on each node; this service asks it, and checks each hit with its owner.
 
-pub mod api;
 mod blocklist;
 mod find;
 mod hits;
@@ -8,15 +7,74 @@ pub mod index;
 pub mod parse;
 pub mod popularity;
 pub mod request;
-mod service;
 pub mod snippet;
 pub mod suggest;
 pub mod text;
 mod thesaurus;
+mod types;
 #[cfg(feature = "simulated")]
 pub mod workload;
 
+use base::accounts::api::{AccountClosed, Standing, StandingChanged};
+use entity::Method::{Delete, Get, Put};
+use entity::builtin::prelude::*;
+
+use crate::search::blocklist::{BlockSuggestion, Blocklist, ListBlockedSuggestions};
+use crate::search::popularity::{ListSearches, QueryCounter, Searcher, suggested};
+use crate::search::request::Search;
+use crate::search::suggest::Suggest;
+use crate::search::thesaurus::{DeleteSynonyms, ListSynonyms, Thesaurus};
+use crate::search::types::{
+    EraseSearches, ForgetSearches, SampleOneIn, SearcherId, SearchersMin, SetSynonyms,
+    SuspendSearches, UnblockSuggestion, UserSearched,
+};
+
 pub use parse::{Matching, ParsedQuery};
 pub use request::SearchCursor;
-pub use service::service;
 pub use snippet::SnippetPart;
+
+/// What other services and plugins may use.
+pub mod api {
+    pub use super::blocklist::*;
+    pub use super::popularity::*;
+    pub use super::thesaurus::*;
+    pub use super::types::*;
+}
+
+/// For how long browsers keep suggestions, in seconds: while a user types and deletes letters.
+const SUGGESTIONS_MAX_AGE_SECONDS: u32 = 30;
+
+/// Entities, subscription, routes and settings of search.
+pub fn service() -> Service {
+    let search = Permission::of("search").read_only();
+    let (blocked, list) = ("/v2/operator/blocked-suggestions/{text}", Of::Only("0"));
+    let synonyms = "/v2/operator/synonyms/{name}";
+    let suggest = Route::operation::<Suggest>(Get, "/v2/suggestions");
+    Service::new("search")
+        .entity::<Searcher>()
+        .entity::<QueryCounter>()
+        .entity::<Blocklist>()
+        .entity::<Thesaurus>()
+        .publishes::<UserSearched>()
+        .searchable(suggested())
+        .on(|it: &AccountClosed| vec![(SearcherId(it.user), EraseSearches { is_last: false })])
+        .on(|it: &StandingChanged| {
+            let is_suspended = it.standing == Standing::Suspended;
+            vec![(SearcherId(it.user), SuspendSearches { is_suspended })]
+        })
+        .route(Route::operation::<Search>(Get, "/v2/search").anyone())
+        .route(suggest.anyone().cached(SUGGESTIONS_MAX_AGE_SECONDS))
+        .route(Route::query::<ListSearches>("/v2/me/searches", Of::Caller))
+        .route(Route::command::<ForgetSearches>(Delete, "/v2/me/searches", Of::Caller))
+        .route(
+            Route::query::<ListBlockedSuggestions>("/v2/operator/blocked-suggestions", list)
+                .scope(search),
+        )
+        .route(Route::command::<BlockSuggestion>(Put, blocked, list).scope(search))
+        .route(Route::command::<UnblockSuggestion>(Delete, blocked, list).scope(search))
+        .route(Route::query::<ListSynonyms>("/v2/operator/synonyms", list).scope(search))
+        .route(Route::command::<SetSynonyms>(Put, synonyms, list).scope(search))
+        .route(Route::command::<DeleteSynonyms>(Delete, synonyms, list).scope(search))
+        .setting::<SearchersMin>()
+        .setting::<SampleOneIn>()
+}

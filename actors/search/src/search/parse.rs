@@ -5,16 +5,19 @@ use std::slice;
 use std::time::Duration;
 
 use base::accounts::api::{FindOwner, HandleName};
-use entity::{Operating, Stop, Time, data};
+use entity::builtin::prelude::*;
 use social::posts::api::TagName;
 
-use crate::search::api::SynonymTokens;
-use crate::search::index::{Clause, IndexQuery, Keyword, Matcher, PhraseTerm};
+use crate::search::index::entry::Keyword;
+use crate::search::index::query::{Clause, IndexQuery, Matcher, PhraseTerm};
 use crate::search::text::hangul::{
     dictionary_form, in_other_layout, is_consonant, keystrokes, may_end_noun, without_particle,
 };
-use crate::search::text::tokens::{regrouped, splits, variants, with_other_long_vowels};
-use crate::search::text::{Script, ScriptRun, literal, name_key, runs, tokens};
+use crate::search::text::tokens::{
+    self, Script, ScriptRun, literal, name_key, regrouped, runs, splits, variants,
+    with_other_long_vowels,
+};
+use crate::search::types::SynonymTokens;
 
 /// Most words in which typing errors are tolerated. Each costs a pass over the dictionary.
 const FUZZY_WORDS_MAX: usize = 8;
@@ -352,9 +355,9 @@ impl Filters {
     }
 
     /// Looks up the authors, in one step. A handle that nobody has matches nothing.
-    pub(super) fn resolve(&mut self, cx: &mut Operating<'_>) -> Result<(), Stop> {
+    pub(super) async fn resolve(&mut self, cx: &RequestContext) -> Result<(), Problem> {
         let handles = self.authors.iter().filter_map(|it| Some((it.0.clone()?, FindOwner {})));
-        let (mut owners, mut wanted) = (cx.ask_many_recent(handles)?.into_iter(), None);
+        let (mut owners, mut wanted) = (cx.ask_many_recent(handles).await?.into_iter(), None);
         for (handle, is_excluded) in self.authors.drain(..) {
             let account = match handle {
                 Some(_) => owners.next().and_then(Result::ok).map(|it| it.user.0),

@@ -10,17 +10,17 @@ use base::accounts::api::UserId;
 use base::closing::go_on;
 use base::suspension::{Mark, PAGE_PAUSE};
 use base::text::{is_blank, is_ignorable};
-use entity::registry::Rows;
+use entity::Gather;
+use entity::builtin::prelude::*;
 use entity::search::{Document, Related, Searchable};
-use entity::{Answer, Context, Entity, Gather, Handle, Never, Table, Time, data};
 use unicode_normalization::UnicodeNormalization;
 
-use crate::search::api::{
-    CountSearch, EraseSearches, ForgetSearches, HISTORY_MAX, IsSuggested, ListSearches, MarkSearch,
-    NoteSearches, QueryCounterId, QueryCounters, REMEMBERED_CHARS_MAX, RecentSearch,
-    RecentSearches, SampleOneIn, Searched, Searchers, SearchersMin, SuspendSearches, UserSearched,
+use crate::search::index::entry::hit_id;
+use crate::search::types::{
+    CountSearch, EraseSearches, ForgetSearches, HISTORY_MAX, MarkSearch, QueryCounterId,
+    REMEMBERED_CHARS_MAX, RecentSearch, RecentSearches, SampleOneIn, Searched, SearcherId,
+    SearchersMin, SuspendSearches, UserSearched,
 };
-use crate::search::index::hit_id;
 
 /// The kind of these documents. Searches do not find them.
 pub(super) const QUERY_KIND: &str = "query";
@@ -55,44 +55,18 @@ pub struct MarkSearcher {
 /// Counts the searches of one hash bucket.
 #[data]
 #[derive(Default)]
-pub(super) struct QueryCounter {
+pub struct QueryCounter {
     /// The query at which the sweep goes on.
     sweep_from: String,
 }
 
-impl Entity for QueryCounter {
-    type Kind = QueryCounters;
-    type Tables = (Rows<Queries>, Rows<Supporters>, Rows<Withdrawn>);
-}
-
-/// Queries in their normal form.
-pub(super) enum Queries {}
-
-impl Table for Queries {
-    const NAME: &'static str = "queries";
-    const TAG: u8 = 1;
-    type Key = String;
-    type Row = Popularity;
-}
-
-/// Who has searched for a suggested query, up to [`SPARE_SEARCHERS_MAX`] more than it needs.
-pub(super) enum Supporters {}
-
-impl Table for Supporters {
-    const NAME: &'static str = "supporters";
-    const TAG: u8 = 2;
-    type Key = String;
-    type Row = SupporterList;
-}
-
-/// The searchers of a query whom [`MarkSearcher`] has withdrawn.
-pub(super) enum Withdrawn {}
-
-impl Table for Withdrawn {
-    const NAME: &'static str = "withdrawn";
-    const TAG: u8 = 3;
-    type Key = String;
-    type Row = SupporterList;
+tables! {
+    /// Queries in their normal form.
+    1: pub(super) Queries "queries": String => Popularity;
+    /// Who has searched for a suggested query, up to [`SPARE_SEARCHERS_MAX`] more than it needs.
+    2: pub(super) Supporters "supporters": String => SupporterList;
+    /// The searchers of a query whom [`MarkSearcher`] has withdrawn.
+    3: pub(super) Withdrawn "withdrawn": String => SupporterList;
 }
 
 #[data]
@@ -107,29 +81,27 @@ pub(super) struct Popularity {
     searchers: Option<Vec<u32>>,
 }
 
-impl Handle<CountSearch> for QueryCounter {
-    fn handle(&mut self, count: CountSearch, cx: &mut Context<'_, Self>) -> Result<(), Never> {
+#[actor("search.counter", key = QueryCounterId, tables(Queries, Supporters, Withdrawn))]
+impl QueryCounter {
+    #[command(1)]
+    fn count_search(&mut self, count: CountSearch, cx: &mut Context) {
         self.sweep(cx);
         let row = match cx.get::<Queries>(&count.q) {
             Some(row) => Popularity { score: sum(row.score, cx.now()), ..row },
             None => Popularity { score: cx.now(), searchers: Some(Vec::new()) },
         };
         row.store(MarkSearch { search: count, is_suspended: false }, cx);
-        Ok(())
     }
-}
 
-impl Handle<MarkSearch> for QueryCounter {
-    fn handle(&mut self, mark: MarkSearch, cx: &mut Context<'_, Self>) -> Result<(), Never> {
+    #[command(2)]
+    fn mark_search(&mut self, mark: MarkSearch, cx: &mut Context) {
         if let Some(row) = cx.get::<Queries>(&mark.search.q) {
             row.store(mark, cx);
         }
-        Ok(())
     }
-}
 
-impl Handle<MarkSearcher> for QueryCounter {
-    fn handle(&mut self, page: MarkSearcher, cx: &mut Context<'_, Self>) -> Result<(), Never> {
+    #[command(3)]
+    fn mark_searcher(&mut self, page: MarkSearcher, cx: &mut Context) {
         let Mark { user, is_suspended } = page.mark;
         let mut rows = cx.scan::<Queries>(&page.from, MARKED_ROWS + 1).into_iter();
         for (q, row) in rows.by_ref().take(MARKED_ROWS) {
@@ -155,7 +127,17 @@ impl Handle<MarkSearcher> for QueryCounter {
         if let Some((from, _)) = rows.next() {
             cx.wake_at(cx.now() + PAGE_PAUSE, &MarkSearcher { from, ..page });
         }
-        Ok(())
+    }
+
+    /// Asks whether enough accounts have searched for a text.
+    #[query(1)]
+    fn is_suggested(
+        &self,
+        cx: &Context,
+        /// The query in its normal form, at most [`REMEMBERED_CHARS_MAX`] characters.
+        q: String,
+    ) -> bool {
+        cx.get::<Queries>(&q).is_some_and(|it| it.searchers.is_none())
     }
 }
 
@@ -178,12 +160,6 @@ impl Popularity {
             }
         }
         cx.put::<Queries>(&q, &self);
-    }
-}
-
-impl Answer<IsSuggested> for QueryCounter {
-    fn answer(&self, asked: IsSuggested, cx: &Context<'_, Self>) -> Result<bool, Never> {
-        Ok(cx.get::<Queries>(&asked.q).is_some_and(|it| it.searchers.is_none()))
     }
 }
 
@@ -227,7 +203,7 @@ impl CountSearch {
 
 /// The queries that are suggested.
 pub(super) fn suggested() -> Searchable {
-    Searchable::rows::<QueryCounters, Queries>(|_, query, row, _: &Related| {
+    Searchable::rows::<QueryCounter, Queries>(|_, query, row, _: &Related| {
         let (kind, at, names) = (QUERY_KIND, row.score, vec![query]);
         row.searchers.is_none().then(|| Document { kind, at, names, ..Document::default() })
     })
@@ -252,7 +228,7 @@ const DELAY_MAX: Duration = Duration::from_secs(2);
 /// A user as one who searches.
 #[data]
 #[derive(Default)]
-pub(super) struct Searcher {
+pub struct Searcher {
     /// The latest first.
     history: Vec<Remembered>,
     /// When the user last removed something from it.
@@ -265,14 +241,17 @@ struct Remembered {
     counted_at: Time,
 }
 
-impl Entity for Searcher {
-    type Kind = Searchers;
-    type Tables = ();
-}
-
-impl Handle<NoteSearches> for Searcher {
-    fn handle(&mut self, note: NoteSearches, cx: &mut Context<'_, Self>) -> Result<(), Never> {
-        for Searched { q, is_counted, is_missed } in note.searches {
+#[actor("search.searcher", key = SearcherId)]
+impl Searcher {
+    /// Adds searches to the history, and has those counted that are the user's first for their text within 24 hours.
+    #[command(1)]
+    fn note_searches(
+        &mut self,
+        cx: &mut Context,
+        /// The oldest first, at most [`HISTORY_MAX`].
+        searches: Vec<Searched>,
+    ) {
+        for Searched { q, is_counted, is_missed } in searches {
             cx.publish(&UserSearched { user: cx.key().0, missed: is_missed.then(|| q.clone()) });
             let before = self.history.extract_if(.., |it| it.search.q == q).next();
             let mut counted_at = before.map_or_default(|it| it.counted_at);
@@ -290,29 +269,23 @@ impl Handle<NoteSearches> for Searcher {
             }
         }
         self.history.truncate(HISTORY_MAX);
-        Ok(())
     }
-}
 
-impl Handle<ForgetSearches> for Searcher {
-    fn handle(&mut self, forget: ForgetSearches, cx: &mut Context<'_, Self>) -> Result<(), Never> {
+    #[command(2, frees_space)]
+    fn forget_searches(&mut self, forget: ForgetSearches, cx: &mut Context) {
         self.forgotten_at = cx.now();
         let only = forget.q.as_deref().map(normal_form);
         self.history.retain(|it| only.as_ref().is_some_and(|q| *q != it.search.q));
-        Ok(())
     }
-}
 
-impl Handle<EraseSearches> for Searcher {
-    fn handle(&mut self, erase: EraseSearches, cx: &mut Context<'_, Self>) -> Result<(), Never> {
+    #[command(3, frees_space)]
+    fn erase_searches(&mut self, erase: EraseSearches, cx: &mut Context) {
         self.history.clear();
         go_on(false, erase.is_last, |is_last| EraseSearches { is_last }, cx);
-        Ok(())
     }
-}
 
-impl Handle<SuspendSearches> for Searcher {
-    fn handle(&mut self, all: SuspendSearches, cx: &mut Context<'_, Self>) -> Result<(), Never> {
+    #[command(4)]
+    fn suspend_searches(&mut self, all: SuspendSearches, cx: &mut Context) {
         for it in self.history.iter().filter(|it| it.counted_at != Time::default()) {
             let search = CountSearch::of(cx.key().0, &it.search.q);
             let mark = MarkSearch { search, is_suspended: all.is_suspended };
@@ -324,13 +297,12 @@ impl Handle<SuspendSearches> for Searcher {
             let mark = Mark { user: cx.key().0, is_suspended: all.is_suspended };
             cx.send_many(QueryCounterId::all(), &MarkSearcher { mark, from: String::new() });
         }
-        Ok(())
     }
-}
 
-impl Answer<ListSearches> for Searcher {
-    fn answer(&self, _: ListSearches, _: &Context<'_, Self>) -> Result<RecentSearches, Never> {
-        Ok(RecentSearches { items: self.history.iter().map(|it| it.search.clone()).collect() })
+    /// Asks for the caller's latest searches.
+    #[query(1)]
+    fn list_searches(&self) -> RecentSearches {
+        RecentSearches { items: self.history.iter().map(|it| it.search.clone()).collect() }
     }
 }
 

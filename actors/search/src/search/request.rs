@@ -13,10 +13,10 @@ use entity::{Data, Release, Time, data};
 use files::media::api::FileView;
 use social::posts::api::{PostCard, TagName};
 
-use crate::search::api::QUERY_CHARS_MAX;
-use crate::search::index::{Place, SearchSort, Statistics};
+use crate::search::index::query::{Place, SearchSort, Statistics};
 use crate::search::parse::Matching;
 use crate::search::snippet::SnippetPart;
+use crate::search::types::QUERY_CHARS_MAX;
 
 /// Searches all that the caller may see, except what belongs to blocked and muted users.
 #[data]

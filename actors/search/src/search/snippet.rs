@@ -5,9 +5,10 @@ use std::ops::Range;
 use entity::data;
 use social::posts::api::tags;
 
-use crate::search::index::{IndexQuery, Keyword, Matcher, PhraseTerm, word_keywords};
+use crate::search::index::entry::{Keyword, word_keywords};
+use crate::search::index::query::{IndexQuery, Matcher, PhraseTerm};
 use crate::search::text::hangul::keystrokes;
-use crate::search::text::{Analysis, LITERAL_MARK, ScriptRun, Token};
+use crate::search::text::tokens::{Analysis, LITERAL_MARK, ScriptRun, Token};
 
 /// Longest snippet, in characters: two or three lines.
 const SNIPPET_CHARS_MAX: usize = 200;

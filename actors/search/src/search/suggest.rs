@@ -1,21 +1,23 @@
 //! Suggestions for what a user has begun to type: searches, people behind `@`, and hashtags behind `#`.
 
-use base::accounts::api::{AccountProfile, Accounts, Profile, UserId};
-use entity::{Key, Operating, Operation, ProblemClass, Refusal, Stop, data};
-use social::posts::api::Tags;
+use base::accounts::api::{Account, AccountProfile, Profile, UserId};
+use entity::Key;
+use entity::builtin::prelude::*;
+use social::posts::api::Tag;
 
-use crate::search::api::{
-    BlocklistId, ListSearches, QUERY_CHARS_MAX, ReadBlocklist, SUGGESTIONS_MAX, SearchError,
-    SearcherId,
-};
+use crate::search::blocklist::ReadBlocklist;
 use crate::search::find::{CallerSearchScope, caller};
 use crate::search::hits::{hashtags, keys};
-use crate::search::index::{FRESH_MAX_AGE_MS, Hit, IndexQuery, Keyword, Matcher, SearchSort};
+use crate::search::index::entry::Keyword;
+use crate::search::index::query::{FRESH_MAX_AGE_MS, Hit, IndexQuery, Matcher, SearchSort};
 use crate::search::parse::name_boosts;
-use crate::search::popularity::QUERY_KIND;
+use crate::search::popularity::{ListSearches, QUERY_KIND};
 use crate::search::request::SearchKind;
 use crate::search::text::hangul::{in_other_layout, initials, is_consonant};
-use crate::search::text::name_key;
+use crate::search::text::tokens::name_key;
+use crate::search::types::{
+    BlocklistId, QUERY_CHARS_MAX, SUGGESTIONS_MAX, SearchError, SearcherId,
+};
 
 /// Shortest prefix in which a typing error is tolerated, in keystrokes.
 const FUZZY_KEYS_MIN: usize = 4;
@@ -28,15 +30,6 @@ const POPULAR_MAX_AGE_MS: u32 = 5_000;
 
 /// Boost of people whom the caller follows: below an exact handle, and above other names.
 const FOLLOWED_BOOST: u8 = 70;
-
-/// Suggests how a text may go on. Korean may be unfinished, initial consonants, or typed in the Latin layout.
-#[data]
-pub struct Suggest {
-    /// What is typed so far. With `@` in front it suggests people, with `#` hashtags, and otherwise searches.
-    #[serde(default)]
-    #[schemars(length(max = QUERY_CHARS_MAX))]
-    pub q: String,
-}
 
 /// Suggestions.
 #[data]
@@ -70,44 +63,46 @@ pub enum SuggestionKind {
     Tag,
 }
 
-impl Operation for Suggest {
-    type Reply = Suggestions;
-
-    fn problems() -> Vec<ProblemClass> {
-        SearchError::PROBLEMS.to_vec()
+/// Suggests how a text may go on. Korean may be unfinished, initial consonants, or typed in the Latin layout.
+#[operation(errors(SearchError))]
+async fn suggest(
+    cx: &RequestContext,
+    /// What is typed so far. With `@` in front it suggests people, with `#` hashtags, and otherwise searches.
+    #[serde(default)]
+    #[schemars(length(max = QUERY_CHARS_MAX))]
+    q: String,
+) -> Result<Suggestions, Problem> {
+    let (typed, chars) = (q.trim_start(), q.chars().count());
+    if chars > QUERY_CHARS_MAX {
+        return Err(SearchError::QuerySize { chars: chars as u64 }.into());
     }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<Suggestions, Stop> {
-        let (typed, chars) = (self.q.trim_start(), self.q.chars().count());
-        if chars > QUERY_CHARS_MAX {
-            return Err(SearchError::QuerySize { chars: chars as u64 }.into());
+    let all = match (typed.strip_prefix(['@', '＠']), typed.strip_prefix(['#', '＃'])) {
+        (Some(typed), _) => people(typed, cx).await?,
+        (_, Some(typed)) => tags(typed, cx).await?,
+        (None, None) => searches(typed, cx).await?,
+    };
+    let mut suggestions = Vec::<Suggestion>::new();
+    for it in all {
+        if suggestions.len() < SUGGESTIONS_MAX
+            && suggestions.iter().all(|other| other.text != it.text)
+        {
+            suggestions.push(it);
         }
-        let all = match (typed.strip_prefix(['@', '＠']), typed.strip_prefix(['#', '＃'])) {
-            (Some(typed), _) => people(typed, cx)?,
-            (_, Some(typed)) => tags(typed, cx)?,
-            (None, None) => searches(typed, cx)?,
-        };
-        let mut suggestions = Vec::<Suggestion>::new();
-        for it in all {
-            if suggestions.len() < SUGGESTIONS_MAX
-                && suggestions.iter().all(|other| other.text != it.text)
-            {
-                suggestions.push(it);
-            }
-        }
-        Ok(Suggestions { items: suggestions })
     }
+    Ok(Suggestions { items: suggestions })
 }
 
-fn searches(typed: &str, cx: &mut Operating<'_>) -> Result<Vec<Suggestion>, Stop> {
+async fn searches(typed: &str, cx: &RequestContext) -> Result<Vec<Suggestion>, Problem> {
     let query = IndexQuery {
         sort: SearchSort::Newest,
         max_age_ms: POPULAR_MAX_AGE_MS,
         ..of_kind(QUERY_KIND)
     };
-    let hits = complete(typed, &query, &CallerSearchScope::default(), cx)?;
+    let hits = complete(typed, &query, &CallerSearchScope::default(), cx).await?;
     let own = caller(cx).map(|it| (SearcherId(it), ListSearches {}));
-    let (own, mut blocklist) = cx.ask_both_recent(own, [(BlocklistId::ONLY, ReadBlocklist {})])?;
+    let (own, mut blocklist) =
+        join(cx.ask_many_recent(own), cx.ask_many_recent([(BlocklistId::ONLY, ReadBlocklist {})]))
+            .await?;
     let blocklist = blocklist.remove(0)?;
 
     let starts = [(!is_punctuation(typed)).then_some(name_key(typed)), other_layout(typed)];
@@ -124,29 +119,31 @@ fn searches(typed: &str, cx: &mut Operating<'_>) -> Result<Vec<Suggestion>, Stop
     Ok(own.chain(popular.map(|it| plain(SuggestionKind::Popular, it))).collect())
 }
 
-fn tags(typed: &str, cx: &mut Operating<'_>) -> Result<Vec<Suggestion>, Stop> {
+async fn tags(typed: &str, cx: &RequestContext) -> Result<Vec<Suggestion>, Problem> {
     let asked = [(BlocklistId::ONLY, ReadBlocklist {})];
-    let blocklist = cx.ask_many_recent(asked)?.remove(0)?;
+    let blocklist = cx.ask_many_recent(asked).await?.remove(0)?;
     let query = IndexQuery { sort: SearchSort::Newest, ..of_kind(SearchKind::Tag.name()) };
     let mut exact = query.clone();
     exact.required.push(Matcher::any([Keyword::MainName(&name_key(typed))]).into());
     let scope = CallerSearchScope::default();
-    let hits = [scope.ask(&exact, cx)?.hits, complete(typed, &query, &scope, cx)?].concat();
-    let shown = hashtags(&keys::<Tags, _, _>(&hits), cx)?;
+    let hits =
+        [scope.ask(&exact, cx).await?.hits, complete(typed, &query, &scope, cx).await?].concat();
+    let shown = hashtags(&keys::<Tag, _, _>(&hits), cx).await?;
     let names = hits.iter().filter_map(|hit| shown.iter().find(|it| it.0 == hit.place.id));
     let names = names.map(|(_, (_, name))| name).filter(|it| !blocklist.blocks(it));
     Ok(names.map(|it| plain(SuggestionKind::Tag, format!("#{it}"))).collect())
 }
 
-fn people(typed: &str, cx: &mut Operating<'_>) -> Result<Vec<Suggestion>, Stop> {
-    let scope = CallerSearchScope::public(cx)?;
+async fn people(typed: &str, cx: &RequestContext) -> Result<Vec<Suggestion>, Problem> {
+    let scope = CallerSearchScope::public(cx).await?;
     let followed = Matcher::any(scope.followed.iter().map(|it| Keyword::Author(it.0)));
     let boosted = [name_boosts(&name_key(typed)), vec![(followed, FOLLOWED_BOOST)]].concat();
     let query = IndexQuery { boosted, ..of_kind(SearchKind::Person.name()) };
-    let hits = complete(typed, &query, &scope, cx)?;
-    let users = hits.iter().filter(|it| it.kind == <Accounts as entity::Kind>::TAG);
+    let hits = complete(typed, &query, &scope, cx).await?;
+    let users = hits.iter().filter(|it| it.kind == <Account as entity::Kind>::TAG);
     let users = users.filter_map(|it| UserId::from_bytes(&it.entity)).take(SUGGESTIONS_MAX);
-    let profiles = cx.ask_many_recent(users.map(|it| (it, Profile {})))?.into_iter().flatten();
+    let profiles =
+        cx.ask_many_recent(users.map(|it| (it, Profile {}))).await?.into_iter().flatten();
     let suggest = |it: AccountProfile| Suggestion {
         kind: SuggestionKind::Person,
         text: format!("@{}", it.handle),
@@ -165,20 +162,20 @@ fn of_kind(kind: &str) -> IndexQuery {
 }
 
 /// The names that begin as typed; if there are none, those that the user may have meant.
-fn complete(
+async fn complete(
     typed: &str,
     of: &IndexQuery,
     scope: &CallerSearchScope,
-    cx: &mut Operating<'_>,
-) -> Result<Vec<Hit>, Stop> {
+    cx: &RequestContext,
+) -> Result<Vec<Hit>, Problem> {
     let key = name_key(typed);
     if key.is_empty() {
-        return Ok(if is_punctuation(typed) { Vec::new() } else { scope.ask(of, cx)?.hits });
+        return Ok(if is_punctuation(typed) { Vec::new() } else { scope.ask(of, cx).await?.hits });
     }
-    let mut ask = |matcher: fn(String) -> Matcher, key: &str| {
+    let mut ask = async |matcher: fn(String) -> Matcher, key: &str| {
         let mut query = of.clone();
         query.required.push(matcher(Keyword::Name(key).to_string()).into());
-        Ok::<_, Stop>(scope.ask(&query, cx)?.hits)
+        Ok::<_, Problem>(scope.ask(&query, cx).await?.hits)
     };
     let mut hits = ask(Matcher::Prefix, &key)?;
     if hits.is_empty()

@@ -1,41 +1,32 @@
 //! Thesaurus entity: sets of synonyms. Queries are expanded with them, so a change needs no rebuild.
 
-use base::page::page;
-use entity::registry::Rows;
-use entity::{Answer, Context, Entity, Handle, Never, Table, data};
+use base::page::{PageLimit, page};
+use entity::builtin::prelude::*;
 
-use crate::search::api::{
-    DeleteSynonyms, ListSynonyms, ReadThesaurus, SYNONYM_CHARS_MAX, SYNONYM_SETS_MAX, SYNONYMS_MAX,
-    SetSynonyms, SynonymError, SynonymSet, SynonymSets, SynonymTokens, Thesauri,
+use crate::search::index::query::Matcher;
+use crate::search::text::tokens::{self, ScriptRun, runs};
+use crate::search::types::{
+    SYNONYM_CHARS_MAX, SYNONYM_SETS_MAX, SYNONYMS_MAX, SetSynonyms, SynonymError, SynonymSet,
+    SynonymSets, SynonymTokens, ThesaurusId,
 };
-use crate::search::index::Matcher;
-use crate::search::text::{ScriptRun, runs, tokens};
 
 /// The thesaurus. All of it is in its table.
 #[data]
 #[derive(Default)]
-pub(super) struct Thesaurus {}
+pub struct Thesaurus {}
 
-impl Entity for Thesaurus {
-    type Kind = Thesauri;
-    type Tables = (Rows<Sets>,);
+tables! {
+    /// The sets by their names.
+    1: pub(super) Sets "sets": String => SynonymSet;
 }
 
-/// The sets by their names.
-pub(super) enum Sets {}
-
-impl Table for Sets {
-    const NAME: &'static str = "sets";
-    const TAG: u8 = 1;
-    type Key = String;
-    type Row = SynonymSet;
-}
-
-impl Handle<SetSynonyms> for Thesaurus {
-    fn handle(
+#[actor("search.thesaurus", key = ThesaurusId, tables(Sets))]
+impl Thesaurus {
+    #[command(1)]
+    fn set_synonyms(
         &mut self,
         set: SetSynonyms,
-        cx: &mut Context<'_, Self>,
+        cx: &mut Context,
     ) -> Result<SynonymSet, SynonymError> {
         let SetSynonyms { name, words } = set;
         if !(2..=SYNONYMS_MAX).contains(&words.len())
@@ -53,30 +44,42 @@ impl Handle<SetSynonyms> for Thesaurus {
         cx.put::<Sets>(&set.name, &set);
         Ok(set)
     }
-}
 
-impl Handle<DeleteSynonyms> for Thesaurus {
-    fn handle(&mut self, delete: DeleteSynonyms, cx: &mut Context<'_, Self>) -> Result<(), Never> {
-        if is_valid(&delete.name) && cx.get::<Sets>(&delete.name).is_some() {
-            cx.remove::<Sets>(&delete.name);
+    /// Deletes a set of synonyms. A repeat changes nothing.
+    #[command(2, frees_space)]
+    fn delete_synonyms(
+        &mut self,
+        cx: &mut Context,
+        /// The name of the set, at most 40 characters.
+        name: String,
+    ) {
+        if is_valid(&name) && cx.get::<Sets>(&name).is_some() {
+            cx.remove::<Sets>(&name);
         }
-        Ok(())
     }
-}
 
-impl Answer<ListSynonyms> for Thesaurus {
-    fn answer(&self, list: ListSynonyms, cx: &Context<'_, Self>) -> Result<SynonymSets, Never> {
+    /// Asks for the sets of synonyms, in the order of their names.
+    #[query(1)]
+    fn list_synonyms(
+        &self,
+        cx: &Context,
+        /// The `next` of the page before, at most 40 characters.
+        cursor: Option<String>,
+        /// Most sets wanted: 1 to 100, 20 when not given.
+        #[serde(default)]
+        limit: PageLimit,
+    ) -> SynonymSets {
         let mut rows = cx.scan_all::<Sets>(SYNONYM_SETS_MAX);
-        rows.retain(|it| Some(&it.0) > list.cursor.as_ref());
-        let (rows, next) = page(rows, list.limit.items());
-        Ok(SynonymSets { items: rows.into_iter().map(|it| it.1).collect(), next })
+        rows.retain(|it| Some(&it.0) > cursor.as_ref());
+        let (rows, next) = page(rows, limit.items());
+        SynonymSets { items: rows.into_iter().map(|it| it.1).collect(), next }
     }
-}
 
-impl Answer<ReadThesaurus> for Thesaurus {
-    fn answer(&self, _: ReadThesaurus, cx: &Context<'_, Self>) -> Result<SynonymTokens, Never> {
+    /// Asks for all synonyms in the form in which they are matched.
+    #[query(2)]
+    fn read_thesaurus(&self, cx: &Context) -> SynonymTokens {
         let sets = cx.scan_all::<Sets>(SYNONYM_SETS_MAX);
-        Ok(SynonymTokens::of(sets.iter().map(|it| &it.1.words[..])))
+        SynonymTokens::of(sets.iter().map(|it| &it.1.words[..]))
     }
 }
 

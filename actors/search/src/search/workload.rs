@@ -8,10 +8,8 @@ use entity::Id;
 use entity::setting::Settings;
 use workload::{Call, Done, Fate, PendingOperations, Rng, View, Workload, Wrong, holds};
 
-use crate::search::api::{
-    ForgetSearches, IsSuggested, ListSearches, NoteSearches, QueryCounterId, Searched, SearcherId,
-    SearchersMin,
-};
+use crate::search::popularity::{IsSuggested, ListSearches, NoteSearches};
+use crate::search::types::{ForgetSearches, QueryCounterId, Searched, SearcherId, SearchersMin};
 
 /// The first user of this workload.
 const USERS_FROM: u128 = 58_000_000;

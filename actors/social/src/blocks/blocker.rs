@@ -3,17 +3,12 @@
 use base::accounts::api::{AllUsers, UserId};
 use base::closing::go_on;
 use base::page::{PageLimit, page};
-use entity::registry::Rows;
-use entity::{
-    Answer, Context, Entity, Handle, Never, Operating, Operation, ProblemClass, Stop, Table, Time,
-    data,
-};
+use entity::builtin::prelude::*;
 
-use crate::blocks::api::{
-    AllHidden, BARRED_MAX, BarredPage, BarredUser, Block, BlockError, BlockedError, BlockerId,
-    Blockers, FOUND_MAX, FindHidden, HiddenUser, HiddenUsers, ListBlocked, ListMuted, Mute,
-    NoteBlocked, NoteUnblocked, RequireUnblocked, Unblock, UnblockAll, Unmute, UserBlocked,
-    UserHidden, UserShown, UserUnblocked,
+use crate::blocks::hidden::RequireUnblocked;
+use crate::blocks::types::{
+    BARRED_MAX, BarredPage, BarredUser, BlockError, BlockedError, BlockerId, FOUND_MAX, FindHidden,
+    HiddenUser, HiddenUsers, UnblockAll, UserBlocked, UserHidden, UserShown, UserUnblocked,
 };
 use crate::follows::api::{ListedUser, PeoplePage, people};
 
@@ -25,44 +20,26 @@ pub struct Blocker {
     muted_count: u32,
 }
 
-impl Entity for Blocker {
-    type Kind = Blockers;
-    type Tables = (Rows<Blocked>, Rows<Muted>, Rows<BlockedBy>);
+tables! {
+    /// Users whom this user blocks, with the time of the block.
+    1: pub Blocked "blocked": UserId => Time;
+    /// Users whom this user mutes, with the time of the mute.
+    2: pub Muted "muted": UserId => Time;
+    /// Users who block this user.
+    3: pub BlockedBy "blocked_by": UserId => ();
 }
 
-/// Users whom this user blocks, with the time of the block.
-pub enum Blocked {}
-
-impl Table for Blocked {
-    const NAME: &'static str = "blocked";
-    const TAG: u8 = 1;
-    type Key = UserId;
-    type Row = Time;
-}
-
-/// Users whom this user mutes, with the time of the mute.
-pub enum Muted {}
-
-impl Table for Muted {
-    const NAME: &'static str = "muted";
-    const TAG: u8 = 2;
-    type Key = UserId;
-    type Row = Time;
-}
-
-/// Users who block this user.
-pub enum BlockedBy {}
-
-impl Table for BlockedBy {
-    const NAME: &'static str = "blocked_by";
-    const TAG: u8 = 3;
-    type Key = UserId;
-    type Row = ();
-}
-
-impl Handle<Block> for Blocker {
-    fn handle(&mut self, block: Block, cx: &mut Context<'_, Self>) -> Result<(), BlockError> {
-        let (actor, user) = (cx.key().0, block.user);
+#[actor("blocks.user", key = BlockerId, tables(Blocked, Muted, BlockedBy))]
+impl Blocker {
+    /// Blocks a user: neither sees or reaches the other, and neither follows the other any more. A repeat changes nothing.
+    #[command(1)]
+    fn block(
+        &mut self,
+        cx: &mut Context,
+        /// Whom.
+        user: UserId,
+    ) -> Result<(), BlockError> {
+        let actor = cx.key().0;
         if cx.get::<Blocked>(&user).is_some() {
             return Ok(());
         }
@@ -75,26 +52,34 @@ impl Handle<Block> for Blocker {
         cx.publish(&UserBlocked { actor, user });
         Ok(())
     }
-}
 
-impl Handle<Unblock> for Blocker {
-    fn handle(&mut self, unblock: Unblock, cx: &mut Context<'_, Self>) -> Result<(), Never> {
-        let (actor, user) = (cx.key().0, unblock.user);
+    /// Takes a block back. Follows do not come back. A repeat changes nothing.
+    #[command(2, frees_space)]
+    fn unblock(
+        &mut self,
+        cx: &mut Context,
+        /// Whom.
+        user: UserId,
+    ) {
+        let actor = cx.key().0;
         if cx.get::<Blocked>(&user).is_none() {
-            return Ok(());
+            return;
         }
 
         self.blocked_count -= 1;
         changing(user, cx, |cx| cx.remove::<Blocked>(&user));
         cx.publish(&UserUnblocked { actor, user });
         cx.send(&BlockerId(user), &NoteUnblocked { by: actor });
-        Ok(())
     }
-}
 
-impl Handle<Mute> for Blocker {
-    fn handle(&mut self, mute: Mute, cx: &mut Context<'_, Self>) -> Result<(), BlockError> {
-        let user = mute.user;
+    /// Mutes a user: the one who mutes sees nothing more of them, and they do not learn of it. A repeat changes nothing.
+    #[command(3)]
+    fn mute(
+        &mut self,
+        cx: &mut Context,
+        /// Whom.
+        user: UserId,
+    ) -> Result<(), BlockError> {
         if cx.get::<Muted>(&user).is_some() {
             return Ok(());
         }
@@ -104,73 +89,120 @@ impl Handle<Mute> for Blocker {
         changing(user, cx, |cx| cx.put::<Muted>(&user, &cx.now()));
         Ok(())
     }
-}
 
-impl Handle<Unmute> for Blocker {
-    fn handle(&mut self, unmute: Unmute, cx: &mut Context<'_, Self>) -> Result<(), Never> {
-        let user = unmute.user;
+    /// Takes a mute back. A repeat changes nothing.
+    #[command(4, frees_space)]
+    fn unmute(
+        &mut self,
+        cx: &mut Context,
+        /// Whom.
+        user: UserId,
+    ) {
         if cx.get::<Muted>(&user).is_none() {
-            return Ok(());
+            return;
         }
 
         self.muted_count -= 1;
         changing(user, cx, |cx| cx.remove::<Muted>(&user));
-        Ok(())
     }
-}
 
-impl Handle<NoteBlocked> for Blocker {
-    fn handle(&mut self, note: NoteBlocked, cx: &mut Context<'_, Self>) -> Result<(), Never> {
-        changing(note.by, cx, |cx| cx.put::<BlockedBy>(&note.by, &()));
-        Ok(())
+    /// Tells a user that another one blocks them. A repeat changes nothing.
+    #[command(5)]
+    fn note_blocked(
+        &mut self,
+        cx: &mut Context,
+        /// Who blocks.
+        by: UserId,
+    ) {
+        changing(by, cx, |cx| cx.put::<BlockedBy>(&by, &()));
     }
-}
 
-impl Handle<NoteUnblocked> for Blocker {
-    fn handle(&mut self, note: NoteUnblocked, cx: &mut Context<'_, Self>) -> Result<(), Never> {
-        changing(note.by, cx, |cx| cx.remove::<BlockedBy>(&note.by));
-        Ok(())
+    /// Tells a user that another one blocks them no more. A repeat changes nothing.
+    #[command(6, frees_space)]
+    fn note_unblocked(
+        &mut self,
+        cx: &mut Context,
+        /// Who had blocked.
+        by: UserId,
+    ) {
+        changing(by, cx, |cx| cx.remove::<BlockedBy>(&by));
     }
-}
 
-impl Handle<RequireUnblocked> for Blocker {
-    fn handle(
+    #[command(8)]
+    fn require_unblocked(
         &mut self,
         require: RequireUnblocked,
-        cx: &mut Context<'_, Self>,
+        cx: &mut Context,
     ) -> Result<(), BlockedError> {
         let is_barred = look(require.user, cx).is_some_and(|it| it.is_blocked || it.is_blocking);
         if is_barred { Err(BlockedError::Blocked) } else { Ok(()) }
     }
-}
 
-impl Answer<FindHidden> for Blocker {
-    fn answer(&self, find: FindHidden, view: &Context<'_, Self>) -> Result<HiddenUsers, Never> {
+    #[query(1)]
+    fn find_hidden(&self, find: FindHidden, cx: &Context) -> HiddenUsers {
         let users = find.users.into_iter().take(FOUND_MAX);
-        Ok(HiddenUsers { users: users.filter_map(|it| look(it, view)).collect() })
+        HiddenUsers { users: users.filter_map(|it| look(it, cx)).collect() }
     }
-}
 
-impl Answer<AllHidden> for Blocker {
-    fn answer(&self, _: AllHidden, view: &Context<'_, Self>) -> Result<AllUsers, Never> {
+    /// Asks for the ids of all whom the user blocks or mutes, and of the first [`BARRED_MAX`] who block the user.
+    #[query(4)]
+    fn all_hidden(&self, cx: &Context) -> AllUsers {
         let all = [
-            AllUsers::in_table::<Blocked, _>(BARRED_MAX, view),
-            AllUsers::in_table::<Muted, _>(BARRED_MAX, view),
-            AllUsers::in_table::<BlockedBy, _>(BARRED_MAX, view),
+            AllUsers::in_table::<Blocked, _>(BARRED_MAX, cx),
+            AllUsers::in_table::<Muted, _>(BARRED_MAX, cx),
+            AllUsers::in_table::<BlockedBy, _>(BARRED_MAX, cx),
         ];
-        Ok(AllUsers { users: all.into_iter().flat_map(|it| it.users).collect() })
+        AllUsers { users: all.into_iter().flat_map(|it| it.users).collect() }
     }
-}
 
-impl Answer<ListBlocked> for Blocker {
-    fn answer(&self, list: ListBlocked, view: &Context<'_, Self>) -> Result<BarredPage, Never> {
-        Ok(barred::<Blocked>(list.cursor, list.limit, view))
+    /// Asks whom the user blocks, in the order of their ids.
+    #[query(2)]
+    fn list_blocked(
+        &self,
+        cx: &Context,
+        /// The `next` of the page before; begins with the first when not given.
+        cursor: Option<UserId>,
+        /// Most users wanted: 1 to 100, 20 when not given.
+        #[serde(default)]
+        limit: PageLimit,
+    ) -> BarredPage {
+        barred::<Blocked>(cursor, limit, cx)
     }
-}
 
-impl Answer<ListMuted> for Blocker {
-    fn answer(&self, list: ListMuted, view: &Context<'_, Self>) -> Result<BarredPage, Never> {
-        Ok(barred::<Muted>(list.cursor, list.limit, view))
+    /// Asks whom the user mutes, in the order of their ids.
+    #[query(3)]
+    fn list_muted(
+        &self,
+        cx: &Context,
+        /// The `next` of the page before; begins with the first when not given.
+        cursor: Option<UserId>,
+        /// Most users wanted: 1 to 100, 20 when not given.
+        #[serde(default)]
+        limit: PageLimit,
+    ) -> BarredPage {
+        barred::<Muted>(cursor, limit, cx)
+    }
+
+    #[command(7, frees_space)]
+    fn unblock_all(&mut self, all: UnblockAll, cx: &mut Context) -> Result<(), Never> {
+        let closed = cx.key().0;
+        let blocked = cx.scan_all::<Blocked>(PAGE);
+        let muted = cx.scan_all::<Muted>(PAGE);
+        let blocked_by = cx.scan_all::<BlockedBy>(PAGE);
+        for (user, _) in &blocked {
+            self.handle(Unblock { user: *user }, cx)?;
+        }
+        for (user, _) in &muted {
+            self.handle(Unmute { user: *user }, cx)?;
+        }
+        for (by, ()) in &blocked_by {
+            self.handle(NoteUnblocked { by: *by }, cx)?;
+            cx.send(&BlockerId(*by), &Unblock { user: closed });
+        }
+
+        let had_some = !(blocked.is_empty() && muted.is_empty() && blocked_by.is_empty());
+        go_on(had_some, all.is_last, |is_last| UnblockAll { is_last }, cx);
+        Ok(())
     }
 }
 
@@ -222,29 +254,6 @@ fn barred<T: Table<Key = UserId, Row = Time>>(
 /// Most blocks of each kind removed by one command: each is told to several entities.
 const PAGE: usize = 50;
 
-impl Handle<UnblockAll> for Blocker {
-    fn handle(&mut self, all: UnblockAll, cx: &mut Context<'_, Self>) -> Result<(), Never> {
-        let closed = cx.key().0;
-        let blocked = cx.scan_all::<Blocked>(PAGE);
-        let muted = cx.scan_all::<Muted>(PAGE);
-        let blocked_by = cx.scan_all::<BlockedBy>(PAGE);
-        for (user, _) in &blocked {
-            self.handle(Unblock { user: *user }, cx)?;
-        }
-        for (user, _) in &muted {
-            self.handle(Unmute { user: *user }, cx)?;
-        }
-        for (by, ()) in &blocked_by {
-            self.handle(NoteUnblocked { by: *by }, cx)?;
-            cx.send(&BlockerId(*by), &Unblock { user: closed });
-        }
-
-        let had_some = !(blocked.is_empty() && muted.is_empty() && blocked_by.is_empty());
-        go_on(had_some, all.is_last, |is_last| UnblockAll { is_last }, cx);
-        Ok(())
-    }
-}
-
 // List operations: whom the user blocks, and whom the user mutes.
 
 /// Asks whom the user blocks, in the order of their ids.
@@ -267,34 +276,22 @@ pub struct MyMutes {
     pub limit: PageLimit,
 }
 
-impl Operation for MyBlocks {
-    type Reply = PeoplePage;
-
-    fn problems() -> Vec<ProblemClass> {
-        Vec::new()
-    }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<PeoplePage, Stop> {
-        let blocker = BlockerId(UserId(cx.account()?));
-        people(self.cursor, self.limit, cx, |cursor, limit, cx| {
-            Ok(listed(&cx.ask(&blocker, &ListBlocked { cursor, limit })??))
-        })
-    }
+#[operation]
+async fn my_blocks(request: &MyBlocks, cx: &RequestContext) -> Result<PeoplePage, Problem> {
+    let blocker = BlockerId(UserId(cx.account()?));
+    people(request.cursor, request.limit, cx, |cursor, limit, cx| {
+        Ok(listed(&cx.ask(&blocker, &ListBlocked { cursor, limit }).await?))
+    })
+    .await
 }
 
-impl Operation for MyMutes {
-    type Reply = PeoplePage;
-
-    fn problems() -> Vec<ProblemClass> {
-        Vec::new()
-    }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<PeoplePage, Stop> {
-        let blocker = BlockerId(UserId(cx.account()?));
-        people(self.cursor, self.limit, cx, |cursor, limit, cx| {
-            Ok(listed(&cx.ask(&blocker, &ListMuted { cursor, limit })??))
-        })
-    }
+#[operation]
+async fn my_mutes(request: &MyMutes, cx: &RequestContext) -> Result<PeoplePage, Problem> {
+    let blocker = BlockerId(UserId(cx.account()?));
+    people(request.cursor, request.limit, cx, |cursor, limit, cx| {
+        Ok(listed(&cx.ask(&blocker, &ListMuted { cursor, limit }).await?))
+    })
+    .await
 }
 
 fn listed(page: &BarredPage) -> (Vec<ListedUser>, Option<UserId>) {

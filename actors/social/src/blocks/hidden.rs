@@ -3,9 +3,10 @@
 use std::collections::BTreeSet;
 
 use base::accounts::api::UserId;
-use entity::{Caller, Command, Context, Entity, Operating, Stop, data};
+use entity::Command;
+use entity::builtin::prelude::*;
 
-use crate::blocks::api::{BlockedError, BlockerId, FOUND_MAX, FindHidden, HiddenUser};
+use crate::blocks::types::{BlockedError, BlockerId, FOUND_MAX, FindHidden, HiddenUser};
 
 /// Changes nothing, and is refused while one of the two users blocks the other.
 #[data(release = 5)]
@@ -15,17 +16,20 @@ pub struct RequireUnblocked {
 }
 
 /// Which of some users the caller is not to see: one question, and none for a caller without an account.
-pub fn hidden(users: &BTreeSet<UserId>, cx: &mut Operating<'_>) -> Result<BTreeSet<UserId>, Stop> {
-    Ok(find(users, cx)?.into_iter().map(|it| it.user).collect())
+pub async fn hidden(
+    users: &BTreeSet<UserId>,
+    cx: &RequestContext,
+) -> Result<BTreeSet<UserId>, Problem> {
+    Ok(find(users, cx).await?.into_iter().map(|it| it.user).collect())
 }
 
 /// Refuses what neither side of a block can do with what belongs to the other.
 ///
 /// # Errors
 ///
-/// [`Stop::Suspended`], then perhaps [`BlockedError`].
-pub fn check_blocked(user: UserId, cx: &mut Operating<'_>) -> Result<(), Stop> {
-    if relation(user, cx)?.is_some_and(|it| it.is_blocked || it.is_blocking) {
+/// [`BlockedError`].
+pub async fn check_blocked(user: UserId, cx: &RequestContext) -> Result<(), Problem> {
+    if relation(user, cx).await?.is_some_and(|it| it.is_blocked || it.is_blocking) {
         return Err(BlockedError::Blocked.into());
     }
     Ok(())
@@ -38,15 +42,15 @@ pub fn check_blocked(user: UserId, cx: &mut Operating<'_>) -> Result<(), Stop> {
 /// # Errors
 ///
 /// As [`check_blocked`], and those of the two steps.
-pub fn unless_blocked(
+pub async fn unless_blocked(
     user: UserId,
-    cx: &mut Operating<'_>,
-    make: impl FnOnce(&mut Operating<'_>) -> Result<(), Stop>,
-    undo: impl FnOnce(&mut Operating<'_>) -> Result<(), Stop>,
-) -> Result<(), Stop> {
-    check_blocked(user, cx)?;
-    make(cx)?;
-    let checked = check_blocked(user, cx);
+    cx: &RequestContext,
+    make: impl FnOnce(&RequestContext) -> Result<(), Problem>,
+    undo: impl FnOnce(&RequestContext) -> Result<(), Problem>,
+) -> Result<(), Problem> {
+    check_blocked(user, cx).await?;
+    make(cx).await?;
+    let checked = check_blocked(user, cx).await;
     if matches!(checked, Err(Stop::Refused(_))) {
         undo(cx)?;
     }
@@ -63,17 +67,17 @@ pub fn undo_if_blocked<E: Entity, U: Command<Kind = E::Kind>>(
 }
 
 /// Why the caller is not to see a user; nothing if they are.
-pub fn relation(user: UserId, cx: &mut Operating<'_>) -> Result<Option<HiddenUser>, Stop> {
-    Ok(find(&BTreeSet::from([user]), cx)?.pop())
+pub async fn relation(user: UserId, cx: &RequestContext) -> Result<Option<HiddenUser>, Problem> {
+    Ok(find(&BTreeSet::from([user]), cx).await?.pop())
 }
 
-fn find(users: &BTreeSet<UserId>, cx: &mut Operating<'_>) -> Result<Vec<HiddenUser>, Stop> {
+async fn find(users: &BTreeSet<UserId>, cx: &RequestContext) -> Result<Vec<HiddenUser>, Problem> {
     let Caller::Account(reader) = *cx.caller() else { return Ok(Vec::new()) };
     let reader = BlockerId(UserId(reader));
     let users: Vec<UserId> = users.iter().copied().collect();
     let questions = users.chunks(FOUND_MAX).map(|it| (reader, FindHidden { users: it.to_vec() }));
     let mut found = Vec::new();
-    for answer in cx.ask_many(questions)? {
+    for answer in cx.ask_many(questions).await? {
         found.extend(answer?.users);
     }
     Ok(found)

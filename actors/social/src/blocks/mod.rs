@@ -3,12 +3,42 @@
 //! A block holds both ways; a mute only hides, and the muted user does not learn of it. One entity per user knows both,
 //! and publishes whom the user sees no more: feeds and notifications follow that.
 
-pub mod api;
 pub mod blocker;
 mod hidden;
-mod service;
+mod types;
 #[cfg(feature = "simulated")]
 pub mod workload;
 
-pub use blocker::{Blocked, BlockedBy, Blocker, Muted};
-pub use service::service;
+use base::accounts::api::AccountClosed;
+use entity::builtin::prelude::*;
+
+use crate::blocks::blocker::{Block, Blocker, Mute, MyBlocks, MyMutes, Unblock, Unmute};
+use crate::blocks::types::{
+    BlockerId, UnblockAll, UserBlocked, UserHidden, UserShown, UserUnblocked,
+};
+
+pub use blocker::Blocked;
+
+/// What other services and plugins may use.
+pub mod api {
+    pub use super::blocker::*;
+    pub use super::hidden::*;
+    pub use super::types::*;
+}
+
+/// Entities, events, routes of blocks.
+pub fn service() -> Service {
+    Service::new("blocks")
+        .entity::<Blocker>()
+        .publishes::<UserBlocked>()
+        .publishes::<UserUnblocked>()
+        .publishes::<UserHidden>()
+        .publishes::<UserShown>()
+        .on(|it: &AccountClosed| vec![(BlockerId(it.user), UnblockAll { is_last: false })])
+        .route(Route::operation::<MyBlocks>(Method::Get, "/v2/me/blocks"))
+        .route(Route::command::<Block>(Method::Put, "/v2/me/blocks/{user}", Of::Caller))
+        .route(Route::command::<Unblock>(Method::Delete, "/v2/me/blocks/{user}", Of::Caller))
+        .route(Route::operation::<MyMutes>(Method::Get, "/v2/me/mutes"))
+        .route(Route::command::<Mute>(Method::Put, "/v2/me/mutes/{user}", Of::Caller))
+        .route(Route::command::<Unmute>(Method::Delete, "/v2/me/mutes/{user}", Of::Caller))
+}

@@ -3,13 +3,12 @@
 use std::collections::BTreeMap;
 
 use base::accounts::api::UserId;
-use entity::channel::{Audience, View};
-use entity::{Channel, Id, Operating, Stop, data};
+use entity::builtin::prelude::*;
 
 use crate::blocks::api::hidden;
-use crate::feeds::api::{Feeds, HomeItem};
-use crate::feeds::feed::{FeedItem, Pushed};
+use crate::feeds::feed::{Feed, FeedItem, Pushed};
 use crate::feeds::home_feed::{FeedCandidate, Hydrated};
+use crate::feeds::types::HomeItem;
 use crate::posts::api::{PostId, PostRef, PostView, current_posts, has_private};
 
 /// The channel `feed:USER`.
@@ -39,25 +38,25 @@ impl Channel for FeedChannel {
         "The user's own feed, as far as it is pushed. What is pulled comes with pages only.";
     const AUDIENCE: Audience = Audience::Owner;
     const VIEW: View = View::PerReader;
-    type Kind = Feeds;
+    type Kind = Feed;
     type Stream = Pushed;
     type Shown = FeedEvent;
 
-    fn show(items: &[FeedItem], cx: &mut Operating<'_>) -> Result<Vec<FeedEvent>, Stop> {
-        show(items, cx)
+    async fn show(items: &[FeedItem], cx: &RequestContext) -> Result<Vec<FeedEvent>, Problem> {
+        show(items, cx).await
     }
 
     /// The feed has left out hidden authors as the items came, and an item that has its text is public.
-    fn differing(
+    async fn differing(
         items: &[FeedItem],
         readers: &[Id],
-        cx: &mut Operating<'_>,
-    ) -> Result<Vec<Id>, Stop> {
+        cx: &RequestContext,
+    ) -> Result<Vec<Id>, Problem> {
         if has_edits(items) {
             return Ok(readers.to_vec());
         }
         let unknown = items.iter().filter(|it| matches!(it, FeedItem::Post { body: None, .. }));
-        Ok(if has_private(&posts(unknown), cx)? { readers.to_vec() } else { Vec::new() })
+        Ok(if has_private(&posts(unknown), cx).await? { readers.to_vec() } else { Vec::new() })
     }
 }
 
@@ -78,9 +77,12 @@ pub(super) fn posts<'a>(items: impl Iterator<Item = &'a FeedItem>) -> Vec<PostRe
 }
 
 /// Shows items of any feed.
-pub(crate) fn show(items: &[FeedItem], cx: &mut Operating<'_>) -> Result<Vec<FeedEvent>, Stop> {
+pub(crate) async fn show(
+    items: &[FeedItem],
+    cx: &RequestContext,
+) -> Result<Vec<FeedEvent>, Problem> {
     let (mut candidates, mut known) = (Vec::new(), Vec::new());
-    let hidden = hidden(&posts(items.iter()).iter().map(|it| it.author).collect(), cx)?;
+    let hidden = hidden(&posts(items.iter()).iter().map(|it| it.author).collect(), cx).await?;
     for item in items {
         let FeedItem::Post { author, post, body } = item else { continue };
         if hidden.contains(author) {
@@ -91,7 +93,7 @@ pub(crate) fn show(items: &[FeedItem], cx: &mut Operating<'_>) -> Result<Vec<Fee
     }
     // The read cache may still have the text from before an edit.
     let edited = posts(items.iter().filter(|it| matches!(it, FeedItem::Edited { .. })));
-    let mut current = current_posts(&edited, cx)?;
+    let mut current = current_posts(&edited, cx).await?;
     candidates.retain(|it| edited.iter().all(|edit| edit.post != it.post));
     for PostRef { author, post } in edited.into_iter().filter(|it| !hidden.contains(&it.author)) {
         if let Some(view) = current.remove(&post) {
@@ -100,7 +102,7 @@ pub(crate) fn show(items: &[FeedItem], cx: &mut Operating<'_>) -> Result<Vec<Fee
         }
     }
     let mut hydrated = Hydrated::knowing(known.into_iter());
-    hydrated.add(&candidates, cx)?;
+    hydrated.add(&candidates, cx).await?;
     let posts: BTreeMap<PostId, HomeItem> =
         hydrated.items.into_iter().map(|it| (it.entry(), it)).collect();
     let shown = items.iter().map(|it| match *it {

@@ -1,13 +1,12 @@
 //! Fan-out entity: pushes an author's posts to the feeds of many followers.
 
 use base::accounts::api::UserId;
-use entity::registry::Rows;
-use entity::{Answer, Context, Entity, Handle, Never, Table, data};
+use entity::builtin::prelude::*;
 
-use crate::feeds::api::{
-    AnnouncePulled, AuthorPulled, Backlog, BacklogSize, Deliver, DeliverEdit, DeliverShare,
-    FanOuts, FeedId, FollowersPage, FollowersPageError, LISTING_RETRY, ListAgain, ListingRefused,
-    Spread, SpreadEdit, SpreadError, SpreadShare, SpreadWithdrawn, TASKS_MAX, Withdraw,
+use crate::feeds::feed::{AuthorPulled, DeliverEdit, DeliverShare, Withdraw};
+use crate::feeds::types::{
+    BacklogSize, Deliver, FanOutId, FeedId, FollowersPageError, LISTING_RETRY, SpreadError,
+    TASKS_MAX,
 };
 use crate::posts::api::{AuthorId, ListFollowers, PostId};
 
@@ -26,29 +25,11 @@ pub struct FanOut {
     told: Option<UserId>,
 }
 
-impl Entity for FanOut {
-    type Kind = FanOuts;
-    type Tables = (Rows<Tasks>, Rows<SharedFrom>);
-}
-
-/// The tasks that are not done, by number.
-pub enum Tasks {}
-
-impl Table for Tasks {
-    const NAME: &'static str = "tasks";
-    const TAG: u8 = 1;
-    type Key = u64;
-    type Row = Task;
-}
-
-/// Whose posts are shared, by the number of the task that delivers the share.
-pub enum SharedFrom {}
-
-impl Table for SharedFrom {
-    const NAME: &'static str = "shared_from";
-    const TAG: u8 = 2;
-    type Key = u64;
-    type Row = UserId;
+tables! {
+    /// The tasks that are not done, by number.
+    1: pub Tasks "tasks": u64 => Task;
+    /// Whose posts are shared, by the number of the task that delivers the share.
+    2: pub SharedFrom "shared_from": u64 => UserId;
 }
 
 /// What to tell the feeds of all followers.
@@ -56,81 +37,93 @@ impl Table for SharedFrom {
 #[derive(Copy)]
 pub enum Task {
     /// That there is a post.
-    Deliver {
-        /// Which one.
-        post: PostId,
-    },
+    Deliver { post: PostId },
     /// That there are posts to pull.
     AnnouncePulled,
     /// That a post is deleted.
-    Withdraw {
-        /// Which one.
-        post: PostId,
-    },
+    Withdraw { post: PostId },
     /// That a post was edited. Since release 5.
-    Edit {
-        /// Which one.
-        post: PostId,
-    },
+    Edit { post: PostId },
 }
 
-impl Handle<Spread> for FanOut {
-    fn handle(&mut self, spread: Spread, cx: &mut Context<'_, Self>) -> Result<(), SpreadError> {
-        self.add(Task::Deliver { post: spread.post }, cx)
-    }
-}
-
-impl Handle<SpreadShare> for FanOut {
-    fn handle(
+#[actor("feeds.fan_out", key = FanOutId, id = 31, tables(Tasks, SharedFrom))]
+impl FanOut {
+    /// Pushes a post into the feeds of all followers, page by page, after what came before it.
+    #[command(1)]
+    fn spread(
         &mut self,
-        spread: SpreadShare,
-        cx: &mut Context<'_, Self>,
+        cx: &mut Context,
+        /// Which post of the author.
+        post: PostId,
     ) -> Result<(), SpreadError> {
-        self.add(Task::Deliver { post: spread.post }, cx)?;
-        cx.put::<SharedFrom>(&self.added, &spread.of);
+        self.add(Task::Deliver { post }, cx)
+    }
+
+    /// Pushes a share into the feeds of all followers, as [`Spread`] does it with a post.
+    #[command(7)]
+    fn spread_share(
+        &mut self,
+        cx: &mut Context,
+        /// The id of the share.
+        post: PostId,
+        /// Whose post is shared.
+        of: UserId,
+    ) -> Result<(), SpreadError> {
+        self.add(Task::Deliver { post }, cx)?;
+        cx.put::<SharedFrom>(&self.added, &of);
         Ok(())
     }
-}
 
-impl Handle<SpreadWithdrawn> for FanOut {
-    fn handle(
+    /// Tells the feeds of all followers that a post is deleted, page by page, after what came before it.
+    #[command(6)]
+    fn spread_withdrawn(
         &mut self,
-        spread: SpreadWithdrawn,
-        cx: &mut Context<'_, Self>,
+        cx: &mut Context,
+        /// Which post of the author.
+        post: PostId,
     ) -> Result<(), SpreadError> {
-        self.add(Task::Withdraw { post: spread.post }, cx)
+        self.add(Task::Withdraw { post }, cx)
     }
-}
 
-impl Handle<SpreadEdit> for FanOut {
-    fn handle(
+    /// Tells the feeds of all followers that a post was edited, page by page, after what came before it.
+    #[command(8)]
+    #[data(release = 5)]
+    fn spread_edit(
         &mut self,
-        spread: SpreadEdit,
-        cx: &mut Context<'_, Self>,
+        cx: &mut Context,
+        /// Which post of the author.
+        post: PostId,
     ) -> Result<(), SpreadError> {
-        self.add(Task::Edit { post: spread.post }, cx)
+        self.add(Task::Edit { post }, cx)
     }
-}
 
-impl Handle<AnnouncePulled> for FanOut {
-    fn handle(&mut self, _: AnnouncePulled, cx: &mut Context<'_, Self>) -> Result<(), SpreadError> {
+    /// Tells the feeds of all followers that the author has posts to pull, page by page, after what came
+    /// before it.
+    #[command(2)]
+    fn announce_pulled(&mut self, cx: &mut Context) -> Result<(), SpreadError> {
         self.add(Task::AnnouncePulled, cx)
     }
-}
 
-impl Handle<FollowersPage> for FanOut {
-    fn handle(
+    /// Brings the followers that were asked for, by a [`ListFollowers`](crate::posts::api::ListFollowers).
+    #[command(3)]
+    fn followers_page(
         &mut self,
-        page: FollowersPage,
-        cx: &mut Context<'_, Self>,
+        cx: &mut Context,
+        /// Behind whom the page begins.
+        after: Option<UserId>,
+        /// In the order of their ids, at most
+        /// [`FOLLOWERS_PAGE_MAX`](crate::posts::api::FOLLOWERS_PAGE_MAX).
+        followers: Vec<UserId>,
+        /// Behind whom the next page begins, when there is one.
+        next: Option<UserId>,
     ) -> Result<(), FollowersPageError> {
-        if self.is_idle() || page.after != self.told {
+        if self.is_idle() || after != self.told {
             return Err(FollowersPageError::NotAsked);
         }
         let task = cx.get::<Tasks>(&self.in_hand()).expect("kept until it is done");
         let shared_from = cx.get::<SharedFrom>(&self.in_hand());
 
-        self.told = page.next;
+        self.told = next;
         if self.told.is_none() {
             cx.remove::<Tasks>(&self.in_hand());
             if shared_from.is_some() {
@@ -139,29 +132,28 @@ impl Handle<FollowersPage> for FanOut {
             self.done += 1;
         }
 
-        notify(page.followers, task, shared_from, cx);
+        notify(followers, task, shared_from, cx);
         self.list(cx);
         Ok(())
     }
-}
 
-impl Handle<ListingRefused> for FanOut {
-    fn handle(&mut self, _: ListingRefused, cx: &mut Context<'_, Self>) -> Result<(), Never> {
+    /// Tells that the followers asked for could not be listed: the fan-out asks again after
+    /// [`LISTING_RETRY`].
+    #[command(4)]
+    fn listing_refused(&mut self, cx: &mut Context) {
         cx.wake_at(cx.now() + LISTING_RETRY, &ListAgain {});
-        Ok(())
     }
-}
 
-impl Handle<ListAgain> for FanOut {
-    fn handle(&mut self, _: ListAgain, cx: &mut Context<'_, Self>) -> Result<(), Never> {
+    /// Asks again for the followers. The fan-out sends this to itself after a [`ListingRefused`].
+    #[command(5)]
+    fn list_again(&mut self, cx: &mut Context) {
         self.list(cx);
-        Ok(())
     }
-}
 
-impl Answer<Backlog> for FanOut {
-    fn answer(&self, _: Backlog, _: &Context<'_, Self>) -> Result<BacklogSize, Never> {
-        Ok(BacklogSize { tasks: self.waiting() })
+    /// Asks how many pushes wait, the one in hand included.
+    #[query(1)]
+    fn backlog(&self) -> BacklogSize {
+        BacklogSize { tasks: self.waiting() }
     }
 }
 

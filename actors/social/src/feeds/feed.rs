@@ -5,18 +5,15 @@ use std::iter;
 
 use base::accounts::api::UserId;
 use base::closing::go_on;
-use base::page::page;
+use base::page::{PageLimit, page};
+use entity::builtin::prelude::*;
 use entity::limits::SCAN_ROWS_MAX;
-use entity::registry::{Items, Rows};
-use entity::{Answer, Context, Entity, Handle, Id, Never, Offset, Stream, Table, Time, data};
 
-use crate::feeds::api::{
-    AuthorFollowed, AuthorHidden, AuthorPulled, AuthorShown, AuthorUnfollowed, Deliver,
-    DeliverEdit, DeliverShare, EXAMINED_MAX, FeedEntry, FeedId, FeedPage, FeedPost, Feeds,
-    GapMeasured, ITEMS_MAX, MeasureGaps, Newest, NewestPosts, Page, SOURCES_MAX, SourceList,
-    Sources, Withdraw,
-};
 use crate::feeds::old_layouts::{FeedItemV1, FeedV1};
+use crate::feeds::types::{
+    Deliver, EXAMINED_MAX, FeedEntry, FeedId, FeedPage, FeedPost, ITEMS_MAX, MeasureGaps, Newest,
+    NewestPosts, SOURCES_MAX, SourceList,
+};
 use crate::posts::api::{AuthorId, MeasureGap, PostId};
 
 /// Items read at once: mostly a page is full after the first of them.
@@ -34,29 +31,9 @@ pub struct Feed {
     pub(super) has_hidden: bool,
 }
 
-impl Entity for Feed {
-    const INSPECTION: entity::Inspection = entity::Inspection::Restricted;
-    type Kind = Feeds;
-    type Tables = (
-        Items<Pushed>,
-        Rows<FollowedAuthors>,
-        Rows<PulledFrom>,
-        Rows<Arrivals>,
-        Rows<Gaps>,
-        Rows<GapEnds>,
-        Rows<TakenIn>,
-        Rows<HiddenAuthors>,
-    );
-}
-
-/// What was pushed, whether it is shown or not.
-pub enum Pushed {}
-
-impl Stream for Pushed {
-    const NAME: &'static str = "pushed";
-    const TAG: u8 = 1;
-    const ITEMS_MAX: u64 = ITEMS_MAX;
-    type Item = FeedItem;
+streams! {
+    /// What was pushed, whether it is shown or not.
+    1: pub Pushed "pushed": [FeedItem; ITEMS_MAX];
 }
 
 /// What was pushed.
@@ -64,69 +41,66 @@ impl Stream for Pushed {
 pub enum FeedItem {
     /// A followed user has published a post.
     Post {
-        /// Who.
         author: UserId,
-        /// Which post.
         post: PostId,
         /// Its text, for those who are there when it comes. No feed keeps it.
         body: Option<String>,
     },
     /// Its author has deleted a post that was pushed before.
-    Withdrawn {
-        /// Who.
-        author: UserId,
-        /// Which post.
-        post: PostId,
-    },
+    Withdrawn { author: UserId, post: PostId },
     /// Its author has edited a post. Since release 5.
-    Edited {
-        /// Who.
-        author: UserId,
-        /// Which post.
-        post: PostId,
-    },
+    Edited { author: UserId, post: PostId },
 }
 
-/// Whose items are shown.
-pub enum FollowedAuthors {}
-
-impl Table for FollowedAuthors {
-    const NAME: &'static str = "followed_authors";
-    const TAG: u8 = 2;
-    type Key = UserId;
-    type Row = ();
+tables! {
+    /// Whose items are shown.
+    2: pub FollowedAuthors "followed_authors": UserId => ();
+    /// Who has posts to pull, followed or not. Authors never cease to: what is known of them need not be
+    /// forgotten when they are unfollowed, so no order of messages can lose it.
+    3: pub PulledFrom "pulled_from": UserId => ();
+    /// When items of the stream arrived, some of them.
+    4: pub Arrivals "arrivals": Offset => Time;
+    /// Gaps of the followed authors.
+    5: pub Gaps "gaps": UserId => Gap;
+    /// The gaps by their ends: a page asks the authors whose gaps reach into it. Those without a post are not here.
+    6: pub GapEnds "gap_ends": (PostId, UserId) => ();
+    /// Up to which author the follows of an earlier release, which have no gaps, have been taken in.
+    7: pub TakenIn "taken_in": () => UserId;
+    /// Authors who are hidden from this feed.
+    8: pub HiddenAuthors "hidden_authors": UserId => HiddenAuthor;
 }
 
-/// Who has posts to pull, followed or not. Authors never cease to: what is known of them need not be
-/// forgotten when they are unfollowed, so no order of messages can lose it.
-pub enum PulledFrom {}
-
-impl Table for PulledFrom {
-    const NAME: &'static str = "pulled_from";
-    const TAG: u8 = 3;
-    type Key = UserId;
-    type Row = ();
-}
-
-impl Handle<Deliver> for Feed {
-    fn handle(&mut self, deliver: Deliver, cx: &mut Context<'_, Self>) -> Result<(), Never> {
+#[actor(
+    "feeds.feed", key = FeedId, id = 30, tables(FollowedAuthors, PulledFrom, Arrivals, Gaps,
+    GapEnds, TakenIn, HiddenAuthors), streams(Pushed), inspection = Restricted
+)]
+impl Feed {
+    #[command(1)]
+    fn deliver(&mut self, deliver: Deliver, cx: &mut Context) {
         let Deliver { author, post, body } = deliver;
         if self.hides(author, cx) {
-            return Ok(());
+            return;
         }
 
         let item = |body| FeedItem::Post { author, post, body };
         let offset = cx.append_enriched::<Pushed>(&item(None), &item(body));
         note_arrival(offset, cx);
-        Ok(())
     }
-}
 
-impl Handle<DeliverShare> for Feed {
-    fn handle(&mut self, deliver: DeliverShare, cx: &mut Context<'_, Self>) -> Result<(), Never> {
-        let DeliverShare { author, post, of } = deliver;
+    /// Puts a post into the feed that its author shares: under the id of the share, which leads to the post.
+    #[command(10)]
+    fn deliver_share(
+        &mut self,
+        cx: &mut Context,
+        /// Who shares it.
+        author: UserId,
+        /// The id of the share.
+        post: PostId,
+        /// Whose post it is. Connected clients do not see it if the user is not to see them.
+        of: UserId,
+    ) {
         if self.hides(author, cx) {
-            return Ok(());
+            return;
         }
 
         // Pages leave it out as long as its author is hidden, and have it afterwards.
@@ -135,53 +109,243 @@ impl Handle<DeliverShare> for Feed {
         let told = if is_shown { item.clone() } else { FeedItem::Withdrawn { author, post } };
         let offset = cx.append_enriched::<Pushed>(&item, &told);
         note_arrival(offset, cx);
-        Ok(())
     }
-}
 
-impl Handle<Withdraw> for Feed {
-    fn handle(&mut self, withdraw: Withdraw, cx: &mut Context<'_, Self>) -> Result<(), Never> {
-        let Withdraw { author, post } = withdraw;
+    /// Tells the connected clients of the feed that a post which was delivered is deleted. A repeat tells it again.
+    #[command(5)]
+    fn withdraw(
+        &mut self,
+        cx: &mut Context,
+        /// Who published it.
+        author: UserId,
+        /// Which post.
+        post: PostId,
+    ) {
         let offset = cx.append::<Pushed>(&FeedItem::Withdrawn { author, post });
         note_arrival(offset, cx);
-        Ok(())
     }
-}
 
-impl Handle<DeliverEdit> for Feed {
-    fn handle(&mut self, edit: DeliverEdit, cx: &mut Context<'_, Self>) -> Result<(), Never> {
-        let DeliverEdit { author, post } = edit;
+    /// Tells the connected clients of the feed that a post was edited.
+    #[command(12)]
+    #[data(release = 5)]
+    fn deliver_edit(
+        &mut self,
+        cx: &mut Context,
+        /// Who published it.
+        author: UserId,
+        /// Which post.
+        post: PostId,
+    ) {
         if !self.hides(author, cx) && has_room_for_edit(cx) {
             let offset = cx.append::<Pushed>(&FeedItem::Edited { author, post });
             note_arrival(offset, cx);
         }
-        Ok(())
     }
-}
 
-impl Handle<AuthorPulled> for Feed {
-    fn handle(&mut self, told: AuthorPulled, cx: &mut Context<'_, Self>) -> Result<(), Never> {
-        cx.put::<PulledFrom>(&told.author, &());
-        open(told.author, cx);
-        Ok(())
+    /// Tells that an author has posts which are not pushed. A repeat changes nothing.
+    ///
+    /// It counts only while the author is followed, but is kept in any case: it comes from the author,
+    /// and may overtake the [`AuthorFollowed`] that comes from the follower.
+    #[command(4)]
+    fn author_pulled(
+        &mut self,
+        cx: &mut Context,
+        /// Which author.
+        author: UserId,
+    ) {
+        cx.put::<PulledFrom>(&author, &());
+        open(author, cx);
     }
-}
 
-impl Answer<Page> for Feed {
-    fn answer(&self, wanted: Page, view: &Context<'_, Self>) -> Result<FeedPage, Never> {
-        let mut before = wanted.before.unwrap_or(Offset::MAX);
+    /// Asks for what was pushed, newest first: items of authors who are followed now, and the user's own.
+    #[query(1)]
+    fn page(
+        &self,
+        cx: &Context,
+        /// Begins with the first item before this one, with the newest when not given.
+        before: Option<Offset>,
+        /// Most items wanted. There may be fewer although more follow: see [`EXAMINED_MAX`].
+        #[serde(default)]
+        limit: PageLimit,
+    ) -> FeedPage {
+        let mut before = before.unwrap_or(Offset::MAX);
         let mut items = Vec::new();
-        let mut pushed = newest_first(before, view).peekable();
+        let mut pushed = newest_first(before, cx).peekable();
         for (offset, item) in pushed.by_ref().take(EXAMINED_MAX) {
             before = offset;
             let post = item.post(offset);
-            items.extend(post.filter(|it| is_shown(it.author, view)));
-            if items.len() == wanted.limit.items() {
+            items.extend(post.filter(|it| is_shown(it.author, cx)));
+            if items.len() == limit.items() {
                 break;
             }
         }
         let next = pushed.peek().map(|_| before);
-        Ok(FeedPage { items, next })
+        FeedPage { items, next }
+    }
+
+    #[command(6)]
+    fn measure_gaps(&mut self, _: MeasureGaps, cx: &mut Context) {
+        let has_taken_all_in = take_in(cx);
+        let has_asked_all = ask(cx);
+        if !has_taken_all_in || !has_asked_all {
+            cx.send(&cx.key(), &MeasureGaps {});
+        }
+    }
+
+    /// Tells up to which post the stream may lack those of an author: all later ones are pushed.
+    #[command(7)]
+    fn gap_measured(
+        &mut self,
+        cx: &mut Context,
+        /// Which author.
+        author: UserId,
+        /// When the author was asked.
+        asked: Time,
+        /// The newest post of that time, [`PostId::MIN`] when there was none. None when the author does not know the
+        /// follower, or could not answer: it is to be asked again.
+        newest: Option<PostId>,
+    ) {
+        if cx.get::<Gaps>(&author) == Some(Gap::Asked { at: asked }) {
+            set(author, Some(newest.map_or(Gap::Unknown, |post| Gap::Until { post })), cx);
+        }
+    }
+
+    /// Tells that the user follows an author: items of theirs are shown. A repeat changes nothing.
+    #[command(2)]
+    fn author_followed(
+        &mut self,
+        cx: &mut Context,
+        /// Whom.
+        author: UserId,
+    ) {
+        if is_hidden(author, cx) {
+            let is_followed = !probe::mutant!(HiddenFollowLost);
+            cx.put::<HiddenAuthors>(&author, &HiddenAuthor { is_followed });
+        } else {
+            add(author, cx);
+        }
+    }
+
+    /// Tells that the user does not follow an author any more: items of theirs are passed over. A repeat
+    /// changes nothing.
+    #[command(3)]
+    fn author_unfollowed(
+        &mut self,
+        cx: &mut Context,
+        /// Whom.
+        author: UserId,
+    ) {
+        if is_hidden(author, cx) {
+            cx.put::<HiddenAuthors>(&author, &HiddenAuthor { is_followed: false });
+        }
+        remove(author, cx);
+    }
+
+    /// Tells that the user is not to see an author: no items of theirs come into the feed, whether they are followed or not.
+    /// A repeat changes nothing.
+    #[command(8)]
+    fn author_hidden(
+        &mut self,
+        cx: &mut Context,
+        /// Whom.
+        author: UserId,
+    ) {
+        if !is_hidden(author, cx) {
+            let is_followed = is_followed(author, cx);
+            cx.put::<HiddenAuthors>(&author, &HiddenAuthor { is_followed });
+            remove(author, cx);
+        }
+        self.has_hidden = true;
+    }
+
+    /// Tells that the user is to see an author again, with all that they have published meanwhile, if they are followed. A
+    /// repeat changes nothing.
+    #[command(9)]
+    fn author_shown(
+        &mut self,
+        cx: &mut Context,
+        /// Whom.
+        author: UserId,
+    ) {
+        let Some(hidden) = cx.get::<HiddenAuthors>(&author) else { return };
+        cx.remove::<HiddenAuthors>(&author);
+        self.has_hidden = !cx.scan_all::<HiddenAuthors>(1).is_empty();
+        if hidden.is_followed {
+            add(author, cx);
+        }
+    }
+
+    #[query(3)]
+    fn newest(&self, wanted: Newest, cx: &Context) -> NewestPosts {
+        let before = wanted.before;
+        // One more tells whether the page is the last one.
+        let count = wanted.limit.items() + 1;
+        let Window { posts, since } = Window::read(before, count, cx);
+        let has_old_follows = has_old_follows(cx);
+        let mut reach = PageReach { before, count, since, newest: BTreeSet::new() };
+        let reaching = if before <= since {
+            // Of what is older than the window, the feed knows nothing.
+            reach.since = PostId::MIN;
+            None
+        } else {
+            posts.keys().rev().take(count).for_each(|post| reach.take(*post));
+            (!has_old_follows).then(|| reach.gaps(cx)).flatten()
+        };
+        let end = |&(end, author): &(PostId, UserId)| {
+            Some(FeedPost { author, post: newest_taken(end, author, cx)? })
+        };
+        let ends = reaching.iter().flatten().filter_map(end).collect();
+        let authors = reaching.map(|it| it.into_iter().map(|(_, author)| author).collect());
+        let sources = authors.map(|authors| SourceList { authors, next: None });
+        let posts = posts.range(reach.since..).rev().take(count);
+        NewestPosts {
+            before,
+            since: reach.since,
+            posts: posts.map(|(post, author)| FeedPost { author: *author, post: *post }).collect(),
+            sources: sources.unwrap_or_else(|| everyone(None, cx)),
+            ends,
+            is_unmeasured: has_old_follows || has_unknown(cx),
+        }
+    }
+
+    /// Asks for further sources of a page: see [`SourceList::next`].
+    #[query(4)]
+    fn sources(
+        &self,
+        cx: &Context,
+        /// Begins behind this author.
+        after: UserId,
+    ) -> SourceList {
+        everyone(Some(after), cx)
+    }
+
+    #[command(11, frees_space)]
+    fn forget_authors(&mut self, forget: ForgetAuthors, cx: &mut Context) {
+        let followed = cx.scan_all::<FollowedAuthors>(PAGE);
+        let hidden = cx.scan_all::<HiddenAuthors>(PAGE);
+        let pulled = cx.scan_all::<PulledFrom>(PAGE);
+        let arrivals = cx.scan_all::<Arrivals>(PAGE);
+        for (author, ()) in &followed {
+            remove(*author, cx);
+        }
+        for (author, _) in &hidden {
+            cx.remove::<HiddenAuthors>(author);
+        }
+        for (author, ()) in &pulled {
+            cx.remove::<PulledFrom>(author);
+        }
+        for (offset, _) in &arrivals {
+            cx.remove::<Arrivals>(offset);
+        }
+
+        let posts = cx.forget::<Pushed>(PAGE);
+
+        let rows = followed.len() + hidden.len() + pulled.len() + arrivals.len() + posts;
+        if rows == 0 {
+            cx.remove::<TakenIn>(&());
+            *self = Self::default();
+        }
+        go_on(rows > 0, forget.is_last, |is_last| ForgetAuthors { is_last }, cx);
     }
 }
 
@@ -248,16 +412,6 @@ const BLOCK_ITEMS: u64 = 32;
 
 /// Most blocks read at once: as many as one scan may have rows.
 const BLOCKS_MAX: usize = 31;
-
-/// When items of the stream arrived, some of them.
-pub enum Arrivals {}
-
-impl Table for Arrivals {
-    const NAME: &'static str = "arrivals";
-    const TAG: u8 = 4;
-    type Key = Offset;
-    type Row = Time;
-}
 
 /// Notes the time at which an item arrived, if it is one of those that count, and has new gaps measured.
 fn note_arrival(offset: Offset, cx: &mut Context<'_, Feed>) {
@@ -395,36 +549,6 @@ fn published_before(time: Time) -> PostId {
 /// Most authors asked by one command, and most follows of an earlier release that it takes in.
 const MEASURED_MAX: usize = 250;
 
-/// Gaps of the followed authors.
-pub enum Gaps {}
-
-impl Table for Gaps {
-    const NAME: &'static str = "gaps";
-    const TAG: u8 = 5;
-    type Key = UserId;
-    type Row = Gap;
-}
-
-/// The gaps by their ends: a page asks the authors whose gaps reach into it. Those without a post are not here.
-pub enum GapEnds {}
-
-impl Table for GapEnds {
-    const NAME: &'static str = "gap_ends";
-    const TAG: u8 = 6;
-    type Key = (PostId, UserId);
-    type Row = ();
-}
-
-/// Up to which author the follows of an earlier release, which have no gaps, have been taken in.
-pub enum TakenIn {}
-
-impl Table for TakenIn {
-    const NAME: &'static str = "taken_in";
-    const TAG: u8 = 7;
-    type Key = ();
-    type Row = UserId;
-}
-
 /// Which posts of an author the stream may lack.
 #[data]
 #[derive(Copy)]
@@ -455,27 +579,6 @@ impl Gap {
             Self::Asked { .. } | Self::Pulled => ENDLESS,
             Self::Until { post } => post,
         }
-    }
-}
-
-impl Handle<MeasureGaps> for Feed {
-    fn handle(&mut self, _: MeasureGaps, cx: &mut Context<'_, Self>) -> Result<(), Never> {
-        let has_taken_all_in = take_in(cx);
-        let has_asked_all = ask(cx);
-        if !has_taken_all_in || !has_asked_all {
-            cx.send(&cx.key(), &MeasureGaps {});
-        }
-        Ok(())
-    }
-}
-
-impl Handle<GapMeasured> for Feed {
-    fn handle(&mut self, told: GapMeasured, cx: &mut Context<'_, Self>) -> Result<(), Never> {
-        let GapMeasured { author, asked, newest } = told;
-        if cx.get::<Gaps>(&author) == Some(Gap::Asked { at: asked }) {
-            set(author, Some(newest.map_or(Gap::Unknown, |post| Gap::Until { post })), cx);
-        }
-        Ok(())
     }
 }
 
@@ -590,68 +693,12 @@ fn set(author: UserId, gap: Option<Gap>, cx: &mut Context<'_, Feed>) {
 // what they push is dropped. Whether the user follows them is kept here until they are shown again. That is like a new
 // follow: pages ask the author for what the feed has missed.
 
-/// Authors who are hidden from this feed.
-pub enum HiddenAuthors {}
-
-impl Table for HiddenAuthors {
-    const NAME: &'static str = "hidden_authors";
-    const TAG: u8 = 8;
-    type Key = UserId;
-    type Row = HiddenAuthor;
-}
-
 /// What is kept of a hidden author.
 #[data]
 #[derive(Copy)]
 pub struct HiddenAuthor {
     /// Whether the user follows them.
     pub is_followed: bool,
-}
-
-impl Handle<AuthorFollowed> for Feed {
-    fn handle(&mut self, told: AuthorFollowed, cx: &mut Context<'_, Self>) -> Result<(), Never> {
-        if is_hidden(told.author, cx) {
-            let is_followed = !probe::mutant!(HiddenFollowLost);
-            cx.put::<HiddenAuthors>(&told.author, &HiddenAuthor { is_followed });
-        } else {
-            add(told.author, cx);
-        }
-        Ok(())
-    }
-}
-
-impl Handle<AuthorUnfollowed> for Feed {
-    fn handle(&mut self, told: AuthorUnfollowed, cx: &mut Context<'_, Self>) -> Result<(), Never> {
-        if is_hidden(told.author, cx) {
-            cx.put::<HiddenAuthors>(&told.author, &HiddenAuthor { is_followed: false });
-        }
-        remove(told.author, cx);
-        Ok(())
-    }
-}
-
-impl Handle<AuthorHidden> for Feed {
-    fn handle(&mut self, told: AuthorHidden, cx: &mut Context<'_, Self>) -> Result<(), Never> {
-        if !is_hidden(told.author, cx) {
-            let is_followed = is_followed(told.author, cx);
-            cx.put::<HiddenAuthors>(&told.author, &HiddenAuthor { is_followed });
-            remove(told.author, cx);
-        }
-        self.has_hidden = true;
-        Ok(())
-    }
-}
-
-impl Handle<AuthorShown> for Feed {
-    fn handle(&mut self, told: AuthorShown, cx: &mut Context<'_, Self>) -> Result<(), Never> {
-        let Some(hidden) = cx.get::<HiddenAuthors>(&told.author) else { return Ok(()) };
-        cx.remove::<HiddenAuthors>(&told.author);
-        self.has_hidden = !cx.scan_all::<HiddenAuthors>(1).is_empty();
-        if hidden.is_followed {
-            add(told.author, cx);
-        }
-        Ok(())
-    }
 }
 
 /// Whether the user is not to see an author.
@@ -677,46 +724,6 @@ pub(super) fn remove(author: UserId, cx: &mut Context<'_, Feed>) {
 
 /// Gaps read at once: mostly the first one ends before the page.
 const READ_GAPS: usize = 32;
-
-impl Answer<Newest> for Feed {
-    fn answer(&self, wanted: Newest, view: &Context<'_, Self>) -> Result<NewestPosts, Never> {
-        let before = wanted.before;
-        // One more tells whether the page is the last one.
-        let count = wanted.limit.items() + 1;
-        let Window { posts, since } = Window::read(before, count, view);
-        let has_old_follows = has_old_follows(view);
-        let mut reach = PageReach { before, count, since, newest: BTreeSet::new() };
-        let reaching = if before <= since {
-            // Of what is older than the window, the feed knows nothing.
-            reach.since = PostId::MIN;
-            None
-        } else {
-            posts.keys().rev().take(count).for_each(|post| reach.take(*post));
-            (!has_old_follows).then(|| reach.gaps(view)).flatten()
-        };
-        let end = |&(end, author): &(PostId, UserId)| {
-            Some(FeedPost { author, post: newest_taken(end, author, view)? })
-        };
-        let ends = reaching.iter().flatten().filter_map(end).collect();
-        let authors = reaching.map(|it| it.into_iter().map(|(_, author)| author).collect());
-        let sources = authors.map(|authors| SourceList { authors, next: None });
-        let posts = posts.range(reach.since..).rev().take(count);
-        Ok(NewestPosts {
-            before,
-            since: reach.since,
-            posts: posts.map(|(post, author)| FeedPost { author: *author, post: *post }).collect(),
-            sources: sources.unwrap_or_else(|| everyone(None, view)),
-            ends,
-            is_unmeasured: has_old_follows || has_unknown(view),
-        })
-    }
-}
-
-impl Answer<Sources> for Feed {
-    fn answer(&self, wanted: Sources, view: &Context<'_, Self>) -> Result<SourceList, Never> {
-        Ok(everyone(Some(wanted.after), view))
-    }
-}
 
 /// How far back a page reaches.
 struct PageReach {
@@ -792,35 +799,4 @@ const PAGE: usize = 250;
 pub struct ForgetAuthors {
     /// Whether it is the last time: the first time it comes again later, for requests that were still under way.
     pub is_last: bool,
-}
-
-impl Handle<ForgetAuthors> for Feed {
-    fn handle(&mut self, forget: ForgetAuthors, cx: &mut Context<'_, Self>) -> Result<(), Never> {
-        let followed = cx.scan_all::<FollowedAuthors>(PAGE);
-        let hidden = cx.scan_all::<HiddenAuthors>(PAGE);
-        let pulled = cx.scan_all::<PulledFrom>(PAGE);
-        let arrivals = cx.scan_all::<Arrivals>(PAGE);
-        for (author, ()) in &followed {
-            remove(*author, cx);
-        }
-        for (author, _) in &hidden {
-            cx.remove::<HiddenAuthors>(author);
-        }
-        for (author, ()) in &pulled {
-            cx.remove::<PulledFrom>(author);
-        }
-        for (offset, _) in &arrivals {
-            cx.remove::<Arrivals>(offset);
-        }
-
-        let posts = cx.forget::<Pushed>(PAGE);
-
-        let rows = followed.len() + hidden.len() + pulled.len() + arrivals.len() + posts;
-        if rows == 0 {
-            cx.remove::<TakenIn>(&());
-            *self = Self::default();
-        }
-        go_on(rows > 0, forget.is_last, |is_last| ForgetAuthors { is_last }, cx);
-        Ok(())
-    }
 }

@@ -5,15 +5,15 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use base::accounts::api::{AccountProfile, Profile, UserId};
 use base::page::PageLimit;
+use entity::builtin::prelude::*;
 use entity::operation::STEPS_MAX;
-use entity::{Id, Never, Operating, Operation, ProblemClass, Refusal, Stop, data};
 
 use crate::blocks::api::hidden;
-use crate::feeds::api::{
-    Cursor, FeedId, HomeFeedError, HomeItem, MeasureGaps, Newest, NewestPosts, SOURCES_MAX, Share,
-    Sources,
-};
+use crate::feeds::feed::Sources;
 use crate::feeds::rank::rank;
+use crate::feeds::types::{
+    Cursor, FeedId, HomeFeedError, HomeItem, MeasureGaps, Newest, NewestPosts, SOURCES_MAX, Share,
+};
 use crate::follows::api::FOLLOWING_MAX;
 use crate::posts::api::{
     AuthorId, PostId, PostIds, PostIdsPage, PostRef, PostView, look_up, look_up_for_feed,
@@ -65,41 +65,34 @@ pub struct HomePage {
     pub next: Option<Cursor>,
 }
 
-impl Operation for HomeFeed {
-    type Reply = HomePage;
-
-    fn problems() -> Vec<ProblemClass> {
-        HomeFeedError::PROBLEMS.to_vec()
+#[operation(errors(HomeFeedError))]
+async fn home_feed(request: &HomeFeed, cx: &RequestContext) -> Result<HomePage, Problem> {
+    let mut cursor = Some(Cursor::read(request.cursor.as_deref())?);
+    let feed = FeedId(UserId(cx.account()?));
+    let mut hydrated = Hydrated::default();
+    let mut steps = 0;
+    // A round replaces what turned out to be deleted in the one before.
+    while let Some(Cursor(before)) = cursor
+        && let Some(limit) = request.limit.left(hydrated.items.len())
+        && steps + ROUND_STEPS_MAX + LAST_STEPS <= STEPS_MAX
+    {
+        let round = UncheckedPage::read(feed, before, limit, cx).await?;
+        hydrated.add(&round.candidates, cx).await?;
+        hydrated.leave_out_repeats();
+        cursor = round.next.map(Cursor);
+        steps += round.steps;
     }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<HomePage, Stop> {
-        let mut cursor = Some(Cursor::read(self.cursor.as_deref())?);
-        let feed = FeedId(UserId(cx.account()?));
-        let mut hydrated = Hydrated::default();
-        let mut steps = 0;
-        // A round replaces what turned out to be deleted in the one before.
-        while let Some(Cursor(before)) = cursor
-            && let Some(limit) = self.limit.left(hydrated.items.len())
-            && steps + ROUND_STEPS_MAX + LAST_STEPS <= STEPS_MAX
-        {
-            let round = UncheckedPage::read(feed, before, limit, cx)?;
-            hydrated.add(&round.candidates, cx)?;
-            hydrated.leave_out_repeats();
-            cursor = round.next.map(Cursor);
-            steps += round.steps;
+    let items = match request.order {
+        FeedOrder::Latest if request.with_engagement => hydrated.counted(cx).await?,
+        // Counts would make a page more than half as slow again.
+        FeedOrder::Latest => hydrated.items,
+        FeedOrder::Ranked => {
+            let mut items = hydrated.counted(cx).await?;
+            rank(&mut items, cx).await?;
+            items
         }
-        let items = match self.order {
-            FeedOrder::Latest if self.with_engagement => hydrated.counted(cx)?,
-            // Counts would make a page more than half as slow again.
-            FeedOrder::Latest => hydrated.items,
-            FeedOrder::Ranked => {
-                let mut items = hydrated.counted(cx)?;
-                rank(&mut items, cx)?;
-                items
-            }
-        };
-        Ok(HomePage { items, next: cursor })
-    }
+    };
+    Ok(HomePage { items, next: cursor })
 }
 
 /// Posts of a page, before it is known which of them still exist.
@@ -113,13 +106,13 @@ struct UncheckedPage {
 }
 
 impl UncheckedPage {
-    fn read(
+    async fn read(
         feed: FeedId,
         before: PostId,
         limit: PageLimit,
-        cx: &mut Operating<'_>,
-    ) -> Result<Self, Stop> {
-        let newest = cx.ask(&feed, &Newest { before, item: None, limit })??;
+        cx: &RequestContext,
+    ) -> Result<Self, Problem> {
+        let newest = cx.ask(&feed, &Newest { before, item: None, limit }).await?;
         if newest.is_unmeasured {
             cx.gather(&feed, MeasureGaps {});
         }
@@ -128,13 +121,13 @@ impl UncheckedPage {
         let mut sources = newest.sources.clone();
         let each = posts_of_each(sources.authors.len(), limit);
         loop {
-            steps += ask(&mut merge, positions(&sources.authors, &newest), each, cx)?;
+            steps += ask(&mut merge, positions(&sources.authors, &newest), each, cx).await?;
             let Some(after) = sources.next else { break };
-            sources = cx.ask(&feed, &Sources { after })??;
+            sources = cx.ask(&feed, &Sources { after }).await?;
             steps += 1;
         }
         let unfinished = merge.unfinished();
-        steps += ask(&mut merge, unfinished, limit, cx)?;
+        steps += ask(&mut merge, unfinished, limit, cx).await?;
         let (candidates, next) = merge.page();
         Ok(Self { candidates, next, steps })
     }
@@ -159,14 +152,14 @@ pub struct FeedPageRequest<'a> {
 ///
 /// # Errors
 ///
-/// [`Stop::Suspended`], then perhaps [`HomeFeedError`].
-pub fn members_feed(
+/// [`HomeFeedError`].
+pub async fn members_feed(
     mut users: BTreeSet<UserId>,
     wanted: FeedPageRequest<'_>,
-    cx: &mut Operating<'_>,
-) -> Result<HomePage, Stop> {
+    cx: &RequestContext,
+) -> Result<HomePage, Problem> {
     let mut cursor = Some(Cursor::read(wanted.cursor)?);
-    let hidden = hidden(&users, cx)?;
+    let hidden = hidden(&users, cx).await?;
     users.retain(|it| !hidden.contains(it));
     let mut hydrated = Hydrated::default();
     for _ in 0..ROUNDS_MAX {
@@ -174,14 +167,14 @@ pub fn members_feed(
         let Some(limit) = wanted.limit.left(hydrated.items.len()) else { break };
         let mut merge = Merge::empty(limit.items());
         let asked = users.iter().map(|it| (*it, before)).collect();
-        ask(&mut merge, asked, posts_of_each(users.len(), limit), cx)?;
+        ask(&mut merge, asked, posts_of_each(users.len(), limit), cx).await?;
         let unfinished = merge.unfinished();
-        ask(&mut merge, unfinished, limit, cx)?;
+        ask(&mut merge, unfinished, limit, cx).await?;
         let (candidates, next) = merge.page();
-        hydrated.add_own(&candidates, cx)?;
+        hydrated.add_own(&candidates, cx).await?;
         cursor = next.map(Cursor);
     }
-    Ok(HomePage { items: hydrated.counted(cx)?, next: cursor })
+    Ok(HomePage { items: hydrated.counted(cx).await?, next: cursor })
 }
 
 // Hydration: loads the texts of posts by their ids, and the posts that shares pass on.
@@ -208,21 +201,21 @@ impl Hydrated {
 
     /// Adds the candidates that can be shown. A deleted post cannot, nor can one whose author has no account, nor a
     /// share of either, or of a post by a hidden author.
-    pub(crate) fn add(
+    pub(crate) async fn add(
         &mut self,
         candidates: &[FeedCandidate],
-        cx: &mut Operating<'_>,
-    ) -> Result<(), Stop> {
-        let mut posts = self.look_up(candidates, cx)?;
+        cx: &RequestContext,
+    ) -> Result<(), Problem> {
+        let mut posts = self.look_up(candidates, cx).await?;
         let shared: Vec<PostRef> = posts.values().filter_map(|it| it.share_of).collect();
         let authors: BTreeSet<UserId> = shared.iter().map(|it| it.author).collect();
         let (originals, hidden) = if probe::mutant!(ShareUnchecked) {
-            (look_up_for_feed(&shared, [], cx)?.0, BTreeSet::new())
+            (look_up_for_feed(&shared, [], cx).await?.0, BTreeSet::new())
         } else {
-            (look_up(&shared, cx)?, hidden(&authors, cx)?)
+            (look_up(&shared, cx).await?, hidden(&authors, cx).await?)
         };
         let authors = authors.into_iter().filter(|it| !self.profiles.contains_key(it));
-        let profiles = cx.ask_many_recent(authors.map(|author| (author, Profile {})))?;
+        let profiles = cx.ask_many_recent(authors.map(|author| (author, Profile {}))).await?;
         self.learn_profiles(profiles.into_iter().flatten());
         let items = candidates.iter().filter_map(|FeedCandidate { author, post }| {
             let view = posts.remove(post)?;
@@ -237,17 +230,17 @@ impl Hydrated {
     }
 
     /// Adds the candidates that the caller may read without following their authors, but for shares.
-    fn add_own(
+    async fn add_own(
         &mut self,
         candidates: &[FeedCandidate],
-        cx: &mut Operating<'_>,
-    ) -> Result<(), Stop> {
-        let mut posts = look_up(&refs(candidates.iter()), cx)?;
+        cx: &RequestContext,
+    ) -> Result<(), Problem> {
+        let mut posts = look_up(&refs(candidates.iter()), cx).await?;
         posts.retain(|_, it| it.share_of.is_none());
         let own = candidates.iter().filter(|it| posts.contains_key(&it.post));
         let own: Vec<_> = own.copied().collect();
         self.known = posts;
-        self.add(&own, cx)
+        self.add(&own, cx).await
     }
 
     /// Keeps the latest item of each post: several users may have shared it.
@@ -257,22 +250,22 @@ impl Hydrated {
     }
 
     /// The items with their counts, and what the reader has done with them.
-    pub(crate) fn counted(self, cx: &mut Operating<'_>) -> Result<Vec<HomeItem>, Stop> {
+    pub(crate) async fn counted(self, cx: &RequestContext) -> Result<Vec<HomeItem>, Problem> {
         let posts: Vec<PostId> = self.items.iter().map(|it| it.post).collect();
-        let found = engagement(&posts, cx)?;
+        let found = engagement(&posts, cx).await?;
         let counted = |it: HomeItem| HomeItem { engagement: found.get(&it.post).copied(), ..it };
         Ok(self.items.into_iter().map(counted).collect())
     }
 
-    fn look_up(
+    async fn look_up(
         &mut self,
         candidates: &[FeedCandidate],
-        cx: &mut Operating<'_>,
-    ) -> Result<BTreeMap<PostId, PostView>, Stop> {
+        cx: &RequestContext,
+    ) -> Result<BTreeMap<PostId, PostView>, Problem> {
         let unknown = candidates.iter().filter(|it| !self.known.contains_key(&it.post));
         let mut authors: BTreeSet<UserId> = candidates.iter().map(|it| it.author).collect();
         authors.retain(|it| !self.profiles.contains_key(it));
-        let (mut posts, profiles) = look_up_for_feed(&refs(unknown), authors, cx)?;
+        let (mut posts, profiles) = look_up_for_feed(&refs(unknown), authors, cx).await?;
         self.learn_profiles(profiles);
         posts.append(&mut self.known);
         Ok(posts)
@@ -382,19 +375,19 @@ pub(crate) fn positions(authors: &[UserId], newest: &NewestPosts) -> Vec<(UserId
 }
 
 /// Asks authors for posts, each from a position on. Tells how many steps that took.
-pub(crate) fn ask(
+pub(crate) async fn ask(
     merge: &mut Merge,
     asked: Vec<(UserId, PostId)>,
     limit: PageLimit,
-    cx: &mut Operating<'_>,
-) -> Result<usize, Stop> {
+    cx: &RequestContext,
+) -> Result<usize, Problem> {
     if asked.is_empty() {
         return Ok(0);
     }
     let questions = asked
         .iter()
         .map(|(author, before)| (AuthorId(*author), PostIds { before: *before, limit }));
-    let pages: Result<Vec<_>, Never> = cx.ask_many(questions)?.into_iter().collect();
+    let pages: Result<Vec<_>, Never> = cx.ask_many(questions).await?.into_iter().collect();
     for ((author, _), page) in asked.into_iter().zip(pages?) {
         merge.add(author, page);
     }

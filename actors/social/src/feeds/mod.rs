@@ -4,7 +4,6 @@
 //! reading, or a second before, so that a deleted post is soon gone everywhere. Posts come into a feed by being
 //! pushed; those of authors with very many followers are pulled when the user looks.
 
-pub mod api;
 mod channel;
 mod fan_out;
 mod feed;
@@ -14,15 +13,47 @@ mod newcomer_workload;
 mod old_layouts;
 pub mod public_feed;
 pub mod rank;
-mod service;
+mod types;
 #[cfg(feature = "simulated")]
 pub mod workload;
 
-pub use channel::{FeedChannel, FeedEvent};
-pub use fan_out::{FanOut, SharedFrom, Task, Tasks};
-pub use feed::{
-    Arrivals, Feed, FeedItem, FollowedAuthors, Gap, GapEnds, Gaps, HiddenAuthor, HiddenAuthors,
-    PulledFrom, Pushed, TakenIn,
+use base::accounts::api::AccountClosed;
+use entity::builtin::prelude::*;
+
+use crate::blocks::api::{UserHidden, UserShown};
+use crate::feeds::fan_out::FanOut;
+use crate::feeds::feed::{
+    AuthorFollowed, AuthorHidden, AuthorShown, AuthorUnfollowed, ForgetAuthors,
 };
+use crate::feeds::home_feed::HomeFeed;
+use crate::feeds::public_feed::{PublicChannel, PublicPosts};
+use crate::feeds::types::FeedId;
+use crate::follows::api::{UserFollowed, UserUnfollowed};
+
+pub use channel::{FeedChannel, FeedEvent};
+pub use feed::{Feed, FeedItem, Pushed};
 pub use old_layouts::{FeedItemV1, FeedV1};
-pub use service::service;
+
+/// What other services and plugins may use.
+pub mod api {
+    pub use super::fan_out::*;
+    pub use super::feed::*;
+    pub use super::home_feed::*;
+    pub use super::types::*;
+}
+
+/// Entities, subscriptions, routes, channels of feeds.
+pub fn service() -> Service {
+    Service::new("feeds")
+        .entity::<Feed>()
+        .entity::<FanOut>()
+        .on(|it: &UserFollowed| vec![(FeedId(it.follower), AuthorFollowed { author: it.user })])
+        .on(|it: &UserUnfollowed| vec![(FeedId(it.follower), AuthorUnfollowed { author: it.user })])
+        .on(|it: &UserHidden| vec![(FeedId(it.reader), AuthorHidden { author: it.user })])
+        .on(|it: &UserShown| vec![(FeedId(it.reader), AuthorShown { author: it.user })])
+        .on(|it: &AccountClosed| vec![(FeedId(it.user), ForgetAuthors { is_last: false })])
+        .route(Route::operation::<HomeFeed>(Method::Get, "/v2/me/feed"))
+        .route(Route::operation::<PublicPosts>(Method::Get, "/v2/public/posts").anyone())
+        .channel::<FeedChannel>()
+        .channel::<PublicChannel>()
+}

@@ -3,8 +3,8 @@
 use base::accounts::api::UserId;
 use entity::data;
 
-use crate::feeds::api::Deliver;
 use crate::feeds::feed::{Feed, FeedItem};
+use crate::feeds::types::Deliver;
 use crate::posts::api::PostId;
 
 base::old_layouts! {
@@ -28,14 +28,12 @@ pub enum FeedItemV1 {
     Post {
         /// Who published it.
         author: UserId,
-        /// Which post.
         post: PostId,
     },
     /// [`FeedItem::Withdrawn`]
     Withdrawn {
         /// Who deleted it.
         author: UserId,
-        /// Which post.
         post: PostId,
     },
 }

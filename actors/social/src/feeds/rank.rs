@@ -10,9 +10,9 @@ use std::time::Duration;
 
 use base::accounts::api::UserId;
 use base::page::PageLimit;
-use entity::{Operating, Stop, Time};
+use entity::builtin::prelude::*;
 
-use crate::feeds::api::HomeItem;
+use crate::feeds::types::HomeItem;
 use crate::reactions::api::{ListOwn, Reaction, ReactorId};
 
 /// Ranking bonus for twice as many reactions and comments: people look at a feed a few times a day.
@@ -22,8 +22,8 @@ const REACTIONS_WORTH: Duration = Duration::from_hours(1);
 const AFFINITY_WORTH: Duration = Duration::from_hours(2);
 
 /// Puts the items of a page in the order of their ranks.
-pub(crate) fn rank(items: &mut [HomeItem], cx: &mut Operating<'_>) -> Result<(), Stop> {
-    let affinity = affinity(cx)?;
+pub(crate) async fn rank(items: &mut [HomeItem], cx: &RequestContext) -> Result<(), Problem> {
+    let affinity = affinity(cx).await?;
     items.sort_by_cached_key(|it| {
         let reactions = it.engagement.map_or(0, |it| it.likes + it.shares + it.comments);
         Reverse(rank_of(it.entry().0.time(), reactions, affinity.get(&it.author).copied()))
@@ -44,11 +44,11 @@ pub fn doublings(count: u32) -> u32 {
 }
 
 /// How often the reader has liked or shared posts of each author lately: among the last 100 likes and as many shares.
-fn affinity(cx: &mut Operating<'_>) -> Result<BTreeMap<UserId, u32>, Stop> {
+async fn affinity(cx: &RequestContext) -> Result<BTreeMap<UserId, u32>, Problem> {
     let reader = ReactorId(UserId(cx.account()?));
     let list = |reaction| (reader, ListOwn { reaction, before: None, limit: PageLimit::MAX });
     let mut affinity = BTreeMap::new();
-    for page in cx.ask_many([Reaction::Like, Reaction::Share].map(list))? {
+    for page in cx.ask_many([Reaction::Like, Reaction::Share].map(list)).await? {
         for post in page?.posts {
             *affinity.entry(post.author).or_default() += 1;
         }

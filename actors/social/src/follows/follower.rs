@@ -2,23 +2,16 @@
 
 use base::accounts::api::{AllUsers, UserId};
 use base::closing::go_on;
-use base::page::page;
+use base::page::{PageLimit, page};
 use base::suspension::{
     Mark, Marked, MarkedCount, Suspension, Sweep, forget_suspension, marked_count, unmark,
 };
-use entity::channel::{Audience, View};
-use entity::registry::{Items, Rows};
-use entity::{
-    Answer, Caller, Channel, Context, Entity, Handle, Id, Never, Operating, Stop, Stream, Table,
-    Time, data,
-};
+use entity::builtin::prelude::*;
 
-use crate::follows::api::{
-    AcceptAll, AcceptRequest, AllFollowed, CHANGES_MAX, CloseRequest, CopyFollows, Counts,
-    FOLLOWING_MAX, FindRejecters, FindRelation, Follow, FollowError, Followed, FollowerCounts,
-    FollowerId, Followers, Following, FollowingPage, ForgetRequest, ListRequests, NoteBlock,
-    NoteRequest, NoteUnblock, REQUESTED_MAX, RejectRequest, Relation, RequestFollow, RequestsPage,
-    Unfollow, UnfollowAll, UnknownRequestError, UserFollowed, UserUnfollowed,
+use crate::follows::types::{
+    AcceptAll, CHANGES_MAX, FOLLOWING_MAX, FollowError, Followed, FollowerCounts, FollowerId,
+    FollowingPage, REQUESTED_MAX, Relation, RequestsPage, UnfollowAll, UnknownRequestError,
+    UserFollowed, UserUnfollowed,
 };
 use crate::notifications::api::{DispatcherId, InboxId, NoteFollows, Notice, Notify, mark_actor};
 use crate::posts::api::{AuthorId, MarkFollower};
@@ -30,40 +23,24 @@ pub struct Follower {
     following_count: u32,
 }
 
-impl Entity for Follower {
-    const INSPECTION: entity::Inspection = entity::Inspection::Restricted;
-    type Kind = Followers;
-    type Tables = (
-        Rows<Follows>,
-        Items<Changes>,
-        Rows<Requested>,
-        Rows<Requests>,
-        Rows<FollowBlocks>,
-        Rows<Rejecters>,
-        Rows<Suspension>,
-        Rows<Marked>,
-        Rows<MarkedCount>,
-    );
+tables! {
+    /// Users whom this user follows.
+    1: pub Follows "follows": UserId => Since;
+    /// Blocks by the user and of the user: who blocks, and whom.
+    ///
+    /// The follower knows them itself, so that a follow that comes at the same moment as a block does not outlive it.
+    5: pub FollowBlocks "blocks": (UserId, UserId) => ();
+    /// The users who have turned the user away, and have accepted no request since.
+    6: pub Rejecters "rejecters": UserId => ();
+    /// Outgoing follow requests, by the requested user.
+    3: pub Requested "requested": UserId => Id;
+    /// Incoming follow requests, by the requesting user.
+    4: pub Requests "requests": UserId => Id;
 }
 
-/// Users whom this user follows.
-pub enum Follows {}
-
-impl Table for Follows {
-    const NAME: &'static str = "follows";
-    const TAG: u8 = 1;
-    type Key = UserId;
-    type Row = Since;
-}
-
-/// Stream of recent changes.
-pub enum Changes {}
-
-impl Stream for Changes {
-    const NAME: &'static str = "changes";
-    const TAG: u8 = 2;
-    const ITEMS_MAX: u64 = CHANGES_MAX;
-    type Item = FollowsEvent;
+streams! {
+    /// Stream of recent changes.
+    2: pub Changes "changes": [FollowsEvent; CHANGES_MAX];
 }
 
 /// Since when a user is followed.
@@ -73,9 +50,20 @@ pub struct Since {
     pub time: Time,
 }
 
-impl Handle<Follow> for Follower {
-    fn handle(&mut self, follow: Follow, cx: &mut Context<'_, Self>) -> Result<(), FollowError> {
-        let user = follow.user;
+#[actor(
+    "follows.follower", key = FollowerId, id = 10, tables(Follows, Requested, Requests,
+    FollowBlocks, Rejecters, Suspension, Marked, MarkedCount), streams(Changes),
+    inspection = Restricted
+)]
+impl Follower {
+    /// Begins to follow a user: their posts come into the feed. A repeat changes nothing.
+    #[command(1)]
+    fn follow(
+        &mut self,
+        cx: &mut Context,
+        /// Whom.
+        user: UserId,
+    ) -> Result<(), FollowError> {
         if cx.get::<Follows>(&user).is_some() {
             return Ok(());
         }
@@ -85,11 +73,16 @@ impl Handle<Follow> for Follower {
         self.begin(user, cx);
         Ok(())
     }
-}
 
-impl Handle<Unfollow> for Follower {
-    fn handle(&mut self, unfollow: Unfollow, cx: &mut Context<'_, Self>) -> Result<(), Never> {
-        let (follower, user) = (cx.key().0, unfollow.user);
+    /// Ceases to follow a user: their posts leave the feed. Takes back a request to follow them. A repeat changes nothing.
+    #[command(2, frees_space)]
+    fn unfollow(
+        &mut self,
+        cx: &mut Context,
+        /// Whom.
+        user: UserId,
+    ) {
+        let follower = cx.key().0;
         let is_removed = *cx.caller() == Caller::Account(user.0)
             && (cx.get::<Follows>(&user).is_some() || cx.get::<Requested>(&user).is_some());
         if is_removed {
@@ -97,7 +90,7 @@ impl Handle<Unfollow> for Follower {
         }
         take_back(user, cx);
         if cx.get::<Follows>(&user).is_none() {
-            return Ok(());
+            return;
         }
 
         self.following_count -= 1;
@@ -106,44 +99,310 @@ impl Handle<Unfollow> for Follower {
         cx.append::<Changes>(&FollowsEvent::Unfollowed { user });
 
         cx.publish(&UserUnfollowed { follower, user });
-        Ok(())
     }
-}
 
-impl Answer<Following> for Follower {
-    fn answer(
+    /// Asks whom the user follows, in the order of their ids.
+    #[query(1)]
+    fn following(
         &self,
-        following: Following,
-        view: &Context<'_, Self>,
-    ) -> Result<FollowingPage, Never> {
-        let from = following.after.map_or(UserId::MIN, UserId::next);
-        let items_max = following.limit.items();
-        let (rows, next) = page(view.scan::<Follows>(&from, items_max + 1), items_max);
+        cx: &Context,
+        /// Begins behind this user, with the first one when not given.
+        after: Option<UserId>,
+        /// Most users wanted: 1 to 100, 20 when not given.
+        #[serde(default)]
+        limit: PageLimit,
+    ) -> FollowingPage {
+        let from = after.map_or(UserId::MIN, UserId::next);
+        let items_max = limit.items();
+        let (rows, next) = page(cx.scan::<Follows>(&from, items_max + 1), items_max);
         let users =
             rows.into_iter().map(|(user, Since { time })| Followed { user, since: time }).collect();
-        Ok(FollowingPage { users, next })
+        FollowingPage { users, next }
     }
-}
 
-impl Answer<AllFollowed> for Follower {
-    fn answer(&self, _: AllFollowed, view: &Context<'_, Self>) -> Result<AllUsers, Never> {
-        Ok(AllUsers::in_table::<Follows, _>(FOLLOWING_MAX, view))
+    /// Asks for the ids of all whom the user follows: at most [`FOLLOWING_MAX`].
+    #[query(5)]
+    fn all_followed(&self, cx: &Context) -> AllUsers {
+        AllUsers::in_table::<Follows, _>(FOLLOWING_MAX, cx)
     }
-}
 
-impl Answer<FindRelation> for Follower {
-    fn answer(&self, find: FindRelation, view: &Context<'_, Self>) -> Result<Relation, Never> {
-        Ok(Relation {
-            is_following: view.get::<Follows>(&find.user).is_some(),
-            is_requested: view.get::<Requested>(&find.user).is_some(),
-            has_requested: view.get::<Requests>(&find.user).is_some(),
-        })
+    /// Asks whether the user follows another one, or one of the two has asked to.
+    #[query(4)]
+    fn find_relation(
+        &self,
+        cx: &Context,
+        /// The other one.
+        user: UserId,
+    ) -> Relation {
+        Relation {
+            is_following: cx.get::<Follows>(&user).is_some(),
+            is_requested: cx.get::<Requested>(&user).is_some(),
+            has_requested: cx.get::<Requests>(&user).is_some(),
+        }
     }
-}
 
-impl Answer<Counts> for Follower {
-    fn answer(&self, _: Counts, view: &Context<'_, Self>) -> Result<FollowerCounts, Never> {
-        Ok(FollowerCounts { following: self.following_count - marked_count(view) })
+    /// Asks how many users the user follows.
+    #[query(2)]
+    fn counts(&self, cx: &Context) -> FollowerCounts {
+        FollowerCounts { following: self.following_count - marked_count(cx) }
+    }
+
+    /// Tells both sides of a block: neither follows the other any more, or can begin to.
+    #[command(11, frees_space)]
+    #[derive(Copy)]
+    fn note_block(
+        &mut self,
+        cx: &mut Context,
+        /// Who blocks.
+        blocker: UserId,
+        /// Whom.
+        blocked: UserId,
+    ) -> Result<(), Never> {
+        cx.put::<FollowBlocks>(&(blocker, blocked), &());
+        let user = if blocker == cx.key().0 { blocked } else { blocker };
+        self.handle(RejectRequest { user }, cx)?;
+        self.handle(Unfollow { user }, cx)
+    }
+
+    /// Tells both sides that a block is taken back.
+    #[command(12, frees_space)]
+    #[derive(Copy)]
+    fn note_unblock(
+        &mut self,
+        cx: &mut Context,
+        /// Who had blocked.
+        blocker: UserId,
+        /// Whom.
+        blocked: UserId,
+    ) {
+        cx.remove::<FollowBlocks>(&(blocker, blocked));
+    }
+
+    #[command(3, frees_space)]
+    fn unfollow_all(&mut self, all: UnfollowAll, cx: &mut Context) -> Result<(), Never> {
+        let follows = cx.scan_all::<Follows>(REMOVAL_PAGE).into_iter().map(|(user, _)| user);
+        let requested = cx.scan_all::<Requested>(REMOVAL_PAGE).into_iter().map(|(user, _)| user);
+        let followed: Vec<_> = follows.chain(requested).collect();
+        let requests = cx.scan_all::<Requests>(REMOVAL_PAGE);
+        for user in &followed {
+            self.handle(Unfollow { user: *user }, cx)?;
+        }
+        for (user, _) in &requests {
+            self.handle(RejectRequest { user: *user }, cx)?;
+        }
+        let rejecters = cx.scan_all::<Rejecters>(REMOVAL_PAGE);
+        for (user, ()) in &rejecters {
+            cx.remove::<Rejecters>(user);
+        }
+
+        forget_suspension(cx);
+        let had_some = !followed.is_empty() || !requests.is_empty() || !rejecters.is_empty();
+        go_on(had_some, all.is_last, |is_last| UnfollowAll { is_last }, cx);
+        Ok(())
+    }
+
+    /// Tells the dispatcher of the user's notifications whom the user follows, page by page.
+    #[command(13)]
+    #[derive(Copy)]
+    fn copy_follows(
+        &mut self,
+        cx: &mut Context,
+        /// Begins behind this user, with the first one when not given.
+        after: Option<UserId>,
+    ) {
+        let from = after.map_or(UserId::MIN, UserId::next);
+        let (rows, after) =
+            page(cx.scan::<Follows>(&from, FOLLOWS_PER_MESSAGE + 1), FOLLOWS_PER_MESSAGE);
+        if !rows.is_empty() {
+            let users = rows.into_iter().map(|(user, _)| user).collect();
+            cx.send(&DispatcherId(cx.key().0), &NoteFollows { users, is_followed: true });
+        }
+        if after.is_some() {
+            cx.wake_at(cx.now(), &CopyFollows { after });
+        }
+    }
+
+    /// Asks which of some users have removed the user as a follower, or have rejected a request.
+    #[query(6)]
+    fn find_rejecters(
+        &self,
+        cx: &Context,
+        /// At most 1,000.
+        users: Vec<UserId>,
+    ) -> AllUsers {
+        let users = users.into_iter().filter(|it| cx.get::<Rejecters>(it).is_some());
+        AllUsers { users: users.collect() }
+    }
+
+    /// Asks a user who decides who follows. The follow begins when they accept. A repeat changes nothing.
+    #[command(4)]
+    fn request_follow(
+        &mut self,
+        cx: &mut Context,
+        /// Whom.
+        user: UserId,
+    ) -> Result<(), FollowError> {
+        let follower = cx.key().0;
+        if cx.get::<Follows>(&user).is_some() || cx.get::<Requested>(&user).is_some() {
+            return Ok(());
+        }
+        self.check(user, cx)?;
+        if waiting(cx) == REQUESTED_MAX {
+            return Err(FollowError::Requested);
+        }
+
+        let request = cx.id();
+        cx.put::<Requested>(&user, &request);
+        cx.send(&FollowerId(user), &NoteRequest { follower, request });
+        Ok(())
+    }
+
+    /// Tells a user that another one asks to follow them.
+    #[command(5)]
+    fn note_request(
+        &mut self,
+        cx: &mut Context,
+        /// Who asks.
+        follower: UserId,
+        /// Which request. Later ones have larger ids.
+        request: Id,
+    ) {
+        // It was sent before the other side knew of the block.
+        if is_blocked(follower, cx) {
+            close(follower, request, FollowDecision::Rejected, cx);
+            return;
+        }
+
+        cx.put::<Requests>(&follower, &request);
+        cx.send(&InboxId(cx.key().0), &Notify { notice: requested(follower) });
+    }
+
+    /// Tells a user that a request to follow them was taken back. Changes nothing if there is another one since.
+    #[command(6, frees_space)]
+    fn forget_request(
+        &mut self,
+        cx: &mut Context,
+        /// Who had asked.
+        follower: UserId,
+        /// Which request.
+        request: Id,
+    ) {
+        if cx.get::<Requests>(&follower) == Some(request) {
+            remove(follower, cx);
+        }
+    }
+
+    /// Accepts a request: the user who has asked follows from now on.
+    #[command(7)]
+    fn accept_request(
+        &mut self,
+        cx: &mut Context,
+        /// Who has asked.
+        user: UserId,
+    ) -> Result<(), UnknownRequestError> {
+        let request = cx.get::<Requests>(&user).ok_or(UnknownRequestError::Unknown)?;
+        close(user, request, FollowDecision::Accepted, cx);
+        Ok(())
+    }
+
+    /// Rejects a request. The user who has asked is not told, and may ask again. A repeat changes nothing.
+    #[command(8, frees_space)]
+    fn reject_request(
+        &mut self,
+        cx: &mut Context,
+        /// Who has asked.
+        user: UserId,
+    ) {
+        if let Some(request) = cx.get::<Requests>(&user) {
+            close(user, request, FollowDecision::Rejected, cx);
+        }
+    }
+
+    #[command(10)]
+    fn accept_all(&mut self, all: AcceptAll, cx: &mut Context) {
+        let requests = cx.scan_all::<Requests>(PAGE);
+        for (follower, request) in &requests {
+            close(*follower, *request, FollowDecision::Accepted, cx);
+        }
+        if requests.len() == PAGE {
+            cx.wake_at(cx.now(), &all);
+        }
+    }
+
+    /// Tells a user what became of a request. Changes nothing if it was taken back.
+    #[command(9, frees_space)]
+    fn close_request(
+        &mut self,
+        cx: &mut Context,
+        /// Who was asked.
+        user: UserId,
+        /// Which request.
+        request: Id,
+        /// Whether the user follows from now on.
+        is_accepted: bool,
+    ) {
+        if cx.get::<Requested>(&user) != Some(request) {
+            return;
+        }
+
+        cx.remove::<Requested>(&user);
+        if is_accepted {
+            if cx.get::<Rejecters>(&user).is_some() {
+                cx.remove::<Rejecters>(&user);
+            }
+            self.begin(user, cx);
+            let notice = accepted(user, cx.now());
+            cx.send(&InboxId(cx.key().0), &Notify { notice });
+        } else {
+            note_rejection(user, cx);
+        }
+    }
+
+    /// Asks who asks to follow the user, in the order of their ids.
+    #[query(3)]
+    fn list_requests(
+        &self,
+        cx: &Context,
+        /// Begins behind this user, with the first one when not given.
+        after: Option<UserId>,
+        /// Most users wanted: 1 to 100, 20 when not given.
+        #[serde(default)]
+        limit: PageLimit,
+    ) -> RequestsPage {
+        let from = after.map_or(UserId::MIN, UserId::next);
+        let items_max = limit.items();
+        let (rows, next) = page(cx.scan::<Requests>(&from, items_max + 1), items_max);
+        let users = rows.into_iter().map(|(user, it)| Followed { user, since: it.time() });
+        RequestsPage { users: users.collect(), next }
+    }
+
+    #[command(14)]
+    fn sweep_follows(&mut self, all: SweepFollows, cx: &mut Context) {
+        let next = |sweep| SweepFollows { sweep };
+        let rows = all.sweep.page::<Follows, _, _>(UserId, |it| it.0, next, cx);
+        let mark = all.sweep.mark(cx.key().0);
+        cx.send_many(rows.into_iter().map(|it| AuthorId(it.0)), &MarkFollower { mark });
+        if all.sweep.before.is_none() {
+            for (user, _) in cx.scan_all::<Requested>(REQUESTED_MAX as usize) {
+                mark_actor(user, requested(mark.user), mark.is_suspended, cx);
+            }
+        }
+    }
+
+    /// Leaves a followed user out of the count, or counts them again.
+    #[command(15)]
+    fn mark_followed(
+        &mut self,
+        cx: &mut Context,
+        /// Whom it concerns.
+        mark: Mark,
+    ) {
+        let Mark { user, is_suspended } = mark;
+        if let Some(since) = cx.get::<Follows>(&user)
+            && mark.store(cx)
+        {
+            mark_actor(cx.key().0, accepted(user, since.time), is_suspended, cx);
+        }
     }
 }
 
@@ -174,35 +433,6 @@ impl Follower {
 }
 
 // Follower entity: blocks, which end follows and requests, and keep new ones away.
-
-/// Blocks by the user and of the user: who blocks, and whom.
-///
-/// The follower knows them itself, so that a follow that comes at the same moment as a block does not outlive it.
-pub enum FollowBlocks {}
-
-impl Table for FollowBlocks {
-    const NAME: &'static str = "blocks";
-    const TAG: u8 = 5;
-    type Key = (UserId, UserId);
-    type Row = ();
-}
-
-impl Handle<NoteBlock> for Follower {
-    fn handle(&mut self, note: NoteBlock, cx: &mut Context<'_, Self>) -> Result<(), Never> {
-        let NoteBlock { blocker, blocked } = note;
-        cx.put::<FollowBlocks>(&(blocker, blocked), &());
-        let user = if blocker == cx.key().0 { blocked } else { blocker };
-        self.handle(RejectRequest { user }, cx)?;
-        self.handle(Unfollow { user }, cx)
-    }
-}
-
-impl Handle<NoteUnblock> for Follower {
-    fn handle(&mut self, note: NoteUnblock, cx: &mut Context<'_, Self>) -> Result<(), Never> {
-        cx.remove::<FollowBlocks>(&(note.blocker, note.blocked));
-        Ok(())
-    }
-}
 
 /// Whether there is a block between the user and another one.
 pub(super) fn is_blocked(user: UserId, cx: &Context<'_, Follower>) -> bool {
@@ -240,11 +470,14 @@ impl Channel for FollowsChannel {
         "Whom the user begins and ceases to follow, on whatever device it happens.";
     const AUDIENCE: Audience = Audience::Owner;
     const VIEW: View = View::Shared;
-    type Kind = Followers;
+    type Kind = Follower;
     type Stream = Changes;
     type Shown = FollowsEvent;
 
-    fn show(items: &[FollowsEvent], _: &mut Operating<'_>) -> Result<Vec<FollowsEvent>, Stop> {
+    async fn show(
+        items: &[FollowsEvent],
+        _: &RequestContext,
+    ) -> Result<Vec<FollowsEvent>, Problem> {
         Ok(items.to_vec())
     }
 }
@@ -254,50 +487,10 @@ impl Channel for FollowsChannel {
 /// Most follows, and most requests of each kind, removed by one command: each is told to several entities.
 const REMOVAL_PAGE: usize = 100;
 
-impl Handle<UnfollowAll> for Follower {
-    fn handle(&mut self, all: UnfollowAll, cx: &mut Context<'_, Self>) -> Result<(), Never> {
-        let follows = cx.scan_all::<Follows>(REMOVAL_PAGE).into_iter().map(|(user, _)| user);
-        let requested = cx.scan_all::<Requested>(REMOVAL_PAGE).into_iter().map(|(user, _)| user);
-        let followed: Vec<_> = follows.chain(requested).collect();
-        let requests = cx.scan_all::<Requests>(REMOVAL_PAGE);
-        for user in &followed {
-            self.handle(Unfollow { user: *user }, cx)?;
-        }
-        for (user, _) in &requests {
-            self.handle(RejectRequest { user: *user }, cx)?;
-        }
-        let rejecters = cx.scan_all::<Rejecters>(REMOVAL_PAGE);
-        for (user, ()) in &rejecters {
-            cx.remove::<Rejecters>(user);
-        }
-
-        forget_suspension(cx);
-        let had_some = !followed.is_empty() || !requests.is_empty() || !rejecters.is_empty();
-        go_on(had_some, all.is_last, |is_last| UnfollowAll { is_last }, cx);
-        Ok(())
-    }
-}
-
 // Notices of requests to follow, and the copy of the follows by which notifications tell strangers apart.
 
 /// Most follows in one message.
 const FOLLOWS_PER_MESSAGE: usize = 500;
-
-impl Handle<CopyFollows> for Follower {
-    fn handle(&mut self, copy: CopyFollows, cx: &mut Context<'_, Self>) -> Result<(), Never> {
-        let from = copy.after.map_or(UserId::MIN, UserId::next);
-        let (rows, after) =
-            page(cx.scan::<Follows>(&from, FOLLOWS_PER_MESSAGE + 1), FOLLOWS_PER_MESSAGE);
-        if !rows.is_empty() {
-            let users = rows.into_iter().map(|(user, _)| user).collect();
-            cx.send(&DispatcherId(cx.key().0), &NoteFollows { users, is_followed: true });
-        }
-        if after.is_some() {
-            cx.wake_at(cx.now(), &CopyFollows { after });
-        }
-        Ok(())
-    }
-}
 
 /// Somebody asks to follow the user. All who do are one line, and one who asks again and again is told of once.
 fn requested(follower: UserId) -> Notice {
@@ -314,23 +507,6 @@ pub(super) fn accepted(user: UserId, since: Time) -> Notice {
 
 // Follower entity: the users who have removed this follower, or rejected a request. No route shows them.
 
-/// The users who have turned the user away, and have accepted no request since.
-pub enum Rejecters {}
-
-impl Table for Rejecters {
-    const NAME: &'static str = "rejecters";
-    const TAG: u8 = 6;
-    type Key = UserId;
-    type Row = ();
-}
-
-impl Answer<FindRejecters> for Follower {
-    fn answer(&self, find: FindRejecters, view: &Context<'_, Self>) -> Result<AllUsers, Never> {
-        let users = find.users.into_iter().filter(|it| view.get::<Rejecters>(it).is_some());
-        Ok(AllUsers { users: users.collect() })
-    }
-}
-
 /// Records that `user` has turned the follower away.
 fn note_rejection(user: UserId, cx: &mut Context<'_, Follower>) {
     cx.put::<Rejecters>(&user, &());
@@ -343,139 +519,6 @@ fn note_rejection(user: UserId, cx: &mut Context<'_, Follower>) {
 
 /// Most requests answered by one command. Each is told to its user and to the inbox.
 pub(super) const PAGE: usize = 100;
-
-/// Outgoing follow requests, by the requested user.
-pub enum Requested {}
-
-impl Table for Requested {
-    const NAME: &'static str = "requested";
-    const TAG: u8 = 3;
-    type Key = UserId;
-    type Row = Id;
-}
-
-/// Incoming follow requests, by the requesting user.
-pub enum Requests {}
-
-impl Table for Requests {
-    const NAME: &'static str = "requests";
-    const TAG: u8 = 4;
-    type Key = UserId;
-    type Row = Id;
-}
-
-impl Handle<RequestFollow> for Follower {
-    fn handle(
-        &mut self,
-        ask: RequestFollow,
-        cx: &mut Context<'_, Self>,
-    ) -> Result<(), FollowError> {
-        let (follower, user) = (cx.key().0, ask.user);
-        if cx.get::<Follows>(&user).is_some() || cx.get::<Requested>(&user).is_some() {
-            return Ok(());
-        }
-        self.check(user, cx)?;
-        if waiting(cx) == REQUESTED_MAX {
-            return Err(FollowError::Requested);
-        }
-
-        let request = cx.id();
-        cx.put::<Requested>(&user, &request);
-        cx.send(&FollowerId(user), &NoteRequest { follower, request });
-        Ok(())
-    }
-}
-
-impl Handle<NoteRequest> for Follower {
-    fn handle(&mut self, note: NoteRequest, cx: &mut Context<'_, Self>) -> Result<(), Never> {
-        let NoteRequest { follower, request } = note;
-        // It was sent before the other side knew of the block.
-        if is_blocked(follower, cx) {
-            close(follower, request, FollowDecision::Rejected, cx);
-            return Ok(());
-        }
-
-        cx.put::<Requests>(&follower, &request);
-        cx.send(&InboxId(cx.key().0), &Notify { notice: requested(follower) });
-        Ok(())
-    }
-}
-
-impl Handle<ForgetRequest> for Follower {
-    fn handle(&mut self, forget: ForgetRequest, cx: &mut Context<'_, Self>) -> Result<(), Never> {
-        let ForgetRequest { follower, request } = forget;
-        if cx.get::<Requests>(&follower) == Some(request) {
-            remove(follower, cx);
-        }
-        Ok(())
-    }
-}
-
-impl Handle<AcceptRequest> for Follower {
-    fn handle(
-        &mut self,
-        accept: AcceptRequest,
-        cx: &mut Context<'_, Self>,
-    ) -> Result<(), UnknownRequestError> {
-        let request = cx.get::<Requests>(&accept.user).ok_or(UnknownRequestError::Unknown)?;
-        close(accept.user, request, FollowDecision::Accepted, cx);
-        Ok(())
-    }
-}
-
-impl Handle<RejectRequest> for Follower {
-    fn handle(&mut self, reject: RejectRequest, cx: &mut Context<'_, Self>) -> Result<(), Never> {
-        if let Some(request) = cx.get::<Requests>(&reject.user) {
-            close(reject.user, request, FollowDecision::Rejected, cx);
-        }
-        Ok(())
-    }
-}
-
-impl Handle<AcceptAll> for Follower {
-    fn handle(&mut self, all: AcceptAll, cx: &mut Context<'_, Self>) -> Result<(), Never> {
-        let requests = cx.scan_all::<Requests>(PAGE);
-        for (follower, request) in &requests {
-            close(*follower, *request, FollowDecision::Accepted, cx);
-        }
-        if requests.len() == PAGE {
-            cx.wake_at(cx.now(), &all);
-        }
-        Ok(())
-    }
-}
-
-impl Handle<CloseRequest> for Follower {
-    fn handle(&mut self, closed: CloseRequest, cx: &mut Context<'_, Self>) -> Result<(), Never> {
-        let CloseRequest { user, request, is_accepted } = closed;
-        if cx.get::<Requested>(&user) != Some(request) {
-            return Ok(());
-        }
-
-        cx.remove::<Requested>(&user);
-        if is_accepted {
-            if cx.get::<Rejecters>(&user).is_some() {
-                cx.remove::<Rejecters>(&user);
-            }
-            self.begin(user, cx);
-            let notice = accepted(user, cx.now());
-            cx.send(&InboxId(cx.key().0), &Notify { notice });
-        } else {
-            note_rejection(user, cx);
-        }
-        Ok(())
-    }
-}
-
-impl Answer<ListRequests> for Follower {
-    fn answer(&self, list: ListRequests, view: &Context<'_, Self>) -> Result<RequestsPage, Never> {
-        let from = list.after.map_or(UserId::MIN, UserId::next);
-        let items_max = list.limit.items();
-        let (rows, next) = page(view.scan::<Requests>(&from, items_max + 1), items_max);
-        let users = rows.into_iter().map(|(user, it)| Followed { user, since: it.time() });
-        Ok(RequestsPage { users: users.collect(), next })
-    }
-}
 
 /// A user's answer to a follow request.
 #[derive(Clone, Copy, Eq, PartialEq)]
@@ -524,38 +567,4 @@ fn remove(follower: UserId, cx: &mut Context<'_, Follower>) {
 pub struct SweepFollows {
     /// How far it has come.
     pub sweep: Sweep,
-}
-
-/// Leaves a followed user out of the count, or counts them again.
-#[data]
-pub struct MarkFollowed {
-    /// Whom it concerns.
-    pub mark: Mark,
-}
-
-impl Handle<SweepFollows> for Follower {
-    fn handle(&mut self, all: SweepFollows, cx: &mut Context<'_, Self>) -> Result<(), Never> {
-        let next = |sweep| SweepFollows { sweep };
-        let rows = all.sweep.page::<Follows, _, _>(UserId, |it| it.0, next, cx);
-        let mark = all.sweep.mark(cx.key().0);
-        cx.send_many(rows.into_iter().map(|it| AuthorId(it.0)), &MarkFollower { mark });
-        if all.sweep.before.is_none() {
-            for (user, _) in cx.scan_all::<Requested>(REQUESTED_MAX as usize) {
-                mark_actor(user, requested(mark.user), mark.is_suspended, cx);
-            }
-        }
-        Ok(())
-    }
-}
-
-impl Handle<MarkFollowed> for Follower {
-    fn handle(&mut self, followed: MarkFollowed, cx: &mut Context<'_, Self>) -> Result<(), Never> {
-        let Mark { user, is_suspended } = followed.mark;
-        if let Some(since) = cx.get::<Follows>(&user)
-            && followed.mark.store(cx)
-        {
-            mark_actor(cx.key().0, accepted(user, since.time), is_suspended, cx);
-        }
-        Ok(())
-    }
 }

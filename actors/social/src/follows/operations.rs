@@ -5,13 +5,14 @@ use std::collections::BTreeSet;
 use base::accounts::api::{HandleName, Profile, ProfileError, UserId};
 use base::custom::Custom;
 use base::page::PageLimit;
-use entity::{Id, Operating, Operation, ProblemClass, Refusal, Stop, Time, data};
+use entity::builtin::prelude::*;
 
 use crate::blocks::api::{BlockedError, check_blocked, hidden, relation};
-use crate::follows::api::{
-    FindRelation, Follow, FollowError, Followed, FollowerId, Following, ListRequests, ListedUser,
-    PeoplePage, Person, RequestFollow, Unfollow, people,
+use crate::follows::follower::{
+    FindRelation, Follow, Following, ListRequests, RequestFollow, Unfollow,
 };
+use crate::follows::people::{ListedUser, PeoplePage, Person, people};
+use crate::follows::types::{FollowError, Followed, FollowerId};
 use crate::posts::api::{AuthorId, FindFollowers};
 
 /// Asks whom the caller follows, in the order of their ids.
@@ -89,22 +90,15 @@ pub struct UserFollowers {
     pub limit: PageLimit,
 }
 
-impl Operation for MyFollowing {
-    type Reply = MyFollowingPage;
-
-    fn problems() -> Vec<ProblemClass> {
-        Vec::new()
-    }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<MyFollowingPage, Stop> {
-        let caller = UserId(cx.account()?);
-        let read = |after, limit, cx: &mut Operating<'_>| following(caller, after, limit, cx);
-        let PeoplePage { items, next } = people(self.cursor, self.limit, cx, read)?;
-        Ok(MyFollowingPage {
-            items: items.into_iter().filter_map(FollowedPerson::of).collect(),
-            next,
-        })
-    }
+#[operation]
+async fn my_following(
+    request: &MyFollowing,
+    cx: &RequestContext,
+) -> Result<MyFollowingPage, Problem> {
+    let caller = UserId(cx.account()?);
+    let read = async |after, limit, cx: &RequestContext| following(caller, after, limit, cx).await;
+    let PeoplePage { items, next } = people(request.cursor, request.limit, cx, read).await?;
+    Ok(MyFollowingPage { items: items.into_iter().filter_map(FollowedPerson::of).collect(), next })
 }
 
 impl FollowedPerson {
@@ -117,72 +111,63 @@ impl FollowedPerson {
     }
 }
 
-impl Operation for FollowRequests {
-    type Reply = PeoplePage;
-
-    fn problems() -> Vec<ProblemClass> {
-        Vec::new()
-    }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<PeoplePage, Stop> {
-        let caller = FollowerId(UserId(cx.account()?));
-        people(self.cursor, self.limit, cx, |after, limit, cx| {
-            let page = cx.ask(&caller, &ListRequests { after, limit })??;
-            Ok((listed(page.users), page.next))
-        })
-    }
+#[operation]
+async fn follow_requests(
+    request: &FollowRequests,
+    cx: &RequestContext,
+) -> Result<PeoplePage, Problem> {
+    let caller = FollowerId(UserId(cx.account()?));
+    people(request.cursor, request.limit, cx, |after, limit, cx| {
+        let page = cx.ask(&caller, &ListRequests { after, limit }).await?;
+        Ok((listed(page.users), page.next))
+    })
+    .await
 }
 
-impl Operation for UserFollowing {
-    type Reply = PeoplePage;
-
-    fn problems() -> Vec<ProblemClass> {
-        [ProfileError::PROBLEMS, BlockedError::PROBLEMS].concat()
-    }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<PeoplePage, Stop> {
-        let user = self.user;
-        check_reader(user, cx)?;
-        people(self.cursor, self.limit, cx, |after, limit, cx| {
-            let (users, next) = following(user, after, limit, cx)?;
-            Ok((seen(user, users, cx)?, next))
-        })
-    }
+#[operation(errors(ProfileError, BlockedError))]
+async fn user_following(
+    request: &UserFollowing,
+    cx: &RequestContext,
+) -> Result<PeoplePage, Problem> {
+    let user = request.user;
+    check_reader(user, cx).await?;
+    people(request.cursor, request.limit, cx, |after, limit, cx| {
+        let (users, next) = following(user, after, limit, cx).await?;
+        Ok((seen(user, users, cx).await?, next))
+    })
+    .await
 }
 
-impl Operation for UserFollowers {
-    type Reply = PeoplePage;
-
-    fn problems() -> Vec<ProblemClass> {
-        [ProfileError::PROBLEMS, BlockedError::PROBLEMS].concat()
-    }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<PeoplePage, Stop> {
-        let user = self.user;
-        check_reader(user, cx)?;
-        people(self.cursor, self.limit, cx, |after, limit, cx| {
-            let page = cx.ask(&AuthorId(user), &FindFollowers { after, limit })??;
-            let users = page.followers.into_iter().map(|user| ListedUser { user, since: None });
-            Ok((seen(user, users.collect(), cx)?, page.next))
-        })
-    }
+#[operation(errors(ProfileError, BlockedError))]
+async fn user_followers(
+    request: &UserFollowers,
+    cx: &RequestContext,
+) -> Result<PeoplePage, Problem> {
+    let user = request.user;
+    check_reader(user, cx).await?;
+    people(request.cursor, request.limit, cx, |after, limit, cx| {
+        let page = cx.ask(&AuthorId(user), &FindFollowers { after, limit }).await?;
+        let users = page.followers.into_iter().map(|user| ListedUser { user, since: None });
+        Ok((seen(user, users.collect(), cx).await?, page.next))
+    })
+    .await
 }
 
 /// The rule for the lists of a user: every account reads them, except across a block.
-fn check_reader(user: UserId, cx: &mut Operating<'_>) -> Result<(), Stop> {
-    cx.ask(&user, &Profile {})??;
-    check_blocked(user, cx)
+async fn check_reader(user: UserId, cx: &RequestContext) -> Result<(), Problem> {
+    cx.ask(&user, &Profile {}).await?;
+    check_blocked(user, cx).await
 }
 
 type Listed = (Vec<ListedUser>, Option<UserId>);
 
-fn following(
+async fn following(
     user: UserId,
     after: Option<UserId>,
     limit: PageLimit,
-    cx: &mut Operating<'_>,
-) -> Result<Listed, Stop> {
-    let page = cx.ask(&FollowerId(user), &Following { after, limit })??;
+    cx: &RequestContext,
+) -> Result<Listed, Problem> {
+    let page = cx.ask(&FollowerId(user), &Following { after, limit }).await?;
     Ok((listed(page.users), page.next))
 }
 
@@ -191,16 +176,16 @@ fn listed(users: Vec<Followed>) -> Vec<ListedUser> {
 }
 
 /// Leaves out whom the caller is not to see, but for the caller's own lists: there users find whom they mute.
-fn seen(
+async fn seen(
     of: UserId,
     mut users: Vec<ListedUser>,
-    cx: &mut Operating<'_>,
-) -> Result<Vec<ListedUser>, Stop> {
+    cx: &RequestContext,
+) -> Result<Vec<ListedUser>, Problem> {
     if cx.account().is_ok_and(|it| UserId(it) == of) {
         return Ok(users);
     }
     let listed: BTreeSet<UserId> = users.iter().map(|it| it.user).collect();
-    let hidden = hidden(&listed, cx)?;
+    let hidden = hidden(&listed, cx).await?;
     users.retain(|it| !hidden.contains(&it.user));
     Ok(users)
 }
@@ -209,39 +194,22 @@ fn seen(
 
 /// Begins to follow a user: their posts come into the feed. Users who decide who follows are asked: then the follow
 /// begins when they accept. A repeat changes nothing.
-#[data]
-pub struct FollowUser {
+#[operation(errors(ProfileError, FollowError))]
+async fn follow_user(
+    cx: &RequestContext,
     /// Whom.
-    pub user: UserId,
-}
-
-impl Operation for FollowUser {
-    type Reply = ();
-
-    fn problems() -> Vec<ProblemClass> {
-        [ProfileError::PROBLEMS, FollowError::PROBLEMS].concat()
+    user: UserId,
+) -> Result<(), Problem> {
+    let follower = FollowerId(UserId(cx.account()?));
+    if cx.ask(&user, &Profile {}).await?.is_locked {
+        cx.call(&follower, &RequestFollow { user }).await?;
+    } else {
+        cx.call(&follower, &Follow { user }).await?;
     }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<(), Stop> {
-        let follower = FollowerId(UserId(cx.account()?));
-        let user = self.user;
-        if cx.ask(&user, &Profile {})??.is_locked {
-            cx.call(&follower, &RequestFollow { user })??;
-        } else {
-            cx.call(&follower, &Follow { user })??;
-        }
-        Ok(())
-    }
+    Ok(())
 }
 
 // Relationship operation: the relations between the caller and another user.
-
-/// Asks what there is between the caller and another user.
-#[data]
-pub struct Relationship {
-    /// Which user.
-    pub user: UserId,
-}
 
 /// What there is between two users, as one of them sees it.
 #[data]
@@ -264,33 +232,31 @@ pub struct RelationshipView {
     pub is_muted: bool,
 }
 
-impl Operation for Relationship {
-    type Reply = RelationshipView;
-
-    fn problems() -> Vec<ProblemClass> {
-        ProfileError::PROBLEMS.to_vec()
-    }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<RelationshipView, Stop> {
-        let (caller, user) = (UserId(cx.account()?), self.user);
-        cx.ask(&user, &Profile {})??;
-        let pairs = [(caller, user), (user, caller)];
-        let relations =
-            cx.ask_many(pairs.map(|(of, user)| (FollowerId(of), FindRelation { user })))?;
-        let [to, from]: [_; 2] = relations.try_into().expect("one answer for each question");
-        let (to, from, hidden) = (to?, from?, relation(user, cx)?);
-        // A block counts at once, although the follows end a moment later.
-        let is_open = !hidden.is_some_and(|it| it.is_blocked || it.is_blocking);
-        Ok(RelationshipView {
-            is_following: is_open && to.is_following,
-            is_requested: is_open && to.is_requested,
-            is_follower: is_open && from.is_following,
-            has_requested: is_open && to.has_requested,
-            is_blocked: hidden.is_some_and(|it| it.is_blocked),
-            is_blocking: hidden.is_some_and(|it| it.is_blocking),
-            is_muted: hidden.is_some_and(|it| it.is_muted),
-        })
-    }
+/// Asks what there is between the caller and another user.
+#[operation(errors(ProfileError))]
+async fn relationship(
+    cx: &RequestContext,
+    /// Which user.
+    user: UserId,
+) -> Result<RelationshipView, Problem> {
+    let caller = UserId(cx.account()?);
+    cx.ask(&user, &Profile {}).await?;
+    let pairs = [(caller, user), (user, caller)];
+    let relations =
+        cx.ask_many(pairs.map(|(of, user)| (FollowerId(of), FindRelation { user }))).await?;
+    let [to, from]: [_; 2] = relations.try_into().expect("one answer for each question");
+    let (to, from, hidden) = (to?, from?, relation(user, cx).await?);
+    // A block counts at once, although the follows end a moment later.
+    let is_open = !hidden.is_some_and(|it| it.is_blocked || it.is_blocking);
+    Ok(RelationshipView {
+        is_following: is_open && to.is_following,
+        is_requested: is_open && to.is_requested,
+        is_follower: is_open && from.is_following,
+        has_requested: is_open && to.has_requested,
+        is_blocked: hidden.is_some_and(|it| it.is_blocked),
+        is_blocking: hidden.is_some_and(|it| it.is_blocking),
+        is_muted: hidden.is_some_and(|it| it.is_muted),
+    })
 }
 
 // Operation that removes a follower.
@@ -302,15 +268,11 @@ pub struct RemoveOwnFollower {
     pub user: UserId,
 }
 
-impl Operation for RemoveOwnFollower {
-    type Reply = ();
-
-    fn problems() -> Vec<ProblemClass> {
-        Vec::new()
-    }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<(), Stop> {
-        let user = UserId(cx.account()?);
-        Ok(cx.call(&FollowerId(self.user), &Unfollow { user })??)
-    }
+#[operation]
+async fn remove_own_follower(
+    request: &RemoveOwnFollower,
+    cx: &RequestContext,
+) -> Result<(), Problem> {
+    let user = UserId(cx.account()?);
+    cx.call(&FollowerId(request.user), &Unfollow { user }).await
 }

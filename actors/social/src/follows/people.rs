@@ -3,7 +3,7 @@
 use base::accounts::api::{AccountProfile, HandleName, Profile, UserId};
 use base::custom::Custom;
 use base::page::{PageLimit, fill};
-use entity::{Id, Operating, Stop, Time, data};
+use entity::builtin::prelude::*;
 
 /// Some people of a list.
 #[data]
@@ -49,26 +49,29 @@ pub struct ListedUser {
 /// # Errors
 ///
 /// [`Stop`] of `read`, which gets the cursor and how many users are wanted.
-pub fn people(
+pub async fn people(
     cursor: Option<UserId>,
     limit: PageLimit,
-    cx: &mut Operating<'_>,
+    cx: &RequestContext,
     read: impl Fn(
         Option<UserId>,
         PageLimit,
-        &mut Operating<'_>,
-    ) -> Result<(Vec<ListedUser>, Option<UserId>), Stop>,
-) -> Result<PeoplePage, Stop> {
-    let (users, next) = fill(cursor, limit, |cursor, limit| {
-        let (listed, next) = read(cursor, limit, cx)?;
-        Ok((with_profiles(&listed, cx)?, next))
+        &RequestContext,
+    ) -> Result<(Vec<ListedUser>, Option<UserId>), Problem>,
+) -> Result<PeoplePage, Problem> {
+    let (users, next) = fill(cursor, limit, async |cursor, limit| {
+        let (listed, next) = read(cursor, limit, cx).await?;
+        Ok((with_profiles(&listed, cx).await?, next))
     })?;
     Ok(PeoplePage { items: users, next })
 }
 
 /// Adds their profiles to users of a list. Those who have no account any more are left out.
-pub fn with_profiles(listed: &[ListedUser], cx: &mut Operating<'_>) -> Result<Vec<Person>, Stop> {
-    let profiles = cx.ask_many_recent(listed.iter().map(|it| (it.user, Profile {})))?;
+pub async fn with_profiles(
+    listed: &[ListedUser],
+    cx: &RequestContext,
+) -> Result<Vec<Person>, Problem> {
+    let profiles = cx.ask_many_recent(listed.iter().map(|it| (it.user, Profile {}))).await?;
     let people = listed.iter().zip(profiles).filter_map(|(it, profile)| {
         let AccountProfile { user, handle, created_at, display_name, avatar, is_locked, custom } =
             profile.ok()?;

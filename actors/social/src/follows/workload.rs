@@ -8,7 +8,8 @@ use entity::Id;
 use entity::setting::Settings;
 use workload::{Call, Done, Fate, PendingOperations, Rng, Under, View, Workload, Wrong, holds};
 
-use crate::follows::api::{Counts, Follow, FollowerId, Following as Wanted, Unfollow};
+use crate::follows::follower::{Counts, Follow, Following as Wanted, Unfollow};
+use crate::follows::types::FollowerId;
 use crate::posts::api::{AuthorId, Counts as AuthorCounts};
 
 /// The first user of this workload.

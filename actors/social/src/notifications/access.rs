@@ -7,14 +7,15 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use base::accounts::api::{AccountProfile, HandleName, Profile, UserId};
 use base::page::PageLimit;
-use entity::{Operating, Stop, data};
+use entity::builtin::prelude::*;
 
 use crate::blocks::api::hidden;
-use crate::notifications::api::{
-    COMMENT, Delivery, DispatcherId, FindNotifications, FoundLine, FoundNotifications, InboxId,
-    Line, ListTargets, ListedLine, NotificationId, excerpt,
-};
+use crate::notifications::dispatcher::{Delivery, Line, NotificationId};
+use crate::notifications::inbox::{COMMENT, FindNotifications, FoundLine, FoundNotifications};
 use crate::notifications::mail_address::PASSWORD_RESET;
+use crate::notifications::notice::excerpt;
+use crate::notifications::targets::ListTargets;
+use crate::notifications::types::{DispatcherId, InboxId, ListedLine};
 use crate::posts::api::{PostId, PostRef, look_up};
 use crate::reactions::api::{CommentOrder, ListComments};
 
@@ -55,12 +56,12 @@ pub enum Sendable {
 }
 
 /// Brings a delivery up to date just before it is sent. The caller is its user.
-pub fn sendable(delivery: &Delivery, cx: &mut Operating<'_>) -> Result<Sendable, Stop> {
+pub async fn sendable(delivery: &Delivery, cx: &RequestContext) -> Result<Sendable, Problem> {
     if probe::mutant!(DeliveryUnchecked) {
         return Ok(Sendable::Current(Box::new(delivery.clone()), People::new()));
     }
     if delivery.address.of_person().is_none() {
-        let devices = cx.ask(&DispatcherId(delivery.user), &ListTargets {})??.items;
+        let devices = cx.ask(&DispatcherId(delivery.user), &ListTargets {}).await?.items;
         if devices.iter().all(|it| it.target != delivery.target) {
             return Ok(Sendable::Obsolete);
         }
@@ -68,11 +69,11 @@ pub fn sendable(delivery: &Delivery, cx: &mut Operating<'_>) -> Result<Sendable,
     // Lines without an actor have no text of a user, and codes and reset links are in no inbox.
     let is_of_user = |it: &&Line| !it.actors.is_empty() && it.category.as_str() != PASSWORD_RESET;
     let (of_users, others): (Vec<_>, Vec<_>) = delivery.lines.iter().partition(is_of_user);
-    let known = tracked(&of_users, cx)?;
+    let known = tracked(&of_users, cx).await?;
     let mut found: Vec<_> = others.into_iter().cloned().map(unread).collect();
     found.extend(of_users.into_iter().filter(|it| known.is_untracked(it)).cloned().map(untracked));
     found.extend(known.items.into_iter().filter(|it| !it.listed.is_read));
-    let (checked, people) = check(found, cx)?;
+    let (checked, people) = check(found, cx).await?;
 
     let mut lines = BTreeMap::new();
     for CheckedNotification { listed: ListedLine { mut line, .. }, is_visible } in checked {
@@ -92,44 +93,45 @@ pub fn sendable(delivery: &Delivery, cx: &mut Operating<'_>) -> Result<Sendable,
 }
 
 /// The current state of some lines in the caller's inbox.
-fn tracked(lines: &[&Line], cx: &mut Operating<'_>) -> Result<FoundNotifications, Stop> {
+async fn tracked(lines: &[&Line], cx: &RequestContext) -> Result<FoundNotifications, Problem> {
     if lines.is_empty() {
         return Ok(FoundNotifications::default());
     }
     let inbox = InboxId(UserId(cx.account()?));
     let asked: BTreeSet<_> = lines.iter().map(|it| it.notification).collect();
     let find = FindNotifications { notifications: asked.into_iter().collect() };
-    Ok(cx.ask(&inbox, &find)??)
+    cx.ask(&inbox, &find).await
 }
 
 /// Those of some notifications that the caller still has. `None` if the inbox does not answer.
-pub(super) fn current(
+pub(super) async fn current(
     notifications: BTreeSet<NotificationId>,
-    cx: &mut Operating<'_>,
-) -> Result<Option<FoundNotifications>, Stop> {
+    cx: &RequestContext,
+) -> Result<Option<FoundNotifications>, Problem> {
     if notifications.is_empty() {
         return Ok(Some(FoundNotifications::default()));
     }
     let inbox = InboxId(UserId(cx.account()?));
     let find = FindNotifications { notifications: notifications.into_iter().collect() };
-    Ok(cx.ask_reachable([(inbox, find)])?.pop().flatten().map(|Ok(found)| found))
+    Ok(cx.ask_reachable([(inbox, find)]).await?.pop().flatten().map(|Ok(found)| found))
 }
 
 /// Applies the rule to notifications, each in its place.
-pub(super) fn check(
+pub(super) async fn check(
     mut found: Vec<FoundLine>,
-    cx: &mut Operating<'_>,
-) -> Result<(Vec<CheckedNotification>, People), Stop> {
-    find_comments(&mut found, cx)?;
+    cx: &RequestContext,
+) -> Result<(Vec<CheckedNotification>, People), Problem> {
+    find_comments(&mut found, cx).await?;
     let reader = UserId(cx.account()?);
     let users: BTreeSet<UserId> = found.iter().flat_map(|it| it.listed.line.people()).collect();
-    let hidden = hidden(&users, cx)?;
-    let profiles = cx.ask_many_recent(users.difference(&hidden).map(|it| (*it, Profile {})))?;
+    let hidden = hidden(&users, cx).await?;
+    let profiles =
+        cx.ask_many_recent(users.difference(&hidden).map(|it| (*it, Profile {}))).await?;
     let named = |AccountProfile { user, handle, display_name, .. }| {
         (user, NamedUser { user, handle, display_name })
     };
     let people: People = profiles.into_iter().flatten().map(named).collect();
-    let posts = look_up(&found.iter().filter_map(source).collect::<Vec<_>>(), cx)?;
+    let posts = look_up(&found.iter().filter_map(source).collect::<Vec<_>>(), cx).await?;
 
     let text = |found: &FoundLine| {
         let line = &found.listed.line;
@@ -166,11 +168,11 @@ fn source(found: &FoundLine) -> Option<PostRef> {
 
 /// Finds the comments that older notifications quote: of the latest comments on the post, the one that the actor
 /// wrote closest to the time of the notification. A deleted comment is not found.
-fn find_comments(found: &mut [FoundLine], cx: &mut Operating<'_>) -> Result<(), Stop> {
+async fn find_comments(found: &mut [FoundLine], cx: &RequestContext) -> Result<(), Problem> {
     let list =
         ListComments { order: CommentOrder::Newest, cursor: None, limit: PageLimit::default() };
     let posts = found.iter().filter_map(unknown_comment_on);
-    let pages = cx.ask_many_recent(posts.map(|post| (post, list.clone())))?;
+    let pages = cx.ask_many_recent(posts.map(|post| (post, list.clone()))).await?;
     let unknown = found.iter_mut().filter(|it| unknown_comment_on(it).is_some());
     for (FoundLine { listed: ListedLine { line, .. }, comment }, Ok(page)) in unknown.zip(pages) {
         let shown = page.comments.into_iter().filter(|it| !it.is_deleted).map(|it| it.comment);

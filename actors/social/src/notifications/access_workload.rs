@@ -5,20 +5,20 @@ use std::collections::BTreeMap;
 
 use base::accounts::api::{Open, PasswordHash, UserId};
 use base::page::PageLimit;
-use entity::{Caller, Channel, Id};
+use entity::builtin::prelude::*;
 use workload::{
     Call, Done, Fate, Odds, PendingOperations, Rng, Under, View, Workload, Wrong, holds,
 };
 
 use crate::blocks::api::{Block, BlockerId};
-use crate::notifications::access::POST;
-use crate::notifications::api::{
-    COMMENT, Category, Delivery, HearAuthor, InboxId, Language, ListNotifications, ListedLine,
-    MENTION, NotificationId, NotificationList, Sendable, SubscriberId, sendable,
-};
-use crate::notifications::inbox::InboxChange;
+use crate::notifications::access::{MENTION, POST, Sendable, sendable};
+use crate::notifications::dispatcher::{Delivery, NotificationId};
+use crate::notifications::inbox::{COMMENT, InboxChange, ListNotifications};
 use crate::notifications::my_notifications::{
     MyNotifications, NotificationEvent, NotificationsChannel,
+};
+use crate::notifications::types::{
+    Category, HearAuthor, InboxId, Language, ListedLine, NotificationList, SubscriberId,
 };
 use crate::posts::api::{
     AuthorId, Delete, EditPost, Mention, PostId, PostRef, PublishPost, Published, Visibility,
@@ -150,7 +150,7 @@ fn replayed(
     view: &mut View<'_>,
 ) -> Result<Option<String>, String> {
     let changes = [InboxChange::Changed(copy.clone())];
-    Ok(match view.run(reader, |cx| NotificationsChannel::show(&changes, cx))?.pop() {
+    Ok(match view.run(reader, async |cx| NotificationsChannel::show(&changes, &cx).await)?.pop() {
         Some(NotificationEvent::Changed(item)) => Some(item.excerpt),
         Some(NotificationEvent::Archived(_) | NotificationEvent::Counts(_)) | None => None,
     })
@@ -159,7 +159,7 @@ fn replayed(
 /// The text that a worker sends for an old job.
 fn sent(copy: &ListedLine, reader: &Caller, view: &mut View<'_>) -> Result<Option<String>, String> {
     let delivery = Delivery::example(copy.line.clone(), Language::default());
-    match view.run(reader, |cx| sendable(&delivery, cx))? {
+    match view.run(reader, async |cx| sendable(&delivery, &cx).await)? {
         Sendable::Current(mut delivery, _) => Ok(delivery.lines.pop().map(|it| it.excerpt)),
         Sendable::Obsolete => Ok(None),
     }

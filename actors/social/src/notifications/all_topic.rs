@@ -2,28 +2,15 @@
 //!
 //! A subscriber stores only that its user has left it.
 
-use entity::{Context, Handle, Never, Table, data};
+use entity::builtin::prelude::*;
 
-use crate::notifications::api::{Join, Leave, TopicName};
 use crate::notifications::subscriber::{JoinedTopics, Subscriber};
+use crate::notifications::topic::{Join, Leave};
+use crate::notifications::types::TopicName;
 
-/// Adds an account to the topic `all`, unless it has left it. A repeat changes nothing.
-#[data(release = 5)]
-pub struct JoinAllTopic {}
-
-/// A subscriber tells itself that its user has left the topic `all`. Until the cluster is finalized that is not stored,
-/// because not every leader would erase it.
-#[data(release = 5)]
-pub struct NoteLeftAllTopic {}
-
-/// Has a row if the user has left the topic `all`.
-pub enum LeftAllTopic {}
-
-impl Table for LeftAllTopic {
-    const NAME: &'static str = "left_all_topic";
-    const TAG: u8 = 3;
-    type Key = ();
-    type Row = ();
+tables! {
+    /// Has a row if the user has left the topic `all`.
+    3: pub LeftAllTopic "left_all_topic": () => ();
 }
 
 impl TopicName {
@@ -38,22 +25,26 @@ pub(super) fn is_in_all_topic(cx: &Context<'_, Subscriber>) -> bool {
     cx.get::<LeftAllTopic>(&()).is_none()
 }
 
-impl Handle<JoinAllTopic> for Subscriber {
-    fn handle(&mut self, _: JoinAllTopic, cx: &mut Context<'_, Self>) -> Result<(), Never> {
+#[handlers(all_topic)]
+impl Subscriber {
+    /// Adds an account to the topic `all`, unless it has left it. A repeat changes nothing.
+    #[command(6)]
+    #[data(release = 5)]
+    fn join_all_topic(&mut self, cx: &mut Context) {
         if is_in_all_topic(cx) {
             cx.send(&TopicName::all().topic(), &Join { user: cx.key().0 });
         }
-        Ok(())
     }
-}
 
-impl Handle<NoteLeftAllTopic> for Subscriber {
-    fn handle(&mut self, _: NoteLeftAllTopic, cx: &mut Context<'_, Self>) -> Result<(), Never> {
+    /// A subscriber tells itself that its user has left the topic `all`. Until the cluster is finalized that is not stored,
+    /// because not every leader would erase it.
+    #[command(7, frees_space)]
+    #[data(release = 5)]
+    fn note_left_all_topic(&mut self, cx: &mut Context) {
         cx.put::<LeftAllTopic>(&(), &());
         // A `JoinAllTopic` may have come first.
         if cx.get::<JoinedTopics>(&TopicName::all()).is_none() {
             cx.send(&TopicName::all().topic(), &Leave { user: cx.key().0 });
         }
-        Ok(())
     }
 }

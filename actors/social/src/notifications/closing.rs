@@ -2,14 +2,12 @@
 
 use base::accounts::api::UserId;
 use base::closing::go_on;
-use entity::{Context, Handle, Never, data};
+use entity::builtin::prelude::*;
 
 use crate::notifications::all_topic::LeftAllTopic;
-use crate::notifications::api::{
-    AUTHORS_MAX, CATEGORIES_MAX, DropAll, IgnoreAuthor, Leave, SubscriberId, TOPICS_MAX, TopicName,
-};
 use crate::notifications::dispatcher::{
-    DeliveryLane, Dispatcher, FollowedUsers, NotifiedCategories, Preferences, StrangerBudgets,
+    DeliveryLane, Dispatcher, DropAll, FollowedUsers, NotifiedCategories, Preferences,
+    StrangerBudgets,
 };
 use crate::notifications::inbox::{
     Changes, HiddenActors, Inbox, Items, KeyOrder, Keys, UNLISTED_MAX, Unlisted,
@@ -17,7 +15,10 @@ use crate::notifications::inbox::{
 use crate::notifications::mail_address::remove_mail_address;
 use crate::notifications::subscriber::{Authors, JoinedTopics, Subscriber};
 use crate::notifications::targets::{remove_target, targets};
-use crate::notifications::topic::{Announcements, Members, Topic};
+use crate::notifications::topic::{Announcements, Leave, Members, Topic};
+use crate::notifications::types::{
+    AUTHORS_MAX, CATEGORIES_MAX, IgnoreAuthor, SubscriberId, TOPICS_MAX, TopicName,
+};
 
 /// Most rows of each table removed by one command.
 const PAGE: usize = 500;
@@ -54,8 +55,10 @@ pub struct EndTopic {
     pub is_last: bool,
 }
 
-impl Handle<EmptyInbox> for Inbox {
-    fn handle(&mut self, empty: EmptyInbox, cx: &mut Context<'_, Self>) -> Result<(), Never> {
+#[handlers(closing)]
+impl Inbox {
+    #[command(11, frees_space)]
+    fn empty_inbox(&mut self, empty: EmptyInbox, cx: &mut Context) {
         let items = cx.scan_all::<Items>(PAGE);
         let keys = cx.scan_all::<KeyOrder>(PAGE);
         let hidden = cx.scan_all::<HiddenActors>(PAGE);
@@ -80,12 +83,13 @@ impl Handle<EmptyInbox> for Inbox {
             *self = Self::default();
         }
         go_on(had_some, empty.is_last, |is_last| EmptyInbox { is_last }, cx);
-        Ok(())
     }
 }
 
-impl Handle<CeaseToSend> for Dispatcher {
-    fn handle(&mut self, cease: CeaseToSend, cx: &mut Context<'_, Self>) -> Result<(), Never> {
+#[handlers(closing)]
+impl Dispatcher {
+    #[command(13, frees_space)]
+    fn cease_to_send(&mut self, cease: CeaseToSend, cx: &mut Context) -> Result<(), Never> {
         for (target, _) in targets(cx) {
             remove_target(target, cx);
         }
@@ -110,8 +114,10 @@ impl Handle<CeaseToSend> for Dispatcher {
     }
 }
 
-impl Handle<LeaveAll> for Subscriber {
-    fn handle(&mut self, leave: LeaveAll, cx: &mut Context<'_, Self>) -> Result<(), Never> {
+#[handlers(closing)]
+impl Subscriber {
+    #[command(5, frees_space)]
+    fn leave_all(&mut self, leave: LeaveAll, cx: &mut Context) -> Result<(), Never> {
         for (user, ()) in cx.scan_all::<Authors>(AUTHORS_MAX) {
             self.handle(IgnoreAuthor { user }, cx)?;
         }
@@ -129,8 +135,10 @@ impl Handle<LeaveAll> for Subscriber {
     }
 }
 
-impl Handle<EndTopic> for Topic {
-    fn handle(&mut self, end: EndTopic, cx: &mut Context<'_, Self>) -> Result<(), Never> {
+#[handlers(closing)]
+impl Topic {
+    #[command(5, frees_space)]
+    fn end_topic(&mut self, end: EndTopic, cx: &mut Context) -> Result<(), Never> {
         let members = if end.is_last { cx.scan_all::<Members>(PAGE) } else { Vec::new() };
         for (user, ()) in &members {
             self.handle(Leave { user: *user }, cx)?;

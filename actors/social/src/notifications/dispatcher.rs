@@ -6,21 +6,21 @@ use std::time::Duration;
 
 use base::accounts::api::UserId;
 use base::jobs::api::{CancelJob, JobId, NewJob, Priority};
-use entity::registry::Rows;
-use entity::{Answer, Context, Entity, Handle, Id, Key, Never, Setting, Table, Time, data};
+use entity::builtin::prelude::*;
 
 use crate::follows::api::{CopyFollows, FollowerId};
-use crate::notifications::api::{
-    Address, Amend, CATEGORIES, CATEGORIES_MAX, Category, CategoryPreference, Channel,
-    DELIVERIES_MAX, DeliveryList, DeliveryState, DeliveryView, Dispatch, Dispatchers, DropAll,
-    FindTemplates, Hide, ITEMS_MAX, InboxId, Language, ListDeliveries, Look, MailChoice,
-    NoteDelivery, NoteOpened, PreferencesError, ReadPreferences, SetPreferences, Subject, TargetId,
-    Urgency, digest,
-};
-use crate::notifications::inbox::{Inbox, Item, Items, Places};
+use crate::notifications::inbox::{Hide, Inbox, Item, Items, Places};
 use crate::notifications::mail_address::MailAddresses;
-use crate::notifications::targets::{SentCodes, Target, Targets, remove_target, targets};
-use crate::notifications::template::SUMMARY;
+use crate::notifications::notice::{Subject, Urgency};
+use crate::notifications::targets::{
+    Address, Channel, SentCodes, Target, TargetId, Targets, remove_target, targets,
+};
+use crate::notifications::template::{FindTemplates, SUMMARY};
+use crate::notifications::types::{
+    Amend, CATEGORIES, CATEGORIES_MAX, Category, CategoryPreference, DELIVERIES_MAX, DeliveryList,
+    DeliveryState, DeliveryView, DispatcherId, ITEMS_MAX, InboxId, Language, MailChoice,
+    PreferencesError, SetPreferences, digest,
+};
 
 pub(super) type Cx<'a> = Context<'a, Dispatcher>;
 
@@ -40,54 +40,41 @@ pub struct Dispatcher {
     looks: Vec<Time>,
 }
 
-impl Entity for Dispatcher {
-    type Kind = Dispatchers;
-    type Tables = (
-        Rows<Preferences>,
-        Rows<NotifiedCategories>,
-        Rows<Targets>,
-        Rows<Held>,
-        Rows<Awaited>,
-        Rows<Deliveries>,
-        Rows<MailAddresses>,
-        Rows<FollowedUsers>,
-        Rows<StrangerBudgets>,
-    );
+tables! {
+    /// The preferences, once the user has set them.
+    1: pub Preferences "preferences": () => SetPreferences;
+    /// The categories that the user was told something of: they are among the preferences.
+    2: pub NotifiedCategories "told_categories": Category => ();
+    /// Notifications that wait for their lane.
+    4: pub Held "held": (u8, NotificationId) => Line;
+    /// The latest deliveries.
+    6: pub Deliveries "deliveries": DeliveryId => SentDelivery;
+    /// Notifications that go to the next lane unless they are opened.
+    5: pub Awaited "awaited": NotificationId => Unopened;
+    /// Whom the user follows or has answered. The user's own id is in it once the follows from before this table were asked for.
+    7: pub FollowedUsers "followed_users": UserId => ();
+    /// What strangers have had sent, by the number of the lane.
+    8: pub StrangerBudgets "stranger_budgets": u8 => StrangerBudget;
+    /// The places of notifications that only strangers have caused, with the stranger if it is one alone.
+    9: pub StrangerItems "stranger_items": Id => StrangerItem;
 }
 
-/// The preferences, once the user has set them.
-pub enum Preferences {}
-
-impl Table for Preferences {
-    const NAME: &'static str = "preferences";
-    const TAG: u8 = 1;
-    type Key = ();
-    type Row = SetPreferences;
-}
-
-/// The categories that the user was told something of: they are among the preferences.
-pub enum NotifiedCategories {}
-
-impl Table for NotifiedCategories {
-    const NAME: &'static str = "told_categories";
-    const TAG: u8 = 2;
-    type Key = Category;
-    type Row = ();
-}
-
-/// Notifications that wait for their lane.
-pub enum Held {}
-
-impl Table for Held {
-    const NAME: &'static str = "held";
-    const TAG: u8 = 4;
-    type Key = (u8, NotificationId);
-    type Row = Line;
-}
-
-impl Handle<Dispatch> for Dispatcher {
-    fn handle(&mut self, dispatch: Dispatch, cx: &mut Cx<'_>) -> Result<(), Never> {
-        let Dispatch { line, urgency } = dispatch;
+#[actor(
+    "notifications.dispatcher", key = DispatcherId, tables(Preferences, NotifiedCategories, Targets,
+    Held, Awaited, Deliveries, MailAddresses, FollowedUsers, StrangerBudgets), handlers(closing,
+    mail_address, targets)
+)]
+impl Dispatcher {
+    /// Sends a notification on the channels that the user wants, now or later.
+    #[command(1)]
+    fn dispatch(
+        &mut self,
+        cx: &mut Context,
+        /// What it says.
+        line: Line,
+        /// Whether it may wait.
+        urgency: Urgency,
+    ) {
         note_category(&line.category, cx);
         classify(&line, cx);
         let preferences = preferences(cx);
@@ -103,12 +90,10 @@ impl Handle<Dispatch> for Dispatcher {
             }
         }
         self.schedule_wake_up(cx);
-        Ok(())
     }
-}
 
-impl Handle<Amend> for Dispatcher {
-    fn handle(&mut self, amend: Amend, cx: &mut Cx<'_>) -> Result<(), Never> {
+    #[command(2, frees_space)]
+    fn handle_amend(&mut self, amend: Amend, cx: &mut Context) {
         for lane in DeliveryLane::ALL {
             self.amend(lane, amend.notification, amend.line.as_ref(), cx);
         }
@@ -117,25 +102,22 @@ impl Handle<Amend> for Dispatcher {
             (Some(_), None) => self.forget(amend.notification, cx),
             (None, _) => {}
         }
-        Ok(())
     }
-}
 
-impl Handle<DropAll> for Dispatcher {
-    fn handle(&mut self, _: DropAll, cx: &mut Cx<'_>) -> Result<(), Never> {
+    /// Drops all notifications that wait to be sent: the user knows them.
+    #[command(3, frees_space)]
+    fn drop_all(&mut self, cx: &mut Context) {
         for lane in DeliveryLane::ALL {
             self.take_held(lane, cx);
         }
         self.forget_all(cx);
-        Ok(())
     }
-}
 
-impl Handle<SetPreferences> for Dispatcher {
-    fn handle(
+    #[command(5)]
+    fn set_preferences(
         &mut self,
         set: SetPreferences,
-        cx: &mut Cx<'_>,
+        cx: &mut Context,
     ) -> Result<SetPreferences, PreferencesError> {
         set.check()?;
 
@@ -152,23 +134,103 @@ impl Handle<SetPreferences> for Dispatcher {
         cx.send(&InboxId(cx.key().0), &Hide { categories });
         Ok(complete(set, cx))
     }
-}
 
-impl Handle<Look> for Dispatcher {
-    fn handle(&mut self, _: Look, cx: &mut Cx<'_>) -> Result<(), Never> {
+    /// Timer tick of a dispatcher: sends the held notifications, digests and fallbacks that are due.
+    #[command(12, frees_space)]
+    fn look(&mut self, cx: &mut Context) {
         let now = cx.now();
         self.looks.retain(|it| *it > now);
         let preferences = preferences(cx);
         self.pass_on_unopened(&preferences, cx);
         self.send_due(&preferences, cx);
         self.schedule_wake_up(cx);
-        Ok(())
     }
-}
 
-impl Answer<ReadPreferences> for Dispatcher {
-    fn answer(&self, _: ReadPreferences, cx: &Cx<'_>) -> Result<SetPreferences, Never> {
-        Ok(complete(preferences(cx), cx))
+    /// Asks for the preferences.
+    #[query(1)]
+    fn read_preferences(&self, cx: &Context) -> SetPreferences {
+        complete(preferences(cx), cx)
+    }
+
+    /// Reports what became of a delivery. Only the first report of each counts.
+    #[command(11, frees_space)]
+    fn note_delivery(
+        &mut self,
+        cx: &mut Context,
+        delivery: DeliveryId,
+        /// What became of it.
+        outcome: Outcome,
+    ) {
+        let Some(sent) = cx.get::<Deliveries>(&delivery) else { return };
+        if !matches!(sent.state, DeliveryState::Queued | DeliveryState::Opened) {
+            return;
+        }
+
+        let failure = match outcome {
+            Outcome::Sent => None,
+            Outcome::TargetGone => {
+                remove_target(sent.target, cx);
+                Some("the device or address is gone".to_owned())
+            }
+            Outcome::Failed { reason } => Some(reason.chars().take(REASON_CHARS_MAX).collect()),
+        };
+        let is_opened = sent.state == DeliveryState::Opened;
+        let state = match &failure {
+            _ if is_opened => DeliveryState::Opened,
+            Some(reason) => DeliveryState::Failed(reason.clone()),
+            None => DeliveryState::Sent,
+        };
+        cx.put::<Deliveries>(&delivery, &SentDelivery { state, ..sent.clone() });
+
+        if failure.is_some() {
+            self.note_failed(&sent, cx);
+        }
+    }
+
+    /// Tells that the user has opened a notification, which need not be sent any more.
+    #[command(4, frees_space)]
+    fn note_opened(
+        &mut self,
+        cx: &mut Context,
+        /// Which one.
+        notification: NotificationId,
+    ) {
+        for (id, sent) in cx.scan_all::<Deliveries>(DELIVERIES_MAX) {
+            let has_failed = matches!(sent.state, DeliveryState::Failed(_));
+            if sent.notifications.contains(&notification) && !has_failed {
+                cx.put::<Deliveries>(&id, &SentDelivery { state: DeliveryState::Opened, ..sent });
+            }
+        }
+        for lane in DeliveryLane::ALL {
+            self.amend(lane, notification, None, cx);
+        }
+        self.forget(notification, cx);
+    }
+
+    /// Asks what became of the latest deliveries.
+    #[query(3)]
+    fn list_deliveries(&self, cx: &Context) -> DeliveryList {
+        let rows = cx.scan_all::<Deliveries>(DELIVERIES_MAX).into_iter().rev();
+        DeliveryList { items: rows.map(|(id, sent)| sent.view(id)).collect() }
+    }
+
+    /// Tells a dispatcher that its user follows some users or has answered them in chat, or has ceased to follow them.
+    #[command(25)]
+    fn note_follows(
+        &mut self,
+        cx: &mut Context,
+        /// Whom, at most 1,000.
+        users: Vec<UserId>,
+        /// Whether they are followed from now on.
+        is_followed: bool,
+    ) {
+        for user in &users {
+            if is_followed {
+                cx.put::<FollowedUsers>(user, &());
+            } else {
+                cx.remove::<FollowedUsers>(user);
+            }
+        }
     }
 }
 
@@ -600,16 +662,6 @@ pub enum Outcome {
     },
 }
 
-/// The latest deliveries.
-pub enum Deliveries {}
-
-impl Table for Deliveries {
-    const NAME: &'static str = "deliveries";
-    const TAG: u8 = 6;
-    type Key = DeliveryId;
-    type Row = SentDelivery;
-}
-
 /// A delivery that was enqueued.
 #[data]
 pub struct SentDelivery {
@@ -620,16 +672,6 @@ pub struct SentDelivery {
     notifications: Vec<NotificationId>,
     state: DeliveryState,
     queued_at: Time,
-}
-
-/// Notifications that go to the next lane unless they are opened.
-pub enum Awaited {}
-
-impl Table for Awaited {
-    const NAME: &'static str = "awaited";
-    const TAG: u8 = 5;
-    type Key = NotificationId;
-    type Row = Unopened;
 }
 
 /// A notification that was sent and not opened.
@@ -670,59 +712,6 @@ impl Unopened {
 
     pub(super) fn keep(&self, cx: &mut Cx<'_>) {
         cx.put::<Awaited>(&self.line.notification, self);
-    }
-}
-
-impl Handle<NoteDelivery> for Dispatcher {
-    fn handle(&mut self, note: NoteDelivery, cx: &mut Cx<'_>) -> Result<(), Never> {
-        let Some(sent) = cx.get::<Deliveries>(&note.delivery) else { return Ok(()) };
-        if !matches!(sent.state, DeliveryState::Queued | DeliveryState::Opened) {
-            return Ok(());
-        }
-
-        let failure = match note.outcome {
-            Outcome::Sent => None,
-            Outcome::TargetGone => {
-                remove_target(sent.target, cx);
-                Some("the device or address is gone".to_owned())
-            }
-            Outcome::Failed { reason } => Some(reason.chars().take(REASON_CHARS_MAX).collect()),
-        };
-        let is_opened = sent.state == DeliveryState::Opened;
-        let state = match &failure {
-            _ if is_opened => DeliveryState::Opened,
-            Some(reason) => DeliveryState::Failed(reason.clone()),
-            None => DeliveryState::Sent,
-        };
-        cx.put::<Deliveries>(&note.delivery, &SentDelivery { state, ..sent.clone() });
-
-        if failure.is_some() {
-            self.note_failed(&sent, cx);
-        }
-        Ok(())
-    }
-}
-
-impl Handle<NoteOpened> for Dispatcher {
-    fn handle(&mut self, opened: NoteOpened, cx: &mut Cx<'_>) -> Result<(), Never> {
-        for (id, sent) in cx.scan_all::<Deliveries>(DELIVERIES_MAX) {
-            let has_failed = matches!(sent.state, DeliveryState::Failed(_));
-            if sent.notifications.contains(&opened.notification) && !has_failed {
-                cx.put::<Deliveries>(&id, &SentDelivery { state: DeliveryState::Opened, ..sent });
-            }
-        }
-        for lane in DeliveryLane::ALL {
-            self.amend(lane, opened.notification, None, cx);
-        }
-        self.forget(opened.notification, cx);
-        Ok(())
-    }
-}
-
-impl Answer<ListDeliveries> for Dispatcher {
-    fn answer(&self, _: ListDeliveries, cx: &Cx<'_>) -> Result<DeliveryList, Never> {
-        let rows = cx.scan_all::<Deliveries>(DELIVERIES_MAX).into_iter().rev();
-        Ok(DeliveryList { items: rows.map(|(id, sent)| sent.view(id)).collect() })
     }
 }
 
@@ -872,42 +861,6 @@ hourly_limits! {
     StrangerTexts "notifications.stranger_texts_per_hour" = 3;
 }
 
-/// Tells a dispatcher that its user follows some users or has answered them in chat, or has ceased to follow them.
-#[data]
-pub struct NoteFollows {
-    /// Whom, at most 1,000.
-    pub users: Vec<UserId>,
-    /// Whether they are followed from now on.
-    pub is_followed: bool,
-}
-
-/// Tells an inbox that a notification is by a followed user, and does not count among those of strangers.
-#[data]
-pub struct KeepNotification {
-    /// Which one.
-    pub notification: NotificationId,
-}
-
-/// Whom the user follows or has answered. The user's own id is in it once the follows from before this table were asked for.
-pub enum FollowedUsers {}
-
-impl Table for FollowedUsers {
-    const NAME: &'static str = "followed_users";
-    const TAG: u8 = 7;
-    type Key = UserId;
-    type Row = ();
-}
-
-/// What strangers have had sent, by the number of the lane.
-pub enum StrangerBudgets {}
-
-impl Table for StrangerBudgets {
-    const NAME: &'static str = "stranger_budgets";
-    const TAG: u8 = 8;
-    type Key = u8;
-    type Row = StrangerBudget;
-}
-
 /// The messages that a lane has sent for strangers within an hour.
 #[data]
 #[derive(Default)]
@@ -918,16 +871,6 @@ pub struct StrangerBudget {
     senders: Vec<UserId>,
 }
 
-/// The places of notifications that only strangers have caused, with the stranger if it is one alone.
-pub enum StrangerItems {}
-
-impl Table for StrangerItems {
-    const NAME: &'static str = "stranger_items";
-    const TAG: u8 = 9;
-    type Key = Id;
-    type Row = StrangerItem;
-}
-
 /// A notification of strangers.
 #[data]
 #[derive(Copy)]
@@ -936,25 +879,14 @@ pub struct StrangerItem {
     actor: Option<UserId>,
 }
 
-impl Handle<NoteFollows> for Dispatcher {
-    fn handle(&mut self, note: NoteFollows, cx: &mut Cx<'_>) -> Result<(), Never> {
-        for user in &note.users {
-            if note.is_followed {
-                cx.put::<FollowedUsers>(user, &());
-            } else {
-                cx.remove::<FollowedUsers>(user);
-            }
-        }
-        Ok(())
-    }
-}
-
-impl Handle<KeepNotification> for Inbox {
-    fn handle(&mut self, keep: KeepNotification, cx: &mut Context<'_, Self>) -> Result<(), Never> {
-        if let Some(place) = cx.get::<Places>(&keep.notification) {
+#[handlers(dispatcher)]
+impl Inbox {
+    /// Tells an inbox that a notification is by a followed user, and does not count among those of strangers.
+    #[command(14, frees_space)]
+    fn keep_notification(&mut self, cx: &mut Context, notification: NotificationId) {
+        if let Some(place) = cx.get::<Places>(&notification) {
             unmark(place, cx);
         }
-        Ok(())
     }
 }
 
@@ -1076,9 +1008,7 @@ impl NotificationId {
 /// [`NoteDelivery`].
 #[data]
 pub struct Delivery {
-    /// Which one.
     pub delivery: DeliveryId,
-    /// For whom.
     pub user: UserId,
     /// To which device or address.
     pub target: TargetId,
@@ -1103,7 +1033,6 @@ pub struct Delivery {
 /// A notification as a list or a message shows it.
 #[data]
 pub struct Line {
-    /// Which one.
     pub notification: NotificationId,
     /// What it is about.
     pub category: Category,

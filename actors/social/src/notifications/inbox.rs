@@ -3,21 +3,19 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use base::accounts::api::{Profile, UserId};
-use base::page::page;
+use base::page::{PageLimit, page};
+use entity::builtin::prelude::*;
 use entity::operation::ASKED_MAX;
-use entity::registry::{self, Rows};
-use entity::{
-    Answer, Context, Entity, Handle, Id, Never, Operating, Stop, Stream, Table, Time, data,
-};
 
-use crate::notifications::api::{
-    ACTORS_MAX, Amend, ArchiveNotification, CHANGES_MAX, Category, Dispatch, DispatcherId, DropAll,
-    Hide, ITEMS_MAX, InboxCounts, InboxId, Inboxes, KEYS_MAX, Line, ListNotifications, ListedLine,
-    MarkAllRead, MarkOpened, MarkRead, MarkSeen, NoteOpened, Notice, NoticeError,
-    NotificationError, NotificationId, NotificationList, Notify, Subject, Withdraw, digest,
+use crate::notifications::dispatcher::{
+    Dispatch, DropAll, Line, NAMED_MAX, NoteOpened, NotificationId, StrangerItems, displaced, mark,
+    unmark,
 };
-use crate::notifications::dispatcher::{NAMED_MAX, StrangerItems, displaced, mark, unmark};
-use crate::notifications::notice::excerpt;
+use crate::notifications::notice::{Notice, Subject, excerpt};
+use crate::notifications::types::{
+    ACTORS_MAX, Amend, CHANGES_MAX, Category, DispatcherId, ITEMS_MAX, InboxCounts, InboxId,
+    KEYS_MAX, ListedLine, NoticeError, NotificationError, NotificationList, Withdraw, digest,
+};
 use crate::posts::api::PostId;
 
 type Cx<'a> = Context<'a, Inbox>;
@@ -42,49 +40,21 @@ pub struct Inbox {
     pub(super) hidden: Vec<Category>,
 }
 
-impl Entity for Inbox {
-    type Kind = Inboxes;
-    type Tables = (
-        Rows<Items>,
-        Rows<Places>,
-        Rows<Keys>,
-        Rows<KeyOrder>,
-        registry::Items<Changes>,
-        Rows<HiddenActors>,
-        Rows<QuotedComments>,
-        Rows<Unlisted>,
-        Rows<StrangerItems>,
-    );
-}
-
-/// Notifications by place: the latest has the largest.
-pub enum Items {}
-
-impl Table for Items {
-    const NAME: &'static str = "items";
-    const TAG: u8 = 1;
-    type Key = Id;
-    type Row = Item;
-}
-
-/// The position of each notification in [`Items`].
-pub enum Places {}
-
-impl Table for Places {
-    const NAME: &'static str = "places";
-    const TAG: u8 = 2;
-    type Key = NotificationId;
-    type Row = Id;
-}
-
-/// Digests of the keys of the notices received, for deduplication.
-pub enum Keys {}
-
-impl Table for Keys {
-    const NAME: &'static str = "keys";
-    const TAG: u8 = 3;
-    type Key = Id;
-    type Row = ToldKey;
+tables! {
+    /// Notifications by place: the latest has the largest.
+    1: pub Items "items": Id => Item;
+    /// The position of each notification in [`Items`].
+    2: pub Places "places": NotificationId => Id;
+    /// Digests of the keys of the notices received, for deduplication.
+    3: pub Keys "keys": Id => ToldKey;
+    /// Keys in the order in which they came.
+    4: pub KeyOrder "key_order": u64 => Id;
+    /// The comments that notifications quote, by the key of the notice that is shown.
+    7: pub QuotedComments "quoted_comments": Id => PostId;
+    /// Notifications of categories that the user wants sent but not listed, numbered in order of arrival.
+    8: pub Unlisted "unlisted": u64 => UnlistedItem;
+    /// Users whose notices are not taken.
+    6: pub HiddenActors "hidden_actors": UserId => ();
 }
 
 /// A notice that the user was told.
@@ -96,24 +66,9 @@ pub struct ToldKey {
     pub(super) is_withdrawn: bool,
 }
 
-/// Keys in the order in which they came.
-pub enum KeyOrder {}
-
-impl Table for KeyOrder {
-    const NAME: &'static str = "key_order";
-    const TAG: u8 = 4;
-    type Key = u64;
-    type Row = Id;
-}
-
-/// Stream of recent changes.
-pub enum Changes {}
-
-impl Stream for Changes {
-    const NAME: &'static str = "changes";
-    const TAG: u8 = 5;
-    const ITEMS_MAX: u64 = CHANGES_MAX;
-    type Item = InboxChange;
+streams! {
+    /// Stream of recent changes.
+    5: pub Changes "changes": [InboxChange; CHANGES_MAX];
 }
 
 /// A change of an inbox.
@@ -127,9 +82,15 @@ pub enum InboxChange {
     Counts(InboxCounts),
 }
 
-impl Handle<Notify> for Inbox {
-    fn handle(&mut self, notify: Notify, cx: &mut Cx<'_>) -> Result<(), NoticeError> {
-        let mut notice = notify.notice;
+#[actor(
+    "notifications.inbox", key = InboxId, tables(Items, Places, Keys, KeyOrder, HiddenActors,
+    QuotedComments, Unlisted, StrangerItems), streams(Changes), handlers(closing, dispatcher)
+)]
+impl Inbox {
+    /// Tells the user of something. What has a key that was told before is not told again.
+    #[command(1)]
+    fn notify(&mut self, cx: &mut Context, notice: Notice) -> Result<(), NoticeError> {
+        let mut notice = notice;
         notice.check()?;
         let key = key_of(&notice.category, &notice.key);
         let told = cx.get::<Keys>(&key);
@@ -156,10 +117,9 @@ impl Handle<Notify> for Inbox {
         }
         Ok(())
     }
-}
 
-impl Handle<Withdraw> for Inbox {
-    fn handle(&mut self, withdraw: Withdraw, cx: &mut Cx<'_>) -> Result<(), Never> {
+    #[command(2, frees_space)]
+    fn withdraw(&mut self, withdraw: Withdraw, cx: &mut Context) {
         let key = key_of(&withdraw.category, &withdraw.key);
         amend_unlisted(cx, |it| (it.item.shown != key).then(|| it.item.clone()));
         let group = NotificationId::of(&withdraw.category, &withdraw.group);
@@ -171,7 +131,7 @@ impl Handle<Withdraw> for Inbox {
             }
             // A notification may outlive its key.
             (None, Some((_, item))) if item.quotes(key) => item.from,
-            _ => return Ok(()),
+            _ => return,
         };
 
         let alone = NotificationId::of(&withdraw.category, &withdraw.key);
@@ -184,13 +144,17 @@ impl Handle<Withdraw> for Inbox {
             self.leave(place, &item, left, cx)
         });
         cx.send(&DispatcherId(cx.key().0), &Amend { notification: amended, line });
-        Ok(())
     }
-}
 
-impl Handle<MarkSeen> for Inbox {
-    fn handle(&mut self, see: MarkSeen, cx: &mut Cx<'_>) -> Result<(), NotificationError> {
-        let place = cx.get::<Places>(&see.until).ok_or(NotificationError::Unknown)?;
+    /// Marks notifications as seen: one, and all before it.
+    #[command(3, frees_space)]
+    fn mark_seen(
+        &mut self,
+        cx: &mut Context,
+        /// The latest one that was seen.
+        until: NotificationId,
+    ) -> Result<(), NotificationError> {
+        let place = cx.get::<Places>(&until).ok_or(NotificationError::Unknown)?;
         if place <= self.seen_until {
             return Ok(());
         }
@@ -202,68 +166,227 @@ impl Handle<MarkSeen> for Inbox {
         self.report_counts(cx);
         Ok(())
     }
-}
 
-impl Handle<MarkRead> for Inbox {
-    fn handle(&mut self, mark: MarkRead, cx: &mut Cx<'_>) -> Result<(), NotificationError> {
-        let (place, item) = find(mark.notification, cx).ok_or(NotificationError::Unknown)?;
+    /// Marks a notification as read. It is not sent any more.
+    #[command(4, frees_space)]
+    fn mark_read(
+        &mut self,
+        cx: &mut Context,
+        /// Which one.
+        notification: NotificationId,
+    ) -> Result<(), NotificationError> {
+        let (place, item) = find(notification, cx).ok_or(NotificationError::Unknown)?;
         self.read(place, item, cx);
-        let (notification, line) = (mark.notification, None);
+        let line = None;
         cx.send(&DispatcherId(cx.key().0), &Amend { notification, line });
         Ok(())
     }
-}
 
-impl Handle<MarkAllRead> for Inbox {
-    fn handle(&mut self, _: MarkAllRead, cx: &mut Cx<'_>) -> Result<(), Never> {
+    /// Marks all notifications as read. None of them is sent any more.
+    #[command(5, frees_space)]
+    fn mark_all_read(&mut self, cx: &mut Context) {
         self.read_until = cx.id();
         self.counts = InboxCounts::default();
         self.report_counts(cx);
         cx.send(&DispatcherId(cx.key().0), &DropAll {});
-        Ok(())
     }
-}
 
-impl Handle<ArchiveNotification> for Inbox {
-    fn handle(
+    /// Removes a notification from the inbox. Something new in its group brings it back.
+    #[command(6, frees_space)]
+    fn archive_notification(
         &mut self,
-        archive: ArchiveNotification,
-        cx: &mut Cx<'_>,
+        cx: &mut Context,
+        /// Which one.
+        notification: NotificationId,
     ) -> Result<(), NotificationError> {
-        let notification = archive.notification;
         let (place, item) = find(notification, cx).ok_or(NotificationError::Unknown)?;
         self.remove(place, &item, cx);
         self.report_gone(notification, cx);
         cx.send(&DispatcherId(cx.key().0), &Amend { notification, line: None });
         Ok(())
     }
-}
 
-impl Handle<MarkOpened> for Inbox {
-    fn handle(&mut self, mark: MarkOpened, cx: &mut Cx<'_>) -> Result<(), Never> {
-        let notification = mark.notification;
+    /// Tells that the user has opened a notification on a device, or from a mail: it is read.
+    #[command(7, frees_space)]
+    fn mark_opened(
+        &mut self,
+        cx: &mut Context,
+        /// Which one. It need not be in the inbox.
+        notification: NotificationId,
+    ) {
         if let Some((place, item)) = find(notification, cx) {
             self.read(place, item, cx);
         }
         cx.send(&DispatcherId(cx.key().0), &NoteOpened { notification });
-        Ok(())
     }
-}
 
-impl Handle<Hide> for Inbox {
-    fn handle(&mut self, hide: Hide, _: &mut Cx<'_>) -> Result<(), Never> {
-        self.hidden = hide.categories;
-        Ok(())
+    /// Tells which categories the user does not want in the inbox.
+    #[command(8, frees_space)]
+    fn hide(
+        &mut self,
+        _: &mut Context,
+        /// All of them, at most 64.
+        categories: Vec<Category>,
+    ) {
+        self.hidden = categories;
     }
-}
 
-impl Answer<ListNotifications> for Inbox {
-    fn answer(&self, asked: ListNotifications, cx: &Cx<'_>) -> Result<NotificationList, Never> {
-        let items_max = asked.limit.items();
-        let rows = cx.scan_back::<Items>(&asked.cursor.unwrap_or(Id::MAX), items_max + 1);
+    /// Asks for notifications, the latest first.
+    #[query(1)]
+    fn list_notifications(
+        &self,
+        cx: &Context,
+        /// The `next` of the page before; the first page when not given.
+        cursor: Option<Id>,
+        /// Most notifications wanted.
+        #[serde(default)]
+        limit: PageLimit,
+    ) -> NotificationList {
+        let items_max = limit.items();
+        let rows = cx.scan_back::<Items>(&cursor.unwrap_or(Id::MAX), items_max + 1);
         let (rows, next) = page(rows, items_max);
         let items = rows.iter().map(|(place, item)| self.listed(*place, item)).collect();
-        Ok(NotificationList { items, next, counts: self.counts })
+        NotificationList { items, next, counts: self.counts }
+    }
+
+    #[command(12, frees_space)]
+    fn reword(&mut self, reword: Reword, cx: &mut Context) {
+        let (key, text) = (key_of(&reword.category, &reword.key), excerpt(&reword.excerpt));
+        amend_unlisted(cx, |it| Some(it.item.clone().reworded(key, &text)));
+        let notification = NotificationId::of(&reword.category, &reword.group);
+        let Some((place, item)) = find(notification, cx) else { return };
+
+        let reworded = item.clone().reworded(key, &text);
+        if reworded != item {
+            let line = self.leave(place, &item, Some(reworded), cx);
+            cx.send(&DispatcherId(cx.key().0), &Amend { notification, line });
+        }
+    }
+
+    /// Removes whole groups, because what they concern is deleted or closed to the user. Unknown ones are skipped.
+    #[command(13, frees_space)]
+    fn withdraw_groups(
+        &mut self,
+        cx: &mut Context,
+        /// The groups, at most 10.
+        groups: Vec<NotificationId>,
+    ) {
+        amend_unlisted(cx, |it| (!groups.contains(&it.group)).then(|| it.item.clone()));
+        for notification in groups {
+            if let Some((place, item)) = find(notification, cx) {
+                let line = self.leave(place, &item, None, cx);
+                cx.send(&DispatcherId(cx.key().0), &Amend { notification, line });
+            }
+        }
+    }
+
+    /// Asks for the current state of notifications.
+    #[query(2)]
+    fn find_notifications(
+        &self,
+        cx: &Context,
+        /// Which ones, at most 100.
+        notifications: Vec<NotificationId>,
+    ) -> FoundNotifications {
+        let (mut items, mut missing) = (Vec::new(), BTreeSet::new());
+        for notification in notifications {
+            match find(notification, cx) {
+                Some((place, item)) => items.push(FoundLine {
+                    listed: self.listed(place, &item),
+                    comment: cx.get::<QuotedComments>(&item.shown),
+                }),
+                None => {
+                    missing.insert(notification);
+                }
+            }
+        }
+        let mut withdrawn = Vec::new();
+        let rows =
+            if missing.is_empty() { Vec::new() } else { cx.scan_all::<Unlisted>(UNLISTED_MAX) };
+        // The latest row counts: a withdrawn notice may have come again.
+        for (_, UnlistedItem { comment, item, is_withdrawn, .. }) in rows.into_iter().rev() {
+            if !missing.remove(&item.notification) {
+                continue;
+            }
+            if is_withdrawn {
+                withdrawn.push(item.notification);
+            } else {
+                let listed = ListedLine { line: item.line(), is_seen: false, is_read: false };
+                items.push(FoundLine { listed, comment });
+            }
+        }
+        FoundNotifications { items, withdrawn, unlisted: self.hidden.clone() }
+    }
+
+    /// Tells that the user is not to see another one: what they have done leaves the inbox, and nothing new comes.
+    #[command(9, frees_space)]
+    fn hide_actor(&mut self, cx: &mut Context, user: UserId) {
+        cx.put::<HiddenActors>(&user, &());
+        amend_unlisted(cx, |it| it.item.clone().without_actor(user));
+        let items = cx.scan_all::<Items>(ITEMS_MAX).into_iter();
+        for (place, item) in items.filter(|(_, item)| item.names(user)) {
+            let left = item.clone().without_actor(user);
+            let line = self.leave(place, &item, left, cx);
+            let amend = Amend { notification: item.notification, line };
+            cx.send(&DispatcherId(cx.key().0), &amend);
+        }
+    }
+
+    /// Tells that the user is to see another one again. What has left the inbox does not come back.
+    #[command(10, frees_space)]
+    fn show_actor(&mut self, cx: &mut Context, user: UserId) {
+        cx.remove::<HiddenActors>(&user);
+    }
+
+    /// Leaves a suspended actor out of a group that only counts them, or counts them again. A repeat changes nothing.
+    #[command(20)]
+    #[data(release = 5)]
+    fn mark_actor(
+        &mut self,
+        cx: &mut Context,
+        /// Names what the actor has done.
+        notice: Withdraw,
+        /// Whether the suspension begins.
+        is_suspended: bool,
+    ) {
+        let told = cx.get::<Keys>(&key_of(&notice.category, &notice.key));
+        let found = find(NotificationId::of(&notice.category, &notice.group), cx);
+        let (Some(told), Some((place, item)), Some(actor)) = (told, found, notice.actor) else {
+            return;
+        };
+        if told.number < item.from
+            || told.is_withdrawn
+            || is_hidden(actor, cx)
+            || is_uncounted(actor, &item, cx) == is_suspended
+        {
+            return;
+        }
+        let Some(item) = item.recounted(actor, is_suspended) else { return };
+
+        let key = suspension_key(actor, &item);
+        let number = self.remember(key, cx.get::<Keys>(&key), cx);
+        cx.put::<Keys>(&key, &ToldKey { number, is_withdrawn: !is_suspended });
+        cx.put::<Items>(&place, &item);
+    }
+
+    /// Asks for the actors of some notifications, and of all that are unread.
+    #[query(15)]
+    fn list_actors(
+        &self,
+        cx: &Context,
+        /// Which ones, at most 100.
+        notifications: Vec<NotificationId>,
+    ) -> ActorLists {
+        let wanted = BTreeSet::from_iter(notifications);
+        let mut unread = cx.scan::<Items>(&self.read_until, ITEMS_MAX);
+        unread.retain(|(_, it)| !it.is_read && !wanted.contains(&it.notification));
+        let rows = wanted.iter().filter_map(|it| find(*it, cx)).chain(unread);
+        let items = rows.map(|(place, item)| {
+            let (is_read, is_seen) = (self.is_read(place, &item), self.is_seen(place, &item));
+            let (notification, actors) = (item.notification, item.actors());
+            ActorList { notification, place, actors, is_read, is_seen }
+        });
+        ActorLists { items: items.collect() }
     }
 }
 
@@ -600,20 +723,6 @@ pub struct Reword {
     pub excerpt: String,
 }
 
-/// Removes whole groups, because what they concern is deleted or closed to the user. Unknown ones are skipped.
-#[data]
-pub struct WithdrawGroups {
-    /// The groups, at most 10.
-    pub groups: Vec<NotificationId>,
-}
-
-/// Asks for the current state of notifications.
-#[data]
-pub struct FindNotifications {
-    /// Which ones, at most 100.
-    pub notifications: Vec<NotificationId>,
-}
-
 /// Notifications as they are now.
 #[data]
 #[derive(Default)]
@@ -644,26 +753,6 @@ pub struct FoundLine {
     pub comment: Option<PostId>,
 }
 
-/// The comments that notifications quote, by the key of the notice that is shown.
-pub enum QuotedComments {}
-
-impl Table for QuotedComments {
-    const NAME: &'static str = "quoted_comments";
-    const TAG: u8 = 7;
-    type Key = Id;
-    type Row = PostId;
-}
-
-/// Notifications of categories that the user wants sent but not listed, numbered in order of arrival.
-pub enum Unlisted {}
-
-impl Table for Unlisted {
-    const NAME: &'static str = "unlisted";
-    const TAG: u8 = 8;
-    type Key = u64;
-    type Row = UnlistedItem;
-}
-
 /// One notice that is not listed.
 #[data]
 pub struct UnlistedItem {
@@ -673,68 +762,6 @@ pub struct UnlistedItem {
     pub(super) item: Item,
     /// A withdrawn one is kept without its text, so that waiting jobs leave it out.
     is_withdrawn: bool,
-}
-
-impl Handle<Reword> for Inbox {
-    fn handle(&mut self, reword: Reword, cx: &mut Cx<'_>) -> Result<(), Never> {
-        let (key, text) = (key_of(&reword.category, &reword.key), excerpt(&reword.excerpt));
-        amend_unlisted(cx, |it| Some(it.item.clone().reworded(key, &text)));
-        let notification = NotificationId::of(&reword.category, &reword.group);
-        let Some((place, item)) = find(notification, cx) else { return Ok(()) };
-
-        let reworded = item.clone().reworded(key, &text);
-        if reworded != item {
-            let line = self.leave(place, &item, Some(reworded), cx);
-            cx.send(&DispatcherId(cx.key().0), &Amend { notification, line });
-        }
-        Ok(())
-    }
-}
-
-impl Handle<WithdrawGroups> for Inbox {
-    fn handle(&mut self, withdraw: WithdrawGroups, cx: &mut Cx<'_>) -> Result<(), Never> {
-        amend_unlisted(cx, |it| (!withdraw.groups.contains(&it.group)).then(|| it.item.clone()));
-        for notification in withdraw.groups {
-            if let Some((place, item)) = find(notification, cx) {
-                let line = self.leave(place, &item, None, cx);
-                cx.send(&DispatcherId(cx.key().0), &Amend { notification, line });
-            }
-        }
-        Ok(())
-    }
-}
-
-impl Answer<FindNotifications> for Inbox {
-    fn answer(&self, asked: FindNotifications, cx: &Cx<'_>) -> Result<FoundNotifications, Never> {
-        let (mut items, mut missing) = (Vec::new(), BTreeSet::new());
-        for notification in asked.notifications {
-            match find(notification, cx) {
-                Some((place, item)) => items.push(FoundLine {
-                    listed: self.listed(place, &item),
-                    comment: cx.get::<QuotedComments>(&item.shown),
-                }),
-                None => {
-                    missing.insert(notification);
-                }
-            }
-        }
-        let mut withdrawn = Vec::new();
-        let rows =
-            if missing.is_empty() { Vec::new() } else { cx.scan_all::<Unlisted>(UNLISTED_MAX) };
-        // The latest row counts: a withdrawn notice may have come again.
-        for (_, UnlistedItem { comment, item, is_withdrawn, .. }) in rows.into_iter().rev() {
-            if !missing.remove(&item.notification) {
-                continue;
-            }
-            if is_withdrawn {
-                withdrawn.push(item.notification);
-            } else {
-                let listed = ListedLine { line: item.line(), is_seen: false, is_read: false };
-                items.push(FoundLine { listed, comment });
-            }
-        }
-        Ok(FoundNotifications { items, withdrawn, unlisted: self.hidden.clone() })
-    }
 }
 
 /// The comment that a notice quotes.
@@ -778,52 +805,6 @@ fn amend_unlisted(cx: &mut Cx<'_>, left: impl Fn(&UnlistedItem) -> Option<Item>)
 
 // Inbox entity: users whom its owner is not to see, because of a block or a mute.
 
-/// Tells that the user is not to see another one: what they have done leaves the inbox, and nothing new comes.
-#[data]
-pub struct HideActor {
-    /// Whom.
-    pub user: UserId,
-}
-
-/// Tells that the user is to see another one again. What has left the inbox does not come back.
-#[data]
-pub struct ShowActor {
-    /// Whom.
-    pub user: UserId,
-}
-
-/// Users whose notices are not taken.
-pub enum HiddenActors {}
-
-impl Table for HiddenActors {
-    const NAME: &'static str = "hidden_actors";
-    const TAG: u8 = 6;
-    type Key = UserId;
-    type Row = ();
-}
-
-impl Handle<HideActor> for Inbox {
-    fn handle(&mut self, hide: HideActor, cx: &mut Context<'_, Self>) -> Result<(), Never> {
-        cx.put::<HiddenActors>(&hide.user, &());
-        amend_unlisted(cx, |it| it.item.clone().without_actor(hide.user));
-        let items = cx.scan_all::<Items>(ITEMS_MAX).into_iter();
-        for (place, item) in items.filter(|(_, item)| item.names(hide.user)) {
-            let left = item.clone().without_actor(hide.user);
-            let line = self.leave(place, &item, left, cx);
-            let amend = Amend { notification: item.notification, line };
-            cx.send(&DispatcherId(cx.key().0), &amend);
-        }
-        Ok(())
-    }
-}
-
-impl Handle<ShowActor> for Inbox {
-    fn handle(&mut self, show: ShowActor, cx: &mut Context<'_, Self>) -> Result<(), Never> {
-        cx.remove::<HiddenActors>(&show.user);
-        Ok(())
-    }
-}
-
 /// Whether the owner of the inbox is not to see a user.
 pub(super) fn is_hidden(user: UserId, cx: &Context<'_, Inbox>) -> bool {
     cx.get::<HiddenActors>(&user).is_some()
@@ -835,13 +816,6 @@ pub(super) fn is_hidden(user: UserId, cx: &Context<'_, Inbox>) -> bool {
 
 /// Most actors that are checked at once. It covers a page of 30 full groups.
 const CHECKED_MAX: usize = 2 * ASKED_MAX;
-
-/// Asks for the actors of some notifications, and of all that are unread.
-#[data]
-pub struct ListActors {
-    /// Which ones, at most 100.
-    pub notifications: Vec<NotificationId>,
-}
 
 /// The actors of notifications.
 #[data]
@@ -861,15 +835,6 @@ pub struct ActorList {
     is_seen: bool,
 }
 
-/// Leaves a suspended actor out of a group that only counts them, or counts them again. A repeat changes nothing.
-#[data(release = 5)]
-pub struct MarkActor {
-    /// Names what the actor has done.
-    pub notice: Withdraw,
-    /// Whether the suspension begins.
-    pub is_suspended: bool,
-}
-
 /// Reports to the inbox of `reader` that the actor of a notice is suspended, or no longer is.
 pub fn mark_actor<E: Entity>(
     reader: UserId,
@@ -878,31 +843,6 @@ pub fn mark_actor<E: Entity>(
     cx: &mut Context<'_, E>,
 ) {
     cx.send(&InboxId(reader), &MarkActor { notice: notice.withdrawn(), is_suspended });
-}
-
-impl Handle<MarkActor> for Inbox {
-    fn handle(&mut self, mark: MarkActor, cx: &mut Context<'_, Self>) -> Result<(), Never> {
-        let MarkActor { notice, is_suspended } = mark;
-        let told = cx.get::<Keys>(&key_of(&notice.category, &notice.key));
-        let found = find(NotificationId::of(&notice.category, &notice.group), cx);
-        let (Some(told), Some((place, item)), Some(actor)) = (told, found, notice.actor) else {
-            return Ok(());
-        };
-        if told.number < item.from
-            || told.is_withdrawn
-            || is_hidden(actor, cx)
-            || is_uncounted(actor, &item, cx) == is_suspended
-        {
-            return Ok(());
-        }
-        let Some(item) = item.recounted(actor, is_suspended) else { return Ok(()) };
-
-        let key = suspension_key(actor, &item);
-        let number = self.remember(key, cx.get::<Keys>(&key), cx);
-        cx.put::<Keys>(&key, &ToldKey { number, is_withdrawn: !is_suspended });
-        cx.put::<Items>(&place, &item);
-        Ok(())
-    }
 }
 
 /// Whether a group has ceased to count an actor, because of a suspension.
@@ -916,21 +856,6 @@ fn suspension_key(actor: UserId, item: &Item) -> Id {
     digest(&["suspended", &item.notification.to_string(), &actor.to_string()])
 }
 
-impl Answer<ListActors> for Inbox {
-    fn answer(&self, asked: ListActors, cx: &Context<'_, Self>) -> Result<ActorLists, Never> {
-        let wanted = BTreeSet::from_iter(asked.notifications);
-        let mut unread = cx.scan::<Items>(&self.read_until, ITEMS_MAX);
-        unread.retain(|(_, it)| !it.is_read && !wanted.contains(&it.notification));
-        let rows = wanted.iter().filter_map(|it| find(*it, cx)).chain(unread);
-        let items = rows.map(|(place, item)| {
-            let (is_read, is_seen) = (self.is_read(place, &item), self.is_seen(place, &item));
-            let (notification, actors) = (item.notification, item.actors());
-            ActorList { notification, place, actors, is_read, is_seen }
-        });
-        Ok(ActorLists { items: items.collect() })
-    }
-}
-
 /// Which actors of the caller's notifications have no profile.
 pub(super) struct Absences {
     lists: BTreeMap<NotificationId, ActorList>,
@@ -939,19 +864,19 @@ pub(super) struct Absences {
 
 impl Absences {
     /// Checks some notifications and all unread ones. It finds none if the inbox does not answer.
-    pub(super) fn of(found: &[FoundLine], cx: &mut Operating<'_>) -> Result<Self, Stop> {
+    pub(super) async fn of(found: &[FoundLine], cx: &RequestContext) -> Result<Self, Problem> {
         let notifications = found.iter().map(|it| it.listed.line.notification).collect();
         let question = (InboxId(UserId(cx.account()?)), ListActors { notifications });
-        let answer = cx.ask_reachable([question])?.pop().flatten();
+        let answer = cx.ask_reachable([question]).await?.pop().flatten();
         let lists = answer.map_or_else(Vec::new, |Ok(it)| it.items);
         // One actor with a profile keeps a notification, so mostly the latest one decides.
         let named = found.iter().flat_map(|it| &it.listed.line.actors);
         let latest = lists.iter().filter_map(|it| it.actors.first());
-        let mut absent = without_profile(named.chain(latest), cx)?;
+        let mut absent = without_profile(named.chain(latest), cx).await?;
         let affected = lists.iter().filter(|it| it.actors.iter().any(|user| absent.contains(user)));
         // Groups that are shown also count their unnamed actors.
         let large = lists.iter().take(found.len()).filter(|it| it.actors.len() > NAMED_MAX);
-        let more = without_profile(affected.chain(large).flat_map(|it| &it.actors), cx)?;
+        let more = without_profile(affected.chain(large).flat_map(|it| &it.actors), cx).await?;
         absent.extend(more);
         Ok(Self { lists: lists.into_iter().map(|it| (it.notification, it)).collect(), absent })
     }
@@ -994,16 +919,16 @@ impl Absences {
 }
 
 /// Checks the first [`CHECKED_MAX`] distinct users, through the read cache.
-fn without_profile<'a>(
+async fn without_profile<'a>(
     users: impl Iterator<Item = &'a UserId>,
-    cx: &mut Operating<'_>,
-) -> Result<BTreeSet<UserId>, Stop> {
+    cx: &RequestContext,
+) -> Result<BTreeSet<UserId>, Problem> {
     let mut distinct = BTreeSet::new();
     let users: Vec<_> =
         users.copied().filter(|it| distinct.insert(*it)).take(CHECKED_MAX).collect();
     let mut profiles = Vec::new();
     for batch in users.chunks(ASKED_MAX) {
-        profiles.extend(cx.ask_many_recent(batch.iter().map(|it| (*it, Profile {})))?);
+        profiles.extend(cx.ask_many_recent(batch.iter().map(|it| (*it, Profile {}))).await?);
     }
     Ok(users.into_iter().zip(profiles).filter(|it| it.1.is_err()).map(|it| it.0).collect())
 }

@@ -8,18 +8,17 @@ use std::str::FromStr;
 
 use base::accounts::api::{ChangePassword, Digest, PasswordHash, RESET_TTL, Secret, UserId};
 use base::text::{read_hex, text, write_hex};
+use entity::builtin::prelude::*;
 use entity::digest::sha256;
 use entity::id::ID_TEXT_CHARS;
-use entity::{
-    Answer, Context, Entity, Handle, Never, Setting, Table, Time, contract, data, refusals,
-};
 
-use crate::notifications::api::{
-    Address, Delivery, DeliveryId, DispatcherId, Line, Notice, TargetId, Urgency,
+use crate::notifications::dispatcher::{
+    Cx, Delivery, DeliveryId, DeliveryLane, Dispatcher, Line, preferences,
 };
-use crate::notifications::dispatcher::{Cx, DeliveryLane, Dispatcher, preferences};
 use crate::notifications::inbox::Item;
-use crate::notifications::targets::Targets;
+use crate::notifications::notice::{Notice, Urgency};
+use crate::notifications::targets::{Address, TargetId, Targets};
+use crate::notifications::types::DispatcherId;
 
 /// The category of mails with a reset link.
 pub(super) const PASSWORD_RESET: &str = "password_reset";
@@ -33,22 +32,6 @@ const RESET_LINKS_MAX: usize = 3;
 
 /// Most accounts that are found by one address: those that chose it last.
 const ACCOUNTS_MAX: usize = 5;
-
-contract! {
-    /// The family of the accounts that have a mail address, by that address.
-    pub MailIndexes(TargetId) "notifications.mail_index" {
-        commands {
-            1: IndexAccount -> (),
-            #[frees_space]
-            2: UnindexAccount -> (),
-            #[frees_space]
-            3: ForwardResetLink -> (),
-        }
-        queries {
-            1: CheckMailRelay -> () | MailRelayError,
-        }
-    }
-}
 
 /// Whether reset links are sent: 1 or 0. A node without a mail relay has 0, whatever is set.
 #[derive(Debug)]
@@ -78,21 +61,6 @@ refusals! {
     }
 }
 
-/// Makes a confirmed mail target the address of the account. Links to the address before are void.
-#[data]
-pub struct SetMailAddress {
-    /// Which target.
-    pub target: TargetId,
-}
-
-/// Removes the address of the account with its reset links. A repeat changes nothing.
-#[data]
-pub struct RemoveMailAddress {}
-
-/// Asks for the mail address of the account.
-#[data]
-pub struct ReadMailAddress {}
-
 /// The mail address of an account.
 #[data]
 pub struct MailAddressView {
@@ -101,59 +69,6 @@ pub struct MailAddressView {
     /// Whether the site sends reset links.
     pub is_mail_configured: bool,
 }
-
-/// Mails a reset link, unless the account has no address or has 3 valid links.
-#[data]
-pub struct SendResetLink {
-    /// What the secret of the link is derived from.
-    pub seed: Secret,
-}
-
-/// Makes all reset links void, if this is one of them.
-#[data]
-pub struct UseResetLink {
-    /// The digest of the link's secret.
-    pub digest: Digest,
-}
-
-/// As [`UseResetLink`], and has the account change its password. Yields the new hash, because a repeat of a request hashes
-/// with another salt.
-#[data(release = 5)]
-pub struct SpendResetLink {
-    /// The link.
-    pub used: UseResetLink,
-    /// The change.
-    pub change: ChangePassword,
-}
-
-/// Makes all reset links void, because the password or the standing has changed.
-#[data]
-pub struct VoidResetLinks {}
-
-/// Notes that an account has the address.
-#[data]
-pub struct IndexAccount {
-    /// The account.
-    pub user: UserId,
-}
-
-/// Notes that an account no longer has the address.
-#[data]
-pub struct UnindexAccount {
-    /// The account.
-    pub user: UserId,
-}
-
-/// Sends [`SendResetLink`] to each account with the address.
-#[data]
-pub struct ForwardResetLink {
-    /// What is sent.
-    pub send: SendResetLink,
-}
-
-/// Asks whether the site can send mails.
-#[data]
-pub struct CheckMailRelay {}
 
 /// The token of a reset link: the account, then a secret in hexadecimal. Only a digest of the secret is kept.
 #[data]
@@ -164,14 +79,9 @@ pub struct ResetToken {
     pub(super) secret: Secret,
 }
 
-/// The mail address of the account: one row at most.
-pub enum MailAddresses {}
-
-impl Table for MailAddresses {
-    const NAME: &'static str = "mail_addresses";
-    const TAG: u8 = 16;
-    type Key = ();
-    type Row = MailAddress;
+tables! {
+    /// The mail address of the account: one row at most.
+    16: pub MailAddresses "mail_addresses": () => MailAddress;
 }
 
 /// The mail address of an account, with the links that were sent there.
@@ -196,14 +106,16 @@ pub struct MailIndex {
     users: Vec<UserId>,
 }
 
-impl Entity for MailIndex {
-    type Kind = MailIndexes;
-    type Tables = ();
-}
-
-impl Handle<SetMailAddress> for Dispatcher {
-    fn handle(&mut self, set: SetMailAddress, cx: &mut Cx<'_>) -> Result<(), MailAddressError> {
-        let target = cx.get::<Targets>(&set.target).filter(|it| it.is_confirmed);
+#[handlers(mail_address)]
+impl Dispatcher {
+    /// Makes a confirmed mail target the address of the account. Links to the address before are void.
+    #[command(20)]
+    fn set_mail_address(
+        &mut self,
+        cx: &mut Context,
+        target: TargetId,
+    ) -> Result<(), MailAddressError> {
+        let target = cx.get::<Targets>(&target).filter(|it| it.is_confirmed);
         let Some(Address::Mail { address }) = target.map(|it| it.address) else {
             return Err(MailAddressError::Unconfirmed);
         };
@@ -213,29 +125,33 @@ impl Handle<SetMailAddress> for Dispatcher {
         cx.put::<MailAddresses>(&(), &MailAddress { address, links: Vec::new() });
         Ok(())
     }
-}
 
-impl Handle<RemoveMailAddress> for Dispatcher {
-    fn handle(&mut self, _: RemoveMailAddress, cx: &mut Cx<'_>) -> Result<(), Never> {
+    /// Removes the address of the account with its reset links. A repeat changes nothing.
+    #[command(21, frees_space)]
+    fn remove_mail_address(&mut self, cx: &mut Context) {
         remove_mail_address(cx);
-        Ok(())
     }
-}
 
-impl Answer<ReadMailAddress> for Dispatcher {
-    fn answer(&self, _: ReadMailAddress, view: &Cx<'_>) -> Result<MailAddressView, Never> {
-        let address = view.get::<MailAddresses>(&()).map(|it| it.address);
-        Ok(MailAddressView { address, is_mail_configured: view.setting::<ResetByMail>() == 1 })
+    /// Asks for the mail address of the account.
+    #[query(10)]
+    fn read_mail_address(&self, cx: &Context) -> MailAddressView {
+        let address = cx.get::<MailAddresses>(&()).map(|it| it.address);
+        MailAddressView { address, is_mail_configured: cx.setting::<ResetByMail>() == 1 }
     }
-}
 
-impl Handle<SendResetLink> for Dispatcher {
-    fn handle(&mut self, send: SendResetLink, cx: &mut Cx<'_>) -> Result<(), Never> {
+    /// Mails a reset link, unless the account has no address or has 3 valid links.
+    #[command(22, frees_space)]
+    fn send_reset_link(
+        &mut self,
+        cx: &mut Context,
+        /// What the secret of the link is derived from.
+        seed: Secret,
+    ) {
         let row = with_valid_links(cx).filter(|it| it.links.len() < RESET_LINKS_MAX);
-        let Some(mut row) = row else { return Ok(()) };
+        let Some(mut row) = row else { return };
 
         // The seed may have come in a stored message, so the secret depends on the sealing key too.
-        let keyed = cx.seal("reset link", send.seed.0.to_vec());
+        let keyed = cx.seal("reset link", seed.0.to_vec());
         // Accounts with one address get the same seed, and so may a later request with the same `Idempotency-Key`.
         let secret = Secret(sha256(&[&keyed[..], &cx.id().0.to_be_bytes()].concat()));
         let expires_at = cx.now() + RESET_TTL;
@@ -245,73 +161,90 @@ impl Handle<SendResetLink> for Dispatcher {
         let token = ResetToken { user: cx.key().0, secret };
         let delivery = reset_mail(Address::Mail { address: row.address }, &token, expires_at, cx);
         self.enqueue(&delivery, DeliveryLane::Mail, cx);
-        Ok(())
     }
-}
 
-impl Handle<UseResetLink> for Dispatcher {
-    fn handle(&mut self, used: UseResetLink, cx: &mut Cx<'_>) -> Result<(), ResetLinkError> {
+    /// Makes all reset links void, if this is one of them.
+    #[command(23, frees_space)]
+    fn use_reset_link(
+        &mut self,
+        cx: &mut Context,
+        /// The digest of the link's secret.
+        digest: Digest,
+    ) -> Result<(), ResetLinkError> {
         let links = with_valid_links(cx).map_or_default(|it| it.links);
-        if !links.iter().any(|it| it.digest.is(&used.digest)) {
+        if !links.iter().any(|it| it.digest.is(&digest)) {
             return Err(ResetLinkError::Invalid);
         }
         void_links(cx);
         Ok(())
     }
-}
 
-impl Handle<SpendResetLink> for Dispatcher {
-    fn handle(
+    /// As [`UseResetLink`], and has the account change its password. Yields the new hash, because a repeat of a request hashes
+    /// with another salt.
+    #[command(26, frees_space)]
+    #[data(release = 5)]
+    fn spend_reset_link(
         &mut self,
-        spend: SpendResetLink,
-        cx: &mut Cx<'_>,
+        cx: &mut Context,
+        used: UseResetLink,
+        change: ChangePassword,
     ) -> Result<PasswordHash, ResetLinkError> {
-        self.handle(spend.used, cx)?;
+        self.handle(used, cx)?;
         // A refusal says that the password has changed already, which is no reason for a dead letter.
         let user = cx.key().0;
-        cx.send_or(&user, &spend.change, &VoidResetLinks {});
-        Ok(spend.change.to)
+        cx.send_or(&user, &change, &VoidResetLinks {});
+        Ok(change.to)
     }
-}
 
-impl Handle<VoidResetLinks> for Dispatcher {
-    fn handle(&mut self, _: VoidResetLinks, cx: &mut Cx<'_>) -> Result<(), Never> {
+    /// Makes all reset links void, because the password or the standing has changed.
+    #[command(24)]
+    fn void_reset_links(&mut self, cx: &mut Context) {
         void_links(cx);
-        Ok(())
     }
 }
 
-impl Handle<IndexAccount> for MailIndex {
-    fn handle(&mut self, index: IndexAccount, _: &mut Context<'_, Self>) -> Result<(), Never> {
-        self.users.insert(0, index.user);
-        self.users.truncate(ACCOUNTS_MAX);
-        Ok(())
-    }
-}
-
-impl Handle<UnindexAccount> for MailIndex {
-    fn handle(&mut self, unindex: UnindexAccount, _: &mut Context<'_, Self>) -> Result<(), Never> {
-        self.users.retain(|it| *it != unindex.user);
-        Ok(())
-    }
-}
-
-impl Handle<ForwardResetLink> for MailIndex {
-    fn handle(
+#[actor("notifications.mail_index", key = TargetId)]
+impl MailIndex {
+    /// Notes that an account has the address.
+    #[command(1)]
+    fn index_account(
         &mut self,
-        forward: ForwardResetLink,
-        cx: &mut Context<'_, Self>,
-    ) -> Result<(), Never> {
-        for user in &self.users {
-            cx.send(&DispatcherId(*user), &forward.send);
-        }
-        Ok(())
+        _: &mut Context,
+        /// The account.
+        user: UserId,
+    ) {
+        self.users.insert(0, user);
+        self.users.truncate(ACCOUNTS_MAX);
     }
-}
 
-impl Answer<CheckMailRelay> for MailIndex {
-    fn answer(&self, _: CheckMailRelay, view: &Context<'_, Self>) -> Result<(), MailRelayError> {
-        (view.setting::<ResetByMail>() == 1).then_some(()).ok_or(MailRelayError::Missing)
+    /// Notes that an account no longer has the address.
+    #[command(2, frees_space)]
+    fn unindex_account(
+        &mut self,
+        _: &mut Context,
+        /// The account.
+        user: UserId,
+    ) {
+        self.users.retain(|it| *it != user);
+    }
+
+    /// Sends [`SendResetLink`] to each account with the address.
+    #[command(3, frees_space)]
+    fn forward_reset_link(
+        &mut self,
+        cx: &mut Context,
+        /// What is sent.
+        send: SendResetLink,
+    ) {
+        for user in &self.users {
+            cx.send(&DispatcherId(*user), &send);
+        }
+    }
+
+    /// Asks whether the site can send mails.
+    #[query(1)]
+    fn check_mail_relay(&self, cx: &Context) -> Result<(), MailRelayError> {
+        (cx.setting::<ResetByMail>() == 1).then_some(()).ok_or(MailRelayError::Missing)
     }
 }
 

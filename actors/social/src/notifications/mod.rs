@@ -4,7 +4,6 @@ mod access;
 #[cfg(feature = "simulated")]
 mod access_workload;
 mod all_topic;
-pub mod api;
 mod closing;
 pub mod dispatcher;
 mod inbox;
@@ -13,30 +12,225 @@ pub mod my_notifications;
 pub mod notice;
 mod old_layouts;
 pub mod reset_by_mail;
-mod service;
 pub mod subscriber;
 pub mod targets;
 pub mod template;
 pub mod topic;
+mod types;
 pub mod unsubscribe;
 #[cfg(feature = "simulated")]
 pub mod workload;
 
-pub use all_topic::LeftAllTopic;
-pub use dispatcher::{
-    Awaited, Deliveries, Dispatcher, FollowedUsers, Held, LaneState, NotifiedCategories,
-    Preferences, SentDelivery, StrangerBudget, StrangerBudgets, StrangerItem, StrangerItems,
-    Unopened,
+use base::accounts::api::{
+    AccountClosed, AccountOpened, PasswordChanged, SessionsEnded, StandingChanged, UserId,
 };
-pub use inbox::{
-    Actor, Changes, HiddenActors, Inbox, InboxChange, Item, Items, KeyOrder, Keys, Places,
-    QuotedComments, ToldKey, Unlisted, UnlistedItem,
+use entity::builtin::prelude::*;
+use files::videos::api::{VideoEnded, VideoState};
+
+use crate::blocks::api::{UserBlocked, UserHidden, UserShown};
+use crate::follows::api::{UserFollowed, UserUnfollowed};
+use crate::notifications::access::POST;
+use crate::notifications::all_topic::JoinAllTopic;
+use crate::notifications::closing::{CeaseToSend, EmptyInbox, EndTopic, LeaveAll};
+use crate::notifications::dispatcher::{
+    Dispatcher, ListDeliveries, NoteFollows, NotificationId, ReadPreferences, StrangerMails,
+    StrangerPushes, StrangerTexts,
 };
-pub use mail_address::{MailAddress, MailAddresses, MailIndex, ResetLink};
+use crate::notifications::inbox::{
+    ArchiveNotification, COMMENT, HideActor, Inbox, MarkAllRead, MarkOpened, MarkRead, MarkSeen,
+    Notify, ShowActor, WithdrawGroups,
+};
+use crate::notifications::mail_address::{MailIndex, ResetByMail, VoidResetLinks};
+use crate::notifications::my_notifications::MyNotifications;
+use crate::notifications::notice::{Notice, Subject, excerpt};
+use crate::notifications::subscriber::{
+    HearOf, JoinTopic, LeaveTopic, ListAuthors, ListTopics, Subscriber,
+};
+use crate::notifications::targets::{
+    AddAddress, ConfirmAddress, Device, EndDevices, ListTargets, RemoveTarget,
+};
+use crate::notifications::template::{
+    DeleteTemplate, ListTemplates, PreviewTemplate, SetTemplate, TemplateBook,
+};
+use crate::notifications::topic::{Announce, Broadcast, ReadBroadcasts, Told};
+use crate::notifications::types::{
+    Category, DispatcherId, IgnoreAuthor, InboxId, SetPreferences, SubscriberId, TopicId,
+};
+use crate::notifications::unsubscribe::{AskToUnsubscribe, Unsubscribe};
+use crate::posts::api::{PostDeleted, PostId, PostPublished, PostTakenDown, Visibility};
+
+pub use dispatcher::Held;
+pub use inbox::{Changes, InboxChange, Item, Items, Keys};
 pub use my_notifications::{NotificationEvent, NotificationsChannel};
 pub use old_layouts::TargetV1;
-pub use service::service;
-pub use subscriber::{Authors, JoinedTopics, Subscriber};
-pub use targets::{Device, SentCode, SentCodes, Target, Targets};
-pub use template::{TemplateBook, Templates};
-pub use topic::{Announcement, Announcements, Members, Topic};
+pub use subscriber::Authors;
+pub use topic::{Members, Topic};
+
+/// What other services and plugins may use.
+pub mod api {
+    pub use super::access::*;
+    pub use super::all_topic::*;
+    pub use super::closing::*;
+    pub use super::dispatcher::*;
+    pub use super::inbox::*;
+    pub use super::mail_address::*;
+    pub use super::notice::*;
+    pub use super::service::*;
+    pub use super::subscriber::*;
+    pub use super::targets::*;
+    pub use super::template::*;
+    pub use super::topic::*;
+    pub use super::types::*;
+    pub use crate::notifications::service::follow as follow_notice;
+}
+
+/// Entities, subscriptions, routes, channels of notifications.
+pub fn service() -> Service {
+    let service = Service::new("notifications")
+        .entity::<Inbox>()
+        .entity::<Dispatcher>()
+        .entity::<Subscriber>()
+        .entity::<Topic>()
+        .entity::<Device>()
+        .entity::<TemplateBook>()
+        .entity::<MailIndex>()
+        .setting::<ResetByMail>()
+        .setting::<StrangerPushes>()
+        .setting::<StrangerMails>()
+        .setting::<StrangerTexts>()
+        .on(|it: &AccountOpened| vec![(SubscriberId(it.user), JoinAllTopic {})])
+        .on(|it: &SessionsEnded| vec![(DispatcherId(it.user), EndDevices { ended: *it })])
+        .on(|it: &PasswordChanged| vec![(DispatcherId(it.user), VoidResetLinks {})])
+        .on(|it: &StandingChanged| vec![(DispatcherId(it.user), VoidResetLinks {})])
+        .on(|it: &UserFollowed| vec![(InboxId(it.user), Notify { notice: follow(it.follower) })])
+        .on(|it: &UserUnfollowed| vec![(InboxId(it.user), follow(it.follower).withdrawn())])
+        .on(|it: &UserFollowed| {
+            vec![(
+                DispatcherId(it.follower),
+                NoteFollows { users: vec![it.user], is_followed: true },
+            )]
+        })
+        .on(|it: &UserUnfollowed| {
+            vec![(
+                DispatcherId(it.follower),
+                NoteFollows { users: vec![it.user], is_followed: false },
+            )]
+        })
+        .on(|it: &UserBlocked| {
+            it.sides().map(|(reader, user)| (SubscriberId(reader), IgnoreAuthor { user })).into()
+        })
+        .on(|it: &UserHidden| vec![(InboxId(it.reader), HideActor { user: it.user })])
+        .on(|it: &UserShown| vec![(InboxId(it.reader), ShowActor { user: it.user })])
+        .on(|it: &VideoEnded| {
+            let told = video(it).map(|notice| (InboxId(it.owner), Notify { notice }));
+            told.into_iter().collect()
+        })
+        .on(|it: &AccountClosed| vec![(DispatcherId(it.user), CeaseToSend { is_last: false })])
+        .on(|it: &AccountClosed| vec![(InboxId(it.user), EmptyInbox { is_last: false })])
+        .on(|it: &AccountClosed| vec![(SubscriberId(it.user), LeaveAll { is_last: false })])
+        .on(|it: &AccountClosed| vec![(TopicId::of_author(it.user), EndTopic { is_last: false })])
+        .on(announce_post)
+        .on(|it: &PostDeleted| withdraw_post(it.author, it.post))
+        .on(|it: &PostTakenDown| withdraw_post(it.author, it.post))
+        .on(|it: &PostDeleted| {
+            let group =
+                |category| NotificationId::of(&Category::new(category), &it.post.to_string());
+            let groups = [COMMENT, "like", "share"].map(group).into();
+            vec![(InboxId(it.author), WithdrawGroups { groups })]
+        })
+        .channel::<NotificationsChannel>();
+    for_operators(for_users(reset_by_mail::with_routes(service)))
+}
+
+fn for_users(service: Service) -> Service {
+    let (one, target) =
+        ("/v2/me/notifications/{notification}", "/v2/me/notifications/targets/{target}");
+    let (topic, author) =
+        ("/v2/me/notifications/topics/{topic}", "/v2/me/notifications/authors/{user}");
+    let (preferences, me) = ("/v2/me/notifications/preferences", Of::Caller);
+    let read = "/v2/me/notifications/{notification}/read";
+    let opened = "/v2/me/notifications/{notification}/opened";
+    let code = "/v2/me/notifications/targets/{target}/code";
+    service
+        .route(Route::operation::<MyNotifications>(Method::Get, "/v2/me/notifications"))
+        .route(Route::command::<MarkSeen>(Method::Put, "/v2/me/notifications/seen", me))
+        .route(Route::command::<MarkAllRead>(Method::Put, "/v2/me/notifications/read", me))
+        .route(Route::command::<MarkRead>(Method::Put, read, me))
+        .route(Route::command::<MarkOpened>(Method::Post, opened, me))
+        .route(Route::command::<ArchiveNotification>(Method::Delete, one, me))
+        .route(Route::query::<ReadPreferences>(preferences, me))
+        .route(Route::command::<SetPreferences>(Method::Put, preferences, me))
+        .route(Route::query::<ListTargets>("/v2/me/notifications/targets", me))
+        .route(
+            Route::operation::<AddAddress>(Method::Post, "/v2/me/notifications/targets").creates(),
+        )
+        .route(Route::operation::<ConfirmAddress>(Method::Post, code))
+        .route(Route::command::<RemoveTarget>(Method::Delete, target, me))
+        .route(Route::query::<ListDeliveries>("/v2/me/notifications/deliveries", me))
+        .route(Route::query::<ListAuthors>("/v2/me/notifications/authors", me))
+        .route(Route::operation::<HearOf>(Method::Put, author))
+        .route(Route::command::<IgnoreAuthor>(Method::Delete, author, me))
+        .route(Route::query::<ListTopics>("/v2/me/notifications/topics", me))
+        .route(Route::command::<JoinTopic>(Method::Put, topic, me))
+        .route(Route::command::<LeaveTopic>(Method::Delete, topic, me))
+        .route(
+            Route::operation::<Unsubscribe>(Method::Post, unsubscribe::PATH)
+                .anyone()
+                .ignores_body(),
+        )
+        .route(Route::content::<AskToUnsubscribe>(unsubscribe::PATH, "text/html").anyone())
+}
+
+fn for_operators(service: Service) -> Service {
+    let own = Permission::of("notifications").read_only();
+    let (templates, book) = ("/v2/operator/notifications/templates", Of::Only("0"));
+    let template = "/v2/operator/notifications/templates/{category}/{language}";
+    let preview = "/v2/operator/notifications/templates/preview";
+    let broadcasts = "/v2/operator/notifications/topics/{topic}/broadcasts";
+    service
+        .route(Route::query::<ListTemplates>(templates, book).scope(own))
+        .route(Route::command::<SetTemplate>(Method::Put, template, book).scope(own))
+        .route(Route::command::<DeleteTemplate>(Method::Delete, template, book).scope(own))
+        .route(Route::operation::<PreviewTemplate>(Method::Post, preview).scope(own.unaudited()))
+        .route(Route::operation::<Broadcast>(Method::Post, broadcasts).scope(own).creates())
+        .route(Route::operation::<ReadBroadcasts>(Method::Get, broadcasts).scope(own))
+}
+
+/// New followers are one line.
+pub(crate) fn follow(follower: UserId) -> Notice {
+    let group = "followers".to_owned();
+    Notice { group, actor: Some(follower), ..Notice::new("follow", follower.to_string()) }
+}
+
+/// Owners are told of what they wait for, and not of what they have done themselves.
+fn video(ended: &VideoEnded) -> Option<Notice> {
+    let category = match ended.state {
+        VideoState::Ready => "video_ready",
+        VideoState::Failed => "video_failed",
+        VideoState::Waiting | VideoState::Processing | VideoState::Cancelled => return None,
+    };
+    Some(Notice::new(category, ended.video.to_string()))
+}
+
+/// Tells those who hear of an author of a public post.
+pub(crate) fn announce_post(it: &PostPublished) -> Vec<(TopicId, Announce)> {
+    let (author, announcement) = (it.author, it.post.0);
+    let is_comment = it.reply_to.is_some_and(|it| it.author != author);
+    if is_comment || it.visibility != Visibility::Public {
+        return Vec::new();
+    }
+    let shown = it.warning.as_ref().unwrap_or(&it.body);
+    let notice = Notice { excerpt: excerpt(shown), ..post(author, it.post) };
+    vec![(TopicId::of_author(author), Announce { announcement, told: Told::Notice(notice) })]
+}
+
+/// Takes a post back from those who hear of its author.
+fn withdraw_post(author: UserId, id: PostId) -> Vec<(TopicId, Announce)> {
+    let told = Told::Withdrawn(post(author, id).withdrawn());
+    vec![(TopicId::of_author(author), Announce { announcement: id.0, told })]
+}
+
+fn post(author: UserId, post: PostId) -> Notice {
+    let (actor, subject) = (Some(author), Some(Subject { author, post }));
+    Notice { actor, subject, ..Notice::new(POST, post.to_string()) }
+}

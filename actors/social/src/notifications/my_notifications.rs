@@ -4,27 +4,16 @@ use std::collections::BTreeMap;
 
 use base::accounts::api::UserId;
 use base::page::PageLimit;
-use entity::channel::{Audience, View};
-use entity::{Channel, Id, Operating, Operation, ProblemClass, Stop, Time, data};
+use entity::builtin::prelude::*;
 
-use crate::notifications::access::{check, current};
-use crate::notifications::api::{
-    COMMENT, Category, FoundLine, ITEMS_MAX, InboxCounts, InboxId, Inboxes, ListNotifications,
-    ListedLine, NamedUser, NotificationId, People, Subject,
+use crate::notifications::access::{NamedUser, People, check, current};
+use crate::notifications::dispatcher::NotificationId;
+use crate::notifications::inbox::{
+    Absences, COMMENT, Changes, FoundLine, Inbox, InboxChange, ListNotifications,
 };
-use crate::notifications::inbox::{Absences, Changes, InboxChange};
+use crate::notifications::notice::Subject;
 use crate::notifications::template::path;
-
-/// Asks for one's own notifications, the latest first.
-#[data]
-pub struct MyNotifications {
-    /// The `next` of the page before; the first page when not given.
-    #[serde(default)]
-    pub cursor: Option<Id>,
-    /// Most notifications wanted: 1 to 100, 20 when not given.
-    #[serde(default)]
-    pub limit: PageLimit,
-}
+use crate::notifications::types::{Category, ITEMS_MAX, InboxCounts, InboxId, ListedLine};
 
 /// Notifications of a user.
 #[data]
@@ -67,46 +56,51 @@ pub struct NotificationItem {
     pub is_read: bool,
 }
 
-impl Operation for MyNotifications {
-    type Reply = NotificationPage;
-
-    fn problems() -> Vec<ProblemClass> {
-        Vec::new()
-    }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<NotificationPage, Stop> {
-        let (inbox, wanted) = (InboxId(UserId(cx.account()?)), self.limit.items());
-        let mut asked = ListNotifications { cursor: self.cursor, limit: self.limit };
-        let (mut shown, mut counts) = (Vec::new(), InboxCounts::default());
-        // Further reads replace what is left out, even if a spammer has filled the whole inbox.
-        for _ in 0..=ITEMS_MAX / PageLimit::MAX.items() {
-            let Ok(list) = cx.ask(&inbox, &asked)?;
-            let found = with_comments(list.items, cx)?;
-            let absences = Absences::of(&found, cx)?;
-            shown.extend(found.into_iter().filter_map(|it| absences.apply(it)));
-            counts = absences.counts().unwrap_or(list.counts);
-            let is_cut = shown.len() > wanted;
-            shown.truncate(wanted);
-            let cursor = if is_cut {
-                shown.iter().rev().find_map(|it| absences.place(it)).or(asked.cursor)
-            } else {
-                list.next
-            };
-            asked = ListNotifications { cursor, limit: PageLimit::MAX };
-            if cursor.is_none() || shown.len() == wanted {
-                break;
-            }
+/// Asks for one's own notifications, the latest first.
+#[operation]
+async fn my_notifications(
+    cx: &RequestContext,
+    /// The `next` of the page before; the first page when not given.
+    #[serde(default)]
+    cursor: Option<Id>,
+    /// Most notifications wanted: 1 to 100, 20 when not given.
+    #[serde(default)]
+    limit: PageLimit,
+) -> Result<NotificationPage, Problem> {
+    let (inbox, wanted) = (InboxId(UserId(cx.account()?)), limit.items());
+    let mut asked = ListNotifications { cursor, limit };
+    let (mut shown, mut counts) = (Vec::new(), InboxCounts::default());
+    // Further reads replace what is left out, even if a spammer has filled the whole inbox.
+    for _ in 0..=ITEMS_MAX / PageLimit::MAX.items() {
+        let list = cx.ask(&inbox, &asked).await?;
+        let found = with_comments(list.items, cx).await?;
+        let absences = Absences::of(&found, cx).await?;
+        shown.extend(found.into_iter().filter_map(|it| absences.apply(it)));
+        counts = absences.counts().unwrap_or(list.counts);
+        let is_cut = shown.len() > wanted;
+        shown.truncate(wanted);
+        let cursor = if is_cut {
+            shown.iter().rev().find_map(|it| absences.place(it)).or(asked.cursor)
+        } else {
+            list.next
+        };
+        asked = ListNotifications { cursor, limit: PageLimit::MAX };
+        if cursor.is_none() || shown.len() == wanted {
+            break;
         }
-        let InboxCounts { unread, unseen } = counts;
-        Ok(NotificationPage { items: show(shown, cx)?, next: asked.cursor, unread, unseen })
     }
+    let InboxCounts { unread, unseen } = counts;
+    Ok(NotificationPage { items: show(shown, cx).await?, next: asked.cursor, unread, unseen })
 }
 
 /// Only comments need a second question: other notifications name their source in the list.
-fn with_comments(items: Vec<ListedLine>, cx: &mut Operating<'_>) -> Result<Vec<FoundLine>, Stop> {
+async fn with_comments(
+    items: Vec<ListedLine>,
+    cx: &RequestContext,
+) -> Result<Vec<FoundLine>, Problem> {
     let lines = items.iter().map(|it| &it.line);
     let comments = lines.filter(|it| it.category.as_str() == COMMENT).map(|it| it.notification);
-    let comments = current(comments.collect(), cx)?.unwrap_or_default().items.into_iter();
+    let comments = current(comments.collect(), cx).await?.unwrap_or_default().items.into_iter();
     let mut comments: BTreeMap<_, _> =
         comments.map(|it| (it.listed.line.notification, it)).collect();
     let found = items.into_iter().map(|listed| {
@@ -118,11 +112,11 @@ fn with_comments(items: Vec<ListedLine>, cx: &mut Operating<'_>) -> Result<Vec<F
 
 /// Shows notifications as the caller may see them, each in its place. An actor who is gone or hidden is counted among
 /// the others.
-pub(super) fn show(
+pub(super) async fn show(
     found: Vec<FoundLine>,
-    cx: &mut Operating<'_>,
-) -> Result<Vec<NotificationItem>, Stop> {
-    let (checked, people) = check(found, cx)?;
+    cx: &RequestContext,
+) -> Result<Vec<NotificationItem>, Problem> {
+    let (checked, people) = check(found, cx).await?;
     Ok(checked.into_iter().map(|it| item(it.listed, &people)).collect())
 }
 
@@ -169,12 +163,15 @@ impl Channel for NotificationsChannel {
         "The user's notifications and how many are new, on whatever device they are read.";
     const AUDIENCE: Audience = Audience::Owner;
     const VIEW: View = View::PerReader;
-    type Kind = Inboxes;
+    type Kind = Inbox;
     type Stream = Changes;
     type Shown = NotificationEvent;
 
     /// Shows a change as the notification is now, so that the history has no text that was edited or withdrawn since.
-    fn show(items: &[InboxChange], cx: &mut Operating<'_>) -> Result<Vec<NotificationEvent>, Stop> {
+    async fn show(
+        items: &[InboxChange],
+        cx: &RequestContext,
+    ) -> Result<Vec<NotificationEvent>, Problem> {
         // The rendering for callers without an account is sent to nobody.
         if cx.account().is_err() {
             return Ok(vec![NotificationEvent::Counts(InboxCounts::default()); items.len()]);
@@ -183,17 +180,17 @@ impl Channel for NotificationsChannel {
             InboxChange::Changed(listed) => Some(listed),
             InboxChange::Archived(_) | InboxChange::Counts(_) => None,
         });
-        let found = current(changed.clone().map(|it| it.line.notification).collect(), cx)?;
+        let found = current(changed.clone().map(|it| it.line.notification).collect(), cx).await?;
         let found = match found.filter(|_| !probe::mutant!(NotificationChannelUnchecked)) {
             Some(found) => found.items,
             // Without an answer of the inbox it is unknown whether the stored text still holds.
             None => changed.map(without_text).collect(),
         };
-        let absences = Absences::of(&found, cx)?;
+        let absences = Absences::of(&found, cx).await?;
         let found = found.into_iter().filter_map(|it| absences.apply(it)).collect();
         let visible = absences.counts();
         let shown: BTreeMap<_, _> =
-            show(found, cx)?.into_iter().map(|it| (it.notification, it)).collect();
+            show(found, cx).await?.into_iter().map(|it| (it.notification, it)).collect();
         let events = items.iter().map(|it| match it {
             InboxChange::Changed(ListedLine { line, .. }) => match shown.get(&line.notification) {
                 Some(item) => NotificationEvent::Changed(item.clone()),

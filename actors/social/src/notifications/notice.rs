@@ -3,7 +3,8 @@
 use base::accounts::api::UserId;
 use entity::data;
 
-use crate::notifications::api::{COMMENT, Category, NoticeError, Reword, Withdraw};
+use crate::notifications::inbox::{COMMENT, Reword};
+use crate::notifications::types::{Category, NoticeError, Withdraw};
 use crate::posts::api::{PostId, PostRef};
 
 /// Longest key and group of a notice, in bytes. Only a digest is kept.

@@ -1,10 +1,9 @@
 //! Stored layouts of notifications of earlier releases, with their conversions.
 
 use base::accounts::api::Secret;
-use entity::{Id, Time, data};
+use entity::builtin::prelude::*;
 
-use crate::notifications::api::Address;
-use crate::notifications::targets::{SentCode, Target};
+use crate::notifications::targets::{Address, SentCode, Target};
 
 base::old_layouts! {
     written

@@ -5,49 +5,15 @@ use base::accounts::api::{
     PasswordWrongError, ProfileError, ReadStanding, Secret, Standing, UserId,
 };
 use base::outcome::{PARTLY_DONE, partly_done};
-use entity::route::Of;
-use entity::{Method, Operating, Operation, ProblemClass, Refusal, Route, Service, Stop, data};
+use entity::builtin::prelude::*;
 
-use crate::notifications::api::{
-    CheckMailRelay, DispatcherId, ForwardResetLink, MailAddressError, MailRelayError,
-    ReadMailAddress, RemoveMailAddress, ResetLinkError, ResetToken, SendResetLink, SetMailAddress,
-    SpendResetLink, TargetId, UseResetLink,
+use crate::notifications::mail_address::{
+    CheckMailRelay, ForwardResetLink, MailAddressError, MailRelayError, ReadMailAddress,
+    RemoveMailAddress, ResetLinkError, ResetToken, SendResetLink, SetMailAddress, SpendResetLink,
+    UseResetLink, index_of,
 };
-use crate::notifications::mail_address::index_of;
-
-/// Sets the mail address of the account, to which reset links are sent.
-#[data]
-pub struct PutMailAddress {
-    /// A mail address among the targets of notifications, confirmed with its code.
-    pub target: TargetId,
-    /// The password of the account.
-    pub password: Password,
-}
-
-/// Removes the mail address of the account.
-#[data]
-pub struct DeleteMailAddress {
-    /// The password of the account.
-    pub password: Password,
-}
-
-/// Mails a link that sets a new password. The reply is the same whether or not there is such an account or address.
-#[data]
-pub struct RequestResetLink {
-    /// The handle of the account, or its mail address.
-    pub account: String,
-}
-
-/// Replaces a forgotten password and ends all sessions and access keys. A second factor stays on.
-///
-/// A link is valid once, for an hour.
-#[data]
-pub struct RedeemResetLink {
-    /// What follows the `#` in the link.
-    pub token: ResetToken,
-    /// The password that the account is to have: 8 to 128 characters.
-    pub password: Password,
-}
+use crate::notifications::targets::TargetId;
+use crate::notifications::types::DispatcherId;
 
 /// Adds the routes of these operations.
 pub(super) fn with_routes(service: Service) -> Service {
@@ -61,87 +27,84 @@ pub(super) fn with_routes(service: Service) -> Service {
         .route(Route::operation::<RedeemResetLink>(Method::Post, redemption).anyone())
 }
 
-impl Operation for PutMailAddress {
-    type Reply = ();
-
-    fn problems() -> Vec<ProblemClass> {
-        let of_password = DeleteMailAddress::problems();
-        [&of_password, MailRelayError::PROBLEMS, MailAddressError::PROBLEMS].concat()
-    }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<(), Stop> {
-        let user = UserId(cx.account()?);
-        cx.ask(&self.target, &CheckMailRelay {})??;
-        self.password.prove(user, cx)?;
-        Ok(cx.call(&DispatcherId(user), &SetMailAddress { target: self.target })??)
-    }
+/// Sets the mail address of the account, to which reset links are sent.
+#[operation(errors(DeleteMailAddress::problems(), MailRelayError, MailAddressError))]
+async fn put_mail_address(
+    cx: &RequestContext,
+    /// A mail address among the targets of notifications, confirmed with its code.
+    target: TargetId,
+    /// The password of the account.
+    password: Password,
+) -> Result<(), Problem> {
+    let user = UserId(cx.account()?);
+    cx.ask(&target, &CheckMailRelay {}).await?;
+    password.prove(user, cx).await?;
+    cx.call(&DispatcherId(user), &SetMailAddress { target }).await
 }
 
-impl Operation for DeleteMailAddress {
-    type Reply = ();
-
-    fn problems() -> Vec<ProblemClass> {
-        [PasswordWrongError::PROBLEMS, ProfileError::PROBLEMS].concat()
-    }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<(), Stop> {
-        let user = UserId(cx.account()?);
-        self.password.prove(user, cx)?;
-        Ok(cx.call(&DispatcherId(user), &RemoveMailAddress {})??)
-    }
+/// Removes the mail address of the account.
+#[operation(errors(PasswordWrongError, ProfileError))]
+async fn delete_mail_address(
+    cx: &RequestContext,
+    /// The password of the account.
+    password: Password,
+) -> Result<(), Problem> {
+    let user = UserId(cx.account()?);
+    password.prove(user, cx).await?;
+    cx.call(&DispatcherId(user), &RemoveMailAddress {}).await
 }
 
-impl Operation for RequestResetLink {
-    type Reply = ();
-
-    fn problems() -> Vec<ProblemClass> {
-        MailRelayError::PROBLEMS.to_vec()
-    }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<(), Stop> {
-        let account = self.account.trim();
-        let (index, send) = (index_of(account), SendResetLink { seed: Secret(cx.secret()?) });
-        cx.ask(&index, &CheckMailRelay {})??;
-        let owner = match account.trim_start_matches('@').parse::<HandleName>() {
-            Ok(handle) => cx.ask(&handle, &FindOwner {})?.ok(),
-            Err(_) => None,
-        };
-        // Each case takes one command, so the time of the reply reveals nothing either.
-        Ok(match owner {
-            Some(owner) => cx.call(&DispatcherId(owner.user), &send)?,
-            None => cx.call(&index, &ForwardResetLink { send })?,
-        }?)
-    }
+/// Mails a link that sets a new password. The reply is the same whether or not there is such an account or address.
+#[operation(errors(MailRelayError))]
+async fn request_reset_link(
+    cx: &RequestContext,
+    /// The handle of the account, or its mail address.
+    account: String,
+) -> Result<(), Problem> {
+    let account = account.trim();
+    let (index, send) = (index_of(account), SendResetLink { seed: Secret(cx.secret().await?) });
+    cx.ask(&index, &CheckMailRelay {}).await?;
+    let owner = match account.trim_start_matches('@').parse::<HandleName>() {
+        Ok(handle) => cx.try_ask(&handle, &FindOwner {}).await?.ok(),
+        Err(_) => None,
+    };
+    // Each case takes one command, so the time of the reply reveals nothing either.
+    Ok(match owner {
+        Some(owner) => cx.try_call(&DispatcherId(owner.user), &send).await?,
+        None => cx.try_call(&index, &ForwardResetLink { send }).await?,
+    }?)
 }
 
-impl Operation for RedeemResetLink {
-    type Reply = ();
-
-    fn problems() -> Vec<ProblemClass> {
-        [PasswordError::PROBLEMS, ResetLinkError::PROBLEMS, &[PARTLY_DONE]].concat()
+/// Replaces a forgotten password and ends all sessions and access keys. A second factor stays on.
+///
+/// A link is valid once, for an hour.
+#[operation(errors(PasswordError, ResetLinkError, PARTLY_DONE))]
+async fn redeem_reset_link(
+    cx: &RequestContext,
+    /// What follows the `#` in the link.
+    token: ResetToken,
+    /// The password that the account is to have: 8 to 128 characters.
+    password: Password,
+) -> Result<(), Problem> {
+    password.check()?;
+    let ResetToken { user, secret } = &token;
+    let to = password.hash(cx).await?;
+    if cx.try_ask(user, &ReadStanding {}).await? != Ok(Standing::Active) {
+        return Err(ResetLinkError::Invalid.into());
     }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<(), Stop> {
-        self.password.check()?;
-        let ResetToken { user, secret } = &self.token;
-        let to = self.password.hash(cx)?;
-        if cx.ask(user, &ReadStanding {})? != Ok(Standing::Active) {
-            return Err(ResetLinkError::Invalid.into());
-        }
-        let from = cx.ask(user, &Credentials {})?.or(Err(ResetLinkError::Invalid))?;
-        let (dispatcher, used) = (DispatcherId(*user), UseResetLink { digest: secret.digest() });
-        let mut change = ChangePassword { from, to };
-        let spend = SpendResetLink { used: used.clone(), change: change.clone() };
-        match cx.if_supported(|cx| cx.call(&dispatcher, &spend))? {
-            Some(to) => change.to = to?,
-            None => cx.call(&dispatcher, &used)??,
-        }
-        // From release 5 on the dispatcher sends this too, but the next request may come sooner. The first of the two counts.
-        if let Err(refusal) = cx.call(user, &change)?
-            && cx.ask(user, &Credentials {})? != Ok(change.to)
-        {
-            return Err(partly_done(refusal));
-        }
-        Ok(())
+    let from = cx.try_ask(user, &Credentials {}).await?.or(Err(ResetLinkError::Invalid))?;
+    let (dispatcher, used) = (DispatcherId(*user), UseResetLink { digest: secret.digest() });
+    let mut change = ChangePassword { from, to };
+    let spend = SpendResetLink { used: used.clone(), change: change.clone() };
+    match cx.if_supported(cx.try_call(&dispatcher, &spend)).await? {
+        Some(to) => change.to = to?,
+        None => cx.call(&dispatcher, &used).await?,
     }
+    // From release 5 on the dispatcher sends this too, but the next request may come sooner. The first of the two counts.
+    if let Err(refusal) = cx.try_call(user, &change).await?
+        && cx.try_ask(user, &Credentials {}).await? != Ok(change.to)
+    {
+        return Err(partly_done(refusal));
+    }
+    Ok(())
 }

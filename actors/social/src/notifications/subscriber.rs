@@ -3,18 +3,14 @@
 use std::collections::BTreeSet;
 
 use base::accounts::api::{Profile, ProfileError, UserId};
-use entity::registry::Rows;
-use entity::{
-    Answer, Context, Entity, Handle, Never, Operating, Operation, ProblemClass, Refusal, Stop,
-    Table, data,
-};
+use entity::builtin::prelude::*;
 
 use crate::blocks::api::{BlockedError, undo_if_blocked, unless_blocked};
 use crate::notifications::all_topic::{LeftAllTopic, NoteLeftAllTopic, is_in_all_topic};
-use crate::notifications::api::{
-    AUTHORS_MAX, AuthorError, AuthorList, HearAuthor, IgnoreAuthor, Join, JoinTopic, Leave,
-    LeaveTopic, ListAuthors, ListTopics, SubscriberId, Subscribers, TOPICS_MAX, TopicError,
-    TopicId, TopicList, TopicName,
+use crate::notifications::topic::{Join, Leave};
+use crate::notifications::types::{
+    AUTHORS_MAX, AuthorError, AuthorList, HearAuthor, IgnoreAuthor, SubscriberId, TOPICS_MAX,
+    TopicError, TopicId, TopicList, TopicName,
 };
 
 type Cx<'a> = Context<'a, Subscriber>;
@@ -24,33 +20,20 @@ type Cx<'a> = Context<'a, Subscriber>;
 #[derive(Default)]
 pub struct Subscriber {}
 
-impl Entity for Subscriber {
-    type Kind = Subscribers;
-    type Tables = (Rows<Authors>, Rows<JoinedTopics>, Rows<LeftAllTopic>);
+tables! {
+    /// Authors whose posts the user hears of at once.
+    1: pub Authors "authors": UserId => ();
+    /// Topics of the user.
+    2: pub JoinedTopics "joined_topics": TopicName => ();
 }
 
-/// Authors whose posts the user hears of at once.
-pub enum Authors {}
-
-impl Table for Authors {
-    const NAME: &'static str = "authors";
-    const TAG: u8 = 1;
-    type Key = UserId;
-    type Row = ();
-}
-
-/// Topics of the user.
-pub enum JoinedTopics {}
-
-impl Table for JoinedTopics {
-    const NAME: &'static str = "joined_topics";
-    const TAG: u8 = 2;
-    type Key = TopicName;
-    type Row = ();
-}
-
-impl Handle<HearAuthor> for Subscriber {
-    fn handle(&mut self, hear: HearAuthor, cx: &mut Cx<'_>) -> Result<(), AuthorError> {
+#[actor(
+    "notifications.subscriber", key = SubscriberId, tables(Authors, JoinedTopics, LeftAllTopic),
+    handlers(all_topic, closing)
+)]
+impl Subscriber {
+    #[command(1)]
+    fn hear_author(&mut self, hear: HearAuthor, cx: &mut Context) -> Result<(), AuthorError> {
         let user = cx.key().0;
         if hear.user == user {
             return Err(AuthorError::Oneself);
@@ -67,55 +50,62 @@ impl Handle<HearAuthor> for Subscriber {
         undo_if_blocked((user, hear.user), &IgnoreAuthor { user: hear.user }, cx);
         Ok(())
     }
-}
 
-impl Handle<IgnoreAuthor> for Subscriber {
-    fn handle(&mut self, ignore: IgnoreAuthor, cx: &mut Cx<'_>) -> Result<(), Never> {
+    #[command(2, frees_space)]
+    fn ignore_author(&mut self, ignore: IgnoreAuthor, cx: &mut Context) {
         cx.remove::<Authors>(&ignore.user);
         let user = cx.key().0;
         cx.send(&TopicId::of_author(ignore.user), &Leave { user });
-        Ok(())
     }
-}
 
-impl Handle<JoinTopic> for Subscriber {
-    fn handle(&mut self, join: JoinTopic, cx: &mut Cx<'_>) -> Result<(), TopicError> {
-        let is_new = cx.get::<JoinedTopics>(&join.topic).is_none();
+    /// Joins a topic: the user hears of its broadcasts. A repeat changes nothing.
+    #[command(3)]
+    fn join_topic(
+        &mut self,
+        cx: &mut Context,
+        /// Which one.
+        topic: TopicName,
+    ) -> Result<(), TopicError> {
+        let is_new = cx.get::<JoinedTopics>(&topic).is_none();
         if is_new && cx.scan_all::<JoinedTopics>(TOPICS_MAX).len() == TOPICS_MAX {
             return Err(TopicError::Full);
         }
-        cx.put::<JoinedTopics>(&join.topic, &());
+        cx.put::<JoinedTopics>(&topic, &());
         let user = cx.key().0;
-        cx.send(&join.topic.topic(), &Join { user });
+        cx.send(&topic.topic(), &Join { user });
         Ok(())
     }
-}
 
-impl Handle<LeaveTopic> for Subscriber {
-    fn handle(&mut self, leave: LeaveTopic, cx: &mut Cx<'_>) -> Result<(), Never> {
-        cx.remove::<JoinedTopics>(&leave.topic);
+    /// Leaves a topic. A repeat changes nothing.
+    #[command(4, frees_space)]
+    fn leave_topic(
+        &mut self,
+        cx: &mut Context,
+        /// Which one.
+        topic: TopicName,
+    ) {
+        cx.remove::<JoinedTopics>(&topic);
         let user = cx.key().0;
-        if leave.topic == TopicName::all() {
+        if topic == TopicName::all() {
             cx.send(&SubscriberId(user), &NoteLeftAllTopic {});
         }
-        cx.send(&leave.topic.topic(), &Leave { user });
-        Ok(())
+        cx.send(&topic.topic(), &Leave { user });
     }
-}
 
-impl Answer<ListAuthors> for Subscriber {
-    fn answer(&self, _: ListAuthors, cx: &Cx<'_>) -> Result<AuthorList, Never> {
+    /// Asks for the authors whose posts the user hears of at once.
+    #[query(1)]
+    fn list_authors(&self, cx: &Context) -> AuthorList {
         let rows = cx.scan_all::<Authors>(AUTHORS_MAX).into_iter();
-        Ok(AuthorList { items: rows.map(|(author, ())| author).collect() })
+        AuthorList { items: rows.map(|(author, ())| author).collect() }
     }
-}
 
-impl Answer<ListTopics> for Subscriber {
-    fn answer(&self, _: ListTopics, cx: &Cx<'_>) -> Result<TopicList, Never> {
+    /// Asks for the topics of the user.
+    #[query(2)]
+    fn list_topics(&self, cx: &Context) -> TopicList {
         let rows = cx.scan_all::<JoinedTopics>(TOPICS_MAX).into_iter();
         let all = is_in_all_topic(cx).then(TopicName::all);
         let topics: BTreeSet<_> = rows.map(|(topic, ())| topic).chain(all).collect();
-        Ok(TopicList { items: topics.into_iter().collect() })
+        TopicList { items: topics.into_iter().collect() }
     }
 }
 
@@ -123,28 +113,20 @@ impl Answer<ListTopics> for Subscriber {
 
 /// Notifies the user of each post of an author. It does not matter whether they follow the author. A repeat changes
 /// nothing.
-#[data]
-pub struct HearOf {
+#[operation(errors(ProfileError, BlockedError, AuthorError))]
+async fn hear_of(
+    cx: &RequestContext,
     /// Which author.
-    pub user: UserId,
-}
-
-impl Operation for HearOf {
-    type Reply = ();
-
-    fn problems() -> Vec<ProblemClass> {
-        [ProfileError::PROBLEMS, BlockedError::PROBLEMS, AuthorError::PROBLEMS].concat()
-    }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<(), Stop> {
-        let subscriber = SubscriberId(UserId(cx.account()?));
-        let author = cx.ask(&self.user, &Profile {})??.user;
-        let (hear, ignore) = (HearAuthor { user: author }, IgnoreAuthor { user: author });
-        unless_blocked(
-            author,
-            cx,
-            |cx| Ok(cx.call(&subscriber, &hear)??),
-            |cx| Ok(cx.call(&subscriber, &ignore)??),
-        )
-    }
+    user: UserId,
+) -> Result<(), Problem> {
+    let subscriber = SubscriberId(UserId(cx.account()?));
+    let author = cx.ask(&user, &Profile {}).await?.user;
+    let (hear, ignore) = (HearAuthor { user: author }, IgnoreAuthor { user: author });
+    unless_blocked(
+        author,
+        cx,
+        async || cx.call(&subscriber, &hear).await,
+        async || cx.call(&subscriber, &ignore).await,
+    )
+    .await
 }

@@ -7,23 +7,22 @@ use base::accounts::api::{
     VerifySessionError,
 };
 use base::jobs::api::QueueId;
+use entity::builtin::prelude::*;
 use entity::digest::sha256;
 use entity::sealing::{Credentials, is_sealed};
-use entity::{
-    Answer, Context, Entity, Handle, Id, Never, Operating, Operation, ProblemClass, Refusal, Stop,
-    Table, Time, data,
-};
 
-use crate::notifications::api::{
-    AddTarget, CODE_TTL, Claim, CodeError, CodeOutcome, Delivery, Devices, DispatcherId, GiveUp,
-    ListTargets, MailTarget, Notice, ReadMailTarget, RemoveTarget, StopMail, TARGETS_MAX,
+use crate::notifications::dispatcher::{
+    Cx, Delivery, DeliveryBatch, DeliveryLane, Dispatcher, preferences,
+};
+use crate::notifications::inbox::Item;
+use crate::notifications::notice::Notice;
+use crate::notifications::old_layouts::TargetV2;
+use crate::notifications::template::CODE;
+use crate::notifications::types::{
+    CODE_TTL, Claim, CodeError, CodeOutcome, DispatcherId, MailTarget, StopMail, TARGETS_MAX,
     TargetError, TargetList, TargetMoved, TargetView, TryCode, UnknownTargetError,
     UnsubscribeError, digest,
 };
-use crate::notifications::dispatcher::{Cx, DeliveryBatch, DeliveryLane, Dispatcher, preferences};
-use crate::notifications::inbox::Item;
-use crate::notifications::old_layouts::TargetV2;
-use crate::notifications::template::CODE;
 use crate::notifications::unsubscribe::{PATH, UnsubscribeToken};
 
 /// Most codes that are sent for a user within a day: strangers must not get mails without end.
@@ -67,22 +66,6 @@ pub struct Target {
     pub(super) registration: Id,
     /// The `created_at` of the session that has registered a device last. A JWT or a key has no session.
     pub(super) session_created_at: Option<Time>,
-}
-
-/// Registers a device that ends with a session.
-#[data(release = 5)]
-pub struct AddSessionDevice {
-    /// The device.
-    pub add: AddTarget,
-    /// Names the session: a refresh changes its id.
-    pub session_created_at: Time,
-}
-
-/// Removes the devices of a session that was ended, or all devices if all sessions were.
-#[data(release = 5)]
-pub struct EndDevices {
-    /// What has ended.
-    pub ended: SessionsEnded,
 }
 
 /// A code that was sent.
@@ -134,9 +117,20 @@ impl Target {
     }
 }
 
-impl Handle<AddTarget> for Dispatcher {
-    fn handle(&mut self, add: AddTarget, cx: &mut Cx<'_>) -> Result<TargetView, TargetError> {
-        let AddTarget { address, label, secret } = add;
+#[handlers(targets)]
+impl Dispatcher {
+    /// Registers a device or an address. A repeat replaces its label.
+    #[command(6)]
+    fn add_target(
+        &mut self,
+        cx: &mut Context,
+        /// Where it is reached.
+        address: Address,
+        /// What the user knows it by: at most 100 characters.
+        label: String,
+        /// What the code and the token for unsubscribing are made of.
+        secret: Secret,
+    ) -> Result<TargetView, TargetError> {
         let address = address.normalized()?;
         let chars = label.chars().count();
         if chars > LABEL_CHARS_MAX {
@@ -175,25 +169,35 @@ impl Handle<AddTarget> for Dispatcher {
         }
         Ok(target.view(id))
     }
-}
 
-impl Handle<AddSessionDevice> for Dispatcher {
-    fn handle(
+    /// Registers a device that ends with a session.
+    #[command(30)]
+    #[data(release = 5)]
+    fn add_session_device(
         &mut self,
-        device: AddSessionDevice,
-        cx: &mut Cx<'_>,
+        cx: &mut Context,
+        /// The device.
+        add: AddTarget,
+        /// Names the session: a refresh changes its id.
+        session_created_at: Time,
     ) -> Result<TargetView, TargetError> {
-        let view = self.handle(device.add, cx)?;
+        let view = self.handle(add, cx)?;
         let target = cx.get::<Targets>(&view.target).expect("it was added");
-        let session_created_at = Some(device.session_created_at);
+        let session_created_at = Some(session_created_at);
         cx.put::<Targets>(&view.target, &Target { session_created_at, ..target });
         Ok(view)
     }
-}
 
-impl Handle<EndDevices> for Dispatcher {
-    fn handle(&mut self, end: EndDevices, cx: &mut Cx<'_>) -> Result<(), Never> {
-        let SessionsEnded { session_created_at, ended_at, .. } = end.ended;
+    /// Removes the devices of a session that was ended, or all devices if all sessions were.
+    #[command(31, frees_space)]
+    #[data(release = 5)]
+    fn end_devices(
+        &mut self,
+        cx: &mut Context,
+        /// What has ended.
+        ended: SessionsEnded,
+    ) {
+        let SessionsEnded { session_created_at, ended_at, .. } = ended;
         for (id, target) in targets(cx) {
             let has_ended = match session_created_at {
                 Some(_) => target.session_created_at == session_created_at,
@@ -204,67 +208,74 @@ impl Handle<EndDevices> for Dispatcher {
                 remove_target(id, cx);
             }
         }
-        Ok(())
     }
-}
 
-impl Handle<TryCode> for Dispatcher {
-    fn handle(&mut self, tried: TryCode, cx: &mut Cx<'_>) -> Result<CodeOutcome, Never> {
+    #[command(7)]
+    fn try_code(&mut self, tried: TryCode, cx: &mut Context) -> CodeOutcome {
         let Some(target) = cx.get::<Targets>(&tried.target) else {
-            return Ok(CodeOutcome::Unknown);
+            return CodeOutcome::Unknown;
         };
         if target.is_confirmed {
-            return Ok(CodeOutcome::Confirmed);
+            return CodeOutcome::Confirmed;
         }
         let code = target.code.filter(|it| cx.now() < it.until && it.tries < TRIES_MAX);
         let Some(code) = code.filter(|_| !is_sealed(&target.secret)) else {
-            return Ok(CodeOutcome::Over);
+            return CodeOutcome::Over;
         };
 
         let is_confirmed = tried.code == target.code();
         let code = SentCode { tries: code.tries + 1, ..code };
         let code = (!is_confirmed).then_some(code);
         cx.put::<Targets>(&tried.target, &Target { is_confirmed, code, ..target });
-        Ok(if is_confirmed { CodeOutcome::Confirmed } else { CodeOutcome::Wrong })
+        if is_confirmed { CodeOutcome::Confirmed } else { CodeOutcome::Wrong }
     }
-}
 
-impl Handle<RemoveTarget> for Dispatcher {
-    fn handle(&mut self, remove: RemoveTarget, cx: &mut Cx<'_>) -> Result<(), UnknownTargetError> {
-        cx.get::<Targets>(&remove.target).ok_or(UnknownTargetError::Unknown)?;
-        remove_target(remove.target, cx);
+    /// Removes a device or an address: nothing is sent there any more.
+    #[command(8, frees_space)]
+    fn remove_target(
+        &mut self,
+        cx: &mut Context,
+        /// Which one.
+        target: TargetId,
+    ) -> Result<(), UnknownTargetError> {
+        cx.get::<Targets>(&target).ok_or(UnknownTargetError::Unknown)?;
+        remove_target(target, cx);
         Ok(())
     }
-}
 
-impl Handle<TargetMoved> for Dispatcher {
-    fn handle(&mut self, moved: TargetMoved, cx: &mut Cx<'_>) -> Result<(), Never> {
+    #[command(9, frees_space)]
+    fn target_moved(&mut self, moved: TargetMoved, cx: &mut Context) {
         let target = cx.get::<Targets>(&moved.target);
         if target.is_some_and(|it| it.registration == moved.registration) {
             cx.remove::<Targets>(&moved.target);
         }
-        Ok(())
     }
-}
 
-impl Handle<StopMail> for Dispatcher {
-    fn handle(&mut self, stop: StopMail, cx: &mut Cx<'_>) -> Result<(), UnsubscribeError> {
+    #[command(10, frees_space)]
+    fn stop_mail(&mut self, stop: StopMail, cx: &mut Context) -> Result<(), UnsubscribeError> {
         let target = mail_target(stop.target, &stop.secret, cx)?;
         // It stays, so that a repeat finds it. To get mails again, the user adds it again.
         cx.put::<Targets>(&stop.target, &Target { is_confirmed: false, code: None, ..target });
         Ok(())
     }
-}
 
-impl Answer<ListTargets> for Dispatcher {
-    fn answer(&self, _: ListTargets, cx: &Cx<'_>) -> Result<TargetList, Never> {
-        Ok(TargetList { items: targets(cx).into_iter().map(|(id, it)| it.view(id)).collect() })
+    /// Asks for the devices and addresses of the user.
+    #[query(2)]
+    fn list_targets(&self, cx: &Context) -> TargetList {
+        TargetList { items: targets(cx).into_iter().map(|(id, it)| it.view(id)).collect() }
     }
-}
 
-impl Answer<ReadMailTarget> for Dispatcher {
-    fn answer(&self, asked: ReadMailTarget, cx: &Cx<'_>) -> Result<MailTarget, UnsubscribeError> {
-        let target = mail_target(asked.target, &asked.secret, cx)?;
+    /// Asks which mail address a token is for.
+    #[query(4)]
+    fn read_mail_target(
+        &self,
+        cx: &Context,
+        /// Which address.
+        target: TargetId,
+        /// What the mail has told.
+        secret: Secret,
+    ) -> Result<MailTarget, UnsubscribeError> {
+        let target = mail_target(target, &secret, cx)?;
         let address = target.address.of_person().unwrap_or_default().to_owned();
         Ok(MailTarget { address })
     }
@@ -327,13 +338,10 @@ pub struct Device {
     registration: Id,
 }
 
-impl Entity for Device {
-    type Kind = Devices;
-    type Tables = ();
-}
-
-impl Handle<Claim> for Device {
-    fn handle(&mut self, claim: Claim, cx: &mut Context<'_, Self>) -> Result<(), Never> {
+#[actor("notifications.device", key = TargetId)]
+impl Device {
+    #[command(1)]
+    fn claim(&mut self, claim: Claim, cx: &mut Context) {
         let latest = Self { user: Some(claim.user), registration: claim.registration };
         // Claims of two accounts may overtake each other.
         let (latest, other) = if claim.registration > self.registration {
@@ -348,16 +356,19 @@ impl Handle<Claim> for Device {
             cx.send(&DispatcherId(user), &TargetMoved { target, registration });
         }
         *self = latest;
-        Ok(())
     }
-}
 
-impl Handle<GiveUp> for Device {
-    fn handle(&mut self, given: GiveUp, _: &mut Context<'_, Self>) -> Result<(), Never> {
-        if self.registration == given.registration {
+    /// Tells that an account has removed a device. Changes nothing if another one has it since.
+    #[command(2, frees_space)]
+    fn give_up(
+        &mut self,
+        _: &mut Context,
+        /// By which registration it had it.
+        registration: Id,
+    ) {
+        if self.registration == registration {
             self.user = None;
         }
-        Ok(())
     }
 }
 
@@ -378,75 +389,59 @@ pub struct AddAddress {
     pub session: Option<SessionId>,
 }
 
-/// Confirms an address with the code that was sent there.
-#[data]
-pub struct ConfirmAddress {
-    /// Which one.
-    pub target: TargetId,
-    /// The code: 6 digits.
-    pub code: String,
+#[operation(errors(TargetError))]
+async fn add_address(request: &AddAddress, cx: &RequestContext) -> Result<TargetView, Problem> {
+    let user = UserId(cx.account()?);
+    let AddAddress { address, label, session } = request.clone();
+    let address = address.normalized()?;
+    let session = session.filter(|_| address.of_person().is_none());
+    let add = AddTarget { address, label, secret: Secret(cx.secret().await?) };
+    if let Some(session) = session
+        && let Some(view) = cx.if_supported(add_device(user, session, add.clone(), cx)).await?
+    {
+        return Ok(view);
+    }
+    cx.call(&DispatcherId(user), &add).await
 }
 
-impl Operation for AddAddress {
-    type Reply = TargetView;
-
-    fn problems() -> Vec<ProblemClass> {
-        TargetError::PROBLEMS.to_vec()
-    }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<TargetView, Stop> {
-        let user = UserId(cx.account()?);
-        let Self { address, label, session } = self.clone();
-        let address = address.normalized()?;
-        let session = session.filter(|_| address.of_person().is_none());
-        let add = AddTarget { address, label, secret: Secret(cx.secret()?) };
-        if let Some(session) = session
-            && let Some(view) = cx.if_supported(|cx| add_device(user, session, add.clone(), cx))?
-        {
-            return Ok(view);
-        }
-        Ok(cx.call(&DispatcherId(user), &add)??)
-    }
-}
-
-fn add_device(
+async fn add_device(
     user: UserId,
     session: SessionId,
     add: AddTarget,
-    cx: &mut Operating<'_>,
-) -> Result<TargetView, Stop> {
+    cx: &RequestContext,
+) -> Result<TargetView, Problem> {
     cx.require::<AddSessionDevice>()?;
-    let SessionList { sessions } = cx.ask(&user, &ListSessions {})??;
+    let SessionList { sessions } = cx.ask(&user, &ListSessions {}).await?;
     let own = sessions.iter().find(|it| it.session == session);
     let session_created_at = own.ok_or(VerifySessionError::Invalid)?.created_at;
-    let view = cx.call(&DispatcherId(user), &AddSessionDevice { add, session_created_at })??;
+    let view = cx.call(&DispatcherId(user), &AddSessionDevice { add, session_created_at }).await?;
 
     // A log-out between the two steps has found no device.
-    let SessionList { sessions } = cx.ask(&user, &ListSessions {})??;
+    let SessionList { sessions } = cx.ask(&user, &ListSessions {}).await?;
     if sessions.iter().all(|it| it.created_at != session_created_at) {
         // A refusal says that it is removed already.
-        cx.call(&DispatcherId(user), &RemoveTarget { target: view.target })?.ok();
+        cx.try_call(&DispatcherId(user), &RemoveTarget { target: view.target }).await?.ok();
     }
     Ok(view)
 }
 
-impl Operation for ConfirmAddress {
-    type Reply = ();
-
-    fn problems() -> Vec<ProblemClass> {
-        CodeError::PROBLEMS.to_vec()
-    }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<(), Stop> {
-        let dispatcher = DispatcherId(UserId(cx.account()?));
-        let (target, code) = (self.target, self.code.trim().to_owned());
-        let Ok(outcome) = cx.call(&dispatcher, &TryCode { target, code })?;
-        match outcome {
-            CodeOutcome::Confirmed => Ok(()),
-            CodeOutcome::Wrong => Err(CodeError::Wrong.into()),
-            CodeOutcome::Over => Err(CodeError::Over.into()),
-            CodeOutcome::Unknown => Err(CodeError::Unknown.into()),
-        }
+/// Confirms an address with the code that was sent there.
+#[operation(errors(CodeError))]
+async fn confirm_address(
+    cx: &RequestContext,
+    /// Which one.
+    target: TargetId,
+    /// The code: 6 digits.
+    code: String,
+) -> Result<(), Problem> {
+    let dispatcher = DispatcherId(UserId(cx.account()?));
+    let code = code.trim().to_owned();
+    let outcome = cx.call(&dispatcher, &TryCode { target, code }).await?;
+    match outcome {
+        CodeOutcome::Confirmed => Ok(()),
+        CodeOutcome::Wrong => Err(CodeError::Wrong.into()),
+        CodeOutcome::Over => Err(CodeError::Over.into()),
+        CodeOutcome::Unknown => Err(CodeError::Unknown.into()),
     }
 }
 

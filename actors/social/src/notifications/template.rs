@@ -5,17 +5,14 @@ use std::fmt::Write;
 
 use base::accounts::api::{HandleName, UserId};
 use base::text::{escape_html, without_direction_controls};
-use entity::registry::Rows;
-use entity::{
-    Answer, Context, Entity, Handle, Id, Never, Operating, Operation, ProblemClass, Refusal, Stop,
-    Table, Time, data,
-};
+use entity::builtin::prelude::*;
 
-use crate::notifications::api::{
-    Category, Delivery, Language, Line, NamedUser, NotificationId, People, TEMPLATES_MAX,
-    TemplateBooks, TemplateError,
-};
+use crate::notifications::access::{NamedUser, People};
+use crate::notifications::dispatcher::{Delivery, Line, NotificationId};
 use crate::notifications::mail_address::PASSWORD_RESET;
+use crate::notifications::types::{
+    Category, Language, TEMPLATES_MAX, TemplateBookId, TemplateError,
+};
 
 /// Longest text of a template, in characters.
 pub const TEXT_CHARS_MAX: usize = 500;
@@ -48,28 +45,6 @@ pub struct SetTemplate {
     /// What follows the title: at most 500 characters, mostly `{excerpt}`.
     pub body: String,
 }
-
-/// Removes the texts of a category in a language. The built-in ones are used again.
-#[data]
-pub struct DeleteTemplate {
-    /// The category.
-    pub category: Category,
-    /// The language.
-    pub language: Language,
-}
-
-/// Asks for the operator's templates of some categories in a language.
-#[data]
-pub struct FindTemplates {
-    /// At most 100. Others are not looked at.
-    pub categories: Vec<Category>,
-    /// Which language.
-    pub language: Language,
-}
-
-/// Asks for all templates of operators.
-#[data]
-pub struct ListTemplates {}
 
 /// Templates of operators.
 #[data]
@@ -167,23 +142,19 @@ type Cx<'a> = Context<'a, TemplateBook>;
 #[derive(Default)]
 pub struct TemplateBook {}
 
-impl Entity for TemplateBook {
-    type Kind = TemplateBooks;
-    type Tables = (Rows<Templates>,);
+tables! {
+    /// Templates by category and language.
+    1: pub Templates "templates": (Category, Language) => SetTemplate;
 }
 
-/// Templates by category and language.
-pub enum Templates {}
-
-impl Table for Templates {
-    const NAME: &'static str = "templates";
-    const TAG: u8 = 1;
-    type Key = (Category, Language);
-    type Row = SetTemplate;
-}
-
-impl Handle<SetTemplate> for TemplateBook {
-    fn handle(&mut self, template: SetTemplate, cx: &mut Cx<'_>) -> Result<(), TemplateError> {
+#[actor("notifications.templates", key = TemplateBookId, tables(Templates))]
+impl TemplateBook {
+    #[command(1)]
+    fn set_template(
+        &mut self,
+        template: SetTemplate,
+        cx: &mut Context,
+    ) -> Result<(), TemplateError> {
         template.check()?;
         let key = (template.category.clone(), template.language.clone());
         let is_new = cx.get::<Templates>(&key).is_none();
@@ -194,29 +165,42 @@ impl Handle<SetTemplate> for TemplateBook {
         cx.put::<Templates>(&key, &template);
         Ok(())
     }
-}
 
-impl Handle<DeleteTemplate> for TemplateBook {
-    fn handle(&mut self, delete: DeleteTemplate, cx: &mut Cx<'_>) -> Result<(), TemplateError> {
-        let key = (delete.category, delete.language);
+    /// Removes the texts of a category in a language. The built-in ones are used again.
+    #[command(2, frees_space)]
+    fn delete_template(
+        &mut self,
+        cx: &mut Context,
+        /// The category.
+        category: Category,
+        /// The language.
+        language: Language,
+    ) -> Result<(), TemplateError> {
+        let key = (category, language);
         cx.get::<Templates>(&key).ok_or(TemplateError::Unknown)?;
         cx.remove::<Templates>(&key);
         Ok(())
     }
-}
 
-impl Answer<FindTemplates> for TemplateBook {
-    fn answer(&self, find: FindTemplates, cx: &Cx<'_>) -> Result<TemplateList, Never> {
-        let categories = find.categories.into_iter().take(FOUND_MAX);
-        let keys = categories.map(|category| (category, find.language.clone()));
-        Ok(TemplateList { items: keys.filter_map(|it| cx.get::<Templates>(&it)).collect() })
+    /// Asks for the operator's templates of some categories in a language.
+    #[query(1)]
+    fn find_templates(
+        &self,
+        cx: &Context,
+        /// At most 100. Others are not looked at.
+        categories: Vec<Category>,
+        language: Language,
+    ) -> TemplateList {
+        let categories = categories.into_iter().take(FOUND_MAX);
+        let keys = categories.map(|category| (category, language.clone()));
+        TemplateList { items: keys.filter_map(|it| cx.get::<Templates>(&it)).collect() }
     }
-}
 
-impl Answer<ListTemplates> for TemplateBook {
-    fn answer(&self, _: ListTemplates, cx: &Cx<'_>) -> Result<TemplateList, Never> {
+    /// Asks for all templates of operators.
+    #[query(2)]
+    fn list_templates(&self, cx: &Context) -> TemplateList {
         let rows = cx.scan_all::<Templates>(TEMPLATES_MAX).into_iter();
-        Ok(TemplateList { items: rows.map(|(_, template)| template).collect() })
+        TemplateList { items: rows.map(|(_, template)| template).collect() }
     }
 }
 
@@ -619,27 +603,23 @@ pub struct PreviewedMessage {
     pub html: String,
 }
 
-impl Operation for PreviewTemplate {
-    type Reply = TemplatePreview;
-
-    fn problems() -> Vec<ProblemClass> {
-        TemplateError::PROBLEMS.to_vec()
-    }
-
-    fn run(&self, _: &mut Operating<'_>) -> Result<TemplatePreview, Stop> {
-        let Self { category, language, one, two, many, body } = self.clone();
-        let template = SetTemplate { category, language, one, two, many, body };
-        template.check()?;
-        let names = ["ann", "ben", "cho"].map(|it| it.parse::<HandleName>().expect("a handle"));
-        let person = |(user, handle)| (user, NamedUser { user, handle, display_name: None });
-        let people = (1..).map(|it| UserId(Id(it))).zip(names).map(person).collect();
-        let known = MessageContext { people, templates: vec![template], origin: String::new() };
-        let message = |(actors, others)| {
-            let message = compose(&self.delivery(actors, others), &known);
-            PreviewedMessage { title: message.title, body: message.body, html: message.html }
-        };
-        Ok(TemplatePreview { messages: [(1, 0), (2, 0), (3, 9)].map(message).into() })
-    }
+#[operation(errors(TemplateError))]
+async fn preview_template(
+    request: &PreviewTemplate,
+    _: &RequestContext,
+) -> Result<TemplatePreview, Problem> {
+    let PreviewTemplate { category, language, one, two, many, body } = request.clone();
+    let template = SetTemplate { category, language, one, two, many, body };
+    template.check()?;
+    let names = ["ann", "ben", "cho"].map(|it| it.parse::<HandleName>().expect("a handle"));
+    let person = |(user, handle)| (user, NamedUser { user, handle, display_name: None });
+    let people = (1..).map(|it| UserId(Id(it))).zip(names).map(person).collect();
+    let known = MessageContext { people, templates: vec![template], origin: String::new() };
+    let message = |(actors, others)| {
+        let message = compose(&request.delivery(actors, others), &known);
+        PreviewedMessage { title: message.title, body: message.body, html: message.html }
+    };
+    Ok(TemplatePreview { messages: [(1, 0), (2, 0), (3, 9)].map(message).into() })
 }
 
 impl PreviewTemplate {

@@ -2,17 +2,14 @@
 
 use base::accounts::api::UserId;
 use base::text::is_blank;
-use entity::registry::Rows;
-use entity::{
-    Answer, Context, Entity, Handle, Id, Never, Operating, Operation, ProblemClass, Refusal, Stop,
-    Table, Time, data,
-};
+use entity::builtin::prelude::*;
 
-use crate::notifications::api::{
-    ANNOUNCEMENTS_KEPT, ANNOUNCEMENTS_MAX, AnnounceError, AnnouncementView, InboxId, Notice,
-    Notify, ReadTopic, TopicId, TopicName, TopicView, Topics, Urgency, Withdraw,
+use crate::notifications::inbox::Notify;
+use crate::notifications::notice::{EXCERPT_CHARS_MAX, Notice, Urgency, excerpt};
+use crate::notifications::types::{
+    ANNOUNCEMENTS_KEPT, ANNOUNCEMENTS_MAX, AnnounceError, AnnouncementView, InboxId, TopicId,
+    TopicName, TopicView, Withdraw,
 };
-use crate::notifications::notice::{EXCERPT_CHARS_MAX, excerpt};
 
 /// Users who are told in one record. Half of what one command may send.
 const PAGE: usize = 500;
@@ -35,29 +32,11 @@ pub struct Topic {
     position: Option<UserId>,
 }
 
-impl Entity for Topic {
-    type Kind = Topics;
-    type Tables = (Rows<Members>, Rows<Announcements>);
-}
-
-/// The users.
-pub enum Members {}
-
-impl Table for Members {
-    const NAME: &'static str = "members";
-    const TAG: u8 = 1;
-    type Key = UserId;
-    type Row = ();
-}
-
-/// What is to be told, and the latest of what was, by number.
-pub enum Announcements {}
-
-impl Table for Announcements {
-    const NAME: &'static str = "announcements";
-    const TAG: u8 = 2;
-    type Key = u64;
-    type Row = Announcement;
+tables! {
+    /// The users.
+    1: pub Members "members": UserId => ();
+    /// What is to be told, and the latest of what was, by number.
+    2: pub Announcements "announcements": u64 => Announcement;
 }
 
 /// What all users of a topic are told.
@@ -67,20 +46,6 @@ pub struct Announcement {
     told: Told,
     /// How many users have been told.
     count: u64,
-}
-
-/// Adds a user to a topic. A repeat changes nothing.
-#[data]
-pub struct Join {
-    /// Who.
-    pub user: UserId,
-}
-
-/// Removes a user from a topic. A repeat changes nothing.
-#[data]
-pub struct Leave {
-    /// Who.
-    pub user: UserId,
 }
 
 /// Tells all users of a topic something, page by page, after what came before it.
@@ -101,10 +66,6 @@ pub enum Told {
     Withdrawn(Withdraw),
 }
 
-/// Tells the next users. A topic sends this to itself.
-#[data]
-pub struct GoOn {}
-
 impl TopicId {
     /// The topic of an author's posts. Lives where the author's account lives.
     pub fn of_author(author: UserId) -> Self {
@@ -112,28 +73,28 @@ impl TopicId {
     }
 }
 
-impl Handle<Join> for Topic {
-    fn handle(&mut self, join: Join, cx: &mut Cx<'_>) -> Result<(), Never> {
-        if cx.get::<Members>(&join.user).is_none() {
+#[actor("notifications.topic", key = TopicId, tables(Members, Announcements), handlers(closing))]
+impl Topic {
+    /// Adds a user to a topic. A repeat changes nothing.
+    #[command(1)]
+    fn join(&mut self, cx: &mut Context, user: UserId) {
+        if cx.get::<Members>(&user).is_none() {
             self.users += 1;
-            cx.put::<Members>(&join.user, &());
+            cx.put::<Members>(&user, &());
         }
-        Ok(())
     }
-}
 
-impl Handle<Leave> for Topic {
-    fn handle(&mut self, leave: Leave, cx: &mut Cx<'_>) -> Result<(), Never> {
-        if cx.get::<Members>(&leave.user).is_some() {
+    /// Removes a user from a topic. A repeat changes nothing.
+    #[command(2, frees_space)]
+    fn leave(&mut self, cx: &mut Context, user: UserId) {
+        if cx.get::<Members>(&user).is_some() {
             self.users -= 1;
-            cx.remove::<Members>(&leave.user);
+            cx.remove::<Members>(&user);
         }
-        Ok(())
     }
-}
 
-impl Handle<Announce> for Topic {
-    fn handle(&mut self, announce: Announce, cx: &mut Cx<'_>) -> Result<(), AnnounceError> {
+    #[command(3)]
+    fn announce(&mut self, announce: Announce, cx: &mut Context) -> Result<(), AnnounceError> {
         // Most authors have no one who wants to hear of them at once.
         if self.users == 0 {
             return Ok(());
@@ -151,12 +112,12 @@ impl Handle<Announce> for Topic {
         }
         Ok(())
     }
-}
 
-impl Handle<GoOn> for Topic {
-    fn handle(&mut self, _: GoOn, cx: &mut Cx<'_>) -> Result<(), Never> {
+    /// Tells the next users. A topic sends this to itself.
+    #[command(4, frees_space)]
+    fn go_on(&mut self, cx: &mut Context) {
         let number = self.done + 1;
-        let Some(mut announcement) = cx.get::<Announcements>(&number) else { return Ok(()) };
+        let Some(mut announcement) = cx.get::<Announcements>(&number) else { return };
         let from = self.position.map_or(UserId::MIN, UserId::next);
         let page = cx.scan::<Members>(&from, PAGE);
 
@@ -178,12 +139,11 @@ impl Handle<GoOn> for Topic {
         if self.done < self.added {
             cx.wake_at(cx.now(), &GoOn {});
         }
-        Ok(())
     }
-}
 
-impl Answer<ReadTopic> for Topic {
-    fn answer(&self, _: ReadTopic, cx: &Cx<'_>) -> Result<TopicView, Never> {
+    /// Asks how many users a topic has, and how far its latest broadcasts are.
+    #[query(1)]
+    fn read_topic(&self, cx: &Context) -> TopicView {
         let kept = usize::try_from(ANNOUNCEMENTS_KEPT).unwrap_or(usize::MAX);
         let rows = cx.scan_back::<Announcements>(&u64::MAX, kept).into_iter();
         let view = |(number, Announcement { id, count, .. })| AnnouncementView {
@@ -191,27 +151,11 @@ impl Answer<ReadTopic> for Topic {
             told: count,
             is_done: number <= self.done,
         };
-        Ok(TopicView { users: self.users, items: rows.map(view).collect() })
+        TopicView { users: self.users, items: rows.map(view).collect() }
     }
 }
 
 // Broadcasts: operators notify the subscribers of a topic, and read the progress.
-
-/// Tells all users who have joined a topic something.
-#[data]
-pub struct Broadcast {
-    /// Which topic.
-    pub topic: TopicName,
-    /// What they are told: 1 to 200 characters, on one line.
-    #[schemars(length(min = 1, max = EXCERPT_CHARS_MAX))]
-    pub text: String,
-    /// Where it leads: a path in the app, at most 300 bytes.
-    #[serde(default)]
-    pub link: Option<String>,
-    /// Whether it goes out at once, whatever the hour.
-    #[serde(default)]
-    pub urgency: Urgency,
-}
 
 /// A broadcast that has begun.
 #[data]
@@ -222,48 +166,46 @@ pub struct Broadcasted {
     pub created_at: Time,
 }
 
-/// Asks how many users a topic has, and how far its latest broadcasts are.
-#[data]
-pub struct ReadBroadcasts {
+/// Tells all users who have joined a topic something.
+#[operation(errors(AnnounceError))]
+async fn broadcast(
+    cx: &RequestContext,
     /// Which topic.
-    pub topic: TopicName,
+    topic: TopicName,
+    /// What they are told: 1 to 200 characters, on one line.
+    #[schemars(length(min = 1, max = EXCERPT_CHARS_MAX))]
+    text: String,
+    /// Where it leads: a path in the app, at most 300 bytes.
+    #[serde(default)]
+    link: Option<String>,
+    /// Whether it goes out at once, whatever the hour.
+    #[serde(default)]
+    urgency: Urgency,
+) -> Result<Broadcasted, Problem> {
+    let announcement = cx.request().await?;
+    let chars = text.chars().count();
+    if chars > EXCERPT_CHARS_MAX || is_blank(&text) {
+        return Err(AnnounceError::Text { chars: chars as u64 }.into());
+    }
+    let notice = Notice {
+        excerpt: excerpt(&text),
+        link: link.clone(),
+        urgency,
+        ..Notice::new("announcement", announcement.to_string())
+    };
+    notice.check().map_err(|_other_text_is_ours| AnnounceError::Link)?;
+    let told = Told::Notice(notice);
+    cx.call(&topic.topic(), &Announce { announcement, told }).await?;
+    Ok(Broadcasted { announcement, created_at: announcement.time() })
 }
 
-impl Operation for Broadcast {
-    type Reply = Broadcasted;
-
-    fn problems() -> Vec<ProblemClass> {
-        AnnounceError::PROBLEMS.to_vec()
-    }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<Broadcasted, Stop> {
-        let announcement = cx.request()?;
-        let chars = self.text.chars().count();
-        if chars > EXCERPT_CHARS_MAX || is_blank(&self.text) {
-            return Err(AnnounceError::Text { chars: chars as u64 }.into());
-        }
-        let notice = Notice {
-            excerpt: excerpt(&self.text),
-            link: self.link.clone(),
-            urgency: self.urgency,
-            ..Notice::new("announcement", announcement.to_string())
-        };
-        notice.check().map_err(|_other_text_is_ours| AnnounceError::Link)?;
-        let told = Told::Notice(notice);
-        cx.call(&self.topic.topic(), &Announce { announcement, told })??;
-        Ok(Broadcasted { announcement, created_at: announcement.time() })
-    }
-}
-
-impl Operation for ReadBroadcasts {
-    type Reply = TopicView;
-
-    fn problems() -> Vec<ProblemClass> {
-        Vec::new()
-    }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<TopicView, Stop> {
-        let Ok(topic) = cx.ask(&self.topic.topic(), &ReadTopic {})?;
-        Ok(topic)
-    }
+/// Asks how many users a topic has, and how far its latest broadcasts are.
+#[operation]
+async fn read_broadcasts(
+    cx: &RequestContext,
+    /// Which topic.
+    topic: TopicName,
+) -> Result<TopicView, Problem> {
+    let topic = cx.ask(&topic.topic(), &ReadTopic {}).await?;
+    Ok(topic)
 }

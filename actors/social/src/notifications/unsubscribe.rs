@@ -5,13 +5,12 @@ use std::str::FromStr;
 
 use base::accounts::api::{Secret, UserId};
 use base::text::{escape_html, read_hex, text, write_hex};
+use entity::builtin::prelude::*;
 use entity::id::ID_TEXT_CHARS;
 use entity::reply::Content;
-use entity::{Operating, Operation, ProblemClass, Refusal, Stop, data};
 
-use crate::notifications::api::{
-    DispatcherId, ReadMailTarget, StopMail, TargetId, UnsubscribeError,
-};
+use crate::notifications::targets::{ReadMailTarget, TargetId};
+use crate::notifications::types::{DispatcherId, StopMail, UnsubscribeError};
 
 /// Where mails are unsubscribed from.
 pub const PATH: &str = "/v2/notifications/unsubscribe/{token}";
@@ -63,13 +62,6 @@ impl fmt::Display for UnsubscribeToken {
 
 text!(UnsubscribeToken);
 
-/// Ends the notifications to the mail address that a token is for. Mail programs call it with one click.
-#[data]
-pub struct Unsubscribe {
-    /// The token, from the mail.
-    pub token: UnsubscribeToken,
-}
-
 /// An address that gets no more mails.
 #[data]
 pub struct Unsubscribed {
@@ -77,53 +69,42 @@ pub struct Unsubscribed {
     pub unsubscribed: String,
 }
 
+/// Ends the notifications to the mail address that a token is for. Mail programs call it with one click.
+#[operation(errors(UnsubscribeError))]
+async fn unsubscribe(
+    cx: &RequestContext,
+    /// The token, from the mail.
+    token: UnsubscribeToken,
+) -> Result<Unsubscribed, Problem> {
+    let unsubscribed = token.address(cx).await?;
+    let UnsubscribeToken { user, target, secret } = token.clone();
+    cx.call(&DispatcherId(user), &StopMail { target, secret }).await?;
+    Ok(Unsubscribed { unsubscribed })
+}
+
 /// Shows a page with a button that ends the notifications to a mail address. It changes nothing by itself: programs
 /// that scan mails open every link.
-#[data]
-pub struct AskToUnsubscribe {
+#[operation(errors(UnsubscribeError))]
+async fn ask_to_unsubscribe(
+    cx: &RequestContext,
     /// The token, from the mail.
-    pub token: UnsubscribeToken,
-}
-
-impl Operation for Unsubscribe {
-    type Reply = Unsubscribed;
-
-    fn problems() -> Vec<ProblemClass> {
-        UnsubscribeError::PROBLEMS.to_vec()
-    }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<Unsubscribed, Stop> {
-        let unsubscribed = self.token.address(cx)?;
-        let UnsubscribeToken { user, target, secret } = self.token.clone();
-        cx.call(&DispatcherId(user), &StopMail { target, secret })??;
-        Ok(Unsubscribed { unsubscribed })
-    }
-}
-
-impl Operation for AskToUnsubscribe {
-    type Reply = Content;
-
-    fn problems() -> Vec<ProblemClass> {
-        UnsubscribeError::PROBLEMS.to_vec()
-    }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<Content, Stop> {
-        let address = escape_html(&self.token.address(cx)?);
-        let page = format!(
-            "<!doctype html>\n<html lang=\"en\">\n<meta charset=\"utf-8\">\n\
+    token: UnsubscribeToken,
+) -> Result<Content, Problem> {
+    let address = escape_html(&token.address(cx).await?);
+    let page = format!(
+        "<!doctype html>\n<html lang=\"en\">\n<meta charset=\"utf-8\">\n\
              <meta name=\"viewport\" content=\"width=device-width\">\n\
              <meta name=\"referrer\" content=\"no-referrer\">\n<title>Unsubscribe</title>\n\
              <p>Send no more notifications to {address}?</p>\n\
              <form method=\"post\"><button>Unsubscribe</button></form>\n"
-        );
-        Ok(Content { bytes: page.into_bytes() })
-    }
+    );
+    Ok(Content { bytes: page.into_bytes() })
 }
 
 impl UnsubscribeToken {
     /// The address that it is for.
-    fn address(&self, cx: &mut Operating<'_>) -> Result<String, Stop> {
+    async fn address(&self, cx: &RequestContext) -> Result<String, Problem> {
         let (target, secret) = (self.target, self.secret.clone());
-        Ok(cx.ask(&DispatcherId(self.user), &ReadMailTarget { target, secret })??.address)
+        Ok(cx.ask(&DispatcherId(self.user), &ReadMailTarget { target, secret }).await?.address)
     }
 }

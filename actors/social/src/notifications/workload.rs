@@ -13,11 +13,13 @@ use workload::{
 };
 
 use crate::notifications::access_workload::Quoting;
-use crate::notifications::api::{
-    AddTarget, Address, ArchiveNotification, Category, Channel, DispatcherId, InboxId,
-    ListDeliveries, ListNotifications, ListedLine, MarkRead, MarkSeen, Notice, NotificationId,
-    Notify,
+use crate::notifications::dispatcher::{ListDeliveries, NotificationId};
+use crate::notifications::inbox::{
+    ArchiveNotification, ListNotifications, MarkRead, MarkSeen, Notify,
 };
+use crate::notifications::notice::Notice;
+use crate::notifications::targets::{AddTarget, Address, Channel};
+use crate::notifications::types::{Category, DispatcherId, InboxId, ListedLine};
 
 /// The first user of this workload.
 const USERS_FROM: u128 = 8_000_000;

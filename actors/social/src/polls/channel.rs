@@ -1,11 +1,10 @@
 //! Live channel of a poll.
 
-use entity::channel::{Audience, View};
-use entity::{Channel, Operating, Stop, data};
+use entity::builtin::prelude::*;
 
 use crate::polls::access::{check_readable, shows_results};
-use crate::polls::api::{PollId, Polls, Results};
-use crate::polls::poll::Changes;
+use crate::polls::poll::{Changes, Poll};
+use crate::polls::types::{PollId, Results};
 use crate::posts::api::Reader;
 
 /// The channel `poll:POLL`.
@@ -34,23 +33,23 @@ impl Channel for PollChannel {
         "The votes of a poll as they are counted, and its end, for its owner and its voters.";
     const AUDIENCE: Audience = Audience::Authorized;
     const VIEW: View = View::Shared;
-    type Kind = Polls;
+    type Kind = Poll;
     type Stream = Changes;
     type Shown = PollEvent;
 
-    fn show(items: &[PollEvent], _: &mut Operating<'_>) -> Result<Vec<PollEvent>, Stop> {
+    async fn show(items: &[PollEvent], _: &RequestContext) -> Result<Vec<PollEvent>, Problem> {
         Ok(items.to_vec())
     }
 
-    fn authorizes(poll: &PollId, cx: &mut Operating<'_>) -> Result<bool, Stop> {
-        check_readable(*poll, Reader::cached(cx), cx)?;
-        let recent = cx.ask_recent_as_caller(*poll, Results {})?;
+    async fn authorizes(poll: &PollId, cx: &RequestContext) -> Result<bool, Problem> {
+        check_readable(*poll, Reader::cached(cx).await, cx).await?;
+        let recent = cx.ask_recent_as_caller(*poll, Results {}).await?;
         if let Ok(view) = recent
-            && shows_results(*poll, &view, cx)?
+            && shows_results(*poll, &view, cx).await?
         {
             return Ok(true);
         }
         // The caller may have voted a moment ago.
-        shows_results(*poll, &cx.ask(poll, &Results {})??, cx)
+        shows_results(*poll, &cx.ask(poll, &Results {}).await?, cx).await
     }
 }

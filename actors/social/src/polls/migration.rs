@@ -1,7 +1,7 @@
 //! Migration of polls that were opened before their origin was recorded.
 
 use base::accounts::api::UserId;
-use entity::{Answer, Context, Handle, Never, data};
+use entity::builtin::prelude::*;
 
 use crate::polls::access::{Origin, POSTS_MAX, PollOrigin, ReadOrigin};
 use crate::polls::poll::Poll;
@@ -16,8 +16,10 @@ pub struct BackfillOrigin {
     pub posts: Vec<PostId>,
 }
 
-impl Handle<BackfillOrigin> for Poll {
-    fn handle(&mut self, found: BackfillOrigin, cx: &mut Context<'_, Self>) -> Result<(), Never> {
+#[handlers(migration)]
+impl Poll {
+    #[command(8)]
+    fn backfill_origin(&mut self, found: BackfillOrigin, cx: &mut Context) -> Result<(), Never> {
         // It was erased with its owner's account.
         if self.choices.is_empty() {
             return Ok(());

@@ -2,9 +2,9 @@
 
 use base::accounts::api::UserId;
 use base::outcome::{PARTLY_DONE, partly_done};
-use entity::{Operating, Operation, ProblemClass, Refusal, Stop, Time, data};
+use entity::builtin::prelude::*;
 
-use crate::polls::api::{
+use crate::polls::types::{
     CHOICES_MAX, CHOICES_MIN, Choice, LASTING_SECONDS_MAX, Open, OpenError, PollId, PollView,
     Results, TEXT_CHARS_MAX,
 };
@@ -46,17 +46,10 @@ impl OpenedPoll {
     }
 }
 
-impl Operation for OpenPoll {
-    type Reply = OpenedPoll;
-
-    fn problems() -> Vec<ProblemClass> {
-        [OpenError::PROBLEMS, &[PARTLY_DONE]].concat()
-    }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<OpenedPoll, Stop> {
-        let owner = UserId(cx.account()?);
-        let poll = PollId(cx.request()?);
-        cx.call(&poll, &Open { owner, poll: self.clone() })??;
-        Ok(OpenedPoll::new(poll, cx.ask(&poll, &Results {})?.map_err(partly_done)?))
-    }
+#[operation(errors(OpenError, PARTLY_DONE))]
+async fn open_poll(request: &OpenPoll, cx: &RequestContext) -> Result<OpenedPoll, Problem> {
+    let owner = UserId(cx.account()?);
+    let poll = PollId(cx.request().await?);
+    cx.call(&poll, &Open { owner, poll: request.clone() }).await?;
+    Ok(OpenedPoll::new(poll, cx.try_ask(&poll, &Results {}).await?.map_err(partly_done)?))
 }

@@ -7,18 +7,17 @@ use base::accounts::api::UserId;
 use base::page::page;
 use base::suspension::{Marked, MarkedCount};
 use base::text::is_blank;
-use entity::registry::{Items, Rows};
-use entity::{Answer, Caller, Context, Entity, Handle, Never, Stream, Table, Time, data, event};
+use entity::builtin::prelude::*;
 
 use crate::notifications::api::{InboxId, Notice, Notify, Subject};
 use crate::polls::access::{Origin, PollOrigin};
-use crate::polls::api::{
-    CHANGES_MAX, CHOICES_MAX, CHOICES_MIN, Choice, Close, LASTING_SECONDS_MAX, NoteOpened,
-    NoteVoted, Open, OpenError, PollId, PollView, Polls, PollsterId, Results, TEXT_CHARS_MAX,
-    UnknownPollError, Vote, VoteError,
-};
 use crate::polls::channel::PollEvent;
 use crate::polls::open_poll::OpenPoll;
+use crate::polls::types::{
+    CHANGES_MAX, CHOICES_MAX, CHOICES_MIN, Choice, LASTING_SECONDS_MAX, NoteOpened, NoteVoted,
+    Open, OpenError, PollId, PollView, PollsterId, Results, TEXT_CHARS_MAX, UnknownPollError, Vote,
+    VoteError,
+};
 use crate::posts::api::PostRef;
 
 /// A poll. It has no choices until it is opened.
@@ -31,34 +30,23 @@ pub struct Poll {
     is_closed: bool,
 }
 
-impl Entity for Poll {
-    const INSPECTION: entity::Inspection = entity::Inspection::Restricted;
-    type Kind = Polls;
-    type Tables = (Rows<Votes>, Items<Changes>, Rows<Origin>, Rows<Marked>, Rows<MarkedCount>);
+tables! {
+    /// Who has voted, and for which choice.
+    1: pub Votes "votes": UserId => Vote;
 }
 
-/// Who has voted, and for which choice.
-pub enum Votes {}
-
-impl Table for Votes {
-    const NAME: &'static str = "votes";
-    const TAG: u8 = 1;
-    type Key = UserId;
-    type Row = Vote;
+streams! {
+    /// What has changed lately.
+    2: pub Changes "changes": [PollEvent; CHANGES_MAX];
 }
 
-/// What has changed lately.
-pub enum Changes {}
-
-impl Stream for Changes {
-    const NAME: &'static str = "changes";
-    const TAG: u8 = 2;
-    const ITEMS_MAX: u64 = CHANGES_MAX;
-    type Item = PollEvent;
-}
-
-impl Handle<Open> for Poll {
-    fn handle(&mut self, open: Open, cx: &mut Context<'_, Self>) -> Result<(), OpenError> {
+#[actor(
+    "polls.poll", key = PollId, tables(Votes, Origin, Marked, MarkedCount), streams(Changes),
+    inspection = Restricted, handlers(access, migration, pollster)
+)]
+impl Poll {
+    #[command(1)]
+    fn open(&mut self, open: Open, cx: &mut Context) -> Result<(), OpenError> {
         open.poll.check()?;
         if !self.choices.is_empty() {
             return Ok(());
@@ -74,10 +62,9 @@ impl Handle<Open> for Poll {
         cx.send(&PollsterId(open.owner), &NoteOpened { poll: cx.key() });
         Ok(())
     }
-}
 
-impl Handle<Vote> for Poll {
-    fn handle(&mut self, vote: Vote, cx: &mut Context<'_, Self>) -> Result<(), VoteError> {
+    #[command(2)]
+    fn vote(&mut self, vote: Vote, cx: &mut Context) -> Result<(), VoteError> {
         let Caller::Account(voter) = *cx.caller() else { return Err(VoteError::NoAccount) };
         let voter = UserId(voter);
         if self.choices.is_empty() {
@@ -100,10 +87,10 @@ impl Handle<Vote> for Poll {
         cx.send(&PollsterId(voter), &NoteVoted { poll: cx.key() });
         Ok(())
     }
-}
 
-impl Handle<Close> for Poll {
-    fn handle(&mut self, _: Close, cx: &mut Context<'_, Self>) -> Result<(), Never> {
+    /// Closes the poll. It tells itself so when its time is over. A repeat changes nothing.
+    #[command(3)]
+    fn close(&mut self, cx: &mut Context) -> Result<(), Never> {
         if !self.is_closed && !self.choices.is_empty() {
             self.is_closed = true;
             self.closes_at = self.closes_at.min(cx.now());
@@ -115,20 +102,40 @@ impl Handle<Close> for Poll {
         }
         Ok(())
     }
-}
 
-impl Answer<Results> for Poll {
-    fn answer(&self, _: Results, view: &Context<'_, Self>) -> Result<PollView, UnknownPollError> {
+    #[query(1)]
+    fn results(&self, _: Results, cx: &Context) -> Result<PollView, UnknownPollError> {
         if self.choices.is_empty() {
             return Err(UnknownPollError::Unknown);
         }
-        let chosen = match *view.caller() {
-            Caller::Account(reader) => view.get::<Votes>(&UserId(reader)),
+        let chosen = match *cx.caller() {
+            Caller::Account(reader) => cx.get::<Votes>(&UserId(reader)),
             Caller::Anyone | Caller::Operator | Caller::Entity(_) | Caller::Itself => None,
         };
         let Self { question, choices, closes_at, is_closed } = self.clone();
         let chosen = chosen.map(|it| it.choice);
         Ok(PollView { question, choices, closes_at, is_closed, chosen })
+    }
+
+    /// Publishes the end of the poll for the next voters. The poll sends this to itself.
+    #[command(7)]
+    fn announce_end(
+        &mut self,
+        cx: &mut Context,
+        /// Begins behind this voter, with the first when not given.
+        after: Option<UserId>,
+    ) {
+        let Some(PollOrigin { owner: Some(owner), mut posts }) = cx.get::<Origin>(&()) else {
+            return;
+        };
+        let from = after.map_or(UserId::MIN, UserId::next);
+        let (rows, next) = page(cx.scan::<Votes>(&from, ENDED_VOTERS_MAX + 1), ENDED_VOTERS_MAX);
+
+        let (poll, voters) = (cx.key(), rows.into_iter().map(|(voter, _)| voter).collect());
+        cx.publish(&PollEnded { poll, owner, post: posts.pop(), voters });
+        if next.is_some() {
+            cx.send(&poll, &AnnounceEnd { after: next });
+        }
     }
 }
 
@@ -177,30 +184,6 @@ pub struct PollEnded {
     pub post: Option<PostRef>,
     /// Some of the voters, at most [`ENDED_VOTERS_MAX`].
     pub voters: Vec<UserId>,
-}
-
-/// Publishes the end of the poll for the next voters. The poll sends this to itself.
-#[data]
-pub struct AnnounceEnd {
-    /// Begins behind this voter, with the first when not given.
-    pub after: Option<UserId>,
-}
-
-impl Handle<AnnounceEnd> for Poll {
-    fn handle(&mut self, announce: AnnounceEnd, cx: &mut Context<'_, Self>) -> Result<(), Never> {
-        let Some(PollOrigin { owner: Some(owner), mut posts }) = cx.get::<Origin>(&()) else {
-            return Ok(());
-        };
-        let from = announce.after.map_or(UserId::MIN, UserId::next);
-        let (rows, next) = page(cx.scan::<Votes>(&from, ENDED_VOTERS_MAX + 1), ENDED_VOTERS_MAX);
-
-        let (poll, voters) = (cx.key(), rows.into_iter().map(|(voter, _)| voter).collect());
-        cx.publish(&PollEnded { poll, owner, post: posts.pop(), voters });
-        if next.is_some() {
-            cx.send(&poll, &AnnounceEnd { after: next });
-        }
-        Ok(())
-    }
 }
 
 // Notices of polls: the owner and the voters hear of the end.

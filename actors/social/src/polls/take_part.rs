@@ -1,18 +1,11 @@
 //! Operations that read a poll and vote in it, for those who may.
 
-use entity::{Operating, Operation, ProblemClass, Refusal, Stop, Time, data};
+use entity::builtin::prelude::*;
 
 use crate::blocks::api::BlockedError;
 use crate::polls::access::{check_readable, shows_results};
-use crate::polls::api::{Choice, PollId, PollView, Results, UnknownPollError, Vote, VoteError};
+use crate::polls::types::{Choice, PollId, PollView, Results, UnknownPollError, Vote, VoteError};
 use crate::posts::api::Reader;
-
-/// Asks how a poll stands, and what the caller has chosen.
-#[data]
-pub struct ReadPoll {
-    /// Which poll.
-    pub poll: PollId,
-}
 
 /// How a poll stands, as far as the caller may see it.
 #[data]
@@ -40,44 +33,32 @@ pub struct ShownChoice {
     pub votes: Option<u32>,
 }
 
-/// Votes. An account has one vote in a poll.
-#[data]
-pub struct VoteInPoll {
+/// Asks how a poll stands, and what the caller has chosen.
+#[operation(errors(UnknownPollError, BlockedError))]
+async fn read_poll(
+    cx: &RequestContext,
     /// Which poll.
-    pub poll: PollId,
+    poll: PollId,
+) -> Result<ShownPoll, Problem> {
+    check_readable(poll, Reader::of(cx).await, cx).await?;
+    let view = cx.ask(&poll, &Results {}).await?;
+    let has_results = shows_results(poll, &view, cx).await?;
+    let PollView { question, choices, closes_at, is_closed, chosen } = view;
+    let voters = choices.iter().map(|it| it.votes).sum();
+    let shown = |Choice { text, votes }| ShownChoice { text, votes: has_results.then_some(votes) };
+    let choices = choices.into_iter().map(shown).collect();
+    Ok(ShownPoll { question, choices, voters, closes_at, is_closed, chosen })
+}
+
+/// Votes. An account has one vote in a poll.
+#[operation(errors(VoteError, BlockedError))]
+async fn vote_in_poll(
+    cx: &RequestContext,
+    /// Which poll.
+    poll: PollId,
     /// For which choice, counted from 0.
-    pub choice: u8,
-}
-
-impl Operation for ReadPoll {
-    type Reply = ShownPoll;
-
-    fn problems() -> Vec<ProblemClass> {
-        [UnknownPollError::PROBLEMS, BlockedError::PROBLEMS].concat()
-    }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<ShownPoll, Stop> {
-        check_readable(self.poll, Reader::of(cx), cx)?;
-        let view = cx.ask(&self.poll, &Results {})??;
-        let has_results = shows_results(self.poll, &view, cx)?;
-        let PollView { question, choices, closes_at, is_closed, chosen } = view;
-        let voters = choices.iter().map(|it| it.votes).sum();
-        let shown =
-            |Choice { text, votes }| ShownChoice { text, votes: has_results.then_some(votes) };
-        let choices = choices.into_iter().map(shown).collect();
-        Ok(ShownPoll { question, choices, voters, closes_at, is_closed, chosen })
-    }
-}
-
-impl Operation for VoteInPoll {
-    type Reply = ();
-
-    fn problems() -> Vec<ProblemClass> {
-        [VoteError::PROBLEMS, BlockedError::PROBLEMS].concat()
-    }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<(), Stop> {
-        check_readable(self.poll, Reader::of(cx), cx)?;
-        Ok(cx.call(&self.poll, &Vote { choice: self.choice })??)
-    }
+    choice: u8,
+) -> Result<(), Problem> {
+    check_readable(poll, Reader::of(cx).await, cx).await?;
+    cx.call(&poll, &Vote { choice }).await
 }

@@ -9,8 +9,9 @@ use workload::{
     Call, Done, Fate, Odds, PendingOperations, Rng, Under, View, Workload, Wrong, holds,
 };
 
-use crate::polls::api::{MyPolls, Open, PollId, PollsterId, Results, Vote, VoteError};
 use crate::polls::open_poll::OpenPoll;
+use crate::polls::pollster::MyPolls;
+use crate::polls::types::{Open, PollId, PollsterId, Results, Vote, VoteError};
 
 /// The first user of this workload, and the first poll.
 const IDS_FROM: u128 = 5_000_000;

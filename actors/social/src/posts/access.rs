@@ -5,23 +5,16 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use base::accounts::api::{Profile, UserId};
+use entity::builtin::prelude::*;
 use entity::operation::Answers;
 use entity::search::Readers;
-use entity::{Answer, Caller, Context, Id, Kind, Never, Operating, Query, Stop, data};
+use entity::{Kind, Query};
 
 use crate::blocks::api::{BlockedError, BlockerId, FOUND_MAX, FindHidden, HiddenUser};
-use crate::posts::api::{
-    AuthorId, Mention, PostCard, PostId, PostRef, PostView, ReadPost, UnknownPostError, Visibility,
-};
-use crate::posts::author::{Author, Followers};
-use crate::posts::card::look_up_unchecked;
-
-/// Asks whether a user follows the author.
-#[data]
-pub struct IsFollowedBy {
-    /// Who.
-    pub user: UserId,
-}
+use crate::posts::attachment::Visibility;
+use crate::posts::author::{Author, Followers, ReadPost};
+use crate::posts::card::{PostCard, look_up_unchecked};
+use crate::posts::types::{AuthorId, Mention, PostId, PostRef, PostView, UnknownPostError};
 
 /// Whether a user follows an author.
 #[data]
@@ -30,9 +23,17 @@ pub struct IsFollowed {
     pub is_followed: bool,
 }
 
-impl Answer<IsFollowedBy> for Author {
-    fn answer(&self, by: IsFollowedBy, view: &Context<'_, Self>) -> Result<IsFollowed, Never> {
-        Ok(IsFollowed { is_followed: view.get::<Followers>(&by.user).is_some() })
+#[handlers(access)]
+impl Author {
+    /// Asks whether a user follows the author.
+    #[query(9)]
+    fn is_followed_by(
+        &self,
+        cx: &Context,
+        /// Who.
+        user: UserId,
+    ) -> IsFollowed {
+        IsFollowed { is_followed: cx.get::<Followers>(&user).is_some() }
     }
 }
 
@@ -71,7 +72,7 @@ pub struct Reader {
 
 impl Reader {
     /// The caller, with blocks and follows as they are now.
-    pub fn of(cx: &Operating<'_>) -> Self {
+    pub fn of(cx: &RequestContext) -> Self {
         let user = match cx.caller() {
             Caller::Account(account) => Some(UserId(*account)),
             Caller::Anyone | Caller::Operator | Caller::Entity(_) | Caller::Itself => None,
@@ -80,7 +81,7 @@ impl Reader {
     }
 
     /// The caller, with answers from the read cache: for the reviews of subscribers, which repeat every second.
-    pub fn cached(cx: &Operating<'_>) -> Self {
+    pub fn cached(cx: &RequestContext) -> Self {
         Self { is_cached: true, ..Self::of(cx) }
     }
 
@@ -93,114 +94,126 @@ impl Reader {
     ///
     /// # Errors
     ///
-    /// [`Stop::Suspended`], then perhaps [`UnknownPostError`] or [`BlockedError`].
-    pub fn read(&mut self, of: PostRef, cx: &mut Operating<'_>) -> Result<PostView, Stop> {
-        self.check_blocked(of.author, cx)?;
-        let post = self.find(of, cx)?.ok_or(UnknownPostError::Unknown)?;
-        Ok(self.readable(of.author, vec![post], cx)?.pop().ok_or(UnknownPostError::Unknown)?)
+    /// [`UnknownPostError`] or [`BlockedError`].
+    pub async fn read(&mut self, of: PostRef, cx: &RequestContext) -> Result<PostView, Problem> {
+        self.check_blocked(of.author, cx).await?;
+        let post = self.find(of, cx).await?.ok_or(UnknownPostError::Unknown)?;
+        Ok(self
+            .readable(of.author, vec![post], cx)
+            .await?
+            .pop()
+            .ok_or(UnknownPostError::Unknown)?)
     }
 
     /// Whether a post is deleted or taken down, or never was.
-    pub fn is_gone(&self, of: PostRef, cx: &mut Operating<'_>) -> Result<bool, Stop> {
-        Ok(self.find(of, cx)?.is_none())
+    pub async fn is_gone(&self, of: PostRef, cx: &RequestContext) -> Result<bool, Problem> {
+        Ok(self.find(of, cx).await?.is_none())
     }
 
     /// Reads those of some posts that the reader may read.
-    pub fn look_up(
+    pub async fn look_up(
         &mut self,
         posts: &[PostRef],
-        cx: &mut Operating<'_>,
-    ) -> Result<BTreeMap<PostId, PostView>, Stop> {
-        let (found, _) = look_up_unchecked(posts, [], cx)?;
-        self.permitted(posts, found, cx)
+        cx: &RequestContext,
+    ) -> Result<BTreeMap<PostId, PostView>, Problem> {
+        let (found, _) = look_up_unchecked(posts, [], cx).await?;
+        self.permitted(posts, found, cx).await
     }
 
     /// Those of `posts` that were found, and that the reader may read.
-    pub(super) fn permitted(
+    pub(super) async fn permitted(
         &mut self,
         posts: &[PostRef],
         found: BTreeMap<PostId, PostView>,
-        cx: &mut Operating<'_>,
-    ) -> Result<BTreeMap<PostId, PostView>, Stop> {
-        let blocked = self.blocked(posts.iter().map(|it| it.author).collect(), cx)?;
+        cx: &RequestContext,
+    ) -> Result<BTreeMap<PostId, PostView>, Problem> {
+        let blocked = self.blocked(posts.iter().map(|it| it.author).collect(), cx).await?;
         let posts: Vec<_> =
             posts.iter().filter(|it| !blocked.contains(&it.author)).copied().collect();
-        self.select(&posts, found, cx)
+        self.select(&posts, found, cx).await
     }
 
     /// Refuses what belongs to a user on the other side of a block.
     ///
     /// # Errors
     ///
-    /// [`Stop::Suspended`], then perhaps [`BlockedError`].
-    pub fn check_blocked(&self, user: UserId, cx: &mut Operating<'_>) -> Result<(), Stop> {
-        let is_blocked = !self.blocked(BTreeSet::from([user]), cx)?.is_empty();
+    /// [`BlockedError`].
+    pub async fn check_blocked(&self, user: UserId, cx: &RequestContext) -> Result<(), Problem> {
+        let is_blocked = !self.blocked(BTreeSet::from([user]), cx).await?.is_empty();
         if is_blocked { Err(BlockedError::Blocked.into()) } else { Ok(()) }
     }
 
     /// Whether an account is locked, and the reader is neither that account nor one of its followers.
-    pub(crate) fn is_locked_out(&self, of: UserId, cx: &mut Operating<'_>) -> Result<bool, Stop> {
-        let is_locked =
-            self.ask(vec![(of, Profile {})], cx)?.into_iter().flatten().any(|it| it.is_locked);
+    pub(crate) async fn is_locked_out(
+        &self,
+        of: UserId,
+        cx: &RequestContext,
+    ) -> Result<bool, Problem> {
+        let is_locked = self
+            .ask(vec![(of, Profile {})], cx)
+            .await?
+            .into_iter()
+            .flatten()
+            .any(|it| it.is_locked);
         let Some(user) = self.user.filter(|_| is_locked) else { return Ok(is_locked) };
-        let follows = self.ask(vec![(AuthorId(of), IsFollowedBy { user })], cx)?;
+        let follows = self.ask(vec![(AuthorId(of), IsFollowedBy { user })], cx).await?;
         Ok(user != of && !follows.into_iter().flatten().any(|it| it.is_followed))
     }
 
     /// Those of some users who are on the other side of a block.
-    pub(super) fn blocked(
+    pub(super) async fn blocked(
         &self,
         mut users: BTreeSet<UserId>,
-        cx: &mut Operating<'_>,
-    ) -> Result<BTreeSet<UserId>, Stop> {
+        cx: &RequestContext,
+    ) -> Result<BTreeSet<UserId>, Problem> {
         let reader = self.user.filter(|_| !probe::mutant!(BlockedReadsPost));
         let Some(reader) = reader else { return Ok(BTreeSet::new()) };
         users.remove(&reader);
         let users = Vec::from_iter(users);
         let questions = users.chunks(FOUND_MAX).map(|it| FindHidden { users: it.to_vec() });
-        let answers = self.ask(questions.map(|it| (BlockerId(reader), it)).collect(), cx)?;
+        let answers = self.ask(questions.map(|it| (BlockerId(reader), it)).collect(), cx).await?;
         Ok(across_block(answers.into_iter().flatten().flat_map(|it| it.users)).collect())
     }
 
     /// The posts of one author that are for the reader, who is not blocked.
-    pub(super) fn readable(
+    pub(super) async fn readable(
         &mut self,
         author: UserId,
         mut posts: Vec<PostView>,
-        cx: &mut Operating<'_>,
-    ) -> Result<Vec<PostView>, Stop> {
-        self.learn(posts.iter().map(|it| (author, it)), cx)?;
+        cx: &RequestContext,
+    ) -> Result<Vec<PostView>, Problem> {
+        self.learn(posts.iter().map(|it| (author, it)), cx).await?;
         posts.retain(|it| self.may_read(author, it));
         Ok(posts)
     }
 
     /// Those of `posts` that were found, and are for the reader, who is not blocked.
-    pub(super) fn select(
+    pub(super) async fn select(
         &mut self,
         posts: &[PostRef],
         mut found: BTreeMap<PostId, PostView>,
-        cx: &mut Operating<'_>,
-    ) -> Result<BTreeMap<PostId, PostView>, Stop> {
+        cx: &RequestContext,
+    ) -> Result<BTreeMap<PostId, PostView>, Problem> {
         let authors: BTreeMap<PostId, UserId> =
             posts.iter().map(|it| (it.post, it.author)).collect();
-        self.learn(found.values().filter_map(|it| Some((*authors.get(&it.post)?, it))), cx)?;
+        self.learn(found.values().filter_map(|it| Some((*authors.get(&it.post)?, it))), cx).await?;
         found.retain(|post, view| authors.get(post).is_some_and(|it| self.may_read(*it, view)));
         Ok(found)
     }
 
     /// Learns whether the reader follows the authors for whose posts it matters. Mostly there are none.
-    fn learn<'a>(
+    async fn learn<'a>(
         &mut self,
         posts: impl Iterator<Item = (UserId, &'a PostView)>,
-        cx: &mut Operating<'_>,
-    ) -> Result<(), Stop> {
+        cx: &RequestContext,
+    ) -> Result<(), Problem> {
         let Some(user) = self.user else { return Ok(()) };
         let is_unknown = |author: &UserId| *author != user && !self.follows.contains_key(author);
         let of_followers = posts.filter(|(_, it)| it.visibility == Visibility::Followers);
         let unknown = of_followers.map(|(author, _)| author).filter(is_unknown);
         let unknown: BTreeSet<UserId> = unknown.collect();
         let asked = unknown.iter().map(|it| (AuthorId(*it), IsFollowedBy { user }));
-        let answers = self.ask(asked.collect(), cx)?;
+        let answers = self.ask(asked.collect(), cx).await?;
         self.follows.extend(
             unknown.into_iter().zip(answers.into_iter().flatten().map(|it| it.is_followed)),
         );
@@ -214,62 +227,67 @@ impl Reader {
         user == author || post.visibility.admits(user, &post.mentions, is_follower)
     }
 
-    fn find(&self, of: PostRef, cx: &mut Operating<'_>) -> Result<Option<PostView>, Stop> {
+    async fn find(&self, of: PostRef, cx: &RequestContext) -> Result<Option<PostView>, Problem> {
         let question = (AuthorId(of.author), ReadPost { post: of.post });
-        Ok(self.ask(vec![question], cx)?.pop().and_then(Result::ok))
+        Ok(self.ask(vec![question], cx).await?.pop().and_then(Result::ok))
     }
 
-    fn ask<Q: Query>(
+    async fn ask<Q: Query>(
         &self,
         questions: Vec<(<Q::Kind as Kind>::Key, Q)>,
-        cx: &mut Operating<'_>,
-    ) -> Result<Answers<Q>, Stop> {
-        if self.is_cached { cx.ask_many_recent(questions) } else { cx.ask_many(questions) }
+        cx: &RequestContext,
+    ) -> Result<Answers<Q>, Problem> {
+        if self.is_cached {
+            cx.ask_many_recent(questions).await
+        } else {
+            cx.ask_many(questions).await
+        }
     }
 }
 
 /// Reads one post as the caller may read it.
-pub fn read_post(of: PostRef, cx: &mut Operating<'_>) -> Result<PostView, Stop> {
-    Reader::of(cx).read(of, cx)
+pub async fn read_post(of: PostRef, cx: &RequestContext) -> Result<PostView, Problem> {
+    Reader::of(cx).await.read(of, cx).await
 }
 
 /// Reads those of some posts that the caller may read.
-pub fn look_up(
+pub async fn look_up(
     posts: &[PostRef],
-    cx: &mut Operating<'_>,
-) -> Result<BTreeMap<PostId, PostView>, Stop> {
-    Reader::of(cx).look_up(posts, cx)
+    cx: &RequestContext,
+) -> Result<BTreeMap<PostId, PostView>, Problem> {
+    Reader::of(cx).await.look_up(posts, cx).await
 }
 
 /// Whether one of some posts is not public.
-pub(crate) fn has_private(posts: &[PostRef], cx: &mut Operating<'_>) -> Result<bool, Stop> {
-    let (found, _) = look_up_unchecked(posts, [], cx)?;
+pub(crate) async fn has_private(posts: &[PostRef], cx: &RequestContext) -> Result<bool, Problem> {
+    let (found, _) = look_up_unchecked(posts, [], cx).await?;
     Ok(found.values().any(|it| it.visibility != Visibility::Public))
 }
 
 /// Which of some readers may read other posts among `posts` than a caller without an account: all if a post is not
 /// public, and otherwise those on the other side of a block. It asks each author, not each reader.
-pub(crate) fn differing_readers(
+pub(crate) async fn differing_readers(
     posts: &[PostRef],
     readers: &[Id],
-    cx: &mut Operating<'_>,
-) -> Result<Vec<Id>, Stop> {
-    if has_private(posts, cx)? {
+    cx: &RequestContext,
+) -> Result<Vec<Id>, Problem> {
+    if has_private(posts, cx).await? {
         return Ok(readers.to_vec());
     }
     let authors: BTreeSet<UserId> = posts.iter().map(|it| it.author).collect();
     let question = FindHidden { users: readers.iter().copied().map(UserId).collect() };
-    let answers = cx.ask_many(authors.into_iter().map(|it| (BlockerId(it), question.clone())))?;
+    let answers =
+        cx.ask_many(authors.into_iter().map(|it| (BlockerId(it), question.clone()))).await?;
     let blocked = across_block(answers.into_iter().flatten().flat_map(|it| it.users));
     Ok(blocked.map(|it| it.0).collect::<BTreeSet<_>>().into_iter().collect())
 }
 
 /// The comments with a block between their writer and the author whom they answer, as it was a second ago at most.
 /// Threads show them to nobody.
-pub(crate) fn blocked_answers<'a>(
+pub(crate) async fn blocked_answers<'a>(
     cards: impl Iterator<Item = &'a PostCard> + Clone,
-    cx: &mut Operating<'_>,
-) -> Result<BTreeSet<PostId>, Stop> {
+    cx: &RequestContext,
+) -> Result<BTreeSet<PostId>, Problem> {
     let answers = cards.filter_map(|it| Some((it.reply_to?.author, it)));
     let answers = answers.filter(|(answered, it)| *answered != it.author);
     let mut writers = BTreeMap::<UserId, Vec<UserId>>::new();
@@ -277,7 +295,7 @@ pub(crate) fn blocked_answers<'a>(
         writers.entry(answered).or_default().push(card.author);
     }
     let asked = writers.iter().map(|(it, all)| (BlockerId(*it), FindHidden { users: all.clone() }));
-    let found = cx.ask_many_recent(asked)?.into_iter().flatten();
+    let found = cx.ask_many_recent(asked).await?.into_iter().flatten();
     let pairs = writers.into_keys().zip(found).flat_map(|(answered, hidden)| {
         across_block(hidden.users.into_iter()).map(move |writer| (answered, writer))
     });

@@ -10,11 +10,12 @@ use workload::{
     Call, Done, Fate, Odds, PendingOperations, Rng, Under, View, Workload, Wrong, holds,
 };
 
-use crate::posts::api::{
-    AddFollower, AddShare, AuthorId, Lookup, Mention, PostId, PostIds, PostRef, PostView,
-    PublishPost, Published, RemoveShare, Visibility,
-};
+use crate::posts::attachment::Visibility;
+use crate::posts::author::{AddFollower, AddShare, PostIds, RemoveShare};
 use crate::posts::operations::UserPostHistory;
+use crate::posts::types::{
+    AuthorId, Lookup, Mention, PostId, PostRef, PostView, PublishPost, Published,
+};
 
 /// The first author of this workload, and the first reader.
 const AUTHORS_FROM: u128 = 3_500_000;

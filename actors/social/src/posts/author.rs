@@ -8,31 +8,32 @@ use base::custom::Custom;
 use base::page::{PageLimit, page};
 use base::suspension::{Marked, MarkedCount, Suspension, is_suspended, marked_count, unmark};
 use base::text::is_blank;
-use entity::registry::{Items, Rows};
-use entity::{Answer, Command, Context, Entity, Handle, Never, Stream, Table, Time, data};
+use entity::Command;
+use entity::builtin::prelude::*;
 use files::media::api::{FileId, FileUse, attach_files, detach_files};
 
 use crate::feeds::api::{
-    AnnouncePulled, AuthorPulled, BODY_DELIVERED_MAX, Deliver, DeliverEdit, DeliverShare, FanOutId,
-    FanOuts, FeedId, Feeds, FollowersPage, GapMeasured, Spread, SpreadEdit, SpreadShare,
+    AnnouncePulled, AuthorPulled, BODY_DELIVERED_MAX, Deliver, DeliverEdit, DeliverShare, FanOut,
+    FanOutId, Feed, FeedId, FollowersPage, GapMeasured, Spread, SpreadEdit, SpreadShare,
     SpreadWithdrawn, Withdraw,
 };
 use crate::follows::api::{FollowerId, Unfollow};
 use crate::polls::api::{NoteAttached, PollId};
-use crate::posts::api::{
-    ATTACHMENTS_MAX, AddFollower, AttachedPicture, Attachment, AuthorCounts, Authors,
-    BODY_CHARS_MAX, Comments, Counts, Delete, EXCERPT_CHARS_MAX, FOLLOWERS_INLINE_MAX,
-    FOLLOWERS_PAGE_MAX, Found, LOOKUP_MAX, ListFollowers, Lookup, LookupError, MENTION_BYTES_MAX,
-    MENTIONS_MAX, Mention, PICTURE_BYTES_MAX, POSTED_MAX, PostCommented, PostDeleted, PostId,
-    PostPublished, PostRef, PostView, Posts, PostsPage, PublicFeed, Publish, PublishError,
-    PublishPost, PublishWithCustom, Published, PullAboveFollowers, Pulled, PulledPage, ReadPost,
-    RemoveAll, RemoveFollower, TEXTS_BYTES_MAX, UnknownPostError, Visibility, WARNING_CHARS_MAX,
-};
+use crate::posts::attachment::{AttachedPicture, Attachment, Visibility};
 use crate::posts::edit::{Newcomers, Revisions, forget_revisions, notify_mentioned, retag};
 use crate::posts::index::note_author;
+use crate::posts::markup::marks::MENTIONS_MAX;
+use crate::posts::new_post::{PublicFeed, PublishWithCustom, PullAboveFollowers};
 use crate::posts::notices::withdraw_notices;
 use crate::posts::old_layouts::PostV2;
 use crate::posts::pins::Pins;
+use crate::posts::types::{
+    ATTACHMENTS_MAX, AuthorCounts, AuthorId, BODY_CHARS_MAX, EXCERPT_CHARS_MAX,
+    FOLLOWERS_INLINE_MAX, FOLLOWERS_PAGE_MAX, Found, LOOKUP_MAX, Lookup, LookupError,
+    MENTION_BYTES_MAX, Mention, PICTURE_BYTES_MAX, POSTED_MAX, PostCommented, PostDeleted, PostId,
+    PostPublished, PostRef, PostView, PostsPage, Publish, PublishError, PublishPost, Published,
+    PulledPage, RemoveAll, TEXTS_BYTES_MAX, UnknownPostError, WARNING_CHARS_MAX,
+};
 use crate::posts::visibility::{Locked, TakenDown, is_locked, stored, viewer};
 
 /// A user as an author of posts.
@@ -49,68 +50,25 @@ pub struct Author {
     pulled: bool,
 }
 
-impl Entity for Author {
-    const INSPECTION: entity::Inspection = entity::Inspection::Restricted;
-    /// Custom fields can take a lookup of the longest posts a little beyond the usual limit.
-    const HAS_LONG_ANSWERS: bool = true;
-    type Kind = Authors;
-    type Tables = (
-        Rows<Archive>,
-        Rows<Followers>,
-        Rows<PulledPosts>,
-        Items<Posted>,
-        Rows<CommentArchive>,
-        Rows<Revisions>,
-        Rows<Pins>,
-        Rows<Shares>,
-        Rows<SharedPosts>,
-        Rows<Newcomers>,
-        Rows<TakenDown>,
-        Rows<Suspension>,
-        Rows<Marked>,
-        Rows<MarkedCount>,
-        Rows<Locked>,
-    );
+tables! {
+    /// All posts that are not deleted, but for those that come into no feed.
+    1: pub Archive "archive": PostId => Post;
+    /// Followers of the author.
+    2: pub Followers "followers": UserId => ();
+    /// The posts that were not pushed.
+    3: pub PulledPosts "pulled_posts": PostId => ();
+    /// What comes into no feed, and is not deleted: comments on posts of others, and posts for mentioned accounts. It stays
+    /// out of the way of those who read the author's posts.
+    5: pub CommentArchive "comment_archive": PostId => Post;
+    /// The shared posts by the ids of the shares, which sort them among the author's own posts.
+    8: pub Shares "shares": PostId => PostRef;
+    /// The shares by the posts that they pass on.
+    9: pub SharedPosts "shared_posts": PostId => PostId;
 }
 
-/// All posts that are not deleted, but for those that come into no feed.
-pub enum Archive {}
-
-impl Table for Archive {
-    const NAME: &'static str = "archive";
-    const TAG: u8 = 1;
-    type Key = PostId;
-    type Row = Post;
-}
-
-/// Followers of the author.
-pub enum Followers {}
-
-impl Table for Followers {
-    const NAME: &'static str = "followers";
-    const TAG: u8 = 2;
-    type Key = UserId;
-    type Row = ();
-}
-
-/// The posts that were not pushed.
-pub enum PulledPosts {}
-
-impl Table for PulledPosts {
-    const NAME: &'static str = "pulled_posts";
-    const TAG: u8 = 3;
-    type Key = PostId;
-    type Row = ();
-}
-
-/// Stream of the author's recent public activity.
-pub enum Posted {}
-
-impl Stream for Posted {
-    const NAME: &'static str = "posted";
-    const TAG: u8 = 4;
-    const ITEMS_MAX: u64 = POSTED_MAX;
-    type Item = PostChange;
+streams! {
+    /// Stream of the author's recent public activity.
+    4: pub Posted "posted": [PostChange; POSTED_MAX];
 }
 
 /// A post came, changed, or went.
@@ -118,35 +76,11 @@ impl Stream for Posted {
 #[derive(Copy)]
 pub enum PostChange {
     /// It was published.
-    Published {
-        /// By whom.
-        author: UserId,
-        /// Which post.
-        post: PostId,
-    },
+    Published { author: UserId, post: PostId },
     /// It was deleted.
-    Deleted {
-        /// Which post.
-        post: PostId,
-    },
+    Deleted { post: PostId },
     /// Its text was changed.
-    Edited {
-        /// By whom.
-        author: UserId,
-        /// Which post.
-        post: PostId,
-    },
-}
-
-/// What comes into no feed, and is not deleted: comments on posts of others, and posts for mentioned accounts. It stays
-/// out of the way of those who read the author's posts.
-pub enum CommentArchive {}
-
-impl Table for CommentArchive {
-    const NAME: &'static str = "comment_archive";
-    const TAG: u8 = 5;
-    type Key = PostId;
-    type Row = Post;
+    Edited { author: UserId, post: PostId },
 }
 
 /// How a post comes to the author's followers.
@@ -159,43 +93,50 @@ enum PostDistribution {
     Pull,
 }
 
-impl Handle<Publish> for Author {
-    fn handle(
+// Custom fields can take a lookup of the longest posts a little beyond the usual limit.
+#[actor(
+    "posts.author", key = AuthorId, id = 20, tables(Archive, Followers, PulledPosts, CommentArchive,
+    Revisions, Pins, Shares, SharedPosts, Newcomers, TakenDown, Suspension, Marked, MarkedCount,
+    Locked), streams(Posted), inspection = Restricted, long_answers, handlers(access, edit,
+    migration, pins, visibility)
+)]
+impl Author {
+    #[command(1)]
+    fn handle_publish(
         &mut self,
         Publish { body }: Publish,
-        cx: &mut Context<'_, Self>,
+        cx: &mut Context,
     ) -> Result<Published, PublishError> {
         self.publish(PublishPost::of(body), None, cx)
     }
-}
 
-impl Handle<PublishPost> for Author {
-    fn handle(
+    #[command(6)]
+    fn publish_post(
         &mut self,
         publish: PublishPost,
-        cx: &mut Context<'_, Self>,
+        cx: &mut Context,
     ) -> Result<Published, PublishError> {
         self.publish(publish, None, cx)
     }
-}
 
-impl Handle<PublishWithCustom> for Author {
-    fn handle(
+    #[command(12)]
+    fn publish_with_custom(
         &mut self,
         with: PublishWithCustom,
-        cx: &mut Context<'_, Self>,
+        cx: &mut Context,
     ) -> Result<Published, PublishError> {
         self.publish(with.post, Some(with.custom), cx)
     }
-}
 
-impl Handle<Delete> for Author {
-    fn handle(
+    /// Deletes a post: it is gone from every feed.
+    #[command(2, frees_space)]
+    fn delete(
         &mut self,
-        delete: Delete,
-        cx: &mut Context<'_, Self>,
+        cx: &mut Context,
+        /// Which post.
+        post: PostId,
     ) -> Result<(), UnknownPostError> {
-        let (author, post) = (cx.key().0, delete.post);
+        let author = cx.key().0;
         let row = self.put_back(post, cx).or_else(|| stored(post, cx));
         let row = row.ok_or(UnknownPostError::Unknown)?;
 
@@ -209,45 +150,258 @@ impl Handle<Delete> for Author {
         }
         Ok(())
     }
-}
 
-impl Handle<AddFollower> for Author {
-    fn handle(&mut self, add: AddFollower, cx: &mut Context<'_, Self>) -> Result<(), Never> {
-        if cx.get::<Followers>(&add.follower).is_some() {
-            return Ok(());
+    /// Adds a follower, who gets every post from now on. A repeat changes nothing.
+    #[command(3)]
+    fn add_follower(
+        &mut self,
+        cx: &mut Context,
+        /// Who.
+        follower: UserId,
+    ) {
+        if cx.get::<Followers>(&follower).is_some() {
+            return;
         }
 
         self.follower_count += 1;
-        cx.put::<Followers>(&add.follower, &());
+        cx.put::<Followers>(&follower, &());
 
         if self.pulled {
-            cx.send(&FeedId(add.follower), &AuthorPulled { author: cx.key().0 });
+            cx.send(&FeedId(follower), &AuthorPulled { author: cx.key().0 });
         }
-        Ok(())
     }
-}
 
-impl Handle<RemoveFollower> for Author {
-    fn handle(&mut self, remove: RemoveFollower, cx: &mut Context<'_, Self>) -> Result<(), Never> {
-        if cx.get::<Followers>(&remove.follower).is_none() {
-            return Ok(());
+    /// Removes a follower. A repeat changes nothing.
+    #[command(4, frees_space)]
+    fn remove_follower(
+        &mut self,
+        cx: &mut Context,
+        /// Who.
+        follower: UserId,
+    ) {
+        if cx.get::<Followers>(&follower).is_none() {
+            return;
         }
 
         self.follower_count -= 1;
-        cx.remove::<Followers>(&remove.follower);
-        unmark(remove.follower, cx);
-        Ok(())
+        cx.remove::<Followers>(&follower);
+        unmark(follower, cx);
     }
-}
 
-impl Handle<ListFollowers> for Author {
-    fn handle(&mut self, list: ListFollowers, cx: &mut Context<'_, Self>) -> Result<(), Never> {
-        let ListFollowers { after } = list;
+    /// Tells the author's fan-out the next followers in the order of their ids, at most
+    /// [`FOLLOWERS_PAGE_MAX`], by a [`FollowersPage`](crate::feeds::api::FollowersPage).
+    #[command(5)]
+    fn list_followers(
+        &mut self,
+        cx: &mut Context,
+        /// Begins behind this follower, with the first one when not given.
+        after: Option<UserId>,
+    ) {
         let from = after.map_or(UserId::MIN, UserId::next);
         let rows = cx.scan::<Followers>(&from, FOLLOWERS_PAGE_MAX + 1);
         let (rows, next) = page(rows, FOLLOWERS_PAGE_MAX);
         let followers = rows.into_iter().map(|(follower, ())| follower).collect();
         cx.send(&FanOutId(cx.key().0), &FollowersPage { after, followers, next });
+    }
+
+    /// Asks for posts for an export, newest first, including those that a suspension or a take-down hides.
+    #[query(61)]
+    fn export_posts(
+        &self,
+        cx: &Context,
+        /// The `next` of the page before.
+        before: Option<PostId>,
+        /// Most posts wanted. A page may have fewer although more follow.
+        limit: PageLimit,
+        /// True for the list of [`Posts`], and false for that of [`Comments`].
+        is_in_feeds: bool,
+    ) -> PostsPage {
+        let (before, limit) = (before.unwrap_or(PostId::MAX), limit.items());
+        let mut rows = if is_in_feeds {
+            cx.scan_back::<Archive>(&before, limit + 1)
+        } else {
+            cx.scan_back::<CommentArchive>(&before, limit + 1)
+        };
+        rows.extend(cx.scan_back::<TakenDown>(&before, limit + 1));
+        rows.sort_by_key(|it| Reverse(it.0));
+        let items_max = limit.min(fitting(&rows));
+        let (mut rows, next) = page(rows, items_max);
+        // Filtering before the cut could move the cursor past take-downs that were not scanned.
+        rows.retain(|(_, row)| row.is_in_feeds(cx.key().0) == is_in_feeds);
+        PostsPage { posts: rows.into_iter().map(|(post, row)| row.view(post)).collect(), next }
+    }
+
+    #[query(1)]
+    fn lookup(&self, lookup: Lookup, cx: &Context) -> Result<Found, LookupError> {
+        let count = lookup.posts.len();
+        if count > LOOKUP_MAX {
+            return Err(LookupError::Count { count: count as u64 });
+        }
+        let is_shown = !is_suspended(cx);
+        let shown = viewer(cx);
+        let own = |post| stored(post, cx).map(|row| shown((post, row)));
+        let read = |post| own(post).or_else(|| read_share(post, cx));
+        let posts = lookup.posts.into_iter().map(|post| read(post).filter(|_| is_shown));
+        Ok(Found { posts: posts.collect() })
+    }
+
+    /// Asks for one post.
+    #[query(2)]
+    fn read_post(
+        &self,
+        cx: &Context,
+        /// Which post.
+        post: PostId,
+    ) -> Result<PostView, UnknownPostError> {
+        let row = stored(post, cx).filter(|_| !is_suspended(cx));
+        Ok(viewer(cx)((post, row.ok_or(UnknownPostError::Unknown)?)))
+    }
+
+    /// Asks for the author's posts, newest first. What comes into no feed is not among them.
+    #[query(3)]
+    fn posts(
+        &self,
+        cx: &Context,
+        /// Begins with the first post older than this one, with the newest when not given.
+        before: Option<PostId>,
+        /// Most posts wanted: 1 to 100, 20 when not given.
+        #[serde(default)]
+        limit: PageLimit,
+    ) -> PostsPage {
+        newest::<Archive>(before, limit, cx)
+    }
+
+    /// Asks for the author's comments on posts of others and posts for mentioned accounts, newest first.
+    #[query(6)]
+    fn comments(
+        &self,
+        cx: &Context,
+        /// Begins with the first comment older than this one, with the newest when not given.
+        before: Option<PostId>,
+        /// Most comments wanted: 1 to 100, 20 when not given.
+        #[serde(default)]
+        limit: PageLimit,
+    ) -> PostsPage {
+        newest::<CommentArchive>(before, limit, cx)
+    }
+
+    /// Asks which posts were not pushed into followers' feeds, newest first.
+    #[query(4)]
+    fn pulled(
+        &self,
+        cx: &Context,
+        /// Begins with the first post older than this one, with the newest when not given.
+        before: Option<PostId>,
+        /// Most posts wanted.
+        #[serde(default)]
+        limit: PageLimit,
+    ) -> PulledPage {
+        let before = before.unwrap_or(PostId::MAX);
+        let items_max = limit.items();
+        let (rows, next) = page(cx.scan_back::<PulledPosts>(&before, items_max + 1), items_max);
+        PulledPage { posts: rows.into_iter().map(|(post, ())| post).collect(), next }
+    }
+
+    /// Asks how many followers and posts there are.
+    #[query(5)]
+    fn counts(&self, cx: &Context) -> AuthorCounts {
+        let followers = self.follower_count - marked_count(cx);
+        AuthorCounts { followers, posts: self.post_count }
+    }
+
+    /// Asks who follows the author, in the order of their ids.
+    #[query(20)]
+    fn find_followers(
+        &self,
+        cx: &Context,
+        /// Begins behind this follower, with the first one when not given.
+        after: Option<UserId>,
+        /// Most followers wanted: 1 to 100, 20 when not given.
+        #[serde(default)]
+        limit: PageLimit,
+    ) -> FollowerList {
+        let from = after.map_or(UserId::MIN, UserId::next);
+        let items_max = limit.items();
+        let (rows, next) = page(cx.scan::<Followers>(&from, items_max + 1), items_max);
+        FollowerList { followers: rows.into_iter().map(|(user, ())| user).collect(), next }
+    }
+
+    #[command(30)]
+    fn measure_gap(&mut self, asked: MeasureGap, cx: &mut Context) {
+        let MeasureGap { follower, asked } = asked;
+        let is_known = cx.get::<Followers>(&follower).is_some();
+        let newest = is_known.then(|| newest_id(cx));
+        cx.send(&FeedId(follower), &GapMeasured { author: cx.key().0, asked, newest });
+    }
+
+    #[query(30)]
+    fn post_ids(&self, wanted: PostIds, cx: &Context) -> PostIdsPage {
+        let items_max = wanted.limit.items();
+        let (rows, next) = page(before(&wanted.before, items_max + 1, cx), items_max);
+        PostIdsPage { posts: rows.into_iter().map(|(post, ())| post).collect(), next }
+    }
+
+    /// Passes a post on to the author's followers, because the author shares it. A repeat changes nothing.
+    #[command(10)]
+    fn add_share(
+        &mut self,
+        cx: &mut Context,
+        /// Which post.
+        of: PostRef,
+    ) {
+        if cx.get::<SharedPosts>(&of.post).is_some() {
+            return;
+        }
+
+        let (author, share) = (cx.key().0, PostId(cx.id()));
+        cx.put::<Shares>(&share, &of);
+        cx.put::<SharedPosts>(&of.post, &share);
+
+        let deliver = DeliverShare { author, post: share, of: of.author };
+        self.bring(share, &deliver, &SpreadShare { post: share, of: of.author }, cx);
+    }
+
+    /// Takes a shared post back from the followers. A repeat changes nothing.
+    #[command(11, frees_space)]
+    fn remove_share(
+        &mut self,
+        cx: &mut Context,
+        /// Which post.
+        post: PostId,
+    ) {
+        let Some(share) = cx.get::<SharedPosts>(&post) else { return };
+
+        cx.remove::<SharedPosts>(&post);
+        cx.remove::<Shares>(&share);
+
+        self.withdraw_for_good(share, cx);
+    }
+
+    #[command(20, frees_space)]
+    fn remove_all(&mut self, all: RemoveAll, cx: &mut Context) -> Result<(), Never> {
+        // Followers come first: then no feed has to be told of the posts.
+        let followers = cx.scan_all::<Followers>(PAGE);
+        for (follower, ()) in &followers {
+            self.handle(RemoveFollower { follower: *follower }, cx)?;
+            cx.send(&FollowerId(*follower), &Unfollow { user: cx.key().0 });
+        }
+        let posts = if followers.is_empty() { some_posts(cx) } else { Vec::new() };
+        for post in &posts {
+            self.handle(Delete { post: *post }, cx).expect("it was just read");
+        }
+        let shares = match (&followers[..], &posts[..]) {
+            ([], []) => cx.scan_all::<SharedPosts>(PAGE),
+            _ => Vec::new(),
+        };
+        for (post, _) in &shares {
+            self.handle(RemoveShare { post: *post }, cx)?;
+        }
+
+        let had_some = !followers.is_empty() || !posts.is_empty() || !shares.is_empty();
+        if !had_some && all.is_last && is_locked(cx) {
+            cx.remove::<Locked>(&());
+        }
+        go_on(had_some, all.is_last, |is_last| RemoveAll { is_last }, cx);
         Ok(())
     }
 }
@@ -333,8 +487,8 @@ impl Author {
     pub(super) fn bring(
         &mut self,
         post: PostId,
-        deliver: &impl Command<Kind = Feeds>,
-        spread: &impl Command<Kind = FanOuts>,
+        deliver: &impl Command<Kind = Feed>,
+        spread: &impl Command<Kind = FanOut>,
         cx: &mut Context<'_, Self>,
     ) {
         let author = cx.key().0;
@@ -363,8 +517,8 @@ impl Author {
     fn follow_up(
         &self,
         post: PostId,
-        change: &impl Command<Kind = Feeds>,
-        spread: &impl Command<Kind = FanOuts>,
+        change: &impl Command<Kind = Feed>,
+        spread: &impl Command<Kind = FanOut>,
         cx: &mut Context<'_, Self>,
     ) {
         let author = cx.key().0;
@@ -413,7 +567,7 @@ pub(super) fn public_feed(post: &Post, cx: &Context<'_, Author>) -> Option<FeedI
 }
 
 /// Tells the feed of every follower.
-fn notify<C: Command<Kind = Feeds>>(what: &C, cx: &mut Context<'_, Author>) {
+fn notify<C: Command<Kind = Feed>>(what: &C, cx: &mut Context<'_, Author>) {
     let followers = cx.scan_all::<Followers>(FOLLOWERS_INLINE_MAX as usize);
     cx.send_many(followers.into_iter().map(|(follower, ())| FeedId(follower)), what);
 }
@@ -632,89 +786,6 @@ impl PublishPost {
 
 // Queries of the author entity.
 
-/// Asks for posts for an export, newest first, including those that a suspension or a take-down hides.
-#[data]
-pub struct ExportPosts {
-    /// The `next` of the page before.
-    pub before: Option<PostId>,
-    /// Most posts wanted. A page may have fewer although more follow.
-    pub limit: PageLimit,
-    /// True for the list of [`Posts`], and false for that of [`Comments`].
-    pub is_in_feeds: bool,
-}
-
-impl Answer<ExportPosts> for Author {
-    fn answer(&self, asked: ExportPosts, view: &Context<'_, Self>) -> Result<PostsPage, Never> {
-        let (before, limit) = (asked.before.unwrap_or(PostId::MAX), asked.limit.items());
-        let mut rows = if asked.is_in_feeds {
-            view.scan_back::<Archive>(&before, limit + 1)
-        } else {
-            view.scan_back::<CommentArchive>(&before, limit + 1)
-        };
-        rows.extend(view.scan_back::<TakenDown>(&before, limit + 1));
-        rows.sort_by_key(|it| Reverse(it.0));
-        let items_max = limit.min(fitting(&rows));
-        let (mut rows, next) = page(rows, items_max);
-        // Filtering before the cut could move the cursor past take-downs that were not scanned.
-        rows.retain(|(_, row)| row.is_in_feeds(view.key().0) == asked.is_in_feeds);
-        Ok(PostsPage { posts: rows.into_iter().map(|(post, row)| row.view(post)).collect(), next })
-    }
-}
-
-impl Answer<Lookup> for Author {
-    fn answer(&self, lookup: Lookup, view: &Context<'_, Self>) -> Result<Found, LookupError> {
-        let count = lookup.posts.len();
-        if count > LOOKUP_MAX {
-            return Err(LookupError::Count { count: count as u64 });
-        }
-        let is_shown = !is_suspended(view);
-        let shown = viewer(view);
-        let own = |post| stored(post, view).map(|row| shown((post, row)));
-        let read = |post| own(post).or_else(|| read_share(post, view));
-        let posts = lookup.posts.into_iter().map(|post| read(post).filter(|_| is_shown));
-        Ok(Found { posts: posts.collect() })
-    }
-}
-
-impl Answer<ReadPost> for Author {
-    fn answer(
-        &self,
-        wanted: ReadPost,
-        view: &Context<'_, Self>,
-    ) -> Result<PostView, UnknownPostError> {
-        let row = stored(wanted.post, view).filter(|_| !is_suspended(view));
-        Ok(viewer(view)((wanted.post, row.ok_or(UnknownPostError::Unknown)?)))
-    }
-}
-
-impl Answer<Posts> for Author {
-    fn answer(&self, posts: Posts, view: &Context<'_, Self>) -> Result<PostsPage, Never> {
-        Ok(newest::<Archive>(posts.before, posts.limit, view))
-    }
-}
-
-impl Answer<Comments> for Author {
-    fn answer(&self, comments: Comments, view: &Context<'_, Self>) -> Result<PostsPage, Never> {
-        Ok(newest::<CommentArchive>(comments.before, comments.limit, view))
-    }
-}
-
-impl Answer<Pulled> for Author {
-    fn answer(&self, pulled: Pulled, view: &Context<'_, Self>) -> Result<PulledPage, Never> {
-        let before = pulled.before.unwrap_or(PostId::MAX);
-        let items_max = pulled.limit.items();
-        let (rows, next) = page(view.scan_back::<PulledPosts>(&before, items_max + 1), items_max);
-        Ok(PulledPage { posts: rows.into_iter().map(|(post, ())| post).collect(), next })
-    }
-}
-
-impl Answer<Counts> for Author {
-    fn answer(&self, _: Counts, view: &Context<'_, Self>) -> Result<AuthorCounts, Never> {
-        let followers = self.follower_count - marked_count(view);
-        Ok(AuthorCounts { followers, posts: self.post_count })
-    }
-}
-
 /// A page of a table of posts, newest first.
 fn newest<T: Table<Key = PostId, Row = Post>>(
     before: Option<PostId>,
@@ -742,16 +813,6 @@ fn fitting(rows: &[(PostId, Post)]) -> usize {
 
 // Author entity: its followers, page by page.
 
-/// Asks who follows the author, in the order of their ids.
-#[data]
-pub struct FindFollowers {
-    /// Begins behind this follower, with the first one when not given.
-    pub after: Option<UserId>,
-    /// Most followers wanted: 1 to 100, 20 when not given.
-    #[serde(default)]
-    pub limit: PageLimit,
-}
-
 /// Some of an author's followers.
 #[data]
 pub struct FollowerList {
@@ -759,15 +820,6 @@ pub struct FollowerList {
     pub followers: Vec<UserId>,
     /// Where to go on (`after`), when there are more.
     pub next: Option<UserId>,
-}
-
-impl Answer<FindFollowers> for Author {
-    fn answer(&self, find: FindFollowers, view: &Context<'_, Self>) -> Result<FollowerList, Never> {
-        let from = find.after.map_or(UserId::MIN, UserId::next);
-        let items_max = find.limit.items();
-        let (rows, next) = page(view.scan::<Followers>(&from, items_max + 1), items_max);
-        Ok(FollowerList { followers: rows.into_iter().map(|(user, ())| user).collect(), next })
-    }
 }
 
 // Posts and shares by their time, for feeds of followers: what there was before the author knew the follower is not
@@ -801,24 +853,6 @@ pub struct PostIdsPage {
     pub next: Option<PostId>,
 }
 
-impl Handle<MeasureGap> for Author {
-    fn handle(&mut self, asked: MeasureGap, cx: &mut Context<'_, Self>) -> Result<(), Never> {
-        let MeasureGap { follower, asked } = asked;
-        let is_known = cx.get::<Followers>(&follower).is_some();
-        let newest = is_known.then(|| newest_id(cx));
-        cx.send(&FeedId(follower), &GapMeasured { author: cx.key().0, asked, newest });
-        Ok(())
-    }
-}
-
-impl Answer<PostIds> for Author {
-    fn answer(&self, wanted: PostIds, view: &Context<'_, Self>) -> Result<PostIdsPage, Never> {
-        let items_max = wanted.limit.items();
-        let (rows, next) = page(before(&wanted.before, items_max + 1, view), items_max);
-        Ok(PostIdsPage { posts: rows.into_iter().map(|(post, ())| post).collect(), next })
-    }
-}
-
 /// The newest post or share, or [`PostId::MIN`].
 fn newest_id(view: &Context<'_, Author>) -> PostId {
     before(&PostId::MAX, 1, view).first().map_or(PostId::MIN, |(post, ())| *post)
@@ -835,69 +869,6 @@ fn before(position: &PostId, count: usize, view: &Context<'_, Author>) -> Vec<(P
 }
 
 // Shares: posts of others that an author passes on to followers. Feeds hold the id of the share, and show the post.
-
-/// Passes a post on to the author's followers, because the author shares it. A repeat changes nothing.
-#[data]
-pub struct AddShare {
-    /// Which post.
-    pub of: PostRef,
-}
-
-/// Takes a shared post back from the followers. A repeat changes nothing.
-#[data]
-pub struct RemoveShare {
-    /// Which post.
-    pub post: PostId,
-}
-
-/// The shared posts by the ids of the shares, which sort them among the author's own posts.
-pub enum Shares {}
-
-impl Table for Shares {
-    const NAME: &'static str = "shares";
-    const TAG: u8 = 8;
-    type Key = PostId;
-    type Row = PostRef;
-}
-
-/// The shares by the posts that they pass on.
-pub enum SharedPosts {}
-
-impl Table for SharedPosts {
-    const NAME: &'static str = "shared_posts";
-    const TAG: u8 = 9;
-    type Key = PostId;
-    type Row = PostId;
-}
-
-impl Handle<AddShare> for Author {
-    fn handle(&mut self, add: AddShare, cx: &mut Context<'_, Self>) -> Result<(), Never> {
-        let of = add.of;
-        if cx.get::<SharedPosts>(&of.post).is_some() {
-            return Ok(());
-        }
-
-        let (author, share) = (cx.key().0, PostId(cx.id()));
-        cx.put::<Shares>(&share, &of);
-        cx.put::<SharedPosts>(&of.post, &share);
-
-        let deliver = DeliverShare { author, post: share, of: of.author };
-        self.bring(share, &deliver, &SpreadShare { post: share, of: of.author }, cx);
-        Ok(())
-    }
-}
-
-impl Handle<RemoveShare> for Author {
-    fn handle(&mut self, remove: RemoveShare, cx: &mut Context<'_, Self>) -> Result<(), Never> {
-        let Some(share) = cx.get::<SharedPosts>(&remove.post) else { return Ok(()) };
-
-        cx.remove::<SharedPosts>(&remove.post);
-        cx.remove::<Shares>(&share);
-
-        self.withdraw_for_good(share, cx);
-        Ok(())
-    }
-}
 
 /// A share as feeds get it: it says which post to show.
 fn read_share(share: PostId, view: &Context<'_, Author>) -> Option<PostView> {
@@ -934,35 +905,6 @@ const PAGE: usize = 50;
 
 /// Most posts removed by one command: each may be told to 30 tags and 50 mentioned accounts.
 const POSTS_PAGE: usize = 10;
-
-impl Handle<RemoveAll> for Author {
-    fn handle(&mut self, all: RemoveAll, cx: &mut Context<'_, Self>) -> Result<(), Never> {
-        // Followers come first: then no feed has to be told of the posts.
-        let followers = cx.scan_all::<Followers>(PAGE);
-        for (follower, ()) in &followers {
-            self.handle(RemoveFollower { follower: *follower }, cx)?;
-            cx.send(&FollowerId(*follower), &Unfollow { user: cx.key().0 });
-        }
-        let posts = if followers.is_empty() { some_posts(cx) } else { Vec::new() };
-        for post in &posts {
-            self.handle(Delete { post: *post }, cx).expect("it was just read");
-        }
-        let shares = match (&followers[..], &posts[..]) {
-            ([], []) => cx.scan_all::<SharedPosts>(PAGE),
-            _ => Vec::new(),
-        };
-        for (post, _) in &shares {
-            self.handle(RemoveShare { post: *post }, cx)?;
-        }
-
-        let had_some = !followers.is_empty() || !posts.is_empty() || !shares.is_empty();
-        if !had_some && all.is_last && is_locked(cx) {
-            cx.remove::<Locked>(&());
-        }
-        go_on(had_some, all.is_last, |is_last| RemoveAll { is_last }, cx);
-        Ok(())
-    }
-}
 
 /// Some of the posts that are left; comments when there are no others.
 fn some_posts(cx: &Context<'_, Author>) -> Vec<PostId> {

@@ -4,12 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use base::accounts::api::{AccountProfile, HandleName, Profile, UserId};
 use base::custom::Custom;
+use entity::builtin::prelude::*;
 use entity::operation::Answers;
-use entity::{Id, Operating, Stop, Time, data};
 
-use crate::posts::api::{
-    Attachment, AuthorId, Lookup, Mention, PostId, PostRef, PostView, Reader, Visibility, look_up,
-};
+use crate::posts::access::{Reader, look_up};
+use crate::posts::attachment::{Attachment, Visibility};
+use crate::posts::types::{AuthorId, Lookup, Mention, PostId, PostRef, PostView};
 use crate::reactions::api::{Engagement, engagement};
 
 /// A post with what is needed to show it.
@@ -57,34 +57,38 @@ pub struct PostCard {
 
 /// Makes cards of posts, in their order. A deleted post has none, nor has one that the caller may not read, or whose
 /// author has no account.
-pub fn cards(posts: &[PostRef], cx: &mut Operating<'_>) -> Result<Vec<PostCard>, Stop> {
-    make_cards(posts, look_up(posts, cx)?, cx)
+pub async fn cards(posts: &[PostRef], cx: &RequestContext) -> Result<Vec<PostCard>, Problem> {
+    make_cards(posts, look_up(posts, cx).await?, cx).await
 }
 
 /// As [`cards`], but past the read cache: a post that was deleted a moment ago has none.
-pub fn current_cards(posts: &[PostRef], cx: &mut Operating<'_>) -> Result<Vec<PostCard>, Stop> {
-    make_cards(posts, current_posts(posts, cx)?, cx)
+pub async fn current_cards(
+    posts: &[PostRef],
+    cx: &RequestContext,
+) -> Result<Vec<PostCard>, Problem> {
+    make_cards(posts, current_posts(posts, cx).await?, cx).await
 }
 
 /// As [`look_up`], but past the read cache.
-pub(crate) fn current_posts(
+pub(crate) async fn current_posts(
     posts: &[PostRef],
-    cx: &mut Operating<'_>,
-) -> Result<BTreeMap<PostId, PostView>, Stop> {
-    let found = by_id(cx.ask_many(lookups(posts))?);
-    Reader::of(cx).permitted(posts, found, cx)
+    cx: &RequestContext,
+) -> Result<BTreeMap<PostId, PostView>, Problem> {
+    let found = by_id(cx.ask_many(lookups(posts)).await?);
+    Reader::of(cx).await.permitted(posts, found, cx).await
 }
 
-pub(super) fn make_cards(
+pub(super) async fn make_cards(
     posts: &[PostRef],
     mut found: BTreeMap<PostId, PostView>,
-    cx: &mut Operating<'_>,
-) -> Result<Vec<PostCard>, Stop> {
+    cx: &RequestContext,
+) -> Result<Vec<PostCard>, Problem> {
     found.retain(|_, it| it.share_of.is_none());
     let shown: Vec<PostId> = found.keys().copied().collect();
-    let engagements = engagement(&shown, cx)?;
+    let engagements = engagement(&shown, cx).await?;
     let authors: BTreeSet<UserId> = posts.iter().map(|it| it.author).collect();
-    let profiles = cx.ask_many_recent(authors.into_iter().map(|author| (author, Profile {})))?;
+    let profiles =
+        cx.ask_many_recent(authors.into_iter().map(|author| (author, Profile {}))).await?;
     let profiles = profiles.into_iter().flatten();
     let profiles: BTreeMap<_, _> = profiles.map(|it| (it.user, it)).collect();
     let cards = posts.iter().filter_map(|PostRef { author, post }| {
@@ -132,27 +136,28 @@ impl PostCard {
 
 /// Reads the posts of a feed that are for the caller, and the profiles of some users in the same step. Feeds know the
 /// blocks of their owners, so those are not asked for.
-pub(crate) fn look_up_for_feed(
+pub(crate) async fn look_up_for_feed(
     posts: &[PostRef],
     users: impl IntoIterator<Item = UserId>,
-    cx: &mut Operating<'_>,
-) -> Result<(BTreeMap<PostId, PostView>, Vec<AccountProfile>), Stop> {
-    let (found, profiles) = look_up_unchecked(posts, users, cx)?;
+    cx: &RequestContext,
+) -> Result<(BTreeMap<PostId, PostView>, Vec<AccountProfile>), Problem> {
+    let (found, profiles) = look_up_unchecked(posts, users, cx).await?;
     if found.values().all(|it| it.visibility == Visibility::Public) || probe::mutant!(FeedUnchecked)
     {
         return Ok((found, profiles));
     }
-    Ok((Reader::of(cx).select(posts, found, cx)?, profiles))
+    Ok((Reader::of(cx).await.select(posts, found, cx).await?, profiles))
 }
 
 /// Reads posts without the access rule, mostly with one question to each author, and profiles in the same step.
-pub(super) fn look_up_unchecked(
+pub(super) async fn look_up_unchecked(
     posts: &[PostRef],
     users: impl IntoIterator<Item = UserId>,
-    cx: &mut Operating<'_>,
-) -> Result<(BTreeMap<PostId, PostView>, Vec<AccountProfile>), Stop> {
+    cx: &RequestContext,
+) -> Result<(BTreeMap<PostId, PostView>, Vec<AccountProfile>), Problem> {
     let profiles = users.into_iter().map(|it| (it, Profile {}));
-    let (answers, profiles) = cx.ask_both_recent(lookups(posts), profiles)?;
+    let (answers, profiles) =
+        join(cx.ask_many_recent(lookups(posts)), cx.ask_many_recent(profiles)).await?;
     Ok((by_id(answers), profiles.into_iter().flatten().collect()))
 }
 

@@ -1,12 +1,10 @@
 //! Live channel of an author's posts.
 
-use entity::channel::{Audience, View};
-use entity::{Channel, Id, Operating, Stop, data};
+use entity::builtin::prelude::*;
 
-use crate::posts::api::{
-    AuthorId, Authors, PostId, PostRef, PostView, Reader, differing_readers, look_up,
-};
-use crate::posts::author::{PostChange, Posted};
+use crate::posts::access::{Reader, differing_readers, look_up};
+use crate::posts::author::{Author, PostChange, Posted};
+use crate::posts::types::{AuthorId, PostId, PostRef, PostView};
 
 /// The channel `posts:USER`. Feeds hold the posts of authors with very many followers only when they are
 /// read; here they are live too.
@@ -33,12 +31,12 @@ impl Channel for PostsChannel {
     const ABOUT: &'static str = "What one author publishes, edits and deletes.";
     const AUDIENCE: Audience = Audience::Authorized;
     const VIEW: View = View::PerReader;
-    type Kind = Authors;
+    type Kind = Author;
     type Stream = Posted;
     type Shown = PostEvent;
 
-    fn show(items: &[PostChange], cx: &mut Operating<'_>) -> Result<Vec<PostEvent>, Stop> {
-        let found = look_up(&published(items), cx)?;
+    async fn show(items: &[PostChange], cx: &RequestContext) -> Result<Vec<PostEvent>, Problem> {
+        let found = look_up(&published(items), cx).await?;
         let shown = items.iter().map(|it| match *it {
             PostChange::Published { post, .. } => match found.get(&post) {
                 Some(view) => PostEvent::Post(view.clone()),
@@ -53,17 +51,17 @@ impl Channel for PostsChannel {
         Ok(shown.collect())
     }
 
-    fn authorizes(author: &AuthorId, cx: &mut Operating<'_>) -> Result<bool, Stop> {
+    async fn authorizes(author: &AuthorId, cx: &RequestContext) -> Result<bool, Problem> {
         Ok(probe::mutant!(SubscriberUnchecked)
-            || Reader::cached(cx).blocked([author.0].into(), cx)?.is_empty())
+            || Reader::cached(cx).await.blocked([author.0].into(), cx).await?.is_empty())
     }
 
-    fn differing(
+    async fn differing(
         items: &[PostChange],
         readers: &[Id],
-        cx: &mut Operating<'_>,
-    ) -> Result<Vec<Id>, Stop> {
-        differing_readers(&published(items), readers, cx)
+        cx: &RequestContext,
+    ) -> Result<Vec<Id>, Problem> {
+        differing_readers(&published(items), readers, cx).await
     }
 }
 

@@ -5,42 +5,30 @@ use std::collections::BTreeSet;
 use base::accounts::api::UserId;
 use base::custom::Custom;
 use base::version::{field, is_outdated};
+use entity::builtin::prelude::*;
 use entity::route::present;
-use entity::{Answer, Caller, Context, Handle, Table, data};
 
 use crate::feeds::api::{DeliverEdit, Withdraw};
-use crate::posts::api::{
-    AddToTag, EDITS_MAX, EditPost, History, MENTIONS_MAX, Mention, PostEdited, PostHistory, PostId,
-    PostMentioned, PostNarrowed, PostRef, PostView, PublishError, PublishPost, RemoveFromTag,
-    Revision, UnknownPostError, Visibility,
-};
+use crate::posts::attachment::Visibility;
 use crate::posts::author::{
     Archive, Author, CommentArchive, Details, Followers, Post, PostChange, Posted, public_feed,
 };
-use crate::posts::markup::{mentions, tags};
+use crate::posts::markup::marks::{MENTIONS_MAX, mentions, tags};
 use crate::posts::notices::reword_notices;
 use crate::posts::old_layouts::ChangePostV1;
 use crate::posts::pins::Pins;
+use crate::posts::tag::{AddToTag, RemoveFromTag};
+use crate::posts::types::{
+    EDITS_MAX, Mention, PostEdited, PostHistory, PostId, PostMentioned, PostNarrowed, PostRef,
+    PostView, PublishError, PublishPost, Revision, UnknownPostError, WARNING_CHARS_MAX,
+};
 use crate::posts::visibility::{is_locked, stored};
 
-/// What posts were before their edits, by post and number of the edit.
-pub enum Revisions {}
-
-impl Table for Revisions {
-    const NAME: &'static str = "revisions";
-    const TAG: u8 = 6;
-    type Key = (PostId, u32);
-    type Row = Revision;
-}
-
-/// The readers whom edits have added to posts that are not public.
-pub enum Newcomers {}
-
-impl Table for Newcomers {
-    const NAME: &'static str = "newcomers";
-    const TAG: u8 = 42;
-    type Key = PostId;
-    type Row = AddedReaders;
+tables! {
+    /// What posts were before their edits, by post and number of the edit.
+    6: pub Revisions "revisions": (PostId, u32) => Revision;
+    /// The readers whom edits have added to posts that are not public.
+    42: pub Newcomers "newcomers": PostId => AddedReaders;
 }
 
 /// The readers whom edits have added to one post.
@@ -78,46 +66,52 @@ pub struct ChangePost {
     pub if_match: Option<String>,
 }
 
-/// Changes a post as [`ChangePost`] does, and gives it a smaller audience. A repeat changes nothing.
-#[data(release = 5)]
-pub struct NarrowPost {
-    /// What else changes.
-    pub change: ChangePost,
-    /// Who may read it from now on.
-    pub visibility: Visibility,
-    /// The author whom it answers, who stays a reader.
-    pub answered: Option<Mention>,
-}
-
-impl Handle<EditPost> for Author {
-    fn handle(&mut self, edit: EditPost, cx: &mut Context<'_, Self>) -> Result<(), PublishError> {
-        let EditPost { post, body, warning, mentions } = edit;
+#[handlers(edit)]
+impl Author {
+    /// Replaces the text of a post. A repeat changes nothing.
+    #[command(7)]
+    fn edit_post(
+        &mut self,
+        cx: &mut Context,
+        /// Which post.
+        post: PostId,
+        /// The new text, at most 4096 characters, one of them visible at least.
+        body: String,
+        /// What readers are told before they see the text, at most [`WARNING_CHARS_MAX`] characters.
+        warning: Option<String>,
+        /// Accounts that the text names, at most [`MENTIONS_MAX`].
+        mentions: Vec<Mention>,
+    ) -> Result<(), PublishError> {
         let (body, warning) = (Some(body), Some(warning));
         self.handle(ChangePost { post, body, mentions, warning, custom: None, if_match: None }, cx)
             .map(drop)
     }
-}
 
-impl Handle<ChangePost> for Author {
-    fn handle(
+    #[command(13)]
+    fn change_post(
         &mut self,
         change: ChangePost,
-        cx: &mut Context<'_, Self>,
+        cx: &mut Context,
     ) -> Result<PostView, PublishError> {
         let post = change.post;
         let before = stored(post, cx).ok_or(PublishError::Unknown)?;
         let row = before.changed(change, cx)?;
         Ok(self.replace(post, &before, row, cx))
     }
-}
 
-impl Handle<NarrowPost> for Author {
-    fn handle(
+    /// Changes a post as [`ChangePost`] does, and gives it a smaller audience. A repeat changes nothing.
+    #[command(15)]
+    #[data(release = 5)]
+    fn narrow_post(
         &mut self,
-        narrow: NarrowPost,
-        cx: &mut Context<'_, Self>,
+        cx: &mut Context,
+        /// What else changes.
+        change: ChangePost,
+        /// Who may read it from now on.
+        visibility: Visibility,
+        /// The author whom it answers, who stays a reader.
+        answered: Option<Mention>,
     ) -> Result<PostView, PublishError> {
-        let NarrowPost { change, visibility, answered } = narrow;
         let post = change.post;
         let before = stored(post, cx).ok_or(PublishError::Unknown)?;
         if visibility.at_most(before.visibility()) != visibility {
@@ -135,6 +129,19 @@ impl Handle<NarrowPost> for Author {
             }
         }
         Ok(self.replace(post, &before, row, cx))
+    }
+
+    /// Asks for the texts that a post had before its edits.
+    #[query(7)]
+    fn history(
+        &self,
+        cx: &Context,
+        /// Which post.
+        post: PostId,
+    ) -> Result<PostHistory, UnknownPostError> {
+        let row = stored(post, cx).ok_or(UnknownPostError::Unknown)?;
+        let revisions = revisions(post, cx).into_iter().skip(hidden_revisions(post, &row, cx));
+        Ok(PostHistory { items: revisions.map(|it| it.1).collect() })
     }
 }
 
@@ -210,19 +217,6 @@ impl Author {
             cx.remove::<Pins>(&post);
             self.withdraw_for_good(post, cx);
         }
-    }
-}
-
-impl Answer<History> for Author {
-    fn answer(
-        &self,
-        history: History,
-        view: &Context<'_, Self>,
-    ) -> Result<PostHistory, UnknownPostError> {
-        let post = history.post;
-        let row = stored(post, view).ok_or(UnknownPostError::Unknown)?;
-        let revisions = revisions(post, view).into_iter().skip(hidden_revisions(post, &row, view));
-        Ok(PostHistory { items: revisions.map(|it| it.1).collect() })
     }
 }
 

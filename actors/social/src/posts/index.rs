@@ -2,12 +2,12 @@
 
 use base::accounts::api::UserId;
 use base::outcome::await_delivery;
-use entity::registry::Rows;
-use entity::{Answer, Context, Entity, Handle, Never, Operating, Stop, Table, data};
+use entity::builtin::prelude::*;
 
-use crate::posts::api::{Buckets, FindAuthorError, PostId, PostRef, Reader};
+use crate::posts::access::Reader;
 use crate::posts::author::Author;
 use crate::posts::migration::IndexedSlots;
+use crate::posts::types::{FindAuthorError, PostId, PostRef};
 
 /// Number of buckets, which never changes. It is a prime, so that coarse clocks use all of them.
 const BUCKET_COUNT: u64 = 1_021;
@@ -30,53 +30,36 @@ impl BucketId {
 /// Adds a post to the index, or removes it. A repeat changes nothing.
 #[data]
 pub struct NoteAuthor {
-    /// Which post.
     pub post: PostId,
     /// Its author; none if it was deleted.
     pub author: Option<UserId>,
 }
 
-/// Asks for the author of a post. It checks no access, and no route leads here.
-#[data]
-pub struct FindAuthor {
-    /// Which post.
-    pub post: PostId,
-}
-
 /// One bucket of the index.
 #[data]
 #[derive(Default)]
-pub(super) struct Bucket {}
+pub struct Bucket {}
 
-impl Entity for Bucket {
-    type Kind = Buckets;
-    type Tables = (Rows<PostAuthors>, Rows<IndexedSlots>);
+tables! {
+    /// The author of each post that is not deleted.
+    1: pub(super) PostAuthors "authors": PostId => UserId;
 }
 
-/// The author of each post that is not deleted.
-pub(super) enum PostAuthors {}
-
-impl Table for PostAuthors {
-    const NAME: &'static str = "authors";
-    const TAG: u8 = 1;
-    type Key = PostId;
-    type Row = UserId;
-}
-
-impl Handle<NoteAuthor> for Bucket {
-    fn handle(&mut self, note: NoteAuthor, cx: &mut Context<'_, Self>) -> Result<(), Never> {
+#[actor("posts.index", key = BucketId, tables(PostAuthors, IndexedSlots), handlers(migration))]
+impl Bucket {
+    #[command(1, frees_space)]
+    fn note_author(&mut self, note: NoteAuthor, cx: &mut Context) {
         match note.author {
             Some(author) => cx.put::<PostAuthors>(&note.post, &author),
             None => cx.remove::<PostAuthors>(&note.post),
         }
-        Ok(())
     }
-}
 
-impl Answer<FindAuthor> for Bucket {
-    fn answer(&self, find: FindAuthor, cx: &Context<'_, Self>) -> Result<PostRef, FindAuthorError> {
-        let author = cx.get::<PostAuthors>(&find.post).ok_or(FindAuthorError::Unknown)?;
-        Ok(PostRef { author, post: find.post })
+    /// Asks for the author of a post. It checks no access, and no route leads here.
+    #[query(1)]
+    fn find_author(&self, cx: &Context, post: PostId) -> Result<PostRef, FindAuthorError> {
+        let author = cx.get::<PostAuthors>(&post).ok_or(FindAuthorError::Unknown)?;
+        Ok(PostRef { author, post })
     }
 }
 
@@ -87,17 +70,17 @@ pub(super) fn note_author(post: PostId, author: Option<UserId>, cx: &mut Context
 
 /// Finds the author of a post. It is unknown only if no entry is on its way. Callers find their own posts however far the
 /// index lags.
-pub(super) fn locate(post: PostId, cx: &mut Operating<'_>) -> Result<PostRef, Stop> {
+pub(super) async fn locate(post: PostId, cx: &RequestContext) -> Result<PostRef, Problem> {
     let (bucket, find) = (BucketId::of(post), FindAuthor { post });
-    if let Ok(found) = cx.ask(&bucket, &find)? {
+    if let Ok(found) = cx.try_ask(&bucket, &find).await? {
         return Ok(found);
     }
-    let reader = Reader::of(cx);
+    let reader = Reader::of(cx).await;
     if let Some(author) = reader.user()
-        && !reader.is_gone(PostRef { author, post }, cx)?
+        && !reader.is_gone(PostRef { author, post }, cx).await?
     {
         return Ok(PostRef { author, post });
     }
-    await_delivery(post.0, &bucket, cx)?;
-    Ok(cx.ask(&bucket, &find)??)
+    await_delivery(post.0, &bucket, cx).await?;
+    cx.ask(&bucket, &find).await
 }

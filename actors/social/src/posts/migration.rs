@@ -2,24 +2,17 @@
 
 use base::page::page;
 use base::suspension::is_suspended;
-use entity::{Answer, Context, Handle, Never, Table, data};
+use entity::builtin::prelude::*;
 use files::media::api::FileId;
 
 use crate::polls::api::PollId;
-use crate::posts::api::PostId;
 use crate::posts::author::{Archive, Author, CommentArchive, Post, files};
 use crate::posts::index::{Bucket, note_author};
+use crate::posts::types::PostId;
 use crate::posts::visibility::{TakenDown, begin_sweeps};
 
 /// Most posts examined for one page.
 const PAGE: usize = 100;
-
-/// Asks what the author's posts have attached, oldest first. Posts that are taken down count: they may be restored.
-#[data]
-pub struct PageAttachments {
-    /// The `next` of the page before.
-    pub after: Option<PostId>,
-}
 
 /// Some posts that have attachments, or are not public.
 #[data]
@@ -43,13 +36,6 @@ pub struct PostAttachments {
     pub polls: Vec<PollId>,
 }
 
-/// Adds a page of the author's posts to the index. A repeat changes nothing.
-#[data]
-pub struct IndexPosts {
-    /// The `next` of the page before.
-    pub after: Option<PostId>,
-}
-
 /// The end of a page that was added to the index.
 #[data]
 pub struct IndexedPage {
@@ -57,54 +43,55 @@ pub struct IndexedPage {
     pub next: Option<PostId>,
 }
 
-/// Asks the first bucket below which slot the previous release has indexed the posts of a shard.
-#[data]
-pub struct ReadIndexedSlots {
-    /// Number of the shard.
-    pub shard: u32,
+tables! {
+    /// The answers to [`ReadIndexedSlots`]. Nothing writes them any more.
+    2: pub(super) IndexedSlots "indexed_slots": u32 => u32;
 }
 
-/// The answers to [`ReadIndexedSlots`]. Nothing writes them any more.
-pub(super) enum IndexedSlots {}
-
-impl Table for IndexedSlots {
-    const NAME: &'static str = "indexed_slots";
-    const TAG: u8 = 2;
-    type Key = u32;
-    type Row = u32;
-}
-
-impl Answer<ReadIndexedSlots> for Bucket {
-    fn answer(&self, read: ReadIndexedSlots, cx: &Context<'_, Self>) -> Result<u32, Never> {
-        Ok(cx.get::<IndexedSlots>(&read.shard).unwrap_or(0))
+#[handlers(migration)]
+impl Bucket {
+    /// Asks the first bucket below which slot the previous release has indexed the posts of a shard.
+    #[query(2)]
+    fn read_indexed_slots(
+        &self,
+        cx: &Context,
+        /// Number of the shard.
+        shard: u32,
+    ) -> u32 {
+        cx.get::<IndexedSlots>(&shard).unwrap_or(0)
     }
 }
 
-impl Handle<IndexPosts> for Author {
-    fn handle(
+#[handlers(migration)]
+impl Author {
+    /// Adds a page of the author's posts to the index. A repeat changes nothing.
+    #[command(14)]
+    fn index_posts(
         &mut self,
-        index: IndexPosts,
-        cx: &mut Context<'_, Self>,
-    ) -> Result<IndexedPage, Never> {
+        cx: &mut Context,
+        /// The `next` of the page before.
+        after: Option<PostId>,
+    ) -> IndexedPage {
         // Earlier releases did not spread suspensions.
-        if index.after.is_none() && is_suspended(cx) {
+        if after.is_none() && is_suspended(cx) {
             begin_sweeps(cx);
         }
-        let (rows, next) = stored_page(index.after, cx);
+        let (rows, next) = stored_page(after, cx);
         for (post, _) in rows {
             note_author(post, Some(cx.key().0), cx);
         }
-        Ok(IndexedPage { next })
+        IndexedPage { next }
     }
-}
 
-impl Answer<PageAttachments> for Author {
-    fn answer(
+    /// Asks what the author's posts have attached, oldest first. Posts that are taken down count: they may be restored.
+    #[query(50)]
+    fn page_attachments(
         &self,
-        asked: PageAttachments,
-        view: &Context<'_, Self>,
-    ) -> Result<AttachmentsPage, Never> {
-        let (rows, next) = stored_page(asked.after, view);
+        cx: &Context,
+        /// The `next` of the page before.
+        after: Option<PostId>,
+    ) -> AttachmentsPage {
+        let (rows, next) = stored_page(after, cx);
         let posts = rows.into_iter().map(|(post, row)| PostAttachments {
             post,
             is_public: row.is_public(),
@@ -113,7 +100,7 @@ impl Answer<PageAttachments> for Author {
         });
         let posts =
             posts.filter(|it| !it.is_public || !it.files.is_empty() || !it.polls.is_empty());
-        Ok(AttachmentsPage { posts: posts.collect(), next })
+        AttachmentsPage { posts: posts.collect(), next }
     }
 }
 

@@ -5,7 +5,6 @@
 //! many; then the followers pull it when they look.
 
 mod access;
-pub mod api;
 mod attachment;
 #[cfg(feature = "simulated")]
 mod audience_workload;
@@ -22,19 +21,117 @@ mod old_layouts;
 pub mod operations;
 mod pins;
 mod searchable;
-mod service;
 pub mod tag;
+mod types;
 mod visibility;
 #[cfg(feature = "simulated")]
 pub mod workload;
 
-pub use author::{
-    Archive, Author, CommentArchive, Details, Followers, Post, PostChange, Posted, PulledPosts,
-    SharedPosts, Shares,
+use base::accounts::api::{AccountClosed, LockChanged, Standing, StandingChanged};
+use base::version::versioned;
+use entity::builtin::prelude::*;
+
+use crate::follows::api::{UserFollowed, UserUnfollowed};
+use crate::posts::author::{AddFollower, AddShare, Delete, RemoveFollower, RemoveShare};
+use crate::posts::index::Bucket;
+use crate::posts::new_post::{PublicFeed, PullAboveFollowers};
+use crate::posts::notices::{commented, mentioned};
+use crate::posts::operations::{
+    CreatePost, GetPost, ListPosts, UpdatePost, UserCounts, UserPostHistory,
 };
+use crate::posts::pins::{Pin, Unpin};
+use crate::posts::tag::TagPosts;
+use crate::posts::types::{
+    AuthorId, PostCommented, PostDeleted, PostEdited, PostMentioned, PostNarrowed, PostPublished,
+    PostRef, PostRestored, PostTakenDown, RemoveAll,
+};
+use crate::posts::visibility::{SetLocked, SetSuspended};
+use crate::reactions::api::{PostShared, PostUnshared};
+
+pub use author::{Archive, Author, CommentArchive, Followers, Post, PostChange, Posted, Shares};
 pub use channel::{PostEvent, PostsChannel};
-pub use edit::{AddedReaders, Newcomers, Revisions};
+pub use edit::Newcomers;
 pub use pins::Pins;
-pub use service::service;
-pub use tag::{Barred, Tag, Tagged};
+pub use tag::Tag;
 pub use visibility::{Locked, TakenDown};
+
+/// What other services and plugins may use.
+pub mod api {
+    pub use super::access::*;
+    pub use super::attachment::*;
+    pub use super::author::*;
+    pub use super::card::*;
+    pub use super::edit::*;
+    pub use super::index::*;
+    pub use super::markup::*;
+    pub use super::migration::*;
+    pub use super::new_post::*;
+    pub use super::pins::*;
+    pub use super::tag::*;
+    pub use super::types::*;
+    pub use super::visibility::*;
+}
+
+/// Entities, events, routes, channels and settings of posts.
+pub fn service() -> Service {
+    with_routes(Service::new("posts"))
+        .needs("accounts")
+        .entity::<Author>()
+        .entity::<Tag>()
+        .entity::<Bucket>()
+        .searchable(searchable::posts::<Archive>())
+        .searchable(searchable::posts::<CommentArchive>())
+        .searchable(searchable::hashtags())
+        .publishes::<PostPublished>()
+        .publishes::<PostDeleted>()
+        .publishes::<PostCommented>()
+        .publishes::<PostMentioned>()
+        .publishes::<PostEdited>()
+        .publishes::<PostNarrowed>()
+        .publishes::<PostTakenDown>()
+        .publishes::<PostRestored>()
+        .on(|it: &UserFollowed| vec![(AuthorId(it.user), AddFollower { follower: it.follower })])
+        .on(|it: &UserUnfollowed| {
+            vec![(AuthorId(it.user), RemoveFollower { follower: it.follower })]
+        })
+        .on(|it: &PostShared| {
+            let of = PostRef { author: it.author, post: it.post };
+            vec![(AuthorId(it.actor), AddShare { of })]
+        })
+        .on(|it: &PostUnshared| vec![(AuthorId(it.actor), RemoveShare { post: it.post })])
+        .on(commented)
+        .on(mentioned)
+        .on(|it: &StandingChanged| {
+            vec![(
+                AuthorId(it.user),
+                SetSuspended { is_suspended: it.standing == Standing::Suspended },
+            )]
+        })
+        .on(|it: &LockChanged| vec![(AuthorId(it.user), SetLocked { is_locked: it.is_locked })])
+        .on(|it: &AccountClosed| vec![(AuthorId(it.user), RemoveAll { is_last: false })])
+        .channel::<PostsChannel>()
+        .setting::<PublicFeed>()
+        .setting::<PullAboveFollowers>()
+}
+
+fn with_routes(service: Service) -> Service {
+    const ONE: &str = "/v2/posts/{post}";
+    service
+        .route(Route::operation::<CreatePost>(Method::Post, "/v2/posts").creates())
+        .route(Route::operation::<ListPosts>(Method::Get, "/v2/posts").anyone())
+        .route(Route::operation::<GetPost>(Method::Get, ONE).anyone())
+        .route(versioned(Route::operation::<UpdatePost>(Method::Patch, ONE)))
+        .route(Route::command::<Delete>(Method::Delete, ONE, Of::Caller).named("DeletePost"))
+        .route(Route::operation::<UserCounts>(Method::Get, "/v2/users/{user}/counts").anyone())
+        .route(
+            Route::operation::<UserPostHistory>(
+                Method::Get,
+                "/v2/users/{user}/posts/{post}/history",
+            )
+            .anyone()
+            .named("History"),
+        )
+        .route(Route::command::<Pin>(Method::Put, "/v2/me/pins/{post}", Of::Caller))
+        .route(Route::command::<Unpin>(Method::Delete, "/v2/me/pins/{post}", Of::Caller))
+        .route(Route::operation::<TagPosts>(Method::Get, "/v2/tags/{tag}/posts").anyone())
+}

@@ -5,19 +5,20 @@ use std::collections::BTreeSet;
 use base::accounts::api::{FindOwner, HandleOwner, Profile, UserId};
 use base::custom::Custom;
 use base::write_check::{CHECK_PROBLEMS, WriteKind, check_write};
+use entity::builtin::prelude::*;
 use entity::export::serde::Serialize;
-use entity::{Operating, ProblemClass, Refusal, Setting, Stop, data};
 use files::media::api::{FileId, FileView, LibraryId, ReadFile, UnknownFileError};
 use files::videos::api::{ReadVideo, VideoId, VideoState, VideoView};
 
 use crate::blocks::api::BlockedError;
 use crate::polls::api::{PollId, PollView, Results, UnknownPollError, check_attachable};
-use crate::posts::api::{
-    ATTACHMENTS_MAX, AttachedPicture, Attachment, AuthorId, BODY_CHARS_MAX, FOLLOWERS_INLINE_MAX,
-    MENTIONS_MAX, Mention, PICTURES_MAX, PostRef, PostView, PublishError, PublishPost, Reader,
-    Visibility, WARNING_CHARS_MAX, read_post,
+use crate::posts::access::{Reader, read_post};
+use crate::posts::attachment::{AttachedPicture, Attachment, Visibility};
+use crate::posts::markup::marks::{MENTIONS_MAX, mentions};
+use crate::posts::types::{
+    ATTACHMENTS_MAX, AuthorId, BODY_CHARS_MAX, FOLLOWERS_INLINE_MAX, Mention, PICTURES_MAX,
+    PostRef, PostView, PublishError, PublishPost, WARNING_CHARS_MAX,
 };
-use crate::posts::markup::mentions;
 use crate::reactions::api::check_root;
 
 /// Publishes a post: it comes into the author's own feed and into those of all followers. An answer to another
@@ -72,23 +73,23 @@ impl NewPost {
     }
 
     /// Publishes the post, and returns it without reading it again.
-    pub(super) fn publish(&self, cx: &mut Operating<'_>) -> Result<PostView, Stop> {
+    pub(super) async fn publish(&self, cx: &RequestContext) -> Result<PostView, Problem> {
         let author = AuthorId(UserId(cx.account()?));
         let Self { body, reply_to, warning, visibility, quote, attachments, custom } = self.clone();
-        let attachments = attach(&attachments, author.0, cx)?;
-        let answered = reply_to.map(|of| read_post(of, cx)).transpose()?;
+        let attachments = attach(&attachments, author.0, cx).await?;
+        let answered = reply_to.map(|of| read_post(of, cx).await).transpose()?;
         if let Some(above) = answered.as_ref().and_then(|it| it.reply_to) {
-            check_root(above, cx)?;
+            check_root(above, cx).await?;
         }
         let visibility = visibility.or(answered.map(|it| it.visibility)).unwrap_or_default();
-        let is_locked = cx.ask(&author.0, &Profile {})?.is_ok_and(|it| it.is_locked);
+        let is_locked = cx.try_ask(&author.0, &Profile {}).await?.is_ok_and(|it| it.is_locked);
         let visibility = visibility.at_most(Visibility::widest(is_locked));
         let mentions = Vec::new();
         let post =
             PublishPost { body, reply_to, warning, mentions, visibility, quote, attachments };
         post.check()?;
         if let Some(of) = quote
-            && read_post(of, cx)?.visibility != Visibility::Public
+            && read_post(of, cx).await?.visibility != Visibility::Public
         {
             return Err(PublishError::NotPublic.into());
         }
@@ -96,17 +97,17 @@ impl NewPost {
         let mut polls = Vec::new();
         for attachment in &post.attachments {
             if let Attachment::Poll(poll) = attachment {
-                polls.push(cx.ask(poll, &Results {})??);
+                polls.push(cx.ask(poll, &Results {}).await?);
             }
         }
-        check_write(WriteKind::NewPost, &Draft { post: self, polls }, cx)?;
-        let mentions = post.readers(author.0, cx)?;
+        check_write(WriteKind::NewPost, &Draft { post: self, polls }, cx).await?;
+        let mentions = post.readers(author.0, cx).await?;
         let post = PublishPost { mentions, ..post };
         let published = match custom.clone() {
             Some(custom) => {
-                cx.call(&author, &PublishWithCustom { post: post.clone(), custom })??
+                cx.call(&author, &PublishWithCustom { post: post.clone(), custom }).await?
             }
-            None => cx.call(&author, &post)??,
+            None => cx.call(&author, &post).await?,
         };
         Ok(post.row(custom).view(published.post))
     }
@@ -114,12 +115,13 @@ impl NewPost {
 
 impl PublishPost {
     /// The accounts that the text mentions, and the author whom it answers if it is not public.
-    fn readers(&self, author: UserId, cx: &mut Operating<'_>) -> Result<Vec<Mention>, Stop> {
-        let mut mentions = mentioned(&self.body, cx)?;
+    async fn readers(&self, author: UserId, cx: &RequestContext) -> Result<Vec<Mention>, Problem> {
+        let mut mentions = mentioned(&self.body, cx).await?;
         let answered = self.reply_to.map(|it| it.author);
         let answered = answered.filter(|it| *it != author && self.visibility != Visibility::Public);
         if let Some(user) = answered.filter(|user| mentions.iter().all(|it| it.user != *user)) {
-            let handle = cx.ask(&user, &Profile {})?.or(Err(PublishError::Unknown))?.handle;
+            let handle =
+                cx.try_ask(&user, &Profile {}).await?.or(Err(PublishError::Unknown))?.handle;
             mentions.truncate(MENTIONS_MAX - 1);
             mentions.push(Mention { user, handle });
         }
@@ -128,11 +130,13 @@ impl PublishPost {
 }
 
 /// The accounts that a text mentions. A handle is only text if no account has it, or one of the two blocks the other.
-pub fn mentioned(text: &str, cx: &mut Operating<'_>) -> Result<Vec<Mention>, Stop> {
-    let owners = cx.ask_many(mentions(text).into_iter().map(|it| (it, FindOwner {})))?;
+pub async fn mentioned(text: &str, cx: &RequestContext) -> Result<Vec<Mention>, Problem> {
+    let owners = cx.ask_many(mentions(text).into_iter().map(|it| (it, FindOwner {}))).await?;
     let owners: Vec<HandleOwner> = owners.into_iter().flatten().collect();
-    let blocked =
-        Reader::of(cx).blocked(owners.iter().map(|it| it.user).collect::<BTreeSet<_>>(), cx)?;
+    let blocked = Reader::of(cx)
+        .await
+        .blocked(owners.iter().map(|it| it.user).collect::<BTreeSet<_>>(), cx)
+        .await?;
     let reached = owners.into_iter().filter(|it| !blocked.contains(&it.user));
     Ok(reached.map(|HandleOwner { user, handle }| Mention { user, handle }).collect())
 }
@@ -152,30 +156,31 @@ pub enum NewAttachment {
 }
 
 /// Checks what an author attaches, and copies what feeds show of it.
-pub(super) fn attach(
+pub(super) async fn attach(
     wanted: &[NewAttachment],
     author: UserId,
-    cx: &mut Operating<'_>,
-) -> Result<Vec<Attachment>, Stop> {
+    cx: &RequestContext,
+) -> Result<Vec<Attachment>, Problem> {
     check(wanted)?;
     let polls = wanted.iter().filter_map(|it| match it {
         NewAttachment::Poll(poll) => Some(*poll),
         NewAttachment::Files(_) => None,
     });
     for poll in polls {
-        check_attachable(poll, cx)?;
+        check_attachable(poll, cx).await?;
     }
     let files = wanted.iter().flat_map(|it| match it {
         NewAttachment::Poll(_) => &[],
         NewAttachment::Files(files) => &files[..],
     });
-    let files = cx.ask_many(files.map(|file| (LibraryId(author), ReadFile { file: *file })))?;
+    let files =
+        cx.ask_many(files.map(|file| (LibraryId(author), ReadFile { file: *file }))).await?;
     let files: Vec<FileView> = files.into_iter().collect::<Result<_, _>>()?;
     if !files.iter().all(FileView::is_shown) {
         return Err(PublishError::NoPicture.into());
     }
     let videos = files.iter().filter(|it| it.is_video).map(|it| (VideoId(it.file), ReadVideo {}));
-    let mut videos = cx.ask_many(videos)?.into_iter();
+    let mut videos = cx.ask_many(videos).await?.into_iter();
     let shown = files.into_iter().map(|file| {
         if file.is_video { video(file, videos.next().and_then(Result::ok)) } else { picture(file) }
     });

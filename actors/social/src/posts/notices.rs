@@ -5,9 +5,9 @@ use base::accounts::api::UserId;
 use entity::Context;
 
 use crate::notifications::api::{InboxId, MENTION, Notice, Notify, Subject, announce_post};
-use crate::posts::api::{PostCommented, PostId, PostMentioned, PostRef};
 use crate::posts::author::{Author, Followers, Post};
 use crate::posts::edit::notify_mentioned;
+use crate::posts::types::{PostCommented, PostId, PostMentioned, PostRef};
 use crate::reactions::api::RestoreNotice;
 
 pub(super) fn commented(it: &PostCommented) -> Vec<(InboxId, Notify)> {

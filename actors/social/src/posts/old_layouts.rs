@@ -5,11 +5,10 @@ use base::custom::Custom;
 use base::released::Patched;
 use entity::Time;
 
-use crate::posts::api::{
-    Attachment, ChangePost, Mention, PostEdited, PostId, PostPublished, PostRef, PostView,
-    Visibility,
-};
+use crate::posts::attachment::{Attachment, Visibility};
 use crate::posts::author::{Details, Post};
+use crate::posts::edit::ChangePost;
+use crate::posts::types::{Mention, PostEdited, PostId, PostPublished, PostRef, PostView};
 
 base::old_layouts! {
     written

@@ -1,10 +1,10 @@
 //! Pinned posts: a few that an author shows first.
 
 use base::suspension::is_suspended;
-use entity::{Answer, Context, Handle, Never, Table, data};
+use entity::builtin::prelude::*;
 
-use crate::posts::api::{PINS_MAX, PinError, PostId, PostsPage};
 use crate::posts::author::{Archive, Author};
+use crate::posts::types::{PINS_MAX, PinError, PostId, PostsPage};
 use crate::posts::visibility::viewer;
 
 /// Pins a post: the author's page shows it first. A repeat changes nothing.
@@ -14,29 +14,15 @@ pub struct Pin {
     pub post: PostId,
 }
 
-/// Unpins a post. A repeat changes nothing.
-#[data]
-pub struct Unpin {
-    /// Which post.
-    pub post: PostId,
+tables! {
+    /// The pinned posts. One that is taken down keeps its row until a new pin needs the place.
+    7: pub Pins "pins": PostId => ();
 }
 
-/// Asks for the author's pinned posts, newest first.
-#[data]
-pub struct Pinned {}
-
-/// The pinned posts. One that is taken down keeps its row until a new pin needs the place.
-pub enum Pins {}
-
-impl Table for Pins {
-    const NAME: &'static str = "pins";
-    const TAG: u8 = 7;
-    type Key = PostId;
-    type Row = ();
-}
-
-impl Handle<Pin> for Author {
-    fn handle(&mut self, pin: Pin, cx: &mut Context<'_, Self>) -> Result<(), PinError> {
+#[handlers(pins)]
+impl Author {
+    #[command(8)]
+    fn pin(&mut self, pin: Pin, cx: &mut Context) -> Result<(), PinError> {
         if cx.get::<Archive>(&pin.post).is_none() {
             return Err(PinError::Unknown);
         }
@@ -52,20 +38,23 @@ impl Handle<Pin> for Author {
         cx.put::<Pins>(&pin.post, &());
         Ok(())
     }
-}
 
-impl Handle<Unpin> for Author {
-    fn handle(&mut self, unpin: Unpin, cx: &mut Context<'_, Self>) -> Result<(), Never> {
-        cx.remove::<Pins>(&unpin.post);
-        Ok(())
+    /// Unpins a post. A repeat changes nothing.
+    #[command(9, frees_space)]
+    fn unpin(
+        &mut self,
+        cx: &mut Context,
+        /// Which post.
+        post: PostId,
+    ) {
+        cx.remove::<Pins>(&post);
     }
-}
 
-impl Answer<Pinned> for Author {
-    fn answer(&self, _: Pinned, view: &Context<'_, Self>) -> Result<PostsPage, Never> {
-        let pins =
-            view.scan_all::<Pins>(PINS_MAX).into_iter().rev().filter(|_| !is_suspended(view));
-        let posts = pins.filter_map(|(it, ())| Some((it, view.get::<Archive>(&it)?)));
-        Ok(PostsPage { posts: posts.map(viewer(view)).collect(), next: None })
+    /// Asks for the author's pinned posts, newest first.
+    #[query(8)]
+    fn pinned(&self, cx: &Context) -> PostsPage {
+        let pins = cx.scan_all::<Pins>(PINS_MAX).into_iter().rev().filter(|_| !is_suspended(cx));
+        let posts = pins.filter_map(|(it, ())| Some((it, cx.get::<Archive>(&it)?)));
+        PostsPage { posts: posts.map(viewer(cx)).collect(), next: None }
     }
 }

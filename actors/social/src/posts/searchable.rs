@@ -4,12 +4,17 @@ use base::suspension::Suspension;
 use entity::Table;
 use entity::search::{Document, Related, Searchable};
 
-use crate::posts::api::{Attachment, AuthorId, Authors, PostId, TagName, tags};
-use crate::posts::{Barred, Locked, Post, Tag, Tagged};
+use crate::posts::attachment::Attachment;
+use crate::posts::author::{Author, Post};
+use crate::posts::markup::marks::tags;
+use crate::posts::markup::tag_name::TagName;
+use crate::posts::tag::{Barred, Tag, Tagged};
+use crate::posts::types::{AuthorId, PostId};
+use crate::posts::visibility::Locked;
 
 /// The posts of a table, unless their author is suspended.
 pub(super) fn posts<T: Table<Key = PostId, Row = Post>>() -> Searchable {
-    Searchable::rows::<Authors, T>(post).reads::<Suspension>().reads::<Locked>()
+    Searchable::rows::<Author, T>(post).reads::<Suspension>().reads::<Locked>()
 }
 
 /// The hashtags of public posts, each dated by its latest one.

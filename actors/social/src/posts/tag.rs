@@ -4,46 +4,20 @@ use std::collections::BTreeSet;
 
 use base::accounts::api::UserId;
 use base::page::{PageLimit, page};
+use entity::builtin::prelude::*;
 use entity::limits::SCAN_ROWS_MAX;
-use entity::registry::Rows;
-use entity::{
-    Answer, Context, Entity, Handle, Never, Operating, Operation, ProblemClass, Stop, Table, Time,
-    data,
-};
 
 use crate::blocks::api::hidden;
-use crate::posts::api::{PostCard, PostId, PostRef, TagName, Tags, cards};
+use crate::posts::card::{PostCard, cards};
+use crate::posts::markup::tag_name::TagName;
 use crate::posts::operations::PAGES_READ_MAX;
+use crate::posts::types::{PostId, PostRef};
 
 /// Hours that [`TagUsage`] looks back. Older posts have no weight in trends.
 const USAGE_HOURS: usize = 72;
 
 /// Most authors that [`TagUsage`] names: trends ask for each whether it is suspended.
 pub const USAGE_AUTHORS_MAX: usize = 8;
-
-/// Adds a post to a hashtag. A repeat changes nothing.
-#[data]
-pub struct AddToTag {
-    /// Which post.
-    pub of: PostRef,
-}
-
-/// Removes a post from a hashtag. A repeat changes nothing.
-#[data]
-pub struct RemoveFromTag {
-    /// Which post.
-    pub post: PostId,
-}
-
-/// Asks for the posts with the hashtag, newest first.
-#[data]
-pub struct TaggedPosts {
-    /// Begins with the first post older than this one, with the newest when not given.
-    pub before: Option<PostId>,
-    /// Most posts wanted: 1 to 100, 20 when not given.
-    #[serde(default)]
-    pub limit: PageLimit,
-}
 
 /// Some of the posts with a hashtag.
 #[data]
@@ -53,17 +27,6 @@ pub struct TaggedPage {
     /// Where to go on (`before`), when there are more.
     pub next: Option<PostId>,
 }
-
-/// Bars the hashtag, or lifts the bar. A barred tag lists no posts, so it neither trends nor is suggested.
-#[data]
-pub struct BarTag {
-    /// Whether it is barred from now on.
-    pub is_barred: bool,
-}
-
-/// Asks how the hashtag was used lately, by the posts that it lists now.
-#[data]
-pub struct ReadUsage {}
 
 /// The use of a hashtag within the last three days.
 #[data]
@@ -83,75 +46,70 @@ pub struct TagUsage {
 #[derive(Default)]
 pub struct Tag {}
 
-impl Entity for Tag {
-    type Kind = Tags;
-    type Tables = (Rows<Tagged>, Rows<Barred>);
+tables! {
+    /// Posts with the tag, and their authors.
+    1: pub Tagged "tagged": PostId => UserId;
+    /// Has one row while the tag is barred.
+    2: pub Barred "barred": () => ();
 }
 
-/// Posts with the tag, and their authors.
-pub enum Tagged {}
-
-impl Table for Tagged {
-    const NAME: &'static str = "tagged";
-    const TAG: u8 = 1;
-    type Key = PostId;
-    type Row = UserId;
-}
-
-/// Has one row while the tag is barred.
-pub enum Barred {}
-
-impl Table for Barred {
-    const NAME: &'static str = "barred";
-    const TAG: u8 = 2;
-    type Key = ();
-    type Row = ();
-}
-
-impl Handle<BarTag> for Tag {
-    fn handle(&mut self, bar: BarTag, cx: &mut Context<'_, Self>) -> Result<(), Never> {
-        if bar.is_barred {
+#[actor("posts.tag", key = TagName, tables(Tagged, Barred))]
+impl Tag {
+    /// Bars the hashtag, or lifts the bar. A barred tag lists no posts, so it neither trends nor is suggested.
+    #[command(3)]
+    fn bar_tag(
+        &mut self,
+        cx: &mut Context,
+        /// Whether it is barred from now on.
+        is_barred: bool,
+    ) {
+        if is_barred {
             cx.put::<Barred>(&(), &());
         } else {
             cx.remove::<Barred>(&());
         }
-        Ok(())
     }
-}
 
-impl Handle<AddToTag> for Tag {
-    fn handle(&mut self, add: AddToTag, cx: &mut Context<'_, Self>) -> Result<(), Never> {
-        cx.put::<Tagged>(&add.of.post, &add.of.author);
-        Ok(())
+    /// Adds a post to a hashtag. A repeat changes nothing.
+    #[command(1)]
+    fn add_to_tag(&mut self, cx: &mut Context, of: PostRef) {
+        cx.put::<Tagged>(&of.post, &of.author);
     }
-}
 
-impl Handle<RemoveFromTag> for Tag {
-    fn handle(&mut self, remove: RemoveFromTag, cx: &mut Context<'_, Self>) -> Result<(), Never> {
-        cx.remove::<Tagged>(&remove.post);
-        Ok(())
+    /// Removes a post from a hashtag. A repeat changes nothing.
+    #[command(2, frees_space)]
+    fn remove_from_tag(&mut self, cx: &mut Context, post: PostId) {
+        cx.remove::<Tagged>(&post);
     }
-}
 
-impl Answer<TaggedPosts> for Tag {
-    fn answer(&self, tagged: TaggedPosts, view: &Context<'_, Self>) -> Result<TaggedPage, Never> {
-        let before = tagged.before.unwrap_or(PostId::MAX);
-        let items_max = tagged.limit.items();
-        let (rows, next) = page(newest(before, items_max + 1, view), items_max);
+    /// Asks for the posts with the hashtag, newest first.
+    #[query(1)]
+    fn tagged_posts(
+        &self,
+        cx: &Context,
+        /// Begins with the first post older than this one, with the newest when not given.
+        before: Option<PostId>,
+        /// Most posts wanted: 1 to 100, 20 when not given.
+        #[serde(default)]
+        limit: PageLimit,
+    ) -> TaggedPage {
+        let before = before.unwrap_or(PostId::MAX);
+        let items_max = limit.items();
+        let (rows, next) = page(newest(before, items_max + 1, cx), items_max);
         let posts = rows.into_iter().map(|(post, author)| PostRef { author, post }).collect();
-        Ok(TaggedPage { posts, next })
+        TaggedPage { posts, next }
     }
-}
 
-impl Answer<ReadUsage> for Tag {
-    fn answer(&self, _: ReadUsage, view: &Context<'_, Self>) -> Result<TagUsage, Never> {
+    /// Asks how the hashtag was used lately, by the posts that it lists now.
+    #[query(2)]
+    fn read_usage(&self, cx: &Context) -> TagUsage {
         let hour = |time: Time| time.micros() / 3_600_000_000;
         let day = |post: PostId| hour(post.0.time()) / 24;
         let age = |post: PostId| {
-            usize::try_from(hour(view.now()).saturating_sub(hour(post.0.time())))
+            usize::try_from(hour(cx.now()).saturating_sub(hour(post.0.time())))
                 .unwrap_or(usize::MAX)
         };
-        let mut rows = newest(PostId::MAX, SCAN_ROWS_MAX, view);
+        let mut rows = newest(PostId::MAX, SCAN_ROWS_MAX, cx);
         rows.retain(|it| age(it.0) < USAGE_HOURS);
         let (mut authors_by_age, mut counted, mut posts) =
             (vec![0; USAGE_HOURS], BTreeSet::new(), 0);
@@ -161,7 +119,7 @@ impl Answer<ReadUsage> for Tag {
         }
         let authors: BTreeSet<_> = counted.into_iter().map(|it| it.0).collect();
         let authors = authors.into_iter().take(USAGE_AUTHORS_MAX).collect();
-        Ok(TagUsage { authors_by_age, authors, posts, is_complete: rows.len() < SCAN_ROWS_MAX })
+        TagUsage { authors_by_age, authors, posts, is_complete: rows.len() < SCAN_ROWS_MAX }
     }
 }
 
@@ -194,27 +152,20 @@ pub struct TagPostsPage {
     pub next: Option<PostId>,
 }
 
-impl Operation for TagPosts {
-    type Reply = TagPostsPage;
-
-    fn problems() -> Vec<ProblemClass> {
-        Vec::new()
-    }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<TagPostsPage, Stop> {
-        let Self { tag, cursor, limit } = self;
-        let (mut posts, mut next) = (Vec::new(), *cursor);
-        // A round replaces the posts of hidden users in the one before.
-        for _ in 0..PAGES_READ_MAX {
-            let Some(left) = limit.left(posts.len()) else { break };
-            let page = cx.ask(tag, &TaggedPosts { before: next, limit: left })??;
-            let hidden = hidden(&page.posts.iter().map(|it| it.author).collect(), cx)?;
-            posts.extend(page.posts.into_iter().filter(|it| !hidden.contains(&it.author)));
-            next = page.next;
-            if next.is_none() {
-                break;
-            }
+#[operation]
+async fn tag_posts(request: &TagPosts, cx: &RequestContext) -> Result<TagPostsPage, Problem> {
+    let TagPosts { tag, cursor, limit } = request;
+    let (mut posts, mut next) = (Vec::new(), *cursor);
+    // A round replaces the posts of hidden users in the one before.
+    for _ in 0..PAGES_READ_MAX {
+        let Some(left) = limit.left(posts.len()) else { break };
+        let page = cx.ask(tag, &TaggedPosts { before: next, limit: left }).await?;
+        let hidden = hidden(&page.posts.iter().map(|it| it.author).collect(), cx).await?;
+        posts.extend(page.posts.into_iter().filter(|it| !hidden.contains(&it.author)));
+        next = page.next;
+        if next.is_none() {
+            break;
         }
-        Ok(TagPostsPage { items: cards(&posts, cx)?, next })
     }
+    Ok(TagPostsPage { items: cards(&posts, cx).await?, next })
 }

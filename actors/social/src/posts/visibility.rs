@@ -5,52 +5,23 @@ use std::cmp::Reverse;
 use base::accounts::api::{CLOSED_SETTLES_AFTER, UserId};
 use base::page::{PageLimit, page};
 use base::suspension::{Mark, PAGE_PAUSE, PAGE_ROWS, Suspension, Sweep, is_suspended};
-use entity::{Answer, Context, Handle, Id, Never, Table, data};
+use entity::builtin::prelude::*;
 
 use crate::follows::api::{FollowerId, MarkFollowed, SweepFollows};
 use crate::notifications::api::{Notice, follow_notice, mark_actor};
 use crate::polls::api::{PollsterId, SweepVotes};
-use crate::posts::api::{
-    PostId, PostRef, PostRestored, PostTakenDown, PostView, PostsPage, UnknownPostError, Visibility,
-};
+use crate::posts::attachment::Visibility;
 use crate::posts::author::{Archive, Author, CommentArchive, Followers, Post};
 use crate::posts::edit::retag;
 use crate::posts::notices::restore_notices;
 use crate::posts::pins::Pins;
+use crate::posts::types::{
+    PostId, PostRef, PostRestored, PostTakenDown, PostView, PostsPage, UnknownPostError,
+};
 use crate::reactions::api::{NoteTakenDown, ReactorId, Restrict, SweepReactions, Unrestrict};
-
-/// Hides a post everywhere but in its author's export. It keeps its pin, reactions and comments. A repeat changes nothing.
-#[data]
-pub struct TakeDownPost {
-    /// Which post.
-    pub post: PostId,
-}
-
-/// Undoes [`TakeDownPost`]. A repeat changes nothing.
-#[data]
-pub struct RestorePost {
-    /// Which post.
-    pub post: PostId,
-}
-
-/// Asks for a post for a moderator, also if it is private or hidden.
-#[data]
-pub struct InspectPost {
-    /// Which post.
-    pub post: PostId,
-}
 
 /// Most posts of one [`InspectPosts`]. The longest ones fit into one answer.
 const INSPECTED_MAX: usize = 15;
-
-/// Asks for posts and comments for a moderator, newest first, also if the author is suspended.
-#[data]
-pub struct InspectPosts {
-    /// The `next` of the page before.
-    pub before: Option<PostId>,
-    /// Most posts wanted.
-    pub limit: PageLimit,
-}
 
 /// A post as a moderator sees it.
 #[data(version = 2)]
@@ -61,23 +32,24 @@ pub struct InspectedPost {
     pub is_taken_down: bool,
 }
 
-/// The posts that are taken down. Only moderators and exports get them.
-pub enum TakenDown {}
-
-impl Table for TakenDown {
-    const NAME: &'static str = "taken_down";
-    const TAG: u8 = 40;
-    type Key = PostId;
-    type Row = Post;
+tables! {
+    /// The posts that are taken down. Only moderators and exports get them.
+    40: pub TakenDown "taken_down": PostId => Post;
+    /// Has one row while the account is locked.
+    45: pub Locked "locked": () => ();
 }
 
-impl Handle<TakeDownPost> for Author {
-    fn handle(
+#[handlers(visibility)]
+impl Author {
+    /// Hides a post everywhere but in its author's export. It keeps its pin, reactions and comments. A repeat changes nothing.
+    #[command(40)]
+    fn take_down_post(
         &mut self,
-        take: TakeDownPost,
-        cx: &mut Context<'_, Self>,
+        cx: &mut Context,
+        /// Which post.
+        post: PostId,
     ) -> Result<(), UnknownPostError> {
-        let (author, post) = (cx.key().0, take.post);
+        let author = cx.key().0;
         if cx.get::<TakenDown>(&post).is_some() || probe::mutant!(TakenDownPostShown) {
             return Ok(());
         }
@@ -95,15 +67,16 @@ impl Handle<TakeDownPost> for Author {
         }
         Ok(())
     }
-}
 
-impl Handle<RestorePost> for Author {
-    fn handle(
+    /// Undoes [`TakeDownPost`]. A repeat changes nothing.
+    #[command(41)]
+    fn restore_post(
         &mut self,
-        restore: RestorePost,
-        cx: &mut Context<'_, Self>,
+        cx: &mut Context,
+        /// Which post.
+        post: PostId,
     ) -> Result<(), UnknownPostError> {
-        let (author, post) = (cx.key().0, restore.post);
+        let author = cx.key().0;
         let Some(row) = self.put_back(post, cx) else {
             return stored(post, cx).map(drop).ok_or(UnknownPostError::Unknown);
         };
@@ -117,31 +90,133 @@ impl Handle<RestorePost> for Author {
         }
         Ok(())
     }
-}
 
-impl Answer<InspectPost> for Author {
-    fn answer(
+    /// Asks for a post for a moderator, also if it is private or hidden.
+    #[query(40)]
+    fn inspect_post(
         &self,
-        inspect: InspectPost,
-        view: &Context<'_, Self>,
+        cx: &Context,
+        /// Which post.
+        post: PostId,
     ) -> Result<InspectedPost, UnknownPostError> {
-        let taken_down = view.get::<TakenDown>(&inspect.post);
+        let taken_down = cx.get::<TakenDown>(&post);
         let is_taken_down = taken_down.is_some();
-        let row = taken_down.or_else(|| stored(inspect.post, view));
-        let post = viewer(view)((inspect.post, row.ok_or(UnknownPostError::Unknown)?));
+        let row = taken_down.or_else(|| stored(post, cx));
+        let post = viewer(cx)((post, row.ok_or(UnknownPostError::Unknown)?));
         Ok(InspectedPost { post, is_taken_down })
     }
-}
 
-impl Answer<InspectPosts> for Author {
-    fn answer(&self, asked: InspectPosts, view: &Context<'_, Self>) -> Result<PostsPage, Never> {
-        let before = asked.before.unwrap_or(PostId::MAX);
-        let limit = asked.limit.items().min(INSPECTED_MAX);
-        let mut rows = view.scan_back::<Archive>(&before, limit + 1);
-        rows.extend(view.scan_back::<CommentArchive>(&before, limit + 1));
+    /// Asks for posts and comments for a moderator, newest first, also if the author is suspended.
+    #[query(60)]
+    fn inspect_posts(
+        &self,
+        cx: &Context,
+        /// The `next` of the page before.
+        before: Option<PostId>,
+        /// Most posts wanted.
+        limit: PageLimit,
+    ) -> PostsPage {
+        let before = before.unwrap_or(PostId::MAX);
+        let limit = limit.items().min(INSPECTED_MAX);
+        let mut rows = cx.scan_back::<Archive>(&before, limit + 1);
+        rows.extend(cx.scan_back::<CommentArchive>(&before, limit + 1));
         rows.sort_by_key(|it| Reverse(it.0));
         let (rows, next) = page(rows, limit);
-        Ok(PostsPage { posts: rows.into_iter().map(viewer(view)).collect(), next })
+        PostsPage { posts: rows.into_iter().map(viewer(cx)).collect(), next }
+    }
+
+    #[command(42)]
+    fn set_suspended(&mut self, set: SetSuspended, cx: &mut Context) {
+        match (is_suspended(cx), set.is_suspended) {
+            (false, true) => cx.put::<Suspension>(&(), &()),
+            (true, false) => cx.remove::<Suspension>(&()),
+            (false, false) | (true, true) => return,
+        }
+        begin_sweeps(cx);
+        // A second pass finds what requests that were still under way have written.
+        cx.wake_at(cx.now() + CLOSED_SETTLES_AFTER, &SweepAuthor::All);
+    }
+
+    #[command(43)]
+    fn sweep_author(&mut self, part: SweepAuthor, cx: &mut Context) {
+        let id = |it: &PostId| it.0;
+        match part {
+            SweepAuthor::All => begin_sweeps(cx),
+            SweepAuthor::Posts(sweep) => {
+                spread(&sweep.page::<Archive, _, _>(PostId, id, SweepAuthor::Posts, cx), cx);
+            }
+            SweepAuthor::Comments(sweep) => {
+                let next = SweepAuthor::Comments;
+                let rows = sweep.page::<CommentArchive, _, _>(PostId, id, next, cx);
+                spread(&rows, cx);
+                for (post, row) in rows {
+                    let Some(answered) = row.reply_to() else { continue };
+                    let notice = Notice::of_comment(PostRef { author: cx.key().0, post }, answered);
+                    mark_actor(answered.author, notice, sweep.is_suspended, cx);
+                }
+            }
+            SweepAuthor::Followers(sweep) => {
+                let (mark, next) = (sweep.mark(cx.key().0), SweepAuthor::Followers);
+                let rows = sweep.page::<Followers, _, _>(UserId, |it| it.0, next, cx);
+                cx.send_many(rows.into_iter().map(|it| FollowerId(it.0)), &MarkFollowed { mark });
+            }
+        }
+    }
+
+    /// Leaves a follower out of the count, or counts them again.
+    #[command(44)]
+    fn mark_follower(
+        &mut self,
+        cx: &mut Context,
+        /// Whom it concerns.
+        mark: Mark,
+    ) {
+        if cx.get::<Followers>(&mark.user).is_some() {
+            let Mark { user, is_suspended } = mark;
+            if mark.store(cx) {
+                mark_actor(cx.key().0, follow_notice(user), is_suspended, cx);
+            }
+        }
+    }
+
+    #[command(45)]
+    fn set_locked(&mut self, set: SetLocked, cx: &mut Context) -> Result<(), Never> {
+        match (is_locked(cx), set.is_locked) {
+            (false, true) => cx.put::<Locked>(&(), &()),
+            (true, false) => cx.remove::<Locked>(&()),
+            (false, false) | (true, true) => return Ok(()),
+        }
+        self.handle(SweepLock { is_locked: set.is_locked, before: PostId::MAX }, cx)
+    }
+
+    #[command(46)]
+    fn sweep_lock(&mut self, sweep: SweepLock, cx: &mut Context) {
+        if sweep.is_locked != is_locked(cx) {
+            return;
+        }
+        let mut rows = cx.scan_back::<Archive>(&sweep.before, PAGE_ROWS + 1);
+        rows.extend(cx.scan_back::<CommentArchive>(&sweep.before, PAGE_ROWS + 1));
+        rows.extend(cx.scan_back::<TakenDown>(&sweep.before, PAGE_ROWS + 1));
+        rows.sort_unstable_by_key(|it| Reverse(it.0));
+        let (mut rows, next) = page(rows, PAGE_ROWS);
+        rows.retain(|it| it.1.is_public());
+
+        let author = cx.key().0;
+        for (post, row) in &rows {
+            let of = PostRef { author, post: *post };
+            if sweep.is_locked {
+                retag(of, &row.body, "", cx);
+                cx.send(post, &Restrict { author });
+            } else {
+                if !is_suspended(cx) && cx.get::<TakenDown>(post).is_none() {
+                    retag(of, "", &row.body, cx);
+                }
+                cx.send(post, &Unrestrict {});
+            }
+        }
+        if let Some(before) = next {
+            cx.wake_at(cx.now() + PAGE_PAUSE, &SweepLock { before, ..sweep });
+        }
     }
 }
 
@@ -183,67 +258,6 @@ pub enum SweepAuthor {
     Comments(Sweep),
     /// Goes on with the followers.
     Followers(Sweep),
-}
-
-/// Leaves a follower out of the count, or counts them again.
-#[data]
-pub struct MarkFollower {
-    /// Whom it concerns.
-    pub mark: Mark,
-}
-
-impl Handle<SetSuspended> for Author {
-    fn handle(&mut self, set: SetSuspended, cx: &mut Cx<'_>) -> Result<(), Never> {
-        match (is_suspended(cx), set.is_suspended) {
-            (false, true) => cx.put::<Suspension>(&(), &()),
-            (true, false) => cx.remove::<Suspension>(&()),
-            (false, false) | (true, true) => return Ok(()),
-        }
-        begin_sweeps(cx);
-        // A second pass finds what requests that were still under way have written.
-        cx.wake_at(cx.now() + CLOSED_SETTLES_AFTER, &SweepAuthor::All);
-        Ok(())
-    }
-}
-
-impl Handle<SweepAuthor> for Author {
-    fn handle(&mut self, part: SweepAuthor, cx: &mut Cx<'_>) -> Result<(), Never> {
-        let id = |it: &PostId| it.0;
-        match part {
-            SweepAuthor::All => begin_sweeps(cx),
-            SweepAuthor::Posts(sweep) => {
-                spread(&sweep.page::<Archive, _, _>(PostId, id, SweepAuthor::Posts, cx), cx);
-            }
-            SweepAuthor::Comments(sweep) => {
-                let next = SweepAuthor::Comments;
-                let rows = sweep.page::<CommentArchive, _, _>(PostId, id, next, cx);
-                spread(&rows, cx);
-                for (post, row) in rows {
-                    let Some(answered) = row.reply_to() else { continue };
-                    let notice = Notice::of_comment(PostRef { author: cx.key().0, post }, answered);
-                    mark_actor(answered.author, notice, sweep.is_suspended, cx);
-                }
-            }
-            SweepAuthor::Followers(sweep) => {
-                let (mark, next) = (sweep.mark(cx.key().0), SweepAuthor::Followers);
-                let rows = sweep.page::<Followers, _, _>(UserId, |it| it.0, next, cx);
-                cx.send_many(rows.into_iter().map(|it| FollowerId(it.0)), &MarkFollowed { mark });
-            }
-        }
-        Ok(())
-    }
-}
-
-impl Handle<MarkFollower> for Author {
-    fn handle(&mut self, follower: MarkFollower, cx: &mut Cx<'_>) -> Result<(), Never> {
-        if cx.get::<Followers>(&follower.mark.user).is_some() {
-            let Mark { user, is_suspended } = follower.mark;
-            if follower.mark.store(cx) {
-                mark_actor(cx.key().0, follow_notice(user), is_suspended, cx);
-            }
-        }
-        Ok(())
-    }
 }
 
 /// Begins the sweeps of all entities of the user.
@@ -289,59 +303,6 @@ pub struct SweepLock {
     pub is_locked: bool,
     /// The last post of the page before.
     pub before: PostId,
-}
-
-/// Has one row while the account is locked.
-pub enum Locked {}
-
-impl Table for Locked {
-    const NAME: &'static str = "locked";
-    const TAG: u8 = 45;
-    type Key = ();
-    type Row = ();
-}
-
-impl Handle<SetLocked> for Author {
-    fn handle(&mut self, set: SetLocked, cx: &mut Cx<'_>) -> Result<(), Never> {
-        match (is_locked(cx), set.is_locked) {
-            (false, true) => cx.put::<Locked>(&(), &()),
-            (true, false) => cx.remove::<Locked>(&()),
-            (false, false) | (true, true) => return Ok(()),
-        }
-        self.handle(SweepLock { is_locked: set.is_locked, before: PostId::MAX }, cx)
-    }
-}
-
-impl Handle<SweepLock> for Author {
-    fn handle(&mut self, sweep: SweepLock, cx: &mut Cx<'_>) -> Result<(), Never> {
-        if sweep.is_locked != is_locked(cx) {
-            return Ok(());
-        }
-        let mut rows = cx.scan_back::<Archive>(&sweep.before, PAGE_ROWS + 1);
-        rows.extend(cx.scan_back::<CommentArchive>(&sweep.before, PAGE_ROWS + 1));
-        rows.extend(cx.scan_back::<TakenDown>(&sweep.before, PAGE_ROWS + 1));
-        rows.sort_unstable_by_key(|it| Reverse(it.0));
-        let (mut rows, next) = page(rows, PAGE_ROWS);
-        rows.retain(|it| it.1.is_public());
-
-        let author = cx.key().0;
-        for (post, row) in &rows {
-            let of = PostRef { author, post: *post };
-            if sweep.is_locked {
-                retag(of, &row.body, "", cx);
-                cx.send(post, &Restrict { author });
-            } else {
-                if !is_suspended(cx) && cx.get::<TakenDown>(post).is_none() {
-                    retag(of, "", &row.body, cx);
-                }
-                cx.send(post, &Unrestrict {});
-            }
-        }
-        if let Some(before) = next {
-            cx.wake_at(cx.now() + PAGE_PAUSE, &SweepLock { before, ..sweep });
-        }
-        Ok(())
-    }
 }
 
 /// Whether the author's account is locked.

@@ -10,8 +10,9 @@ use workload::{
     Call, Done, Fate, Odds, PendingOperations, Rng, Under, View, Workload, Wrong, holds,
 };
 
-use crate::posts::api::{AuthorId, Counts, Delete, PostId, Posts, Publish, Published};
 use crate::posts::audience_workload::Audience;
+use crate::posts::author::{Counts, Delete, Posts};
+use crate::posts::types::{AuthorId, PostId, Publish, Published};
 
 /// The first user of this workload.
 const USERS_FROM: u128 = 3_000_000;

@@ -2,13 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use entity::channel::{Audience, View};
-use entity::{Channel, Id, Operating, Stop, data};
+use entity::builtin::prelude::*;
 
 use crate::posts::api::{PostCard, PostId, PostRef, Reader, differing_readers};
-use crate::reactions::api::{CountReactions, PostCounts, ReactedPosts};
-use crate::reactions::post::{Changes, ThreadChange};
+use crate::reactions::post::{Changes, CountReactions, ReactedPost, ThreadChange};
 use crate::reactions::thread;
+use crate::reactions::types::PostCounts;
 
 /// The channel `post:POST`.
 #[derive(Debug)]
@@ -37,15 +36,18 @@ impl Channel for PostChannel {
                                  a second, and its deletion.";
     const AUDIENCE: Audience = Audience::Authorized;
     const VIEW: View = View::PerReader;
-    type Kind = ReactedPosts;
+    type Kind = ReactedPost;
     type Stream = Changes;
     type Shown = ThreadEvent;
 
-    fn show(items: &[ThreadChange], cx: &mut Operating<'_>) -> Result<Vec<ThreadEvent>, Stop> {
+    async fn show(
+        items: &[ThreadChange],
+        cx: &RequestContext,
+    ) -> Result<Vec<ThreadEvent>, Problem> {
         let named = comments(items);
-        let shown = thread::show(&named, cx)?;
+        let shown = thread::show(&named, cx).await?;
         let closed = named.iter().zip(&shown).filter(|(_, it)| it.is_none()).map(|(it, _)| *it);
-        let masked = mask(&closed.collect::<Vec<_>>(), cx)?;
+        let masked = mask(&closed.collect::<Vec<_>>(), cx).await?;
         let comments = shown.into_iter().filter_map(|it| it?.card);
         let comments: BTreeMap<_, _> = comments.map(|it| (it.post, it)).collect();
         let shown = items.iter().map(|it| match *it {
@@ -67,25 +69,26 @@ impl Channel for PostChannel {
         Ok(shown.collect())
     }
 
-    fn authorizes(post: &PostId, cx: &mut Operating<'_>) -> Result<bool, Stop> {
-        let author = thread::author(*post, cx)?;
+    async fn authorizes(post: &PostId, cx: &RequestContext) -> Result<bool, Problem> {
+        let author = thread::author(*post, cx).await?;
         if let Some(author) = author.filter(|_| !probe::mutant!(SubscriberUnchecked)) {
-            thread::read_thread(PostRef { author, post: *post }, &mut Reader::cached(cx), cx)?;
+            thread::read_thread(PostRef { author, post: *post }, &mut Reader::cached(cx).await, cx)
+                .await?;
         }
         Ok(true)
     }
 
-    fn differing(
+    async fn differing(
         items: &[ThreadChange],
         readers: &[Id],
-        cx: &mut Operating<'_>,
-    ) -> Result<Vec<Id>, Stop> {
+        cx: &RequestContext,
+    ) -> Result<Vec<Id>, Problem> {
         let comments = comments(items);
         // A comment that is deleted no longer says itself that it was not public.
-        if thread::places(&comments, cx)?.iter().any(|it| it.is_restricted) {
+        if thread::places(&comments, cx).await?.iter().any(|it| it.is_restricted) {
             return Ok(readers.to_vec());
         }
-        differing_readers(&comments, readers, cx)
+        differing_readers(&comments, readers, cx).await
     }
 }
 
@@ -100,13 +103,17 @@ fn comments(items: &[ThreadChange]) -> Vec<PostRef> {
 
 /// What the caller gets in place of comments that they may not read, since a channel leaves out no item: the current
 /// counts. The writer and the answered author know of a comment anyway, and learn of its deletion.
-fn mask(closed: &[PostRef], cx: &mut Operating<'_>) -> Result<BTreeMap<PostId, PostCounts>, Stop> {
+async fn mask(
+    closed: &[PostRef],
+    cx: &RequestContext,
+) -> Result<BTreeMap<PostId, PostCounts>, Problem> {
     let Some(first) = closed.first() else { return Ok(BTreeMap::new()) };
-    let reader = Reader::of(cx).user();
-    let answered = thread::place(first.post, cx)?.reply_to.filter(|it| Some(it.author) != reader);
+    let reader = Reader::of(cx).await.user();
+    let answered =
+        thread::place(first.post, cx).await?.reply_to.filter(|it| Some(it.author) != reader);
     let Some(answered) = answered else { return Ok(BTreeMap::new()) };
     // Not from the cache: older counts would replace newer ones in the client.
-    let counts = cx.ask(&answered.post, &CountReactions {})??;
+    let counts = cx.ask(&answered.post, &CountReactions {}).await?;
     let of_others = closed.iter().filter(|it| Some(it.author) != reader);
     Ok(of_others.map(|it| (it.post, counts)).collect())
 }

@@ -11,7 +11,9 @@ use workload::{
 };
 
 use crate::posts::api::{AuthorId, Delete, PostId, PostRef, PublishPost, Published};
-use crate::reactions::api::{CommentEntry, CommentOrder, CountReactions, ListComments};
+use crate::reactions::post::CountReactions;
+use crate::reactions::thread::ListComments;
+use crate::reactions::types::{CommentEntry, CommentOrder};
 
 /// The first user of this workload.
 const USERS_FROM: u128 = 7_500_000;

@@ -4,67 +4,46 @@ use std::collections::BTreeMap;
 
 use base::accounts::api::UserId;
 use base::page::{PageLimit, fill};
-use entity::{Caller, Id, Operating, Operation, ProblemClass, Refusal, Stop, data};
+use entity::builtin::prelude::*;
 
 use crate::blocks::api::{BlockedError, check_blocked, hidden};
 use crate::follows::api::{ListedUser, Person, with_profiles};
 use crate::posts::api::{
     PostCard, PostId, PostRef, Reader, UnknownPostError, Visibility, cards, look_up, read_post,
 };
-use crate::reactions::api::{
-    CommentEntry, CommentOrder, CountReactions, FOUND_MAX, FindOwn, FindParent, ListComments,
-    ListOwn, ListReactors, ListRestricted, OwnReaction, PostCounts, React, ReactError, Reaction,
-    ReactorId, ReactorsError, ReadPlace, RemoveCommentError, RemoveFromThread, ThreadItem,
+use crate::reactions::post::{CountReactions, ListReactors};
+use crate::reactions::reactor::{FindOwn, ListOwn, React};
+use crate::reactions::thread::{
+    FindParent, ListComments, ListRestricted, ReadPlace, RemoveFromThread, ThreadItem, place,
+    read_thread, show,
 };
-use crate::reactions::thread::{place, read_thread, show};
+use crate::reactions::types::{
+    CommentEntry, CommentOrder, FOUND_MAX, OwnReaction, PostCounts, ReactError, Reaction,
+    ReactorId, ReactorsError, RemoveCommentError,
+};
 
 /// Likes, shares or bookmarks a post that the user may read. Only public posts are shared. A repeat changes nothing.
-#[data]
-pub struct ReactToPost {
+#[operation(errors(UnknownPostError, BlockedError, ReactError))]
+async fn react_to_post(
+    cx: &RequestContext,
     /// Whose post it is.
-    pub user: UserId,
+    user: UserId,
     /// Which post.
-    pub post: PostId,
+    post: PostId,
     /// How.
-    pub reaction: Reaction,
-}
-
-impl Operation for ReactToPost {
-    type Reply = ();
-
-    fn problems() -> Vec<ProblemClass> {
-        [UnknownPostError::PROBLEMS, BlockedError::PROBLEMS, ReactError::PROBLEMS].concat()
+    reaction: Reaction,
+) -> Result<(), Problem> {
+    let author = user;
+    let reactor = ReactorId(UserId(cx.account()?));
+    let of = PostRef { author, post };
+    let is_public = read_post(of, cx).await?.visibility == Visibility::Public;
+    if reaction == Reaction::Share && !is_public {
+        return Err(ReactError::NotPublic.into());
     }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<(), Stop> {
-        let Self { user: author, post, reaction } = *self;
-        let reactor = ReactorId(UserId(cx.account()?));
-        let of = PostRef { author, post };
-        let is_public = read_post(of, cx)?.visibility == Visibility::Public;
-        if reaction == Reaction::Share && !is_public {
-            return Err(ReactError::NotPublic.into());
-        }
-        Ok(cx.call(&reactor, &React { of, reaction })??)
-    }
+    cx.call(&reactor, &React { of, reaction }).await
 }
 
 // List operation: the users who have reacted to a post.
-
-/// Asks who likes a post or has shared it, the latest first. Users whom the caller is not to see are left out.
-#[data]
-pub struct PostReactors {
-    /// Whose post it is.
-    pub user: UserId,
-    /// Which post.
-    pub post: PostId,
-    /// In which way: `like` or `share`.
-    pub reaction: Reaction,
-    /// The `next` of the page before; begins with the latest when not given.
-    pub cursor: Option<Id>,
-    /// Most users wanted: 1 to 100, 20 when not given.
-    #[serde(default)]
-    pub limit: PageLimit,
-}
 
 /// Some of the users who have reacted.
 #[data]
@@ -75,43 +54,37 @@ pub struct PostReactorsPage {
     pub next: Option<Id>,
 }
 
-impl Operation for PostReactors {
-    type Reply = PostReactorsPage;
-
-    fn problems() -> Vec<ProblemClass> {
-        [UnknownPostError::PROBLEMS, BlockedError::PROBLEMS, ReactorsError::PROBLEMS].concat()
+/// Asks who likes a post or has shared it, the latest first. Users whom the caller is not to see are left out.
+#[operation(errors(UnknownPostError, BlockedError, ReactorsError))]
+async fn post_reactors(
+    cx: &RequestContext,
+    /// Whose post it is.
+    user: UserId,
+    /// Which post.
+    post: PostId,
+    /// In which way: `like` or `share`.
+    reaction: Reaction,
+    /// The `next` of the page before; begins with the latest when not given.
+    cursor: Option<Id>,
+    /// Most users wanted: 1 to 100, 20 when not given.
+    #[serde(default)]
+    limit: PageLimit,
+) -> Result<PostReactorsPage, Problem> {
+    if reaction == Reaction::Bookmark {
+        return Err(ReactorsError::Private.into());
     }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<PostReactorsPage, Stop> {
-        let Self { user, post, reaction, cursor, limit } = *self;
-        if reaction == Reaction::Bookmark {
-            return Err(ReactorsError::Private.into());
-        }
-        read_post(PostRef { author: user, post }, cx)?;
-        let (users, next) = fill(cursor, limit, |before, limit| {
-            let page = cx.ask(&post, &ListReactors { reaction, before, limit })??;
-            let hidden = hidden(&page.users.iter().copied().collect(), cx)?;
-            let seen = page.users.into_iter().filter(|it| !hidden.contains(it));
-            let listed: Vec<_> = seen.map(|user| ListedUser { user, since: None }).collect();
-            Ok((with_profiles(&listed, cx)?, page.next))
-        })?;
-        Ok(PostReactorsPage { items: users, next })
-    }
+    read_post(PostRef { author: user, post }, cx).await?;
+    let (users, next) = fill(cursor, limit, async |before, limit| {
+        let page = cx.ask(&post, &ListReactors { reaction, before, limit }).await?;
+        let hidden = hidden(&page.users.iter().copied().collect(), cx).await?;
+        let seen = page.users.into_iter().filter(|it| !hidden.contains(it));
+        let listed: Vec<_> = seen.map(|user| ListedUser { user, since: None }).collect();
+        Ok((with_profiles(&listed, cx).await?, page.next))
+    })?;
+    Ok(PostReactorsPage { items: users, next })
 }
 
 // List operation: the posts to which the user has reacted.
-
-/// Asks for the posts that the user likes, has shared or bookmarked, the latest reaction first.
-#[data]
-pub struct OwnReactions {
-    /// In which way: `like`, `share` or `bookmark`.
-    pub reaction: Reaction,
-    /// The `next` of the page before; begins with the latest when not given.
-    pub cursor: Option<Id>,
-    /// Most posts wanted: 1 to 100, 20 when not given.
-    #[serde(default)]
-    pub limit: PageLimit,
-}
 
 /// Some of the posts to which the user has reacted.
 #[data]
@@ -122,40 +95,24 @@ pub struct OwnReactionsPage {
     pub next: Option<Id>,
 }
 
-impl Operation for OwnReactions {
-    type Reply = OwnReactionsPage;
-
-    fn problems() -> Vec<ProblemClass> {
-        Vec::new()
-    }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<OwnReactionsPage, Stop> {
-        let Self { reaction, cursor, limit } = *self;
-        let reactor = ReactorId(UserId(cx.account()?));
-        let page = cx.ask(&reactor, &ListOwn { reaction, before: cursor, limit })??;
-        Ok(OwnReactionsPage { items: cards(&page.posts, cx)?, next: page.next })
-    }
+/// Asks for the posts that the user likes, has shared or bookmarked, the latest reaction first.
+#[operation]
+async fn own_reactions(
+    cx: &RequestContext,
+    /// In which way: `like`, `share` or `bookmark`.
+    reaction: Reaction,
+    /// The `next` of the page before; begins with the latest when not given.
+    cursor: Option<Id>,
+    /// Most posts wanted: 1 to 100, 20 when not given.
+    #[serde(default)]
+    limit: PageLimit,
+) -> Result<OwnReactionsPage, Problem> {
+    let reactor = ReactorId(UserId(cx.account()?));
+    let page = cx.ask(&reactor, &ListOwn { reaction, before: cursor, limit }).await?;
+    Ok(OwnReactionsPage { items: cards(&page.posts, cx).await?, next: page.next })
 }
 
 // List operation: the comments on a post.
-
-/// Asks for the comments on a post. Those of users whom the caller is not to see are left out, as are those that only
-/// others may read, and those with a block between their writer and the author of the post.
-#[data]
-pub struct PostComments {
-    /// Whose post it is.
-    pub user: UserId,
-    /// Which post.
-    pub post: PostId,
-    /// Which come first: `oldest`, which is the default, or `newest`.
-    #[serde(default)]
-    pub order: CommentOrder,
-    /// The `next` of the page before; begins with the first when not given.
-    pub cursor: Option<PostId>,
-    /// Most comments wanted: 1 to 100, 20 when not given.
-    #[serde(default)]
-    pub limit: PageLimit,
-}
 
 /// Some of the comments on a post.
 #[data]
@@ -166,37 +123,45 @@ pub struct PostCommentsPage {
     pub next: Option<PostId>,
 }
 
-impl Operation for PostComments {
-    type Reply = PostCommentsPage;
-
-    fn problems() -> Vec<ProblemClass> {
-        [UnknownPostError::PROBLEMS, BlockedError::PROBLEMS].concat()
+/// Asks for the comments on a post. Those of users whom the caller is not to see are left out, as are those that only
+/// others may read, and those with a block between their writer and the author of the post.
+#[operation(errors(UnknownPostError, BlockedError))]
+async fn post_comments(
+    cx: &RequestContext,
+    /// Whose post it is.
+    user: UserId,
+    /// Which post.
+    post: PostId,
+    /// Which come first: `oldest`, which is the default, or `newest`.
+    #[serde(default)]
+    order: CommentOrder,
+    /// The `next` of the page before; begins with the first when not given.
+    cursor: Option<PostId>,
+    /// Most comments wanted: 1 to 100, 20 when not given.
+    #[serde(default)]
+    limit: PageLimit,
+) -> Result<PostCommentsPage, Problem> {
+    let is_deleted =
+        read_thread(PostRef { author: user, post }, &mut Reader::of(cx).await, cx).await?.is_none();
+    let (mut items, next) = fill(cursor, limit, async |cursor, limit| {
+        let page = cx.ask(&post, &ListComments { order, cursor, limit }).await?;
+        Ok((seen(&page.comments, cx).await?, page.next))
+    })?;
+    if is_deleted && items.is_empty() {
+        return Err(UnknownPostError::Unknown.into());
     }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<PostCommentsPage, Stop> {
-        let Self { user, post, order, cursor, limit } = *self;
-        let is_deleted =
-            read_thread(PostRef { author: user, post }, &mut Reader::of(cx), cx)?.is_none();
-        let (mut items, next) = fill(cursor, limit, |cursor, limit| {
-            let page = cx.ask(&post, &ListComments { order, cursor, limit })??;
-            Ok((seen(&page.comments, cx)?, page.next))
-        })?;
-        if is_deleted && items.is_empty() {
-            return Err(UnknownPostError::Unknown.into());
-        }
-        let cards = items.iter_mut().filter_map(|it| it.card.as_mut());
-        count_restricted(cards.map(|it| (it.post, &mut it.engagement)).collect(), cx)?;
-        Ok(PostCommentsPage { items, next })
-    }
+    let cards = items.iter_mut().filter_map(|it| it.card.as_mut());
+    count_restricted(cards.map(|it| (it.post, &mut it.engagement)).collect(), cx).await?;
+    Ok(PostCommentsPage { items, next })
 }
 
 /// The comments that the caller is to see.
-fn seen(comments: &[CommentEntry], cx: &mut Operating<'_>) -> Result<Vec<ThreadItem>, Stop> {
-    let hidden = hidden(&comments.iter().map(|it| it.comment.author).collect(), cx)?;
+async fn seen(comments: &[CommentEntry], cx: &RequestContext) -> Result<Vec<ThreadItem>, Problem> {
+    let hidden = hidden(&comments.iter().map(|it| it.comment.author).collect(), cx).await?;
     let entries = comments.iter().filter(|it| !hidden.contains(&it.comment.author));
     let entries: Vec<CommentEntry> = entries.copied().collect();
     let posts: Vec<PostRef> = entries.iter().map(|it| it.comment).collect();
-    let items = show(&posts, cx)?.into_iter().zip(entries);
+    let items = show(&posts, cx).await?.into_iter().zip(entries);
     Ok(items
         .filter_map(|(item, entry)| item.filter(|it| it.card.is_some() || entry.is_deleted))
         .collect())
@@ -229,48 +194,42 @@ pub struct AncestorsPage {
     pub has_more: bool,
 }
 
-impl Operation for Ancestors {
-    type Reply = AncestorsPage;
-
-    fn problems() -> Vec<ProblemClass> {
-        [UnknownPostError::PROBLEMS, BlockedError::PROBLEMS].concat()
-    }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<AncestorsPage, Stop> {
-        let Self { user, post } = *self;
-        let above = match read_thread(PostRef { author: user, post }, &mut Reader::of(cx), cx)? {
+#[operation(errors(UnknownPostError, BlockedError))]
+async fn run_ancestors(request: &Ancestors, cx: &RequestContext) -> Result<AncestorsPage, Problem> {
+    let Ancestors { user, post } = *request;
+    let above =
+        match read_thread(PostRef { author: user, post }, &mut Reader::of(cx).await, cx).await? {
             Some(view) => view.reply_to,
             // A deleted comment still knows its place.
-            None => Some(place(post, cx)?.reply_to.ok_or(UnknownPostError::Unknown)?),
+            None => Some(place(post, cx).await?.reply_to.ok_or(UnknownPostError::Unknown)?),
         };
-        let (posts, has_more) = ancestors(above, cx)?;
-        let hidden = hidden(&posts.iter().map(|it| it.author).collect(), cx)?;
+    let (posts, has_more) = ancestors(above, cx).await?;
+    let hidden = hidden(&posts.iter().map(|it| it.author).collect(), cx).await?;
 
-        let mut page = AncestorsPage { items: Vec::new(), has_more };
-        for (PostRef { author, post }, item) in posts.iter().copied().zip(show(&posts, cx)?) {
-            let is_closed = item.is_none();
-            let card = item.and_then(|it| it.card).filter(|_| !hidden.contains(&author));
-            page.items.push(ThreadItem { post, author, card });
-            // The post below names this one. What it answers is for its readers to know.
-            if is_closed {
-                page.has_more = false;
-                break;
-            }
+    let mut page = AncestorsPage { items: Vec::new(), has_more };
+    for (PostRef { author, post }, item) in posts.iter().copied().zip(show(&posts, cx).await?) {
+        let is_closed = item.is_none();
+        let card = item.and_then(|it| it.card).filter(|_| !hidden.contains(&author));
+        page.items.push(ThreadItem { post, author, card });
+        // The post below names this one. What it answers is for its readers to know.
+        if is_closed {
+            page.has_more = false;
+            break;
         }
-        page.items.reverse();
-        Ok(page)
     }
+    page.items.reverse();
+    Ok(page)
 }
 
 /// A post and those above it, from the bottom up and at most [`ANCESTORS_MAX`], and whether there are more.
-pub(super) fn ancestors(
+pub(super) async fn ancestors(
     mut above: Option<PostRef>,
-    cx: &mut Operating<'_>,
-) -> Result<(Vec<PostRef>, bool), Stop> {
+    cx: &RequestContext,
+) -> Result<(Vec<PostRef>, bool), Problem> {
     let mut posts = Vec::new();
     while let Some(next) = above.filter(|_| posts.len() < ANCESTORS_MAX) {
         posts.push(next);
-        above = place(next.post, cx)?.reply_to;
+        above = place(next.post, cx).await?.reply_to;
     }
     Ok((posts, above.is_some()))
 }
@@ -279,12 +238,12 @@ pub(super) fn ancestors(
 ///
 /// # Errors
 ///
-/// [`Stop::Suspended`], then perhaps [`BlockedError`].
-pub fn check_root(mut above: PostRef, cx: &mut Operating<'_>) -> Result<(), Stop> {
+/// [`BlockedError`].
+pub async fn check_root(mut above: PostRef, cx: &RequestContext) -> Result<(), Problem> {
     for _ in 0..ROOT_LEVELS_MAX {
-        match cx.ask(&above.post, &FindParent {})??.reply_to {
+        match cx.ask(&above.post, &FindParent {}).await?.reply_to {
             Some(parent) => above = parent,
-            None => return check_blocked(above.author, cx),
+            None => return check_blocked(above.author, cx).await,
         }
     }
     Ok(())
@@ -294,36 +253,27 @@ pub fn check_root(mut above: PostRef, cx: &mut Operating<'_>) -> Result<(), Stop
 
 /// Removes a comment from the thread below one of the caller's posts, up to 40 levels deep. It leaves a gap where others
 /// answer it, and stays among the comments of its writer. A repeat changes nothing.
-#[data]
-pub struct RemoveComment {
+#[operation(errors(RemoveCommentError))]
+async fn remove_comment(
+    cx: &RequestContext,
     /// The caller.
-    pub user: UserId,
+    user: UserId,
     /// The caller's post.
-    pub post: PostId,
+    post: PostId,
     /// Which comment.
-    pub comment: PostId,
-}
-
-impl Operation for RemoveComment {
-    type Reply = ();
-
-    fn problems() -> Vec<ProblemClass> {
-        RemoveCommentError::PROBLEMS.to_vec()
+    comment: PostId,
+) -> Result<(), Problem> {
+    let author = user;
+    if author != UserId(cx.account()?) {
+        return Err(RemoveCommentError::NotOwn.into());
+    }
+    let answered = cx.ask(&comment, &ReadPlace {}).await?.reply_to;
+    let own = PostRef { author, post };
+    if answered != Some(own) && !ancestors(answered, cx).await?.0.contains(&own) {
+        return Err(RemoveCommentError::Unknown.into());
     }
 
-    fn run(&self, cx: &mut Operating<'_>) -> Result<(), Stop> {
-        let Self { user: author, post, comment } = *self;
-        if author != UserId(cx.account()?) {
-            return Err(RemoveCommentError::NotOwn.into());
-        }
-        let answered = cx.ask(&comment, &ReadPlace {})??.reply_to;
-        let own = PostRef { author, post };
-        if answered != Some(own) && !ancestors(answered, cx)?.0.contains(&own) {
-            return Err(RemoveCommentError::Unknown.into());
-        }
-
-        Ok(cx.call(&comment, &RemoveFromThread {})??)
-    }
+    cx.call(&comment, &RemoveFromThread {}).await
 }
 
 // Engagement: the counts of many posts, and what the reader has done with them.
@@ -349,18 +299,18 @@ pub struct Engagement {
 
 /// Counts any number of posts: one question to each post, mostly answered from memory, and one to the reader's own
 /// reactions. Counts may be a second old; the reader's own reactions never are.
-pub fn engagement(
+pub async fn engagement(
     posts: &[PostId],
-    cx: &mut Operating<'_>,
-) -> Result<BTreeMap<PostId, Engagement>, Stop> {
+    cx: &RequestContext,
+) -> Result<BTreeMap<PostId, Engagement>, Problem> {
     // Strong reads share one quorum round, unless a cached read comes between them.
-    let reactions = own(posts, cx)?;
-    let counts = cx.ask_many_recent(posts.iter().map(|post| (*post, CountReactions {})))?;
+    let reactions = own(posts, cx).await?;
+    let counts = cx.ask_many_recent(posts.iter().map(|post| (*post, CountReactions {}))).await?;
     let counted = posts.iter().zip(counts).map(|(post, counts)| {
         let PostCounts { likes, shares, comments } = counts?;
         Ok((*post, Engagement { likes, shares, comments, ..Engagement::default() }))
     });
-    let mut found: BTreeMap<_, _> = counted.collect::<Result<_, Stop>>()?;
+    let mut found: BTreeMap<_, _> = counted.collect::<Result<_, Problem>>()?;
     for OwnReaction { post, reaction } in reactions {
         let of_post = found.entry(post).or_default();
         match reaction {
@@ -373,42 +323,37 @@ pub fn engagement(
 }
 
 /// Asks how many users have reacted to a post, and how the reader has.
-#[data]
-pub struct PostEngagement {
+#[operation(errors(UnknownPostError, BlockedError))]
+async fn post_engagement(
+    cx: &RequestContext,
     /// Whose post it is.
-    pub user: UserId,
+    user: UserId,
     /// Which post.
-    pub post: PostId,
-}
-
-impl Operation for PostEngagement {
-    type Reply = Engagement;
-
-    fn problems() -> Vec<ProblemClass> {
-        [UnknownPostError::PROBLEMS, BlockedError::PROBLEMS].concat()
-    }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<Engagement, Stop> {
-        read_post(PostRef { author: self.user, post: self.post }, cx)?;
-        engagement_of(self.post, cx)
-    }
+    post: PostId,
+) -> Result<Engagement, Problem> {
+    read_post(PostRef { author: user, post }, cx).await?;
+    engagement_of(post, cx).await
 }
 
 /// Counts one post, with the comments that are not public and for the caller.
-pub(crate) fn engagement_of(post: PostId, cx: &mut Operating<'_>) -> Result<Engagement, Stop> {
-    let mut found = engagement(&[post], cx)?.remove(&post).unwrap_or_default();
-    count_restricted(vec![(post, &mut found)], cx)?;
+pub(crate) async fn engagement_of(
+    post: PostId,
+    cx: &RequestContext,
+) -> Result<Engagement, Problem> {
+    let mut found = engagement(&[post], cx).await?.remove(&post).unwrap_or_default();
+    count_restricted(vec![(post, &mut found)], cx).await?;
     Ok(found)
 }
 
 /// Adds to the counts of posts the comments that are not public and for the caller, so that clients find them.
-fn count_restricted(
+async fn count_restricted(
     posts: Vec<(PostId, &mut Engagement)>,
-    cx: &mut Operating<'_>,
-) -> Result<(), Stop> {
-    let lists = cx.ask_reachable(posts.iter().map(|it| (it.0, ListRestricted {})))?.into_iter();
+    cx: &RequestContext,
+) -> Result<(), Problem> {
+    let lists =
+        cx.ask_reachable(posts.iter().map(|it| (it.0, ListRestricted {}))).await?.into_iter();
     let lists: Vec<_> = lists.map(|it| it.map_or_else(Vec::new, |Ok(it)| it.comments)).collect();
-    let readable = look_up(&lists.concat(), cx)?;
+    let readable = look_up(&lists.concat(), cx).await?;
     for ((_, engagement), comments) in posts.into_iter().zip(lists) {
         let counted = comments.iter().map(|it| u32::from(readable.contains_key(&it.post)));
         engagement.comments += counted.sum::<u32>();
@@ -417,12 +362,12 @@ fn count_restricted(
 }
 
 /// The reader's own reactions. A reader without an account has none.
-fn own(posts: &[PostId], cx: &mut Operating<'_>) -> Result<Vec<OwnReaction>, Stop> {
+async fn own(posts: &[PostId], cx: &RequestContext) -> Result<Vec<OwnReaction>, Problem> {
     let Caller::Account(reader) = *cx.caller() else { return Ok(Vec::new()) };
     let reader = ReactorId(UserId(reader));
     let pages = posts.chunks(FOUND_MAX).map(|it| (reader, FindOwn { posts: it.to_vec() }));
     let mut own = Vec::new();
-    for found in cx.ask_many(pages)? {
+    for found in cx.ask_many(pages).await? {
         own.extend(found?.reactions);
     }
     Ok(own)

@@ -3,18 +3,15 @@
 use std::collections::BTreeSet;
 
 use base::accounts::api::UserId;
-use base::page::page;
-use entity::registry::{Items, Rows};
-use entity::{Answer, Context, Entity, Handle, Id, Never, Stream, Table, Time, data};
+use base::page::{PageLimit, page};
+use entity::builtin::prelude::*;
 
-use crate::posts::api::{AuthorId, PostRef, RemoveShare};
-use crate::reactions::api::{
-    AddReaction, CHANGES_MAX, CLEARED_MAX, COUNTS_INTERVAL, ClearReactions, CloseReactions,
-    CountReactions, ForgetPost, ListReactors, PostCounts, PostDeletedError, PostLiked, PostShared,
-    PostUnliked, PostUnshared, ReactedPosts, Reaction, ReactorId, ReactorsPage, RemoveReaction,
-    TellCounts,
-};
+use crate::posts::api::{AuthorId, PostId, PostRef, RemoveShare};
 use crate::reactions::thread::{Below, CommentPlace, CommentsBelow, Limited, Uncounted};
+use crate::reactions::types::{
+    CHANGES_MAX, CLEARED_MAX, COUNTS_INTERVAL, ForgetPost, PostCounts, PostDeletedError, PostLiked,
+    PostShared, PostUnliked, PostUnshared, Reaction, ReactorId, ReactorsPage,
+};
 
 /// A post as what users react to. It exists from the first reaction or comment on.
 #[data]
@@ -32,36 +29,11 @@ pub struct ReactedPost {
     is_telling: bool,
 }
 
-impl Entity for ReactedPost {
-    type Kind = ReactedPosts;
-    type Tables = (
-        Rows<Users>,
-        Rows<Latest>,
-        Items<Changes>,
-        Rows<CommentsBelow>,
-        Rows<Limited>,
-        Rows<Uncounted>,
-    );
-}
-
-/// Users who have reacted.
-pub enum Users {}
-
-impl Table for Users {
-    const NAME: &'static str = "users";
-    const TAG: u8 = 1;
-    type Key = (Reaction, UserId);
-    type Row = Place;
-}
-
-/// Reactions to the post, in the order of time.
-pub enum Latest {}
-
-impl Table for Latest {
-    const NAME: &'static str = "latest";
-    const TAG: u8 = 2;
-    type Key = (Reaction, Id);
-    type Row = UserId;
+tables! {
+    /// Users who have reacted.
+    1: pub Users "users": (Reaction, UserId) => Place;
+    /// Reactions to the post, in the order of time.
+    2: pub Latest "latest": (Reaction, Id) => UserId;
 }
 
 /// Where a reaction stands in the order of time.
@@ -85,23 +57,28 @@ pub enum ThreadChange {
     Deleted,
 }
 
-/// Stream of recent changes.
-pub enum Changes {}
-
-impl Stream for Changes {
-    const NAME: &'static str = "changes";
-    const TAG: u8 = 3;
-    const ITEMS_MAX: u64 = CHANGES_MAX;
-    type Item = ThreadChange;
+streams! {
+    /// Stream of recent changes.
+    3: pub Changes "changes": [ThreadChange; CHANGES_MAX];
 }
 
-impl Handle<AddReaction> for ReactedPost {
-    fn handle(
+#[actor(
+    "reactions.post", key = PostId, tables(Users, Latest, CommentsBelow, Limited, Uncounted),
+    streams(Changes), handlers(reactor, thread)
+)]
+impl ReactedPost {
+    /// Adds a reaction. A repeat changes nothing.
+    #[command(1)]
+    fn add_reaction(
         &mut self,
-        add: AddReaction,
-        cx: &mut Context<'_, Self>,
+        cx: &mut Context,
+        /// Whose post it is.
+        author: UserId,
+        /// Who reacts.
+        user: UserId,
+        /// How.
+        reaction: Reaction,
     ) -> Result<(), PostDeletedError> {
-        let AddReaction { author, user, reaction } = add;
         if self.is_deleted {
             return Err(PostDeletedError::Deleted);
         }
@@ -123,12 +100,20 @@ impl Handle<AddReaction> for ReactedPost {
         self.counted(cx);
         Ok(())
     }
-}
 
-impl Handle<RemoveReaction> for ReactedPost {
-    fn handle(&mut self, remove: RemoveReaction, cx: &mut Context<'_, Self>) -> Result<(), Never> {
-        let RemoveReaction { author, user, reaction } = remove;
-        let Some(Place { id }) = cx.get::<Users>(&(reaction, user)) else { return Ok(()) };
+    /// Removes a reaction. A repeat changes nothing.
+    #[command(2, frees_space)]
+    fn remove_reaction(
+        &mut self,
+        cx: &mut Context,
+        /// Whose post it is.
+        author: UserId,
+        /// Who had reacted.
+        user: UserId,
+        /// How.
+        reaction: Reaction,
+    ) {
+        let Some(Place { id }) = cx.get::<Users>(&(reaction, user)) else { return };
 
         cx.remove::<Users>(&(reaction, user));
         self.uncount(reaction, id, cx);
@@ -137,29 +122,27 @@ impl Handle<RemoveReaction> for ReactedPost {
         match reaction {
             Reaction::Like => cx.publish(&PostUnliked { author, post, actor }),
             Reaction::Share => cx.publish(&PostUnshared { author, post, actor }),
-            Reaction::Bookmark => return Ok(()),
+            Reaction::Bookmark => return,
         }
         self.counted(cx);
-        Ok(())
     }
-}
 
-impl Handle<CloseReactions> for ReactedPost {
-    fn handle(&mut self, _: CloseReactions, cx: &mut Context<'_, Self>) -> Result<(), Never> {
+    /// Tells that the post is deleted: it takes no more reactions, and those that it has are removed page by page.
+    #[command(3, frees_space)]
+    fn close_reactions(&mut self, cx: &mut Context) {
         if self.is_deleted {
-            return Ok(());
+            return;
         }
 
         self.is_deleted = true;
         cx.append::<Changes>(&ThreadChange::Deleted);
         self.report_to_parent(cx);
         Self::go_on_clearing(cx);
-        Ok(())
     }
-}
 
-impl Handle<ClearReactions> for ReactedPost {
-    fn handle(&mut self, _: ClearReactions, cx: &mut Context<'_, Self>) -> Result<(), Never> {
+    /// Removes up to [`CLEARED_MAX`] reactions of a deleted post. The post sends this to itself until none is left.
+    #[command(4, frees_space)]
+    fn clear_reactions(&mut self, cx: &mut Context) {
         let rows = cx.scan_all::<Users>(CLEARED_MAX);
         for &((reaction, user), Place { id }) in &rows {
             // Reactions of suspended users have left the totals already.
@@ -174,35 +157,42 @@ impl Handle<ClearReactions> for ReactedPost {
         cx.send_many(users, &ForgetPost { post });
         cx.send_many(sharers, &RemoveShare { post });
         Self::go_on_clearing(cx);
-        Ok(())
     }
-}
 
-impl Handle<TellCounts> for ReactedPost {
-    fn handle(&mut self, _: TellCounts, cx: &mut Context<'_, Self>) -> Result<(), Never> {
+    /// Tells the counts on the post's channel. The post sends this to itself, at most once per [`COUNTS_INTERVAL`].
+    #[command(5)]
+    fn tell_counts(&mut self, cx: &mut Context) {
         self.is_telling = false;
         if !self.is_deleted {
             self.report_counts(cx);
         }
-        Ok(())
     }
-}
 
-impl Answer<CountReactions> for ReactedPost {
-    fn answer(&self, _: CountReactions, _: &Context<'_, Self>) -> Result<PostCounts, Never> {
-        Ok(self.counts())
+    /// Asks how many users have reacted.
+    #[query(1)]
+    fn count_reactions(&self) -> PostCounts {
+        self.counts()
     }
-}
 
-impl Answer<ListReactors> for ReactedPost {
-    fn answer(&self, list: ListReactors, view: &Context<'_, Self>) -> Result<ReactorsPage, Never> {
-        let ListReactors { reaction, before, limit } = list;
+    /// Asks who has reacted in one way, the latest first.
+    #[query(2)]
+    fn list_reactors(
+        &self,
+        cx: &Context,
+        /// In which way.
+        reaction: Reaction,
+        /// The `next` of the page before; begins with the latest when not given.
+        before: Option<Id>,
+        /// Most users wanted: 1 to 100, 20 when not given.
+        #[serde(default)]
+        limit: PageLimit,
+    ) -> ReactorsPage {
         let before = (reaction, before.unwrap_or(Id::MAX));
-        let mut rows = view.scan_back::<Latest>(&before, limit.items() + 1);
+        let mut rows = cx.scan_back::<Latest>(&before, limit.items() + 1);
         rows.retain(|((it, _), _)| *it == reaction);
         let (rows, next) = page(rows, limit.items());
         let users = rows.into_iter().map(|(_, user)| user).collect();
-        Ok(ReactorsPage { users, next: next.map(|(_, id)| id) })
+        ReactorsPage { users, next: next.map(|(_, id)| id) }
     }
 }
 

@@ -4,19 +4,20 @@ use std::collections::BTreeSet;
 
 use base::accounts::api::UserId;
 use base::closing::go_on;
-use base::page::page;
+use base::page::{PageLimit, page};
 use base::suspension::{Mark, Suspension, Sweep, forget_suspension};
-use entity::registry::Rows;
-use entity::{Answer, Context, Entity, Handle, Id, Never, Table, data};
+use entity::builtin::prelude::*;
 
 use crate::notifications::api::{InboxId, Notice, Notify, Subject, Withdraw, mark_actor};
 use crate::posts::api::{PostId, PostRef};
-use crate::reactions::api::{
-    AddReaction, FOUND_MAX, FindOwn, FindReacted, ForgetPost, ListOwn, OwnError, OwnFound, OwnPage,
-    OwnReaction, PostLiked, PostShared, PostUnliked, PostUnshared, REACTIONS_MAX, React,
-    ReactError, Reacted, Reaction, Reactors, RemoveReaction, Unreact, UnreactAll,
+use crate::reactions::post::{
+    AddReaction, Latest, Place, ReactedPost, RemoveReaction, Totals, Users,
 };
-use crate::reactions::post::{Latest, Place, ReactedPost, Totals, Users};
+use crate::reactions::thread::{FindReacted, Reacted};
+use crate::reactions::types::{
+    FOUND_MAX, ForgetPost, OwnError, OwnFound, OwnPage, OwnReaction, PostLiked, PostShared,
+    PostUnliked, PostUnshared, REACTIONS_MAX, ReactError, Reaction, ReactorId, UnreactAll,
+};
 
 /// Rows read at once to find reactions to the posts of a page. These are neighbours in time, so mostly it takes one
 /// read.
@@ -29,34 +30,24 @@ pub struct Reactor {
     totals: Totals,
 }
 
-impl Entity for Reactor {
-    type Kind = Reactors;
-    type Tables = (Rows<Given>, Rows<GivenLatest>, Rows<Suspension>);
+tables! {
+    /// The reactions by post.
+    1: pub Given "given": (PostId, Reaction) => Place;
+    /// The user's reactions in the order of time, each with the author of its post.
+    2: pub GivenLatest "given_latest": (Reaction, Id) => PostRef;
 }
 
-/// The reactions by post.
-pub enum Given {}
-
-impl Table for Given {
-    const NAME: &'static str = "given";
-    const TAG: u8 = 1;
-    type Key = (PostId, Reaction);
-    type Row = Place;
-}
-
-/// The user's reactions in the order of time, each with the author of its post.
-pub enum GivenLatest {}
-
-impl Table for GivenLatest {
-    const NAME: &'static str = "given_latest";
-    const TAG: u8 = 2;
-    type Key = (Reaction, Id);
-    type Row = PostRef;
-}
-
-impl Handle<React> for Reactor {
-    fn handle(&mut self, react: React, cx: &mut Context<'_, Self>) -> Result<(), ReactError> {
-        let React { of, reaction } = react;
+#[actor("reactions.user", key = ReactorId, tables(Given, GivenLatest, Suspension))]
+impl Reactor {
+    /// Reacts to a post. A repeat changes nothing. Whether there is such a post is not asked here.
+    #[command(1)]
+    fn react(
+        &mut self,
+        cx: &mut Context,
+        of: PostRef,
+        /// How.
+        reaction: Reaction,
+    ) -> Result<(), ReactError> {
         if cx.get::<Given>(&(of.post, reaction)).is_some() {
             return Ok(());
         }
@@ -74,72 +65,123 @@ impl Handle<React> for Reactor {
         cx.send_or(&of.post, &add, &ForgetPost { post: of.post });
         Ok(())
     }
-}
 
-impl Handle<Unreact> for Reactor {
-    fn handle(&mut self, unreact: Unreact, cx: &mut Context<'_, Self>) -> Result<(), Never> {
-        let Unreact { user: author, post, reaction } = unreact;
+    /// Takes a reaction back. A repeat changes nothing.
+    #[command(2, frees_space)]
+    fn unreact(
+        &mut self,
+        cx: &mut Context,
+        /// Whose post it is.
+        user: UserId,
+        /// Which post.
+        post: PostId,
+        /// Which reaction.
+        reaction: Reaction,
+    ) {
+        let author = user;
         let of = PostRef { author, post };
-        let Some(id) = find(post, reaction, cx) else { return Ok(()) };
+        let Some(id) = find(post, reaction, cx) else { return };
         if cx.get::<GivenLatest>(&(reaction, id)) != Some(of) {
-            return Ok(());
+            return;
         }
 
         self.remove(post, reaction, id, cx);
         cx.send(&post, &RemoveReaction { author, user: cx.key().0, reaction });
-        Ok(())
     }
-}
 
-impl Handle<ForgetPost> for Reactor {
-    fn handle(&mut self, forget: ForgetPost, cx: &mut Context<'_, Self>) -> Result<(), Never> {
+    #[command(3, frees_space)]
+    fn forget_post(&mut self, forget: ForgetPost, cx: &mut Context) {
         for reaction in Reaction::ALL {
             if let Some(id) = find(forget.post, reaction, cx) {
                 self.remove(forget.post, reaction, id, cx);
             }
         }
-        Ok(())
     }
-}
 
-impl Answer<FindOwn> for Reactor {
-    fn answer(&self, find: FindOwn, view: &Context<'_, Self>) -> Result<OwnFound, OwnError> {
-        let count = find.posts.len();
+    /// Asks how the user has reacted to some posts.
+    #[query(1)]
+    fn find_own(
+        &self,
+        cx: &Context,
+        /// Which posts, at most [`FOUND_MAX`].
+        posts: Vec<PostId>,
+    ) -> Result<OwnFound, OwnError> {
+        let count = posts.len();
         if count > FOUND_MAX {
             return Err(OwnError::Count { count: count as u64 });
         }
-        let wanted: BTreeSet<PostId> = find.posts.into_iter().collect();
+        let wanted: BTreeSet<PostId> = posts.into_iter().collect();
         let Some(first) = wanted.first() else { return Ok(OwnFound { reactions: Vec::new() }) };
-        let rows = view.scan::<Given>(&(*first, Reaction::Like), READ_ROWS);
+        let rows = cx.scan::<Given>(&(*first, Reaction::Like), READ_ROWS);
         let read_to = rows.last().filter(|_| rows.len() == READ_ROWS).map(|(key, _)| *key);
         let mut found: Vec<_> = rows.into_iter().map(|(key, _)| key).collect();
         if let Some(read_to) = read_to {
             let keys = wanted.iter().flat_map(|post| Reaction::ALL.map(|it| (*post, it)));
             let unread = keys.filter(|it| *it > read_to);
-            found.extend(unread.filter(|it| view.get::<Given>(it).is_some()));
+            found.extend(unread.filter(|it| cx.get::<Given>(it).is_some()));
         }
         found.retain(|(post, _)| wanted.contains(post));
         let own = |(post, reaction)| OwnReaction { post, reaction };
         Ok(OwnFound { reactions: found.into_iter().map(own).collect() })
     }
-}
 
-impl Answer<ListOwn> for Reactor {
-    fn answer(&self, list: ListOwn, view: &Context<'_, Self>) -> Result<OwnPage, Never> {
-        let ListOwn { reaction, before, limit } = list;
+    /// Asks for the posts to which the user has reacted in one way, the latest reaction first.
+    #[query(2)]
+    fn list_own(
+        &self,
+        cx: &Context,
+        /// In which way.
+        reaction: Reaction,
+        /// The `next` of the page before; begins with the latest when not given.
+        before: Option<Id>,
+        /// Most posts wanted: 1 to 100, 20 when not given.
+        #[serde(default)]
+        limit: PageLimit,
+    ) -> OwnPage {
         let before = (reaction, before.unwrap_or(Id::MAX));
-        let mut rows = view.scan_back::<GivenLatest>(&before, limit.items() + 1);
+        let mut rows = cx.scan_back::<GivenLatest>(&before, limit.items() + 1);
         rows.retain(|((it, _), _)| *it == reaction);
         let (rows, next) = page(rows, limit.items());
         let posts = rows.into_iter().map(|(_, of)| of).collect();
-        Ok(OwnPage { posts, next: next.map(|(_, id)| id) })
+        OwnPage { posts, next: next.map(|(_, id)| id) }
     }
-}
 
-impl Answer<FindReacted> for Reactor {
-    fn answer(&self, wanted: FindReacted, view: &Context<'_, Self>) -> Result<Reacted, Never> {
-        let of = |it| view.get::<GivenLatest>(&(it, find(wanted.post, it, view)?));
-        Ok(Reacted { of: Reaction::ALL.into_iter().find_map(of) })
+    #[query(3)]
+    fn find_reacted(&self, wanted: FindReacted, cx: &Context) -> Reacted {
+        let of = |it| cx.get::<GivenLatest>(&(it, find(wanted.post, it, cx)?));
+        Reacted { of: Reaction::ALL.into_iter().find_map(of) }
+    }
+
+    #[command(4, frees_space)]
+    fn unreact_all(&mut self, all: UnreactAll, cx: &mut Context) -> Result<(), Never> {
+        let given = cx.scan_all::<GivenLatest>(PAGE);
+        for ((reaction, _), of) in &given {
+            let unreact = Unreact { user: of.author, post: of.post, reaction: *reaction };
+            self.handle(unreact, cx)?;
+        }
+
+        forget_suspension(cx);
+        go_on(!given.is_empty(), all.is_last, |is_last| UnreactAll { is_last }, cx);
+        Ok(())
+    }
+
+    #[command(5)]
+    fn sweep_reactions(&mut self, all: SweepReactions, cx: &mut Context) {
+        let (key, next) = (|id| (PostId(id), Reaction::Like), |sweep| SweepReactions { sweep });
+        let mut rows = all.sweep.page::<Given, _, _>(key, |(post, _)| post.0, next, cx);
+        let mark = all.sweep.mark(cx.key().0);
+        for &((_, reaction), Place { id }) in &rows {
+            let Some(of) = cx.get::<GivenLatest>(&(reaction, id)) else { continue };
+            let category = match reaction {
+                Reaction::Like => "like",
+                Reaction::Share => "share",
+                Reaction::Bookmark => continue,
+            };
+            let notice = notice(category, of.author, of.post, mark.user);
+            mark_actor(of.author, notice, mark.is_suspended, cx);
+        }
+        rows.dedup_by_key(|((post, _), _)| *post);
+        cx.send_many(rows.into_iter().map(|((post, _), _)| post), &MarkReactor { mark });
     }
 }
 
@@ -161,20 +203,6 @@ fn find(post: PostId, reaction: Reaction, cx: &Context<'_, Reactor>) -> Option<I
 /// Most reactions taken back by one command: each is told to its post.
 const PAGE: usize = 100;
 
-impl Handle<UnreactAll> for Reactor {
-    fn handle(&mut self, all: UnreactAll, cx: &mut Context<'_, Self>) -> Result<(), Never> {
-        let given = cx.scan_all::<GivenLatest>(PAGE);
-        for ((reaction, _), of) in &given {
-            let unreact = Unreact { user: of.author, post: of.post, reaction: *reaction };
-            self.handle(unreact, cx)?;
-        }
-
-        forget_suspension(cx);
-        go_on(!given.is_empty(), all.is_last, |is_last| UnreactAll { is_last }, cx);
-        Ok(())
-    }
-}
-
 // The likes and shares of a suspended account keep their rows in `Users`, but leave `Latest` and the totals.
 
 /// Tells the posts to which the user has reacted of a suspension, or of its end.
@@ -184,37 +212,17 @@ pub struct SweepReactions {
     pub sweep: Sweep,
 }
 
-/// Leaves a user's like and share out of the counts, or counts them again. It publishes no event.
-#[data]
-pub struct MarkReactor {
-    /// Whom it concerns.
-    pub mark: Mark,
-}
-
-impl Handle<SweepReactions> for Reactor {
-    fn handle(&mut self, all: SweepReactions, cx: &mut Context<'_, Self>) -> Result<(), Never> {
-        let (key, next) = (|id| (PostId(id), Reaction::Like), |sweep| SweepReactions { sweep });
-        let mut rows = all.sweep.page::<Given, _, _>(key, |(post, _)| post.0, next, cx);
-        let mark = all.sweep.mark(cx.key().0);
-        for &((_, reaction), Place { id }) in &rows {
-            let Some(of) = cx.get::<GivenLatest>(&(reaction, id)) else { continue };
-            let category = match reaction {
-                Reaction::Like => "like",
-                Reaction::Share => "share",
-                Reaction::Bookmark => continue,
-            };
-            let notice = notice(category, of.author, of.post, mark.user);
-            mark_actor(of.author, notice, mark.is_suspended, cx);
-        }
-        rows.dedup_by_key(|((post, _), _)| *post);
-        cx.send_many(rows.into_iter().map(|((post, _), _)| post), &MarkReactor { mark });
-        Ok(())
-    }
-}
-
-impl Handle<MarkReactor> for ReactedPost {
-    fn handle(&mut self, reactor: MarkReactor, cx: &mut Context<'_, Self>) -> Result<(), Never> {
-        let (Mark { user, is_suspended }, before) = (reactor.mark, self.totals);
+#[handlers(reactor)]
+impl ReactedPost {
+    /// Leaves a user's like and share out of the counts, or counts them again. It publishes no event.
+    #[command(13)]
+    fn mark_reactor(
+        &mut self,
+        cx: &mut Context,
+        /// Whom it concerns.
+        mark: Mark,
+    ) {
+        let (Mark { user, is_suspended }, before) = (mark, self.totals);
         for reaction in [Reaction::Like, Reaction::Share] {
             let Some(Place { id }) = cx.get::<Users>(&(reaction, user)) else { continue };
             if is_suspended {
@@ -227,7 +235,6 @@ impl Handle<MarkReactor> for ReactedPost {
         if self.totals != before && !self.is_deleted {
             self.counted(cx);
         }
-        Ok(())
     }
 }
 

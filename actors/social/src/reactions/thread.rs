@@ -3,53 +3,19 @@
 use std::collections::BTreeMap;
 
 use base::accounts::api::UserId;
-use base::page::page;
-use entity::{Answer, Context, Handle, Kind, Never, Operating, Query, Stop, Table, data};
+use base::page::{PageLimit, page};
+use entity::builtin::prelude::*;
+use entity::{Kind, Query};
 
 use crate::notifications::api::{InboxId, Notice, Notify};
 use crate::posts::api::{
     PostCard, PostId, PostRef, PostView, Reader, UnknownPostError, blocked_answers, cards,
 };
-use crate::reactions::api::{
-    CommentEntry, CommentOrder, CommentState, CommentsPage, FindParent, ListComments,
-    ListRestricted, OpenComment, Parent, PlaceComment, PlaceRestricted, RESTRICTED_MAX, ReactorId,
+use crate::reactions::post::{Changes, ReactedPost, ThreadChange, Users};
+use crate::reactions::types::{
+    CommentEntry, CommentOrder, CommentState, CommentsPage, Parent, RESTRICTED_MAX, ReactorId,
     RestrictedComments,
 };
-use crate::reactions::post::{Changes, ReactedPost, ThreadChange, Users};
-
-/// Notes that the post is not public, so that its thread stays closed, also after its deletion. A comment is no longer
-/// counted.
-#[data]
-pub struct Restrict {
-    /// Who has published it.
-    pub author: UserId,
-}
-
-/// Undoes [`Restrict`], because the author's account was unlocked.
-#[data(release = 5)]
-pub struct Unrestrict {}
-
-/// Takes the comment out of its thread for good, because the author of a post above it wants that.
-#[data]
-pub struct RemoveFromThread {}
-
-/// Lists the notification of a restored comment again, unless the comment was removed from its thread.
-#[data]
-pub struct RestoreNotice {
-    /// The beginning of its text: at most 200 characters.
-    pub excerpt: String,
-}
-
-/// Notes that a moderator has taken the post down or suspended its author, or has undone that.
-#[data]
-pub struct NoteTakenDown {
-    /// Whether it is taken down now.
-    pub is_taken_down: bool,
-}
-
-/// Asks for the place of the post in its thread.
-#[data]
-pub struct ReadPlace {}
 
 /// The place of a post in its thread.
 #[data]
@@ -61,10 +27,6 @@ pub struct ThreadPlace {
     /// Whether threads show it as a gap at most: it is deleted, taken down or removed.
     pub is_hidden: bool,
 }
-
-/// Asks who has published the post.
-#[data]
-pub struct FindAuthor {}
 
 /// Who has published a post, or who knows. The entity of a public post is not told.
 #[data]
@@ -82,7 +44,6 @@ pub enum Authorship {
 /// Asks for a post to which the user has reacted.
 #[data]
 pub struct FindReacted {
-    /// Which post.
     pub post: PostId,
 }
 
@@ -103,14 +64,13 @@ pub struct Limits {
     is_taken_down: bool,
 }
 
-/// Has one row for the few posts that have [`Limits`].
-pub enum Limited {}
-
-impl Table for Limited {
-    const NAME: &'static str = "limited";
-    const TAG: u8 = 5;
-    type Key = ();
-    type Row = Limits;
+tables! {
+    /// Has one row for the few posts that have [`Limits`].
+    5: pub Limited "limited": () => Limits;
+    /// Comments on the post, oldest first.
+    4: pub CommentsBelow "comments": PostId => Comment;
+    /// The rows of [`CommentsBelow`] that are not public, and therefore not in [`Below`].
+    6: pub Uncounted "uncounted": PostId => ();
 }
 
 /// A post of a thread.
@@ -124,79 +84,188 @@ pub struct ThreadItem {
     pub card: Option<PostCard>,
 }
 
-impl Handle<Restrict> for ReactedPost {
-    fn handle(&mut self, restrict: Restrict, cx: &mut Context<'_, Self>) -> Result<(), Never> {
-        self.limit(Limits { restricted_by: Some(restrict.author), ..limits(cx) }, cx);
+#[handlers(thread)]
+impl ReactedPost {
+    /// Notes that the post is not public, so that its thread stays closed, also after its deletion. A comment is no longer
+    /// counted.
+    #[command(8)]
+    fn restrict(
+        &mut self,
+        cx: &mut Context,
+        /// Who has published it.
+        author: UserId,
+    ) {
+        self.limit(Limits { restricted_by: Some(author), ..limits(cx) }, cx);
         if let Some(place) = self.place {
             place.send(cx);
         }
-        Ok(())
     }
-}
 
-impl Handle<Unrestrict> for ReactedPost {
-    fn handle(&mut self, _: Unrestrict, cx: &mut Context<'_, Self>) -> Result<(), Never> {
+    /// Undoes [`Restrict`], because the author's account was unlocked.
+    #[command(14)]
+    #[data(release = 5)]
+    fn unrestrict(&mut self, cx: &mut Context) {
         self.limit(Limits { restricted_by: None, ..limits(cx) }, cx);
         if let Some(place) = self.place {
             place.send(cx);
         }
-        Ok(())
     }
-}
 
-impl Handle<RemoveFromThread> for ReactedPost {
-    fn handle(&mut self, _: RemoveFromThread, cx: &mut Context<'_, Self>) -> Result<(), Never> {
+    /// Takes the comment out of its thread for good, because the author of a post above it wants that.
+    #[command(9, frees_space)]
+    fn remove_from_thread(&mut self, cx: &mut Context) {
         self.limit(Limits { is_removed: true, ..limits(cx) }, cx);
         if let Some(place) = self.place {
             let comment = PostRef { author: place.author, post: cx.key() };
             let notice = Notice::of_comment(comment, place.reply_to);
             cx.send(&InboxId(place.reply_to.author), &notice.withdrawn());
         }
-        Ok(())
     }
-}
 
-impl Handle<RestoreNotice> for ReactedPost {
-    fn handle(&mut self, restore: RestoreNotice, cx: &mut Context<'_, Self>) -> Result<(), Never> {
+    /// Lists the notification of a restored comment again, unless the comment was removed from its thread.
+    #[command(11)]
+    fn restore_notice(
+        &mut self,
+        cx: &mut Context,
+        /// The beginning of its text: at most 200 characters.
+        excerpt: String,
+    ) {
         if let Some(place) = self.place.filter(|_| !limits(cx).is_removed) {
             let comment = PostRef { author: place.author, post: cx.key() };
-            let notice =
-                Notice { excerpt: restore.excerpt, ..Notice::of_comment(comment, place.reply_to) };
+            let notice = Notice { excerpt, ..Notice::of_comment(comment, place.reply_to) };
             cx.send(&InboxId(place.reply_to.author), &Notify { notice });
         }
-        Ok(())
     }
-}
 
-impl Handle<NoteTakenDown> for ReactedPost {
-    fn handle(&mut self, note: NoteTakenDown, cx: &mut Context<'_, Self>) -> Result<(), Never> {
-        self.limit(Limits { is_taken_down: note.is_taken_down, ..limits(cx) }, cx);
-        Ok(())
+    /// Notes that a moderator has taken the post down or suspended its author, or has undone that.
+    #[command(10)]
+    fn note_taken_down(
+        &mut self,
+        cx: &mut Context,
+        /// Whether it is taken down now.
+        is_taken_down: bool,
+    ) {
+        self.limit(Limits { is_taken_down, ..limits(cx) }, cx);
     }
-}
 
-impl Answer<ReadPlace> for ReactedPost {
-    fn answer(&self, _: ReadPlace, view: &Context<'_, Self>) -> Result<ThreadPlace, Never> {
-        Ok(ThreadPlace {
+    /// Asks for the place of the post in its thread.
+    #[query(5)]
+    fn read_place(&self, cx: &Context) -> ThreadPlace {
+        ThreadPlace {
             reply_to: self.place.map(|it| it.reply_to),
-            is_restricted: is_restricted(view),
-            is_hidden: self.is_hidden(view),
-        })
+            is_restricted: is_restricted(cx),
+            is_hidden: self.is_hidden(cx),
+        }
     }
-}
 
-impl Answer<FindAuthor> for ReactedPost {
-    fn answer(&self, _: FindAuthor, view: &Context<'_, Self>) -> Result<Authorship, Never> {
-        let author = limits(view).restricted_by.or(self.place.map(|it| it.author));
+    /// Asks who has published the post.
+    #[query(6)]
+    fn find_author(&self, cx: &Context) -> Authorship {
+        let author = limits(cx).restricted_by.or(self.place.map(|it| it.author));
         let comment =
-            || view.scan_all::<CommentsBelow>(1).pop().map(|(it, _)| Authorship::Comment(it));
-        let reactor =
-            || view.scan_all::<Users>(1).pop().map(|((_, it), _)| Authorship::Reactor(it));
-        Ok(author
+            || cx.scan_all::<CommentsBelow>(1).pop().map(|(it, _)| Authorship::Comment(it));
+        let reactor = || cx.scan_all::<Users>(1).pop().map(|((_, it), _)| Authorship::Reactor(it));
+        author
             .map(Authorship::Author)
             .or_else(comment)
             .or_else(reactor)
-            .unwrap_or(Authorship::Unknown))
+            .unwrap_or(Authorship::Unknown)
+    }
+
+    /// Tells that the post is a comment: it is placed below the post that it answers. A repeat changes nothing.
+    #[command(6)]
+    fn open_comment(
+        &mut self,
+        cx: &mut Context,
+        /// Who published it.
+        author: UserId,
+        /// The post that it answers.
+        reply_to: PostRef,
+    ) {
+        if self.place.is_none() {
+            self.place = Some(CommentPlace { author, reply_to, told: CommentState::Gone });
+            self.report_to_parent(cx);
+        }
+    }
+
+    /// Tells a post how one of its comments is shown. Comments send this, each in the order of its own changes.
+    #[command(7, frees_space)]
+    fn place_comment(
+        &mut self,
+        cx: &mut Context,
+        comment: PostRef,
+        /// How.
+        state: CommentState,
+    ) {
+        let before = self.comments;
+        if let Some(row) = self.list(comment, state, cx) {
+            *self.comments.of(row.is_deleted) += 1;
+        }
+        self.report_comments(before, cx);
+    }
+
+    /// As [`PlaceComment`], for a comment that is not public: it is listed, and not counted.
+    #[command(12, frees_space)]
+    fn place_restricted(
+        &mut self,
+        cx: &mut Context,
+        comment: PostRef,
+        /// How it is shown to its readers.
+        state: CommentState,
+    ) {
+        let before = self.comments;
+        if self.list(comment, state, cx).is_some() {
+            cx.put::<Uncounted>(&comment.post, &());
+        }
+        self.report_comments(before, cx);
+    }
+
+    /// Asks for the comments on the post.
+    #[query(3)]
+    fn list_comments(
+        &self,
+        cx: &Context,
+        /// Which come first.
+        order: CommentOrder,
+        /// The `next` of the page before; begins with the first when not given.
+        cursor: Option<PostId>,
+        /// Most comments wanted: 1 to 100, 20 when not given.
+        #[serde(default)]
+        limit: PageLimit,
+    ) -> CommentsPage {
+        let wanted = limit.items() + 1;
+        let rows = match order {
+            CommentOrder::Oldest => {
+                let from = cursor.map_or(PostId::MIN, PostId::next);
+                cx.scan::<CommentsBelow>(&from, wanted)
+            }
+            CommentOrder::Newest => {
+                cx.scan_back::<CommentsBelow>(&cursor.unwrap_or(PostId::MAX), wanted)
+            }
+        };
+        let (rows, next) = page(rows, limit.items());
+        let entry = |(post, Comment { author, is_deleted })| CommentEntry {
+            comment: PostRef { author, post },
+            is_deleted,
+        };
+        CommentsPage { comments: rows.into_iter().map(entry).collect(), next }
+    }
+
+    /// Asks for the newest comments on the post that are not public.
+    #[query(7)]
+    fn list_restricted(&self, cx: &Context) -> RestrictedComments {
+        let newest = cx.scan_back::<Uncounted>(&PostId::MAX, RESTRICTED_MAX);
+        let comments = newest.into_iter().filter_map(|(post, ())| {
+            let row = cx.get::<CommentsBelow>(&post).filter(|it| !it.is_deleted)?;
+            Some(PostRef { author: row.author, post })
+        });
+        RestrictedComments { comments: comments.collect() }
+    }
+
+    /// Asks which post this one answers.
+    #[query(4)]
+    fn find_parent(&self) -> Parent {
+        Parent { reply_to: self.place.map(|it| it.reply_to) }
     }
 }
 
@@ -224,64 +293,68 @@ fn limits(view: &Context<'_, ReactedPost>) -> Limits {
 
 /// Reads a post whose thread is wanted: a thread is for those who may read its post. None if it was public and is gone:
 /// it may still have comments, and a place below another.
-pub(super) fn read_thread(
+pub(super) async fn read_thread(
     of: PostRef,
     reader: &mut Reader,
-    cx: &mut Operating<'_>,
-) -> Result<Option<PostView>, Stop> {
-    match reader.read(of, cx) {
-        Err(Stop::Refused(_)) if probe::mutant!(ThreadUnchecked) => return Ok(None),
-        Err(Stop::Refused(_)) => {}
+    cx: &RequestContext,
+) -> Result<Option<PostView>, Problem> {
+    match reader.read(of, cx).await {
+        Err(_) if probe::mutant!(ThreadUnchecked) => return Ok(None),
+        Err(_) => {}
         read => return read.map(Some),
     }
-    reader.check_blocked(of.author, cx)?;
-    let is_open = reader.is_gone(of, cx)?
-        && author(of.post, cx)? == Some(of.author)
-        && (reader.user() == Some(of.author) || !place(of.post, cx)?.is_restricted);
+    reader.check_blocked(of.author, cx).await?;
+    let is_open = reader.is_gone(of, cx).await?
+        && author(of.post, cx).await? == Some(of.author)
+        && (reader.user() == Some(of.author) || !place(of.post, cx).await?.is_restricted);
     if is_open { Ok(None) } else { Err(UnknownPostError::Unknown.into()) }
 }
 
 /// Who has published a post. None for a public one without comments and reactions.
-pub(super) fn author(post: PostId, cx: &mut Operating<'_>) -> Result<Option<UserId>, Stop> {
-    let of = match cached(post, FindAuthor {}, cx)? {
+pub(super) async fn author(post: PostId, cx: &RequestContext) -> Result<Option<UserId>, Problem> {
+    let of = match cached(post, FindAuthor {}, cx).await? {
         Authorship::Author(author) => return Ok(Some(author)),
-        Authorship::Comment(comment) => place(comment, cx)?.reply_to,
-        Authorship::Reactor(user) => cached(ReactorId(user), FindReacted { post }, cx)?.of,
+        Authorship::Comment(comment) => place(comment, cx).await?.reply_to,
+        Authorship::Reactor(user) => cached(ReactorId(user), FindReacted { post }, cx).await?.of,
         Authorship::Unknown => None,
     };
     Ok(of.map(|it| it.author))
 }
 
 /// The place of a post, as it was a second ago at most.
-pub(super) fn place(post: PostId, cx: &mut Operating<'_>) -> Result<ThreadPlace, Stop> {
-    Ok(places_of(&[post], cx)?.pop().expect("one answer for each question"))
+pub(super) async fn place(post: PostId, cx: &RequestContext) -> Result<ThreadPlace, Problem> {
+    Ok(places_of(&[post], cx).await?.pop().expect("one answer for each question"))
 }
 
 /// As [`place`], for many posts in one step.
-pub(super) fn places(posts: &[PostRef], cx: &mut Operating<'_>) -> Result<Vec<ThreadPlace>, Stop> {
-    places_of(&posts.iter().map(|it| it.post).collect::<Vec<_>>(), cx)
+pub(super) async fn places(
+    posts: &[PostRef],
+    cx: &RequestContext,
+) -> Result<Vec<ThreadPlace>, Problem> {
+    places_of(&posts.iter().map(|it| it.post).collect::<Vec<_>>(), cx).await
 }
 
-fn places_of(posts: &[PostId], cx: &mut Operating<'_>) -> Result<Vec<ThreadPlace>, Stop> {
+async fn places_of(posts: &[PostId], cx: &RequestContext) -> Result<Vec<ThreadPlace>, Problem> {
     let asked = posts.iter().map(|it| (*it, ReadPlace {}));
-    Ok(cx.ask_many_recent(asked)?.into_iter().flatten().collect())
+    Ok(cx.ask_many_recent(asked).await?.into_iter().flatten().collect())
 }
 
-fn cached<Q: Query<Error = Never>>(
+async fn cached<Q: Query<Error = Never>>(
     of: <Q::Kind as Kind>::Key,
     query: Q,
-    cx: &mut Operating<'_>,
-) -> Result<Q::Reply, Stop> {
-    Ok(cx.ask_many_recent([(of, query)])?.pop().expect("one answer for each question")?)
+    cx: &RequestContext,
+) -> Result<Q::Reply, Problem> {
+    Ok(cx.ask_many_recent([(of, query)]).await?.pop().expect("one answer for each question")?)
 }
 
 /// Shows posts of a thread to the caller, each in its place. None where the caller is not to learn that there is one.
-pub(super) fn show(
+pub(super) async fn show(
     posts: &[PostRef],
-    cx: &mut Operating<'_>,
-) -> Result<Vec<Option<ThreadItem>>, Stop> {
-    let mut cards: BTreeMap<_, _> = cards(posts, cx)?.into_iter().map(|it| (it.post, it)).collect();
-    let (blocked, places) = (blocked_answers(cards.values(), cx)?, places(posts, cx)?);
+    cx: &RequestContext,
+) -> Result<Vec<Option<ThreadItem>>, Problem> {
+    let mut cards: BTreeMap<_, _> =
+        cards(posts, cx).await?.into_iter().map(|it| (it.post, it)).collect();
+    let (blocked, places) = (blocked_answers(cards.values(), cx).await?, places(posts, cx).await?);
     let item = |(&PostRef { author, post }, place): (&PostRef, ThreadPlace)| {
         let card = cards.remove(&post);
         let is_shown = card.is_some() || !place.is_restricted;
@@ -315,26 +388,6 @@ pub struct CommentPlace {
     pub told: CommentState,
 }
 
-/// Comments on the post, oldest first.
-pub enum CommentsBelow {}
-
-impl Table for CommentsBelow {
-    const NAME: &'static str = "comments";
-    const TAG: u8 = 4;
-    type Key = PostId;
-    type Row = Comment;
-}
-
-/// The rows of [`CommentsBelow`] that are not public, and therefore not in [`Below`].
-pub enum Uncounted {}
-
-impl Table for Uncounted {
-    const NAME: &'static str = "uncounted";
-    const TAG: u8 = 6;
-    type Key = PostId;
-    type Row = ();
-}
-
 /// A comment, or the gap that it left.
 #[data]
 #[derive(Copy)]
@@ -343,82 +396,6 @@ pub struct Comment {
     pub author: UserId,
     /// Whether it is deleted.
     pub is_deleted: bool,
-}
-
-impl Handle<OpenComment> for ReactedPost {
-    fn handle(&mut self, open: OpenComment, cx: &mut Context<'_, Self>) -> Result<(), Never> {
-        let OpenComment { author, reply_to } = open;
-        if self.place.is_none() {
-            self.place = Some(CommentPlace { author, reply_to, told: CommentState::Gone });
-            self.report_to_parent(cx);
-        }
-        Ok(())
-    }
-}
-
-impl Handle<PlaceComment> for ReactedPost {
-    fn handle(&mut self, place: PlaceComment, cx: &mut Context<'_, Self>) -> Result<(), Never> {
-        let before = self.comments;
-        if let Some(row) = self.list(place.comment, place.state, cx) {
-            *self.comments.of(row.is_deleted) += 1;
-        }
-        self.report_comments(before, cx);
-        Ok(())
-    }
-}
-
-impl Handle<PlaceRestricted> for ReactedPost {
-    fn handle(&mut self, place: PlaceRestricted, cx: &mut Context<'_, Self>) -> Result<(), Never> {
-        let before = self.comments;
-        if self.list(place.comment, place.state, cx).is_some() {
-            cx.put::<Uncounted>(&place.comment.post, &());
-        }
-        self.report_comments(before, cx);
-        Ok(())
-    }
-}
-
-impl Answer<ListComments> for ReactedPost {
-    fn answer(&self, list: ListComments, view: &Context<'_, Self>) -> Result<CommentsPage, Never> {
-        let ListComments { order, cursor, limit } = list;
-        let wanted = limit.items() + 1;
-        let rows = match order {
-            CommentOrder::Oldest => {
-                let from = cursor.map_or(PostId::MIN, PostId::next);
-                view.scan::<CommentsBelow>(&from, wanted)
-            }
-            CommentOrder::Newest => {
-                view.scan_back::<CommentsBelow>(&cursor.unwrap_or(PostId::MAX), wanted)
-            }
-        };
-        let (rows, next) = page(rows, limit.items());
-        let entry = |(post, Comment { author, is_deleted })| CommentEntry {
-            comment: PostRef { author, post },
-            is_deleted,
-        };
-        Ok(CommentsPage { comments: rows.into_iter().map(entry).collect(), next })
-    }
-}
-
-impl Answer<ListRestricted> for ReactedPost {
-    fn answer(
-        &self,
-        _: ListRestricted,
-        view: &Context<'_, Self>,
-    ) -> Result<RestrictedComments, Never> {
-        let newest = view.scan_back::<Uncounted>(&PostId::MAX, RESTRICTED_MAX);
-        let comments = newest.into_iter().filter_map(|(post, ())| {
-            let row = view.get::<CommentsBelow>(&post).filter(|it| !it.is_deleted)?;
-            Some(PostRef { author: row.author, post })
-        });
-        Ok(RestrictedComments { comments: comments.collect() })
-    }
-}
-
-impl Answer<FindParent> for ReactedPost {
-    fn answer(&self, _: FindParent, _: &Context<'_, Self>) -> Result<Parent, Never> {
-        Ok(Parent { reply_to: self.place.map(|it| it.reply_to) })
-    }
 }
 
 impl Below {

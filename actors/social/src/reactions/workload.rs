@@ -12,11 +12,10 @@ use workload::{
 };
 
 use crate::posts::api::{AuthorId, Delete, PostId, PostRef, Publish, Published};
-use crate::reactions::api::{
-    CountReactions, FindOwn, ListOwn, ListReactors, OwnReaction, React, Reaction, ReactorId,
-    Unreact,
-};
 use crate::reactions::comment_workload::Commenting;
+use crate::reactions::post::{CountReactions, ListReactors};
+use crate::reactions::reactor::{FindOwn, ListOwn, React, Unreact};
+use crate::reactions::types::{OwnReaction, Reaction, ReactorId};
 
 /// The first user of this workload.
 const USERS_FROM: u128 = 7_000_000;

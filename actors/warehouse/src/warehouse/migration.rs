@@ -1,29 +1,23 @@
 //! Warehouse entity: the end of the capture keys in its settings.
 
-use entity::{Handle, Never, Table, data};
+use entity::builtin::prelude::*;
 
-use crate::warehouse::state::{Cx, Warehouse};
+use crate::warehouse::state::Warehouse;
 
-/// Removes the capture keys from the settings for good, once the keyring has them.
-#[data(release = 5)]
-pub struct ForgetCaptureKeys {}
-
-/// Has a row after [`ForgetCaptureKeys`].
-pub(super) enum KeysMoved {}
-
-impl Table for KeysMoved {
-    const NAME: &'static str = "keys_moved";
-    const TAG: u8 = 7;
-    type Key = ();
-    type Row = ();
+tables! {
+    /// Has a row after [`ForgetCaptureKeys`].
+    7: pub(super) KeysMoved "keys_moved": () => ();
 }
 
-impl Handle<ForgetCaptureKeys> for Warehouse {
-    fn handle(&mut self, _: ForgetCaptureKeys, cx: &mut Cx<'_>) -> Result<(), Never> {
+#[handlers(migration)]
+impl Warehouse {
+    /// Removes the capture keys from the settings for good, once the keyring has them.
+    #[command(15)]
+    #[data(release = 5)]
+    fn forget_capture_keys(&mut self, cx: &mut Context) {
         if let Some(settings) = &mut self.view.settings {
             settings.capture_keys.clear();
         }
         cx.put::<KeysMoved>(&(), &());
-        Ok(())
     }
 }

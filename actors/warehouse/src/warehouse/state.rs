@@ -3,18 +3,15 @@
 use base::accounts::api::UserId;
 use base::jobs::api::{JobId, NewJob, QueueOwnerId};
 use base::schedules::api::{CalendarTime, DeleteSchedule, ScheduleName, SetSchedule};
-use entity::registry::Rows;
-use entity::{Answer, Context, Entity, Handle, Never, Table, Time, data};
+use entity::builtin::prelude::*;
 
-use crate::warehouse::api::{
-    CloseWarehouse, DAYS_MAX, DeleteSqlReport, ERASED_MAX, ERROR_BYTES_MAX, ErasedAccounts, HOURLY,
-    LOAD_SECONDS_MAX, ListErased, ListSqlReports, NAME_CHARS_MAX, NoteClosed, NoteErased, NoteLoad,
-    NoteOwner, NoteRun, NoteSnapshot, NoteUpkeep, REPORTS_MAX, REPORTS_QUEUE, ReadLastOwner,
-    ReadReportZone, ReadSqlReport, ReadWarehouse, ReportError, ReportZone, RequestUpkeep,
-    RunSqlReport, SQL_BYTES_MAX, SetSqlReport, SqlReport, SqlReportList, Upkeep, WarehouseError,
-    WarehouseSettings, WarehouseView, Warehouses, reports_queue,
-};
 use crate::warehouse::migration::KeysMoved;
+use crate::warehouse::types::{
+    DAYS_MAX, ERASED_MAX, ERROR_BYTES_MAX, ErasedAccounts, HOURLY, LOAD_SECONDS_MAX,
+    NAME_CHARS_MAX, NoteClosed, NoteOwner, REPORTS_MAX, REPORTS_QUEUE, ReportError, ReportZone,
+    SQL_BYTES_MAX, SetSqlReport, SqlReport, SqlReportList, Upkeep, WarehouseError, WarehouseId,
+    WarehouseSettings, WarehouseView, reports_queue,
+};
 
 /// Most shards of a cluster, as the meta group allows them.
 const SHARDS_MAX: u32 = 1_024;
@@ -22,7 +19,7 @@ const SHARDS_MAX: u32 = 1_024;
 /// The warehouse.
 #[data]
 #[derive(Default)]
-pub(super) struct Warehouse {
+pub struct Warehouse {
     pub(super) view: WarehouseView,
     /// Whether the built-in reports were added. Those that were deleted do not come back.
     is_seeded: bool,
@@ -30,47 +27,19 @@ pub(super) struct Warehouse {
 
 pub(super) type Cx<'a> = Context<'a, Warehouse>;
 
-impl Entity for Warehouse {
-    type Kind = Warehouses;
-    type Tables = (
-        Rows<Erased>,
-        Rows<Reports>,
-        Rows<Zones>,
-        Rows<Upgraded>,
-        Rows<Noted>,
-        Rows<LastOwner>,
-        Rows<KeysMoved>,
-    );
-}
-
-/// Deleted accounts, numbered from 0. They stay, since events that name them may come at any time.
-pub(super) enum Erased {}
-
-impl Table for Erased {
-    const NAME: &'static str = "erased";
-    const TAG: u8 = 1;
-    type Key = u64;
-    type Row = UserId;
-}
-
-/// The accounts of all [`NoteClosed`].
-pub(super) enum Noted {}
-
-impl Table for Noted {
-    const NAME: &'static str = "noted";
-    const TAG: u8 = 5;
-    type Key = UserId;
-    type Row = ();
-}
-
-/// The account of the last [`NoteOwner`].
-pub(super) enum LastOwner {}
-
-impl Table for LastOwner {
-    const NAME: &'static str = "last_owner";
-    const TAG: u8 = 6;
-    type Key = ();
-    type Row = UserId;
+tables! {
+    /// Deleted accounts, numbered from 0. They stay, since events that name them may come at any time.
+    1: pub(super) Erased "erased": u64 => UserId;
+    /// The accounts of all [`NoteClosed`].
+    5: pub(super) Noted "noted": UserId => ();
+    /// The account of the last [`NoteOwner`].
+    6: pub(super) LastOwner "last_owner": () => UserId;
+    /// All reports.
+    2: pub(super) Reports "reports": ScheduleName => SqlReport;
+    /// The time zone of all reports, once it was set.
+    3: pub(super) Zones "zone": () => ReportZone;
+    /// Has a row once the product reports were added, so that deleted ones do not come back.
+    4: pub(super) Upgraded "upgraded": () => ();
 }
 
 impl WarehouseSettings {
@@ -100,11 +69,16 @@ fn shortened(mut error: String) -> String {
     error
 }
 
-impl Handle<WarehouseSettings> for Warehouse {
-    fn handle(
+#[actor(
+    "warehouse.warehouse", key = WarehouseId, tables(Erased, Reports, Zones, Upgraded, Noted,
+    LastOwner, KeysMoved), handlers(migration)
+)]
+impl Warehouse {
+    #[command(1)]
+    fn warehouse_settings(
         &mut self,
         mut set: WarehouseSettings,
-        cx: &mut Cx<'_>,
+        cx: &mut Context,
     ) -> Result<(), WarehouseError> {
         set.check()?;
         set.check_after(self.view.settings.as_ref())?;
@@ -123,37 +97,38 @@ impl Handle<WarehouseSettings> for Warehouse {
         }
         Ok(())
     }
-}
 
-impl Handle<CloseWarehouse> for Warehouse {
-    fn handle(&mut self, _: CloseWarehouse, cx: &mut Cx<'_>) -> Result<(), Never> {
+    /// Turns the warehouse off. Its files and reports stay.
+    #[command(2, frees_space)]
+    fn close_warehouse(&mut self, cx: &mut Context) {
         if let Some(settings) = &self.view.settings {
             cx.send(&cx.key(), &NoteOwner(settings.owner));
         }
         (self.view.settings, self.view.loaded_until, self.view.error) = Default::default();
-        Ok(())
     }
-}
 
-impl Handle<NoteOwner> for Warehouse {
-    fn handle(&mut self, note: NoteOwner, cx: &mut Cx<'_>) -> Result<(), Never> {
+    #[command(14)]
+    fn note_owner(&mut self, note: NoteOwner, cx: &mut Context) {
         cx.put::<LastOwner>(&(), &note.0);
-        Ok(())
     }
-}
 
-impl Handle<NoteClosed> for Warehouse {
-    fn handle(&mut self, NoteClosed(user): NoteClosed, cx: &mut Cx<'_>) -> Result<(), Never> {
+    #[command(13, frees_space)]
+    fn note_closed(&mut self, NoteClosed(user): NoteClosed, cx: &mut Context) -> Result<(), Never> {
         self.handle(NoteErased { users: vec![user] }, cx)?;
         cx.put::<Noted>(&user, &());
         Ok(())
     }
-}
 
-impl Handle<NoteErased> for Warehouse {
-    fn handle(&mut self, note: NoteErased, cx: &mut Cx<'_>) -> Result<(), Never> {
-        cx.prefetch::<Noted>(note.users.iter().copied());
-        for user in note.users {
+    /// Notes deleted accounts, whose rows have to go. If the owner is among them, the warehouse is turned off.
+    #[command(3, frees_space)]
+    fn note_erased(
+        &mut self,
+        cx: &mut Context,
+        /// At most [`ERASED_MAX`].
+        users: Vec<UserId>,
+    ) -> Result<(), Never> {
+        cx.prefetch::<Noted>(users.iter().copied());
+        for user in users {
             if cx.get::<Noted>(&user).is_some() {
                 continue;
             }
@@ -165,63 +140,180 @@ impl Handle<NoteErased> for Warehouse {
         }
         Ok(())
     }
-}
 
-impl Handle<NoteLoad> for Warehouse {
-    fn handle(&mut self, note: NoteLoad, cx: &mut Cx<'_>) -> Result<(), Never> {
+    /// Notes how a load has ended.
+    #[command(4)]
+    fn note_load(
+        &mut self,
+        cx: &mut Context,
+        /// When it began, if it has left no batch.
+        until: Option<Time>,
+        /// Why it has failed, at most [`ERROR_BYTES_MAX`].
+        error: Option<String>,
+    ) {
         if self.is_seeded && upgrade(cx) {
             // It publishes the results that an older warehouse has.
             self.view.upkeeps.wanted += 1;
         }
-        self.view.loaded_until = self.view.loaded_until.max(note.until);
-        self.view.error = note.error.map(shortened);
-        Ok(())
+        self.view.loaded_until = self.view.loaded_until.max(until);
+        self.view.error = error.map(shortened);
     }
-}
 
-impl Handle<RequestUpkeep> for Warehouse {
-    fn handle(&mut self, _: RequestUpkeep, _: &mut Cx<'_>) -> Result<(), Never> {
+    /// Has the daily upkeep run now: it removes expired files and the rows of deleted accounts, and takes the snapshots.
+    #[command(5)]
+    fn request_upkeep(&mut self) {
         self.view.upkeeps.wanted += 1;
-        Ok(())
     }
-}
 
-impl Handle<NoteUpkeep> for Warehouse {
-    fn handle(&mut self, note: NoteUpkeep, cx: &mut Cx<'_>) -> Result<(), Never> {
+    /// Notes that an upkeep has ended, and asks the shards for their snapshots.
+    #[command(6)]
+    fn note_upkeep(
+        &mut self,
+        cx: &mut Context,
+        /// How many had been requested when it began.
+        requests: u64,
+        /// How many deleted accounts are in no file any more.
+        erased: u64,
+        /// How many shards there are.
+        shards: u32,
+    ) {
         let WarehouseView { erasures, upkeeps, upkeep, .. } = &mut self.view;
-        erasures.done = erasures.done.max(note.erased);
-        upkeeps.done = upkeeps.done.max(note.requests);
-        *upkeep =
-            Some(Upkeep { at: cx.now(), shards_left: (0..note.shards.min(SHARDS_MAX)).collect() });
+        erasures.done = erasures.done.max(erased);
+        upkeeps.done = upkeeps.done.max(requests);
+        *upkeep = Some(Upkeep { at: cx.now(), shards_left: (0..shards.min(SHARDS_MAX)).collect() });
+    }
+
+    /// Notes that a shard has written its snapshots.
+    #[command(7)]
+    fn note_snapshot(
+        &mut self,
+        _: &mut Context,
+        /// The end of the upkeep that has asked for them.
+        at: Time,
+        shard: u32,
+    ) {
+        if let Some(upkeep) = self.view.upkeep.as_mut().filter(|it| it.at == at) {
+            upkeep.shards_left.retain(|it| *it != shard);
+        }
+    }
+
+    /// Asks for the settings and the progress of the warehouse.
+    #[query(1)]
+    fn read_warehouse(&self) -> WarehouseView {
+        self.view.clone()
+    }
+
+    /// Asks who has last owned the files.
+    #[query(6)]
+    #[data(release = 5)]
+    fn read_last_owner(&self, cx: &Context) -> Option<UserId> {
+        cx.get::<LastOwner>(&())
+    }
+
+    /// Asks for deleted accounts, in the order in which they were noted.
+    #[query(2)]
+    fn list_erased(
+        &self,
+        cx: &Context,
+        /// How many are skipped.
+        from: u64,
+    ) -> ErasedAccounts {
+        let rows = cx.scan::<Erased>(&from, ERASED_MAX);
+        ErasedAccounts { users: rows.into_iter().map(|it| it.1).collect() }
+    }
+
+    #[command(8)]
+    fn set_sql_report(&mut self, set: SetSqlReport, cx: &mut Context) -> Result<(), ReportError> {
+        set.check()?;
+        match cx.get::<Reports>(&set.name) {
+            Some(before) if set.schedule.is_none() => unschedule(&before.report, cx),
+            None if cx.scan_all::<Reports>(REPORTS_MAX).len() == REPORTS_MAX => {
+                return Err(ReportError::Full);
+            }
+            Some(_) | None => {}
+        }
+
+        let name = set.name.clone();
+        store(set, cx);
+        self.handle(RunSqlReport { name }, cx)
+    }
+
+    /// Deletes a report with its schedule. The next upkeep removes its results.
+    #[command(9, frees_space)]
+    fn delete_sql_report(
+        &mut self,
+        cx: &mut Context,
+        /// Which one.
+        name: ScheduleName,
+    ) -> Result<(), ReportError> {
+        let found = cx.get::<Reports>(&name).ok_or(ReportError::Unknown)?;
+        cx.remove::<Reports>(&name);
+        unschedule(&found.report, cx);
         Ok(())
     }
-}
 
-impl Handle<NoteSnapshot> for Warehouse {
-    fn handle(&mut self, note: NoteSnapshot, _: &mut Cx<'_>) -> Result<(), Never> {
-        if let Some(upkeep) = self.view.upkeep.as_mut().filter(|it| it.at == note.at) {
-            upkeep.shards_left.retain(|it| *it != note.shard);
+    /// Enqueues a job that computes the results which are missing, or older than the files of their days.
+    #[command(10)]
+    fn run_sql_report(
+        &mut self,
+        cx: &mut Context,
+        /// Which report.
+        name: ScheduleName,
+    ) -> Result<(), ReportError> {
+        cx.get::<Reports>(&name).ok_or(ReportError::Unknown)?;
+        enqueue(&name, cx);
+        Ok(())
+    }
+
+    /// Notes how a run has ended.
+    #[command(11)]
+    fn note_run(
+        &mut self,
+        cx: &mut Context,
+        /// Of which report.
+        name: ScheduleName,
+        /// Why it has failed, at most [`ERROR_BYTES_MAX`].
+        error: Option<String>,
+    ) {
+        if let Some(SqlReport { report, .. }) = cx.get::<Reports>(&name) {
+            let (ran_at, error) = (Some(cx.now()), error.map(shortened));
+            cx.put::<Reports>(&name, &SqlReport { report, ran_at, error });
+        }
+    }
+
+    /// Asks for all reports, in the order of their names.
+    #[query(3)]
+    fn list_sql_reports(&self, cx: &Context) -> SqlReportList {
+        let rows = cx.scan_all::<Reports>(REPORTS_MAX);
+        SqlReportList { reports: rows.into_iter().map(|it| it.1).collect() }
+    }
+
+    /// Asks for a report.
+    #[query(4)]
+    fn read_sql_report(
+        &self,
+        cx: &Context,
+        /// Which one.
+        name: ScheduleName,
+    ) -> Result<SqlReport, ReportError> {
+        cx.get::<Reports>(&name).ok_or(ReportError::Unknown)
+    }
+
+    #[command(12)]
+    fn report_zone(&mut self, set: ReportZone, cx: &mut Context) -> Result<(), WarehouseError> {
+        if cx.get::<Zones>(&()).unwrap_or_default() != set {
+            cx.put::<Zones>(&(), &set);
+            for (name, _) in cx.scan_all::<Reports>(REPORTS_MAX) {
+                enqueue(&name, cx);
+            }
         }
         Ok(())
     }
-}
 
-impl Answer<ReadWarehouse> for Warehouse {
-    fn answer(&self, _: ReadWarehouse, _: &Cx<'_>) -> Result<WarehouseView, Never> {
-        Ok(self.view.clone())
-    }
-}
-
-impl Answer<ReadLastOwner> for Warehouse {
-    fn answer(&self, _: ReadLastOwner, view: &Cx<'_>) -> Result<Option<UserId>, Never> {
-        Ok(view.get::<LastOwner>(&()))
-    }
-}
-
-impl Answer<ListErased> for Warehouse {
-    fn answer(&self, list: ListErased, view: &Cx<'_>) -> Result<ErasedAccounts, Never> {
-        let rows = view.scan::<Erased>(&list.from, ERASED_MAX);
-        Ok(ErasedAccounts { users: rows.into_iter().map(|it| it.1).collect() })
+    /// Asks for the time zone of queries and reports.
+    #[query(5)]
+    fn read_report_zone(&self, cx: &Context) -> ReportZone {
+        cx.get::<Zones>(&()).unwrap_or_default()
     }
 }
 
@@ -247,36 +339,6 @@ const PRODUCT_REPORTS: [(&str, u32, &str); 2] = [
 
 /// The start of all schedules: 2026-01-01T00:00:00Z.
 const START: Time = Time(1_767_225_600_000_000);
-
-/// All reports.
-pub(super) enum Reports {}
-
-impl Table for Reports {
-    const NAME: &'static str = "reports";
-    const TAG: u8 = 2;
-    type Key = ScheduleName;
-    type Row = SqlReport;
-}
-
-/// The time zone of all reports, once it was set.
-pub(super) enum Zones {}
-
-impl Table for Zones {
-    const NAME: &'static str = "zone";
-    const TAG: u8 = 3;
-    type Key = ();
-    type Row = ReportZone;
-}
-
-/// Has a row once the product reports were added, so that deleted ones do not come back.
-pub(super) enum Upgraded {}
-
-impl Table for Upgraded {
-    const NAME: &'static str = "upgraded";
-    const TAG: u8 = 4;
-    type Key = ();
-    type Row = ();
-}
 
 /// Adds the product reports once. Returns whether that was now.
 fn upgrade(cx: &mut Cx<'_>) -> bool {
@@ -347,80 +409,5 @@ impl SetSqlReport {
             except,
             missed,
         })
-    }
-}
-
-impl Handle<SetSqlReport> for Warehouse {
-    fn handle(&mut self, set: SetSqlReport, cx: &mut Cx<'_>) -> Result<(), ReportError> {
-        set.check()?;
-        match cx.get::<Reports>(&set.name) {
-            Some(before) if set.schedule.is_none() => unschedule(&before.report, cx),
-            None if cx.scan_all::<Reports>(REPORTS_MAX).len() == REPORTS_MAX => {
-                return Err(ReportError::Full);
-            }
-            Some(_) | None => {}
-        }
-
-        let name = set.name.clone();
-        store(set, cx);
-        self.handle(RunSqlReport { name }, cx)
-    }
-}
-
-impl Handle<DeleteSqlReport> for Warehouse {
-    fn handle(&mut self, delete: DeleteSqlReport, cx: &mut Cx<'_>) -> Result<(), ReportError> {
-        let found = cx.get::<Reports>(&delete.name).ok_or(ReportError::Unknown)?;
-        cx.remove::<Reports>(&delete.name);
-        unschedule(&found.report, cx);
-        Ok(())
-    }
-}
-
-impl Handle<RunSqlReport> for Warehouse {
-    fn handle(&mut self, run: RunSqlReport, cx: &mut Cx<'_>) -> Result<(), ReportError> {
-        cx.get::<Reports>(&run.name).ok_or(ReportError::Unknown)?;
-        enqueue(&run.name, cx);
-        Ok(())
-    }
-}
-
-impl Handle<NoteRun> for Warehouse {
-    fn handle(&mut self, note: NoteRun, cx: &mut Cx<'_>) -> Result<(), Never> {
-        if let Some(SqlReport { report, .. }) = cx.get::<Reports>(&note.name) {
-            let (ran_at, error) = (Some(cx.now()), note.error.map(shortened));
-            cx.put::<Reports>(&note.name, &SqlReport { report, ran_at, error });
-        }
-        Ok(())
-    }
-}
-
-impl Answer<ListSqlReports> for Warehouse {
-    fn answer(&self, _: ListSqlReports, view: &Cx<'_>) -> Result<SqlReportList, Never> {
-        let rows = view.scan_all::<Reports>(REPORTS_MAX);
-        Ok(SqlReportList { reports: rows.into_iter().map(|it| it.1).collect() })
-    }
-}
-
-impl Answer<ReadSqlReport> for Warehouse {
-    fn answer(&self, read: ReadSqlReport, view: &Cx<'_>) -> Result<SqlReport, ReportError> {
-        view.get::<Reports>(&read.name).ok_or(ReportError::Unknown)
-    }
-}
-
-impl Handle<ReportZone> for Warehouse {
-    fn handle(&mut self, set: ReportZone, cx: &mut Cx<'_>) -> Result<(), WarehouseError> {
-        if cx.get::<Zones>(&()).unwrap_or_default() != set {
-            cx.put::<Zones>(&(), &set);
-            for (name, _) in cx.scan_all::<Reports>(REPORTS_MAX) {
-                enqueue(&name, cx);
-            }
-        }
-        Ok(())
-    }
-}
-
-impl Answer<ReadReportZone> for Warehouse {
-    fn answer(&self, _: ReadReportZone, view: &Cx<'_>) -> Result<ReportZone, Never> {
-        Ok(view.get::<Zones>(&()).unwrap_or_default())
     }
 }

@@ -27,7 +27,7 @@ use crate::inspect::{
 };
 use crate::ledger::Ledger;
 use crate::limits::SPLIT_PAGE_ROWS;
-use crate::meta::Metas;
+use crate::meta::entity::Meta;
 use crate::operator::{
     DEAD_LETTERS_PAGE, DISCARDED, DeadLetterError, DeadLetterPage, DeadLetterView, Discard,
     DiscardPendingWork, ListDeadLetters, ListPendingWork, ListQuarantined, ManageEntityError,
@@ -391,7 +391,7 @@ impl Executor {
 
     /// The address of an entity of this shard.
     fn locate(&self, kind: &str, key: &str) -> Result<Address, ManageEntityError> {
-        let family = self.setup.registry.kinds().find(|it| it.name == kind && it.tag != Metas::TAG);
+        let family = self.setup.registry.kinds().find(|it| it.name == kind && it.tag != Meta::TAG);
         let address = family.and_then(|it| Some(Address { kind: it.tag, key: (it.key_of)(key)? }));
         let address = address.filter(|it| it.key.len() <= ENTITY_KEY_BYTES_MAX);
         let address = address.ok_or(ManageEntityError::Unknown)?;

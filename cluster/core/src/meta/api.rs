@@ -4,75 +4,11 @@ use std::fmt;
 use std::str::FromStr;
 
 use entity::route::{Method, Of, Route};
-use entity::{Id, Key, Permission, contract, data, refusals};
+use entity::{Id, Key, Permission, data, refusals};
 
-use super::application::{
-    ApplicationStatus, CatalogError, DescribeApplication, FinalizeApplication, InheritCatalog,
-    RegisterProgram,
-};
-use super::backups::{EndBackup, LeaseBackup, RestoreStage, SetRestore};
-use super::entity::SetPause;
-use super::groups::{Migrate, MigrateError, NeedGroups, PreferLeader, PreferRegion};
-use super::splits::{BeginSplit, EndSplit, SplitError};
+use super::application::{DescribeApplication, FinalizeApplication};
 use super::starts::{STARTS_KEPT, Starts};
 use crate::transport::NodeId;
-
-contract! {
-    /// The kind of the meta entity, which holds the cluster's membership and assignments.
-    pub Metas(MetaKey) "cluster.meta" = 65_535 {
-        commands {
-            1: Found -> () | FoundError,
-            #[frees_space]
-            2: Join -> NodeId | JoinError,
-            #[frees_space]
-            3: BeginLife -> Member | LifeError,
-            #[frees_space]
-            4: Assign -> () | AssignError,
-            #[frees_space]
-            5: TakeIncarnations -> u64 | MetaError,
-            #[frees_space]
-            6: Retire -> () | RetireError,
-            7: Finalize -> () | FinalizeError,
-            #[frees_space]
-            8: Resume -> () | ResumeError,
-            #[frees_space]
-            9: SetWeight -> () | MoveError,
-            #[frees_space]
-            10: SetDrain -> () | MoveError,
-            #[frees_space]
-            11: RemoveNode -> () | MoveError,
-            #[frees_space]
-            12: PinShard -> () | MoveError,
-            #[frees_space]
-            13: SetBlobStores -> () | MoveError,
-            #[frees_space]
-            14: LeaseBackup -> Id | BackupError,
-            #[frees_space]
-            15: EndBackup -> () | MetaError,
-            16: SetRestore -> RestoreStage | MetaError,
-            17: BeginSplit -> () | SplitError,
-            #[frees_space]
-            18: EndSplit -> () | MetaError,
-            19: PreferLeader -> () | MoveError,
-            #[frees_space]
-            20: PreferRegion -> () | MoveError,
-            #[frees_space]
-            30: SetPause -> () | MoveError,
-            #[frees_space]
-            31: RegisterProgram -> () | CatalogError,
-            32: InheritCatalog -> () | CatalogError,
-            33: FinalizeApplication -> () | CatalogError,
-            #[frees_space]
-            34: Migrate -> () | MigrateError,
-            35: NeedGroups -> () | MigrateError,
-        }
-        queries {
-            1: Describe -> Description,
-            2: DescribeApplication -> ApplicationStatus,
-            3: CountLives -> u32,
-        }
-    }
-}
 
 /// The key of the only meta entity.
 #[data]

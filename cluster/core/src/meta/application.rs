@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use entity::application::{BUILTIN, Catalog};
-use entity::{Answer, Context, Handle, Never, Release, Table, data, refusals};
+use entity::{Context, Release, data, handlers, refusals, tables};
 
 use super::api::NODES_MAX;
 use super::entity::{Meta, Nodes, is_node};
@@ -13,54 +13,13 @@ use crate::transport::NodeId;
 
 type Cx<'a> = Context<'a, Meta>;
 
-/// The catalog of the cluster, in the row 0. It is there before the cluster is founded, or never.
-pub enum Catalogs {}
-
-impl Table for Catalogs {
-    const NAME: &'static str = "catalogs";
-    const TAG: u8 = 14;
-    type Key = u32;
-    type Row = Catalog;
+tables! {
+    /// The catalog of the cluster, in the row 0. It is there before the cluster is founded, or never.
+    14: pub Catalogs "catalogs": u32 => Catalog;
+    /// The catalog of each node's program. It is no part of the cluster metadata that nodes read, whose tables have the low
+    /// tags.
+    128: pub Programs "programs": u32 => Catalog;
 }
-
-/// The catalog of each node's program. It is no part of the cluster metadata that nodes read, whose tables have the low
-/// tags.
-pub enum Programs {}
-
-impl Table for Programs {
-    const NAME: &'static str = "programs";
-    const TAG: u8 = 128;
-    type Key = u32;
-    type Row = Catalog;
-}
-
-/// Records the program that a node has started. Once all nodes run it, and it is of the cluster's releases, the
-/// cluster adopts its new kinds, tables and commands.
-#[data]
-pub struct RegisterProgram {
-    pub node: NodeId,
-    /// The catalog of its program.
-    pub catalog: Catalog,
-}
-
-/// Adds the catalog of the backup that the cluster is restored from.
-#[data]
-pub struct InheritCatalog {
-    /// The catalog of the backup.
-    pub catalog: Catalog,
-}
-
-/// Raises the release of the application, at the end of its upgrade. No program of an earlier release starts
-/// afterwards. A repeat has no effect.
-#[data]
-pub struct FinalizeApplication {
-    /// The release that all nodes run.
-    pub release: u16,
-}
-
-/// Asks for the application of the cluster, and the release that each node runs.
-#[data]
-pub struct DescribeApplication {}
 
 /// The application of a cluster.
 #[data]
@@ -94,9 +53,18 @@ refusals! {
     }
 }
 
-impl Handle<RegisterProgram> for Meta {
-    fn handle(&mut self, register: RegisterProgram, cx: &mut Cx<'_>) -> Result<(), CatalogError> {
-        let RegisterProgram { node, catalog } = register;
+#[handlers(application)]
+impl Meta {
+    /// Records the program that a node has started. Once all nodes run it, and it is of the cluster's releases, the
+    /// cluster adopts its new kinds, tables and commands.
+    #[command(31, frees_space)]
+    fn register_program(
+        &mut self,
+        cx: &mut Context,
+        node: NodeId,
+        /// The catalog of its program.
+        catalog: Catalog,
+    ) -> Result<(), CatalogError> {
         if self.cluster.incarnation == 0 && cx.get::<Catalogs>(&0).is_none() {
             cx.put::<Catalogs>(&0, &catalog);
         }
@@ -113,42 +81,53 @@ impl Handle<RegisterProgram> for Meta {
         }
         Ok(())
     }
-}
 
-impl Handle<InheritCatalog> for Meta {
-    fn handle(&mut self, backup: InheritCatalog, cx: &mut Cx<'_>) -> Result<(), CatalogError> {
-        let merged = merged(stored(cx)?, backup.catalog)?;
+    /// Adds the catalog of the backup that the cluster is restored from.
+    #[command(32)]
+    fn inherit_catalog(
+        &mut self,
+        cx: &mut Context,
+        /// The catalog of the backup.
+        catalog: Catalog,
+    ) -> Result<(), CatalogError> {
+        let merged = merged(stored(cx)?, catalog)?;
         cx.put::<Catalogs>(&0, &merged);
         Ok(())
     }
-}
 
-impl Handle<FinalizeApplication> for Meta {
-    fn handle(&mut self, to: FinalizeApplication, cx: &mut Cx<'_>) -> Result<(), CatalogError> {
+    /// Raises the release of the application, at the end of its upgrade. No program of an earlier release starts
+    /// afterwards. A repeat has no effect.
+    #[command(33)]
+    fn finalize_application(
+        &mut self,
+        cx: &mut Context,
+        /// The release that all nodes run.
+        release: u16,
+    ) -> Result<(), CatalogError> {
         let stored = stored(cx)?;
-        if to.release < stored.release {
+        if release < stored.release {
             return Err(CatalogError::Lower);
         }
-        let merged = merged(common_program(to.release, cx)?, stored)?;
+        let merged = merged(common_program(release, cx)?, stored)?;
 
         cx.put::<Catalogs>(&0, &merged);
         Ok(())
     }
-}
 
-impl Answer<DescribeApplication> for Meta {
-    fn answer(&self, _: DescribeApplication, view: &Cx<'_>) -> Result<ApplicationStatus, Never> {
+    /// Asks for the application of the cluster, and the release that each node runs.
+    #[query(2)]
+    fn describe_application(&self, cx: &Context) -> ApplicationStatus {
         let builtin = (BUILTIN.to_owned(), self.cluster.release);
-        let (name, release) = view.get::<Catalogs>(&0).map_or(builtin, |it| (it.name, it.release));
-        let programs = BTreeMap::from_iter(view.scan_all::<Programs>(NODES_MAX));
-        let nodes = view.scan_all::<Nodes>(NODES_MAX).into_iter().map(|(number, node)| {
+        let (name, release) = cx.get::<Catalogs>(&0).map_or(builtin, |it| (it.name, it.release));
+        let programs = BTreeMap::from_iter(cx.scan_all::<Programs>(NODES_MAX));
+        let nodes = cx.scan_all::<Nodes>(NODES_MAX).into_iter().map(|(number, node)| {
             let own = programs.get(&number).map_or(0, |it| it.release);
             NodeRelease {
                 name: node.name,
                 release: if name == BUILTIN { node.release } else { own },
             }
         });
-        Ok(ApplicationStatus { nodes: nodes.collect(), name, release })
+        ApplicationStatus { nodes: nodes.collect(), name, release }
     }
 }
 

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use entity::{Context, Handle, Id, Table, Time, data};
+use entity::{Context, Id, Time, data, handlers, tables};
 
 use super::api::{BackupError, MetaError};
 use super::entity::{Meta, is_node};
@@ -13,24 +13,11 @@ type Cx<'a> = Context<'a, Meta>;
 /// Duration of the lease for making a backup, unless it is renewed.
 pub const BACKUP_LEASE: Duration = Duration::from_secs(30);
 
-/// The state of backups, in the row 0.
-pub enum Backups {}
-
-impl Table for Backups {
-    const NAME: &'static str = "backups";
-    const TAG: u8 = 8;
-    type Key = u32;
-    type Row = BackupState;
-}
-
-/// The restore that has founded the cluster, in the row 0.
-pub enum Restores {}
-
-impl Table for Restores {
-    const NAME: &'static str = "restores";
-    const TAG: u8 = 9;
-    type Key = u32;
-    type Row = SetRestore;
+tables! {
+    /// The state of backups, in the row 0.
+    8: pub Backups "backups": u32 => BackupState;
+    /// The restore that has founded the cluster, in the row 0.
+    9: pub Restores "restores": u32 => SetRestore;
 }
 
 /// The state of backups.
@@ -84,8 +71,10 @@ pub enum RestoreStage {
     Done,
 }
 
-impl Handle<LeaseBackup> for Meta {
-    fn handle(&mut self, lease: LeaseBackup, cx: &mut Cx<'_>) -> Result<Id, BackupError> {
+#[handlers(backups)]
+impl Meta {
+    #[command(14, frees_space)]
+    fn lease_backup(&mut self, lease: LeaseBackup, cx: &mut Context) -> Result<Id, BackupError> {
         if !is_node(cx) {
             return Err(BackupError::Forbidden);
         }
@@ -100,10 +89,9 @@ impl Handle<LeaseBackup> for Meta {
         cx.put::<Backups>(&0, &BackupState { lease, ..state });
         Ok(state.cluster)
     }
-}
 
-impl Handle<EndBackup> for Meta {
-    fn handle(&mut self, end: EndBackup, cx: &mut Cx<'_>) -> Result<(), MetaError> {
+    #[command(15, frees_space)]
+    fn end_backup(&mut self, end: EndBackup, cx: &mut Context) -> Result<(), MetaError> {
         if !is_node(cx) {
             return Err(MetaError::Forbidden);
         }
@@ -114,10 +102,13 @@ impl Handle<EndBackup> for Meta {
         }
         Ok(())
     }
-}
 
-impl Handle<SetRestore> for Meta {
-    fn handle(&mut self, set: SetRestore, cx: &mut Cx<'_>) -> Result<RestoreStage, MetaError> {
+    #[command(16)]
+    fn set_restore(
+        &mut self,
+        set: SetRestore,
+        cx: &mut Context,
+    ) -> Result<RestoreStage, MetaError> {
         if !is_node(cx) {
             return Err(MetaError::Forbidden);
         }

@@ -2,14 +2,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use entity::builtin::prelude::*;
 use entity::limits::SCAN_ROWS_MAX;
-use entity::registry::Rows;
-use entity::{Answer, Caller, Context, Entity, Handle, Never, Problem, ProblemClass, Table, data};
 
 use super::api::{
     ADDRESS_BYTES_MAX, Assign, AssignError, Assignment, BeginLife, BlobStores, COPIES_MAX, Cluster,
     CountLives, Describe, Description, Drain, FOUNDERS_MAX, Finalize, FinalizeError, Found,
-    FoundError, INCARNATIONS_MAX, Join, JoinError, LifeError, Member, MetaError, Metas, MoveError,
+    FoundError, INCARNATIONS_MAX, Join, JoinError, LifeError, Member, MetaError, MoveError,
     NAME_BYTES_MAX, NODES_MAX, NodeRecord, PinShard, RemoveNode, Resume, ResumeError, Retire,
     RetireError, SHARDS_MAX, SetBlobStores, SetDrain, SetWeight, TakeIncarnations, WEIGHT_MAX,
 };
@@ -21,6 +20,7 @@ use super::groups::{
 use super::roster::ClusterMetadata;
 use super::splits::Splits;
 use super::starts::{STARTS_KEPT, Start};
+use crate::meta::api::MetaKey;
 use crate::placement::{PlacementCandidate, spread};
 use crate::sharing::{GroupId, is_shared};
 use crate::slots::{META, ShardId};
@@ -37,68 +37,24 @@ pub struct Meta {
     last_incarnation: u64,
 }
 
-impl Entity for Meta {
-    type Kind = Metas;
-    type Tables = (
-        Rows<Nodes>,
-        Rows<Assignments>,
-        Rows<Followers>,
-        Rows<LastStarts>,
-        Rows<Drains>,
-        Rows<Pins>,
-        Rows<Stores>,
-        Rows<Backups>,
-        Rows<Restores>,
-        Rows<Splits>,
-        Rows<Leaders>,
-        Rows<Regions>,
-        Rows<Pauses>,
-        Rows<Catalogs>,
-        Rows<Homes>,
-        Rows<GroupsNeeded>,
-        Rows<Programs>,
-    );
-}
-
-/// The nodes, by number.
-pub enum Nodes {}
-
-impl Table for Nodes {
-    const NAME: &'static str = "nodes";
-    const TAG: u8 = 1;
-    type Key = u32;
-    type Row = NodeRecord;
-}
-
-/// The assignment of each Raft group, by its number.
-pub enum Assignments {}
-
-impl Table for Assignments {
-    const NAME: &'static str = "assignments";
-    const TAG: u8 = 2;
-    type Key = u32;
-    type Row = Assignment;
-}
-
-/// The generation of each node's replica of the meta group, voter or learner, unless it is [`FIRST_LIFE`]. A replica
-/// that gains or loses its vote keeps its member id.
-pub enum Followers {}
-
-impl Table for Followers {
-    const NAME: &'static str = "followers";
-    const TAG: u8 = 3;
-    type Key = u32;
-    type Row = Member;
-}
-
-/// The last start of each node, by its number.
-pub enum LastStarts {}
-
-impl Table for LastStarts {
-    const NAME: &'static str = "starts";
-    const TAG: u8 = 4;
-    type Key = u32;
-    type Row = Start;
+tables! {
+    /// The nodes, by number.
+    1: pub Nodes "nodes": u32 => NodeRecord;
+    /// The assignment of each Raft group, by its number.
+    2: pub Assignments "assignments": u32 => Assignment;
+    /// The generation of each node's replica of the meta group, voter or learner, unless it is [`FIRST_LIFE`]. A replica
+    /// that gains or loses its vote keeps its member id.
+    3: pub Followers "followers": u32 => Member;
+    /// The last start of each node, by its number.
+    4: pub LastStarts "starts": u32 => Start;
+    /// The nodes that are drained, by number.
+    5: pub Drains "drains": u32 => Drain;
+    /// The node of each pinned shard.
+    6: pub Pins "pins": u32 => NodeId;
+    /// The blob stores, in the row 0.
+    7: pub Stores "stores": u32 => BlobStores;
+    /// Whether the cluster is paused, in the row 0.
+    13: pub Pauses "pauses": u32 => SetPause;
 }
 
 /// The generation of the replicas that a cluster is founded with.
@@ -128,8 +84,14 @@ fn is_sound(node: &NodeRecord) -> bool {
     is_named && is_placed && node.weight <= WEIGHT_MAX
 }
 
-impl Handle<Found> for Meta {
-    fn handle(&mut self, found: Found, cx: &mut Context<'_, Self>) -> Result<(), FoundError> {
+#[actor(
+    "cluster.meta", key = MetaKey, id = 65_535, tables(Nodes, Assignments, Followers, LastStarts,
+    Drains, Pins, Stores, Backups, Restores, Splits, Leaders, Regions, Pauses, Catalogs, Homes,
+    GroupsNeeded, Programs), handlers(application, backups, groups, splits)
+)]
+impl Meta {
+    #[command(1)]
+    fn found(&mut self, found: Found, cx: &mut Context) -> Result<(), FoundError> {
         if !is_node(cx) {
             return Err(FoundError::Forbidden);
         }
@@ -164,6 +126,286 @@ impl Handle<Found> for Meta {
         }
         self.last_life = FIRST_LIFE;
         self.place_all(&nodes, cx);
+        Ok(())
+    }
+
+    #[command(2, frees_space)]
+    fn join(&mut self, join: Join, cx: &mut Context) -> Result<NodeId, JoinError> {
+        if !is_node(cx) {
+            return Err(JoinError::Forbidden);
+        }
+        if self.cluster.incarnation == 0 {
+            return Err(JoinError::NotFounded);
+        }
+        if !is_sound(&join.node) {
+            return Err(JoinError::Node);
+        }
+        if join.node.release < self.cluster.release {
+            return Err(JoinError::TooOld);
+        }
+        let nodes = cx.scan_all::<Nodes>(NODES_MAX);
+        let of_name = nodes.into_iter().filter(|(_, it)| it.name == join.node.name);
+        let of_name: BTreeMap<_, _> = of_name.collect();
+        if let Some((number, _)) = of_name.iter().find(|(_, it)| it.disk == join.node.disk) {
+            cx.put::<Nodes>(number, &join.node);
+            return Ok(NodeId(*number));
+        }
+        if cx.scan_all::<Nodes>(NODES_MAX).len() == NODES_MAX {
+            return Err(JoinError::Full);
+        }
+        for (number, before) in of_name {
+            cx.put::<Nodes>(&number, &NodeRecord { weight: 0, ..before });
+        }
+        self.last_node += 1;
+        cx.put::<Nodes>(&self.last_node, &join.node);
+        Ok(NodeId(self.last_node))
+    }
+
+    #[command(3, frees_space)]
+    fn begin_life(&mut self, begin: BeginLife, cx: &mut Context) -> Result<Member, LifeError> {
+        if !is_node(cx) {
+            return Err(LifeError::Forbidden);
+        }
+        let BeginLife { group, node: NodeId(node) } = begin;
+        let mut assignment = cx.get::<Assignments>(&group).ok_or(LifeError::Unknown)?;
+        let place = assignment.members.iter().position(|it| it.node == node);
+        let place = place.filter(|at| {
+            !probe::mutant!(ReassignedReplicaRefused) || assignment.members[*at].life == FIRST_LIFE
+        });
+        let follows = group == META.0 && cx.get::<Nodes>(&node).is_some();
+        if place.is_none() && !follows {
+            return Err(LifeError::Unknown);
+        }
+        let member = Member { node, life: self.life() };
+        if let Some(place) = place {
+            assignment.members[place] = member;
+            assignment.version += 1;
+            cx.put::<Assignments>(&group, &assignment);
+        }
+        if follows {
+            cx.put::<Followers>(&node, &member);
+        }
+        Ok(member)
+    }
+
+    #[command(4, frees_space)]
+    fn assign(&mut self, assign: Assign, cx: &mut Context) -> Result<(), AssignError> {
+        if !is_node(cx) {
+            return Err(AssignError::Forbidden);
+        }
+        let Assign { shard, after, nodes, voters } = assign;
+        let assignment = cx.get::<Assignments>(&shard).ok_or(AssignError::Unknown)?;
+        if assignment.version != after {
+            return Err(AssignError::Changed);
+        }
+        let different: BTreeSet<_> = nodes.iter().collect();
+        let is_known = |it: &NodeId| cx.get::<Nodes>(&it.0).is_some();
+        let is_counted = (1..=COPIES_MAX).contains(&nodes.len()) && different.len() == nodes.len();
+        if !is_counted || !nodes.iter().all(is_known) {
+            return Err(AssignError::Nodes);
+        }
+        let known = || assignment.members.iter().chain(&voters);
+        let kept = |node: &NodeId| known().find(|it| it.node == node.0).copied();
+        let member = |node: &NodeId| {
+            let follower = if shard == META.0 { follower(cx, node.0) } else { None };
+            let known = kept(node).or(follower);
+            known.unwrap_or_else(|| Member { node: node.0, life: self.life() })
+        };
+        let members = nodes.iter().map(member).collect();
+        cx.put::<Assignments>(&shard, &Assignment { version: after + 1, members });
+        Ok(())
+    }
+
+    #[command(8, frees_space)]
+    fn resume(&mut self, resume: Resume, cx: &mut Context) -> Result<(), ResumeError> {
+        if !is_node(cx) {
+            return Err(ResumeError::Forbidden);
+        }
+        let Resume { node: NodeId(node), starts } = resume;
+        // This cluster never allocated that node number, so the folder was registered with another cluster.
+        if self.cluster.incarnation > 0 && node > self.last_node && starts.heard > 0 {
+            return Err(ResumeError::Ahead);
+        }
+        if cx.get::<Nodes>(&node).is_none() {
+            let is_removed = node <= self.last_node;
+            return Err(if is_removed { ResumeError::Removed } else { ResumeError::Unknown });
+        }
+        let newest = starts.newest().filter(|_| starts.marks.len() <= STARTS_KEPT);
+        let newest = newest.ok_or(ResumeError::Starts)?;
+        let known = cx.get::<LastStarts>(&node);
+        if known.is_some_and(|known| !starts.include(known)) {
+            return Err(ResumeError::Outlived);
+        }
+        if known.map_or(0, |known| known.number) < starts.heard {
+            return Err(ResumeError::Ahead);
+        }
+        cx.put::<LastStarts>(&node, &newest);
+        Ok(())
+    }
+
+    #[command(6, frees_space)]
+    fn retire(&mut self, retire: Retire, cx: &mut Context) -> Result<(), RetireError> {
+        if !is_node(cx) {
+            return Err(RetireError::Forbidden);
+        }
+        let NodeId(node) = retire.node;
+        let Some(record) = cx.get::<Nodes>(&node) else { return Ok(()) };
+        let nodes = cx.scan_all::<Nodes>(NODES_MAX);
+        let is_replaced = nodes.iter().any(|(it, other)| *it > node && other.name == record.name);
+        if !is_replaced || holds_shards(node, cx) {
+            return Err(RetireError::Needed);
+        }
+        forget(node, cx);
+        Ok(())
+    }
+
+    #[command(7)]
+    fn finalize(&mut self, to: Finalize, cx: &mut Context) -> Result<(), FinalizeError> {
+        if !is_node(cx) {
+            return Err(FinalizeError::Forbidden);
+        }
+        if self.cluster.incarnation == 0 {
+            return Err(FinalizeError::NotFounded);
+        }
+        if to.release < self.cluster.release {
+            return Err(FinalizeError::Lower);
+        }
+        if cx.scan_all::<Nodes>(NODES_MAX).iter().any(|(_, node)| node.release < to.release) {
+            return Err(FinalizeError::Behind);
+        }
+        self.cluster.release = to.release;
+        Ok(())
+    }
+
+    #[command(5, frees_space)]
+    fn take_incarnations(
+        &mut self,
+        take: TakeIncarnations,
+        cx: &mut Context,
+    ) -> Result<u64, MetaError> {
+        if !is_node(cx) {
+            return Err(MetaError::Forbidden);
+        }
+        if !(1..=INCARNATIONS_MAX).contains(&take.count) {
+            return Err(MetaError::Count);
+        }
+        let first = self.last_incarnation + 1;
+        self.last_incarnation += take.count;
+        Ok(first)
+    }
+
+    #[query(1)]
+    fn describe(&self, _: Describe, cx: &Context) -> Description {
+        let mut groups = BTreeMap::from_iter(all::<Assignments>(cx));
+        let of_shard =
+            |(shard, home): (u32, ShardGroupPlacement)| (shard, groups[&home.group].clone());
+        let shards: Vec<_> = all::<Homes>(cx).into_iter().map(of_shard).collect();
+        groups.extend(shards);
+        Description {
+            cluster: self.cluster.clone(),
+            nodes: cx.scan_all::<Nodes>(NODES_MAX),
+            assignments: groups.into_iter().filter(|it| !is_shared(it.0)).collect(),
+        }
+    }
+
+    #[query(3)]
+    fn count_lives(&self, _: CountLives) -> u32 {
+        self.last_life
+    }
+
+    #[command(9, frees_space)]
+    fn set_weight(&mut self, set: SetWeight, cx: &mut Context) -> Result<(), MoveError> {
+        check_move(cx)?;
+        let SetWeight { node: NodeId(node), weight } = set;
+        let record = cx.get::<Nodes>(&node).ok_or(MoveError::Node)?;
+        if weight > WEIGHT_MAX {
+            return Err(MoveError::Weight);
+        }
+        if weight == 0
+            && takes_shards(node, &record, cx)
+            && others(node, cx) < self.cluster.copies.into()
+        {
+            return Err(MoveError::Copies);
+        }
+
+        cx.put::<Nodes>(&node, &NodeRecord { weight, ..record });
+        Ok(())
+    }
+
+    #[command(10, frees_space)]
+    fn set_drain(&mut self, set: SetDrain, cx: &mut Context) -> Result<(), MoveError> {
+        check_move(cx)?;
+        let NodeId(node) = set.node;
+        cx.get::<Nodes>(&node).ok_or(MoveError::Node)?;
+        let Some(drain) = set.drain else {
+            cx.remove::<Drains>(&node);
+            return Ok(());
+        };
+        if cx.get::<Drains>(&node).is_none() {
+            if drain.is_complete {
+                return Err(MoveError::NotEmpty);
+            }
+            let is_busy = cx.scan_all::<Drains>(NODES_MAX).iter().any(|it| holds_shards(it.0, cx));
+            if is_busy && !probe::mutant!(DrainsOverlap) {
+                return Err(MoveError::Draining);
+            }
+            if others(node, cx) == 0 {
+                return Err(MoveError::Last);
+            }
+        }
+
+        cx.put::<Drains>(&node, &drain);
+        Ok(())
+    }
+
+    #[command(11, frees_space)]
+    fn remove_node(&mut self, remove: RemoveNode, cx: &mut Context) -> Result<(), MoveError> {
+        check_move(cx)?;
+        let NodeId(node) = remove.node;
+        if cx.get::<Nodes>(&node).is_none() {
+            return Ok(());
+        }
+        let is_drained = cx.get::<Drains>(&node).is_some_and(|it| it.is_complete);
+        if (!is_drained || holds_shards(node, cx)) && !probe::mutant!(RemovalUnchecked) {
+            return Err(MoveError::NotEmpty);
+        }
+
+        forget(node, cx);
+        Ok(())
+    }
+
+    #[command(12, frees_space)]
+    fn pin_shard(&mut self, pin: PinShard, cx: &mut Context) -> Result<(), MoveError> {
+        check_move(cx)?;
+        home(ShardId(pin.shard), cx).ok_or(MoveError::Shard)?;
+        let Some(node) = pin.node else {
+            cx.remove::<Pins>(&pin.shard);
+            return Ok(());
+        };
+        let record = cx.get::<Nodes>(&node.0).ok_or(MoveError::Node)?;
+        if !takes_shards(node.0, &record, cx) {
+            return Err(MoveError::Unavailable);
+        }
+
+        cx.put::<Pins>(&pin.shard, &node);
+        Ok(())
+    }
+
+    #[command(13, frees_space)]
+    fn set_blob_stores(&mut self, set: SetBlobStores, cx: &mut Context) -> Result<(), MoveError> {
+        check_move(cx)?;
+        if cx.get::<Stores>(&0) != set.before {
+            return Err(MoveError::Changed);
+        }
+
+        cx.put::<Stores>(&0, &set.after);
+        Ok(())
+    }
+
+    #[command(30, frees_space)]
+    fn set_pause(&mut self, set: SetPause, cx: &mut Context) -> Result<(), MoveError> {
+        check_move(cx)?;
+        cx.put::<Pauses>(&0, &set);
         Ok(())
     }
 }
@@ -207,339 +449,18 @@ impl Meta {
     }
 }
 
-impl Handle<Join> for Meta {
-    fn handle(&mut self, join: Join, cx: &mut Context<'_, Self>) -> Result<NodeId, JoinError> {
-        if !is_node(cx) {
-            return Err(JoinError::Forbidden);
-        }
-        if self.cluster.incarnation == 0 {
-            return Err(JoinError::NotFounded);
-        }
-        if !is_sound(&join.node) {
-            return Err(JoinError::Node);
-        }
-        if join.node.release < self.cluster.release {
-            return Err(JoinError::TooOld);
-        }
-        let nodes = cx.scan_all::<Nodes>(NODES_MAX);
-        let of_name = nodes.into_iter().filter(|(_, it)| it.name == join.node.name);
-        let of_name: BTreeMap<_, _> = of_name.collect();
-        if let Some((number, _)) = of_name.iter().find(|(_, it)| it.disk == join.node.disk) {
-            cx.put::<Nodes>(number, &join.node);
-            return Ok(NodeId(*number));
-        }
-        if cx.scan_all::<Nodes>(NODES_MAX).len() == NODES_MAX {
-            return Err(JoinError::Full);
-        }
-        for (number, before) in of_name {
-            cx.put::<Nodes>(&number, &NodeRecord { weight: 0, ..before });
-        }
-        self.last_node += 1;
-        cx.put::<Nodes>(&self.last_node, &join.node);
-        Ok(NodeId(self.last_node))
-    }
-}
-
 /// The member id under which a node follows the meta group.
 fn follower(cx: &Context<'_, Meta>, node: u32) -> Option<Member> {
     cx.get::<Nodes>(&node)?;
     Some(cx.get::<Followers>(&node).unwrap_or(Member { node, life: FIRST_LIFE }))
 }
 
-impl Handle<BeginLife> for Meta {
-    fn handle(
-        &mut self,
-        begin: BeginLife,
-        cx: &mut Context<'_, Self>,
-    ) -> Result<Member, LifeError> {
-        if !is_node(cx) {
-            return Err(LifeError::Forbidden);
-        }
-        let BeginLife { group, node: NodeId(node) } = begin;
-        let mut assignment = cx.get::<Assignments>(&group).ok_or(LifeError::Unknown)?;
-        let place = assignment.members.iter().position(|it| it.node == node);
-        let place = place.filter(|at| {
-            !probe::mutant!(ReassignedReplicaRefused) || assignment.members[*at].life == FIRST_LIFE
-        });
-        let follows = group == META.0 && cx.get::<Nodes>(&node).is_some();
-        if place.is_none() && !follows {
-            return Err(LifeError::Unknown);
-        }
-        let member = Member { node, life: self.life() };
-        if let Some(place) = place {
-            assignment.members[place] = member;
-            assignment.version += 1;
-            cx.put::<Assignments>(&group, &assignment);
-        }
-        if follows {
-            cx.put::<Followers>(&node, &member);
-        }
-        Ok(member)
-    }
-}
-
-impl Handle<Assign> for Meta {
-    fn handle(&mut self, assign: Assign, cx: &mut Context<'_, Self>) -> Result<(), AssignError> {
-        if !is_node(cx) {
-            return Err(AssignError::Forbidden);
-        }
-        let Assign { shard, after, nodes, voters } = assign;
-        let assignment = cx.get::<Assignments>(&shard).ok_or(AssignError::Unknown)?;
-        if assignment.version != after {
-            return Err(AssignError::Changed);
-        }
-        let different: BTreeSet<_> = nodes.iter().collect();
-        let is_known = |it: &NodeId| cx.get::<Nodes>(&it.0).is_some();
-        let is_counted = (1..=COPIES_MAX).contains(&nodes.len()) && different.len() == nodes.len();
-        if !is_counted || !nodes.iter().all(is_known) {
-            return Err(AssignError::Nodes);
-        }
-        let known = || assignment.members.iter().chain(&voters);
-        let kept = |node: &NodeId| known().find(|it| it.node == node.0).copied();
-        let member = |node: &NodeId| {
-            let follower = if shard == META.0 { follower(cx, node.0) } else { None };
-            let known = kept(node).or(follower);
-            known.unwrap_or_else(|| Member { node: node.0, life: self.life() })
-        };
-        let members = nodes.iter().map(member).collect();
-        cx.put::<Assignments>(&shard, &Assignment { version: after + 1, members });
-        Ok(())
-    }
-}
-
-impl Handle<Resume> for Meta {
-    fn handle(&mut self, resume: Resume, cx: &mut Context<'_, Self>) -> Result<(), ResumeError> {
-        if !is_node(cx) {
-            return Err(ResumeError::Forbidden);
-        }
-        let Resume { node: NodeId(node), starts } = resume;
-        // This cluster never allocated that node number, so the folder was registered with another cluster.
-        if self.cluster.incarnation > 0 && node > self.last_node && starts.heard > 0 {
-            return Err(ResumeError::Ahead);
-        }
-        if cx.get::<Nodes>(&node).is_none() {
-            let is_removed = node <= self.last_node;
-            return Err(if is_removed { ResumeError::Removed } else { ResumeError::Unknown });
-        }
-        let newest = starts.newest().filter(|_| starts.marks.len() <= STARTS_KEPT);
-        let newest = newest.ok_or(ResumeError::Starts)?;
-        let known = cx.get::<LastStarts>(&node);
-        if known.is_some_and(|known| !starts.include(known)) {
-            return Err(ResumeError::Outlived);
-        }
-        if known.map_or(0, |known| known.number) < starts.heard {
-            return Err(ResumeError::Ahead);
-        }
-        cx.put::<LastStarts>(&node, &newest);
-        Ok(())
-    }
-}
-
-impl Handle<Retire> for Meta {
-    fn handle(&mut self, retire: Retire, cx: &mut Context<'_, Self>) -> Result<(), RetireError> {
-        if !is_node(cx) {
-            return Err(RetireError::Forbidden);
-        }
-        let NodeId(node) = retire.node;
-        let Some(record) = cx.get::<Nodes>(&node) else { return Ok(()) };
-        let nodes = cx.scan_all::<Nodes>(NODES_MAX);
-        let is_replaced = nodes.iter().any(|(it, other)| *it > node && other.name == record.name);
-        if !is_replaced || holds_shards(node, cx) {
-            return Err(RetireError::Needed);
-        }
-        forget(node, cx);
-        Ok(())
-    }
-}
-
-impl Handle<Finalize> for Meta {
-    fn handle(&mut self, to: Finalize, cx: &mut Context<'_, Self>) -> Result<(), FinalizeError> {
-        if !is_node(cx) {
-            return Err(FinalizeError::Forbidden);
-        }
-        if self.cluster.incarnation == 0 {
-            return Err(FinalizeError::NotFounded);
-        }
-        if to.release < self.cluster.release {
-            return Err(FinalizeError::Lower);
-        }
-        if cx.scan_all::<Nodes>(NODES_MAX).iter().any(|(_, node)| node.release < to.release) {
-            return Err(FinalizeError::Behind);
-        }
-        self.cluster.release = to.release;
-        Ok(())
-    }
-}
-
-impl Handle<TakeIncarnations> for Meta {
-    fn handle(
-        &mut self,
-        take: TakeIncarnations,
-        cx: &mut Context<'_, Self>,
-    ) -> Result<u64, MetaError> {
-        if !is_node(cx) {
-            return Err(MetaError::Forbidden);
-        }
-        if !(1..=INCARNATIONS_MAX).contains(&take.count) {
-            return Err(MetaError::Count);
-        }
-        let first = self.last_incarnation + 1;
-        self.last_incarnation += take.count;
-        Ok(first)
-    }
-}
-
-impl Answer<Describe> for Meta {
-    fn answer(&self, _: Describe, view: &Context<'_, Self>) -> Result<Description, Never> {
-        let mut groups = BTreeMap::from_iter(all::<Assignments>(view));
-        let of_shard =
-            |(shard, home): (u32, ShardGroupPlacement)| (shard, groups[&home.group].clone());
-        let shards: Vec<_> = all::<Homes>(view).into_iter().map(of_shard).collect();
-        groups.extend(shards);
-        Ok(Description {
-            cluster: self.cluster.clone(),
-            nodes: view.scan_all::<Nodes>(NODES_MAX),
-            assignments: groups.into_iter().filter(|it| !is_shared(it.0)).collect(),
-        })
-    }
-}
-
-impl Answer<CountLives> for Meta {
-    fn answer(&self, _: CountLives, _: &Context<'_, Self>) -> Result<u32, Never> {
-        Ok(self.last_life)
-    }
-}
-
 // Operator commands that move data: weights, drains, removals, pinned shards, and the blob store.
 
 type Cx<'a> = Context<'a, Meta>;
 
-/// The nodes that are drained, by number.
-pub enum Drains {}
-
-impl Table for Drains {
-    const NAME: &'static str = "drains";
-    const TAG: u8 = 5;
-    type Key = u32;
-    type Row = Drain;
-}
-
-/// The node of each pinned shard.
-pub enum Pins {}
-
-impl Table for Pins {
-    const NAME: &'static str = "pins";
-    const TAG: u8 = 6;
-    type Key = u32;
-    type Row = NodeId;
-}
-
-/// The blob stores, in the row 0.
-pub enum Stores {}
-
-impl Table for Stores {
-    const NAME: &'static str = "stores";
-    const TAG: u8 = 7;
-    type Key = u32;
-    type Row = BlobStores;
-}
-
 pub(super) fn check_move(cx: &Cx<'_>) -> Result<(), MoveError> {
     if is_node(cx) { Ok(()) } else { Err(MoveError::Forbidden) }
-}
-
-impl Handle<SetWeight> for Meta {
-    fn handle(&mut self, set: SetWeight, cx: &mut Cx<'_>) -> Result<(), MoveError> {
-        check_move(cx)?;
-        let SetWeight { node: NodeId(node), weight } = set;
-        let record = cx.get::<Nodes>(&node).ok_or(MoveError::Node)?;
-        if weight > WEIGHT_MAX {
-            return Err(MoveError::Weight);
-        }
-        if weight == 0
-            && takes_shards(node, &record, cx)
-            && others(node, cx) < self.cluster.copies.into()
-        {
-            return Err(MoveError::Copies);
-        }
-
-        cx.put::<Nodes>(&node, &NodeRecord { weight, ..record });
-        Ok(())
-    }
-}
-
-impl Handle<SetDrain> for Meta {
-    fn handle(&mut self, set: SetDrain, cx: &mut Cx<'_>) -> Result<(), MoveError> {
-        check_move(cx)?;
-        let NodeId(node) = set.node;
-        cx.get::<Nodes>(&node).ok_or(MoveError::Node)?;
-        let Some(drain) = set.drain else {
-            cx.remove::<Drains>(&node);
-            return Ok(());
-        };
-        if cx.get::<Drains>(&node).is_none() {
-            if drain.is_complete {
-                return Err(MoveError::NotEmpty);
-            }
-            let is_busy = cx.scan_all::<Drains>(NODES_MAX).iter().any(|it| holds_shards(it.0, cx));
-            if is_busy && !probe::mutant!(DrainsOverlap) {
-                return Err(MoveError::Draining);
-            }
-            if others(node, cx) == 0 {
-                return Err(MoveError::Last);
-            }
-        }
-
-        cx.put::<Drains>(&node, &drain);
-        Ok(())
-    }
-}
-
-impl Handle<RemoveNode> for Meta {
-    fn handle(&mut self, remove: RemoveNode, cx: &mut Cx<'_>) -> Result<(), MoveError> {
-        check_move(cx)?;
-        let NodeId(node) = remove.node;
-        if cx.get::<Nodes>(&node).is_none() {
-            return Ok(());
-        }
-        let is_drained = cx.get::<Drains>(&node).is_some_and(|it| it.is_complete);
-        if (!is_drained || holds_shards(node, cx)) && !probe::mutant!(RemovalUnchecked) {
-            return Err(MoveError::NotEmpty);
-        }
-
-        forget(node, cx);
-        Ok(())
-    }
-}
-
-impl Handle<PinShard> for Meta {
-    fn handle(&mut self, pin: PinShard, cx: &mut Cx<'_>) -> Result<(), MoveError> {
-        check_move(cx)?;
-        home(ShardId(pin.shard), cx).ok_or(MoveError::Shard)?;
-        let Some(node) = pin.node else {
-            cx.remove::<Pins>(&pin.shard);
-            return Ok(());
-        };
-        let record = cx.get::<Nodes>(&node.0).ok_or(MoveError::Node)?;
-        if !takes_shards(node.0, &record, cx) {
-            return Err(MoveError::Unavailable);
-        }
-
-        cx.put::<Pins>(&pin.shard, &node);
-        Ok(())
-    }
-}
-
-impl Handle<SetBlobStores> for Meta {
-    fn handle(&mut self, set: SetBlobStores, cx: &mut Cx<'_>) -> Result<(), MoveError> {
-        check_move(cx)?;
-        if cx.get::<Stores>(&0) != set.before {
-            return Err(MoveError::Changed);
-        }
-
-        cx.put::<Stores>(&0, &set.after);
-        Ok(())
-    }
 }
 
 fn takes_shards(node: u32, record: &NodeRecord, cx: &Cx<'_>) -> bool {
@@ -575,30 +496,12 @@ pub(super) fn forget(node: u32, cx: &mut Cx<'_>) {
 
 const PAUSED: ProblemClass = ProblemClass { status: 503, code: "cluster_paused" };
 
-/// Whether the cluster is paused, in the row 0.
-pub enum Pauses {}
-
-impl Table for Pauses {
-    const NAME: &'static str = "pauses";
-    const TAG: u8 = 13;
-    type Key = u32;
-    type Row = SetPause;
-}
-
 /// Pauses or resumes the cluster.
 #[data]
 #[derive(Copy)]
 pub struct SetPause {
     /// Whether schedules and other timers, queues, functions, crawls and the notifications of alerts wait.
     pub is_paused: bool,
-}
-
-impl Handle<SetPause> for Meta {
-    fn handle(&mut self, set: SetPause, cx: &mut Context<'_, Self>) -> Result<(), MoveError> {
-        check_move(cx)?;
-        cx.put::<Pauses>(&0, &set);
-        Ok(())
-    }
 }
 
 impl ClusterMetadata {

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use entity::setting::Settings;
-use entity::{Context, Handle, Setting, Table, Time, data, refusals};
+use entity::{Context, Setting, Time, data, handlers, refusals, tables};
 
 use super::api::{Assignment, COPIES_MAX, Member, MoveError, NODES_MAX, SHARDS_MAX};
 use super::entity::{Assignments, Drains, Meta, Nodes, all, check_move, is_node};
@@ -33,30 +33,20 @@ impl GroupCount {
     }
 }
 
-/// The group placement of each shard, by its number. A shard without a row is in its dedicated group.
-pub enum Homes {}
-
-impl Table for Homes {
-    const NAME: &'static str = "homes";
-    const TAG: u8 = 15;
-    type Key = u32;
-    type Row = ShardGroupPlacement;
-}
-
-/// The number of groups that the load has required, in the row 0.
-pub enum GroupsNeeded {}
-
-impl Table for GroupsNeeded {
-    const NAME: &'static str = "groups_needed";
-    const TAG: u8 = 16;
-    type Key = u32;
-    type Row = NeedGroups;
+tables! {
+    /// The group placement of each shard, by its number. A shard without a row is in its dedicated group.
+    15: pub Homes "homes": u32 => ShardGroupPlacement;
+    /// The number of groups that the load has required, in the row 0.
+    16: pub GroupsNeeded "groups_needed": u32 => NeedGroups;
+    /// The leader that the load balancer prefers for each group, by the number of the group.
+    11: pub Leaders "leaders": u32 => NodeId;
+    /// The preferred region, in the row 0.
+    12: pub Regions "regions": u32 => PreferRegion;
 }
 
 /// The Raft group that replicates a shard, and its migrations.
 #[data]
 pub struct ShardGroupPlacement {
-    /// Its group.
     pub group: GroupId,
     /// How often it has migrated.
     pub epoch: u32,
@@ -170,8 +160,10 @@ pub(super) fn home(shard: ShardId, cx: &Cx<'_>) -> Option<ShardGroupPlacement> {
         .or_else(|| is_dedicated().then(|| ShardGroupPlacement::first(shard.0)))
 }
 
-impl Handle<Migrate> for Meta {
-    fn handle(&mut self, migrate: Migrate, cx: &mut Cx<'_>) -> Result<(), MigrateError> {
+#[handlers(groups)]
+impl Meta {
+    #[command(34, frees_space)]
+    fn migrate(&mut self, migrate: Migrate, cx: &mut Context) -> Result<(), MigrateError> {
         check_migration(cx)?;
         let Migrate { shard, epoch, step } = migrate;
         let known = home(shard, cx).filter(|it| it.epoch == epoch && shard.0 < self.cluster.shards);
@@ -206,12 +198,40 @@ impl Handle<Migrate> for Meta {
         }
         Ok(())
     }
-}
 
-impl Handle<NeedGroups> for Meta {
-    fn handle(&mut self, need: NeedGroups, cx: &mut Cx<'_>) -> Result<(), MigrateError> {
+    #[command(35)]
+    fn need_groups(&mut self, need: NeedGroups, cx: &mut Context) -> Result<(), MigrateError> {
         check_migration(cx)?;
         cx.put::<GroupsNeeded>(&0, &need);
+        Ok(())
+    }
+
+    /// Makes a node the preferred leader of a shard's group, for as long as placement gives it a replica.
+    #[command(19)]
+    fn prefer_leader(
+        &mut self,
+        cx: &mut Context,
+        shard: ShardId,
+        node: NodeId,
+    ) -> Result<(), MoveError> {
+        check_move(cx)?;
+        let group = home(shard, cx).ok_or(MoveError::Shard)?.group;
+        cx.get::<Nodes>(&node.0).ok_or(MoveError::Node)?;
+
+        cx.put::<Leaders>(&group, &node);
+        Ok(())
+    }
+
+    #[command(20, frees_space)]
+    fn prefer_region(&mut self, prefer: PreferRegion, cx: &mut Context) -> Result<(), MoveError> {
+        check_move(cx)?;
+        let nodes = cx.scan_all::<Nodes>(NODES_MAX);
+        let is_known = |name: &str| nodes.iter().any(|(_, it)| region(&it.zone) == Some(name));
+        if !prefer.region.as_deref().is_none_or(is_known) {
+            return Err(MoveError::Region);
+        }
+
+        cx.put::<Regions>(&0, &prefer);
         Ok(())
     }
 }
@@ -384,61 +404,9 @@ impl ClusterMetadata {
 
 // Preferred leaders of shards, beyond the ranking: a region, and the choices of the load balancer.
 
-/// The leader that the load balancer prefers for each group, by the number of the group.
-pub enum Leaders {}
-
-impl Table for Leaders {
-    const NAME: &'static str = "leaders";
-    const TAG: u8 = 11;
-    type Key = u32;
-    type Row = NodeId;
-}
-
-/// The preferred region, in the row 0.
-pub enum Regions {}
-
-impl Table for Regions {
-    const NAME: &'static str = "regions";
-    const TAG: u8 = 12;
-    type Key = u32;
-    type Row = PreferRegion;
-}
-
-/// Makes a node the preferred leader of a shard's group, for as long as placement gives it a replica.
-#[data]
-pub struct PreferLeader {
-    pub shard: ShardId,
-    pub node: NodeId,
-}
-
 /// Has shards led in one region, as far as they have a replica there.
 #[data]
 pub struct PreferRegion {
     /// What the zones of its nodes begin with, before the slash. None prefers no region.
     pub region: Option<String>,
-}
-
-impl Handle<PreferLeader> for Meta {
-    fn handle(&mut self, prefer: PreferLeader, cx: &mut Cx<'_>) -> Result<(), MoveError> {
-        check_move(cx)?;
-        let group = home(prefer.shard, cx).ok_or(MoveError::Shard)?.group;
-        cx.get::<Nodes>(&prefer.node.0).ok_or(MoveError::Node)?;
-
-        cx.put::<Leaders>(&group, &prefer.node);
-        Ok(())
-    }
-}
-
-impl Handle<PreferRegion> for Meta {
-    fn handle(&mut self, prefer: PreferRegion, cx: &mut Cx<'_>) -> Result<(), MoveError> {
-        check_move(cx)?;
-        let nodes = cx.scan_all::<Nodes>(NODES_MAX);
-        let is_known = |name: &str| nodes.iter().any(|(_, it)| region(&it.zone) == Some(name));
-        if !prefer.region.as_deref().is_none_or(is_known) {
-            return Err(MoveError::Region);
-        }
-
-        cx.put::<Regions>(&0, &prefer);
-        Ok(())
-    }
 }

@@ -9,8 +9,7 @@ use entity::transaction::Part;
 use entity::{Address, Data, DataError, Key, Kind, Release, Table};
 
 use super::api::{
-    Assignment, BlobStores, Cluster, Drain, Member, MetaKey, Metas, NODES_MAX, NodeRecord,
-    SHARDS_MAX,
+    Assignment, BlobStores, Cluster, Drain, Member, MetaKey, NODES_MAX, NodeRecord, SHARDS_MAX,
 };
 use super::application::Catalogs;
 use super::backups::{BackupState, Backups, RestoreStage, Restores, SetRestore};
@@ -23,6 +22,7 @@ use super::groups::{
 };
 use super::splits::{Split, Splits};
 use super::starts::Start;
+use crate::meta::entity::Meta;
 use crate::operator::Shards;
 use crate::placement::{PlacementCandidate, region};
 use crate::request::Failure;
@@ -234,7 +234,7 @@ impl ClusterMetadata {
     pub fn next_shard_for(&self, address: &Address) -> Option<ShardId> {
         let (parent, child) = self.splitting()?;
         let moving = self.directory.as_ref()?.upper_half(parent)?;
-        let is_entity = ![Shards::TAG, Metas::TAG].contains(&address.kind);
+        let is_entity = ![Shards::TAG, Meta::TAG].contains(&address.kind);
         (is_entity && moving.contains(&Slot::of(&address.key).0)).then_some(child)
     }
 
@@ -252,7 +252,7 @@ impl ClusterMetadata {
     /// The shard that a request to `address` belongs to. Fails with `Moved` until this node knows that the cluster is
     /// founded, or with `NoSuchShard`.
     pub fn shard_for(&self, address: &Address) -> Result<ShardId, Failure> {
-        if address.kind == Metas::TAG {
+        if address.kind == Meta::TAG {
             return Ok(META);
         }
         let directory = self.directory.as_ref().ok_or(Failure::Moved)?;
@@ -282,7 +282,7 @@ impl ClusterMetadata {
 }
 
 fn prefix() -> Vec<u8> {
-    storage::entity_prefix(&Address { kind: Metas::TAG, key: MetaKey.to_bytes() })
+    storage::entity_prefix(&Address { kind: Meta::TAG, key: MetaKey.to_bytes() })
 }
 
 #[cfg(test)]

@@ -1,6 +1,6 @@
 //! Splits in the meta entity: which shards were split, and which one is being split.
 
-use entity::{Context, Handle, Setting, Table, data, refusals};
+use entity::{Context, Setting, data, handlers, refusals, tables};
 
 use super::api::{Assignment, Member, MetaError, SHARDS_MAX};
 use super::backups::Backups;
@@ -32,14 +32,9 @@ impl Setting for SplitAbovePerSecond {
     const MAX: u64 = 100_000_000;
 }
 
-/// The splits, by the number of their new shard. That of a split under way is the number of shards.
-pub enum Splits {}
-
-impl Table for Splits {
-    const NAME: &'static str = "splits";
-    const TAG: u8 = 10;
-    type Key = u32;
-    type Row = Split;
+tables! {
+    /// The splits, by the number of their new shard. That of a split under way is the number of shards.
+    10: pub Splits "splits": u32 => Split;
 }
 
 #[data]
@@ -49,22 +44,6 @@ pub struct Split {
     /// The founding members of the new shard's group, at most five. Its assignment may change before they have formed
     /// it.
     pub founders: Vec<Member>,
-}
-
-/// Begins a split, with a new shard in a dedicated group on the nodes of the parent. A repeat has no effect.
-#[data]
-pub struct BeginSplit {
-    /// The shard to split.
-    pub parent: ShardId,
-    /// The new shard: the number of shards.
-    pub child: ShardId,
-}
-
-/// Ends a split whose parent has handed the slots over. A repeat has no effect.
-#[data]
-pub struct EndSplit {
-    /// The new shard.
-    pub child: ShardId,
 }
 
 refusals! {
@@ -81,9 +60,18 @@ refusals! {
     }
 }
 
-impl Handle<BeginSplit> for Meta {
-    fn handle(&mut self, begin: BeginSplit, cx: &mut Cx<'_>) -> Result<(), SplitError> {
-        let BeginSplit { parent, child } = begin;
+#[handlers(splits)]
+impl Meta {
+    /// Begins a split, with a new shard in a dedicated group on the nodes of the parent. A repeat has no effect.
+    #[command(17)]
+    fn begin_split(
+        &mut self,
+        cx: &mut Context,
+        /// The shard to split.
+        parent: ShardId,
+        /// The new shard: the number of shards.
+        child: ShardId,
+    ) -> Result<(), SplitError> {
         if !is_node(cx) {
             return Err(SplitError::Forbidden);
         }
@@ -114,10 +102,15 @@ impl Handle<BeginSplit> for Meta {
         cx.put::<Splits>(&child.0, &Split { parent, founders });
         Ok(())
     }
-}
 
-impl Handle<EndSplit> for Meta {
-    fn handle(&mut self, EndSplit { child }: EndSplit, cx: &mut Cx<'_>) -> Result<(), MetaError> {
+    /// Ends a split whose parent has handed the slots over. A repeat has no effect.
+    #[command(18, frees_space)]
+    fn end_split(
+        &mut self,
+        cx: &mut Context,
+        /// The new shard.
+        child: ShardId,
+    ) -> Result<(), MetaError> {
         if !is_node(cx) {
             return Err(MetaError::Forbidden);
         }

@@ -11,7 +11,7 @@ use cluster::request::{Failure, Request, Verb};
 use cluster::slots::ShardId;
 use entity::prelude::*;
 use entity::registry::Registry;
-use entity::{Address, Data, Key, Kind, Release};
+use entity::{Address, Data, Kind, Release, tables};
 
 use crate::rig::world::{World, decode, request};
 
@@ -36,14 +36,9 @@ impl Default for Lamp {
     }
 }
 
-/// Former states of a lamp.
-enum History {}
-
-impl Table for History {
-    const NAME: &'static str = "history";
-    const TAG: u8 = 1;
-    type Key = u32;
-    type Row = Lamp;
+tables! {
+    /// Former states of a lamp.
+    1: History "history": u32 => Lamp;
 }
 
 impl Upgrade<LampV1> for Lamp {

@@ -13,7 +13,7 @@ use entity::Query;
 use entity::limits::EFFECTS_BYTES_MAX;
 use workload::chance::Rng;
 
-use super::rig::shelf::{Audit, Refill, Relay, Shelves};
+use super::rig::shelf::{Audit, Refill, Relay, Shelf};
 use super::*;
 
 const PARENT: ShardId = ShardId(0);
@@ -141,7 +141,7 @@ fn a_split_that_stalls_serves_volatile_entities_again_and_keeps_their_rows() {
         has_journal(&world)
     });
     world.shards[0].executor.admit_only(Admission::None);
-    let ticket = world.send(request::<Shelves, _>(&other, Audit::TAG, &Audit, Verb::Query));
+    let ticket = world.send(request::<Shelf, _>(&other, Audit::TAG, &Audit, Verb::Query));
     run(&mut world, 50);
     assert!(is_closing && !world.answers.contains_key(&ticket));
     world.now = world.now + SPLIT_CLOSING_MAX;
@@ -193,7 +193,7 @@ fn a_leader_that_winds_down_leaves_its_journal_to_the_next() {
 #[test]
 fn a_backup_cut_at_any_record_has_all_of_a_command_or_nothing() {
     let ([_, shelf], [_, volatile]) = (in_each_half("d"), in_each_half("v"));
-    let head = storage::head(&Address { kind: Shelves::TAG, key: shelf.to_bytes() });
+    let head = storage::head(&Address { kind: Shelf::TAG, key: shelf.to_bytes() });
     let mut versions = BTreeSet::new();
     for steps_before_split in [0, 20, 40] {
         let mut world = small_world();
@@ -257,10 +257,10 @@ fn simulate(seed: u64, prefix: &str, fault: impl Fn(&mut World, &mut Rng)) {
     for round in 0..16 {
         let (shelf, count) = (&shelves[round % 2], chance.magnitude(1..=60));
         let (relay, id) = (Relay(shelf.clone(), Refill(count)), Verb::Command(world.next_id()));
-        let relay = request::<Shelves, _>(&name("a"), Relay::TAG, &relay, id);
+        let relay = request::<Shelf, _>(&name("a"), Relay::TAG, &relay, id);
         commands.push(if chance.flips() { relay } else { refill(&mut world, shelf, count) });
         world.send(commands[round].clone());
-        world.send(request::<Shelves, _>(shelf, Audit::TAG, &Audit, Verb::Query));
+        world.send(request::<Shelf, _>(shelf, Audit::TAG, &Audit, Verb::Query));
         if round == split_at {
             world.announce_split(PARENT);
         }
@@ -332,7 +332,7 @@ fn suspend(world: &mut World) {
 }
 
 fn refill(world: &mut World, shelf: &Name, count: u64) -> Request {
-    request::<Shelves, _>(shelf, Refill::TAG, &Refill(count), Verb::Command(world.next_id()))
+    request::<Shelf, _>(shelf, Refill::TAG, &Refill(count), Verb::Command(world.next_id()))
 }
 
 fn reply_to(world: &mut World, command: Request) -> u64 {

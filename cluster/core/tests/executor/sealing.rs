@@ -1,9 +1,9 @@
 //! Credentials are sealed in rows and stored replies, follow a new key, and outlive a missing one.
 
 use cluster::credentials::{FindLocked, Reseal, read_cursor};
-use entity::registry::{Registry, Rows};
+use entity::registry::Registry;
 use entity::sealing::{Credentials, Sealer, is_sealed};
-use entity::{Context, Entity, Handle, Never, Table, contract, data};
+use entity::{Context, Never, Table, actor, data};
 
 use super::*;
 
@@ -12,16 +12,6 @@ const PASSWORD: &str = "a password that nobody may find";
 
 /// More than one step takes.
 const SAFES: u64 = 120;
-
-contract! {
-    Safes(u64) "test.safe" {
-        commands { 1: Keep -> String }
-    }
-}
-
-/// Writes the password that the safe has, or else [`PASSWORD`], and replies with it.
-#[data]
-struct Keep {}
 
 #[data]
 #[derive(Default)]
@@ -47,20 +37,18 @@ impl<const TAG: u8> Table for Papers<TAG> {
     type Row = ();
 }
 
-impl Entity for Safe {
-    type Kind = Safes;
-    type Tables = (Rows<Papers<1>>, Rows<Passwords>, Rows<Papers<3>>);
-}
-
-impl Handle<Keep> for Safe {
-    fn handle(&mut self, _: Keep, cx: &mut Context<'_, Self>) -> Result<String, Never> {
+#[actor("test.safe", key = u64, tables(Papers<1>, Passwords, Papers<3>))]
+impl Safe {
+    /// Writes the password that the safe has, or else [`PASSWORD`], and replies with it.
+    #[command(1)]
+    fn keep(&mut self, cx: &mut Context) -> String {
         let password = cx.get::<Passwords>(&()).unwrap_or_else(|| PASSWORD.to_owned());
         cx.put::<Passwords>(&(), &password);
         for paper in 0..cx.key() % 40 {
             cx.put::<Papers<1>>(&paper, &());
             cx.put::<Papers<3>>(&paper, &());
         }
-        Ok(password)
+        password
     }
 }
 
@@ -75,7 +63,7 @@ fn take_over(world: &mut World, keys: &[u8]) {
 }
 
 fn keep(world: &mut World, safe: u64, id: cluster::request::RequestId) -> Result<String, Failure> {
-    let ticket = world.send(request::<Safes, _>(&safe, Keep::TAG, &Keep {}, Verb::Command(id)));
+    let ticket = world.send(request::<Safe, _>(&safe, Keep::TAG, &Keep {}, Verb::Command(id)));
     world.settle();
     decode::<_, Never>(world.answers.remove(&ticket).unwrap()).map(Result::unwrap)
 }

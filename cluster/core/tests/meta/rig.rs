@@ -6,11 +6,13 @@ use cluster::executor::{Executor, ExecutorInput, ExecutorLimits, ExecutorOutput,
 use cluster::memory::MemoryShard;
 use cluster::meta::api::{Describe, Description, Found};
 use cluster::meta::groups::GroupCount;
-use cluster::meta::{ClusterMetadata, Meta, MetaKey, Metas, NodeRecord};
+use cluster::meta::{ClusterMetadata, Meta, MetaKey, NodeRecord};
 use cluster::request::{Answer, Request, RequestId, Trace, Verb};
 use cluster::slots::{Directory, META};
 use entity::registry::{Outcome, Registry};
 use entity::{Address, Caller, Command, Data, Id, Key, Kind, Query, Release, Time};
+
+use crate::meta::entity::Meta;
 
 /// The shard of the meta group, alone.
 pub(crate) struct Alone {
@@ -55,7 +57,7 @@ impl Alone {
 
     pub(crate) fn ask(&mut self, verb: Verb, tag: u16, body: &impl Data) -> Outcome {
         let bytes = body.encoded(Release::NEWEST);
-        let to = Address { kind: Metas::TAG, key: MetaKey.to_bytes() };
+        let to = Address { kind: Meta::TAG, key: MetaKey.to_bytes() };
         let (caller, trace) = (self.caller.clone(), Trace::default());
         let request = Request { to, caller, verb, tag, body: bytes, trace };
         self.step();
@@ -77,7 +79,7 @@ impl Alone {
         outcome
     }
 
-    pub(crate) fn call<C: Command<Kind = Metas>>(
+    pub(crate) fn call<C: Command<Kind = Meta>>(
         &mut self,
         command: &C,
     ) -> Result<C::Reply, C::Error> {

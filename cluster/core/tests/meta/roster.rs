@@ -12,12 +12,13 @@ use cluster::meta::api::{
 };
 use cluster::meta::backups::{BackupState, EndBackup, LeaseBackup, RestoreStage, SetRestore};
 use cluster::meta::splits::{BeginSplit, EndSplit, SplitError};
-use cluster::meta::{ClusterMetadata, Member, MetaKey, Metas, NodeRecord, Starts};
+use cluster::meta::{ClusterMetadata, Member, MetaKey, NodeRecord, Starts};
 use cluster::slots::{Directory, META, ShardId};
 use cluster::transport::NodeId;
 use entity::{Address, Caller, Id, Key, Kind, Release, Time};
 use probe::{Mutant, assert_kills};
 
+use crate::meta::entity::Meta;
 use crate::rig::{Alone, found, node};
 
 #[test]
@@ -33,7 +34,7 @@ fn a_cluster_is_founded_once() {
         assert_eq!((assignment.version, nodes), (1, BTreeSet::from([1, 2, 3])));
     }
     let roster = meta.roster();
-    assert_eq!(roster.shard_for(&Address { kind: Metas::TAG, key: MetaKey.to_bytes() }), Ok(META));
+    assert_eq!(roster.shard_for(&Address { kind: Meta::TAG, key: MetaKey.to_bytes() }), Ok(META));
     assert!(roster.directory().is_some() && roster.has(ShardId(3)) && !roster.has(ShardId(4)));
 }
 

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use boot::probe::{Probe, Probes, WriteProbe};
+use boot::probe::{Probe, WriteProbe};
 use cluster::executor::{Executor, ExecutorInput, ExecutorLimits, ExecutorOutput, ExecutorSetup};
 use cluster::request::{Answer, Request, Trace, Verb};
 use cluster::sender::CommandIdAllocator;
@@ -54,7 +54,7 @@ async fn activation(fdb: &Fdb, number: u64) -> (Duration, f64) {
             let Some((name, id)) = sender.name(shard, now) else { break };
             ticket += 1;
             sent.insert(ticket, name);
-            let to = Address { kind: Probes::TAG, key: chance.below(ENTITIES).to_bytes() };
+            let to = Address { kind: Probe::TAG, key: chance.below(ENTITIES).to_bytes() };
             let (caller, verb, tag) = (Caller::Operator, Verb::Command(id), WriteProbe::TAG);
             let request =
                 Request { to, caller, verb, tag, body: body.clone(), trace: Trace::default() };

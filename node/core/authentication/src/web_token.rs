@@ -183,7 +183,7 @@ async fn account_of(claims: &Claims, driver: &Driver) -> Result<Id, AuthError> {
     let request =
         RequestScope { caller: Caller::Operator, key: None, deadline, trace, is_counted: false };
     let name = claims.text("name").map(display_name);
-    let user = driver.run(&request, |cx| subject.provision(name.as_deref(), cx)).await;
+    let user = driver.run(&request, async |cx| subject.provision(name.as_deref(), &cx).await).await;
     user.map(|it| it.0).map_err(|it| AuthError::Unavailable(it.detail))
 }
 

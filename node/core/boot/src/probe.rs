@@ -1,22 +1,10 @@
 //! Probe entities for measuring a running cluster: each keeps one small value.
 
-use entity::route::{Method, Of, Route};
-use entity::{Caller, Context, Entity, Handle, Permission, contract, data, refusals};
+use entity::builtin::prelude::*;
+use entity::route::{Method, Route};
 
 /// Longest value of a probe, in bytes.
 pub const VALUE_BYTES_MAX: usize = 4_096;
-
-contract! {
-    /// The family of probes, by their numbers.
-    pub Probes(u64) "node.probe" = 60_001 {
-        commands {
-            1: WriteProbe -> u64 | ProbeError,
-        }
-        queries {
-            1: ReadProbe -> ProbeView | ProbeError,
-        }
-    }
-}
 
 /// HTTP routes of probes, for operators.
 pub fn routes() -> Vec<Route> {
@@ -36,11 +24,6 @@ pub struct Probe {
     value: String,
 }
 
-impl Entity for Probe {
-    type Kind = Probes;
-    type Tables = ();
-}
-
 /// What is in a probe.
 #[data]
 pub struct ProbeView {
@@ -58,33 +41,30 @@ refusals! {
     }
 }
 
-/// Writes a value, and counts it.
-#[data]
-pub struct WriteProbe {
-    /// At most [`VALUE_BYTES_MAX`] bytes.
-    pub value: String,
-}
-
-impl Handle<WriteProbe> for Probe {
-    fn handle(&mut self, write: WriteProbe, cx: &mut Context<'_, Self>) -> Result<u64, ProbeError> {
+#[actor("node.probe", key = u64, id = 60_001)]
+impl Probe {
+    /// Writes a value, and counts it.
+    #[command(1)]
+    fn write_probe(
+        &mut self,
+        cx: &mut Context,
+        /// At most [`VALUE_BYTES_MAX`] bytes.
+        value: String,
+    ) -> Result<u64, ProbeError> {
         if *cx.caller() != Caller::Operator {
             return Err(ProbeError::Forbidden);
         }
-        if write.value.len() > VALUE_BYTES_MAX {
+        if value.len() > VALUE_BYTES_MAX {
             return Err(ProbeError::TooLong);
         }
         self.writes += 1;
-        self.value = write.value;
+        self.value = value;
         Ok(self.writes)
     }
-}
 
-/// Asks what is in a probe.
-#[data]
-pub struct ReadProbe {}
-
-impl entity::Answer<ReadProbe> for Probe {
-    fn answer(&self, _: ReadProbe, cx: &Context<'_, Self>) -> Result<ProbeView, ProbeError> {
+    /// Asks what is in a probe.
+    #[query(1)]
+    fn read_probe(&self, cx: &Context) -> Result<ProbeView, ProbeError> {
         if *cx.caller() != Caller::Operator {
             return Err(ProbeError::Forbidden);
         }

@@ -8,7 +8,7 @@ use axum::http::header;
 use axum::response::IntoResponse;
 use axum::routing::on;
 use bytes::Bytes;
-use cluster::meta::{ClusterMetadata, MetaKey, Metas};
+use cluster::meta::{ClusterMetadata, Meta, MetaKey};
 use cluster::slots::META;
 use entity::route::{Access, Input};
 use entity::{Command, Method, Permission, Problem, ProblemClass, Refusal};
@@ -275,7 +275,7 @@ pub async fn change_meta<C>(
     is_done: impl Fn(&ClusterMetadata) -> bool,
 ) -> Result<(), Problem>
 where
-    C: Command<Kind = Metas, Reply = ()>,
+    C: Command<Kind = Meta, Reply = ()>,
 {
     if let Some(advice) = client.router().lost_quorum(META..) {
         return Err(NOT_READY.because(advice));

@@ -22,7 +22,7 @@ use tokio::time::{Instant, timeout_at};
 use crate::Gateway;
 use crate::audit::AuditActor;
 use crate::delegation::{audited, unsupported};
-use crate::driver::{RequestScope, AnyReply, StartOperation, erase, typed};
+use crate::driver::{AnyReply, RequestScope, StartOperation, erase, typed};
 use crate::endpoint::Endpoint;
 use crate::idempotency::IdempotencyKey;
 use crate::keys::{ApiKey, check_key, is_key, scope_missing};
@@ -411,7 +411,10 @@ impl Pass {
     /// # Errors
     ///
     /// The node is overloaded, the operation refuses, or a step of it fails.
-    pub fn run<'a, T: Send + 'static, F: Future<Output = Result<T, Problem>> + Send + 'a>(&'a self, operation: impl Fn(RequestContext) -> F + Send + Sync + 'a) -> impl Future<Output = Result<T, Problem>> + Send + 'a {
+    pub fn run<'a, T: Send + 'static, F: Future<Output = Result<T, Problem>> + Send + 'a>(
+        &'a self,
+        operation: impl Fn(RequestContext) -> F + Send + Sync + 'a,
+    ) -> impl Future<Output = Result<T, Problem>> + Send + 'a {
         typed(self.schedule(Weight::Write, erase(operation)))
     }
 
@@ -438,12 +441,20 @@ impl Pass {
     }
 
     /// Runs an operation as the caller, with a deadline of its own: after a body that streams, or a long poll.
-    pub fn run_anew<'a, T: Send + 'static, F: Future<Output = Result<T, Problem>> + Send + 'a>(&'a self, operation: impl Fn(RequestContext) -> F + Send + Sync + 'a) -> impl Future<Output = Result<T, Problem>> + Send + 'a {
+    pub fn run_anew<'a, T: Send + 'static, F: Future<Output = Result<T, Problem>> + Send + 'a>(
+        &'a self,
+        operation: impl Fn(RequestContext) -> F + Send + Sync + 'a,
+    ) -> impl Future<Output = Result<T, Problem>> + Send + 'a {
         typed(self.schedule_anew(Weight::Write, None, erase(operation)))
     }
 
     /// Waits for its turn until `turn_until`. The request timeout begins after that.
-    fn schedule_anew<'a>(&'a self, weight: Weight, turn_until: Option<Instant>, start: Box<StartOperation<'a>>) -> Running<'a> {
+    fn schedule_anew<'a>(
+        &'a self,
+        weight: Weight,
+        turn_until: Option<Instant>,
+        start: Box<StartOperation<'a>>,
+    ) -> Running<'a> {
         let begin = move || async move {
             let deadline = Instant::now() + self.gateway.request_timeout;
             let drive = RequestScope { deadline, ..self.drive.clone() };
@@ -454,11 +465,21 @@ impl Pass {
 
     /// Like [`Pass::run_anew`], for slow handlers. Retries for a leader until `retry_until`, and waits until `deadline`
     /// for one that confirms that it is working on the request.
-    pub fn run_long<'a, T: Send + 'static, F: Future<Output = Result<T, Problem>> + Send + 'a>(&'a self, retry_until: Instant, deadline: Instant, operation: impl Fn(RequestContext) -> F + Send + Sync + 'a) -> impl Future<Output = Result<T, Problem>> + Send + 'a {
+    pub fn run_long<'a, T: Send + 'static, F: Future<Output = Result<T, Problem>> + Send + 'a>(
+        &'a self,
+        retry_until: Instant,
+        deadline: Instant,
+        operation: impl Fn(RequestContext) -> F + Send + Sync + 'a,
+    ) -> impl Future<Output = Result<T, Problem>> + Send + 'a {
         typed(self.schedule_long(retry_until, deadline, erase(operation)))
     }
 
-    fn schedule_long<'a>(&'a self, retry_until: Instant, deadline: Instant, start: Box<StartOperation<'a>>) -> Running<'a> {
+    fn schedule_long<'a>(
+        &'a self,
+        retry_until: Instant,
+        deadline: Instant,
+        start: Box<StartOperation<'a>>,
+    ) -> Running<'a> {
         Box::pin(async move {
             let (mut driver, drive) =
                 (self.gateway.driver.clone(), RequestScope { deadline, ..self.drive.clone() });

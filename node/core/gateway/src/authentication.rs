@@ -5,7 +5,7 @@ use std::fmt::Debug;
 use std::sync::{Arc, OnceLock};
 
 use axum::http::{HeaderMap, HeaderValue, header};
-use base::accounts::api::{Accounts, Profile, TOKEN_PREFIX, Token, UserId, VerifySession};
+use base::accounts::api::{Account, Profile, TOKEN_PREFIX, Token, UserId, VerifySession};
 use boot::secret::OperatorToken;
 use cluster::request::{Answer, Trace};
 use entity::operation::Request;
@@ -52,7 +52,7 @@ impl Authenticator {
             client: client.clone(),
             keys: KeyCache::new(client.clone()),
             operator,
-            has_accounts: client.node().registry().kind(Accounts::TAG).is_some(),
+            has_accounts: client.node().registry().kind(Account::TAG).is_some(),
             verifier: Arc::default(),
         }
     }
@@ -180,14 +180,14 @@ impl Authenticator {
     }
 
     /// Queries an account through the read cache. A refusal makes the credentials invalid.
-    async fn ask_account<Q: Query<Kind = Accounts>>(
+    async fn ask_account<Q: Query<Kind = Account>>(
         &self,
         user: UserId,
         question: Q,
         trace: Trace,
     ) -> Result<(), Problem> {
         let body = question.encoded(Release::NEWEST);
-        let to = Address { kind: Accounts::TAG, key: user.to_bytes() };
+        let to = Address { kind: Account::TAG, key: user.to_bytes() };
         let request = Request { to, tag: Q::TAG, body };
         let mut answers = self.client.traced(trace).ask_recent(Caller::Anyone, vec![request]).await;
         match answers.pop().expect("one answer for each question") {

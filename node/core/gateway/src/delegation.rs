@@ -66,7 +66,9 @@ impl Gateway {
             trace,
             is_counted: false,
         };
-        self.driver.run(&drive, |cx| Ok(Caller::Account(user.admitted(cx)?.user.0))).await
+        self.driver
+            .run(&drive, async |cx| Ok(Caller::Account(user.admitted(&cx).await?.user.0)))
+            .await
     }
 
     /// Verifies that a request may act for users, and returns its key, or `None` for the operator token.
@@ -108,9 +110,9 @@ impl AdapterRequest {
         let recording =
             self.gateway.recorder.begin(pass.author(), route, Permission::ALL, &input).await?;
         let found = pass
-            .run_anew(|cx| {
+            .run_anew(async |cx| {
                 let handle = handle.parse::<HandleName>().or(Err(FindOwnerError::Unknown))?;
-                Ok(cx.ask(&handle, &FindOwner {})??.user)
+                Ok(cx.ask(&handle, &FindOwner {}).await?.user)
             })
             .await;
         if let Some(recording) = recording {

@@ -172,7 +172,8 @@ impl Driver {
             let performed = timeout_at(drive.deadline, performing).await;
             let performed = performed.unwrap_or_else(|_late| Err(too_late(may_have_happened)));
             let done = self.or_unsupported(performed).map_err(|it| after(it, taken.calls))?;
-            taken.may_differ |= taken.is_repeat && matches!(done, Done::Answers(_) | Done::Reached(_));
+            taken.may_differ |=
+                taken.is_repeat && matches!(done, Done::Answers(_) | Done::Reached(_));
             execution.complete(done);
         };
         if drive.is_counted {
@@ -248,7 +249,9 @@ impl Driver {
         let (client, caller) = (|| self.client_for(drive), || drive.caller.clone());
         Ok(match step {
             Step::Ask(asked) => answered(client().ask_after(caught_up, caller(), asked).await)?,
-            Step::AskAs(account, asked) => answered(client().ask(Caller::Account(account), asked).await)?,
+            Step::AskAs(account, asked) => {
+                answered(client().ask(Caller::Account(account), asked).await)?
+            }
             Step::AskRecent(asked) => answered(client().ask_recent(Caller::Anyone, asked).await)?,
             Step::AskRecentAsCaller(asked) => answered(client().ask_recent(caller(), asked).await)?,
             Step::Sign(text) => Done::Signature(self.signer.sign(&text)),

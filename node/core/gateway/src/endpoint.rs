@@ -8,7 +8,7 @@ use base::custom::{Custom, VERBATIM_KEY};
 use entity::digest::DIGEST_BYTES;
 use entity::reply::Reply;
 use entity::route::Input;
-use entity::{Operating, Problem, Route, Stop};
+use entity::{Problem, RequestContext, Route};
 use schemars::SchemaGenerator;
 use serde_json::{Map, Value, json};
 
@@ -94,10 +94,10 @@ impl Endpoint {
     }
 
     /// Runs the operation once, as [`Route::run`] does, and paginates a list that does not paginate itself.
-    pub fn run(&self, input: &Input, cx: &mut Operating<'_>) -> Result<Reply, Stop> {
+    pub async fn run(&self, input: &Input, cx: &RequestContext) -> Result<Reply, Problem> {
         match &self.paging {
-            Some(paging) => paging.run(&self.route, input, cx),
-            None => self.route.run(input, cx),
+            Some(paging) => paging.run(&self.route, input, cx).await,
+            None => self.route.run(input, cx).await,
         }
     }
 
@@ -313,8 +313,8 @@ mod tests {
             let mut cx = Operating::new(&caller, &[]);
             match endpoint.run(&input, &mut cx) {
                 Ok(_) => {}
-                Err(Stop::Suspended) => assert!(cx.into_step().is_some()),
-                Err(Stop::Refused(problem)) => {
+                Err(Problem::Suspended) => assert!(cx.into_step().is_some()),
+                Err(problem) => {
                     assert!((400..500).contains(&problem.class.status), "{problem:?}");
                 }
             }

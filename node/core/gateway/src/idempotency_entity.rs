@@ -7,29 +7,10 @@
 
 use bytes::Bytes;
 use cluster::slots::{SLOTS, Slot};
+use entity::builtin::prelude::*;
 use entity::operation::Request;
 use entity::registry::Registry;
-use entity::{
-    Address, Command, Context, Data, Entity, Handle, Id, Key, Kind, Never, Release, contract, data,
-};
-
-contract! {
-    /// The family of origins, one per scope.
-    pub Origins(Id) "gateway.origin" = 60_000 {
-        commands {
-            // A deletion under a key needs it, also on a full disk.
-            #[frees_space]
-            1: Begin -> Id,
-            2: Keep -> Keep,
-            #[frees_space]
-            3: KeepAlways -> Keep,
-        }
-    }
-}
-
-/// Asks for the id of the request that begins.
-#[data]
-pub struct Begin {}
+use entity::{Address, Command, Data, Key, Kind, Release};
 
 /// Replies with itself, so that a repeat under its name gets the first text.
 #[data]
@@ -47,26 +28,22 @@ pub struct KeepAlways(pub Keep);
 #[derive(Default)]
 pub struct Origin {}
 
-impl Entity for Origin {
-    type Kind = Origins;
-    type Tables = ();
-}
-
-impl Handle<Begin> for Origin {
-    fn handle(&mut self, _: Begin, cx: &mut Context<'_, Self>) -> Result<Id, Never> {
-        Ok(cx.id())
+#[actor("gateway.origin", key = Id, id = 60_000)]
+impl Origin {
+    /// Asks for the id of the request that begins.
+    #[command(1, frees_space)]
+    fn begin(&mut self, cx: &mut Context) -> Id {
+        cx.id()
     }
-}
 
-impl Handle<Keep> for Origin {
-    fn handle(&mut self, keep: Keep, _: &mut Context<'_, Self>) -> Result<Keep, Never> {
-        Ok(keep)
+    #[command(2)]
+    fn keep(&mut self, keep: Keep) -> Keep {
+        keep
     }
-}
 
-impl Handle<KeepAlways> for Origin {
-    fn handle(&mut self, keep: KeepAlways, _: &mut Context<'_, Self>) -> Result<Keep, Never> {
-        Ok(keep.0)
+    #[command(3, frees_space)]
+    fn keep_always(&mut self, keep: KeepAlways) -> Keep {
+        keep.0
     }
 }
 
@@ -103,7 +80,7 @@ pub(crate) fn begin_beside(entity: &Address) -> Request {
 /// The command that begins a request in `scope`.
 pub(crate) fn begin(scope: Id) -> Request {
     let body = Begin {}.encoded(Release::NEWEST);
-    Request { to: Address { kind: Origins::TAG, key: scope.to_bytes() }, tag: Begin::TAG, body }
+    Request { to: Address { kind: Origin::TAG, key: scope.to_bytes() }, tag: Begin::TAG, body }
 }
 
 #[cfg(test)]

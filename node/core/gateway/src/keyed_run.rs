@@ -11,7 +11,7 @@
 
 use std::collections::VecDeque;
 
-use base::accounts::api::Accounts;
+use base::accounts::api::Account;
 use base::write_check::REJECTED;
 use bytes::Bytes;
 use cluster::request::{Answer, CHECKPOINT_BYTES_MAX, Failure, FirstCommand};
@@ -24,7 +24,9 @@ use runtime::reads::CaughtUp;
 use tokio::time::timeout_at;
 
 use crate::authentication::token_invalid;
-use crate::driver::{AnyReply, Driver, RequestScope, StartOperation, after, not_repeatable, too_late};
+use crate::driver::{
+    AnyReply, Driver, RequestScope, StartOperation, after, not_repeatable, too_late,
+};
 use crate::idempotency::{IdempotencyKey, is_final, read_refusal, write_refusal};
 use crate::idempotency_entity::{begin, begin_beside, keep};
 
@@ -433,7 +435,7 @@ impl<'a> KeyedRun<'a> {
     }
 
     fn is_for_account(&self, request: &Request) -> bool {
-        request.to.kind == Accounts::TAG && request.to.key == self.key.scope.to_bytes()
+        request.to.kind == Account::TAG && request.to.key == self.key.scope.to_bytes()
     }
 
     /// Whether the token is invalid, and nothing so far shows that this request may have revoked it.

@@ -11,7 +11,7 @@ use base::page::{PAGE_ITEMS_MAX, PageLimit};
 use entity::digest::sha256;
 use entity::reply::{Reply, ReplyForm};
 use entity::route::Input;
-use entity::{Id, Method, Operating, Problem, Route, Stop};
+use entity::{Id, Method, Problem, RequestContext, Route};
 use schemars::{JsonSchema, SchemaGenerator};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -106,15 +106,15 @@ impl Paging {
     }
 
     /// Runs the route, and paginates its reply.
-    pub(crate) fn run(
+    pub(crate) async fn run(
         &self,
         route: &Route,
         input: &Input,
-        cx: &mut Operating<'_>,
-    ) -> Result<Reply, Stop> {
+        cx: &RequestContext,
+    ) -> Result<Reply, Problem> {
         let mut input = Cow::Borrowed(input);
-        let wanted = self.take(&mut input).map_err(Stop::Refused)?;
-        Ok(match route.run(&input, cx)? {
+        let wanted = self.take(&mut input)?;
+        Ok(match route.run(&input, cx).await? {
             Reply::Json(reply) if !wanted.is_all() => {
                 Reply::Json(self.cut(reply.get().as_bytes(), wanted))
             }

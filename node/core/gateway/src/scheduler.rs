@@ -190,10 +190,10 @@ impl Scheduler {
         let mut place =
             SchedulerSlot { scheduler: self, flow, weight, epoch, cost: Duration::ZERO };
         let mut running = pin!(operation());
-        poll_fn(|cx| {
+        poll_fn(async |cx| {
             let began = Instant::now();
             IS_RESTING.set(false);
-            let polled = running.as_mut().poll(cx);
+            let polled = running.as_mut().poll(&cx).await;
             place.cost += began.elapsed();
             if IS_RESTING.get() {
                 place.leave();

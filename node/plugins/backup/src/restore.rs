@@ -8,8 +8,8 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use base::accounts::Account;
-use base::accounts::api::{Accounts, ForceClose, UserId};
-use base::api_keys::api::{DeleteApiKey, KeyringId, Keyrings};
+use base::accounts::api::{Account, ForceClose, UserId};
+use base::api_keys::api::{DeleteApiKey, Keyring, KeyringId};
 use blob_store::{BlobName, BlobSource, BlobStore};
 use boot::assembly::{DataDirIdentity, FoundingParameters, RestoreMarker};
 use boot::secret::Secret;
@@ -636,7 +636,7 @@ async fn existing(moment: &RestorePoint, report: &dyn Fn(&str)) -> Result<Existi
 fn state_of(write: &Write) -> Option<(Deletable, Option<String>)> {
     let (_, kind, entity, rest) = entity_of(&write.key)?;
     let (&part, rest) = rest.split_first()?;
-    if kind == Accounts::TAG && part == Part::Head as u8 {
+    if kind == Account::TAG && part == Part::Head as u8 {
         let handle = match write.value.as_deref().map(Account::decode).transpose().ok()? {
             Some(Account::Active { handle, .. }) => Some(handle.to_string()),
             Some(Account::Nobody | Account::Opening { .. } | Account::Refused { .. }) | None => {
@@ -646,7 +646,7 @@ fn state_of(write: &Write) -> Option<(Deletable, Option<String>)> {
         return Some((Deletable::Account(UserId::from_bytes(entity)?), handle));
     }
     let (table, id) = rest.split_first()?;
-    let is_keyring = kind == Keyrings::TAG && part == Part::Row as u8;
+    let is_keyring = kind == Keyring::TAG && part == Part::Row as u8;
     let key = match *table {
         REVOKED_TABLE if is_keyring => Deletable::Revocation(Id::from_bytes(id)?),
         _ if is_keyring && KEY_TABLES.contains(table) => Deletable::Key(Id::from_bytes(id)?),

@@ -177,7 +177,7 @@ impl ZipDownload {
         let mut list =
             ListFiles { cursor: None, limit: PAGE_FILES.try_into().expect("it is a page") };
         loop {
-            let page = self.session.pass.run_anew(|cx| Ok(cx.ask(&library, &list)??)).await?;
+            let page = self.session.pass.run_anew(async |cx| cx.ask(&library, &list).await).await?;
             for file in &page.files {
                 let mut stored = original(file);
                 if stored.is_some_and(|it| it != FileObject::Upload) {

@@ -85,8 +85,8 @@ pub(crate) async fn send(
             "Ask for at most {RANGES_MAX} ranges of 0 to {BLOCK_BYTES_MAX} bytes."
         )));
     }
-    let found = session.pass.run_anew(|cx| {
-        let answers = cx.ask_many(ranges.iter().map(|it| (session.drive, *it)))?;
+    let found = session.pass.run_anew(async |cx| {
+        let answers = cx.ask_many(ranges.iter().map(|it| (session.drive, *it))).await?;
         Ok(answers.into_iter().collect::<Result<Vec<_>, _>>()?)
     });
 

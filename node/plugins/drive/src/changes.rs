@@ -7,7 +7,7 @@ use axum::body::Body;
 use axum::response::Response;
 use axum::routing::MethodFilter;
 use cluster::stream::StreamId;
-use drive::drive::api::{ChangeLog, DriveChanges, Drives, ListDriveChanges};
+use drive::drive::api::{ChangeLog, Drive, DriveChanges, ListDriveChanges};
 use entity::{Address, Key, Kind, Problem, Stream};
 use gateway::adapter::{Adapter, AdapterRequest};
 use gateway::middleware::Waited;
@@ -45,7 +45,7 @@ pub(crate) async fn poll(
     }
 
     // The first event says where the stream is, so nothing falls between the question above and the next.
-    let entity = Address { kind: Drives::TAG, key: session.drive.to_bytes() };
+    let entity = Address { kind: Drive::TAG, key: session.drive.to_bytes() };
     let events =
         request.gateway.client.follower().read(&StreamId { entity, stream: ChangeLog::TAG });
     let (mut events, began) = (events.map_err(|it| it.problem())?, Instant::now());

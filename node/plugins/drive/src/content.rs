@@ -332,7 +332,8 @@ impl DriveSession {
         }
 
         // Blobs of which the storage never learns are left to its daily check.
-        let Err(refusal) = self.pass.run_anew(|cx| hold_blocks(self.drive, &packs, cx)).await?
+        let Err(refusal) =
+            self.pass.run_anew(async |cx| hold_blocks(self.drive, &packs, &cx).await).await?
         else {
             return Ok(all);
         };

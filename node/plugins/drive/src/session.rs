@@ -8,7 +8,7 @@ use std::sync::Arc;
 use axum::http::header::CONTENT_TYPE;
 use axum::response::{IntoResponse, Response};
 use blobs::ObjectClient;
-use drive::drive::api::{DriveId, Drives, ShareKey, open_drive};
+use drive::drive::api::{Drive, DriveId, ShareKey, open_drive};
 use entity::route::Access;
 use entity::{Command, Problem, Query};
 use files::objects::api::StorageId;
@@ -62,7 +62,7 @@ impl DriveSession {
         pass: Pass,
         share: Option<ShareKey>,
     ) -> Result<Arc<Self>, Problem> {
-        let drive = pass.run(|cx| open_drive(share, cx)).await?;
+        let drive = pass.run(async |cx| open_drive(share, &cx).await).await?;
         let objects = stores.objects.on_behalf(pass.caller(), pass.trace());
         Ok(Arc::new(Self { login, pass, share, drive, objects, scanner: stores.scanner.clone() }))
     }
@@ -99,23 +99,24 @@ impl DriveSession {
         StorageId(self.drive.0)
     }
 
-    pub(crate) async fn ask<Q: Query<Kind = Drives>>(
-        &self,
-        query: &Q,
-    ) -> Result<Q::Reply, Problem> {
+    pub(crate) async fn ask<Q: Query<Kind = Drive>>(&self, query: &Q) -> Result<Q::Reply, Problem> {
         self.pass
-            .run_anew(|cx| Ok(open_drive(self.share, cx).and_then(|it| cx.ask(&it, query))??))
+            .run_anew(async |cx| {
+                Ok(open_drive(self.share, &cx)
+                    .await
+                    .and_then(|it| cx.try_ask(&it, query).await)??)
+            })
             .await
     }
 
-    pub(crate) async fn call<C: Command<Kind = Drives>>(
+    pub(crate) async fn call<C: Command<Kind = Drive>>(
         &self,
         command: &C,
     ) -> Result<C::Reply, Problem> {
         self.pass
-            .run_anew(|cx| {
-                let drive = open_drive(self.share, cx)?;
-                Ok(cx.call(&drive, command)??)
+            .run_anew(async |cx| {
+                let drive = open_drive(self.share, &cx).await?;
+                cx.call(&drive, command).await
             })
             .await
     }

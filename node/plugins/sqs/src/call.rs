@@ -3,7 +3,7 @@
 //! A field that a call does not declare is refused. One that is declared and has no effect begins with `_`, and says why.
 
 use base::jobs::api::PartitionId;
-use entity::{Operating, Problem, Stop};
+use entity::{Problem, RequestContext};
 use serde_json::{Value, json};
 
 use crate::errors::{BATCH_COUNT, BATCH_EMPTY, BATCH_ID, BATCH_IDS, known, query_code};
@@ -12,7 +12,7 @@ use crate::names::SqsEndpoint;
 /// A request of a client, which runs as an operation does: again and again until everything is known.
 pub(crate) trait SqsCall: Send + Sync {
     /// Runs from the start.
-    fn run(&self, site: &SqsEndpoint, cx: &mut Operating<'_>) -> Result<SqsReply, Stop>;
+    fn run(&self, site: &SqsEndpoint, cx: &RequestContext) -> Result<SqsReply, Problem>;
 }
 
 #[derive(Clone, Debug, Eq, PartialEq)]
@@ -92,7 +92,7 @@ impl BatchResults {
 }
 
 /// Checks the ids of all entries.
-pub(crate) fn check<'a>(ids: impl Iterator<Item = &'a String>) -> Result<(), Stop> {
+pub(crate) fn check<'a>(ids: impl Iterator<Item = &'a String>) -> Result<(), Problem> {
     let mut ids: Vec<&String> = ids.collect();
     let is_id = |it: &&String| {
         let is_character = |it: u8| it.is_ascii_alphanumeric() || matches!(it, b'-' | b'_');
@@ -115,7 +115,7 @@ pub(crate) fn check<'a>(ids: impl Iterator<Item = &'a String>) -> Result<(), Sto
         }
         BATCH_IDS.because("Two entries of the batch have the same id.")
     };
-    Err(Stop::Refused(problem))
+    Err(problem)
 }
 
 #[cfg(test)]
@@ -135,7 +135,7 @@ mod tests {
         ];
         for (ids, expected) in cases {
             let found = match check(ids.iter()) {
-                Err(Stop::Refused(problem)) => Some(problem.class),
+                Err(problem) => Some(problem.class),
                 _ => None,
             };
             assert_eq!(found, expected, "{ids:?}");

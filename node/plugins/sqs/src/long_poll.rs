@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
 
-use base::jobs::api::{PartitionId, Partitions};
+use base::jobs::api::{Partition, PartitionId};
 use base::jobs::partition::Events;
 use cluster::request::Failure;
 use cluster::stream::StreamId;
@@ -42,7 +42,7 @@ impl LongPolls {
         partition: &PartitionId,
         client: &Client,
     ) -> Result<LongPoll, Failure> {
-        let entity = Address { kind: Partitions::TAG, key: partition.to_bytes() };
+        let entity = Address { kind: Partition::TAG, key: partition.to_bytes() };
         let events = client.follower().read(&StreamId { entity, stream: Events::TAG })?;
         let drained = self.0.with(|polls| {
             if let Some(drained) = polls.get(partition).and_then(Weak::upgrade) {

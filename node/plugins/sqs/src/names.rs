@@ -2,7 +2,7 @@
 
 use base::accounts::api::UserId;
 use base::jobs::api::{JobId, Lease, QueueError, QueueId, QueueOwnerId, QueueView, ReadQueue};
-use entity::{Id, Operating, Problem, Stop};
+use entity::{Id, Problem, RequestContext};
 
 use crate::errors::{INVALID_ADDRESS, NO_QUEUE, NO_RECEIPT, NO_RESOURCE, PARAMETER};
 use crate::message::body_digest;
@@ -32,27 +32,27 @@ impl SqsEndpoint {
 }
 
 /// The queue of the caller with this name. It need not exist.
-pub(crate) fn named(name: &str, cx: &Operating<'_>) -> Result<QueueId, Stop> {
+pub(crate) fn named(name: &str, cx: &RequestContext) -> Result<QueueId, Problem> {
     let no_name = |_| {
         PARAMETER.because(
             "A queue name has 1 to 80 characters of A-Z, a-z, 0-9, - and _, and may end in .fifo.",
         )
     };
-    QueueId::of_account(UserId(cx.account()?), name).map_err(|it| Stop::Refused(no_name(it)))
+    QueueId::of_account(UserId(cx.account()?), name).map_err(|it| no_name(it))
 }
 
 /// The queue of the caller with this URL, or this name. It need not exist.
-pub(crate) fn at(url: &str, cx: &Operating<'_>) -> Result<QueueId, Stop> {
+pub(crate) fn at(url: &str, cx: &RequestContext) -> Result<QueueId, Problem> {
     let mut parts = url.rsplit('/');
     let (name, account) = (parts.next(), parts.next());
     let Some((name, account)) = name.zip(account) else {
         let detail = format!("{url:?} is no URL of a queue, such as CreateQueue replies.");
-        return named(url, cx).or(Err(Stop::Refused(INVALID_ADDRESS.because(detail))));
+        return named(url, cx).or(Err(INVALID_ADDRESS.because(detail)));
     };
     let queue = format!("{account}:{name}").parse::<QueueId>().ok();
     let account = Some(UserId(cx.account()?));
     let own = queue.filter(|it| it.account() == account);
-    own.ok_or_else(|| Stop::Refused(NO_QUEUE.because(format!("You have no queue {url}."))))
+    own.ok_or_else(|| NO_QUEUE.because(format!("You have no queue {url}.")))
 }
 
 /// Whether a path is that of the URL of a queue.
@@ -62,37 +62,40 @@ pub(crate) fn is_queue_path(path: &str) -> bool {
 }
 
 /// The queue of the caller with this ARN. It need not exist.
-pub(crate) fn of_arn(arn: &str, cx: &Operating<'_>) -> Result<QueueId, Stop> {
+pub(crate) fn of_arn(arn: &str, cx: &RequestContext) -> Result<QueueId, Problem> {
     let queue = arn.strip_prefix(ARN).and_then(|it| it.split_once(':')?.1.parse::<QueueId>().ok());
     let account = Some(UserId(cx.account()?));
     let own = queue.filter(|it| it.account() == account);
-    own.ok_or_else(|| Stop::Refused(NO_RESOURCE.because(format!("You have no queue {arn}."))))
+    own.ok_or_else(|| NO_RESOURCE.because(format!("You have no queue {arn}.")))
 }
 
 /// A queue of the caller as it is now, if it exists.
-pub(crate) fn find(queue: &QueueId, cx: &mut Operating<'_>) -> Result<Option<QueueView>, Stop> {
+pub(crate) async fn find(
+    queue: &QueueId,
+    cx: &RequestContext,
+) -> Result<Option<QueueView>, Problem> {
     let owner = QueueOwnerId(cx.account()?);
-    match cx.ask(&owner, &ReadQueue { queue: queue.clone() })? {
+    match cx.try_ask(&owner, &ReadQueue { queue: queue.clone() }).await? {
         Ok(view) => Ok(Some(view)),
         Err(QueueError::Unknown) => Ok(None),
     }
 }
 
 /// A queue of the caller as it was within the last second, which mostly costs nothing.
-pub(crate) fn recent(queue: &QueueId, cx: &mut Operating<'_>) -> Result<QueueView, Stop> {
+pub(crate) async fn recent(queue: &QueueId, cx: &RequestContext) -> Result<QueueView, Problem> {
     let question = (QueueOwnerId(cx.account()?), ReadQueue { queue: queue.clone() });
-    let known = cx.ask_many_recent([question])?.pop().expect("one answer for each question");
+    let known = cx.ask_many_recent([question]).await?.pop().expect("one answer for each question");
     let found = match known {
         Ok(view) => Some(view),
         // It may have been created just now.
-        Err(QueueError::Unknown) => find(queue, cx)?,
+        Err(QueueError::Unknown) => find(queue, cx).await?,
     };
     found.ok_or_else(|| unknown(queue))
 }
 
 /// The queue does not exist.
-pub(crate) fn unknown(queue: &QueueId) -> Stop {
-    Stop::Refused(NO_QUEUE.because(format!("You have no queue {}.", queue.name())))
+pub(crate) fn unknown(queue: &QueueId) -> Problem {
+    NO_QUEUE.because(format!("You have no queue {}.", queue.name()))
 }
 
 /// Whether a queue keeps an order.
@@ -147,8 +150,8 @@ mod tests {
         assert_eq!(at("a.fifo", &cx), Ok(queue.clone()));
         assert_eq!(of_arn(&site.arn(&queue), &cx), Ok(queue));
 
-        let code = |stopped: Result<QueueId, Stop>| match stopped {
-            Err(Stop::Refused(problem)) => problem.class.code,
+        let code = |stopped: Result<QueueId, Problem>| match stopped {
+            Err(problem) => problem.class.code,
             other => panic!("{other:?}"),
         };
         let others = ANN.replace('g', "h");

@@ -8,8 +8,8 @@ use axum::http::request::Parts;
 use axum::http::{HeaderMap, HeaderValue, Method, StatusCode, Uri, header};
 use axum::response::Response;
 use config::{Config, SettingError};
-use entity::Problem;
 use entity::route::Access;
+use entity::{Problem, RequestContext};
 use gateway::Plugin;
 use gateway::adapter::AdapterRequest;
 use gateway::admission::{Credentials, Pass};
@@ -138,7 +138,7 @@ async fn attempt(
         if target.ends_with("ReceiveMessage") {
             gateway.client.router().roster().check_not_paused()?;
         }
-        let reply = pass.run_anew(|cx| call.run(&site, cx)).await?;
+        let reply = pass.run_anew(async |cx| call.run(&site, &cx).await).await?;
         let Some(ReceiveWait { partition, seconds }) = reply.wait else {
             return Ok((reply.body, waited));
         };
@@ -263,7 +263,7 @@ fn parse<C: SqsCall + DeserializeOwned + 'static>(
 
 #[cfg(test)]
 mod tests {
-    use entity::{Caller, Id, Operating, Stop};
+    use entity::{Caller, Id, RequestContext, Stop};
 
     use super::*;
 
@@ -312,8 +312,8 @@ mod tests {
             let mut cx = Operating::new(&caller, &[]);
             match call.run(&site, &mut cx) {
                 Ok(reply) => panic!("nothing is known yet: {reply:?}"),
-                Err(Stop::Suspended) => assert!(cx.into_step().is_some()),
-                Err(Stop::Refused(problem)) => assert_eq!(problem.class.status, 400, "{problem:?}"),
+                Err(Problem::Suspended) => assert!(cx.into_step().is_some()),
+                Err(problem) => assert_eq!(problem.class.status, 400, "{problem:?}"),
             }
         });
     }

@@ -9,7 +9,7 @@ use base::jobs::api::{
 };
 use base::jobs::own_queues::{self, ReplaceQueue};
 use base::page::PageLimit;
-use entity::{Operating, Operation, ProblemClass, Refusal, Stop};
+use entity::{Operation, Problem, ProblemClass, Refusal, RequestContext};
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 use serde_json::{Value, json};
@@ -36,29 +36,27 @@ pub(crate) struct CreateQueue {
 }
 
 impl SqsCall for CreateQueue {
-    fn run(&self, site: &SqsEndpoint, cx: &mut Operating<'_>) -> Result<SqsReply, Stop> {
+    async fn run(&self, site: &SqsEndpoint, cx: &RequestContext) -> Result<SqsReply, Problem> {
         let queue = named(&self.queue_name, cx)?;
-        let found = find(&queue, cx)?.map(|it| QueueAttributes::of(&it));
+        let found = find(&queue, cx).await?.map(|it| QueueAttributes::of(&it));
         let mut wanted = found.clone().unwrap_or_else(|| QueueAttributes::new(&queue));
         for (name, value) in &self.attributes {
-            wanted.set(&queue, name, value, cx)?;
+            wanted.set(&queue, name, value, cx).await?;
         }
         wanted.tag(&self.tags)?;
         let reply = json!({ "QueueUrl": site.url(&queue) }).into();
         if let Some(found) = found {
             let detail = || format!("The queue {} has other attributes or tags.", queue.name());
             let is_same = found.is_like(&wanted);
-            return is_same
-                .then_some(reply)
-                .ok_or_else(|| Stop::Refused(QUEUE_EXISTS.because(detail())));
+            return is_same.then_some(reply).ok_or_else(|| QUEUE_EXISTS.because(detail()));
         }
         if is_fifo(&queue) && !self.attributes.contains_key("FifoQueue") {
             let detail = "A queue whose name ends in .fifo needs the attribute FifoQueue=true.";
-            return Err(Stop::Refused(PARAMETER.because(detail)));
+            return Err(PARAMETER.because(detail));
         }
         let QueueAttributes { settings, labels } = wanted;
         let (name, labels) = (self.queue_name.clone(), labels.into_iter().collect());
-        own_queues::CreateQueue { name, settings, labels }.run(cx)?;
+        own_queues::CreateQueue { name, settings, labels }.run(cx).await?;
         Ok(reply)
     }
 }
@@ -72,25 +70,28 @@ pub(crate) struct SetQueueAttributes {
 }
 
 impl SqsCall for SetQueueAttributes {
-    fn run(&self, _: &SqsEndpoint, cx: &mut Operating<'_>) -> Result<SqsReply, Stop> {
+    async fn run(&self, _: &SqsEndpoint, cx: &RequestContext) -> Result<SqsReply, Problem> {
         change(&self.queue_url, cx, |queue, wanted, cx| {
-            self.attributes.iter().try_for_each(|(name, value)| wanted.set(queue, name, value, cx))
+            self.attributes
+                .iter()
+                .try_for_each(|(name, value)| wanted.set(queue, name, value, cx).await)
         })
+        .await
     }
 }
 
 /// Changes the attributes of the queue with this URL.
-pub(crate) fn change(
+pub(crate) async fn change(
     url: &str,
-    cx: &mut Operating<'_>,
-    edit: impl FnOnce(&QueueId, &mut QueueAttributes, &mut Operating<'_>) -> Result<(), Stop>,
-) -> Result<SqsReply, Stop> {
+    cx: &RequestContext,
+    edit: impl FnOnce(&QueueId, &mut QueueAttributes, &RequestContext) -> Result<(), Problem>,
+) -> Result<SqsReply, Problem> {
     let queue = at(url, cx)?;
-    let mut wanted = QueueAttributes::of(&find(&queue, cx)?.ok_or_else(|| unknown(&queue))?);
+    let mut wanted = QueueAttributes::of(&find(&queue, cx).await?.ok_or_else(|| unknown(&queue))?);
     edit(&queue, &mut wanted, cx)?;
     let QueueAttributes { settings, labels } = wanted;
     let (name, labels) = (queue.name().to_owned(), labels.into_iter().collect());
-    ReplaceQueue { name, settings, labels }.run(cx)?;
+    ReplaceQueue { name, settings, labels }.run(cx).await?;
     Ok(SqsReply::empty())
 }
 
@@ -104,19 +105,17 @@ pub(crate) struct GetQueueAttributes {
 }
 
 impl SqsCall for GetQueueAttributes {
-    fn run(&self, site: &SqsEndpoint, cx: &mut Operating<'_>) -> Result<SqsReply, Stop> {
+    async fn run(&self, site: &SqsEndpoint, cx: &RequestContext) -> Result<SqsReply, Problem> {
         let queue = at(&self.queue_url, cx)?;
-        let view = find(&queue, cx)?.ok_or_else(|| unknown(&queue))?;
+        let view = find(&queue, cx).await?.ok_or_else(|| unknown(&queue))?;
         let mut counts = Counts::default();
-        for partition in cx.ask_many(queue.partitions().map(|it| (it, ReadPartition {})))? {
+        for partition in cx.ask_many(queue.partitions().map(|it| (it, ReadPartition {}))).await? {
             counts = counts.plus(partition?.counts);
         }
         let mut shown = show(&view, counts, site);
         let is_known = |it: &str| it == "All" || shown.contains_key(it) || OPTIONAL.contains(&it);
         if let Some(name) = self.attribute_names.iter().find(|it| !is_known(it)) {
-            return Err(Stop::Refused(
-                ATTRIBUTE_NAME.because(format!("Unknown Attribute {name}.")),
-            ));
+            return Err(ATTRIBUTE_NAME.because(format!("Unknown Attribute {name}.")));
         }
         if !self.attribute_names.iter().any(|it| it == "All") {
             shown.retain(|name, _| self.attribute_names.iter().any(|it| it == name));
@@ -135,14 +134,14 @@ pub(crate) struct GetQueueUrl {
 }
 
 impl SqsCall for GetQueueUrl {
-    fn run(&self, site: &SqsEndpoint, cx: &mut Operating<'_>) -> Result<SqsReply, Stop> {
+    async fn run(&self, site: &SqsEndpoint, cx: &RequestContext) -> Result<SqsReply, Problem> {
         let account = cx.account()?.to_string();
         if let Some(other) = self.owner.as_ref().filter(|it| **it != account) {
             let detail = format!("You have no queues of the account {other}.");
-            return Err(Stop::Refused(NO_QUEUE.because(detail)));
+            return Err(NO_QUEUE.because(detail));
         }
         let queue = named(&self.queue_name, cx)?;
-        find(&queue, cx)?.ok_or_else(|| unknown(&queue))?;
+        find(&queue, cx).await?.ok_or_else(|| unknown(&queue))?;
         Ok(json!({ "QueueUrl": site.url(&queue) }).into())
     }
 }
@@ -169,9 +168,9 @@ pub(crate) struct Page {
 }
 
 impl SqsCall for ListQueues {
-    fn run(&self, site: &SqsEndpoint, cx: &mut Operating<'_>) -> Result<SqsReply, Stop> {
+    async fn run(&self, site: &SqsEndpoint, cx: &RequestContext) -> Result<SqsReply, Problem> {
         let prefix = self.queue_name_prefix.as_deref().unwrap_or_default();
-        let queues = own(prefix, cx)?;
+        let queues = own(prefix, cx).await?;
         let (queues, next) = self.page.of(queues)?;
         let urls: Vec<String> = queues.iter().map(|it| site.url(it)).collect();
         Ok(json!({ "QueueUrls": urls, "NextToken": next }).into())
@@ -183,14 +182,14 @@ impl Page {
     pub(crate) fn of(
         &self,
         mut queues: Vec<QueueId>,
-    ) -> Result<(Vec<QueueId>, Option<String>), Stop> {
+    ) -> Result<(Vec<QueueId>, Option<String>), Problem> {
         if let Some(last) = &self.next_token {
             queues.retain(|it| it.name() > last.as_str());
         }
         let count = self.max_results.unwrap_or(LISTED_MAX);
         if !(1..=LISTED_MAX).contains(&count) {
             let detail = format!("MaxResults is {count}; use 1 to {LISTED_MAX}.");
-            return Err(Stop::Refused(PARAMETER.because(detail)));
+            return Err(PARAMETER.because(detail));
         }
         let is_cut = queues.len() > count;
         queues.truncate(count);
@@ -200,11 +199,11 @@ impl Page {
 }
 
 /// All queues of the caller whose names begin so, in the order of their names.
-pub(crate) fn own(prefix: &str, cx: &mut Operating<'_>) -> Result<Vec<QueueId>, Stop> {
+pub(crate) async fn own(prefix: &str, cx: &RequestContext) -> Result<Vec<QueueId>, Problem> {
     let (owner, mut queues, mut cursor) = (QueueOwnerId(cx.account()?), Vec::new(), None);
     loop {
         let (prefix, limit) = (prefix.to_owned(), PageLimit::MAX);
-        let list = cx.ask(&owner, &api::ListQueues { prefix, cursor, limit })?;
+        let list = cx.try_ask(&owner, &api::ListQueues { prefix, cursor, limit }).await?;
         let list = list.unwrap_or_else(|never| match never {});
         queues.extend(list.queues);
         cursor = list.next;
@@ -222,9 +221,9 @@ pub(crate) struct DeleteQueue {
 }
 
 impl SqsCall for DeleteQueue {
-    fn run(&self, _: &SqsEndpoint, cx: &mut Operating<'_>) -> Result<SqsReply, Stop> {
+    async fn run(&self, _: &SqsEndpoint, cx: &RequestContext) -> Result<SqsReply, Problem> {
         let name = at(&self.queue_url, cx)?.name().to_owned();
-        own_queues::DeleteQueue { name }.run(cx)?;
+        own_queues::DeleteQueue { name }.run(cx).await?;
         Ok(SqsReply::empty())
     }
 }
@@ -237,11 +236,11 @@ pub(crate) struct PurgeQueue {
 }
 
 impl SqsCall for PurgeQueue {
-    fn run(&self, _: &SqsEndpoint, cx: &mut Operating<'_>) -> Result<SqsReply, Stop> {
+    async fn run(&self, _: &SqsEndpoint, cx: &RequestContext) -> Result<SqsReply, Problem> {
         let queue = at(&self.queue_url, cx)?;
-        find(&queue, cx)?.ok_or_else(|| unknown(&queue))?;
+        find(&queue, cx).await?.ok_or_else(|| unknown(&queue))?;
         for partition in queue.partitions() {
-            cx.call(&partition, &StartSweep { sweep: Sweep::Purge })??;
+            cx.call(&partition, &StartSweep { sweep: Sweep::Purge }).await?;
         }
         Ok(SqsReply::empty())
     }
@@ -259,13 +258,13 @@ pub(crate) struct ListDeadLetterSourceQueues {
 }
 
 impl SqsCall for ListDeadLetterSourceQueues {
-    fn run(&self, site: &SqsEndpoint, cx: &mut Operating<'_>) -> Result<SqsReply, Stop> {
+    async fn run(&self, site: &SqsEndpoint, cx: &RequestContext) -> Result<SqsReply, Problem> {
         let queue = at(&self.queue_url, cx)?;
-        find(&queue, cx)?.ok_or_else(|| unknown(&queue))?;
-        let (owner, all) = (QueueOwnerId(cx.account()?), own("", cx)?);
+        find(&queue, cx).await?.ok_or_else(|| unknown(&queue))?;
+        let (owner, all) = (QueueOwnerId(cx.account()?), own("", cx).await?);
         let questions = all.into_iter().map(|queue| (owner, ReadQueue { queue }));
         // One that has been deleted meanwhile is no source.
-        let views = cx.ask_many(questions)?.into_iter().flatten();
+        let views = cx.ask_many(questions).await?.into_iter().flatten();
         let sources = views.filter(|it| it.settings.dead_letters.as_ref() == Some(&queue));
         let (sources, next) = self.page.of(sources.map(|it| it.queue).collect())?;
         let urls: Vec<String> = sources.iter().map(|it| site.url(it)).collect();
@@ -285,17 +284,17 @@ pub(crate) struct StartMessageMoveTask {
 }
 
 impl SqsCall for StartMessageMoveTask {
-    fn run(&self, _: &SqsEndpoint, cx: &mut Operating<'_>) -> Result<SqsReply, Stop> {
+    async fn run(&self, _: &SqsEndpoint, cx: &RequestContext) -> Result<SqsReply, Problem> {
         if self.max_number_of_messages_per_second.is_some() {
             let detail = "Messages are moved as fast as possible; leave out the rate.";
-            return Err(Stop::Refused(UNSUPPORTED.because(detail)));
+            return Err(UNSUPPORTED.because(detail));
         }
-        let source = existing(&self.source_arn, cx)?;
-        let target = self.destination_arn.as_ref().map(|it| existing(it, cx)).transpose()?;
+        let source = existing(&self.source_arn, cx).await?;
+        let target = self.destination_arn.as_ref().map(|it| existing(it, cx).await).transpose()?;
         for partition in source.partitions() {
             let sweep = Sweep::Move(target.clone());
-            cx.call(&partition, &StartSweep { sweep })?.map_err(|error| match error {
-                SweepError::Busy => Stop::Refused(UNSUPPORTED.because(error.problem().detail)),
+            cx.try_call(&partition, &StartSweep { sweep }).await?.map_err(|error| match error {
+                SweepError::Busy => UNSUPPORTED.because(error.problem().detail),
                 SweepError::Itself => error.into(),
             })?;
         }
@@ -314,10 +313,10 @@ pub(crate) struct ListMessageMoveTasks {
 }
 
 impl SqsCall for ListMessageMoveTasks {
-    fn run(&self, site: &SqsEndpoint, cx: &mut Operating<'_>) -> Result<SqsReply, Stop> {
-        let source = existing(&self.source_arn, cx)?;
+    async fn run(&self, site: &SqsEndpoint, cx: &RequestContext) -> Result<SqsReply, Problem> {
+        let source = existing(&self.source_arn, cx).await?;
         let mut tasks = Vec::new();
-        for partition in cx.ask_many(source.partitions().map(|it| (it, ReadPartition {})))? {
+        for partition in cx.ask_many(source.partitions().map(|it| (it, ReadPartition {}))).await? {
             tasks.extend(partition?.sweep.and_then(|it| self.task(&source, it, site)));
         }
         Ok(json!({ "Results": tasks }).into())
@@ -337,11 +336,11 @@ impl ListMessageMoveTasks {
     }
 }
 
-fn existing(arn: &str, cx: &mut Operating<'_>) -> Result<QueueId, Stop> {
+async fn existing(arn: &str, cx: &RequestContext) -> Result<QueueId, Problem> {
     let queue = of_arn(arn, cx)?;
-    let found = find(&queue, cx)?.is_some();
+    let found = find(&queue, cx).await?.is_some();
     let detail = || format!("You have no queue {arn}.");
-    found.then_some(queue).ok_or_else(|| Stop::Refused(NO_RESOURCE.because(detail())))
+    found.then_some(queue).ok_or_else(|| NO_RESOURCE.because(detail()))
 }
 
 // Calls for the tags of queues: each is a label.
@@ -367,8 +366,8 @@ pub(crate) struct TagQueue {
 }
 
 impl SqsCall for TagQueue {
-    fn run(&self, _: &SqsEndpoint, cx: &mut Operating<'_>) -> Result<SqsReply, Stop> {
-        change(&self.queue_url, cx, |_, attributes, _| attributes.tag(&self.tags))
+    async fn run(&self, _: &SqsEndpoint, cx: &RequestContext) -> Result<SqsReply, Problem> {
+        change(&self.queue_url, cx, |_, attributes, _| attributes.tag(&self.tags)).await
     }
 }
 
@@ -381,13 +380,14 @@ pub(crate) struct UntagQueue {
 }
 
 impl SqsCall for UntagQueue {
-    fn run(&self, _: &SqsEndpoint, cx: &mut Operating<'_>) -> Result<SqsReply, Stop> {
+    async fn run(&self, _: &SqsEndpoint, cx: &RequestContext) -> Result<SqsReply, Problem> {
         change(&self.queue_url, cx, |_, attributes, _| {
             for key in &self.tag_keys {
                 attributes.labels.remove(&format!("{LABEL}{key}"));
             }
             Ok(())
         })
+        .await
     }
 }
 
@@ -399,9 +399,10 @@ pub(crate) struct ListQueueTags {
 }
 
 impl SqsCall for ListQueueTags {
-    fn run(&self, _: &SqsEndpoint, cx: &mut Operating<'_>) -> Result<SqsReply, Stop> {
+    async fn run(&self, _: &SqsEndpoint, cx: &RequestContext) -> Result<SqsReply, Problem> {
         let queue = at(&self.queue_url, cx)?;
-        let attributes = QueueAttributes::of(&find(&queue, cx)?.ok_or_else(|| unknown(&queue))?);
+        let attributes =
+            QueueAttributes::of(&find(&queue, cx).await?.ok_or_else(|| unknown(&queue))?);
         let tags = attributes.tags();
         Ok(json!({ "Tags": (!tags.is_empty()).then_some(tags) }).into())
     }
@@ -414,7 +415,7 @@ impl QueueAttributes {
     }
 
     /// Adds tags, or replaces their values.
-    pub(crate) fn tag(&mut self, tags: &BTreeMap<String, String>) -> Result<(), Stop> {
+    pub(crate) fn tag(&mut self, tags: &BTreeMap<String, String>) -> Result<(), Problem> {
         let fits = |(key, value): (&String, &String)| {
             (1..=KEY_CHARS_MAX).contains(&key.chars().count())
                 && value.chars().count() <= VALUE_CHARS_MAX
@@ -424,9 +425,9 @@ impl QueueAttributes {
         if tags.iter().all(fits) && self.tags().len() <= TAGS_MAX {
             return Ok(());
         }
-        Err(Stop::Refused(PARAMETER.because(format!(
+        Err(PARAMETER.because(format!(
             "A queue has at most {TAGS_MAX} tags, with keys of 1 to {KEY_CHARS_MAX} characters and values of at most {VALUE_CHARS_MAX}."
-        ))))
+        )))
     }
 }
 
@@ -523,13 +524,13 @@ impl QueueAttributes {
     }
 
     /// Changes an attribute.
-    pub(crate) fn set(
+    pub(crate) async fn set(
         &mut self,
         queue: &QueueId,
         name: &str,
         value: &str,
-        cx: &mut Operating<'_>,
-    ) -> Result<(), Stop> {
+        cx: &RequestContext,
+    ) -> Result<(), Problem> {
         let settings = &mut self.settings;
         match name {
             "VisibilityTimeout" => settings.lease_seconds = number(name, value, 0..=43_200)?,
@@ -537,7 +538,7 @@ impl QueueAttributes {
             RETENTION => {
                 settings.retention_seconds = Some(number(name, value, 60..=1_209_600)?);
             }
-            REDRIVE => self.set_redrive(queue, value, cx)?,
+            REDRIVE => self.set_redrive(queue, value, cx).await?,
             WAIT => self.keep(name, number(name, value, 0..=20)?.to_string()),
             LENGTH_MAX => self.keep(name, number(name, value, 1_024..=1_048_576)?.to_string()),
             CONTENT_DEDUPLICATION if is_fifo(queue) => {
@@ -571,12 +572,12 @@ impl QueueAttributes {
         self.labels.insert(name.to_owned(), value);
     }
 
-    fn set_redrive(
+    async fn set_redrive(
         &mut self,
         queue: &QueueId,
         text: &str,
-        cx: &mut Operating<'_>,
-    ) -> Result<(), Stop> {
+        cx: &RequestContext,
+    ) -> Result<(), Problem> {
         if text.is_empty() {
             (self.settings.attempts_max, self.settings.dead_letters) = (None, None);
             return Ok(());
@@ -588,7 +589,10 @@ impl QueueAttributes {
         let count = number("maxReceiveCount", &count, 1..=1_000)?;
         let arn = policy["deadLetterTargetArn"].as_str().unwrap_or_default();
         let target = of_arn(arn, cx)?;
-        if is_fifo(&target) != is_fifo(queue) || target == *queue || find(&target, cx)?.is_none() {
+        if is_fifo(&target) != is_fifo(queue)
+            || target == *queue
+            || find(&target, cx).await?.is_none()
+        {
             let detail = format!(
                 "{arn:?} is no dead-letter queue for {}: name another queue that exists, and is FIFO if this one is.",
                 queue.name()
@@ -639,23 +643,23 @@ pub(crate) fn show(
 }
 
 /// Reads a number within its limits.
-fn number(name: &str, value: &str, range: RangeInclusive<u32>) -> Result<u32, Stop> {
+fn number(name: &str, value: &str, range: RangeInclusive<u32>) -> Result<u32, Problem> {
     let number = value.parse().ok().filter(|it| range.contains(it));
     let detail = || format!("{name} is {value:?}; use {} to {}.", range.start(), range.end());
     number.ok_or_else(|| refused(ATTRIBUTE_VALUE, detail()))
 }
 
 /// Takes the one value of an attribute that says how queues work here.
-fn only(name: &str, value: &str, supported: &str) -> Result<(), Stop> {
+fn only(name: &str, value: &str, supported: &str) -> Result<(), Problem> {
     let detail = || format!("{name} is {value:?}; only {supported} is supported.");
     (value == supported).then_some(()).ok_or_else(|| refused(ATTRIBUTE_VALUE, detail()))
 }
 
-fn boolean(name: &str, value: &str) -> Result<bool, Stop> {
+fn boolean(name: &str, value: &str) -> Result<bool, Problem> {
     let detail = || format!("{name} is {value:?}; use true or false.");
     value.parse().ok().ok_or_else(|| refused(ATTRIBUTE_VALUE, detail()))
 }
 
-fn refused(class: ProblemClass, detail: String) -> Stop {
-    Stop::Refused(class.because(detail))
+fn refused(class: ProblemClass, detail: String) -> Problem {
+    class.because(detail)
 }

@@ -6,7 +6,7 @@ use base::jobs::api::{
     Ending, Extend, Extension, Finish, FinishedJob, Lease, LeaseState, LongPayload, QueueId,
     ReadPiece, Renew, Take, TakeOnce, TakenJob, UNIQUE_BYTES_MAX,
 };
-use entity::{Operating, Problem, Stop};
+use entity::{Problem, RequestContext};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
@@ -52,10 +52,10 @@ pub(crate) struct ReceiveMessage {
 }
 
 impl SqsCall for ReceiveMessage {
-    fn run(&self, site: &SqsEndpoint, cx: &mut Operating<'_>) -> Result<SqsReply, Stop> {
+    async fn run(&self, site: &SqsEndpoint, cx: &RequestContext) -> Result<SqsReply, Problem> {
         self.check()?;
         let queue = at(&self.queue_url, cx)?;
-        let attributes = QueueAttributes::of(&recent(&queue, cx)?);
+        let attributes = QueueAttributes::of(&recent(&queue, cx).await?);
         let take = Take {
             limit: self.max_number_of_messages.unwrap_or(1),
             lease_seconds: self.visibility_timeout,
@@ -67,14 +67,14 @@ impl SqsCall for ReceiveMessage {
             Some(key) if key.len() > UNIQUE_BYTES_MAX => {
                 let detail =
                     format!("ReceiveRequestAttemptId has at most {UNIQUE_BYTES_MAX} bytes.");
-                return Err(Stop::Refused(PARAMETER.because(detail)));
+                return Err(PARAMETER.because(detail));
             }
-            Some(key) => cx.call(&partition, &TakeOnce { take, key })??,
-            None => cx.call(&partition, &take)??,
+            Some(key) => cx.call(&partition, &TakeOnce { take, key }).await?,
+            None => cx.call(&partition, &take).await?,
         };
         let mut jobs = Vec::new();
         for job in taken.jobs {
-            jobs.extend(with_payload(job, &queue, cx)?);
+            jobs.extend(with_payload(job, &queue, cx).await?);
         }
         if jobs.is_empty() {
             let seconds = self.wait_time_seconds.unwrap_or(attributes.wait_seconds());
@@ -87,7 +87,7 @@ impl SqsCall for ReceiveMessage {
 }
 
 impl ReceiveMessage {
-    fn check(&self) -> Result<(), Stop> {
+    fn check(&self) -> Result<(), Problem> {
         let limits = [
             ("MaxNumberOfMessages", self.max_number_of_messages, 1..=MESSAGES_MAX),
             ("VisibilityTimeout", self.visibility_timeout, 0..=HIDDEN_SECONDS_MAX),
@@ -97,7 +97,7 @@ impl ReceiveMessage {
             if let Some(value) = value.filter(|it| !range.contains(it)) {
                 let (from, to) = (range.start(), range.end());
                 let detail = format!("{name} is {value}; use {from} to {to}.");
-                return Err(Stop::Refused(PARAMETER.because(detail)));
+                return Err(PARAMETER.because(detail));
             }
         }
         Ok(())
@@ -125,11 +125,11 @@ impl ReceiveMessage {
 }
 
 /// A job with all of its payload. None if that is gone: the message was deleted since it was taken.
-fn with_payload(
+async fn with_payload(
     job: TakenJob,
     queue: &QueueId,
-    cx: &mut Operating<'_>,
-) -> Result<Option<TakenJob>, Stop> {
+    cx: &RequestContext,
+) -> Result<Option<TakenJob>, Problem> {
     let id = job.lease.job;
     let Some(LongPayload { partition, count }) = LongPayload::read(&job.payload, id, queue) else {
         return Ok(Some(job));
@@ -138,7 +138,7 @@ fn with_payload(
     for first in (0..count).step_by(PIECES_AT_ONCE) {
         let numbers = (first..count).take(PIECES_AT_ONCE);
         let asked = numbers.map(|number| (partition.clone(), ReadPiece { job: id, number }));
-        for piece in cx.ask_many(asked)? {
+        for piece in cx.ask_many(asked).await? {
             let Ok(piece) = piece else { return Ok(None) };
             payload.push_str(&piece);
         }
@@ -194,10 +194,10 @@ pub(crate) struct DeleteMessage {
 }
 
 impl SqsCall for DeleteMessage {
-    fn run(&self, _: &SqsEndpoint, cx: &mut Operating<'_>) -> Result<SqsReply, Stop> {
-        let queue = existing(&self.queue_url, cx)?;
-        let lease = lease(&queue, &self.receipt_handle).map_err(Stop::Refused)?;
-        delete(&queue, vec![lease], cx)?;
+    async fn run(&self, _: &SqsEndpoint, cx: &RequestContext) -> Result<SqsReply, Problem> {
+        let queue = existing(&self.queue_url, cx).await?;
+        let lease = lease(&queue, &self.receipt_handle)?;
+        delete(&queue, vec![lease], cx).await?;
         Ok(SqsReply::empty())
     }
 }
@@ -221,9 +221,9 @@ struct Received {
 }
 
 impl SqsCall for DeleteMessageBatch {
-    fn run(&self, _: &SqsEndpoint, cx: &mut Operating<'_>) -> Result<SqsReply, Stop> {
+    async fn run(&self, _: &SqsEndpoint, cx: &RequestContext) -> Result<SqsReply, Problem> {
         check(self.entries.iter().map(|it| &it.id))?;
-        let queue = existing(&self.queue_url, cx)?;
+        let queue = existing(&self.queue_url, cx).await?;
         let (mut results, mut leases) = (BatchResults::default(), Vec::new());
         for Received { id, receipt_handle, .. } in &self.entries {
             match lease(&queue, receipt_handle) {
@@ -234,7 +234,7 @@ impl SqsCall for DeleteMessageBatch {
                 Err(problem) => results.fail(id, &problem),
             }
         }
-        delete(&queue, leases, cx)?;
+        delete(&queue, leases, cx).await?;
         Ok(results.body().into())
     }
 }
@@ -249,13 +249,12 @@ pub(crate) struct ChangeMessageVisibility {
 }
 
 impl SqsCall for ChangeMessageVisibility {
-    fn run(&self, _: &SqsEndpoint, cx: &mut Operating<'_>) -> Result<SqsReply, Stop> {
+    async fn run(&self, _: &SqsEndpoint, cx: &RequestContext) -> Result<SqsReply, Problem> {
         let Self { queue_url, receipt_handle, visibility_timeout } = self;
-        let queue = existing(queue_url, cx)?;
-        let extension =
-            extension(&queue, receipt_handle, *visibility_timeout).map_err(Stop::Refused)?;
-        let states = extend(&queue, vec![extension], cx)?;
-        is_hidden(states[0]).map_err(Stop::Refused)?;
+        let queue = existing(queue_url, cx).await?;
+        let extension = extension(&queue, receipt_handle, *visibility_timeout)?;
+        let states = extend(&queue, vec![extension], cx).await?;
+        is_hidden(states[0])?;
         Ok(SqsReply::empty())
     }
 }
@@ -269,9 +268,9 @@ pub(crate) struct ChangeMessageVisibilityBatch {
 }
 
 impl SqsCall for ChangeMessageVisibilityBatch {
-    fn run(&self, _: &SqsEndpoint, cx: &mut Operating<'_>) -> Result<SqsReply, Stop> {
+    async fn run(&self, _: &SqsEndpoint, cx: &RequestContext) -> Result<SqsReply, Problem> {
         check(self.entries.iter().map(|it| &it.id))?;
-        let queue = existing(&self.queue_url, cx)?;
+        let queue = existing(&self.queue_url, cx).await?;
         let (mut results, mut ids, mut leases) = (BatchResults::default(), Vec::new(), Vec::new());
         for Received { id, receipt_handle, visibility_timeout } in &self.entries {
             match extension(&queue, receipt_handle, *visibility_timeout) {
@@ -282,7 +281,7 @@ impl SqsCall for ChangeMessageVisibilityBatch {
                 Err(problem) => results.fail(id, &problem),
             }
         }
-        for (id, state) in ids.into_iter().zip(extend(&queue, leases, cx)?) {
+        for (id, state) in ids.into_iter().zip(extend(&queue, leases, cx).await?) {
             match is_hidden(state) {
                 Ok(()) => results.succeed(json!({ "Id": id })),
                 Err(problem) => results.fail(id, &problem),
@@ -293,16 +292,16 @@ impl SqsCall for ChangeMessageVisibilityBatch {
 }
 
 /// The queue with this URL, if it exists.
-fn existing(url: &str, cx: &mut Operating<'_>) -> Result<QueueId, Stop> {
-    Ok(recent(&at(url, cx)?, cx)?.queue)
+async fn existing(url: &str, cx: &RequestContext) -> Result<QueueId, Problem> {
+    Ok(recent(&at(url, cx)?, cx).await?.queue)
 }
 
-fn delete(queue: &QueueId, leases: Vec<Lease>, cx: &mut Operating<'_>) -> Result<(), Stop> {
+async fn delete(queue: &QueueId, leases: Vec<Lease>, cx: &RequestContext) -> Result<(), Problem> {
     let done = |lease| FinishedJob { lease, ending: Ending::Done, checkpoint: None };
     let finish = Finish { jobs: leases.into_iter().map(done).collect() };
     for partition in queue.partitions() {
         // An old receipt handle deletes nothing, and that is no error.
-        cx.call(&partition, &finish)??;
+        cx.call(&partition, &finish).await?;
     }
     Ok(())
 }
@@ -315,18 +314,18 @@ fn extension(queue: &QueueId, receipt: &str, seconds: u32) -> Result<Extension, 
     Ok(Extension { lease: lease(queue, receipt)?, seconds, checkpoint: None, progress: None })
 }
 
-fn extend(
+async fn extend(
     queue: &QueueId,
     leases: Vec<Extension>,
-    cx: &mut Operating<'_>,
-) -> Result<Vec<LeaseState>, Stop> {
+    cx: &RequestContext,
+) -> Result<Vec<LeaseState>, Problem> {
     let partition = queue.partitions().next().expect("a queue has one");
-    let mut states = cx.call(&partition, &Extend { leases: leases.clone() })??.leases;
+    let mut states = cx.call(&partition, &Extend { leases: leases.clone() }).await?.leases;
     // In a standard queue a receipt handle outlasts its timeout, until the message is received again.
     let lost = states.iter_mut().zip(leases).filter(|it| *it.0 == LeaseState::Lost);
     let (lost, leases): (Vec<_>, Vec<_>) = lost.unzip();
     if !leases.is_empty() && !is_fifo(queue) {
-        let renewed = cx.call(&partition, &Renew { leases })??;
+        let renewed = cx.call(&partition, &Renew { leases }).await?;
         for (state, renewed) in lost.into_iter().zip(renewed.leases) {
             *state = renewed;
         }

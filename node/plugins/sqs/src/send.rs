@@ -5,7 +5,7 @@ use base::jobs::api::{
     PIECE_BYTES_MAX, PIECES_MAX, QueueId, Start, StorePiece, Unique,
 };
 use entity::digest::{hex, sha256};
-use entity::{Id, Operating, Problem, Refusal, Stop};
+use entity::{Id, Problem, Refusal, RequestContext};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
@@ -113,23 +113,23 @@ impl From<Written> for Message {
 }
 
 impl SqsCall for SendMessage {
-    fn run(&self, _: &SqsEndpoint, cx: &mut Operating<'_>) -> Result<SqsReply, Stop> {
+    async fn run(&self, _: &SqsEndpoint, cx: &RequestContext) -> Result<SqsReply, Problem> {
         let queue = at(&self.queue_url, cx)?;
-        let attributes = QueueAttributes::of(&recent(&queue, cx)?);
-        let id = JobId(cx.request()?);
-        let job = self.message.job(id, &queue, &attributes).map_err(Stop::Refused)?;
-        let jobs = enqueue(&queue, vec![job], cx)?;
+        let attributes = QueueAttributes::of(&recent(&queue, cx).await?);
+        let id = JobId(cx.request().await?);
+        let job = self.message.job(id, &queue, &attributes)?;
+        let jobs = enqueue(&queue, vec![job], cx).await?;
         Ok(self.message.sent(&queue, jobs[0]).into())
     }
 }
 
 impl SqsCall for SendMessageBatch {
-    fn run(&self, _: &SqsEndpoint, cx: &mut Operating<'_>) -> Result<SqsReply, Stop> {
+    async fn run(&self, _: &SqsEndpoint, cx: &RequestContext) -> Result<SqsReply, Problem> {
         check(self.entries.iter().map(|it| &it.id))?;
         let queue = at(&self.queue_url, cx)?;
-        let attributes = QueueAttributes::of(&recent(&queue, cx)?);
-        self.check(&queue, &attributes).map_err(Stop::Refused)?;
-        let first = cx.request()?;
+        let attributes = QueueAttributes::of(&recent(&queue, cx).await?);
+        self.check(&queue, &attributes)?;
+        let first = cx.request().await?;
         let (mut results, mut entries, mut jobs) =
             (BatchResults::default(), Vec::new(), Vec::new());
         for (entry, number) in self.entries.iter().zip(0..) {
@@ -143,7 +143,7 @@ impl SqsCall for SendMessageBatch {
                 Err(problem) => results.fail(&entry.id, &problem),
             }
         }
-        for (entry, job) in entries.into_iter().zip(enqueue(&queue, jobs, cx)?) {
+        for (entry, job) in entries.into_iter().zip(enqueue(&queue, jobs, cx).await?) {
             let mut sent = entry.message.sent(&queue, job);
             sent["Id"] = json!(entry.id);
             results.succeed(sent);
@@ -267,16 +267,16 @@ fn pieces(mut rest: &str) -> Vec<&str> {
 }
 
 /// Stores the pieces of jobs, and then enqueues the jobs in as few commands as they fit into.
-fn enqueue(
+async fn enqueue(
     queue: &QueueId,
     jobs: Vec<MessageJob<'_>>,
-    cx: &mut Operating<'_>,
-) -> Result<Vec<EnqueuedJob>, Stop> {
+    cx: &RequestContext,
+) -> Result<Vec<EnqueuedJob>, Problem> {
     let mut commands: Vec<(usize, Vec<NewJob>)> = Vec::new();
     for MessageJob { job, pieces } in jobs {
         for (text, number) in pieces.into_iter().zip(0..) {
             let piece = StorePiece { job: job.id, number, text: text.to_owned() };
-            cx.call(&job.partition(queue), &piece)??;
+            cx.call(&job.partition(queue), &piece).await?;
         }
         let bytes = job.payload.len() + JOB_BYTES;
         match commands.last_mut().filter(|it| it.0 + bytes <= COMMAND_BYTES_MAX) {
@@ -290,7 +290,7 @@ fn enqueue(
     let mut enqueued = Vec::new();
     for (_, jobs) in commands {
         let partition = jobs[0].partition(queue);
-        let done: Result<_, EnqueueError> = cx.call(&partition, &Enqueue { jobs })?;
+        let done: Result<_, EnqueueError> = cx.try_call(&partition, &Enqueue { jobs }).await?;
         enqueued.extend(done?.jobs);
     }
     Ok(enqueued)

@@ -191,9 +191,10 @@ impl PubSubHub {
                 bytes += change.0.name().len() + CHANGES_BYTES.1;
                 listen.changes.push(change);
             }
-            let Ok(last) =
-                run_until(&self.backend.pass, deadline, |cx| cx.call(&self.partition, &listen))
-                    .await?
+            let Ok(last) = run_until(&self.backend.pass, deadline, async |cx| {
+                cx.try_call(&self.partition, &listen).await
+            })
+            .await?
             else {
                 self.lose();
                 return Err(TRY_AGAIN.to_owned());

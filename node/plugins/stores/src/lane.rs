@@ -292,8 +292,8 @@ impl PartitionLane {
 
     async fn ask(&self, batch: Batch, deadline: Instant) -> Sent {
         let (partition, read) = (&self.partition, Read { batch, skip_bytes: 0 });
-        let ran = run_long(&self.backend.pass, deadline, |cx| {
-            let ran = cx.ask(partition, &read)?;
+        let ran = run_long(&self.backend.pass, deadline, async |cx| {
+            let ran = cx.try_ask(partition, &read).await?;
             ran.iter()
                 .filter(|it| it.reads.hits + it.reads.misses > 0)
                 .for_each(|it| cx.gather(partition, it.reads));
@@ -305,12 +305,12 @@ impl PartitionLane {
 
     async fn call(&self, batch: Batch, deadline: Instant) -> Sent {
         let (pass, partition, run) = (&self.backend.pass, &self.partition, Run(batch));
-        let ran = run_long(pass, deadline, |cx| cx.call(partition, &run)).await;
+        let ran = run_long(pass, deadline, async |cx| cx.try_call(partition, &run).await).await;
         if !ran.as_ref().is_err_and(|it| it.class.status == 507) {
             return (ran, run.0);
         }
         let run = RunFreeing(run.0);
-        let ran = run_long(pass, deadline, |cx| cx.call(partition, &run)).await;
+        let ran = run_long(pass, deadline, async |cx| cx.try_call(partition, &run).await).await;
         (ran, run.0)
     }
 
@@ -621,7 +621,7 @@ impl StoreBackend {
         let deadline = Instant::now() + DEADLINE;
         loop {
             let staged =
-                run_until(&self.pass, deadline, |cx| Ok(cx.call(&partition, &chunk)??)).await;
+                run_until(&self.pass, deadline, async |cx| cx.call(&partition, &chunk).await).await;
             match staged {
                 Err(error) if error == TRY_AGAIN && Instant::now() < deadline => {
                     sleep(RETRY_PAUSE).await;
@@ -641,8 +641,9 @@ impl StoreBackend {
         let (start, mut pieces) = (to.len(), blob.pieces().collect::<Vec<_>>().into_iter());
         to.reserve(blob.bytes());
         for chunks in blob.chunks.chunks(AT_ONCE) {
-            let read = run_until(&self.pass, Instant::now() + DEADLINE, |cx| {
-                let read = cx.ask_many(chunks.iter().map(|it| (partition, ReadChunk(it.id))))?;
+            let read = run_until(&self.pass, Instant::now() + DEADLINE, async |cx| {
+                let read =
+                    cx.ask_many(chunks.iter().map(|it| (partition, ReadChunk(it.id)))).await?;
                 Ok(read.into_iter().collect::<Result<Vec<_>, _>>()?)
             });
             let Ok(read) = read.await else {

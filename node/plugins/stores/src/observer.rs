@@ -43,8 +43,9 @@ pub(crate) async fn set_notifications(store: &OpenStore, letters: &[u8]) -> Resu
         "ERR CONFIG SET failed (possibly related to argument 'notify-keyspace-events') - Invalid event class character. Use 'Ag$lshzxeKEtmdn'.",
     )?;
     let (backend, hub) = (&store.backend, store.first.hub());
-    let set =
-        run_until(&backend.pass, Instant::now() + DEADLINE, |cx| Ok(cx.call(&hub, &classes)??));
+    let set = run_until(&backend.pass, Instant::now() + DEADLINE, async |cx| {
+        cx.call(&hub, &classes).await
+    });
     let notify = ObserveKeys::Notify(set.await.or(Err(OUTCOME_UNKNOWN))?);
     let calls: Vec<_> = store.first.siblings().map(|it| backend.observe(it, notify)).collect();
     try_join_all(calls).await.or(Err(OUTCOME_UNKNOWN))?;
@@ -105,8 +106,8 @@ impl OpenStore {
 impl StoreBackend {
     /// Sweeps a volatile partition if notifications are on. That brings it their setting, which it loses with its keys.
     async fn sweep(&self, partition: PartitionId) -> Result<(), Error> {
-        let read = run_until(&self.pass, Instant::now() + DEADLINE, |cx| {
-            Ok(cx.ask_many_recent([(partition.hub(), ReadKeyObservers {})])?.remove(0)?)
+        let read = run_until(&self.pass, Instant::now() + DEADLINE, async |cx| {
+            Ok(cx.ask_many_recent([(partition.hub(), ReadKeyObservers {})]).await?.remove(0)?)
         });
         let KeyObservers { setting, .. } = read.await?;
         if setting.classes.is_on() {
@@ -120,16 +121,18 @@ impl StoreBackend {
         partition: PartitionId,
         command: ObserveKeys,
     ) -> Result<KeyObservers, Error> {
-        run_until(&self.pass, Instant::now() + DEADLINE, |cx| Ok(cx.call(&partition, &command)??))
-            .await
+        run_until(&self.pass, Instant::now() + DEADLINE, async |cx| {
+            cx.call(&partition, &command).await
+        })
+        .await
     }
 
     pub(crate) async fn read_observers(
         &self,
         partition: PartitionId,
     ) -> Result<KeyObservers, Error> {
-        run_until(&self.pass, Instant::now() + DEADLINE, |cx| {
-            Ok(cx.ask(&partition, &ReadKeyObservers {})??)
+        run_until(&self.pass, Instant::now() + DEADLINE, async |cx| {
+            cx.ask(&partition, &ReadKeyObservers {}).await
         })
         .await
     }

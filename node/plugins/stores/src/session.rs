@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 
-use entity::{Id, Operating, Stop};
+use entity::{Id, Problem, RequestContext};
 use gateway::keys::{ApiKey, is_key};
 use gateway::limiter::Scope;
 use resp::number::parse_integer;
@@ -185,10 +185,10 @@ impl RedisConnection {
     pub(crate) async fn sign_in_openly(&mut self) -> Result<(), Error> {
         let name = self.open_store().ok_or("NOAUTH Authentication required.")?.clone();
         let add = AddStore { store: name.clone(), partitions: 1, budget: None };
-        let operation = |cx: &mut Operating<'_>| match find(cx, &name, |_| true)? {
+        let operation = async |cx: RequestContext| match find(&cx, &name, |_| true).await? {
             Some(store) => Ok(Some(store)),
-            None => match cx.call(&CATALOG, &add)? {
-                Err(AddStoreError::Exists) => find(cx, &name, |_| true),
+            None => match cx.try_call(&CATALOG, &add).await? {
+                Err(AddStoreError::Exists) => find(&cx, &name, |_| true).await,
                 added => Ok(Some(added?)),
             },
         };
@@ -206,14 +206,14 @@ impl RedisConnection {
         let name = only_store(&key.scopes).filter(|_| user == b"default");
         let name = name.or_else(|| str::from_utf8(user).ok()?.parse().ok());
         let name = name.filter(|it| opens(&key, "GET", it)).ok_or(WRONG_PASSWORD)?;
-        self.admit(&name, Some((key, secret)), |cx| find(cx, &name, |_| true)).await
+        self.admit(&name, Some((key, secret)), async |cx| find(&cx, &name, |_| true).await).await
     }
 
     async fn admit(
         &mut self,
         name: &StoreName,
         key: Option<(ApiKey, &str)>,
-        find: impl Fn(&mut Operating<'_>) -> Result<Option<Store>, Stop>,
+        find: impl Fn(&RequestContext) -> Result<Option<Store>, Problem>,
     ) -> Result<(), Error> {
         let pass = enter(&self.server.gateway, &self.visitor, None, Scope::All)
             .await
@@ -436,7 +436,8 @@ impl RedisConnection {
         } else {
             let asked = || store.first.siblings().map(|it| (it, ReadUsage {}));
             let usages =
-                run_until(&store.backend.pass, deadline, |cx| cx.ask_many(asked())).await?;
+                run_until(&store.backend.pass, deadline, async |cx| cx.ask_many(asked()).await)
+                    .await?;
             info.add_usage(&usages.into_iter().flatten().collect::<Vec<_>>(), budget(&store));
         }
         let uptime = self.server.started.elapsed().as_secs();

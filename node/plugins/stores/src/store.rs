@@ -7,13 +7,13 @@ use std::time::Duration;
 
 use cluster::stream::StreamId;
 use entity::route::Access;
-use entity::{Address, Caller, Key, Kind, Operating, Problem, Stop, Stream};
+use entity::{Address, Caller, Key, Kind, Problem, RequestContext, Stream};
 use gateway::Gateway;
 use gateway::admission::{Credentials, Entry, Pass, Target};
 use gateway::limiter::{Scope, Visitor};
 use gateway::middleware::Arrival;
 use runtime::follow::Event;
-use stores::stores::api::{CATALOG, FindStore, PartitionId, Partitions, Store, StoreName, Topic};
+use stores::stores::api::{CATALOG, FindStore, Partition, PartitionId, Store, StoreName, Topic};
 use tasks::Shared;
 use tokio::sync::{mpsc, watch};
 use tokio::task::yield_now;
@@ -86,7 +86,7 @@ pub(crate) async fn enter(
 pub(crate) async fn run_long<T>(
     pass: &Pass,
     deadline: Instant,
-    operation: impl Fn(&mut Operating<'_>) -> Result<T, Stop>,
+    operation: impl Fn(&RequestContext) -> Result<T, Problem>,
 ) -> Result<T, Problem> {
     pass.run_long(deadline, deadline + WORK_MAX, operation).await
 }
@@ -95,7 +95,7 @@ pub(crate) async fn run_long<T>(
 pub(crate) async fn run_until<T>(
     pass: &Pass,
     deadline: Instant,
-    operation: impl Fn(&mut Operating<'_>) -> Result<T, Stop>,
+    operation: impl Fn(&RequestContext) -> Result<T, Problem>,
 ) -> Result<T, Error> {
     run_long(pass, deadline, operation).await.map_err(|problem| match problem.class.status {
         503 | 504 => TRY_AGAIN.to_owned(),
@@ -193,22 +193,24 @@ async fn refresh(open: Weak<OpenStore>) {
         sleep(REFRESH_PERIOD).await;
         let Some(open) = open.upgrade() else { return };
         let is_same = |it: &Store| it.id == open.first.store;
-        if let Ok(found) = open.backend.pass.run_anew(|cx| find(cx, &open.name, is_same)).await {
+        if let Ok(found) =
+            open.backend.pass.run_anew(async |cx| find(&cx, &open.name, is_same).await).await
+        {
             open.backend.learn(found);
         }
     }
 }
 
 /// Finds a store that is as wanted. The cache may lack one that has just been created.
-pub(crate) fn find(
-    cx: &mut Operating<'_>,
+pub(crate) async fn find(
+    cx: &RequestContext,
     name: &StoreName,
     is_wanted: impl Fn(&Store) -> bool,
-) -> Result<Option<Store>, Stop> {
+) -> Result<Option<Store>, Problem> {
     let find = FindStore(name.clone());
-    match cx.ask_many_recent([(CATALOG, find.clone())])?.pop() {
+    match cx.ask_many_recent([(CATALOG, find.clone())]).await?.pop() {
         Some(Ok(store)) if is_wanted(&store) => Ok(Some(store)),
-        Some(_) | None => Ok(cx.ask(&CATALOG, &find)?.ok().filter(is_wanted)),
+        Some(_) | None => Ok(cx.try_ask(&CATALOG, &find).await?.ok().filter(is_wanted)),
     }
 }
 
@@ -241,7 +243,7 @@ impl StoreBackend {
 }
 
 pub(crate) fn address_of(partition: PartitionId) -> Address {
-    Address { kind: Partitions::TAG, key: partition.to_bytes() }
+    Address { kind: Partition::TAG, key: partition.to_bytes() }
 }
 
 /// The next event of a stream that may not be followed. None when the reader has been left behind.

@@ -13,7 +13,7 @@ use std::sync::Arc;
 use entity::{Address, Data, Key, Kind, Problem, Release, data};
 use gateway::action::Nothing;
 use resp::Reply;
-use stores::stores::api::{Partitions, SLOTS, slot_of};
+use stores::stores::api::{Partition, SLOTS, slot_of};
 use stores::stores::commands::dispatch::subcommand_error;
 use stores::stores::commands::slots::NO_CLUSTER;
 
@@ -208,7 +208,7 @@ impl RedisConnection {
         let roster = server.gateway.client.router().roster();
         for partition in first.siblings() {
             let shard =
-                roster.shard_for(&Address { kind: Partitions::TAG, key: partition.to_bytes() });
+                roster.shard_for(&Address { kind: Partition::TAG, key: partition.to_bytes() });
             let leader = shard
                 .ok()
                 .and_then(|shard| nodes.iter().position(|it| it.1.leads.contains(&shard.0)));

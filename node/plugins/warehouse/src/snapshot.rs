@@ -5,14 +5,14 @@
 use std::sync::Arc;
 
 use base::accounts::Account;
-use base::accounts::api::{Accounts, UserId};
+use base::accounts::api::{Account, UserId};
 use cluster::slots::ShardId;
 use entity::{Data, Key, Kind, Problem, Table as _};
 use files::objects::api::Condition;
 use runtime::led::{self, Scan};
-use social::follows::api::Followers;
+use social::follows::api::Follower;
 use social::follows::{Follows, Since};
-use social::posts::api::Authors;
+use social::posts::api::Author;
 use social::posts::{Archive, CommentArchive, Post};
 use warehouse::warehouse::api::{Day, NoteSnapshot, WarehouseId, WarehouseSettings, WarehouseView};
 
@@ -37,14 +37,14 @@ pub(crate) const SNAPSHOTS: [SnapshotTable; 3] = [
     SnapshotTable {
         name: "accounts",
         columns: &[("user_id", Text), ("handle", Text), ("created_ms", Integer)],
-        kind: Accounts::TAG,
+        kind: Account::TAG,
         tables: &[None],
         row: account,
     },
     SnapshotTable {
         name: "follows",
         columns: &[("user_id", Text), ("followed_id", Text), ("since_ms", Integer)],
-        kind: Followers::TAG,
+        kind: Follower::TAG,
         tables: &[Some(Follows::TAG)],
         row: follow,
     },
@@ -58,7 +58,7 @@ pub(crate) const SNAPSHOTS: [SnapshotTable; 3] = [
             ("reply_to", Text),
             ("chars", Integer),
         ],
-        kind: Authors::TAG,
+        kind: Author::TAG,
         tables: &[Some(Archive::TAG), Some(CommentArchive::TAG)],
         row: post,
     },

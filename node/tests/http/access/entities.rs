@@ -5,6 +5,7 @@
 use std::time::Duration;
 
 use entity::sealing::Credentials;
+use entity::tables;
 use rig::{Answer as Response, Rig, ask, quick};
 use roost::prelude::*;
 use serde_json::{Value, json};
@@ -56,13 +57,8 @@ refusals! {
     }
 }
 
-enum Visits {}
-
-impl Table for Visits {
-    const NAME: &'static str = "visits";
-    const TAG: u8 = 1;
-    type Key = u64;
-    type Row = Combination;
+tables! {
+    1: Visits "visits": u64 => Combination;
 }
 
 #[actor("gym.locker", key = String, tables(Visits))]

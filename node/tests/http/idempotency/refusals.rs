@@ -1,9 +1,6 @@
 //! Repeats of requests that were refused or interrupted.
 
-use entity::{
-    Answer, Context, Entity, Handle, Id, Method, Never, Operating, Operation, ProblemClass, Route,
-    Service, Stop, contract, data,
-};
+use entity::builtin::prelude::*;
 use rig::{Ask, Rig, User, ask, quick};
 use runtime::calls;
 use serde_json::json;
@@ -18,19 +15,6 @@ const PARTLY_DONE: ProblemClass = ProblemClass { status: 409, code: "partly_done
 
 /// A jar that is not at the home of any key.
 const FAR: Id = Id(7);
-
-contract! {
-    /// The family of jars.
-    pub(crate) Jars(Id) "test.jar" = 65_001 {
-        commands {
-            1: Mode -> (),
-            2: AddCoin -> Id,
-        }
-        queries {
-            1: ReadJar -> Jar,
-        }
-    }
-}
 
 /// Takes coins.
 #[data]
@@ -57,38 +41,26 @@ pub(crate) enum Mode {
     Leaking,
 }
 
-/// Adds a coin.
-#[data]
-pub(crate) struct AddCoin {}
-
-/// Asks for the jar.
-#[data]
-pub(crate) struct ReadJar {}
-
-impl Entity for Jar {
-    type Kind = Jars;
-    type Tables = ();
-}
-
-impl Handle<Mode> for Jar {
-    fn handle(&mut self, mode: Mode, _: &mut Context<'_, Self>) -> Result<(), Never> {
+#[actor("test.jar", key = Id, id = 65_001)]
+impl Jar {
+    #[command(1)]
+    fn mode(&mut self, mode: Mode) {
         self.mode = mode;
-        Ok(())
     }
-}
 
-impl Handle<AddCoin> for Jar {
-    fn handle(&mut self, _: AddCoin, cx: &mut Context<'_, Self>) -> Result<Id, Never> {
+    /// Adds a coin.
+    #[command(2)]
+    fn add_coin(&mut self, cx: &mut Context) -> Id {
         assert!(self.mode != Mode::Broken, "the jar is broken");
         let bytes = if self.mode == Mode::Full { entity::limits::HEAD_BYTES_MAX } else { 1 };
         self.coins.extend(vec![1; bytes]);
-        Ok(cx.id())
+        cx.id()
     }
-}
 
-impl Answer<ReadJar> for Jar {
-    fn answer(&self, _: ReadJar, _: &Context<'_, Self>) -> Result<Self, Never> {
-        Ok(self.clone())
+    /// Asks for the jar.
+    #[query(1)]
+    fn read_jar(&self) -> Self {
+        self.clone()
     }
 }
 
@@ -98,23 +70,16 @@ struct Save {
     jar: Id,
 }
 
-impl Operation for Save {
-    type Reply = Id;
-
-    fn problems() -> Vec<ProblemClass> {
-        vec![LOCKED, PARTLY_DONE]
+#[operation(errors(LOCKED, PARTLY_DONE))]
+async fn run_save(request: &Save, cx: &RequestContext) -> Result<Id, Problem> {
+    if cx.ask(&request.jar, &ReadJar {}).await?.mode == Mode::Locked {
+        return Err(LOCKED.because("The jar is locked."));
     }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<Id, Stop> {
-        if cx.ask(&self.jar, &ReadJar {})??.mode == Mode::Locked {
-            return Err(Stop::Refused(LOCKED.because("The jar is locked.")));
-        }
-        let coin = cx.call(&self.jar, &AddCoin {})??;
-        if cx.ask(&self.jar, &ReadJar {})??.mode == Mode::Leaking {
-            return Err(Stop::Refused(PARTLY_DONE.because("The jar leaks.")));
-        }
-        Ok(coin)
+    let coin = cx.call(&request.jar, &AddCoin {}).await?;
+    if cx.ask(&request.jar, &ReadJar {}).await?.mode == Mode::Leaking {
+        return Err(PARTLY_DONE.because("The jar leaks."));
     }
+    Ok(coin)
 }
 
 struct Site {

@@ -7,8 +7,9 @@ use actors::notifications::api::{JoinAllTopic, SubscriberId};
 use cluster::request::Failure;
 use cluster::slots::{META, SLOTS};
 use cluster::storage::{Class, class_of};
+use entity::Key;
+use entity::builtin::prelude::*;
 use entity::transaction::{Order, Range};
-use entity::{Id, Key, Method, Operating, Operation, ProblemClass, Route, Service, Stop, data};
 use rig::{Answer, Ask, Count, Rig, ask, quick, rig};
 use serde_json::{Value, json};
 use testkit::until;
@@ -99,18 +100,11 @@ struct ReadAndCount {
     times: u16,
 }
 
-impl Operation for ReadAndCount {
-    type Reply = u64;
-
-    fn problems() -> Vec<ProblemClass> {
-        Vec::new()
-    }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<u64, Stop> {
-        let account = cx.account()?;
-        cx.ask_many((0..self.times).map(|_| (UserId(account), ListSessions {})))?;
-        Ok(cx.call(&account, &Count { what: "sheep".into(), is_loud: None })??)
-    }
+#[operation]
+async fn read_and_count(request: &ReadAndCount, cx: &RequestContext) -> Result<u64, Problem> {
+    let account = cx.account()?;
+    cx.ask_many((0..request.times).map(|_| (UserId(account), ListSessions {}))).await?;
+    cx.call(&account, &Count { what: "sheep".into(), is_loud: None }).await
 }
 
 #[tokio::test]

@@ -3,35 +3,13 @@
 
 use std::time::Duration;
 
-use entity::route::Of;
-use entity::{
-    Answer, Context, Entity, Handle, Id, Method, Never, Operating, Operation, ProblemClass, Route,
-    Service, Stop, contract, data,
-};
-
-contract! {
-    /// The family of probes, one per account.
-    pub Probes(Id) "test.probe" = 65_000 {
-        commands {
-            1: Count -> u64,
-            2: Break -> (),
-        }
-        queries {
-            1: Counted -> u64,
-        }
-    }
-}
+use entity::builtin::prelude::*;
 
 /// How often it was counted.
 #[data]
 #[derive(Default)]
 pub struct Probe {
     count: u64,
-}
-
-impl Entity for Probe {
-    type Kind = Probes;
-    type Tables = ();
 }
 
 /// Counts once more.
@@ -44,32 +22,29 @@ pub struct Count {
     pub is_loud: Option<bool>,
 }
 
-impl Handle<Count> for Probe {
-    fn handle(&mut self, _: Count, _: &mut Context<'_, Self>) -> Result<u64, Never> {
+#[actor("test.probe", key = Id, id = 65_000)]
+impl Probe {
+    #[command(1)]
+    fn count(&mut self, _: Count) -> u64 {
         self.count += 1;
-        Ok(self.count)
+        self.count
+    }
+
+    #[command(2)]
+    fn handle_break(&mut self, _: Break) {
+        panic!("canary: a secret of the handler")
+    }
+
+    /// Asks how often it was counted.
+    #[query(1)]
+    fn counted(&self) -> u64 {
+        self.count
     }
 }
 
 /// Panics in the handler.
 #[data]
 pub struct Break {}
-
-impl Handle<Break> for Probe {
-    fn handle(&mut self, _: Break, _: &mut Context<'_, Self>) -> Result<(), Never> {
-        panic!("canary: a secret of the handler")
-    }
-}
-
-/// Asks how often it was counted.
-#[data]
-pub struct Counted {}
-
-impl Answer<Counted> for Probe {
-    fn answer(&self, _: Counted, _: &Context<'_, Self>) -> Result<u64, Never> {
-        Ok(self.count)
-    }
-}
 
 macro_rules! operations {
     ($($name:ident -> $reply:ty { $self:ident, $cx:ident => $run:expr })+) => { $(
@@ -80,7 +55,7 @@ macro_rules! operations {
                 Vec::new()
             }
 
-            fn run(&$self, $cx: &mut Operating<'_>) -> Result<$reply, Stop> {
+            fn run(&$self, $cx: &RequestContext) -> Result<$reply, Problem> {
                 $run
             }
         }

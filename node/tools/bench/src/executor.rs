@@ -9,12 +9,10 @@ use cluster::memory::MemoryShard;
 use cluster::request::{Answer, Request, Trace, Verb};
 use cluster::sender::{CommandIdAllocator, PendingCommandId};
 use cluster::slots::{Directory, ShardId};
+use entity::builtin::prelude::*;
 use entity::kind::Kind;
 use entity::registry::Registry;
-use entity::{
-    Address, Caller, Command, Context, Data, Entity, Handle, Key, Never, Query, Release, contract,
-    data,
-};
+use entity::{Address, Command, Data, Key, Query, Release};
 
 use super::figure::{Figure, as_float};
 
@@ -144,7 +142,7 @@ impl ExecutorDriver {
                 (Verb::Query, Look::TAG)
             }
         };
-        let to = Address { kind: Counters::TAG, key: (self.asked % entities).to_bytes() };
+        let to = Address { kind: Counter::TAG, key: (self.asked % entities).to_bytes() };
         let (caller, body, trace) = (Caller::Anyone, body.into(), Trace::default());
         let request = Request { to, caller, verb, tag, body, trace };
         self.executor.input(ExecutorInput::Request { ticket: self.asked, request });
@@ -179,49 +177,25 @@ fn setup(knobs: ExecutorLimits) -> ExecutorSetup {
 
 // Counter entity, the smallest one with state, as load for benchmarks.
 
-contract! {
-    /// The family of counters.
-    pub(super) Counters(u64) "bench.counter" = 60_000 {
-        commands {
-            1: Add -> u64,
-        }
-        queries {
-            1: Look -> u64,
-        }
-    }
-}
-
 /// The smallest entity that keeps something.
 #[data]
 #[derive(Default)]
-pub(super) struct Counter {
+pub struct Counter {
     sum: u64,
 }
 
-impl Entity for Counter {
-    type Kind = Counters;
-    type Tables = ();
-}
-
-/// Adds `n`.
-#[data]
-pub(super) struct Add {
-    pub(super) n: u64,
-}
-
-impl Handle<Add> for Counter {
-    fn handle(&mut self, add: Add, _: &mut Context<'_, Self>) -> Result<u64, Never> {
-        self.sum += add.n;
-        Ok(self.sum)
+#[actor("bench.counter", key = u64, id = 60_000)]
+impl Counter {
+    /// Adds `n`.
+    #[command(1)]
+    fn add(&mut self, _: &mut Context, n: u64) -> u64 {
+        self.sum += n;
+        self.sum
     }
-}
 
-/// Asks for the sum.
-#[data]
-pub(super) struct Look {}
-
-impl entity::Answer<Look> for Counter {
-    fn answer(&self, _: Look, _: &Context<'_, Self>) -> Result<u64, Never> {
-        Ok(self.sum)
+    /// Asks for the sum.
+    #[query(1)]
+    fn look(&self) -> u64 {
+        self.sum
     }
 }

@@ -20,7 +20,7 @@ use super::cluster::{NodeWorld, NodeWorldPhase};
 use super::fault_injection::true_time;
 use crate::chance::{Odds, Rng};
 use crate::finding::{Oracle, Wrong};
-use crate::workloads::counter::Counters;
+use crate::workloads::counter::Counter;
 
 /// Most repeats of a call under a key through other nodes.
 const REPEATS_MAX: u32 = 5;
@@ -74,7 +74,7 @@ impl NodeWorld {
             let took = self.parts.began.elapsed().saturating_sub(began);
             self.counts.slowest.set(self.counts.slowest.get().max(took));
             self.draw_call(name, client, began, &call, &done);
-            if matches!(done, Done::Reply(_)) && call.is_command && call.to.kind == Counters::TAG {
+            if matches!(done, Done::Reply(_)) && call.is_command && call.to.kind == Counter::TAG {
                 let now = true_time(self.parts.began);
                 self.readers.with(|it| it.added(&call.to, &call.body, now));
             }

@@ -10,7 +10,7 @@ use boot::secret::Secret;
 use cluster::request::Trace;
 use cluster::slots::Slot;
 use entity::digest::{hex, sha256};
-use entity::{Caller, Id, Key, Operating, Problem, ProblemClass, Stop, Time};
+use entity::{Caller, Id, Key, Problem, ProblemClass, RequestContext, Time};
 use futures::future::join_all;
 use gateway::driver::{Driver, RequestScope};
 use gateway::idempotency::IdempotencyKey;
@@ -44,18 +44,18 @@ const REFUSED: ProblemClass = ProblemClass { status: 409, code: "sim_sum" };
 type IdempotentReply = Result<Vec<u64>, Problem>;
 
 /// Adds to one or two counters, which the sum of another one chooses. It may be refused before and after the first.
-fn operation(number: u64, cx: &mut Operating<'_>) -> Result<Vec<u64>, Stop> {
+async fn operation(number: u64, cx: &RequestContext) -> Result<Vec<u64>, Problem> {
     let counter = |sum: u64| COUNTERS[usize::try_from(sum % 3).expect("small")];
     let mut seen = Vec::new();
     for round in 0..2 {
-        let sum = cx.ask(&counter(number + round), &Total {})??.sum;
+        let sum = cx.ask(&counter(number + round), &Total {}).await?.sum;
         seen.push(sum);
         if sum % 5 == 4 {
-            return Err(Stop::Refused(REFUSED.because(format!("The sums are {seen:?}."))));
+            return Err(REFUSED.because(format!("The sums are {seen:?}.")));
         }
         if round == 0 || sum.is_multiple_of(2) {
             let add = Add { operation: 2 * number + round, amount: 1 + number % 4 };
-            seen.push(cx.call(&counter(sum), &add)??);
+            seen.push(cx.call(&counter(sum), &add).await?);
         }
         if number.is_multiple_of(3) {
             break;
@@ -135,8 +135,8 @@ impl IdempotentClient {
 
     /// No command has taken effect twice, also not at different counters.
     async fn check_counters(&mut self) {
-        let read = |cx: &mut Operating<'_>| {
-            let totals = cx.ask_many(COUNTERS.map(|it| (it, Total {})))?;
+        let read = async |cx: RequestContext| {
+            let totals = cx.ask_many(COUNTERS.map(|it| (it, Total {}))).await?;
             let log = totals.into_iter().flatten().flat_map(|it| it.log);
             Ok(log.map(|(_, operation)| operation).collect())
         };
@@ -151,14 +151,14 @@ impl IdempotentClient {
 
     async fn request(&mut self, number: u64) -> Option<IdempotentReply> {
         let key = IdempotencyKey::new(&Caller::Account(self.account), number.to_string(), [0; 32]);
-        self.attempts(Some(key), move |cx| operation(number, cx)).await
+        self.attempts(Some(key), async |cx| operation(number, &cx).await).await
     }
 
     /// Runs an operation on any node, until one gives a reply or a refusal.
     async fn attempts(
         &mut self,
         key: Option<IdempotencyKey>,
-        operation: impl Fn(&mut Operating<'_>) -> Result<Vec<u64>, Stop> + Copy + Send + 'static,
+        operation: impl Fn(&RequestContext) -> Result<Vec<u64>, Problem> + Copy + Send + 'static,
     ) -> Option<IdempotentReply> {
         for _ in 0..ATTEMPTS_MAX {
             if let Some(client) = self.world.any_client(&mut self.chance) {

@@ -18,7 +18,7 @@ use tokio::time::Instant;
 
 use super::fault_injection::true_time;
 use crate::chance::Rng;
-use crate::workloads::counter::{Add, Counters, Log, Total, Totals};
+use crate::workloads::counter::{Add, Counter, Log, Total, Totals};
 
 /// The counters that are read: 0 to this.
 const COUNTERS: u64 = 3;
@@ -146,7 +146,7 @@ async fn follow(
     counter: u64,
 ) {
     let node = client.router().peers().me();
-    let entity = Address { kind: Counters::TAG, key: counter.to_bytes() };
+    let entity = Address { kind: Counter::TAG, key: counter.to_bytes() };
     let stream = StreamId { entity, stream: Log::TAG };
     let mut chance = Rng::of(context.seed(), "reader");
     loop {
@@ -176,7 +176,7 @@ async fn ask(
     loop {
         context.sleep(chance.duration(20_000..=500_000)).await;
         let body = Total {}.encoded(entity::Release::NEWEST);
-        let to = Address { kind: Counters::TAG, key: counter.to_bytes() };
+        let to = Address { kind: Counter::TAG, key: counter.to_bytes() };
         let request = Request { to, tag: Total::TAG, body };
         let asked = true_time(began);
         let answer = client.ask_recent(Caller::Operator, vec![request]).await.pop();

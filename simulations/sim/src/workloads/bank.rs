@@ -1,24 +1,9 @@
 //! A bank: what one account pays, others get or it gets back. No money is made or lost.
 
-use entity::{Answer, Context, Entity, Handle, Never, contract, data, refusals};
+use entity::builtin::prelude::*;
 use workload::{Call, Done, View, Workload, Wrong, holds};
 
 use crate::chance::Rng;
-
-contract! {
-    /// The family of vaults.
-    pub Vaults(u64) "sim.vault" = 60_002 {
-        commands {
-            1: Found -> (),
-            2: Pay -> u64 | PayError,
-            3: Deposit -> () | DepositError,
-            4: Return -> (),
-        }
-        queries {
-            1: Balance -> u64,
-        }
-    }
-}
 
 /// Some money.
 #[data]
@@ -28,32 +13,62 @@ pub struct Vault {
     money: u64,
 }
 
-impl Entity for Vault {
-    type Kind = Vaults;
-    type Tables = ();
-}
+#[actor("sim.vault", key = u64, id = 60_002)]
+impl Vault {
+    /// Opens a vault with some money in it.
+    #[command(1)]
+    fn found(
+        &mut self,
+        _: &mut Context,
+        /// How much.
+        money: u64,
+    ) {
+        (self.is_open, self.money) = (true, money);
+    }
 
-/// Opens a vault with some money in it.
-#[data]
-pub struct Found {
-    /// How much.
-    pub money: u64,
-}
+    /// Pays each of some others.
+    #[command(2)]
+    fn pay(
+        &mut self,
+        cx: &mut Context,
+        /// Whom.
+        others: Vec<u64>,
+        /// How much each of them gets.
+        each: u64,
+    ) -> Result<u64, PayError> {
+        let all = each * others.len() as u64;
+        self.money = self.money.checked_sub(all).ok_or(PayError::Poor)?;
+        for other in &others {
+            cx.send_or(other, &Deposit { money: each }, &Return { money: each });
+        }
+        Ok(self.money)
+    }
 
-impl Handle<Found> for Vault {
-    fn handle(&mut self, found: Found, _: &mut Context<'_, Self>) -> Result<(), Never> {
-        (self.is_open, self.money) = (true, found.money);
+    /// Brings money. A vault that is not open refuses it.
+    #[command(3)]
+    fn deposit(
+        &mut self,
+        _: &mut Context,
+        /// How much.
+        money: u64,
+    ) -> Result<(), DepositError> {
+        if !self.is_open {
+            return Err(DepositError::Shut);
+        }
+        self.money = self.money.saturating_add(money);
         Ok(())
     }
-}
 
-/// Pays each of some others.
-#[data]
-pub struct Pay {
-    /// Whom.
-    pub others: Vec<u64>,
-    /// How much each of them gets.
-    pub each: u64,
+    #[command(4)]
+    fn handle_return(&mut self, command: Return) {
+        self.money = self.money.saturating_add(command.money);
+    }
+
+    /// Asks for the money.
+    #[query(1)]
+    fn balance(&self) -> u64 {
+        self.money
+    }
 }
 
 refusals! {
@@ -63,38 +78,10 @@ refusals! {
     }
 }
 
-impl Handle<Pay> for Vault {
-    fn handle(&mut self, pay: Pay, cx: &mut Context<'_, Self>) -> Result<u64, PayError> {
-        let all = pay.each * pay.others.len() as u64;
-        self.money = self.money.checked_sub(all).ok_or(PayError::Poor)?;
-        for other in &pay.others {
-            cx.send_or(other, &Deposit { money: pay.each }, &Return { money: pay.each });
-        }
-        Ok(self.money)
-    }
-}
-
-/// Brings money. A vault that is not open refuses it.
-#[data]
-pub struct Deposit {
-    /// How much.
-    pub money: u64,
-}
-
 refusals! {
     /// Why money is refused.
     pub DepositError {
         Shut => 409 "sim_shut" "The vault is not open.",
-    }
-}
-
-impl Handle<Deposit> for Vault {
-    fn handle(&mut self, command: Deposit, _: &mut Context<'_, Self>) -> Result<(), DepositError> {
-        if !self.is_open {
-            return Err(DepositError::Shut);
-        }
-        self.money = self.money.saturating_add(command.money);
-        Ok(())
     }
 }
 
@@ -103,23 +90,6 @@ impl Handle<Deposit> for Vault {
 pub struct Return {
     /// How much.
     pub money: u64,
-}
-
-impl Handle<Return> for Vault {
-    fn handle(&mut self, command: Return, _: &mut Context<'_, Self>) -> Result<(), Never> {
-        self.money = self.money.saturating_add(command.money);
-        Ok(())
-    }
-}
-
-/// Asks for the money.
-#[data]
-pub struct Balance {}
-
-impl Answer<Balance> for Vault {
-    fn answer(&self, _: Balance, _: &Context<'_, Self>) -> Result<u64, Never> {
-        Ok(self.money)
-    }
 }
 
 /// The initial balance of each open vault.

@@ -14,7 +14,7 @@ use workload::Workload;
 use super::WorkloadDriver;
 use super::bank::{BankWorkload, Vault};
 use super::counter::{Counter, CounterWorkload};
-use super::letters::{DeadLetterWorkload, Listener, Listeners, Writer};
+use super::letters::{DeadLetterWorkload, Listener, Writer};
 use super::order::{Courier, OrderingWorkload};
 use super::register::{Register, RegisterWorkload};
 use super::wakes::{Alarm, AlarmWorkload};
@@ -81,7 +81,7 @@ pub fn registry(shape: &WorldShape) -> Registry {
 
 /// Whether messages to a kind may become dead letters. The workload `letters` counts its own.
 pub fn allows_dead_letters(kind: u16) -> bool {
-    kind == Listeners::TAG
+    kind == Listener::TAG
 }
 
 /// Longer than clients are at work.

@@ -2,23 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use entity::registry::{Items, Rows};
-use entity::{Answer, Context, Entity, Handle, Never, Stream, Table, contract, data, refusals};
+use entity::builtin::prelude::*;
 use workload::{Call, Done, Fate, PendingOperations, Under, View, Workload, Wrong, holds};
 
 use crate::chance::Rng;
-
-contract! {
-    /// The family of counters.
-    pub Counters(u64) "sim.counter" = 60_001 {
-        commands {
-            1: Add -> u64 | AddError,
-        }
-        queries {
-            1: Total -> Totals,
-        }
-    }
-}
 
 /// A sum, and what it is made of.
 #[data]
@@ -27,38 +14,14 @@ pub struct Counter {
     sum: u64,
 }
 
-impl Entity for Counter {
-    type Kind = Counters;
-    type Tables = (Rows<Added>, Items<Log>);
+tables! {
+    /// The count of each operation.
+    1: pub Added "added": u64 => u64;
 }
 
-/// The count of each operation.
-pub enum Added {}
-
-impl Table for Added {
-    const NAME: &'static str = "added";
-    const TAG: u8 = 1;
-    type Key = u64;
-    type Row = u64;
-}
-
-/// The operations in their order.
-pub enum Log {}
-
-impl Stream for Log {
-    const NAME: &'static str = "log";
-    const TAG: u8 = 2;
-    const ITEMS_MAX: u64 = 1_000;
-    type Item = u64;
-}
-
-/// Adds. Every seventh operation is refused after everything has been written.
-#[data]
-pub struct Add {
-    /// Names the operation.
-    pub operation: u64,
-    /// How much.
-    pub amount: u64,
+streams! {
+    /// The operations in their order.
+    2: pub Log "log": [u64; 1_000];
 }
 
 refusals! {
@@ -68,19 +31,33 @@ refusals! {
     }
 }
 
-impl Handle<Add> for Counter {
-    fn handle(&mut self, add: Add, cx: &mut Context<'_, Self>) -> Result<u64, AddError> {
-        self.sum = self.sum.saturating_add(add.amount);
-        let before = cx.get::<Added>(&add.operation).unwrap_or(0);
-        cx.put::<Added>(&add.operation, &(before + 1));
-        cx.append::<Log>(&add.operation);
-        if add.operation.is_multiple_of(7) { Err(AddError::Seventh) } else { Ok(self.sum) }
+#[actor("sim.counter", key = u64, id = 60_001, tables(Added), streams(Log))]
+impl Counter {
+    /// Adds. Every seventh operation is refused after everything has been written.
+    #[command(1)]
+    fn add(
+        &mut self,
+        cx: &mut Context,
+        /// Names the operation.
+        operation: u64,
+        /// How much.
+        amount: u64,
+    ) -> Result<u64, AddError> {
+        self.sum = self.sum.saturating_add(amount);
+        let before = cx.get::<Added>(&operation).unwrap_or(0);
+        cx.put::<Added>(&operation, &(before + 1));
+        cx.append::<Log>(&operation);
+        if operation.is_multiple_of(7) { Err(AddError::Seventh) } else { Ok(self.sum) }
+    }
+
+    /// Asks for the sum and what it is made of.
+    #[query(1)]
+    fn total(&self, cx: &Context) -> Totals {
+        let log = cx.read::<Log>(entity::Offset(0), 1_000);
+        let log = log.into_iter().map(|(offset, operation)| (offset.0, operation)).collect();
+        Totals { sum: self.sum, added: cx.scan_all::<Added>(1_000), log }
     }
 }
-
-/// Asks for the sum and what it is made of.
-#[data]
-pub struct Total {}
 
 /// A sum and what it is made of.
 #[data]
@@ -91,14 +68,6 @@ pub struct Totals {
     pub added: Vec<(u64, u64)>,
     /// Offsets and operations.
     pub log: Vec<(u64, u64)>,
-}
-
-impl Answer<Total> for Counter {
-    fn answer(&self, _: Total, view: &Context<'_, Self>) -> Result<Totals, Never> {
-        let log = view.read::<Log>(entity::Offset(0), 1_000);
-        let log = log.into_iter().map(|(offset, operation)| (offset.0, operation)).collect();
-        Ok(Totals { sum: self.sum, added: view.scan_all::<Added>(1_000), log })
-    }
 }
 
 /// Adds to a few counters.

@@ -5,32 +5,11 @@ use std::collections::BTreeMap;
 
 use cluster::operator::{ListDeadLetters, ListPendingWork, ManageEntityError};
 use cluster::slots::ShardId;
-use entity::registry::Rows;
-use entity::{
-    Answer, Caller, Context, Entity, Handle, Kind, Never, Table, contract, data, refusals,
-};
+use entity::Kind;
+use entity::builtin::prelude::*;
 use workload::{Call, Done, Fate, PendingOperations, Under, View, Workload, Wrong, holds};
 
 use crate::chance::Rng;
-
-contract! {
-    /// The family of those who write.
-    pub Writers(u64) "sim.writer" = 60_005 {
-        commands {
-            1: Tell -> u64,
-        }
-    }
-
-    /// The family of those who listen, or do not.
-    pub Listeners(u64) "sim.listener" = 60_006 {
-        commands {
-            1: Hear -> () | HearError,
-        }
-        queries {
-            1: Recall -> Recalled,
-        }
-    }
-}
 
 /// Somebody who writes and does not want to hear of refusals.
 #[data]
@@ -39,25 +18,20 @@ pub struct Writer {
     told: u64,
 }
 
-impl Entity for Writer {
-    type Kind = Writers;
-    type Tables = ();
-}
-
-/// Tells somebody something.
-#[data]
-pub struct Tell {
-    /// Names it.
-    pub operation: u64,
-    /// To whom.
-    pub to: u64,
-}
-
-impl Handle<Tell> for Writer {
-    fn handle(&mut self, tell: Tell, cx: &mut Context<'_, Self>) -> Result<u64, Never> {
+#[actor("sim.writer", key = u64, id = 60_005)]
+impl Writer {
+    /// Tells somebody something.
+    #[command(1)]
+    fn tell(
+        &mut self,
+        cx: &mut Context,
+        /// Names it.
+        operation: u64,
+        to: u64,
+    ) -> u64 {
         self.told += 1;
-        cx.send(&tell.to, &Hear { operation: tell.operation });
-        Ok(self.told)
+        cx.send(&to, &Hear { operation });
+        self.told
     }
 }
 
@@ -66,25 +40,14 @@ impl Handle<Tell> for Writer {
 #[derive(Default)]
 pub struct Listener {}
 
-impl Entity for Listener {
-    type Kind = Listeners;
-    type Tables = (Rows<Heard>,);
-}
-
-/// The count of each received message.
-pub enum Heard {}
-
-impl Table for Heard {
-    const NAME: &'static str = "heard";
-    const TAG: u8 = 1;
-    type Key = u64;
-    type Row = u64;
+tables! {
+    /// The count of each received message.
+    1: pub Heard "heard": u64 => u64;
 }
 
 /// Hears something.
 #[data]
 pub struct Hear {
-    /// What.
     pub operation: u64,
 }
 
@@ -109,8 +72,10 @@ fn has_timer(listener: u64) -> bool {
     listener == 3
 }
 
-impl Handle<Hear> for Listener {
-    fn handle(&mut self, hear: Hear, cx: &mut Context<'_, Self>) -> Result<(), HearError> {
+#[actor("sim.listener", key = u64, id = 60_006, tables(Heard))]
+impl Listener {
+    #[command(1)]
+    fn hear(&mut self, hear: Hear, cx: &mut Context) -> Result<(), HearError> {
         let is_sound = has_timer(cx.key()) && *cx.caller() != Caller::Itself;
         if is_sound && cx.scan::<Heard>(&0, 1).is_empty() {
             cx.wake_at(cx.now(), &hear);
@@ -120,23 +85,19 @@ impl Handle<Hear> for Listener {
         assert!(is_sound || !is_ill(cx.key()), "a defect that is meant to be there");
         if is_deaf(cx.key()) { Err(HearError::Deaf) } else { Ok(()) }
     }
-}
 
-/// Asks what was heard.
-#[data]
-pub struct Recall {}
+    /// Asks what was heard.
+    #[query(1)]
+    fn recall(&self, cx: &Context) -> Recalled {
+        Recalled { heard: cx.scan_all::<Heard>(1_000) }
+    }
+}
 
 /// What was heard.
 #[data]
 pub struct Recalled {
     /// How often each thing was.
     pub heard: Vec<(u64, u64)>,
-}
-
-impl Answer<Recall> for Listener {
-    fn answer(&self, _: Recall, view: &Context<'_, Self>) -> Result<Recalled, Never> {
-        Ok(Recalled { heard: view.scan_all::<Heard>(1_000) })
-    }
 }
 
 /// Sends messages to listeners, some of which refuse them or panic.
@@ -212,7 +173,7 @@ impl DeadLetterWorkload {
 }
 
 fn waiting_count(view: &mut View<'_>, listener: u64) -> Result<usize, String> {
-    let (kind, key) = (Listeners::NAME.to_owned(), listener.to_string());
+    let (kind, key) = (Listener::NAME.to_owned(), listener.to_string());
     let (mut list, mut count) = (ListPendingWork { kind, key, after: None }, 0);
     let shard = match view.ask_or_refusal(&ShardId(0), &list)? {
         Err(ManageEntityError::OtherShard { shard }) => ShardId(shard),

@@ -2,8 +2,7 @@
 
 use std::time::Duration;
 
-use entity::registry::Rows;
-use entity::{Answer, Context, Entity, Handle, Never, Table, contract, data, refusals};
+use entity::builtin::prelude::*;
 use workload::{Call, Done, Under, View, Workload, Wrong, holds};
 
 use crate::chance::Rng;
@@ -14,19 +13,6 @@ const COURIERS: u64 = 8;
 /// After how long a courier sends once more.
 const REPEAT_AFTER: Duration = Duration::from_millis(700);
 
-contract! {
-    /// The family of couriers.
-    pub Couriers(u64) "sim.courier" = 60_007 {
-        commands {
-            1: Dispatch -> (),
-            2: Arrive -> () | ArriveError,
-        }
-        queries {
-            1: Review -> Reviewed,
-        }
-    }
-}
-
 /// Sends numbered messages, and checks those of others.
 #[data]
 #[derive(Default)]
@@ -36,49 +22,55 @@ pub struct Courier {
     awaited: i64,
 }
 
-impl Entity for Courier {
-    type Kind = Couriers;
-    type Tables = (Rows<Received>,);
+tables! {
+    /// The last number from each courier.
+    1: pub Received "received": u64 => u64;
 }
 
-/// The last number from each courier.
-pub enum Received {}
-
-impl Table for Received {
-    const NAME: &'static str = "received";
-    const TAG: u8 = 1;
-    type Key = u64;
-    type Row = u64;
-}
-
-/// Sends the next number to all couriers, now and once more later.
-#[data]
-pub struct Dispatch {
-    /// Whether this is the later time.
-    pub is_repeat: bool,
-}
-
-impl Handle<Dispatch> for Courier {
-    fn handle(&mut self, dispatch: Dispatch, cx: &mut Context<'_, Self>) -> Result<(), Never> {
+#[actor("sim.courier", key = u64, id = 60_007, tables(Received))]
+impl Courier {
+    /// Sends the next number to all couriers, now and once more later.
+    #[command(1)]
+    fn dispatch(
+        &mut self,
+        cx: &mut Context,
+        /// Whether this is the later time.
+        is_repeat: bool,
+    ) {
         self.sent += 1;
         cx.send_many(0..COURIERS, &Arrive { from: cx.key(), number: self.sent });
-        if dispatch.is_repeat {
+        if is_repeat {
             self.awaited -= 1;
         } else {
             self.awaited += 1;
             cx.wake_at(cx.now() + REPEAT_AFTER, &Dispatch { is_repeat: true });
         }
+    }
+
+    /// A numbered message.
+    #[command(2)]
+    fn arrive(
+        &mut self,
+        cx: &mut Context,
+        /// Its sender.
+        from: u64,
+        /// Counts the messages of its sender from 1.
+        number: u64,
+    ) -> Result<(), ArriveError> {
+        let last = cx.get::<Received>(&from).unwrap_or(0);
+        if number != last + 1 {
+            return Err(ArriveError::Order);
+        }
+        cx.put::<Received>(&from, &number);
         Ok(())
     }
-}
 
-/// A numbered message.
-#[data]
-pub struct Arrive {
-    /// Its sender.
-    pub from: u64,
-    /// Counts the messages of its sender from 1.
-    pub number: u64,
+    /// Asks what a courier has sent and received.
+    #[query(1)]
+    fn review(&self, cx: &Context) -> Reviewed {
+        let received = (0..COURIERS).map(|it| cx.get::<Received>(&it).unwrap_or(0)).collect();
+        Reviewed { sent: self.sent, awaited: self.awaited, received }
+    }
 }
 
 refusals! {
@@ -88,21 +80,6 @@ refusals! {
     }
 }
 
-impl Handle<Arrive> for Courier {
-    fn handle(&mut self, arrive: Arrive, cx: &mut Context<'_, Self>) -> Result<(), ArriveError> {
-        let last = cx.get::<Received>(&arrive.from).unwrap_or(0);
-        if arrive.number != last + 1 {
-            return Err(ArriveError::Order);
-        }
-        cx.put::<Received>(&arrive.from, &arrive.number);
-        Ok(())
-    }
-}
-
-/// Asks what a courier has sent and received.
-#[data]
-pub struct Review {}
-
 /// What a courier has sent and received.
 #[data]
 pub struct Reviewed {
@@ -110,13 +87,6 @@ pub struct Reviewed {
     awaited: i64,
     /// By sender.
     received: Vec<u64>,
-}
-
-impl Answer<Review> for Courier {
-    fn answer(&self, _: Review, view: &Context<'_, Self>) -> Result<Reviewed, Never> {
-        let received = (0..COURIERS).map(|it| view.get::<Received>(&it).unwrap_or(0)).collect();
-        Ok(Reviewed { sent: self.sent, awaited: self.awaited, received })
-    }
 }
 
 /// Has couriers send.

@@ -2,26 +2,13 @@
 
 use std::collections::BTreeMap;
 
-use entity::{Answer, Context, Entity, Handle, Never, contract, data, refusals};
+use entity::builtin::prelude::*;
 use workload::oracles::history::{History, Observed, OperationIndex};
 use workload::oracles::linear::{self, OPERATIONS_MAX};
 use workload::oracles::register::{Register as Model, RegisterReply, RegisterRequest};
 use workload::{Call, Done, PendingOperations, Under, View, Workload, Wrong};
 
 use crate::chance::{Odds, Rng};
-
-contract! {
-    /// The family of registers.
-    pub RegisterKind(u64) "sim.register" = 60_003 {
-        commands {
-            1: Write -> (),
-            2: Swap -> () | SwapError,
-        }
-        queries {
-            1: Look -> u64,
-        }
-    }
-}
 
 /// A value.
 #[data]
@@ -30,58 +17,42 @@ pub struct Register {
     value: u64,
 }
 
-impl Entity for Register {
-    type Kind = RegisterKind;
-    type Tables = ();
-}
+#[actor("sim.register", key = u64, id = 60_003)]
+impl Register {
+    /// Writes a value.
+    #[command(1)]
+    fn write(&mut self, _: &mut Context, value: u64) {
+        self.value = value;
+    }
 
-/// Writes a value.
-#[data]
-pub struct Write {
-    /// The value.
-    pub value: u64,
-}
-
-impl Handle<Write> for Register {
-    fn handle(&mut self, write: Write, _: &mut Context<'_, Self>) -> Result<(), Never> {
-        self.value = write.value;
+    /// Writes a value if there is a certain one.
+    #[command(2)]
+    fn swap(
+        &mut self,
+        _: &mut Context,
+        /// The value that has to be there.
+        from: u64,
+        /// The value that takes its place.
+        to: u64,
+    ) -> Result<(), SwapError> {
+        if self.value != from {
+            return Err(SwapError::Other);
+        }
+        self.value = to;
         Ok(())
     }
-}
 
-/// Writes a value if there is a certain one.
-#[data]
-pub struct Swap {
-    /// The value that has to be there.
-    pub from: u64,
-    /// The value that takes its place.
-    pub to: u64,
+    /// Reads the value.
+    #[query(1)]
+    fn look(&self) -> u64 {
+        self.value
+    }
 }
 
 refusals! {
     /// Why nothing is written.
     pub SwapError {
         Other => 409 "sim_other" "Another value is there.",
-    }
-}
-
-impl Handle<Swap> for Register {
-    fn handle(&mut self, swap: Swap, _: &mut Context<'_, Self>) -> Result<(), SwapError> {
-        if self.value != swap.from {
-            return Err(SwapError::Other);
-        }
-        self.value = swap.to;
-        Ok(())
-    }
-}
-
-/// Reads the value.
-#[data]
-pub struct Look {}
-
-impl Answer<Look> for Register {
-    fn answer(&self, _: Look, _: &Context<'_, Self>) -> Result<u64, Never> {
-        Ok(self.value)
     }
 }
 

@@ -3,43 +3,19 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use entity::registry::Rows;
-use entity::{Answer, Context, Entity, Handle, Never, Table, Time, contract, data};
+use entity::builtin::prelude::*;
 use workload::{Call, Done, Fate, PendingOperations, Under, View, Workload, Wrong, holds};
 
 use crate::chance::Rng;
-
-contract! {
-    /// The family of alarms.
-    pub Alarms(u64) "sim.alarm" = 60_004 {
-        commands {
-            1: Set -> (),
-            2: Ring -> (),
-        }
-        queries {
-            1: Rung -> RungList,
-        }
-    }
-}
 
 /// Alarms; all of it is in its table.
 #[data]
 #[derive(Default)]
 pub struct Alarm {}
 
-impl Entity for Alarm {
-    type Kind = Alarms;
-    type Tables = (Rows<Rings>,);
-}
-
-/// How often each alarm rang, and whether it ever did too early.
-pub enum Rings {}
-
-impl Table for Rings {
-    const NAME: &'static str = "rings";
-    const TAG: u8 = 1;
-    type Key = u64;
-    type Row = RingCount;
+tables! {
+    /// How often each alarm rang, and whether it ever did too early.
+    1: pub Rings "rings": u64 => RingCount;
 }
 
 /// How an alarm rang.
@@ -63,26 +39,24 @@ pub struct Set {
     pub times: u64,
 }
 
-impl Handle<Set> for Alarm {
-    fn handle(&mut self, set: Set, cx: &mut Context<'_, Self>) -> Result<(), Never> {
+#[actor("sim.alarm", key = u64, id = 60_004, tables(Rings))]
+impl Alarm {
+    #[command(1)]
+    fn set(&mut self, set: Set, cx: &mut Context) {
         let at = cx.now() + Duration::from_millis(set.after_millis);
         cx.wake_at(at, &Ring { at, set });
-        Ok(())
     }
-}
 
-/// Rings, and sets itself again.
-#[data]
-pub struct Ring {
-    /// When it should.
-    pub at: Time,
-    /// What is left to do.
-    pub set: Set,
-}
-
-impl Handle<Ring> for Alarm {
-    fn handle(&mut self, ring: Ring, cx: &mut Context<'_, Self>) -> Result<(), Never> {
-        let Ring { at, set } = ring;
+    /// Rings, and sets itself again.
+    #[command(2)]
+    fn ring(
+        &mut self,
+        cx: &mut Context,
+        /// When it should.
+        at: Time,
+        /// What is left to do.
+        set: Set,
+    ) -> Result<(), Never> {
         let mut rings = cx.get::<Rings>(&set.operation).unwrap_or_default();
         rings.count += 1;
         rings.early += u64::from(cx.now() < at);
@@ -92,23 +66,19 @@ impl Handle<Ring> for Alarm {
         }
         Ok(())
     }
-}
 
-/// Asks how alarms rang.
-#[data]
-pub struct Rung {}
+    /// Asks how alarms rang.
+    #[query(1)]
+    fn rung(&self, cx: &Context) -> RungList {
+        RungList { rings: cx.scan_all::<Rings>(1_000) }
+    }
+}
 
 /// How alarms rang.
 #[data]
 pub struct RungList {
     /// By alarm.
     pub rings: Vec<(u64, RingCount)>,
-}
-
-impl Answer<Rung> for Alarm {
-    fn answer(&self, _: Rung, view: &Context<'_, Self>) -> Result<RungList, Never> {
-        Ok(RungList { rings: view.scan_all::<Rings>(1_000) })
-    }
 }
 
 /// Sets alarms.

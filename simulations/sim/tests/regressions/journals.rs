@@ -1,8 +1,7 @@
 //! Scripts for large commands, long answers, and volatile entities that change their leader.
 
 use cluster::transport::NodeId;
-use entity::registry::Rows;
-use entity::{Answer, Caller, Context, Entity, Handle, Key, Never, Table, contract, data};
+use entity::builtin::prelude::*;
 use futures::FutureExt;
 use workload::Call;
 
@@ -15,65 +14,42 @@ const VOLATILE: u64 = 1;
 const PAGES: u64 = 150;
 const PAGE_BYTES: usize = 60_000;
 
-contract! {
-    /// The family of books.
-    pub(crate) Books(u64) "sim.book" = 60_090 {
-        commands {
-            1: Rewrite -> u64,
-        }
-        queries {
-            1: ReadAll -> String,
-        }
-    }
-}
-
 #[data]
 #[derive(Default)]
 pub(crate) struct Book {
     edition: u64,
 }
 
-impl Entity for Book {
-    type Kind = Books;
-    type Tables = (Rows<Pages>,);
-
-    const HAS_LONG_ANSWERS: bool = true;
-
-    fn is_volatile(key: &[u8]) -> bool {
-        u64::from_bytes(key) == Some(VOLATILE)
-    }
-}
-
-pub(crate) enum Pages {}
-
-impl Table for Pages {
-    const NAME: &'static str = "pages";
-    const TAG: u8 = 1;
-    type Key = u64;
-    type Row = String;
+tables! {
+    1: pub(crate) Pages "pages": u64 => String;
 }
 
 /// Writes all pages, and replies the new edition.
 #[data]
 pub(crate) struct Rewrite;
 
-impl Handle<Rewrite> for Book {
-    fn handle(&mut self, Rewrite: Rewrite, cx: &mut Context<'_, Self>) -> Result<u64, Never> {
+#[actor("sim.book", key = u64, id = 60_090, tables(Pages), long_answers, volatile = is_volatile)]
+impl Book {
+    #[command(1)]
+    fn rewrite(&mut self, Rewrite: Rewrite, cx: &mut Context) -> u64 {
         cx.allow_bulk();
         self.edition += 1;
         (0..PAGES).for_each(|it| cx.put::<Pages>(&it, &page(self.edition, it)));
-        Ok(self.edition)
+        self.edition
     }
+
+    #[query(1)]
+    fn read_all(&self, ReadAll: ReadAll, cx: &Context) -> String {
+        cx.scan_all::<Pages>(1_000).into_iter().map(|it| it.1).collect()
+    }
+}
+
+fn is_volatile(key: &[u8]) -> bool {
+    u64::from_bytes(key) == Some(VOLATILE)
 }
 
 #[data]
 pub(crate) struct ReadAll;
-
-impl Answer<ReadAll> for Book {
-    fn answer(&self, ReadAll: ReadAll, view: &Context<'_, Self>) -> Result<String, Never> {
-        Ok(view.scan_all::<Pages>(1_000).into_iter().map(|it| it.1).collect())
-    }
-}
 
 fn page(edition: u64, number: u64) -> String {
     format!("{edition:5}{number:5}").repeat(PAGE_BYTES / 10)

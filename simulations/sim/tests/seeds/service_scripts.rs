@@ -80,14 +80,15 @@ fn a_former_member_gets_nothing_of_a_conversation() {
 fn access_of_ben(view: &mut View<'_>) -> [bool; 5] {
     let history: ChatHistory = from_value(json!({ "conversation": TEA })).unwrap();
     let members: ConversationMembers = from_value(json!({ "conversation": TEA })).unwrap();
-    let events = view.run(&AS_BEN, |cx| InboxChannel::show(&[first_message()], cx)).unwrap();
-    let summary = view.run(&AS_BEN, |cx| cx.ask(&TEA, &Summarize {})).unwrap();
+    let events =
+        view.run(&AS_BEN, async |cx| InboxChannel::show(&[first_message()], &cx).await).unwrap();
+    let summary = view.run(&AS_BEN, async |cx| cx.try_ask(&TEA, &Summarize {}).await).unwrap();
     [
         events[0].message.as_ref().is_some_and(|it| it.body == "Hello"),
         view.perform(&AS_BEN, &history).is_ok(),
         summary.is_ok_and(|it| it.counts.is_some()),
         view.perform(&AS_BEN, &members).is_ok(),
-        view.run(&AS_BEN, |cx| ConversationChannel::authorizes(&TEA, cx)).unwrap(),
+        view.run(&AS_BEN, async |cx| ConversationChannel::authorizes(&TEA, &cx).await).unwrap(),
     ]
 }
 
@@ -96,8 +97,8 @@ fn a_live_message_is_not_shared_with_a_member_who_blocks_its_author() {
     assert_kills(Mutant::ChatBlockUnchecked, || {
         let mut stage = conversation();
         play(&mut stage, r#"call blocks.user $ben Block {"user": "$ann"}"#);
-        let differing = View::of(&mut stage).run(&Caller::Anyone, |cx| {
-            ConversationChannel::differing(&[first_message()], &[ANN, BEN], cx)
+        let differing = View::of(&mut stage).run(&Caller::Anyone, async |cx| {
+            ConversationChannel::differing(&[first_message()], &[ANN, BEN], &cx).await
         });
         assert_eq!(differing, Ok(vec![BEN]));
     });
@@ -107,8 +108,9 @@ fn a_live_message_is_not_shared_with_a_member_who_blocks_its_author() {
 fn presence_is_shown_only_to_followed_users() {
     assert_kills(Mutant::PresenceUnchecked, || {
         let is_shown = |stage: &mut ScriptRunner| {
-            View::of(stage)
-                .run(&AS_BEN, |cx| PresenceChannel::authorizes(&PresenceId(UserId(ANN)), cx))
+            View::of(stage).run(&AS_BEN, async |cx| {
+                PresenceChannel::authorizes(&PresenceId(UserId(ANN)), &cx).await
+            })
         };
         let mut stage = accounts();
         assert_eq!(is_shown(&mut stage), Ok(false));
@@ -140,10 +142,12 @@ fn a_notification_quotes_the_current_text() {
             let mut view = View::of(&mut stage);
             assert_eq!(view.perform(&AS_BEN, &list).unwrap().items[0].excerpt, "new");
             let delivery = Delivery::example(copy.line.clone(), Language::default());
-            let sent = view.run(&AS_BEN, |cx| sendable(&delivery, cx)).unwrap();
+            let sent = view.run(&AS_BEN, async |cx| sendable(&delivery, &cx).await).unwrap();
             assert!(matches!(sent, Sendable::Current(it, _) if it.lines[0].excerpt == "new"));
             let changes = [InboxChange::Changed(copy)];
-            let shown = view.run(&AS_BEN, |cx| NotificationsChannel::show(&changes, cx)).unwrap();
+            let shown = view
+                .run(&AS_BEN, async |cx| NotificationsChannel::show(&changes, &cx).await)
+                .unwrap();
             assert!(matches!(&shown[0], NotificationEvent::Changed(it) if it.excerpt == "new"));
         });
     }

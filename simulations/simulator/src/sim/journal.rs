@@ -8,7 +8,7 @@ use std::rc::Rc;
 use std::sync::mpsc::{Receiver, Sender, channel};
 use std::sync::{Arc, Once};
 
-use base::sagas::api::{Coordinators, Receipts};
+use base::sagas::api::{Coordinator, Receipt};
 use bytes::Bytes;
 use cluster::envelope::DeadLetter;
 use cluster::record::Record;
@@ -337,7 +337,7 @@ pub(super) fn handler(registry: &Registry, call: &Call) -> String {
 
 /// Whether it is the bookkeeping of a saga, whose steps show in the entities that take part.
 fn is_internal(run: &RecordedHandlerRun) -> bool {
-    [Coordinators::TAG, Receipts::TAG].contains(&run.call.to.kind)
+    [Coordinator::TAG, Receipt::TAG].contains(&run.call.to.kind)
 }
 
 pub(super) fn step(registry: &Registry, run: &RecordedHandlerRun) -> String {
@@ -391,7 +391,7 @@ fn output(registry: &Registry, call: &Call, output: &HandlerOutput) -> String {
     let head = family.format.as_ref().map(|it| it.head);
     lines.extend(output.head.iter().map(|it| format!("state {}", json(head, it))));
     lines.extend(output.messages.iter().map(|it| {
-        if it.kind == Coordinators::TAG {
+        if it.kind == Coordinator::TAG {
             return "begins a saga".to_owned();
         }
         format!("sends {}", describe::command(registry, it.kind, it.command, &it.body))

@@ -98,7 +98,7 @@ impl TestCluster {
     pub fn perform<O: Operation>(&mut self, operation: &O) -> Result<O::Reply, Problem> {
         let caller = self.caller.clone();
         let ran = workload::View::of(&mut TestGateway(self))
-            .run_or_refusal(&caller, |cx| operation.run(cx));
+            .run_or_refusal(&caller, async |cx| operation.run(&cx).await);
         let (outcome, gathered) = ran.expect("the operation cannot run in a test cluster");
         for command in gathered {
             self.send(&Call::of(command.request(), &Caller::Anyone, true));

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use entity::Gather;
+use entity::{Gather, RequestContext, operation};
 use roost::prelude::*;
 use simulator::sim::{Ending, FailedAttempt, TestCluster};
 
@@ -57,23 +57,13 @@ impl Gather for Charge {
     fn gather(&mut self, _: Self) {}
 }
 
-#[data]
-struct Checkout {}
-
-impl Operation for Checkout {
-    type Reply = bool;
-
-    fn problems() -> Vec<ProblemClass> {
-        PlaceError::PROBLEMS.to_vec()
-    }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<bool, Stop> {
-        cx.gather(&WALLET, Charge { order: None });
-        cx.account()?;
-        cx.call(&7, &Place {})??;
-        cx.pause(Duration::from_secs(1))?;
-        Ok(cx.ask(&7, &Show {})??.is_paid)
-    }
+#[operation(errors(PlaceError))]
+async fn checkout(cx: &RequestContext) -> Result<bool, Problem> {
+    cx.gather(&WALLET, Charge { order: None });
+    cx.account()?;
+    cx.call(&7, &Place {}).await?;
+    cx.pause(Duration::from_secs(1)).await?;
+    Ok(cx.ask(&7, &Show {}).await?.is_paid)
 }
 
 #[test]

@@ -2,7 +2,7 @@
 
 use base::accounts::Account;
 use base::accounts::api::{PasswordHash, UserId};
-use entity::{Id, Time};
+use entity::{Id, Problem, RequestContext, Time};
 
 use crate::units::lone::Lone;
 
@@ -84,7 +84,7 @@ mod handle_name {
 mod password {
     use base::accounts::api::{Password, PasswordError};
     use entity::operation::Step;
-    use entity::{Caller, Operating, Stop};
+    use entity::{Caller, RequestContext, Stop};
 
     #[test]
     fn keyboards_make_no_difference() {
@@ -98,7 +98,7 @@ mod password {
         ];
         for (typed, expected) in cases {
             let mut cx = Operating::new(&Caller::Anyone, &[]);
-            assert_eq!(Password(typed.into()).hash(&mut cx), Err(Stop::Suspended));
+            assert_eq!(Password(typed.into()).hash(&mut cx), Err(Problem::Suspended));
             let Some(Step::HashPassword(hashed)) = cx.into_step() else { panic!("{typed}") };
             assert_eq!(hashed, expected, "{typed}");
         }
@@ -370,7 +370,7 @@ mod totp {
     use base::accounts::second_factor::{SetUpSecondFactor, TotpKey, step};
     use entity::operation::Done;
     use entity::registry::Outcome;
-    use entity::{Answer, Caller, Data, Id, Operating, Operation, Release, Time};
+    use entity::{Answer, Caller, Data, Id, Operation, Release, RequestContext, Time};
 
     use super::active_account;
 

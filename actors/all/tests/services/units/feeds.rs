@@ -1,9 +1,11 @@
 //! Unit tests of the service `feeds`.
 
+use entity::{Problem, RequestContext};
+
 mod channel {
     use base::accounts::api::{Accounts, UserId};
     use entity::operation::Step;
-    use entity::{Caller, Channel, Id, Kind, Operating, Stop};
+    use entity::{Caller, Channel, Id, Kind, RequestContext, Stop};
     use social::feeds::{FeedChannel, FeedItem};
     use social::posts::api::{Authors, PostId};
 
@@ -12,7 +14,7 @@ mod channel {
         let (author, post) = (UserId(Id(1)), PostId(Id(2)));
         let item = FeedItem::Post { author, post, body: body.map(str::to_owned) };
         let mut cx = Operating::new(&Caller::Operator, &[]);
-        assert_eq!(FeedChannel::show(&[item], &mut cx), Err(Stop::Suspended));
+        assert_eq!(FeedChannel::show(&[item], &mut cx), Err(Problem::Suspended));
         match cx.into_step() {
             Some(Step::AskRecent(requests)) => requests[0].to.kind,
             step => panic!("{step:?}"),

@@ -1,5 +1,7 @@
 //! Unit tests of the modules of `base` that all services use.
 
+use entity::RequestContext;
+
 mod custom {
     use base::custom::Custom;
 
@@ -194,7 +196,7 @@ mod url {
 mod write_check {
     use base::write_check::{VIEW, WriteKind, check_write};
     use entity::operation::{Done, Step};
-    use entity::{Caller, Data, Id, Operating, Release};
+    use entity::{Caller, Data, Id, Release, RequestContext};
 
     #[test]
     fn a_draft_is_encoded_only_for_a_check() {

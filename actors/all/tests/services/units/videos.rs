@@ -1,5 +1,7 @@
 //! Unit tests of the service `videos`.
 
+use entity::RequestContext;
+
 mod coordinates {
     use files::videos::plan::{has_coordinates, without_coordinates};
 
@@ -116,7 +118,7 @@ mod watch_video {
     use base::accounts::api::UserId;
     use entity::operation::Done;
     use entity::registry::Outcome;
-    use entity::{Caller, Data, Id, Operating, Release, Time};
+    use entity::{Caller, Data, Id, Release, RequestContext, Time};
     use files::media::api::{FileAudience, FileId};
     use files::videos::api::{VideoId, VideoState, VideoView, WatchPosition, WatchedVideo};
 

@@ -7,10 +7,11 @@ use workload::{
     Call, Done, Fate, Odds, PendingOperations, Rng, Under, View, Workload, Wrong, holds,
 };
 
-use crate::accounts::api::{
-    AccountStatus, ChangeHandle, Close, FindOwner, HandleChange, HandleName, Open, PasswordHash,
-    Profile, Status, UserId,
-};
+use crate::accounts::account::Status;
+use crate::accounts::handle::{ChangeHandle, FindOwner};
+use crate::accounts::handle_name::HandleName;
+use crate::accounts::profile::Profile;
+use crate::accounts::types::{AccountStatus, Close, HandleChange, Open, PasswordHash, UserId};
 use crate::sagas::api::{ReadSaga, SagaId, SagaState};
 
 /// The first account of this workload.

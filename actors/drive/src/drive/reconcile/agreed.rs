@@ -2,11 +2,15 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use entity::{Id, Time, data};
+use entity::builtin::prelude::*;
 
-use crate::drive::api::{BlockHash, DrivePath, FileMode, RevisionId};
-use crate::drive::reconcile::trees::{Sides, above, split};
-use crate::drive::reconcile::{Excluded, Item, Scope, Side, Tree, key, take};
+use crate::drive::content::BlockHash;
+use crate::drive::path::DrivePath;
+use crate::drive::reconcile::trees::{
+    Excluded, Item, Scope, Side, Sides, Tree, above, key, split, take,
+};
+use crate::drive::tree::FileMode;
+use crate::drive::types::RevisionId;
 
 /// Most replaced contents that are remembered for a file. An older one that comes back may make a conflicted copy.
 const REPLACED_MAX: usize = 8;

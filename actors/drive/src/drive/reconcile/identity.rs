@@ -7,8 +7,7 @@ use std::iter::successors;
 
 use crate::drive::reconcile::Side::{Local, Remote};
 use crate::drive::reconcile::agreed::Agreed;
-use crate::drive::reconcile::trees::{Sides, above, covers, split};
-use crate::drive::reconcile::{Item, Side, subtree};
+use crate::drive::reconcile::trees::{Item, Side, Sides, above, covers, split, subtree};
 
 /// The agreed items, with their places.
 pub(super) struct Matching<'a> {

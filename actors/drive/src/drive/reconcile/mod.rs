@@ -3,10 +3,10 @@
 //! A device compares both trees with the base, which is what they last agreed on. Its clock only names conflicted copies. It
 //! carries out the actions, reads both trees again, and goes on until there are none.
 
-mod agreed;
+pub(super) mod agreed;
 mod identity;
-mod plan;
-mod trees;
+pub(super) mod plan;
+pub(super) mod trees;
 
 pub use agreed::{Attributes, Base};
 pub use plan::{SyncAction, SyncStep};

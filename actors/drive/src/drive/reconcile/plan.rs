@@ -4,12 +4,13 @@ use std::collections::BTreeSet;
 
 use entity::Time;
 
-use crate::drive::api::DrivePath;
+use crate::drive::path::DrivePath;
 use crate::drive::reconcile::Side::{Local, Remote};
-use crate::drive::reconcile::agreed::Agreed;
+use crate::drive::reconcile::agreed::{Agreed, Attributes, Base};
 use crate::drive::reconcile::identity::{AgreedPair, Matching};
-use crate::drive::reconcile::trees::{Sides, above, covers, split};
-use crate::drive::reconcile::{Attributes, Base, Excluded, Item, Side, Tree, key, subtree, take};
+use crate::drive::reconcile::trees::{
+    Excluded, Item, Side, Sides, Tree, above, covers, key, split, subtree, take,
+};
 
 /// One step of a plan, at a path of one side.
 #[derive(Clone, Debug, Eq, PartialEq)]

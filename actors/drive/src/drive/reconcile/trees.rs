@@ -3,10 +3,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::{Index, IndexMut, Range};
 
-use entity::{Id, Time, data};
+use entity::builtin::prelude::*;
 use unicode_normalization::UnicodeNormalization;
 
-use crate::drive::api::{BlockHash, DrivePath, FileMode, RevisionId, fold};
+use crate::drive::content::BlockHash;
+use crate::drive::path::{DrivePath, fold};
+use crate::drive::tree::FileMode;
+use crate::drive::types::RevisionId;
 
 /// Files and folders by their [`key`].
 pub type Tree = BTreeMap<String, Item>;

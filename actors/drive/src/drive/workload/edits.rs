@@ -2,8 +2,9 @@
 
 use workload::Rng;
 
-use crate::drive::api::{BlockHash, DrivePath};
-use crate::drive::reconcile::{Item, key, take};
+use crate::drive::content::BlockHash;
+use crate::drive::path::DrivePath;
+use crate::drive::reconcile::trees::{Item, key, take};
 use crate::drive::workload::{Device, SharedDriveModel};
 
 /// Few, so that devices collide.

@@ -7,10 +7,12 @@ use entity::digest::sha256;
 use entity::search::{Document, Readers};
 use entity::{Id, Time};
 
-use crate::search::api::QUERY_CHARS_MAX;
+use crate::search::text::fold::folded;
 use crate::search::text::hangul::{dictionary_form, initials, keystrokes, without_particle};
-use crate::search::text::tokens::variants;
-use crate::search::text::{Analysis, GAP, Script, ScriptRun, folded, name_key, runs, tokens};
+use crate::search::text::tokens::{
+    self, Analysis, GAP, Script, ScriptRun, name_key, runs, variants,
+};
+use crate::search::types::QUERY_CHARS_MAX;
 
 /// Prefixes of the keywords that facets count.
 pub const FACETS: [&str; 3] = [":kind:", ":author:", ":tag:"];

@@ -1,7 +1,7 @@
 //! Contract of the search index: its entries, queries and results. Engines analyse no text, and know no access rule.
 
-mod entry;
-mod query;
+pub(super) mod entry;
+pub(super) mod query;
 
 pub(super) use entry::word_keywords;
 pub use entry::{ANALYSIS, Entry, FACETS, Keyword, hit_id};

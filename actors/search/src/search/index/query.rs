@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use entity::{Time, data};
 
-use super::entry::{Entry, FACETS, Keyword};
-use crate::search::api::SynonymTokens;
+use crate::search::index::entry::{Entry, FACETS, Keyword};
+use crate::search::types::SynonymTokens;
 
 /// The view that operations ask. It takes [`IndexQueries`], and answers with their merged [`Hits`].
 pub const VIEW: &str = "search";

@@ -9,7 +9,7 @@ use hanconv::RawDictionary;
 use unicode_normalization::UnicodeNormalization;
 use unicode_normalization::char::is_combining_mark;
 
-use super::hangul::{is_letter, is_syllable};
+use crate::search::text::hangul::{is_letter, is_syllable};
 
 /// The zeros of Arabic, Persian, the scripts of India, Thai, Lao, Tibetan, Burmese and Khmer.
 const ZEROS: [u32; 16] = [

@@ -9,8 +9,8 @@ use unicode_normalization::char::is_combining_mark;
 use unicode_properties::UnicodeEmoji;
 use unicode_properties::emoji::is_regional_indicator;
 
-use super::fold::fold;
-use super::hangul::{is_letter, is_syllable, keystrokes};
+use crate::search::text::fold::fold;
+use crate::search::text::hangul::{is_letter, is_syllable, keystrokes};
 
 /// Longer words and names count by their beginning, in characters.
 const WORD_CHARS_MAX: usize = 64;

@@ -4,7 +4,7 @@
 
 pub mod links;
 pub mod marks;
-mod tag_name;
+pub(super) mod tag_name;
 
 pub use marks::{MENTIONS_MAX, TAGS_MAX, mentions, tags};
 pub use tag_name::{NoTag, TAG_CHARS_MAX, TagName};

@@ -3,8 +3,9 @@
 use entity::{Gather, data};
 use resp::request::{Call, split_encoded};
 
-use crate::stores::api::{Binary, Blob, Budget};
+use crate::stores::blob::{Binary, Blob};
 use crate::stores::old_layouts::RanV1;
+use crate::stores::store::Budget;
 
 /// Commands of some connections to one partition. They run in order, until the batch has done enough for one turn.
 #[data]
@@ -87,7 +88,6 @@ pub struct RunFreeing(pub Batch);
 /// Runs a batch that only reads.
 #[data]
 pub struct Read {
-    /// The batch.
     pub batch: Batch,
     /// Always 0. It keeps its place in the layout.
     pub skip_bytes: u64,

@@ -3,19 +3,21 @@
 use std::time::Duration;
 
 use base::page::PageLimit;
-use entity::registry::Rows;
-use entity::{
-    Answer, Context, Entity, Handle, Id, Never, Operating, Operation, ProblemClass, Refusal, Stop,
-    Table, Time, data,
-};
+use entity::builtin::prelude::*;
 
-use crate::stores::api::{
-    ACCESS_KEYS_MAX, AddStore, AddStoreError, AddStoreKey, AddStoreKeyError, Binary, Budget,
-    CATALOG, Catalogs, DeleteStore, DeleteStoreKey, DropPartition, Eviction, FindStore,
-    ImportPartition, ImportStoreError, LABEL_CHARS_MAX, Layout, MEMORY_BYTES_DEFAULT,
-    MEMORY_BYTES_MAX, MEMORY_BYTES_MIN, PAGE_STORES_MAX, PageStores, PartitionId, ReadUsage,
-    SHARDED_PARTITIONS, STORES_MAX, SetBudget, SetBudgetError, Store, StoreDurability, StoreKey,
-    StoreKeyView, StoreName, StoreUsage, StoresPage, UnknownStoreError,
+use crate::stores::blob::Binary;
+use crate::stores::partition::import::ImportPartition;
+use crate::stores::partition::rows::ReadUsage;
+use crate::stores::partition::sweep::DropPartition;
+use crate::stores::slot::PartitionId;
+use crate::stores::store::{
+    Budget, Eviction, Layout, Store, StoreDurability, StoreKey, StoreKeyView, StoreName, StoreUsage,
+};
+use crate::stores::types::{
+    ACCESS_KEYS_MAX, AddStore, AddStoreError, AddStoreKey, AddStoreKeyError, CATALOG, CatalogId,
+    DeleteStoreKey, FindStore, ImportStoreError, LABEL_CHARS_MAX, MEMORY_BYTES_DEFAULT,
+    MEMORY_BYTES_MAX, MEMORY_BYTES_MIN, PAGE_STORES_MAX, PageStores, SHARDED_PARTITIONS,
+    STORES_MAX, SetBudget, SetBudgetError, StoresPage, UnknownStoreError,
 };
 
 /// The catalog.
@@ -25,25 +27,19 @@ pub struct Catalog {
     pub(super) stores: u32,
 }
 
-impl Entity for Catalog {
-    type Kind = Catalogs;
-    type Tables = (Rows<Stores>, Rows<Imports>);
-}
-
-/// The stores by name.
-pub enum Stores {}
-
-impl Table for Stores {
-    const NAME: &'static str = "stores";
-    const TAG: u8 = 1;
-    type Key = StoreName;
-    type Row = Store;
+tables! {
+    /// The stores by name.
+    1: pub Stores "stores": StoreName => Store;
+    /// When the lease of each import ends, by the id of its store.
+    20: pub Imports "imports": Id => Time;
 }
 
 type Cx<'a> = Context<'a, Catalog>;
 
-impl Handle<AddStore> for Catalog {
-    fn handle(&mut self, add: AddStore, cx: &mut Cx<'_>) -> Result<Store, AddStoreError> {
+#[actor("stores.catalog", key = CatalogId, tables(Stores, Imports))]
+impl Catalog {
+    #[command(1)]
+    fn add_store(&mut self, add: AddStore, cx: &mut Context) -> Result<Store, AddStoreError> {
         if add.budget.is_some_and(|it| !is_allowed(it)) {
             return Err(AddStoreError::Memory);
         }
@@ -60,10 +56,9 @@ impl Handle<AddStore> for Catalog {
         cx.put::<Stores>(&add.store, &store);
         Ok(store)
     }
-}
 
-impl Handle<SetBudget> for Catalog {
-    fn handle(&mut self, set: SetBudget, cx: &mut Cx<'_>) -> Result<Store, SetBudgetError> {
+    #[command(2)]
+    fn set_budget(&mut self, set: SetBudget, cx: &mut Context) -> Result<Store, SetBudgetError> {
         let mut store = cx.get::<Stores>(&set.store).ok_or(SetBudgetError::Unknown)?;
         let budget = store.budget.map(|old| Budget {
             bytes: set.memory_bytes_max.unwrap_or(old.bytes),
@@ -73,26 +68,30 @@ impl Handle<SetBudget> for Catalog {
         save(&set.store, &mut store, cx);
         Ok(store)
     }
-}
 
-impl Handle<DeleteStore> for Catalog {
-    fn handle(&mut self, delete: DeleteStore, cx: &mut Cx<'_>) -> Result<(), UnknownStoreError> {
-        let first = cx.get::<Stores>(&delete.store).ok_or(UnknownStoreError::Unknown)?.first();
+    /// Deletes a store with all its keys. Its connections end within seconds.
+    #[command(3, frees_space)]
+    fn delete_store(
+        &mut self,
+        cx: &mut Context,
+        /// Which store.
+        store: StoreName,
+    ) -> Result<(), UnknownStoreError> {
+        let first = cx.get::<Stores>(&store).ok_or(UnknownStoreError::Unknown)?.first();
 
         self.stores -= 1;
-        cx.remove::<Stores>(&delete.store);
+        cx.remove::<Stores>(&store);
 
         let twins = first.durable().siblings().filter(|_| first.is_volatile);
         cx.send_many(first.siblings().chain(twins), &DropPartition {});
         Ok(())
     }
-}
 
-impl Handle<AddStoreKey> for Catalog {
-    fn handle(
+    #[command(4)]
+    fn add_store_key(
         &mut self,
         add: AddStoreKey,
-        cx: &mut Cx<'_>,
+        cx: &mut Context,
     ) -> Result<StoreKeyView, AddStoreKeyError> {
         let AddStoreKey { store: name, label, is_read_only, digest } = add;
         let mut store = cx.get::<Stores>(&name).ok_or(AddStoreKeyError::Unknown)?;
@@ -108,86 +107,41 @@ impl Handle<AddStoreKey> for Catalog {
         save(&name, &mut store, cx);
         Ok(view)
     }
-}
 
-impl Handle<DeleteStoreKey> for Catalog {
-    fn handle(&mut self, delete: DeleteStoreKey, cx: &mut Cx<'_>) -> Result<(), UnknownStoreError> {
+    #[command(5, frees_space)]
+    fn delete_store_key(
+        &mut self,
+        delete: DeleteStoreKey,
+        cx: &mut Context,
+    ) -> Result<(), UnknownStoreError> {
         let mut store = cx.get::<Stores>(&delete.store).ok_or(UnknownStoreError::Unknown)?;
         store.access_keys.retain(|it| it.view.id != delete.id);
         save(&delete.store, &mut store, cx);
         Ok(())
     }
-}
 
-impl Answer<FindStore> for Catalog {
-    fn answer(&self, find: FindStore, view: &Cx<'_>) -> Result<Store, UnknownStoreError> {
-        view.get::<Stores>(&find.0).ok_or(UnknownStoreError::Unknown)
+    #[query(1)]
+    fn find_store(&self, find: FindStore, cx: &Context) -> Result<Store, UnknownStoreError> {
+        cx.get::<Stores>(&find.0).ok_or(UnknownStoreError::Unknown)
     }
-}
 
-impl Answer<PageStores> for Catalog {
-    fn answer(&self, page: PageStores, view: &Cx<'_>) -> Result<StoresPage, Never> {
+    #[query(2)]
+    fn page_stores(&self, page: PageStores, cx: &Context) -> StoresPage {
         let limit = (page.limit as usize).min(PAGE_STORES_MAX + 1);
         let stores = match page.from {
-            Some(from) => view.scan::<Stores>(&from, limit),
-            None => view.scan_all::<Stores>(limit),
+            Some(from) => cx.scan::<Stores>(&from, limit),
+            None => cx.scan_all::<Stores>(limit),
         };
         let without_keys = |(name, store)| (name, Store { access_keys: Vec::new(), ..store });
-        Ok(StoresPage(stores.into_iter().map(without_keys).collect()))
+        StoresPage(stores.into_iter().map(without_keys).collect())
     }
-}
 
-fn save(name: &StoreName, store: &mut Store, cx: &mut Cx<'_>) {
-    store.revision += 1;
-    cx.put::<Stores>(name, store);
-}
-
-fn is_allowed(budget: Budget) -> bool {
-    (MEMORY_BYTES_MIN..=MEMORY_BYTES_MAX).contains(&budget.bytes)
-}
-
-// Catalog entity: import of a store from a backup.
-//
-// The partitions are filled under an id that no name leads to, and one command names them. The importer renews a lease
-// meanwhile; when that ends, the partitions are cleared.
-
-/// When the lease of each import ends, by the id of its store.
-pub enum Imports {}
-
-impl Table for Imports {
-    const NAME: &'static str = "imports";
-    const TAG: u8 = 20;
-    type Key = Id;
-    type Row = Time;
-}
-
-/// Takes a step in the import of a store. Each step can be repeated.
-#[data]
-pub struct ImportStore {
-    /// The name that the store is to get.
-    pub store: StoreName,
-    /// Its first partition, with a new id.
-    pub first: PartitionId,
-    /// What is done.
-    pub step: StoreImportStep,
-}
-
-/// A step in the import of a store.
-#[data]
-#[derive(Copy)]
-pub enum StoreImportStep {
-    /// Checks the name, and takes a lease for so many seconds.
-    Begin(u32),
-    /// Has the lease end in so many seconds.
-    Renew(u32),
-    /// Gives the store its name.
-    End,
-    /// Clears the partitions if the lease has ended.
-    Expire,
-}
-
-impl Handle<ImportStore> for Catalog {
-    fn handle(&mut self, import: ImportStore, cx: &mut Cx<'_>) -> Result<(), ImportStoreError> {
+    #[command(20, frees_space)]
+    fn import_store(
+        &mut self,
+        import: ImportStore,
+        cx: &mut Context,
+    ) -> Result<(), ImportStoreError> {
         let (name, id) = (&import.store, import.first.store);
         let is_leased = cx.get::<Imports>(&id).map(|until| until > cx.now());
         match (import.step, is_leased) {
@@ -218,6 +172,45 @@ impl Handle<ImportStore> for Catalog {
     }
 }
 
+fn save(name: &StoreName, store: &mut Store, cx: &mut Cx<'_>) {
+    store.revision += 1;
+    cx.put::<Stores>(name, store);
+}
+
+fn is_allowed(budget: Budget) -> bool {
+    (MEMORY_BYTES_MIN..=MEMORY_BYTES_MAX).contains(&budget.bytes)
+}
+
+// Catalog entity: import of a store from a backup.
+//
+// The partitions are filled under an id that no name leads to, and one command names them. The importer renews a lease
+// meanwhile; when that ends, the partitions are cleared.
+
+/// Takes a step in the import of a store. Each step can be repeated.
+#[data]
+pub struct ImportStore {
+    /// The name that the store is to get.
+    pub store: StoreName,
+    /// Its first partition, with a new id.
+    pub first: PartitionId,
+    /// What is done.
+    pub step: StoreImportStep,
+}
+
+/// A step in the import of a store.
+#[data]
+#[derive(Copy)]
+pub enum StoreImportStep {
+    /// Checks the name, and takes a lease for so many seconds.
+    Begin(u32),
+    /// Has the lease end in so many seconds.
+    Renew(u32),
+    /// Gives the store its name.
+    End,
+    /// Clears the partitions if the lease has ended.
+    Expire,
+}
+
 impl Catalog {
     fn check_name(&self, name: &StoreName, cx: &Cx<'_>) -> Result<(), ImportStoreError> {
         if cx.get::<Stores>(name).is_some() {
@@ -234,23 +227,6 @@ fn lease(import: ImportStore, seconds: u32, cx: &mut Cx<'_>) {
 }
 
 // Operations of operators: create and show stores.
-
-/// Creates a store. Its layout and its durability never change.
-#[data]
-pub struct CreateStore {
-    /// Its name.
-    pub store: StoreName,
-    /// How its keys are spread.
-    #[serde(default)]
-    pub layout: Layout,
-    /// What it promises for a write.
-    #[serde(default)]
-    pub durability: StoreDurability,
-    /// For a volatile store: most bytes of its keys, on all nodes together. 1 MiB to 1 TiB; 256 MiB by default.
-    pub memory_bytes_max: Option<u64>,
-    /// For a volatile store: what is evicted; `lru` by default.
-    pub eviction: Option<Eviction>,
-}
 
 /// Asks for a store.
 #[data]
@@ -299,77 +275,66 @@ pub struct StoreList {
     pub next: Option<StoreName>,
 }
 
-impl Operation for CreateStore {
-    type Reply = StoreView;
-
-    fn problems() -> Vec<ProblemClass> {
-        AddStoreError::PROBLEMS.to_vec()
-    }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<StoreView, Stop> {
-        let Self { store, layout, durability, memory_bytes_max, eviction } = self.clone();
-        let budget = match durability {
-            StoreDurability::Durable if memory_bytes_max.is_none() && eviction.is_none() => None,
-            StoreDurability::Durable => return Err(AddStoreError::Memory.into()),
-            StoreDurability::Volatile => Some(Budget {
-                bytes: memory_bytes_max.unwrap_or(MEMORY_BYTES_DEFAULT),
-                eviction: eviction.unwrap_or_default(),
-            }),
-        };
-        let partitions = if layout == Layout::Sharded { SHARDED_PARTITIONS } else { 1 };
-        let add = AddStore { store: store.clone(), partitions, budget };
-        let added = cx.call(&CATALOG, &add)??;
-        Ok(view(store, &added, Some(StoreUsage::default())))
-    }
+/// Creates a store. Its layout and its durability never change.
+#[operation(errors(AddStoreError))]
+async fn create_store(
+    cx: &RequestContext,
+    /// Its name.
+    store: StoreName,
+    /// How its keys are spread.
+    #[serde(default)]
+    layout: Layout,
+    /// What it promises for a write.
+    #[serde(default)]
+    durability: StoreDurability,
+    /// For a volatile store: most bytes of its keys, on all nodes together. 1 MiB to 1 TiB; 256 MiB by default.
+    memory_bytes_max: Option<u64>,
+    /// For a volatile store: what is evicted; `lru` by default.
+    eviction: Option<Eviction>,
+) -> Result<StoreView, Problem> {
+    let budget = match durability {
+        StoreDurability::Durable if memory_bytes_max.is_none() && eviction.is_none() => None,
+        StoreDurability::Durable => return Err(AddStoreError::Memory.into()),
+        StoreDurability::Volatile => Some(Budget {
+            bytes: memory_bytes_max.unwrap_or(MEMORY_BYTES_DEFAULT),
+            eviction: eviction.unwrap_or_default(),
+        }),
+    };
+    let partitions = if layout == Layout::Sharded { SHARDED_PARTITIONS } else { 1 };
+    let add = AddStore { store: store.clone(), partitions, budget };
+    let added = cx.call(&CATALOG, &add).await?;
+    Ok(view(store, &added, Some(StoreUsage::default())))
 }
 
-impl Operation for SetBudget {
-    type Reply = StoreView;
-
-    fn problems() -> Vec<ProblemClass> {
-        SetBudgetError::PROBLEMS.to_vec()
-    }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<StoreView, Stop> {
-        let store = cx.call(&CATALOG, self)??;
-        Ok(views(cx, vec![(self.store.clone(), store)])?.remove(0))
-    }
+#[operation(errors(SetBudgetError))]
+async fn run_set_budget(request: &SetBudget, cx: &RequestContext) -> Result<StoreView, Problem> {
+    let store = cx.call(&CATALOG, request).await?;
+    Ok(views(cx, vec![(request.store.clone(), store)]).await?.remove(0))
 }
 
-impl Operation for ShowStore {
-    type Reply = StoreView;
-
-    fn problems() -> Vec<ProblemClass> {
-        UnknownStoreError::PROBLEMS.to_vec()
-    }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<StoreView, Stop> {
-        let store = cx.ask(&CATALOG, &FindStore(self.store.clone()))??;
-        Ok(views(cx, vec![(self.store.clone(), store)])?.remove(0))
-    }
+#[operation(errors(UnknownStoreError))]
+async fn show_store(request: &ShowStore, cx: &RequestContext) -> Result<StoreView, Problem> {
+    let store = cx.ask(&CATALOG, &FindStore(request.store.clone())).await?;
+    Ok(views(cx, vec![(request.store.clone(), store)]).await?.remove(0))
 }
 
-impl Operation for ListStores {
-    type Reply = StoreList;
-
-    fn problems() -> Vec<ProblemClass> {
-        Vec::new()
-    }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<StoreList, Stop> {
-        let limit = self.limit.items().min(PAGE_STORES_MAX);
-        let page = PageStores { from: self.cursor.clone(), limit: u32::from(self.limit) + 1 };
-        let mut stores = cx.ask(&CATALOG, &page)??.0;
-        let next = stores.get(limit).map(|it| it.0.clone());
-        stores.truncate(limit);
-        Ok(StoreList { items: views(cx, stores)?, next })
-    }
+#[operation]
+async fn list_stores(request: &ListStores, cx: &RequestContext) -> Result<StoreList, Problem> {
+    let limit = request.limit.items().min(PAGE_STORES_MAX);
+    let page = PageStores { from: request.cursor.clone(), limit: u32::from(request.limit) + 1 };
+    let mut stores = cx.ask(&CATALOG, &page).await?.0;
+    let next = stores.get(limit).map(|it| it.0.clone());
+    stores.truncate(limit);
+    Ok(StoreList { items: views(cx, stores).await?, next })
 }
 
 /// Shows stores with their usage.
-fn views(cx: &mut Operating<'_>, stores: Vec<(StoreName, Store)>) -> Result<Vec<StoreView>, Stop> {
+async fn views(
+    cx: &RequestContext,
+    stores: Vec<(StoreName, Store)>,
+) -> Result<Vec<StoreView>, Problem> {
     let partitions = stores.iter().flat_map(|it| it.1.first().siblings());
-    let mut answers = cx.ask_reachable(partitions.map(|it| (it, ReadUsage {})))?.into_iter();
+    let mut answers = cx.ask_reachable(partitions.map(|it| (it, ReadUsage {}))).await?.into_iter();
     let show = |(name, store): (StoreName, Store)| {
         let own: Vec<_> = answers.by_ref().take(store.partitions.into()).collect();
         let usage = own

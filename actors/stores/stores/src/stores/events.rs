@@ -2,9 +2,9 @@
 
 use std::fmt;
 
-use entity::{Id, Offset, data};
+use entity::{Offset, data};
 
-use crate::stores::api::{Binary, Blob};
+use crate::stores::blob::{Binary, Blob};
 use crate::stores::old_layouts::PublishedV1;
 
 /// The letters of `notify-keyspace-events`, in the order of their bits.
@@ -12,17 +12,6 @@ const LETTERS: &str = "g$lshzxetdnKEm";
 
 /// The letters that `A` stands for.
 const ALL_CLASSES: &str = "g$lshzxetd";
-
-/// Sets how many subscribers a node has, and renews its lease. The reply is the last offset of the messages so far.
-#[data]
-pub struct Listen {
-    /// Names the node, for as long as its lease lasts.
-    pub listener: Id,
-    /// Whether the node had no subscribers, so that a lease may begin. One ends with its last subscriber.
-    pub is_first: bool,
-    /// What has changed; as many as fit into a command.
-    pub changes: Vec<(Topic, u32)>,
-}
 
 /// Where a listener begins.
 #[data]
@@ -83,10 +72,6 @@ pub enum ObserveKeys {
     /// Begins or renews the lease under which it appends [`Invalidated`] keys to a stream.
     Track,
 }
-
-/// Asks what a partition reports.
-#[data]
-pub struct ReadKeyObservers {}
 
 /// What a partition reports about its keys.
 #[data]

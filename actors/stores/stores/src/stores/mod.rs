@@ -3,7 +3,6 @@
 //! A catalog lists the stores. A store has one partition or several, and a partition is an entity whose rows are the keys.
 //! Connections send it batches of commands.
 
-pub mod api;
 mod batch;
 pub mod blob;
 pub mod catalog;
@@ -12,13 +11,23 @@ mod events;
 pub mod http;
 pub mod old_layouts;
 pub mod partition;
-mod service;
 mod slot;
 mod store;
+mod types;
 #[cfg(feature = "simulated")]
 pub mod workload;
 
-pub use catalog::{Catalog, Imports, Stores};
+use entity::builtin::prelude::*;
+
+use crate::stores::catalog::{CreateStore, DeleteStore, ListStores, ShowStore};
+use crate::stores::http::operations::{
+    AcquireLease, DeleteEntry, GetKey, ListEntries, PutKey, ReleaseLease, RenewLease, Transact,
+    WatchKeys,
+};
+use crate::stores::store::{STORE_DATA, STORES_SCOPE};
+use crate::stores::types::{CommandMemoryMib, SetBudget};
+
+pub use catalog::{Catalog, Stores};
 pub use http::coordinator::{Coordinator, Transaction, Transactions, coordinator_of};
 pub use partition::notifications::Invalidations;
 pub use partition::rows::{
@@ -26,4 +35,70 @@ pub use partition::rows::{
     Groups, Hashes, Holders, Holding, Keys, Locks, Messages, Partition, Pending, Prepared, Raw,
     Record, Refuse, Signals,
 };
-pub use service::service;
+
+/// What other services and plugins may use.
+pub mod api {
+    pub use super::batch::*;
+    pub use super::blob::*;
+    pub use super::catalog::*;
+    pub use super::events::*;
+    pub use super::http::apply::{Fingerprint, PageEntries};
+    pub use super::http::change::{
+        Action, Applied, Apply, ApplyDeletion, CHANGE_BYTES_MAX, CHANGE_KEYS_MAX, Change,
+        Coordinate, CoordinateDeletion, Decision, ENTRY_BYTES_MAX, EntriesPage, FindEntry,
+        Fingerprint, Finish, Finished, ForgetTransaction, HTTP_KEY_BYTES_MAX, KeyCondition,
+        KeyEntry, PageEntries, Prepare, ReadDecision, TTL_MS_MAX, Vote, WAIT_MS_MAX,
+        WATCH_KEYS_MAX, WrittenKey,
+    };
+    pub use super::http::coordinator::{Coordinator, DECISION_TTL, Finished, Vote};
+    pub use super::partition::channels::Listen;
+    pub use super::partition::import::ImportPartition;
+    pub use super::partition::notifications::ReadKeyObservers;
+    pub use super::partition::rows::{Partition, ReadUsage};
+    pub use super::partition::sweep::{DropPartition, Sweep};
+    pub use super::slot::*;
+    pub use super::store::*;
+    pub use super::types::*;
+}
+
+/// The catalog.
+const CATALOG: Of = Of::Only("00000000000000000000000001");
+
+/// Entities and routes of stores.
+pub fn service() -> Service {
+    let (all, one) = ("/v2/stores", "/v2/stores/{store}");
+    let of_operators = [
+        Route::operation::<CreateStore>(Method::Post, all).creates(),
+        Route::operation::<ListStores>(Method::Get, all),
+        Route::operation::<ShowStore>(Method::Get, one),
+        Route::operation::<SetBudget>(Method::Put, one),
+        Route::command::<DeleteStore>(Method::Delete, one, CATALOG),
+    ];
+    let stores = Permission::of(STORES_SCOPE).read_only().naming(&["store", "memory_bytes_max"]);
+
+    let (key, lease) = ("/v2/stores/{store}/keys/{key}", "/v2/stores/{store}/leases/{key}");
+    let of_clients = [
+        Route::operation::<ListEntries>(Method::Get, "/v2/stores/{store}/keys"),
+        Route::operation::<GetKey>(Method::Get, key),
+        Route::operation::<PutKey>(Method::Put, key),
+        Route::operation::<DeleteEntry>(Method::Delete, key),
+        Route::operation::<WatchKeys>(Method::Get, "/v2/stores/{store}/watch"),
+        Route::operation::<Transact>(Method::Post, "/v2/stores/{store}/transactions"),
+        Route::operation::<AcquireLease>(Method::Post, lease),
+        Route::operation::<RenewLease>(Method::Put, lease),
+        Route::operation::<ReleaseLease>(Method::Delete, lease),
+    ];
+
+    let service = Service::new("stores")
+        .entity::<Catalog>()
+        .entity::<Partition>()
+        .entity::<Coordinator>()
+        .setting::<CommandMemoryMib>();
+    let of_clients =
+        of_clients.map(|it| it.anyone().scope(STORE_DATA).header("X-Api-Key", "api_key"));
+    of_operators
+        .map(|it| it.scope(stores))
+        .into_iter()
+        .chain(of_clients)
+        .fold(service, Service::route)
+}

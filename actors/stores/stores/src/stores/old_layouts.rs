@@ -2,11 +2,11 @@
 
 use entity::data;
 
-use crate::stores::api::{
-    Audience, Binary, Blob, Budget, CountReads, KeyObservers, Outcome, Published, Ran, Signal,
-    StoreUsage,
-};
+use crate::stores::batch::{CountReads, Outcome, Ran, Signal};
+use crate::stores::blob::{Binary, Blob};
+use crate::stores::events::{Audience, KeyObservers, Published};
 use crate::stores::partition::rows::{Collection, Consumer, Database, Listener, Partition};
+use crate::stores::store::{Budget, StoreUsage};
 
 base::old_layouts! {
     pub struct PartitionV1 for Partition {

@@ -4,10 +4,11 @@ use std::fmt;
 use std::str::FromStr;
 
 use base::text::text;
+use entity::builtin::prelude::*;
 use entity::digest::DIGEST_BYTES;
-use entity::{Id, Permission, Time, data};
 
-use crate::stores::api::{NAME_CHARS_MAX, PartitionId};
+use crate::stores::slot::PartitionId;
+use crate::stores::types::NAME_CHARS_MAX;
 
 /// The scope of all stores.
 pub const STORES_SCOPE: &str = "stores";

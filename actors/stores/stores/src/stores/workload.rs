@@ -13,11 +13,12 @@ use entity::setting::Settings;
 use resp::request::Call as Words;
 use workload::{Call, Done, PendingOperations, Rng, View, Workload, Wrong, holds};
 
-use crate::stores::api::{
-    Action, Batch, Binary, Blob, Change, Coordinate, FindEntry, KeyCondition, KeyEntry, KeyError,
-    Mode, Outcome, PartitionId, Ran, Read, Run, Unit,
-};
+use crate::stores::batch::{Batch, Mode, Outcome, Ran, Read, Run, Unit};
+use crate::stores::blob::{Binary, Blob};
+use crate::stores::http::change::{Action, Change, Coordinate, FindEntry, KeyCondition, KeyEntry};
 use crate::stores::http::coordinator::{DECISION_TTL, coordinator_of};
+use crate::stores::slot::PartitionId;
+use crate::stores::types::KeyError;
 
 const STORE: PartitionId =
     PartitionId { is_volatile: false, store: Id(55_000_000), number: 0, count: 4 };

@@ -118,21 +118,13 @@ pub enum StampError {
         "data_folder_newer: {folder} has form {format}, and this release knows {FORMAT}. Start the \
          release that wrote it, or a later one."
     )]
-    Newer {
-        folder: PathBuf,
-        /// Its format.
-        format: u32,
-    },
+    Newer { folder: PathBuf, format: u32 },
     /// The folder was written before the first release.
     #[error(
         "data_folder_older: {folder} has form {format}, and this release knows {FORMAT}. Start the \
          build that wrote it, or name an empty folder."
     )]
-    Older {
-        folder: PathBuf,
-        /// Its format.
-        format: u32,
-    },
+    Older { folder: PathBuf, format: u32 },
     /// The folder belongs to another node or cluster.
     #[error(
         "data_folder_foreign: {folder} belongs to {what} {found}, not to {expected}. If {cause} has \

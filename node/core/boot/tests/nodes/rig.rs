@@ -37,7 +37,7 @@ use tasks::Shared;
 use testkit::{TIMEOUT, wait_until};
 use wal::disk::DiskFolder;
 
-use super::tally::{Add, Look, Tallies, Tally};
+use super::tally::{Add, Look, Tally};
 
 /// Nodes of a cluster.
 pub(crate) const NODES: u32 = 3;
@@ -225,14 +225,14 @@ impl Nodes {
     }
 
     /// Sends one command as a new client, and returns the answer.
-    pub(crate) fn once<C: Command<Kind = Tallies>>(&self, tally: u64, command: &C) -> Answer {
+    pub(crate) fn once<C: Command<Kind = Tally>>(&self, tally: u64, command: &C) -> Answer {
         let client = self.running[&self.any()].client();
         let command = client.command(Caller::Anyone, None, request(tally, command));
         self.on(self.any(), command)
     }
 
     /// Like [`Self::once`], sent by a node with this clock.
-    pub(crate) fn once_by<C: Command<Kind = Tallies>>(
+    pub(crate) fn once_by<C: Command<Kind = Tally>>(
         &self,
         clock: Arc<dyn Clock>,
         tally: u64,
@@ -380,7 +380,7 @@ fn rows(group: &Group) -> Result<Vec<(Bytes, Bytes)>, EngineError> {
 }
 
 fn at(tally: u64) -> Address {
-    Address { kind: Tallies::TAG, key: tally.to_bytes() }
+    Address { kind: Tally::TAG, key: tally.to_bytes() }
 }
 
 fn request<C: Command>(tally: u64, command: &C) -> Request {

@@ -6,8 +6,8 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use base::jobs::api::{
-    Configure, ERROR_BYTES_MAX, Ending, FailedAttempt, PartitionId, Partitions, ReadPartition,
-    Take, TakenJob, WorkerId,
+    Configure, ERROR_BYTES_MAX, Ending, FailedAttempt, Partition, PartitionId, ReadPartition, Take,
+    TakenJob, WorkerId,
 };
 use cluster::request::Failure as NoAnswer;
 use cluster::trace::{Span, SpanKind};
@@ -175,7 +175,7 @@ impl Feeder {
 
 /// Whether a node leads a partition.
 pub(crate) fn is_led_here(client: &Client, partition: &PartitionId) -> bool {
-    let address = address::<Partitions>(partition);
+    let address = address::<Partition>(partition);
     let shard = client.router().roster().shard_for(&address);
     shard.is_ok_and(|it| client.router().hosted(it).is_some_and(|it| it.inbox.is_some()))
 }
@@ -205,7 +205,7 @@ pub(crate) struct JobSpan {
 impl JobSpan {
     /// Starts the span at the time when the job was enqueued.
     pub(crate) fn begin(client: &Client, partition: &PartitionId, job: &TakenJob) -> Self {
-        let shard = client.router().roster().shard_for(&address::<Partitions>(partition));
+        let shard = client.router().roster().shard_for(&address::<Partition>(partition));
         let cause = shard.ok().and_then(|it| client.tracer().cause_at(it, job.enqueued_at));
         let span = cause.map(|trace| {
             let name = format!("job {}", partition.queue().name());

@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use base::jobs::api::{
-    Ending, Extension, FinishedJob, JobId, Lease, LeaseState, PartitionId, Partitions, Progress,
+    Ending, Extension, FinishedJob, JobId, Lease, LeaseState, Partition, PartitionId, Progress,
     QueueEvent,
 };
 use base::jobs::partition::Events;
@@ -262,7 +262,7 @@ const RETRY: Duration = Duration::from_millis(200);
 /// Listens until the node ends.
 pub(crate) async fn listen(client: Client, partition: Arc<PartitionState>) -> Result<(), String> {
     let context = client.router().peers().context().clone();
-    let stream = StreamId { entity: address::<Partitions>(&partition.id), stream: Events::TAG };
+    let stream = StreamId { entity: address::<Partition>(&partition.id), stream: Events::TAG };
     loop {
         // Subscribing fails until the node has the cluster metadata.
         if let Ok(mut events) = client.follower().read_in_background(&stream) {

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use base::accounts::api::Digest;
 use base::api_keys::api::{
-    API_KEY_PREFIX, ApiKey, ApiKeyError, FindApiKey, KeyringChanges, KeyringId, Keyrings,
+    API_KEY_PREFIX, ApiKey, ApiKeyError, FindApiKey, Keyring, KeyringChanges, KeyringId,
     NoteKeyUses, ReadScopedKeys, ReadSigningSecret, ScopedKey, ScopedKeys, USES_MAX, is_copied,
     key_id,
 };
@@ -225,7 +225,7 @@ impl KeyCache {
 
     /// Runs all tasks.
     pub(super) async fn maintain(self, path: PathBuf, offload: Offload) {
-        let entity = address::<Keyrings>(&KeyringId::ONLY);
+        let entity = address::<Keyring>(&KeyringId::ONLY);
         let stream = StreamId { entity, stream: KeyringChanges::TAG };
         let load = || async { if self.reload().await { Loaded::Whole } else { Loaded::Failed } };
         let following = on_change(&self.client, stream, load);

@@ -14,7 +14,7 @@ use config::{Config, SettingError};
 use entity::Method::{Delete, Get, Post};
 use entity::permission::ALL;
 use entity::route::Access;
-use entity::{Id, Operating, Permission, Problem, ProblemClass, Refusal, Stop, Time};
+use entity::{Id, Permission, Problem, ProblemClass, Refusal, RequestContext, Time};
 use schemars::JsonSchema;
 use serde::Serialize;
 use serde_json::json;
@@ -140,7 +140,7 @@ async fn create(invocation: Invocation, create: CreateKey) -> Result<CreatedKey,
     }
 
     let creator = pass.key().map(|it| it.id);
-    let (key, secret, creator) = pass.run(|cx| create.run(creator, signs, cx)).await?;
+    let (key, secret, creator) = pass.run(async |cx| create.run(creator, signs, &cx).await).await?;
     Ok(CreatedKey { key: ListedKey::of(KeyKind::Keyring, key, creator), secret })
 }
 
@@ -162,7 +162,7 @@ async fn revoke(invocation: Invocation, _: Nothing) -> Result<ListedKey, Problem
         key = find().await?.or(removed.map(ListedKey::old));
     }
     // Last, and also for an unknown key: a move that has read it earlier must not bring it back.
-    pass.run(|cx| Ok(cx.call(&KeyringId::ONLY, &DeleteApiKey { id })??)).await?;
+    pass.run(async |cx| cx.call(&KeyringId::ONLY, &DeleteApiKey { id }).await).await?;
     // This node refuses the very next request, without waiting for the stream.
     gateway.keys().reload().await;
     key.ok_or_else(unknown)
@@ -264,14 +264,14 @@ pub(super) async fn page(
     (from, limit): (Id, PageLimit),
     outside: Vec<ApiKey>,
 ) -> Result<KeyPage, Problem> {
-    let (inside, next_plain) = pass.run(|cx| of_keyring(from, limit, cx)).await?;
+    let (inside, next_plain) = pass.run(async |cx| of_keyring(from, limit, &cx).await).await?;
     let all = outside.into_iter().map(ListedKey::old).chain(inside);
     let all: BTreeMap<_, _> = all.map(|it| (it.id, it)).collect();
     let next = all.keys().nth(limit.items()).copied().into_iter().chain(next_plain).min();
     let mut items: Vec<_> = all.into_values().take(limit.items()).collect();
 
     let read = ReadKeyUses { ids: items.iter().map(|it| it.id).collect() };
-    let uses = pass.run(|cx| Ok(cx.ask(&KeyringId::ONLY, &read)??.uses)).await?;
+    let uses = pass.run(async |cx| Ok(cx.ask(&KeyringId::ONLY, &read).await?.uses)).await?;
     let uses: BTreeMap<_, _> = uses.into_iter().collect();
     for key in &mut items {
         let unreported = cache.uses.with(|it| it.get(&key.id).copied());
@@ -281,16 +281,16 @@ pub(super) async fn page(
 }
 
 /// The first keys of each table, and the id of the first plain API key that is not among them.
-fn of_keyring(
+async fn of_keyring(
     from: Id,
     limit: PageLimit,
-    cx: &mut Operating<'_>,
-) -> Result<(Vec<ListedKey>, Option<Id>), Stop> {
+    cx: &RequestContext,
+) -> Result<(Vec<ListedKey>, Option<Id>), Problem> {
     let (keyring, list) = (&KeyringId::ONLY, ListApiKeys { limit, cursor: Some(from) });
-    let scoped = cx.ask(keyring, &ReadScopedKeys { known: None })??.keys;
-    let plain = cx.ask(keyring, &list)??;
+    let scoped = cx.ask(keyring, &ReadScopedKeys { known: None }).await?.keys;
+    let plain = cx.ask(keyring, &list).await?;
     let list = ListClientKeys(list);
-    let clients = cx.if_supported(|cx| Ok(cx.ask(keyring, &list)??))?.unwrap_or_default();
+    let clients = cx.if_supported(cx.ask(keyring, &list)).await?.unwrap_or_default();
 
     let creators: BTreeMap<_, _> = clients.creators.into_iter().collect();
     let scoped = scoped.into_iter().filter(|it| it.key.id >= from).map(|it| {

@@ -6,7 +6,7 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use base::limits::api::{
-    BookId, Counters, ListRules, Report, RuleBooks, RuleList, Settle, Settled, Tallies,
+    BookId, Counter, ListRules, Report, RuleBook, RuleList, Settle, Settled, Tally,
 };
 use cluster::request::Answer;
 use entity::operation::Request;
@@ -75,7 +75,7 @@ pub(super) async fn keep(limiter: Limiter) {
 /// Reports this node's usage to a counter, and learns the remaining quota.
 async fn settle(limiter: &Limiter, id: base::limits::api::CounterId, report: Settle) {
     let asked = limiter.now();
-    let answer = command::<Counters, _>(limiter, &id, &report).await;
+    let answer = command::<Counter, _>(limiter, &id, &report).await;
     let now = limiter.now();
     limiter.0.table.with(|table| match answer {
         Some(Answer::Outcome(Outcome::Reply(bytes))) => match Settled::decode(&bytes) {
@@ -101,7 +101,7 @@ pub(super) async fn learn_rules(limiter: Limiter) {
 
 /// Reloads the rules of operators. On failure it returns `None`, and the previous rules stay in effect.
 async fn follow_rules(limiter: Limiter) -> Option<()> {
-    let to = Address { kind: RuleBooks::TAG, key: BookId::ONLY.to_bytes() };
+    let to = Address { kind: RuleBook::TAG, key: BookId::ONLY.to_bytes() };
     let body = ListRules {}.encoded(Release::NEWEST);
     let request = Request { to, tag: ListRules::TAG, body };
     let asking = limiter.0.client.ask_recent(Caller::Operator, vec![request]);
@@ -130,7 +130,7 @@ async fn report_to_operators(limiter: Limiter) {
         let (rule, source, counts) = (it.rule.clone(), it.source, it.counts());
         let report = Report { node, rule, source, counts };
         // A lost report is harmless: the next one replaces it.
-        command::<Tallies, _>(&limiter, &BookId::ONLY, &report).await;
+        command::<Tally, _>(&limiter, &BookId::ONLY, &report).await;
     }
 }
 

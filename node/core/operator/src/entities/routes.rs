@@ -15,8 +15,7 @@ use entity::permission::narrowed;
 use entity::registry::{Entry, KindDescriptor, Outcome, Registry};
 use entity::route::Access;
 use entity::{
-    Address, Data, Id, Inspection, Operating, Permission, Problem, ProblemClass, Release, Stop,
-    Time,
+    Address, Data, Id, Inspection, Permission, Problem, ProblemClass, Release, RequestContext, Time,
 };
 use gateway::action::{Action, Invocation};
 use gateway::adapter::AdapterRequest;
@@ -207,9 +206,12 @@ pub(super) async fn call(invocation: Invocation, call: CallEntity) -> Result<Ent
 
     let (request, is_command) =
         (Request { to, tag: entry.tag, body }, index < family.commands.len());
-    let outcome = invocation.pass.run(|cx| {
-        let outcome =
-            if is_command { cx.call_one(&|| request.clone()) } else { cx.ask_one(request.clone()) };
+    let outcome = invocation.pass.run(async |cx| {
+        let outcome = if is_command {
+            cx.call_encoded(&|| request.clone()).await
+        } else {
+            cx.ask_encoded(request.clone()).await
+        };
         outcome.cloned()
     });
     match outcome.await? {
@@ -342,11 +344,11 @@ pub(super) async fn view(
     let body = ReadEntity { table: viewer.page_start(&wanted)? }.encoded(Release::NEWEST);
     let request = Request { to: entity.clone(), tag: ReadEntity::TAG, body };
 
-    let outcome = pass.run(|cx| cx.ask_one(request.clone()).cloned()).await?;
+    let outcome = pass.run(async |cx| cx.ask_encoded(request.clone()).await.cloned()).await?;
     let contents = EntityContents::decode(outcome.bytes())
         .map_err(|error| INTERNAL.because(format!("The entity cannot be read: {error}.")))?;
     let (letters, has_all_dead_letters) = match wanted.table {
-        None => pass.run(|cx| search_dead_letters(cx, &entity)).await?,
+        None => pass.run(async |cx| search_dead_letters(&cx, &entity).await).await?,
         Some(_) => (Vec::new(), false),
     };
 
@@ -380,8 +382,11 @@ fn shown(value: &[u8], show: impl FnOnce(&[u8]) -> Value) -> Value {
 }
 
 /// Asks every shard, since a dead letter stays where its receiver was. Also returns whether the result is complete.
-fn search_dead_letters(cx: &mut Operating<'_>, entity: &Address) -> Result<(Letters, bool), Stop> {
-    let shards = cx.ask(&MetaKey, &Describe {})??.cluster.shards;
+async fn search_dead_letters(
+    cx: &RequestContext,
+    entity: &Address,
+) -> Result<(Letters, bool), Problem> {
+    let shards = cx.ask(&MetaKey, &Describe {}).await?.cluster.shards;
     let mut pending: Vec<_> = (0..shards).map(|it| (it, Id::MIN)).collect();
     let (mut letters, mut have_all_answered) = (Letters::new(), true);
     for _ in 0..SEARCH_STEPS_MAX {
@@ -389,7 +394,9 @@ fn search_dead_letters(cx: &mut Operating<'_>, entity: &Address) -> Result<(Lett
         let find = |&(shard, after): &(u32, Id)| {
             (ShardId(shard), FindDeadLetters { entity: entity.clone(), after })
         };
-        for (&(shard, _), answer) in asked.iter().zip(cx.ask_reachable(asked.iter().map(find))?) {
+        for (&(shard, _), answer) in
+            asked.iter().zip(cx.ask_reachable(asked.iter().map(find)).await?)
+        {
             have_all_answered &= answer.is_some();
             let Some(Ok(found)) = answer else { continue };
             letters.extend(found.letters.into_iter().map(|(id, it)| (id, shard, it)));

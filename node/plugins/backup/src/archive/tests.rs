@@ -7,7 +7,7 @@ use boot::secret::Secret;
 use cluster::record::{Fence, Write};
 use entity::transaction::Part;
 use entity::{Id, Kind, Table};
-use files::objects::api::Storages;
+use files::objects::api::Storage;
 use files::objects::storage::Blobs;
 
 use super::*;
@@ -42,7 +42,7 @@ fn blob(number: u128) -> BlobName {
 /// A chunk with the row that names a blob.
 fn chunk(number: u128) -> Vec<u8> {
     let (kind, owner, table) =
-        (Storages::TAG.to_be_bytes(), 1_u128.to_be_bytes(), [Part::Row as u8, Blobs::TAG]);
+        (Storage::TAG.to_be_bytes(), 1_u128.to_be_bytes(), [Part::Row as u8, Blobs::TAG]);
     let key = [&[0, 0][..], &kind, &[16], &owner, &table, &number.to_be_bytes()].concat();
     let (writes, mut chunk) =
         (vec![Write { key: key.into(), value: Some(CONTENT.into()) }], Vec::new());

@@ -4,7 +4,7 @@
 use std::cell::Cell;
 use std::mem::take;
 
-use base::jobs::api::Partitions;
+use base::jobs::api::Partition;
 use base::jobs::partition::Partition;
 use boot::secret::Secret;
 use cluster::record::Write;
@@ -170,7 +170,7 @@ async fn put(
 /// A write as a cluster imports it that is restored at `now`.
 pub(crate) fn raised(write: Write, now: Time) -> Write {
     let is_partition = entity_of(&write.key)
-        .is_some_and(|(_, kind, _, rest)| kind == Partitions::TAG && rest == [Part::Head as u8]);
+        .is_some_and(|(_, kind, _, rest)| kind == Partition::TAG && rest == [Part::Head as u8]);
     let head = write.value.as_ref().filter(|_| is_partition);
     let Some(Ok(mut partition)) = head.map(|it| Partition::decode(it)) else { return write };
     partition.raise_counters(now);
@@ -186,7 +186,7 @@ mod tests {
 
     #[test]
     fn only_the_leases_of_partitions_are_raised() {
-        for (kind, expected) in [(Partitions::TAG, 7), (Partitions::TAG + 1, 0)] {
+        for (kind, expected) in [(Partition::TAG, 7), (Partition::TAG + 1, 0)] {
             let key = head(&Address { kind, key: vec![1] });
             let write = Write { key, value: Some(Partition::default().encoded(Release::NEWEST)) };
             let partition = Partition::decode(&raised(write, Time(7)).value.unwrap()).unwrap();

@@ -4,13 +4,12 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use base::realtime::api::{ChannelLogs, ChannelName, FindHistory, JoinOrLeave, PresenceSets};
+use base::realtime::api::{ChannelLog, ChannelName, FindHistory, JoinOrLeave, PresenceSet};
 use base::realtime::{PresenceChanges, Publications};
 use cluster::request::Trace;
 use cluster::stream::{PAGE_ITEMS_MAX, StreamId};
 use cluster::trace::{Span, SpanKind};
 use entity::channel::{Audience, SHOWN_MAX, View};
-use entity::operation::Stop;
 use entity::{Address, Caller, ChannelType, Data, Id, Key, Kind, Offset, Stream};
 use futures::{StreamExt, stream};
 use gateway::admission::Pass;
@@ -359,7 +358,7 @@ impl ChannelHub {
             trace,
             is_counted: false,
         };
-        let range = self.0.driver.run(&drive, |cx| Ok(cx.ask(name, &FindHistory {})??)).await;
+        let range = self.0.driver.run(&drive, async |cx| cx.ask(name, &FindHistory {}).await).await;
         range.map(|it| it.first).map_err(|_problem| SubscribeError::NotNow)
     }
 
@@ -482,12 +481,12 @@ impl ResolvedChannel {
 
     /// The publications of a channel in a namespace.
     pub(crate) fn publications(name: &ChannelName) -> Self {
-        Self::of::<ChannelLogs, Publications>(name, ItemSource::Namespace(name.clone()))
+        Self::of::<ChannelLog, Publications>(name, ItemSource::Namespace(name.clone()))
     }
 
     /// The joins and leaves of a channel in a namespace.
     pub(crate) fn joins_and_leaves(name: &ChannelName) -> Self {
-        Self::of::<PresenceSets, PresenceChanges>(name, ItemSource::Presence)
+        Self::of::<PresenceSet, PresenceChanges>(name, ItemSource::Presence)
     }
 
     fn of<K: Kind, S: Stream>(name: &ChannelName, source: ItemSource) -> Self {
@@ -528,9 +527,11 @@ impl Authorizer {
     pub(super) async fn check(&self, caller: Caller) -> Result<(), SubscribeError> {
         let (deadline, trace) = (Instant::now() + ASK_MAX, Trace::default());
         let drive = RequestScope { caller, key: None, deadline, trace, is_counted: false };
-        let asked = self.driver.run(&drive, |cx| match self.channel.authorizes(&self.entity, cx) {
-            Err(Stop::Refused(problem)) if problem.class.status < 500 => Ok(false),
-            answer => answer,
+        let asked = self.driver.run(&drive, async |cx| {
+            match self.channel.authorizes(&self.entity, &cx).await {
+                Err(problem) if problem.class.status < 500 => Ok(false),
+                answer => answer,
+            }
         });
         match asked.await {
             Ok(true) => Ok(()),

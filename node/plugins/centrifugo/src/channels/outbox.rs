@@ -17,10 +17,7 @@ pub(crate) enum ChannelPush {
     /// A join or a leave.
     Presence(Arc<EncodedPush>),
     /// Items may have been missed: the client has to subscribe again, from where it was.
-    Lost {
-        /// Of which channel.
-        channel: Arc<str>,
-    },
+    Lost { channel: Arc<str> },
     /// The client may no longer follow the channel.
     Denied { channel: Arc<str> },
     /// The server API ends a subscription.

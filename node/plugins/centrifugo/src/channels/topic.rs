@@ -380,8 +380,10 @@ impl PublicationRenderer {
         let encoded: Vec<&[u8]> = items.iter().map(|(_, item)| &**item).collect();
         let (drive, mut shown) = (drive(Caller::Anyone, SHOW_MAX), BTreeMap::new());
         for readers in readers.chunks(READERS_MAX).filter(|_| !probe::mutant!(LiveItemsUnchecked)) {
-            let differing =
-                self.driver.run(&drive, |cx| channel.differing(&encoded, readers, cx)).await?;
+            let differing = self
+                .driver
+                .run(&drive, async |cx| channel.differing(&encoded, readers, &cx).await)
+                .await?;
             let each = differing.iter().map(|it| self.show(channel, items, Some(*it)));
             let each = try_join_all(each).await?;
             shown.extend(differing.into_iter().zip(each));
@@ -421,7 +423,7 @@ impl PublicationRenderer {
             View::PerReader => reader.map_or(Caller::Anyone, Caller::Account),
         };
         let drive = drive(caller, timeout);
-        let shown = self.driver.run(&drive, |cx| channel.show(items, cx)).await;
+        let shown = self.driver.run(&drive, async |cx| channel.show(items, &cx).await).await;
         shown.inspect_err(|problem| {
             tracing::debug!(channel.name, problem.detail, "rendering channel items failed");
         })

@@ -17,8 +17,7 @@ use base64::engine::general_purpose::STANDARD;
 use cluster::request::Trace;
 use config::{Config, Section, SettingError};
 use entity::digest::{hex, sha256};
-use entity::operation::{Operating, Stop};
-use entity::{Caller, Offset, Time};
+use entity::{Caller, Offset, Problem, RequestContext, Time};
 use gateway::driver::{Driver, RequestScope};
 use gateway::idempotency::IdempotencyKey;
 use gateway::json;
@@ -134,7 +133,7 @@ impl Broker {
         let Namespace { history_size, history_ttl, .. } = *channel.namespace;
         let append =
             AppendPublication { publication, history_size, history_ttl_seconds: history_ttl.0 };
-        self.run(arrival, key, |cx| Ok(cx.call(&channel.name, &append)??)).await
+        self.run(arrival, key, async |cx| cx.call(&channel.name, &append).await).await
     }
 
     /// Empties the history of a channel.
@@ -144,7 +143,7 @@ impl Broker {
         arrival: Arrival,
     ) -> Result<(), Code> {
         channel.history()?;
-        self.run(arrival, None, |cx| Ok(cx.call(&channel.name, &RemoveHistory {})??)).await
+        self.run(arrival, None, async |cx| cx.call(&channel.name, &RemoveHistory {}).await).await
     }
 
     /// Enters a subscriber into the presence set of a channel.
@@ -165,7 +164,7 @@ impl Broker {
         let name = channel.presence()?;
         let (mut all, mut bytes, mut next) = (Vec::new(), 0, Some(PagePresence::FIRST));
         while let Some(from) = next {
-            let page = self.run(arrival, None, |cx| Ok(cx.ask(name, &from)??)).await?;
+            let page = self.run(arrival, None, async |cx| cx.ask(name, &from).await).await?;
             bytes += page.clients.iter().map(info_bytes).sum::<usize>();
             if bytes > REPLY_BYTES_MAX {
                 return Err(REPLY_TOO_LARGE);
@@ -183,14 +182,14 @@ impl Broker {
         arrival: Arrival,
     ) -> Result<PresenceStats, Code> {
         let name = channel.presence()?;
-        self.run(arrival, None, |cx| Ok(cx.ask(name, &CountPresence {})??)).await
+        self.run(arrival, None, async |cx| cx.ask(name, &CountPresence {}).await).await
     }
 
     async fn run<T>(
         &self,
         Arrival { deadline, trace, .. }: Arrival,
         key: Option<IdempotencyKey>,
-        operation: impl Fn(&mut Operating<'_>) -> Result<T, Stop>,
+        operation: impl Fn(&RequestContext) -> Result<T, Problem>,
     ) -> Result<T, Code> {
         let drive =
             RequestScope { caller: Caller::Operator, key, deadline, trace, is_counted: false };
@@ -477,7 +476,7 @@ impl PresenceTracker {
                 trace,
                 is_counted: false,
             };
-            match self.0.driver.run(&drive, |cx| cx.call(channel, update)).await {
+            match self.0.driver.run(&drive, async |cx| cx.try_call(channel, update).await).await {
                 Ok(outcome) => return outcome,
                 Err(problem) => tracing::debug!(problem.detail, "updating channel presence failed"),
             }

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use cluster::stream::StreamId;
 use edge::certificates::api::{
-    CertificateCatalogs, CertificateChanges, CertificateOwner, CertifiedChain, HostKeys,
+    CertificateCatalog, CertificateChanges, CertificateOwner, CertifiedChain, HostKeys,
     OrderDetails, ReadCertificateKeys,
 };
 use edge::upstreams::api::CatalogId;
@@ -60,7 +60,7 @@ pub(crate) struct InventoryState {
 impl CertificateInventory {
     /// Applies each change of the catalog, until the node ends.
     pub(crate) async fn follow(self: Arc<Self>, client: Client) {
-        let entity = address::<CertificateCatalogs>(&CatalogId::ONLY);
+        let entity = address::<CertificateCatalog>(&CatalogId::ONLY);
         let load = || async {
             self.load(&client).await.unwrap_or_else(|error| {
                 tracing::warn!(%error, "reading the certificates failed; the known ones stay");

@@ -9,7 +9,7 @@ use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use edge::functions::api::{BindingTarget, FunctionJob, FunctionSettings, calls_queue};
 use edge::json::AnyJson;
-use entity::{Operating, Operation, Refusal, Stop};
+use entity::{Operation, Problem, Refusal, RequestContext};
 use futures::FutureExt;
 use futures::future::try_join_all;
 use isolate::{BODY_BYTES_MAX, Host, HostCall, HostReply, ListedKey, METADATA_BYTES_MAX};
@@ -91,7 +91,7 @@ impl FunctionHost {
         }
         job.check().map_err(|it| it.problem().detail)?;
         let (partition, enqueue) = (job.partition(&queue), Enqueue { jobs: vec![job] });
-        let sent = self.runner.operate(|cx| Ok(cx.call(&partition, &enqueue)??)).await;
+        let sent = self.runner.operate(async |cx| cx.call(&partition, &enqueue).await).await;
         sent.map(drop).map_err(|it| it.detail)
     }
 
@@ -133,7 +133,7 @@ pub(crate) struct KvNamespace<'a> {
 impl KvNamespace<'_> {
     pub(crate) async fn get(&self, key: String) -> Result<HostReply, String> {
         let get = GetKey { store: self.store.clone(), key, api_key: None };
-        let stored = match self.runner.operate(|cx| get.run(cx)).await {
+        let stored = match self.runner.operate(async |cx| get.run(&cx).await).await {
             Ok(entry) => value_of(entry),
             Err(problem) if problem.class == KeyError::Unknown.problem().class => None,
             Err(problem) if problem.class == KeyError::EntrySize.problem().class => {
@@ -172,13 +172,13 @@ impl KvNamespace<'_> {
             if_version: None,
             api_key: None,
         };
-        self.run(|cx| put.run(cx)).await.map(drop)
+        self.run(async |cx| put.run(&cx).await).await.map(drop)
     }
 
     async fn delete(&self, key: String) -> Result<(), String> {
         let delete =
             DeleteEntry { store: self.store.clone(), key, if_version: None, api_key: None };
-        self.run(|cx| delete.run(cx)).await
+        self.run(async |cx| delete.run(&cx).await).await
     }
 
     /// Fills the page from the shorter pages of the store: much code never looks at the cursor.
@@ -193,7 +193,7 @@ impl KvNamespace<'_> {
         let mut list = ListEntries { store, prefix, limit: PageLimit::MAX, cursor, api_key: None };
         loop {
             list.limit = room.try_into().unwrap_or(PageLimit::MAX);
-            let page = self.run(|cx| list.run(cx)).await?;
+            let page = self.run(async |cx| list.run(&cx).await).await?;
             for entry in page.entries {
                 keys.push(self.listed(entry).await?);
                 room = room.saturating_sub(1);
@@ -220,7 +220,8 @@ impl KvNamespace<'_> {
     /// Runs a Redis command on the partition of a key, and returns its reply in RESP2. Its query adds no hit:
     /// [`GetKey`] has counted that.
     async fn command(&self, key: &str, call: Call) -> Result<Vec<u8>, String> {
-        let store = self.run(|cx| Ok(cx.ask(&CATALOG, &FindStore(self.store.clone()))??)).await?;
+        let store =
+            self.run(async |cx| cx.ask(&CATALOG, &FindStore(self.store.clone())).await).await?;
         let partition = store.first().of_key(key.as_bytes());
         let is_read_only = call.words()[0] != b"SET";
         let calls = self.stage(partition, call).await?;
@@ -228,18 +229,22 @@ impl KvNamespace<'_> {
         let batch =
             Batch { units: vec![unit], budget: store.partition_budget(), seed: 0, sender: 0 };
         let (read, run) = (Read { batch: batch.clone(), skip_bytes: 0 }, Run(batch));
-        let attempt = |cx: &mut Operating<'_>| -> Result<_, Stop> {
-            let mut ran =
-                if is_read_only { cx.ask(&partition, &read)? } else { Err(BatchError::Writes) };
+        let attempt = async |cx: RequestContext| -> Result<_, Problem> {
+            let mut ran = if is_read_only {
+                cx.try_ask(&partition, &read).await?
+            } else {
+                Err(BatchError::Writes)
+            };
             if ran == Err(BatchError::Writes) {
-                ran = cx.call(&partition, &run)?;
+                ran = cx.try_call(&partition, &run).await?;
             }
             if matches!(ran, Err(BatchError::Locked { .. })) {
                 return Ok(None);
             }
             Ok(ran?.outcomes.pop())
         };
-        let Some(Outcome::Reply(reply)) = self.run(|cx| poll(cx, attempt)).await? else {
+        let Some(Outcome::Reply(reply)) = self.run(async |cx| poll(&cx, attempt).await).await?
+        else {
             return Err(KeyError::Locked.problem().detail);
         };
         self.assemble(partition, &reply).await
@@ -255,7 +260,7 @@ impl KvNamespace<'_> {
         for some in chunks.chunks(CHUNKS_AT_ONCE) {
             let mut staging = Vec::new();
             for chunk in some {
-                staging.push(self.run(move |cx| Ok(cx.call(&partition, chunk)??)));
+                staging.push(self.run(async |cx| cx.call(&partition, chunk).await));
             }
             ids.extend(try_join_all(staging).await?);
         }
@@ -271,8 +276,9 @@ impl KvNamespace<'_> {
         }
         let mut chunks = Vec::new();
         for some in blob.chunks.chunks(CHUNKS_AT_ONCE) {
-            let read =
-                self.run(|cx| cx.ask_many(some.iter().map(|it| (partition, ReadChunk(it.id)))));
+            let read = self.run(async |cx| {
+                cx.ask_many(some.iter().map(|it| (partition, ReadChunk(it.id)))).await
+            });
             chunks.extend(read.await?);
         }
         let (mut bytes, mut chunks) = (Vec::new(), chunks.into_iter());
@@ -283,7 +289,7 @@ impl KvNamespace<'_> {
 
     async fn run<T>(
         &self,
-        operation: impl Fn(&mut Operating<'_>) -> Result<T, Stop>,
+        operation: impl Fn(&RequestContext) -> Result<T, Problem>,
     ) -> Result<T, String> {
         Box::pin(self.runner.operate(operation)).await.map_err(|it| it.detail)
     }

@@ -151,5 +151,5 @@ async fn add_version(
 
     let upload = gateway.driver.ports.id();
     let add = AddFunctionVersion { name, upload, chunks: 0, settings, is_staged };
-    runner.operate(|cx| deploy(add.clone(), &source, cx)).await
+    runner.operate(async |cx| deploy(add.clone(), &source, &cx).await).await
 }

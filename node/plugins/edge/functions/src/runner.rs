@@ -11,7 +11,7 @@ use edge::functions::api::{
 };
 use edge::upstreams::api::CatalogId;
 use entity::sealing::{LOCKED, is_sealed};
-use entity::{Caller, Operating, Problem, ProblemClass, Refusal, Stop};
+use entity::{Caller, Problem, ProblemClass, Refusal, RequestContext};
 use gateway::Gateway;
 use gateway::driver::RequestScope;
 use gateway::job_runner::Job;
@@ -131,7 +131,7 @@ impl FunctionRunner {
     /// Runs an operation for a function, which is the operator's.
     pub(crate) async fn operate<T>(
         &self,
-        operation: impl Fn(&mut Operating<'_>) -> Result<T, Stop>,
+        operation: impl Fn(&RequestContext) -> Result<T, Problem>,
     ) -> Result<T, Problem> {
         let deadline = Instant::now() + self.gateway.request_timeout;
         let (caller, trace) = (Caller::Operator, Trace::default());
@@ -192,7 +192,11 @@ impl FunctionRunner {
             return Ok(Some(loaded));
         }
 
-        let source = match Box::pin(self.operate(|cx| read_source(&function.version, cx))).await {
+        let source = match Box::pin(
+            self.operate(async |cx| read_source(&function.version, &cx).await),
+        )
+        .await
+        {
             Err(problem) if problem.class == FunctionError::Unknown.problem().class => {
                 return Ok(None);
             }

@@ -95,7 +95,8 @@ async fn evaluate(request: AdapterRequest, body: Body) -> Result<Response, Probl
         Some(secret) => Some(request.gateway.keys().verify_client(secret).await?),
         None => None,
     };
-    let flags = pass.run(|cx| visible_flags(key.as_deref(), api_key.as_ref(), cx)).await?;
+    let flags =
+        pass.run(async |cx| visible_flags(key.as_deref(), api_key.as_ref(), &cx).await).await?;
     let mut results = flags.iter().map(|it| result(it, &context));
     if key.is_some() {
         let unknown = || failure(StatusCode::NOT_FOUND, "FLAG_NOT_FOUND", "There is no such flag.");

@@ -283,11 +283,11 @@ impl<'a> OidcLoginAttempt<'a> {
         let labels = ["email", "preferred_username", "name", "nickname"];
         let label = labels.iter().find_map(|it| claims.text(it)).unwrap_or(subject[1]);
         let name = &self.provider.name;
-        let issued = self.pass.run_anew(|cx| {
+        let issued = self.pass.run_anew(async |cx| {
             if let Some((nonce, until)) = nonce {
-                spend_nonce(subject, nonce, until, cx)?;
+                spend_nonce(subject, nonce, until, &cx).await?;
             }
-            issue_ticket(name, subject, label, cx)
+            issue_ticket(name, subject, label, &cx).await
         });
         let ticket = issued.await?;
         let start = |path: &str| format!("{TICKET_COOKIE}={ticket}; Path={path}; SameSite=Strict");

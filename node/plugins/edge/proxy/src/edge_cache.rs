@@ -14,7 +14,7 @@ use cluster::stream::{PAGE_ITEMS_MAX, StreamId};
 use config::Config;
 use entity::{Address, Data, Key, Kind, Offset, Stream};
 use files::purges::Purges;
-use files::purges::api::{PURGES_MAX, Purge as Ordered, PurgeLogId, PurgeLogs, Target};
+use files::purges::api::{PURGES_MAX, Purge as Ordered, PurgeLog, PurgeLogId, Target};
 use futures::FutureExt;
 use gateway::metrics::{add, as_float};
 use gateway::part::OpenError;
@@ -276,7 +276,7 @@ const RETRY: Duration = Duration::from_millis(200);
 /// The shared cache learns of a purge first, or a request in between would bring the response back from there.
 pub(crate) async fn follow(client: Client, cache: HttpCache, shared: Option<Arc<SharedCache>>) {
     let context = client.router().peers().context().clone();
-    let entity = Address { kind: PurgeLogs::TAG, key: PurgeLogId::ONLY.to_bytes() };
+    let entity = Address { kind: PurgeLog::TAG, key: PurgeLogId::ONLY.to_bytes() };
     let stream = StreamId { entity, stream: Purges::TAG };
     let mut known: Option<Offset> = None;
     loop {

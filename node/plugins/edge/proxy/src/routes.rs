@@ -9,7 +9,7 @@ use axum::http::{HeaderMap, Method, Uri};
 use cluster::request::Answer;
 use cluster::stream::StreamId;
 use edge::upstreams::api::{
-    AbortCanary, AbortReason, Balancing, CatalogId, Catalogs, ClientKey, HeaderMatch,
+    AbortCanary, AbortReason, Balancing, Catalog, CatalogId, ClientKey, HeaderMatch,
     IDENTITY_HEADERS, ListUpstreams, ProxyRoute, UpstreamChanges, UpstreamList,
 };
 use entity::operation::Request;
@@ -252,7 +252,7 @@ pub(crate) async fn follow(proxy: Arc<ReverseProxy>) {
 }
 
 pub(crate) fn catalog() -> Address {
-    Address { kind: Catalogs::TAG, key: CatalogId::ONLY.to_bytes() }
+    Address { kind: Catalog::TAG, key: CatalogId::ONLY.to_bytes() }
 }
 
 async fn read(client: &Client) -> Option<UpstreamList> {

@@ -205,7 +205,6 @@ struct BlobsView {
 /// The blobs of a node.
 #[data]
 struct NodeBlobs {
-    /// Its name.
     name: String,
     /// None if it has not answered.
     report: Option<BlobReport>,

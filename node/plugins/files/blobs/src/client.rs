@@ -15,7 +15,7 @@ use cluster::request::{Failure, Trace};
 use entity::{Caller, Command, Id, Problem, ProblemClass, Query, Refusal, Time};
 use files::objects::api::{
     BlobId, Discard, INLINE_BYTES_MAX, LISTED_MAX, NewBody, NoteReads, ObjectPut, PutObject,
-    StorageId, Storages, StoredBlob,
+    Storage, StorageId, StoredBlob,
 };
 use futures::stream::{self, BoxStream};
 use futures::{Stream, StreamExt, TryStreamExt};
@@ -140,7 +140,7 @@ impl ObjectClient {
     /// # Errors
     ///
     /// It is refused, or there is no answer.
-    pub async fn call<C: Command<Kind = Storages>>(
+    pub async fn call<C: Command<Kind = Storage>>(
         &self,
         owner: StorageId,
         command: &C,
@@ -150,7 +150,7 @@ impl ObjectClient {
     }
 
     /// Asks the storage of an account.
-    pub async fn ask<Q: Query<Kind = Storages>>(
+    pub async fn ask<Q: Query<Kind = Storage>>(
         &self,
         owner: StorageId,
         query: &Q,
@@ -160,7 +160,7 @@ impl ObjectClient {
     }
 
     /// Asks the storage of an account. The answer is at most a second old.
-    pub async fn ask_recent<Q: Query<Kind = Storages>>(
+    pub async fn ask_recent<Q: Query<Kind = Storage>>(
         &self,
         owner: StorageId,
         query: Q,
@@ -252,7 +252,7 @@ impl ObjectClient {
     }
 
     /// Sends a command that takes a blob over. If it does not, the blob is removed.
-    pub async fn commit<C: Command<Kind = Storages>>(
+    pub async fn commit<C: Command<Kind = Storage>>(
         &self,
         owner: StorageId,
         command: &C,

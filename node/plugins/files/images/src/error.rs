@@ -14,18 +14,10 @@ pub enum ImageError {
     Foreign,
     /// There are more than [`FILE_BYTES_MAX`].
     #[error("{bytes} bytes; at most {FILE_BYTES_MAX} are read")]
-    FileSize {
-        /// How many.
-        bytes: u64,
-    },
+    FileSize { bytes: u64 },
     /// The picture has no pixels, more than [`PIXELS_MAX`], or more bytes for each than are decoded.
     #[error("{width} x {height} pixels; 1 to {PIXELS_MAX} in all are read")]
-    Pixels {
-        /// Its width.
-        width: u32,
-        /// Its height.
-        height: u32,
-    },
+    Pixels { width: u32, height: u32 },
     /// The animation has more than [`FRAMES_MAX`] frames, or more than [`ANIMATION_PIXELS_MAX`] pixels in all of them.
     #[error(
         "an animation of {frames} or more frames; at most {FRAMES_MAX} with {ANIMATION_PIXELS_MAX} \

@@ -128,7 +128,7 @@ impl S3Authorizer {
         if !policy.allows(cx.s3_op().name(), cx.s3_path(), query) {
             return Err(denied());
         }
-        let profiles = pass.run(|cx| cx.ask_many_recent([(owner.0, Profile {})])).await;
+        let profiles = pass.run(async |cx| cx.ask_many_recent([(owner.0, Profile {})]).await).await;
         if profiles.map_err(hidden)?.iter().any(Result::is_err) {
             return Err(denied());
         }

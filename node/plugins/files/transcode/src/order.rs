@@ -82,7 +82,6 @@ pub struct PicturesOrder {
     pub preview_height: u32,
     /// From one to the next, in milliseconds.
     pub period_ms: u32,
-    /// How many.
     pub count: u32,
     /// How many in a row.
     pub columns: u32,

@@ -8,7 +8,7 @@ use blobs::{BlobName, ObjectClient};
 use entity::{Address, Data, Id, Key, Problem, Release};
 use files::objects::api::{
     AreKnown, BlobId, BucketImportStep, Content, ImportBucket, ImportedItem, ImportedVersion,
-    KnownBlob, NewBody, StorageId, Storages, StoredBlob, UploadId, Versioning,
+    KnownBlob, NewBody, Storage, StorageId, StoredBlob, UploadId, Versioning,
 };
 use files::objects::buckets::Options;
 use files::objects::storage::{
@@ -50,7 +50,7 @@ pub(crate) async fn restore(
     let it = BucketRestoreRun {
         objects,
         owner,
-        storage: address::<Storages>(&owner),
+        storage: address::<Storage>(&owner),
         id: objects.id(),
         name,
         skip_lost_blobs,

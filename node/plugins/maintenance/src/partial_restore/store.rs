@@ -9,8 +9,8 @@ use futures::{TryStreamExt, stream};
 use runtime::calls::address;
 use runtime::client::Client;
 use stores::stores::api::{
-    Binary, CATALOG, Catalogs, Coordinators, Finish, ImportPartition, ImportStore, PartitionId,
-    Partitions, StoreImportStep, StoreName,
+    Binary, CATALOG, Catalog, Coordinator, Finish, ImportPartition, ImportStore, Partition,
+    PartitionId, StoreImportStep, StoreName,
 };
 use stores::stores::{Prepared, Stores, Transactions, coordinator_of};
 
@@ -30,8 +30,7 @@ pub(crate) async fn restore(
     old: &StoreName,
     name: &StoreName,
 ) -> Result<Vec<String>, Problem> {
-    let (client, catalog, at) =
-        (objects.client(), address::<Catalogs>(&CATALOG), extract.moment.at);
+    let (client, catalog, at) = (objects.client(), address::<Catalog>(&CATALOG), extract.moment.at);
     extract.load(std::slice::from_ref(&catalog)).await?;
     let store = extract.get::<Stores>(&catalog, old)?.ok_or_else(|| {
         SOURCE_UNKNOWN.because(format!("There was no store {old} at {at}. Try another --until."))
@@ -58,7 +57,7 @@ async fn copy(
     old: PartitionId,
     new: PartitionId,
 ) -> Result<(), Problem> {
-    let sources: Vec<_> = old.siblings().map(|it| address::<Partitions>(&it)).collect();
+    let sources: Vec<_> = old.siblings().map(|it| address::<Partition>(&it)).collect();
     extract.load(&sources).await?;
     let total = count(sources.iter().flat_map(|it| extract.rows(it, &[])))?;
     let progress = &ProgressReporter::new(extract.report, "restoring rows", total);
@@ -91,7 +90,7 @@ async fn copy(
         }
     }
     // The cut is consistent: a transaction that any partition had applied was decided by then.
-    let coordinator = |id| address::<Coordinators>(&coordinator_of(id));
+    let coordinator = |id| address::<Coordinator>(&coordinator_of(id));
     let mut coordinators: Vec<_> = prepared.iter().map(|it| coordinator(it.1)).collect();
     coordinators.sort();
     coordinators.dedup();

@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use base::accounts::api::Digest;
 use base::api_keys::api::{
-    AdoptKeys, Adopted, ApiKey, CAPTURE_SCOPE, ClientKey, FindApiKey, IsRevoked, KeyringId,
-    Keyrings, ReadAdopted, STORE_SECRET_PREFIX,
+    AdoptKeys, Adopted, ApiKey, CAPTURE_SCOPE, ClientKey, FindApiKey, IsRevoked, Keyring,
+    KeyringId, ReadAdopted, STORE_SECRET_PREFIX,
 };
 use cluster::meta::backups::RestoreStage;
 use cluster::request::Failure;
@@ -21,11 +21,11 @@ use gateway::part::Configured;
 use runtime::calls::{ask, ask_recent, call};
 use runtime::client::Client;
 use stores::stores::api::{
-    CATALOG, Catalogs, DeleteStoreKey, FindStore, PAGE_STORES_MAX, PageStores, STORES_SCOPE, Store,
+    CATALOG, Catalog, DeleteStoreKey, FindStore, PAGE_STORES_MAX, PageStores, STORES_SCOPE, Store,
     StoreKey, StoreName,
 };
 use warehouse::warehouse::api::{
-    ForgetCaptureKeys, ReadWarehouse, WarehouseId, WarehouseSettings, Warehouses,
+    ForgetCaptureKeys, ReadWarehouse, Warehouse, WarehouseId, WarehouseSettings,
 };
 
 /// The owner of capture keys. That of a store's key is the id of the store.
@@ -96,13 +96,13 @@ impl OldKeys for ServiceKeys {
             let client = &self.0;
             let name = secret.strip_prefix(STORE_SECRET_PREFIX).and_then(|it| it.split_once('_'));
             if let Some(name) = name.and_then(|it| it.0.parse().ok())
-                && has::<Catalogs>(client)
+                && has::<Catalog>(client)
                 && let Some(key) = find_of_store(client, name, secret).await?
             {
                 return Ok(Some(key));
             }
             // A capture key may be any text.
-            if has::<Warehouses>(client) {
+            if has::<Warehouse>(client) {
                 find_of_warehouse(client, secret).await
             } else {
                 Ok(None)
@@ -218,7 +218,7 @@ async fn is_moved(client: &Client) -> Result<bool, Failure> {
 
 async fn ask_keyring<Q>(client: &Client, query: Q) -> Result<Q::Reply, Failure>
 where
-    Q: Query<Kind = Keyrings, Error = Never, Reply: Default>,
+    Q: Query<Kind = Keyring, Error = Never, Reply: Default>,
 {
     or_default(ask_recent(client, [(KeyringId::ONLY, query)]).await.map(|mut it| it.remove(0)))
 }
@@ -238,7 +238,7 @@ async fn adopt(client: &Client, owner: Id, keys: Vec<ClientKey>) -> Result<(), F
 
 /// The stores that may have keys: adding one is a change.
 async fn changed_stores(client: &Client) -> Result<Vec<StoreName>, Failure> {
-    let (mut names, mut from) = (Vec::new(), has::<Catalogs>(client).then_some(None));
+    let (mut names, mut from) = (Vec::new(), has::<Catalog>(client).then_some(None));
     while let Some(first) = from {
         let Ok(page) = ask(client, &CATALOG, &PageStores { from: first, limit: u32::MAX }).await?;
         from = page.0.get(PAGE_STORES_MAX).map(|it| Some(it.0.clone()));
@@ -258,7 +258,7 @@ async fn delete_store_key(client: &Client, store: &StoreName, id: Id) -> Result<
 }
 
 async fn read_warehouse(client: &Client) -> Result<Option<WarehouseSettings>, Failure> {
-    if !has::<Warehouses>(client) {
+    if !has::<Warehouse>(client) {
         return Ok(None);
     }
     let Ok(view) = ask(client, &WarehouseId::ONLY, &ReadWarehouse {}).await?;

@@ -1,6 +1,6 @@
 //! Accounts: what events do for new ones, and none will do for those of earlier releases.
 
-use base::accounts::api::{Accounts, AnnounceLock, UserId};
+use base::accounts::api::{Account, AnnounceLock, UserId};
 use base::accounts::{Account, NameRow};
 use cluster::request::Failure;
 use entity::Data;
@@ -30,12 +30,12 @@ pub(crate) async fn join_all_topic(Batch { client, rows, .. }: Batch<'_>) -> Res
 /// Announces the locks in rows of names, so that the posts of these accounts are kept to their followers.
 pub(crate) async fn announce_locks(Batch { client, rows, .. }: Batch<'_>) -> Result<(), Failure> {
     let locked = rows.iter().filter(|it| NameRow::decode(&it.value).is_ok_and(|it| it.is_locked));
-    let users: Vec<_> = locked.filter_map(Row::entity::<Accounts>).collect();
+    let users: Vec<_> = locked.filter_map(Row::entity::<Account>).collect();
     try_join_all(users.iter().map(|it| call(client, it, &AnnounceLock {}))).await.map(drop)
 }
 
 /// The accounts among some heads that have an owner.
 fn active(heads: &[Row]) -> Vec<UserId> {
     let is_active = |it: &&Row| matches!(Account::decode(&it.value), Ok(Account::Active { .. }));
-    heads.iter().filter(is_active).filter_map(Row::entity::<Accounts>).collect()
+    heads.iter().filter(is_active).filter_map(Row::entity::<Account>).collect()
 }

@@ -6,9 +6,9 @@
 
 use std::collections::BTreeMap;
 
-use base::accounts::api::{Accounts, UserId};
+use base::accounts::api::{Account, UserId};
 use base::page::PageLimit;
-use chat::chat::api::{ConversationId, Conversations, MessageFiles, PageMessageFiles};
+use chat::chat::api::{Conversation, ConversationId, MessageFiles, PageMessageFiles};
 use cluster::request::Failure;
 use files::media::api::{BackfillUse, FileUse, LibraryId};
 use futures::future::try_join_all;
@@ -27,9 +27,9 @@ use crate::step::Batch;
 pub(crate) async fn record(batch: Batch<'_>) -> Result<(), Failure> {
     accounts::list(batch).await?;
     for head in batch.rows {
-        if let Some(user) = head.entity::<Accounts>() {
+        if let Some(user) = head.entity::<Account>() {
             record_posts(batch.client, user).await?;
-        } else if let Some(conversation) = head.entity::<Conversations>() {
+        } else if let Some(conversation) = head.entity::<Conversation>() {
             record_messages(batch.client, conversation).await?;
         }
     }

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use base::accounts::Names;
-use base::accounts::api::Accounts;
-use chat::chat::api::Conversations;
+use base::accounts::api::Account;
+use chat::chat::api::Conversation;
 use entity::{Kind, Release, Table};
 use futures::FutureExt;
 use futures::future::{join, join_all};
@@ -26,7 +26,7 @@ static STEPS: [Step; 6] = [
         id: MigrationId::ATTACHMENTS,
         name: "attachments",
         needs_finalization: false,
-        work: Work::Scan(&[Accounts::TAG, Conversations::TAG], None, |it| {
+        work: Work::Scan(&[Account::TAG, Conversation::TAG], None, |it| {
             attachments::record(it).boxed()
         }),
     },
@@ -34,7 +34,7 @@ static STEPS: [Step; 6] = [
         id: MigrationId(1),
         name: "index of posts",
         needs_finalization: false,
-        work: Work::Scan(&[Accounts::TAG], None, |it| posts::index(it).boxed()),
+        work: Work::Scan(&[Account::TAG], None, |it| posts::index(it).boxed()),
     },
     Step {
         id: MigrationId(2),
@@ -46,13 +46,13 @@ static STEPS: [Step; 6] = [
         id: MigrationId(3),
         name: "topic all",
         needs_finalization: true,
-        work: Work::Scan(&[Accounts::TAG], None, |it| accounts::join_all_topic(it).boxed()),
+        work: Work::Scan(&[Account::TAG], None, |it| accounts::join_all_topic(it).boxed()),
     },
     Step {
         id: MigrationId(4),
         name: "locked accounts",
         needs_finalization: true,
-        work: Work::Scan(&[Accounts::TAG], Some(Names::TAG), |it| {
+        work: Work::Scan(&[Account::TAG], Some(Names::TAG), |it| {
             accounts::announce_locks(it).boxed()
         }),
     },

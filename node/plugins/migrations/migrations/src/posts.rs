@@ -1,6 +1,6 @@
 //! Adds the posts of earlier releases to the index, so that they are found by their id alone.
 
-use base::accounts::api::{Accounts, UserId};
+use base::accounts::api::{Account, UserId};
 use cluster::request::Failure;
 use cluster::slots::SLOTS;
 use futures::future::try_join_all;
@@ -17,7 +17,7 @@ pub(crate) async fn index(Batch { client, shard, rows }: Batch<'_>) -> Result<()
     if indexed >= u32::from(SLOTS) {
         return Ok(());
     }
-    let users: Vec<UserId> = rows.iter().filter_map(Row::entity::<Accounts>).collect();
+    let users: Vec<UserId> = rows.iter().filter_map(Row::entity::<Account>).collect();
     try_join_all(users.into_iter().map(|it| index_author(client, AuthorId(it)))).await.map(drop)
 }
 

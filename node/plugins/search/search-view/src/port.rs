@@ -89,7 +89,6 @@ pub enum IndexEdit {
 #[data]
 #[derive(Copy)]
 pub struct ShardFilter {
-    /// The shard.
     pub shard: ShardId,
     /// After a split, the first slot that it has handed over. It may still have their documents.
     pub slots_end: Option<u16>,

@@ -548,7 +548,6 @@ pub struct IndexStatus {
 /// How far a shard is indexed.
 #[data]
 pub struct IndexedShard {
-    /// The shard.
     pub shard: ShardId,
     /// Whether it answers.
     pub state: IndexState,

@@ -309,7 +309,7 @@ async fn current(delivery: &Delivery, driver: &Driver) -> Result<(Delivery, Peop
         trace: Trace::default(),
         is_counted: false,
     };
-    let read = driver.run(&drive, |cx| sendable(delivery, cx)).await;
+    let read = driver.run(&drive, async |cx| sendable(delivery, &cx).await).await;
     match read.map_err(|problem| NotSent::later(problem.detail))? {
         Sendable::Current(delivery, people) => Ok((*delivery, people)),
         Sendable::Obsolete => Err(NotSent::Refused("it was read or withdrawn".to_owned())),

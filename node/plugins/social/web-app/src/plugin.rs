@@ -13,7 +13,7 @@ use base::accounts::api::{FindHolder, FindOwner, HandleName, ReadProfile, UserPr
 use base::text::{escape_html, without_direction_controls};
 use config::{Config, SettingError};
 use entity::route::Access;
-use entity::{Operating, Problem, Stop};
+use entity::{Problem, RequestContext};
 use files::media::api::FileAudience;
 use files::videos::api::{ReadVideo, VideoId, WatchedVideo};
 use gateway::Plugin;
@@ -223,7 +223,8 @@ async fn serve(_: Arc<()>, request: AdapterRequest, _: Body) -> Result<Response,
     else {
         return Ok(page(&request.gateway.site));
     };
-    match timeout(READ_TIMEOUT, pass.run(|cx| Preview::read(&handle, post, cx))).await {
+    match timeout(READ_TIMEOUT, pass.run(async |cx| Preview::read(&handle, post, &cx).await)).await
+    {
         Ok(Ok(preview)) => {
             let scheme = if request.peer.is_secure { "https" } else { "http" };
             let tags = preview.tags(&request.gateway.site.name, &format!("{scheme}://{host}"));
@@ -241,18 +242,18 @@ fn subject(path: &str) -> Option<(HandleName, Option<PostId>)> {
 }
 
 impl Preview {
-    fn read(
+    async fn read(
         handle: &HandleName,
         post: Option<PostId>,
-        cx: &mut Operating<'_>,
-    ) -> Result<Self, Stop> {
-        let user = match cx.ask(handle, &FindOwner {})? {
+        cx: &RequestContext,
+    ) -> Result<Self, Problem> {
+        let user = match cx.try_ask(handle, &FindOwner {}).await? {
             // The link to a post may be older than its author's handle.
-            Err(_) if post.is_some() => cx.ask(handle, &FindHolder {})??.user,
+            Err(_) if post.is_some() => cx.ask(handle, &FindHolder {}).await?.user,
             owner => owner?.user,
         };
         let UserProfile { handle, display_name, about, avatar, .. } =
-            cx.ask(&user, &ReadProfile {})??;
+            cx.ask(&user, &ReadProfile {}).await?;
         let profile = Self {
             kind: "profile",
             title: display_name.map_or(format!("@{handle}"), |it| format!("{it} (@{handle})")),
@@ -263,10 +264,10 @@ impl Preview {
         let Some(post) = post else { return Ok(profile) };
 
         let of = PostRef { author: user, post };
-        let view = read_post(of, cx)?;
+        let view = read_post(of, cx).await?;
         let (description, picture) = match view.warning {
             Some(warning) => (warning, None),
-            None => (view.body.clone(), first_picture(of, &view, cx)?.or(profile.picture)),
+            None => (view.body.clone(), first_picture(of, &view, cx).await?.or(profile.picture)),
         };
         let path = format!("{}/{}", profile.path, post.0);
         Ok(Self { kind: "article", description: Some(description), path, picture, ..profile })
@@ -307,11 +308,11 @@ impl Preview {
 }
 
 /// The first picture of a post, or the poster if that is a video.
-fn first_picture(
+async fn first_picture(
     of: PostRef,
     view: &PostView,
-    cx: &mut Operating<'_>,
-) -> Result<Option<OpenGraphPicture>, Stop> {
+    cx: &RequestContext,
+) -> Result<Option<OpenGraphPicture>, Problem> {
     let first = view.attachments.iter().find_map(|it| match it {
         Attachment::Files(files) => files.first(),
         Attachment::Poll(_) => None,
@@ -321,8 +322,10 @@ fn first_picture(
         Some(format!("/media/{}/{}/large", of.author, first.file.0))
     } else {
         // The post may outlive its video. Access to the poster is checked when it is fetched.
-        let Ok(video) = cx.ask(&VideoId(first.file), &ReadVideo {})? else { return Ok(None) };
-        let video = WatchedVideo::for_caller(video, FileAudience::Public, cx)?;
+        let Ok(video) = cx.try_ask(&VideoId(first.file), &ReadVideo {}).await? else {
+            return Ok(None);
+        };
+        let video = WatchedVideo::for_caller(video, FileAudience::Public, cx).await?;
         video.address.map(|it| format!("{it}poster.jpg"))
     };
     Ok(path.map(|path| OpenGraphPicture::Attached { path, description: first.description.clone() }))

@@ -14,7 +14,7 @@ use boot::world::TimeUsage;
 use cluster::executor::ExecutorLimits;
 use cluster::meta::api::Found;
 use cluster::meta::groups::GroupCount;
-use cluster::meta::{Member, Meta, MetaKey, Metas, NodeRecord};
+use cluster::meta::{Member, Meta, MetaKey, NodeRecord};
 use cluster::placement::{PlacementCandidate, place};
 use cluster::request::{Answer, Failure, RequestId};
 use cluster::slots::{META, ShardId};
@@ -32,7 +32,7 @@ use wal::disk::DiskFolder;
 
 use super::counters::{BenchCounters, CounterSnapshot, FsyncCountingFolder};
 use super::network::{connect, connect_by_quic, deliver};
-use crate::executor::{Add, Counter, Counters, Look};
+use crate::executor::{Add, Counter, Look};
 use crate::figure::{Figure, as_float};
 use crate::scratch::BenchFolder;
 
@@ -93,7 +93,6 @@ pub enum BenchError {
     /// A shard does not answer through a node.
     #[error("shard {shard} does not answer through node {node}: {last:?}")]
     Silent {
-        /// Which shard.
         shard: u32,
         /// Through which node.
         node: usize,
@@ -401,7 +400,7 @@ fn found(load: &ClusterBenchConfig) -> (RequestId, Request) {
         nodes: (1..=load.nodes).map(node).collect(),
     };
     let body = found.encoded(Release::NEWEST);
-    let to = Address { kind: Metas::TAG, key: MetaKey.to_bytes() };
+    let to = Address { kind: Meta::TAG, key: MetaKey.to_bytes() };
     let (account, fingerprint) = (Id(0), sha256(&body));
     let key = RequestId::outside(account, "found".to_owned(), fingerprint);
     (key, Request { to, tag: Found::TAG, body })
@@ -457,7 +456,7 @@ impl ClusterClientState {
 
 /// The counter of a number.
 pub(super) fn counter(number: u64) -> Address {
-    Address { kind: Counters::TAG, key: number.to_bytes() }
+    Address { kind: Counter::TAG, key: number.to_bytes() }
 }
 
 fn add(entity: u64) -> Request {

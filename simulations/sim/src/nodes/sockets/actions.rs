@@ -5,11 +5,11 @@ use std::fmt;
 
 use actors::accounts::api::{SessionId, UserId};
 use actors::feeds::Pushed;
-use actors::feeds::api::{FeedId, Feeds};
+use actors::feeds::api::{Feed, FeedId};
 use actors::follows::Changes;
-use actors::follows::api::{FollowerId, Followers};
+use actors::follows::api::{Follower, FollowerId};
 use actors::posts::Posted;
-use actors::posts::api::{AuthorId, Authors};
+use actors::posts::api::{Author, AuthorId};
 use cluster::stream::StreamId;
 use entity::{Address, Key, Kind, Stream, Time};
 use serde_json::{Value, json};
@@ -18,15 +18,9 @@ use serde_json::{Value, json};
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum ClientAction {
     /// An account, and a session of it.
-    Register {
-        /// Its handle.
-        handle: String,
-    },
+    Register { handle: String },
     /// Another session of an account.
-    LogIn {
-        /// Its handle.
-        handle: String,
-    },
+    LogIn { handle: String },
     /// The session of the device is to be over.
     LogOut { session: SessionId },
     /// A post.
@@ -43,14 +37,12 @@ pub enum ClientAction {
     Follow {
         /// The user's index.
         whom: usize,
-        /// Their id.
         user: UserId,
     },
     /// Unfollows a user.
     Unfollow {
         /// The user's index.
         whom: usize,
-        /// Their id.
         user: UserId,
     },
     /// A page of the feed.
@@ -290,9 +282,9 @@ impl FollowedChannel {
     /// The stream behind it.
     pub fn stream(self, owner: UserId) -> StreamId {
         let (kind, key, stream) = match self {
-            Self::Feed => (Feeds::TAG, FeedId(owner).to_bytes(), Pushed::TAG),
-            Self::Follows => (Followers::TAG, FollowerId(owner).to_bytes(), Changes::TAG),
-            Self::Posts => (Authors::TAG, AuthorId(owner).to_bytes(), Posted::TAG),
+            Self::Feed => (Feed::TAG, FeedId(owner).to_bytes(), Pushed::TAG),
+            Self::Follows => (Follower::TAG, FollowerId(owner).to_bytes(), Changes::TAG),
+            Self::Posts => (Author::TAG, AuthorId(owner).to_bytes(), Posted::TAG),
         };
         StreamId { entity: Address { kind, key }, stream }
     }

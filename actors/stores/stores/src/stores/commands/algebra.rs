@@ -5,10 +5,10 @@ use std::collections::BTreeMap;
 use resp::Reply;
 use resp::number::parse_double;
 
-use super::dispatch::{Answer, Args, Error, SYNTAX};
-use super::hashes::show_members;
-use super::sorted_sets::{bits_of, score_of, show_score};
-use super::{ranges, sets};
+use crate::stores::commands::dispatch::{Answer, Args, Error, SYNTAX};
+use crate::stores::commands::hashes::show_members;
+use crate::stores::commands::sorted_sets::{bits_of, score_of, show_score};
+use crate::stores::commands::{ranges, sets};
 use crate::stores::partition::keyspace::WRONG_TYPE;
 use crate::stores::partition::members::Member;
 use crate::stores::partition::rows::{Collection, Element, Type};

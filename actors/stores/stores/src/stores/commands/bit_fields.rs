@@ -5,8 +5,8 @@ use std::ops::Range;
 use resp::Reply;
 use resp::number::parse_integer;
 
-use super::dispatch::{Answer, Args, Error, SYNTAX};
-use super::strings::{OpenString, check_length};
+use crate::stores::commands::dispatch::{Answer, Args, Error, SYNTAX};
+use crate::stores::commands::strings::{OpenString, check_length};
 use crate::stores::partition::rows::Value;
 use crate::stores::partition::tx::Tx;
 

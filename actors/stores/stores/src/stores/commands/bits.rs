@@ -5,8 +5,8 @@ use std::ops::Range;
 
 use resp::Reply;
 
-use super::dispatch::{Answer, Args, Error, SYNTAX};
-use super::strings::{OpenString, is_reversed, substring, write};
+use crate::stores::commands::dispatch::{Answer, Args, Error, SYNTAX};
+use crate::stores::commands::strings::{OpenString, is_reversed, substring, write};
 use crate::stores::partition::pages::SEGMENT_BYTES;
 use crate::stores::partition::tx::Tx;
 

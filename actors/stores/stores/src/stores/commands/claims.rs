@@ -3,11 +3,11 @@
 use entity::transaction::Order;
 use resp::Reply;
 
-use super::dispatch::{Answer, Args, Error, SYNTAX};
-use super::groups::{OpenGroup, name};
-use super::stream_info::consumers;
-use super::streams::{self, parse_bound, parse_id, show_id};
-use crate::stores::api::Binary;
+use crate::stores::blob::Binary;
+use crate::stores::commands::dispatch::{Answer, Args, Error, SYNTAX};
+use crate::stores::commands::groups::{OpenGroup, name};
+use crate::stores::commands::stream_info::consumers;
+use crate::stores::commands::streams::{self, parse_bound, parse_id, show_id};
 use crate::stores::partition::rows::{Delivery, Pending, Position};
 use crate::stores::partition::tx::Tx;
 

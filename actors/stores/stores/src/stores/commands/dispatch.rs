@@ -6,9 +6,9 @@ use entity::transaction::Order;
 use resp::Reply;
 use resp::number::{parse_double, parse_integer};
 
-use super::table::find;
-use crate::stores::api::DATABASES;
+use crate::stores::commands::table::find;
 use crate::stores::partition::tx::Tx;
+use crate::stores::types::DATABASES;
 
 /// It changes keys or is seen by others: read-only keys and scripts may not call it.
 pub const WRITES: u8 = 1;

@@ -6,10 +6,10 @@ use entity::transaction::Order;
 use resp::Reply;
 use resp::request::{Call, split_call};
 
-use super::dispatch::{Answer, Args, Error, SYNTAX, size};
-use super::groups::{self, OpenGroup};
-use super::{positions, sorted_sets, stream_info, streams};
-use crate::stores::api::{Binary, Blob};
+use crate::stores::blob::{Binary, Blob};
+use crate::stores::commands::dispatch::{Answer, Args, Error, SYNTAX, size};
+use crate::stores::commands::groups::{self, OpenGroup};
+use crate::stores::commands::{positions, sorted_sets, stream_info, streams};
 use crate::stores::partition::members::Member;
 use crate::stores::partition::rows::{
     Collection, Consumer, Consumers, Delivery, Element, Elements, Group, Groups, Pending, Position,

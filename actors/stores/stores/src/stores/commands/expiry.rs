@@ -2,7 +2,7 @@
 
 use resp::Reply;
 
-use super::dispatch::{Answer, Args, Error, shown};
+use crate::stores::commands::dispatch::{Answer, Args, Error, shown};
 use crate::stores::partition::keyspace::KeyspaceEntry;
 use crate::stores::partition::tx::Tx;
 

@@ -7,9 +7,9 @@ use lua::{Function, Program, SourceKind};
 use resp::Reply;
 use resp::request::{ARGUMENT_BYTES_MAX, Call, split_call};
 
-use super::dispatch::{Answer, Args, Error, OUT_OF_MEMORY, shown};
-use super::keys::flush_mode;
-use super::scripts::{NOT_BUSY, inputs, program, run};
+use crate::stores::commands::dispatch::{Answer, Args, Error, OUT_OF_MEMORY, shown};
+use crate::stores::commands::keys::flush_mode;
+use crate::stores::commands::scripts::{NOT_BUSY, inputs, program, run};
 use crate::stores::partition::rows::{Collection, Type};
 use crate::stores::partition::tx::Tx;
 

@@ -3,9 +3,9 @@
 use resp::Reply;
 use resp::number::trim_zeros;
 
-use super::dispatch::{Answer, Args, Error, SYNTAX};
-use super::geohash::{self, Point};
-use super::sorted_sets::{add_pairs, score_of};
+use crate::stores::commands::dispatch::{Answer, Args, Error, SYNTAX};
+use crate::stores::commands::geohash::{self, Point};
+use crate::stores::commands::sorted_sets::{add_pairs, score_of};
 use crate::stores::partition::rows::{Collection, Type};
 use crate::stores::partition::tx::Tx;
 

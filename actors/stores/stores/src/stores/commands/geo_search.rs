@@ -3,11 +3,11 @@
 use entity::transaction::Order;
 use resp::Reply;
 
-use super::dispatch::{Answer, Args, Error, SYNTAX};
-use super::geo::{point_of, show_distance, show_point, take_point, take_unit};
-use super::geohash::{self, Point, Shape};
-use super::ranges;
-use super::sorted_sets::{bits_of, score_of};
+use crate::stores::commands::dispatch::{Answer, Args, Error, SYNTAX};
+use crate::stores::commands::geo::{point_of, show_distance, show_point, take_point, take_unit};
+use crate::stores::commands::geohash::{self, Point, Shape};
+use crate::stores::commands::ranges;
+use crate::stores::commands::sorted_sets::{bits_of, score_of};
 use crate::stores::partition::ordered::{NAME_AT, VisibleRows};
 use crate::stores::partition::rows::{Collection, Type};
 use crate::stores::partition::tx::Tx;

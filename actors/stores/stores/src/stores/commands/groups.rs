@@ -3,14 +3,17 @@
 use entity::transaction::Order;
 use resp::Reply;
 
-use super::dispatch::{Answer, Args, Error, shown, size};
-use super::stream_info::{entries_up_to, exact_entries_read};
-use super::streams::{self, StreamReadOptions, parse_bound, parse_id, parse_ids, show_id};
-use crate::stores::api::{Binary, TOPIC_BYTES_MAX};
+use crate::stores::blob::Binary;
+use crate::stores::commands::dispatch::{Answer, Args, Error, shown, size};
+use crate::stores::commands::stream_info::{entries_up_to, exact_entries_read};
+use crate::stores::commands::streams::{
+    self, StreamReadOptions, parse_bound, parse_id, parse_ids, show_id,
+};
 use crate::stores::partition::rows::{
     Collection, Consumer, Consumers, Delivery, Group, Groups, Pending, Position, Raw, Type,
 };
 use crate::stores::partition::tx::{Cursor, Tx};
+use crate::stores::types::TOPIC_BYTES_MAX;
 
 const NO_STREAM: &str = "ERR The XGROUP subcommand requires the key to exist. Note that for CREATE you may want to use the MKSTREAM option to create an empty stream automatically.";
 

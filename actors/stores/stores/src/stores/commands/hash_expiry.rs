@@ -3,8 +3,8 @@
 use resp::Reply;
 use resp::number::parse_integer;
 
-use super::dispatch::{Answer, Args, Error};
-use super::expiry::ExpiryFormat;
+use crate::stores::commands::dispatch::{Answer, Args, Error};
+use crate::stores::commands::expiry::ExpiryFormat;
 use crate::stores::partition::rows::{Collection, Type};
 use crate::stores::partition::tx::Tx;
 

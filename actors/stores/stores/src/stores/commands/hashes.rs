@@ -3,8 +3,8 @@
 use resp::number::parse_double;
 use resp::{Protocol, Reply};
 
-use super::dispatch::{Answer, Args, Error, NOT_FLOAT};
-use super::strings::{add_float, add_integer};
+use crate::stores::commands::dispatch::{Answer, Args, Error, NOT_FLOAT};
+use crate::stores::commands::strings::{add_float, add_integer};
 use crate::stores::partition::members::Member;
 use crate::stores::partition::rows::{Element, Type};
 use crate::stores::partition::tx::Tx;

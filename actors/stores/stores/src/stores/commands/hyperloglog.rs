@@ -7,8 +7,8 @@ use std::iter::{repeat_n, successors};
 
 use resp::Reply;
 
-use super::dispatch::{Answer, Args, Error};
-use super::strings::OpenString;
+use crate::stores::commands::dispatch::{Answer, Args, Error};
+use crate::stores::commands::strings::OpenString;
 use crate::stores::partition::rows::Value;
 use crate::stores::partition::tx::Tx;
 

@@ -4,12 +4,14 @@ use entity::Table;
 use entity::transaction::Order;
 use resp::Reply;
 
-use super::dispatch::{Answer, Args, Error, NO_KEY, SYNTAX};
-use crate::stores::api::{DATABASES, Eviction, Signal};
+use crate::stores::batch::Signal;
+use crate::stores::commands::dispatch::{Answer, Args, Error, NO_KEY, SYNTAX};
 use crate::stores::partition::rows::{
     Collection, Consumers, Elements, Groups, ID_BYTES, Pending, Raw, Stored, Type, Value,
 };
 use crate::stores::partition::tx::{Tx, row_bytes};
+use crate::stores::store::Eviction;
+use crate::stores::types::DATABASES;
 
 const SAME_OBJECT: &str = "ERR source and destination objects are the same";
 

@@ -2,8 +2,8 @@
 
 use resp::Reply;
 
-use super::dispatch::{Answer, Args, SYNTAX};
-use super::strings::read;
+use crate::stores::commands::dispatch::{Answer, Args, SYNTAX};
+use crate::stores::commands::strings::read;
 use crate::stores::partition::tx::Tx;
 
 pub(super) fn lcs(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {

@@ -3,8 +3,8 @@
 use entity::transaction::Order;
 use resp::Reply;
 
-use super::dispatch::{Answer, Args, Error, NO_KEY, SYNTAX, size, span};
-use super::positions;
+use crate::stores::commands::dispatch::{Answer, Args, Error, NO_KEY, SYNTAX, size, span};
+use crate::stores::commands::positions;
 use crate::stores::partition::keyspace::OpenCollection;
 use crate::stores::partition::ordered::Row;
 use crate::stores::partition::rows::{Collection, Element, Elements, Type};

@@ -3,7 +3,7 @@
 
 use entity::transaction::Order;
 
-use crate::stores::api::Blob;
+use crate::stores::blob::Blob;
 use crate::stores::partition::ordered::{GAP, Ordered, Row, VisibleRows};
 use crate::stores::partition::rows::{Collection, Element, Position};
 use crate::stores::partition::tx::Tx;

@@ -6,10 +6,10 @@ use entity::transaction::Order;
 use resp::Reply;
 use resp::number::parse_integer;
 
-use super::dispatch::{Answer, Args, Error, NOT_INTEGER, SYNTAX, size, span};
-use super::hashes::show_members;
-use super::sorted_sets::{bits_of, score_of, show_score};
-use crate::stores::api::Blob;
+use crate::stores::blob::Blob;
+use crate::stores::commands::dispatch::{Answer, Args, Error, NOT_INTEGER, SYNTAX, size, span};
+use crate::stores::commands::hashes::show_members;
+use crate::stores::commands::sorted_sets::{bits_of, score_of, show_score};
 use crate::stores::partition::members::Member;
 use crate::stores::partition::ordered::{NAME_AT, Row, Window};
 use crate::stores::partition::rows::{Collection, Raw, Type};

@@ -3,9 +3,9 @@
 use resp::Reply;
 use resp::number::format_double;
 
-use super::dispatch::{Answer, Args, Error, SYNTAX};
-use super::glob;
-use super::sorted_sets::score_of;
+use crate::stores::commands::dispatch::{Answer, Args, Error, SYNTAX};
+use crate::stores::commands::glob;
+use crate::stores::commands::sorted_sets::score_of;
 use crate::stores::partition::keyspace::indexed_key;
 use crate::stores::partition::rows::{HASH_BYTES, Hashes, Keys, Type};
 use crate::stores::partition::tx::Tx;

@@ -5,10 +5,12 @@ use std::rc::Rc;
 use lua::{Host, Program, Run, SourceKind, Stop};
 use resp::{Protocol, Reply};
 
-use super::dispatch::{Answer, Args, Command, Error, NO_PERMISSION, OUT_OF_MEMORY, WRITES};
-use super::keys::flush_mode;
-use super::table::find;
-use crate::stores::api::Blob;
+use crate::stores::blob::Blob;
+use crate::stores::commands::dispatch::{
+    Answer, Args, Command, Error, NO_PERMISSION, OUT_OF_MEMORY, WRITES,
+};
+use crate::stores::commands::keys::flush_mode;
+use crate::stores::commands::table::find;
 use crate::stores::partition::rows::{Chunks, Collection, Raw, Type};
 use crate::stores::partition::tx::{CallSession, Interrupt, ROW_BYTES, Tx};
 

@@ -2,9 +2,10 @@
 
 use resp::Reply;
 
-use super::dispatch::{Answer, Args};
-use super::groups::name;
-use crate::stores::api::{Binary, Topic};
+use crate::stores::blob::Binary;
+use crate::stores::commands::dispatch::{Answer, Args};
+use crate::stores::commands::groups::name;
+use crate::stores::events::Topic;
 use crate::stores::partition::tx::Tx;
 
 pub(super) fn ping(_: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {

@@ -3,8 +3,8 @@
 use resp::Reply;
 use resp::number::parse_integer;
 
-use super::dispatch::{Answer, Args};
-use super::hashes::look_up;
+use crate::stores::commands::dispatch::{Answer, Args};
+use crate::stores::commands::hashes::look_up;
 use crate::stores::partition::rows::Type;
 use crate::stores::partition::tx::Tx;
 

@@ -3,9 +3,9 @@
 use resp::Reply;
 use resp::number::parse_integer;
 
-use super::dispatch::{Answer, Args};
-use crate::stores::api::{SLOTS, slot_of};
+use crate::stores::commands::dispatch::{Answer, Args};
 use crate::stores::partition::tx::Tx;
+use crate::stores::slot::{SLOTS, slot_of};
 
 /// The error for `CLUSTER` in a single store.
 pub const NO_CLUSTER: &str = "ERR This instance has cluster support disabled";

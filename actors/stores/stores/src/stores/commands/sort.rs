@@ -4,9 +4,9 @@ use entity::transaction::Order;
 use resp::Reply;
 use resp::number::parse_double;
 
-use super::dispatch::{Answer, Args, Error, SYNTAX};
-use super::positions;
-use super::sorted_sets::bits_of;
+use crate::stores::commands::dispatch::{Answer, Args, Error, SYNTAX};
+use crate::stores::commands::positions;
+use crate::stores::commands::sorted_sets::bits_of;
 use crate::stores::partition::keyspace::WRONG_TYPE;
 use crate::stores::partition::rows::Type;
 use crate::stores::partition::tx::Tx;

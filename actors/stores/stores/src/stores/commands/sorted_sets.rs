@@ -4,10 +4,10 @@ use entity::transaction::Order;
 use resp::Reply;
 use resp::number::parse_double;
 
-use super::dispatch::{Answer, Args, Error, NOT_FLOAT, SYNTAX};
-use super::hashes::{look_up, random, show_members};
-use super::lists::first_of;
-use crate::stores::api::Blob;
+use crate::stores::blob::Blob;
+use crate::stores::commands::dispatch::{Answer, Args, Error, NOT_FLOAT, SYNTAX};
+use crate::stores::commands::hashes::{look_up, random, show_members};
+use crate::stores::commands::lists::first_of;
 use crate::stores::partition::keyspace::OpenCollection;
 use crate::stores::partition::members::Member;
 use crate::stores::partition::ordered::{NAME_AT, Ordered};

@@ -3,9 +3,9 @@
 use entity::transaction::Order;
 use resp::Reply;
 
-use super::dispatch::{Answer, Args, NO_KEY};
-use super::groups::OpenGroup;
-use super::streams::{self, edge, show_id};
+use crate::stores::commands::dispatch::{Answer, Args, NO_KEY};
+use crate::stores::commands::groups::OpenGroup;
+use crate::stores::commands::streams::{self, edge, show_id};
 use crate::stores::partition::rows::{
     Collection, Consumer, Consumers, Delivery, Groups, ID_BYTES, Position, Raw, Type,
 };

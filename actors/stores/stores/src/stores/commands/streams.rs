@@ -4,9 +4,9 @@ use entity::transaction::Order;
 use resp::request::{Call, split_call};
 use resp::{Protocol, Reply};
 
-use super::dispatch::{Answer, Args, Error, NO_KEY, SYNTAX, size};
-use super::groups;
-use crate::stores::api::{Binary, Blob};
+use crate::stores::blob::{Binary, Blob};
+use crate::stores::commands::dispatch::{Answer, Args, Error, NO_KEY, SYNTAX, size};
+use crate::stores::commands::groups;
 use crate::stores::partition::rows::{Collection, Element, Elements, Position, Type};
 use crate::stores::partition::tx::{Cursor, Tx};
 

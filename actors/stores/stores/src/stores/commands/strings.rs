@@ -6,9 +6,11 @@ use resp::Reply;
 use resp::number::{parse_double, parse_integer, trim_zeros};
 use resp::request::ARGUMENT_BYTES_MAX;
 
-use super::dispatch::{Answer, Args, Error, NOT_FLOAT, NOT_INTEGER, SYNTAX, size, span};
-use super::expiry::{ExpiryFormat, set_expiry};
-use crate::stores::api::Blob;
+use crate::stores::blob::Blob;
+use crate::stores::commands::dispatch::{
+    Answer, Args, Error, NOT_FLOAT, NOT_INTEGER, SYNTAX, size, span,
+};
+use crate::stores::commands::expiry::{ExpiryFormat, set_expiry};
 use crate::stores::partition::keyspace::{KeyspaceEntry, WRONG_TYPE};
 use crate::stores::partition::rows::Value;
 use crate::stores::partition::tx::Tx;

@@ -4,11 +4,13 @@ use std::sync::LazyLock;
 
 use resp::Reply;
 
-use super::dispatch::Keys::{self, Counted, Radius, Range, Sort, StoredCounted, Streams};
-use super::dispatch::{
-    ALL_PARTITIONS, BLOCKS, CHANNELS, Command, GROWS, Handler, MAY_WRITE, NO_SCRIPT, WRITES,
+use crate::stores::commands::dispatch::Keys::{
+    Counted, Radius, Range, Sort, StoredCounted, Streams,
 };
-use super::{
+use crate::stores::commands::dispatch::{
+    ALL_PARTITIONS, BLOCKS, CHANNELS, Command, GROWS, Handler, Keys, MAY_WRITE, NO_SCRIPT, WRITES,
+};
+use crate::stores::commands::{
     algebra, bit_fields, bits, claims, dump, expiry, functions, geo, geo_search, groups,
     hash_expiry, hashes, hyperloglog, info, keys, lcs, lists, ranges, scan, scripts, server, sets,
     slots, sort, sorted_sets, stream_info, streams, strings,

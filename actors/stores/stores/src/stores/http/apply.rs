@@ -1,18 +1,20 @@
 //! Handlers of a partition for keys over HTTP: reads, changes, and its part in a two-phase commit.
 
 use data_encoding::BASE64;
-use entity::{Answer, Handle, Key, Never, Time};
+use entity::Key;
+use entity::builtin::prelude::*;
 
-use super::coordinator::coordinator_of;
-use crate::stores::api::{
-    Action, Applied, Apply, ApplyDeletion, Binary, Change, ENTRY_BYTES_MAX, EntriesPage, FindEntry,
-    Fingerprint, Finish, Finished, INLINE_BYTES_MAX, KeyEntry, KeyError, PageEntries, Prepare,
-    Vote, WATCH_KEYS_MAX, WrittenKey,
+use crate::stores::blob::{Binary, INLINE_BYTES_MAX};
+use crate::stores::http::change::{
+    Action, Applied, Apply, ApplyDeletion, Change, ENTRY_BYTES_MAX, EntriesPage, FindEntry, Finish,
+    KeyEntry, Prepare, WATCH_KEYS_MAX, WrittenKey,
 };
+use crate::stores::http::coordinator::{Finished, Vote, coordinator_of};
 use crate::stores::partition::rows::{
     Cx, ID_BYTES, Locks, Partition, Prepared, Raw, Record, Value, mix, short,
 };
 use crate::stores::partition::tx::{Interrupt, Tx};
+use crate::stores::types::KeyError;
 
 /// A page of entries ends above this, in bytes: the pages of all partitions of a store may be in one message.
 const PAGE_BYTES: usize = 300_000;
@@ -89,10 +91,114 @@ fn time(milliseconds: u64) -> Time {
     Time(milliseconds.saturating_mul(1_000)).min(Time::MAX)
 }
 
-impl Handle<Apply> for Partition {
-    fn handle(&mut self, apply: Apply, cx: &mut Cx<'_>) -> Result<Applied, KeyError> {
+#[handlers(apply)]
+impl Partition {
+    #[command(10)]
+    fn apply(&mut self, apply: Apply, cx: &mut Context) -> Result<Applied, KeyError> {
         let seed = cx.entropy();
         apply.run(&mut Tx::command(self, cx, seed))
+    }
+
+    #[command(13, frees_space)]
+    fn apply_deletion(
+        &mut self,
+        deletion: ApplyDeletion,
+        cx: &mut Context,
+    ) -> Result<Applied, KeyError> {
+        if !deletion.0.change.is_deletion() {
+            return Err(KeyError::Full);
+        }
+        let seed = cx.entropy();
+        let mut tx = Tx::command(self, cx, seed);
+        tx.free_space_soon();
+        deletion.0.run(&mut tx)
+    }
+
+    #[command(11)]
+    fn prepare(&mut self, Prepare { id, change }: Prepare, cx: &mut Context) {
+        let mut tx = Tx::command(self, cx, 0);
+        let refusal = turn(&mut tx, |tx| change.check(tx)).err();
+        if refusal.is_none() {
+            change.keys().for_each(|it| tx.cx().put::<Locks>(&Raw(short(it).into_owned()), &id));
+            tx.cx().put::<Prepared>(&Raw(id.to_bytes()), &change);
+            tx.head.prepared += 1;
+        }
+        tx.finish(0);
+        cx.send(&coordinator_of(id), &Vote { id, refusal });
+    }
+
+    #[command(12)]
+    fn finish(&mut self, finish: Finish, cx: &mut Context) {
+        let applied = self.end_prepared(&finish, cx);
+        cx.send(&coordinator_of(finish.id), &Finished { id: finish.id, applied });
+    }
+
+    #[query(4)]
+    fn find_entry(&self, FindEntry(key): FindEntry, cx: &Context) -> Result<KeyEntry, KeyError> {
+        turn(&mut Tx::query(&mut self.clone(), cx, 0), |tx| {
+            let record = tx.entry(key.as_bytes()).record.ok_or(KeyError::Unknown)?;
+            if record.value.string_bytes().ok_or(KeyError::Type)? > ENTRY_BYTES_MAX {
+                return Err(KeyError::EntrySize);
+            }
+            Ok(show(key.as_bytes(), &record, tx.string(&record.value)))
+        })
+    }
+
+    /// Asks for keys in the order of their names.
+    #[query(5)]
+    fn page_entries(
+        &self,
+        cx: &Context,
+        /// What they begin with.
+        prefix: String,
+        /// The cursor of the first one.
+        from: Binary,
+        /// How many at most.
+        limit: u32,
+    ) -> Result<EntriesPage, KeyError> {
+        turn(&mut Tx::query(&mut self.clone(), cx, 0), |tx| {
+            let mut keys = tx.keys_from(prefix.as_bytes(), &from.0);
+            let (mut entries, mut bytes) = (Vec::new(), 0);
+            while let Some((key, record)) = keys.next(tx) {
+                let cursor = Binary(key.0[ID_BYTES..].to_vec());
+                if entries.len() == limit as usize || bytes > PAGE_BYTES || tx.is_long() {
+                    return Ok(EntriesPage { entries, next: Some(cursor) });
+                }
+                let is_short = record.value.string_bytes().is_some_and(|it| it <= INLINE_BYTES_MAX);
+                let value = if is_short { tx.string(&record.value) } else { None };
+                if !record.has_expired(tx.now) {
+                    bytes += 3 * record.name(&key).len() + 2 * value.as_ref().map_or(0, Vec::len);
+                    entries.push((cursor, show(record.name(&key), &record, value)));
+                }
+            }
+            Ok(EntriesPage { entries, next: None })
+        })
+    }
+
+    /// Asks for a number that changes when a key does, or one of the keys with a prefix.
+    #[query(6)]
+    fn fingerprint(
+        &self,
+        cx: &Context,
+        /// The key or the prefix.
+        name: String,
+        /// Which of both.
+        is_prefix: bool,
+    ) -> Result<u64, KeyError> {
+        turn(&mut Tx::query(&mut self.clone(), cx, 0), |tx| {
+            let (mut keys, mut sum) = (tx.keys_from(name.as_bytes(), b""), 0_u64);
+            for _ in 0..=WATCH_KEYS_MAX {
+                let next =
+                    keys.next(tx).filter(|(key, it)| is_prefix || it.name(key) == name.as_bytes());
+                let Some((_, record)) = next else { return Ok(sum) };
+                sum = sum.wrapping_add(if record.has_expired(tx.now) {
+                    0
+                } else {
+                    mix(record.version)
+                });
+            }
+            Err(KeyError::WatchSize)
+        })
     }
 }
 
@@ -110,41 +216,6 @@ impl Apply {
             tx.finish(0);
             Ok(applied)
         })
-    }
-}
-
-impl Handle<ApplyDeletion> for Partition {
-    fn handle(&mut self, deletion: ApplyDeletion, cx: &mut Cx<'_>) -> Result<Applied, KeyError> {
-        if !deletion.0.change.is_deletion() {
-            return Err(KeyError::Full);
-        }
-        let seed = cx.entropy();
-        let mut tx = Tx::command(self, cx, seed);
-        tx.free_space_soon();
-        deletion.0.run(&mut tx)
-    }
-}
-
-impl Handle<Prepare> for Partition {
-    fn handle(&mut self, Prepare { id, change }: Prepare, cx: &mut Cx<'_>) -> Result<(), Never> {
-        let mut tx = Tx::command(self, cx, 0);
-        let refusal = turn(&mut tx, |tx| change.check(tx)).err();
-        if refusal.is_none() {
-            change.keys().for_each(|it| tx.cx().put::<Locks>(&Raw(short(it).into_owned()), &id));
-            tx.cx().put::<Prepared>(&Raw(id.to_bytes()), &change);
-            tx.head.prepared += 1;
-        }
-        tx.finish(0);
-        cx.send(&coordinator_of(id), &Vote { id, refusal });
-        Ok(())
-    }
-}
-
-impl Handle<Finish> for Partition {
-    fn handle(&mut self, finish: Finish, cx: &mut Cx<'_>) -> Result<(), Never> {
-        let applied = self.end_prepared(&finish, cx);
-        cx.send(&coordinator_of(finish.id), &Finished { id: finish.id, applied });
-        Ok(())
     }
 }
 
@@ -179,62 +250,5 @@ fn show(key: &[u8], record: &Record, value: Option<Vec<u8>>) -> KeyEntry {
         value_base64,
         version: record.version,
         expires_at: record.expires_at.map(time),
-    }
-}
-
-impl Answer<FindEntry> for Partition {
-    fn answer(&self, FindEntry(key): FindEntry, view: &Cx<'_>) -> Result<KeyEntry, KeyError> {
-        turn(&mut Tx::query(&mut self.clone(), view, 0), |tx| {
-            let record = tx.entry(key.as_bytes()).record.ok_or(KeyError::Unknown)?;
-            if record.value.string_bytes().ok_or(KeyError::Type)? > ENTRY_BYTES_MAX {
-                return Err(KeyError::EntrySize);
-            }
-            Ok(show(key.as_bytes(), &record, tx.string(&record.value)))
-        })
-    }
-}
-
-impl Answer<PageEntries> for Partition {
-    fn answer(&self, page: PageEntries, view: &Cx<'_>) -> Result<EntriesPage, KeyError> {
-        turn(&mut Tx::query(&mut self.clone(), view, 0), |tx| {
-            let mut keys = tx.keys_from(page.prefix.as_bytes(), &page.from.0);
-            let (mut entries, mut bytes) = (Vec::new(), 0);
-            while let Some((key, record)) = keys.next(tx) {
-                let cursor = Binary(key.0[ID_BYTES..].to_vec());
-                if entries.len() == page.limit as usize || bytes > PAGE_BYTES || tx.is_long() {
-                    return Ok(EntriesPage { entries, next: Some(cursor) });
-                }
-                let is_short = record.value.string_bytes().is_some_and(|it| it <= INLINE_BYTES_MAX);
-                let value = if is_short { tx.string(&record.value) } else { None };
-                if !record.has_expired(tx.now) {
-                    bytes += 3 * record.name(&key).len() + 2 * value.as_ref().map_or(0, Vec::len);
-                    entries.push((cursor, show(record.name(&key), &record, value)));
-                }
-            }
-            Ok(EntriesPage { entries, next: None })
-        })
-    }
-}
-
-impl Answer<Fingerprint> for Partition {
-    fn answer(
-        &self,
-        Fingerprint { name, is_prefix }: Fingerprint,
-        view: &Cx<'_>,
-    ) -> Result<u64, KeyError> {
-        turn(&mut Tx::query(&mut self.clone(), view, 0), |tx| {
-            let (mut keys, mut sum) = (tx.keys_from(name.as_bytes(), b""), 0_u64);
-            for _ in 0..=WATCH_KEYS_MAX {
-                let next =
-                    keys.next(tx).filter(|(key, it)| is_prefix || it.name(key) == name.as_bytes());
-                let Some((_, record)) = next else { return Ok(sum) };
-                sum = sum.wrapping_add(if record.has_expired(tx.now) {
-                    0
-                } else {
-                    mix(record.version)
-                });
-            }
-            Err(KeyError::WatchSize)
-        })
     }
 }

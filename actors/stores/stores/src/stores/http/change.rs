@@ -1,8 +1,11 @@
 //! Conditional changes of keys, their two-phase commit, and entries, as the contract has them.
 
-use entity::{Id, Time, data};
+use entity::builtin::prelude::*;
 
-use crate::stores::api::{Binary, Budget, KeyError, PartitionId};
+use crate::stores::blob::Binary;
+use crate::stores::slot::PartitionId;
+use crate::stores::store::Budget;
+use crate::stores::types::KeyError;
 
 /// Longest key or prefix over HTTP, in bytes.
 pub const HTTP_KEY_BYTES_MAX: usize = 512;
@@ -58,7 +61,6 @@ pub struct Change {
 /// Makes a change within one partition.
 #[data]
 pub struct Apply {
-    /// The change.
     pub change: Change,
     /// The memory of the partition, if it is volatile.
     pub budget: Option<Budget>,
@@ -109,15 +111,6 @@ pub struct Prepare {
     pub change: Change,
 }
 
-/// The vote of a partition.
-#[data]
-pub struct Vote {
-    /// On which transaction.
-    pub id: Id,
-    /// Why it cannot commit, if it cannot.
-    pub refusal: Option<KeyError>,
-}
-
 /// Has a partition apply or drop what it has prepared, and unlock its keys.
 #[data]
 pub struct Finish {
@@ -125,15 +118,6 @@ pub struct Finish {
     pub id: Id,
     /// The decision.
     pub is_committed: bool,
-}
-
-/// A partition has finished.
-#[data]
-pub struct Finished {
-    /// Which transaction.
-    pub id: Id,
-    /// What it has written.
-    pub applied: Applied,
 }
 
 /// Removes a transaction that has ended. The coordinator tells itself so.
@@ -159,17 +143,6 @@ pub enum Decision {
 #[data]
 pub struct FindEntry(pub String);
 
-/// Asks for keys in the order of their names.
-#[data]
-pub struct PageEntries {
-    /// What they begin with.
-    pub prefix: String,
-    /// The cursor of the first one.
-    pub from: Binary,
-    /// How many at most.
-    pub limit: u32,
-}
-
 /// Some keys, each with its cursor.
 #[data]
 pub struct EntriesPage {
@@ -177,15 +150,6 @@ pub struct EntriesPage {
     pub entries: Vec<(Binary, KeyEntry)>,
     /// The cursor of the next one, if there are more.
     pub next: Option<Binary>,
-}
-
-/// Asks for a number that changes when a key does, or one of the keys with a prefix.
-#[data]
-pub struct Fingerprint {
-    /// The key or the prefix.
-    pub name: String,
-    /// Which of both.
-    pub is_prefix: bool,
 }
 
 /// A key with its value.

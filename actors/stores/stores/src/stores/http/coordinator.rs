@@ -8,14 +8,15 @@
 
 use std::time::Duration;
 
-use entity::registry::Rows;
-use entity::{Answer, Context, Entity, Handle, Id, Never, Table, data};
+use entity::builtin::prelude::*;
 
-use crate::stores::api::{
-    Applied, Coordinate, CoordinateDeletion, CoordinatorId, Coordinators, Decision, Finish,
-    Finished, ForgetTransaction, KeyError, PartitionId, Prepare, ReadDecision, Vote,
+use crate::stores::http::change::{
+    Applied, Coordinate, CoordinateDeletion, Decision, Finish, ForgetTransaction, Prepare,
+    ReadDecision,
 };
 use crate::stores::partition::rows::hash;
+use crate::stores::slot::PartitionId;
+use crate::stores::types::{CoordinatorId, KeyError};
 
 /// How long the decision of a transaction is kept for its client: longer than its `Idempotency-Key`, which lasts a day.
 pub const DECISION_TTL: Duration = Duration::from_hours(25);
@@ -25,19 +26,9 @@ pub const DECISION_TTL: Duration = Duration::from_hours(25);
 #[derive(Default)]
 pub struct Coordinator {}
 
-impl Entity for Coordinator {
-    type Kind = Coordinators;
-    type Tables = (Rows<Transactions>,);
-}
-
-/// The transactions that run, or have ended lately.
-pub enum Transactions {}
-
-impl Table for Transactions {
-    const NAME: &'static str = "transactions";
-    const TAG: u8 = 1;
-    type Key = Id;
-    type Row = Transaction;
+tables! {
+    /// The transactions that run, or have ended lately.
+    1: pub Transactions "transactions": Id => Transaction;
 }
 
 /// A transaction.
@@ -69,14 +60,12 @@ pub fn coordinator_of(transaction: Id) -> CoordinatorId {
     CoordinatorId(hash(0, &transaction.0.to_le_bytes()).to_le_bytes()[0])
 }
 
-impl Handle<Coordinate> for Coordinator {
-    fn handle(
-        &mut self,
-        Coordinate { id, shares }: Coordinate,
-        cx: &mut Cx<'_>,
-    ) -> Result<(), Never> {
+#[actor("stores.coordinator", key = CoordinatorId, tables(Transactions))]
+impl Coordinator {
+    #[command(1)]
+    fn coordinate(&mut self, Coordinate { id, shares }: Coordinate, cx: &mut Context) {
         if cx.get::<Transactions>(&id).is_some() {
-            return Ok(());
+            return;
         }
 
         let (partitions, applied) = (shares.iter().map(|it| it.0).collect(), Applied::default());
@@ -88,23 +77,32 @@ impl Handle<Coordinate> for Coordinator {
         for (partition, change) in shares {
             cx.send(&partition, &Prepare { id, change });
         }
-        Ok(())
     }
-}
 
-impl Handle<CoordinateDeletion> for Coordinator {
-    fn handle(&mut self, deletion: CoordinateDeletion, cx: &mut Cx<'_>) -> Result<(), KeyError> {
+    #[command(5, frees_space)]
+    fn coordinate_deletion(
+        &mut self,
+        deletion: CoordinateDeletion,
+        cx: &mut Context,
+    ) -> Result<(), KeyError> {
         if !deletion.0.shares.iter().all(|it| it.1.is_deletion()) {
             return Err(KeyError::Full);
         }
         let Ok(()) = self.handle(deletion.0, cx);
         Ok(())
     }
-}
 
-impl Handle<Vote> for Coordinator {
-    fn handle(&mut self, Vote { id, refusal }: Vote, cx: &mut Cx<'_>) -> Result<(), Never> {
-        let Some(mut transaction) = cx.get::<Transactions>(&id) else { return Ok(()) };
+    /// The vote of a partition.
+    #[command(2)]
+    fn vote(
+        &mut self,
+        cx: &mut Context,
+        /// On which transaction.
+        id: Id,
+        /// Why it cannot commit, if it cannot.
+        refusal: Option<KeyError>,
+    ) {
+        let Some(mut transaction) = cx.get::<Transactions>(&id) else { return };
 
         transaction.votes += 1;
         transaction.refusal = transaction.refusal.or(refusal);
@@ -116,13 +114,19 @@ impl Handle<Vote> for Coordinator {
                 &Finish { id, is_committed: transaction.refusal.is_none() },
             );
         }
-        Ok(())
     }
-}
 
-impl Handle<Finished> for Coordinator {
-    fn handle(&mut self, Finished { id, applied }: Finished, cx: &mut Cx<'_>) -> Result<(), Never> {
-        let Some(mut transaction) = cx.get::<Transactions>(&id) else { return Ok(()) };
+    /// A partition has finished.
+    #[command(3)]
+    fn finished(
+        &mut self,
+        cx: &mut Context,
+        /// Which transaction.
+        id: Id,
+        /// What it has written.
+        applied: Applied,
+    ) {
+        let Some(mut transaction) = cx.get::<Transactions>(&id) else { return };
 
         transaction.finished += 1;
         transaction.applied.written.extend(applied.written);
@@ -133,18 +137,12 @@ impl Handle<Finished> for Coordinator {
         {
             cx.wake_at(cx.now() + DECISION_TTL, &ForgetTransaction(id));
         }
-        Ok(())
     }
-}
 
-impl Handle<ForgetTransaction> for Coordinator {
-    fn handle(
-        &mut self,
-        ForgetTransaction(id): ForgetTransaction,
-        cx: &mut Cx<'_>,
-    ) -> Result<(), Never> {
+    #[command(4, frees_space)]
+    fn forget_transaction(&mut self, ForgetTransaction(id): ForgetTransaction, cx: &mut Context) {
         if cx.get::<Transactions>(&id).is_none() {
-            return Ok(());
+            return;
         }
 
         cx.remove::<Transactions>(&id);
@@ -156,15 +154,13 @@ impl Handle<ForgetTransaction> for Coordinator {
             let at = now.max(next.time().min(now) + DECISION_TTL);
             cx.wake_at(at, &ForgetTransaction(next));
         }
-        Ok(())
     }
-}
 
-impl Answer<ReadDecision> for Coordinator {
-    fn answer(&self, ReadDecision(id): ReadDecision, view: &Cx<'_>) -> Result<Decision, Never> {
-        let ended = view.get::<Transactions>(&id).filter(Transaction::has_ended);
-        Ok(ended.map_or(Decision::Unknown, |it| {
+    #[query(1)]
+    fn read_decision(&self, ReadDecision(id): ReadDecision, cx: &Context) -> Decision {
+        let ended = cx.get::<Transactions>(&id).filter(Transaction::has_ended);
+        ended.map_or(Decision::Unknown, |it| {
             it.refusal.map_or(Decision::Committed(it.applied), Decision::Aborted)
-        }))
+        })
     }
 }

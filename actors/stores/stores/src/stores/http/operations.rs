@@ -6,15 +6,21 @@ use std::time::Duration;
 use base::outcome::poll;
 use base::page::PageLimit;
 use data_encoding::BASE64;
-use entity::{Caller, Operating, Operation, ProblemClass, Refusal, Stop, Time, data};
+use entity::builtin::prelude::*;
 
-use super::coordinator::coordinator_of;
-use crate::stores::api::{
-    Action, Applied, Apply, ApplyDeletion, Binary, CATALOG, CHANGE_BYTES_MAX, CHANGE_KEYS_MAX,
-    Change, Coordinate, CoordinateDeletion, CountReads, Decision, FindEntry, FindStore,
-    Fingerprint, HTTP_KEY_BYTES_MAX, KeyCondition, KeyEntry, KeyError, KeyInputError, LeaseError,
-    PageEntries, PartitionId, ReadDecision, Store, StoreAccessError, StoreName, TTL_MS_MAX,
-    UndecidedError, WAIT_MS_MAX, WrittenKey,
+use crate::stores::batch::CountReads;
+use crate::stores::blob::Binary;
+use crate::stores::http::apply::{Fingerprint, PageEntries};
+use crate::stores::http::change::{
+    Action, Applied, Apply, ApplyDeletion, CHANGE_BYTES_MAX, CHANGE_KEYS_MAX, Change, Coordinate,
+    CoordinateDeletion, Decision, FindEntry, HTTP_KEY_BYTES_MAX, KeyCondition, KeyEntry,
+    ReadDecision, TTL_MS_MAX, WAIT_MS_MAX, WrittenKey,
+};
+use crate::stores::http::coordinator::coordinator_of;
+use crate::stores::slot::PartitionId;
+use crate::stores::store::{Store, StoreName};
+use crate::stores::types::{
+    CATALOG, FindStore, KeyError, KeyInputError, LeaseError, StoreAccessError, UndecidedError,
 };
 
 /// Poll interval of a watch, in milliseconds. An operation has too few steps for a shorter one.
@@ -27,23 +33,6 @@ pub struct GetKey {
     pub store: StoreName,
     /// Which key, at most 512 bytes.
     pub key: String,
-    /// A key with the scope `stores:STORE`.
-    pub api_key: Option<String>,
-}
-
-/// Asks for keys in the order of their bytes. In a sharded store a page is no snapshot.
-#[data(secret)]
-pub struct ListEntries {
-    /// Which store.
-    pub store: StoreName,
-    /// What they begin with, at most 512 bytes.
-    #[serde(default)]
-    pub prefix: String,
-    /// How many at most.
-    #[serde(default)]
-    pub limit: PageLimit,
-    /// The `next` of the page before.
-    pub cursor: Option<Binary>,
     /// A key with the scope `stores:STORE`.
     pub api_key: Option<String>,
 }
@@ -84,111 +73,109 @@ pub struct WatchedKeys {
     pub has_changed: bool,
 }
 
-impl Operation for GetKey {
-    type Reply = KeyEntry;
-
-    fn problems() -> Vec<ProblemClass> {
-        problems()
-    }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<KeyEntry, Stop> {
-        let store = enter(cx, &self.store, self.api_key.as_deref())?;
-        check_key(&self.key)?;
-        let partition = store.first().of_key(self.key.as_bytes());
-        let found = poll(cx, |cx| {
-            let found = cx.ask(&partition, &FindEntry(self.key.clone()))?;
-            if found != Err(KeyError::Expired) {
-                return Ok(Some(found).filter(|it| *it != Err(KeyError::Locked)));
-            }
-            // The expiry has to commit before it is told. A condition has the partition look at the key.
-            let conditions = vec![KeyCondition { key: self.key.clone(), version: 0 }];
-            let change = Change { conditions, writes: Vec::new() };
-            let is_gone =
-                cx.call(&partition, &Apply { change, budget: store.partition_budget() })?.is_ok();
-            Ok(is_gone.then_some(Err(KeyError::Unknown)))
-        })?;
-        let found = found.unwrap_or(Err(KeyError::Locked));
-        // As in Redis, a key that exists is a hit even if its value cannot be returned.
-        let hits = u32::from(matches!(found, Ok(_) | Err(KeyError::EntrySize | KeyError::Type)));
-        let misses = u32::from(found == Err(KeyError::Unknown));
-        if hits + misses > 0 {
-            cx.gather(&partition, CountReads { hits, misses });
+#[operation(errors(problems()))]
+async fn get_key(request: &GetKey, cx: &RequestContext) -> Result<KeyEntry, Problem> {
+    let store = enter(cx, &request.store, request.api_key.as_deref()).await?;
+    check_key(&request.key)?;
+    let partition = store.first().of_key(request.key.as_bytes());
+    let found = poll(cx, async || {
+        let found = cx.try_ask(&partition, &FindEntry(request.key.clone())).await?;
+        if found != Err(KeyError::Expired) {
+            return Ok(Some(found).filter(|it| *it != Err(KeyError::Locked)));
         }
-        Ok(found?)
+        // The expiry has to commit before it is told. A condition has the partition look at the key.
+        let conditions = vec![KeyCondition { key: request.key.clone(), version: 0 }];
+        let change = Change { conditions, writes: Vec::new() };
+        let is_gone = cx
+            .try_call(&partition, &Apply { change, budget: store.partition_budget() })
+            .await?
+            .is_ok();
+        Ok(is_gone.then_some(Err(KeyError::Unknown)))
+    })
+    .await?;
+    let found = found.unwrap_or(Err(KeyError::Locked));
+    // As in Redis, a key that exists is a hit even if its value cannot be returned.
+    let hits = u32::from(matches!(found, Ok(_) | Err(KeyError::EntrySize | KeyError::Type)));
+    let misses = u32::from(found == Err(KeyError::Unknown));
+    if hits + misses > 0 {
+        cx.gather(&partition, CountReads { hits, misses });
+    }
+    Ok(found?)
+}
+
+/// Asks for keys in the order of their bytes. In a sharded store a page is no snapshot.
+#[operation(errors(problems()))]
+#[json(secret)]
+async fn list_entries(
+    cx: &RequestContext,
+    /// Which store.
+    store: StoreName,
+    /// What they begin with, at most 512 bytes.
+    #[serde(default)]
+    prefix: String,
+    /// How many at most.
+    #[serde(default)]
+    limit: PageLimit,
+    /// The `next` of the page before.
+    cursor: Option<Binary>,
+    /// A key with the scope `stores:STORE`.
+    api_key: Option<String>,
+) -> Result<EntryList, Problem> {
+    let store = enter(cx, &store, api_key.as_deref()).await?;
+    check_key(&prefix)?;
+    let page = PageEntries { prefix, from: cursor.unwrap_or_default(), limit: limit.into() };
+    let (mut entries, mut ends) = (Vec::new(), Vec::new());
+    for page in cx.ask_many(store.first().siblings().map(|it| (it, page.clone()))).await? {
+        let page = page?;
+        entries.extend(page.entries);
+        ends.extend(page.next);
+    }
+    entries.sort_by(|one, other| one.0.cmp(&other.0));
+    // The page ends where the first partition has more.
+    let next = ends.into_iter().chain(entries.get(limit.items()).map(|it| it.0.clone())).min();
+    let entries =
+        entries.into_iter().take_while(|it| next.as_ref().is_none_or(|next| it.0 < *next));
+    Ok(EntryList { entries: entries.map(|it| it.1).collect(), next })
+}
+
+#[operation(errors(problems()))]
+async fn watch_keys(request: &WatchKeys, cx: &RequestContext) -> Result<WatchedKeys, Problem> {
+    let store = enter(cx, &request.store, request.api_key.as_deref()).await?;
+    let mut left_ms = request.wait_ms.unwrap_or(WAIT_MS_MAX);
+    let ((Some(name), None, ..=WAIT_MS_MAX) | (None, Some(name), ..=WAIT_MS_MAX)) =
+        (&request.key, &request.prefix, left_ms)
+    else {
+        return Err(KeyInputError::Watch.into());
+    };
+    check_key(name)?;
+    let question = Fingerprint { name: name.clone(), is_prefix: request.key.is_none() };
+    let mut is_cached = false;
+    loop {
+        let tag = tag(cx, &store, &question, is_cached).await?;
+        let has_changed = request.tag.as_ref() != Some(&tag);
+        if has_changed || left_ms == 0 {
+            enter(cx, &request.store, request.api_key.as_deref()).await?;
+            return Ok(WatchedKeys { tag, has_changed });
+        }
+        cx.pause(Duration::from_millis(left_ms.min(LOOK_PERIOD_MS))).await?;
+        // A volatile partition lets keys expire without a commit, which is what ends a cached answer.
+        (left_ms, is_cached) = (left_ms.saturating_sub(LOOK_PERIOD_MS), store.budget.is_none());
     }
 }
 
-impl Operation for ListEntries {
-    type Reply = EntryList;
-
-    fn problems() -> Vec<ProblemClass> {
-        problems()
-    }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<EntryList, Stop> {
-        let Self { store, prefix, limit, cursor, api_key } = self.clone();
-        let store = enter(cx, &store, api_key.as_deref())?;
-        check_key(&prefix)?;
-        let page = PageEntries { prefix, from: cursor.unwrap_or_default(), limit: limit.into() };
-        let (mut entries, mut ends) = (Vec::new(), Vec::new());
-        for page in cx.ask_many(store.first().siblings().map(|it| (it, page.clone())))? {
-            let page = page?;
-            entries.extend(page.entries);
-            ends.extend(page.next);
-        }
-        entries.sort_by(|one, other| one.0.cmp(&other.0));
-        // The page ends where the first partition has more.
-        let next = ends.into_iter().chain(entries.get(limit.items()).map(|it| it.0.clone())).min();
-        let entries =
-            entries.into_iter().take_while(|it| next.as_ref().is_none_or(|next| it.0 < *next));
-        Ok(EntryList { entries: entries.map(|it| it.1).collect(), next })
-    }
-}
-
-impl Operation for WatchKeys {
-    type Reply = WatchedKeys;
-
-    fn problems() -> Vec<ProblemClass> {
-        problems()
-    }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<WatchedKeys, Stop> {
-        let store = enter(cx, &self.store, self.api_key.as_deref())?;
-        let mut left_ms = self.wait_ms.unwrap_or(WAIT_MS_MAX);
-        let ((Some(name), None, ..=WAIT_MS_MAX) | (None, Some(name), ..=WAIT_MS_MAX)) =
-            (&self.key, &self.prefix, left_ms)
-        else {
-            return Err(KeyInputError::Watch.into());
-        };
-        check_key(name)?;
-        let question = Fingerprint { name: name.clone(), is_prefix: self.key.is_none() };
-        let mut is_cached = false;
-        loop {
-            let tag = tag(cx, &store, &question, is_cached)?;
-            let has_changed = self.tag.as_ref() != Some(&tag);
-            if has_changed || left_ms == 0 {
-                enter(cx, &self.store, self.api_key.as_deref())?;
-                return Ok(WatchedKeys { tag, has_changed });
-            }
-            cx.pause(Duration::from_millis(left_ms.min(LOOK_PERIOD_MS)))?;
-            // A volatile partition lets keys expire without a commit, which is what ends a cached answer.
-            (left_ms, is_cached) = (left_ms.saturating_sub(LOOK_PERIOD_MS), store.budget.is_none());
-        }
-    }
-}
-
-fn tag(
-    cx: &mut Operating<'_>,
+async fn tag(
+    cx: &RequestContext,
     store: &Store,
     question: &Fingerprint,
     is_cached: bool,
-) -> Result<String, Stop> {
+) -> Result<String, Problem> {
     let own = store.first().of_key(question.name.as_bytes());
     let asked = own
         .siblings()
         .filter(|it| question.is_prefix || *it == own)
         .map(|it| (it, question.clone()));
-    let answers = if is_cached { cx.ask_many_recent(asked) } else { cx.ask_many(asked) }?;
+    let answers =
+        if is_cached { cx.ask_many_recent(asked).await } else { cx.ask_many(asked).await }?;
     let sum = answers.into_iter().try_fold(0_u64, |sum, it| it.map(|it| sum.wrapping_add(it)))?;
     Ok(format!("{sum:016x}"))
 }
@@ -213,34 +200,6 @@ pub struct PutKey {
     pub ttl_ms: Option<u64>,
     /// The version that the key has to have; 0 if it must not be there.
     pub if_version: Option<u64>,
-    /// A key with the scope `stores:STORE`.
-    pub api_key: Option<String>,
-}
-
-/// Deletes a key. A repeat changes nothing.
-#[data(secret)]
-pub struct DeleteEntry {
-    /// Which store.
-    pub store: StoreName,
-    /// Which key, at most 512 bytes.
-    pub key: String,
-    /// The version that the key has to have.
-    pub if_version: Option<u64>,
-    /// A key with the scope `stores:STORE`.
-    pub api_key: Option<String>,
-}
-
-/// Makes all writes if all conditions hold, or none, whatever shards the keys are on.
-#[data(secret)]
-pub struct Transact {
-    /// Which store.
-    pub store: StoreName,
-    /// With the writes at most 128, of 48,000 bytes in all.
-    #[serde(default)]
-    pub conditions: Vec<KeyCondition>,
-    /// Of different keys.
-    #[serde(default)]
-    pub writes: Vec<KeyWrite>,
     /// A key with the scope `stores:STORE`.
     pub api_key: Option<String>,
 }
@@ -327,146 +286,107 @@ impl Change {
     }
 
     /// Makes the change: in one command, which waits a little for locks, or by a two-phase commit.
-    pub(super) fn commit(
+    pub(super) async fn commit(
         self,
-        cx: &mut Operating<'_>,
+        cx: &RequestContext,
         store: &Store,
-    ) -> Result<Result<Applied, KeyError>, Stop> {
+    ) -> Result<Result<Applied, KeyError>, Problem> {
         self.check_input()?;
         let is_deletion = self.is_deletion() && !self.writes.is_empty();
         let mut shares = self.shares(store.first());
-        let frees_space =
-            is_deletion && cx.if_supported(Operating::require::<ApplyDeletion>)?.is_some();
+        let frees_space = is_deletion
+            && cx.if_supported(async { cx.require::<ApplyDeletion>() }).await?.is_some();
         if shares.len() <= 1 {
             let Some((partition, change)) = shares.pop() else { return Ok(Ok(Applied::default())) };
             let apply = Apply { change, budget: store.partition_budget() };
-            let applied = poll(cx, |cx| {
+            let applied = poll(cx, async || {
                 let applied = if frees_space {
-                    cx.call(&partition, &ApplyDeletion(apply.clone()))?
+                    cx.try_call(&partition, &ApplyDeletion(apply.clone())).await?
                 } else {
-                    cx.call(&partition, &apply)?
+                    cx.try_call(&partition, &apply).await?
                 };
                 Ok(Some(applied).filter(|it| *it != Err(KeyError::Locked)))
-            })?;
+            })
+            .await?;
             return Ok(applied.unwrap_or(Err(KeyError::Locked)));
         }
         if store.budget.is_some() {
             return Err(KeyInputError::Volatile.into());
         }
-        let id = cx.request()?;
+        let id = cx.request().await?;
         let coordinate = Coordinate { id, shares };
         if frees_space {
-            cx.call(&coordinator_of(id), &CoordinateDeletion(coordinate))??;
+            cx.call(&coordinator_of(id), &CoordinateDeletion(coordinate)).await?;
         } else {
-            cx.call(&coordinator_of(id), &coordinate)??;
+            cx.call(&coordinator_of(id), &coordinate).await?;
         }
-        cx.pause(DECISION_PAUSE)?;
-        let decided = poll(cx, |cx| {
-            Ok(match cx.ask(&coordinator_of(id), &ReadDecision(id))?? {
+        cx.pause(DECISION_PAUSE).await?;
+        let decided = poll(cx, async || {
+            Ok(match cx.ask(&coordinator_of(id), &ReadDecision(id)).await? {
                 Decision::Unknown => None,
                 Decision::Committed(applied) => Some(Ok(applied)),
                 Decision::Aborted(refusal) => Some(Err(refusal)),
             })
-        })?;
+        })
+        .await?;
         Ok(decided.ok_or(UndecidedError::Undecided)?)
     }
 }
 
-impl Operation for PutKey {
-    type Reply = WrittenKey;
-
-    fn problems() -> Vec<ProblemClass> {
-        problems()
-    }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<WrittenKey, Stop> {
-        let Self { store, key, value, value_base64, ttl_ms, if_version, api_key } = self.clone();
-        let store = enter(cx, &store, api_key.as_deref())?;
-        let write = KeyWrite { key, value, value_base64, ttl_ms, delete: false }.action()?;
-        Ok(Change::of_key(write, if_version).commit(cx, &store)??.written.remove(0))
-    }
+#[operation(errors(problems()))]
+async fn put_key(request: &PutKey, cx: &RequestContext) -> Result<WrittenKey, Problem> {
+    let PutKey { store, key, value, value_base64, ttl_ms, if_version, api_key } = request.clone();
+    let store = enter(cx, &store, api_key.as_deref()).await?;
+    let write = KeyWrite { key, value, value_base64, ttl_ms, delete: false }.action()?;
+    Ok(Change::of_key(write, if_version).commit(cx, &store).await??.written.remove(0))
 }
 
-impl Operation for DeleteEntry {
-    type Reply = ();
-
-    fn problems() -> Vec<ProblemClass> {
-        problems()
-    }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<(), Stop> {
-        let store = enter(cx, &self.store, self.api_key.as_deref())?;
-        Change::of_key((self.key.clone(), Action::Delete), self.if_version)
-            .commit(cx, &store)??;
-        Ok(())
-    }
+/// Deletes a key. A repeat changes nothing.
+#[operation(errors(problems()))]
+#[json(secret)]
+async fn delete_entry(
+    cx: &RequestContext,
+    /// Which store.
+    store: StoreName,
+    /// Which key, at most 512 bytes.
+    key: String,
+    /// The version that the key has to have.
+    if_version: Option<u64>,
+    /// A key with the scope `stores:STORE`.
+    api_key: Option<String>,
+) -> Result<(), Problem> {
+    let store = enter(cx, &store, api_key.as_deref()).await?;
+    Change::of_key((key.clone(), Action::Delete), if_version).commit(cx, &store).await??;
+    Ok(())
 }
 
-impl Operation for Transact {
-    type Reply = Applied;
-
-    fn problems() -> Vec<ProblemClass> {
-        [&problems(), UndecidedError::PROBLEMS].concat()
-    }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<Applied, Stop> {
-        let Self { store, conditions, writes, api_key } = self.clone();
-        let store = enter(cx, &store, api_key.as_deref())?;
-        let writes = writes.into_iter().map(KeyWrite::action).collect::<Result<_, _>>()?;
-        let mut applied = Change { conditions, writes }.commit(cx, &store)??;
-        applied.written.sort_by(|one, other| one.key.cmp(&other.key));
-        Ok(applied)
-    }
+/// Makes all writes if all conditions hold, or none, whatever shards the keys are on.
+#[operation(errors(problems(), UndecidedError))]
+#[json(secret)]
+async fn transact(
+    cx: &RequestContext,
+    /// Which store.
+    store: StoreName,
+    /// With the writes at most 128, of 48,000 bytes in all.
+    #[serde(default)]
+    conditions: Vec<KeyCondition>,
+    /// Of different keys.
+    #[serde(default)]
+    writes: Vec<KeyWrite>,
+    /// A key with the scope `stores:STORE`.
+    api_key: Option<String>,
+) -> Result<Applied, Problem> {
+    let store = enter(cx, &store, api_key.as_deref()).await?;
+    let writes = writes.into_iter().map(KeyWrite::action).collect::<Result<_, _>>()?;
+    let mut applied = Change { conditions, writes }.commit(cx, &store).await??;
+    applied.written.sort_by(|one, other| one.key.cmp(&other.key));
+    Ok(applied)
 }
 
 // Leases with fencing tokens, for locks and leader election.
 //
 // A lease is a key with an expiry: its value is the holder, and its version the token, which a renewal keeps. So it is
 // read and watched as a key, and a transaction can make it a condition.
-
-/// Acquires a lease that is free.
-#[data(secret)]
-pub struct AcquireLease {
-    /// Which store. It has to be durable.
-    pub store: StoreName,
-    /// The key of the lease, at most 512 bytes.
-    pub key: String,
-    /// Names the holder to others, as the value of the key.
-    #[serde(default)]
-    pub holder: String,
-    /// Milliseconds after which it expires, unless it is renewed.
-    pub ttl_ms: u64,
-    /// A key with the scope `stores:STORE`.
-    pub api_key: Option<String>,
-}
-
-/// Renews a lease that has not expired. Its token stays.
-#[data(secret)]
-pub struct RenewLease {
-    /// Which store.
-    pub store: StoreName,
-    /// The key of the lease.
-    pub key: String,
-    /// Its token.
-    pub token: u64,
-    /// Milliseconds from now after which it expires.
-    pub ttl_ms: u64,
-    /// A key with the scope `stores:STORE`.
-    pub api_key: Option<String>,
-}
-
-/// Releases a lease.
-#[data(secret)]
-pub struct ReleaseLease {
-    /// Which store.
-    pub store: StoreName,
-    /// The key of the lease.
-    pub key: String,
-    /// Its token.
-    pub token: u64,
-    /// A key with the scope `stores:STORE`.
-    pub api_key: Option<String>,
-}
 
 /// A lease that is held.
 #[data]
@@ -478,20 +398,20 @@ pub struct HeldLease {
 }
 
 /// Changes the key of a lease if it has this token, or is free if there is none.
-fn change(
-    cx: &mut Operating<'_>,
+async fn change(
+    cx: &RequestContext,
     (store, api_key): (&StoreName, Option<&str>),
     write: (String, Action),
     token: Option<u64>,
-) -> Result<HeldLease, Stop> {
-    let store = enter(cx, store, api_key)?;
+) -> Result<HeldLease, Problem> {
+    let store = enter(cx, store, api_key).await?;
     if store.budget.is_some() {
         return Err(KeyInputError::Volatile.into());
     }
     if token == Some(0) {
         return Err(LeaseError::Lost.into());
     }
-    match Change::of_key(write, token.or(Some(0))).commit(cx, &store)? {
+    match Change::of_key(write, token.or(Some(0))).commit(cx, &store).await? {
         Err(KeyError::Condition { .. }) => {
             Err(token.map_or(LeaseError::Held, |_| LeaseError::Lost).into())
         }
@@ -506,58 +426,82 @@ fn lease_problems() -> Vec<ProblemClass> {
     [&problems(), LeaseError::PROBLEMS].concat()
 }
 
-impl Operation for AcquireLease {
-    type Reply = HeldLease;
-
-    fn problems() -> Vec<ProblemClass> {
-        lease_problems()
-    }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<HeldLease, Stop> {
-        let put = Action::Put(Binary(self.holder.clone().into_bytes()), Some(self.ttl_ms));
-        change(cx, (&self.store, self.api_key.as_deref()), (self.key.clone(), put), None)
-    }
+/// Acquires a lease that is free.
+#[operation(errors(lease_problems()))]
+#[json(secret)]
+async fn acquire_lease(
+    cx: &RequestContext,
+    /// Which store. It has to be durable.
+    store: StoreName,
+    /// The key of the lease, at most 512 bytes.
+    key: String,
+    /// Names the holder to others, as the value of the key.
+    #[serde(default)]
+    holder: String,
+    /// Milliseconds after which it expires, unless it is renewed.
+    ttl_ms: u64,
+    /// A key with the scope `stores:STORE`.
+    api_key: Option<String>,
+) -> Result<HeldLease, Problem> {
+    let put = Action::Put(Binary(holder.clone().into_bytes()), Some(ttl_ms));
+    change(cx, (&store, api_key.as_deref()), (key.clone(), put), None).await
 }
 
-impl Operation for RenewLease {
-    type Reply = HeldLease;
-
-    fn problems() -> Vec<ProblemClass> {
-        lease_problems()
-    }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<HeldLease, Stop> {
-        let renewal = (self.key.clone(), Action::Renew(self.ttl_ms));
-        change(cx, (&self.store, self.api_key.as_deref()), renewal, Some(self.token))
-    }
+/// Renews a lease that has not expired. Its token stays.
+#[operation(errors(lease_problems()))]
+#[json(secret)]
+async fn renew_lease(
+    cx: &RequestContext,
+    /// Which store.
+    store: StoreName,
+    /// The key of the lease.
+    key: String,
+    /// Its token.
+    token: u64,
+    /// Milliseconds from now after which it expires.
+    ttl_ms: u64,
+    /// A key with the scope `stores:STORE`.
+    api_key: Option<String>,
+) -> Result<HeldLease, Problem> {
+    let renewal = (key.clone(), Action::Renew(ttl_ms));
+    change(cx, (&store, api_key.as_deref()), renewal, Some(token)).await
 }
 
-impl Operation for ReleaseLease {
-    type Reply = ();
-
-    fn problems() -> Vec<ProblemClass> {
-        lease_problems()
-    }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<(), Stop> {
-        let release = (self.key.clone(), Action::Delete);
-        change(cx, (&self.store, self.api_key.as_deref()), release, Some(self.token)).map(drop)
-    }
+/// Releases a lease.
+#[operation(errors(lease_problems()))]
+#[json(secret)]
+async fn release_lease(
+    cx: &RequestContext,
+    /// Which store.
+    store: StoreName,
+    /// The key of the lease.
+    key: String,
+    /// Its token.
+    token: u64,
+    /// A key with the scope `stores:STORE`.
+    api_key: Option<String>,
+) -> Result<(), Problem> {
+    let release = (key.clone(), Action::Delete);
+    change(cx, (&store, api_key.as_deref()), release, Some(token)).await.map(drop)
 }
 
 // Access to the keys of a store over HTTP: as the operator, which a key is within its scopes.
 
 /// The store of a request, if its client may use it. Admission takes a key out of the input, so one that is left is wrong.
-fn enter(cx: &mut Operating<'_>, name: &StoreName, api_key: Option<&str>) -> Result<Store, Stop> {
+async fn enter(
+    cx: &RequestContext,
+    name: &StoreName,
+    api_key: Option<&str>,
+) -> Result<Store, Problem> {
     if *cx.caller() != Caller::Operator || api_key.is_some() {
         return Err(StoreAccessError::Denied.into());
     }
     let find = FindStore(name.clone());
     // The cache may lack a store that has just been created.
-    if let Some(Ok(store)) = cx.ask_many_recent([(CATALOG, find.clone())])?.pop() {
+    if let Some(Ok(store)) = cx.ask_many_recent([(CATALOG, find.clone())]).await?.pop() {
         return Ok(store);
     }
-    Ok(cx.ask(&CATALOG, &find)?.or(Err(StoreAccessError::Unknown))?)
+    Ok(cx.try_ask(&CATALOG, &find).await?.or(Err(StoreAccessError::Unknown))?)
 }
 
 fn check_key(key: &str) -> Result<(), KeyInputError> {

@@ -3,15 +3,17 @@
 
 use std::collections::BTreeMap;
 
-use entity::{Command, Handle, Never, Stream};
+use entity::Command;
+use entity::builtin::prelude::*;
 
-use super::notifications::{Invalidations, KeyChange};
-use super::rows::{Collection, Cx, Listener, Messages, Partition, Signals, Type};
-use super::tx::Tx;
-use crate::stores::api::{
-    Audience, Binary, Blob, LISTENER_TTL, Limit, Listen, ListenError, Listening, PartitionId,
-    Partitions, Published, Ready, Topic,
-};
+use crate::stores::batch::Ready;
+use crate::stores::blob::{Binary, Blob};
+use crate::stores::events::{Audience, Listening, Published, Topic};
+use crate::stores::partition::notifications::{Invalidations, KeyChange};
+use crate::stores::partition::rows::{Collection, Listener, Messages, Partition, Signals, Type};
+use crate::stores::partition::tx::Tx;
+use crate::stores::slot::PartitionId;
+use crate::stores::types::{LISTENER_TTL, Limit, ListenError};
 
 /// An item of messages is closed above this, in bytes. One more message fits on top.
 const ITEM_BYTES: usize = 32_000;
@@ -45,28 +47,37 @@ impl Listener {
     }
 }
 
-impl Handle<Listen> for Partition {
-    fn handle(&mut self, listen: Listen, cx: &mut Cx<'_>) -> Result<Listening, ListenError> {
+#[handlers(channels)]
+impl Partition {
+    /// Sets how many subscribers a node has, and renews its lease. The reply is the last offset of the messages so far.
+    #[command(8, frees_space)]
+    fn listen(
+        &mut self,
+        cx: &mut Context,
+        /// Names the node, for as long as its lease lasts.
+        listener: Id,
+        /// Whether the node had no subscribers, so that a lease may begin. One ends with its last subscriber.
+        is_first: bool,
+        /// What has changed; as many as fit into a command.
+        changes: Vec<(Topic, u32)>,
+    ) -> Result<Listening, ListenError> {
         let mut tx = Tx::command(self, cx, 0);
         let until = tx.now + LISTENER_TTL.as_secs() * 1_000;
         let now = tx.now;
         tx.drop_listeners(|it| it.until <= now);
-        let known = tx.head.listeners.extract_if(.., |it| it.id == listen.listener).next();
+        let known = tx.head.listeners.extract_if(.., |it| it.id == listener).next();
         let mut listener = match known {
             Some(known) => Listener { until, ..known },
-            None if !listen.is_first
-                || tx.head.is_dropped
-                || tx.head.listeners.len() == LISTENERS_MAX =>
-            {
+            None if !is_first || tx.head.is_dropped || tx.head.listeners.len() == LISTENERS_MAX => {
                 return Err(ListenError::Expired);
             }
             None => {
                 let (channels, patterns) = (tx.create(Type::Hash), tx.create(Type::Hash));
-                Listener { id: listen.listener, until, channels, patterns }
+                Listener { id: listener, until, channels, patterns }
             }
         };
 
-        for (topic, count) in listen.changes {
+        for (topic, count) in changes {
             let ((of, shift), name) = (listener.counts(&topic), topic.name());
             let old = tx.member(of, name);
             let other = old.as_ref().map_or(0, |it| it.number & !(COUNT_MASK << shift));
@@ -80,21 +91,17 @@ impl Handle<Listen> for Partition {
         tx.finish(0);
         Ok(Listening(cx.last::<Messages>()))
     }
-}
 
-impl Handle<Published> for Partition {
-    fn handle(&mut self, published: Published, cx: &mut Cx<'_>) -> Result<(), Never> {
+    #[command(9)]
+    fn published(&mut self, published: Published, cx: &mut Context) {
         if !self.listeners.is_empty() && !cx.key().is_volatile {
             cx.append::<Messages>(&published);
         }
-        Ok(())
     }
-}
 
-impl Handle<Ready> for Partition {
-    fn handle(&mut self, ready: Ready, cx: &mut Cx<'_>) -> Result<(), Never> {
+    #[command(7)]
+    fn ready(&mut self, ready: Ready, cx: &mut Context) {
         cx.append::<Signals>(&ready);
-        Ok(())
     }
 }
 
@@ -191,7 +198,7 @@ impl Tx<'_> {
     }
 
     /// Appends to a stream of this partition, or has another one append to its own.
-    pub(super) fn append_at<S: Stream<Item: Command<Kind = Partitions>>>(
+    pub(super) fn append_at<S: Stream<Item: Command<Kind = Partition>>>(
         &mut self,
         partition: PartitionId,
         item: &S::Item,

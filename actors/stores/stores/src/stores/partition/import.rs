@@ -1,13 +1,16 @@
 //! Import of a partition from a backup: its rows, then its head, then the end of its prepared transactions.
 
-use entity::{Data, Handle, Table, data};
+use entity::Data;
+use entity::builtin::prelude::*;
 
-use super::rows::{
+use crate::stores::blob::Binary;
+use crate::stores::http::change::Finish;
+use crate::stores::partition::rows::{
     Chunks, Consumers, Creations, Cx, Deadlines, Elements, Garbage, Groups, HASH_BYTES, Hashes,
     Holders, ID_BYTES, Keys, Locks, Part, Partition, Pending, Prepared, Raw, Refuse,
 };
-use super::tx::Tx;
-use crate::stores::api::{Binary, Finish, ImportStoreError};
+use crate::stores::partition::tx::Tx;
+use crate::stores::types::ImportStoreError;
 
 /// Most rows that one command clears. It reads them, and a row may have 64 kB.
 const CLEARED_MAX: usize = 128;
@@ -44,8 +47,14 @@ macro_rules! with_table {
     };
 }
 
-impl Handle<ImportPartition> for Partition {
-    fn handle(&mut self, step: ImportPartition, cx: &mut Cx<'_>) -> Result<(), ImportStoreError> {
+#[handlers(import)]
+impl Partition {
+    #[command(20)]
+    fn import_partition(
+        &mut self,
+        step: ImportPartition,
+        cx: &mut Context,
+    ) -> Result<(), ImportStoreError> {
         match step {
             ImportPartition::Clear { table, from } => {
                 *self = Self { is_dropped: true, ..Self::default() };

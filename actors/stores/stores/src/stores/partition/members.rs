@@ -6,13 +6,13 @@ use std::collections::BTreeSet;
 use entity::Table;
 use entity::transaction::Order;
 
-use super::rows::{
+use crate::stores::blob::Blob;
+use crate::stores::commands::dispatch::size;
+use crate::stores::partition::rows::{
     Collection, Element, Elements, HASH_BYTES, ID_BYTES, NAME_BYTES_MAX, Part, Raw, Stored, Type,
     short,
 };
-use super::tx::{Cursor, Tx};
-use crate::stores::api::Blob;
-use crate::stores::commands::dispatch::size;
+use crate::stores::partition::tx::{Cursor, Tx};
 
 /// A random member is drawn among so many that follow a random hash: those behind a wide gap would be preferred otherwise.
 const SAMPLE_ROWS: usize = 16;

@@ -1,6 +1,6 @@
 //! Partition entity: the keys of a range of slots, as rows.
 
-mod channels;
+pub(super) mod channels;
 pub(crate) mod import;
 pub(crate) mod keyspace;
 pub(crate) mod members;
@@ -9,5 +9,5 @@ pub mod ordered;
 pub(crate) mod pages;
 pub mod rows;
 mod run;
-mod sweep;
+pub(super) mod sweep;
 pub mod tx;

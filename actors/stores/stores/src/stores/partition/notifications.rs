@@ -1,14 +1,15 @@
 //! Keyspace notifications, and invalidations for client-side caching.
 
-use entity::{Answer, Handle, Never, Stream};
+use entity::builtin::prelude::*;
 
-use super::channels::items;
-use super::rows::{Cx, ID_BYTES, Partition, Raw, Record};
-use super::tx::Tx;
-use crate::stores::api::{
-    Audience, Binary, Blob, EventClasses, Invalidated, KeyObservers, KeyspaceSetting, LISTENER_TTL,
-    ObserveKeys, ReadKeyObservers, TrackingLease,
+use crate::stores::blob::{Binary, Blob};
+use crate::stores::events::{
+    Audience, EventClasses, Invalidated, KeyObservers, KeyspaceSetting, ObserveKeys, TrackingLease,
 };
+use crate::stores::partition::channels::items;
+use crate::stores::partition::rows::{ID_BYTES, Partition, Raw, Record};
+use crate::stores::partition::tx::Tx;
+use crate::stores::types::LISTENER_TTL;
 
 /// Estimated overhead of a change in the effects of a turn, besides its key, in bytes.
 const CHANGE_BYTES: usize = 100;
@@ -243,27 +244,23 @@ const KEY_BYTES: usize = 24;
 /// Most bytes of the invalidations of a turn. Above it, all keys are invalidated.
 const INVALIDATED_BYTES_MAX: usize = 500_000;
 
-/// Changed keys. A node that has missed some tells its clients to forget all.
-pub enum Invalidations {}
-
-impl Stream for Invalidations {
-    const NAME: &'static str = "invalidations";
-    const TAG: u8 = 30;
-    const ITEMS_MAX: u64 = 64;
-    type Item = Invalidated;
+streams! {
+    /// Changed keys. A node that has missed some tells its clients to forget all.
+    30: pub Invalidations "invalidations": [Invalidated; 64];
 }
 
-impl Handle<EventClasses> for Partition {
-    fn handle(&mut self, classes: EventClasses, cx: &mut Cx<'_>) -> Result<KeyspaceSetting, Never> {
+#[handlers(notifications)]
+impl Partition {
+    #[command(30)]
+    fn event_classes(&mut self, classes: EventClasses, cx: &mut Context) -> KeyspaceSetting {
         let setting = KeyspaceSetting { revision: self.observers.setting.revision + 1, classes };
         self.observers.setting = setting;
         cx.send_many(cx.key().siblings(), &ObserveKeys::Notify(setting));
-        Ok(setting)
+        setting
     }
-}
 
-impl Handle<ObserveKeys> for Partition {
-    fn handle(&mut self, observe: ObserveKeys, cx: &mut Cx<'_>) -> Result<KeyObservers, Never> {
+    #[command(31, frees_space)]
+    fn observe_keys(&mut self, observe: ObserveKeys, cx: &mut Context) -> KeyObservers {
         let mut tx = Tx::command(self, cx, 0);
         match observe {
             ObserveKeys::Notify(new) => {
@@ -281,22 +278,20 @@ impl Handle<ObserveKeys> for Partition {
             tx.sweep();
         }
         tx.finish(0);
-        Ok(self.observers)
+        self.observers
     }
-}
 
-impl Answer<ReadKeyObservers> for Partition {
-    fn answer(&self, _: ReadKeyObservers, _: &Cx<'_>) -> Result<KeyObservers, Never> {
-        Ok(self.observers)
+    /// Asks what a partition reports.
+    #[query(30)]
+    fn read_key_observers(&self) -> KeyObservers {
+        self.observers
     }
-}
 
-impl Handle<Invalidated> for Partition {
-    fn handle(&mut self, invalidated: Invalidated, cx: &mut Cx<'_>) -> Result<(), Never> {
+    #[command(32, frees_space)]
+    fn invalidated(&mut self, invalidated: Invalidated, cx: &mut Context) {
         if !self.is_dropped && !cx.key().is_volatile {
             cx.append::<Invalidations>(&invalidated);
         }
-        Ok(())
     }
 }
 

@@ -7,13 +7,13 @@ use std::collections::BTreeMap;
 
 use entity::transaction::Order;
 
-use super::members::Member;
-use super::rows::{
+use crate::stores::blob::Blob;
+use crate::stores::commands::dispatch::size;
+use crate::stores::partition::members::Member;
+use crate::stores::partition::rows::{
     Collection, Element, Elements, ID_BYTES, NAME_BYTES_MAX, Part, Position, Raw, Type, short,
 };
-use super::tx::{Cursor, Tx};
-use crate::stores::api::Blob;
-use crate::stores::commands::dispatch::size;
+use crate::stores::partition::tx::{Cursor, Tx};
 
 /// Where the score or position begins in the key of a row.
 const KEY_AT: usize = ID_BYTES + 1;

@@ -8,12 +8,12 @@ use std::ops::Range;
 use entity::transaction::Order;
 use resp::request::ARGUMENT_BYTES_MAX;
 
-use super::rows::{
+use crate::stores::blob::{Binary, Blob, CHUNK_BYTES_MAX};
+use crate::stores::commands::dispatch::size;
+use crate::stores::partition::rows::{
     Chunks, Collection, Element, Elements, Holders, Holding, Position, Raw, Refuse, Type, Value,
 };
-use super::tx::{Interrupt, Tx};
-use crate::stores::api::{Binary, Blob, CHUNK_BYTES_MAX};
-use crate::stores::commands::dispatch::size;
+use crate::stores::partition::tx::{Interrupt, Tx};
 
 /// Bytes of a page. Keys of rows depend on it, so it never changes.
 const PAGE_BYTES: usize = 1_000;

@@ -6,16 +6,19 @@ use std::fmt;
 use std::str::FromStr;
 
 use base::text::text;
+use entity::Key;
+use entity::builtin::prelude::*;
 use entity::digest::sha256;
-use entity::registry::{Items, Rows};
-use entity::{Answer, Context, Entity, Handle, Id, Key, Never, Stream, Table, data};
 
-use crate::stores::api::{
-    Binary, Blob, Budget, Change, CountReads, KeyObservers, PartitionId, PartitionUsage,
-    Partitions, Published, ReadUsage, Ready, StoreUsage,
-};
+use crate::stores::batch::{CountReads, Ready};
+use crate::stores::blob::{Binary, Blob};
+use crate::stores::events::{KeyObservers, Published};
+use crate::stores::http::change::Change;
 use crate::stores::old_layouts::{ConsumerV1, PartitionV1};
 use crate::stores::partition::notifications::Invalidations;
+use crate::stores::slot::PartitionId;
+use crate::stores::store::{Budget, StoreUsage};
+use crate::stores::types::PartitionUsage;
 
 /// Longest name that stands whole in the key of a row, in bytes. A longer one is its beginning and a digest there, and
 /// stands whole in the row. See `ties` for the order of such names.
@@ -74,24 +77,11 @@ tables! {
     13 "prepared" Prepared -> Change,
 }
 
-/// Signals for blocked calls. A node that has missed some has all its calls try again.
-pub enum Signals {}
-
-impl Stream for Signals {
-    const NAME: &'static str = "signals";
-    const TAG: u8 = 14;
-    const ITEMS_MAX: u64 = 64;
-    type Item = Ready;
-}
-
-/// Published messages. A node that has missed some closes its subscribers.
-pub enum Messages {}
-
-impl Stream for Messages {
-    const NAME: &'static str = "messages";
-    const TAG: u8 = 15;
-    const ITEMS_MAX: u64 = 1_024;
-    type Item = Published;
+streams! {
+    /// Signals for blocked calls. A node that has missed some has all its calls try again.
+    14: pub Signals "signals": [Ready; 64];
+    /// Published messages. A node that has missed some closes its subscribers.
+    15: pub Messages "messages": [Published; 1_024];
 }
 
 /// Tag that follows the collection in a key of [`Elements`].
@@ -486,33 +476,6 @@ pub(crate) struct Listener {
     pub(crate) patterns: Collection,
 }
 
-impl Entity for Partition {
-    const HAS_LONG_ANSWERS: bool = true;
-    type Kind = Partitions;
-    type Tables = (
-        Rows<Keys>,
-        Rows<Hashes>,
-        Rows<Deadlines>,
-        Rows<Elements>,
-        Rows<Groups>,
-        Rows<Consumers>,
-        Rows<Pending>,
-        Rows<Chunks>,
-        Rows<Holders>,
-        Rows<Garbage>,
-        Rows<Creations>,
-        Rows<Locks>,
-        Rows<Prepared>,
-        Items<Signals>,
-        Items<Messages>,
-        Items<Invalidations>,
-    );
-
-    fn is_volatile(key: &[u8]) -> bool {
-        PartitionId::from_bytes(key).is_some_and(|it| it.is_volatile)
-    }
-}
-
 pub(crate) type Cx<'a> = Context<'a, Partition>;
 
 impl Partition {
@@ -529,19 +492,29 @@ impl Partition {
     }
 }
 
-impl Handle<CountReads> for Partition {
-    fn handle(&mut self, reads: CountReads, _: &mut Cx<'_>) -> Result<(), Never> {
+#[actor(
+    "stores.partition", key = PartitionId, tables(Keys, Hashes, Deadlines, Elements, Groups,
+    Consumers, Pending, Chunks, Holders, Garbage, Creations, Locks, Prepared), streams(Signals,
+    Messages, Invalidations), long_answers, volatile = is_volatile, handlers(apply, channels,
+    import, notifications, run, sweep)
+)]
+impl Partition {
+    #[command(6, frees_space)]
+    fn count_reads(&mut self, reads: CountReads) {
         self.usage.hits += u64::from(reads.hits);
         self.usage.misses += u64::from(reads.misses);
-        Ok(())
     }
-}
 
-impl Answer<ReadUsage> for Partition {
-    fn answer(&self, _: ReadUsage, _: &Cx<'_>) -> Result<PartitionUsage, Never> {
+    /// Asks what a partition holds.
+    #[query(3)]
+    fn read_usage(&self) -> PartitionUsage {
         let databases: Vec<_> = self.databases.iter().map(|it| (it.keys, it.expiring)).collect();
         let keys = databases.iter().map(|it| it.0).sum();
         let expiring_keys = databases.iter().map(|it| it.1).sum();
-        Ok(PartitionUsage { usage: StoreUsage { keys, expiring_keys, ..self.usage }, databases })
+        PartitionUsage { usage: StoreUsage { keys, expiring_keys, ..self.usage }, databases }
     }
+}
+
+fn is_volatile(key: &[u8]) -> bool {
+    PartitionId::from_bytes(key).is_some_and(|it| it.is_volatile)
 }

@@ -4,18 +4,19 @@
 //! has the whole batch refused; its sender answers that unit, and sends the others again.
 
 use entity::limits::LONG_ANSWER_BYTES_MAX;
-use entity::{Answer, Handle};
+use entity::{Context, handlers};
 use resp::reply::{Sink, write_array_head};
 use resp::request::split_call;
 use resp::{Protocol, Reply};
 
-use super::rows::{Chunks, Cx, Keys, Partition, Raw, short};
-use super::tx::{CallSession, Interrupt, Tx};
-use crate::stores::api::{
-    Batch, BatchError, Binary, Blob, DATABASES, INLINE_BYTES_MAX, Limit, Mode, Outcome,
-    REPLY_BYTES_MAX, Ran, Read, ReadChunk, Run, RunFreeing, Stage, Unit, WATCHED_MAX,
+use crate::stores::batch::{
+    Batch, Mode, Outcome, Ran, Read, ReadChunk, Run, RunFreeing, Stage, Unit,
 };
+use crate::stores::blob::{Binary, Blob, INLINE_BYTES_MAX};
 use crate::stores::commands::dispatch::{Command, NO_PERMISSION};
+use crate::stores::partition::rows::{Chunks, Keys, Partition, Raw, short};
+use crate::stores::partition::tx::{CallSession, Interrupt, Tx};
+use crate::stores::types::{BatchError, DATABASES, Limit, REPLY_BYTES_MAX, WATCHED_MAX};
 
 /// Most bytes of the outcomes of a command, and those above which no further unit begins.
 const REPLY_BYTES: (usize, usize) = (61_000, 40_000);
@@ -26,33 +27,32 @@ const ANSWER_BYTES: (usize, usize) = (LONG_ANSWER_BYTES_MAX, 250_000);
 /// Most bytes and steps of a reply that shares its outcome. Slow and failed calls have their own, for the statistics.
 const JOINED_MAX: (usize, u64) = (1_000, 5_000);
 
-impl Handle<Run> for Partition {
-    fn handle(&mut self, Run(batch): Run, cx: &mut Cx<'_>) -> Result<Ran, BatchError> {
+#[handlers(run)]
+impl Partition {
+    #[command(1)]
+    fn run(&mut self, Run(batch): Run, cx: &mut Context) -> Result<Ran, BatchError> {
         Tx::command(self, cx, batch.seed).run(&batch)
     }
-}
 
-impl Handle<RunFreeing> for Partition {
-    fn handle(
+    #[command(2, frees_space)]
+    fn run_freeing(
         &mut self,
         RunFreeing(batch): RunFreeing,
-        cx: &mut Cx<'_>,
+        cx: &mut Context,
     ) -> Result<Ran, BatchError> {
         let mut tx = Tx::command(self, cx, batch.seed);
         tx.is_full = true;
         tx.free_space_soon();
         tx.run(&batch)
     }
-}
 
-impl Answer<Read> for Partition {
-    fn answer(&self, read: Read, view: &Cx<'_>) -> Result<Ran, BatchError> {
-        Tx::query(&mut self.clone(), view, read.batch.seed).run(&read.batch)
+    #[query(1)]
+    fn read(&self, read: Read, cx: &Context) -> Result<Ran, BatchError> {
+        Tx::query(&mut self.clone(), cx, read.batch.seed).run(&read.batch)
     }
-}
 
-impl Handle<Stage> for Partition {
-    fn handle(&mut self, Stage(bytes): Stage, cx: &mut Cx<'_>) -> Result<u64, BatchError> {
+    #[command(3)]
+    fn stage(&mut self, Stage(bytes): Stage, cx: &mut Context) -> Result<u64, BatchError> {
         if self.is_dropped {
             return Err(BatchError::Dropped);
         }
@@ -61,11 +61,10 @@ impl Handle<Stage> for Partition {
         tx.finish(0);
         Ok(id)
     }
-}
 
-impl Answer<ReadChunk> for Partition {
-    fn answer(&self, ReadChunk(id): ReadChunk, view: &Cx<'_>) -> Result<Binary, BatchError> {
-        view.get::<Chunks>(&Raw::of(id)).ok_or(BatchError::ChunkLost { unit: 0 })
+    #[query(2)]
+    fn read_chunk(&self, ReadChunk(id): ReadChunk, cx: &Context) -> Result<Binary, BatchError> {
+        cx.get::<Chunks>(&Raw::of(id)).ok_or(BatchError::ChunkLost { unit: 0 })
     }
 }
 

@@ -1,16 +1,18 @@
 //! Removal of expired keys, expired fields and garbage, one turn at a time, and eviction.
 
+use entity::builtin::prelude::*;
 use entity::transaction::Order;
-use entity::{Handle, Never, Table, Time};
 
-use super::rows::{
-    Chunks, Collection, Consumers, Cx, Deadlines, Element, Elements, Garbage, Groups, Holders,
+use crate::stores::blob::Binary;
+use crate::stores::commands::dispatch::size;
+use crate::stores::partition::rows::{
+    Chunks, Collection, Consumers, Deadlines, Element, Elements, Garbage, Groups, Holders,
     ID_BYTES, Keys, Part, Partition, Pending, Position, Raw, Record, Refuse, Stored, Type, Value,
     short,
 };
-use super::tx::{Cursor, Tx};
-use crate::stores::api::{Binary, DATABASES, DropPartition, Eviction, Sweep};
-use crate::stores::commands::dispatch::size;
+use crate::stores::partition::tx::{Cursor, Tx};
+use crate::stores::store::Eviction;
+use crate::stores::types::DATABASES;
 
 /// Sweeps begin at multiples of this, in milliseconds, so that keys which expire one after the other share a record.
 const PERIOD_MS: u64 = 100;
@@ -27,20 +29,22 @@ pub(super) const FREEING_DUE: u64 = 0;
 
 impl Stored for Refuse {}
 
-impl Handle<Sweep> for Partition {
-    fn handle(&mut self, _: Sweep, cx: &mut Cx<'_>) -> Result<(), Never> {
+#[handlers(sweep)]
+impl Partition {
+    /// Removes some expired keys and some garbage. A partition tells itself so.
+    #[command(4, frees_space)]
+    fn sweep(&mut self, cx: &mut Context) {
         let mut tx = Tx::command(self, cx, 0);
         let now = tx.now;
         tx.head.wake_ups.retain(|it| *it > now && !tx.id.is_volatile);
         tx.sweep();
         tx.make_room();
         tx.finish(0);
-        Ok(())
     }
-}
 
-impl Handle<DropPartition> for Partition {
-    fn handle(&mut self, _: DropPartition, cx: &mut Cx<'_>) -> Result<(), Never> {
+    /// Removes all that a partition holds, and has it refuse further batches.
+    #[command(5, frees_space)]
+    fn drop_partition(&mut self, cx: &mut Context) {
         self.is_dropped = true;
         let mut tx = Tx::command(self, cx, 0);
         tx.free_space_soon();
@@ -50,7 +54,6 @@ impl Handle<DropPartition> for Partition {
         tx.drop_channels();
         tx.sweep();
         tx.finish(0);
-        Ok(())
     }
 }
 

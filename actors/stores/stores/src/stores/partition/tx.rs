@@ -10,13 +10,13 @@ use entity::transaction::{Order, UnwindReason};
 use entity::{Table, Time};
 use resp::Protocol;
 
-use super::channels::Outgoing;
-use super::rows::{Cx, Garbage, Partition, Raw, Refuse, Stored, hash, mix};
-use super::sweep::FREEING_DUE;
-use crate::stores::api::{
-    Binary, Blob, Blocked, CommandMemoryMib, CountReads, Limit, MemoryLimits, PartitionId, Ready,
-    SIGNALS_MAX, STEPS_MAX, Signal,
-};
+use crate::stores::batch::{Blocked, CountReads, Ready, Signal};
+use crate::stores::blob::{Binary, Blob};
+use crate::stores::partition::channels::Outgoing;
+use crate::stores::partition::rows::{Cx, Garbage, Partition, Raw, Refuse, Stored, hash, mix};
+use crate::stores::partition::sweep::FREEING_DUE;
+use crate::stores::slot::PartitionId;
+use crate::stores::types::{CommandMemoryMib, Limit, MemoryLimits, SIGNALS_MAX, STEPS_MAX};
 
 /// Steps for reading a row by its key, and for each row that is scanned or written.
 const ROW_STEPS: (u64, u64) = (250, 80);

@@ -21,7 +21,7 @@ use edge::webhooks::api::{
     AddPayloads, AttemptReport, BATCH_MAX, CheckFallback, CheckSubject, DATA_BYTES_MAX,
     DETAIL_BYTES_MAX, DisableWebhook, LoadWebhooks, LoadedWebhooks, RETRY_SECONDS_MAX, RUNNING_MAX,
     ReadPayload, RecordAttempts, StoreWebhook, StoredWebhook, WEBHOOKS_MAX, Webhook,
-    WebhookAttempt, WebhookCatalogs, WebhookChanges, WebhookDelivery, WebhookError, WebhookJob,
+    WebhookAttempt, WebhookCatalog, WebhookChanges, WebhookDelivery, WebhookError, WebhookJob,
     WebhookPayload, WebhookSecret, WebhookSettings, attempts_queue,
 };
 use entity::digest::sha256;
@@ -173,7 +173,7 @@ impl WebhookCatalogCache {
         while self.load().await.is_err() {
             self.client.router().peers().context().sleep(RETRY).await;
         }
-        let entity = address::<WebhookCatalogs>(&CatalogId::ONLY);
+        let entity = address::<WebhookCatalog>(&CatalogId::ONLY);
         let stream = StreamId { entity, stream: WebhookChanges::TAG };
         on_change(&self.client, stream, || self.refresh()).await;
     }

@@ -13,7 +13,7 @@ use axum::routing::MethodFilter;
 use blobs::{FileStorage, ObjectClient};
 use config::{Config, SettingError};
 use entity::reply::Content;
-use entity::{Method, Operating, Problem, ProblemClass};
+use entity::{Method, Problem, ProblemClass, RequestContext};
 use files::media::api::cache_tag;
 use files::videos::api::{
     LocatePart, Part, Previews, ReadTracks, ReadVideo, SegmentedTrack, TrackList, VideoId,
@@ -106,9 +106,9 @@ async fn serve(
     let path = path.filter(|it| key.is_some() || it.is_valid(&gateway.driver.signer, now));
     let mut pass = enter(&request, key).await?;
     let (wanted, cached) = admit(path, head)?;
-    let rule = |cx: &mut Operating<'_>| {
-        let view = cx.ask_many_recent([(wanted.video, ReadVideo {})])?.remove(0)?;
-        video_audience(&view, cx)
+    let rule = async |cx: RequestContext| {
+        let view = cx.ask_many_recent([(wanted.video, ReadVideo {})]).await?.remove(0)?;
+        video_audience(&view, &cx).await
     };
     let audience = authorize(&mut pass, &head.headers, rule).await?;
 
@@ -161,10 +161,10 @@ async fn attempt(
         described.insert(header::CACHE_CONTROL, FOR_EVER);
         return stored(storage, pass, (video, part), asked, described).await;
     }
-    let known = pass.run(|cx| {
+    let known = pass.run(async |cx| {
         // In this order: the tracks are complete if the video was ready before.
-        let view = cx.ask(&video, &ReadVideo {})??;
-        Ok((view, cx.ask(&video, &ReadTracks {})??))
+        let view = cx.ask(&video, &ReadVideo {}).await?;
+        Ok((view, cx.ask(&video, &ReadTracks {}).await?))
     });
     let (view, tracks) = known.await?;
     let text = text(resource, &view, &tracks)?;
@@ -219,7 +219,7 @@ async fn stored(
     asked: &HeaderMap,
     described: HeaderMap,
 ) -> Result<Response, Problem> {
-    let located = pass.run(|cx| Ok(cx.ask(&video, &LocatePart { part })??)).await?;
+    let located = pass.run(async |cx| cx.ask(&video, &LocatePart { part }).await).await?;
     let found =
         storage.find(located.owner, located.task.object_key(video, located.attempt)).await?;
     let range = located.from..located.from + located.bytes;

@@ -8,7 +8,7 @@ use axum::response::Response;
 use base::accounts::api::UserId;
 use blobs::ObjectClient;
 use entity::route::Access;
-use entity::{Caller, Operating, Problem, Stop};
+use entity::{Caller, Problem, RequestContext};
 use files::media::api::{FileAudience, ViewerKey};
 use gateway::adapter::AdapterRequest;
 use gateway::admission::{Credentials, Pass};
@@ -75,7 +75,7 @@ pub async fn enter(request: &AdapterRequest, key: Option<ViewerKey>) -> Result<P
 pub async fn authorize(
     pass: &mut Pass,
     headers: &HeaderMap,
-    rule: impl Fn(&mut Operating<'_>) -> Result<FileAudience, Stop>,
+    rule: impl Fn(&RequestContext) -> Result<FileAudience, Problem>,
 ) -> Result<FileAudience, Problem> {
     match pass.run(&rule).await {
         Err(problem) if problem.class.status == 404 && has_credentials(headers) => {

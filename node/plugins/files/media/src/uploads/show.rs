@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use crate::image_sizes::PictureOutputFormat;
 use axum::body::Body;
 use axum::extract::Request;
 use axum::http::request::Parts;
@@ -12,7 +11,7 @@ use axum::routing::MethodFilter;
 use base::accounts::api::UserId;
 use blobs::FileStorage;
 use entity::digest::{hex, sha256};
-use entity::{Caller, Operating, Operation, Problem, Stop};
+use entity::{Caller, Operation, Problem, RequestContext};
 use files::media::api::{
     AnySize, FileAudience, FileId, FileObject, FileState, FindFileError, LibraryId, Located,
     ReadFile, Size, cache_tag,
@@ -28,6 +27,7 @@ use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use proxy::LocalOnly;
 use tokio::time::Instant;
 
+use crate::image_sizes::PictureOutputFormat;
 use crate::uploads::UploadsState;
 use crate::uploads::access::{REVALIDATED, authorize, enter, restrict, viewer_key};
 use crate::uploads::object_bytes::{ObjectBytes, ascii};
@@ -67,7 +67,7 @@ pub(crate) async fn serve(
         return serve_upload(&files, pass, file, headers).await;
     }
     let find = read(uri.path(), headers, &request.gateway.driver.signer)?;
-    let rule = |cx: &mut Operating<'_>| Ok(file_audience(find.owner, find.file, cx)??);
+    let rule = async |cx: RequestContext| Ok(file_audience(find.owner, find.file, &cx).await??);
     let audience = authorize(&mut pass, headers, rule).await?;
     if find.size == AnySize::Named(Size::Original) && *pass.caller() == Caller::Anyone {
         // Its owner may get more than others.
@@ -108,13 +108,13 @@ async fn serve_upload(
     let find = parse(&format!("{file}/{}", Size::Original), &HeaderMap::new());
     let find = find.ok_or_else(|| NOT_FOUND.because(NOTHING))?;
     pass.identify(headers).await?;
-    let own = |cx: &mut Operating<'_>| {
+    let own = async |cx: RequestContext| {
         if *cx.caller() != Caller::Account(find.owner.0) {
             return Err(FindFileError::Unknown.into());
         }
-        file_audience(find.owner, find.file, cx)??;
-        let view = cx.ask(&LibraryId(find.owner), &ReadFile { file: find.file })?;
-        Ok((view.or(Err(FindFileError::Unknown))?, locate(&find, cx)?.0))
+        file_audience(find.owner, find.file, &cx).await??;
+        let view = cx.try_ask(&LibraryId(find.owner), &ReadFile { file: find.file }).await?;
+        Ok((view.or(Err(FindFileError::Unknown))?, locate(&find, &cx).await?.0))
     };
     let (view, original) = pass.run(own).await?;
 
@@ -156,7 +156,7 @@ async fn attempt(
     (find, audience): (FindFile, FileAudience),
     headers: &HeaderMap,
 ) -> Result<Response, Problem> {
-    let (located, is_unread) = pass.run(|cx| locate(&find, cx)).await?;
+    let (located, is_unread) = pass.run(async |cx| locate(&find, &cx).await).await?;
     let shown = open(files, pass, (&find, audience), &located, takes(headers, AVIF)).await?;
     let mut response = shown.respond(headers, pass.trace()).await?;
     if is_unread {
@@ -177,16 +177,19 @@ fn is_photo(located: &Located) -> bool {
 }
 
 /// Finds the object of a file, and says whether it is an upload that could not be read. Only its owner finds that.
-fn locate(find: &FindFile, cx: &mut Operating<'_>) -> Result<(Located, bool), Stop> {
+async fn locate(find: &FindFile, cx: &RequestContext) -> Result<(Located, bool), Problem> {
     let FindFile { owner, file, size, .. } = *find;
     if size == AnySize::Named(Size::Original) && *cx.caller() == Caller::Account(owner.0) {
-        let own = cx.ask(&LibraryId(owner), &ReadFile { file })?.or(Err(FindFileError::Unknown))?;
+        let own = cx
+            .try_ask(&LibraryId(owner), &ReadFile { file })
+            .await?
+            .or(Err(FindFileError::Unknown))?;
         if own.state == FileState::Unreadable {
             let (key, content_type) = (FileObject::Upload.key(file), own.content_type);
             return Ok((Located { key, content_type, name: own.name, picture: None }, true));
         }
     }
-    Ok((find.run(cx)?, false))
+    Ok((find.run(cx).await?, false))
 }
 
 /// Finds what is stored, and makes what is not.

@@ -81,7 +81,7 @@ async fn attempt(
         while body.try_next().await.map_err(broken)?.is_some() {}
     } else {
         let check = CheckUpload { name: add.name.clone(), bytes: length(&head.headers) };
-        pass.run_anew(|cx| Ok(cx.ask(&LibraryId(owner), &check)??)).await?;
+        pass.run_anew(async |cx| cx.ask(&LibraryId(owner), &check).await).await?;
         storage.check_room(owner, check.bytes.unwrap_or(0)).await?;
         add.bytes = storage.write(stored, FileObject::Upload, &mut body).await?;
     }
@@ -94,7 +94,7 @@ async fn attempt(
             return Err(AddFileError::Empty.problem());
         }
         pass.verify_after_upload(&head.headers).await?;
-        pass.run_anew(|cx| Ok(cx.call(&LibraryId(owner), &add)??)).await
+        pass.run_anew(async |cx| cx.call(&LibraryId(owner), &add).await).await
     };
     let added = added.await;
     let is_unused = match &added {

@@ -99,7 +99,6 @@ pub type Bucket = [f64; 3];
 /// A data point.
 #[derive(Clone, Debug, Default, Deserialize, Serialize)]
 pub struct Point {
-    /// Its metric.
     pub metric: MetricId,
     /// Hash of its resource.
     pub source: u64,

@@ -37,7 +37,6 @@ pub enum CacheHandling {
     },
     /// Forwarded to the origin.
     Forwarded {
-        /// Why.
         why: ForwardReason,
         /// Whether the response was stored.
         is_stored: bool,

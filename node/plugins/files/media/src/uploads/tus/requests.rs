@@ -216,18 +216,18 @@ impl Uploader {
         StorageId(self.user)
     }
 
-    async fn library<C: Command<Kind = files::media::api::Libraries>>(
+    async fn library<C: Command<Kind = files::media::api::Library>>(
         &self,
         command: &C,
     ) -> Result<C::Reply, Problem> {
-        self.pass.run_anew(|cx| Ok(cx.call(&LibraryId(self.user), command)??)).await
+        self.pass.run_anew(async |cx| cx.call(&LibraryId(self.user), command).await).await
     }
 
-    async fn ask_library<Q: Query<Kind = files::media::api::Libraries>>(
+    async fn ask_library<Q: Query<Kind = files::media::api::Library>>(
         &self,
         query: &Q,
     ) -> Result<Q::Reply, Problem> {
-        self.pass.run_anew(|cx| Ok(cx.ask(&LibraryId(self.user), query)??)).await
+        self.pass.run_anew(async |cx| cx.ask(&LibraryId(self.user), query).await).await
     }
 
     /// Refuses a file that the library would not take. tus has empty ones.
@@ -375,9 +375,9 @@ impl Uploader {
         let library = LibraryId(self.user);
         let locate = LocateFile { file, size: AnySize::Named(Size::Original), takes_webp: false };
         self.pass
-            .run_anew(|cx| {
-                Ok(cx.ask(&library, &locate)?.is_ok()
-                    && cx.ask(&library, &ReadFile { file })?.is_err())
+            .run_anew(async |cx| {
+                Ok(cx.try_ask(&library, &locate).await?.is_ok()
+                    && cx.try_ask(&library, &ReadFile { file }).await?.is_err())
             })
             .await
     }
@@ -572,7 +572,7 @@ async fn named_by_key(
         .map(|it| head.headers.get(it).map_or(&[][..], |it| it.as_bytes()));
     let fingerprint = fingerprint(&head.method, &head.uri, &values.join(&b'\n'));
     pass.set_key(Some(sent.of(&gateway.driver, pass.caller(), fingerprint).await?));
-    let id = pass.run_anew(|cx| cx.request().map(UploadId)).await;
+    let id = pass.run_anew(async |cx| cx.request().await.map(UploadId)).await;
     pass.set_key(None);
     id.map(Some)
 }

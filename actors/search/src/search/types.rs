@@ -1,0 +1,243 @@
+//! Shared types of the entities behind suggestions and synonyms: ids, limits, replies and refusals.
+
+use base::accounts::api::UserId;
+use entity::builtin::prelude::*;
+
+/// Names a user as one who searches. Lives where the user's account lives.
+#[data]
+#[derive(Copy, Ord, PartialOrd)]
+pub struct SearcherId(pub UserId);
+
+/// Names a counter of searches.
+#[data]
+#[derive(Copy, Ord, PartialOrd)]
+pub struct QueryCounterId(pub u32);
+
+/// Names the blocklist.
+#[data]
+#[derive(Copy, Ord, PartialOrd)]
+pub struct BlocklistId(pub u32);
+
+/// Names the thesaurus.
+#[data]
+#[derive(Copy, Ord, PartialOrd)]
+pub struct ThesaurusId(pub u32);
+
+entity::key! { SearcherId(UserId) QueryCounterId(u32) BlocklistId(u32) ThesaurusId(u32) }
+
+impl ThesaurusId {
+    /// The only one.
+    pub const ONLY: Self = Self(0);
+}
+
+impl BlocklistId {
+    /// The only one.
+    pub const ONLY: Self = Self(0);
+}
+
+/// Longest query, in characters: a few sentences. Its cursor still fits into an address.
+pub const QUERY_CHARS_MAX: usize = 300;
+
+/// Longest query that is remembered and suggested, and longest entry of the blocklist, in characters: one line.
+pub const REMEMBERED_CHARS_MAX: usize = 80;
+
+/// Most searches in the history of a user.
+pub const HISTORY_MAX: usize = 30;
+
+/// Most suggestions for one prefix.
+pub const SUGGESTIONS_MAX: usize = 10;
+
+/// Most entries of the blocklist. Each suggestion is compared with all.
+pub const BLOCKED_MAX: usize = 1_000;
+
+/// Most sets of synonyms. Each search reads all.
+pub const SYNONYM_SETS_MAX: usize = 500;
+
+/// Most synonyms in a set, and of a word in a query. Each is another list for the engine to read.
+pub const SYNONYMS_MAX: usize = 10;
+
+/// Longest synonym and longest name of a set, in characters: a few words.
+pub const SYNONYM_CHARS_MAX: usize = 40;
+
+/// How many accounts have to search for a text before it is suggested to others.
+#[derive(Debug)]
+pub enum SearchersMin {}
+
+/// One of so many searches is counted for suggestions.
+#[derive(Debug)]
+pub enum SampleOneIn {}
+
+impl Setting for SearchersMin {
+    const NAME: &'static str = "suggestions.accounts_min";
+    const DEFAULT: u64 = 5;
+    const MIN: u64 = 2;
+    const MAX: u64 = 1_000;
+}
+
+impl Setting for SampleOneIn {
+    const NAME: &'static str = "suggestions.sample_one_in";
+    const DEFAULT: u64 = 1;
+    const MIN: u64 = 1;
+    const MAX: u64 = 10_000;
+}
+
+/// A search.
+#[data]
+pub struct Searched {
+    /// The query in its normal form, at most [`REMEMBERED_CHARS_MAX`] characters.
+    pub q: String,
+    /// Whether it may be suggested to others.
+    pub is_counted: bool,
+    /// Whether it has found nothing.
+    #[serde(default)]
+    pub is_missed: bool,
+}
+
+event! { UserSearched "search.searched" }
+
+/// An account has searched.
+#[data]
+pub struct UserSearched {
+    /// Which one.
+    pub user: UserId,
+    /// The query if it has found nothing and was not for files, messages or the drive alone, at most [`REMEMBERED_CHARS_MAX`] characters.
+    pub missed: Option<String>,
+}
+
+/// Removes a search from the caller's history, or all. A repeat changes nothing.
+#[data]
+pub struct ForgetSearches {
+    /// The query, at most 80 characters; all when not given.
+    pub q: Option<String>,
+}
+
+/// Removes the history of a deleted account.
+#[data]
+pub struct EraseSearches {
+    /// Whether this is the final pass.
+    pub is_last: bool,
+}
+
+/// The history of a user.
+#[data]
+pub struct RecentSearches {
+    /// The latest first, at most 30.
+    pub items: Vec<RecentSearch>,
+}
+
+/// A search in a history.
+#[data]
+pub struct RecentSearch {
+    /// The query in lower case, at most 80 characters.
+    pub q: String,
+    /// When it was last made.
+    pub created_at: Time,
+}
+
+/// Counts a search.
+#[data]
+pub struct CountSearch {
+    /// The query in its normal form, at most [`REMEMBERED_CHARS_MAX`] characters.
+    pub q: String,
+    /// A hash of account and query: it tells those apart who have searched for this one.
+    pub searcher: u32,
+}
+
+/// Withdraws the searches in the history from the popular ones during a suspension, or counts them again.
+#[data]
+pub struct SuspendSearches {
+    /// Whether the account is suspended.
+    pub is_suspended: bool,
+}
+
+/// Leaves an account out of those that have searched for a text, or counts it again. A repeat changes nothing.
+#[data]
+pub struct MarkSearch {
+    /// The search as it was counted.
+    pub search: CountSearch,
+    /// Whether the account is suspended.
+    pub is_suspended: bool,
+}
+
+/// Takes a text off the blocklist. A repeat changes nothing.
+#[data]
+pub struct UnblockSuggestion {
+    /// As it is listed, at most 80 characters.
+    pub text: String,
+}
+
+/// The blocklist of suggestions.
+#[data]
+pub struct BlockedSuggestions {
+    /// In alphabetical order, at most 1,000.
+    pub items: Vec<String>,
+}
+
+/// The blocklist as tokens.
+#[data]
+pub struct BlockedPhrases {
+    /// At most [`BLOCKED_MAX`], with a space before and behind each token.
+    pub phrases: Vec<String>,
+}
+
+/// Makes words or phrases find each other in searches. It replaces the set of that name.
+#[data]
+pub struct SetSynonyms {
+    /// The name of the set, at most 40 characters.
+    pub name: String,
+    /// Two to at most 10, each of at most 40 characters.
+    #[schemars(extend("examples" = [["tv", "television"]]))]
+    pub words: Vec<String>,
+}
+
+/// Some sets of synonyms.
+#[data]
+pub struct SynonymSets {
+    /// At most as many as wanted.
+    pub items: Vec<SynonymSet>,
+    /// Where to go on (`cursor`), when there are more; at most 40 characters.
+    pub next: Option<String>,
+}
+
+/// Words or phrases that find each other.
+#[data]
+pub struct SynonymSet {
+    /// Its name, at most 40 characters.
+    pub name: String,
+    /// At most 10.
+    pub words: Vec<String>,
+    /// When it was first set.
+    pub created_at: Time,
+}
+
+/// All synonyms as tokens. Every search decodes them, so they are one text.
+#[data]
+pub struct SynonymTokens {
+    /// At most [`SYNONYM_SETS_MAX`] lines, with a comma before and behind each synonym, and spaces between its tokens.
+    pub lines: String,
+}
+
+refusals! {
+    /// Why nothing is searched.
+    pub SearchError {
+        QueryEmpty => 422 "search_query_empty" "The query has no word to look for; give one, or an author, a tag or a conversation.",
+        QuerySize { chars: u64 } => 422 "search_query_size" "The query has {chars} characters; use at most {QUERY_CHARS_MAX}.",
+        Cursor => 422 "invalid_input" "The cursor is of another search; send the fields of the page before.",
+        Unavailable => 503 "search_unavailable" "No search index answers. Try again later, unless the operator has turned search off.",
+        Filter => 422 "search_filter" "A filter in the query is invalid. Write from:handle, has:media (or image, video, poll, link, file), or a day as in before:2026-01-31.",
+    }
+
+    /// Why a set of synonyms is not stored.
+    pub SynonymError {
+        Invalid => 422 "synonyms_invalid" "Give a name and 2 to {SYNONYMS_MAX} words or phrases, each of at most {SYNONYM_CHARS_MAX} characters.",
+        Full => 409 "synonyms_full" "There are {SYNONYM_SETS_MAX} sets of synonyms; delete one first.",
+        #[retired]
+        NotFinalized => 409 "synonyms_not_finalized" "Synonyms can be set after `roost finalize`.",
+    }
+
+    /// Why a text is not put on the blocklist.
+    pub BlockSuggestionError {
+        Text => 422 "blocked_suggestion_text" "Give a word or a phrase of at most {REMEMBERED_CHARS_MAX} characters.",
+        Full => 409 "blocked_suggestions_full" "The blocklist has {BLOCKED_MAX} entries; remove one first.",
+    }
+}
