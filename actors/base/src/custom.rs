@@ -29,7 +29,7 @@ const RESERVED_PREFIX: &str = "$serde_json::";
 pub const VERBATIM_KEY: &str = "$serde_json::verbatim";
 
 /// The application's own fields: a JSON object of at most 8 KiB and 16 levels, with numbers below 2^53 in magnitude.
-#[data]
+#[data(json)]
 pub struct Custom(
     #[serde(deserialize_with = "read", serialize_with = "write")]
     #[schemars(schema_with = "schema")]

@@ -17,7 +17,7 @@ const TEXT_FIELDS: [&str; 7] =
     ["body", "category", "custom", "excerpt", "name", "topic", "warning"];
 
 /// Something whose deletion also removes its copies.
-#[data]
+#[data(json)]
 #[derive(Copy, Ord, PartialOrd)]
 pub enum TextSource {
     /// An account.

@@ -65,7 +65,7 @@ pub const DELIVERY_VIEW: &str = "delivery";
 pub const UNDELIVERED: ProblemClass = ProblemClass { status: 503, code: "messages_undelivered" };
 
 /// Asks the gateway to answer when the messages that a shard has sent to a key are handled.
-#[data]
+#[data(json)]
 pub struct Delivery {
     /// The sender. Any number may be given.
     pub shard: u32,

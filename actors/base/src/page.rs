@@ -11,7 +11,7 @@ pub const PAGE_ITEMS_MAX: u32 = 100;
 pub const PAGE_ITEMS_DEFAULT: u32 = 20;
 
 /// Most items wanted in one page: 1 to [`PAGE_ITEMS_MAX`], [`PAGE_ITEMS_DEFAULT`] when not given.
-#[data]
+#[data(json)]
 #[derive(Copy)]
 #[serde(try_from = "u32", into = "u32")]
 #[schemars(inline, extend("minimum" = 1, "maximum" = PAGE_ITEMS_MAX))]

@@ -17,7 +17,7 @@ pub const PAGE_ROWS: usize = 32;
 pub const PAGE_PAUSE: Duration = Duration::from_millis(15);
 
 /// The progress of a pass over a table, from the largest key down.
-#[data]
+#[data(json)]
 #[derive(Copy)]
 pub struct Sweep {
     /// Whether it spreads a suspension or its end.
@@ -27,7 +27,7 @@ pub struct Sweep {
 }
 
 /// Tells an entity whether one of the users that it counts is suspended.
-#[data]
+#[data(json)]
 #[derive(Copy)]
 pub struct Mark {
     /// Which user.

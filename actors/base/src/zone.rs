@@ -20,7 +20,7 @@ pub const ZONE_BYTES_MAX: usize = 64;
 pub const DAY_MINUTES: u16 = 24 * 60;
 
 /// A time zone, by its name in the IANA database: `Europe/Berlin`, `UTC`.
-#[data]
+#[data(json)]
 #[derive(Ord, PartialOrd)]
 #[serde(try_from = "String", into = "String")]
 #[schemars(extend("examples" = ["Europe/Berlin"]))]

@@ -6,7 +6,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use serde_json::value::{RawValue, to_raw_value};
 
 /// Any JSON value.
-#[data]
+#[data(json)]
 #[schemars(inline)]
 pub struct AnyJson(
     #[serde(deserialize_with = "read", serialize_with = "write")]

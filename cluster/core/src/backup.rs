@@ -16,7 +16,7 @@ use crate::slots::ShardId;
 use crate::storage::{self, Class};
 
 /// A position in a shard's log, with the state needed to check the fences of later entries.
-#[data]
+#[data(json)]
 #[derive(Copy, Default)]
 pub struct Position {
     /// Index of the last entry.

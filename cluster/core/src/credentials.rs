@@ -37,7 +37,7 @@ impl Query for FindLocked {
 }
 
 /// Lists the credentials that no sealing key opens. They have to be issued anew, unless the old secret is found.
-#[data]
+#[data(json)]
 pub struct ListLockedCredentials {
     /// The `next` of the page before.
     #[schemars(extend("pattern" = "^([0-9a-f]{2}){4,}$"))]
@@ -45,7 +45,7 @@ pub struct ListLockedCredentials {
 }
 
 /// Some credentials that no sealing key opens.
-#[data]
+#[data(json)]
 #[derive(Default)]
 pub struct LockedCredentials {
     /// A page may be empty although more follow.
@@ -58,7 +58,7 @@ pub struct LockedCredentials {
 }
 
 /// A row with credentials that no sealing key opens.
-#[data]
+#[data(json)]
 pub struct LockedCredential {
     /// The cursor for those behind it.
     pub id: String,

@@ -64,7 +64,7 @@ pub struct Parcel {
 }
 
 /// A command that goes back to the sender when its message was refused.
-#[data]
+#[data(json)]
 pub struct Refused {
     /// Tag of the command.
     pub command: u16,

@@ -60,7 +60,7 @@ pub fn event_log(shard: ShardId) -> StreamId {
 }
 
 /// A published event, as the log keeps it.
-#[data]
+#[data(json)]
 pub struct Published {
     /// When it was published: the time of the command.
     pub at: Time,
@@ -73,7 +73,7 @@ pub struct Published {
 }
 
 /// Reads the event log, oldest first.
-#[data]
+#[data(json)]
 pub struct ReadEvents {
     /// Begins behind this offset, with the oldest event when not given.
     #[serde(rename = "cursor")]
@@ -88,7 +88,7 @@ impl Query for ReadEvents {
 }
 
 /// Some events.
-#[data]
+#[data(json)]
 pub struct EventPage {
     /// In order, at most [`EVENTS_PAGE`]. If the first one does not follow the offset asked for, those between are no
     /// longer kept, or a restore has undone them: the consumer has to rebuild.
@@ -101,7 +101,7 @@ pub struct EventPage {
 }
 
 /// A published event.
-#[data]
+#[data(json)]
 pub struct EventView {
     /// Its place in the log, from 1.
     pub offset: Offset,
@@ -131,7 +131,7 @@ impl Command for EraseEvents {
 }
 
 /// Stores how far a consumer has come. A position never goes back: an earlier one changes nothing.
-#[data]
+#[data(json)]
 pub struct StorePosition {
     /// Name of the consumer: 1 to 63 letters, digits, dots, hyphens and underscores.
     pub consumer: String,
@@ -147,7 +147,7 @@ impl Command for StorePosition {
 }
 
 /// Forgets a consumer. A repeat changes nothing.
-#[data]
+#[data(json)]
 pub struct ForgetConsumer {
     /// Name of the consumer.
     pub consumer: String,
@@ -170,7 +170,7 @@ refusals! {
 }
 
 /// Lists the consumers of the event log.
-#[data]
+#[data(json)]
 pub struct ListConsumers {}
 
 impl Query for ListConsumers {
@@ -181,7 +181,7 @@ impl Query for ListConsumers {
 }
 
 /// Consumers of an event log.
-#[data]
+#[data(json)]
 pub struct ConsumerList {
     /// In the order of their names, at most [`CONSUMERS_MAX`].
     #[serde(rename = "items")]
@@ -193,7 +193,7 @@ pub struct ConsumerList {
 }
 
 /// A consumer of an event log.
-#[data]
+#[data(json)]
 pub struct ConsumerView {
     pub name: String,
     /// The last event that it has handled.

@@ -29,7 +29,7 @@ pub enum JournalState {
 }
 
 /// Rows by their keys within the entity, and the keys of removed ones.
-#[data]
+#[data(json)]
 struct Part(Vec<(Vec<u8>, Option<Vec<u8>>)>);
 
 /// Encodes the next rows of an entity as a part: as many as take `bytes_max` in a record, and at least one.

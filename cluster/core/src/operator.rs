@@ -105,7 +105,7 @@ pub fn routes() -> Vec<Route> {
 }
 
 /// Lists messages that were not handled, oldest first.
-#[data]
+#[data(json)]
 pub struct ListDeadLetters {
     /// Begins behind this one, with the oldest when not given.
     #[serde(rename = "cursor")]
@@ -120,7 +120,7 @@ impl Query for ListDeadLetters {
 }
 
 /// Some dead letters.
-#[data]
+#[data(json)]
 #[derive(Default)]
 pub struct DeadLetterPage {
     /// Oldest first, at most [`DEAD_LETTERS_PAGE`].
@@ -131,7 +131,7 @@ pub struct DeadLetterPage {
 }
 
 /// A message that was not handled, for people.
-#[data]
+#[data(json)]
 pub struct DeadLetterView {
     pub id: Id,
     /// Kind and name of the sender.
@@ -152,7 +152,7 @@ pub struct DeadLetterView {
 }
 
 /// Sends a dead letter again.
-#[data]
+#[data(json)]
 pub struct Redrive {
     /// Which one.
     pub id: Id,
@@ -166,7 +166,7 @@ impl Command for Redrive {
 }
 
 /// Throws a dead letter away.
-#[data]
+#[data(json)]
 pub struct Discard {
     /// Which one.
     pub id: Id,
@@ -295,7 +295,7 @@ pub struct Measured {
 }
 
 /// Lists the entities that are quarantined until an operator releases them.
-#[data]
+#[data(json)]
 pub struct ListQuarantined {}
 
 impl Query for ListQuarantined {
@@ -306,7 +306,7 @@ impl Query for ListQuarantined {
 }
 
 /// Quarantined entities.
-#[data]
+#[data(json)]
 pub struct QuarantinedPage {
     /// At most [`QUARANTINED_PAGE`]; release some to see more.
     #[serde(rename = "items")]
@@ -314,7 +314,7 @@ pub struct QuarantinedPage {
 }
 
 /// A quarantined entity, for people.
-#[data]
+#[data(json)]
 pub struct QuarantinedView {
     pub kind: String,
     /// Its name.
@@ -326,7 +326,7 @@ pub struct QuarantinedView {
 }
 
 /// Ends the quarantine of an entity. Its due timers and waiting messages then run in order.
-#[data]
+#[data(json)]
 pub struct Release {
     /// Its kind.
     pub kind: String,
@@ -342,7 +342,7 @@ impl Command for Release {
 }
 
 /// Quarantines an entity. Its requests are refused, and its timers and messages wait until it is released.
-#[data]
+#[data(json)]
 pub struct QuarantineEntity {
     /// Its kind.
     pub kind: String,
@@ -358,7 +358,7 @@ impl Command for QuarantineEntity {
 }
 
 /// Lists the timers and waiting messages of an entity, in the order in which they run.
-#[data]
+#[data(json)]
 pub struct ListPendingWork {
     /// Its kind.
     pub kind: String,
@@ -377,7 +377,7 @@ impl Query for ListPendingWork {
 }
 
 /// Some timers and waiting messages.
-#[data]
+#[data(json)]
 pub struct PendingPage {
     /// At most [`PENDING_PAGE`].
     #[serde(rename = "items")]
@@ -387,7 +387,7 @@ pub struct PendingPage {
 }
 
 /// A timer or a waiting message.
-#[data]
+#[data(json)]
 pub struct PendingView {
     pub id: Id,
     /// When the timer is due, or the message has arrived.
@@ -400,7 +400,7 @@ pub struct PendingView {
 
 /// Deletes a timer of an entity, or refuses a waiting message. The message becomes a dead letter, unless its sender has
 /// asked to be told.
-#[data]
+#[data(json)]
 pub struct DiscardPendingWork {
     /// The kind of the entity.
     pub kind: String,

@@ -21,7 +21,7 @@ pub struct Record {
 ///
 /// Applying a record checks that its activation is the current one and its sequence the next one, on
 /// every replica. A claim starts a new activation, with a number above all earlier ones.
-#[data]
+#[data(json)]
 #[derive(Copy, Default, Ord, PartialOrd)]
 pub struct Fence {
     /// For a Raft group, the log index at which the claim was applied.

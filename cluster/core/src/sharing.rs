@@ -147,7 +147,7 @@ pub enum ResidenceStage {
 }
 
 /// Progress of copying a shard from its source group.
-#[data]
+#[data(json)]
 #[derive(Default)]
 pub struct ShardCopyProgress {
     /// The position up to which its records are copied. None at the start.

@@ -24,7 +24,7 @@ impl Slot {
 }
 
 /// A shard. Never reused.
-#[data]
+#[data(json)]
 #[derive(Copy, Ord, PartialOrd)]
 pub struct ShardId(pub u32);
 

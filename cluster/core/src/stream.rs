@@ -10,7 +10,7 @@ use entity::{Address, Key, Never, Query, data};
 use crate::operator::Shards;
 
 /// Names a stream.
-#[data]
+#[data(json)]
 #[derive(Ord, PartialOrd)]
 pub struct StreamId {
     /// The entity that owns the stream.

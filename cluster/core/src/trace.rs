@@ -19,7 +19,7 @@ pub const DEPTH_MAX: u8 = 32;
 const CAUSES: u8 = 2;
 
 /// Trace context: the trace that some work belongs to, and the span that has caused it.
-#[data]
+#[data(json)]
 #[derive(Copy, Default)]
 pub struct Trace {
     /// The trace id, which is also the request id. Zero is none.

@@ -4,7 +4,7 @@ use bytes::Bytes;
 use entity::data;
 
 /// The id of a node, which is tied to its disk: a node that has lost its disk rejoins with a new id.
-#[data]
+#[data(json)]
 #[derive(Copy, Ord, PartialOrd)]
 pub struct NodeId(pub u32);
 

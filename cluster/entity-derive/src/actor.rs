@@ -208,14 +208,27 @@ pub(crate) fn list<T: Parse>(input: ParseStream<'_>) -> syn::Result<Punctuated<T
     list.parse_terminated(T::parse, Token![,])
 }
 
-/// The number of a handler, and whether it frees space.
-fn parse_marker(input: ParseStream<'_>) -> syn::Result<(u16, bool)> {
-    let tag = input.parse::<LitInt>()?.base10_parse()?;
-    if input.parse::<Option<Token![,]>>()?.is_none() {
-        return Ok((tag, false));
+/// The arguments of `#[command(..)]` and `#[query(..)]`.
+#[derive(Default)]
+struct MarkerArguments {
+    tag: u16,
+    frees_space: bool,
+    is_json: bool,
+}
+
+fn parse_marker(input: ParseStream<'_>) -> syn::Result<MarkerArguments> {
+    let mut marker = MarkerArguments {
+        tag: input.parse::<LitInt>()?.base10_parse()?,
+        ..MarkerArguments::default()
+    };
+    while input.parse::<Option<Token![,]>>()?.is_some() {
+        match input.parse::<Ident>()?.to_string().as_str() {
+            "frees_space" => marker.frees_space = true,
+            "json" => marker.is_json = true,
+            _ => return Err(input.error("unknown")),
+        }
     }
-    let word: Ident = input.parse()?;
-    if word == "frees_space" { Ok((tag, true)) } else { Err(input.error("unknown")) }
+    Ok(marker)
 }
 
 impl HandlerMethod {
@@ -230,7 +243,8 @@ impl HandlerMethod {
         let error =
             |at: &dyn ToTokens, why: &str| Error::new_spanned(at, format!("{why}; {usage}"));
         let parsed = marker.parse_args_with(parse_marker).ok();
-        let Some((tag, frees_space)) = parsed.filter(|it| it.0 < u16::MAX && (is_command || !it.1))
+        let Some(MarkerArguments { tag, frees_space, is_json }) =
+            parsed.filter(|it| it.tag < u16::MAX && (is_command || !it.frees_space))
         else {
             let why = "a handler needs a number below 65535, which never changes; only `frees_space` may follow that of a command";
             return Err(error(marker, why));
@@ -248,7 +262,8 @@ impl HandlerMethod {
             ));
         }
         let data = if flavor == DataFlavor::Builtin {
-            quote!(#[::entity::data])
+            let json = is_json.then(|| quote!(json));
+            quote!(#[::entity::data(#json)])
         } else {
             quote!(#[::roost::prelude::data])
         };

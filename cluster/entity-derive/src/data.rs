@@ -42,6 +42,7 @@ struct DataArguments {
     release: Option<Expr>,
     previous: Option<Type>,
     is_secret: bool,
+    is_json: bool,
 }
 
 /// `is_stored` is false for `#[json]`.
@@ -61,13 +62,16 @@ fn try_expand(
     arguments: TokenStream,
     item: TokenStream,
 ) -> syn::Result<TokenStream> {
-    let arguments = parse(flavor, arguments)?;
+    let mut arguments = parse(flavor, arguments)?;
     let misplaced = |span| Error::new(span, "#[data] goes on a struct or an enum");
     let mut item: DeriveInput = syn::parse2(item).map_err(|it| misplaced(it.span()))?;
     if !item.generics.params.is_empty() {
         let why = "a stored type has no lifetimes or type parameters: write owned, concrete types, such as String";
         return Err(Error::new_spanned(&item.generics, why));
     }
+    // `refusals!` passes the mark as an attribute.
+    let is_marked = item.attrs.extract_if(.., |it| it.path().is_ident("json")).count() > 0;
+    arguments.is_json |= is_marked || !is_stored || flavor != DataFlavor::Builtin;
     let json = match item.data {
         Data::Struct(_) => quote!(deny_unknown_fields),
         Data::Enum(_) => quote!(rename_all = "snake_case"),
@@ -83,40 +87,58 @@ fn try_expand(
             #[rkyv(crate = #rkyv)]
         });
     }
-    if flavor == DataFlavor::Builtin {
-        describe_limits(&mut item);
-    } else {
+    if flavor != DataFlavor::Builtin {
         more.extend(adjust_derives(&mut item)?);
+    } else if arguments.is_json {
+        describe_limits(&mut item);
     }
-    let shown = if arguments.is_secret {
-        let hidden = format!("{name}(..)");
-        more.extend(quote! {
-            ::#root::secret_json!(#name);
-            impl ::std::fmt::Debug for #name {
-                fn fmt(&self, f: &mut ::std::fmt::Formatter<'_>) -> ::std::fmt::Result {
-                    f.write_str(#hidden)
-                }
-            }
-        });
-        quote!(#[serde(remote = "Self")])
-    } else {
-        quote!(#[derive(Debug)])
-    };
-    let [serde, schemars] = ["serde", "schemars"].map(|it| format!("::{root}::export::{it}"));
+    let derives = derives(flavor, &mut item, &arguments, &mut more);
+    let serde = format!("::{root}::export::serde");
     Ok(quote! {
-        #[derive(
-            Clone, PartialEq,
-            ::#root::export::serde::Serialize,
-            ::#root::export::serde::Deserialize,
-            ::#root::export::schemars::JsonSchema,
-        )]
-        #stored
+        #derives
         #[serde(crate = #serde, #json)]
-        #[schemars(crate = #schemars)]
-        #shown
+        #stored
         #item
         #more
     })
+}
+
+/// The derives of the traits that do not concern storage. What cannot be derived is appended to `more`.
+fn derives(
+    flavor: DataFlavor,
+    item: &mut DeriveInput,
+    arguments: &DataArguments,
+    more: &mut TokenStream,
+) -> TokenStream {
+    let (root, name) = (flavor.root(), item.ident.clone());
+    let mut derives = quote!(#[derive(Clone, PartialEq, ::#root::export::serde::Serialize)]);
+    // Golden files and fuzzers make values of all types from JSON.
+    let reads_json = arguments.is_json || cfg!(feature = "simulated");
+    if reads_json {
+        let schemars = format!("::{root}::export::schemars");
+        derives.extend(quote! {
+            #[derive(::#root::export::serde::Deserialize, ::#root::export::schemars::JsonSchema)]
+            #[schemars(crate = #schemars)]
+        });
+        if !arguments.is_json {
+            derives.extend(quote!(#[schemars(extend("x-not-json" = true))]));
+        }
+    } else {
+        for_each_attributes(item, |all| all.retain(|it| !it.path().is_ident("schemars")));
+    }
+    if !arguments.is_secret {
+        return quote!(#derives #[derive(Debug)]);
+    }
+    let (hidden, reader) = (format!("{name}(..)"), reads_json.then(|| quote!(readable)));
+    more.extend(quote! {
+        ::#root::secret_json!(#name #reader);
+        impl ::std::fmt::Debug for #name {
+            fn fmt(&self, f: &mut ::std::fmt::Formatter<'_>) -> ::std::fmt::Result {
+                f.write_str(#hidden)
+            }
+        }
+    });
+    quote!(#derives #[serde(remote = "Self")])
 }
 
 fn parse(flavor: DataFlavor, arguments: TokenStream) -> syn::Result<DataArguments> {
@@ -124,6 +146,7 @@ fn parse(flavor: DataFlavor, arguments: TokenStream) -> syn::Result<DataArgument
     let parser = syn::meta::parser(|it| {
         match it.path.require_ident()?.to_string().as_str() {
             "secret" => given.is_secret = true,
+            "json" => given.is_json = true,
             "version" => given.version = Some(it.value()?.parse()?),
             "release" => given.release = Some(it.value()?.parse()?),
             "previous" => given.previous = Some(it.value()?.parse()?),
@@ -202,6 +225,9 @@ fn implementation(
     } else {
         (quote!(::entity::export::opaque::<Self>()), TokenStream::new())
     };
+    let from_json = arguments.is_json.then(|| quote! {
+        const FROM_JSON: ::std::option::Option<::#root::inspection::Encode> = Some(::#root::inspection::encode::<Self>);
+    });
     quote! {
         #check
         impl ::#root::storable::Storable for #name {
@@ -213,6 +239,7 @@ fn implementation(
             const IS_APPLICATION: bool = #is_application;
             const LAYOUT_FINGERPRINT: u32 = <Self as ::#root::storable::Storable>::FINGERPRINT;
             type Previous = #before;
+            #from_json
             #[inline]
             fn write(&self, to: &mut ::std::vec::Vec<u8>) { ::#root::export::#write(self, to); }
             #[inline]
@@ -264,13 +291,18 @@ fn describe_limits(item: &mut DeriveInput) {
     if !std::env::var_os("CARGO_MANIFEST_DIR").is_some_and(is_in_roost) {
         return;
     }
-    describe(&mut item.attrs);
+    for_each_attributes(item, describe);
+}
+
+/// Visits the attributes of a type, its variants and its fields.
+fn for_each_attributes(item: &mut DeriveInput, visit: fn(&mut Vec<Attribute>)) {
+    visit(&mut item.attrs);
     match &mut item.data {
-        Data::Struct(it) => it.fields.iter_mut().for_each(|it| describe(&mut it.attrs)),
+        Data::Struct(it) => it.fields.iter_mut().for_each(|it| visit(&mut it.attrs)),
         Data::Enum(it) => {
             for variant in &mut it.variants {
-                describe(&mut variant.attrs);
-                variant.fields.iter_mut().for_each(|it| describe(&mut it.attrs));
+                visit(&mut variant.attrs);
+                variant.fields.iter_mut().for_each(|it| visit(&mut it.attrs));
             }
         }
         Data::Union(_) => {}

@@ -11,7 +11,7 @@ use proc_macro::TokenStream;
 
 use crate::data::DataFlavor;
 
-/// Makes a type storable and transmittable: rkyv layout, JSON form, JSON schema, version.
+/// Makes a type storable and transmittable: an rkyv layout with a version, and JSON output.
 ///
 /// - `#[data]`: the type's first layout.
 /// - `#[data(release = 5)]`: a command, query or event that is new in this release; see `MaybeNew`.
@@ -19,6 +19,9 @@ use crate::data::DataFlavor;
 ///   converts from the one before, and back until the cluster is finalized.
 /// - `#[data(version = 2, previous = PostV1)]`: a later layout that the previous release has too. The one before is
 ///   only read, through `From<PostV1>`. Leave out `previous` if it was never stored.
+/// - `#[data(json)]`, or `json` in front of the others: it is also read from JSON, and has a schema. Routes, channels,
+///   events and job payloads need that of all their types. Most types do not, and then compile a fifth faster. For a
+///   request that a handler declares, write `#[command(N, json)]`.
 /// - `#[data(secret)]`, or `secret` in front of the others: `Debug` shows the name alone, so that
 ///   no log can hold the value.
 ///

@@ -28,7 +28,7 @@ pub struct Application {
 }
 
 /// The kinds and layouts that a program knows, or that the data of a cluster or backup may have.
-#[data]
+#[data(json)]
 pub struct Catalog {
     /// The name of the application.
     pub name: String,
@@ -48,6 +48,7 @@ pub(crate) type Versions = Vec<(u16, u32)>;
 
 refusals! {
     /// Why a program does not start.
+    #[json]
     pub ApplicationError {
         NameTwice { kind: String } => 409 "kind_name_used_twice" "Two kinds are called {kind}. Rename the newer one, or add its entity only once.",
         IdReused { kind: String, id: u16, owner: String } => 409 "kind_id_reused" "The kind {kind} has the id {id}, which belongs to {owner}. Give the newer kind an unused id within {APPLICATION_TAGS:?}, as in `#[actor(.., id = 61007)]`.",

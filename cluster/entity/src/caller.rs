@@ -3,7 +3,7 @@
 use crate::{Id, data};
 
 /// The type-erased address of an entity.
-#[data]
+#[data(json)]
 #[derive(Ord, PartialOrd)]
 pub struct Address {
     /// [`crate::Kind::TAG`].
@@ -13,7 +13,7 @@ pub struct Address {
 }
 
 /// The authenticated sender of a request. The gateway determines it, and the cluster only passes it on.
-#[data]
+#[data(json)]
 #[derive(Ord, PartialOrd)]
 pub enum Caller {
     /// A client without a token.

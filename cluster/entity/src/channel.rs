@@ -65,7 +65,7 @@ pub trait Channel: 'static {
 /// The channel of [`Service::stream`](crate::Service::stream), which gives it a name and an audience.
 pub(crate) struct Verbatim<K, S>(std::marker::PhantomData<(K, S)>);
 
-impl<K: Kind<Key: JsonSchema>, S: Stream> Channel for Verbatim<K, S> {
+impl<K: Kind<Key: JsonSchema>, S: Stream<Item: JsonSchema>> Channel for Verbatim<K, S> {
     const NAME: &'static str = S::NAME;
     const KEY: &'static str = "key";
     const ABOUT: &'static str = "The items of the stream, as they are appended.";

@@ -36,6 +36,8 @@ pub trait Data: Clone + Debug + Eq + Send + Sized + Sync + 'static {
     const IS_APPLICATION: bool = false;
     /// Its [fingerprint](crate::storable::Storable).
     const LAYOUT_FINGERPRINT: u32 = 0;
+    /// Encodes it from JSON, if it is a `#[data]` type that is read from JSON.
+    const FROM_JSON: Option<crate::inspection::Encode> = None;
     /// The layout before this one, [`Never`] for the first.
     type Previous: Data;
 

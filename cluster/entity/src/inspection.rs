@@ -37,11 +37,14 @@ impl Inspection {
     }
 }
 
+/// Encodes a value from its JSON, or returns a validation error.
+pub type Encode = fn(&Value) -> Result<Bytes, String>;
+
 /// The JSON forms of a command or query.
 #[derive(Clone, Copy, Debug)]
 pub struct Callable {
     /// Encodes the request from JSON, or returns a validation error.
-    pub encode: fn(&Value) -> Result<Bytes, String>,
+    pub encode: Encode,
     /// Shows the reply; pass it to [`redacted`].
     pub reply: Show,
 }
@@ -145,7 +148,8 @@ fn hide_by_name(value: &mut Value) {
     }
 }
 
-pub(crate) fn encode<D: Data + JsonType>(json: &Value) -> Result<Bytes, String> {
+/// The [`Encode`] of a type.
+pub fn encode<D: Data + JsonType>(json: &Value) -> Result<Bytes, String> {
     match serde_path_to_error::deserialize::<_, D>(json) {
         Ok(value) => Ok(value.encoded(Release::NEWEST)),
         Err(error) => Err(error.to_string()),
@@ -187,6 +191,9 @@ macro_rules! secret_json {
                 Self::serialize(self, to)
             }
         }
+    };
+    ($name:ident readable) => {
+        $crate::secret_json!($name);
 
         impl<'de> $crate::export::serde::Deserialize<'de> for $name {
             fn deserialize<D>(from: D) -> ::core::result::Result<Self, D::Error>

@@ -61,13 +61,13 @@ pub enum Durability {
     message = "`{Self}` is not a command",
     note = "write a #[command(N)] method for it in an #[actor] block"
 )]
-pub trait Command: Data + JsonType {
+pub trait Command: Data + JsonOutput {
     /// The kind that handles the command.
     type Kind: Kind;
     /// Its id in storage and on the network. Unique among the commands of its kind; never changes.
     const TAG: u16;
     /// The value that the caller gets when the command commits.
-    type Reply: Data + JsonType;
+    type Reply: Data + JsonOutput;
     /// The error type of the handler. A refusal changes nothing.
     type Error: Refusal;
     /// Whether it frees space, or is needed by a command that does. It is accepted even when the disk is full.
@@ -80,21 +80,46 @@ pub trait Command: Data + JsonType {
     message = "`{Self}` is not a query",
     note = "write a #[query(N)] method for it in an #[actor] block"
 )]
-pub trait Query: Data + JsonType {
+pub trait Query: Data + JsonOutput {
     /// The kind that answers the query.
     type Kind: Kind;
     /// Its id on the network. Unique among the queries of its kind; never changes.
     const TAG: u16;
     /// The answer.
-    type Reply: Data + JsonType;
+    type Reply: Data + JsonOutput;
     /// The error type of the handler.
     type Error: Refusal;
 }
 
-/// A type that has a JSON form and a JSON schema.
+/// A type that is written as JSON, is read from it, and has a schema.
 pub trait JsonType: serde::Serialize + serde::de::DeserializeOwned + schemars::JsonSchema {}
 
 impl<T: serde::Serialize + serde::de::DeserializeOwned + schemars::JsonSchema> JsonType for T {}
+
+/// A type that is written as JSON. Simulations also read it, and use its schema.
+pub trait JsonOutput: serde::Serialize + Sized {
+    /// Its schema.
+    #[cfg(feature = "simulated")]
+    fn sample_schema(generator: &mut schemars::SchemaGenerator) -> schemars::Schema;
+
+    /// Reads it.
+    #[cfg(feature = "simulated")]
+    fn from_sample(json: &serde_json::Value) -> serde_json::Result<Self>;
+}
+
+#[cfg(not(feature = "simulated"))]
+impl<T: serde::Serialize> JsonOutput for T {}
+
+#[cfg(feature = "simulated")]
+impl<T: JsonType> JsonOutput for T {
+    fn sample_schema(generator: &mut schemars::SchemaGenerator) -> schemars::Schema {
+        T::json_schema(generator)
+    }
+
+    fn from_sample(json: &serde_json::Value) -> serde_json::Result<Self> {
+        T::deserialize(json)
+    }
+}
 
 /// An ordered collection belonging to an entity, for state too large to load whole.
 pub trait Table: 'static {
@@ -105,7 +130,7 @@ pub trait Table: 'static {
     /// Orders the rows. At most [`crate::limits::ROW_KEY_BYTES_MAX`] bytes.
     type Key: Key;
     /// The value of a row. At most [`crate::limits::ROW_BYTES_MAX`] bytes.
-    type Row: Data + JsonType;
+    type Row: Data + JsonOutput;
     /// The fields that are sealed when a row is written, and opened when it is read. A field that no key opens stays
     /// sealed, so check [`is_sealed`](crate::sealing::is_sealed) before using one. A sealed field takes a third more,
     /// and 51 bytes.
@@ -174,11 +199,11 @@ pub trait Stream: 'static {
     /// Most items kept. Appending one more removes the oldest.
     const ITEMS_MAX: u64;
     /// The value of an item. At most [`crate::limits::ROW_BYTES_MAX`] bytes.
-    type Item: Data + JsonType;
+    type Item: Data + JsonOutput;
 }
 
 /// Position of an item in its stream, from 1, without gaps.
-#[crate::data]
+#[crate::data(json)]
 #[derive(Copy, Default, Ord, PartialOrd)]
 pub struct Offset(pub u64);
 
@@ -197,7 +222,7 @@ crate::key! { Offset(u64) }
     note = "write #[actor(..)] above `impl {Self}`"
 )]
 #[doc(alias("actor", "grain"))]
-pub trait Entity: Kind + Data + JsonType + Default {
+pub trait Entity: Kind + Data + JsonOutput + Default {
     /// The handlers of its `#[actor]` block and of each `#[handlers]` block.
     const HANDLERS: &'static [&'static [Handler<Self>]];
     /// Its tables and streams, as a tuple of [`crate::registry::Rows`] and

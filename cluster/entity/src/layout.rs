@@ -9,7 +9,7 @@ use schemars::{Schema, SchemaGenerator};
 use serde_json::Value;
 
 use crate::data::APPLICATION_RELEASE_MAX;
-use crate::kind::JsonType;
+use crate::kind::JsonOutput;
 use crate::names::type_name;
 use crate::registry::{KindDescriptor, Outcome, Show, show};
 use crate::{Data, Refusal, Release};
@@ -31,7 +31,7 @@ pub struct Layout {
 
 impl Layout {
     /// The layout of a type.
-    pub fn of<D: Data + JsonType>() -> Self {
+    pub fn of<D: Data + JsonOutput>() -> Self {
         Self {
             name: if std::any::type_name::<D>().starts_with("entity::page::Page<") {
                 page_name(std::any::type_name::<D>())
@@ -39,10 +39,10 @@ impl Layout {
                 type_name::<D>()
             },
             version: D::VERSION,
-            schema: D::json_schema,
+            schema: D::sample_schema,
             show: show::<D>,
             encode: |json| {
-                D::deserialize(json)
+                D::from_sample(json)
                     .map(|it| it.encoded(Release::NEWEST.with_application(APPLICATION_RELEASE_MAX)))
             },
         }
@@ -82,7 +82,7 @@ pub struct Layouts {
 }
 
 impl Layouts {
-    pub(crate) fn of<R: Data + JsonType, Reply: Data + JsonType, Error: Refusal>() -> Self {
+    pub(crate) fn of<R: Data + JsonOutput, Reply: Data + JsonOutput, Error: Refusal>() -> Self {
         Self {
             request: Layout::of::<R>(),
             reply: Layout::of::<Reply>(),

@@ -1,6 +1,6 @@
 //! Refusals: HTTP status, stable code, and a message that says what to do.
 
-use crate::kind::JsonType;
+use crate::kind::JsonOutput;
 use crate::{Data, Never};
 
 /// An error response: the problem details of RFC 9457.
@@ -48,7 +48,7 @@ impl ProblemClass {
     note = "declare the error with refusals!, which gives each case a status, a code and a sentence"
 )]
 #[doc(alias("error"))]
-pub trait Refusal: Data + JsonType {
+pub trait Refusal: Data + JsonOutput {
     /// Every problem that [`Refusal::problem`] can yield, except those of retired cases.
     const PROBLEMS: &'static [ProblemClass];
 

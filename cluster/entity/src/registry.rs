@@ -8,7 +8,9 @@ use bytes::Bytes;
 use crate::application::{ApplicationError, Catalog, Versions, versions};
 use crate::event::Events;
 use crate::inspection::{self, Callable, Inspection, StateFormat, TableFormat};
-use crate::kind::{APPLICATION_TAGS, Answer, Command, Durability, Entity, Handle, JsonType, Query};
+use crate::kind::{
+    APPLICATION_TAGS, Answer, Command, Durability, Entity, Handle, JsonOutput, Query,
+};
 #[cfg(feature = "simulated")]
 use crate::layout::{Layout, Layouts};
 use crate::names::type_name;
@@ -444,7 +446,7 @@ impl KindDescriptor {
     }
 }
 
-fn entry<E: Entity, R: Data + JsonType, Reply: Data + JsonType, Error: Refusal>(
+fn entry<E: Entity, R: Data + JsonOutput, Reply: Data + JsonOutput, Error: Refusal>(
     tag: u16,
     frees_space: bool,
 ) -> Entry {
@@ -454,7 +456,9 @@ fn entry<E: Entity, R: Data + JsonType, Reply: Data + JsonType, Error: Refusal>(
         frees_space,
         is_new: R::IS_NEW,
         callable: if const { E::INSPECTION.shows_values() } {
-            Some(Callable { encode: inspection::encode::<R>, reply: show::<Reply> })
+            let encode = R::FROM_JSON
+                .expect("the requests of a kind that operators can call are marked `json`");
+            Some(Callable { encode, reply: show::<Reply> })
         } else {
             None
         },
@@ -471,7 +475,7 @@ fn entry<E: Entity, R: Data + JsonType, Reply: Data + JsonType, Error: Refusal>(
 }
 
 /// The JSON of an encoded value. Executors call it, so an application's upgrade that panics makes it unreadable.
-pub(crate) fn show<D: Data + JsonType>(bytes: &[u8]) -> Result<String, DataError> {
+pub(crate) fn show<D: Data + JsonOutput>(bytes: &[u8]) -> Result<String, DataError> {
     let show = || D::decode(bytes).map(|value| text(serde_json::to_string(&value)));
     if const { D::IS_APPLICATION } {
         std::panic::catch_unwind(show).unwrap_or(Err(DataError::Invalid))

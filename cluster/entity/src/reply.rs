@@ -36,7 +36,7 @@ pub enum ReplyForm {
 }
 
 /// Sends the client to another address.
-#[crate::data]
+#[crate::data(json)]
 pub struct Redirect {
     /// For how long it holds.
     pub status: RedirectStatus,
@@ -45,7 +45,7 @@ pub struct Redirect {
 }
 
 /// For how long a redirect holds, as HTTP has it.
-#[crate::data]
+#[crate::data(json)]
 #[derive(Copy, Default)]
 #[serde(try_from = "u16", into = "u16")]
 #[schemars(extend("type" = "integer", "enum" = [301, 302, 307, 308]), with = "u16")]
@@ -62,7 +62,7 @@ pub enum RedirectStatus {
 }
 
 /// Bytes of the type that the route declares.
-#[crate::data]
+#[crate::data(json)]
 pub struct Content {
     /// All of them, at most [`REPLY_BYTES_MAX`](crate::limits::REPLY_BYTES_MAX).
     pub bytes: Vec<u8>,

@@ -15,7 +15,7 @@ use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::value::to_raw_value;
 use serde_json::{Map, Value};
 
-use crate::kind::Kind;
+use crate::kind::{JsonType, Kind};
 use crate::names::{folder_name, type_name};
 use crate::operation::{Done, NOT_FINALIZED, Operation, RequestContext, reply};
 use crate::reply::{Content, Redirect, Reply, ReplyForm};
@@ -144,7 +144,11 @@ pub const NOT_FOUND: ProblemClass = ProblemClass { status: 404, code: "not_found
 
 impl Route {
     /// A route that sends one command to one entity.
-    pub fn command<C: Command>(method: Method, path: &'static str, of: Of) -> Self {
+    pub fn command<C: Command<Reply: JsonSchema> + JsonType>(
+        method: Method,
+        path: &'static str,
+        of: Of,
+    ) -> Self {
         let start: Start = |route, input, cx| {
             let (key, command) = parse::<<C::Kind as Kind>::Key, C>(route, input, cx)?;
             Ok(Box::pin(cx.call_with(&key, &command, reply_json::<C::Reply, C::Error>)))
@@ -155,7 +159,7 @@ impl Route {
     }
 
     /// A route that asks one query of one entity.
-    pub fn query<Q: Query>(path: &'static str, of: Of) -> Self {
+    pub fn query<Q: Query<Reply: JsonSchema> + JsonType>(path: &'static str, of: Of) -> Self {
         let start: Start = |route, input, cx| {
             let (key, query) = parse::<<Q::Kind as Kind>::Key, Q>(route, input, cx)?;
             Ok(Box::pin(cx.ask_with(&key, &query, reply_json::<Q::Reply, Q::Error>)))

@@ -126,7 +126,7 @@ impl Service {
     /// Adds the channel `NAME:KEY`, whose subscribers get the items of a stream as they are. For
     /// [`Audience::Authorized`], which admits only operators here, implement [`Channel`].
     #[must_use]
-    pub fn stream<K: Kind<Key: JsonSchema>, S: Stream>(
+    pub fn stream<K: Kind<Key: JsonSchema>, S: Stream<Item: JsonSchema>>(
         self,
         name: &'static str,
         audience: Audience,

@@ -24,7 +24,7 @@ pub struct Mailbox {
 }
 
 /// Outcome of sending a message.
-#[data]
+#[data(json)]
 #[derive(Copy)]
 pub enum Delivery {
     /// It is in its mailbox.

@@ -11,7 +11,7 @@ use crate::router::HostedShard;
 use crate::traffic::Traffic;
 
 /// How a node is doing.
-#[data]
+#[data(json)]
 pub struct NodeReport {
     /// Of its program.
     pub version: String,
@@ -38,7 +38,7 @@ pub struct NodeReport {
 }
 
 /// How a copy of a shard is doing.
-#[data]
+#[data(json)]
 pub struct CopyReport {
     /// Of which shard. 4294967295 is the meta group: who is in the cluster, and who holds what.
     pub shard: u32,
@@ -63,7 +63,7 @@ pub struct CopyReport {
 }
 
 /// How a shard is doing, where it is led.
-#[data]
+#[data(json)]
 pub struct LedReport {
     /// Whether it serves requests.
     pub is_serving: bool,
@@ -88,7 +88,7 @@ pub struct LedReport {
 }
 
 /// The blobs of a node.
-#[data]
+#[data(json)]
 #[derive(Default)]
 pub struct BlobReport {
     /// The id of the store that it writes to, once no upload to another one is open.
@@ -111,7 +111,7 @@ impl BlobReport {
 }
 
 /// The copies of blobs on the disk of a node, as its repair has found them.
-#[data]
+#[data(json)]
 #[derive(Default)]
 pub struct BlobCopies {
     /// How many there are.

@@ -821,7 +821,7 @@ const ANSWER_PART_LANE: Lane = Lane::bulk(0);
 pub(crate) type HeldAnswers = Shared<BTreeMap<u64, (Vec<Bytes>, bool)>>;
 
 /// Handle of answers that the leader buffers for pulling.
-#[data]
+#[data(json)]
 pub struct LongAnswerHandle {
     id: u64,
     /// The length of each outcome.
@@ -829,7 +829,7 @@ pub struct LongAnswerHandle {
 }
 
 /// Request for one part of buffered answers.
-#[data]
+#[data(json)]
 #[derive(Copy)]
 pub struct AnswerPart {
     id: u64,

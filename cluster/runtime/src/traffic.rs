@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use entity::data;
 
 /// What clients have had of a node since it began.
-#[data]
+#[data(json)]
 #[derive(Default)]
 pub struct Traffic {
     /// Requests that were answered.

@@ -76,7 +76,7 @@ pub enum Reply {
 }
 
 /// A node's state, in response to a liveness probe.
-#[data]
+#[data(json)]
 pub enum NodeHeartbeat {
     /// It can lead.
     Fit,

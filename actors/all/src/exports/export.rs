@@ -14,7 +14,7 @@ use crate::exports::section::{Section, SectionPage};
 use crate::exports::types::{ExportItem, ITEMS_MAX};
 
 /// Asks for one's own data, page by page; files are listed without their content. What is added meanwhile may be left out; nothing comes twice.
-#[data]
+#[json]
 pub struct Export {
     /// The `next` of the page before; begins with the first when not given.
     pub cursor: Option<ExportCursor>,
@@ -23,7 +23,7 @@ pub struct Export {
 }
 
 /// Exports the data of any account, also a suspended or pending one, in the pages that its user would get.
-#[data]
+#[json]
 pub(super) struct ExportAnyAccount {
     /// The handle of the account.
     handle: HandleName,
@@ -34,7 +34,7 @@ pub(super) struct ExportAnyAccount {
 }
 
 /// Some of what belongs to a user.
-#[data]
+#[json]
 pub struct ExportPage {
     /// At most as many as wanted. There may be fewer although more follow.
     pub items: Vec<ExportItem>,
@@ -43,7 +43,7 @@ pub struct ExportPage {
 }
 
 /// Where a page begins: the name of a section, and what its last item was.
-#[data]
+#[json]
 #[derive(Default)]
 #[serde(try_from = "String", into = "String")]
 #[schemars(inline, extend(

@@ -30,7 +30,7 @@ use crate::exports::types::{
 };
 
 /// What an export reads.
-#[data]
+#[json]
 #[derive(Copy, Default)]
 pub enum Section {
     /// The account.

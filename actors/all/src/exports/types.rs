@@ -8,7 +8,7 @@ use discovery::lists::api::ListId;
 use discovery::recommendations::api::ViewHistory;
 use drive::drive::api::DriveEntry;
 use edge::identities::api::LinkedIdentity;
-use entity::{Time, data};
+use entity::{Time, json};
 use files::media::api::FileView;
 use files::objects::api::{BucketView, ListedObject};
 use links::links::api::LinkView;
@@ -25,7 +25,7 @@ use social::reactions::api::Reaction;
 pub const ITEMS_MAX: PageLimit = PageLimit::MAX;
 
 /// Something that belongs to a user.
-#[data]
+#[json]
 #[serde(tag = "kind")]
 pub enum ExportItem {
     /// The account with its profile.
@@ -77,7 +77,7 @@ pub enum ExportItem {
 }
 
 /// The history of a user.
-#[data]
+#[json]
 #[schemars(rename = "RecentSearches")]
 pub struct OwnSearches {
     /// The latest first, at most 30.
@@ -85,7 +85,7 @@ pub struct OwnSearches {
 }
 
 /// An object in a bucket of the user.
-#[data]
+#[json]
 pub struct OwnObject {
     /// The name of the bucket, at most 63 characters.
     pub bucket: String,
@@ -94,7 +94,7 @@ pub struct OwnObject {
 }
 
 /// A vote that the user has cast.
-#[data]
+#[json]
 pub struct OwnVote {
     /// In which poll.
     pub poll: PollId,
@@ -107,7 +107,7 @@ pub struct OwnVote {
 }
 
 /// A conversation that the user is a member of.
-#[data]
+#[json]
 pub struct OwnConversation {
     /// Which one.
     pub conversation: ConversationId,
@@ -121,7 +121,7 @@ pub struct OwnConversation {
 }
 
 /// A message that the user has written.
-#[data]
+#[json]
 pub struct OwnMessage {
     /// Where.
     pub conversation: ConversationId,
@@ -132,7 +132,7 @@ pub struct OwnMessage {
 }
 
 /// A reaction to a post.
-#[data]
+#[json]
 #[derive(Copy)]
 pub struct GivenReaction {
     /// Which one.
@@ -142,7 +142,7 @@ pub struct GivenReaction {
 }
 
 /// Somebody who follows the user.
-#[data]
+#[json]
 #[derive(Copy)]
 pub struct OwnFollower {
     /// Who.
@@ -150,7 +150,7 @@ pub struct OwnFollower {
 }
 
 /// A list with its members.
-#[data]
+#[json]
 pub struct OwnList {
     /// Which one.
     pub list: ListId,
@@ -163,7 +163,7 @@ pub struct OwnList {
 }
 
 /// A poll with its votes.
-#[data]
+#[json]
 pub struct OpenedPoll {
     /// Which one.
     pub poll: PollId,

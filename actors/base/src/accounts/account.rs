@@ -22,7 +22,7 @@ use crate::accounts::types::{
 };
 
 /// An account, from its reservation to its deletion.
-#[data]
+#[data(json)]
 #[derive(Default)]
 pub enum Account {
     /// It was never opened, or it was deleted.
@@ -141,7 +141,7 @@ impl Account {
     }
 
     /// Ends a session: its token proves nothing any more.
-    #[command(6, frees_space)]
+    #[command(6, frees_space, json)]
     fn end_session(
         &mut self,
         cx: &mut Context,
@@ -668,7 +668,7 @@ pub(super) async fn admit(
 // Account entity: change of the password, reset codes, and deletion.
 
 /// An account has another password, by a change or a reset.
-#[data]
+#[data(json)]
 pub struct PasswordChanged {
     /// The account.
     pub user: UserId,
@@ -742,7 +742,7 @@ type Cx<'a> = Context<'a, Account>;
 pub struct ExpireSession(pub SessionId);
 
 /// One session of an account was ended, or all were. A session that expires, or gives way to a new one, has no event.
-#[data(release = 5)]
+#[data(json, release = 5)]
 #[derive(Copy)]
 pub struct SessionsEnded {
     /// The account.
@@ -780,7 +780,7 @@ fn is_replaced(session: SessionId, row: &Session) -> bool {
 // gateway accepts access keys only of accounts with a profile.
 
 /// Whether an account may be used.
-#[data]
+#[data(json)]
 #[derive(Copy)]
 pub enum Standing {
     /// It may be used.
@@ -799,7 +799,7 @@ pub struct InspectedAccount {
 }
 
 /// An account has another standing. For an account that begins as `Pending`, this follows `accounts.opened`.
-#[data]
+#[data(json)]
 pub struct StandingChanged {
     /// The account.
     pub user: UserId,
@@ -839,11 +839,11 @@ impl Account {
 // message by the real contract, so the two cannot drift apart.
 
 /// Accepts all pending follow requests.
-#[data]
+#[data(json)]
 struct AcceptAll {}
 
 /// An account was locked or unlocked.
-#[data(release = 5)]
+#[data(json, release = 5)]
 pub struct LockChanged {
     /// The account.
     pub user: UserId,

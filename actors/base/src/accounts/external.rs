@@ -35,7 +35,7 @@ const EXTERNAL_ID_BYTES_MAX: usize = 200;
 const HANDLE_DIGEST_BYTES: usize = 6;
 
 /// An application's own id of a user: 1 to 200 visible ASCII characters. Case matters.
-#[data]
+#[data(json)]
 #[derive(Ord, PartialOrd)]
 #[serde(try_from = "String", into = "String")]
 #[schemars(inline, extend("pattern" = "^[!-~]{1,200}$", "examples" = ["customer-42"]))]
@@ -73,7 +73,7 @@ pub struct Claimed {
 pub struct ReleaseExternalId(pub UserId);
 
 /// The application's own id of an account.
-#[data]
+#[data(json)]
 pub struct UserExternalId {
     /// The id.
     pub external_id: ExternalId,
@@ -186,7 +186,7 @@ impl Account {
     }
 
     /// Reads the application's own id of an account.
-    #[query(10)]
+    #[query(10, json)]
     fn read_external_id(&self, cx: &Context) -> Result<UserExternalId, ProfileError> {
         cx.get::<ExternalIdRows>(&()).ok_or(ProfileError::Unknown)
     }
@@ -247,7 +247,7 @@ pub const USERS_SCOPE: &str = "users";
 const TOKEN_TTL_SECONDS: u32 = 3_600;
 
 /// An account under an application's own id.
-#[data]
+#[json]
 pub struct ExternalUser {
     /// The application's own id of the user.
     external_id: ExternalId,
@@ -269,21 +269,21 @@ pub struct ExternalUser {
 }
 
 /// Reads the account of an external id.
-#[data]
+#[json]
 pub(super) struct ReadExternalUser {
     /// The application's own id of the user.
     external_id: ExternalId,
 }
 
 /// Deletes the account of an external id with all its data. A repeat changes nothing.
-#[data]
+#[json]
 pub(super) struct DeleteExternalUser {
     /// The application's own id of the user.
     external_id: ExternalId,
 }
 
 /// Issues a short-lived token for a user of the application.
-#[data]
+#[json]
 pub(super) struct IssueUserToken {
     /// The application's own id of the user.
     external_id: ExternalId,
@@ -296,7 +296,7 @@ pub(super) struct IssueUserToken {
 }
 
 /// Revokes all tokens that were issued for a user of the application.
-#[data]
+#[json]
 pub(super) struct RevokeUserTokens {
     /// The application's own id of the user.
     external_id: ExternalId,

@@ -13,7 +13,7 @@ use crate::outcome::{PARTLY_DONE, partly_done};
 use crate::sagas::api::{Saga, SagaId, SagaState, await_end};
 
 /// The owner of a handle.
-#[data]
+#[data(json)]
 pub struct HandleOwner {
     /// The account.
     pub user: UserId,
@@ -104,7 +104,7 @@ impl Holder {
     }
 
     /// Asks whose the handle is.
-    #[query(1)]
+    #[query(1, json)]
     fn find_owner(&self, cx: &Context) -> Result<HandleOwner, FindOwnerError> {
         match self {
             Self::Owned { account } => Ok(HandleOwner { user: *account, handle: cx.key() }),

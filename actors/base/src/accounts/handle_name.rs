@@ -15,7 +15,7 @@ pub const HANDLE_CHARS_MAX: usize = 30;
 
 /// Names an account for people: 3 to 30 characters of a-z, 0-9 and `_`. Capital letters are accepted
 /// and become small ones.
-#[data]
+#[data(json)]
 #[derive(Ord, PartialOrd)]
 #[serde(try_from = "String", into = "String")]
 #[schemars(extend("pattern" = "^[A-Za-z0-9_]{3,30}$", "examples" = ["ann"]))]

@@ -22,7 +22,7 @@ use crate::outcome::{PARTLY_DONE, partly_done};
 /// Starts a session for a client that knows the password.
 ///
 /// An unknown handle and a wrong password are answered alike, after the same work.
-#[data]
+#[json]
 pub struct LogIn {
     /// The handle of the account.
     pub handle: HandleName,
@@ -36,7 +36,7 @@ pub struct LogIn {
 }
 
 /// A session has started.
-#[data]
+#[json]
 pub struct LoggedIn {
     /// The account.
     pub user: UserId,
@@ -160,35 +160,35 @@ pub const SESSION_PATHS: [&str; 4] =
     ["/v2/me/session", "/v2/me/session/refresh", "/v2/me/sessions", "/v2/me/notifications/targets"];
 
 /// Ends the session of the request.
-#[data]
+#[json]
 pub(super) struct LogOut {
     #[schemars(skip)]
     session: Option<SessionId>,
 }
 
 /// Replaces the token of the request by one that lasts 30 days. The old one works for another minute.
-#[data]
+#[json]
 pub(super) struct RefreshSession {
     #[schemars(skip)]
     session: Option<SessionId>,
 }
 
 /// Lists the caller's sessions.
-#[data]
+#[json]
 pub(super) struct ListOwnSessions {
     #[schemars(skip)]
     session: Option<SessionId>,
 }
 
 /// The sessions of an account.
-#[data]
+#[json]
 pub(super) struct OwnSessions {
     /// In the order in which they expire, at most 32.
     items: Vec<OwnSession>,
 }
 
 /// A session, as its owner sees it.
-#[data]
+#[json]
 #[schemars(rename = "SessionView")]
 pub(super) struct OwnSession {
     /// The session. A refresh gives it another id.

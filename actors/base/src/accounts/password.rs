@@ -26,7 +26,7 @@ pub const PASSWORD_CHARS_MAX: usize = 128;
 
 /// A password: at least [`PASSWORD_CHARS_MIN`], at most [`PASSWORD_CHARS_MAX`] characters. `Debug` does
 /// not show it.
-#[data(secret)]
+#[data(json, secret)]
 #[schemars(inline, extend("minLength" = PASSWORD_CHARS_MIN, "maxLength" = PASSWORD_CHARS_MAX))]
 pub struct Password(pub String);
 
@@ -125,7 +125,7 @@ fn is_space(it: char) -> bool {
 
 /// Replaces the password. By default all sessions end, that of the request among them, and all access keys are deleted.
 /// The reply has the token of a new session.
-#[data]
+#[json]
 pub struct PutPassword {
     /// The password that the account has.
     pub old: Password,
@@ -177,13 +177,13 @@ async fn put_password(request: &PutPassword, cx: &RequestContext) -> Result<Logg
 // Reset of a forgotten password, by a code that an operator makes.
 
 /// Sets another password once, within an hour. Only a digest of it is stored.
-#[data(secret)]
+#[json(secret)]
 #[derive(Copy)]
 #[schemars(inline)]
 pub struct ResetCode(pub Id);
 
 /// A reset code for the owner of an account.
-#[data]
+#[json]
 pub struct ResetCodeMade {
     /// The handle of the account.
     pub handle: HandleName,

@@ -48,7 +48,7 @@ pub struct PutProfile {
 }
 
 /// Changes the named fields of the profile. `null` resets a field.
-#[data(version = 2, release = 5, previous = PatchProfileV1)]
+#[data(json, version = 2, release = 5, previous = PatchProfileV1)]
 #[derive(Default)]
 pub struct PatchProfile {
     /// Name that is shown beside the handle, at most 50 characters on one line.
@@ -78,7 +78,7 @@ pub struct PatchProfile {
 }
 
 /// The custom fields of an account were set, changed or removed.
-#[data]
+#[data(json)]
 pub struct AccountCustomChanged {
     /// The account.
     pub user: UserId,
@@ -88,14 +88,14 @@ pub struct AccountCustomChanged {
 }
 
 /// An account has another display name or picture.
-#[data(release = 5)]
+#[data(json, release = 5)]
 pub struct AccountNameChanged {
     /// The account.
     pub user: UserId,
 }
 
 /// A link of a profile.
-#[data]
+#[data(json)]
 pub struct ProfileLink {
     /// The text of the link, 1 to 40 characters.
     #[schemars(length(min = 1, max = LINK_LABEL_CHARS_MAX))]
@@ -106,7 +106,7 @@ pub struct ProfileLink {
 }
 
 /// An account with its whole profile.
-#[data(version = 2, previous = UserProfileV1)]
+#[data(json, version = 2, previous = UserProfileV1)]
 pub struct UserProfile {
     /// The account.
     pub user: UserId,
@@ -140,7 +140,7 @@ tables! {
 }
 
 /// [`AccountProfile`] as far as users choose it, and the banner.
-#[data(version = 2, previous = NameRowV1)]
+#[data(json, version = 2, previous = NameRowV1)]
 #[derive(Default)]
 pub struct NameRow {
     /// [`AccountProfile::display_name`]
@@ -242,7 +242,7 @@ impl Account {
     }
 
     /// Asks for the whole profile.
-    #[query(6)]
+    #[query(6, json)]
     fn read_profile(&self, cx: &Context) -> Result<UserProfile, ProfileError> {
         check_shown(cx)?;
         self.whole_profile(cx)

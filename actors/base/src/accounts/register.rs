@@ -17,7 +17,7 @@ use crate::outcome::{PARTLY_DONE, partly_done, poll};
 use crate::sagas::api::{ReadSaga, Saga, SagaId, SagaState, Step};
 
 /// Registers a user and logs them in.
-#[data]
+#[json]
 pub struct Register {
     /// The handle it is to have: 3 to 30 characters of a-z, 0-9 and `_`. Capital letters become small.
     pub handle: HandleName,

@@ -117,7 +117,7 @@ impl ReservedListId {
 }
 
 /// Some reserved handles.
-#[data]
+#[data(json)]
 pub struct ReservedHandlesPage {
     /// At most as many as wanted.
     pub items: Vec<HandleName>,
@@ -140,7 +140,7 @@ tables! {
 #[actor("accounts.reserved", key = ReservedListId, tables(Reserved))]
 impl ReservedList {
     /// Keeps a handle from registrations and changes of handles. An account that has it keeps it. A repeat changes nothing.
-    #[command(1)]
+    #[command(1, json)]
     fn add_reserved_handle(
         &mut self,
         cx: &mut Context,
@@ -151,7 +151,7 @@ impl ReservedList {
     }
 
     /// Frees a handle that an operator has reserved. Those that roost reserves stay so. A repeat changes nothing.
-    #[command(2, frees_space)]
+    #[command(2, frees_space, json)]
     fn remove_reserved_handle(
         &mut self,
         cx: &mut Context,
@@ -168,7 +168,7 @@ impl ReservedList {
     }
 
     /// Asks which handles operators have reserved, in alphabetical order.
-    #[query(2)]
+    #[query(2, json)]
     fn list_reserved_handles(
         &self,
         cx: &Context,

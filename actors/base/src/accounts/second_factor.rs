@@ -34,7 +34,7 @@ const FAILURES_MAX: u32 = 5;
 const LOCK: Backoff = Backoff::new(Duration::from_mins(1), Duration::from_mins(1_024));
 
 /// A code of the authenticator app, or a recovery code. Case, spaces and hyphens do not matter.
-#[data(secret)]
+#[json(secret)]
 #[schemars(inline)]
 pub struct FactorCode(pub String);
 
@@ -57,7 +57,7 @@ pub enum CodeOutcome {
 }
 
 /// The second factor of an account, without its secrets.
-#[data]
+#[data(json)]
 pub struct SecondFactorView {
     /// Whether a log-in needs a code.
     pub is_on: bool,
@@ -142,7 +142,7 @@ impl Account {
     }
 
     /// Asks whether the account has a second factor.
-    #[query(9)]
+    #[query(9, json)]
     fn read_second_factor(&self, cx: &Context) -> SecondFactorView {
         let factor = cx.get::<SecondFactors>(&());
         let (is_on, left) = factor.map_or((false, 0), |it| (it.is_on, it.recovery_codes.len()));
@@ -249,7 +249,7 @@ pub const ISSUER_CHARS_MAX: usize = 64;
 const RECOVERY_CODE_BYTES: usize = 10;
 
 /// The key for an authenticator app, in three forms. It is told only once.
-#[data(secret)]
+#[json(secret)]
 pub struct SecondFactorKey {
     /// In base32, for typing.
     pub secret: String,
@@ -260,7 +260,7 @@ pub struct SecondFactorKey {
 }
 
 /// Codes for a log-in without the authenticator app. They are told only once.
-#[data(secret)]
+#[json(secret)]
 pub struct RecoveryCodes {
     /// Ten codes, each valid once.
     pub recovery_codes: Vec<String>,

@@ -5,7 +5,7 @@ use std::str::FromStr;
 
 use entity::digest::{DIGEST_BYTES, same, sha256};
 use entity::id::ID_TEXT_CHARS;
-use entity::{Id, data};
+use entity::{Id, data, json};
 
 use crate::accounts::types::{SessionId, UserId};
 use crate::text::{read_hex, text, write_hex};
@@ -19,7 +19,7 @@ pub const SECRET_BYTES: usize = 32;
 /// Proves a session: `roost_`, account, session, and the secret in hexadecimal, without spaces.
 ///
 /// A client that has it acts as the account. Only a digest of the secret is stored.
-#[data]
+#[json]
 #[serde(try_from = "String", into = "String")]
 #[schemars(extend("pattern" = "^roost_[0-9a-z]{52}[0-9a-f]{64}$"))]
 pub struct Token {
@@ -39,7 +39,7 @@ impl Token {
 }
 
 /// The secret of a token, which only the client has. `Debug` does not show it.
-#[data(secret)]
+#[data(json, secret)]
 pub struct Secret(pub [u8; SECRET_BYTES]);
 
 impl Secret {
@@ -50,7 +50,7 @@ impl Secret {
 }
 
 /// The SHA-256 of a [`Secret`]; in JSON 64 hexadecimal digits in lower case.
-#[data]
+#[data(json)]
 #[derive(Copy)]
 #[serde(try_from = "String", into = "String")]
 #[schemars(extend(

@@ -21,7 +21,7 @@ event! {
 }
 
 /// An account was opened: it has its handle.
-#[data]
+#[data(json)]
 pub struct AccountOpened {
     /// The account.
     pub user: UserId,
@@ -30,7 +30,7 @@ pub struct AccountOpened {
 }
 
 /// An account has another handle.
-#[data]
+#[data(json)]
 pub struct HandleChanged {
     /// The account.
     pub user: UserId,
@@ -41,7 +41,7 @@ pub struct HandleChanged {
 }
 
 /// An account was deleted. What other services keep of it is theirs to remove.
-#[data]
+#[data(json)]
 pub struct AccountClosed {
     /// The account.
     pub user: UserId,
@@ -50,7 +50,7 @@ pub struct AccountClosed {
 }
 
 /// Names an account.
-#[data]
+#[data(json)]
 #[derive(Copy, Ord, PartialOrd)]
 #[schemars(inline)]
 pub struct UserId(pub Id);
@@ -67,7 +67,7 @@ impl UserId {
 }
 
 /// Names a session within its account. Sessions that expire later have larger ids.
-#[data]
+#[data(json)]
 #[derive(Copy, Ord, PartialOrd)]
 #[schemars(inline)]
 pub struct SessionId(pub Id);
@@ -115,12 +115,12 @@ pub const LABEL_CHARS_MAX: usize = 100;
 pub const PASSWORD_HASH_BYTES_MAX: usize = 256;
 
 /// A salted argon2id hash, at most [`PASSWORD_HASH_BYTES_MAX`] bytes. `Debug` does not show it.
-#[data(secret)]
+#[data(json, secret)]
 pub struct PasswordHash(pub String);
 
 /// Opens the account and begins to acquire its handle. Opening it again with the same handle changes
 /// nothing, whatever the hash: hashes of one password differ by their salt.
-#[data]
+#[data(json)]
 pub struct Open {
     /// The handle it is to have.
     pub handle: HandleName,
@@ -186,7 +186,7 @@ pub enum ResetOutcome {
 }
 
 /// Deletes the account with its sessions, and releases its handle. Refused if it no longer has this hash.
-#[data]
+#[data(json)]
 pub struct Close {
     /// The hash that it has.
     pub password_hash: PasswordHash,
@@ -207,7 +207,7 @@ pub enum AccountStatus {
 }
 
 /// The public profile of an account, as lists show it. [`UserProfile`] has more.
-#[data(version = 3)]
+#[data(json, version = 3)]
 pub struct AccountProfile {
     /// The account.
     pub user: UserId,

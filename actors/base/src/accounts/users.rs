@@ -16,7 +16,7 @@ use crate::text::text;
 pub const USERS_MAX: usize = PAGE_ITEMS_MAX as usize;
 
 /// Some accounts.
-#[data]
+#[data(json)]
 pub struct UserList {
     /// In the order asked, each once. Those that do not exist are left out.
     pub items: Vec<AccountProfile>,
@@ -49,7 +49,7 @@ impl AllUsers {
 }
 
 /// Ids of accounts, written with commas between them: 1 to [`USERS_MAX`].
-#[data]
+#[data(json)]
 #[serde(try_from = "String", into = "String")]
 #[schemars(inline, extend(
     "pattern" = "^[0-7][0-9a-hjkmnp-tv-z]{25}(,[0-7][0-9a-hjkmnp-tv-z]{25}){0,99}$",

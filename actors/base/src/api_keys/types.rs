@@ -51,7 +51,7 @@ streams! {
 }
 
 /// A key without its secret.
-#[data]
+#[data(json)]
 pub struct ApiKey {
     /// Names the key.
     pub id: Id,
@@ -116,7 +116,7 @@ pub struct AddScopedKey {
 }
 
 /// A key that nodes look up.
-#[data]
+#[data(json)]
 pub struct ClientKey {
     /// The key.
     pub key: ApiKey,

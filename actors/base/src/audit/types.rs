@@ -32,7 +32,7 @@ impl Setting for EntriesKept {
 }
 
 /// A change by an operator.
-#[data]
+#[data(json)]
 #[derive(Default)]
 pub struct AuditEntry {
     /// Names the entry.
@@ -60,7 +60,7 @@ pub struct AuditEntry {
 }
 
 /// Searches the audit log, newest first. A page examines 1,000 entries, so it may be short and still have `next`.
-#[data]
+#[data(json)]
 #[derive(Default)]
 pub struct SearchAuditLog {
     /// The name or the id of a key, at most as long as fits.
@@ -81,7 +81,7 @@ pub struct SearchAuditLog {
 }
 
 /// A page of the audit log.
-#[data]
+#[data(json)]
 pub struct AuditPage {
     /// At most 100.
     pub items: Vec<AuditEntry>,

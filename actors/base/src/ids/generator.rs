@@ -16,7 +16,7 @@ pub struct Generator {
 #[actor("ids.generator", key = GeneratorId, inspection = Restricted)]
 impl Generator {
     /// Takes places that no other request gets.
-    #[command(1)]
+    #[command(1, json)]
     fn take(
         &mut self,
         cx: &mut Context,

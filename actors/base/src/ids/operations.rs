@@ -13,7 +13,7 @@ fn one() -> u32 {
 }
 
 /// Ids that were made.
-#[data]
+#[json]
 pub struct MadeIds {
     /// In the order in which they were made, at most [`IDS_MAX`](crate::ids::api::IDS_MAX).
     pub ids: Vec<String>,
@@ -40,7 +40,7 @@ async fn make_ids(
 // Decode operation: time, generator and sequence of an id.
 
 /// The decoded fields of an id.
-#[data]
+#[json]
 pub struct IdView {
     /// Its format.
     pub format: IdFormat,
@@ -72,7 +72,7 @@ async fn decode_id(
 // | `UUIDv7` (RFC 9562) | 48 milliseconds since 1970, version, 12 sequence, variant, 10 generator, 52 random |
 
 /// How an id is written.
-#[data]
+#[json]
 #[derive(Copy, Default)]
 pub enum IdFormat {
     /// 64 bits as a decimal number; in JSON a string, since numbers there have 53 bits.

@@ -34,7 +34,7 @@ impl GeneratorId {
 }
 
 /// A place in the time of a generator: milliseconds since [`EPOCH`], times [`SEQUENCE_MAX`], and a sequence.
-#[data]
+#[data(json)]
 #[derive(Copy, Default, Ord, PartialOrd)]
 pub struct Place(pub u64);
 

@@ -36,7 +36,7 @@ pub struct NewJob {
 }
 
 /// How urgent a job is. Less urgent ones wait while there are more urgent ones.
-#[data]
+#[data(json)]
 #[derive(Copy, Default, Ord, PartialOrd)]
 pub enum Priority {
     /// People wait for it.
@@ -51,7 +51,7 @@ pub enum Priority {
 }
 
 /// When a job may begin.
-#[data]
+#[data(json)]
 #[derive(Copy, Default)]
 pub enum Start {
     /// After the usual delay of its queue, which is none for those of the system.
@@ -73,7 +73,7 @@ pub struct Unique {
 }
 
 /// Where a job is found.
-#[data]
+#[data(json)]
 pub struct Place {
     /// Its partition.
     pub partition: PartitionId,

@@ -20,7 +20,7 @@ use crate::outcome::{PARTLY_DONE, UNFINISHED, await_messages, partly_done};
 use crate::page::{PageLimit, page};
 
 /// Queues for operators.
-#[data]
+#[json]
 pub struct QueueStatusPage {
     /// At most as many as were wanted.
     pub items: Vec<QueueStatus>,
@@ -29,7 +29,7 @@ pub struct QueueStatusPage {
 }
 
 /// How a queue is doing, all its partitions together.
-#[data]
+#[json]
 pub struct QueueStatus {
     /// Which one.
     pub queue: QueueId,
@@ -95,7 +95,7 @@ impl QueueStatus {
 }
 
 /// Jobs of a queue for operators.
-#[data]
+#[json]
 pub struct JobPage {
     /// At most as many as were wanted.
     pub items: Vec<JobView>,
@@ -132,7 +132,7 @@ async fn inspect_jobs(
 }
 
 /// Enqueues a job by hand.
-#[data]
+#[json]
 pub struct EnqueueJob {
     /// In which queue.
     pub queue: QueueId,

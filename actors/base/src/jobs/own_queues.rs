@@ -16,7 +16,7 @@ use crate::jobs::types::{QueueError, QueueOwnerId, SettingsError};
 const NO_NAME: ProblemClass = ProblemClass { status: 422, code: "queue_name" };
 
 /// Creates a queue. A repeat with the same settings and labels changes nothing.
-#[data]
+#[json]
 pub struct CreateQueue {
     /// Its name: 1 to 80 characters of A-Z, a-z, 0-9, `-` and `_`, which may end in `.fifo`.
     pub name: String,
@@ -27,7 +27,7 @@ pub struct CreateQueue {
 }
 
 /// Replaces settings and labels of a queue.
-#[data]
+#[json]
 pub struct ReplaceQueue {
     /// Its name.
     pub name: String,

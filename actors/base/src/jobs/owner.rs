@@ -191,7 +191,7 @@ fn set(queue: QueueId, row: OwnedQueue, cx: &mut Cx<'_>) -> QueueView {
 // Commands and queries of the owners of queues.
 
 /// A queue that was deleted.
-#[data]
+#[data(json)]
 #[derive(Copy)]
 pub struct QueueClosed {
     /// The time of the last change.
@@ -199,7 +199,7 @@ pub struct QueueClosed {
 }
 
 /// Asks for the queues of an owner, in the order of their names.
-#[data]
+#[data(json)]
 pub struct ListQueues {
     /// The prefix of their names: at most 80 bytes. All when empty.
     #[serde(default)]
@@ -221,7 +221,7 @@ pub struct QueueList {
 }
 
 /// A queue as its owner sees it.
-#[data]
+#[data(json)]
 pub struct QueueView {
     /// Its name.
     pub queue: QueueId,
@@ -238,7 +238,7 @@ pub struct QueueView {
 // Settings of a queue: attempts, back-off, leases, limits, retention.
 
 /// Settings of a queue. The default is that of the queues of the system.
-#[data]
+#[data(json)]
 pub struct QueueSettings {
     /// Attempts before a job is a dead letter; without a limit when not given.
     pub attempts_max: Option<u32>,
@@ -260,7 +260,7 @@ pub struct QueueSettings {
 
 /// Exponential back-off with full jitter: attempt `n` fails, and the next one begins after a random time of at most
 /// `first_seconds` * 2^(n-1), and of at most `max_seconds`.
-#[data]
+#[data(json)]
 #[derive(Copy)]
 pub struct Backoff {
     /// Longest time after the first failure, in seconds.

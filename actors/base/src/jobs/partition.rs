@@ -27,7 +27,7 @@ use crate::page::{PageLimit, page};
 pub(super) type Cx<'a> = Context<'a, Partition>;
 
 /// A partition of a queue.
-#[data]
+#[data(json)]
 #[derive(Default)]
 pub struct Partition {
     pub(super) settings: QueueSettings,
@@ -57,7 +57,7 @@ pub(super) const PRIORITIES: [Priority; 4] =
     [Priority::Urgent, Priority::High, Priority::Normal, Priority::Low];
 
 /// Ready jobs of a priority.
-#[data]
+#[data(json)]
 #[derive(Copy, Default)]
 pub struct Lane {
     pub(super) count: u64,
@@ -840,7 +840,7 @@ const MOVED_BYTES_MAX: usize = 150_000;
 const BUSY_RETRY: Duration = Duration::from_secs(1);
 
 /// A sweep under way.
-#[data]
+#[data(json)]
 pub struct RunningSweep {
     pub(super) sweep: Sweep,
     /// Jobs before this one are done with.

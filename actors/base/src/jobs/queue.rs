@@ -25,14 +25,14 @@ const FIFO: &str = ".fifo";
 
 /// Names a queue. One of the system is `service.queue`, of a-z, 0-9 and `_`; one of an account is the account's id, a
 /// colon and a name of 1 to 80 characters of A-Z, a-z, 0-9, `-` and `_`, which may end in `.fifo`.
-#[data]
+#[data(json)]
 #[derive(Ord, PartialOrd)]
 #[serde(try_from = "String", into = "String")]
 #[schemars(inline, extend("maxLength" = 107, "examples" = ["notifications.web_push"]))]
 pub struct QueueId(String);
 
 /// Names a partition of a queue: the queue, a colon and a number from 0.
-#[data]
+#[data(json)]
 #[derive(Ord, PartialOrd)]
 #[serde(try_from = "String", into = "String")]
 #[schemars(inline, extend("maxLength" = 111, "examples" = ["notifications.web_push:0"]))]

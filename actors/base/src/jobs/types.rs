@@ -7,13 +7,13 @@ use entity::builtin::prelude::*;
 
 /// Names a job. Its sender chooses the id, and may keep it to ask for the job. Outside effects carry it as their
 /// idempotency key.
-#[data]
+#[data(json)]
 #[derive(Copy, Default, Ord, PartialOrd)]
 #[schemars(inline)]
 pub struct JobId(pub Id);
 
 /// Names an account as the owner of queues. Lives where the account lives.
-#[data]
+#[data(json)]
 #[derive(Copy, Ord, PartialOrd)]
 #[schemars(inline)]
 pub struct QueueOwnerId(pub Id);
@@ -75,7 +75,7 @@ pub struct Enqueued {
 }
 
 /// A job that waits in its queue.
-#[data]
+#[data(json)]
 #[derive(Copy)]
 pub struct EnqueuedJob {
     /// Which one: that of the first, if this is a duplicate.
@@ -99,7 +99,7 @@ impl QueueOwnerId {
 }
 
 /// Names one life of the worker pool of a node.
-#[data]
+#[data(json)]
 #[derive(Copy, Ord, PartialOrd)]
 pub struct WorkerId {
     /// The node.
@@ -110,7 +110,7 @@ pub struct WorkerId {
 
 /// Takes jobs: the most urgent first, then the oldest. Each costs an attempt, and belongs to the caller until its lease
 /// ends.
-#[data]
+#[data(json)]
 pub struct Take {
     /// How many at most. More than [`TAKEN_MAX`] are not handed out at once.
     pub limit: u32,
@@ -169,7 +169,7 @@ pub struct TakenJob {
 }
 
 /// How far a job has come, for people.
-#[data]
+#[data(json)]
 #[derive(Copy, Default)]
 pub struct Progress {
     /// Parts that are done.
@@ -272,7 +272,7 @@ pub struct Finished {
 }
 
 /// Ends the leases of a worker pool that is gone. Its jobs are ready again.
-#[data]
+#[data(json)]
 pub struct Release {
     /// Of which node.
     pub node: u32,
@@ -283,7 +283,7 @@ pub struct Release {
 }
 
 /// A bulk action on all jobs of a partition.
-#[data]
+#[data(json)]
 pub enum Sweep {
     /// All are deleted, dead letters too, and their deduplication keys are forgotten.
     Purge,

@@ -21,7 +21,7 @@ pub struct PartitionView {
 }
 
 /// Jobs of a partition by what they are doing, and how many have ended.
-#[data]
+#[data(json)]
 #[derive(Copy, Default)]
 pub struct Counts {
     /// Can be taken.
@@ -57,7 +57,7 @@ impl Counts {
 }
 
 /// A sweep that is under way.
-#[data]
+#[data(json)]
 pub struct SweepView {
     /// The bulk action.
     pub sweep: Sweep,
@@ -72,7 +72,7 @@ pub struct ReadJob {
 }
 
 /// The state of a job.
-#[data]
+#[data(json)]
 #[derive(Copy)]
 pub enum JobStage {
     /// It can be taken.
@@ -88,7 +88,7 @@ pub enum JobStage {
 }
 
 /// A lease, for people.
-#[data]
+#[data(json)]
 #[derive(Copy)]
 pub struct LeaseView {
     /// Since when the job runs.
@@ -102,7 +102,7 @@ pub struct LeaseView {
 }
 
 /// A job, for people.
-#[data]
+#[data(json)]
 pub struct JobView {
     /// Which one.
     pub job: JobId,
@@ -125,7 +125,7 @@ pub struct JobView {
 }
 
 /// Which jobs are listed.
-#[data]
+#[data(json)]
 #[derive(Copy)]
 pub enum ListedJobs {
     /// Those that run.

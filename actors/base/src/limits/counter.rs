@@ -19,7 +19,7 @@ const SAMPLE_MIN: Duration = Duration::from_millis(10);
 const SILENCE_MAX: Duration = Duration::from_secs(5);
 
 /// A counter. It is forgotten with its shard's leader, or when it is not used; then the nodes tell it what they know.
-#[data]
+#[data(json)]
 #[derive(Default)]
 pub struct Counter {
     since: Time,
@@ -29,7 +29,7 @@ pub struct Counter {
 }
 
 /// The demand of a node.
-#[data]
+#[data(json)]
 #[derive(Copy)]
 pub struct Demand {
     node: u32,

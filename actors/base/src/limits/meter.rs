@@ -27,7 +27,7 @@ const NANOS_PER_MICRO: u64 = 1_000;
 const PARALLEL_PAUSE: Duration = Duration::from_secs(1);
 
 /// The quota of a rule.
-#[data]
+#[data(json)]
 #[derive(Copy)]
 pub struct Quota {
     /// How requests are counted.
@@ -41,7 +41,7 @@ pub struct Quota {
 }
 
 /// The usage that still counts against a quota.
-#[data]
+#[data(json)]
 pub enum Meter {
     /// Of token and leaky buckets: when all of it has flowed off, in nanoseconds since 1970.
     Bucket(u64),
@@ -54,7 +54,7 @@ pub enum Meter {
 }
 
 /// Units of two fixed windows.
-#[data]
+#[data(json)]
 #[derive(Copy, Default)]
 pub struct Windows {
     /// The number of the later one, counted from 1970.
@@ -66,7 +66,7 @@ pub struct Windows {
 }
 
 /// Units of a 128th of a window.
-#[data]
+#[data(json)]
 #[derive(Copy)]
 pub struct Slot {
     /// The number of the slot, counted from 1970.

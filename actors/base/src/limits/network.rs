@@ -17,7 +17,7 @@ const BITS_BEFORE_IPV4: u8 = 96;
 const CLIENT_BITS: u8 = 64;
 
 /// A network, such as `10.0.0.0/8`, or one address.
-#[data]
+#[data(json)]
 #[derive(Copy, Ord, PartialOrd)]
 #[serde(try_from = "String", into = "String")]
 #[schemars(with = "String", extend("examples" = ["10.0.0.0/8"]))]

@@ -26,7 +26,7 @@ pub const QUEUE_SECONDS_MAX: u32 = 5;
 pub const LIST_ITEMS_MAX: usize = 32;
 
 /// Sets a rule: it holds on all nodes within two seconds, instead of one of the settings with the same name.
-#[data]
+#[data(json)]
 pub struct SetLimit {
     /// 1 to 63 characters of a-z, 0-9, `_` and `-`. Clients see it in the headers of responses.
     pub name: LimitName,
@@ -65,7 +65,7 @@ fn minute() -> u32 {
 }
 
 /// How requests are counted.
-#[data]
+#[data(json)]
 #[derive(Copy, Default)]
 pub enum Algorithm {
     /// A bucket of `burst` tokens that fills up at an even rate. Each unit takes one.
@@ -84,7 +84,7 @@ pub enum Algorithm {
 }
 
 /// An attribute by which requests are grouped.
-#[data]
+#[data(json)]
 #[derive(Copy, Ord, PartialOrd)]
 pub enum Part {
     /// The client's IP address; of IPv6 the /64 network.
@@ -100,7 +100,7 @@ pub enum Part {
 }
 
 /// Whether a rule holds.
-#[data]
+#[data(json)]
 #[derive(Copy, Default)]
 pub enum Mode {
     /// Requests above the limit are refused.
@@ -113,7 +113,7 @@ pub enum Mode {
 }
 
 /// The cost of a request to a route.
-#[data]
+#[data(json)]
 pub struct RouteCost {
     /// The route, such as `POST /v2/me/links`.
     pub route: RoutePattern,
@@ -122,7 +122,7 @@ pub struct RouteCost {
 }
 
 /// Names a rule: 1 to 63 characters of a-z, 0-9, `_` and `-`.
-#[data]
+#[data(json)]
 #[derive(Ord, PartialOrd)]
 #[serde(try_from = "String", into = "String")]
 #[schemars(extend("pattern" = "^[a-z0-9_-]{1,63}$", "examples" = ["logins"]))]
@@ -260,7 +260,7 @@ pub const PATTERN_BYTES_MAX: usize = 128;
 const METHODS: [&str; 5] = ["DELETE", "GET", "PATCH", "POST", "PUT"];
 
 /// Routes: perhaps a method, then a path as `/openapi.json` has it. A `*` at its end stands for any rest.
-#[data]
+#[data(json)]
 #[derive(Ord, PartialOrd)]
 #[serde(try_from = "String", into = "String")]
 #[schemars(extend("pattern" = "^((DELETE|GET|PATCH|POST|PUT) )?/[!-~]*$", "maxLength" = 128, "examples" = ["POST /v2/sessions"]))]

@@ -37,7 +37,7 @@ impl RuleBook {
     }
 
     /// Removes a rule. One of the settings with the same name holds again.
-    #[command(2, frees_space)]
+    #[command(2, frees_space, json)]
     fn delete_limit(
         &mut self,
         cx: &mut Context,
@@ -63,7 +63,7 @@ impl RuleBook {
 // Tally entity: how often each node has applied each rule since it started.
 
 /// Reports of nodes. It is forgotten with its shard's leader; then the nodes report again.
-#[data]
+#[data(json)]
 #[derive(Default)]
 pub struct Tally {}
 
@@ -85,14 +85,14 @@ impl Tally {
 // Operation that lists the rules of a cluster, and how often each was applied.
 
 /// The rules of a cluster.
-#[data]
+#[json]
 pub struct LimitList {
     /// By name, at most 64 of operators and 64 of settings.
     pub items: Vec<Limit>,
 }
 
 /// A rule, and how often it was applied.
-#[data]
+#[data(json)]
 pub struct Limit {
     /// The rule.
     pub rule: SetLimit,

@@ -77,7 +77,7 @@ pub struct RuleList {
 }
 
 /// Tells how often a node has applied a rule since it started.
-#[data]
+#[data(json)]
 pub struct Report {
     pub node: u32,
     /// The rule as the node applies it.
@@ -89,7 +89,7 @@ pub struct Report {
 }
 
 /// Where a rule comes from.
-#[data]
+#[data(json)]
 #[derive(Copy)]
 pub enum Source {
     /// The configuration of the nodes, or the defaults.
@@ -99,7 +99,7 @@ pub enum Source {
 }
 
 /// How often a rule was applied, by outcome.
-#[data]
+#[data(json)]
 #[derive(Copy, Default)]
 #[schemars(rename = "LimitCounts")]
 pub struct Counts {

@@ -59,7 +59,7 @@ pub struct PublicationTag {
 }
 
 /// A connection, as other subscribers see it.
-#[data]
+#[data(json)]
 pub struct ClientInfo {
     /// Names the connection.
     pub client: Id,
@@ -105,7 +105,7 @@ pub struct ExpireLease {
 }
 
 /// How many subscribers there are.
-#[data]
+#[data(json)]
 #[derive(Copy, Default)]
 pub struct PresenceStats {
     /// Connections.

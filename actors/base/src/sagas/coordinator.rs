@@ -39,7 +39,7 @@ pub struct Plan {
 }
 
 /// How a saga has ended.
-#[data]
+#[data(json)]
 pub struct Outcome {
     /// Its kind, `service.saga`.
     pub name: String,
@@ -242,7 +242,7 @@ impl Receipt {
 // Operations for operators: the sagas that run, and one saga.
 
 /// Some of the sagas that run.
-#[data]
+#[json]
 pub struct SagasPage {
     /// Oldest first, at most as many as wanted.
     pub items: Vec<SagaView>,

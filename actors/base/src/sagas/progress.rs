@@ -8,7 +8,7 @@ use crate::sagas::saga::{Step, StepCommand};
 use crate::sagas::types::{CONFIRM_AGAIN, RETRY_MAX, RETRY_MIN, SagaState, Sign};
 
 /// How far a saga is.
-#[data]
+#[data(json)]
 #[derive(Copy)]
 pub struct Progress {
     /// Which way it goes.
@@ -22,7 +22,7 @@ pub struct Progress {
 }
 
 /// Which way a saga goes.
-#[data]
+#[data(json)]
 #[derive(Copy)]
 pub enum Phase {
     /// Its commands are sent in order.

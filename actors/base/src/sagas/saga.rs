@@ -109,7 +109,7 @@ impl Saga {
 // Steps of a saga: encoded commands, and their compensations.
 
 /// A step of a saga.
-#[data]
+#[data(json)]
 pub enum Step {
     /// The step that the entity which begins the saga has performed in the same transaction.
     Begun {
@@ -131,7 +131,7 @@ pub enum Step {
 }
 
 /// A command to one entity, encoded.
-#[data]
+#[data(json)]
 pub struct StepCommand {
     /// To which entity.
     pub to: Address,

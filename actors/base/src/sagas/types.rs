@@ -9,7 +9,7 @@ use entity::Key;
 use entity::builtin::prelude::*;
 
 /// Names a saga. Later sagas have larger ids.
-#[data]
+#[data(json)]
 #[derive(Copy, Ord, PartialOrd)]
 #[schemars(inline)]
 pub struct SagaId(pub Id);
@@ -136,7 +136,7 @@ pub struct RunningSagas {
 }
 
 /// A saga as operators see it.
-#[data]
+#[data(json)]
 pub struct SagaView {
     /// The saga.
     pub saga: SagaId,
@@ -155,7 +155,7 @@ pub struct SagaView {
 }
 
 /// How far a saga is.
-#[data]
+#[data(json)]
 #[derive(Copy)]
 pub enum SagaState {
     /// A step may still be refused.

@@ -15,7 +15,7 @@ use crate::zone::Zone;
 const FIRST: DateTime = DateTime::constant(1970, 1, 1, 0, 0, 0, 0);
 
 /// A local date and time, to the second: `2026-03-29T08:00:00`.
-#[data]
+#[data(json)]
 #[derive(Copy, Ord, PartialOrd)]
 #[serde(try_from = "String", into = "String")]
 #[schemars(inline, extend("examples" = ["2026-03-29T08:00:00"]))]
@@ -25,7 +25,7 @@ pub struct LocalTime {
 }
 
 /// A time as people write it.
-#[data]
+#[data(json)]
 #[derive(Copy)]
 #[serde(try_from = "String", into = "String")]
 #[schemars(inline, extend("examples" = ["2026-03-29T08:00:00", "2026-03-29T06:00:00.000000Z"]))]
@@ -37,7 +37,7 @@ pub enum CalendarTime {
 }
 
 /// A time or a day at which a schedule does not run.
-#[data]
+#[data(json)]
 #[derive(Copy)]
 #[serde(try_from = "String", into = "String")]
 #[schemars(inline, extend("examples" = ["2026-03-29T08:00:00", "2026-03-29T06:00:00.000000Z"]))]

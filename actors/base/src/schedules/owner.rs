@@ -193,7 +193,7 @@ impl ScheduleOwner {
     }
 
     /// Pauses a schedule, or lets it go on.
-    #[command(2, frees_space)]
+    #[command(2, frees_space, json)]
     fn pause_schedule(
         &mut self,
         cx: &mut Context,
@@ -212,7 +212,7 @@ impl ScheduleOwner {
     }
 
     /// Deletes a schedule. Jobs that it has enqueued stay in their queue.
-    #[command(3, frees_space)]
+    #[command(3, frees_space, json)]
     fn delete_schedule(
         &mut self,
         cx: &mut Context,
@@ -266,7 +266,7 @@ impl ScheduleOwner {
     }
 
     /// Asks for schedules, in the order of their names.
-    #[query(1)]
+    #[query(1, json)]
     fn list_schedules(
         &self,
         cx: &Context,
@@ -288,7 +288,7 @@ impl ScheduleOwner {
     }
 
     /// Asks for a schedule.
-    #[query(2)]
+    #[query(2, json)]
     fn read_schedule(
         &self,
         cx: &Context,
@@ -299,7 +299,7 @@ impl ScheduleOwner {
     }
 
     /// Asks when a schedule would run, and creates none.
-    #[query(3)]
+    #[query(3, json)]
     fn preview_schedule(
         &self,
         cx: &Context,

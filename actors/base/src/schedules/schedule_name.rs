@@ -11,7 +11,7 @@ use crate::text::text;
 pub const NAME_CHARS_MAX: usize = 64;
 
 /// Names a schedule among those of its owner: 1 to 64 characters of A-Z, a-z, 0-9, `-` and `_`.
-#[data]
+#[data(json)]
 #[derive(Ord, PartialOrd)]
 #[serde(try_from = "String", into = "String")]
 #[schemars(inline, extend("pattern" = "^[A-Za-z0-9_-]{1,64}$", "examples" = ["report"]))]

@@ -31,7 +31,7 @@ pub const MISSED_SECONDS: u32 = 60;
 pub const MADE_UP_MAX: u32 = 1_000;
 
 /// Creates a schedule, or replaces the one of this name, whose missed runs are forgotten. A repeat changes nothing.
-#[data]
+#[data(json)]
 pub struct SetSchedule {
     /// 1 to 64 characters of A-Z, a-z, 0-9, `-` and `_`.
     pub name: ScheduleName,
@@ -62,7 +62,7 @@ pub struct SetSchedule {
 }
 
 /// The policy for runs that are late by more than a minute.
-#[data]
+#[data(json)]
 #[derive(Copy, Default)]
 pub enum Missed {
     /// There is one for all that were missed.
@@ -83,7 +83,7 @@ pub struct DeleteAllSchedules {
 }
 
 /// Schedules of an owner.
-#[data]
+#[data(json)]
 pub struct ScheduleList {
     /// At most as many as were wanted.
     pub items: Vec<ScheduleView>,
@@ -92,7 +92,7 @@ pub struct ScheduleList {
 }
 
 /// A schedule as its owner sees it.
-#[data]
+#[data(json)]
 pub struct ScheduleView {
     /// As it was set. A list shows the first 500 bytes of its payload.
     pub schedule: SetSchedule,
@@ -111,7 +111,7 @@ pub struct ScheduleView {
 }
 
 /// A time at which a schedule runs.
-#[data]
+#[data(json)]
 #[derive(Copy)]
 pub struct ScheduledRun {
     /// The time of the run.
@@ -121,7 +121,7 @@ pub struct ScheduledRun {
 }
 
 /// A run without a job.
-#[data]
+#[data(json)]
 pub struct FailedRun {
     /// When it was due.
     pub due_at: Time,
@@ -130,7 +130,7 @@ pub struct FailedRun {
 }
 
 /// When a schedule would run.
-#[data]
+#[data(json)]
 pub struct SchedulePreview {
     /// The next runs: at most 5.
     pub upcoming: Vec<ScheduledRun>,

@@ -31,7 +31,7 @@ pub enum ConversationChannel {}
 pub enum ActivityChannel {}
 
 /// A change of a conversation.
-#[data]
+#[json]
 pub struct ChatEvent {
     /// Where.
     pub conversation: ConversationId,
@@ -44,7 +44,7 @@ pub struct ChatEvent {
 }
 
 /// What a member does at the moment.
-#[data]
+#[json]
 #[derive(Copy)]
 pub enum ActivityEvent {
     /// This member is typing. Show it for five seconds, or until their message comes.

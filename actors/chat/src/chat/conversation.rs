@@ -34,7 +34,7 @@ use crate::chat::values::{
 use crate::chat::write::check_peer;
 
 /// A conversation. Until it is created it is a group that has no member, and so can get none.
-#[data]
+#[data(json)]
 #[derive(Default)]
 pub struct Conversation {
     pub(super) kind: ConversationKind,
@@ -127,7 +127,7 @@ impl Conversation {
     }
 
     /// Turns the caller's notifications of a conversation off or on. Mentions notify all the same.
-    #[command(10)]
+    #[command(10, json)]
     fn mute_conversation(
         &mut self,
         cx: &mut Context,
@@ -373,7 +373,7 @@ fn check_name(name: &str) -> Result<(), ConversationError> {
 // Tables and streams of a conversation.
 
 /// A member of a conversation.
-#[data(version = 2, release = 5, previous = MemberV1)]
+#[data(json, version = 2, release = 5, previous = MemberV1)]
 pub(super) struct Member {
     pub(super) role: ChatRole,
     pub(super) since: Time,
@@ -466,7 +466,7 @@ impl Stream for Activities {
 
 /// Changes a conversation, and returns it. What is not given stays as it is. For admins; both users of a direct
 /// conversation may change its `custom`.
-#[data(version = 2, release = 5, previous = UpdateConversationV1)]
+#[data(json, version = 2, release = 5, previous = UpdateConversationV1)]
 pub struct UpdateConversation {
     /// Which one.
     pub conversation: ConversationId,
@@ -517,7 +517,7 @@ pub struct ConversationDetails {
 }
 
 /// The picture of a group or a channel. Users who see its name get it at `/media/OWNER/FILE/avatar`.
-#[data]
+#[data(json)]
 #[derive(Copy)]
 pub struct ConversationPicture {
     /// Who has uploaded it.
@@ -630,7 +630,7 @@ const PAGE: usize = 100;
 const DELETION_PAUSE: Duration = Duration::from_millis(20);
 
 /// Deletes a group or a channel with all its messages, for all members. For the owner.
-#[data]
+#[data(json)]
 pub struct DeleteConversation {
     /// Which one.
     pub conversation: ConversationId,

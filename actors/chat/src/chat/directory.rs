@@ -11,7 +11,7 @@ use crate::chat::suspension::cancel_relisting;
 use crate::chat::values::{ChannelDirectoryId, ConversationId, ConversationKind};
 
 /// Some ids of the directory.
-#[data]
+#[data(json)]
 pub struct ListedChannels {
     /// At most as many as wanted.
     pub conversations: Vec<ConversationId>,
@@ -20,7 +20,7 @@ pub struct ListedChannels {
 }
 
 /// Some public channels.
-#[data]
+#[json]
 pub struct PublicChannelsPage {
     /// At most as many as wanted.
     pub items: Vec<ConversationView>,
@@ -70,7 +70,7 @@ impl ChannelDirectory {
     }
 
     /// Asks for public channels, the newest first.
-    #[query(1)]
+    #[query(1, json)]
     fn public_channels(
         &self,
         cx: &Context,
@@ -89,7 +89,7 @@ impl ChannelDirectory {
 #[handlers(directory)]
 impl Conversation {
     /// Puts a channel into the public list, or takes it out. For admins. A repeat changes nothing.
-    #[command(29)]
+    #[command(29, json)]
     fn set_channel_listing(
         &mut self,
         cx: &mut Context,
@@ -113,7 +113,7 @@ impl Conversation {
     }
 
     /// Asks whether a channel is in the public list. For members.
-    #[query(8)]
+    #[query(8, json)]
     fn read_channel_listing(&self, cx: &Context) -> Result<SetChannelListing, NoMemberError> {
         self.calling_reader(cx)?;
         Ok(SetChannelListing { is_listed: cx.get::<Listing>(&()).is_some() })

@@ -18,7 +18,7 @@ event! {
 }
 
 /// A message was sent or edited: a search index replaces what it has of it.
-#[data(version = 2, previous = MessageWrittenV1)]
+#[data(json, version = 2, previous = MessageWrittenV1)]
 pub struct MessageWritten {
     /// Where.
     pub conversation: ConversationId,
@@ -34,7 +34,7 @@ pub struct MessageWritten {
 }
 
 /// A message was deleted.
-#[data]
+#[data(json)]
 pub struct MessageDeleted {
     /// Where.
     pub conversation: ConversationId,
@@ -43,7 +43,7 @@ pub struct MessageDeleted {
 }
 
 /// Members have not read a message in time.
-#[data]
+#[data(json)]
 pub struct MessageMissed {
     /// Where.
     pub conversation: ConversationId,
@@ -60,7 +60,7 @@ pub struct MessageMissed {
 }
 
 /// A user was invited to a conversation.
-#[data]
+#[data(json)]
 pub struct UserInvited {
     /// To which.
     pub conversation: ConversationId,
@@ -73,7 +73,7 @@ pub struct UserInvited {
 }
 
 /// A conversation was created or edited.
-#[data]
+#[data(json)]
 pub struct ConversationWritten {
     /// Which one.
     pub conversation: ConversationId,
@@ -100,7 +100,7 @@ pub struct ConversationWritten {
 }
 
 /// A group or a channel was deleted.
-#[data]
+#[data(json)]
 pub struct ConversationDeleted {
     /// Which one.
     pub conversation: ConversationId,

@@ -27,7 +27,7 @@ use crate::chat::values::{ChatInboxId, ChatRole, ConversationId};
 const ERASED_MAX: usize = 200;
 
 /// A user as a member of conversations.
-#[data]
+#[data(json)]
 #[derive(Default)]
 pub struct ChatInbox {
     /// Rows of [`Listed`]. Once it is above [`UNINDEXED_MAX`] it stays there, and the list keeps its index.
@@ -198,7 +198,7 @@ impl ChatInbox {
 
     /// Tells an inbox the position of a small conversation that its user reads.
     #[command(9)]
-    #[data(release = 5)]
+    #[data(json, release = 5)]
     fn note_position(
         &mut self,
         cx: &mut Context,
@@ -334,7 +334,7 @@ pub(super) async fn ask_inbox<Q: Query<Kind = ChatInbox, Error = Never>>(
 // message takes. Large conversations send an inbox no messages, and stay polled, as do invitations.
 
 /// Where a conversation is in a user's list, and what it adds to the totals.
-#[data]
+#[data(json)]
 #[derive(Copy)]
 pub struct ListPosition {
     /// [`Summary::active_at`]
@@ -346,7 +346,7 @@ pub struct ListPosition {
 }
 
 /// Unread messages of several conversations.
-#[data]
+#[data(json)]
 #[derive(Copy, Default)]
 pub struct UnreadTotals {
     /// Messages in conversations that are neither muted nor requests.

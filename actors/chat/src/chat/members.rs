@@ -81,7 +81,7 @@ impl Conversation {
 
     /// Removes a member, an invitation or a request: one's own, or as an admin that of a user with a lower role. An owner who leaves is
     /// succeeded by an admin, or else by a member. A repeat changes nothing.
-    #[command(6, frees_space)]
+    #[command(6, frees_space, json)]
     fn remove_from_conversation(
         &mut self,
         cx: &mut Context,
@@ -112,7 +112,7 @@ impl Conversation {
     }
 
     /// Lifts a ban. For admins. A repeat changes nothing.
-    #[command(8, frees_space)]
+    #[command(8, frees_space, json)]
     fn lift_ban(
         &mut self,
         cx: &mut Context,
@@ -597,7 +597,7 @@ fn possible_inviters(user: UserId, cx: &Cx<'_>) -> Option<Vec<UserId>> {
 // Operations that start conversations, and bring users in or keep them out.
 
 /// Creates a group or a channel. The caller is its owner.
-#[data]
+#[json]
 pub struct NewConversation {
     /// `group` or `channel`; a group when not given.
     #[serde(default)]
@@ -637,7 +637,7 @@ pub struct CreateConversation {
 
 /// Accepts an invitation or a message request, or joins a channel. Earlier messages of a group or channel can be read, and
 /// count as read. A repeat changes nothing.
-#[data]
+#[json]
 pub struct JoinConversation {
     /// Which one.
     pub conversation: ConversationId,

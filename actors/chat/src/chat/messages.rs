@@ -136,7 +136,7 @@ impl Conversation {
     }
 
     /// Deletes an own message, or as an admin any. It keeps its place, without author and content. A repeat changes nothing.
-    #[command(13, frees_space)]
+    #[command(13, frees_space, json)]
     fn delete_message(
         &mut self,
         cx: &mut Context,
@@ -181,7 +181,7 @@ impl Conversation {
     }
 
     /// Takes a reaction back. A repeat changes nothing.
-    #[command(15, frees_space)]
+    #[command(15, frees_space, json)]
     fn remove_chat_reaction(
         &mut self,
         cx: &mut Context,
@@ -263,7 +263,7 @@ impl Conversation {
     }
 
     /// Takes the pin from a message. For those who may pin. A repeat changes nothing.
-    #[command(28, frees_space)]
+    #[command(28, frees_space, json)]
     fn unpin_message(
         &mut self,
         cx: &mut Context,
@@ -572,7 +572,7 @@ pub struct PageMessages {
 }
 
 /// Some messages.
-#[data(version = 2)]
+#[data(json, version = 2)]
 pub struct StoredMessages {
     /// At most as many as wanted.
     pub messages: Vec<FoundMessage>,
@@ -581,7 +581,7 @@ pub struct StoredMessages {
 }
 
 /// A message as one member finds it.
-#[data]
+#[data(json)]
 pub struct FoundMessage {
     /// The message.
     pub message: ChatMessage,
@@ -617,7 +617,7 @@ impl PageMessages {
 // Pinned messages of a conversation.
 
 /// Pins a message, at most 20 in a conversation. For admins, and both users of a direct one. A repeat changes nothing.
-#[data]
+#[data(json)]
 pub struct PinMessage {
     /// Where.
     pub conversation: ConversationId,
@@ -626,14 +626,14 @@ pub struct PinMessage {
 }
 
 /// Asks for the pinned messages of a conversation.
-#[data]
+#[data(json)]
 pub struct PinnedMessages {
     /// Of which.
     pub conversation: ConversationId,
 }
 
 /// The pinned messages of a conversation.
-#[data]
+#[json]
 pub struct ChatPins {
     /// The latest first, at most 20.
     pub items: Vec<MessageView>,

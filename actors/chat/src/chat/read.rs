@@ -22,7 +22,7 @@ use crate::chat::values::{
 use crate::chat::view::{ChatUser, MessageState, MessageView, Users};
 
 /// Asks for the caller's conversations and invitations, the one with the latest message first.
-#[data]
+#[json]
 pub struct MyConversations {
     /// Only message requests, or only the others; both when not given.
     pub is_request: Option<bool>,
@@ -34,7 +34,7 @@ pub struct MyConversations {
 }
 
 /// Some conversations of a user.
-#[data]
+#[json]
 pub struct ConversationsPage {
     /// At most as many as wanted.
     pub items: Vec<ConversationView>,
@@ -47,7 +47,7 @@ pub struct ConversationsPage {
 }
 
 /// A conversation as it stands for the caller.
-#[data]
+#[json]
 #[expect(clippy::struct_excessive_bools, reason = "each is a fact of its own")]
 pub struct ConversationView {
     /// Which one.
@@ -93,7 +93,7 @@ pub struct ConversationView {
 }
 
 /// Some messages of a conversation.
-#[data]
+#[json]
 pub struct ChatHistoryPage {
     /// Without gaps, at most as many as wanted.
     pub items: Vec<MessageView>,
@@ -102,7 +102,7 @@ pub struct ChatHistoryPage {
 }
 
 /// Some users of a conversation.
-#[data]
+#[json]
 pub struct ChatMembersPage {
     /// At most as many as wanted.
     pub items: Vec<ChatMember>,
@@ -111,7 +111,7 @@ pub struct ChatMembersPage {
 }
 
 /// A user of a conversation.
-#[data]
+#[json]
 pub struct ChatMember {
     /// Who.
     pub profile: ChatUser,

@@ -24,7 +24,7 @@ pub struct EditConversation {
 }
 
 /// Gives a member a role. For the owner, who becomes an admin by making another member the owner.
-#[data]
+#[data(json)]
 pub struct SetChatRole {
     /// Whom.
     pub user: UserId,

@@ -25,7 +25,7 @@ use crate::chat::values::{
 #[handlers(unread)]
 impl Conversation {
     /// Moves the caller's read position forward, on all devices. It never moves back.
-    #[command(16)]
+    #[command(16, json)]
     fn mark_conversation_read(
         &mut self,
         cx: &mut Context,

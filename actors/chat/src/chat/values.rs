@@ -11,18 +11,18 @@ use social::posts::api::Mention;
 use crate::chat::old_layouts::ChatMessageV1;
 
 /// Names a conversation.
-#[data]
+#[data(json)]
 #[derive(Copy, Ord, PartialOrd)]
 #[schemars(inline)]
 pub struct ConversationId(pub Id);
 
 /// Names a user as a member of conversations. Lives where the user's account lives.
-#[data]
+#[data(json)]
 #[derive(Copy, Ord, PartialOrd)]
 pub struct ChatInboxId(pub UserId);
 
 /// Sequence number of a message in its conversation: from 1, without gaps. 0 is before the first.
-#[data]
+#[data(json)]
 #[derive(Copy, Default, Ord, PartialOrd)]
 #[schemars(inline)]
 pub struct Seq(pub u64);
@@ -65,7 +65,7 @@ impl ConversationId {
 }
 
 /// Who can be in a conversation.
-#[data]
+#[data(json)]
 #[derive(Copy, Default)]
 pub enum ConversationKind {
     /// Two users.
@@ -78,7 +78,7 @@ pub enum ConversationKind {
 }
 
 /// What a user is in a conversation. Each role may do what the one before may.
-#[data]
+#[data(json)]
 #[derive(Copy, Ord, PartialOrd)]
 pub enum ChatRole {
     /// Cannot join, and cannot be invited.
@@ -94,7 +94,7 @@ pub enum ChatRole {
 }
 
 /// Which users of a conversation.
-#[data]
+#[data(json)]
 #[derive(Copy, Default)]
 pub enum Roster {
     /// Members, admins and the owner.
@@ -107,7 +107,7 @@ pub enum Roster {
 }
 
 /// A message as it is stored.
-#[data(version = 2, previous = ChatMessageV1)]
+#[data(json, version = 2, previous = ChatMessageV1)]
 #[derive(Default)]
 pub struct ChatMessage {
     /// Its place.
@@ -142,7 +142,7 @@ pub struct ChatMessage {
 }
 
 /// A file of a message. Its address is `/media/AUTHOR/FILE/SIZE`; `/v2/videos/FILE` has that of a video.
-#[data]
+#[data(json)]
 pub struct ChatFile {
     /// Which file of the author.
     pub file: FileId,
@@ -159,7 +159,7 @@ pub struct ChatFile {
 }
 
 /// A reaction to a message.
-#[data]
+#[data(json)]
 pub struct EmojiCount {
     /// Which one.
     pub emoji: String,
@@ -168,7 +168,7 @@ pub struct EmojiCount {
 }
 
 /// How far a member has read.
-#[data]
+#[data(json)]
 #[derive(Copy)]
 pub struct UnreadCounts {
     /// Of two counts of a conversation, the one with the higher version holds.
@@ -184,7 +184,7 @@ pub struct UnreadCounts {
 }
 
 /// What has happened in a conversation.
-#[data]
+#[data(json)]
 pub enum ChatChange {
     /// This message is new.
     Sent(Seq),
@@ -223,7 +223,7 @@ pub enum ChatActivity {
 }
 
 /// A reaction that was given or taken back.
-#[data]
+#[data(json)]
 pub struct ReactionChange {
     /// To which message.
     pub seq: Seq,
@@ -236,7 +236,7 @@ pub struct ReactionChange {
 }
 
 /// The new role of a user.
-#[data]
+#[data(json)]
 #[derive(Copy)]
 pub struct RoleChange {
     /// Who.
@@ -246,7 +246,7 @@ pub struct RoleChange {
 }
 
 /// How far another member has read.
-#[data]
+#[data(json)]
 #[derive(Copy)]
 pub struct ReadReceipt {
     /// Who has read.

@@ -10,7 +10,7 @@ use social::posts::api::Mention;
 use crate::chat::values::{ChatFile, ChatMessage, EmojiCount, Seq};
 
 /// A message.
-#[data]
+#[data(json)]
 pub struct MessageView {
     /// Its place in the conversation.
     pub seq: Seq,
@@ -59,7 +59,7 @@ pub struct MessageView {
 }
 
 /// Whether the content of a message is shown.
-#[data]
+#[data(json)]
 #[derive(Copy)]
 pub enum MessageState {
     /// It is.
@@ -71,7 +71,7 @@ pub enum MessageState {
 }
 
 /// A user with what is needed to show them.
-#[data]
+#[data(json)]
 pub struct ChatUser {
     /// Who.
     pub user: UserId,

@@ -25,7 +25,7 @@ use crate::chat::values::{ChatFile, ChatRole, ConversationId, ConversationKind, 
 use crate::chat::view::{MessageView, Users};
 
 /// Sends a message. Outside of threads it marks the conversation as read.
-#[data]
+#[json]
 pub struct SendMessage {
     /// Where.
     pub conversation: ConversationId,
@@ -51,7 +51,7 @@ pub struct SendMessage {
 }
 
 /// Changes an own message, and returns it. What is not given stays as it is.
-#[data]
+#[json]
 pub struct UpdateMessage {
     /// Where.
     pub conversation: ConversationId,

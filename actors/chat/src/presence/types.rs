@@ -13,7 +13,7 @@ refusals! {
 }
 
 /// Names a user's presence. Lives where the user's account lives.
-#[data]
+#[data(json)]
 #[derive(Copy, Ord, PartialOrd)]
 pub struct PresenceId(pub UserId);
 
@@ -32,14 +32,14 @@ pub const DEVICES_MAX: usize = 16;
 pub const DEVICE_CHARS_MAX: usize = 40;
 
 /// Says that a device goes. It counts for 10 more seconds. A repeat changes nothing.
-#[data]
+#[data(json)]
 pub struct SignOffDevice {
     /// Its name, at most 40 characters.
     pub device: String,
 }
 
 /// Who sees the presence of a user. Neither side of a block sees the other's.
-#[data]
+#[data(json)]
 #[derive(Copy, Default)]
 pub enum PresenceAudience {
     /// Every account.
@@ -59,7 +59,7 @@ pub struct ErasePresence {
 }
 
 /// A user's presence, and who sees it.
-#[data]
+#[data(json)]
 #[derive(Copy)]
 pub struct OwnPresence {
     /// The presence.
@@ -69,7 +69,7 @@ pub struct OwnPresence {
 }
 
 /// The presence of a user, over all devices.
-#[data]
+#[data(json)]
 #[derive(Copy)]
 pub struct UserPresence {
     /// Whose.
@@ -83,7 +83,7 @@ pub struct UserPresence {
 }
 
 /// Whether a user is there.
-#[data]
+#[data(json)]
 #[derive(Copy, Default)]
 pub enum PresenceStatus {
     /// No device is there.

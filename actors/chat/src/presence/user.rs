@@ -9,7 +9,7 @@ use crate::presence::types::{
 };
 
 /// A user's presence.
-#[data]
+#[data(json)]
 #[derive(Default)]
 pub struct Presence {
     audience: PresenceAudience,
@@ -21,7 +21,7 @@ pub struct Presence {
     wakes_at: Option<Time>,
 }
 
-#[data]
+#[data(json)]
 struct Device {
     name: String,
     online_until: Time,
@@ -45,7 +45,7 @@ impl Stream for Changes {
 #[actor("presence.user", key = PresenceId, streams(Changes))]
 impl Presence {
     /// Says that a device is there. Send it every 30 seconds, and when `is_away` changes; it counts for 90.
-    #[command(1)]
+    #[command(1, json)]
     fn send_heartbeat(
         &mut self,
         cx: &mut Context,
@@ -91,7 +91,7 @@ impl Presence {
     }
 
     /// Sets who sees the caller's presence.
-    #[command(3)]
+    #[command(3, json)]
     fn set_presence_audience(
         &mut self,
         _: &mut Context,
@@ -118,7 +118,7 @@ impl Presence {
     }
 
     /// Asks for the caller's presence, and who sees it.
-    #[query(1)]
+    #[query(1, json)]
     fn my_presence(&self, cx: &Context) -> OwnPresence {
         OwnPresence { presence: self.shown(cx), audience: self.audience }
     }

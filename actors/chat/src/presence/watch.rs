@@ -9,7 +9,7 @@ use crate::presence::types::{PresenceAudience, PresenceId, UserPresence};
 use crate::presence::user::{Changes, MyPresence, Presence};
 
 /// The presence of some users.
-#[data]
+#[json]
 pub struct UserPresences {
     /// In the order asked, each once. Those that the caller may not see are left out.
     pub items: Vec<UserPresence>,

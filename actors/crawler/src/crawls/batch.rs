@@ -27,7 +27,7 @@ pub enum CrawlJob {
 }
 
 /// Lets a host fetch one batch for a crawl.
-#[data]
+#[data(json)]
 pub struct Turn {
     /// Which crawl.
     pub crawl: CrawlId,
@@ -85,7 +85,7 @@ pub struct BatchPage {
 }
 
 /// What makes a request conditional.
-#[data]
+#[data(json)]
 #[derive(Default)]
 pub struct Validators {
     /// At most 200 bytes.
@@ -151,7 +151,7 @@ pub enum Fetched {
 }
 
 /// A page with a body.
-#[data]
+#[data(json)]
 pub struct Content {
     /// The fingerprint of its own content, or of the body if it has no text for search.
     pub digest: Id,
@@ -168,7 +168,7 @@ pub struct Content {
 }
 
 /// How a page stands to its canonical address.
-#[data]
+#[data(json)]
 #[derive(Default)]
 pub enum Canonicity {
     /// It names no other page, and may be indexed: it stands for those that name it.
@@ -183,7 +183,7 @@ pub enum Canonicity {
 }
 
 /// Names a page within its crawl.
-#[data]
+#[data(json)]
 pub struct PageName {
     /// Its host.
     pub host: HostName,
@@ -192,7 +192,7 @@ pub struct PageName {
 }
 
 /// What became of an address.
-#[data]
+#[data(json)]
 pub enum PageOutcome {
     /// It is a page.
     Stored,

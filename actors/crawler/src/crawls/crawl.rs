@@ -105,7 +105,7 @@ impl Crawl {
     }
 
     /// Pauses, resumes or cancels a crawl. Batches that are under way end first.
-    #[command(2, frees_space)]
+    #[command(2, frees_space, json)]
     fn steer_crawl(
         &mut self,
         cx: &mut Context,
@@ -135,7 +135,7 @@ impl Crawl {
     }
 
     /// Deletes a crawl, and soon after its pages. WARC files stay. A repeat changes nothing.
-    #[command(3, frees_space)]
+    #[command(3, frees_space, json)]
     fn delete_crawl(&mut self, cx: &mut Context) {
         if std::mem::take(self).state.is_some() {
             cx.remove::<Settings>(&());
@@ -243,7 +243,7 @@ impl Crawl {
     }
 
     /// Asks how a crawl stands.
-    #[query(1)]
+    #[query(1, json)]
     fn read_crawl(&self, cx: &Context) -> Result<CrawlView, UnknownCrawlError> {
         let is_idle = !self.is_seeding && self.turns == 0 && self.waiting.0 == self.waiting.1;
         let state = self.state.ok_or(UnknownCrawlError::Unknown)?;
@@ -278,7 +278,7 @@ impl Crawl {
     }
 
     /// Asks for the hosts of a crawl, by name.
-    #[query(3)]
+    #[query(3, json)]
     fn list_crawl_hosts(
         &self,
         cx: &Context,
@@ -379,7 +379,7 @@ impl CrawlIds {
 // Operations that start a crawl, and list all of them.
 
 /// Crawls.
-#[data]
+#[json]
 pub(super) struct CrawlList {
     /// At most 100, newest first.
     items: Vec<CrawlView>,

@@ -35,7 +35,7 @@ const TRAP_DUPLICATES_MIN: u32 = 25;
 const TRAP_RATIO: u32 = 4;
 
 /// A host.
-#[data]
+#[data(json)]
 #[derive(Default)]
 pub struct Site {
     pub(super) batch: Option<Batch>,
@@ -48,7 +48,7 @@ pub struct Site {
     pub(super) not_before: Option<Time>,
 }
 
-#[data]
+#[data(json)]
 pub(super) struct Batch {
     pub(super) id: Id,
     pub(super) turn: Turn,
@@ -57,7 +57,7 @@ pub(super) struct Batch {
     pub(super) entries: Vec<BatchEntry>,
 }
 
-#[data]
+#[data(json)]
 #[derive(Copy)]
 pub(super) struct BatchEntry {
     pub(super) page: Id,
@@ -269,7 +269,7 @@ impl Site {
     }
 
     /// Asks for the addresses that a crawl knows of a host, in no meaningful order.
-    #[query(2)]
+    #[query(2, json)]
     fn list_crawled_pages(
         &self,
         cx: &Context,

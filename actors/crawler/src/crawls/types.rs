@@ -20,7 +20,7 @@ pub fn batches_queue() -> QueueId {
 }
 
 /// Names a crawl.
-#[data]
+#[data(json)]
 #[derive(Copy, Ord, PartialOrd)]
 #[schemars(inline)]
 pub struct CrawlId(pub Id);
@@ -31,7 +31,7 @@ pub struct CrawlId(pub Id);
 pub struct CrawlListId(pub u8);
 
 /// A host in lower case, without a port; at most 253 characters.
-#[data]
+#[data(json)]
 #[derive(Ord, PartialOrd)]
 #[schemars(inline)]
 pub struct HostName(pub String);
@@ -44,7 +44,7 @@ pub fn fingerprint(bytes: &[u8]) -> Id {
 }
 
 /// A page is new or has changed, and is no duplicate.
-#[data]
+#[data(json)]
 pub struct PageFetched {
     /// In which crawl.
     pub crawl: CrawlId,
@@ -61,7 +61,7 @@ pub struct PageFetched {
 pub struct OpenCrawlWith(pub CrawlSettings);
 
 /// How a crawl stands.
-#[data]
+#[data(json)]
 #[derive(Copy)]
 pub enum CrawlState {
     /// It fetches.
@@ -95,7 +95,7 @@ pub struct TurnEnded {
 }
 
 /// Addresses by what became of them.
-#[data]
+#[data(json)]
 #[derive(Copy, Default)]
 pub struct PageCounts {
     /// Pages that are no duplicates.
@@ -115,7 +115,7 @@ pub struct PageCounts {
 }
 
 /// A crawl.
-#[data]
+#[data(json)]
 pub struct CrawlView {
     /// Names it.
     pub crawl: CrawlId,
@@ -134,7 +134,7 @@ pub struct CrawlView {
 }
 
 /// A page of hosts.
-#[data]
+#[data(json)]
 pub struct CrawlHostPage {
     /// At most 100.
     pub items: Vec<CrawlHost>,
@@ -143,7 +143,7 @@ pub struct CrawlHostPage {
 }
 
 /// A host of a crawl.
-#[data]
+#[data(json)]
 pub struct CrawlHost {
     /// Its name.
     pub host: HostName,
@@ -185,7 +185,7 @@ pub struct IsCanonical(pub CrawlId, pub Id);
 pub struct ResolveAliases(pub CrawlId, pub Id);
 
 /// A page of addresses.
-#[data(version = 2)]
+#[data(json, version = 2)]
 pub struct CrawledPages {
     /// At most 100.
     pub items: Vec<CrawledPage>,
@@ -194,7 +194,7 @@ pub struct CrawledPages {
 }
 
 /// An address that a crawl knows.
-#[data]
+#[data(json)]
 pub struct CrawledPage {
     /// Its URL, at most 2,000 bytes.
     pub url: String,
@@ -247,7 +247,7 @@ refusals! {
 const SETTINGS_BYTES_MAX: usize = 50_000;
 
 /// Starts a crawl.
-#[data(version = 2, previous = CrawlSettingsV1)]
+#[data(json, version = 2, previous = CrawlSettingsV1)]
 #[expect(clippy::struct_excessive_bools, reason = "the options of a crawl are independent")]
 pub struct CrawlSettings {
     /// Where it begins: URLs of HTTP or HTTPS, at most 50,000 bytes of them.
@@ -295,7 +295,7 @@ pub struct CrawlSettings {
 }
 
 /// Which links a crawl follows.
-#[data]
+#[data(json)]
 #[derive(Copy, Default)]
 pub enum CrawlScope {
     /// Those below the folder of a seed.
@@ -310,7 +310,7 @@ pub enum CrawlScope {
 }
 
 /// A bucket for WARC files.
-#[data]
+#[data(json)]
 pub struct CrawlArchive {
     /// The account that has it.
     pub owner: UserId,

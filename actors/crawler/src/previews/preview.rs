@@ -109,7 +109,7 @@ fn check_enabled(cx: &Cx<'_>) -> Result<(), PreviewError> {
 // time that an answer takes.
 
 /// Asks for the preview of a link, if it has been fetched.
-#[data]
+#[json]
 pub(super) struct ShowPreview {
     /// The link, at most 2,048 characters.
     url: String,
@@ -118,7 +118,7 @@ pub(super) struct ShowPreview {
 }
 
 /// Has the preview of a link fetched unless it was, and waits for it for about a second.
-#[data]
+#[json]
 pub(super) struct FetchPreview {
     /// The link, at most 2,048 characters.
     url: String,
@@ -128,7 +128,7 @@ pub(super) struct FetchPreview {
 }
 
 /// Asks for the picture of a preview.
-#[data]
+#[json]
 pub(super) struct ShowPreviewPicture {
     /// Which preview.
     preview: PreviewId,

@@ -4,7 +4,7 @@ use base::jobs::api::QueueId;
 use entity::builtin::prelude::*;
 
 /// Names a preview: a keyed hash of its URL and context.
-#[data]
+#[data(json)]
 #[derive(Copy, Ord, PartialOrd)]
 #[schemars(inline)]
 pub struct PreviewId(pub Id);
@@ -54,7 +54,7 @@ pub struct StorePreview {
 pub struct PreviewPicture(pub Vec<u8>);
 
 /// The preview of a link.
-#[data]
+#[data(json)]
 pub struct LinkPreview {
     /// Whether there is something to show.
     pub state: PreviewState,
@@ -67,7 +67,7 @@ pub struct LinkPreview {
 }
 
 /// How a preview stands.
-#[data]
+#[data(json)]
 #[derive(Copy)]
 pub enum PreviewState {
     /// It is being fetched: ask again in a moment.

@@ -20,7 +20,7 @@ use crate::lists::types::{
 const CHECKED_MAX: usize = 5 * ASKED_MAX;
 
 /// Some of the members of a list.
-#[data]
+#[json]
 pub struct ListMembersPage {
     /// In the order of their ids, at most as many as wanted. Suspended and deleted accounts are not among them.
     pub items: Vec<ListMember>,
@@ -29,7 +29,7 @@ pub struct ListMembersPage {
 }
 
 /// A member of a list with what is needed to show them.
-#[data]
+#[json]
 pub struct ListMember {
     /// Who.
     pub user: UserId,

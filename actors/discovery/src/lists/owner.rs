@@ -26,7 +26,7 @@ tables! {
 }
 
 /// A list without its members.
-#[data]
+#[data(json)]
 pub struct UserList {
     /// What it is called, at most 100 characters.
     pub name: String,
@@ -56,7 +56,7 @@ impl ListOwner {
     }
 
     /// Gives a list another name. A repeat changes nothing.
-    #[command(2)]
+    #[command(2, json)]
     fn rename_list(
         &mut self,
         cx: &mut Context,
@@ -74,7 +74,7 @@ impl ListOwner {
     }
 
     /// Deletes a list. A repeat changes nothing.
-    #[command(3, frees_space)]
+    #[command(3, frees_space, json)]
     fn delete_list(
         &mut self,
         cx: &mut Context,
@@ -111,7 +111,7 @@ impl ListOwner {
     }
 
     /// Removes a user from a list. A repeat changes nothing.
-    #[command(5, frees_space)]
+    #[command(5, frees_space, json)]
     fn remove_member(
         &mut self,
         cx: &mut Context,

@@ -9,7 +9,7 @@ use entity::builtin::prelude::*;
 pub struct ListOwnerId(pub UserId);
 
 /// Names a list. Later lists have larger ids.
-#[data]
+#[data(json)]
 #[derive(Copy, Ord, PartialOrd)]
 #[schemars(inline)]
 pub struct ListId(pub Id);
@@ -40,14 +40,14 @@ pub struct DeleteAllLists {
 }
 
 /// A user's lists.
-#[data]
+#[data(json)]
 pub struct ListOverview {
     /// The oldest first, at most [`LISTS_MAX`].
     pub items: Vec<ListView>,
 }
 
 /// A list.
-#[data]
+#[data(json)]
 pub struct ListView {
     /// Which one.
     pub list: ListId,
@@ -69,7 +69,7 @@ pub struct MemberIdsPage {
 }
 
 /// A member of a list.
-#[data]
+#[data(json)]
 #[derive(Copy)]
 pub struct Member {
     pub user: UserId,

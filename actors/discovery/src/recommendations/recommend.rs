@@ -24,7 +24,7 @@ use crate::recommendations::viewer::{GetDiscoverability, ReadViewer, videos};
 use crate::trends::api::{BoardId, ListLeaders, Subject};
 
 /// Asks for people to follow, or for posts or videos to see. For more of them, report views and ask again.
-#[data]
+#[json]
 #[derive(Copy)]
 pub struct Recommend {
     /// What is wanted, posts when not given.
@@ -38,7 +38,7 @@ pub struct Recommend {
 }
 
 /// The kind of things that are recommended.
-#[data]
+#[json]
 #[derive(Copy, Default)]
 #[schemars(inline)]
 pub enum RecommendationKind {
@@ -52,14 +52,14 @@ pub enum RecommendationKind {
 }
 
 /// Recommendations for a user.
-#[data]
+#[json]
 pub struct Recommendations {
     /// The best first, at most as many as wanted.
     pub items: Vec<Recommendation>,
 }
 
 /// A post or a person that is recommended.
-#[data]
+#[json]
 pub struct Recommendation {
     /// The post, unless people were asked for.
     pub post: Option<PostCard>,
@@ -70,7 +70,7 @@ pub struct Recommendation {
 }
 
 /// Why something is recommended. For a person, `popular`, `trending` and `new` are said of a post of theirs.
-#[data]
+#[json]
 #[derive(Copy)]
 #[serde(tag = "kind")]
 pub enum RecommendationReason {
@@ -89,7 +89,7 @@ pub enum RecommendationReason {
 }
 
 /// A user whom the caller follows.
-#[data]
+#[json]
 #[derive(Copy)]
 pub struct Acquaintance {
     /// Who.

@@ -75,7 +75,7 @@ pub const COUNTS_TTL: Duration = Duration::from_hours(30 * 24);
 event! { ViewRecorded "views.recorded" }
 
 /// A user has seen a post, or watched a video. Repeats are published too.
-#[data]
+#[data(json)]
 #[derive(Copy)]
 pub struct ViewRecorded {
     /// Who.
@@ -89,7 +89,7 @@ pub struct ViewRecorded {
 }
 
 /// The kind of a viewed item.
-#[data]
+#[data(json)]
 #[derive(Copy)]
 pub enum ViewedKind {
     /// A post.
@@ -99,7 +99,7 @@ pub enum ViewedKind {
 }
 
 /// A view, as a client reports it.
-#[data]
+#[data(json)]
 #[derive(Copy)]
 pub struct ReportedView {
     /// Who published the post.
@@ -127,7 +127,7 @@ pub struct CheckedView {
 }
 
 /// The choice of a user about being recommended.
-#[data]
+#[data(json)]
 pub struct Discoverability {
     /// Whether the user and their posts may be recommended. True for a new account.
     pub is_discoverable: bool,
@@ -151,7 +151,7 @@ pub struct ViewerState {
 }
 
 /// What a user has seen and dismissed.
-#[data]
+#[data(json)]
 #[derive(Default)]
 pub struct ViewHistory {
     /// The last reported first, at most 1,000.
@@ -161,7 +161,7 @@ pub struct ViewHistory {
 }
 
 /// A post that a user has seen.
-#[data]
+#[data(json)]
 #[derive(Copy)]
 pub struct SeenPost {
     /// Which one.

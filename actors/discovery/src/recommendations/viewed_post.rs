@@ -171,7 +171,7 @@ pub struct Taste {
 }
 
 /// The sum of the tastes that viewers had when they saw a post.
-#[data]
+#[data(json)]
 #[derive(Default)]
 pub struct Audience {
     /// Ascending by bucket, at most 1,024.
@@ -179,7 +179,7 @@ pub struct Audience {
 }
 
 /// The weight of one bucket in an audience.
-#[data]
+#[data(json)]
 pub struct BucketWeight {
     bucket: u16,
     weight: u16,

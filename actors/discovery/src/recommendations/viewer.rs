@@ -72,7 +72,7 @@ impl Viewer {
     }
 
     /// Says "not interested": the post, or the person and their posts, are not recommended any more. A repeat changes nothing.
-    #[command(2)]
+    #[command(2, json)]
     fn dismiss(
         &mut self,
         cx: &mut Context,
@@ -92,7 +92,7 @@ impl Viewer {
     }
 
     /// Takes "not interested" back. A repeat changes nothing.
-    #[command(3, frees_space)]
+    #[command(3, frees_space, json)]
     fn undismiss(
         &mut self,
         cx: &mut Context,
@@ -106,7 +106,7 @@ impl Viewer {
     }
 
     /// Sets whether the user and their posts are recommended to others. A repeat changes nothing.
-    #[command(5)]
+    #[command(5, json)]
     fn set_discoverability(
         &mut self,
         cx: &mut Context,
@@ -122,7 +122,7 @@ impl Viewer {
     }
 
     /// Asks whether the user and their posts are recommended to others.
-    #[query(2)]
+    #[query(2, json)]
     fn get_discoverability(&self, cx: &Context) -> Discoverability {
         Discoverability { is_discoverable: cx.get::<OptOut>(&()).is_none() }
     }
@@ -223,7 +223,7 @@ fn count(view: ReportedView, history: &[SeenPost], cx: &mut Cx<'_>) -> SeenPost 
 // Record operation: the views and watch time that a client reports.
 
 /// Reports posts that the caller has seen, and videos of posts that the caller has watched.
-#[data]
+#[json]
 pub struct RecordViews {
     /// The oldest first, at least 1 and at most 100.
     #[schemars(length(min = 1, max = VIEWS_MAX))]
@@ -231,7 +231,7 @@ pub struct RecordViews {
 }
 
 /// The outcome of a report.
-#[data]
+#[json]
 pub struct RecordedViews {
     /// The posts of the views that were not recorded, at most 100: they are gone, not for the caller, or lack the video.
     pub unknown: Vec<PostId>,

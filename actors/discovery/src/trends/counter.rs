@@ -10,7 +10,7 @@ use crate::trends::types::{REPORT_INTERVAL, Score, Standing, Subject, TREND_POIN
 const FORGOTTEN_MAX: usize = 2;
 
 /// Counts who uses a hashtag, or reacts to a post.
-#[data]
+#[data(json)]
 #[derive(Default)]
 pub struct Counter {
     score: Score,
@@ -80,7 +80,7 @@ impl Counter {
     }
 
     /// Takes the post out of the trends, because it is deleted.
-    #[command(4, frees_space)]
+    #[command(4, frees_space, json)]
     fn withdraw(&mut self, cx: &mut Context) {
         self.score = Score::default();
         self.report(cx);

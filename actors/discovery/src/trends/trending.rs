@@ -27,14 +27,14 @@ const BATCH_LEADERS: usize = 40;
 type Scored<T> = Vec<(u32, T)>;
 
 /// Hashtags that trend.
-#[data]
+#[json]
 pub struct TagTrends {
     /// The highest score first, at most as many as wanted.
     pub items: Vec<TagTrend>,
 }
 
 /// A hashtag that trends.
-#[data]
+#[json]
 pub struct TagTrend {
     /// The tag, without `#`.
     pub tag: TagName,
@@ -45,7 +45,7 @@ pub struct TagTrend {
 }
 
 /// Posts that trend.
-#[data]
+#[json]
 pub struct PostTrends {
     /// The highest score first, at most as many as wanted.
     pub items: Vec<PostCard>,

@@ -31,7 +31,7 @@ pub const REPORT_INTERVAL: Duration = Duration::from_mins(1);
 pub const LEADERS_MAX: usize = 200;
 
 /// How a hashtag or post stands.
-#[data]
+#[data(json)]
 #[derive(Copy, Default)]
 pub struct Standing {
     /// The votes, which lose weight as they age.
@@ -60,7 +60,7 @@ pub struct Leader {
 // Subjects of trends: hashtags and posts.
 
 /// A hashtag or a post.
-#[data]
+#[data(json)]
 #[derive(Ord, PartialOrd)]
 pub enum Subject {
     /// A hashtag.
@@ -159,7 +159,7 @@ const LEFT: [u64; HALF_LIFE_HOURS as usize] =
 
 /// Votes with their weight at an hour. All scores lose weight at the same moments, so their order never changes by time
 /// alone.
-#[data]
+#[data(json)]
 #[derive(Copy, Default)]
 pub struct Score {
     points: u32,

@@ -14,7 +14,7 @@ use crate::drive::types::{DriveEntry, DriveError, DriveId};
 const NEVER: Offset = Offset(u64::MAX);
 
 /// What a caller may do. Each role has the rights of those before it.
-#[data]
+#[data(json)]
 #[derive(Copy, Ord, PartialOrd)]
 pub enum Role {
     /// Has a link: lists and downloads what is there now.

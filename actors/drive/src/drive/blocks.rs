@@ -34,7 +34,7 @@ tables! {
 }
 
 /// A block or a list.
-#[data]
+#[data(json)]
 pub(super) struct Block {
     pub(super) size: u64,
     pub(super) body: Body,
@@ -45,21 +45,21 @@ pub(super) struct Block {
     pub(super) verdict: Option<ScanVerdict>,
 }
 
-#[data]
+#[data(json)]
 pub(super) enum Body {
     Bytes { blob: Blob, offset: u64 },
     List { height: u8, children: Vec<(BlockHash, u64)> },
 }
 
 /// Blocks and lists that have to be sent.
-#[data]
+#[data(json)]
 pub struct CheckedBlocks {
     /// In the order of the question.
     pub missing: Vec<BlockHash>,
 }
 
 /// What a virus scanner has found.
-#[data]
+#[data(json)]
 #[derive(Copy)]
 pub enum ScanVerdict {
     /// Nothing.
@@ -127,7 +127,7 @@ impl Drive {
 
     /// Adds lists of blocks or of other lists. The hash of a list is BLAKE3 of its hashes, in the mode that derives keys,
     /// with the context `roost drive list`.
-    #[command(2)]
+    #[command(2, json)]
     fn add_drive_lists(
         &mut self,
         cx: &mut Context,
@@ -217,7 +217,7 @@ impl Drive {
     }
 
     /// Asks which blocks and lists have to be sent before a commit can name them.
-    #[query(7)]
+    #[query(7, json)]
     fn find_missing_blocks(
         &self,
         cx: &Context,
@@ -235,7 +235,7 @@ impl Drive {
     }
 
     /// Asks for the blocks of some content of one's own drive.
-    #[query(8)]
+    #[query(8, json)]
     #[derive(Copy)]
     fn list_content_blocks(
         &self,
@@ -257,7 +257,7 @@ impl Drive {
     }
 
     /// Asks where the bytes of a range are. The caller has found the content through the access rule.
-    #[query(9)]
+    #[query(9, json)]
     #[derive(Copy)]
     fn locate_content(
         &self,
@@ -349,7 +349,7 @@ pub(super) fn check_batch(count: usize, most: usize) -> Result<(), DriveError> {
 const PIECES_MAX: usize = 256;
 
 /// Blocks in the order of their file.
-#[data]
+#[data(json)]
 pub struct ContentBlocks {
     /// At most as many as wanted.
     pub items: Vec<ContentBlock>,
@@ -358,7 +358,7 @@ pub struct ContentBlocks {
 }
 
 /// A block of a file.
-#[data]
+#[data(json)]
 #[derive(Copy)]
 pub struct ContentBlock {
     /// Its hash.
@@ -368,7 +368,7 @@ pub struct ContentBlock {
 }
 
 /// Where bytes are.
-#[data]
+#[data(json)]
 pub struct Located {
     /// The size of all of the content, in bytes.
     pub size: u64,
@@ -379,7 +379,7 @@ pub struct Located {
 }
 
 /// A range of a blob.
-#[data]
+#[data(json)]
 #[derive(Copy)]
 pub struct Piece {
     /// The blob.

@@ -23,7 +23,7 @@ streams! {
 }
 
 /// A name in a folder has changed.
-#[data(version = 2, previous = TouchV1)]
+#[data(json, version = 2, previous = TouchV1)]
 pub struct Touch {
     /// The folder; all zeros for the root.
     pub folder: EntryId,
@@ -135,7 +135,7 @@ impl Drive {
 
     /// Asks whether a cursor is part of the drive's history. That tells an old cursor from one whose changes were lost when the
     /// cluster was put back from a copy or a backup.
-    #[query(19)]
+    #[query(19, json)]
     #[derive(Copy)]
     fn check_drive_history(
         &self,
@@ -194,7 +194,7 @@ tables! {
 pub(super) struct ChangeMarks(Vec<u64>);
 
 /// A place in the changes of a drive.
-#[data]
+#[data(json)]
 #[derive(Copy, Default)]
 #[serde(try_from = "String", into = "String")]
 #[schemars(inline, extend("pattern" = "^[0-9]{1,18}\\.[0-9]{1,18}$", "examples" = ["7.1767225600000000"]))]
@@ -209,7 +209,7 @@ pub struct ChangeCursor {
 pub struct NoChangeCursor;
 
 /// What a drive knows of a cursor.
-#[data]
+#[data(json)]
 #[derive(Copy)]
 pub struct DriveHistory {
     /// Whether the drive has gone through it. If not, a file that the drive lacks may never have been deleted.

@@ -29,7 +29,7 @@ pub const LIST_HASHES_MAX: usize = 256;
 const LIST_CONTEXT: &str = "roost drive list";
 
 /// Names content by BLAKE3, in 64 hexadecimal digits: a block, or a list of blocks or lists.
-#[data]
+#[data(json)]
 #[derive(Copy, Ord, PartialOrd)]
 #[serde(try_from = "String", into = "String")]
 #[schemars(inline, extend(

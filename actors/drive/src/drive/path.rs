@@ -26,7 +26,7 @@ const STEM_BYTES_MAX: usize = 190;
 const EXTENSION_BYTES_MAX: usize = 16;
 
 /// A path such as `/Photos/cat.jpg`: at most 4,096 bytes and 64 names of 255 characters. `/` is the root.
-#[data]
+#[data(json)]
 #[derive(Default, Ord, PartialOrd)]
 #[serde(try_from = "String", into = "String")]
 #[schemars(inline, extend("examples" = ["/Photos/cat.jpg"]))]

@@ -48,7 +48,7 @@ impl Upgrade<Revision> for StoredRevision {
 }
 
 /// The revisions of a file.
-#[data]
+#[data(json)]
 pub struct DriveRevisions {
     /// The current one first, at most 100.
     pub items: Vec<Revision>,
@@ -244,7 +244,7 @@ impl Drive {
     }
 
     /// Makes the content of an earlier revision the current one, as a new revision.
-    #[command(7)]
+    #[command(7, json)]
     fn restore_drive_revision(
         &mut self,
         cx: &mut Context,
@@ -266,7 +266,7 @@ impl Drive {
 
     /// Asks for the revisions of a file. Each is kept for 7 days after it was replaced, the last of each day for 30, and a
     /// file has at most 100. A member gets none that was replaced before the file was shared with them.
-    #[query(4)]
+    #[query(4, json)]
     fn list_drive_revisions(
         &self,
         cx: &Context,
@@ -294,7 +294,7 @@ impl Drive {
 // `GET /files/list_revisions`, which belongs to the protocol of `/files` and has its own names for the fields.
 
 /// Asks for the revisions of a file, as `GET /v2/drive/revisions` does.
-#[data]
+#[json]
 pub(super) struct ListFileRevisions {
     /// A shared folder or file, if it is not about one's own drive.
     share: Option<ShareKey>,
@@ -303,14 +303,14 @@ pub(super) struct ListFileRevisions {
 }
 
 /// The revisions of a file.
-#[data]
+#[json]
 pub(super) struct FileRevisions {
     /// The current one first, at most 100.
     revisions: Vec<FileRevision>,
 }
 
 /// What a file held from some time on.
-#[data]
+#[json]
 struct FileRevision {
     /// Which one.
     revision: RevisionId,

@@ -36,7 +36,7 @@ tables! {
     17: pub(super) Replaced "replaced": EntryId => ();
 }
 
-#[data]
+#[data(json)]
 #[derive(Copy)]
 pub(super) struct Member {
     pub(super) role: Role,
@@ -45,7 +45,7 @@ pub(super) struct Member {
 }
 
 /// Shares a folder or a file with an account, which is notified, or changes its role.
-#[data]
+#[data(json)]
 pub struct ShareDriveFolder {
     /// The folder or file.
     pub path: DrivePath,
@@ -56,7 +56,7 @@ pub struct ShareDriveFolder {
 }
 
 /// Leaves a shared folder. A repeat changes nothing.
-#[data]
+#[json]
 #[derive(Copy)]
 pub(super) struct LeaveDriveShare {
     /// Which one.
@@ -74,14 +74,14 @@ pub struct NoteShare {
 }
 
 /// The members of a folder or file.
-#[data]
+#[data(json)]
 pub struct DriveMembers {
     /// At most 100.
     pub items: Vec<DriveMember>,
 }
 
 /// A member of a folder.
-#[data]
+#[data(json)]
 #[derive(Copy)]
 pub struct DriveMember {
     /// Who.
@@ -100,7 +100,7 @@ pub struct SharePage {
 }
 
 /// A folder or file that another account shares with the caller.
-#[data(version = 2)]
+#[data(json, version = 2)]
 pub struct SharedFolder {
     /// What requests for it carry.
     pub share: ShareKey,
@@ -115,7 +115,7 @@ pub struct SharedFolder {
 }
 
 /// Folders and files that others share with the caller.
-#[data]
+#[json]
 pub(super) struct SharedFolders {
     /// At most as many as wanted.
     items: Vec<SharedFolder>,
@@ -124,7 +124,7 @@ pub(super) struct SharedFolders {
 }
 
 /// Asks for the folders and files that others share with the caller.
-#[data]
+#[json]
 #[serde(transparent)]
 pub(super) struct ListDriveShares(PageShares);
 
@@ -199,7 +199,7 @@ impl Drive {
     }
 
     /// Ends the access of a member at once. A repeat changes nothing.
-    #[command(19, frees_space)]
+    #[command(19, frees_space, json)]
     fn unshare_drive_folder(
         &mut self,
         cx: &mut Context,
@@ -241,7 +241,7 @@ impl Drive {
     }
 
     /// Asks for the members of a folder or file of one's own.
-    #[query(10)]
+    #[query(10, json)]
     fn list_drive_members(
         &self,
         cx: &Context,
@@ -255,7 +255,7 @@ impl Drive {
     }
 
     /// Asks for the folders and files that others share with the caller.
-    #[query(11)]
+    #[query(11, json)]
     #[derive(Copy)]
     fn page_shares(
         &self,
@@ -312,7 +312,7 @@ impl Drive {
     }
 
     /// Deletes a link of one's own: it stops working at once. A repeat changes nothing.
-    #[command(23, frees_space)]
+    #[command(23, frees_space, json)]
     #[derive(Copy)]
     fn delete_drive_link(
         &mut self,
@@ -332,7 +332,7 @@ impl Drive {
     }
 
     /// Asks for the links to a file or folder of one's own.
-    #[query(13)]
+    #[query(13, json)]
     fn list_drive_links(
         &self,
         cx: &Context,
@@ -366,7 +366,7 @@ impl Drive {
     /// Announces that the next content of some files may be another document. The write that brings it pins their links and
     /// members to the revision before, and notifies the owner. A repeat changes nothing.
     #[command(34)]
-    #[data(release = 5)]
+    #[data(json, release = 5)]
     fn pin_drive_files(
         &mut self,
         cx: &mut Context,
@@ -389,7 +389,7 @@ impl Drive {
 
     /// Lets a pinned link or member have the current revision of one's own file, and later ones. A repeat changes nothing.
     #[command(35)]
-    #[data(release = 5)]
+    #[data(json, release = 5)]
     fn delete_drive_pin(
         &mut self,
         cx: &mut Context,
@@ -420,7 +420,7 @@ impl Drive {
 
     /// Asks for the links and members of one's own file that are pinned to a revision.
     #[query(21)]
-    #[data(release = 5)]
+    #[data(json, release = 5)]
     fn list_drive_pins(
         &self,
         cx: &Context,
@@ -480,7 +480,7 @@ fn notice(owner: UserId, entry: EntryId) -> Notice {
 
 /// Leads into the drive of another account: to a folder that is shared with the caller, or to what a link shows. Paths
 /// then begin there.
-#[data(secret)]
+#[data(json, secret)]
 #[derive(Copy)]
 #[serde(try_from = "String", into = "String")]
 #[schemars(inline, extend(
@@ -585,7 +585,7 @@ pub struct LinkSecrets {
 }
 
 /// Creates a link by which anyone reads a file, or a folder with all that is in it.
-#[data]
+#[json]
 pub(super) struct CreateDriveLink {
     /// The file or folder.
     path: DrivePath,
@@ -596,7 +596,7 @@ pub(super) struct CreateDriveLink {
 }
 
 /// A link.
-#[data]
+#[data(json)]
 pub struct DriveLink {
     /// What visitors send with each request.
     pub share: ShareKey,
@@ -607,14 +607,14 @@ pub struct DriveLink {
 }
 
 /// The links to a file or folder.
-#[data]
+#[data(json)]
 pub struct DriveLinks {
     /// At most 100.
     pub items: Vec<DriveLink>,
 }
 
 /// Exchanges the password of a link for a `share` that works without it.
-#[data]
+#[json]
 pub(super) struct UnlockDriveLink {
     /// The link.
     share: ShareKey,
@@ -718,14 +718,14 @@ const BATCH_BYTES_MAX: usize = 250_000;
 const NOTICE_LINK_BYTES_MAX: usize = 300;
 
 /// The pins of a file.
-#[data]
+#[data(json)]
 pub struct DrivePins {
     /// At most 200.
     pub items: Vec<DrivePin>,
 }
 
 /// A link or member that gets no later revisions of a file.
-#[data]
+#[data(json)]
 #[derive(Copy)]
 pub struct DrivePin {
     /// Names the pin within its file.

@@ -34,7 +34,7 @@ tables! {
 }
 
 /// A deleted file, or a deleted folder with all that was in it.
-#[data]
+#[data(json)]
 pub struct TrashItem {
     /// Names it in the trash.
     pub item: Id,
@@ -49,7 +49,7 @@ pub struct TrashItem {
 }
 
 /// A page of the trash.
-#[data]
+#[data(json)]
 pub struct TrashPage {
     /// At most as many as wanted.
     pub items: Vec<TrashItem>,
@@ -58,7 +58,7 @@ pub struct TrashPage {
 }
 
 /// Puts an item back where it was, or beside what is there now. Its members and links work again.
-#[data]
+#[data(json)]
 #[derive(Copy)]
 pub struct RestoreDriveTrash {
     /// Which one.
@@ -66,7 +66,7 @@ pub struct RestoreDriveTrash {
 }
 
 /// Deletes an item of the trash for good. A repeat changes nothing.
-#[data]
+#[data(json)]
 #[derive(Copy)]
 pub struct PurgeDriveTrash {
     /// Which one.
@@ -74,7 +74,7 @@ pub struct PurgeDriveTrash {
 }
 
 /// Removes what is in a folder that is gone, page by page.
-#[data]
+#[data(json)]
 pub struct Purge {
     /// The folder.
     pub folder: EntryId,
@@ -85,7 +85,7 @@ pub struct Purge {
 #[handlers(trash)]
 impl Drive {
     /// Moves a file or folder into the trash of the drive's owner.
-    #[command(8, frees_space)]
+    #[command(8, frees_space, json)]
     fn delete_drive_entry(
         &mut self,
         cx: &mut Context,
@@ -154,7 +154,7 @@ impl Drive {
     }
 
     /// Deletes all items of the trash for good.
-    #[command(11, frees_space)]
+    #[command(11, frees_space, json)]
     fn empty_drive_trash(&mut self, cx: &mut Context) -> Result<(), Never> {
         let to = cx.id();
         self.handle(ExpireTrash { from: Id::MIN, to }, cx)
@@ -197,7 +197,7 @@ impl Drive {
     }
 
     /// Asks for the trash, the latest first.
-    #[query(6)]
+    #[query(6, json)]
     #[derive(Copy)]
     fn list_drive_trash(
         &self,

@@ -195,7 +195,7 @@ pub(super) type Cx<'a> = Context<'a, Drive>;
 pub(super) const ROOT: EntryId = EntryId(Id::MIN);
 
 /// A drive.
-#[data]
+#[data(json)]
 #[derive(Default)]
 pub struct Drive {
     /// When the first unused block is due, if there is any.
@@ -214,7 +214,7 @@ tables! {
 }
 
 /// A file or folder.
-#[data(version = 2, previous = EntryV1)]
+#[data(json, version = 2, previous = EntryV1)]
 #[derive(Default)]
 pub(super) struct Entry {
     /// None for the root, and for an item of the trash.
@@ -237,7 +237,7 @@ pub(super) struct Entry {
 }
 
 /// The last rename of a file.
-#[data]
+#[data(json)]
 pub(super) struct Renamed {
     /// Its name before.
     pub(super) from: String,
@@ -253,7 +253,7 @@ pub(super) const PAGE_PATH_BYTES: usize = 300_000;
 const SIBLINGS_AHEAD: usize = 128;
 
 /// A page of a folder.
-#[data(version = 2)]
+#[data(json, version = 2)]
 pub struct DriveEntries {
     /// At most as many as wanted.
     #[serde(rename = "items")]
@@ -282,7 +282,7 @@ pub struct EntryPage {
 )]
 impl Drive {
     /// Asks for a file or folder.
-    #[query(1)]
+    #[query(1, json)]
     fn read_drive_entry(
         &self,
         cx: &Context,
@@ -297,7 +297,7 @@ impl Drive {
     }
 
     /// Lists a folder in the order of the names, without regard to their case.
-    #[query(2)]
+    #[query(2, json)]
     fn list_drive_entries(
         &self,
         cx: &Context,
@@ -418,7 +418,7 @@ impl Drive {
     }
 
     /// Sets modes and times without a new revision: all of them or none. A repeat changes nothing.
-    #[command(30)]
+    #[command(30, json)]
     fn set_drive_attributes(
         &mut self,
         cx: &mut Context,
@@ -527,7 +527,7 @@ pub(super) fn page_size(limit: Option<u16>) -> Result<usize, DriveError> {
 const COPIES_MAX: u32 = 1_000;
 
 /// Content for a path. Missing folders are created.
-#[data]
+#[data(json)]
 pub struct NewFile {
     /// Where.
     pub path: DrivePath,
@@ -545,14 +545,14 @@ pub struct NewFile {
 }
 
 /// Writes files of one's own drive whose blocks and lists have been sent: all of them or none. A repeat changes nothing.
-#[data(version = 2, previous = CommitDriveFilesV1)]
+#[data(json, version = 2, previous = CommitDriveFilesV1)]
 pub struct CommitDriveFiles {
     /// At most 100.
     pub files: Vec<NewFile>,
 }
 
 /// Files that were written.
-#[data(version = 2, previous = CommittedV1)]
+#[data(json, version = 2, previous = CommittedV1)]
 pub struct Committed {
     /// In the order of the request.
     pub files: Vec<CommittedFile>,
@@ -561,7 +561,7 @@ pub struct Committed {
 }
 
 /// A file that was written.
-#[data]
+#[data(json)]
 pub struct CommittedFile {
     /// Which one.
     pub entry: EntryId,
@@ -572,7 +572,7 @@ pub struct CommittedFile {
 }
 
 /// Writes a file whose bytes the node has received itself. So a member never names content by its hash.
-#[data(version = 2, previous = PutFileV1)]
+#[data(json, version = 2, previous = PutFileV1)]
 pub struct PutFile {
     /// A shared folder, if it is not about one's own drive.
     pub share: Option<ShareKey>,
@@ -580,7 +580,7 @@ pub struct PutFile {
 }
 
 /// Creates a folder, with those above it. One that is there stays as it is.
-#[data(version = 2, previous = CreateDriveFolderV1)]
+#[data(json, version = 2, previous = CreateDriveFolderV1)]
 pub struct CreateDriveFolder {
     /// A shared folder, if it is not about one's own drive.
     pub share: Option<ShareKey>,
@@ -593,7 +593,7 @@ pub struct CreateDriveFolder {
 }
 
 /// Renames or moves a file or folder, with its revisions, members and links. Missing folders are created.
-#[data(version = 2, previous = MoveDriveEntryV1)]
+#[data(json, version = 2, previous = MoveDriveEntryV1)]
 pub struct MoveDriveEntry {
     /// A shared folder, if it is not about one's own drive.
     pub share: Option<ShareKey>,
@@ -716,7 +716,7 @@ pub(super) fn free_copy(
 const PERMISSIONS: u32 = 0o777;
 
 /// Unix permissions as a decimal number: 420 is `rw-r--r--`. Devices apply them; they grant nothing in the drive.
-#[data]
+#[data(json)]
 #[derive(Copy)]
 #[serde(try_from = "u32", into = "u32")]
 #[schemars(inline, extend("minimum" = 0, "maximum" = PERMISSIONS))]
@@ -727,7 +727,7 @@ pub struct FileMode(u32);
 pub struct NoFileMode;
 
 /// New attributes of a file or folder. Those that are not given stay.
-#[data]
+#[data(json)]
 #[derive(Copy)]
 pub struct EntryAttributes {
     /// The file or folder.

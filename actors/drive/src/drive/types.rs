@@ -8,18 +8,18 @@ use entity::builtin::prelude::*;
 use crate::drive::old_layouts::DriveEntryV1;
 
 /// Names the drive of an account. Lives where the account lives.
-#[data]
+#[data(json)]
 #[derive(Copy, Ord, PartialOrd)]
 pub struct DriveId(pub UserId);
 
 /// Names a file or folder, wherever it is moved.
-#[data]
+#[data(json)]
 #[derive(Copy, Ord, PartialOrd)]
 #[schemars(inline)]
 pub struct EntryId(pub Id);
 
 /// Names a revision of a file. Later ones have larger ids.
-#[data]
+#[data(json)]
 #[derive(Copy, Ord, PartialOrd)]
 #[schemars(inline)]
 pub struct RevisionId(pub Id);
@@ -78,7 +78,7 @@ pub const LOCK_TTL_MAX: Duration = Duration::from_hours(1);
 pub const PROPERTIES_BYTES_MAX: usize = 4_096;
 
 /// A file or folder.
-#[data(version = 2, previous = DriveEntryV1)]
+#[data(json, version = 2, previous = DriveEntryV1)]
 pub struct DriveEntry {
     /// Which one.
     pub entry: EntryId,
@@ -97,7 +97,7 @@ pub struct DriveEntry {
 }
 
 /// What a file held from some time on.
-#[data]
+#[data(json)]
 #[derive(Copy)]
 pub struct Revision {
     /// Which one.
@@ -116,6 +116,7 @@ pub struct Revision {
 
 refusals! {
     /// Why a drive refuses. Nearly every request resolves a share and a path, so all have these in common.
+    #[json]
     pub DriveError {
         ShareUnknown => 404 "drive_share_unknown" "There is no such shared folder or link.",
         LinkExpired => 410 "drive_link_expired" "The link has expired; ask for a new one.",

@@ -40,7 +40,7 @@ pub struct EntryProperties {
 }
 
 /// What a client notes with an entry.
-#[data]
+#[data(json)]
 pub struct Property {
     /// The XML namespace of its name.
     pub namespace: String,
@@ -91,7 +91,7 @@ pub struct Expected {
 }
 
 /// A change of a path.
-#[data]
+#[data(json)]
 pub enum Change {
     /// Writes a file.
     Put {

@@ -84,7 +84,7 @@ impl CertificateCatalog {
 )]
 impl CertificateCatalog {
     /// Orders a certificate for a host, and renews it from then on. A repeat changes nothing, but tries a failed order again.
-    #[command(1)]
+    #[command(1, json)]
     fn order_certificate(
         &mut self,
         cx: &mut Context,
@@ -191,7 +191,7 @@ impl CertificateCatalog {
     }
 
     /// Deletes a certificate, without revoking it. A repeat changes nothing.
-    #[command(2, frees_space)]
+    #[command(2, frees_space, json)]
     fn delete_certificate(
         &mut self,
         cx: &mut Context,
@@ -233,7 +233,7 @@ impl CertificateCatalog {
     }
 
     /// Asks for the hosts with certificates.
-    #[query(1)]
+    #[query(1, json)]
     fn list_certificates(&self, cx: &Context) -> CertificateList {
         CertificateList { certificates: all(cx).into_iter().map(|it| it.view).collect() }
     }

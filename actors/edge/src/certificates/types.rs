@@ -125,7 +125,7 @@ pub struct OrderDetails {
 }
 
 /// Certificates.
-#[data]
+#[data(json)]
 pub struct CertificateList {
     /// At most [`CERTIFICATES_MAX`], by host.
     #[serde(rename = "items")]
@@ -133,7 +133,7 @@ pub struct CertificateList {
 }
 
 /// How the certificate of a host stands.
-#[data]
+#[data(json)]
 pub struct CertificateView {
     /// The host, at most 253 characters.
     pub host: String,

@@ -56,7 +56,7 @@ impl FlagCatalog {
     }
 
     /// Deletes a flag. A repeat changes nothing.
-    #[command(2, frees_space)]
+    #[command(2, frees_space, json)]
     fn delete_flag(
         &mut self,
         cx: &mut Context,
@@ -70,13 +70,13 @@ impl FlagCatalog {
     }
 
     /// Asks for all flags.
-    #[query(1)]
+    #[query(1, json)]
     fn list_flags(&self, cx: &Context) -> FlagList {
         FlagList { flags: cx.scan_all::<Flags>(FLAGS_MAX).into_iter().map(|it| it.1).collect() }
     }
 
     /// Asks for a flag.
-    #[query(2)]
+    #[query(2, json)]
     fn read_flag(
         &self,
         cx: &Context,

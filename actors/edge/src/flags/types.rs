@@ -18,7 +18,7 @@ pub const FLAGS_BYTES_MAX: usize = 900_000;
 pub const FLAGS_SCOPE: &str = "flags";
 
 /// Creates or replaces a flag: it holds on all nodes within a second.
-#[data(version = 2, previous = SetFlagV1)]
+#[data(json, version = 2, previous = SetFlagV1)]
 pub struct SetFlag {
     /// Its key: at most 100 letters, digits, `_`, `-` and `.`.
     pub key: String,
@@ -42,7 +42,7 @@ pub struct SetFlag {
 }
 
 /// A value of a flag.
-#[data]
+#[data(json)]
 pub struct FlagVariant {
     /// Its name: at most 63 characters of a-z, 0-9, `_` and `-`.
     pub name: String,
@@ -51,7 +51,7 @@ pub struct FlagVariant {
 }
 
 /// Gives a variant to some of the contexts.
-#[data]
+#[data(json)]
 pub struct FlagRule {
     /// Which variant, at most 63 characters.
     pub variant: String,
@@ -64,7 +64,7 @@ pub struct FlagRule {
 }
 
 /// An attribute of the context has one of some values.
-#[data]
+#[data(json)]
 pub struct FlagCondition {
     /// Its name, such as `targetingKey`; at most as long as fits.
     pub attribute: String,
@@ -73,7 +73,7 @@ pub struct FlagCondition {
 }
 
 /// Flags.
-#[data(version = 2)]
+#[data(json, version = 2)]
 pub struct FlagList {
     /// At most [`FLAGS_MAX`], by key.
     #[serde(rename = "items")]

@@ -153,7 +153,7 @@ impl FunctionCatalog {
     }
 
     /// Makes a version the active one: it holds on all nodes within a second.
-    #[command(3, frees_space)]
+    #[command(3, frees_space, json)]
     fn activate_function(
         &mut self,
         cx: &mut Context,
@@ -178,7 +178,7 @@ impl FunctionCatalog {
     }
 
     /// Deletes a function with its versions and secrets. A repeat changes nothing.
-    #[command(4, frees_space)]
+    #[command(4, frees_space, json)]
     fn delete_function(
         &mut self,
         cx: &mut Context,
@@ -220,7 +220,7 @@ impl FunctionCatalog {
     }
 
     /// Deletes a secret. A repeat changes nothing.
-    #[command(6, frees_space)]
+    #[command(6, frees_space, json)]
     fn delete_function_secret(
         &mut self,
         cx: &mut Context,
@@ -236,14 +236,14 @@ impl FunctionCatalog {
     }
 
     /// Asks for all functions.
-    #[query(1)]
+    #[query(1, json)]
     fn list_functions(&self, cx: &Context) -> FunctionList {
         let all = cx.scan_all::<Functions>(FUNCTIONS_MAX).into_iter();
         FunctionList { functions: all.map(|(name, it)| it.view(name)).collect() }
     }
 
     /// Asks for the versions of a function that are kept.
-    #[query(2)]
+    #[query(2, json)]
     fn list_function_versions(
         &self,
         cx: &Context,

@@ -73,7 +73,7 @@ pub enum VersionAddition {
 }
 
 /// Sets a secret, which all versions of a function find in `env`. No route shows its value.
-#[data(secret)]
+#[data(json, secret)]
 pub struct SetFunctionSecret {
     /// The function, at most 63 characters.
     pub name: String,
@@ -84,7 +84,7 @@ pub struct SetFunctionSecret {
 }
 
 /// Functions.
-#[data]
+#[data(json)]
 pub struct FunctionList {
     /// At most [`FUNCTIONS_MAX`], by name.
     #[serde(rename = "items")]
@@ -92,7 +92,7 @@ pub struct FunctionList {
 }
 
 /// A function.
-#[data]
+#[data(json)]
 pub struct FunctionView {
     /// Its name, at most 63 characters.
     pub name: String,
@@ -107,7 +107,7 @@ pub struct FunctionView {
 }
 
 /// A subscription to an event.
-#[data]
+#[data(json)]
 pub struct Subscribed {
     /// The name of the event, at most 63 characters.
     pub name: String,
@@ -116,14 +116,14 @@ pub struct Subscribed {
 }
 
 /// Versions of a function.
-#[data]
+#[data(json)]
 pub struct FunctionVersions {
     /// At most [`VERSIONS_MAX`], oldest first.
     pub items: Vec<FunctionVersion>,
 }
 
 /// A version of a function. It never changes.
-#[data]
+#[data(json)]
 pub struct FunctionVersion {
     /// Its number, from 1.
     pub version: u32,
@@ -163,7 +163,7 @@ pub(super) const NAMES_MAX: usize = 50;
 pub(super) const IDENTIFIER: &str = "at most 63 letters, digits and _";
 
 /// What a version may use, and its limits.
-#[data]
+#[data(json)]
 pub struct FunctionSettings {
     /// The fields of `env`; at most as many as fit into 24,000 bytes.
     #[serde(default)]
@@ -189,7 +189,7 @@ pub struct FunctionSettings {
 }
 
 /// A field of `env`.
-#[data]
+#[data(json)]
 pub struct FunctionBinding {
     /// Its name: at most 63 letters, digits and `_`.
     pub name: String,
@@ -198,7 +198,7 @@ pub struct FunctionBinding {
 }
 
 /// What a binding is.
-#[data]
+#[data(json)]
 pub enum BindingTarget {
     /// This text, at most as long as fits.
     Text(String),

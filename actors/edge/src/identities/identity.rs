@@ -12,7 +12,7 @@ use crate::identities::types::{
 type Cx<'a> = Context<'a, Identity>;
 
 /// An identity.
-#[data]
+#[data(json)]
 #[derive(Default)]
 pub struct Identity {
     user: Option<UserId>,
@@ -71,7 +71,7 @@ impl Identity {
 
     /// Undoes a [`LinkTicket`] that the account has refused, or the [`UseTicket`] of an account that has not opened.
     #[command(9)]
-    #[data(release = 5)]
+    #[data(json, release = 5)]
     fn restore_ticket(
         &mut self,
         cx: &mut Context,

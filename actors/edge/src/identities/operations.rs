@@ -29,7 +29,7 @@ use crate::identities::types::{
 };
 
 /// Starts a session for a browser that has returned from a provider with a linked identity.
-#[data(secret)]
+#[json(secret)]
 pub(super) struct LogInByIdentity {
     /// The cookies of the browser, at most as long as a header.
     cookie: Option<String>,
@@ -40,7 +40,7 @@ pub(super) struct LogInByIdentity {
 }
 
 /// Links the identity with which the browser has returned from a provider to the caller's account.
-#[data(secret)]
+#[json(secret)]
 pub(super) struct LinkIdentity {
     /// The cookies of the browser, at most as long as a header.
     cookie: Option<String>,
@@ -354,28 +354,28 @@ impl NoteRegistration {
 // so routes that ask for the password need not know of identities.
 
 /// Whether an account has a password.
-#[data]
+#[json]
 pub(super) struct PasswordStatus {
     /// False if the account began with a provider or an external id, and its user has not set a password since.
     has_password: bool,
 }
 
 /// Gives an account without a password one for 10 minutes, after a visit to the provider of a linked identity.
-#[data(secret)]
+#[json(secret)]
 pub(super) struct IssueTemporaryPassword {
     /// The cookies of the browser, at most as long as a header.
     cookie: Option<String>,
 }
 
 /// A temporary password. An earlier one is void.
-#[data]
+#[json]
 pub(super) struct TemporaryPassword {
     /// Every route that asks for the password of the account takes it.
     password: Password,
 }
 
 /// Unlinks an identity: it no longer logs in. Sessions stay. An account without a password keeps its last identity.
-#[data]
+#[json]
 pub(super) struct Unlink {
     /// Which one.
     identity: IdentityId,

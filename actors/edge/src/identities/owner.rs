@@ -110,7 +110,7 @@ impl IdentityList {
     }
 
     /// Asks for the identities that log in to the caller's account.
-    #[query(1)]
+    #[query(1, json)]
     fn list_identities(&self) -> Self {
         self.clone()
     }

@@ -8,7 +8,7 @@ use entity::builtin::prelude::*;
 use crate::identities::owner::IdentityList;
 
 /// Names an identity: 128 bits of the digest of its issuer and subject.
-#[data]
+#[data(json)]
 #[derive(Copy, Ord, PartialOrd)]
 #[schemars(inline)]
 pub struct IdentityId(pub Id);
@@ -36,7 +36,7 @@ pub const TEMPORARY_PASSWORD_TTL: Duration = Duration::from_mins(10);
 pub const GENERATED_PASSWORDS_MAX: usize = 1 + IDENTITIES_MAX;
 
 /// An identity as its user sees it.
-#[data]
+#[data(json)]
 pub struct LinkedIdentity {
     /// Names it.
     pub identity: IdentityId,
@@ -47,7 +47,7 @@ pub struct LinkedIdentity {
 }
 
 /// Notes that a browser has proved the identity. An earlier ticket is void.
-#[data]
+#[data(json)]
 pub struct IssueTicket {
     /// The digest of the secret of the browser.
     pub digest: Digest,
@@ -60,7 +60,7 @@ pub struct IssueTicket {
 pub struct ReadTicket(pub Digest);
 
 /// A valid ticket.
-#[data]
+#[data(json)]
 pub struct Ticket {
     /// What it was issued with.
     pub issued: IssueTicket,

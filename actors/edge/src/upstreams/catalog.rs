@@ -14,7 +14,7 @@ use crate::upstreams::types::{
 type Cx<'a> = Context<'a, Catalog>;
 
 /// All upstreams; they are in tables.
-#[data]
+#[data(json)]
 #[derive(Default)]
 pub struct Catalog {}
 
@@ -91,7 +91,7 @@ impl Catalog {
     }
 
     /// Removes an upstream. Requests in flight go on. A repeat changes nothing.
-    #[command(2, frees_space)]
+    #[command(2, frees_space, json)]
     fn delete_upstream(
         &mut self,
         cx: &mut Context,
@@ -105,7 +105,7 @@ impl Catalog {
     }
 
     /// Says which servers of an upstream get its requests: switches between blue and green, starts or ends a canary.
-    #[command(3, frees_space)]
+    #[command(3, frees_space, json)]
     fn set_upstream_release(
         &mut self,
         cx: &mut Context,
@@ -124,7 +124,7 @@ impl Catalog {
     }
 
     /// Takes back the last change of an upstream, also its creation or deletion. That is a change too.
-    #[command(4, frees_space)]
+    #[command(4, frees_space, json)]
     fn roll_back_upstream(
         &mut self,
         cx: &mut Context,
@@ -154,14 +154,14 @@ impl Catalog {
     }
 
     /// Asks for the upstreams that operators have set. Those of the settings are not among them.
-    #[query(1)]
+    #[query(1, json)]
     fn list_upstreams(&self, cx: &Context) -> UpstreamList {
         let all = cx.scan_all::<Current>(UPSTREAMS_MAX).into_iter();
         UpstreamList { upstreams: all.map(|it| it.1).collect() }
     }
 
     /// Asks for an upstream.
-    #[query(2)]
+    #[query(2, json)]
     fn read_upstream(
         &self,
         cx: &Context,

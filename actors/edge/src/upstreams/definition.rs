@@ -6,7 +6,7 @@ use crate::upstreams::old_layouts::SetUpstreamV1;
 use crate::upstreams::types::{HeaderMatch, ProxyRoute};
 
 /// Creates or replaces an upstream: it holds on all nodes within two seconds. It has at most 9,000 bytes.
-#[data(version = 2, previous = SetUpstreamV1)]
+#[data(json, version = 2, previous = SetUpstreamV1)]
 pub struct SetUpstream {
     /// 1 to 63 characters of a-z, 0-9, `_` and `-`.
     pub name: String,
@@ -54,7 +54,7 @@ pub struct SetUpstream {
 }
 
 /// A server of an upstream.
-#[data]
+#[data(json)]
 pub struct UpstreamServer {
     /// `http://`, `https://` or `tcp://` with a host and perhaps a port, `unix:` with the path of a socket, or `function://` with a name;
     /// at most 300 characters.
@@ -68,7 +68,7 @@ pub struct UpstreamServer {
 }
 
 /// Which servers get requests.
-#[data]
+#[data(json)]
 #[derive(Default)]
 pub struct UpstreamRelease {
     /// The version that gets the requests, at most 63 characters; the servers without one when not given.
@@ -81,7 +81,7 @@ pub struct UpstreamRelease {
 }
 
 /// A version on trial. It is removed when it does worse than the other one.
-#[data]
+#[data(json)]
 pub struct Canary {
     /// Which one, at most 63 characters.
     pub version: String,
@@ -101,7 +101,7 @@ pub struct Canary {
 }
 
 /// A version that gets copies of requests. Its responses are dropped.
-#[data]
+#[data(json)]
 pub struct Mirror {
     /// Which one, at most 63 characters.
     pub version: String,
@@ -111,7 +111,7 @@ pub struct Mirror {
 }
 
 /// How a server is chosen. All ways respect weights.
-#[data]
+#[data(json)]
 #[derive(Default)]
 pub enum Balancing {
     /// In turn.
@@ -124,7 +124,7 @@ pub enum Balancing {
 }
 
 /// What tells clients apart. A request that lacks it counts by its address.
-#[data]
+#[data(json)]
 pub enum ClientKey {
     /// The IP address.
     Address,
@@ -135,7 +135,7 @@ pub enum ClientKey {
 }
 
 /// What servers speak.
-#[data]
+#[data(json)]
 #[derive(Copy, Default)]
 pub enum UpstreamProtocol {
     /// HTTP/1.1.
@@ -148,7 +148,7 @@ pub enum UpstreamProtocol {
 }
 
 /// Active health check. A server is down after two responses in a row without a status of 2xx or 3xx, and up after two with one.
-#[data]
+#[data(json)]
 pub struct HealthCheck {
     /// The path for `GET`, at most 1,024 bytes. None with the protocol `tcp`, where a connection is the check.
     #[serde(default)]
@@ -160,7 +160,7 @@ pub struct HealthCheck {
 
 /// Circuit breaker of each server. A request fails if it gets no response, or the status 502, 503 or 504. The last server
 /// is taken out only if it accepts no connection, and a function never by a status.
-#[data]
+#[data(json)]
 #[derive(Copy)]
 pub struct CircuitBreaker {
     /// Failures in a row that open it: 5 when not given. With 0 it never opens.

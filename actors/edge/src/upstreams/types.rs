@@ -48,7 +48,7 @@ pub struct UpstreamChange {
 }
 
 /// An upstream as it holds now.
-#[data(version = 2, previous = StoredUpstreamV1)]
+#[data(json, version = 2, previous = StoredUpstreamV1)]
 pub struct StoredUpstream {
     /// Grows with each change.
     pub revision: Offset,
@@ -71,7 +71,7 @@ pub struct AbortCanary {
 }
 
 /// Why a canary is removed.
-#[data]
+#[data(json)]
 #[derive(Copy)]
 pub enum AbortReason {
     /// Too many of its requests have failed.
@@ -81,7 +81,7 @@ pub enum AbortReason {
 }
 
 /// Upstreams.
-#[data(version = 2)]
+#[data(json, version = 2)]
 pub struct UpstreamList {
     /// At most [`UPSTREAMS_MAX`], by name.
     #[serde(rename = "items")]
@@ -105,7 +105,7 @@ refusals! {
 
 /// Requests that go to an upstream. Of the routes that fit, the one with the longest path counts, then one with a header, then
 /// one with methods.
-#[data]
+#[data(json)]
 #[derive(Default)]
 #[expect(clippy::struct_excessive_bools, reason = "they are independent options of the API")]
 pub struct ProxyRoute {
@@ -155,7 +155,7 @@ pub struct ProxyRoute {
 }
 
 /// Where a route redirects to.
-#[data]
+#[data(json)]
 pub struct RedirectRule {
     /// A URL or a path, at most 1,024 bytes. What follows the path of the route is appended, with the query.
     pub to: String,
@@ -168,7 +168,7 @@ pub struct RedirectRule {
 }
 
 /// A header with a value.
-#[data]
+#[data(json)]
 pub struct HeaderMatch {
     /// Its name in lower case, at most 63 characters.
     pub name: String,
@@ -177,7 +177,7 @@ pub struct HeaderMatch {
 }
 
 /// Sets or removes a header.
-#[data]
+#[data(json)]
 pub struct HeaderRule {
     /// Its name in lower case, at most 63 characters.
     pub name: String,
@@ -186,7 +186,7 @@ pub struct HeaderRule {
 }
 
 /// Changes a field of a JSON body.
-#[data]
+#[data(json)]
 pub struct FieldRule {
     /// Names with dots between, such as `user.email`; at most 1,024 bytes. In an array it means each item.
     pub field: String,
@@ -195,7 +195,7 @@ pub struct FieldRule {
 }
 
 /// What happens to a field.
-#[data]
+#[data(json)]
 pub enum FieldAction {
     /// It is removed.
     Remove,
@@ -206,7 +206,7 @@ pub enum FieldAction {
 }
 
 /// API keys that may pass.
-#[data]
+#[data(json)]
 pub struct ApiKeyRule {
     /// Scopes that the key needs, all of them; at most 50.
     #[serde(default)]
@@ -214,7 +214,7 @@ pub struct ApiKeyRule {
 }
 
 /// JSON Web Tokens that may pass.
-#[data]
+#[data(json)]
 pub struct JwtRule {
     /// The claim `iss`, at most 1,024 bytes. Its keys are found by `OpenID` discovery.
     pub issuer: String,
@@ -234,7 +234,7 @@ pub struct JwtRule {
 }
 
 /// How the web application firewall treats a route.
-#[data]
+#[data(json)]
 pub struct WafRule {
     /// What an attack leads to.
     pub mode: WafMode,
@@ -247,7 +247,7 @@ pub struct WafRule {
 }
 
 /// What an attack leads to.
-#[data]
+#[data(json)]
 #[derive(Copy)]
 pub enum WafMode {
     /// A line in the audit log.

@@ -88,7 +88,7 @@ impl WebhookCatalog {
     }
 
     /// Deletes a webhook with its log and its pending deliveries. A repeat changes nothing.
-    #[command(2, frees_space)]
+    #[command(2, frees_space, json)]
     fn delete_webhook(
         &mut self,
         cx: &mut Context,
@@ -156,7 +156,7 @@ impl WebhookCatalog {
     }
 
     /// Ends the check of posts or messages. A repeat changes nothing.
-    #[command(6, frees_space)]
+    #[command(6, frees_space, json)]
     fn delete_write_check(
         &mut self,
         cx: &mut Context,
@@ -170,13 +170,13 @@ impl WebhookCatalog {
     }
 
     /// Lists the webhooks.
-    #[query(1)]
+    #[query(1, json)]
     fn list_webhooks(&self, cx: &Context) -> WebhookList {
         WebhookList { items: all(cx).into_iter().map(|it| it.webhook).collect() }
     }
 
     /// Reads a webhook.
-    #[query(2)]
+    #[query(2, json)]
     fn read_webhook(
         &self,
         cx: &Context,
@@ -187,7 +187,7 @@ impl WebhookCatalog {
     }
 
     /// Reads the secret that signs the requests of a webhook.
-    #[query(3)]
+    #[query(3, json)]
     fn read_webhook_secret(
         &self,
         cx: &Context,
@@ -199,7 +199,7 @@ impl WebhookCatalog {
     }
 
     /// Lists the functions that check writes.
-    #[query(4)]
+    #[query(4, json)]
     fn list_write_checks(&self) -> WriteCheckList {
         WriteCheckList { items: self.checks.clone() }
     }

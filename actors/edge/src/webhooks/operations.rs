@@ -15,7 +15,7 @@ use crate::webhooks::types::{
 };
 
 /// Lists the deliveries of a webhook, newest first.
-#[data]
+#[json]
 pub(super) struct ListWebhookDeliveries {
     /// The name of the webhook.
     name: String,
@@ -39,7 +39,7 @@ async fn list_webhook_deliveries(
 }
 
 /// Reads a delivery with its payload and attempts.
-#[data]
+#[json]
 pub(super) struct ReadWebhookDelivery {
     /// The name of the webhook.
     name: String,
@@ -57,7 +57,7 @@ async fn read_webhook_delivery(
 }
 
 /// Sends a delivery again now, under its id and with all its retries.
-#[data]
+#[json]
 pub(super) struct ReplayWebhookDelivery {
     /// The name of the webhook.
     name: String,
@@ -75,7 +75,7 @@ async fn replay_webhook_delivery(
 }
 
 /// Sends many deliveries again, in the background.
-#[data]
+#[json]
 pub(super) struct ReplayWebhook {
     /// The name of the webhook.
     name: String,
@@ -96,7 +96,7 @@ async fn replay_webhook(request: &ReplayWebhook, cx: &RequestContext) -> Result<
 }
 
 /// Sends the event `webhooks.test` to a webhook.
-#[data]
+#[json]
 pub(super) struct TestWebhook {
     /// The name of the webhook.
     name: String,
@@ -114,7 +114,7 @@ async fn test_webhook(
 }
 
 /// Replaces the secret of a webhook.
-#[data(secret)]
+#[json(secret)]
 pub(super) struct RotateWebhookSecret {
     /// The name of the webhook.
     name: String,

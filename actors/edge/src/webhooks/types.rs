@@ -43,7 +43,7 @@ pub fn attempts_queue() -> QueueId {
 }
 
 /// The settings of a webhook.
-#[data]
+#[data(json)]
 pub struct WebhookSettings {
     /// The `http` or `https` address that gets the events: at most 2,048 bytes.
     pub url: String,
@@ -64,7 +64,7 @@ pub struct WebhookSettings {
 }
 
 /// A receiver of events.
-#[data]
+#[data(json)]
 pub struct Webhook {
     /// Tells it from earlier webhooks of its name.
     pub id: Id,
@@ -88,14 +88,14 @@ pub struct StoreWebhookSecret {
 }
 
 /// Webhooks.
-#[data]
+#[data(json)]
 pub struct WebhookList {
     /// At most 50, by name.
     pub items: Vec<Webhook>,
 }
 
 /// The writes that a check sees.
-#[data]
+#[data(json)]
 #[derive(Copy)]
 pub enum CheckSubject {
     /// Posts and comments, and their edits.
@@ -105,7 +105,7 @@ pub enum CheckSubject {
 }
 
 /// The fate of a write whose check throws, is late, or gives no verdict.
-#[data]
+#[data(json)]
 #[derive(Copy)]
 pub enum CheckFallback {
     /// It is written.
@@ -115,7 +115,7 @@ pub enum CheckFallback {
 }
 
 /// Has a function check posts or messages before they are written.
-#[data]
+#[data(json)]
 pub struct SetWriteCheck {
     /// The writes that it sees.
     pub subject: CheckSubject,
@@ -129,7 +129,7 @@ pub struct SetWriteCheck {
 }
 
 /// A function that checks writes.
-#[data]
+#[data(json)]
 pub struct WriteCheck {
     /// The writes that it sees.
     pub subject: CheckSubject,
@@ -144,7 +144,7 @@ pub struct WriteCheck {
 }
 
 /// Checks.
-#[data]
+#[data(json)]
 pub struct WriteCheckList {
     /// At most one for each subject.
     pub items: Vec<WriteCheck>,
@@ -182,7 +182,7 @@ pub struct WebhookPayload {
 }
 
 /// The job that makes one attempt.
-#[data]
+#[data(json)]
 #[derive(Copy)]
 pub struct WebhookJob {
     pub webhook: Id,
@@ -192,7 +192,7 @@ pub struct WebhookJob {
 }
 
 /// The result of a [`WebhookJob`].
-#[data]
+#[data(json)]
 pub struct AttemptReport {
     pub job: WebhookJob,
     pub attempt: WebhookAttempt,
@@ -201,7 +201,7 @@ pub struct AttemptReport {
 }
 
 /// One request to a receiver.
-#[data]
+#[data(json)]
 pub struct WebhookAttempt {
     /// When it began.
     pub created_at: Time,
@@ -214,7 +214,7 @@ pub struct WebhookAttempt {
 }
 
 /// The state of a delivery.
-#[data]
+#[data(json)]
 #[derive(Copy)]
 pub enum WebhookDeliveryState {
     /// An attempt is due or running.
@@ -226,7 +226,7 @@ pub enum WebhookDeliveryState {
 }
 
 /// An event on its way to a receiver.
-#[data]
+#[data(json)]
 pub struct WebhookDelivery {
     /// The header `webhook-id` of all its attempts.
     pub id: Id,
@@ -282,7 +282,7 @@ pub struct ListPayloads {
 }
 
 /// A page of the log of a webhook.
-#[data]
+#[data(json)]
 pub struct WebhookDeliveryList {
     /// At most as many as were wanted.
     pub items: Vec<WebhookDelivery>,
@@ -293,7 +293,7 @@ pub struct WebhookDeliveryList {
 }
 
 /// The numbers of deliveries in a log, by state.
-#[data]
+#[data(json)]
 #[derive(Copy, Default)]
 pub struct WebhookCounts {
     /// Those with an attempt to come.
@@ -355,7 +355,7 @@ const PREFIX: &str = "whsec_";
 const KEY_BYTES: RangeInclusive<usize> = 24..=64;
 
 /// The secret that signs the requests of a webhook.
-#[data(secret)]
+#[data(json, secret)]
 pub struct WebhookSecret {
     /// `whsec_` and 24 to 64 bytes as base64.
     pub secret: String,

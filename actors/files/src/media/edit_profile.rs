@@ -11,7 +11,7 @@ use crate::media::library::ReadFile;
 use crate::media::types::{FileId, LibraryId, UnknownFileError};
 
 /// [`PatchProfile`], after a check that avatar and banner are pictures of the caller.
-#[data]
+#[json]
 #[serde(transparent)]
 struct AmendProfile(PatchProfile);
 

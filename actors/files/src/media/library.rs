@@ -29,7 +29,7 @@ const PAGE: usize = 100;
 const BYTES: &str = "application/octet-stream";
 
 /// The files of a user.
-#[data]
+#[data(json)]
 #[derive(Default)]
 pub struct Library {
     /// How many there are.
@@ -154,7 +154,7 @@ impl Library {
     }
 
     /// Sets the text for those who cannot see a file.
-    #[command(3)]
+    #[command(3, json)]
     fn describe_file(
         &mut self,
         cx: &mut Context,
@@ -176,7 +176,7 @@ impl Library {
     }
 
     /// Deletes a file with all sizes. Posts that show it keep an empty place.
-    #[command(4, frees_space)]
+    #[command(4, frees_space, json)]
     fn delete_file(
         &mut self,
         cx: &mut Context,
@@ -218,7 +218,7 @@ impl Library {
     }
 
     /// Asks for a file of one's own.
-    #[query(2)]
+    #[query(2, json)]
     #[derive(Copy)]
     fn read_file(
         &self,
@@ -231,7 +231,7 @@ impl Library {
     }
 
     /// Asks for one's own files, the latest first.
-    #[query(3)]
+    #[query(3, json)]
     fn list_files(
         &self,
         cx: &Context,

@@ -12,7 +12,7 @@ use crate::videos::api::address_until;
 
 /// Signs the address of a picture in any size. The address needs no token. If the picture is not public, the address
 /// names the caller, and works for a day while the caller may see the picture.
-#[data]
+#[json]
 #[derive(Copy)]
 pub struct SignPicture {
     /// Whose picture it is.
@@ -28,7 +28,7 @@ pub struct SignPicture {
 }
 
 /// An address of a picture.
-#[data]
+#[json]
 pub struct PictureAddress {
     /// The path on every node, at most 200 characters.
     pub address: String,

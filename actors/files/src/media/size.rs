@@ -9,7 +9,7 @@ use entity::builtin::prelude::*;
 use crate::media::types::{FileId, FindFileError, LibraryId, LocateFile, Located, Picture};
 
 /// In which size a file is wanted.
-#[data]
+#[data(json)]
 #[derive(Copy, Ord, PartialOrd)]
 pub enum Size {
     /// Cropped to a square of 160 pixels.
@@ -157,7 +157,7 @@ pub const WIDTH_MIN: u32 = 16;
 pub const WIDTH_MAX: u32 = 2_560;
 
 /// A size that is made on request. No picture is enlarged.
-#[data]
+#[data(json)]
 #[derive(Copy)]
 pub struct CustomSize {
     /// In pixels: at most so wide.
@@ -167,7 +167,7 @@ pub struct CustomSize {
 }
 
 /// What is shown of a picture.
-#[data]
+#[data(json)]
 #[derive(Copy, Default)]
 pub enum PictureShape {
     /// All of it.
@@ -178,7 +178,7 @@ pub enum PictureShape {
 }
 
 /// A named size, or one that is made on request.
-#[data]
+#[data(json)]
 #[derive(Copy)]
 pub enum AnySize {
     /// It is stored.

@@ -13,7 +13,7 @@ event! {
 }
 
 /// A user has uploaded a file. It waits for being processed.
-#[data]
+#[data(json)]
 pub struct FileAdded {
     /// Whose file it is.
     pub owner: UserId,
@@ -22,7 +22,7 @@ pub struct FileAdded {
 }
 
 /// A file can be shown.
-#[data]
+#[data(json)]
 pub struct FileReady {
     /// Whose file it is.
     pub owner: UserId,
@@ -33,7 +33,7 @@ pub struct FileReady {
 }
 
 /// A file is a video. Its original can be downloaded; what players need is still to be made.
-#[data]
+#[data(json)]
 #[derive(Copy)]
 pub struct VideoUploaded {
     /// Whose file it is.
@@ -43,7 +43,7 @@ pub struct VideoUploaded {
 }
 
 /// A file is not shown. Its bytes are deleted, unless it is only unreadable.
-#[data]
+#[data(json)]
 pub struct FileRefused {
     /// Whose file it is.
     pub owner: UserId,
@@ -54,7 +54,7 @@ pub struct FileRefused {
 }
 
 /// A user has deleted a file. If it is retained as the evidence of a report, this is published when that ends.
-#[data]
+#[data(json)]
 pub struct FileDeleted {
     /// Whose file it was.
     pub owner: UserId,
@@ -68,7 +68,7 @@ pub struct FileDeleted {
 pub struct LibraryId(pub UserId);
 
 /// Names a file. Later files have larger ids. It cannot be guessed.
-#[data]
+#[data(json)]
 #[derive(Copy, Ord, PartialOrd)]
 #[schemars(inline)]
 pub struct FileId(pub Id);
@@ -136,7 +136,7 @@ pub enum Task {
 }
 
 /// What became of a file.
-#[data]
+#[data(json)]
 pub enum Outcome {
     /// It can be shown. If it is a picture, this one, and its sizes are stored.
     Ready(Option<Picture>),
@@ -159,7 +159,7 @@ pub struct DeleteAllFiles {
 }
 
 /// Files of a user.
-#[data]
+#[data(json)]
 pub struct FileList {
     /// At most as many as were wanted.
     #[serde(rename = "items")]
@@ -169,7 +169,7 @@ pub struct FileList {
 }
 
 /// A file as its owner sees it.
-#[data]
+#[data(json)]
 pub struct FileView {
     /// Which one.
     pub file: FileId,
@@ -203,7 +203,7 @@ impl FileView {
 }
 
 /// How far a file is.
-#[data]
+#[data(json)]
 #[derive(Copy)]
 pub enum FileState {
     /// It is about to be scanned, and to get its sizes.
@@ -219,7 +219,7 @@ pub enum FileState {
 }
 
 /// What is known of a picture.
-#[data]
+#[data(json)]
 pub struct Picture {
     /// Width of the original, in pixels.
     pub width: u32,
@@ -245,7 +245,7 @@ pub struct LocateFile {
 }
 
 /// Where the bytes of a file are, and how they are served.
-#[data]
+#[data(json)]
 pub struct Located {
     /// Key of the object in [`BUCKET`], at most 50 bytes. A size that is made on request is made of it.
     pub key: String,

@@ -10,7 +10,7 @@ use entity::permission::narrowed;
 use entity::{Time, data};
 
 /// Names an access key, and the account that it belongs to.
-#[data]
+#[data(json)]
 #[derive(Copy, Ord, PartialOrd)]
 #[serde(try_from = "String", into = "String")]
 #[schemars(inline, extend("examples" = ["0000000000000g000000000001k1"]))]
@@ -113,14 +113,14 @@ impl AccessKey {
 }
 
 /// All access keys of an account.
-#[data]
+#[data(json)]
 pub struct AccessKeyList {
     /// The oldest first, at most 50.
     pub items: Vec<AccessKeyView>,
 }
 
 /// An access key.
-#[data]
+#[data(json)]
 pub struct AccessKeyView {
     /// What clients call it.
     pub access_key_id: AccessKeyId,

@@ -28,7 +28,7 @@ impl Storage {
     }
 
     /// Deletes an access key. A repeat changes nothing.
-    #[command(15, frees_space)]
+    #[command(15, frees_space, json)]
     #[derive(Copy)]
     fn delete_key(
         &mut self,
@@ -58,7 +58,7 @@ impl Storage {
     }
 
     /// Asks for all access keys.
-    #[query(10)]
+    #[query(10, json)]
     fn list_keys(&self, cx: &Context) -> AccessKeyList {
         let owner = cx.key().0;
         let show = |(number, key): (u32, AccessKey)| {
@@ -80,7 +80,7 @@ const LABEL_CHARS_MAX: usize = 100;
 const BUCKET_CHARS_MAX: usize = 63;
 
 /// Creates an access key for clients of S3.
-#[data]
+#[json]
 pub struct CreateAccessKey {
     /// What it is for, at most 100 characters.
     #[serde(default)]
@@ -95,7 +95,7 @@ pub struct CreateAccessKey {
 }
 
 /// An access key with its secret, which is never shown again.
-#[data(secret)]
+#[json(secret)]
 pub struct CreatedAccessKey {
     /// `aws_access_key_id`
     pub access_key_id: AccessKeyId,

@@ -18,7 +18,7 @@ pub struct RegisteredStore {
 }
 
 /// What a check of the blob store has found.
-#[data]
+#[data(json)]
 #[derive(Default)]
 pub struct CheckReport {
     /// When it ended.
@@ -38,7 +38,7 @@ pub struct CheckReport {
 }
 
 /// A blob whose bytes are not those that were stored.
-#[data]
+#[data(json)]
 #[derive(Copy)]
 pub struct DamagedBlob {
     /// Whose it is.
@@ -48,7 +48,7 @@ pub struct DamagedBlob {
 }
 
 /// The blob store of the cluster.
-#[data]
+#[data(json)]
 pub struct StoreView {
     /// What it calls itself, once a node has used it.
     pub store: Option<Id>,
@@ -57,7 +57,7 @@ pub struct StoreView {
 }
 
 /// The blob store of the cluster.
-#[data]
+#[data(json)]
 #[derive(Default)]
 pub struct BlobStore {
     store: Option<Id>,
@@ -93,7 +93,7 @@ impl BlobStore {
     }
 
     /// Asks how the last check of the blob store went.
-    #[query(1)]
+    #[query(1, json)]
     #[derive(Copy)]
     fn read_store(&self) -> StoreView {
         StoreView { store: self.store, last_check: self.last_check.clone() }
@@ -112,7 +112,7 @@ impl BlobStore {
     }
 
     /// Asks how much space the last check of the blob store has found, by what it is for.
-    #[query(2)]
+    #[query(2, json)]
     #[derive(Copy)]
     fn read_space(&self, cx: &Context) -> StoreSpace {
         cx.get::<Spaces>(&ONLY).unwrap_or_default()
@@ -130,7 +130,7 @@ tables! {
 const ONLY: u8 = 0;
 
 /// Bytes in the blob store, as they are stored.
-#[data]
+#[data(json)]
 #[derive(Copy, Default)]
 pub struct StoreSpace {
     /// Uploaded pictures, in all sizes.

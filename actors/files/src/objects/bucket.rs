@@ -9,7 +9,7 @@ pub fn is_service_bucket(name: &str) -> bool {
 }
 
 /// Deletes a bucket that is empty.
-#[data]
+#[data(json)]
 pub struct DeleteBucket {
     /// Its name, at most 63 characters.
     pub bucket: String,
@@ -20,7 +20,7 @@ pub struct DeleteBucket {
 pub struct DeleteBucketWithUploads(pub DeleteBucket);
 
 /// What holds for all objects of a bucket.
-#[data]
+#[data(json)]
 #[derive(Default)]
 pub struct BucketRules {
     /// Whether replaced and deleted objects are kept.
@@ -32,7 +32,7 @@ pub struct BucketRules {
 }
 
 /// Whether replaced and deleted objects are kept.
-#[data]
+#[data(json)]
 #[derive(Copy, Default)]
 pub enum Versioning {
     /// They are not.
@@ -45,7 +45,7 @@ pub enum Versioning {
 }
 
 /// Allows requests of pages from other sites.
-#[data]
+#[data(json)]
 pub struct CorsRule {
     /// Origins, each with at most one `*`: at most 100.
     pub origins: Vec<String>,
@@ -60,7 +60,7 @@ pub struct CorsRule {
 }
 
 /// Deletes objects some days after they were stored.
-#[data]
+#[data(json)]
 pub struct ExpiryRule {
     /// Names the rule, at most 255 characters.
     pub name: String,
@@ -73,7 +73,7 @@ pub struct ExpiryRule {
 }
 
 /// All buckets, by name.
-#[data]
+#[data(json)]
 pub struct BucketList {
     /// At most 100.
     #[serde(rename = "items")]
@@ -88,7 +88,7 @@ pub struct ReadBucket {
 }
 
 /// A bucket.
-#[data]
+#[data(json)]
 pub struct BucketView {
     /// Its name, at most 63 characters.
     pub name: String,

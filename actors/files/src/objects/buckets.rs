@@ -76,7 +76,7 @@ fn check_new_bucket(name: &str, cx: &Cx<'_>) -> Result<(), CreateBucketError> {
 #[handlers(buckets)]
 impl Storage {
     /// Creates a bucket.
-    #[command(1)]
+    #[command(1, json)]
     fn create_bucket(
         &mut self,
         cx: &mut Context,
@@ -126,7 +126,7 @@ impl Storage {
     }
 
     /// Asks for all buckets.
-    #[query(1)]
+    #[query(1, json)]
     fn list_buckets(&self, cx: &Context) -> BucketList {
         let mut buckets = cx.scan_all::<Buckets>(BUCKETS_MAX);
         buckets.retain(|(name, _)| !is_service_bucket(name));

@@ -16,7 +16,7 @@ pub struct ObjectPlace {
 }
 
 /// An object without its key.
-#[data]
+#[data(json)]
 pub struct Object {
     /// Names this content of the key. Later ones have larger ids.
     pub version: Id,
@@ -52,7 +52,7 @@ pub enum VersionName {
 }
 
 /// Where the bytes of an object are.
-#[data]
+#[data(json)]
 #[derive(Copy)]
 pub enum Content {
     /// In a row of the storage.
@@ -64,7 +64,7 @@ pub enum Content {
 }
 
 /// Stored bytes.
-#[data]
+#[data(json)]
 #[derive(Copy)]
 pub struct Blob {
     /// Names them in the blob store, together with the account.
@@ -76,7 +76,7 @@ pub struct Blob {
 }
 
 /// How a blob is stored.
-#[data]
+#[data(json)]
 #[derive(Copy)]
 pub enum BlobForm {
     /// As it is.
@@ -86,7 +86,7 @@ pub enum BlobForm {
 }
 
 /// Headers of HTTP that an object is served with. Each has at most 1,000 bytes.
-#[data]
+#[data(json)]
 #[derive(Default)]
 pub struct ObjectHeaders {
     /// `Content-Type`
@@ -104,7 +104,7 @@ pub struct ObjectHeaders {
 }
 
 /// A text under a name.
-#[data]
+#[data(json)]
 #[derive(Ord, PartialOrd)]
 pub struct TextPair {
     /// The name, at most 128 characters.
@@ -114,7 +114,7 @@ pub struct TextPair {
 }
 
 /// A checksum of content.
-#[data]
+#[data(json)]
 pub struct Checksum {
     /// How it is computed.
     pub kind: ChecksumKind,
@@ -125,7 +125,7 @@ pub struct Checksum {
 }
 
 /// How a checksum is computed.
-#[data]
+#[data(json)]
 #[derive(Copy)]
 pub enum ChecksumKind {
     /// CRC-32, as in ZIP files.
@@ -141,7 +141,7 @@ pub enum ChecksumKind {
 }
 
 /// BLAKE3 of content.
-#[data]
+#[data(json)]
 #[derive(Copy, Ord, PartialOrd)]
 pub struct ContentHash(pub [u8; 32]);
 
@@ -158,7 +158,7 @@ impl Key for ContentHash {
 }
 
 /// A blob that was written for a command, which takes it over or gives it back to be removed.
-#[data]
+#[data(json)]
 #[derive(Copy)]
 pub struct StoredBlob {
     /// The blob.
@@ -289,7 +289,7 @@ pub struct ObjectList {
 }
 
 /// An object in a list.
-#[data]
+#[data(json)]
 pub struct ListedObject {
     /// Its key, at most 1,024 bytes.
     pub key: String,

@@ -90,14 +90,14 @@ impl Storage {
 )]
 impl Storage {
     /// Asks how much an account stores.
-    #[query(11)]
+    #[query(11, json)]
     fn read_usage(&self, cx: &Context) -> Usage {
         let Self { used_bytes, objects, .. } = *self;
         Usage { used_bytes, quota_bytes: cx.setting::<QuotaMib>() << 20, objects }
     }
 
     /// Gives back a blob that was written, and that no command has taken.
-    #[command(16, frees_space)]
+    #[command(16, frees_space, json)]
     #[derive(Copy)]
     fn discard(
         &mut self,
@@ -313,7 +313,7 @@ tables! {
 }
 
 /// A bucket. Its objects are found by its number.
-#[data]
+#[data(json)]
 pub struct Bucket {
     /// What the keys of its objects begin with.
     pub number: u32,
@@ -386,7 +386,7 @@ impl Key for VersionKey {
 }
 
 /// What an object was.
-#[data]
+#[data(json)]
 #[expect(clippy::large_enum_variant, reason = "most versions are objects")]
 pub enum Version {
     /// It had this content.
@@ -497,7 +497,7 @@ pub struct CollectJob {
 }
 
 /// Blobs that nothing refers to.
-#[data]
+#[data(json)]
 pub struct Garbage {
     /// At most 1,000.
     pub blobs: Vec<BlobId>,
@@ -694,7 +694,7 @@ pub struct NewPack {
 }
 
 /// A part of a blob.
-#[data]
+#[data(json)]
 #[derive(Copy)]
 pub struct PackedBlock {
     /// The hash of its bytes.
@@ -704,7 +704,7 @@ pub struct PackedBlock {
 }
 
 /// The storage of an account holds blobs for its drive, until that releases them.
-#[data]
+#[data(json)]
 pub struct BlobsHeld {
     /// The account.
     pub owner: UserId,
@@ -715,7 +715,7 @@ pub struct BlobsHeld {
 event! { BlobsHeld "objects.blobs_held" }
 
 /// A blob that is held: the one that was written, or an equal one that was there.
-#[data]
+#[data(json)]
 pub struct HeldBlob {
     /// The blob.
     pub blob: Blob,

@@ -9,7 +9,7 @@ use entity::builtin::prelude::*;
 pub struct StorageId(pub UserId);
 
 /// Names stored bytes. Later ones have larger ids.
-#[data]
+#[data(json)]
 #[derive(Copy, Ord, PartialOrd)]
 #[schemars(inline)]
 pub struct BlobId(pub Id);
@@ -63,7 +63,7 @@ pub const LISTED_MAX: u32 = 1_000;
 pub const DELETED_MAX: usize = 50;
 
 /// How much an account stores.
-#[data]
+#[data(json)]
 #[derive(Copy)]
 pub struct Usage {
     /// Bytes of all contents. Equal contents above 8 KiB count once.
@@ -193,7 +193,7 @@ refusals! {
 // Uploads in parts as the contract has them.
 
 /// Names an upload. Later ones have larger ids.
-#[data]
+#[data(json)]
 #[derive(Copy, Ord, PartialOrd)]
 #[schemars(inline)]
 pub struct UploadId(pub Id);
@@ -234,7 +234,7 @@ pub struct PutPart {
 }
 
 /// The content of a part.
-#[data]
+#[data(json)]
 pub struct Part {
     /// Its bytes.
     pub stored: StoredBlob,

@@ -27,7 +27,7 @@ impl PurgeLog {
     }
 
     /// Asks for the latest purges.
-    #[query(1)]
+    #[query(1, json)]
     fn list_purges(&self, cx: &Context) -> PurgeList {
         let purges = cx.read_back::<Purges>(Offset(u64::MAX), LISTED_MAX);
         PurgeList { items: purges.into_iter().map(|(_, purge)| purge).collect() }

@@ -24,7 +24,7 @@ pub const PURGES_MAX: u64 = 1_024;
 pub const LISTED_MAX: usize = 100;
 
 /// Drops responses from the edge caches of all nodes, within a second. Give one of the fields.
-#[data]
+#[data(json)]
 pub struct OrderPurge {
     /// Drops the responses of this address: `https://img.example.com/a.png`, at most 2,048 bytes.
     pub url: Option<String>,
@@ -36,14 +36,14 @@ pub struct OrderPurge {
 }
 
 /// The latest purges.
-#[data]
+#[data(json)]
 pub struct PurgeList {
     /// At most [`LISTED_MAX`], the latest first.
     pub items: Vec<Purge>,
 }
 
 /// A purge that was ordered.
-#[data]
+#[data(json)]
 pub struct Purge {
     /// When.
     pub created_at: Time,
@@ -52,7 +52,7 @@ pub struct Purge {
 }
 
 /// What is dropped.
-#[data]
+#[data(json)]
 pub enum Target {
     /// The responses of an address, at most [`TARGET_BYTES_MAX`].
     Url(String),

@@ -30,7 +30,7 @@ const LADDER: [(u32, u32); 4] =
     [(360, 900_000), (480, 1_600_000), (720, 3_200_000), (1_080, 6_000_000)];
 
 /// What a video file has.
-#[data]
+#[data(json)]
 #[schemars(rename = "VideoSource")]
 pub struct Source {
     /// How long it is, in milliseconds.
@@ -50,7 +50,7 @@ pub struct Source {
 }
 
 /// A track of a file.
-#[data]
+#[data(json)]
 pub struct SourceTrack {
     /// Which stream of the file it is.
     pub stream: u32,
@@ -61,7 +61,7 @@ pub struct SourceTrack {
 }
 
 /// Frames per second, as a fraction: 30000/1001 is usual.
-#[data]
+#[data(json)]
 #[derive(Copy)]
 pub struct Rate {
     /// So many frames
@@ -71,7 +71,7 @@ pub struct Rate {
 }
 
 /// A video in one size.
-#[data]
+#[data(json)]
 #[derive(Copy)]
 pub struct Rendition {
     /// Width in pixels, even.
@@ -191,7 +191,7 @@ pub fn renditions(width: u32, height: u32) -> Vec<Rendition> {
 pub const VIDEO_TIMESCALE_SHIFT_SECONDS: u32 = 1;
 
 /// A part of the work on a video. Each runs as a job of its own, on any node. They sort in the order in which they begin.
-#[data]
+#[data(json)]
 #[derive(Copy)]
 pub enum TaskId {
     /// Reads what the file has.
@@ -207,7 +207,7 @@ pub enum TaskId {
 }
 
 /// What became of a task.
-#[data]
+#[data(json)]
 pub enum Outcome {
     /// The file is a video.
     Probed(Source),
@@ -218,7 +218,7 @@ pub enum Outcome {
 }
 
 /// What a task has stored.
-#[data]
+#[data(json)]
 pub enum Made {
     /// A sound track, or a chunk of a rendition.
     Track(SegmentedTrack),
@@ -237,7 +237,7 @@ pub enum Made {
 }
 
 /// Fragmented MP4: a header, then segments.
-#[data]
+#[data(json)]
 pub struct SegmentedTrack {
     /// How players call the encoding, such as `avc1.64001f`: at most 40 bytes.
     pub codec: String,
@@ -254,7 +254,7 @@ pub struct SegmentedTrack {
 }
 
 /// A segment, which begins with a key frame.
-#[data]
+#[data(json)]
 #[derive(Copy)]
 pub struct Segment {
     /// Its length in bytes.
@@ -264,7 +264,7 @@ pub struct Segment {
 }
 
 /// Pictures for the time line, side by side in one: from left to right, then from top to bottom.
-#[data]
+#[data(json)]
 #[derive(Copy)]
 pub struct Previews {
     /// Length of the picture in bytes.

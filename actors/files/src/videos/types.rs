@@ -13,7 +13,7 @@ event! {
 }
 
 /// A video can be watched: its first rendition is there.
-#[data]
+#[data(json)]
 #[derive(Copy)]
 pub struct VideoPlayable {
     /// Whose video it is.
@@ -23,7 +23,7 @@ pub struct VideoPlayable {
 }
 
 /// Nothing more is made of a video, until somebody asks for it.
-#[data]
+#[data(json)]
 #[derive(Copy)]
 pub struct VideoEnded {
     /// Whose video it is.
@@ -35,7 +35,7 @@ pub struct VideoEnded {
 }
 
 /// Somebody watches a video, for the first time on this day.
-#[data]
+#[data(json)]
 #[derive(Copy)]
 pub struct VideoViewed {
     /// Whose video it is.
@@ -47,7 +47,7 @@ pub struct VideoViewed {
 }
 
 /// Names a video: the file that was uploaded.
-#[data]
+#[data(json)]
 #[derive(Copy, Ord, PartialOrd)]
 #[schemars(inline)]
 pub struct VideoId(pub FileId);
@@ -120,7 +120,7 @@ pub enum TaskNoted {
 }
 
 /// Makes what has failed or was cancelled again: one rendition, or all that is missing.
-#[data]
+#[data(json)]
 #[derive(Copy)]
 pub struct RetryVideo {
     /// Which rendition alone, counted from 0. It is made anew even if it is there.
@@ -129,7 +129,7 @@ pub struct RetryVideo {
 }
 
 /// How far a video is.
-#[data]
+#[data(json)]
 #[derive(Copy)]
 pub enum VideoState {
     /// It waits to be looked at.
@@ -145,7 +145,7 @@ pub enum VideoState {
 }
 
 /// A video.
-#[data]
+#[data(json)]
 pub struct VideoView {
     /// Which one.
     pub video: VideoId,
@@ -183,7 +183,7 @@ pub struct PlannedTask {
 }
 
 /// The tasks of a video, in the order in which they begin.
-#[data]
+#[data(json)]
 pub struct TaskList {
     /// At most 2,000.
     #[serde(rename = "items")]
@@ -191,7 +191,7 @@ pub struct TaskList {
 }
 
 /// A task, for people.
-#[data]
+#[data(json)]
 #[derive(Copy)]
 pub struct TaskView {
     /// Which one.
@@ -203,7 +203,7 @@ pub struct TaskView {
 }
 
 /// How far a task is.
-#[data]
+#[data(json)]
 #[derive(Copy)]
 pub enum TaskState {
     /// Others come first.
@@ -252,7 +252,7 @@ pub struct SoundTrack {
 }
 
 /// A part of a video that clients load.
-#[data]
+#[data(json)]
 #[derive(Copy)]
 pub enum Part {
     /// The header of a rendition.
@@ -327,7 +327,7 @@ refusals! {
 // Items of the live channel of a video. Moderation declares the channel, together with the access rule.
 
 /// How far a video is.
-#[data]
+#[data(json)]
 #[derive(Copy)]
 pub struct VideoProgress {
     /// Whether something is still being made.

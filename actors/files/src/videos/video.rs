@@ -20,14 +20,14 @@ use crate::videos::types::{
 };
 
 /// A video; nothing for a file that is none, or was deleted.
-#[data]
+#[data(json)]
 #[derive(Default)]
 pub struct Video {
     pub(super) details: Option<Box<Details>>,
 }
 
 /// How far a video is.
-#[data]
+#[data(json)]
 pub struct Details {
     pub(super) owner: UserId,
     pub(super) created_at: Time,
@@ -189,7 +189,7 @@ impl Video {
     }
 
     /// Stops making anything more of a video. What can be watched already stays.
-    #[command(4, frees_space)]
+    #[command(4, frees_space, json)]
     #[derive(Copy)]
     fn cancel_video(&mut self, cx: &mut Context) -> Result<VideoView, ChangeVideoError> {
         let video = self.own(cx.caller())?;
@@ -240,7 +240,7 @@ impl Video {
     }
 
     /// Asks for all tasks of a video.
-    #[query(3)]
+    #[query(3, json)]
     #[derive(Copy)]
     fn list_tasks(&self, cx: &Context) -> Result<TaskList, UnknownVideoError> {
         let video = self.known()?;
@@ -368,7 +368,7 @@ impl Video {
     }
 
     /// Counts the caller as a viewer: once a day.
-    #[command(6)]
+    #[command(6, json)]
     #[derive(Copy)]
     fn count_view(&mut self, cx: &mut Context) {
         let Caller::Account(viewer) = *cx.caller() else { return };
@@ -727,7 +727,7 @@ fn remove_page<T: Table>(cx: &mut Cx<'_>) -> usize {
 const MISFITS_MAX: u8 = 8;
 
 /// How far a rendition is.
-#[data]
+#[data(json)]
 pub struct Rendering {
     /// Chunks that are not there.
     pub(super) missing: u16,

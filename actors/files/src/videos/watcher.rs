@@ -44,7 +44,7 @@ type Cx<'a> = Context<'a, Watcher>;
 #[actor("videos.watcher", key = WatcherId, tables(Positions, ByTime))]
 impl Watcher {
     /// Notes where a user is in a video. The latest counts.
-    #[command(1)]
+    #[command(1, json)]
     #[derive(Copy)]
     fn note_position(
         &mut self,
@@ -101,7 +101,7 @@ impl Watcher {
 // A video as viewers get it: with the address of its parts, and where the caller has stopped.
 
 /// Shows a video to callers who may fetch its file.
-#[data]
+#[json]
 #[derive(Copy)]
 pub struct WatchVideo {
     /// Which one.
@@ -109,7 +109,7 @@ pub struct WatchVideo {
 }
 
 /// A video for those who watch it.
-#[data]
+#[json]
 pub struct WatchedVideo {
     /// Which one.
     pub video: VideoId,

@@ -16,7 +16,7 @@ pub const DRAWN_CHARS: usize = 7;
 const ALPHABET: &[u8; 62] = b"0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz";
 
 /// Names a link: 1 to 64 characters of A-Z, a-z, 0-9, `-` and `_`. Capital letters are others than small ones.
-#[data]
+#[data(json)]
 #[derive(Ord, PartialOrd)]
 #[serde(try_from = "String", into = "String")]
 #[schemars(inline, extend("pattern" = "^[A-Za-z0-9_-]{1,64}$", "examples" = ["spring-sale"]))]

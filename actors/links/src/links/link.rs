@@ -26,7 +26,7 @@ pub enum Link {
 }
 
 /// What there is of a link that was claimed.
-#[data]
+#[data(json)]
 pub struct Details {
     owner: UserId,
     /// Names it among those of its owner.
@@ -129,7 +129,7 @@ impl Link {
     }
 
     /// Replaces the terms of a link.
-    #[command(2)]
+    #[command(2, json)]
     fn change(
         &mut self,
         cx: &mut Context,
@@ -157,7 +157,7 @@ impl Link {
     }
 
     /// Deletes a link with its statistics. Its code stays taken.
-    #[command(3, frees_space)]
+    #[command(3, frees_space, json)]
     fn delete_link(&mut self, cx: &mut Context) -> Result<(), LinkError> {
         self.own(cx.caller()).ok_or(LinkError::Unknown)?;
         self.handle(Abandon {}, cx).map_err(|never| match never {})
@@ -214,7 +214,7 @@ impl Link {
     }
 
     /// Asks for a link of one's own.
-    #[query(2)]
+    #[query(2, json)]
     fn read_link(&self, cx: &Context) -> Result<LinkView, LinkError> {
         Ok(self.own(cx.caller()).ok_or(LinkError::Unknown)?.view(cx.key()))
     }

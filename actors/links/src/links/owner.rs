@@ -108,7 +108,7 @@ impl Owner {
 // List operation: the links of the calling user.
 
 /// Links of a user.
-#[data]
+#[json]
 pub struct LinkPage {
     /// At most as many as were wanted.
     pub items: Vec<LinkView>,

@@ -17,7 +17,7 @@ use crate::links::types::{
 const DRAWS_MAX: u32 = 4;
 
 /// Makes a short link to an address.
-#[data]
+#[json]
 pub struct Shorten {
     /// Where it leads: an address that begins with `http://` or `https://`, at most 2,048 characters.
     pub url: String,
@@ -39,14 +39,14 @@ pub struct Shorten {
 }
 
 /// What became of each link.
-#[data]
+#[json]
 pub struct ShortenedMany {
     /// In the order of the request, at most [`LINKS_AT_ONCE_MAX`].
     pub links: Vec<Shortened>,
 }
 
 /// What became of a link.
-#[data]
+#[json]
 pub struct Shortened {
     /// The link, if it was made.
     pub link: Option<LinkView>,

@@ -9,7 +9,7 @@ use crate::links::types::TargetError;
 pub const TARGET_CHARS_MAX: usize = URL_CHARS_MAX;
 
 /// An absolute `http` or `https` address, in ASCII as it is sent.
-#[data]
+#[data(json)]
 #[derive(Ord, PartialOrd)]
 pub struct Target(pub String);
 

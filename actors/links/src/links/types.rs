@@ -28,7 +28,7 @@ pub const VISITS_DAYS_MAX: u32 = 366;
 pub const REFERRERS_TOLD_MAX: usize = 100;
 
 /// On what terms a link redirects.
-#[data]
+#[data(json)]
 pub struct Terms {
     /// Where it leads.
     pub target: Target,
@@ -43,7 +43,7 @@ pub struct Terms {
 event! { LinkVisited "links.visited" }
 
 /// Visits of a link were counted: one, or those of a second on one node.
-#[data]
+#[data(json)]
 pub struct LinkVisited {
     /// Whose link it is.
     pub owner: UserId,
@@ -84,7 +84,7 @@ pub struct Resolved {
 }
 
 /// A link as its owner sees it.
-#[data]
+#[data(json)]
 pub struct LinkView {
     /// Its code, the last part of its path.
     pub code: LinkCode,
@@ -105,7 +105,7 @@ pub struct LinkView {
 }
 
 /// Asks how often a link was visited, by whom, and from where.
-#[data]
+#[data(json)]
 pub struct ReadStatistics {
     /// Of how many days, the latest first: 1 to 366, 30 when not given.
     #[serde(default = "thirty")]
@@ -117,7 +117,7 @@ fn thirty() -> u32 {
 }
 
 /// How often a link was visited. Bots are counted apart: nothing else has them.
-#[data]
+#[data(json)]
 pub struct Statistics {
     /// Visits so far.
     pub visits: u64,
@@ -130,7 +130,7 @@ pub struct Statistics {
 }
 
 /// Visits of a day, in UTC.
-#[data]
+#[data(json)]
 pub struct DayVisits {
     /// When the day began.
     pub day: Time,
@@ -147,7 +147,7 @@ pub struct DayVisits {
 }
 
 /// Visits that came from a page of a host.
-#[data]
+#[data(json)]
 pub struct ReferrerVisits {
     /// The host, at most 253 bytes; empty if unknown.
     pub host: String,

@@ -29,7 +29,7 @@ const BOTS: [&str; 12] = [
 ];
 
 /// What a visitor uses.
-#[data]
+#[data(json)]
 #[derive(Copy)]
 pub enum Device {
     /// A phone.
@@ -45,7 +45,7 @@ pub enum Device {
 }
 
 /// Who follows a link, as far as the request says.
-#[data]
+#[data(json)]
 pub struct Visitor {
     pub device: Device,
     /// From a page of which host, at most 253 bytes; empty if unknown.
@@ -53,7 +53,7 @@ pub struct Visitor {
 }
 
 /// Visits, counted by device and by host.
-#[data]
+#[data(json)]
 #[derive(Default)]
 pub struct Tally {
     /// Of phones.

@@ -361,7 +361,7 @@ pub struct EvidenceList {
 }
 
 /// A subject as it was reported.
-#[data]
+#[data(json)]
 pub struct CaseEvidence {
     /// Its texts and files at that time.
     pub content: SubjectContent,
@@ -450,7 +450,7 @@ pub struct OwnReports {
 }
 
 /// A report that the user has made.
-#[data]
+#[data(json)]
 pub struct OwnReport {
     /// What was reported.
     pub subject: ReportSubject,
@@ -471,7 +471,7 @@ const PROVISIONAL_TTL: Duration = Duration::from_hours(1);
 /// copy of it. Its owner is not told of the report.
 ///
 /// An account has one open report for each subject, and at most 20 in all.
-#[data]
+#[json]
 pub struct SendReport {
     /// What is reported.
     pub subject: ReportSubject,

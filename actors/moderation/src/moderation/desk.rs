@@ -209,7 +209,7 @@ impl Desk {
 
     /// Bars a hashtag: it does not trend, is not suggested, and its page is empty. Its posts stay. For moderators. A repeat
     /// changes nothing.
-    #[command(14)]
+    #[command(14, json)]
     fn bar_hashtag(
         &mut self,
         cx: &mut Context,
@@ -234,7 +234,7 @@ impl Desk {
     }
 
     /// Lifts the bar of a hashtag. For moderators. A repeat changes nothing.
-    #[command(15, frees_space)]
+    #[command(15, frees_space, json)]
     fn unbar_hashtag(
         &mut self,
         cx: &mut Context,
@@ -416,7 +416,7 @@ fn holds(file: FileId, limit: usize, cx: &Cx<'_>) -> Vec<(FileId, SubjectKey)> {
 // Barring of hashtags by moderators. The desk logs each decision, and the service of posts carries it out.
 
 /// Lists the barred hashtags in alphabetical order. For moderators.
-#[data]
+#[data(json)]
 pub struct ListBarredHashtags {
     /// The `next` of the page before; the first page when not given.
     pub cursor: Option<TagName>,
@@ -426,7 +426,7 @@ pub struct ListBarredHashtags {
 }
 
 /// Some barred hashtags.
-#[data]
+#[data(json)]
 pub struct BarredHashtagPage {
     /// At most as many as wanted.
     pub items: Vec<BarredHashtag>,
@@ -435,7 +435,7 @@ pub struct BarredHashtagPage {
 }
 
 /// A barred hashtag.
-#[data]
+#[data(json)]
 pub struct BarredHashtag {
     /// The hashtag.
     pub tag: TagName,

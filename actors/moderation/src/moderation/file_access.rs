@@ -238,12 +238,12 @@ async fn is_published(
 }
 
 /// [`SignPicture`] behind the access rule.
-#[data]
+#[json]
 #[serde(transparent)]
 struct SignAllowedPicture(SignPicture);
 
 /// [`WatchVideo`] behind the access rule.
-#[data]
+#[json]
 #[serde(transparent)]
 struct WatchAllowedVideo(WatchVideo);
 

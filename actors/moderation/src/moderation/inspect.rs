@@ -15,7 +15,7 @@ use social::posts::api::{Attachment, AuthorId, InspectPost, PostView};
 use crate::moderation::values::ReportSubject;
 
 /// The content of a post, message, file, profile or conversation.
-#[data]
+#[data(json)]
 pub struct SubjectContent {
     /// The account that it is or belongs to.
     pub owner: UserId,
@@ -36,7 +36,7 @@ pub struct SubjectContent {
 }
 
 /// A file of a subject.
-#[data]
+#[data(json)]
 #[derive(Copy)]
 pub struct SubjectFile {
     /// Who uploaded it.
@@ -48,7 +48,7 @@ pub struct SubjectFile {
 }
 
 /// An account with its standing.
-#[data]
+#[json]
 pub struct AccountSummary {
     /// The account.
     pub user: UserId,

@@ -63,7 +63,7 @@ impl Desk {
     }
 
     /// Revokes an invitation. Accounts that were registered with it stay.
-    #[command(7, frees_space)]
+    #[command(7, frees_space, json)]
     fn revoke_site_invitation(
         &mut self,
         cx: &mut Context,
@@ -114,7 +114,7 @@ impl Desk {
     }
 
     /// Lists the invitations that are neither expired nor revoked, newest first.
-    #[query(4)]
+    #[query(4, json)]
     fn list_site_invitations(
         &self,
         cx: &Context,

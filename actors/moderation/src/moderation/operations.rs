@@ -33,7 +33,7 @@ use crate::moderation::values::{
 /// one. For moderators.
 ///
 /// The action is logged, and has taken effect when the answer comes. A repeat changes nothing.
-#[data]
+#[json]
 pub struct Moderate {
     /// The action.
     pub action: ModerationAction,
@@ -159,7 +159,7 @@ async fn await_effect(
 // Operations that list the queue, the accounts and the log for moderators.
 
 /// Lists reported subjects as they were and as they are, with their reports. For moderators, who do not see their own.
-#[data]
+#[json]
 pub struct ListCases {
     /// Open cases, oldest first, when not given; those that are taken down come newest first.
     #[serde(default)]
@@ -172,7 +172,7 @@ pub struct ListCases {
 }
 
 /// Some cases.
-#[data]
+#[json]
 pub struct CaseList {
     /// At most as many as wanted.
     pub items: Vec<CaseView>,
@@ -183,7 +183,7 @@ pub struct CaseList {
 }
 
 /// A reported subject with its reports.
-#[data]
+#[json]
 pub struct CaseView {
     /// What was reported.
     pub subject: ReportSubject,
@@ -197,7 +197,7 @@ pub struct CaseView {
 }
 
 /// Lists accounts with their standing, newest first. For moderators.
-#[data]
+#[json]
 pub struct ListAllAccounts {
     /// Only accounts with this standing.
     pub standing: Option<Standing>,
@@ -211,7 +211,7 @@ pub struct ListAllAccounts {
 }
 
 /// Some accounts.
-#[data]
+#[json]
 pub struct AccountSummaryPage {
     /// At most as many as wanted.
     pub items: Vec<AccountSummary>,
@@ -220,7 +220,7 @@ pub struct AccountSummaryPage {
 }
 
 /// Lists what moderators and the operator did, newest first. For moderators, who get no notes on their own subjects.
-#[data]
+#[json]
 pub struct ListModerationLog {
     /// The `next` of the page before; the first page when not given.
     pub cursor: Option<Id>,
@@ -230,7 +230,7 @@ pub struct ListModerationLog {
 }
 
 /// Some entries of the log.
-#[data]
+#[json]
 pub struct ModerationLogPage {
     /// At most as many as wanted.
     pub items: Vec<ModerationEntry>,
@@ -326,7 +326,7 @@ async fn list_moderation_log(
 // Operations that show moderators the profile and the public posts of an account, also while it is suspended.
 
 /// An account with its profile.
-#[data]
+#[json]
 pub struct ReviewedAccount {
     /// The account.
     pub account: AccountSummary,
@@ -335,7 +335,7 @@ pub struct ReviewedAccount {
 }
 
 /// Lists the public posts and comments of an account, newest first, whatever its standing is. For moderators.
-#[data]
+#[json]
 pub struct ReviewPosts {
     /// The account.
     pub user: UserId,
@@ -347,7 +347,7 @@ pub struct ReviewPosts {
 }
 
 /// Some posts of an account.
-#[data]
+#[json]
 pub struct ReviewedPostPage {
     /// At most as many as wanted. There may be fewer although more follow.
     pub items: Vec<ReviewedPost>,
@@ -356,7 +356,7 @@ pub struct ReviewedPostPage {
 }
 
 /// A post or comment as moderators see it.
-#[data]
+#[json]
 pub struct ReviewedPost {
     /// The post.
     pub post: PostId,
@@ -400,14 +400,14 @@ async fn review_posts(
 // Operations that grant, revoke and read the role of a moderator.
 
 /// The role of the caller.
-#[data]
+#[json]
 pub struct OwnRole {
     /// Whether the caller is a moderator.
     pub is_moderator: bool,
 }
 
 /// Lists the moderators, oldest account first. For moderators.
-#[data]
+#[json]
 pub struct ListModerators {
     /// The `next` of the page before; the first page when not given.
     pub cursor: Option<UserId>,
@@ -417,7 +417,7 @@ pub struct ListModerators {
 }
 
 /// Some moderators.
-#[data]
+#[json]
 pub struct ModeratorPage {
     /// At most as many as wanted.
     pub items: Vec<AccountSummary>,
@@ -470,7 +470,7 @@ async fn list_moderators(
 /// Deletes an account with all its data, also a suspended or pending one. There is no way back.
 ///
 /// It erases the evidence of reports too, also after the user has deleted the account. The handle stays taken for 30 days.
-#[data]
+#[json]
 struct EraseAccount {
     /// The handle of the account.
     handle: HandleName,

@@ -24,19 +24,19 @@ pub enum RegistrationBasis {
 }
 
 /// Registers a user who has an invitation code.
-#[data]
+#[json]
 pub struct RegisterInvited(pub Register);
 
 /// Registers a user, who is pending unless they have an invitation code.
-#[data]
+#[json]
 pub struct RegisterForApproval(pub Register);
 
 /// Refuses everyone but the operator.
-#[data]
+#[json]
 pub struct RegisterClosed(pub Register);
 
 /// An account was registered on a site that approves accounts.
-#[data]
+#[json]
 pub struct RegisteredAccount {
     /// The account.
     pub user: UserId,

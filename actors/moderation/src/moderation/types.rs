@@ -101,7 +101,7 @@ pub struct CasePage {
 }
 
 /// Some invitations.
-#[data]
+#[data(json)]
 pub struct SiteInvitationPage {
     /// At most as many as wanted.
     pub items: Vec<SiteInvitation>,

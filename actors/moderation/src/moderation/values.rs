@@ -17,7 +17,7 @@ pub struct DeskId(pub u8);
 pub struct AccountListId(pub u8);
 
 /// An invitation code: the time when it was made, and 64 random bits.
-#[data]
+#[data(json)]
 #[derive(Copy, Ord, PartialOrd)]
 #[schemars(inline)]
 pub struct InvitationCode(pub Id);
@@ -35,7 +35,7 @@ impl AccountListId {
 }
 
 /// The target of a report or an action.
-#[data]
+#[data(json)]
 #[derive(Copy, Ord, PartialOrd)]
 pub enum ReportSubject {
     /// A post or a comment.
@@ -51,7 +51,7 @@ pub enum ReportSubject {
 }
 
 /// A chat message with its conversation.
-#[data]
+#[data(json)]
 #[derive(Copy, Ord, PartialOrd)]
 pub struct MessageRef {
     /// The conversation.
@@ -61,7 +61,7 @@ pub struct MessageRef {
 }
 
 /// A file with its owner.
-#[data]
+#[data(json)]
 #[derive(Copy, Ord, PartialOrd)]
 pub struct FileRef {
     /// Who uploaded it.
@@ -99,7 +99,7 @@ impl ReportSubject {
 }
 
 /// Category of a report.
-#[data]
+#[data(json)]
 #[derive(Copy)]
 pub enum ReportReason {
     /// Advertising, fraud or mass posting.
@@ -113,7 +113,7 @@ pub enum ReportReason {
 }
 
 /// One user's report of a subject.
-#[data]
+#[data(json)]
 pub struct UserReport {
     /// Who reported it.
     pub reporter: UserId,
@@ -135,7 +135,7 @@ pub struct ReportCase {
 }
 
 /// State of a case. Cases that are dismissed, or whose subject is restored, are removed.
-#[data]
+#[data(json)]
 #[derive(Copy, Default)]
 pub enum CaseState {
     /// It waits for a moderator.
@@ -146,7 +146,7 @@ pub enum CaseState {
 }
 
 /// An action of a moderator on a subject.
-#[data]
+#[data(json)]
 #[derive(Copy)]
 pub enum ModerationAction {
     /// Removes the open reports of any subject.
@@ -167,7 +167,7 @@ pub enum ModerationAction {
 }
 
 /// The change that a log entry records.
-#[data]
+#[data(json)]
 pub enum LoggedChange {
     /// An action on a subject.
     Moderated(LoggedAction),
@@ -186,7 +186,7 @@ pub enum LoggedChange {
 }
 
 /// An action with its subject.
-#[data]
+#[data(json)]
 #[derive(Copy)]
 pub struct LoggedAction {
     /// The action.
@@ -196,7 +196,7 @@ pub struct LoggedAction {
 }
 
 /// An entry of the moderation log.
-#[data]
+#[data(json)]
 pub struct ModerationEntry {
     /// Its id. Later entries have larger ids.
     pub id: Id,
@@ -213,7 +213,7 @@ pub struct ModerationEntry {
 }
 
 /// An invitation.
-#[data]
+#[data(json)]
 #[derive(Copy)]
 pub struct SiteInvitation {
     /// What is given at registration.

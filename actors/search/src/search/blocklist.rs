@@ -22,7 +22,7 @@ tables! {
 #[actor("search.blocklist", key = BlocklistId, tables(Texts))]
 impl Blocklist {
     /// Keeps searches and hashtags that have a word or a phrase out of suggestions and trends. A repeat changes nothing.
-    #[command(1)]
+    #[command(1, json)]
     fn block_suggestion(
         &mut self,
         cx: &mut Context,
@@ -46,7 +46,7 @@ impl Blocklist {
     }
 
     /// Asks for the blocklist of suggestions.
-    #[query(1)]
+    #[query(1, json)]
     fn list_blocked_suggestions(&self, cx: &Context) -> BlockedSuggestions {
         BlockedSuggestions { items: texts(cx) }
     }

@@ -26,7 +26,7 @@ const FUZZY_WORDS_MAX: usize = 8;
 const EXPANDED_WORDS_MAX: usize = 8;
 
 /// How the words of a query match. Phrases, tags and exclusions always match as they are written.
-#[data]
+#[data(json)]
 #[derive(Copy)]
 pub enum Matching {
     /// All words: in any English form or spelling, as synonyms, with or without a Korean particle, or by their initial consonants.

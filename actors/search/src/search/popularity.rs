@@ -300,7 +300,7 @@ impl Searcher {
     }
 
     /// Asks for the caller's latest searches.
-    #[query(1)]
+    #[query(1, json)]
     fn list_searches(&self) -> RecentSearches {
         RecentSearches { items: self.history.iter().map(|it| it.search.clone()).collect() }
     }

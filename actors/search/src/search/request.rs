@@ -19,7 +19,7 @@ use crate::search::snippet::SnippetPart;
 use crate::search::types::QUERY_CHARS_MAX;
 
 /// Searches all that the caller may see, except what belongs to blocked and muted users.
-#[data]
+#[data(json)]
 pub struct Search {
     /// Words, `"phrases"`, `-excluded`, `prefix*`, `#tags`, `from:handle`, `has:media`, and days as in `before:2026-01-31`.
     /// It may be left out with `author`, `tag` or `conversation`.
@@ -57,7 +57,7 @@ pub struct Search {
 }
 
 /// Some results of a search.
-#[data]
+#[data(json)]
 pub struct SearchPage {
     /// At most as many as wanted. There may be fewer although more follow.
     pub items: Vec<SearchResult>,
@@ -74,7 +74,7 @@ pub struct SearchPage {
 }
 
 /// A page of the web.
-#[data]
+#[data(json)]
 pub struct FoundPage {
     /// Its address.
     pub url: String,
@@ -85,7 +85,7 @@ pub struct FoundPage {
 }
 
 /// Something that was found. It has the fields of its kind.
-#[data]
+#[data(json)]
 pub struct SearchResult {
     /// What it is.
     pub kind: SearchKind,
@@ -112,7 +112,7 @@ pub struct SearchResult {
 }
 
 /// Counts of all results, each list with the greatest first.
-#[data]
+#[data(json)]
 pub struct SearchFacets {
     /// By kind.
     pub kinds: Vec<KindCount>,
@@ -123,7 +123,7 @@ pub struct SearchFacets {
 }
 
 /// The results of one kind.
-#[data]
+#[data(json)]
 pub struct KindCount {
     /// Which.
     pub kind: SearchKind,
@@ -132,7 +132,7 @@ pub struct KindCount {
 }
 
 /// The results of one author.
-#[data]
+#[data(json)]
 pub struct AuthorCount {
     /// Who.
     pub author: AccountProfile,
@@ -141,7 +141,7 @@ pub struct AuthorCount {
 }
 
 /// The results with one hashtag.
-#[data]
+#[data(json)]
 pub struct TagCount {
     /// Which.
     pub tag: TagName,
@@ -150,7 +150,7 @@ pub struct TagCount {
 }
 
 /// What can be found. Everything has one kind.
-#[data]
+#[data(json)]
 #[derive(Copy)]
 pub enum SearchKind {
     /// A post without a video that answers no other.
@@ -207,7 +207,7 @@ impl SearchKind {
 }
 
 /// Kinds, written with commas between them.
-#[data]
+#[data(json)]
 #[serde(try_from = "String", into = "String")]
 #[schemars(inline, extend(
     "pattern" = "^(post|comment|video|person|tag|file|message|drive|page)(,(post|comment|video|person|tag|file|message|drive|page))*$",
@@ -235,7 +235,7 @@ text!(SearchKinds);
 // Cursor of a search: the last hit of a page, and all that its rank has depended on.
 
 /// Where a page begins. Any node takes it.
-#[data]
+#[data(json)]
 #[serde(try_from = "String", into = "String")]
 #[schemars(inline)]
 pub struct SearchCursor {

@@ -29,7 +29,7 @@ const OVERLAP_BYTES: usize = 5 * SNIPPET_CHARS_MAX;
 const WINDOWS_MAX: usize = 6;
 
 /// A piece of a snippet. It is plain text.
-#[data]
+#[data(json)]
 pub struct SnippetPart {
     /// The text.
     pub text: String,

@@ -32,14 +32,14 @@ const POPULAR_MAX_AGE_MS: u32 = 5_000;
 const FOLLOWED_BOOST: u8 = 70;
 
 /// Suggestions.
-#[data]
+#[json]
 pub struct Suggestions {
     /// The best first, at most 10.
     pub items: Vec<Suggestion>,
 }
 
 /// A suggestion.
-#[data]
+#[json]
 pub struct Suggestion {
     /// Where it comes from.
     pub kind: SuggestionKind,
@@ -50,7 +50,7 @@ pub struct Suggestion {
 }
 
 /// Where a suggestion comes from.
-#[data]
+#[json]
 #[derive(Copy)]
 pub enum SuggestionKind {
     /// The caller has searched for it. These come first.

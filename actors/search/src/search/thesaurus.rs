@@ -46,7 +46,7 @@ impl Thesaurus {
     }
 
     /// Deletes a set of synonyms. A repeat changes nothing.
-    #[command(2, frees_space)]
+    #[command(2, frees_space, json)]
     fn delete_synonyms(
         &mut self,
         cx: &mut Context,
@@ -59,7 +59,7 @@ impl Thesaurus {
     }
 
     /// Asks for the sets of synonyms, in the order of their names.
-    #[query(1)]
+    #[query(1, json)]
     fn list_synonyms(
         &self,
         cx: &Context,

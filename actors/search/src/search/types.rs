@@ -96,7 +96,7 @@ pub struct Searched {
 event! { UserSearched "search.searched" }
 
 /// An account has searched.
-#[data]
+#[data(json)]
 pub struct UserSearched {
     /// Which one.
     pub user: UserId,
@@ -105,7 +105,7 @@ pub struct UserSearched {
 }
 
 /// Removes a search from the caller's history, or all. A repeat changes nothing.
-#[data]
+#[data(json)]
 pub struct ForgetSearches {
     /// The query, at most 80 characters; all when not given.
     pub q: Option<String>,
@@ -119,14 +119,14 @@ pub struct EraseSearches {
 }
 
 /// The history of a user.
-#[data]
+#[data(json)]
 pub struct RecentSearches {
     /// The latest first, at most 30.
     pub items: Vec<RecentSearch>,
 }
 
 /// A search in a history.
-#[data]
+#[data(json)]
 pub struct RecentSearch {
     /// The query in lower case, at most 80 characters.
     pub q: String,
@@ -160,14 +160,14 @@ pub struct MarkSearch {
 }
 
 /// Takes a text off the blocklist. A repeat changes nothing.
-#[data]
+#[data(json)]
 pub struct UnblockSuggestion {
     /// As it is listed, at most 80 characters.
     pub text: String,
 }
 
 /// The blocklist of suggestions.
-#[data]
+#[data(json)]
 pub struct BlockedSuggestions {
     /// In alphabetical order, at most 1,000.
     pub items: Vec<String>,
@@ -181,7 +181,7 @@ pub struct BlockedPhrases {
 }
 
 /// Makes words or phrases find each other in searches. It replaces the set of that name.
-#[data]
+#[data(json)]
 pub struct SetSynonyms {
     /// The name of the set, at most 40 characters.
     pub name: String,
@@ -191,7 +191,7 @@ pub struct SetSynonyms {
 }
 
 /// Some sets of synonyms.
-#[data]
+#[data(json)]
 pub struct SynonymSets {
     /// At most as many as wanted.
     pub items: Vec<SynonymSet>,
@@ -200,7 +200,7 @@ pub struct SynonymSets {
 }
 
 /// Words or phrases that find each other.
-#[data]
+#[data(json)]
 pub struct SynonymSet {
     /// Its name, at most 40 characters.
     pub name: String,

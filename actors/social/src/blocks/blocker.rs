@@ -32,7 +32,7 @@ tables! {
 #[actor("blocks.user", key = BlockerId, tables(Blocked, Muted, BlockedBy))]
 impl Blocker {
     /// Blocks a user: neither sees or reaches the other, and neither follows the other any more. A repeat changes nothing.
-    #[command(1)]
+    #[command(1, json)]
     fn block(
         &mut self,
         cx: &mut Context,
@@ -54,7 +54,7 @@ impl Blocker {
     }
 
     /// Takes a block back. Follows do not come back. A repeat changes nothing.
-    #[command(2, frees_space)]
+    #[command(2, frees_space, json)]
     fn unblock(
         &mut self,
         cx: &mut Context,
@@ -73,7 +73,7 @@ impl Blocker {
     }
 
     /// Mutes a user: the one who mutes sees nothing more of them, and they do not learn of it. A repeat changes nothing.
-    #[command(3)]
+    #[command(3, json)]
     fn mute(
         &mut self,
         cx: &mut Context,
@@ -91,7 +91,7 @@ impl Blocker {
     }
 
     /// Takes a mute back. A repeat changes nothing.
-    #[command(4, frees_space)]
+    #[command(4, frees_space, json)]
     fn unmute(
         &mut self,
         cx: &mut Context,
@@ -257,7 +257,7 @@ const PAGE: usize = 50;
 // List operations: whom the user blocks, and whom the user mutes.
 
 /// Asks whom the user blocks, in the order of their ids.
-#[data]
+#[json]
 pub struct MyBlocks {
     /// The `next` of the page before; begins with the first when not given.
     pub cursor: Option<UserId>,
@@ -267,7 +267,7 @@ pub struct MyBlocks {
 }
 
 /// Asks whom the user mutes, in the order of their ids.
-#[data]
+#[json]
 pub struct MyMutes {
     /// The `next` of the page before; begins with the first when not given.
     pub cursor: Option<UserId>,

@@ -12,7 +12,7 @@ event! {
 }
 
 /// A user blocks another one: neither sees or reaches the other.
-#[data]
+#[data(json)]
 pub struct UserBlocked {
     /// Who blocks.
     pub actor: UserId,
@@ -28,7 +28,7 @@ impl UserBlocked {
 }
 
 /// A user blocks another one no more. The other one may still block them.
-#[data]
+#[data(json)]
 pub struct UserUnblocked {
     /// Who had blocked.
     pub actor: UserId,
@@ -37,7 +37,7 @@ pub struct UserUnblocked {
 }
 
 /// A user is not to see another one any more, because of a block by one of the two, or of a mute.
-#[data]
+#[data(json)]
 pub struct UserHidden {
     /// Who is not to see.
     pub reader: UserId,
@@ -46,7 +46,7 @@ pub struct UserHidden {
 }
 
 /// A user is to see another one again: neither blocks the other, and there is no mute.
-#[data]
+#[data(json)]
 pub struct UserShown {
     /// Who sees again.
     pub reader: UserId,
@@ -112,7 +112,7 @@ pub struct BarredPage {
 }
 
 /// A user who is blocked or muted.
-#[data]
+#[data(json)]
 #[derive(Copy)]
 pub struct BarredUser {
     /// Who.

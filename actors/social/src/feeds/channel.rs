@@ -16,7 +16,7 @@ use crate::posts::api::{PostId, PostRef, PostView, current_posts, has_private};
 pub enum FeedChannel {}
 
 /// What has come into a feed, changed, or left it.
-#[data]
+#[json]
 pub enum FeedEvent {
     /// A post has come.
     Post(Box<HomeItem>),

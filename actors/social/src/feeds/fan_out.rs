@@ -151,7 +151,7 @@ impl FanOut {
     }
 
     /// Asks how many pushes wait, the one in hand included.
-    #[query(1)]
+    #[query(1, json)]
     fn backlog(&self) -> BacklogSize {
         BacklogSize { tasks: self.waiting() }
     }

@@ -23,7 +23,7 @@ const READ_ITEMS: usize = 101;
 const PUBLIC_EDITS_MAX: usize = 75;
 
 /// A feed. Nearly all of it is in its tables.
-#[data(version = 2, previous = FeedV1)]
+#[data(json, version = 2, previous = FeedV1)]
 #[derive(Default)]
 pub struct Feed {
     /// Whether there are [`HiddenAuthors`]: others' deliveries need not look. Older heads lack it, so what
@@ -88,7 +88,7 @@ impl Feed {
     }
 
     /// Puts a post into the feed that its author shares: under the id of the share, which leads to the post.
-    #[command(10)]
+    #[command(10, json)]
     fn deliver_share(
         &mut self,
         cx: &mut Context,
@@ -112,7 +112,7 @@ impl Feed {
     }
 
     /// Tells the connected clients of the feed that a post which was delivered is deleted. A repeat tells it again.
-    #[command(5)]
+    #[command(5, json)]
     fn withdraw(
         &mut self,
         cx: &mut Context,
@@ -127,7 +127,7 @@ impl Feed {
 
     /// Tells the connected clients of the feed that a post was edited.
     #[command(12)]
-    #[data(release = 5)]
+    #[data(json, release = 5)]
     fn deliver_edit(
         &mut self,
         cx: &mut Context,
@@ -146,7 +146,7 @@ impl Feed {
     ///
     /// It counts only while the author is followed, but is kept in any case: it comes from the author,
     /// and may overtake the [`AuthorFollowed`] that comes from the follower.
-    #[command(4)]
+    #[command(4, json)]
     fn author_pulled(
         &mut self,
         cx: &mut Context,
@@ -158,7 +158,7 @@ impl Feed {
     }
 
     /// Asks for what was pushed, newest first: items of authors who are followed now, and the user's own.
-    #[query(1)]
+    #[query(1, json)]
     fn page(
         &self,
         cx: &Context,
@@ -193,7 +193,7 @@ impl Feed {
     }
 
     /// Tells up to which post the stream may lack those of an author: all later ones are pushed.
-    #[command(7)]
+    #[command(7, json)]
     fn gap_measured(
         &mut self,
         cx: &mut Context,
@@ -211,7 +211,7 @@ impl Feed {
     }
 
     /// Tells that the user follows an author: items of theirs are shown. A repeat changes nothing.
-    #[command(2)]
+    #[command(2, json)]
     fn author_followed(
         &mut self,
         cx: &mut Context,
@@ -228,7 +228,7 @@ impl Feed {
 
     /// Tells that the user does not follow an author any more: items of theirs are passed over. A repeat
     /// changes nothing.
-    #[command(3)]
+    #[command(3, json)]
     fn author_unfollowed(
         &mut self,
         cx: &mut Context,
@@ -243,7 +243,7 @@ impl Feed {
 
     /// Tells that the user is not to see an author: no items of theirs come into the feed, whether they are followed or not.
     /// A repeat changes nothing.
-    #[command(8)]
+    #[command(8, json)]
     fn author_hidden(
         &mut self,
         cx: &mut Context,
@@ -260,7 +260,7 @@ impl Feed {
 
     /// Tells that the user is to see an author again, with all that they have published meanwhile, if they are followed. A
     /// repeat changes nothing.
-    #[command(9)]
+    #[command(9, json)]
     fn author_shown(
         &mut self,
         cx: &mut Context,
@@ -309,7 +309,7 @@ impl Feed {
     }
 
     /// Asks for further sources of a page: see [`SourceList::next`].
-    #[query(4)]
+    #[query(4, json)]
     fn sources(
         &self,
         cx: &Context,
@@ -794,7 +794,7 @@ fn everyone(after: Option<UserId>, view: &Context<'_, Feed>) -> SourceList {
 const PAGE: usize = 250;
 
 /// Forgets all authors and posts, page by page, because the account was deleted.
-#[data]
+#[data(json)]
 #[derive(Copy)]
 pub struct ForgetAuthors {
     /// Whether it is the last time: the first time it comes again later, for requests that were still under way.

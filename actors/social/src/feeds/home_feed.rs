@@ -29,7 +29,7 @@ const ROUND_STEPS_MAX: usize =
 const LAST_STEPS: usize = 3;
 
 /// Asks for the newest posts of everybody whom the user follows, those that they share, and the user's own.
-#[data]
+#[json]
 #[derive(Default)]
 pub struct HomeFeed {
     /// How the posts of the page are sorted. Each page has the same posts in either order.
@@ -46,7 +46,7 @@ pub struct HomeFeed {
 }
 
 /// How the posts of a page are sorted.
-#[data]
+#[json]
 #[derive(Copy, Default)]
 pub enum FeedOrder {
     /// The newest first.
@@ -57,7 +57,7 @@ pub enum FeedOrder {
 }
 
 /// Some of a user's feed.
-#[data]
+#[json]
 pub struct HomePage {
     /// In the order wanted, at most as many as wanted. There may be fewer although more follow.
     pub items: Vec<HomeItem>,

@@ -14,7 +14,7 @@ use crate::posts::api::differing_readers;
 const ROUNDS_MAX: usize = 4;
 
 /// Some of the public feed.
-#[data]
+#[json]
 pub struct PublicPage {
     /// Newest first, at most as many as wanted. There may be fewer although more follow.
     pub items: Vec<HomeItem>,

@@ -17,7 +17,7 @@ use crate::posts::api::{Attachment, Mention, PostId, PostRef, PostView, Visibili
 use crate::reactions::api::Engagement;
 
 /// Names a user as the owner of a feed. Lives where the user's account lives.
-#[data]
+#[data(json)]
 #[derive(Copy, Ord, PartialOrd)]
 pub struct FeedId(pub UserId);
 
@@ -54,7 +54,7 @@ pub const BODY_DELIVERED_MAX: usize = 1_000;
 pub const LISTING_RETRY: Duration = Duration::from_secs(1);
 
 /// Puts a post into the feed. Two deliveries are two items: links deliver exactly once.
-#[data(version = 2, previous = DeliverV1)]
+#[data(json, version = 2, previous = DeliverV1)]
 pub struct Deliver {
     /// Who published it.
     pub author: UserId,
@@ -67,7 +67,7 @@ pub struct Deliver {
 
 /// Asks the authors of whom nothing is known how far their gaps reach. Pages send it while there are such authors; a
 /// repeat asks no author twice.
-#[data]
+#[data(json)]
 pub struct MeasureGaps {}
 
 impl Gather for MeasureGaps {
@@ -75,7 +75,7 @@ impl Gather for MeasureGaps {
 }
 
 /// Asks for the newest posts of a page of the home feed, and for the authors who may have more of them.
-#[data]
+#[data(json)]
 pub struct Newest {
     /// The page begins with the first post older than this one.
     pub before: PostId,
@@ -173,7 +173,7 @@ refusals! {
 const PREFIX: &str = "18446744073709551615-";
 
 /// A reader's position: the last post of a page. The text is opaque to clients, and has 47 bytes.
-#[data]
+#[data(json)]
 #[derive(Copy)]
 #[serde(try_from = "String", into = "String")]
 pub struct Cursor(pub PostId);
@@ -218,7 +218,7 @@ text!(Cursor);
 // Items of feeds: posts with what is needed to show them, and who has shared them.
 
 /// A post with what is needed to show it.
-#[data]
+#[json]
 pub struct HomeItem {
     /// The post.
     pub post: PostId,
@@ -263,7 +263,7 @@ pub struct HomeItem {
 }
 
 /// A share: a post of one user that another one passes on to their followers.
-#[data]
+#[json]
 pub struct Share {
     /// The share's own id. It is withdrawn under this one.
     pub post: PostId,

@@ -17,7 +17,7 @@ use crate::notifications::api::{DispatcherId, InboxId, NoteFollows, Notice, Noti
 use crate::posts::api::{AuthorId, MarkFollower};
 
 /// A user as a follower of others.
-#[data]
+#[data(json)]
 #[derive(Default)]
 pub struct Follower {
     following_count: u32,
@@ -44,7 +44,7 @@ streams! {
 }
 
 /// Since when a user is followed.
-#[data]
+#[data(json)]
 pub struct Since {
     /// When it began.
     pub time: Time,
@@ -57,7 +57,7 @@ pub struct Since {
 )]
 impl Follower {
     /// Begins to follow a user: their posts come into the feed. A repeat changes nothing.
-    #[command(1)]
+    #[command(1, json)]
     fn follow(
         &mut self,
         cx: &mut Context,
@@ -75,7 +75,7 @@ impl Follower {
     }
 
     /// Ceases to follow a user: their posts leave the feed. Takes back a request to follow them. A repeat changes nothing.
-    #[command(2, frees_space)]
+    #[command(2, frees_space, json)]
     fn unfollow(
         &mut self,
         cx: &mut Context,
@@ -102,7 +102,7 @@ impl Follower {
     }
 
     /// Asks whom the user follows, in the order of their ids.
-    #[query(1)]
+    #[query(1, json)]
     fn following(
         &self,
         cx: &Context,
@@ -121,13 +121,13 @@ impl Follower {
     }
 
     /// Asks for the ids of all whom the user follows: at most [`FOLLOWING_MAX`].
-    #[query(5)]
+    #[query(5, json)]
     fn all_followed(&self, cx: &Context) -> AllUsers {
         AllUsers::in_table::<Follows, _>(FOLLOWING_MAX, cx)
     }
 
     /// Asks whether the user follows another one, or one of the two has asked to.
-    #[query(4)]
+    #[query(4, json)]
     fn find_relation(
         &self,
         cx: &Context,
@@ -142,13 +142,13 @@ impl Follower {
     }
 
     /// Asks how many users the user follows.
-    #[query(2)]
+    #[query(2, json)]
     fn counts(&self, cx: &Context) -> FollowerCounts {
         FollowerCounts { following: self.following_count - marked_count(cx) }
     }
 
     /// Tells both sides of a block: neither follows the other any more, or can begin to.
-    #[command(11, frees_space)]
+    #[command(11, frees_space, json)]
     #[derive(Copy)]
     fn note_block(
         &mut self,
@@ -165,7 +165,7 @@ impl Follower {
     }
 
     /// Tells both sides that a block is taken back.
-    #[command(12, frees_space)]
+    #[command(12, frees_space, json)]
     #[derive(Copy)]
     fn note_unblock(
         &mut self,
@@ -202,7 +202,7 @@ impl Follower {
     }
 
     /// Tells the dispatcher of the user's notifications whom the user follows, page by page.
-    #[command(13)]
+    #[command(13, json)]
     #[derive(Copy)]
     fn copy_follows(
         &mut self,
@@ -223,7 +223,7 @@ impl Follower {
     }
 
     /// Asks which of some users have removed the user as a follower, or have rejected a request.
-    #[query(6)]
+    #[query(6, json)]
     fn find_rejecters(
         &self,
         cx: &Context,
@@ -235,7 +235,7 @@ impl Follower {
     }
 
     /// Asks a user who decides who follows. The follow begins when they accept. A repeat changes nothing.
-    #[command(4)]
+    #[command(4, json)]
     fn request_follow(
         &mut self,
         cx: &mut Context,
@@ -258,7 +258,7 @@ impl Follower {
     }
 
     /// Tells a user that another one asks to follow them.
-    #[command(5)]
+    #[command(5, json)]
     fn note_request(
         &mut self,
         cx: &mut Context,
@@ -278,7 +278,7 @@ impl Follower {
     }
 
     /// Tells a user that a request to follow them was taken back. Changes nothing if there is another one since.
-    #[command(6, frees_space)]
+    #[command(6, frees_space, json)]
     fn forget_request(
         &mut self,
         cx: &mut Context,
@@ -293,7 +293,7 @@ impl Follower {
     }
 
     /// Accepts a request: the user who has asked follows from now on.
-    #[command(7)]
+    #[command(7, json)]
     fn accept_request(
         &mut self,
         cx: &mut Context,
@@ -306,7 +306,7 @@ impl Follower {
     }
 
     /// Rejects a request. The user who has asked is not told, and may ask again. A repeat changes nothing.
-    #[command(8, frees_space)]
+    #[command(8, frees_space, json)]
     fn reject_request(
         &mut self,
         cx: &mut Context,
@@ -330,7 +330,7 @@ impl Follower {
     }
 
     /// Tells a user what became of a request. Changes nothing if it was taken back.
-    #[command(9, frees_space)]
+    #[command(9, frees_space, json)]
     fn close_request(
         &mut self,
         cx: &mut Context,
@@ -359,7 +359,7 @@ impl Follower {
     }
 
     /// Asks who asks to follow the user, in the order of their ids.
-    #[query(3)]
+    #[query(3, json)]
     fn list_requests(
         &self,
         cx: &Context,
@@ -390,7 +390,7 @@ impl Follower {
     }
 
     /// Leaves a followed user out of the count, or counts them again.
-    #[command(15)]
+    #[command(15, json)]
     fn mark_followed(
         &mut self,
         cx: &mut Context,
@@ -448,7 +448,7 @@ pub(super) fn is_blocked(user: UserId, cx: &Context<'_, Follower>) -> bool {
 pub enum FollowsChannel {}
 
 /// A change of the users that a user follows.
-#[data]
+#[data(json)]
 #[derive(Copy)]
 pub enum FollowsEvent {
     /// A user is followed from now on.
@@ -563,7 +563,7 @@ fn remove(follower: UserId, cx: &mut Context<'_, Follower>) {
 // Follower entity: follows stay during a suspension, but are counted on neither side.
 
 /// Tells the followed users of a suspension of this one, or of its end.
-#[data]
+#[data(json)]
 pub struct SweepFollows {
     /// How far it has come.
     pub sweep: Sweep,

@@ -16,7 +16,7 @@ use crate::follows::types::{FollowError, Followed, FollowerId};
 use crate::posts::api::{AuthorId, FindFollowers};
 
 /// Asks whom the caller follows, in the order of their ids.
-#[data]
+#[json]
 pub struct MyFollowing {
     /// The `next` of the page before; begins with the first when not given.
     pub cursor: Option<UserId>,
@@ -26,7 +26,7 @@ pub struct MyFollowing {
 }
 
 /// Some of the users whom the caller follows.
-#[data]
+#[json]
 pub struct MyFollowingPage {
     /// In the order of their ids, at most as many as wanted. There may be fewer although more follow.
     pub items: Vec<FollowedPerson>,
@@ -35,7 +35,7 @@ pub struct MyFollowingPage {
 }
 
 /// A user whom the caller follows.
-#[data]
+#[json]
 pub struct FollowedPerson {
     /// Who.
     pub user: UserId,
@@ -57,7 +57,7 @@ pub struct FollowedPerson {
 }
 
 /// Asks who asks to follow the caller, in the order of their ids.
-#[data]
+#[json]
 pub struct FollowRequests {
     /// The `next` of the page before; begins with the first when not given.
     pub cursor: Option<UserId>,
@@ -67,7 +67,7 @@ pub struct FollowRequests {
 }
 
 /// Asks whom a user follows, in the order of their ids.
-#[data]
+#[json]
 pub struct UserFollowing {
     /// Which user.
     pub user: UserId,
@@ -79,7 +79,7 @@ pub struct UserFollowing {
 }
 
 /// Asks who follows a user, in the order of their ids.
-#[data]
+#[json]
 pub struct UserFollowers {
     /// Which user.
     pub user: UserId,
@@ -212,7 +212,7 @@ async fn follow_user(
 // Relationship operation: the relations between the caller and another user.
 
 /// What there is between two users, as one of them sees it.
-#[data]
+#[json]
 #[derive(Copy)]
 #[expect(clippy::struct_excessive_bools, reason = "each is a fact of its own")]
 pub struct RelationshipView {
@@ -262,7 +262,7 @@ async fn relationship(
 // Operation that removes a follower.
 
 /// Ends the follow of another user, who is not told and may follow again. A repeat changes nothing.
-#[data]
+#[json]
 pub struct RemoveOwnFollower {
     /// Whose follow.
     pub user: UserId,

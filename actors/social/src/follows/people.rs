@@ -6,7 +6,7 @@ use base::page::{PageLimit, fill};
 use entity::builtin::prelude::*;
 
 /// Some people of a list.
-#[data]
+#[json]
 pub struct PeoplePage {
     /// In the order of their ids, at most as many as wanted. There may be fewer although more follow.
     pub items: Vec<Person>,
@@ -15,7 +15,7 @@ pub struct PeoplePage {
 }
 
 /// A user in a list.
-#[data]
+#[data(json)]
 pub struct Person {
     /// Who.
     pub user: UserId,

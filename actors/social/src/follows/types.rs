@@ -4,7 +4,7 @@ use base::accounts::api::UserId;
 use entity::builtin::prelude::*;
 
 /// Names a user as a follower. Lives where the user's account lives.
-#[data]
+#[data(json)]
 #[derive(Copy, Ord, PartialOrd)]
 pub struct FollowerId(pub UserId);
 
@@ -16,7 +16,7 @@ event! {
 }
 
 /// A user began to follow another one.
-#[data]
+#[data(json)]
 pub struct UserFollowed {
     /// Who follows.
     pub follower: UserId,
@@ -25,7 +25,7 @@ pub struct UserFollowed {
 }
 
 /// A user ceased to follow another one.
-#[data]
+#[data(json)]
 pub struct UserUnfollowed {
     /// Who followed.
     pub follower: UserId,
@@ -43,7 +43,7 @@ pub const REQUESTED_MAX: u32 = 500;
 pub const CHANGES_MAX: u64 = 256;
 
 /// Ceases to follow all users, page by page, because the account was deleted.
-#[data]
+#[data(json)]
 #[derive(Copy)]
 pub struct UnfollowAll {
     /// Whether it is the last time: the first time it comes again later, for requests that were still under way.
@@ -51,7 +51,7 @@ pub struct UnfollowAll {
 }
 
 /// Accepts all requests, page by page, because the user lets everybody follow now.
-#[data]
+#[data(json)]
 pub struct AcceptAll {}
 
 /// Some of the users who ask to follow a user.
@@ -85,7 +85,7 @@ pub struct FollowingPage {
 }
 
 /// A user who is followed.
-#[data]
+#[data(json)]
 pub struct Followed {
     /// Who.
     pub user: UserId,

@@ -29,7 +29,7 @@ pub(super) const POST: &str = "post";
 pub type People = BTreeMap<UserId, NamedUser>;
 
 /// A user with their names.
-#[data]
+#[json]
 pub struct NamedUser {
     /// Who.
     pub user: UserId,

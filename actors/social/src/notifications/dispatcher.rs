@@ -147,7 +147,7 @@ impl Dispatcher {
     }
 
     /// Asks for the preferences.
-    #[query(1)]
+    #[query(1, json)]
     fn read_preferences(&self, cx: &Context) -> SetPreferences {
         complete(preferences(cx), cx)
     }
@@ -188,7 +188,7 @@ impl Dispatcher {
     }
 
     /// Tells that the user has opened a notification, which need not be sent any more.
-    #[command(4, frees_space)]
+    #[command(4, frees_space, json)]
     fn note_opened(
         &mut self,
         cx: &mut Context,
@@ -208,7 +208,7 @@ impl Dispatcher {
     }
 
     /// Asks what became of the latest deliveries.
-    #[query(3)]
+    #[query(3, json)]
     fn list_deliveries(&self, cx: &Context) -> DeliveryList {
         let rows = cx.scan_all::<Deliveries>(DELIVERIES_MAX).into_iter().rev();
         DeliveryList { items: rows.map(|(id, sent)| sent.view(id)).collect() }
@@ -649,7 +649,7 @@ const AWAITED_MAX: u32 = 100;
 const REASON_CHARS_MAX: usize = 200;
 
 /// What became of a delivery.
-#[data]
+#[data(json)]
 pub enum Outcome {
     /// The provider has taken it.
     Sent,
@@ -977,13 +977,13 @@ pub const LINES_MAX: usize = 10;
 pub const NAMED_MAX: usize = 3;
 
 /// Names a notification within its inbox: a digest of its category and its group.
-#[data]
+#[data(json)]
 #[derive(Copy, Ord, PartialOrd)]
 #[schemars(inline)]
 pub struct NotificationId(pub Id);
 
 /// Names a delivery. Its job has the same id.
-#[data]
+#[data(json)]
 #[derive(Copy, Ord, PartialOrd)]
 #[schemars(inline)]
 pub struct DeliveryId(pub Id);
@@ -1006,7 +1006,7 @@ impl NotificationId {
 /// [templates](Delivery::templates), makes a message of it with
 /// [`compose`](crate::notifications::api::compose), sends that, and reports with
 /// [`NoteDelivery`].
-#[data]
+#[data(json)]
 pub struct Delivery {
     pub delivery: DeliveryId,
     pub user: UserId,
@@ -1031,7 +1031,7 @@ pub struct Delivery {
 }
 
 /// A notification as a list or a message shows it.
-#[data]
+#[data(json)]
 pub struct Line {
     pub notification: NotificationId,
     /// What it is about.

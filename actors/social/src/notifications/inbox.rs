@@ -24,7 +24,7 @@ type Cx<'a> = Context<'a, Inbox>;
 ///
 /// Items are kept by [places](Items), which rise: a notification moves to the end when something new comes into its
 /// group. So what was seen and what was read are positions, and marking everything writes no rows.
-#[data]
+#[data(json)]
 #[derive(Default)]
 pub struct Inbox {
     /// Rows of [`Items`].
@@ -147,7 +147,7 @@ impl Inbox {
     }
 
     /// Marks notifications as seen: one, and all before it.
-    #[command(3, frees_space)]
+    #[command(3, frees_space, json)]
     fn mark_seen(
         &mut self,
         cx: &mut Context,
@@ -168,7 +168,7 @@ impl Inbox {
     }
 
     /// Marks a notification as read. It is not sent any more.
-    #[command(4, frees_space)]
+    #[command(4, frees_space, json)]
     fn mark_read(
         &mut self,
         cx: &mut Context,
@@ -183,7 +183,7 @@ impl Inbox {
     }
 
     /// Marks all notifications as read. None of them is sent any more.
-    #[command(5, frees_space)]
+    #[command(5, frees_space, json)]
     fn mark_all_read(&mut self, cx: &mut Context) {
         self.read_until = cx.id();
         self.counts = InboxCounts::default();
@@ -192,7 +192,7 @@ impl Inbox {
     }
 
     /// Removes a notification from the inbox. Something new in its group brings it back.
-    #[command(6, frees_space)]
+    #[command(6, frees_space, json)]
     fn archive_notification(
         &mut self,
         cx: &mut Context,
@@ -207,7 +207,7 @@ impl Inbox {
     }
 
     /// Tells that the user has opened a notification on a device, or from a mail: it is read.
-    #[command(7, frees_space)]
+    #[command(7, frees_space, json)]
     fn mark_opened(
         &mut self,
         cx: &mut Context,
@@ -535,7 +535,7 @@ pub(super) fn find(notification: NotificationId, cx: &Cx<'_>) -> Option<(Id, Ite
 // Items of an inbox: notices of one group, shown as one line.
 
 /// A notification: what is new in a group since the user has read it last.
-#[data]
+#[data(json)]
 pub struct Item {
     pub(super) notification: NotificationId,
     category: Category,
@@ -557,7 +557,7 @@ pub struct Item {
 }
 
 /// A user who has done something, perhaps several times.
-#[data]
+#[data(json)]
 #[derive(Copy)]
 pub struct Actor {
     user: UserId,

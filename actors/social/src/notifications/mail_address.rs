@@ -62,7 +62,7 @@ refusals! {
 }
 
 /// The mail address of an account.
-#[data]
+#[data(json)]
 pub struct MailAddressView {
     /// Where reset links are sent, if the account has an address.
     pub address: Option<String>,
@@ -71,7 +71,7 @@ pub struct MailAddressView {
 }
 
 /// The token of a reset link: the account, then a secret in hexadecimal. Only a digest of the secret is kept.
-#[data]
+#[json]
 #[serde(try_from = "String", into = "String")]
 #[schemars(inline, extend("pattern" = "^[0-7][0-9a-hjkmnp-tv-z]{25}[0-9a-f]{64}$"))]
 pub struct ResetToken {
@@ -133,7 +133,7 @@ impl Dispatcher {
     }
 
     /// Asks for the mail address of the account.
-    #[query(10)]
+    #[query(10, json)]
     fn read_mail_address(&self, cx: &Context) -> MailAddressView {
         let address = cx.get::<MailAddresses>(&()).map(|it| it.address);
         MailAddressView { address, is_mail_configured: cx.setting::<ResetByMail>() == 1 }

@@ -16,7 +16,7 @@ use crate::notifications::template::path;
 use crate::notifications::types::{Category, ITEMS_MAX, InboxCounts, InboxId, ListedLine};
 
 /// Notifications of a user.
-#[data]
+#[json]
 pub struct NotificationPage {
     /// At most as many as were wanted.
     pub items: Vec<NotificationItem>,
@@ -29,7 +29,7 @@ pub struct NotificationPage {
 }
 
 /// A notification. What happens in the same group before it is read is one.
-#[data]
+#[json]
 pub struct NotificationItem {
     /// Which one.
     pub notification: NotificationId,
@@ -146,7 +146,7 @@ fn item(listed: ListedLine, people: &People) -> NotificationItem {
 pub enum NotificationsChannel {}
 
 /// A change of the notifications of a user.
-#[data]
+#[json]
 pub enum NotificationEvent {
     /// A notification is new, or has changed. It replaces the one with the same id.
     Changed(NotificationItem),

@@ -48,7 +48,7 @@ pub struct Notice {
 }
 
 /// The post that a notification concerns.
-#[data]
+#[data(json)]
 #[derive(Copy)]
 pub struct Subject {
     /// Who published it.
@@ -58,7 +58,7 @@ pub struct Subject {
 }
 
 /// Whether a notification may wait.
-#[data]
+#[data(json)]
 #[derive(Copy, Default)]
 pub enum Urgency {
     /// It respects quiet hours, limits and digests.

@@ -14,7 +14,7 @@ base::old_layouts! {
 }
 
 /// [`Target`] up to release 3, which sealed nothing.
-#[data]
+#[data(json)]
 pub struct TargetV1 {
     address: Address,
     label: String,

@@ -59,7 +59,7 @@ impl Subscriber {
     }
 
     /// Joins a topic: the user hears of its broadcasts. A repeat changes nothing.
-    #[command(3)]
+    #[command(3, json)]
     fn join_topic(
         &mut self,
         cx: &mut Context,
@@ -77,7 +77,7 @@ impl Subscriber {
     }
 
     /// Leaves a topic. A repeat changes nothing.
-    #[command(4, frees_space)]
+    #[command(4, frees_space, json)]
     fn leave_topic(
         &mut self,
         cx: &mut Context,
@@ -93,14 +93,14 @@ impl Subscriber {
     }
 
     /// Asks for the authors whose posts the user hears of at once.
-    #[query(1)]
+    #[query(1, json)]
     fn list_authors(&self, cx: &Context) -> AuthorList {
         let rows = cx.scan_all::<Authors>(AUTHORS_MAX).into_iter();
         AuthorList { items: rows.map(|(author, ())| author).collect() }
     }
 
     /// Asks for the topics of the user.
-    #[query(2)]
+    #[query(2, json)]
     fn list_topics(&self, cx: &Context) -> TopicList {
         let rows = cx.scan_all::<JoinedTopics>(TOPICS_MAX).into_iter();
         let all = is_in_all_topic(cx).then(TopicName::all);

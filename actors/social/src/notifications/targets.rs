@@ -53,7 +53,7 @@ impl Table for Targets {
 }
 
 /// A device or an address.
-#[data(secret, version = 3, release = 5, previous = TargetV2)]
+#[data(json, secret, version = 3, release = 5, previous = TargetV2)]
 pub struct Target {
     pub(super) address: Address,
     pub(super) label: String,
@@ -69,7 +69,7 @@ pub struct Target {
 }
 
 /// A code that was sent.
-#[data]
+#[data(json)]
 #[derive(Copy)]
 pub struct SentCode {
     until: Time,
@@ -231,7 +231,7 @@ impl Dispatcher {
     }
 
     /// Removes a device or an address: nothing is sent there any more.
-    #[command(8, frees_space)]
+    #[command(8, frees_space, json)]
     fn remove_target(
         &mut self,
         cx: &mut Context,
@@ -260,7 +260,7 @@ impl Dispatcher {
     }
 
     /// Asks for the devices and addresses of the user.
-    #[query(2)]
+    #[query(2, json)]
     fn list_targets(&self, cx: &Context) -> TargetList {
         TargetList { items: targets(cx).into_iter().map(|(id, it)| it.view(id)).collect() }
     }
@@ -330,7 +330,7 @@ pub(super) fn remove_target(id: TargetId, cx: &mut Cx<'_>) {
 // Device entity: the account that has registered a device last.
 
 /// The account of a device. It has none until one registers it.
-#[data]
+#[data(json)]
 #[derive(Default)]
 pub struct Device {
     user: Option<UserId>,
@@ -376,7 +376,7 @@ impl Device {
 
 /// Registers a device or an address for notifications. Mail addresses and phone numbers get a code, and nothing else
 /// until it is confirmed. A device is removed when the session that has registered it last is ended.
-#[data]
+#[json]
 pub struct AddAddress {
     /// Where the user is reached.
     pub address: Address,
@@ -463,7 +463,7 @@ const LOCAL_BYTES_MAX: usize = 64;
 const LABEL_BYTES_MAX: usize = 63;
 
 /// Where a user is reached.
-#[data]
+#[data(json)]
 pub enum Address {
     /// A browser, with the fields of its `PushSubscription`.
     WebPush {
@@ -499,7 +499,7 @@ pub enum Address {
 }
 
 /// Names a device or an address of a user: a digest of the address.
-#[data]
+#[data(json)]
 #[derive(Copy, Ord, PartialOrd)]
 #[schemars(inline)]
 pub struct TargetId(pub Id);
@@ -512,7 +512,7 @@ impl TargetId {
 }
 
 /// How a device or an address is reached.
-#[data]
+#[data(json)]
 #[derive(Copy, Ord, PartialOrd)]
 pub enum Channel {
     /// Web Push.

@@ -30,7 +30,7 @@ pub const PLACEHOLDERS: [&str; 4] = ["name", "second", "others", "excerpt"];
 ///
 /// `{name}` is the handle of the latest actor, `{second}` that of the one before, `{others}` the number of all but the
 /// latest, `{excerpt}` the beginning of the text.
-#[data]
+#[data(json)]
 pub struct SetTemplate {
     /// The category.
     pub category: Category,
@@ -47,7 +47,7 @@ pub struct SetTemplate {
 }
 
 /// Templates of operators.
-#[data]
+#[data(json)]
 pub struct TemplateList {
     /// By category and language, at most [`TEMPLATES_MAX`].
     pub items: Vec<SetTemplate>,
@@ -167,7 +167,7 @@ impl TemplateBook {
     }
 
     /// Removes the texts of a category in a language. The built-in ones are used again.
-    #[command(2, frees_space)]
+    #[command(2, frees_space, json)]
     fn delete_template(
         &mut self,
         cx: &mut Context,
@@ -197,7 +197,7 @@ impl TemplateBook {
     }
 
     /// Asks for all templates of operators.
-    #[query(2)]
+    #[query(2, json)]
     fn list_templates(&self, cx: &Context) -> TemplateList {
         let rows = cx.scan_all::<Templates>(TEMPLATES_MAX).into_iter();
         TemplateList { items: rows.map(|(_, template)| template).collect() }
@@ -569,7 +569,7 @@ fn html(parts: &[MessageLine], unsubscribe: Option<&str>, language: &Language) -
 // Preview operation: messages of a template, before it is used.
 
 /// Shows what messages a template makes, with made-up users. Changes nothing.
-#[data]
+#[json]
 pub struct PreviewTemplate {
     /// The category.
     pub category: Category,
@@ -586,14 +586,14 @@ pub struct PreviewTemplate {
 }
 
 /// Messages of a template.
-#[data]
+#[json]
 pub struct TemplatePreview {
     /// With one actor, with two, and with twelve.
     pub messages: Vec<PreviewedMessage>,
 }
 
 /// A message as users get it.
-#[data]
+#[json]
 pub struct PreviewedMessage {
     /// The title.
     pub title: String,

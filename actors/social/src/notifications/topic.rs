@@ -158,7 +158,7 @@ impl Topic {
 // Broadcasts: operators notify the subscribers of a topic, and read the progress.
 
 /// A broadcast that has begun.
-#[data]
+#[json]
 pub struct Broadcasted {
     /// Which one. The topic says how far it is.
     pub announcement: Id,

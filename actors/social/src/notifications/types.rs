@@ -20,7 +20,7 @@ use crate::notifications::targets::{CODES_MAX, ENDPOINT_BYTES_MAX, TOKEN_BYTES_M
 use crate::notifications::template::{PLACEHOLDERS_NAMED, TEXT_CHARS_MAX};
 
 /// Names a user as the owner of notifications. Lives where the user's account lives.
-#[data]
+#[data(json)]
 #[derive(Copy, Ord, PartialOrd)]
 pub struct InboxId(pub UserId);
 
@@ -88,7 +88,7 @@ pub const TEMPLATES_MAX: usize = 500;
 pub const CODE_TTL: Duration = Duration::from_hours(1);
 
 /// Takes back what was told: its actor leaves the notification, which goes when nothing is left of it.
-#[data]
+#[data(json)]
 pub struct Withdraw {
     /// The category of the notice.
     pub category: Category,
@@ -157,7 +157,7 @@ pub struct HearAuthor {
 }
 
 /// Ends a [`HearAuthor`]. A repeat changes nothing.
-#[data]
+#[data(json)]
 pub struct IgnoreAuthor {
     /// Which author.
     pub user: UserId,
@@ -393,7 +393,7 @@ pub struct ListedLine {
 }
 
 /// How many notifications wait for the user.
-#[data]
+#[data(json)]
 #[derive(Copy, Default)]
 pub struct InboxCounts {
     /// Those that are not read: at most [`ITEMS_MAX`].
@@ -403,14 +403,14 @@ pub struct InboxCounts {
 }
 
 /// Devices and addresses of a user.
-#[data]
+#[data(json)]
 pub struct TargetList {
     /// In the order of their ids, at most 20.
     pub items: Vec<TargetView>,
 }
 
 /// A device or an address as its owner sees it.
-#[data]
+#[data(json)]
 pub struct TargetView {
     /// Which one.
     pub target: TargetId,
@@ -427,14 +427,14 @@ pub struct TargetView {
 }
 
 /// Deliveries of a user.
-#[data]
+#[data(json)]
 pub struct DeliveryList {
     /// The latest first, at most 100.
     pub items: Vec<DeliveryView>,
 }
 
 /// How a delivery stands.
-#[data]
+#[data(json)]
 pub struct DeliveryView {
     /// Which one.
     pub delivery: DeliveryId,
@@ -451,7 +451,7 @@ pub struct DeliveryView {
 }
 
 /// How far a delivery is.
-#[data]
+#[data(json)]
 pub enum DeliveryState {
     /// It waits for a worker, or is tried again.
     Queued,
@@ -464,14 +464,14 @@ pub enum DeliveryState {
 }
 
 /// Authors whose posts a user hears of at once.
-#[data]
+#[data(json)]
 pub struct AuthorList {
     /// In the order of their ids, at most 500.
     pub items: Vec<UserId>,
 }
 
 /// Topics of a user.
-#[data]
+#[data(json)]
 pub struct TopicList {
     /// In the order of their names, at most 100.
     pub items: Vec<TopicName>,
@@ -485,7 +485,7 @@ pub struct MailTarget {
 }
 
 /// A topic.
-#[data]
+#[data(json)]
 pub struct TopicView {
     /// How many users it has.
     pub users: u64,
@@ -494,7 +494,7 @@ pub struct TopicView {
 }
 
 /// How far an announcement is.
-#[data]
+#[data(json)]
 pub struct AnnouncementView {
     /// Which one.
     pub announcement: Id,
@@ -517,7 +517,7 @@ pub(super) const CATEGORIES: [&str; 8] =
 const DIGEST_AT: u16 = 8 * 60;
 
 /// Replaces the preferences. Categories that are not there have the usual ones.
-#[data]
+#[data(json)]
 pub struct SetPreferences {
     /// For each category: at most 64.
     #[serde(default)]
@@ -537,7 +537,7 @@ pub struct SetPreferences {
 }
 
 /// Which channels may tell of a category.
-#[data]
+#[data(json)]
 pub struct CategoryPreference {
     /// The category.
     pub category: Category,
@@ -552,7 +552,7 @@ pub struct CategoryPreference {
 }
 
 /// Whether a category is mailed.
-#[data]
+#[data(json)]
 #[derive(Copy, Default)]
 pub enum MailChoice {
     /// It is not.
@@ -565,7 +565,7 @@ pub enum MailChoice {
 }
 
 /// A time of the day in which nothing is sent. It may go over midnight.
-#[data]
+#[data(json)]
 #[derive(Copy)]
 pub struct Quiet {
     /// The first quiet minute of the day, from midnight.

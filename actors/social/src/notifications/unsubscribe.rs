@@ -16,7 +16,7 @@ use crate::notifications::types::{DispatcherId, StopMail, UnsubscribeError};
 pub const PATH: &str = "/v2/notifications/unsubscribe/{token}";
 
 /// Proves that its holder has got a mail: user, address, and a secret, as one text.
-#[data]
+#[json]
 #[serde(try_from = "String", into = "String")]
 #[schemars(inline, extend("pattern" = "^[0-9a-z]{52}[0-9a-f]{64}$"))]
 pub struct UnsubscribeToken {
@@ -63,7 +63,7 @@ impl fmt::Display for UnsubscribeToken {
 text!(UnsubscribeToken);
 
 /// An address that gets no more mails.
-#[data]
+#[json]
 pub struct Unsubscribed {
     /// The address: at most 254 bytes.
     pub unsubscribed: String,

@@ -28,7 +28,7 @@ tables! {
 #[handlers(access)]
 impl Poll {
     /// Notes that a post shows the poll. Posts of others than its owner do not count.
-    #[command(6)]
+    #[command(6, json)]
     fn note_attached(
         &mut self,
         cx: &mut Context,
@@ -44,7 +44,7 @@ impl Poll {
     }
 
     /// Asks whose the poll is, and which posts show it.
-    #[query(2)]
+    #[query(2, json)]
     fn read_origin(&self, cx: &Context) -> PollOrigin {
         cx.get::<Origin>(&()).unwrap_or_default()
     }

@@ -12,7 +12,7 @@ use crate::posts::api::Reader;
 pub enum PollChannel {}
 
 /// A change of a poll.
-#[data]
+#[data(json)]
 #[derive(Copy)]
 pub enum PollEvent {
     /// An account has voted, or was deleted with its vote.

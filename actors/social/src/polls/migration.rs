@@ -8,7 +8,7 @@ use crate::polls::poll::Poll;
 use crate::posts::api::{PostId, PostRef};
 
 /// Tells a poll of an earlier release its owner, and adds posts that show it. A repeat changes nothing.
-#[data]
+#[data(json)]
 pub struct BackfillOrigin {
     /// Who has opened it.
     pub owner: UserId,

@@ -10,7 +10,7 @@ use crate::polls::types::{
 };
 
 /// Opens a poll, which closes by itself.
-#[data]
+#[data(json)]
 pub struct OpenPoll {
     /// What is asked: 1 to 200 characters.
     #[schemars(length(min = 1, max = TEXT_CHARS_MAX))]
@@ -24,7 +24,7 @@ pub struct OpenPoll {
 }
 
 /// A poll that was opened.
-#[data]
+#[json]
 pub struct OpenedPoll {
     /// Which one.
     pub poll: PollId,

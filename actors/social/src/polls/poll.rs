@@ -21,7 +21,7 @@ use crate::polls::types::{
 use crate::posts::api::PostRef;
 
 /// A poll. It has no choices until it is opened.
-#[data]
+#[data(json)]
 #[derive(Default)]
 pub struct Poll {
     question: String,
@@ -89,7 +89,7 @@ impl Poll {
     }
 
     /// Closes the poll. It tells itself so when its time is over. A repeat changes nothing.
-    #[command(3)]
+    #[command(3, json)]
     fn close(&mut self, cx: &mut Context) -> Result<(), Never> {
         if !self.is_closed && !self.choices.is_empty() {
             self.is_closed = true;
@@ -118,7 +118,7 @@ impl Poll {
     }
 
     /// Publishes the end of the poll for the next voters. The poll sends this to itself.
-    #[command(7)]
+    #[command(7, json)]
     fn announce_end(
         &mut self,
         cx: &mut Context,
@@ -174,7 +174,7 @@ event! {
 }
 
 /// The time of a poll is over. A poll with many voters has several of these events.
-#[data]
+#[data(json)]
 pub struct PollEnded {
     /// The poll.
     pub poll: PollId,

@@ -42,7 +42,7 @@ impl Pollster {
     }
 
     /// Asks which polls the user has opened, the latest first.
-    #[query(1)]
+    #[query(1, json)]
     fn my_polls(&self, cx: &Context) -> PollList {
         let rows = cx.scan_back::<Opened>(&PollId::MAX, MY_POLLS_MAX);
         PollList { items: rows.into_iter().map(|(poll, ())| poll).collect() }
@@ -54,7 +54,7 @@ impl Pollster {
     }
 
     /// Asks for the polls that the user has voted in, the latest first.
-    #[query(3)]
+    #[query(3, json)]
     fn page_voted_polls(
         &self,
         cx: &Context,
@@ -93,7 +93,7 @@ impl Pollster {
 // Pollster entity: all polls of a user, page by page.
 
 /// Asks for the polls that the user has opened, the latest first.
-#[data]
+#[data(json)]
 pub struct PagePolls {
     /// The `next` of the page before; begins with the latest when not given.
     pub before: Option<PollId>,
@@ -139,7 +139,7 @@ impl Poll {
     }
 
     /// Takes a vote out of the poll, because the voter's account was deleted. A repeat changes nothing.
-    #[command(5, frees_space)]
+    #[command(5, frees_space, json)]
     fn erase_vote(
         &mut self,
         cx: &mut Context,
@@ -159,7 +159,7 @@ impl Poll {
     }
 
     /// Leaves a vote out of the results, or counts it again.
-    #[command(9)]
+    #[command(9, json)]
     fn mark_voter(
         &mut self,
         cx: &mut Context,
@@ -179,7 +179,7 @@ impl Poll {
 // The votes of a suspended account stay, but are not counted.
 
 /// Tells the polls in which the user has voted of a suspension, or of its end.
-#[data]
+#[data(json)]
 pub struct SweepVotes {
     /// How far it has come.
     pub sweep: Sweep,

@@ -8,7 +8,7 @@ use crate::polls::types::{Choice, PollId, PollView, Results, UnknownPollError, V
 use crate::posts::api::Reader;
 
 /// How a poll stands, as far as the caller may see it.
-#[data]
+#[json]
 pub struct ShownPoll {
     /// What is asked, at most 200 characters.
     pub question: String,
@@ -25,7 +25,7 @@ pub struct ShownPoll {
 }
 
 /// A choice, and how many have chosen it.
-#[data]
+#[json]
 pub struct ShownChoice {
     /// The choice, at most 200 characters.
     pub text: String,

@@ -6,7 +6,7 @@ use entity::builtin::prelude::*;
 use crate::polls::open_poll::OpenPoll;
 
 /// Names a poll. Later polls have larger ids.
-#[data]
+#[data(json)]
 #[derive(Copy, Ord, PartialOrd)]
 #[schemars(inline)]
 pub struct PollId(pub Id);
@@ -42,7 +42,7 @@ pub const MY_POLLS_MAX: usize = 100;
 pub const CHANGES_MAX: u64 = 256;
 
 /// Opens the poll, which closes by itself, and notes it with its owner. A repeat changes nothing.
-#[data]
+#[data(json)]
 pub struct Open {
     /// Who opens it.
     pub owner: UserId,
@@ -51,18 +51,18 @@ pub struct Open {
 }
 
 /// Votes. An account has one vote in a poll.
-#[data]
+#[data(json)]
 pub struct Vote {
     /// For which choice, counted from 0.
     pub choice: u8,
 }
 
 /// Asks how the poll stands, and what the caller has chosen.
-#[data]
+#[data(json)]
 pub struct Results {}
 
 /// How a poll stands.
-#[data]
+#[data(json)]
 pub struct PollView {
     /// What is asked, at most 200 characters.
     pub question: String,
@@ -77,7 +77,7 @@ pub struct PollView {
 }
 
 /// A choice, and who has chosen it.
-#[data]
+#[data(json)]
 pub struct Choice {
     /// The choice, at most 200 characters.
     pub text: String,
@@ -86,28 +86,28 @@ pub struct Choice {
 }
 
 /// Notes that the user has opened a poll. A repeat changes nothing.
-#[data]
+#[data(json)]
 pub struct NoteOpened {
     /// Which one.
     pub poll: PollId,
 }
 
 /// Notes that the user has voted in a poll. A repeat changes nothing.
-#[data]
+#[data(json)]
 pub struct NoteVoted {
     /// In which one.
     pub poll: PollId,
 }
 
 /// Some polls.
-#[data]
+#[data(json)]
 pub struct PollList {
     /// At most [`MY_POLLS_MAX`].
     pub items: Vec<PollId>,
 }
 
 /// Closes and erases all polls of the user, and erases the user's votes, page by page, because the account was deleted.
-#[data]
+#[data(json)]
 #[derive(Copy)]
 pub struct CloseAllPolls {
     /// Whether it is the last time: the first time it comes again later, for requests that were still under way.
@@ -115,7 +115,7 @@ pub struct CloseAllPolls {
 }
 
 /// Erases the poll with its votes, page by page, because its owner's account was deleted.
-#[data]
+#[data(json)]
 pub struct ErasePoll {}
 
 refusals! {

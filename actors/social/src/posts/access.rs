@@ -26,7 +26,7 @@ pub struct IsFollowed {
 #[handlers(access)]
 impl Author {
     /// Asks whether a user follows the author.
-    #[query(9)]
+    #[query(9, json)]
     fn is_followed_by(
         &self,
         cx: &Context,

@@ -6,7 +6,7 @@ use files::media::api::FileId;
 use crate::polls::api::PollId;
 
 /// Who may read a post, besides its author.
-#[data]
+#[data(json)]
 #[derive(Copy, Default)]
 pub enum Visibility {
     /// Everyone. While their account is locked, such posts are shown as posts for followers.
@@ -19,7 +19,7 @@ pub enum Visibility {
 }
 
 /// What is attached to a post.
-#[data]
+#[data(json)]
 pub enum Attachment {
     /// A poll.
     Poll(PollId),
@@ -29,7 +29,7 @@ pub enum Attachment {
 
 /// A picture or a video of a post: what is needed to show it before it is loaded. The address of a picture is
 /// `/media/AUTHOR/FILE/SIZE`; `/v2/videos/FILE` has that of a video.
-#[data]
+#[data(json)]
 pub struct AttachedPicture {
     /// Which file of the author.
     pub file: FileId,

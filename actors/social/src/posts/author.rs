@@ -37,7 +37,7 @@ use crate::posts::types::{
 use crate::posts::visibility::{Locked, TakenDown, is_locked, stored, viewer};
 
 /// A user as an author of posts.
-#[data]
+#[data(json)]
 #[derive(Default)]
 pub struct Author {
     pub(super) follower_count: u32,
@@ -129,7 +129,7 @@ impl Author {
     }
 
     /// Deletes a post: it is gone from every feed.
-    #[command(2, frees_space)]
+    #[command(2, frees_space, json)]
     fn delete(
         &mut self,
         cx: &mut Context,
@@ -152,7 +152,7 @@ impl Author {
     }
 
     /// Adds a follower, who gets every post from now on. A repeat changes nothing.
-    #[command(3)]
+    #[command(3, json)]
     fn add_follower(
         &mut self,
         cx: &mut Context,
@@ -172,7 +172,7 @@ impl Author {
     }
 
     /// Removes a follower. A repeat changes nothing.
-    #[command(4, frees_space)]
+    #[command(4, frees_space, json)]
     fn remove_follower(
         &mut self,
         cx: &mut Context,
@@ -190,7 +190,7 @@ impl Author {
 
     /// Tells the author's fan-out the next followers in the order of their ids, at most
     /// [`FOLLOWERS_PAGE_MAX`], by a [`FollowersPage`](crate::feeds::api::FollowersPage).
-    #[command(5)]
+    #[command(5, json)]
     fn list_followers(
         &mut self,
         cx: &mut Context,
@@ -205,7 +205,7 @@ impl Author {
     }
 
     /// Asks for posts for an export, newest first, including those that a suspension or a take-down hides.
-    #[query(61)]
+    #[query(61, json)]
     fn export_posts(
         &self,
         cx: &Context,
@@ -246,7 +246,7 @@ impl Author {
     }
 
     /// Asks for one post.
-    #[query(2)]
+    #[query(2, json)]
     fn read_post(
         &self,
         cx: &Context,
@@ -258,7 +258,7 @@ impl Author {
     }
 
     /// Asks for the author's posts, newest first. What comes into no feed is not among them.
-    #[query(3)]
+    #[query(3, json)]
     fn posts(
         &self,
         cx: &Context,
@@ -272,7 +272,7 @@ impl Author {
     }
 
     /// Asks for the author's comments on posts of others and posts for mentioned accounts, newest first.
-    #[query(6)]
+    #[query(6, json)]
     fn comments(
         &self,
         cx: &Context,
@@ -286,7 +286,7 @@ impl Author {
     }
 
     /// Asks which posts were not pushed into followers' feeds, newest first.
-    #[query(4)]
+    #[query(4, json)]
     fn pulled(
         &self,
         cx: &Context,
@@ -303,14 +303,14 @@ impl Author {
     }
 
     /// Asks how many followers and posts there are.
-    #[query(5)]
+    #[query(5, json)]
     fn counts(&self, cx: &Context) -> AuthorCounts {
         let followers = self.follower_count - marked_count(cx);
         AuthorCounts { followers, posts: self.post_count }
     }
 
     /// Asks who follows the author, in the order of their ids.
-    #[query(20)]
+    #[query(20, json)]
     fn find_followers(
         &self,
         cx: &Context,
@@ -342,7 +342,7 @@ impl Author {
     }
 
     /// Passes a post on to the author's followers, because the author shares it. A repeat changes nothing.
-    #[command(10)]
+    #[command(10, json)]
     fn add_share(
         &mut self,
         cx: &mut Context,
@@ -362,7 +362,7 @@ impl Author {
     }
 
     /// Takes a shared post back from the followers. A repeat changes nothing.
-    #[command(11, frees_space)]
+    #[command(11, frees_space, json)]
     fn remove_share(
         &mut self,
         cx: &mut Context,
@@ -584,7 +584,7 @@ pub struct Post {
 }
 
 /// What a post may have besides a text.
-#[data]
+#[data(json)]
 #[derive(Default)]
 pub struct Details {
     /// The post that it answers.
@@ -826,7 +826,7 @@ pub struct FollowerList {
 // pushed.
 
 /// Asks which posts a follower's feed may lack. The feed gets a [`GapMeasured`]: all later posts are pushed.
-#[data]
+#[data(json)]
 pub struct MeasureGap {
     /// Whose feed.
     pub follower: UserId,
@@ -835,7 +835,7 @@ pub struct MeasureGap {
 }
 
 /// Asks for the author's posts and shares without their texts, newest first.
-#[data]
+#[data(json)]
 pub struct PostIds {
     /// Begins with the first post older than this one.
     pub before: PostId,

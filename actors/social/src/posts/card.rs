@@ -13,7 +13,7 @@ use crate::posts::types::{AuthorId, Lookup, Mention, PostId, PostRef, PostView};
 use crate::reactions::api::{Engagement, engagement};
 
 /// A post with what is needed to show it.
-#[data]
+#[data(json)]
 pub struct PostCard {
     /// The post.
     pub post: PostId,

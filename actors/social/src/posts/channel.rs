@@ -12,7 +12,7 @@ use crate::posts::types::{AuthorId, PostId, PostRef, PostView};
 pub enum PostsChannel {}
 
 /// What an author has done.
-#[data]
+#[json]
 pub enum PostEvent {
     /// Published a post.
     Post(PostView),

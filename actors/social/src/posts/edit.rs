@@ -47,7 +47,7 @@ struct AddedReader {
 }
 
 /// Changes what it names of a post. A change of custom fields alone leaves no revision. A repeat changes nothing.
-#[data(version = 2, release = 5, previous = ChangePostV1)]
+#[data(json, version = 2, release = 5, previous = ChangePostV1)]
 pub struct ChangePost {
     /// Which post.
     pub post: PostId,
@@ -69,7 +69,7 @@ pub struct ChangePost {
 #[handlers(edit)]
 impl Author {
     /// Replaces the text of a post. A repeat changes nothing.
-    #[command(7)]
+    #[command(7, json)]
     fn edit_post(
         &mut self,
         cx: &mut Context,
@@ -101,7 +101,7 @@ impl Author {
 
     /// Changes a post as [`ChangePost`] does, and gives it a smaller audience. A repeat changes nothing.
     #[command(15)]
-    #[data(release = 5)]
+    #[data(json, release = 5)]
     fn narrow_post(
         &mut self,
         cx: &mut Context,
@@ -132,7 +132,7 @@ impl Author {
     }
 
     /// Asks for the texts that a post had before its edits.
-    #[query(7)]
+    #[query(7, json)]
     fn history(
         &self,
         cx: &Context,

@@ -36,7 +36,7 @@ pub struct NoteAuthor {
 }
 
 /// One bucket of the index.
-#[data]
+#[data(json)]
 #[derive(Default)]
 pub struct Bucket {}
 

@@ -65,7 +65,7 @@ impl Bucket {
 #[handlers(migration)]
 impl Author {
     /// Adds a page of the author's posts to the index. A repeat changes nothing.
-    #[command(14)]
+    #[command(14, json)]
     fn index_posts(
         &mut self,
         cx: &mut Context,
@@ -84,7 +84,7 @@ impl Author {
     }
 
     /// Asks what the author's posts have attached, oldest first. Posts that are taken down count: they may be restored.
-    #[query(50)]
+    #[query(50, json)]
     fn page_attachments(
         &self,
         cx: &Context,

@@ -23,7 +23,7 @@ use crate::reactions::api::check_root;
 
 /// Publishes a post: it comes into the author's own feed and into those of all followers. An answer to another
 /// user's post is a comment: it is shown below that post, and comes into no feed.
-#[data]
+#[json]
 #[schemars(inline)]
 pub struct NewPost {
     /// The text, at most 4096 characters, one of them visible at least. It may be empty if pictures are attached.
@@ -49,7 +49,7 @@ pub struct NewPost {
 }
 
 /// Publishes a post with custom fields.
-#[data]
+#[data(json)]
 pub struct PublishWithCustom {
     /// The post.
     pub post: PublishPost,
@@ -147,7 +147,7 @@ pub async fn mentioned(text: &str, cx: &RequestContext) -> Result<Vec<Mention>, 
 const BLACK: &str = "000000";
 
 /// Something that an author attaches to a post.
-#[data]
+#[json]
 pub enum NewAttachment {
     /// A poll.
     Poll(PollId),

@@ -27,12 +27,12 @@ use crate::reactions::api::{Engagement, check_root, engagement_of};
 
 /// Publishes a post or a comment, and returns it. A post comes into the feeds of its author and of all followers. An answer
 /// to another user's post is a comment: it is shown below that post, and comes into no feed.
-#[data]
+#[json]
 #[serde(transparent)]
 pub struct CreatePost(pub NewPost);
 
 /// Changes an own post, and returns it. What is not given stays as it is. Readers see earlier texts and content warnings.
-#[data]
+#[json]
 pub struct UpdatePost {
     /// Which post.
     pub post: PostId,
@@ -56,7 +56,7 @@ pub struct UpdatePost {
 }
 
 /// A part of what a user has published.
-#[data]
+#[json]
 #[derive(Copy, Default)]
 pub enum PostFilter {
     /// Posts that come into feeds.
@@ -71,7 +71,7 @@ pub enum PostFilter {
 }
 
 /// Some posts of a user.
-#[data]
+#[json]
 pub struct PostCardsPage {
     /// Newest first, at most as many as wanted. There may be fewer although more follow.
     pub items: Vec<PostCard>,
@@ -269,7 +269,7 @@ impl PostPageRequest {
 // Counts of a user: posts, followers, and followed users.
 
 /// The counts of a user.
-#[data]
+#[json]
 #[derive(Copy)]
 pub struct CountsOfUser {
     /// Users who follow the user.

@@ -8,7 +8,7 @@ use crate::posts::types::{PINS_MAX, PinError, PostId, PostsPage};
 use crate::posts::visibility::viewer;
 
 /// Pins a post: the author's page shows it first. A repeat changes nothing.
-#[data]
+#[data(json)]
 pub struct Pin {
     /// Which post.
     pub post: PostId,
@@ -40,7 +40,7 @@ impl Author {
     }
 
     /// Unpins a post. A repeat changes nothing.
-    #[command(9, frees_space)]
+    #[command(9, frees_space, json)]
     fn unpin(
         &mut self,
         cx: &mut Context,
@@ -51,7 +51,7 @@ impl Author {
     }
 
     /// Asks for the author's pinned posts, newest first.
-    #[query(8)]
+    #[query(8, json)]
     fn pinned(&self, cx: &Context) -> PostsPage {
         let pins = cx.scan_all::<Pins>(PINS_MAX).into_iter().rev().filter(|_| !is_suspended(cx));
         let posts = pins.filter_map(|(it, ())| Some((it, cx.get::<Archive>(&it)?)));

@@ -29,7 +29,7 @@ pub struct TaggedPage {
 }
 
 /// The use of a hashtag within the last three days.
-#[data]
+#[data(json)]
 pub struct TagUsage {
     /// How many authors used it, by hours before now, at most 72. An author counts once a day, with the latest post.
     pub authors_by_age: Vec<u32>,
@@ -101,7 +101,7 @@ impl Tag {
     }
 
     /// Asks how the hashtag was used lately, by the posts that it lists now.
-    #[query(2)]
+    #[query(2, json)]
     fn read_usage(&self, cx: &Context) -> TagUsage {
         let hour = |time: Time| time.micros() / 3_600_000_000;
         let day = |post: PostId| hour(post.0.time()) / 24;
@@ -132,7 +132,7 @@ fn newest(before: PostId, limit: usize, view: &Context<'_, Tag>) -> Vec<(PostId,
 // List operation: the posts with a hashtag.
 
 /// Asks for the posts with a hashtag, newest first. Those of blocked and muted users are left out.
-#[data]
+#[json]
 pub struct TagPosts {
     /// The tag, without `#`.
     pub tag: TagName,
@@ -144,7 +144,7 @@ pub struct TagPosts {
 }
 
 /// Some of the posts with a hashtag.
-#[data]
+#[json]
 pub struct TagPostsPage {
     /// Newest first, at most as many as wanted. There may be fewer although more follow.
     pub items: Vec<PostCard>,

@@ -10,14 +10,14 @@ use files::media::api::DESCRIPTION_CHARS_MAX;
 use crate::posts::old_layouts::{PostEditedV1, PostPublishedV2, PostViewV2};
 
 /// Names a user as an author. Lives where the user's account lives.
-#[data]
+#[data(json)]
 #[derive(Copy, Ord, PartialOrd)]
 pub struct AuthorId(pub UserId);
 
 entity::key! { AuthorId(UserId) }
 
 /// Names a post. Later posts have larger ids; the id says when the post was published.
-#[data]
+#[data(json)]
 #[derive(Copy, Ord, PartialOrd)]
 #[schemars(inline)]
 pub struct PostId(pub Id);
@@ -38,7 +38,7 @@ impl PostId {
 }
 
 /// A post with its author, who has to be asked for it.
-#[data]
+#[data(json)]
 #[derive(Copy, Ord, PartialOrd)]
 pub struct PostRef {
     /// Who published it.
@@ -102,7 +102,7 @@ const LOOKUP_ASKED: usize = TEXTS_BYTES_MAX / POST_BYTES_MAX;
 pub const POSTED_MAX: u64 = 256;
 
 /// Publishes a post: it comes into the author's own feed and into those of all followers.
-#[data]
+#[data(json)]
 pub struct Publish {
     /// The text, at most 4096 characters, one of them visible at least.
     #[schemars(length(min = 1, max = BODY_CHARS_MAX))]
@@ -111,7 +111,7 @@ pub struct Publish {
 
 /// Publishes a post with all that one can have. An answer to another user's post is a comment. Comments, and posts for
 /// mentioned accounts, come into no feed.
-#[data]
+#[data(json)]
 pub struct PublishPost {
     /// The text, at most 4096 characters, one of them visible at least.
     pub body: String,
@@ -130,7 +130,7 @@ pub struct PublishPost {
 }
 
 /// An account that a text names.
-#[data]
+#[data(json)]
 pub struct Mention {
     /// The account.
     pub user: UserId,
@@ -139,21 +139,21 @@ pub struct Mention {
 }
 
 /// What was published.
-#[data]
+#[data(json)]
 pub struct Published {
     /// The new post.
     pub post: PostId,
 }
 
 /// The texts that a post had.
-#[data]
+#[data(json)]
 pub struct PostHistory {
     /// Oldest first, at most [`EDITS_MAX`]. The text of today is not among them.
     pub items: Vec<Revision>,
 }
 
 /// A text that a post had.
-#[data]
+#[data(json)]
 #[schemars(rename = "PostRevision")]
 pub struct Revision {
     /// The text, at most 4096 characters.
@@ -165,7 +165,7 @@ pub struct Revision {
 }
 
 /// Removes all followers and posts, page by page, because the account was deleted.
-#[data]
+#[data(json)]
 #[derive(Copy)]
 pub struct RemoveAll {
     /// Whether it is the last time: the first time it comes again later, for requests that were still under way.
@@ -173,7 +173,7 @@ pub struct RemoveAll {
 }
 
 /// Asks for posts by their ids.
-#[data]
+#[data(json)]
 pub struct Lookup {
     /// Which posts, at most [`LOOKUP_MAX`].
     pub posts: Vec<PostId>,
@@ -192,14 +192,14 @@ impl Lookup {
 }
 
 /// What was found.
-#[data(version = 3)]
+#[data(json, version = 3)]
 pub struct Found {
     /// The posts in the order asked, at most [`LOOKUP_MAX`]; nothing where the author has no such one.
     pub posts: Vec<Option<PostView>>,
 }
 
 /// A post.
-#[data(version = 3, previous = PostViewV2)]
+#[data(json, version = 3, previous = PostViewV2)]
 pub struct PostView {
     /// Its id.
     pub post: PostId,
@@ -312,7 +312,7 @@ event! {
 }
 
 /// A post was published.
-#[data(version = 3, previous = PostPublishedV2)]
+#[data(json, version = 3, previous = PostPublishedV2)]
 pub struct PostPublished {
     /// Who published it.
     pub author: UserId,
@@ -334,7 +334,7 @@ pub struct PostPublished {
 }
 
 /// A post was answered by another one.
-#[data]
+#[data(json)]
 pub struct PostCommented {
     /// Whose post was answered.
     pub author: UserId,
@@ -350,7 +350,7 @@ pub struct PostCommented {
 }
 
 /// A post was deleted.
-#[data]
+#[data(json)]
 pub struct PostDeleted {
     /// Who had published it.
     pub author: UserId,
@@ -359,7 +359,7 @@ pub struct PostDeleted {
 }
 
 /// An edit has given a post a smaller audience.
-#[data(release = 5)]
+#[data(json, release = 5)]
 pub struct PostNarrowed {
     /// Who has published it.
     pub author: UserId,
@@ -370,7 +370,7 @@ pub struct PostNarrowed {
 }
 
 /// A moderator has hidden a post. It may be restored, or deleted.
-#[data]
+#[data(json)]
 pub struct PostTakenDown {
     /// Who had published it.
     pub author: UserId,
@@ -379,7 +379,7 @@ pub struct PostTakenDown {
 }
 
 /// A post that was taken down is shown again.
-#[data]
+#[data(json)]
 pub struct PostRestored {
     /// Who has published it.
     pub author: UserId,
@@ -388,7 +388,7 @@ pub struct PostRestored {
 }
 
 /// A post mentions accounts that it has not mentioned before.
-#[data]
+#[data(json)]
 pub struct PostMentioned {
     /// Who mentions them.
     pub author: UserId,
@@ -401,7 +401,7 @@ pub struct PostMentioned {
 }
 
 /// The text, the content warning or the custom fields of a public post were changed.
-#[data(version = 2, previous = PostEditedV1)]
+#[data(json, version = 2, previous = PostEditedV1)]
 pub struct PostEdited {
     /// Who changed it.
     pub author: UserId,

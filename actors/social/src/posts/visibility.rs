@@ -42,7 +42,7 @@ tables! {
 #[handlers(visibility)]
 impl Author {
     /// Hides a post everywhere but in its author's export. It keeps its pin, reactions and comments. A repeat changes nothing.
-    #[command(40)]
+    #[command(40, json)]
     fn take_down_post(
         &mut self,
         cx: &mut Context,
@@ -69,7 +69,7 @@ impl Author {
     }
 
     /// Undoes [`TakeDownPost`]. A repeat changes nothing.
-    #[command(41)]
+    #[command(41, json)]
     fn restore_post(
         &mut self,
         cx: &mut Context,
@@ -92,7 +92,7 @@ impl Author {
     }
 
     /// Asks for a post for a moderator, also if it is private or hidden.
-    #[query(40)]
+    #[query(40, json)]
     fn inspect_post(
         &self,
         cx: &Context,
@@ -107,7 +107,7 @@ impl Author {
     }
 
     /// Asks for posts and comments for a moderator, newest first, also if the author is suspended.
-    #[query(60)]
+    #[query(60, json)]
     fn inspect_posts(
         &self,
         cx: &Context,
@@ -164,7 +164,7 @@ impl Author {
     }
 
     /// Leaves a follower out of the count, or counts them again.
-    #[command(44)]
+    #[command(44, json)]
     fn mark_follower(
         &mut self,
         cx: &mut Context,
@@ -241,14 +241,14 @@ pub(super) fn stored(post: PostId, view: &Context<'_, Author>) -> Option<Post> {
 type Cx<'a> = Context<'a, Author>;
 
 /// Hides all posts of the author while the account is suspended, or shows them again.
-#[data]
+#[data(json)]
 pub struct SetSuspended {
     /// Whether the account is suspended.
     pub is_suspended: bool,
 }
 
 /// Spreads a suspension, or its end. Authors send this to themselves.
-#[data]
+#[data(json)]
 pub enum SweepAuthor {
     /// Begins all sweeps of the user.
     All,
@@ -290,14 +290,14 @@ pub(super) fn spread(rows: &[(PostId, Post)], cx: &mut Cx<'_>) {
 // takes them out of tags and out of the counts of threads. Their rows stay as they are, so unlocking undoes it.
 
 /// Keeps the author's public posts to followers while the account is locked, or shows them again. A repeat changes nothing.
-#[data(release = 5)]
+#[data(json, release = 5)]
 pub struct SetLocked {
     /// Whether the account is locked.
     pub is_locked: bool,
 }
 
 /// Spreads a lock, or its end, over a page of posts. Authors send this to themselves.
-#[data(release = 5)]
+#[data(json, release = 5)]
 pub struct SweepLock {
     /// What it spreads. It ends when a sweep in the other direction has begun.
     pub is_locked: bool,

@@ -14,7 +14,7 @@ use crate::reactions::types::PostCounts;
 pub enum PostChannel {}
 
 /// What has happened to a post, as clients see it.
-#[data]
+#[json]
 pub enum ThreadEvent {
     /// The counts: users have reacted or commented, or taken it back. They may be the same as before.
     Counted(PostCounts),

@@ -46,7 +46,7 @@ async fn react_to_post(
 // List operation: the users who have reacted to a post.
 
 /// Some of the users who have reacted.
-#[data]
+#[json]
 pub struct PostReactorsPage {
     /// The latest first, at most as many as wanted. There may be fewer although more follow.
     pub items: Vec<Person>,
@@ -87,7 +87,7 @@ async fn post_reactors(
 // List operation: the posts to which the user has reacted.
 
 /// Some of the posts to which the user has reacted.
-#[data]
+#[json]
 pub struct OwnReactionsPage {
     /// The latest reaction first, at most as many as wanted. There may be fewer although more follow.
     pub items: Vec<PostCard>,
@@ -115,7 +115,7 @@ async fn own_reactions(
 // List operation: the comments on a post.
 
 /// Some of the comments on a post.
-#[data]
+#[json]
 pub struct PostCommentsPage {
     /// In the order wanted, at most as many as wanted. There may be fewer although more follow.
     pub items: Vec<ThreadItem>,
@@ -177,7 +177,7 @@ const ROOT_LEVELS_MAX: usize = 16;
 
 /// Asks which posts a comment answers: the one above it, the one above that, and so on. Those of users whom the caller
 /// is not to see are gaps, like deleted ones. The list begins with a gap for the lowest one that only others may read.
-#[data]
+#[json]
 pub struct Ancestors {
     /// Whose comment it is.
     pub user: UserId,
@@ -186,7 +186,7 @@ pub struct Ancestors {
 }
 
 /// The posts above a comment.
-#[data]
+#[json]
 pub struct AncestorsPage {
     /// The first post of the thread first, the one that the comment answers last; at most 40.
     pub items: Vec<ThreadItem>,
@@ -279,7 +279,7 @@ async fn remove_comment(
 // Engagement: the counts of many posts, and what the reader has done with them.
 
 /// What is shown below a post.
-#[data]
+#[data(json)]
 #[derive(Copy, Default)]
 pub struct Engagement {
     /// Users who like it.

@@ -14,7 +14,7 @@ use crate::reactions::types::{
 };
 
 /// A post as what users react to. It exists from the first reaction or comment on.
-#[data]
+#[data(json)]
 #[derive(Default)]
 pub struct ReactedPost {
     pub(super) totals: Totals,
@@ -37,7 +37,7 @@ tables! {
 }
 
 /// Where a reaction stands in the order of time.
-#[data]
+#[data(json)]
 pub struct Place {
     /// Later reactions have larger ones.
     pub id: Id,
@@ -239,7 +239,7 @@ impl ReactedPost {
 // Numbers of reactions by kind.
 
 /// How many reactions of each kind a post or a user has.
-#[data]
+#[data(json)]
 #[derive(Copy, Default)]
 pub struct Totals {
     likes: u32,

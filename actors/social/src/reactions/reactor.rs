@@ -67,7 +67,7 @@ impl Reactor {
     }
 
     /// Takes a reaction back. A repeat changes nothing.
-    #[command(2, frees_space)]
+    #[command(2, frees_space, json)]
     fn unreact(
         &mut self,
         cx: &mut Context,

@@ -74,7 +74,7 @@ tables! {
 }
 
 /// A post of a thread.
-#[data]
+#[json]
 pub struct ThreadItem {
     /// The post.
     pub post: PostId,
@@ -367,7 +367,7 @@ pub(super) async fn show(
 // Comments on one post, and the place of a comment below the post that it answers.
 
 /// How many public comments hang on a post. A count or a gap would tell strangers of the others.
-#[data]
+#[data(json)]
 #[derive(Copy, Default)]
 pub struct Below {
     /// Comments that are not deleted.
@@ -377,7 +377,7 @@ pub struct Below {
 }
 
 /// Where a comment hangs.
-#[data]
+#[data(json)]
 #[derive(Copy)]
 pub struct CommentPlace {
     /// Who published the comment.

@@ -17,7 +17,7 @@ event! {
 }
 
 /// A post was liked.
-#[data]
+#[data(json)]
 pub struct PostLiked {
     /// Whose post it is.
     pub author: UserId,
@@ -28,7 +28,7 @@ pub struct PostLiked {
 }
 
 /// A like was taken back.
-#[data]
+#[data(json)]
 pub struct PostUnliked {
     /// Whose post it is.
     pub author: UserId,
@@ -39,7 +39,7 @@ pub struct PostUnliked {
 }
 
 /// A post was shared.
-#[data]
+#[data(json)]
 pub struct PostShared {
     /// Whose post it is.
     pub author: UserId,
@@ -50,7 +50,7 @@ pub struct PostShared {
 }
 
 /// A share was taken back.
-#[data]
+#[data(json)]
 pub struct PostUnshared {
     /// Whose post it is.
     pub author: UserId,
@@ -68,7 +68,7 @@ pub struct ReactorId(pub UserId);
 entity::key! { ReactorId(UserId) }
 
 /// A kind of reaction. A user has each of them once per post at most.
-#[data]
+#[data(json)]
 #[derive(Copy, Ord, PartialOrd)]
 pub enum Reaction {
     /// A like, which everyone sees.
@@ -121,7 +121,7 @@ pub const COUNTS_INTERVAL: Duration = Duration::from_secs(1);
 pub const CHANGES_MAX: u64 = 128;
 
 /// How a comment is shown below the post that it answers.
-#[data]
+#[data(json)]
 #[derive(Copy)]
 pub enum CommentState {
     /// With its text.
@@ -141,7 +141,7 @@ pub struct UnreactAll {
 }
 
 /// How many users have reacted to a post in public, and how many comments it has.
-#[data]
+#[data(json)]
 #[derive(Copy, Default)]
 pub struct PostCounts {
     /// Users who like it.
@@ -172,7 +172,7 @@ pub struct RestrictedComments {
 }
 
 /// Which comments come first.
-#[data]
+#[data(json)]
 #[derive(Copy, Default)]
 pub enum CommentOrder {
     /// The oldest, as people read a conversation.

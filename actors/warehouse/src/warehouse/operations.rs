@@ -17,7 +17,7 @@ use crate::warehouse::types::{
 };
 
 /// Turns the warehouse on, or changes it. The first time this adds the built-in reports.
-#[data]
+#[json]
 pub(super) struct SetWarehouse {
     /// The account that has the files, and in whose quota they count. When not given, a warehouse that is on keeps its owner,
     /// and any other gets one that cannot log in.

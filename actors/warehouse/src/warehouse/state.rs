@@ -99,7 +99,7 @@ impl Warehouse {
     }
 
     /// Turns the warehouse off. Its files and reports stay.
-    #[command(2, frees_space)]
+    #[command(2, frees_space, json)]
     fn close_warehouse(&mut self, cx: &mut Context) {
         if let Some(settings) = &self.view.settings {
             cx.send(&cx.key(), &NoteOwner(settings.owner));
@@ -160,7 +160,7 @@ impl Warehouse {
     }
 
     /// Has the daily upkeep run now: it removes expired files and the rows of deleted accounts, and takes the snapshots.
-    #[command(5)]
+    #[command(5, json)]
     fn request_upkeep(&mut self) {
         self.view.upkeeps.wanted += 1;
     }
@@ -198,7 +198,7 @@ impl Warehouse {
     }
 
     /// Asks for the settings and the progress of the warehouse.
-    #[query(1)]
+    #[query(1, json)]
     fn read_warehouse(&self) -> WarehouseView {
         self.view.clone()
     }
@@ -239,7 +239,7 @@ impl Warehouse {
     }
 
     /// Deletes a report with its schedule. The next upkeep removes its results.
-    #[command(9, frees_space)]
+    #[command(9, frees_space, json)]
     fn delete_sql_report(
         &mut self,
         cx: &mut Context,
@@ -253,7 +253,7 @@ impl Warehouse {
     }
 
     /// Enqueues a job that computes the results which are missing, or older than the files of their days.
-    #[command(10)]
+    #[command(10, json)]
     fn run_sql_report(
         &mut self,
         cx: &mut Context,
@@ -282,14 +282,14 @@ impl Warehouse {
     }
 
     /// Asks for all reports, in the order of their names.
-    #[query(3)]
+    #[query(3, json)]
     fn list_sql_reports(&self, cx: &Context) -> SqlReportList {
         let rows = cx.scan_all::<Reports>(REPORTS_MAX);
         SqlReportList { reports: rows.into_iter().map(|it| it.1).collect() }
     }
 
     /// Asks for a report.
-    #[query(4)]
+    #[query(4, json)]
     fn read_sql_report(
         &self,
         cx: &Context,
@@ -311,7 +311,7 @@ impl Warehouse {
     }
 
     /// Asks for the time zone of queries and reports.
-    #[query(5)]
+    #[query(5, json)]
     fn read_report_zone(&self, cx: &Context) -> ReportZone {
         cx.get::<Zones>(&()).unwrap_or_default()
     }

@@ -51,7 +51,7 @@ pub fn reports_queue() -> QueueId {
 }
 
 /// The settings of the warehouse. As a command they turn it on, or change it.
-#[data]
+#[data(json)]
 pub struct WarehouseSettings {
     /// The account that has the files. They count in its quota, and its access keys read them.
     pub owner: UserId,
@@ -85,7 +85,7 @@ pub struct NoteOwner(pub UserId);
 pub struct NoteClosed(pub UserId);
 
 /// The warehouse.
-#[data]
+#[data(json)]
 #[derive(Default)]
 pub struct WarehouseView {
     /// None while it is off.
@@ -103,7 +103,7 @@ pub struct WarehouseView {
 }
 
 /// Two counts that only grow.
-#[data]
+#[data(json)]
 #[derive(Copy, Default)]
 pub struct Backlog {
     /// How many were asked for.
@@ -113,7 +113,7 @@ pub struct Backlog {
 }
 
 /// An upkeep that has ended.
-#[data]
+#[data(json)]
 pub struct Upkeep {
     /// When.
     pub at: Time,
@@ -129,7 +129,7 @@ pub struct ErasedAccounts {
 }
 
 /// Creates or replaces a report, and runs it. It has one result for each day with events.
-#[data]
+#[data(json)]
 pub struct SetSqlReport {
     /// 1 to 50 characters of A-Z, a-z, 0-9, `-` and `_`.
     pub name: ScheduleName,
@@ -143,7 +143,7 @@ pub struct SetSqlReport {
 }
 
 /// Sets the time zone in which the days of queries and reports begin. If it changes, all reports run again.
-#[data]
+#[data(json)]
 #[derive(Default)]
 pub struct ReportZone {
     /// UTC until it is set.
@@ -151,7 +151,7 @@ pub struct ReportZone {
 }
 
 /// Reports.
-#[data]
+#[data(json)]
 pub struct SqlReportList {
     /// At most 100.
     #[serde(rename = "items")]
@@ -159,7 +159,7 @@ pub struct SqlReportList {
 }
 
 /// A report, and its last run.
-#[data]
+#[data(json)]
 pub struct SqlReport {
     /// As it was set.
     pub report: SetSqlReport,

@@ -30,7 +30,7 @@ const REMOVED_AT_ONCE: u64 = 64;
 const RESTORED_MIN: Offset = Offset(1 << 50);
 
 /// Consecutive events of the log.
-#[data]
+#[data(json)]
 #[derive(Copy)]
 pub(super) struct Segment {
     /// Its last event.

@@ -30,7 +30,7 @@ pub struct Load {
 }
 
 /// An entity that gets much of the load of its shard.
-#[data]
+#[data(json)]
 pub struct HotEntity {
     /// Its kind and key.
     pub entity: String,

@@ -66,7 +66,7 @@ pub const INCARNATIONS_MAX: u64 = 1_000;
 /// Raft member id: a node, and the generation (`life`) of its replica of a group. A replica that has lost any data gets
 /// a new generation and rejoins as a new member, so that the votes and acknowledgements of the old one neither bind it
 /// nor count.
-#[data]
+#[data(json)]
 #[derive(Copy, Ord, PartialOrd)]
 pub struct Member {
     pub node: u32,
@@ -75,7 +75,7 @@ pub struct Member {
 }
 
 /// The registration of a node.
-#[data]
+#[data(json)]
 pub struct NodeRecord {
     /// Its display name. 1 to [`NAME_BYTES_MAX`] bytes: letters, digits, dots, hyphens, underscores.
     pub name: String,
@@ -93,7 +93,7 @@ pub struct NodeRecord {
 }
 
 /// The replicas that are assigned to a Raft group.
-#[data]
+#[data(json)]
 pub struct Assignment {
     /// Counts its changes from 1.
     pub version: u64,
@@ -107,7 +107,7 @@ pub struct Assignment {
 pub struct CountLives {}
 
 /// The cluster-wide state.
-#[data]
+#[data(json)]
 #[derive(Default)]
 pub struct Cluster {
     /// Its display name; empty before it is founded. At most [`NAME_BYTES_MAX`] bytes.
@@ -125,7 +125,7 @@ pub struct Cluster {
 
 /// Founds the cluster: numbers the nodes from 1 and assigns the replicas of every shard, at the newest release that all
 /// nodes can read. A repeat changes nothing.
-#[data]
+#[data(json)]
 pub struct Found {
     /// 1 to [`NAME_BYTES_MAX`] bytes.
     pub name: String,
@@ -183,7 +183,7 @@ pub struct Retire {
 
 /// Raises the version of the cluster, at the end of an upgrade: from now on what is written may be of
 /// this release, and no program of an earlier one can read it. A repeat has no effect.
-#[data]
+#[data(json)]
 pub struct Finalize {
     /// The release.
     pub release: u16,
@@ -274,7 +274,7 @@ pub fn routes() -> Vec<Route> {
 pub struct Describe {}
 
 /// The reply to [`Describe`].
-#[data]
+#[data(json)]
 pub struct Description {
     /// The cluster-wide state.
     pub cluster: Cluster,
@@ -332,6 +332,7 @@ refusals! {
     }
 
     /// Why a node cannot resume on its data folder.
+    #[json]
     pub ResumeError {
         Forbidden => 403 "forbidden" "Only nodes of the cluster may do this.",
         Unknown => 404 "node_unknown" "There is no such node.",

@@ -22,7 +22,7 @@ tables! {
 }
 
 /// The application of a cluster.
-#[data]
+#[data(json)]
 pub struct ApplicationStatus {
     /// Its name.
     pub name: String,
@@ -33,7 +33,7 @@ pub struct ApplicationStatus {
 }
 
 /// The release of the application that a node has started last.
-#[data]
+#[data(json)]
 pub struct NodeRelease {
     /// The name of the node.
     pub name: String,
@@ -97,7 +97,7 @@ impl Meta {
 
     /// Raises the release of the application, at the end of its upgrade. No program of an earlier release starts
     /// afterwards. A repeat has no effect.
-    #[command(33)]
+    #[command(33, json)]
     fn finalize_application(
         &mut self,
         cx: &mut Context,
@@ -115,7 +115,7 @@ impl Meta {
     }
 
     /// Asks for the application of the cluster, and the release that each node runs.
-    #[query(2)]
+    #[query(2, json)]
     fn describe_application(&self, cx: &Context) -> ApplicationStatus {
         let builtin = (BUILTIN.to_owned(), self.cluster.release);
         let (name, release) = cx.get::<Catalogs>(&0).map_or(builtin, |it| (it.name, it.release));

@@ -8,7 +8,7 @@ use entity::data;
 pub const STARTS_KEPT: usize = 64;
 
 /// One start of a node.
-#[data]
+#[data(json)]
 #[derive(Copy)]
 pub struct Start {
     /// Counts the starts of a folder from 1.
@@ -18,7 +18,7 @@ pub struct Start {
 }
 
 /// The last starts of a node.
-#[data]
+#[data(json)]
 #[derive(Default)]
 pub struct Starts {
     /// The total number of starts.

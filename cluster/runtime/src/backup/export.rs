@@ -25,7 +25,7 @@ const ROWS_BYTES: usize = 256 * 1024;
 /// Timeout of a call.
 const CALL_TIMEOUT: Duration = Duration::from_secs(10);
 
-#[data]
+#[data(json)]
 enum Request {
     Open { shard: ShardId, target: String, hold: u32 },
     Rows { shard: ShardId, index: u64, part: u64 },
@@ -33,7 +33,7 @@ enum Request {
     Hold { read: Vec<(ShardId, u64)>, target: String, hold: u32 },
 }
 
-#[data]
+#[data(json)]
 enum Response {
     Read { records: Vec<Vec<u8>>, end: Position },
     Purged,

@@ -32,14 +32,14 @@ const RETRY_PAUSE: Duration = Duration::from_millis(100);
 const BATCH_BYTES: usize = EFFECTS_BYTES_MAX;
 
 /// Commits a sealed record, or else claims the shard.
-#[data]
+#[data(json)]
 struct Request {
     shard: ShardId,
     record: Option<Vec<u8>>,
 }
 
 /// The fence and the time of the shard after a request that has succeeded.
-#[data]
+#[data(json)]
 struct Response(Option<(Fence, Time)>);
 
 /// Writes imported rows into one shard.

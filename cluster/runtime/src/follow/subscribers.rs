@@ -206,7 +206,7 @@ impl ShardSubscriber {
 // Messages between the leader of a shard and its subscribers.
 
 /// A subscriber's poll: updates its subscriptions, and checks that it has missed no frame.
-#[data]
+#[data(json)]
 pub struct Watch {
     /// A node starts a new session whenever it may have missed something.
     pub session: u64,
@@ -219,7 +219,7 @@ pub struct Watch {
 }
 
 /// Response to a poll. It proves that the sender led the shard at some moment after the poll was sent.
-#[data]
+#[data(json)]
 pub struct Watched {
     /// Number of the last frame of this session: everything that had committed is in it, or in one
     /// before it.
@@ -229,7 +229,7 @@ pub struct Watched {
 }
 
 /// A batch of invalidations and stream items for one subscriber.
-#[data]
+#[data(json)]
 pub struct Frame {
     pub session: u64,
     /// Counts the frames of the session from 1.
@@ -241,7 +241,7 @@ pub struct Frame {
 }
 
 /// An item of a stream.
-#[data]
+#[data(json)]
 pub struct Item {
     pub of: StreamId,
     pub offset: Offset,

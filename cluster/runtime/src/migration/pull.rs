@@ -41,7 +41,7 @@ pub(super) struct Pull {
 }
 
 /// The answer of a replica.
-#[data]
+#[data(json)]
 pub(super) enum Pulled {
     Next {
         /// A sealed record with the writes to apply, and the activation and time that the shard has there.

@@ -25,7 +25,7 @@ pub struct Probe {
 }
 
 /// What is in a probe.
-#[data]
+#[data(json)]
 pub struct ProbeView {
     /// How often it was written. A write that was repeated under its name counts once.
     pub writes: u64,
@@ -44,7 +44,7 @@ refusals! {
 #[actor("node.probe", key = u64, id = 60_001)]
 impl Probe {
     /// Writes a value, and counts it.
-    #[command(1)]
+    #[command(1, json)]
     fn write_probe(
         &mut self,
         cx: &mut Context,
@@ -63,7 +63,7 @@ impl Probe {
     }
 
     /// Asks what is in a probe.
-    #[query(1)]
+    #[query(1, json)]
     fn read_probe(&self, cx: &Context) -> Result<ProbeView, ProbeError> {
         if *cx.caller() != Caller::Operator {
             return Err(ProbeError::Forbidden);

@@ -25,7 +25,7 @@ const SERVICE: &str = "redis.port";
 const CLUSTER_SERVICE: &str = "redis.cluster-port";
 
 /// What a node with a port tells the others.
-#[data]
+#[data(json)]
 pub(crate) struct Report {
     pub(crate) address: String,
     /// The shards that it leads.

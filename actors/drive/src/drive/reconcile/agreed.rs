@@ -16,7 +16,7 @@ use crate::drive::types::RevisionId;
 const REPLACED_MAX: usize = 8;
 
 /// What both sides last agreed on.
-#[data]
+#[json]
 #[derive(Default)]
 pub struct Base {
     pub(super) items: BTreeMap<String, Agreed>,
@@ -32,7 +32,7 @@ pub struct Base {
     pub(super) is_moving: bool,
 }
 
-#[data]
+#[json]
 #[derive(Default)]
 #[serde(default)]
 pub(super) struct Agreed {
@@ -308,7 +308,7 @@ fn no_content() -> BlockHash {
 // Modes and times. Each side is compared with what it had itself, so one that cannot store a value changes nothing.
 
 /// The mode of an item and the time of a file. In an action, none leaves the value as it is.
-#[data]
+#[data(json)]
 #[derive(Copy, Default)]
 pub struct Attributes {
     /// Its permissions.

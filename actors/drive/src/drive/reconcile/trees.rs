@@ -15,7 +15,7 @@ use crate::drive::types::RevisionId;
 pub type Tree = BTreeMap<String, Item>;
 
 /// A file or folder on one side.
-#[data]
+#[data(json)]
 #[derive(Default)]
 pub struct Item {
     /// Where it is below the synchronized folder, as this side spells it.
@@ -188,7 +188,7 @@ pub(super) fn split(key: &str) -> (&str, &str) {
 const SUBTREES_MAX: usize = 10_000;
 
 /// Some subtrees and the folders above them. The default is the whole tree.
-#[data]
+#[data(json)]
 #[derive(Default)]
 pub struct Scope {
     keys: Option<BTreeSet<String>>,

@@ -63,7 +63,7 @@ pub struct PhraseTerm {
 pub struct Clause(pub Vec<Matcher>);
 
 /// The order of results.
-#[data]
+#[data(json)]
 #[derive(Copy, Default)]
 pub enum SearchSort {
     /// The best matches first, and newer ones before older ones that match as well.
@@ -117,7 +117,7 @@ pub struct IndexQuery {
 
 /// The inputs of BM25 that change with the index. With them fixed, a document has one score on every node and page. They are
 /// those of public entries, so no score tells of private text.
-#[data]
+#[data(json)]
 #[derive(Default)]
 pub struct Statistics {
     /// Entries with text.
@@ -129,7 +129,7 @@ pub struct Statistics {
 }
 
 /// The place of a hit in the order of a query. Greater ones come first.
-#[data]
+#[data(json)]
 #[derive(Copy, Ord, PartialOrd)]
 pub struct Place {
     /// See [`IndexQuery::rank`].
@@ -139,7 +139,7 @@ pub struct Place {
 }
 
 /// An entry that matches.
-#[data]
+#[data(json)]
 pub struct Hit {
     /// Its place.
     pub place: Place,
@@ -152,7 +152,7 @@ pub struct Hit {
 }
 
 /// What queries have found.
-#[data]
+#[data(json)]
 #[derive(Default)]
 pub struct Hits {
     /// In their order.

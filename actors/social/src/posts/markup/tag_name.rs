@@ -13,7 +13,7 @@ pub const TAG_CHARS_MAX: usize = 60;
 
 /// Names a hashtag, without the `#`: 1 to 60 letters, digits and `_` of any script, one of them a letter. Capital
 /// letters become small ones, and characters that differ only in their form (`ｃ`, `c`) one.
-#[data]
+#[data(json)]
 #[derive(Ord, PartialOrd)]
 #[serde(try_from = "String", into = "String")]
 #[schemars(extend("minLength" = 1, "maxLength" = TAG_CHARS_MAX, "examples" = ["roost"]))]

@@ -8,7 +8,7 @@ use crate::stores::old_layouts::RanV1;
 use crate::stores::store::Budget;
 
 /// Commands of some connections to one partition. They run in order, until the batch has done enough for one turn.
-#[data]
+#[data(json)]
 pub struct Batch {
     /// As many as fit into a command.
     pub units: Vec<Unit>,
@@ -21,7 +21,7 @@ pub struct Batch {
 }
 
 /// A command, a transaction, or some commands of a pipeline.
-#[data]
+#[data(json)]
 pub struct Unit {
     /// Its calls, behind each other, and behind [its client](Unit::with_client) if that matters.
     pub calls: Blob,
@@ -61,7 +61,7 @@ impl Unit {
 }
 
 /// How the calls of a unit run.
-#[data]
+#[data(json)]
 #[derive(Copy)]
 pub enum Mode {
     /// One call, which may block.
@@ -107,7 +107,7 @@ pub struct Ran {
 }
 
 /// What has become of a unit.
-#[data]
+#[data(json)]
 pub enum Outcome {
     /// The reply, in RESP.
     Reply(Blob),
@@ -141,7 +141,7 @@ impl Outcome {
 }
 
 /// A call that waits for keys.
-#[data]
+#[data(json)]
 pub struct Blocked {
     /// The marks of its keys.
     pub marks: Vec<u64>,
@@ -152,7 +152,7 @@ pub struct Blocked {
 }
 
 /// A key may have something for blocked calls.
-#[data]
+#[data(json)]
 #[derive(Copy)]
 pub struct Signal {
     /// A hash of database, key and type; [`Signal::ALL`] for every key.

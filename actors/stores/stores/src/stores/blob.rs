@@ -20,13 +20,13 @@ const ALIGNED_WORDS_MAX: usize = 500;
 pub const ALL_ALIGNED_BYTES_MAX: usize = 17 << 20;
 
 /// Bytes, at most a row of them. Its text fits into a URL as it is: other bytes are `~` and two hexadecimal digits.
-#[data]
+#[data(json)]
 #[derive(Default, Ord, PartialOrd)]
 #[serde(try_from = "String", into = "String")]
 pub struct Binary(pub Vec<u8>);
 
 /// A byte string: bytes, with chunks between them.
-#[data]
+#[data(json)]
 #[derive(Default)]
 pub struct Blob {
     /// All that is in no chunk.
@@ -37,7 +37,7 @@ pub struct Blob {
 }
 
 /// A chunk within a blob. Chunks never change.
-#[data]
+#[data(json)]
 #[derive(Copy)]
 pub struct ChunkRef {
     /// How many inline bytes stand before it.

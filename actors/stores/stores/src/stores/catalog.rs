@@ -21,7 +21,7 @@ use crate::stores::types::{
 };
 
 /// The catalog.
-#[data]
+#[data(json)]
 #[derive(Default)]
 pub struct Catalog {
     pub(super) stores: u32,
@@ -70,7 +70,7 @@ impl Catalog {
     }
 
     /// Deletes a store with all its keys. Its connections end within seconds.
-    #[command(3, frees_space)]
+    #[command(3, frees_space, json)]
     fn delete_store(
         &mut self,
         cx: &mut Context,
@@ -229,14 +229,14 @@ fn lease(import: ImportStore, seconds: u32, cx: &mut Cx<'_>) {
 // Operations of operators: create and show stores.
 
 /// Asks for a store.
-#[data]
+#[json]
 pub struct ShowStore {
     /// Which one.
     pub store: StoreName,
 }
 
 /// Asks for stores, in the order of their names.
-#[data]
+#[json]
 pub struct ListStores {
     /// How many; a page has 50 at most.
     #[serde(default)]
@@ -246,7 +246,7 @@ pub struct ListStores {
 }
 
 /// A store.
-#[data]
+#[data(json)]
 pub struct StoreView {
     /// Its name.
     pub store: StoreName,
@@ -267,7 +267,7 @@ pub struct StoreView {
 }
 
 /// A page of stores.
-#[data]
+#[json]
 pub struct StoreList {
     /// At most 50.
     pub items: Vec<StoreView>,

@@ -30,12 +30,12 @@ pub enum Topic {
 }
 
 /// Messages of channels: an item of the stream that nodes with subscribers follow, and the command that publishes them.
-#[data(version = 2, previous = PublishedV1)]
+#[data(json, version = 2, previous = PublishedV1)]
 #[derive(Default)]
 pub struct Published(pub Vec<(Audience, Binary, Blob)>);
 
 /// Who gets a message of a channel.
-#[data]
+#[data(json)]
 #[derive(Copy)]
 pub enum Audience {
     /// The subscribers of the channel, and of patterns that match it.
@@ -49,12 +49,12 @@ pub enum Audience {
 }
 
 /// The keyspace notifications that are on. As a command to the hub, it sets them for all partitions of the store.
-#[data]
+#[data(json)]
 #[derive(Copy, Default)]
 pub struct EventClasses(u16);
 
 /// The setting `notify-keyspace-events` of a store.
-#[data]
+#[data(json)]
 #[derive(Copy, Default)]
 pub struct KeyspaceSetting {
     /// Counts its changes.
@@ -74,7 +74,7 @@ pub enum ObserveKeys {
 }
 
 /// What a partition reports about its keys.
-#[data]
+#[data(json)]
 #[derive(Copy, Default)]
 pub struct KeyObservers {
     /// Its keyspace notifications.
@@ -84,7 +84,7 @@ pub struct KeyObservers {
 }
 
 /// A period in which a partition reports every change of a key.
-#[data]
+#[data(json)]
 #[derive(Copy)]
 pub struct TrackingLease {
     /// Stays the same for as long as no change goes unreported.

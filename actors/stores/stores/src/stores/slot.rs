@@ -11,7 +11,7 @@ use entity::{Id, Key, data};
 pub const SLOTS: u16 = 16_384;
 
 /// Names a partition: a range of the slots of a store.
-#[data]
+#[data(json)]
 #[derive(Copy, Ord, PartialOrd)]
 #[serde(try_from = "String", into = "String")]
 #[schemars(inline, extend("examples" = ["0000000000000g000000000001.3.16"]))]

@@ -17,14 +17,14 @@ pub const STORES_SCOPE: &str = "stores";
 pub const STORE_DATA: Permission = Permission::of(STORES_SCOPE).per("store").unaudited();
 
 /// Names a store: 1 to 63 characters of a-z, 0-9 and `-`.
-#[data]
+#[data(json)]
 #[derive(Ord, PartialOrd)]
 #[serde(try_from = "String", into = "String")]
 #[schemars(inline, extend("pattern" = "^[a-z0-9-]{1,63}$", "examples" = ["jobs"]))]
 pub struct StoreName(String);
 
 /// How the keys of a store are spread.
-#[data]
+#[data(json)]
 #[derive(Copy, Default)]
 pub enum Layout {
     /// On one shard: every transaction and script is atomic over all keys.
@@ -35,7 +35,7 @@ pub enum Layout {
 }
 
 /// What a store promises for a write.
-#[data]
+#[data(json)]
 #[derive(Copy, Default)]
 pub enum StoreDurability {
     /// It is synced on a majority, and reads are linearizable.
@@ -46,7 +46,7 @@ pub enum StoreDurability {
 }
 
 /// Which keys a volatile store evicts when it is full.
-#[data]
+#[data(json)]
 #[derive(Copy, Default)]
 pub enum Eviction {
     /// Those least recently used.
@@ -59,7 +59,7 @@ pub enum Eviction {
 }
 
 /// The memory of a volatile store, or of one of its partitions.
-#[data]
+#[data(json)]
 #[derive(Copy)]
 pub struct Budget {
     /// Most bytes.
@@ -69,7 +69,7 @@ pub struct Budget {
 }
 
 /// A store, as the catalog has it.
-#[data]
+#[data(json)]
 pub struct Store {
     /// Tells it from earlier stores of the same name.
     pub id: Id,
@@ -84,7 +84,7 @@ pub struct Store {
 }
 
 /// An access key of a store.
-#[data]
+#[data(json)]
 pub struct StoreKey {
     /// What is shown of it.
     pub view: StoreKeyView,
@@ -93,7 +93,7 @@ pub struct StoreKey {
 }
 
 /// An access key of a store, without its secret.
-#[data]
+#[data(json)]
 pub struct StoreKeyView {
     /// Names it.
     pub id: Id,
@@ -106,7 +106,7 @@ pub struct StoreKeyView {
 }
 
 /// What a store holds, and how it has been used. A volatile store counts from the last change of its leaders.
-#[data]
+#[data(json)]
 #[derive(Copy, Default)]
 pub struct StoreUsage {
     /// Keys.

@@ -79,7 +79,7 @@ pub struct AddStore {
 }
 
 /// Changes the memory of a volatile store. What is left out stays.
-#[data]
+#[data(json)]
 pub struct SetBudget {
     /// Which store.
     pub store: StoreName,
@@ -128,7 +128,7 @@ pub struct PageStores {
 pub struct StoresPage(pub Vec<(StoreName, Store)>);
 
 /// What a partition holds.
-#[data]
+#[data(json)]
 pub struct PartitionUsage {
     /// In all.
     pub usage: StoreUsage,
@@ -200,6 +200,7 @@ refusals! {
     }
 
     /// Why keys are not read or changed over HTTP.
+    #[json]
     pub KeyError {
         Dropped => 404 "store_unknown" "There is no such store.",
         Unknown => 404 "store_key_unknown" "There is no such key.",
@@ -282,7 +283,7 @@ impl MemoryLimits {
 }
 
 /// A limit of size.
-#[data]
+#[data(json)]
 #[derive(Copy)]
 pub enum Limit {
     /// Of the name of a key.

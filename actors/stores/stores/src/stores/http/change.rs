@@ -29,7 +29,7 @@ pub const WAIT_MS_MAX: u64 = 5_000;
 pub const WATCH_KEYS_MAX: usize = 10_000;
 
 /// A condition of a change.
-#[data]
+#[data(json)]
 pub struct KeyCondition {
     /// Which key, at most 512 bytes.
     pub key: String,
@@ -38,7 +38,7 @@ pub struct KeyCondition {
 }
 
 /// What a change does to a key.
-#[data]
+#[data(json)]
 pub enum Action {
     /// Sets its value and its expiry.
     Put(Binary, Option<u64>),
@@ -49,7 +49,7 @@ pub enum Action {
 }
 
 /// Writes that take effect together, if all conditions hold.
-#[data]
+#[data(json)]
 #[derive(Default)]
 pub struct Change {
     /// With the writes at most [`CHANGE_KEYS_MAX`].
@@ -71,7 +71,7 @@ pub struct Apply {
 pub struct ApplyDeletion(pub Apply);
 
 /// A change that has taken effect.
-#[data]
+#[data(json)]
 #[derive(Default)]
 pub struct Applied {
     /// Each key that was written, in the order of the keys.
@@ -79,7 +79,7 @@ pub struct Applied {
 }
 
 /// A key that was written.
-#[data]
+#[data(json)]
 pub struct WrittenKey {
     /// Which key.
     pub key: String,
@@ -153,7 +153,7 @@ pub struct EntriesPage {
 }
 
 /// A key with its value.
-#[data]
+#[data(json)]
 pub struct KeyEntry {
     /// Its name.
     pub key: String,

@@ -32,7 +32,7 @@ tables! {
 }
 
 /// A transaction.
-#[data]
+#[data(json)]
 pub struct Transaction {
     partitions: Vec<PartitionId>,
     votes: u32,
@@ -93,7 +93,7 @@ impl Coordinator {
     }
 
     /// The vote of a partition.
-    #[command(2)]
+    #[command(2, json)]
     fn vote(
         &mut self,
         cx: &mut Context,

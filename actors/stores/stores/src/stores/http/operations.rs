@@ -27,7 +27,7 @@ use crate::stores::types::{
 const LOOK_PERIOD_MS: u64 = 200;
 
 /// Asks for a key that holds a string.
-#[data(secret)]
+#[json(secret)]
 pub struct GetKey {
     /// Which store.
     pub store: StoreName,
@@ -38,7 +38,7 @@ pub struct GetKey {
 }
 
 /// A page of keys.
-#[data]
+#[json]
 pub struct EntryList {
     /// At most 100.
     #[serde(rename = "items")]
@@ -48,7 +48,7 @@ pub struct EntryList {
 }
 
 /// Waits until a key, or one of the keys with a prefix, is other than a tag says. Without a tag it answers at once.
-#[data(secret)]
+#[json(secret)]
 pub struct WatchKeys {
     /// Which store.
     pub store: StoreName,
@@ -65,7 +65,7 @@ pub struct WatchKeys {
 }
 
 /// How watched keys are.
-#[data]
+#[json]
 pub struct WatchedKeys {
     /// Stands for their versions.
     pub tag: String,
@@ -186,7 +186,7 @@ async fn tag(
 const DECISION_PAUSE: Duration = Duration::from_millis(10);
 
 /// Sets a key to a string. It replaces a value of any type, and its expiry.
-#[data(secret)]
+#[json(secret)]
 pub struct PutKey {
     /// Which store.
     pub store: StoreName,
@@ -205,7 +205,7 @@ pub struct PutKey {
 }
 
 /// A write of a transaction. It has one of `value`, `value_base64` and `delete`.
-#[data]
+#[json]
 pub struct KeyWrite {
     /// Which key, at most 512 bytes.
     pub key: String,
@@ -389,7 +389,7 @@ async fn transact(
 // read and watched as a key, and a transaction can make it a condition.
 
 /// A lease that is held.
-#[data]
+#[json]
 pub struct HeldLease {
     /// The fencing token: higher than that of every earlier holder.
     pub token: u64,

@@ -104,7 +104,7 @@ pub enum Part {
 }
 
 /// A key.
-#[data]
+#[data(json)]
 pub struct Record {
     /// Its name, if that is long.
     pub(crate) name: Binary,
@@ -119,14 +119,14 @@ pub struct Record {
 }
 
 /// What a key holds.
-#[data]
+#[data(json)]
 pub(crate) enum Value {
     String(Blob),
     Collection(Box<Collection>),
 }
 
 /// The type of a collection.
-#[data]
+#[data(json)]
 #[derive(Copy)]
 pub(crate) enum Type {
     List,
@@ -139,7 +139,7 @@ pub(crate) enum Type {
 }
 
 /// A collection, whose elements are rows. Its bounds keep scans away from the tombstones of removed ones.
-#[data]
+#[data(json)]
 #[derive(Copy)]
 pub(crate) struct Collection {
     pub(crate) id: u64,
@@ -159,7 +159,7 @@ pub(crate) struct Collection {
 }
 
 /// A position in a list, or the id of an entry of a stream: milliseconds above a sequence number.
-#[data]
+#[data(json)]
 #[derive(Copy, Default, Ord, PartialOrd)]
 #[serde(try_from = "String", into = "String")]
 #[schemars(inline, extend("examples" = ["7-1"]))]
@@ -202,7 +202,7 @@ pub struct Consumer {
 }
 
 /// An entry that was delivered and is not acknowledged.
-#[data]
+#[data(json)]
 pub struct Delivery {
     pub(crate) consumer: Binary,
     pub(crate) at: u64,
@@ -418,7 +418,7 @@ text!(Position);
 // Head of a partition.
 
 /// A partition. Times are in milliseconds since 1970.
-#[data(version = 2, previous = PartitionV1)]
+#[data(json, version = 2, previous = PartitionV1)]
 #[derive(Default)]
 pub struct Partition {
     /// The last version or id that was given out.
@@ -458,7 +458,7 @@ pub struct Partition {
 }
 
 /// A numbered database.
-#[data]
+#[data(json)]
 #[derive(Copy)]
 pub(crate) struct Database {
     /// What the rows of its keys begin with. A flush takes a new one.
@@ -468,7 +468,7 @@ pub(crate) struct Database {
 }
 
 /// A node with subscribers. Its collections have their number for each name.
-#[data]
+#[data(json)]
 pub(crate) struct Listener {
     pub(crate) id: Id,
     pub(crate) until: u64,
@@ -506,7 +506,7 @@ impl Partition {
     }
 
     /// Asks what a partition holds.
-    #[query(3)]
+    #[query(3, json)]
     fn read_usage(&self) -> PartitionUsage {
         let databases: Vec<_> = self.databases.iter().map(|it| (it.keys, it.expiring)).collect();
         let keys = databases.iter().map(|it| it.0).sum();

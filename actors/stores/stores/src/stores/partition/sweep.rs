@@ -32,7 +32,7 @@ impl Stored for Refuse {}
 #[handlers(sweep)]
 impl Partition {
     /// Removes some expired keys and some garbage. A partition tells itself so.
-    #[command(4, frees_space)]
+    #[command(4, frees_space, json)]
     fn sweep(&mut self, cx: &mut Context) {
         let mut tx = Tx::command(self, cx, 0);
         let now = tx.now;

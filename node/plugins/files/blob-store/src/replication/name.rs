@@ -11,7 +11,7 @@ pub(crate) const PARTITIONS: u16 = 1_024;
 const NAME_BYTES_MAX: usize = 200;
 
 /// The path of a blob, with full stops between its parts.
-#[data]
+#[data(json)]
 #[derive(Ord, PartialOrd)]
 pub(crate) struct Name(pub(crate) String);
 

@@ -8,7 +8,7 @@ use crate::replication::name::Name;
 /// Most bytes of a blob in one message: whole blocks.
 pub(crate) const CHUNK_BYTES: usize = 1 << 20;
 
-#[data]
+#[data(json)]
 pub(crate) enum Request {
     /// Stages the bytes of the message. With `facts` the upload is complete, and becomes a durable copy.
     Write { upload: u64, name: Name, from: u64, facts: Option<Facts> },
@@ -28,7 +28,7 @@ pub(crate) enum Request {
     Repair,
 }
 
-#[data]
+#[data(json)]
 pub(crate) enum Response {
     Done,
     /// The bytes that were asked for follow.
@@ -42,7 +42,7 @@ pub(crate) enum Response {
 }
 
 /// What is known of a blob besides its bytes.
-#[data]
+#[data(json)]
 #[derive(Copy)]
 pub(crate) struct Facts {
     pub(crate) size: u64,
@@ -50,7 +50,7 @@ pub(crate) struct Facts {
 }
 
 /// A copy in a list.
-#[data]
+#[data(json)]
 pub(crate) struct Listed {
     pub(crate) name: Name,
     pub(crate) facts: Facts,
