@@ -2,10 +2,13 @@
 
 use std::time::Duration;
 
+use entity::execution::INTERNAL;
 use entity::gather::Gathered;
-use entity::operation::{Done, STEPS_MAX, Step};
+use entity::operation::{Done, Request, Step};
 use entity::registry::Outcome;
-use entity::{Caller, Data, Kind, Operation, Problem, Query, RequestContext, Time};
+use entity::{
+    Caller, Data, Execution, Kind, Operation, Problem, Query, Release, RequestContext, Time,
+};
 
 use crate::Call;
 
@@ -109,10 +112,10 @@ impl<'a> View<'a> {
     }
 
     /// Runs a function as an operation, such as one that shows the items of a channel.
-    pub fn run<T>(
+    pub fn run<T, F: Future<Output = Result<T, Problem>> + Send>(
         &mut self,
         caller: &Caller,
-        operation: impl Fn(&RequestContext) -> Result<T, Problem>,
+        operation: impl FnOnce(RequestContext) -> F,
     ) -> Result<T, String> {
         let (outcome, _) = self.run_or_refusal(caller, operation)?;
         outcome.map_err(|problem| format!("refused: {problem:?}"))
@@ -123,47 +126,47 @@ impl<'a> View<'a> {
     ///
     /// # Errors
     ///
-    /// When an entity does not answer, or the world does not support a step.
-    pub fn run_or_refusal<T>(
+    /// When an entity does not answer, the world does not support a step, or the operation has a defect.
+    pub fn run_or_refusal<T, F: Future<Output = Result<T, Problem>> + Send>(
         &mut self,
         caller: &Caller,
-        operation: impl Fn(&RequestContext) -> Result<T, Problem>,
+        operation: impl FnOnce(RequestContext) -> F,
     ) -> Result<(Result<T, Problem>, Vec<Gathered>), String> {
-        let mut done = Vec::new();
-        while done.len() <= STEPS_MAX {
-            let mut cx = Operating::new(caller, &done);
-            match operation(&mut cx) {
-                Ok(reply) => return Ok((Ok(reply), cx.into_gathered())),
-                Err(problem) => return Ok((Err(problem), cx.into_gathered())),
-                Err(Problem::Suspended) => {}
-            }
-            let step = cx.into_step();
-            let is_optional = matches!(step, Some(Step::AskReachable(_)));
-            let caller = &match &step {
-                Some(Step::AskRecent(_)) => Caller::Anyone,
-                Some(Step::AskAs(account, _)) => Caller::Account(*account),
-                Some(_) | None => caller.clone(),
-            };
-            match step {
-                Some(
-                    Step::Ask(requests)
-                    | Step::AskAs(_, requests)
-                    | Step::AskRecent(requests)
-                    | Step::AskRecentAsCaller(requests)
-                    | Step::AskReachable(requests),
-                ) => {
-                    let calls = requests.into_iter().map(|it| Call::of(it, caller, false));
-                    let answers = calls.map(|it| self.world.answer(it));
-                    let answers: Vec<_> = answers.collect::<Result<_, _>>()?;
-                    done.push(if is_optional {
-                        Done::Reached(answers.into_iter().map(Some).collect())
-                    } else {
-                        Done::Answers(answers)
-                    });
-                }
-                step => done.push(self.world.step(step.ok_or("it is suspended without a step")?)?),
-            }
+        let mut execution = Execution::new(caller, Release::NEWEST, operation);
+        match execution.run(|step| self.step(caller, step))? {
+            Err(problem) if problem.class == INTERNAL => Err(problem.to_string()),
+            outcome => Ok((outcome, execution.gathered())),
         }
-        Err(format!("it takes more than {STEPS_MAX} steps"))
+    }
+
+    fn step(&mut self, caller: &Caller, step: Step) -> Result<Done, String> {
+        Ok(match step {
+            Step::Ask(queries) | Step::AskRecentAsCaller(queries) => {
+                Done::Answers(self.answer_all(caller, queries)?)
+            }
+            Step::AskAs(account, queries) => {
+                Done::Answers(self.answer_all(&Caller::Account(account), queries)?)
+            }
+            Step::AskRecent(queries) => Done::Answers(self.answer_all(&Caller::Anyone, queries)?),
+            Step::AskReachable(queries) => {
+                Done::Reached(self.answer_all(caller, queries)?.into_iter().map(Some).collect())
+            }
+            Step::AskView(..)
+            | Step::Call(_)
+            | Step::HashPassword(_)
+            | Step::VerifyPassword { .. }
+            | Step::Secret
+            | Step::Request
+            | Step::Sign(_)
+            | Step::Pause(_) => self.world.step(step)?,
+        })
+    }
+
+    fn answer_all(
+        &mut self,
+        caller: &Caller,
+        queries: Vec<Request>,
+    ) -> Result<Vec<Outcome>, String> {
+        queries.into_iter().map(|it| self.world.answer(Call::of(it, caller, false))).collect()
     }
 }
