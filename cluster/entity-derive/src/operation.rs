@@ -39,11 +39,12 @@ fn try_expand(
     let RequestType { name, definition, pattern, arguments, is_borrowed } =
         RequestType::of(&mut function.attrs, &mut function.sig, &json)?;
     let request = if is_borrowed { quote!(self) } else { quote!(::std::clone::Clone::clone(self)) };
-    let problems = errors.iter().map(|it| match it {
-        Expr::Path(of) if last_name(&of.path).contains(char::is_lowercase) => {
-            quote!(<#of as ::#root::Refusal>::PROBLEMS)
+    let problems = errors.iter().map(|it| {
+        if matches!(it, Expr::Path(of) if last_name(&of.path).contains(char::is_lowercase)) {
+            quote!(<#it as ::#root::Refusal>::PROBLEMS)
+        } else {
+            quote!((#it).problems())
         }
-        value => quote!((#value).problems()),
     });
     let call = &function.sig.ident;
     Ok(quote! {

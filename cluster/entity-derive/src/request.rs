@@ -53,10 +53,9 @@ impl RequestType {
     fn of_struct(of: &Type, cx: Option<&TokenStream>) -> syn::Result<Self> {
         let (inner, is_borrowed) =
             if let Type::Reference(it) = of { (&*it.elem, true) } else { (of, false) };
-        let name = match inner {
-            Type::Path(it) if !is_standard(&it.path) => it.path.clone(),
-            _ => return Err(Error::new_spanned(of, MISPLACED)),
-        };
+        let path = if let Type::Path(it) = inner { Some(&it.path) } else { None };
+        let name = path.filter(|it| !is_standard(it)).cloned();
+        let name = name.ok_or_else(|| Error::new_spanned(of, MISPLACED))?;
         let (pattern, arguments) = (quote!(request), quote!(request, #cx));
         Ok(Self { name, definition: TokenStream::new(), pattern, arguments, is_borrowed })
     }

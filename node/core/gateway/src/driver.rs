@@ -24,7 +24,6 @@ use entity::registry::Outcome;
 use entity::{Backoff, Caller, Data, Execution, Id, Problem, Progress, Release, RequestContext};
 use futures::FutureExt;
 use futures::future::BoxFuture;
-use runtime::calls::ask;
 use runtime::client::Client;
 use runtime::meta;
 use runtime::reads::CaughtUp;
@@ -461,14 +460,15 @@ async fn track(
         return is_forged.then_some(());
     }
 
+    let cx = client.context();
     let (mut query, mut retries) = (TrackMessages { key, previous: None }, 0);
     loop {
-        let answer = ask(client, &shard, &query).await;
-        if answer == Err(Failure::Malformed) {
+        let answer = cx.ask(&shard, &query).await;
+        if answer.as_ref().is_err_and(|it| it.class == Failure::Malformed.class()) {
             sleep(UNTRACKED_WAIT).await;
             return Some(());
         }
-        let Ok(tracked) = answer.ok()?;
+        let tracked = answer.ok()?;
         if !tracked.is_done() {
             query.previous = Some(tracked);
             sleep(Backoff::new(PAUSE_MIN, PAUSE_MAX).delay(retries)).await;
