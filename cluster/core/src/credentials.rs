@@ -79,7 +79,7 @@ async fn list_locked_credentials(
 ) -> Result<LockedCredentials, Problem> {
     let start = request.cursor.as_deref().map_or(Some((ShardId(0), Vec::new())), read_cursor);
     let invalid = || INVALID_INPUT.because("The field \"cursor\" is not the `next` of a page.");
-    let (first, mut from) = start.ok_or_else(|| invalid())?;
+    let (first, mut from) = start.ok_or_else(invalid)?;
     let cluster = cx.ask(&MetaKey, &Describe {}).await?.cluster;
     let shards = (first.0..cluster.shards).map(ShardId);
     let asked = shards.clone().map(|it| (it, FindLocked { from: std::mem::take(&mut from) }));

@@ -9,12 +9,10 @@ use entity::kind::Kind;
 use entity::route::{Method, Of, Route};
 use entity::{Command, Id, Never, Permission, ProblemClass, Query, Time, data, refusals};
 
-use crate::credentials::{FindLocked, ListLockedCredentials, Reseal};
-use crate::events::{EraseEvents, ForgetConsumer, ListConsumers, ReadEvents, StorePosition};
+use crate::credentials::ListLockedCredentials;
+use crate::events::{ForgetConsumer, ListConsumers, ReadEvents, StorePosition};
 use crate::executor::HandlerFault;
-use crate::inspect::FindDeadLetters;
 use crate::slots::ShardId;
-use crate::stream::{Positions, ReadStream};
 
 /// The kind under which shards are addressed.
 #[derive(Debug)]
@@ -24,33 +22,6 @@ impl Kind for Shards {
     const NAME: &'static str = "cluster.shard";
     const TAG: u16 = 0;
     type Key = ShardId;
-    type Commands = (
-        Redrive,
-        Discard,
-        Release,
-        StorePosition,
-        ForgetConsumer,
-        Tick,
-        Reseal,
-        EraseEvents,
-        QuarantineEntity,
-        DiscardPendingWork,
-        ReportFault,
-    );
-    type Queries = (
-        ListDeadLetters,
-        ListQuarantined,
-        Positions,
-        ReadStream,
-        ReadEvents,
-        ListConsumers,
-        ReadState,
-        MeasureSlot,
-        FindLocked,
-        FindDeadLetters,
-        ListPendingWork,
-        TrackMessages,
-    );
 }
 
 /// Most dead letters in one answer.

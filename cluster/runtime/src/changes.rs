@@ -15,7 +15,6 @@ use futures::stream::{FuturesUnordered, StreamExt};
 use raft::export::ShardReplica;
 use raft::group::Group;
 
-use crate::calls::ask_directly;
 use crate::node::Node;
 
 /// For how long a hold keeps the log, unless it is renewed.
@@ -74,7 +73,7 @@ impl ChangeFeed {
 
     /// The time of the shard's last record, by its leader. None if that does not answer within a second.
     pub async fn leader_time(&self) -> Option<Time> {
-        Some(ask_directly(self.node.router(), &self.shard(), &ReadState {}).await?.time)
+        Some(self.node.router().query(&self.shard(), &ReadState {}).await?.time)
     }
 
     /// The first rows of a range as they are now; none only if it has none.

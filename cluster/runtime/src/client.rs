@@ -11,7 +11,11 @@ use cluster::sender::{CommandIdAllocator, PendingCommandId};
 use cluster::slots::ShardId;
 use cluster::stream::ChangeMark;
 use cluster::trace::SpanKind;
-use entity::{Caller, ProblemClass, Time, operation};
+use entity::execution::INTERNAL;
+use entity::operation::{self, Done, Step, StepPort};
+use entity::registry::Outcome;
+use entity::{Address, Caller, Key, Kind, Problem, ProblemClass, RequestContext, Time};
+use futures::future::BoxFuture;
 use tasks::{Moment, Shared};
 use tokio::sync::OnceCell;
 use tokio::time::timeout;
@@ -71,6 +75,17 @@ impl Client {
         let (sender, patient_senders) = Default::default();
         let inner = Arc::new(EntityClientInner { node, router, clock, sender, patient_senders });
         Self { inner, trace: Trace::default(), wanted_until: None, retried_until: None }
+    }
+
+    /// The typed API of workers and of the node's own tasks, which send requests as the operator.
+    pub fn context(&self) -> RequestContext {
+        self.context_as(Caller::Operator)
+    }
+
+    /// The typed API for a caller. Its steps are queries, commands and pauses. A step that gets no answer yields the
+    /// [problem](Failure::problem) of its failure.
+    pub fn context_as(&self, caller: Caller) -> RequestContext {
+        RequestContext::new(caller, Box::new(self.clone()))
     }
 
     /// Returns a client whose requests belong to `trace`.
@@ -407,11 +422,60 @@ impl Client {
     }
 }
 
+impl StepPort for Client {
+    fn perform<'a>(
+        &'a self,
+        caller: &'a Caller,
+        step: Step,
+    ) -> BoxFuture<'a, Result<Done, Problem>> {
+        Box::pin(async move {
+            let answers = match step {
+                Step::Ask(asked) => self.ask(caller.clone(), asked).await,
+                Step::AskAs(account, asked) => self.ask(Caller::Account(account), asked).await,
+                Step::AskRecent(asked) => self.ask_recent(Caller::Anyone, asked).await,
+                Step::AskRecentAsCaller(asked) => self.ask_recent(caller.clone(), asked).await,
+                Step::Call(request) => {
+                    let answer = self.command(caller.clone(), None, request).await;
+                    return outcome(answer).map(Done::Outcome);
+                }
+                Step::Pause(duration) => {
+                    self.router().peers().context().sleep(duration).await;
+                    return Ok(Done::Paused);
+                }
+                Step::AskReachable(_)
+                | Step::AskView(..)
+                | Step::HashPassword(_)
+                | Step::VerifyPassword { .. }
+                | Step::Secret
+                | Step::Request
+                | Step::Sign(_) => {
+                    return Err(
+                        INTERNAL.because("Only an operation can take this step. Report it.")
+                    );
+                }
+            };
+            answers.into_iter().map(outcome).collect::<Result<_, _>>().map(Done::Answers)
+        })
+    }
+}
+
 impl fmt::Debug for Client {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Client")
             .field("node", &self.inner.router.peers().me())
             .finish_non_exhaustive()
+    }
+}
+
+/// The address of an entity.
+pub fn address<K: Kind>(key: &K::Key) -> Address {
+    Address { kind: K::TAG, key: key.to_bytes() }
+}
+
+fn outcome(answer: Answer) -> Result<Outcome, Problem> {
+    match answer {
+        Answer::Outcome(outcome) => Ok(outcome),
+        Answer::Failure(failure) => Err(failure.problem()),
     }
 }
 

@@ -3,7 +3,7 @@
 //! Entry points:
 //!
 //! - [`node`]: assembles a running node, and handles the messages of other nodes
-//! - [`client`]: sends requests to entities; [`calls`] is its typed API
+//! - [`client`]: sends requests to entities, and is the port of the request context of workers
 //! - [`router`]: finds the leader of a shard, and retries
 //! - [`host`]: the replicas of this node, and what they share
 //! - [`shard`]: event loop of a shard that this node leads
@@ -17,7 +17,6 @@
 pub mod asker;
 pub mod backup;
 pub mod balancer;
-pub mod calls;
 pub mod changes;
 pub mod client;
 pub mod clock;

@@ -11,7 +11,6 @@ use entity::Key;
 use tokio::sync::oneshot;
 use wal::Write;
 
-use crate::calls::ask_directly;
 use crate::host::HostParts;
 use crate::meta::{self, MetaError};
 use crate::router::ATTEMPT_TIMEOUT;
@@ -153,7 +152,7 @@ fn damage(parts: &HostParts, group: GroupId, owner: Option<LogOwner>) -> Option<
 pub(crate) async fn find_new_groups(parts: &HostParts) {
     let pause = || parts.router.peers().context().sleep(ATTEMPT_TIMEOUT);
     loop {
-        let described = ask_directly(&parts.router, &MetaKey, &Describe {}).await;
+        let described = parts.router.query(&MetaKey, &Describe {}).await;
         // The meta group comes last, once the cluster is founded.
         if let Some([.., (last, _), _]) = described.as_ref().map(|it| &it.assignments[..]) {
             break parts.new_groups.with(|it| it.push(last + 1..SHARED_ABOVE));
@@ -161,7 +160,7 @@ pub(crate) async fn find_new_groups(parts: &HostParts) {
         pause().await;
     }
     loop {
-        if let Some(last) = ask_directly(&parts.router, &MetaKey, &CountLives {}).await {
+        if let Some(last) = parts.router.query(&MetaKey, &CountLives {}).await {
             break parts.new_groups.with(|it| it.push(SHARED_ABOVE + last + 1..META.0));
         }
         pause().await;

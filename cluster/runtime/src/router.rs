@@ -11,13 +11,13 @@ use bytes::Bytes;
 use cluster::executor::ExecutorInput;
 use cluster::meta::ClusterMetadata;
 use cluster::recovery::ADVICE;
-use cluster::request::{Answer, Failure, Request, Verb};
+use cluster::request::{Answer, Failure, Request, Trace, Verb};
 use cluster::sharing::GroupId;
 use cluster::slots::{META, ShardId};
 use cluster::transport::{Lane, NodeId};
 use entity::limits::ANSWER_BYTES_MAX;
 use entity::registry::Outcome;
-use entity::{Address, Time, data};
+use entity::{Address, Caller, Data, Key, Kind, Never, Query, Release, Time, data};
 use futures::{StreamExt, TryStreamExt, stream};
 use raft::group::{Group, Status};
 use raft::peers::{NoAnswer, PeerRequest, Peers, Topic};
@@ -192,6 +192,24 @@ impl Router {
         deadline: Moment,
     ) -> Vec<Answer> {
         self.ask_until(shard, requests, deadline, deadline).await
+    }
+
+    /// Queries a shard or the meta group, for the node's own tasks, which have no client. None after a timeout of one
+    /// second.
+    pub(crate) async fn query<Q: Query<Error = Never>>(
+        &self,
+        of: &<Q::Kind as Kind>::Key,
+        query: &Q,
+    ) -> Option<Q::Reply> {
+        let to = Address { kind: <Q::Kind as Kind>::TAG, key: of.to_bytes() };
+        let (shard, body) = (self.shard_for(&to).ok()?, query.encoded(Release::NEWEST));
+        let (caller, verb, trace) = (Caller::Operator, Verb::Query, Trace::default());
+        let request = Request { to, caller, verb, tag: Q::TAG, body, trace };
+        let deadline = self.peers().context().now() + ATTEMPT_TIMEOUT;
+        match self.ask(shard, vec![request], deadline).await.pop()? {
+            Answer::Outcome(Outcome::Reply(bytes)) => Q::Reply::decode(&bytes).ok(),
+            Answer::Outcome(Outcome::Refusal(_)) | Answer::Failure(_) => None,
+        }
     }
 
     /// Like [`Router::ask`], for a caller that stops waiting at `wanted_until`.
@@ -988,7 +1006,7 @@ impl Router {
 
 #[cfg(test)]
 mod tests {
-    use cluster::request::{RequestId, Trace};
+    use cluster::request::RequestId;
     use entity::Caller;
 
     use super::*;

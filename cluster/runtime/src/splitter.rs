@@ -9,7 +9,6 @@ use cluster::operator::{MeasureSlot, Measured, ReadState};
 use cluster::slots::ShardId;
 use entity::Key;
 
-use crate::calls::ask_directly;
 use crate::host::HostParts;
 use crate::meta;
 use crate::router::Router;
@@ -41,8 +40,7 @@ pub(crate) async fn end_splits(router: &Router) {
             let Ok(()) = rosters.changed().await else { return };
             continue;
         };
-        if ask_directly(router, &parent, &ReadState {}).await.is_some_and(|it| it.shards > child.0)
-        {
+        if router.query(&parent, &ReadState {}).await.is_some_and(|it| it.shards > child.0) {
             match meta::once(router, "end split", &EndSplit { child }).await {
                 Ok(()) => tracing::info!(shard = parent.0, new = child.0, "shard split"),
                 Err(error) => tracing::warn!(%error, "ending a split failed; retrying"),
@@ -118,9 +116,7 @@ async fn next_slot(
 ) -> Option<Option<(u16, u64)>> {
     let (mut measure, mut found) =
         (MeasureSlot { from: slots.start.to_bytes(), end: slots.end }, None);
-    while let Measured { slot: Some(slot), bytes, next } =
-        ask_directly(router, &shard, &measure).await?
-    {
+    while let Measured { slot: Some(slot), bytes, next } = router.query(&shard, &measure).await? {
         let size = bytes_max.min(bytes + found.map_or(0, |(_, before)| before));
         found = Some((slot, size));
         let Some(from) = next.filter(|_| size < bytes_max) else { break };

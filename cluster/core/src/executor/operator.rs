@@ -27,7 +27,7 @@ use crate::inspect::{
 };
 use crate::ledger::Ledger;
 use crate::limits::SPLIT_PAGE_ROWS;
-use crate::meta::entity::Meta;
+use crate::meta::Meta;
 use crate::operator::{
     DEAD_LETTERS_PAGE, DISCARDED, DeadLetterError, DeadLetterPage, DeadLetterView, Discard,
     DiscardPendingWork, ListDeadLetters, ListPendingWork, ListQuarantined, ManageEntityError,

@@ -8,8 +8,6 @@ use super::api::{BackupError, MetaError};
 use super::entity::{Meta, is_node};
 use crate::transport::NodeId;
 
-type Cx<'a> = Context<'a, Meta>;
-
 /// Duration of the lease for making a backup, unless it is renewed.
 pub const BACKUP_LEASE: Duration = Duration::from_secs(30);
 

@@ -8,9 +8,10 @@ use entity::limits::SCAN_ROWS_MAX;
 use super::api::{
     ADDRESS_BYTES_MAX, Assign, AssignError, Assignment, BeginLife, BlobStores, COPIES_MAX, Cluster,
     CountLives, Describe, Description, Drain, FOUNDERS_MAX, Finalize, FinalizeError, Found,
-    FoundError, INCARNATIONS_MAX, Join, JoinError, LifeError, Member, MetaError, MoveError,
-    NAME_BYTES_MAX, NODES_MAX, NodeRecord, PinShard, RemoveNode, Resume, ResumeError, Retire,
-    RetireError, SHARDS_MAX, SetBlobStores, SetDrain, SetWeight, TakeIncarnations, WEIGHT_MAX,
+    FoundError, INCARNATIONS_MAX, Join, JoinError, LifeError, Member, MetaError, MetaKey,
+    MoveError, NAME_BYTES_MAX, NODES_MAX, NodeRecord, PinShard, RemoveNode, Resume, ResumeError,
+    Retire, RetireError, SHARDS_MAX, SetBlobStores, SetDrain, SetWeight, TakeIncarnations,
+    WEIGHT_MAX,
 };
 use super::application::{Catalogs, Programs};
 use super::backups::{Backups, Restores};
@@ -20,7 +21,6 @@ use super::groups::{
 use super::roster::ClusterMetadata;
 use super::splits::Splits;
 use super::starts::{STARTS_KEPT, Start};
-use crate::meta::api::MetaKey;
 use crate::placement::{PlacementCandidate, spread};
 use crate::sharing::{GroupId, is_shared};
 use crate::slots::{META, ShardId};

@@ -9,7 +9,7 @@ pub mod roster;
 pub mod splits;
 pub mod starts;
 
-pub use api::{Assignment, Cluster, Member, MetaKey, Metas, NodeRecord};
+pub use api::{Assignment, Cluster, Member, MetaKey, NodeRecord};
 pub use entity::Meta;
 pub use roster::ClusterMetadata;
 pub use starts::{Start, Starts};

@@ -22,7 +22,6 @@ use super::groups::{
 };
 use super::splits::{Split, Splits};
 use super::starts::Start;
-use crate::meta::entity::Meta;
 use crate::operator::Shards;
 use crate::placement::{PlacementCandidate, region};
 use crate::request::Failure;

@@ -8,8 +8,6 @@ use super::entity::{Assignments, Meta, all, is_node};
 use super::groups::home;
 use crate::slots::{Directory, ShardId};
 
-type Cx<'a> = Context<'a, Meta>;
-
 /// Size above which a shard is split, in MiB of rows. 0 splits none for its size.
 #[derive(Debug)]
 pub enum SplitAboveMib {}

@@ -8,7 +8,7 @@ fn an_answer_waits_until_what_it_saw_is_durable() {
     world.shards[0].memory.script([CommitFate::Delay(3)]);
     let write = world.start(&name("a"), &Add { n: 4 });
     world.step();
-    let read = world.send(request::<Tallies, _>(&name("a"), 1, &Look, Verb::Query));
+    let read = world.send(request::<Tally, _>(&name("a"), 1, &Look, Verb::Query));
     let refused = world.start(&name("a"), &Add { n: 101 });
     world.step();
     world.step();
@@ -27,7 +27,7 @@ fn nothing_that_was_lost_is_ever_answered() {
     world.call(&name("a"), &Add { n: 2 }).unwrap().unwrap();
     world.shards[0].memory.script([CommitFate::Rival]);
     let write = world.start(&name("a"), &Add { n: 4 });
-    let read = world.send(request::<Tallies, _>(&name("a"), 1, &Look, Verb::Query));
+    let read = world.send(request::<Tally, _>(&name("a"), 1, &Look, Verb::Query));
     world.settle();
     assert_eq!(world.answers.remove(&write), Some(Answer::Failure(Failure::Moved)));
     assert_eq!(world.answers.remove(&read), Some(Answer::Failure(Failure::Moved)));
@@ -129,7 +129,7 @@ fn what_an_old_activation_asked_for_means_nothing_to_the_next() {
                 world.start(&name(&format!("{n}")), &Add { n: 2 });
                 world.step();
             }
-            world.send(request::<Tallies, _>(&name("a"), 1, &Look, Verb::Query));
+            world.send(request::<Tally, _>(&name("a"), 1, &Look, Verb::Query));
             world.step();
             world.crash_on_its_seat(0);
             if round % 2 == 0 {
@@ -162,7 +162,7 @@ fn a_record_that_committed_before_a_query_does_not_confirm_it() {
         while world.shards[0].memory.advance() {}
         world.shards[0].memory.seat(90).claim();
         // The query arrives after the takeover, and before the executor learns of its commit.
-        let read = world.send(request::<Tallies, _>(&name("a"), 1, &Look, Verb::Query));
+        let read = world.send(request::<Tally, _>(&name("a"), 1, &Look, Verb::Query));
         world.step_without_completions(0);
         world.settle();
         assert_eq!(decode::<u64, AddError>(world.answers.remove(&write).unwrap()), Ok(Ok(2)));

@@ -11,7 +11,7 @@ use cluster::request::{Failure, Request, Verb};
 use cluster::slots::ShardId;
 use entity::prelude::*;
 use entity::registry::Registry;
-use entity::{Address, Data, Kind, Release, tables};
+use entity::{Address, Data, Key, Kind, Release};
 
 use crate::rig::world::{World, decode, request};
 

@@ -61,12 +61,8 @@ fn a_full_queue_refuses_and_loses_nothing() {
 #[test]
 fn malformed_requests_are_refused_at_the_door() {
     let mut world = World::new(2);
-    let good = request::<Tallies, _>(
-        &name("a"),
-        Add::TAG,
-        &Add { n: 2 },
-        Verb::Command(inside(1, Time(0))),
-    );
+    let good =
+        request::<Tally, _>(&name("a"), Add::TAG, &Add { n: 2 }, Verb::Command(inside(1, Time(0))));
     let mut cases = Vec::new();
     let mut case = |change: &dyn Fn(&mut cluster::request::Request), expected: Failure| {
         let mut request = good.clone();

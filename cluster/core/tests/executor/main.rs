@@ -37,7 +37,7 @@ use entity::{Address, Command, Id, Key, Kind, Time};
 use probe::{Mutant, Point, ProbeConfig, assert_kills};
 use rig::kinds::{
     Add, AddError, Announce, CountRows, ForgetLog, Forward, Later, LogOf, Look, Looks, Misbehave,
-    Name, Note, Pass, Recall, Recalled, Remember, Tallies, Tick,
+    Name, Note, Pass, Recall, Recalled, Remember, Tally, Tick,
 };
 use rig::world::{SENDER, World, decode, inside, outside, request};
 

@@ -42,7 +42,7 @@ fn twins_in_flight_share_one_execution() {
     let id = world.next_id();
     let twin = |world: &mut World| {
         let verb = Verb::Command(id.clone());
-        world.send(request::<Tallies, _>(&name("a"), Add::TAG, &Add { n: 4 }, verb))
+        world.send(request::<Tally, _>(&name("a"), Add::TAG, &Add { n: 4 }, verb))
     };
     let (one, other) = (twin(&mut world), twin(&mut world));
     world.settle();
@@ -177,7 +177,7 @@ fn an_account_has_ten_thousand_keys_a_day() {
     let mut tickets = Vec::new();
     for n in 0..10_001 {
         let verb = Verb::Command(outside(1, &n.to_string(), 1));
-        let add = request::<Tallies, _>(&name("a"), Add::TAG, &Add { n: 2 }, verb);
+        let add = request::<Tally, _>(&name("a"), Add::TAG, &Add { n: 2 }, verb);
         tickets.push(world.send(add));
         if n % 1_000 == 0 {
             world.settle();

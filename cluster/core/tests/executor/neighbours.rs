@@ -12,7 +12,7 @@ use entity::registry::{ChangedState, EntityActivation, HandlerResult, Intercepto
 use entity::transaction::{Effects, Range, Read, RowSource, TransactionScope};
 use entity::{Caller, Data};
 
-use super::rig::kinds::{Sheet, Tally};
+use super::rig::kinds::Sheet;
 use super::*;
 
 /// Microseconds of virtual time.
@@ -134,7 +134,7 @@ impl Machine {
 
     fn add(&mut self, account: u128, to: &str, n: u64) -> Request {
         let verb = Verb::Command(self.world.next_id());
-        let request = request::<Tallies, _>(&name(to), Add::TAG, &Add { n }, verb);
+        let request = request::<Tally, _>(&name(to), Add::TAG, &Add { n }, verb);
         Request { caller: Caller::Account(Id(account)), ..request }
     }
 

@@ -11,7 +11,7 @@ use entity::prelude::actor;
 use entity::registry::Registry;
 use entity::{Context, data};
 
-use super::rig::kinds::{Sheet, Tally};
+use super::rig::kinds::Sheet;
 use super::*;
 
 const SHARD: ShardId = ShardId(0);

@@ -242,7 +242,7 @@ impl Remains {
         let is_envelope = |it: &&Write| storage::class_of(&it.key) == Some(Class::Outbox as u8);
         let sealed = writes.filter(is_envelope).filter_map(|it| it.value.as_ref());
         let parcels = sealed.flat_map(|it| Envelope::open(it).unwrap().parcels);
-        let messages = parcels.filter(|it| it.kind == Tallies::TAG).flat_map(|parcel| {
+        let messages = parcels.filter(|it| it.kind == Tally::TAG).flat_map(|parcel| {
             let Add { n } = Add::decode(&parcel.body).unwrap();
             parcel.targets.into_iter().map(move |it| (it, n))
         });

@@ -7,7 +7,7 @@ use entity::{Offset, Query};
 use super::*;
 
 fn log_of(who: &str) -> StreamId {
-    let entity = Address { kind: Tallies::TAG, key: name(who).to_bytes() };
+    let entity = Address { kind: Tally::TAG, key: name(who).to_bytes() };
     StreamId { entity, stream: 2 }
 }
 

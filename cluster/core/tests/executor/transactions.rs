@@ -116,7 +116,7 @@ fn a_request_that_fetches_for_too_long_makes_way_for_the_next() {
     assert_eq!(world.ask(&name("a"), &CountRows(100)), Ok(Ok(1)), "in time");
     world.shards[0].memory.delay_fetches(1);
     let [long, short] = [100, 5]
-        .map(|end| world.send(request::<Tallies, _>(&name("a"), 3, &CountRows(end), Verb::Query)));
+        .map(|end| world.send(request::<Tally, _>(&name("a"), 3, &CountRows(end), Verb::Query)));
     world.pass(Duration::from_secs(5));
     assert_eq!(
         decode::<u64, entity::Never>(world.answers.remove(&long).unwrap()),

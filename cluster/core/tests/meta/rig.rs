@@ -12,8 +12,6 @@ use cluster::slots::{Directory, META};
 use entity::registry::{Outcome, Registry};
 use entity::{Address, Caller, Command, Data, Id, Key, Kind, Query, Release, Time};
 
-use crate::meta::entity::Meta;
-
 /// The shard of the meta group, alone.
 pub(crate) struct Alone {
     memory: MemoryShard,

@@ -12,13 +12,12 @@ use cluster::meta::api::{
 };
 use cluster::meta::backups::{BackupState, EndBackup, LeaseBackup, RestoreStage, SetRestore};
 use cluster::meta::splits::{BeginSplit, EndSplit, SplitError};
-use cluster::meta::{ClusterMetadata, Member, MetaKey, NodeRecord, Starts};
+use cluster::meta::{ClusterMetadata, Member, Meta, MetaKey, NodeRecord, Starts};
 use cluster::slots::{Directory, META, ShardId};
 use cluster::transport::NodeId;
 use entity::{Address, Caller, Id, Key, Kind, Release, Time};
 use probe::{Mutant, assert_kills};
 
-use crate::meta::entity::Meta;
 use crate::rig::{Alone, found, node};
 
 #[test]

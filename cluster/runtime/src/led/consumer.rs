@@ -6,7 +6,6 @@ use cluster::events::{
 use cluster::slots::ShardId;
 use entity::{Offset, Problem, Time};
 
-use crate::calls::{ask, call, reply};
 use crate::client::Client;
 
 /// A consumer of the event log of one shard.
@@ -31,11 +30,11 @@ impl Consumer<'_> {
         pages_max: usize,
         handle: impl FnOnce(Vec<EventView>) -> F,
     ) -> Result<bool, Problem> {
-        let (client, shard, consumer) = (self.client, &self.shard, self.name.to_owned());
+        let (cx, shard, consumer) = (self.client.context(), &self.shard, self.name.to_owned());
         let Some(since) = since else {
-            return reply(call(client, shard, &ForgetConsumer { consumer }).await).map(|()| false);
+            return cx.call(shard, &ForgetConsumer { consumer }).await.map(|()| false);
         };
-        let log = reply(ask(client, shard, &ListConsumers {}).await)?;
+        let log = cx.ask(shard, &ListConsumers {}).await?;
         let own = log.consumers.iter().find(|it| it.name == consumer);
         if own.is_some_and(|it| it.is_behind) {
             tracing::error!(
@@ -51,7 +50,7 @@ impl Consumer<'_> {
         };
         let (mut events, mut has_more) = (Vec::new(), false);
         for _ in 0..pages_max {
-            let page = reply(ask(client, shard, &ReadEvents { after: Some(position) }).await)?;
+            let page = cx.ask(shard, &ReadEvents { after: Some(position) }).await?;
             position = page.events.last().map_or(page.last, |it| it.offset);
             events.extend(page.events.into_iter().filter(|it| it.name != ERASED_NAME));
             has_more = page.next.is_some();
@@ -60,16 +59,17 @@ impl Consumer<'_> {
             }
         }
         handle(events).await?;
-        reply(call(client, shard, &StorePosition { consumer, position }).await).map(|()| has_more)
+        cx.call(shard, &StorePosition { consumer, position }).await.map(|()| has_more)
     }
 
     /// Bisects the log for the last event before a time.
     async fn last_before(self, log: &ConsumerList, since: Time) -> Result<Offset, Problem> {
+        let cx = self.client.context();
         let mut range = log.first.0.saturating_sub(1)..log.last.0;
         while !range.is_empty() {
             let middle = range.start.midpoint(range.end);
             let read = ReadEvents { after: Some(Offset(middle)) };
-            let page = reply(ask(self.client, &self.shard, &read).await)?;
+            let page = cx.ask(&self.shard, &read).await?;
             let is_early = page.events.first().is_some_and(|it| it.at < since);
             range = if is_early { middle + 1..range.end } else { range.start..middle };
         }

@@ -4,14 +4,12 @@ use std::io;
 
 use bytes::Bytes;
 use cluster::operator::ListQuarantined;
-use cluster::request::Failure;
 use cluster::slots::{SLOTS, ShardId};
 use cluster::storage::entity_of;
 use entity::transaction::{Order, Part, Range};
-use entity::{Address, Key, Kind};
+use entity::{Address, Key, Kind, Problem};
 use raft::group::Group;
 
-use crate::calls::ask;
 use crate::client::Client;
 
 /// A scan of a shard that this node leads. The shard serves meanwhile, so the rows are not of one instant.
@@ -47,14 +45,8 @@ pub enum ScanError {
     #[error("rows were not read: {0}")]
     Rows(#[from] io::Error),
     /// A shard has not answered.
-    #[error("{0}")]
-    Unanswered(Failure),
-}
-
-impl From<Failure> for ScanError {
-    fn from(failure: Failure) -> Self {
-        Self::Unanswered(failure)
-    }
+    #[error(transparent)]
+    Unanswered(#[from] Problem),
 }
 
 impl Row {
@@ -77,7 +69,7 @@ impl<'a> Scan<'a> {
         slot: u16,
     ) -> Result<Self, ScanError> {
         // A leader answers only when it has applied everything that was committed before.
-        let Ok(_) = ask(client, &shard, &ListQuarantined {}).await?;
+        client.context().ask(&shard, &ListQuarantined {}).await?;
         let part = table.map_or_else(|| vec![Part::Head as u8], |it| vec![Part::Row as u8, it]);
         Ok(Self { client, shard, kinds, part, from: Some(slot.to_bytes()) })
     }

@@ -14,7 +14,6 @@ use cluster::transport::NodeId;
 use entity::Key;
 use tasks::{Moment, NodeContext};
 
-use crate::calls::ask_directly;
 use crate::host::HostParts;
 use crate::meta;
 use crate::wire::{Message, Reply};
@@ -147,7 +146,7 @@ impl<'a> MigrationPlanner<'a> {
         let counted = counted.filter(|(of, at, _)| *of == slots && now - *at < COUNT_KEPT);
         let (_, at, mut size) =
             counted.unwrap_or_else(|| (slots.clone(), now, ShardSizeCounter::default()));
-        let measure = |page: MeasureSlot| async move { ask_directly(router, &shard, &page).await };
+        let measure = |page: MeasureSlot| async move { router.query(&shard, &page).await };
         let fits = size.fits(router.peers().context(), slots.clone(), bytes_max, measure).await;
         self.counted = match fits {
             None => Some((slots, self.now(), size)),

@@ -19,7 +19,6 @@ use tasks::{Moment, Shared, Stopwatch};
 use tokio::time::timeout;
 
 use super::consistency::{Consistency, Reads};
-use crate::calls::ask_directly;
 use crate::host::HostParts;
 use crate::router::Router;
 use crate::wire::{Message, Reply};
@@ -385,7 +384,7 @@ impl Freshness {
     async fn is_last_record(&self, router: &Router, shard: ShardId, time: Time) -> bool {
         let is_quiet =
             |it: &ShardFreshness| it.answers.back().is_some_and(|last| last.time == time);
-        let asking = Reads::outside(ask_directly(router, &shard, &ReadState {}));
+        let asking = Reads::outside(router.query(&shard, &ReadState {}));
         self.of(router, shard, is_quiet) && asking.await.is_some_and(|it| it.time == time)
     }
 
@@ -393,7 +392,7 @@ impl Freshness {
         let context = router.peers().context();
         loop {
             let asked = context.now();
-            let state = ask_directly(&router, &shard, &ReadState {}).await;
+            let state = router.query(&shard, &ReadState {}).await;
             let known = context.now();
             let is_idle = self.0.with(|all| {
                 let polled = all.get_mut(&shard).expect("only this task removes it");

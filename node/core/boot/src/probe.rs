@@ -1,7 +1,6 @@
 //! Probe entities for measuring a running cluster: each keeps one small value.
 
 use entity::builtin::prelude::*;
-use entity::route::{Method, Route};
 
 /// Longest value of a probe, in bytes.
 pub const VALUE_BYTES_MAX: usize = 4_096;

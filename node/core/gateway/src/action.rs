@@ -13,7 +13,6 @@ use cluster::slots::META;
 use entity::route::{Access, Input};
 use entity::{Command, Method, Permission, Problem, ProblemClass, Refusal};
 use futures::future::BoxFuture;
-use runtime::calls::call;
 use runtime::client::Client;
 use schemars::JsonSchema;
 use serde::de::DeserializeOwned;
@@ -280,6 +279,6 @@ where
     if let Some(advice) = client.router().lost_quorum(META..) {
         return Err(NOT_READY.because(advice));
     }
-    call(client, &MetaKey, command).await.map_err(|it| it.problem())?.map_err(|it| it.problem())?;
+    client.context().call(&MetaKey, command).await?;
     client.router().rosters().wait_for(|it| is_done(it)).await.map(drop).map_err(|_ended| late())
 }

@@ -93,7 +93,7 @@ impl Endpoint {
         }
     }
 
-    /// Runs the operation once, as [`Route::run`] does, and paginates a list that does not paginate itself.
+    /// Runs the operation, as [`Route::run`] does, and paginates a list that does not paginate itself.
     pub async fn run(&self, input: &Input, cx: &RequestContext) -> Result<Reply, Problem> {
         match &self.paging {
             Some(paging) => paging.run(&self.route, input, cx).await,
@@ -310,13 +310,10 @@ mod tests {
             };
             let Ok(input) = endpoint.input(parts.into_iter(), &query, body) else { return };
             let caller = Caller::Account(entity::Id(1));
-            let mut cx = Operating::new(&caller, &[]);
-            match endpoint.run(&input, &mut cx) {
-                Ok(_) => {}
-                Err(Problem::Suspended) => assert!(cx.into_step().is_some()),
-                Err(problem) => {
-                    assert!((400..500).contains(&problem.class.status), "{problem:?}");
-                }
+            let run = async |cx| endpoint.run(&input, &cx).await;
+            let mut execution = entity::Execution::new(&caller, entity::Release::NEWEST, run);
+            if let entity::Progress::Finished(Err(problem)) = execution.resume() {
+                assert!((400..500).contains(&problem.class.status), "{problem:?}");
             }
         });
     }

@@ -30,7 +30,7 @@ pub struct Origin {}
 
 #[actor("gateway.origin", key = Id, id = 60_000)]
 impl Origin {
-    /// Asks for the id of the request that begins.
+    /// Asks for the id of the request that begins. A deletion under a key needs it, also on a full disk.
     #[command(1, frees_space)]
     fn begin(&mut self, cx: &mut Context) -> Id {
         cx.id()

@@ -3,7 +3,6 @@
 use axum::body::Body;
 use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::Response;
-pub use base::outcome::after_change;
 use cluster::request::Trace;
 use entity::{Problem, ProblemClass};
 use schemars::JsonSchema;

@@ -190,10 +190,10 @@ impl Scheduler {
         let mut place =
             SchedulerSlot { scheduler: self, flow, weight, epoch, cost: Duration::ZERO };
         let mut running = pin!(operation());
-        poll_fn(async |cx| {
+        poll_fn(|cx| {
             let began = Instant::now();
             IS_RESTING.set(false);
-            let polled = running.as_mut().poll(&cx).await;
+            let polled = running.as_mut().poll(cx);
             place.cost += began.elapsed();
             if IS_RESTING.get() {
                 place.leave();

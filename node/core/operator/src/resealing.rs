@@ -6,11 +6,10 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use cluster::credentials::{FindLocked, LockedCredential, Reseal, read_cursor};
-use cluster::request::Failure;
 use cluster::slots::ShardId;
+use entity::Problem;
 use futures::future::join;
 use gateway::part::Mount;
-use runtime::calls::{ask, call};
 use runtime::client::Client;
 use runtime::led::on_activation;
 
@@ -46,8 +45,9 @@ async fn node_without_key(client: &Client) -> Option<String> {
 }
 
 /// Returns false if the shard has to wait until all nodes have the key.
-async fn reseal(client: &Client, shard: ShardId) -> Result<bool, Failure> {
-    let Ok(before) = ask(client, &shard, &FindLocked::default()).await?;
+async fn reseal(client: &Client, shard: ShardId) -> Result<bool, Problem> {
+    let cx = client.context();
+    let before = cx.ask(&shard, &FindLocked::default()).await?;
     if before.pending_shards.is_empty() {
         return Ok(true);
     }
@@ -59,11 +59,11 @@ async fn reseal(client: &Client, shard: ShardId) -> Result<bool, Failure> {
         );
         return Ok(false);
     }
-    while call(client, &shard, &Reseal {}).await? == Ok(true) {}
+    while cx.try_call(&shard, &Reseal {}).await? == Ok(true) {}
 
     let (mut next, mut logged) = (Some(Vec::new()), 0);
     while let Some(from) = next.filter(|_| logged < LOGGED_MAX) {
-        let Ok(page) = ask(client, &shard, &FindLocked { from }).await?;
+        let page = cx.ask(&shard, &FindLocked { from }).await?;
         logged += page.credentials.len();
         for LockedCredential { kind, key, row, name, .. } in page.credentials {
             tracing::warn!(

@@ -22,7 +22,6 @@ use prometheus::core::Collector;
 use prometheus::proto::MetricFamily;
 use prometheus::{CounterVec, GaugeVec, Opts};
 use runtime::balancer::loads;
-use runtime::calls::ask;
 use runtime::client::Client;
 use runtime::costs::{Class, CostReport, Costs, QueueWaits};
 
@@ -85,8 +84,7 @@ async fn read_split(
     let is_running = new_shard == Some(roster.cluster.shards);
     let mut copied_bytes = 0;
     if is_running {
-        let Ok(state) = ask(&client, &parent, &ReadState {}).await.map_err(|it| it.problem())?;
-        copied_bytes = state.copied_bytes;
+        copied_bytes = client.context().ask(&parent, &ReadState {}).await?.copied_bytes;
     }
     Ok(SplitProgress { shard: parent.0, new_shard, is_running, copied_bytes })
 }

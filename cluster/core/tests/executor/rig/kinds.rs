@@ -1,8 +1,6 @@
 //! Entities that misbehave in every way a handler can.
 
 use entity::builtin::prelude::*;
-use entity::kind::Kind;
-use entity::{Command, Durability, Query};
 
 #[data]
 #[derive(Ord, PartialOrd)]
@@ -285,52 +283,28 @@ pub(crate) struct LogOf;
 #[data]
 pub(crate) struct Logged(pub(crate) Vec<(u64, u64)>);
 
-/// The kind of notes, which are ephemeral.
-#[derive(Debug)]
-pub(crate) enum Notes {}
-
-impl Kind for Notes {
-    const NAME: &'static str = "test.note";
-    const TAG: u16 = 2;
-    const DURABILITY: Durability = Durability::Ephemeral;
-    type Key = Name;
-    type Commands = (Remember,);
-    type Queries = (Recall,);
-}
-
-/// What was last remembered.
+/// An ephemeral note of the last number that it was told.
 #[data]
 #[derive(Default)]
 pub(crate) struct Sheet {
     pub(crate) n: u64,
 }
 
-impl Entity for Sheet {
-    type Kind = Notes;
-    type Tables = (Rows<Added>,);
-}
-
-/// Remembers `n`; 13 asks for what an ephemeral entity cannot do.
-#[data]
-pub(crate) struct Remember {
-    pub(crate) n: u64,
-}
-
-impl Command for Remember {
-    type Kind = Notes;
-    const TAG: u16 = 1;
-    type Reply = ();
-    type Error = Never;
-}
-
-impl Handle<Remember> for Sheet {
-    fn handle(&mut self, remember: Remember, cx: &mut Context<'_, Self>) -> Result<(), Never> {
-        self.n = remember.n;
-        cx.put::<Added>(&remember.n, &remember.n);
-        if remember.n == 13 {
+#[actor("test.note", key = Name, id = 2, ephemeral, tables(Added))]
+impl Sheet {
+    /// Remembers `n`; 13 asks for what an ephemeral entity cannot do.
+    #[command(1)]
+    fn remember(&mut self, cx: &mut Context, n: u64) {
+        self.n = n;
+        cx.put::<Added>(&n, &n);
+        if n == 13 {
             cx.wake_at(cx.now(), &Remember { n: 14 });
         }
-        Ok(())
+    }
+
+    #[query(1)]
+    fn recall(&self, Recall: Recall, cx: &Context) -> Recalled {
+        Recalled(self.n, cx.scan_all::<Added>(1_000).len() as u64)
     }
 }
 
@@ -338,22 +312,9 @@ impl Handle<Remember> for Sheet {
 #[data]
 pub(crate) struct Recall;
 
-impl Query for Recall {
-    type Kind = Notes;
-    const TAG: u16 = 1;
-    type Reply = Recalled;
-    type Error = Never;
-}
-
-/// What a [`Sheet`] holds.
+/// The reply to [`Recall`].
 #[data]
 pub(crate) struct Recalled(pub(crate) u64, pub(crate) u64);
-
-impl Answer<Recall> for Sheet {
-    fn answer(&self, Recall: Recall, view: &Context<'_, Self>) -> Result<Recalled, Never> {
-        Ok(Recalled(self.n, view.scan_all::<Added>(1_000).len() as u64))
-    }
-}
 
 /// Looks up the rows of all numbers below this one, one by one, and counts them.
 #[data]

@@ -17,7 +17,7 @@ use entity::registry::{Outcome, Registry};
 use entity::transaction::{Range, Read, RowRequest};
 use entity::{Address, Caller, Command, Data, Id, Key, Kind, Query, Release, Time};
 
-use super::kinds::{Name, Sheet, Tallies, Tally, listener};
+use super::kinds::{Name, Sheet, Tally, listener};
 
 /// Some shards, and their recorded outputs.
 pub(crate) struct World {
@@ -317,7 +317,7 @@ impl World {
     ) -> Answer {
         let key = Name(name.into());
         let tag = super::kinds::Add::TAG;
-        let ticket = self.send(request::<Tallies, _>(&key, tag, command, Verb::Command(id)));
+        let ticket = self.send(request::<Tally, _>(&key, tag, command, Verb::Command(id)));
         self.settle();
         self.answers.remove(&ticket).expect("answered")
     }

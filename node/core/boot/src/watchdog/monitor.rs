@@ -16,7 +16,6 @@ use cluster::executor::{FaultCause, HandlerFault, HandlerRun, Monitor};
 use cluster::operator::ReportFault;
 use entity::kind::APPLICATION_TAGS;
 use entity::{Data, Release};
-use runtime::calls::call;
 use runtime::client::Client;
 use tasks::Shared;
 
@@ -192,7 +191,7 @@ async fn try_report(client: &Client, fault: HandlerFault) -> bool {
         return false;
     };
     // A leader of release 4 refuses it as malformed, which is one more failed attempt.
-    call(client, &shard, &ReportFault { fault }).await == Ok(Ok(()))
+    client.context().call(&shard, &ReportFault { fault }).await.is_ok()
 }
 
 // Detection of handlers that do not return.

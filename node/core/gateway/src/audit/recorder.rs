@@ -18,7 +18,6 @@ use entity::inspection::HIDDEN;
 use entity::permission::Audit;
 use entity::route::Input;
 use entity::{Id, Permission, Problem, Time};
-use runtime::calls::call;
 use runtime::client::{Client, REQUEST_DEADLINE};
 use serde_json::Value;
 use tasks::Shared;
@@ -321,10 +320,7 @@ impl AuditRecorder {
         limit: Duration,
     ) -> io::Result<()> {
         let add = AddAuditEntries { entries };
-        match timeout(limit, call(&self.client, &log, &add)).await? {
-            Ok(Ok(())) => Ok(()),
-            failed => Err(io::Error::other(format!("{failed:?}"))),
-        }
+        timeout(limit, self.client.context().call(&log, &add)).await?.map_err(io::Error::other)
     }
 
     /// Spools an entry. After an error it is in memory.

@@ -9,11 +9,10 @@ use base::jobs::api::{
     Configure, ERROR_BYTES_MAX, Ending, FailedAttempt, Partition, PartitionId, ReadPartition, Take,
     TakenJob, WorkerId,
 };
-use cluster::request::Failure as NoAnswer;
 use cluster::trace::{Span, SpanKind};
+use entity::Problem;
 use futures::FutureExt;
-use runtime::calls::{address, ask, call};
-use runtime::client::Client;
+use runtime::client::{Client, address};
 use runtime::supervisor::panic_text;
 use tokio::runtime::Handle;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
@@ -93,7 +92,8 @@ impl Feeder {
         let mut configured = self.configured.subscribe();
         let configure = configured.wait_for(Option::is_some).await.ok().and_then(|it| it.clone());
         let configure = configure.ok_or("the settings of the queue are gone")?;
-        while let Err(failure) = call(&self.client, &self.partition.id, &configure).await {
+        let cx = self.client.context();
+        while let Err(failure) = cx.try_call(&self.partition.id, &configure).await {
             tracing::debug!(partition = %self.partition.id, %failure, "sending settings failed");
             self.client.router().peers().context().sleep(RETRY).await;
         }
@@ -106,11 +106,11 @@ impl Feeder {
     }
 
     /// Takes some jobs. Returns whether there may be more.
-    async fn take(&self, first: OwnedSemaphorePermit, is_notified: bool) -> Result<bool, NoAnswer> {
-        let id = &self.partition.id;
+    async fn take(&self, first: OwnedSemaphorePermit, is_notified: bool) -> Result<bool, Problem> {
+        let (cx, id) = (self.client.context(), &self.partition.id);
         // A command costs a record, even if there is nothing to take.
         if !(is_notified && self.is_led_here()) {
-            let view = ask(&self.client, id, &ReadPartition {}).await?;
+            let view = cx.try_ask(id, &ReadPartition {}).await?;
             if view.is_ok_and(|it| it.is_paused || it.counts.ready == 0) {
                 return Ok(false);
             }
@@ -128,8 +128,7 @@ impl Feeder {
             is_group_whole: false,
         };
         self.partition.is_taking.store(true, Ordering::Release);
-        let taken = call(&self.client, id, &take).await;
-        let taken = taken.map(Result::ok);
+        let taken = cx.try_call(id, &take).await.map(Result::ok);
         for (job, permit) in taken.iter().flatten().flat_map(|it| &it.jobs).zip(permits) {
             self.start(job.clone(), permit);
         }

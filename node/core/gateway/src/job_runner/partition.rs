@@ -13,8 +13,7 @@ use base::jobs::api::{
 use base::jobs::partition::Events;
 use cluster::stream::StreamId;
 use entity::{Data, Stream};
-use runtime::calls::address;
-use runtime::client::Client;
+use runtime::client::{Client, address};
 use runtime::follow::Event;
 use tasks::{Moment, Shared};
 use tokio::sync::{Notify, oneshot};

@@ -8,7 +8,6 @@ use std::{fmt, io};
 use base::jobs::api::{
     ChangeQueue, Configure, OpenQueue, QueueOwnerId, ReadQueue, SettingsError, WorkerId,
 };
-use runtime::calls::{ask, call};
 use runtime::client::Client;
 use runtime::router::Router;
 use runtime::supervisor::{Child, Supervisor};
@@ -190,10 +189,10 @@ fn supervise(client: &Client, feeders: Vec<Feeder>, me: WorkerId) -> Vec<String>
 
 /// Gives a queue the settings of its worker.
 async fn configure(Feeder { client, worker, configured, .. }: Feeder) -> Result<(), String> {
-    let (owner, queue) = (QueueOwnerId::SYSTEM, worker.queue.clone());
+    let (cx, owner, queue) = (client.context(), QueueOwnerId::SYSTEM, worker.queue.clone());
     let (settings, labels) = (worker.settings.clone(), Vec::new());
     loop {
-        let known = ask(&client, &owner, &ReadQueue { queue: queue.clone() }).await;
+        let known = cx.try_ask(&owner, &ReadQueue { queue: queue.clone() }).await;
         let answer = match known {
             Ok(Ok(view)) if view.settings == settings => {
                 let (settings, changed_at) = (Some(view.settings), view.changed_at);
@@ -204,11 +203,11 @@ async fn configure(Feeder { client, worker, configured, .. }: Feeder) -> Result<
             Ok(Ok(view)) => {
                 let (queue, settings) = (queue.clone(), settings.clone());
                 let change = ChangeQueue { queue, settings, labels: view.labels };
-                call(&client, &owner, &change).await
+                cx.try_call(&owner, &change).await
             }
             Ok(Err(_unknown)) => {
                 let (queue, settings, labels) = (queue.clone(), settings.clone(), labels.clone());
-                call(&client, &owner, &OpenQueue { queue, settings, labels }).await
+                cx.try_call(&owner, &OpenQueue { queue, settings, labels }).await
             }
             Err(failure) => Err(failure),
         };

@@ -10,7 +10,6 @@ use base::jobs::api::{
 use entity::{Id, data};
 use futures::future::{try_join, try_join_all};
 use futures::stream::{StreamExt, TryStreamExt, iter};
-use runtime::calls::call;
 use runtime::client::Client;
 use tokio::time::sleep;
 
@@ -157,12 +156,11 @@ pub(crate) async fn pass(
 }
 
 async fn finish(client: &Client, partition: PartitionId, count: u64) -> Result<(), Failure> {
-    let mut left = count;
+    let (cx, mut left) = (client.context(), count);
     while left > 0 {
         let limit = u32::try_from(left).unwrap_or(u32::MAX).min(TAKEN_AT_ONCE);
         let take = Take { limit, lease_seconds: None, worker: None, is_group_whole: false };
-        let taken = call(client, &partition, &take).await.map_err(Failure::retry)?;
-        let taken = taken.map_err(|it| Failure::retry(format!("{it:?}")))?.jobs;
+        let taken = cx.call(&partition, &take).await.map_err(Failure::retry)?.jobs;
         if taken.is_empty() {
             sleep(PAUSE).await;
             continue;
@@ -171,8 +169,7 @@ async fn finish(client: &Client, partition: PartitionId, count: u64) -> Result<(
         let done =
             |it: TakenJob| FinishedJob { lease: it.lease, ending: Ending::Done, checkpoint: None };
         let finish = Finish { jobs: taken.into_iter().map(done).collect() };
-        let finished = call(client, &partition, &finish).await.map_err(Failure::retry)?;
-        finished.map_err(|it| Failure::retry(format!("{it:?}")))?;
+        cx.call(&partition, &finish).await.map_err(Failure::retry)?;
     }
     Ok(())
 }
@@ -182,6 +179,5 @@ fn job(first: JobId, number: u64) -> NewJob {
 }
 
 async fn send(client: &Client, to: PartitionId, jobs: Vec<NewJob>) -> Result<(), Failure> {
-    let answer = call(client, &to, &Enqueue { jobs }).await;
-    answer.map_err(Failure::retry)?.map(drop).map_err(|it| Failure::retry(format!("{it:?}")))
+    client.context().call(&to, &Enqueue { jobs }).await.map(drop).map_err(Failure::retry)
 }

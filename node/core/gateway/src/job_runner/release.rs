@@ -5,7 +5,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use base::jobs::api::{Release, WorkerId};
-use runtime::calls::call;
 use runtime::client::Client;
 
 use crate::job_runner::feeder::is_led_here;
@@ -21,6 +20,7 @@ pub(crate) async fn release(
     me: WorkerId,
 ) -> Result<(), String> {
     let context = client.router().peers().context().clone();
+    let cx = client.context();
     let mut mine = partitions.clone();
     // The partitions and nodes already released. An entry is dropped if the partition's leader moves, so that it is
     // released again.
@@ -29,7 +29,7 @@ pub(crate) async fn release(
         let mut left = Vec::new();
         for partition in mine {
             let release = Release { node: me.node, living: Some(me.life), cursor: None };
-            if call(&client, &partition.id, &release).await.is_err() {
+            if cx.try_call(&partition.id, &release).await.is_err() {
                 left.push(partition);
             }
         }
@@ -47,7 +47,7 @@ pub(crate) async fn release(
                     released.remove(&pair);
                 } else if !released.contains(&pair) {
                     let release = Release { node: node.0, living: None, cursor: None };
-                    if call(&client, &partition.id, &release).await.is_ok() {
+                    if cx.try_call(&partition.id, &release).await.is_ok() {
                         released.insert(pair);
                         count += 1;
                     }

@@ -5,7 +5,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use base::jobs::api::{Ending, Extend, Extension, Finish, FinishedJob};
-use runtime::calls::call;
 use runtime::client::Client;
 
 use crate::job_runner::partition::{LEASE_SECONDS, PartitionState};
@@ -69,7 +68,7 @@ async fn finish(client: &Client, partition: &PartitionState) {
     for jobs in batches(partition.take_finished(), text) {
         let finish = Finish { jobs };
         for _ in 0..ATTEMPTS {
-            match call(client, &partition.id, &finish).await {
+            match client.context().try_call(&partition.id, &finish).await {
                 Ok(Ok(_)) => break,
                 Ok(Err(refusal)) => {
                     tracing::error!(partition = %partition.id, ?refusal, "job reports refused");
@@ -103,7 +102,7 @@ fn batches<T>(reports: Vec<T>, text_bytes: impl Fn(&T) -> usize) -> Vec<Vec<T>> 
 
 async fn extend(client: &Client, partition: &PartitionState, extensions: &[Extension]) {
     let asked = client.router().peers().context().now();
-    match call(client, &partition.id, &Extend { leases: extensions.to_vec() }).await {
+    match client.context().try_call(&partition.id, &Extend { leases: extensions.to_vec() }).await {
         Ok(Ok(states)) => partition.extended(extensions, &states.leases, asked),
         Ok(Err(refusal)) => {
             tracing::error!(partition = %partition.id, ?refusal, "lease extension refused");

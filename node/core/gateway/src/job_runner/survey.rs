@@ -6,7 +6,6 @@ use base::jobs::api::{Counts, ListQueues, QueueId, QueueOwnerId, ReadPartition};
 use base::page::PageLimit;
 use entity::Time;
 use futures::future::join_all;
-use runtime::calls::ask;
 use runtime::client::Client;
 
 use crate::job_runner::feeder::is_led_here;
@@ -22,15 +21,15 @@ pub struct QueueSurvey {
 /// Surveys all system queues. Partitions that do not answer are omitted.
 pub async fn survey(client: &Client) -> BTreeMap<QueueId, QueueSurvey> {
     let mut surveyed: BTreeMap<QueueId, QueueSurvey> = BTreeMap::new();
-    let mut cursor = None;
+    let (cx, mut cursor) = (&client.context(), None);
     loop {
         let list = ListQueues { prefix: String::new(), cursor, limit: PageLimit::MAX };
-        let Ok(Ok(list)) = ask(client, &QueueOwnerId::SYSTEM, &list).await else { break };
+        let Ok(list) = cx.ask(&QueueOwnerId::SYSTEM, &list).await else { break };
         let partitions = list.queues.iter().flat_map(QueueId::partitions);
         let led = partitions.filter(|it| is_led_here(client, it));
         let views = led.map(|it| async move {
-            let view = ask(client, &it, &ReadPartition {}).await;
-            Some((it.queue().clone(), view.ok()?.ok()?))
+            let view = cx.ask(&it, &ReadPartition {}).await;
+            Some((it.queue().clone(), view.ok()?))
         });
         for (queue, view) in join_all(views).await.into_iter().flatten() {
             let queue = surveyed.entry(queue).or_default();

@@ -14,12 +14,10 @@ use base::api_keys::api::{
     NoteKeyUses, ReadScopedKeys, ReadSigningSecret, ScopedKey, ScopedKeys, USES_MAX, is_copied,
     key_id,
 };
-use cluster::request::Failure;
 use cluster::stream::StreamId;
 use entity::digest::sha256;
 use entity::{Data, Id, Problem, Refusal, Release, Stream, Time};
-use runtime::calls::{address, ask, ask_recent, call};
-use runtime::client::Client;
+use runtime::client::{Client, address};
 use tasks::{Offload, Shared};
 use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
@@ -84,7 +82,7 @@ impl KeyCache {
             let ScopedKey { key, digest } = self.get(id).await?;
             digest.is(&Digest(sha256(secret.as_bytes()))).then_some(key)
         } else {
-            Box::pin(self.look_up(secret)).await.map_err(|it| it.problem())?
+            Box::pin(self.look_up(secret)).await?
         };
         let key = found.ok_or_else(unknown)?;
         self.check_expiry(&key)?;
@@ -107,8 +105,9 @@ impl KeyCache {
     pub async fn find_signing(&self, id: Id) -> Result<(ApiKey, String), Problem> {
         let key = self.get(id).await?.key;
         self.check_expiry(&key)?;
-        let found = ask_recent(&self.client, [(KeyringId::ONLY, ReadSigningSecret(id))]).await;
-        Ok((key, found.map_err(|it| it.problem())?.remove(0).map_err(|it| it.problem())?.0))
+        let cx = self.client.context();
+        let found = cx.ask_recent_as_caller(KeyringId::ONLY, ReadSigningSecret(id)).await?;
+        Ok((key, found?.0))
     }
 
     /// Records a use of a key.
@@ -146,10 +145,11 @@ impl KeyCache {
         async move { known.changed().await.unwrap_or_default() }
     }
 
-    async fn look_up(&self, secret: &str) -> Result<Option<ApiKey>, Failure> {
+    async fn look_up(&self, secret: &str) -> Result<Option<ApiKey>, Problem> {
         if secret.starts_with(API_KEY_PREFIX) {
             let find = FindApiKey(Digest(sha256(secret.as_bytes())));
-            if let Ok(key) = ask_recent(&self.client, [(KeyringId::ONLY, find)]).await?.remove(0) {
+            let cx = self.client.context();
+            if let Ok(key) = cx.ask_recent_as_caller(KeyringId::ONLY, find).await? {
                 return Ok(Some(if key_id(secret).is_some() { key } else { key.into_scoped() }));
             }
         }
@@ -179,8 +179,9 @@ impl KeyCache {
     pub(super) async fn reload(&self) -> bool {
         let version = |it: &KeyCacheState| it.is_confirmed.then_some(it.all.version);
         let read = ReadScopedKeys { known: version(&self.known.borrow()) };
-        let answer = timeout(RELOAD_TIMEOUT, ask(&self.client, &KeyringId::ONLY, &read)).await;
-        let Ok(Ok(Ok(all))) = answer else {
+        let answer =
+            timeout(RELOAD_TIMEOUT, self.client.context().ask(&KeyringId::ONLY, &read)).await;
+        let Ok(Ok(all)) = answer else {
             self.known.send_if_modified(|it| !std::mem::replace(&mut it.was_asked, true));
             return false;
         };
@@ -254,7 +255,7 @@ impl KeyCache {
             for uses in all.chunks(USES_MAX) {
                 let note = NoteKeyUses { uses: uses.to_vec() };
                 // What was not stored stays for the next report.
-                if call(&self.client, &KeyringId::ONLY, &note).await.is_ok() {
+                if self.client.context().try_call(&KeyringId::ONLY, &note).await.is_ok() {
                     self.uses.with(|all| {
                         for (id, at) in uses {
                             if all.get(id) == Some(at) {

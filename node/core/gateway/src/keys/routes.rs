@@ -157,7 +157,7 @@ async fn revoke(invocation: Invocation, _: Nothing) -> Result<ListedKey, Problem
     if key.is_none()
         && let Some(old) = gateway.keys().old.get()
     {
-        let removed = old.remove(id).await.map_err(|it| it.problem())?;
+        let removed = old.remove(id).await?;
         // It may have been moved meanwhile.
         key = find().await?.or(removed.map(ListedKey::old));
     }
@@ -175,7 +175,7 @@ async fn list(request: AdapterRequest, pass: Pass) -> Result<Response, Problem> 
     let (from, limit) = (cursor.unwrap_or(Id::MIN), limit.unwrap_or(PageLimit::MAX));
     // These come first, so that a key that is being moved is in one of the two answers.
     let outside = match gateway.keys().old.get() {
-        Some(old) => old.list(from, limit.items() + 1).await.map_err(|it| it.problem())?,
+        Some(old) => old.list(from, limit.items() + 1).await?,
         None => Vec::new(),
     };
     let keys = page(&pass, gateway.keys(), (from, limit), outside).await?;

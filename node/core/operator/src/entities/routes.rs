@@ -207,12 +207,8 @@ pub(super) async fn call(invocation: Invocation, call: CallEntity) -> Result<Ent
     let (request, is_command) =
         (Request { to, tag: entry.tag, body }, index < family.commands.len());
     let outcome = invocation.pass.run(async |cx| {
-        let outcome = if is_command {
-            cx.call_encoded(&|| request.clone()).await
-        } else {
-            cx.ask_encoded(request.clone()).await
-        };
-        outcome.cloned()
+        let request = request.clone();
+        if is_command { cx.call_encoded(request) } else { cx.ask_encoded(request) }.await
     });
     match outcome.await? {
         Outcome::Reply(bytes) => {
@@ -344,7 +340,7 @@ pub(super) async fn view(
     let body = ReadEntity { table: viewer.page_start(&wanted)? }.encoded(Release::NEWEST);
     let request = Request { to: entity.clone(), tag: ReadEntity::TAG, body };
 
-    let outcome = pass.run(async |cx| cx.ask_encoded(request.clone()).await.cloned()).await?;
+    let outcome = pass.run(async |cx| cx.ask_encoded(request.clone()).await).await?;
     let contents = EntityContents::decode(outcome.bytes())
         .map_err(|error| INTERNAL.because(format!("The entity cannot be read: {error}.")))?;
     let (letters, has_all_dead_letters) = match wanted.table {
@@ -394,9 +390,8 @@ async fn search_dead_letters(
         let find = |&(shard, after): &(u32, Id)| {
             (ShardId(shard), FindDeadLetters { entity: entity.clone(), after })
         };
-        for (&(shard, _), answer) in
-            asked.iter().zip(cx.ask_reachable(asked.iter().map(find)).await?)
-        {
+        let answers = cx.ask_reachable(asked.iter().map(find)).await?;
+        for (&(shard, _), answer) in asked.iter().zip(answers) {
             have_all_answered &= answer.is_some();
             let Some(Ok(found)) = answer else { continue };
             letters.extend(found.letters.into_iter().map(|(id, it)| (id, shard, it)));
