@@ -1,5 +1,4 @@
 //! What is marked as new in a release waits until the cluster is finalized.
-#![expect(clippy::unwrap_used, reason = "a test")]
 
 use bytes::Bytes;
 use entity::builtin::prelude::*;

@@ -1,7 +1,4 @@
 //! The macros, releases and catalog of an application.
-#![expect(clippy::unwrap_used, reason = "a test")]
-
-extern crate entity as roost;
 
 use std::collections::BTreeMap;
 
