@@ -3,15 +3,16 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use entity::tables;
 use roost::application::{Application, ApplicationError, Catalog};
-use roost::operation::Done;
+use roost::operation::{Done, NOT_FINALIZED};
 use roost::prelude::*;
 use roost::registry::{HandlerResult, Outcome};
 use roost::service::try_registry;
 use roost::storable::Storable;
-use roost::transaction::{Effects, Limit, Range, Read, RowSource, TransactionScope};
-use roost::{Command, Data, DataError, Durability, Kind, Release};
+use roost::transaction::{Effects, Limit, Range, Read, RowSource};
+use roost::{Command, Data, DataError, Execution, Kind, Release};
+
+use crate::scope::{NoRows, scope};
 
 #[data]
 #[derive(Clone, Debug, Eq, Ord, PartialEq, PartialOrd)]
@@ -134,18 +135,6 @@ fn code<T>(result: Result<T, ApplicationError>) -> &'static str {
     result.map_or_else(|it| it.problem().class.code, |_| "ok")
 }
 
-struct NoRows;
-
-impl RowSource for NoRows {
-    fn get(&self, _: &[u8]) -> Read<Option<Bytes>> {
-        Read::Ready(None)
-    }
-
-    fn scan(&self, _: &Range) -> Read<Vec<(Bytes, Bytes)>> {
-        Read::Ready(Vec::new())
-    }
-}
-
 /// Runs a command on an empty cart, in a cluster that is finalized for a release of the application.
 fn run<C: Command>(release: u16, command: &C) -> HandlerResult {
     run_on(second(), &NoRows, release, command)
@@ -158,17 +147,7 @@ fn run_on<C: Command>(
     command: &C,
 ) -> HandlerResult {
     let registry = try_registry(&[service]).unwrap();
-    let scope = TransactionScope {
-        key: &[],
-        durability: Durability::Durable,
-        caller: &Caller::Anyone,
-        now: Time(1),
-        shard: 0,
-        release: Release::NEWEST.with_application(release),
-        settings: &registry.settings,
-        events: &registry.events,
-        state,
-    };
+    let scope = scope(&registry, Release::NEWEST.with_application(release), state);
     let entity = (registry.kind(C::Kind::TAG).unwrap().load)(None).unwrap();
     entity.run(&scope, &mut Effects::default(), C::TAG, &command.encoded(Release::NEWEST))
 }
@@ -219,9 +198,12 @@ fn a_refusal_gains_cases_without_a_version() {
 #[test]
 fn an_unknown_case_of_a_refusal_is_no_panic() {
     let bytes = LaterAddError::Closed { why: "late".into() }.encoded(Release::NEWEST);
-    let (caller, done) = (Caller::Anyone, [Done::Outcome(Outcome::Refusal(bytes))]);
-    let result = Operating::new(&caller, &done).call(&"ann".to_owned(), &add("tea", 1.0));
-    assert!(matches!(result, Err(Stop::Refused(it)) if it.class.code == "cluster_not_finalized"));
+    let mut execution = Execution::new(&Caller::Anyone, Release::NEWEST, async |cx| {
+        cx.try_call(&"ann".to_owned(), &add("tea", 1.0)).await
+    });
+    let Ok(result) =
+        execution.run(|_| Ok::<_, Never>(Done::Outcome(Outcome::Refusal(bytes.clone()))));
+    assert_eq!(result.unwrap_err().class, NOT_FINALIZED);
 }
 
 #[test]

@@ -3,6 +3,9 @@
 extern crate entity as roost;
 
 mod application;
+mod handlers;
 mod marks;
+mod operations;
+mod scope;
 mod secrets;
 mod versions;

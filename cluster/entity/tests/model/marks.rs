@@ -1,15 +1,16 @@
 //! What is marked as new in a release waits until the cluster is finalized.
 
-use bytes::Bytes;
 use entity::builtin::prelude::*;
 use entity::operation::{NOT_FINALIZED, Step, not_finalized};
 use entity::registry::{HandlerResult, Outcome};
 use entity::route::Input;
 use entity::service::registry;
-use entity::transaction::{Effects, Range, Read, RowSource, TransactionScope};
-use entity::{Command, Data, Durability, Kind, Release};
+use entity::transaction::Effects;
+use entity::{Command, Data, Execution, Kind, Progress, Release};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+
+use crate::scope::{NoRows, scope};
 
 #[data]
 #[derive(Default)]
@@ -52,33 +53,11 @@ async fn lock_up(_: &LockUp, cx: &RequestContext) -> Result<bool, Problem> {
     cx.call(&1, &Lock {}).await
 }
 
-struct NoRows;
-
-impl RowSource for NoRows {
-    fn get(&self, _: &[u8]) -> Read<Option<Bytes>> {
-        Read::Ready(None)
-    }
-
-    fn scan(&self, _: &Range) -> Read<Vec<(Bytes, Bytes)>> {
-        Read::Ready(Vec::new())
-    }
-}
-
 /// Whether the handler sees a finalized release, and the numbers of its messages, timers and events.
 fn run<C: Command>(release: Release, command: &C) -> (bool, [usize; 3]) {
     let service = Service::new("house").entity::<Door>().publishes::<Opened>();
     let registry = registry(&[service.publishes::<Creaked>().on(|_: &Opened| vec![(4, Lock {})])]);
-    let scope = TransactionScope {
-        key: &[],
-        durability: Durability::Durable,
-        caller: &Caller::Anyone,
-        now: Time(1),
-        shard: 0,
-        release,
-        settings: &registry.settings,
-        events: &registry.events,
-        state: &NoRows,
-    };
+    let scope = scope(&registry, release, &NoRows);
     let (door, mut effects) = ((registry.kind(Door::TAG).unwrap().load)(None), Effects::default());
     let ran = door.unwrap().run(&scope, &mut effects, C::TAG, &command.encoded(release));
     let HandlerResult::Done { outcome: Outcome::Reply(reply), .. } = ran else {
@@ -97,20 +76,26 @@ fn handlers_skip_new_commands_and_events() {
 #[test]
 fn an_operation_falls_back_without_a_step() {
     for (release, expected) in [(Release::OLDEST, Open::TAG), (Release::NEWEST, Lock::TAG)] {
-        let mut cx = Operating::new(&Caller::Anyone, &[]).with_release(release);
-        if cx.if_supported(async |cx| cx.try_call(&1, &Lock {}).await) == Ok(None) {
-            assert_eq!(cx.call(&1, &Open {}), Err(Problem::Suspended));
-        }
-        assert!(matches!(cx.into_step(), Some(Step::Call(it)) if it.tag == expected));
+        let mut execution = Execution::new(&Caller::Anyone, release, async |cx| {
+            match cx.if_supported(cx.call(&1, &Lock {})).await? {
+                Some(reply) => Ok(reply),
+                None => cx.call(&1, &Open {}).await,
+            }
+        });
+        assert!(matches!(execution.resume(), Progress::Step(Step::Call(it)) if it.tag == expected));
     }
 }
 
 #[test]
 fn an_operation_without_a_fallback_and_a_new_route_are_refused() {
-    let cx = || Operating::new(&Caller::Anyone, &[]).with_release(Release::OLDEST);
-    assert_eq!(LockUp {}.run(&mut cx()), Err(Stop::Refused(not_finalized())));
+    let (caller, release) = (Caller::Anyone, Release::OLDEST);
+    let mut execution = Execution::new(&caller, release, async |cx| LockUp {}.run(&cx).await);
+    assert_eq!(execution.resume(), Progress::Finished(Err(not_finalized())));
 
     let route = Route::command::<Lock>(Method::Post, "/lock", Of::Caller);
     assert_eq!(route.problems, [NOT_FINALIZED]);
-    assert_eq!(route.run(&Input::default(), &mut cx()).err(), Some(Stop::Refused(not_finalized())));
+    let mut execution = Execution::new(&caller, release, async |cx| {
+        route.run(&Input::default(), &cx).await.map(drop)
+    });
+    assert_eq!(execution.resume(), Progress::Finished(Err(not_finalized())));
 }

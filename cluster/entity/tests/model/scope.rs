@@ -1,0 +1,36 @@
+//! The surroundings of a handler that runs without an executor.
+
+use bytes::Bytes;
+use entity::registry::Registry;
+use entity::transaction::{Range, Read, RowSource, TransactionScope};
+use entity::{Caller, Durability, Release, Time};
+
+pub(crate) struct NoRows;
+
+impl RowSource for NoRows {
+    fn get(&self, _: &[u8]) -> Read<Option<Bytes>> {
+        Read::Ready(None)
+    }
+
+    fn scan(&self, _: &Range) -> Read<Vec<(Bytes, Bytes)>> {
+        Read::Ready(Vec::new())
+    }
+}
+
+pub(crate) fn scope<'a>(
+    registry: &'a Registry,
+    release: Release,
+    state: &'a dyn RowSource,
+) -> TransactionScope<'a> {
+    TransactionScope {
+        key: &[],
+        durability: Durability::Durable,
+        caller: &Caller::Anyone,
+        now: Time(1),
+        shard: 0,
+        release,
+        settings: &registry.settings,
+        events: &registry.events,
+        state,
+    }
+}
