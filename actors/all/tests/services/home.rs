@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use actors::feeds::api::{FeedId, Feeds, ITEMS_MAX, MeasureGaps};
+use actors::feeds::api::{Feed, FeedId, ITEMS_MAX, MeasureGaps};
 use actors::posts::api::PostId;
 use entity::{Address, Key, Kind};
 use serde_json::json;
@@ -59,7 +59,7 @@ impl Facts {
 
 /// A feed as an earlier release has left it.
 fn age(world: &mut World, reader: u128) {
-    let feed = Address { kind: Feeds::TAG, key: FeedId(user(reader)).to_bytes() };
+    let feed = Address { kind: Feed::TAG, key: FeedId(user(reader)).to_bytes() };
     world.remove_rows(&feed, &LATER_TABLES);
 }
 

@@ -85,8 +85,7 @@ fn a_job_that_breaks_a_limit_refuses_its_command() {
     ];
     let world = World::new(0);
     for (job, expected) in cases {
-        let ran =
-            world.try_handler::<QueueOwner>(async |cx| drop(job.enqueue(&cx, &queue()).await));
+        let ran = world.try_handler::<QueueOwner>(|cx| drop(job.enqueue(cx, &queue())));
         assert_eq!(ran.map(|it| it.messages.len()), expected);
     }
 }

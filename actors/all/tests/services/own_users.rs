@@ -1,12 +1,11 @@
 //! Accounts without a password: registrations that end after any step, and tokens in time.
 
-use std::cell::Cell;
 use std::time::Duration;
 
 use actors::accounts::api::{FindOwner, HandleName, Token, VerifySession};
 use actors::identities::api::{issue_ticket, register_openly};
 use entity::route::Input;
-use entity::{Caller, Release, Route};
+use entity::{Caller, Release, RequestContext, Route};
 use serde_json::{Value, json};
 
 use crate::world::World;
@@ -20,14 +19,9 @@ fn route(name: &str) -> Route {
 /// Runs a route as a node does that dies after some steps. Yields whether it has replied.
 fn interrupt(world: &mut World, name: &str, fields: &Value, steps: usize) -> bool {
     let fields = fields.as_object().expect("an object").clone();
-    let (route, input, runs) = (route(name), Input { fields, ..Input::default() }, Cell::new(0));
-    world.operate(&Caller::Operator, async |cx| {
-        if runs.replace(runs.get() + 1) == steps {
-            Ok(false)
-        } else {
-            route.run(&input, &cx).await.map(|_| true)
-        }
-    })
+    let (route, input) = (route(name), Input { fields, ..Input::default() });
+    let operation = async |cx: RequestContext| route.run(&input, &cx).await;
+    world.operate_within(steps, &Caller::Operator, operation).is_some()
 }
 
 fn holder(world: &World) -> Option<Value> {

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use entity::digest::sha256;
+use entity::execution::INTERNAL;
 use entity::operation::{Done, NO_ACCOUNT, NOT_FINALIZED, Request, Step};
 use entity::registry::{HandlerResult, Outcome, Registry};
 use entity::route::{INVALID_INPUT, Input, NOT_FOUND};
@@ -17,8 +18,8 @@ use entity::transaction::{
     UnwindReason,
 };
 use entity::{
-    Address, Caller, Command, Context, Data, Durability, Entity, Id, Key, Kind, Problem, Query,
-    Release, RequestContext, Service, Time,
+    Address, Caller, Command, Context, Data, Durability, Entity, Execution, Id, Key, Kind, Problem,
+    Query, Release, RequestContext, Service, Time,
 };
 use serde_json::Value;
 
@@ -159,21 +160,27 @@ impl World {
     }
 
     /// Runs an operation that has no route and is not refused, as a worker does.
-    pub(crate) fn operate<T>(
+    pub(crate) fn operate<T, F: Future<Output = Result<T, Problem>> + Send>(
         &mut self,
         caller: &Caller,
-        operation: impl Fn(&RequestContext) -> Result<T, Problem>,
+        operation: impl FnOnce(RequestContext) -> F,
     ) -> T {
-        let mut done = Vec::new();
-        loop {
-            let mut cx = Operating::new(caller, &done).with_release(self.finalized);
-            if let Ok(reply) = operation(&mut cx) {
-                return reply;
-            }
-            let step = cx.into_step().expect("suspended, not refused");
+        self.operate_within(usize::MAX, caller, operation).expect("steps are not limited")
+    }
+
+    /// As [`World::operate`], on a node that dies after `steps_max` steps. There is no reply if it needs more.
+    pub(crate) fn operate_within<T, F: Future<Output = Result<T, Problem>> + Send>(
+        &mut self,
+        mut steps_max: usize,
+        caller: &Caller,
+        operation: impl FnOnce(RequestContext) -> F,
+    ) -> Option<T> {
+        let outcome = Execution::new(caller, self.finalized, operation).run(|step| {
+            steps_max = steps_max.checked_sub(1).ok_or(DIED)?;
             self.admit(&step).expect("its commands are admitted");
-            done.push(self.perform(caller, step, Id::MIN));
-        }
+            Ok::<_, (u16, &str)>(self.perform(caller, step, Id::MIN))
+        });
+        outcome.ok().map(|it| it.expect("it is not refused"))
     }
 
     pub(crate) fn ask<Q: Query>(
@@ -288,31 +295,25 @@ impl World {
             fields.insert(name, number.parse().expect("it is a number"));
         }
         let input = Input { path: parts, fields };
-        let mut done = Vec::new();
-        loop {
-            let mut cx = Operating::new(caller, &done).with_release(self.finalized);
-            match route.run(&input, &mut cx) {
-                Ok(reply) => {
-                    self.send_gathered(cx);
-                    let reply = reply.into_json().expect("no route here answers with bytes");
-                    return Ok(serde_json::from_str(reply.get()).expect("it is JSON"));
-                }
-                Err(Problem { class, .. }) => {
-                    self.send_gathered(cx);
-                    let is_of_edge =
-                        [INVALID_INPUT, NOT_FOUND, NO_ACCOUNT, NOT_FINALIZED].contains(&class);
-                    assert!(
-                        is_of_edge || route.problems.contains(&class),
-                        "{class:?} is not stated"
-                    );
-                    return Err((class.status, class.code));
-                }
-                Err(Problem::Suspended) => {
-                    let step = cx.into_step().expect("suspended for a step");
-                    assert!(done.len() < entity::operation::STEPS_MAX, "too many steps");
-                    self.admit(&step)?;
-                    done.push(self.perform(caller, step, id));
-                }
+        let mut execution =
+            Execution::new(caller, self.finalized, async |cx| route.run(&input, &cx).await);
+        let outcome =
+            execution.run(|step| self.admit(&step).map(|()| self.perform(caller, step, id)))?;
+        for gathered in execution.gathered() {
+            let Request { to, tag, body } = gathered.request();
+            self.run(&to, &Caller::Anyone, tag, &body);
+        }
+        match outcome {
+            Ok(reply) => {
+                let reply = reply.into_json().expect("no route here answers with bytes");
+                Ok(serde_json::from_str(reply.get()).expect("it is JSON"))
+            }
+            Err(Problem { class, detail }) => {
+                assert_ne!(class, INTERNAL, "{detail}");
+                let is_of_edge =
+                    [INVALID_INPUT, NOT_FOUND, NO_ACCOUNT, NOT_FINALIZED].contains(&class);
+                assert!(is_of_edge || route.problems.contains(&class), "{class:?} is not stated");
+                Err((class.status, class.code))
             }
         }
     }
@@ -324,13 +325,6 @@ impl World {
         }
         let frees_space = self.family(to).command(*tag).is_some_and(|it| it.frees_space);
         if self.is_disk_full && !frees_space { Err((507, "storage_full")) } else { Ok(()) }
-    }
-
-    fn send_gathered(&mut self, cx: Operating<'_>) {
-        for gathered in cx.into_gathered() {
-            let Request { to, tag, body } = gathered.request();
-            self.run(&to, &Caller::Anyone, tag, &body);
-        }
     }
 
     fn perform(&mut self, caller: &Caller, step: Step, id: Id) -> Done {

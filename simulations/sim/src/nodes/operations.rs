@@ -151,14 +151,14 @@ impl IdempotentClient {
 
     async fn request(&mut self, number: u64) -> Option<IdempotentReply> {
         let key = IdempotencyKey::new(&Caller::Account(self.account), number.to_string(), [0; 32]);
-        self.attempts(Some(key), async |cx| operation(number, &cx).await).await
+        self.attempts(Some(key), move |cx| async move { operation(number, &cx).await }).await
     }
 
     /// Runs an operation on any node, until one gives a reply or a refusal.
-    async fn attempts(
+    async fn attempts<F: Future<Output = IdempotentReply> + Send + 'static>(
         &mut self,
         key: Option<IdempotencyKey>,
-        operation: impl Fn(&RequestContext) -> Result<Vec<u64>, Problem> + Copy + Send + 'static,
+        operation: impl Fn(RequestContext) -> F + Copy + Send + Sync + 'static,
     ) -> Option<IdempotentReply> {
         for _ in 0..ATTEMPTS_MAX {
             if let Some(client) = self.world.any_client(&mut self.chance) {

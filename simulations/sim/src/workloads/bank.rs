@@ -5,7 +5,7 @@ use workload::{Call, Done, View, Workload, Wrong, holds};
 
 use crate::chance::Rng;
 
-/// Some money.
+/// An account of the bank.
 #[data]
 #[derive(Default)]
 pub struct Vault {
@@ -17,25 +17,13 @@ pub struct Vault {
 impl Vault {
     /// Opens a vault with some money in it.
     #[command(1)]
-    fn found(
-        &mut self,
-        _: &mut Context,
-        /// How much.
-        money: u64,
-    ) {
+    fn found(&mut self, _: &mut Context, money: u64) {
         (self.is_open, self.money) = (true, money);
     }
 
-    /// Pays each of some others.
+    /// Pays the amount `each` to every one of `others`.
     #[command(2)]
-    fn pay(
-        &mut self,
-        cx: &mut Context,
-        /// Whom.
-        others: Vec<u64>,
-        /// How much each of them gets.
-        each: u64,
-    ) -> Result<u64, PayError> {
+    fn pay(&mut self, cx: &mut Context, others: Vec<u64>, each: u64) -> Result<u64, PayError> {
         let all = each * others.len() as u64;
         self.money = self.money.checked_sub(all).ok_or(PayError::Poor)?;
         for other in &others {
@@ -46,12 +34,7 @@ impl Vault {
 
     /// Brings money. A vault that is not open refuses it.
     #[command(3)]
-    fn deposit(
-        &mut self,
-        _: &mut Context,
-        /// How much.
-        money: u64,
-    ) -> Result<(), DepositError> {
+    fn deposit(&mut self, _: &mut Context, money: u64) -> Result<(), DepositError> {
         if !self.is_open {
             return Err(DepositError::Shut);
         }
@@ -59,12 +42,12 @@ impl Vault {
         Ok(())
     }
 
+    /// Returns the money of a refused deposit.
     #[command(4)]
-    fn handle_return(&mut self, command: Return) {
-        self.money = self.money.saturating_add(command.money);
+    fn r#return(&mut self, _: &mut Context, money: u64) {
+        self.money = self.money.saturating_add(money);
     }
 
-    /// Asks for the money.
     #[query(1)]
     fn balance(&self) -> u64 {
         self.money
@@ -76,20 +59,10 @@ refusals! {
     pub PayError {
         Poor => 409 "sim_poor" "There is less money than that.",
     }
-}
-
-refusals! {
     /// Why money is refused.
     pub DepositError {
         Shut => 409 "sim_shut" "The vault is not open.",
     }
-}
-
-/// Brings money back that was refused.
-#[data]
-pub struct Return {
-    /// How much.
-    pub money: u64,
 }
 
 /// The initial balance of each open vault.

@@ -35,14 +35,7 @@ refusals! {
 impl Counter {
     /// Adds. Every seventh operation is refused after everything has been written.
     #[command(1)]
-    fn add(
-        &mut self,
-        cx: &mut Context,
-        /// Names the operation.
-        operation: u64,
-        /// How much.
-        amount: u64,
-    ) -> Result<u64, AddError> {
+    fn add(&mut self, cx: &mut Context, operation: u64, amount: u64) -> Result<u64, AddError> {
         self.sum = self.sum.saturating_add(amount);
         let before = cx.get::<Added>(&operation).unwrap_or(0);
         cx.put::<Added>(&operation, &(before + 1));
@@ -50,10 +43,9 @@ impl Counter {
         if operation.is_multiple_of(7) { Err(AddError::Seventh) } else { Ok(self.sum) }
     }
 
-    /// Asks for the sum and what it is made of.
     #[query(1)]
     fn total(&self, cx: &Context) -> Totals {
-        let log = cx.read::<Log>(entity::Offset(0), 1_000);
+        let log = cx.read::<Log>(Offset(0), 1_000);
         let log = log.into_iter().map(|(offset, operation)| (offset.0, operation)).collect();
         Totals { sum: self.sum, added: cx.scan_all::<Added>(1_000), log }
     }
@@ -62,7 +54,6 @@ impl Counter {
 /// A sum and what it is made of.
 #[data]
 pub struct Totals {
-    /// The sum.
     pub sum: u64,
     /// Operations, and how often each was counted.
     pub added: Vec<(u64, u64)>,

@@ -11,7 +11,7 @@ use workload::{Call, Done, Fate, PendingOperations, Under, View, Workload, Wrong
 
 use crate::chance::Rng;
 
-/// Somebody who writes and does not want to hear of refusals.
+/// A sender that does not handle refusals.
 #[data]
 #[derive(Default)]
 pub struct Writer {
@@ -20,22 +20,16 @@ pub struct Writer {
 
 #[actor("sim.writer", key = u64, id = 60_005)]
 impl Writer {
-    /// Tells somebody something.
+    /// Sends a message to the listener `to`.
     #[command(1)]
-    fn tell(
-        &mut self,
-        cx: &mut Context,
-        /// Names it.
-        operation: u64,
-        to: u64,
-    ) -> u64 {
+    fn tell(&mut self, cx: &mut Context, operation: u64, to: u64) -> u64 {
         self.told += 1;
         cx.send(&to, &Hear { operation });
         self.told
     }
 }
 
-/// Somebody who listens; all of it is in its table.
+/// A receiver, which counts its messages in a table.
 #[data]
 #[derive(Default)]
 pub struct Listener {}
@@ -45,14 +39,8 @@ tables! {
     1: pub Heard "heard": u64 => u64;
 }
 
-/// Hears something.
-#[data]
-pub struct Hear {
-    pub operation: u64,
-}
-
 refusals! {
-    /// Why something is not heard.
+    /// Why a message is refused.
     pub HearError {
         Deaf => 422 "sim_deaf" "This one does not listen.",
     }
@@ -75,28 +63,27 @@ fn has_timer(listener: u64) -> bool {
 #[actor("sim.listener", key = u64, id = 60_006, tables(Heard))]
 impl Listener {
     #[command(1)]
-    fn hear(&mut self, hear: Hear, cx: &mut Context) -> Result<(), HearError> {
+    fn hear(&mut self, cx: &mut Context, operation: u64) -> Result<(), HearError> {
         let is_sound = has_timer(cx.key()) && *cx.caller() != Caller::Itself;
         if is_sound && cx.scan::<Heard>(&0, 1).is_empty() {
-            cx.wake_at(cx.now(), &hear);
+            cx.wake_at(cx.now(), &Hear { operation });
         }
-        let before = cx.get::<Heard>(&hear.operation).unwrap_or(0);
-        cx.put::<Heard>(&hear.operation, &(before + 1));
+        let before = cx.get::<Heard>(&operation).unwrap_or(0);
+        cx.put::<Heard>(&operation, &(before + 1));
         assert!(is_sound || !is_ill(cx.key()), "a defect that is meant to be there");
         if is_deaf(cx.key()) { Err(HearError::Deaf) } else { Ok(()) }
     }
 
-    /// Asks what was heard.
     #[query(1)]
     fn recall(&self, cx: &Context) -> Recalled {
         Recalled { heard: cx.scan_all::<Heard>(1_000) }
     }
 }
 
-/// What was heard.
+/// The messages that a listener has handled.
 #[data]
 pub struct Recalled {
-    /// How often each thing was.
+    /// The count of each operation.
     pub heard: Vec<(u64, u64)>,
 }
 

@@ -31,12 +31,7 @@ tables! {
 impl Courier {
     /// Sends the next number to all couriers, now and once more later.
     #[command(1)]
-    fn dispatch(
-        &mut self,
-        cx: &mut Context,
-        /// Whether this is the later time.
-        is_repeat: bool,
-    ) {
+    fn dispatch(&mut self, cx: &mut Context, is_repeat: bool) {
         self.sent += 1;
         cx.send_many(0..COURIERS, &Arrive { from: cx.key(), number: self.sent });
         if is_repeat {
@@ -47,16 +42,9 @@ impl Courier {
         }
     }
 
-    /// A numbered message.
+    /// Receives a message. Each sender numbers its messages from 1.
     #[command(2)]
-    fn arrive(
-        &mut self,
-        cx: &mut Context,
-        /// Its sender.
-        from: u64,
-        /// Counts the messages of its sender from 1.
-        number: u64,
-    ) -> Result<(), ArriveError> {
+    fn arrive(&mut self, cx: &mut Context, from: u64, number: u64) -> Result<(), ArriveError> {
         let last = cx.get::<Received>(&from).unwrap_or(0);
         if number != last + 1 {
             return Err(ArriveError::Order);
@@ -65,7 +53,6 @@ impl Courier {
         Ok(())
     }
 
-    /// Asks what a courier has sent and received.
     #[query(1)]
     fn review(&self, cx: &Context) -> Reviewed {
         let received = (0..COURIERS).map(|it| cx.get::<Received>(&it).unwrap_or(0)).collect();
@@ -80,7 +67,7 @@ refusals! {
     }
 }
 
-/// What a courier has sent and received.
+/// The message counts of a courier.
 #[data]
 pub struct Reviewed {
     sent: u64,

@@ -19,22 +19,14 @@ pub struct Register {
 
 #[actor("sim.register", key = u64, id = 60_003)]
 impl Register {
-    /// Writes a value.
     #[command(1)]
     fn write(&mut self, _: &mut Context, value: u64) {
         self.value = value;
     }
 
-    /// Writes a value if there is a certain one.
+    /// Writes `to` if the value is `from`.
     #[command(2)]
-    fn swap(
-        &mut self,
-        _: &mut Context,
-        /// The value that has to be there.
-        from: u64,
-        /// The value that takes its place.
-        to: u64,
-    ) -> Result<(), SwapError> {
+    fn swap(&mut self, _: &mut Context, from: u64, to: u64) -> Result<(), SwapError> {
         if self.value != from {
             return Err(SwapError::Other);
         }
@@ -42,7 +34,6 @@ impl Register {
         Ok(())
     }
 
-    /// Reads the value.
     #[query(1)]
     fn look(&self) -> u64 {
         self.value

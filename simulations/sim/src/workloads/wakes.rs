@@ -47,27 +47,18 @@ impl Alarm {
         cx.wake_at(at, &Ring { at, set });
     }
 
-    /// Rings, and sets itself again.
+    /// Counts a ring that was due `at`, and sets the alarm again.
     #[command(2)]
-    fn ring(
-        &mut self,
-        cx: &mut Context,
-        /// When it should.
-        at: Time,
-        /// What is left to do.
-        set: Set,
-    ) -> Result<(), Never> {
+    fn ring(&mut self, cx: &mut Context, at: Time, set: Set) {
         let mut rings = cx.get::<Rings>(&set.operation).unwrap_or_default();
         rings.count += 1;
         rings.early += u64::from(cx.now() < at);
         cx.put::<Rings>(&set.operation, &rings);
         if set.times > 1 {
-            self.handle(Set { times: set.times - 1, ..set }, cx)?;
+            self.set(Set { times: set.times - 1, ..set }, cx);
         }
-        Ok(())
     }
 
-    /// Asks how alarms rang.
     #[query(1)]
     fn rung(&self, cx: &Context) -> RungList {
         RungList { rings: cx.scan_all::<Rings>(1_000) }

@@ -10,9 +10,9 @@ use actors::chat::api::{Append, ConversationId, StartDirect};
 use actors::media::api::{AddFile, DetachFiles, FileId, FileUse, LibraryId};
 use actors::moderation::api::{AccountListId, RemoveAccount};
 use actors::notifications::Members;
-use actors::notifications::api::Topics;
+use actors::notifications::api::Topic;
 use actors::posts::Locked;
-use actors::posts::api::{AuthorId, Authors, BucketId, NoteAuthor, PublishPost};
+use actors::posts::api::{Author, AuthorId, BucketId, NoteAuthor, PublishPost};
 use actors::reactions::api::Unrestrict;
 use bytes::Bytes;
 use cluster::meta::NodeRecord;
@@ -23,9 +23,9 @@ use cluster::transport::NodeId;
 use entity::transaction::{Order, Part, Range};
 use entity::{Caller, Command, Id, Key, Kind, Release, Table};
 use futures::FutureExt;
-use runtime::calls::call_as;
 use runtime::meta;
 use runtime::readiness::NotReady;
+use serde::de::DeserializeOwned;
 use serde_json::{Value, from_value, json};
 use tokio::time::sleep;
 
@@ -190,7 +190,7 @@ fn migrated(fails_after: Option<u64>) -> (u64, Rows) {
             let keys = rows.iter().filter_map(|it| entity_of(&it.0));
             keys.filter(|it| it.1 == kind && it.3.starts_with(&[Part::Row as u8, table])).count()
         };
-        assert_eq!([count(Authors::TAG, Locked::TAG), count(Topics::TAG, Members::TAG)], [1, 2]);
+        assert_eq!([count(Author::TAG, Locked::TAG), count(Topic::TAG, Members::TAG)], [1, 2]);
         result.replace((applied(&cluster) - before, rows));
     };
     run_at(Release::OLDEST, 3, &|it| script(it).boxed_local());
@@ -247,9 +247,13 @@ async fn store_old_rows(cluster: &Cluster) -> Rows {
 }
 
 /// Sends a command as [`ANN`].
-async fn send<C: Command>(cluster: &Cluster, to: &<C::Kind as Kind>::Key, json: Value) -> C::Reply {
-    let (client, command) = (&cluster.node(NODES[0]).client, from_value::<C>(json).unwrap());
-    call_as(client, Caller::Account(ANN.0), to, &command).boxed_local().await.unwrap().unwrap()
+async fn send<C: Command + DeserializeOwned>(
+    cluster: &Cluster,
+    to: &<C::Kind as Kind>::Key,
+    json: Value,
+) -> C::Reply {
+    let cx = cluster.node(NODES[0]).client.context_as(Caller::Account(ANN.0));
+    cx.call(to, &from_value::<C>(json).unwrap()).await.unwrap()
 }
 
 /// These parts of all entities.

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use entity::{Gather, RequestContext, operation};
+use entity::Gather;
 use roost::prelude::*;
 use simulator::sim::{Ending, FailedAttempt, TestCluster};
 

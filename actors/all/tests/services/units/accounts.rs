@@ -2,7 +2,7 @@
 
 use base::accounts::Account;
 use base::accounts::api::{PasswordHash, UserId};
-use entity::{Id, Problem, RequestContext, Time};
+use entity::{Id, Time};
 
 use crate::units::lone::Lone;
 
@@ -83,8 +83,10 @@ mod handle_name {
 
 mod password {
     use base::accounts::api::{Password, PasswordError};
+    use entity::Caller;
     use entity::operation::Step;
-    use entity::{Caller, RequestContext, Stop};
+
+    use crate::units::lone::run_scripted;
 
     #[test]
     fn keyboards_make_no_difference() {
@@ -97,10 +99,9 @@ mod password {
             ("②Ａ", "②Ａ"),
         ];
         for (typed, expected) in cases {
-            let mut cx = Operating::new(&Caller::Anyone, &[]);
-            assert_eq!(Password(typed.into()).hash(&mut cx), Err(Problem::Suspended));
-            let Some(Step::HashPassword(hashed)) = cx.into_step() else { panic!("{typed}") };
-            assert_eq!(hashed, expected, "{typed}");
+            let password = Password(typed.into());
+            let ran = run_scripted(&Caller::Anyone, [], async |cx| password.hash(&cx).await);
+            assert_eq!(ran, Err(Step::HashPassword(expected.to_owned())), "{typed}");
         }
     }
 
@@ -370,9 +371,10 @@ mod totp {
     use base::accounts::second_factor::{SetUpSecondFactor, TotpKey, step};
     use entity::operation::Done;
     use entity::registry::Outcome;
-    use entity::{Answer, Caller, Data, Id, Operation, Release, RequestContext, Time};
+    use entity::{Answer, Caller, Data, Id, Operation, Release, Time};
 
     use super::active_account;
+    use crate::units::lone::run_scripted;
 
     const KEY: TotpKey = TotpKey(*b"12345678901234567890");
 
@@ -396,7 +398,7 @@ mod totp {
     fn the_uri_has_the_key_and_an_encoded_issuer() {
         let mut secret = [0; 32];
         secret[..KEY.0.len()].copy_from_slice(&KEY.0);
-        let profile = active_account().turn(|it, view| it.answer(Profile {}, view)).unwrap();
+        let profile = active_account().turn(|it, cx| it.answer(Profile {}, cx)).unwrap();
         let answer = |reply| Done::Answers(vec![Outcome::Reply(reply)]);
         let done = [
             Done::Secret(secret),
@@ -407,8 +409,9 @@ mod totp {
         ];
         let password = Password("correct horse".into());
         let set_up = SetUpSecondFactor { password, issuer: Some("새 a&b".into()) };
+        let ran = run_scripted(&Caller::Account(Id(1)), done, async |cx| set_up.run(&cx).await);
         assert_eq!(
-            set_up.run(&mut Operating::new(&Caller::Account(Id(1)), &done)).unwrap().uri,
+            ran.unwrap().unwrap().uri,
             "otpauth://totp/%EC%83%88%20a%26b:ann?secret=GEZDGNBVGY3TQOJQGEZDGNBVGY3TQOJQ&issuer=%EC%83%88%20a%26b"
         );
     }

@@ -1,30 +1,29 @@
 //! Unit tests of the service `feeds`.
 
-use entity::{Problem, RequestContext};
-
 mod channel {
-    use base::accounts::api::{Accounts, UserId};
+    use base::accounts::api::{Account, UserId};
     use entity::operation::Step;
-    use entity::{Caller, Channel, Id, Kind, RequestContext, Stop};
+    use entity::{Caller, Channel, Id, Kind};
     use social::feeds::{FeedChannel, FeedItem};
-    use social::posts::api::{Authors, PostId};
+    use social::posts::api::{Author, PostId};
+
+    use crate::units::lone::run_scripted;
 
     /// The kind of the entities that are asked first for what is shown of a post.
     fn asked(body: Option<&str>) -> u16 {
         let (author, post) = (UserId(Id(1)), PostId(Id(2)));
         let item = FeedItem::Post { author, post, body: body.map(str::to_owned) };
-        let mut cx = Operating::new(&Caller::Operator, &[]);
-        assert_eq!(FeedChannel::show(&[item], &mut cx), Err(Problem::Suspended));
-        match cx.into_step() {
-            Some(Step::AskRecent(requests)) => requests[0].to.kind,
-            step => panic!("{step:?}"),
+        match run_scripted(&Caller::Operator, [], async |cx| FeedChannel::show(&[item], &cx).await)
+        {
+            Err(Step::AskRecent(requests)) => requests[0].to.kind,
+            ran => panic!("{ran:?}"),
         }
     }
 
     #[test]
     fn a_post_pushed_with_its_text_needs_no_query() {
-        assert_eq!(asked(None), Authors::TAG);
-        assert_eq!(asked(Some("hello")), Accounts::TAG);
+        assert_eq!(asked(None), Author::TAG);
+        assert_eq!(asked(Some("hello")), Account::TAG);
     }
 }
 
@@ -144,13 +143,13 @@ mod merge {
 
 mod public_feed {
     use entity::{Address, ChannelType, Key, Kind};
-    use social::feeds::api::{FeedId, Feeds};
+    use social::feeds::api::{Feed, FeedId};
     use social::feeds::public_feed::PublicChannel;
 
     #[test]
     fn only_the_public_feed_is_public() {
         let channel = ChannelType::of::<PublicChannel>();
-        let public = Address { kind: Feeds::TAG, key: FeedId::PUBLIC.to_bytes() };
+        let public = Address { kind: Feed::TAG, key: FeedId::PUBLIC.to_bytes() };
         assert_eq!(channel.find("all"), Some(public));
         assert_eq!(channel.find(&FeedId::PUBLIC.to_string()), None);
     }

@@ -1,7 +1,5 @@
 //! Unit tests of the modules of `base` that all services use.
 
-use entity::RequestContext;
-
 mod custom {
     use base::custom::Custom;
 
@@ -48,7 +46,10 @@ mod custom {
 }
 
 mod page {
-    use base::page::{PageLimit, fill, page};
+    use base::page::{PageLimit, fill};
+    use entity::Caller;
+
+    use crate::units::lone::run_scripted;
 
     fn limit_of(items: u32) -> PageLimit {
         items.try_into().expect("within the limit")
@@ -57,7 +58,7 @@ mod page {
     #[test]
     fn a_page_is_filled_with_what_is_not_left_out() {
         // Only every third number is shown.
-        let numbers = |cursor: Option<u32>, limit: PageLimit| {
+        let numbers = async |cursor: Option<u32>, limit: PageLimit| {
             let from = cursor.map_or(1, |it| it + 1);
             let to = (from + u32::from(limit) - 1).min(30);
             let shown = (from..=to).filter(|it| it % 3 == 0).collect::<Vec<_>>();
@@ -69,13 +70,15 @@ mod page {
             (Some(24), 10, vec![27, 30], None),
         ];
         for (cursor, limit, expected, next) in cases {
-            let found = fill(cursor, limit_of(limit), numbers);
-            assert_eq!(found, Ok((expected, next)), "{cursor:?}");
+            let found =
+                run_scripted(&Caller::Anyone, [], |_| fill(cursor, limit_of(limit), numbers));
+            assert_eq!(found, Ok(Ok((expected, next))), "{cursor:?}");
         }
-        let nothing = fill(None, limit_of(1), |cursor: Option<u32>, _| {
+        let nothing = async |cursor: Option<u32>, _| {
             Ok((Vec::<u32>::new(), Some(cursor.map_or(1, |it| it + 1))))
-        });
-        assert_eq!(nothing, Ok((Vec::new(), Some(5))), "it ends although nothing is shown");
+        };
+        let found = run_scripted(&Caller::Anyone, [], |_| fill(None, limit_of(1), nothing));
+        assert_eq!(found, Ok(Ok((Vec::new(), Some(5)))), "it ends although nothing is shown");
     }
 
     #[test]
@@ -91,16 +94,6 @@ mod page {
         let cases = [(0, Some(2)), (1, Some(1)), (2, None), (3, None)];
         for (items, expected) in cases {
             assert_eq!(limit_of(2).left(items).map(PageLimit::items), expected, "{items}");
-        }
-    }
-
-    #[test]
-    fn a_page_says_whether_more_follows() {
-        let rows = |count: u8| (1..=count).map(|it| (it, ())).collect::<Vec<_>>();
-        let cases = [(0, 0, None), (1, 1, None), (2, 2, None), (3, 2, Some(2))];
-        for (count, items, next) in cases {
-            let (page, found) = page(rows(count), 2);
-            assert_eq!((page.len(), found), (items, next), "{count} rows");
         }
     }
 }
@@ -196,16 +189,20 @@ mod url {
 mod write_check {
     use base::write_check::{VIEW, WriteKind, check_write};
     use entity::operation::{Done, Step};
-    use entity::{Caller, Data, Id, Release, RequestContext};
+    use entity::{Caller, Data, Id, Release};
+
+    use crate::units::lone::run_scripted;
 
     #[test]
     fn a_draft_is_encoded_only_for_a_check() {
         let caller = Caller::Account(Id(1));
         for is_needed in [false, true] {
             let done = [Done::Viewed(is_needed.then(|| true.encoded(Release::NEWEST)))];
-            let mut cx = Operating::new(&caller, &done);
-            assert_eq!(check_write(WriteKind::NewPost, &"Tea", &mut cx).is_err(), is_needed);
-            assert_eq!(matches!(cx.into_step(), Some(Step::AskView(VIEW, _))), is_needed);
+            let ran = run_scripted(&caller, done, async |cx| {
+                check_write(WriteKind::NewPost, &"Tea", &cx).await
+            });
+            assert_eq!(ran == Ok(Ok(())), !is_needed);
+            assert_eq!(matches!(ran, Err(Step::AskView(VIEW, _))), is_needed);
         }
     }
 }

@@ -1,8 +1,12 @@
-//! One entity alone, for tests that set its head and its time, and look at the effects of each command.
+//! One entity or operation alone, for tests that supply its inputs and look at each of its effects.
 
+use entity::operation::{Done, Step};
 use entity::registry::Registry;
 use entity::transaction::{Effects, Transaction, TransactionScope};
-use entity::{Caller, Context, Durability, Entity, Key, Release, Service, Time};
+use entity::{
+    Caller, Context, Durability, Entity, Execution, Key, Problem, Release, RequestContext, Service,
+    Time,
+};
 
 use crate::world::Stored;
 
@@ -41,4 +45,14 @@ impl<E: Entity> Lone<E> {
         self.stored.write(self.effects.rows.clone());
         result
     }
+}
+
+/// Runs an operation whose steps have the given results. The error is the first step that is left without one.
+pub(super) fn run_scripted<T, F: Future<Output = Result<T, Problem>> + Send>(
+    caller: &Caller,
+    results: impl IntoIterator<Item = Done>,
+    operation: impl FnOnce(RequestContext) -> F,
+) -> Result<Result<T, Problem>, Step> {
+    let mut results = results.into_iter();
+    Execution::new(caller, Release::NEWEST, operation).run(|step| results.next().ok_or(step))
 }

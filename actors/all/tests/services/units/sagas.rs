@@ -75,7 +75,7 @@ mod progress {
         }
 
         fn view(&mut self) -> SagaView {
-            self.turn(|it, view| it.answer(ReadSaga { saga: SAGA }, view)).expect("it was begun")
+            self.turn(|it, cx| it.answer(ReadSaga { saga: SAGA }, cx)).expect("it was begun")
         }
 
         fn progress(&mut self) -> Option<Progress> {

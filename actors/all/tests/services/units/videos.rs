@@ -1,7 +1,5 @@
 //! Unit tests of the service `videos`.
 
-use entity::RequestContext;
-
 mod coordinates {
     use files::videos::plan::{has_coordinates, without_coordinates};
 
@@ -118,9 +116,11 @@ mod watch_video {
     use base::accounts::api::UserId;
     use entity::operation::Done;
     use entity::registry::Outcome;
-    use entity::{Caller, Data, Id, Release, RequestContext, Time};
+    use entity::{Caller, Data, Id, Release, Time};
     use files::media::api::{FileAudience, FileId};
     use files::videos::api::{VideoId, VideoState, VideoView, WatchPosition, WatchedVideo};
+
+    use crate::units::lone::run_scripted;
 
     const VIDEO: VideoId = VideoId(FileId(Id(7)));
 
@@ -153,10 +153,10 @@ mod watch_video {
                 Done::Request(Id::random(hour, 0)),
                 Done::Signature("abc".to_owned()),
             ];
-            let caller = Caller::Account(Id(2));
-            let cx = &mut Operating::new(&caller, &done);
-            let watched = WatchedVideo::for_caller(view(is_playable), FileAudience::Public, cx);
-            let watched = watched.unwrap();
+            let ran = run_scripted(&Caller::Account(Id(2)), done, async |cx| {
+                WatchedVideo::for_caller(view(is_playable), FileAudience::Public, &cx).await
+            });
+            let watched = ran.unwrap().unwrap();
             let expected = expected.map(|it| it.replace("VIDEO", &VIDEO.to_string()));
             assert_eq!((watched.address, watched.position_ms), (expected, 9));
         }
