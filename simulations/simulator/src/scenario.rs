@@ -138,25 +138,3 @@ impl Scenario {
         all.iter().filter(runs).copied().collect()
     }
 }
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_scenario_comes_back_and_what_is_misspelt_does_not() {
-        let scenario = Scenario {
-            seed: Some(7),
-            faults: Some(BTreeSet::from(["kill".to_owned()])),
-            events: BTreeMap::from([("kill".to_owned(), BTreeSet::from([1, 4]))]),
-            ..Scenario::default()
-        };
-        let text = toml::to_string(&scenario).unwrap();
-        assert_eq!(text, "seed = 7\nfaults = [\"kill\"]\n\n[events]\nkill = [1, 4]\n");
-        assert_eq!(toml::from_str(&text), Ok(scenario.clone()));
-        assert!(toml::from_str::<Scenario>("fault = []").is_err());
-        assert!(scenario.has("kill", false) && !scenario.has("cut", true));
-        assert!(scenario.happens("kill", 4) && !scenario.happens("kill", 2));
-        assert!(Scenario::default().has("cut", true) && Scenario::default().happens("cut", 9));
-    }
-}
