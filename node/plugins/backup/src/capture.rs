@@ -27,7 +27,6 @@ use futures::future::try_join_all;
 use futures::stream::FuturesUnordered;
 use futures::{StreamExt, TryStreamExt};
 use runtime::backup::export::{Export, ExportError};
-use runtime::calls::call;
 use runtime::client::Client;
 use serde::{Deserialize, Serialize};
 use serde_json::{Deserializer, Map, Value};
@@ -165,10 +164,8 @@ impl<'a> Capture<'a> {
     }
 
     async fn tick(&self, after: Time) -> Result<Vec<Time>, Problem> {
-        let tick = async |shard| {
-            let ticked = call(self.cx.client, &shard, &Tick { after }).await;
-            ticked.map_err(unavailable)?.map_err(|never| match never {})
-        };
+        let cx = self.cx.client.context();
+        let tick = async |shard| cx.call(&shard, &Tick { after }).await.map_err(unavailable);
         try_join_all(self.shards().map(|shard| retry(async move || tick(shard).await))).await
     }
 

@@ -11,9 +11,8 @@ use cluster::meta::MetaKey;
 use cluster::meta::api::{BackupError, Describe, Description};
 use cluster::meta::backups::{BACKUP_LEASE, EndBackup, LeaseBackup};
 use cluster::slots::META;
-use entity::{Id, Problem, Refusal, Time, data};
+use entity::{Id, Problem, Time, data};
 use runtime::backup::export::Export;
-use runtime::calls::{ask, call};
 use runtime::client::Client;
 use tokio::time::{Instant, sleep, timeout};
 
@@ -135,9 +134,10 @@ impl BackupJob<'_> {
             node: client.router().peers().me(),
             reached: done.as_ref().ok().map(|(it, _)| it.until),
         };
-        let ended = retry(async || call(client, &MetaKey, &end).await.map_err(unavailable)).await;
+        let cx = client.context();
+        let ended = retry(async || cx.try_call(&MetaKey, &end).await.map_err(unavailable)).await;
         let (report, unremoved) = done?;
-        ended?.map_err(|it| it.problem())?;
+        ended??;
         let unremoved = unremoved.filter(|_| self.occasion == BackupTrigger::Command);
         unremoved.map_or(Ok(report), |why| Err(RETENTION_FAILED.because(why)))
     }
@@ -148,7 +148,7 @@ impl BackupJob<'_> {
         loop {
             match retry(async || self.lease().await).await? {
                 Err(BackupError::Running) if Instant::now() < deadline => sleep(LEASE_PAUSE).await,
-                leased => return leased.map_err(|it| it.problem()),
+                leased => return Ok(leased?),
             }
         }
     }
@@ -165,10 +165,8 @@ impl BackupJob<'_> {
     }
 
     async fn lease(&self) -> Result<Result<Id, BackupError>, Problem> {
-        let client = self.client;
-        call(client, &MetaKey, &LeaseBackup { node: client.router().peers().me() })
-            .await
-            .map_err(unavailable)
+        let lease = LeaseBackup { node: self.client.router().peers().me() };
+        self.client.context().try_call(&MetaKey, &lease).await.map_err(unavailable)
     }
 
     /// Also returns why expired backups were not removed. The new one counts all the same.
@@ -293,8 +291,9 @@ impl BackupJob<'_> {
     ) -> Result<(), Problem> {
         // No split begins during the lease. This node may not know yet of one that has begun just before.
         let client = cx.client;
-        let describe = async || ask(client, &MetaKey, &Describe {}).await.map_err(unavailable);
-        let Ok(Description { assignments, .. }) = retry(describe).await?;
+        let describe =
+            async || client.context().ask(&MetaKey, &Describe {}).await.map_err(unavailable);
+        let Description { assignments, .. } = retry(describe).await?;
         let mut rosters = client.router().rosters();
         let known = rosters.wait_for(|it| it.shards().count() >= assignments.len());
         let splits = known.await.map_err(unavailable)?.splits.len();

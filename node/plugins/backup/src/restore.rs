@@ -7,7 +7,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use base::accounts::Account;
 use base::accounts::api::{Account, ForceClose, UserId};
 use base::api_keys::api::{DeleteApiKey, Keyring, KeyringId};
 use blob_store::{BlobName, BlobSource, BlobStore};
@@ -32,7 +31,6 @@ use entity::transaction::Part;
 use entity::{Data, Id, Key, Kind, Problem, Refusal, Release, Time};
 use futures::{Stream, StreamExt, TryStreamExt, stream};
 use runtime::backup::import::{self, Import};
-use runtime::calls::call;
 use runtime::client::Client;
 use runtime::meta;
 use tokio::runtime::Builder;
@@ -589,10 +587,11 @@ impl LaterDeletions {
 
     /// Deletes the others in the new cluster, unless they are to come back. A repeat changes nothing.
     pub(crate) async fn repeat(&self, client: &Client) -> Result<(), Problem> {
+        let cx = client.context();
         let send = async |deleted: Deletable| {
             let sent = match deleted {
-                Deletable::Account(user) => call(client, &user, &ForceClose {}).await,
-                Deletable::Key(id) => call(client, &KeyringId::ONLY, &DeleteApiKey { id }).await,
+                Deletable::Account(user) => cx.try_call(&user, &ForceClose {}).await,
+                Deletable::Key(id) => cx.try_call(&KeyringId::ONLY, &DeleteApiKey { id }).await,
                 Deletable::AccessKey(..) | Deletable::Revocation(_) => return Ok(()),
             };
             sent.map(drop).map_err(unavailable)

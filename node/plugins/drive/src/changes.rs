@@ -8,10 +8,11 @@ use axum::response::Response;
 use axum::routing::MethodFilter;
 use cluster::stream::StreamId;
 use drive::drive::api::{ChangeLog, Drive, DriveChanges, ListDriveChanges};
-use entity::{Address, Key, Kind, Problem, Stream};
+use entity::{Problem, Stream};
 use gateway::adapter::{Adapter, AdapterRequest};
 use gateway::middleware::Waited;
 use gateway::problem::INVALID_INPUT;
+use runtime::client::address;
 use runtime::follow::Event;
 use tokio::time::{Instant, sleep_until};
 
@@ -45,7 +46,7 @@ pub(crate) async fn poll(
     }
 
     // The first event says where the stream is, so nothing falls between the question above and the next.
-    let entity = Address { kind: Drive::TAG, key: session.drive.to_bytes() };
+    let entity = address::<Drive>(&session.drive);
     let events =
         request.gateway.client.follower().read(&StreamId { entity, stream: ChangeLog::TAG });
     let (mut events, began) = (events.map_err(|it| it.problem())?, Instant::now());

@@ -338,7 +338,7 @@ impl DriveSession {
             return Ok(all);
         };
         for pack in packs {
-            self.objects.discard(self.storage(), pack.stored, None).await;
+            self.objects.discard(self.storage(), pack.stored).await;
         }
         Err(refusal.problem())
     }

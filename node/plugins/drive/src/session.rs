@@ -102,9 +102,8 @@ impl DriveSession {
     pub(crate) async fn ask<Q: Query<Kind = Drive>>(&self, query: &Q) -> Result<Q::Reply, Problem> {
         self.pass
             .run_anew(async |cx| {
-                Ok(open_drive(self.share, &cx)
-                    .await
-                    .and_then(|it| cx.try_ask(&it, query).await)??)
+                let drive = open_drive(self.share, &cx).await?;
+                cx.ask(&drive, query).await
             })
             .await
     }

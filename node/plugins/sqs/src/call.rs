@@ -4,15 +4,38 @@
 
 use base::jobs::api::PartitionId;
 use entity::{Problem, RequestContext};
+use futures::future::BoxFuture;
 use serde_json::{Value, json};
 
 use crate::errors::{BATCH_COUNT, BATCH_EMPTY, BATCH_ID, BATCH_IDS, known, query_code};
 use crate::names::SqsEndpoint;
 
-/// A request of a client, which runs as an operation does: again and again until everything is known.
+/// A request of a client, which runs as an operation.
 pub(crate) trait SqsCall: Send + Sync {
-    /// Runs from the start.
-    fn run(&self, site: &SqsEndpoint, cx: &RequestContext) -> Result<SqsReply, Problem>;
+    fn run(
+        &self,
+        site: &SqsEndpoint,
+        cx: &RequestContext,
+    ) -> impl Future<Output = Result<SqsReply, Problem>> + Send;
+}
+
+/// The dyn-compatible form of [`SqsCall`].
+pub(crate) trait BoxedSqsCall: Send + Sync {
+    fn run_boxed<'a>(
+        &'a self,
+        site: &'a SqsEndpoint,
+        cx: &'a RequestContext,
+    ) -> BoxFuture<'a, Result<SqsReply, Problem>>;
+}
+
+impl<C: SqsCall> BoxedSqsCall for C {
+    fn run_boxed<'a>(
+        &'a self,
+        site: &'a SqsEndpoint,
+        cx: &'a RequestContext,
+    ) -> BoxFuture<'a, Result<SqsReply, Problem>> {
+        Box::pin(self.run(site, cx))
+    }
 }
 
 #[derive(Clone, Debug, Eq, PartialEq)]
@@ -134,10 +157,7 @@ mod tests {
             (&[String::new()], Some(BATCH_ID)),
         ];
         for (ids, expected) in cases {
-            let found = match check(ids.iter()) {
-                Err(problem) => Some(problem.class),
-                _ => None,
-            };
+            let found = check(ids.iter()).err().map(|it| it.class);
             assert_eq!(found, expected, "{ids:?}");
         }
     }

@@ -7,8 +7,8 @@ use base::jobs::api::{Partition, PartitionId};
 use base::jobs::partition::Events;
 use cluster::request::Failure;
 use cluster::stream::StreamId;
-use entity::{Address, Key, Kind, Offset, Stream};
-use runtime::client::Client;
+use entity::{Offset, Stream};
+use runtime::client::{Client, address};
 use runtime::follow::Event;
 use tasks::Shared;
 use tokio::sync::mpsc::Receiver;
@@ -42,7 +42,7 @@ impl LongPolls {
         partition: &PartitionId,
         client: &Client,
     ) -> Result<LongPoll, Failure> {
-        let entity = Address { kind: Partition::TAG, key: partition.to_bytes() };
+        let entity = address::<Partition>(partition);
         let events = client.follower().read(&StreamId { entity, stream: Events::TAG })?;
         let drained = self.0.with(|polls| {
             if let Some(drained) = polls.get(partition).and_then(Weak::upgrade) {

@@ -38,7 +38,7 @@ pub(crate) fn named(name: &str, cx: &RequestContext) -> Result<QueueId, Problem>
             "A queue name has 1 to 80 characters of A-Z, a-z, 0-9, - and _, and may end in .fifo.",
         )
     };
-    QueueId::of_account(UserId(cx.account()?), name).map_err(|it| no_name(it))
+    QueueId::of_account(UserId(cx.account()?), name).map_err(no_name)
 }
 
 /// The queue of the caller with this URL, or this name. It need not exist.
@@ -132,7 +132,7 @@ pub(crate) fn lease(queue: &QueueId, receipt: &str) -> Result<Lease, Problem> {
 
 #[cfg(test)]
 mod tests {
-    use entity::Caller;
+    use entity::{Caller, Execution, Progress, Release};
 
     use super::*;
 
@@ -142,7 +142,8 @@ mod tests {
     fn queues_are_found_by_url_and_arn() {
         let site = SqsEndpoint { origin: "http://127.0.0.1:1".into(), region: "eu-west-1".into() };
         let caller = Caller::Account(ANN.parse().unwrap());
-        let cx = Operating::new(&caller, &[]);
+        let mut context = Execution::new(&caller, Release::NEWEST, async |cx| Ok(cx));
+        let Progress::Finished(Ok(cx)) = context.resume() else { panic!("it takes no step") };
         let queue = named("a.fifo", &cx).unwrap();
         assert_eq!(site.url(&queue), format!("http://127.0.0.1:1/{ANN}/a.fifo"));
         assert_eq!(site.arn(&queue), format!("arn:aws:sqs:eu-west-1:{ANN}:a.fifo"));
@@ -150,10 +151,7 @@ mod tests {
         assert_eq!(at("a.fifo", &cx), Ok(queue.clone()));
         assert_eq!(of_arn(&site.arn(&queue), &cx), Ok(queue));
 
-        let code = |stopped: Result<QueueId, Problem>| match stopped {
-            Err(problem) => problem.class.code,
-            other => panic!("{other:?}"),
-        };
+        let code = |found: Result<QueueId, Problem>| found.unwrap_err().class.code;
         let others = ANN.replace('g', "h");
         assert_eq!(code(at(&format!("http://a/{others}/a"), &cx)), "QueueDoesNotExist");
         assert_eq!(code(at("a b", &cx)), "InvalidAddress");

@@ -8,8 +8,8 @@ use axum::http::request::Parts;
 use axum::http::{HeaderMap, HeaderValue, Method, StatusCode, Uri, header};
 use axum::response::Response;
 use config::{Config, SettingError};
+use entity::Problem;
 use entity::route::Access;
-use entity::{Problem, RequestContext};
 use gateway::Plugin;
 use gateway::adapter::AdapterRequest;
 use gateway::admission::{Credentials, Pass};
@@ -20,7 +20,7 @@ use serde_json::Value;
 use tokio::time::{Instant, sleep_until};
 
 use crate::access::{FORM, Signature, SigningKeys};
-use crate::call::{ReceiveWait, SqsCall};
+use crate::call::{BoxedSqsCall, ReceiveWait, SqsCall};
 use crate::errors::{PARAMETER, SqsFailure, UNSUPPORTED};
 use crate::long_poll::{LongPolls, PollTurn};
 use crate::message::MESSAGE_BYTES_MAX;
@@ -138,7 +138,7 @@ async fn attempt(
         if target.ends_with("ReceiveMessage") {
             gateway.client.router().roster().check_not_paused()?;
         }
-        let reply = pass.run_anew(async |cx| call.run(&site, &cx).await).await?;
+        let reply = pass.run_anew(async |cx| call.run_boxed(&site, &cx).await).await?;
         let Some(ReceiveWait { partition, seconds }) = reply.wait else {
             return Ok((reply.body, waited));
         };
@@ -227,7 +227,7 @@ fn value(headers: &HeaderMap, name: &str) -> Option<String> {
 /// # Errors
 ///
 /// There is no such call, or the body does not fit it.
-fn read(target: &str, body: &[u8]) -> Result<Box<dyn SqsCall>, Problem> {
+fn read(target: &str, body: &[u8]) -> Result<Box<dyn BoxedSqsCall>, Problem> {
     let name = target.strip_prefix("AmazonSQS.").unwrap_or(target);
     let read = match name {
         "ChangeMessageVisibility" => parse::<ChangeMessageVisibility>,
@@ -257,13 +257,13 @@ fn read(target: &str, body: &[u8]) -> Result<Box<dyn SqsCall>, Problem> {
 
 fn parse<C: SqsCall + DeserializeOwned + 'static>(
     body: &[u8],
-) -> Result<Box<dyn SqsCall>, serde_json::Error> {
+) -> Result<Box<dyn BoxedSqsCall>, serde_json::Error> {
     Ok(Box::new(serde_json::from_slice::<C>(body)?))
 }
 
 #[cfg(test)]
 mod tests {
-    use entity::{Caller, Id, RequestContext, Stop};
+    use entity::{Caller, Execution, Id, Progress, Release};
 
     use super::*;
 
@@ -309,11 +309,13 @@ mod tests {
             let text = String::from_utf8_lossy(bytes);
             let (target, body) = text.split_once(' ').unwrap_or_default();
             let Ok(call) = read(target, body.as_bytes()) else { return };
-            let mut cx = Operating::new(&caller, &[]);
-            match call.run(&site, &mut cx) {
-                Ok(reply) => panic!("nothing is known yet: {reply:?}"),
-                Err(Problem::Suspended) => assert!(cx.into_step().is_some()),
-                Err(problem) => assert_eq!(problem.class.status, 400, "{problem:?}"),
+            let progress = Execution::new(&caller, Release::NEWEST, async |cx| {
+                call.run_boxed(&site, &cx).await
+            })
+            .resume();
+            if let Progress::Finished(result) = progress {
+                let problem = result.expect_err("nothing is known yet");
+                assert_eq!(problem.class.status, 400, "{problem:?}");
             }
         });
     }

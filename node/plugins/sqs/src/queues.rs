@@ -9,7 +9,7 @@ use base::jobs::api::{
 };
 use base::jobs::own_queues::{self, ReplaceQueue};
 use base::page::PageLimit;
-use entity::{Operation, Problem, ProblemClass, Refusal, RequestContext};
+use entity::{Operation, Problem, Refusal, RequestContext};
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 use serde_json::{Value, json};
@@ -71,28 +71,13 @@ pub(crate) struct SetQueueAttributes {
 
 impl SqsCall for SetQueueAttributes {
     async fn run(&self, _: &SqsEndpoint, cx: &RequestContext) -> Result<SqsReply, Problem> {
-        change(&self.queue_url, cx, |queue, wanted, cx| {
-            self.attributes
-                .iter()
-                .try_for_each(|(name, value)| wanted.set(queue, name, value, cx).await)
-        })
-        .await
+        let queue = at(&self.queue_url, cx)?;
+        let mut wanted = QueueAttributes::read(&queue, cx).await?;
+        for (name, value) in &self.attributes {
+            wanted.set(&queue, name, value, cx).await?;
+        }
+        wanted.store(&queue, cx).await
     }
-}
-
-/// Changes the attributes of the queue with this URL.
-pub(crate) async fn change(
-    url: &str,
-    cx: &RequestContext,
-    edit: impl FnOnce(&QueueId, &mut QueueAttributes, &RequestContext) -> Result<(), Problem>,
-) -> Result<SqsReply, Problem> {
-    let queue = at(url, cx)?;
-    let mut wanted = QueueAttributes::of(&find(&queue, cx).await?.ok_or_else(|| unknown(&queue))?);
-    edit(&queue, &mut wanted, cx)?;
-    let QueueAttributes { settings, labels } = wanted;
-    let (name, labels) = (queue.name().to_owned(), labels.into_iter().collect());
-    ReplaceQueue { name, settings, labels }.run(cx).await?;
-    Ok(SqsReply::empty())
 }
 
 /// Asks for attributes of a queue.
@@ -203,8 +188,7 @@ pub(crate) async fn own(prefix: &str, cx: &RequestContext) -> Result<Vec<QueueId
     let (owner, mut queues, mut cursor) = (QueueOwnerId(cx.account()?), Vec::new(), None);
     loop {
         let (prefix, limit) = (prefix.to_owned(), PageLimit::MAX);
-        let list = cx.try_ask(&owner, &api::ListQueues { prefix, cursor, limit }).await?;
-        let list = list.unwrap_or_else(|never| match never {});
+        let list = cx.ask(&owner, &api::ListQueues { prefix, cursor, limit }).await?;
         queues.extend(list.queues);
         cursor = list.next;
         if cursor.is_none() {
@@ -290,7 +274,10 @@ impl SqsCall for StartMessageMoveTask {
             return Err(UNSUPPORTED.because(detail));
         }
         let source = existing(&self.source_arn, cx).await?;
-        let target = self.destination_arn.as_ref().map(|it| existing(it, cx).await).transpose()?;
+        let target = match &self.destination_arn {
+            Some(arn) => Some(existing(arn, cx).await?),
+            None => None,
+        };
         for partition in source.partitions() {
             let sweep = Sweep::Move(target.clone());
             cx.try_call(&partition, &StartSweep { sweep }).await?.map_err(|error| match error {
@@ -367,7 +354,10 @@ pub(crate) struct TagQueue {
 
 impl SqsCall for TagQueue {
     async fn run(&self, _: &SqsEndpoint, cx: &RequestContext) -> Result<SqsReply, Problem> {
-        change(&self.queue_url, cx, |_, attributes, _| attributes.tag(&self.tags)).await
+        let queue = at(&self.queue_url, cx)?;
+        let mut attributes = QueueAttributes::read(&queue, cx).await?;
+        attributes.tag(&self.tags)?;
+        attributes.store(&queue, cx).await
     }
 }
 
@@ -381,13 +371,12 @@ pub(crate) struct UntagQueue {
 
 impl SqsCall for UntagQueue {
     async fn run(&self, _: &SqsEndpoint, cx: &RequestContext) -> Result<SqsReply, Problem> {
-        change(&self.queue_url, cx, |_, attributes, _| {
-            for key in &self.tag_keys {
-                attributes.labels.remove(&format!("{LABEL}{key}"));
-            }
-            Ok(())
-        })
-        .await
+        let queue = at(&self.queue_url, cx)?;
+        let mut attributes = QueueAttributes::read(&queue, cx).await?;
+        for key in &self.tag_keys {
+            attributes.labels.remove(&format!("{LABEL}{key}"));
+        }
+        attributes.store(&queue, cx).await
     }
 }
 
@@ -401,8 +390,7 @@ pub(crate) struct ListQueueTags {
 impl SqsCall for ListQueueTags {
     async fn run(&self, _: &SqsEndpoint, cx: &RequestContext) -> Result<SqsReply, Problem> {
         let queue = at(&self.queue_url, cx)?;
-        let attributes =
-            QueueAttributes::of(&find(&queue, cx).await?.ok_or_else(|| unknown(&queue))?);
+        let attributes = QueueAttributes::read(&queue, cx).await?;
         let tags = attributes.tags();
         Ok(json!({ "Tags": (!tags.is_empty()).then_some(tags) }).into())
     }
@@ -494,6 +482,16 @@ impl QueueAttributes {
         Self { settings: view.settings.clone(), labels: view.labels.iter().cloned().collect() }
     }
 
+    async fn read(queue: &QueueId, cx: &RequestContext) -> Result<Self, Problem> {
+        Ok(Self::of(&find(queue, cx).await?.ok_or_else(|| unknown(queue))?))
+    }
+
+    async fn store(self, queue: &QueueId, cx: &RequestContext) -> Result<SqsReply, Problem> {
+        let (name, labels) = (queue.name().to_owned(), self.labels.into_iter().collect());
+        ReplaceQueue { name, settings: self.settings, labels }.run(cx).await?;
+        Ok(SqsReply::empty())
+    }
+
     /// Default time that a call waits for messages, in seconds.
     pub(crate) fn wait_seconds(&self) -> u32 {
         self.label(WAIT).unwrap_or(0)
@@ -558,11 +556,11 @@ impl QueueAttributes {
             FIFO | CONTENT_DEDUPLICATION | DEDUPLICATION_SCOPE | THROUGHPUT => {
                 let detail =
                     format!("{name} is for queues whose names end in .fifo, and for all of these.");
-                return Err(refused(ATTRIBUTE_VALUE, detail));
+                return Err(ATTRIBUTE_VALUE.because(detail));
             }
             _ => {
                 let detail = format!("The attribute {name} cannot be set here.");
-                return Err(refused(ATTRIBUTE_NAME, detail));
+                return Err(ATTRIBUTE_NAME.because(detail));
             }
         }
         Ok(())
@@ -597,7 +595,7 @@ impl QueueAttributes {
                 "{arn:?} is no dead-letter queue for {}: name another queue that exists, and is FIFO if this one is.",
                 queue.name()
             );
-            return Err(refused(ATTRIBUTE_VALUE, detail));
+            return Err(ATTRIBUTE_VALUE.because(detail));
         }
         (self.settings.attempts_max, self.settings.dead_letters) = (Some(count), Some(target));
         Ok(())
@@ -646,20 +644,16 @@ pub(crate) fn show(
 fn number(name: &str, value: &str, range: RangeInclusive<u32>) -> Result<u32, Problem> {
     let number = value.parse().ok().filter(|it| range.contains(it));
     let detail = || format!("{name} is {value:?}; use {} to {}.", range.start(), range.end());
-    number.ok_or_else(|| refused(ATTRIBUTE_VALUE, detail()))
+    number.ok_or_else(|| ATTRIBUTE_VALUE.because(detail()))
 }
 
 /// Takes the one value of an attribute that says how queues work here.
 fn only(name: &str, value: &str, supported: &str) -> Result<(), Problem> {
     let detail = || format!("{name} is {value:?}; only {supported} is supported.");
-    (value == supported).then_some(()).ok_or_else(|| refused(ATTRIBUTE_VALUE, detail()))
+    (value == supported).then_some(()).ok_or_else(|| ATTRIBUTE_VALUE.because(detail()))
 }
 
 fn boolean(name: &str, value: &str) -> Result<bool, Problem> {
     let detail = || format!("{name} is {value:?}; use true or false.");
-    value.parse().ok().ok_or_else(|| refused(ATTRIBUTE_VALUE, detail()))
-}
-
-fn refused(class: ProblemClass, detail: String) -> Problem {
-    class.because(detail)
+    value.parse().ok().ok_or_else(|| ATTRIBUTE_VALUE.because(detail()))
 }

@@ -322,8 +322,8 @@ async fn extend(
     let partition = queue.partitions().next().expect("a queue has one");
     let mut states = cx.call(&partition, &Extend { leases: leases.clone() }).await?.leases;
     // In a standard queue a receipt handle outlasts its timeout, until the message is received again.
-    let lost = states.iter_mut().zip(leases).filter(|it| *it.0 == LeaseState::Lost);
-    let (lost, leases): (Vec<_>, Vec<_>) = lost.unzip();
+    let (lost, leases): (Vec<_>, Vec<_>) =
+        states.iter_mut().zip(leases).filter(|it| *it.0 == LeaseState::Lost).unzip();
     if !leases.is_empty() && !is_fifo(queue) {
         let renewed = cx.call(&partition, &Renew { leases }).await?;
         for (state, renewed) in lost.into_iter().zip(renewed.leases) {

@@ -1,8 +1,8 @@
 //! Calls that send messages: each is a job.
 
 use base::jobs::api::{
-    Enqueue, EnqueueError, EnqueuedJob, JobId, LongPayload, NewJob, PAYLOAD_BYTES_MAX,
-    PIECE_BYTES_MAX, PIECES_MAX, QueueId, Start, StorePiece, Unique,
+    Enqueue, EnqueuedJob, JobId, LongPayload, NewJob, PAYLOAD_BYTES_MAX, PIECE_BYTES_MAX,
+    PIECES_MAX, QueueId, Start, StorePiece, Unique,
 };
 use entity::digest::{hex, sha256};
 use entity::{Id, Problem, Refusal, RequestContext};
@@ -55,7 +55,7 @@ struct Entry {
     message: Message,
 }
 
-/// A message that is to be sent. What costs much is computed once: a call runs again for each of its steps.
+/// A message that is to be sent. Its checksums are computed when the request is read, not during its turn.
 #[derive(Debug, Deserialize)]
 #[serde(from = "Written")]
 struct Message {
@@ -290,8 +290,7 @@ async fn enqueue(
     let mut enqueued = Vec::new();
     for (_, jobs) in commands {
         let partition = jobs[0].partition(queue);
-        let done: Result<_, EnqueueError> = cx.try_call(&partition, &Enqueue { jobs }).await?;
-        enqueued.extend(done?.jobs);
+        enqueued.extend(cx.call(&partition, &Enqueue { jobs }).await?.jobs);
     }
     Ok(enqueued)
 }

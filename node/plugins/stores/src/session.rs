@@ -209,11 +209,11 @@ impl RedisConnection {
         self.admit(&name, Some((key, secret)), async |cx| find(&cx, &name, |_| true).await).await
     }
 
-    async fn admit(
+    async fn admit<F: Future<Output = Result<Option<Store>, Problem>> + Send>(
         &mut self,
         name: &StoreName,
         key: Option<(ApiKey, &str)>,
-        find: impl Fn(&RequestContext) -> Result<Option<Store>, Problem>,
+        find: impl Fn(RequestContext) -> F + Send + Sync,
     ) -> Result<(), Error> {
         let pass = enter(&self.server.gateway, &self.visitor, None, Scope::All)
             .await

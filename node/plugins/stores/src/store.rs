@@ -7,11 +7,12 @@ use std::time::Duration;
 
 use cluster::stream::StreamId;
 use entity::route::Access;
-use entity::{Address, Caller, Key, Kind, Problem, RequestContext, Stream};
+use entity::{Caller, Problem, RequestContext, Stream};
 use gateway::Gateway;
 use gateway::admission::{Credentials, Entry, Pass, Target};
 use gateway::limiter::{Scope, Visitor};
 use gateway::middleware::Arrival;
+use runtime::client::address;
 use runtime::follow::Event;
 use stores::stores::api::{CATALOG, FindStore, Partition, PartitionId, Store, StoreName, Topic};
 use tasks::Shared;
@@ -83,19 +84,19 @@ pub(crate) async fn enter(
 }
 
 /// Runs an operation. It ends at `deadline` unless a leader works on it, or on a long command before it.
-pub(crate) async fn run_long<T>(
+pub(crate) async fn run_long<T: Send + 'static, F: Future<Output = Result<T, Problem>> + Send>(
     pass: &Pass,
     deadline: Instant,
-    operation: impl Fn(&RequestContext) -> Result<T, Problem>,
+    operation: impl Fn(RequestContext) -> F + Send + Sync,
 ) -> Result<T, Problem> {
     pass.run_long(deadline, deadline + WORK_MAX, operation).await
 }
 
 /// Runs an operation whose failure leaves nothing that a client could see.
-pub(crate) async fn run_until<T>(
+pub(crate) async fn run_until<T: Send + 'static, F: Future<Output = Result<T, Problem>> + Send>(
     pass: &Pass,
     deadline: Instant,
-    operation: impl Fn(&RequestContext) -> Result<T, Problem>,
+    operation: impl Fn(RequestContext) -> F + Send + Sync,
 ) -> Result<T, Error> {
     run_long(pass, deadline, operation).await.map_err(|problem| match problem.class.status {
         503 | 504 => TRY_AGAIN.to_owned(),
@@ -193,9 +194,8 @@ async fn refresh(open: Weak<OpenStore>) {
         sleep(REFRESH_PERIOD).await;
         let Some(open) = open.upgrade() else { return };
         let is_same = |it: &Store| it.id == open.first.store;
-        if let Ok(found) =
-            open.backend.pass.run_anew(async |cx| find(&cx, &open.name, is_same).await).await
-        {
+        let read = open.backend.pass.run_anew(async |cx| find(&cx, &open.name, is_same).await);
+        if let Ok(found) = read.await {
             open.backend.learn(found);
         }
     }
@@ -237,13 +237,9 @@ impl StoreBackend {
 
     /// Follows a stream of a partition from now on.
     pub(crate) fn follow<S: Stream>(&self, of: PartitionId) -> Option<mpsc::Receiver<Event>> {
-        let entity = address_of(of);
+        let entity = address::<Partition>(&of);
         self.gateway.client.follower().read(&StreamId { entity, stream: S::TAG }).ok()
     }
-}
-
-pub(crate) fn address_of(partition: PartitionId) -> Address {
-    Address { kind: Partition::TAG, key: partition.to_bytes() }
 }
 
 /// The next event of a stream that may not be followed. None when the reader has been left behind.

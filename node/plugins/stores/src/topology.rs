@@ -10,9 +10,10 @@ use std::net::IpAddr;
 use std::ops::Range;
 use std::sync::Arc;
 
-use entity::{Address, Data, Key, Kind, Problem, Release, data};
+use entity::{Data, Problem, Release, data};
 use gateway::action::Nothing;
 use resp::Reply;
+use runtime::client::address;
 use stores::stores::api::{Partition, SLOTS, slot_of};
 use stores::stores::commands::dispatch::subcommand_error;
 use stores::stores::commands::slots::NO_CLUSTER;
@@ -207,8 +208,7 @@ impl RedisConnection {
         }
         let roster = server.gateway.client.router().roster();
         for partition in first.siblings() {
-            let shard =
-                roster.shard_for(&Address { kind: Partition::TAG, key: partition.to_bytes() });
+            let shard = roster.shard_for(&address::<Partition>(&partition));
             let leader = shard
                 .ok()
                 .and_then(|shard| nodes.iter().position(|it| it.1.leads.contains(&shard.0)));

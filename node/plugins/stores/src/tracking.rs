@@ -12,10 +12,12 @@ use entity::Data;
 use futures::future::join_all;
 use resp::number::parse_integer;
 use resp::{Protocol, Reply};
+use runtime::client::address;
 use runtime::follow::Event;
 use stores::stores::Invalidations;
 use stores::stores::api::{
-    Binary, Invalidated, LISTENER_TTL, ObserveKeys, PartitionId, TOPIC_BYTES_MAX, TrackingLease,
+    Binary, Invalidated, LISTENER_TTL, ObserveKeys, Partition, PartitionId, TOPIC_BYTES_MAX,
+    TrackingLease,
 };
 use stores::stores::commands::dispatch::{BLOCKS, Command, WRITES, arity_error, shown};
 use stores::stores::commands::info::Info;
@@ -27,7 +29,7 @@ use crate::connection::RedisConnection;
 use crate::errors::{Error, RedisCallError, TRY_AGAIN};
 use crate::hub::{Inbox, SubscriberPush};
 use crate::observer::SWEEP_PERIOD;
-use crate::store::{DEADLINE, OpenStore, StoreBackend, address_of};
+use crate::store::{DEADLINE, OpenStore, StoreBackend};
 
 /// The subcommands of `CLIENT` that are answered here.
 const SUBCOMMANDS: [&str; 4] = ["caching", "getredir", "tracking", "trackinginfo"];
@@ -462,7 +464,7 @@ impl InvalidationFeed {
     /// Renews a lease until the partition has lost it, or its stream has another leader.
     async fn keep(&self, lease: TrackingLease) -> Option<Infallible> {
         let (mut renewed_at, mut first_session) = (Instant::now(), None);
-        let stream = address_of(self.partition.durable());
+        let stream = address::<Partition>(&self.partition.durable());
         loop {
             let session = self.backend.gateway.client.follower().session(&stream);
             if session.is_some_and(|it| it != *first_session.get_or_insert(it)) {

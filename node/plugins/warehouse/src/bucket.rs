@@ -17,7 +17,6 @@ use files::objects::api::{
 use futures::{TryStreamExt, stream};
 use gateway::job_runner::run_bulk;
 use md5::{Digest, Md5};
-use runtime::calls;
 use tasks::Priority;
 use warehouse::warehouse::api::{BATCH_BUCKET, Day, WarehouseSettings, WarehouseView};
 
@@ -102,15 +101,15 @@ impl WarehouseBucket<'_> {
     ) -> Result<ObjectList, Problem> {
         let (bucket, prefix) = (self.name.to_owned(), prefix.to_owned());
         let list = ListObjects { bucket, prefix, delimiter: None, after, limit: LISTED_MAX };
-        let listed = calls::ask(self.objects.client(), &self.owner, &list).await;
+        let listed = self.running.cx.try_ask(&self.owner, &list).await?;
         let (objects, folders, next) = Default::default();
-        Ok(listed.map_err(|it| it.problem())?.unwrap_or(ObjectList { objects, folders, next }))
+        Ok(listed.unwrap_or(ObjectList { objects, folders, next }))
     }
 
     /// Fails while the bucket keeps earlier versions, from which no row could be erased.
     pub(crate) async fn refuse_versions(&self) -> Result<(), Problem> {
         let read = ReadBucket { bucket: self.name.to_owned() };
-        if self.running.ask(&self.owner, &read).await?.rules.versioning == Versioning::On {
+        if self.running.cx.ask(&self.owner, &read).await?.rules.versioning == Versioning::On {
             return Err(failed("its bucket keeps versions. Suspend that, and delete the old ones"));
         }
         Ok(())

@@ -49,7 +49,7 @@ async fn store(
     let users: Vec<UserId> = closed.filter_map(|it| it.user_id.as_ref()?.parse().ok()).collect();
     // Deletions from before release 5 was finalized have sent no message.
     if !users.is_empty() {
-        running.call(&WarehouseId::ONLY, &NoteErased { users }).await?;
+        running.cx.call(&WarehouseId::ONLY, &NoteErased { users }).await?;
     }
     running.intake.store(events.into_iter().map(Into::into).collect()).await
 }

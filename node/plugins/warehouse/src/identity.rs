@@ -237,7 +237,8 @@ impl WarehouseNode {
     pub(crate) async fn erased(&self) -> Result<Arc<ErasedAccountCache>, Problem> {
         let mut known = self.erased.with(|it| Arc::clone(it));
         loop {
-            let new = self.ask(&WarehouseId::ONLY, &ListErased { from: known.count }).await?.users;
+            let new =
+                self.cx.ask(&WarehouseId::ONLY, &ListErased { from: known.count }).await?.users;
             if new.is_empty() {
                 self.erased.with(|it| *it = Arc::clone(&known));
                 return Ok(known);

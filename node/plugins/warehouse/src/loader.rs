@@ -52,7 +52,7 @@ pub(crate) async fn load(
     let until = (loaded == Ok(TaskSchedule::Later)).then_some(began);
     let result = kept_up.and(loaded);
     let error = result.as_ref().err().map(|it| it.detail.clone());
-    running.call(&WarehouseId::ONLY, &NoteLoad { until, error }).await?;
+    running.cx.call(&WarehouseId::ONLY, &NoteLoad { until, error }).await?;
     result
 }
 
@@ -100,7 +100,7 @@ async fn load_batches(
     let has_erasure = links.iter().any(|it| identity::is_erasure(it));
     append(running, &bucket, identity::FOLDER, Table::new(identity::COLUMNS, links)).await?;
     if has_erasure {
-        running.call(&WarehouseId::ONLY, &RequestUpkeep {}).await?;
+        running.cx.call(&WarehouseId::ONLY, &RequestUpkeep {}).await?;
     }
     running.refresh.with(|it| it.note(kinds));
     batches.delete(keys[..taken].to_vec()).await?;

@@ -9,11 +9,10 @@ use std::time::Duration;
 use base::zone::Zone;
 use blobs::ObjectClient;
 use config::{Config, Section, SettingError};
-use entity::{Command, Kind, Problem, ProblemClass, Query, Refusal};
+use entity::{Problem, ProblemClass, Refusal, RequestContext};
 use gateway::job_runner::Worker;
 use gateway::part::{Mount, OpenError, Part};
 use prometheus::{IntCounter, IntCounterVec, Opts};
-use runtime::calls;
 use runtime::client::Client;
 use tasks::Shared;
 use tokio::sync::Semaphore;
@@ -61,6 +60,7 @@ pub struct Warehouse(Engine);
 
 /// The warehouse on one node.
 pub(crate) struct WarehouseNode {
+    pub(crate) cx: RequestContext,
     pub(crate) objects: ObjectClient,
     pub(crate) folder: PathBuf,
     pub(crate) engine: Engine,
@@ -105,6 +105,7 @@ impl Part for Warehouse {
         node.gateway.metrics.add(dropped.clone());
         node.gateway.metrics.add(failures.clone());
         let running = Arc::new(WarehouseNode {
+            cx: node.gateway.client.context(),
             objects: node.need(),
             folder,
             engine: self.0,
@@ -170,7 +171,7 @@ impl WarehouseNode {
                     running.client().router().peers().context().tick(POLL_INTERVAL).await;
                 }
                 // The cache would have the shard polled more often than this.
-                let view = running.ask(&WarehouseId::ONLY, &ReadWarehouse {}).await;
+                let view = running.cx.ask(&WarehouseId::ONLY, &ReadWarehouse {}).await;
                 let was_urged =
                     std::mem::replace(&mut next, TaskSchedule::Later) == TaskSchedule::Now;
                 let Ok(view) = view else { continue };
@@ -205,36 +206,19 @@ impl WarehouseNode {
 
     /// The warehouse, at most a second ago.
     pub(crate) async fn view(&self) -> Result<WarehouseView, Problem> {
-        let asked = calls::ask_recent(self.client(), [(WarehouseId::ONLY, ReadWarehouse {})]).await;
-        let Ok(view) = asked.map_err(|it| it.problem())?.pop().expect("one was asked");
+        let Ok(view) = self.cx.ask_recent_as_caller(WarehouseId::ONLY, ReadWarehouse {}).await?;
         Ok(view)
     }
 
     /// The time zone of queries and reports.
     pub(crate) async fn zone(&self) -> Result<Zone, Problem> {
-        Ok(self.ask(&WarehouseId::ONLY, &ReadReportZone {}).await?.zone)
+        Ok(self.cx.ask(&WarehouseId::ONLY, &ReadReportZone {}).await?.zone)
     }
 
     /// Its settings, unless it is off.
     pub(crate) async fn settings(&self) -> Result<WarehouseSettings, Problem> {
-        let view = self.ask(&WarehouseId::ONLY, &ReadWarehouse {}).await?;
+        let view = self.cx.ask(&WarehouseId::ONLY, &ReadWarehouse {}).await?;
         view.settings.ok_or_else(|| WarehouseError::Off.problem())
-    }
-
-    pub(crate) async fn call<C: Command>(
-        &self,
-        to: &<C::Kind as Kind>::Key,
-        command: &C,
-    ) -> Result<C::Reply, Problem> {
-        calls::reply(calls::call(self.client(), to, command).await)
-    }
-
-    pub(crate) async fn ask<Q: Query>(
-        &self,
-        of: &<Q::Kind as Kind>::Key,
-        query: &Q,
-    ) -> Result<Q::Reply, Problem> {
-        calls::reply(calls::ask(self.client(), of, query).await)
     }
 }
 

@@ -167,7 +167,7 @@ async fn read_results(
     let (days, format) = wanted(running, request, &zone, RESULT_DAYS)?;
     let read =
         ReadSqlReport { name: name.parse().ok().ok_or_else(|| ReportError::Unknown.problem())? };
-    let own = fingerprint(&running.ask(&WarehouseId::ONLY, &read).await?.report, &zone);
+    let own = fingerprint(&running.cx.ask(&WarehouseId::ONLY, &read).await?.report, &zone);
     let settings = running.settings().await?;
 
     let bucket = running.bucket(&settings).interactive();

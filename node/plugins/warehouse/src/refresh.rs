@@ -65,13 +65,13 @@ pub(crate) async fn run(
     if seen == served {
         return Ok(TaskSchedule::Later);
     }
-    let mut reports = running.ask(&WarehouseId::ONLY, &ListSqlReports {}).await?.reports;
+    let mut reports = running.cx.ask(&WarehouseId::ONLY, &ListSqlReports {}).await?.reports;
     reports.retain(|it| it.report.schedule.as_deref() == Some(HOURLY));
     // Runs do not pile up before a slow engine.
     if reports.iter().all(|it| it.ran_at >= requested_at) {
         running.refresh.with(|it| (it.served, it.requested_at) = (it.seen.len(), Some(now)));
         for it in reports {
-            running.call(&WarehouseId::ONLY, &RunSqlReport { name: it.report.name }).await?;
+            running.cx.call(&WarehouseId::ONLY, &RunSqlReport { name: it.report.name }).await?;
         }
     }
     Ok(TaskSchedule::Later)

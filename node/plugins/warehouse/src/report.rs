@@ -43,7 +43,7 @@ pub(crate) async fn run(running: Arc<WarehouseNode>, job: Job) -> Result<(), Fai
     let read = ReadSqlReport {
         name: job.payload.parse().map_err(|it| Failure::Permanent(format!("{it}")))?,
     };
-    let result = match running.ask(&WarehouseId::ONLY, &read).await {
+    let result = match running.cx.ask(&WarehouseId::ONLY, &read).await {
         Ok(found) => update(&running, &found.report).await,
         Err(problem) => Err(problem),
     };
@@ -53,7 +53,7 @@ pub(crate) async fn run(running: Arc<WarehouseNode>, job: Job) -> Result<(), Fai
         return Ok(());
     }
     let note = NoteRun { name: read.name, error: error.clone().map(|it| it.detail) };
-    running.call(&WarehouseId::ONLY, &note).await.map_err(|it| Failure::retry(it.detail))?;
+    running.cx.call(&WarehouseId::ONLY, &note).await?;
     // SQL that fails would fail again. The report shows why.
     error
         .filter(|it| !PROBLEMS.contains(&it.class))

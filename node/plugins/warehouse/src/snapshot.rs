@@ -4,7 +4,6 @@
 
 use std::sync::Arc;
 
-use base::accounts::Account;
 use base::accounts::api::{Account, UserId};
 use cluster::slots::ShardId;
 use entity::{Data, Key, Kind, Problem, Table as _};
@@ -107,7 +106,10 @@ pub(crate) async fn take(
         for snapshot in &SNAPSHOTS {
             snapshot.write(&running, &settings, shard, Day::of(upkeep.at)).await?;
         }
-        running.call(&WarehouseId::ONLY, &NoteSnapshot { at: upkeep.at, shard: shard.0 }).await?;
+        running
+            .cx
+            .call(&WarehouseId::ONLY, &NoteSnapshot { at: upkeep.at, shard: shard.0 })
+            .await?;
     }
     Ok(TaskSchedule::Later)
 }

@@ -23,7 +23,7 @@ pub(crate) async fn run_if_due(
     running: &WarehouseNode,
     settings: &WarehouseSettings,
 ) -> Result<(), Problem> {
-    let view = running.ask(&WarehouseId::ONLY, &ReadWarehouse {}).await?;
+    let view = running.cx.ask(&WarehouseId::ONLY, &ReadWarehouse {}).await?;
     let today = Day::of(running.client().now());
     if view.upkeeps.done == view.upkeeps.wanted
         && view.upkeep.is_some_and(|it| Day::of(it.at) >= today)
@@ -33,7 +33,7 @@ pub(crate) async fn run_if_due(
     let (bucket, erased) = (running.bucket(settings), running.erased().await?);
     // Before the reports are listed, so that the results of a new one are not taken for those of a deleted one.
     let files = bucket.files("").await?;
-    let reports = running.ask(&WarehouseId::ONLY, &ListSqlReports {}).await?.reports;
+    let reports = running.cx.ask(&WarehouseId::ONLY, &ListSqlReports {}).await?.reports;
     let (mut kept, mut expired) = (Vec::new(), Vec::new());
     for file in files {
         let mut path = file.object.key.split('/');
@@ -73,13 +73,16 @@ pub(crate) async fn run_if_due(
         erase_from(&bucket, &links, &erased, &ids).await?;
         // Results may have what was computed from those rows, such as a count.
         for it in reports {
-            running.call(&WarehouseId::ONLY, &RunSqlReport { name: it.report.name }).await?;
+            running.cx.call(&WarehouseId::ONLY, &RunSqlReport { name: it.report.name }).await?;
         }
     }
     results::publish(&bucket, "").await?;
     let (requests, shards) =
         (view.upkeeps.wanted, running.client().router().roster().cluster.shards);
-    running.call(&WarehouseId::ONLY, &NoteUpkeep { requests, erased: erased.count, shards }).await
+    running
+        .cx
+        .call(&WarehouseId::ONLY, &NoteUpkeep { requests, erased: erased.count, shards })
+        .await
 }
 
 /// When the last erasure ended, in microseconds; 0 if there was none.

@@ -5,7 +5,6 @@ use std::cell::Cell;
 use std::mem::take;
 
 use base::jobs::api::Partition;
-use base::jobs::partition::Partition;
 use boot::secret::Secret;
 use cluster::record::Write;
 use cluster::slots::ShardId;

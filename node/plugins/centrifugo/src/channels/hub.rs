@@ -10,12 +10,13 @@ use cluster::request::Trace;
 use cluster::stream::{PAGE_ITEMS_MAX, StreamId};
 use cluster::trace::{Span, SpanKind};
 use entity::channel::{Audience, SHOWN_MAX, View};
-use entity::{Address, Caller, ChannelType, Data, Id, Key, Kind, Offset, Stream};
+use entity::{Address, Caller, ChannelType, Data, Id, Kind, Offset, Stream};
 use futures::{StreamExt, stream};
 use gateway::admission::Pass;
 use gateway::driver::{Driver, RequestScope};
 use gateway::status::StatusChannel;
 use runtime::client::Client;
+use runtime::client::address;
 use runtime::follow::Event;
 use serde::Serialize;
 use tasks::Shared;
@@ -489,8 +490,8 @@ impl ResolvedChannel {
         Self::of::<PresenceSet, PresenceChanges>(name, ItemSource::Presence)
     }
 
-    fn of<K: Kind, S: Stream>(name: &ChannelName, source: ItemSource) -> Self {
-        let entity = Address { kind: K::TAG, key: name.to_bytes() };
+    fn of<K: Kind<Key = ChannelName>, S: Stream>(name: &ChannelName, source: ItemSource) -> Self {
+        let entity = address::<K>(name);
         let stream = Some((StreamId { entity, stream: S::TAG }, source));
         Self { stream, authorized: None, reader: None }
     }

@@ -185,11 +185,11 @@ impl Broker {
         self.run(arrival, None, async |cx| cx.ask(name, &CountPresence {}).await).await
     }
 
-    async fn run<T>(
+    async fn run<T: Send + 'static, F: Future<Output = Result<T, Problem>> + Send>(
         &self,
         Arrival { deadline, trace, .. }: Arrival,
         key: Option<IdempotencyKey>,
-        operation: impl Fn(&RequestContext) -> Result<T, Problem>,
+        operation: impl Fn(RequestContext) -> F + Send + Sync,
     ) -> Result<T, Code> {
         let drive =
             RequestScope { caller: Caller::Operator, key, deadline, trace, is_counted: false };

@@ -10,7 +10,6 @@ use cluster::meta::api::Describe;
 use cluster::transport::NodeId;
 use entity::Id;
 use futures::future::join_all;
-use runtime::calls::ask;
 use runtime::client::Client;
 use runtime::mailboxes::{Delivery, Mailbox};
 use serde::{Deserialize, Serialize};
@@ -132,7 +131,7 @@ impl ConnectionRegistry {
             return false;
         }
         // The roster here may lack the move that has left all groups to that node.
-        let Ok(Ok(cluster)) = ask(&self.0.client, &MetaKey, &Describe {}).await else {
+        let Ok(cluster) = self.0.client.context().ask(&MetaKey, &Describe {}).await else {
             return false;
         };
         cluster.assignments.iter().flat_map(|it| &it.1.members).any(|it| it.node != node.0)

@@ -18,7 +18,7 @@ use crawler::crawls::api::{
     TEXT_PART_BYTES_MAX, Validators, WantTurns, fingerprint,
 };
 use entity::digest::hex;
-use entity::{Command, Id, Kind, Problem, Query, Time};
+use entity::{Id, Problem, RequestContext, Time};
 use files::objects::api::{Condition, ObjectHeaders, ObjectPlace, PutObject, StorageId};
 use futures::{StreamExt, TryStreamExt, stream};
 use gateway::job_runner::{Failure, Job, run_bulk};
@@ -28,7 +28,6 @@ use http::header::{
 };
 use md5::{Digest, Md5};
 use outbound::FetchError;
-use runtime::calls;
 use runtime::client::Client;
 use tokio::time::{Instant, sleep};
 use web_pages::{Robots, Warc, WebPage, is_trap, normalize, pattern};
@@ -51,6 +50,7 @@ const REASON_CHARS_MAX: usize = 300;
 pub(crate) struct CrawlBatch<'a> {
     fetcher: &'a Fetcher,
     pub(crate) client: &'a Client,
+    cx: &'a RequestContext,
     pub(crate) host: &'a HostName,
     pub(crate) view: &'a BatchView,
     pub(crate) settings: &'a CrawlSettings,
@@ -71,31 +71,32 @@ pub(crate) async fn run(
     objects: ObjectClient,
     job: Job,
 ) -> Result<(), Failure> {
-    let client = objects.client();
+    let (client, cx) = (objects.client(), &objects.client().context());
     let (host, id) = match job.read()? {
         CrawlJob::Batch(host, id) => (host, id),
         CrawlJob::Seeds(crawl) => {
-            let Ok(settings) = ask(client, &crawl, &ReadCrawlSettings {}).await? else {
+            let Ok(settings) = cx.try_ask(&crawl, &ReadCrawlSettings {}).await? else {
                 return Ok(());
             };
-            return DiscoveredLinks::seeds(crawl, &settings).deliver(client, None).await;
+            return DiscoveredLinks::seeds(crawl, &settings).deliver(cx, None).await;
         }
     };
-    let Some(view) = ask(client, &host, &ReadBatch {}).await?.ok().filter(|it| it.batch == id)
+    let Some(view) = cx.try_ask(&host, &ReadBatch {}).await?.ok().filter(|it| it.batch == id)
     else {
         return Ok(());
     };
     let mut end =
         EndBatch { batch: id, results: Vec::new(), pause_ms: view.first_pause_ms, failure: None };
-    let state = ask(client, &view.crawl, &ReadCrawl {}).await?.map(|it| it.state);
+    let state = cx.try_ask(&view.crawl, &ReadCrawl {}).await?.map(|it| it.state);
     if job.attempt >= ATTEMPTS_MAX {
         end.results.push(failed("its batch has failed again and again"));
     } else if state == Ok(CrawlState::Running)
-        && let Ok(settings) = ask(client, &view.crawl, &ReadCrawlSettings {}).await?
+        && let Ok(settings) = cx.try_ask(&view.crawl, &ReadCrawlSettings {}).await?
     {
         let batch = CrawlBatch {
             fetcher: &fetcher,
             client,
+            cx,
             host: &host,
             view: &view,
             settings: &settings,
@@ -112,14 +113,14 @@ pub(crate) async fn run(
         };
         end = Box::pin(batch.run(&objects, id)).await?;
     }
-    call(client, &host, &end).await
+    Ok(cx.call(&host, &end).await?)
 }
 
 impl CrawlBatch<'_> {
     async fn run(mut self, objects: &ObjectClient, batch: Id) -> Result<EndBatch, Failure> {
         let unfetched = |pause_ms| EndBatch { batch, results: Vec::new(), pause_ms, failure: None };
-        if let Some(reason) = owner_refusal(self.client, self.settings).await? {
-            pause_crawl(self.client, self.view.crawl, reason).await?;
+        if let Some(reason) = owner_refusal(self.cx, self.settings).await? {
+            pause_crawl(self.cx, self.view.crawl, reason).await?;
             return Ok(unfetched(self.view.first_pause_ms));
         }
         let failure = self.fetch_all().await?.err();
@@ -132,13 +133,13 @@ impl CrawlBatch<'_> {
             }
             // Its owner may have been deleted meanwhile.
             let refused = format!("The archive is refused: {}", problem.detail);
-            let reason = owner_refusal(self.client, self.settings).await?.unwrap_or(&refused);
-            pause_crawl(self.client, self.view.crawl, reason).await?;
+            let reason = owner_refusal(self.cx, self.settings).await?.unwrap_or(&refused);
+            pause_crawl(self.cx, self.view.crawl, reason).await?;
             return Ok(unfetched(pause_ms));
         }
         let cut_links = self.links.cut_links();
-        self.links.deliver(self.client, Some(self.host)).await?;
-        store_texts(self.client, self.host, batch, self.texts).await?;
+        self.links.deliver(self.cx, Some(self.host)).await?;
+        store_texts(self.cx, self.host, batch, self.texts).await?;
         if !self.notes.is_empty() {
             let note = |(page, sentences): (Id, Vec<String>)| {
                 let mut text = sentences.join(" ");
@@ -146,11 +147,10 @@ impl CrawlBatch<'_> {
                 PageNote { page, text }
             };
             let notes = self.notes.into_iter().map(note).collect();
-            call(self.client, self.host, &StoreNotes { batch, notes, cut_links: Vec::new() })
-                .await?;
+            self.cx.call(self.host, &StoreNotes { batch, notes, cut_links: Vec::new() }).await?;
             for cut_links in in_commands(cut_links, |it| it.text.len()) {
                 let store = StoreNotes { batch, notes: Vec::new(), cut_links };
-                call(self.client, self.host, &store).await?;
+                self.cx.call(self.host, &store).await?;
             }
         }
         Ok(EndBatch { batch, results: self.results, pause_ms, failure })
@@ -229,7 +229,7 @@ impl CrawlBatch<'_> {
 
 /// Stores short texts together, and long ones in parts.
 async fn store_texts(
-    client: &Client,
+    cx: &RequestContext,
     host: &HostName,
     batch: Id,
     pages: Vec<PageText>,
@@ -250,23 +250,20 @@ async fn store_texts(
         let count = u8::try_from(parts.len() + 1).expect("the longest text has fewer parts");
         for (index, text) in (1..count).zip(parts) {
             let part = PageText { text: text.to_owned(), ..page.clone() };
-            call(client, host, &StoreTextPart { batch, index, count, part }).await?;
+            cx.call(host, &StoreTextPart { batch, index, count, part }).await?;
         }
-        call(client, host, &StoreTextPart { batch, index: 0, count, part: page }).await?;
+        cx.call(host, &StoreTextPart { batch, index: 0, count, part: page }).await?;
     }
     for texts in in_commands(short, |it| it.url.len() + it.title.len() + it.text.len()) {
-        call(client, host, &StoreTexts { batch, texts }).await?;
+        cx.call(host, &StoreTexts { batch, texts }).await?;
     }
     Ok(())
 }
 
-async fn pause_crawl(client: &Client, crawl: CrawlId, reason: &str) -> Result<(), Failure> {
+async fn pause_crawl(cx: &RequestContext, crawl: CrawlId, reason: &str) -> Result<(), Failure> {
     let pause = SteerCrawl { state: CrawlState::Paused, reason: Some(shortened(reason)) };
     // A crawl that is cancelled or deleted refuses, and needs no pause.
-    calls::call(client, &crawl, &pause)
-        .await
-        .map(drop)
-        .map_err(|it| Failure::retry(it.problem().detail))
+    Ok(cx.try_call(&crawl, &pause).await.map(drop)?)
 }
 
 fn host_failure(why: &str) -> HostFailure {
@@ -279,23 +276,6 @@ fn failed(why: &str) -> Fetched {
 
 fn shortened(why: &str) -> String {
     why.chars().take(REASON_CHARS_MAX).collect()
-}
-
-/// Sends a command. Without its reply the job is tried again.
-pub(crate) async fn call<C: Command>(
-    client: &Client,
-    to: &<C::Kind as Kind>::Key,
-    command: &C,
-) -> Result<C::Reply, Failure> {
-    calls::reply(calls::call(client, to, command).await).map_err(|it| Failure::retry(it.detail))
-}
-
-async fn ask<Q: Query>(
-    client: &Client,
-    of: &<Q::Kind as Kind>::Key,
-    query: &Q,
-) -> Result<Result<Q::Reply, Q::Error>, Failure> {
-    calls::ask(client, of, query).await.map_err(|it| Failure::retry(it.problem().detail))
 }
 
 // The WARC file of a batch, as an object of a bucket. Another attempt replaces it, so no page is in two.
@@ -343,11 +323,11 @@ impl WarcBatch {
 
 /// Why the owner of a crawl's archive may store nothing, if so. Storage does not ask: the job acts as the operator.
 async fn owner_refusal(
-    client: &Client,
+    cx: &RequestContext,
     settings: &CrawlSettings,
 ) -> Result<Option<&'static str>, Failure> {
     let Some(archive) = &settings.archive else { return Ok(None) };
-    Ok(match ask(client, &archive.owner, &ReadStanding {}).await? {
+    Ok(match cx.try_ask(&archive.owner, &ReadStanding {}).await? {
         Ok(Standing::Active) => None,
         Ok(Standing::Pending | Standing::Suspended) => Some(
             "The owner of the archive is suspended; resume the crawl once the account is active.",
@@ -546,7 +526,7 @@ impl<'a> DiscoveredLinks<'a> {
     }
 
     /// Gives each host its links, and tells the crawl which others have work. Without a host of its own, these are the seeds.
-    async fn deliver(self, client: &Client, own: Option<&HostName>) -> Result<(), Failure> {
+    async fn deliver(self, cx: &RequestContext, own: Option<&HostName>) -> Result<(), Failure> {
         let (crawl, host_pages_max) = (self.crawl, self.settings.host_pages_max);
         let mut found: Vec<_> = self.found.into_values().collect();
         found.sort_by_key(|it| it.0);
@@ -557,7 +537,7 @@ impl<'a> DiscoveredLinks<'a> {
         let add = |(host, links): (HostName, Vec<Link>)| async move {
             let mut has_work = false;
             for links in in_commands(links, |it| it.url.len()) {
-                has_work = call(client, &host, &AddLinks { crawl, host_pages_max, links }).await?;
+                has_work = cx.call(&host, &AddLinks { crawl, host_pages_max, links }).await?;
             }
             Ok::<_, Failure>(has_work.then_some(host))
         };
@@ -565,10 +545,10 @@ impl<'a> DiscoveredLinks<'a> {
             stream::iter(hosts).map(add).buffer_unordered(COMMANDS_AT_ONCE).try_collect().await?;
         let others = busy.into_iter().flatten().filter(|it| Some(it) != own).collect();
         for hosts in in_commands(others, |_| HOST_BYTES_MAX) {
-            call(client, &crawl, &WantTurns { hosts, ends_seeding: false }).await?;
+            cx.call(&crawl, &WantTurns { hosts, ends_seeding: false }).await?;
         }
         if own.is_none() {
-            call(client, &crawl, &WantTurns { hosts: Vec::new(), ends_seeding: true }).await?;
+            cx.call(&crawl, &WantTurns { hosts: Vec::new(), ends_seeding: true }).await?;
         }
         Ok(())
     }
@@ -779,8 +759,7 @@ impl CrawlBatch<'_> {
         let named =
             url.and_then(|it| Some(PageName { host: host(it)?, page: fingerprint(it.as_bytes()) }));
         let Some(named) = named else { return Ok(None) };
-        let asked =
-            ask(self.client, &named.host, &IsCanonical(self.view.crawl, named.page)).await?;
+        let asked = self.cx.try_ask(&named.host, &IsCanonical(self.view.crawl, named.page)).await?;
         Ok(Some(if matches!(asked, Ok(true)) {
             Canonicity::Alias
         } else {
@@ -815,12 +794,9 @@ impl CrawlBatch<'_> {
                 write!(rules, "\nSitemap: {url}").expect("a string takes any text");
             }
             if rules.len() <= ROBOTS_BYTES_MAX {
-                call(
-                    self.client,
-                    self.host,
-                    &StoreRobots { origin: self.view.origin.clone(), rules },
-                )
-                .await?;
+                self.cx
+                    .call(self.host, &StoreRobots { origin: self.view.origin.clone(), rules })
+                    .await?;
             }
             robots
         };

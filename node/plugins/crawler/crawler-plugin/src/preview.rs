@@ -13,7 +13,7 @@ use images::{Picture, PictureOutputFormat, ResizeSpec, decoding_bytes};
 use tokio::task::spawn_blocking;
 use web_pages::{WebPage, file_name, normalize, oembed};
 
-use crate::batch::{call, host};
+use crate::batch::host;
 use crate::fetcher::{BODY_BYTES_MAX, FetchedResponse, Fetcher, REDIRECTS_MAX};
 
 /// Most of a page that is read, in bytes. Some have a megabyte of scripts before their title.
@@ -34,7 +34,7 @@ pub(crate) async fn run(
 ) -> Result<(), Failure> {
     let PreviewJob { preview, url } = job.read()?;
     let found = Box::pin(fetch(&fetcher, &memory, &url)).await.unwrap_or_default();
-    call(handle.client(), &preview, &found).await
+    Ok(handle.client().context().call(&preview, &found).await?)
 }
 
 async fn fetch(fetcher: &Fetcher, memory: &PictureMemory, url: &str) -> Option<StorePreview> {

@@ -5,6 +5,7 @@ use std::time::Duration;
 use axum::body::Body;
 use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
+use base::outcome::partly_done;
 use cluster::request::Failure;
 use drive::drive::api::{
     Change, ChangeGuarded, Changed, DeleteGuarded, DriveEntry, DriveError, DrivePath, Expected,
@@ -13,7 +14,7 @@ use drive::drive::api::{
 use entity::operation::NOT_FINALIZED;
 use entity::{Id, Problem, ProblemClass, Refusal, Time};
 use futures::{StreamExt, TryStreamExt, stream};
-use gateway::problem::{UNSUPPORTED_MEDIA_TYPE, after_change};
+use gateway::problem::UNSUPPORTED_MEDIA_TYPE;
 use media::uploads::ascii;
 
 use super::request::{BAD_REQUEST, DavRequest, METHOD, href, malformed};
@@ -132,7 +133,7 @@ impl DavRequest {
 
         let copied = self.change(Change::Copy(to.clone())).await?;
         if is_deep {
-            self.copy_contents(&source, &to).await.map_err(after_change)?;
+            self.copy_contents(&source, &to).await.map_err(partly_done)?;
         }
         Ok(written(copied))
     }

@@ -4,12 +4,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use cluster::request::Failure;
-use edge::certificates::api::{
-    AcmeAccount, ForgetAcmeAccount, KeepAcmeAccount, OrderDetails, ReadOrderDetails,
-};
+use edge::certificates::api::{AcmeAccount, ForgetAcmeAccount, KeepAcmeAccount};
 use edge::upstreams::api::CatalogId;
-use entity::{Refusal, Time};
+use entity::{RequestContext, Time};
 use futures::future::BoxFuture;
 use http::header::RETRY_AFTER;
 use http::{Request, Response};
@@ -19,7 +16,6 @@ use instant_acme::{
     Identifier, NewAccount, NewOrder, Order,
 };
 use outbound::{FetchError, WebClient, retry_after};
-use runtime::calls::{ask, call, reply};
 use runtime::client::Client;
 use serde_json::Value;
 use tasks::Shared;
@@ -44,6 +40,7 @@ const UNKNOWN_ACCOUNT: &str = "urn:ietf:params:acme:error:accountDoesNotExist";
 pub(crate) struct AcmeAuthority {
     pub(crate) settings: Arc<Settings>,
     pub(crate) client: Client,
+    pub(crate) cx: RequestContext,
     web: WebClient,
     /// Clones share it.
     retry_at: Arc<Shared<Option<Time>>>,
@@ -51,7 +48,8 @@ pub(crate) struct AcmeAuthority {
 
 impl AcmeAuthority {
     pub(crate) fn new(settings: Settings, client: Client, web: WebClient) -> Self {
-        Self { settings: Arc::new(settings), client, web, retry_at: Arc::default() }
+        let cx = client.context();
+        Self { settings: Arc::new(settings), client, cx, web, retry_at: Arc::default() }
     }
 
     /// A client with a `Retry-After` of its own, since most limits are for one host.
@@ -85,7 +83,7 @@ impl AcmeAuthority {
             return Ok(order?);
         }
         tracing::warn!("the certificate authority does not know the account; creating a new one");
-        answered(call(&self.client, &CatalogId::ONLY, &ForgetAcmeAccount(stored)).await)?;
+        self.cx.call(&CatalogId::ONLY, &ForgetAcmeAccount(stored)).await?;
         let (account, _) = self.account().await?;
         Ok(account.new_order(&NewOrder::new(&names)).await?)
     }
@@ -140,7 +138,7 @@ impl AcmeAuthority {
 
     async fn keep(&self, credentials: String) -> Result<AcmeAccount, Failed> {
         let account = AcmeAccount { directory: self.settings.directory.clone(), credentials };
-        answered(call(&self.client, &CatalogId::ONLY, &KeepAcmeAccount(account)).await)
+        Ok(self.cx.call(&CatalogId::ONLY, &KeepAcmeAccount(account)).await?)
     }
 
     fn builder(&self) -> AccountBuilder {
@@ -196,13 +194,4 @@ impl HttpClient for AcmeAuthority {
             Ok(response.map(Full::new).into())
         })
     }
-}
-
-pub(crate) async fn read_details(client: &Client) -> Result<OrderDetails, Failed> {
-    answered(ask(client, &CatalogId::ONLY, &ReadOrderDetails {}).await)
-}
-
-/// The reply of the catalog.
-pub(crate) fn answered<T, E: Refusal>(outcome: Result<Result<T, E>, Failure>) -> Result<T, Failed> {
-    reply(outcome).map_err(|it| it.detail.into())
 }

@@ -7,25 +7,23 @@ use std::time::Duration;
 use cluster::stream::StreamId;
 use edge::certificates::api::{
     CertificateCatalog, CertificateChanges, CertificateOwner, CertifiedChain, HostKeys,
-    OrderDetails, ReadCertificateKeys,
+    OrderDetails, ReadCertificateKeys, ReadOrderDetails,
 };
 use edge::upstreams::api::CatalogId;
-use entity::{Stream, Time};
+use entity::{Problem, RequestContext, Stream, Time};
 use gateway::certificates::{HostCertificates, Purpose, wildcard};
 use gateway::changes::{Loaded, on_change};
 use prometheus::proto::MetricFamily;
 use prometheus::{GaugeVec, Opts, Registry};
-use runtime::calls::{address, ask};
-use runtime::client::Client;
+use runtime::client::{Client, address};
 use rustls::crypto::ring::sign::any_supported_type;
 use rustls::pki_types::PrivateKeyDer;
 use rustls::sign::CertifiedKey;
 use tasks::Shared;
 use tokio::time::sleep;
 
-use crate::authority::{answered, read_details};
 use crate::leaf::LeafCertificate;
-use crate::settings::{Failed, Files};
+use crate::settings::Files;
 
 /// Poll interval for replaced files.
 const RELOAD_PERIOD: Duration = Duration::from_secs(10);
@@ -62,7 +60,7 @@ impl CertificateInventory {
     pub(crate) async fn follow(self: Arc<Self>, client: Client) {
         let entity = address::<CertificateCatalog>(&CatalogId::ONLY);
         let load = || async {
-            self.load(&client).await.unwrap_or_else(|error| {
+            self.load(&client.context()).await.unwrap_or_else(|error| {
                 tracing::warn!(%error, "reading the certificates failed; the known ones stay");
                 Loaded::Failed
             })
@@ -103,9 +101,9 @@ impl CertificateInventory {
         })
     }
 
-    async fn load(&self, client: &Client) -> Result<Loaded, Failed> {
-        let hosts = answered(ask(client, &CatalogId::ONLY, &ReadCertificateKeys {}).await)?.hosts;
-        let details = read_details(client).await?;
+    async fn load(&self, cx: &RequestContext) -> Result<Loaded, Problem> {
+        let hosts = cx.ask(&CatalogId::ONLY, &ReadCertificateKeys {}).await?.hosts;
+        let details = cx.ask(&CatalogId::ONLY, &ReadOrderDetails {}).await?;
         let is_whole = hosts.iter().all(|it| it.issued.is_some() || it.view.expires_at.is_none());
         self.state.with(|state| {
             (state.hosts, state.details) = (hosts, details);

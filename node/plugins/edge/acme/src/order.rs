@@ -7,8 +7,8 @@ use std::time::Duration;
 
 use edge::certificates::api::{
     AdoptAcmeDirectory, CertificateView, CertifiedChain, HostKeys, ListCertificates, OrderAttempt,
-    OrderProgress, OrderRouteCertificate, ReadCertificateKeys, ReportAttempt, ReportOrder,
-    ScheduleRenewal,
+    OrderProgress, OrderRouteCertificate, ReadCertificateKeys, ReadOrderDetails, ReportAttempt,
+    ReportOrder, ScheduleRenewal,
 };
 use edge::upstreams::api::CatalogId;
 use entity::{Refusal, Time};
@@ -18,13 +18,12 @@ use instant_acme::{
     AuthorizationStatus, ChallengeType, KeyAuthorization, Order, OrderStatus, RetryPolicy,
 };
 use rcgen::{CertificateParams, CustomExtension, DistinguishedName, KeyPair};
-use runtime::calls::{ask, call};
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject;
 use tokio::process::Command;
 use tokio::time::{sleep, timeout};
 
-use crate::authority::{AcmeAuthority, answered, read_details};
+use crate::authority::AcmeAuthority;
 use crate::inventory::{CertificateInventory, InventoryState};
 use crate::leaf::LeafCertificate;
 use crate::settings::Failed;
@@ -57,9 +56,8 @@ impl OrderWorker {
     /// An order that fails is reported, and the catalog decides when the next one begins.
     pub(crate) async fn run(self: Arc<Self>, job: Job) -> Result<(), Failure> {
         let host: String = job.read()?;
-        let AcmeAuthority { client, settings, .. } = &self.authority;
-        let all = answered(ask(client, &CatalogId::ONLY, &ReadCertificateKeys {}).await);
-        let mut hosts = all.map_err(Failure::retry)?.hosts.into_iter();
+        let AcmeAuthority { cx, settings, .. } = &self.authority;
+        let mut hosts = cx.ask(&CatalogId::ONLY, &ReadCertificateKeys {}).await?.hosts.into_iter();
         // An earlier attempt may have ended it.
         let Some(keys) = hosts.find(|it| it.view.host == host && it.view.renews_at.is_none())
         else {
@@ -92,7 +90,7 @@ impl AcmeOrderAttempt {
         if self.host.starts_with('*') && !challenges.contains(&ChallengeType::Dns01) {
             return Err("a wildcard host needs `dns_hook` in the section [acme], or a table [[certificates]]".into());
         }
-        let details = read_details(&self.authority.client).await?;
+        let details = self.authority.cx.ask(&CatalogId::ONLY, &ReadOrderDetails {}).await?;
         if !self.authority.settings.has_authority(&self.host, &details) {
             return Err("this node has no `directory` in the section [acme]".into());
         }
@@ -158,11 +156,11 @@ impl AcmeOrderAttempt {
         progress: OrderProgress,
         http_answer: Option<String>,
     ) -> Result<(), Failed> {
-        let AcmeAuthority { client, settings, .. } = &self.authority;
+        let AcmeAuthority { cx, settings, .. } = &self.authority;
         let report = ReportOrder { host: self.host.clone(), progress };
         let (directory, retry_at) = (settings.directory.clone(), self.authority.retry_at());
         let attempt = OrderAttempt { directory, http_answer, retry_at };
-        answered(call(client, &CatalogId::ONLY, &ReportAttempt { report, attempt }).await)
+        Ok(cx.call(&CatalogId::ONLY, &ReportAttempt { report, attempt }).await?)
     }
 }
 
@@ -255,19 +253,19 @@ impl RenewalScheduler {
 
     /// Yields the hosts that the catalog refuses.
     async fn order_missing(&self, hosts: &BTreeSet<String>) -> Result<BTreeSet<String>, Failed> {
-        let (client, mut refused) = (&self.authority.client, BTreeSet::new());
+        let (AcmeAuthority { client, cx, .. }, mut refused) = (&self.authority, BTreeSet::new());
         if hosts.is_empty() {
             return Ok(refused);
         }
-        let known = answered(ask(client, &CatalogId::ONLY, &ListCertificates {}).await)?;
+        let known = cx.ask(&CatalogId::ONLY, &ListCertificates {}).await?;
         for host in hosts {
             let soon = client.now() + SKEW_MAX;
             if !self.inventory.state.with(|it| needs_order(host, &known.certificates, it, soon)) {
                 continue;
             }
             let ordered =
-                call(client, &CatalogId::ONLY, &OrderRouteCertificate { host: host.clone() }).await;
-            if let Err(refusal) = ordered.map_err(|it| it.problem().detail)? {
+                cx.try_call(&CatalogId::ONLY, &OrderRouteCertificate { host: host.clone() }).await;
+            if let Err(refusal) = ordered? {
                 let error = refusal.problem().detail;
                 tracing::warn!(%host, %error, "the certificate of a route cannot be ordered");
                 refused.insert(host.clone());
@@ -278,14 +276,14 @@ impl RenewalScheduler {
 
     /// Applies directory and contact, and then follows the renewal information until the node ends.
     pub(crate) async fn follow_authority(self: Arc<Self>) {
-        let AcmeAuthority { client, settings, .. } = &self.authority;
+        let AcmeAuthority { client, cx, settings, .. } = &self.authority;
         // Only once for each start: nodes whose settings differ must not replace each other's certificates for ever.
         let adopt = AdoptAcmeDirectory { directory: settings.directory.clone() };
         let is_needed = |state: &mut InventoryState| {
             state.hosts.iter().any(|it| settings.has_authority(&it.view.host, &state.details))
         };
         while !self.inventory.state.with(is_needed)
-            || call(client, &CatalogId::ONLY, &adopt).await.is_err()
+            || cx.try_call(&CatalogId::ONLY, &adopt).await.is_err()
         {
             sleep(POLL_PERIOD).await;
         }
@@ -325,7 +323,7 @@ impl RenewalScheduler {
             let Some(renews_at) = authority.suggested_renewal(leaf).await? else { return Ok(()) };
             let schedule =
                 ScheduleRenewal { host: host.to_owned(), expires_at: leaf.expires_at, renews_at };
-            answered(call(client, &CatalogId::ONLY, &schedule).await)
+            Ok::<_, Failed>(authority.cx.call(&CatalogId::ONLY, &schedule).await?)
         };
         let usual = match check.await {
             Ok(()) => CHECK_PERIOD,

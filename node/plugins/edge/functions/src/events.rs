@@ -13,10 +13,9 @@ use cluster::slots::ShardId;
 use edge::functions::api::{FunctionJob, FunctionView, ListFunctions, calls_queue};
 use edge::json::AnyJson;
 use edge::upstreams::api::CatalogId;
-use entity::{Id, Offset, Problem, Time};
+use entity::{Id, Offset, Problem, RequestContext, Time};
 use futures::future::join_all;
 use gateway::job_runner::{Failure, Job};
-use runtime::calls::{ask, call, reply};
 use runtime::client::Client;
 use runtime::led::{self, Consumer};
 use serde::{Deserialize, Serialize};
@@ -86,20 +85,20 @@ async fn find_event(
     at: Time,
 ) -> Result<Option<EventView>, Failure> {
     let read = ReadEvents { after: Some(Offset(offset.0.saturating_sub(1))) };
-    let page = reply(ask(client, &shard, &read).await).map_err(|it| Failure::retry(it.detail))?;
+    let page = client.context().ask(&shard, &read).await?;
     // After a restore, another event may have this offset.
     Ok(page.events.into_iter().next().filter(|it| (it.offset, it.at) == (offset, at)))
 }
 
 /// Consumes until the node ends.
 pub(crate) async fn consume(client: Client) {
-    let (mut period, mut was_subscribed) = (IDLE_PERIOD, false);
+    let (cx, mut period, mut was_subscribed) = (client.context(), IDLE_PERIOD, false);
     loop {
         if !period.is_zero() {
             client.router().peers().context().tick(period).await;
         }
         // The cache would have the shard polled more often than this.
-        let Ok(list) = reply(ask(&client, &CatalogId::ONLY, &ListFunctions {}).await) else {
+        let Ok(list) = cx.ask(&CatalogId::ONLY, &ListFunctions {}).await else {
             period = period.max(PERIOD);
             continue;
         };
@@ -130,11 +129,12 @@ pub(crate) async fn consume(client: Client) {
 }
 
 async fn deliver(client: &Client, shard: ShardId, events: Vec<EventView>) -> Result<(), Problem> {
+    let cx = client.context();
     // Asked again: a subscription that was made meanwhile must not miss these.
-    let list = reply(ask(client, &CatalogId::ONLY, &ListFunctions {}).await)?;
+    let list = cx.ask(&CatalogId::ONLY, &ListFunctions {}).await?;
     let is_finalized = client.router().roster().release().is_finalized();
     let jobs = events.iter().flat_map(|it| jobs(shard, it, &list.functions, is_finalized));
-    enqueue(client, jobs.collect()).await
+    enqueue(&cx, jobs.collect()).await
 }
 
 fn jobs(
@@ -185,7 +185,7 @@ fn call_with(function: String, event: &EventView) -> FunctionJob {
 }
 
 /// Enqueues with few commands, side by side.
-async fn enqueue(client: &Client, jobs: Vec<NewJob>) -> Result<(), Problem> {
+async fn enqueue(cx: &RequestContext, jobs: Vec<NewJob>) -> Result<(), Problem> {
     let mut batches = BTreeMap::<PartitionId, Vec<Vec<NewJob>>>::new();
     let bytes = |it: &NewJob| it.payload.len() + 200;
     for job in jobs {
@@ -201,7 +201,7 @@ async fn enqueue(client: &Client, jobs: Vec<NewJob>) -> Result<(), Problem> {
     }
     let send = |(partition, batches): (PartitionId, Vec<Vec<NewJob>>)| async move {
         for jobs in batches {
-            reply(call(client, &partition, &Enqueue { jobs }).await)?;
+            cx.call(&partition, &Enqueue { jobs }).await?;
         }
         Ok::<_, Problem>(())
     };

@@ -229,7 +229,7 @@ impl KvNamespace<'_> {
         let batch =
             Batch { units: vec![unit], budget: store.partition_budget(), seed: 0, sender: 0 };
         let (read, run) = (Read { batch: batch.clone(), skip_bytes: 0 }, Run(batch));
-        let attempt = async |cx: RequestContext| -> Result<_, Problem> {
+        let attempt = async |cx: &RequestContext| -> Result<_, Problem> {
             let mut ran = if is_read_only {
                 cx.try_ask(&partition, &read).await?
             } else {
@@ -243,7 +243,8 @@ impl KvNamespace<'_> {
             }
             Ok(ran?.outcomes.pop())
         };
-        let Some(Outcome::Reply(reply)) = self.run(async |cx| poll(&cx, attempt).await).await?
+        let Some(Outcome::Reply(reply)) =
+            self.run(async |cx| poll(&cx, || attempt(&cx)).await).await?
         else {
             return Err(KeyError::Locked.problem().detail);
         };
@@ -287,11 +288,11 @@ impl KvNamespace<'_> {
         Ok(bytes)
     }
 
-    async fn run<T>(
+    async fn run<T: Send + 'static, F: Future<Output = Result<T, Problem>> + Send>(
         &self,
-        operation: impl Fn(&RequestContext) -> Result<T, Problem>,
+        operation: impl Fn(RequestContext) -> F + Send + Sync,
     ) -> Result<T, String> {
-        Box::pin(self.runner.operate(operation)).await.map_err(|it| it.detail)
+        self.runner.operate(operation).await.map_err(|it| it.detail)
     }
 }
 

@@ -18,7 +18,6 @@ use gateway::job_runner::Worker;
 use gateway::part::{Mount, OpenError, Part};
 use isolate::ScriptFailure;
 use outbound::{Egress, FunctionInvoker, Guard};
-use runtime::calls::ask;
 use schemars::JsonSchema;
 use serde::Deserialize;
 use tokio::time::timeout;
@@ -127,7 +126,7 @@ async fn add_version(
     DeployFunction { source, settings, is_staged }: DeployFunction,
 ) -> Result<FunctionView, Problem> {
     let (gateway, load) = (&runner.gateway, LoadFunction { name: name.clone(), version: None });
-    let before = ask(&gateway.client, &CatalogId::ONLY, &load).await.map_err(|it| it.problem())?;
+    let before = gateway.client.context().try_ask(&CatalogId::ONLY, &load).await?;
     let settings = settings.or(before.ok().map(|it| it.version.settings)).unwrap_or_default();
     settings.check(&name).map_err(|it| it.problem())?;
     let known = &gateway.client.node().registry().events;

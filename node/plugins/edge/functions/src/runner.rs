@@ -18,7 +18,6 @@ use gateway::job_runner::Job;
 use isolate::{Binding, Call, Host, IsolatePool, Script, ScriptFailure};
 use outbound::WebClient;
 use proxy::http_cache::Body;
-use runtime::calls::ask_recent;
 use tasks::Shared;
 use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep};
@@ -114,10 +113,7 @@ impl FunctionRunner {
         else {
             return Ok(());
         };
-        let loaded = self
-            .load(&function, None)
-            .await
-            .map_err(|it| gateway::job_runner::Failure::retry(it.detail))?;
+        let loaded = self.load(&function, None).await?;
         let gone =
             || gateway::job_runner::Failure::Permanent(format!("there is no function {function}"));
         let (id, at_ms) = (job.id.to_string(), job.id.0.time().0 / 1_000);
@@ -129,9 +125,12 @@ impl FunctionRunner {
     }
 
     /// Runs an operation for a function, which is the operator's.
-    pub(crate) async fn operate<T>(
+    pub(crate) async fn operate<
+        T: Send + 'static,
+        F: Future<Output = Result<T, Problem>> + Send,
+    >(
         &self,
-        operation: impl Fn(&RequestContext) -> Result<T, Problem>,
+        operation: impl Fn(RequestContext) -> F + Send + Sync,
     ) -> Result<T, Problem> {
         let deadline = Instant::now() + self.gateway.request_timeout;
         let (caller, trace) = (Caller::Operator, Trace::default());
@@ -175,9 +174,10 @@ impl FunctionRunner {
         name: &str,
         version: Option<u32>,
     ) -> Result<Option<Arc<LoadedVersion>>, Problem> {
-        let asked = [(CatalogId::ONLY, LoadFunction { name: name.to_owned(), version })];
-        let answers = ask_recent(&self.gateway.client, asked).await.map_err(|it| it.problem())?;
-        let Some(Ok(function)) = answers.into_iter().next() else { return Ok(None) };
+        let load = LoadFunction { name: name.to_owned(), version };
+        let answer =
+            self.gateway.client.context().ask_recent_as_caller(CatalogId::ONLY, load).await?;
+        let Ok(function) = answer else { return Ok(None) };
         if function.secrets.iter().any(|(_, value)| is_sealed(value)) {
             return Err(LOCKED
                 .because("A secret of the function is locked; an operator has to set it again."));
@@ -192,11 +192,8 @@ impl FunctionRunner {
             return Ok(Some(loaded));
         }
 
-        let source = match Box::pin(
-            self.operate(async |cx| read_source(&function.version, &cx).await),
-        )
-        .await
-        {
+        let read = self.operate(async |cx| read_source(&function.version, &cx).await);
+        let source = match read.await {
             Err(problem) if problem.class == FunctionError::Unknown.problem().class => {
                 return Ok(None);
             }

@@ -221,10 +221,7 @@ impl Http1Pool {
                 None => (Box::pin(self.connect(&server)).await.map_err(SendError::unsent)?, false),
             };
             let mut response = pin!(pooled.sender.try_send_request(request));
-            let result = poll_fn(async |cx| {
-                pooled.poll_with(&cx, async || response.as_mut().poll(&cx).await)
-            })
-            .await;
+            let result = poll_fn(|cx| pooled.poll_with(cx, |cx| response.as_mut().poll(cx))).await;
             let mut error = match result {
                 Ok(response) => return Ok(receive(response, pooled, server, &upload)),
                 Err(error) => error,

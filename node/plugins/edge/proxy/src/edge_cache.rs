@@ -12,7 +12,7 @@ use axum::response::Response;
 use boot::world;
 use cluster::stream::{PAGE_ITEMS_MAX, StreamId};
 use config::Config;
-use entity::{Address, Data, Key, Kind, Offset, Stream};
+use entity::{Data, Offset, Stream};
 use files::purges::Purges;
 use files::purges::api::{PURGES_MAX, Purge as Ordered, PurgeLog, PurgeLogId, Target};
 use futures::FutureExt;
@@ -21,7 +21,7 @@ use gateway::part::OpenError;
 use http_body_util::BodyExt;
 use prometheus::proto::MetricFamily;
 use prometheus::{GaugeVec, IntCounterVec, IntGauge, Opts, Registry};
-use runtime::client::Client;
+use runtime::client::{Client, address};
 use runtime::follow::Event;
 use schemars::JsonSchema;
 use serde::Serialize;
@@ -276,7 +276,7 @@ const RETRY: Duration = Duration::from_millis(200);
 /// The shared cache learns of a purge first, or a request in between would bring the response back from there.
 pub(crate) async fn follow(client: Client, cache: HttpCache, shared: Option<Arc<SharedCache>>) {
     let context = client.router().peers().context().clone();
-    let entity = Address { kind: PurgeLog::TAG, key: PurgeLogId::ONLY.to_bytes() };
+    let entity = address::<PurgeLog>(&PurgeLogId::ONLY);
     let stream = StreamId { entity, stream: Purges::TAG };
     let mut known: Option<Offset> = None;
     loop {

@@ -18,7 +18,6 @@ use files::objects::api::{
 };
 use futures::TryStreamExt;
 use gateway::job_runner::{Failure, Worker, run_bulk};
-use runtime::calls::call;
 use tokio::time::sleep;
 
 use crate::pages::pages;
@@ -65,9 +64,13 @@ async fn ask_for(queue: &'static str, objects: &ObjectClient) {
     let unique = Unique { key: queue.to_owned(), seconds: CHECKED_EVERY_SECONDS };
     let job = NewJob { unique: Some(unique), priority: Priority::Low, ..job };
     let partition = job.partition(&QueueId::system(queue));
-    if let Err(failure) = call(objects.client(), &partition, &Enqueue { jobs: vec![job] }).await {
-        let problem = failure.problem().detail;
-        tracing::debug!(queue, problem, "asking for work on the blob store failed");
+    let enqueue = Enqueue { jobs: vec![job] };
+    if let Err(problem) = objects.client().context().try_call(&partition, &enqueue).await {
+        tracing::debug!(
+            queue,
+            problem = problem.detail,
+            "asking for work on the blob store failed"
+        );
     }
 }
 
@@ -118,10 +121,8 @@ impl BlobCheck<'_> {
         let Some(owner) = page.first().map(|it| it.name.owner) else { return Ok(()) };
         let storage = StorageId(UserId(owner));
         let blobs: Vec<_> = page.iter().map(|it| BlobId(it.name.blob)).collect();
-        let kinds = objects.ask(storage, &ReadKinds { blobs: blobs.clone() }).await;
-        let kinds = kinds.map_err(|it| Failure::retry(it.detail))?.kinds;
-        let asked = objects.ask(storage, &AreKnown { blobs }).await;
-        let known = asked.map_err(|it| Failure::retry(it.detail))?.blobs;
+        let kinds = objects.ask(storage, &ReadKinds { blobs: blobs.clone() }).await?.kinds;
+        let known = objects.ask(storage, &AreKnown { blobs }).await?.blobs;
         let mut removed = Vec::new();
         for ((found, known), kind) in page.into_iter().zip(known).zip(kinds) {
             report.blobs += 1;
@@ -157,10 +158,9 @@ impl BlobCheck<'_> {
         if report.damaged > 0 {
             tracing::error!(damaged = report.damaged, blobs = ?report.damaged_blobs, "blobs are damaged");
         }
-        let noted = call(objects.client(), &BlobStoreId::ONLY, &NoteSpace { space }).await;
-        noted.map_err(Failure::retry)?.map_err(|never| match never {})?;
-        let noted = call(objects.client(), &BlobStoreId::ONLY, &NoteCheck { report }).await;
-        noted.map_err(Failure::retry)?.map_err(|never| match never {})
+        let cx = objects.client().context();
+        cx.call(&BlobStoreId::ONLY, &NoteSpace { space }).await?;
+        Ok(cx.call(&BlobStoreId::ONLY, &NoteCheck { report }).await?)
     }
 }
 

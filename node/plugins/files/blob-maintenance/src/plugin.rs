@@ -397,7 +397,7 @@ async fn collect(objects: &ObjectClient, job: &Job) -> Result<(), Failure> {
         objects.store().remove(names(storage, &blobs)).await?;
         forget_reads(objects, storage, blobs.clone()).await?;
         let noted = objects.call(storage, &RemovedBlobs { blobs }).await;
-        noted.map_err(|it| Failure::retry(it.detail))?;
+        noted?;
     }
 }
 
@@ -410,7 +410,7 @@ async fn garbage(
     let micros = grace.as_micros().try_into().expect("an hour at most");
     let before = Time(objects.client().now().0.saturating_sub(micros));
     let asked = objects.ask(storage, &ListGarbage { before }).await;
-    Ok(asked.map_err(|it| Failure::retry(it.detail))?.blobs)
+    Ok(asked?.blobs)
 }
 
 fn names(storage: StorageId, blobs: &[BlobId]) -> Vec<BlobName> {
@@ -472,9 +472,9 @@ async fn remove_forgotten(
 ) -> Result<(), Failure> {
     let Some((storage, mut blobs)) = forgotten.clone() else { return Ok(()) };
     let noted = objects.call(storage, &RemovedBlobs { blobs: blobs.clone() }).await;
-    noted.map_err(|it| Failure::retry(it.detail))?;
+    noted?;
     let known = objects.ask(storage, &AreKnown { blobs: blobs.clone() }).await;
-    let mut known = known.map_err(|it| Failure::retry(it.detail))?.blobs.into_iter();
+    let mut known = known?.blobs.into_iter();
     blobs.retain(|_| known.next() == Some(KnownBlob::Unknown));
     objects.store().remove(names(storage, &blobs)).await?;
     forget_reads(objects, storage, blobs).await?;

@@ -15,7 +15,6 @@ use cluster::meta::api::{BlobStores, SetBlobStores};
 use entity::Id;
 use files::objects::api::{BlobStoreId, ReadStore, RegisterStore};
 use futures::TryStreamExt;
-use runtime::calls::{ask, call};
 use runtime::client::Client;
 use runtime::meta;
 use runtime::report::BlobReport;
@@ -148,16 +147,16 @@ impl NodeBlobStores {
             first
         } else {
             let register = RegisterStore { store: if is_replicated { NODES } else { place } };
-            let first = call(self.client(), &BlobStoreId::ONLY, &register).await;
-            first.map_err(|it| it.to_string())?.unwrap_or_else(|never| match never {}).store
+            let first = self.client().context().call(&BlobStoreId::ONLY, &register).await;
+            first.map_err(|it| it.detail)?.store
         };
         self.known.with(|it| (it.first, it.report.place) = (Some(first), Some(place)));
         Ok(place)
     }
 
     async fn registered(&self) -> Result<Option<Id>, String> {
-        let view = ask(self.client(), &BlobStoreId::ONLY, &ReadStore {}).await;
-        Ok(view.map_err(|it| it.to_string())?.unwrap_or_else(|never| match never {}).store)
+        let view = self.client().context().ask(&BlobStoreId::ONLY, &ReadStore {}).await;
+        Ok(view.map_err(|it| it.detail)?.store)
     }
 
     /// Ends the node of a new cluster whose place has blobs: the daily check would remove them.

@@ -11,7 +11,6 @@ use blobs::store::FoundBlob;
 use files::objects::api::{AreKnown, BlobId, FindReads, ForgetReads, KnownBlob, StorageId};
 use futures::TryStreamExt;
 use gateway::job_runner::{Failure, Worker};
-use runtime::calls::{ask, call};
 
 use crate::pages::pages;
 
@@ -58,10 +57,8 @@ async fn tier_page(
     let Some(owner) = page.first().map(|it| it.name.owner) else { return Ok(0) };
     let storage = StorageId(UserId(owner));
     let blobs: Vec<_> = page.iter().map(|it| BlobId(it.name.blob)).collect();
-    let found = ask(objects.client(), &storage, &FindReads { blobs: blobs.clone() }).await;
-    let found = found.map_err(Failure::retry)?.unwrap_or_else(|never| match never {});
-    let known = objects.ask(storage, &AreKnown { blobs }).await;
-    let known = known.map_err(|it| Failure::retry(it.detail))?.blobs;
+    let found = objects.ask(storage, &FindReads { blobs: blobs.clone() }).await?;
+    let known = objects.ask(storage, &AreKnown { blobs }).await?.blobs;
     let now = objects.client().now();
     let mut moved = Vec::new();
     for ((blob, known), read_at) in page.iter().zip(known).zip(found.read_at) {
@@ -86,6 +83,5 @@ pub(crate) async fn forget_reads(
     if blobs.is_empty() || objects.store().cold().is_none() {
         return Ok(());
     }
-    let forgotten = call(objects.client(), &storage, &ForgetReads { blobs }).await;
-    forgotten.map_err(Failure::retry)?.map_err(|never| match never {})
+    Ok(objects.call(storage, &ForgetReads { blobs }).await?)
 }

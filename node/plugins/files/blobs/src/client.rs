@@ -12,14 +12,13 @@ use std::{fmt, io};
 
 use bytes::Bytes;
 use cluster::request::{Failure, Trace};
-use entity::{Caller, Command, Id, Problem, ProblemClass, Query, Refusal, Time};
+use entity::{Caller, Command, Id, Problem, ProblemClass, Query, RequestContext, Time};
 use files::objects::api::{
     BlobId, Discard, INLINE_BYTES_MAX, LISTED_MAX, NewBody, NoteReads, ObjectPut, PutObject,
     Storage, StorageId, StoredBlob,
 };
 use futures::stream::{self, BoxStream};
 use futures::{Stream, StreamExt, TryStreamExt};
-use runtime::calls::{self, call};
 use runtime::client::Client;
 use runtime::disk::Disk;
 use tasks::Shared;
@@ -135,18 +134,18 @@ impl ObjectClient {
         Ok(())
     }
 
+    /// The context in which its caller sends requests.
+    fn context(&self) -> RequestContext {
+        self.client.context_as(self.caller.clone())
+    }
+
     /// Sends a command to the storage of an account.
-    ///
-    /// # Errors
-    ///
-    /// It is refused, or there is no answer.
     pub async fn call<C: Command<Kind = Storage>>(
         &self,
         owner: StorageId,
         command: &C,
     ) -> Result<C::Reply, Problem> {
-        let called = calls::call_as(&self.client, self.caller.clone(), &owner, command).await;
-        called.map_err(|it| it.problem())?.map_err(|it| it.problem())
+        self.context().call(&owner, command).await
     }
 
     /// Asks the storage of an account.
@@ -155,19 +154,16 @@ impl ObjectClient {
         owner: StorageId,
         query: &Q,
     ) -> Result<Q::Reply, Problem> {
-        let asked = calls::ask_as(&self.client, self.caller.clone(), &owner, query).await;
-        asked.map_err(|it| it.problem())?.map_err(|it| it.problem())
+        self.context().ask(&owner, query).await
     }
 
-    /// Asks the storage of an account. The answer is at most a second old.
+    /// Asks the storage of an account as the operator. The answer is at most a second old.
     pub async fn ask_recent<Q: Query<Kind = Storage>>(
         &self,
         owner: StorageId,
         query: Q,
     ) -> Result<Q::Reply, Problem> {
-        let asked = calls::ask_recent(&self.client, [(owner, query)]).await;
-        let answer = asked.map_err(|it| it.problem())?.pop().expect("one answer for one question");
-        answer.map_err(|it| it.problem())
+        Ok(self.client.context().ask_recent_as_caller(owner, query).await??)
     }
 
     /// Stores content as it comes: short content is given back, longer content becomes a blob. `inspect` sees all of it.
@@ -258,27 +254,30 @@ impl ObjectClient {
         command: &C,
         blob: Option<StoredBlob>,
     ) -> Result<C::Reply, Problem> {
-        let called = calls::call_as(&self.client, self.caller.clone(), &owner, command).await;
-        if let (Ok(Err(_)) | Err(_), Some(stored)) = (&called, blob) {
-            self.discard(owner, stored, called.as_ref().err()).await;
+        let cx = self.context();
+        let problem = match cx.call(&owner, command).await {
+            Ok(reply) => return Ok(reply),
+            Err(problem) => problem,
+        };
+        let Some(stored) = blob else { return Err(problem) };
+        if [Failure::Unknown.class(), Failure::Expired.class()].contains(&problem.class) {
+            // The command may still take it over, so the storage decides.
+            let blob = stored.blob.id;
+            if let Err(error) = cx.try_call(&owner, &Discard { blob }).await {
+                tracing::warn!(%error, %blob, "a blob that no object names was not removed");
+            }
+        } else {
+            self.discard(owner, stored).await;
         }
-        called.map_err(|it| it.problem())?.map_err(|it| it.problem())
+        Err(problem)
     }
 
-    /// Gives back a blob that no object names.
-    pub async fn discard(&self, owner: StorageId, stored: StoredBlob, failure: Option<&Failure>) {
+    /// Removes a blob that no object names, and that no command can take over.
+    pub async fn discard(&self, owner: StorageId, stored: StoredBlob) {
         let blob = stored.blob.id;
-        let removed = if failure.is_none_or(Failure::is_without_effect) {
-            let name = BlobName { owner: owner.0.0, blob: blob.0 };
-            self.store.remove(vec![name]).await.map_err(|it| it.to_string())
-        } else {
-            // The command may still take it over, so the storage decides.
-            let discarded =
-                calls::call_as(&self.client, self.caller.clone(), &owner, &Discard { blob }).await;
-            discarded.map(|_| ()).map_err(|it| it.problem().detail)
-        };
-        if let Err(error) = removed {
-            tracing::warn!(%error, blob = %blob, "a blob that no object names was not removed");
+        let name = BlobName { owner: owner.0.0, blob: blob.0 };
+        if let Err(error) = self.store.remove(vec![name]).await {
+            tracing::warn!(%error, %blob, "a blob that no object names was not removed");
         }
     }
 }
@@ -375,9 +374,8 @@ pub async fn note_reads(objects: ObjectClient) {
         for (owner, blobs) in objects.reads.take() {
             for blobs in blobs.chunks(LISTED_MAX as usize) {
                 let note = NoteReads { blobs: blobs.to_vec() };
-                if let Err(failure) = call(&objects.client, &owner, &note).await {
-                    let problem = failure.problem().detail;
-                    tracing::debug!(problem, "noting reads of blobs failed");
+                if let Err(problem) = objects.client.context().try_call(&owner, &note).await {
+                    tracing::debug!(problem = problem.detail, "noting reads of blobs failed");
                 }
             }
         }

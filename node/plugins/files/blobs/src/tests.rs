@@ -67,12 +67,12 @@ async fn count(store: &BlobStore) -> usize {
 /// Cancels `work` after `steps` steps, as a crash would. Returns whether it finished before.
 async fn is_done_in(steps: usize, work: impl Future<Output = io::Result<()>>) -> bool {
     let (mut work, mut left) = (pin!(work), steps);
-    let step = poll_fn(async |cx| {
+    let step = poll_fn(|cx| {
         if left == 0 {
             return Poll::Ready(false);
         }
         left -= 1;
-        work.as_mut().poll(&cx).await.map(|it| it.is_ok())
+        work.as_mut().poll(cx).map(|it| it.is_ok())
     });
     step.await
 }

@@ -151,7 +151,7 @@ impl Backend {
             Ok(verified) => Ok((received, verified)),
             Err(error) => {
                 if let NewBody::Stored(stored) = received.body {
-                    self.objects.discard(owner, stored, None).await;
+                    self.objects.discard(owner, stored).await;
                 }
                 Err(error)
             }

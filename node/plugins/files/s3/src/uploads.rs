@@ -111,7 +111,7 @@ impl Backend {
         match digests.verify(request) {
             Ok(VerifiedDigests { md5, checksum }) => Ok(NewPart { stored, md5, checksum }),
             Err(error) => {
-                self.objects.discard(owner, stored, None).await;
+                self.objects.discard(owner, stored).await;
                 Err(error)
             }
         }

@@ -15,8 +15,7 @@ use edge::functions::api::{FORGET_CALLS, calls_queue};
 use edge::upstreams::api::CatalogId;
 use edge::webhooks::api::{ErasePayloads, ListPayloadSources, ListWebhooks, RemovePayloads};
 use entity::kind::APPLICATION_TAGS;
-use entity::{Id, Problem, ProblemClass, Time};
-use runtime::calls::{ask, call, reply};
+use entity::{Id, Problem, ProblemClass, RequestContext, Time};
 use runtime::client::Client;
 use serde_json::Value;
 use social::notifications::api::{Channel, Delivery, Line};
@@ -41,6 +40,7 @@ pub(crate) type DeletedTexts = BTreeMap<TextSource, Time>;
 
 pub(crate) struct ErasureSweep<'a> {
     client: &'a Client,
+    cx: RequestContext,
     accounts: Erasure,
     texts: DeletedTexts,
     /// The authors and excerpts in the erased events. A notification says no more about the text that it quotes.
@@ -51,7 +51,13 @@ impl<'a> ErasureSweep<'a> {
     pub(crate) fn of_accounts(client: &'a Client, users: Vec<UserId>) -> Self {
         let erased = own_events(client).filter(|it| !REMOVALS.iter().any(|end| it.ends_with(end)));
         let accounts = Erasure { users, events: erased.map(str::to_owned).collect() };
-        Self { client, accounts, texts: BTreeMap::new(), excerpts: BTreeSet::new() }
+        Self {
+            client,
+            cx: client.context(),
+            accounts,
+            texts: BTreeMap::new(),
+            excerpts: BTreeSet::new(),
+        }
     }
 
     pub(crate) fn of_texts(client: &'a Client, texts: DeletedTexts) -> Self {
@@ -59,8 +65,7 @@ impl<'a> ErasureSweep<'a> {
     }
 
     pub(crate) async fn run(&mut self) -> Result<(), Problem> {
-        let client = self.client;
-        let shard_count = client.router().roster().cluster.shards;
+        let shard_count = self.client.router().roster().cluster.shards;
         // The event logs come first, because webhooks and functions copy from them.
         for shard in 0..shard_count {
             self.erase_events(ShardId(shard)).await?;
@@ -68,7 +73,7 @@ impl<'a> ErasureSweep<'a> {
         for shard in 0..shard_count {
             self.discard_dead_letters(ShardId(shard)).await?;
         }
-        for webhook in reply(ask(client, &CatalogId::ONLY, &ListWebhooks {}).await)?.items {
+        for webhook in self.cx.ask(&CatalogId::ONLY, &ListWebhooks {}).await?.items {
             self.erase_deliveries(webhook.id).await?;
         }
         for partition in partitions() {
@@ -94,9 +99,9 @@ impl<'a> ErasureSweep<'a> {
     }
 
     async fn erase_events(&mut self, shard: ShardId) -> Result<(), Problem> {
-        let (client, mut after, mut end) = (self.client, None, None);
+        let (mut after, mut end) = (None, None);
         loop {
-            let page = reply(ask(client, &shard, &ReadEvents { after }).await)?;
+            let page = self.cx.ask(&shard, &ReadEvents { after }).await?;
             let mut found = page.events;
             found.retain(|it| self.covers(&it.name, &it.body, it.at));
             if !found.is_empty() {
@@ -104,7 +109,7 @@ impl<'a> ErasureSweep<'a> {
                     self.excerpts.extend(found.iter().filter_map(|it| excerpt_of(&it.body)));
                 }
                 let events = found.iter().map(|it| (it.offset, it.at)).collect();
-                reply(call(client, &shard, &EraseEvents { events }).await)?;
+                self.cx.call(&shard, &EraseEvents { events }).await?;
             }
             // A busy log may grow faster than it is read.
             let last = *end.get_or_insert(page.last);
@@ -116,17 +121,17 @@ impl<'a> ErasureSweep<'a> {
     }
 
     async fn discard_dead_letters(&self, shard: ShardId) -> Result<(), Problem> {
-        let (client, mut after) = (self.client, None);
+        let mut after = None;
         loop {
-            let page = reply(ask(client, &shard, &ListDeadLetters { after }).await)?;
+            let page = self.cx.ask(&shard, &ListDeadLetters { after }).await?;
             for letter in page.letters {
                 let is_erased = has_text_of(&letter, &self.accounts.users)
                     || self.is_deleted(&sources_of(&letter.body), letter.at)
                     || excerpt_of(&letter.body).is_some_and(|it| self.excerpts.contains(&it));
-                if is_erased && !is_for_application(client, &letter) {
+                if is_erased && !is_for_application(self.client, &letter) {
                     // It is refused only if it is gone already.
                     let discard = Discard { id: letter.id };
-                    call(client, &shard, &discard).await.map_err(|it| it.problem())?.ok();
+                    self.cx.try_call(&shard, &discard).await?.ok();
                 }
             }
             after = page.next;
@@ -137,22 +142,22 @@ impl<'a> ErasureSweep<'a> {
     }
 
     async fn erase_deliveries(&self, webhook: Id) -> Result<(), Problem> {
-        let (client, mut next) = (self.client, Some(Id::MIN));
+        let mut next = Some(Id::MIN);
         while let Some(from) = next {
             if self.texts.is_empty() {
                 let erase = ErasePayloads { erasure: self.accounts.clone(), from };
-                next = reply(call(client, &webhook, &erase).await)?.next;
+                next = self.cx.call(&webhook, &erase).await?.next;
                 continue;
             }
             // Deleted texts may be too many for a command.
-            let page = reply(ask(client, &webhook, &ListPayloadSources { from }).await)?;
+            let page = self.cx.ask(&webhook, &ListPayloadSources { from }).await?;
             let found = page
                 .items
                 .iter()
                 .filter(|it| self.covers_text(&it.event, &it.sources, it.delivery.time()));
             let deliveries: Vec<_> = found.map(|it| it.delivery).collect();
             if !deliveries.is_empty() {
-                reply(call(client, &webhook, &RemovePayloads { deliveries }).await)?;
+                self.cx.call(&webhook, &RemovePayloads { deliveries }).await?;
             }
             next = page.next;
         }
@@ -160,18 +165,16 @@ impl<'a> ErasureSweep<'a> {
     }
 
     async fn cancel_dead_jobs(&self, partition: &PartitionId) -> Result<(), Problem> {
-        let client = self.client;
         let mut list = ListJobs { of: ListedJobs::Dead, cursor: None, limit: PageLimit::MAX };
         loop {
-            let page = reply(ask(client, partition, &list).await)?;
+            let page = self.cx.ask(partition, &list).await?;
             for listed in page.jobs {
                 // A list has only the beginning of each payload.
                 let job = listed.job;
-                let whole =
-                    ask(client, partition, &ReadJob { job }).await.map_err(|it| it.problem())?;
+                let whole = self.cx.try_ask(partition, &ReadJob { job }).await?;
                 if whole.is_ok_and(|it| self.covers_job(it.payload, job.0.time())) {
                     let cancel = CancelJob { job };
-                    call(client, partition, &cancel).await.map_err(|it| it.problem())?.ok();
+                    self.cx.try_call(partition, &cancel).await?.ok();
                 }
             }
             list.cursor = page.next;

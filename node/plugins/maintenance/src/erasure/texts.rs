@@ -9,7 +9,6 @@ use base::erasure::{TextSource, deleted_by};
 use cluster::events::{EventView, EventsKeptHours, ListConsumers, ReadEvents};
 use cluster::slots::ShardId;
 use entity::{Id, Offset, Problem, Time};
-use runtime::calls::{ask, reply};
 use runtime::client::Client;
 use runtime::led;
 use serde_json::Value;
@@ -89,13 +88,13 @@ impl DeletionScanner<'_> {
 
     /// Reads a log up to the first deletion that has to wait.
     async fn read(&mut self, shard: ShardId) -> Result<(), Problem> {
-        let client = self.client;
-        let (log, now) = (reply(ask(client, &shard, &ListConsumers {}).await)?, client.now());
+        let cx = self.client.context();
+        let (log, now) = (cx.ask(&shard, &ListConsumers {}).await?, self.client.now());
         let handled = log.consumers.iter().map(|it| it.position).min().unwrap_or(log.last);
         let position = |it: &Self| it.positions.get(&shard).copied().unwrap_or(Offset(0));
         while position(self) < log.last && self.found.len() < SOURCES_MAX {
             let read = ReadEvents { after: Some(position(self)) };
-            let page = reply(ask(client, &shard, &read).await)?;
+            let page = cx.ask(&shard, &read).await?;
             for event in page.events {
                 if let Some((source, before)) = self.deleted_by(&event) {
                     let delay = if event.offset <= handled { DELAY_MIN } else { DELAY_MAX };

@@ -5,7 +5,7 @@ use std::mem::take;
 use backup::{BLOBS_AT_ONCE, ProgressReporter, SOURCE_UNKNOWN, copy_blob, unless_damaged};
 use base::accounts::api::{FindOwner, HandleName};
 use blobs::{BlobName, ObjectClient};
-use entity::{Address, Data, Id, Key, Problem, Release};
+use entity::{Address, Data, Id, Key, Problem, Release, RequestContext};
 use files::objects::api::{
     AreKnown, BlobId, BucketImportStep, Content, ImportBucket, ImportedItem, ImportedVersion,
     KnownBlob, NewBody, Storage, StorageId, StoredBlob, UploadId, Versioning,
@@ -15,7 +15,7 @@ use files::objects::storage::{
     Blobs, Bucket, Buckets, Inline, Objects, PartKey, Parts, Version, Versions,
 };
 use futures::{StreamExt, TryStreamExt, stream};
-use runtime::calls::{address, ask};
+use runtime::client::address;
 
 use crate::partial_restore::extract::{Extract, count, damaged};
 use crate::partial_restore::lease::{BATCH_BYTES, LEASE_SECONDS, answered, leased, send};
@@ -28,6 +28,7 @@ const NAMED_MAX: usize = 100;
 
 struct BucketRestoreRun<'a> {
     objects: &'a ObjectClient,
+    cx: RequestContext,
     owner: StorageId,
     storage: Address,
     id: Id,
@@ -45,10 +46,12 @@ pub(crate) async fn restore(
     skip_lost_blobs: bool,
 ) -> Result<Vec<String>, Problem> {
     objects.check_shared()?;
-    let found = answered(async || ask(objects.client(), account, &FindOwner {}).await).await?;
+    let cx = objects.client().context();
+    let found = answered(async || cx.try_ask(account, &FindOwner {}).await).await?;
     let (owner, at) = (StorageId(found.user), extract.moment.at);
     let it = BucketRestoreRun {
         objects,
+        cx,
         owner,
         storage: address::<Storage>(&owner),
         id: objects.id(),
@@ -79,7 +82,7 @@ pub(crate) async fn restore(
 impl BucketRestoreRun<'_> {
     async fn step(&self, step: BucketImportStep) -> Result<(), Problem> {
         let import = ImportBucket { id: self.id, bucket: self.name.to_owned(), step };
-        send(self.objects.client(), &self.owner, import).await
+        send(&self.cx, &self.owner, import).await
     }
 
     /// Adds the objects and versions of a bucket, one command after the other: parts have to follow their object.
@@ -191,8 +194,7 @@ impl BucketRestoreRun<'_> {
     ) -> Result<(), Problem> {
         let blobs: Vec<_> = items.iter_mut().filter_map(blob_of).collect();
         let asked = AreKnown { blobs: blobs.iter().map(|it| it.blob.id).collect() };
-        let known =
-            answered(async || ask(self.objects.client(), &self.owner, &asked).await).await?;
+        let known = answered(async || self.cx.try_ask(&self.owner, &asked).await).await?;
         let name = |id: BlobId| BlobName { owner: self.owner.0.0, blob: id.0 };
         let copies = blobs.into_iter().zip(known.blobs).map(|(stored, known)| {
             let from = name(stored.blob.id);

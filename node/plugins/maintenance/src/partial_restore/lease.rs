@@ -3,10 +3,7 @@
 use std::time::Duration;
 
 use backup::{retry, unavailable};
-use cluster::request::Failure;
-use entity::{Command, Kind, Problem, Refusal};
-use runtime::calls::call;
-use runtime::client::Client;
+use entity::{Command, Kind, Problem, Refusal, RequestContext};
 use tokio::time::sleep;
 
 /// For how long an import stays after the last sign of its node.
@@ -19,22 +16,20 @@ pub(crate) const BATCH_BYTES: usize = 60_000;
 
 /// Sends a command that can be repeated.
 pub(crate) async fn send<C: Command>(
-    client: &Client,
+    cx: &RequestContext,
     to: &<C::Kind as Kind>::Key,
     command: C,
 ) -> Result<C::Reply, Problem> {
-    answered(async || call(client, to, &command).await).await
+    answered(async || cx.try_call(to, &command).await).await
 }
 
 /// Repeats a request while its shard does not answer.
 pub(crate) async fn answered<T, E: Refusal>(
-    request: impl AsyncFn() -> Result<Result<T, E>, Failure>,
+    request: impl AsyncFn() -> Result<Result<T, E>, Problem>,
 ) -> Result<T, Problem> {
-    let problem = |failure: Failure| match failure.problem() {
-        problem if problem.class.status == 503 => unavailable(problem.class.code),
-        problem => problem,
-    };
-    retry(async || request().await.map_err(problem)).await?.map_err(|it| it.problem())
+    let retried =
+        |it: Problem| if it.class.status == 503 { unavailable(it.class.code) } else { it };
+    Ok(retry(async || request().await.map_err(retried)).await??)
 }
 
 /// Does the work of an import that has begun. `renew` has its lease end in so many seconds.

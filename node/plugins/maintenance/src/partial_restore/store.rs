@@ -4,10 +4,9 @@ use std::iter::from_fn;
 
 use backup::{ProgressReporter, SOURCE_UNKNOWN};
 use blobs::ObjectClient;
-use entity::{Id, Key, Problem};
+use entity::{Id, Key, Problem, RequestContext};
 use futures::{TryStreamExt, stream};
-use runtime::calls::address;
-use runtime::client::Client;
+use runtime::client::address;
 use stores::stores::api::{
     Binary, CATALOG, Catalog, Coordinator, Finish, ImportPartition, ImportStore, Partition,
     PartitionId, StoreImportStep, StoreName,
@@ -30,7 +29,8 @@ pub(crate) async fn restore(
     old: &StoreName,
     name: &StoreName,
 ) -> Result<Vec<String>, Problem> {
-    let (client, catalog, at) = (objects.client(), address::<Catalog>(&CATALOG), extract.moment.at);
+    let (cx, catalog, at) =
+        (&objects.client().context(), address::<Catalog>(&CATALOG), extract.moment.at);
     extract.load(std::slice::from_ref(&catalog)).await?;
     let store = extract.get::<Stores>(&catalog, old)?.ok_or_else(|| {
         SOURCE_UNKNOWN.because(format!("There was no store {old} at {at}. Try another --until."))
@@ -40,10 +40,10 @@ pub(crate) async fn restore(
     }
     let first = PartitionId { store: objects.id(), ..store.first() };
     let step =
-        async |step| send(client, &CATALOG, ImportStore { store: name.clone(), first, step }).await;
+        async |step| send(cx, &CATALOG, ImportStore { store: name.clone(), first, step }).await;
     step(StoreImportStep::Begin(LEASE_SECONDS)).await?;
     let import = async {
-        copy(client, extract, store.first(), first).await?;
+        copy(cx, extract, store.first(), first).await?;
         step(StoreImportStep::End).await
     };
     leased(async |seconds| step(StoreImportStep::Renew(seconds)).await, import).await?;
@@ -52,7 +52,7 @@ pub(crate) async fn restore(
 
 /// Fills all partitions of a new store.
 async fn copy(
-    client: &Client,
+    cx: &RequestContext,
     extract: &mut Extract<'_>,
     old: PartitionId,
     new: PartitionId,
@@ -78,11 +78,11 @@ async fn copy(
             progress.add(rows.len());
             let rows =
                 rows.iter().map(|(key, it)| (key[0], Binary(key[1..].into()), Binary(it.to_vec())));
-            send(client, &partition, ImportPartition::Rows(rows.collect()))
+            send(cx, &partition, ImportPartition::Rows(rows.collect()))
         });
         sent.await?;
         if let Some(head) = extract.head(source)? {
-            send(client, &partition, ImportPartition::Head(Binary(head.into()))).await?;
+            send(cx, &partition, ImportPartition::Head(Binary(head.into()))).await?;
         }
         for row in extract.table::<Prepared>(source, &[]) {
             let id = Id::from_bytes(&row?.0.to_bytes()).ok_or_else(damaged::<Prepared>)?;
@@ -98,7 +98,7 @@ async fn copy(
     for (partition, id) in prepared {
         let transaction = extract.get::<Transactions>(&coordinator(id), &id)?;
         let is_committed = transaction.is_some_and(|it| it.is_committed());
-        send(client, &partition, ImportPartition::Finish(Finish { id, is_committed })).await?;
+        send(cx, &partition, ImportPartition::Finish(Finish { id, is_committed })).await?;
     }
     Ok(())
 }

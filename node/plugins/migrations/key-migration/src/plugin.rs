@@ -13,12 +13,11 @@ use cluster::request::Failure;
 use cluster::slots::ShardId;
 use entity::digest::{hex, sha256};
 use entity::permission::narrowed;
-use entity::{Id, Kind, Never, Query};
+use entity::{Id, Kind, Never, Problem, Query, RequestContext};
 use futures::future::{BoxFuture, try_join_all};
 use gateway::Plugin;
 use gateway::keys::OldKeys;
 use gateway::part::Configured;
-use runtime::calls::{ask, ask_recent, call};
 use runtime::client::Client;
 use stores::stores::api::{
     CATALOG, Catalog, DeleteStoreKey, FindStore, PAGE_STORES_MAX, PageStores, STORES_SCOPE, Store,
@@ -50,7 +49,7 @@ pub fn plugin() -> Plugin {
 async fn run(client: Client) {
     loop {
         client.router().peers().context().sleep(PERIOD).await;
-        if is_moved(&client).await == Ok(true) {
+        if is_moved(&client.context()).await == Ok(true) {
             return;
         }
         let is_restored = client.router().roster().restore == RestoreStage::Done;
@@ -69,51 +68,48 @@ async fn run(client: Client) {
 /// # Errors
 ///
 /// When a shard does not answer. A repeat goes on.
-pub async fn move_keys(client: &Client) -> Result<(), Failure> {
+pub async fn move_keys(client: &Client) -> Result<(), Problem> {
+    let cx = &client.context();
     // From this command on the keyring records revocations, so it has all that follow the reads below.
-    adopt(client, WAREHOUSE, Vec::new()).await?;
+    adopt(cx, WAREHOUSE, Vec::new()).await?;
     for name in changed_stores(client).await? {
-        let Ok(store) = ask(client, &CATALOG, &FindStore(name.clone())).await? else { continue };
+        let Ok(store) = cx.try_ask(&CATALOG, &FindStore(name.clone())).await? else { continue };
         let (owner, held) = (store.id, store_keys(&name, store));
-        adopt(client, owner, held.clone()).await?;
-        try_join_all(held.iter().map(|it| delete_store_key(client, &name, it.key.id))).await?;
+        adopt(cx, owner, held.clone()).await?;
+        try_join_all(held.iter().map(|it| delete_store_key(cx, &name, it.key.id))).await?;
     }
     let held = capture_keys(read_warehouse(client).await?);
     if !held.is_empty() {
-        adopt(client, WAREHOUSE, held).await?;
-        let Ok(()) = call(client, &WarehouseId::ONLY, &ForgetCaptureKeys {}).await?;
+        adopt(cx, WAREHOUSE, held).await?;
+        cx.call(&WarehouseId::ONLY, &ForgetCaptureKeys {}).await?;
     }
     let last = AdoptKeys { owner: WAREHOUSE, keys: Vec::new(), is_last: true };
-    call(client, &KeyringId::ONLY, &last).await.map(drop)
+    cx.try_call(&KeyringId::ONLY, &last).await.map(drop)
 }
 
 #[derive(Debug)]
 struct ServiceKeys(Client);
 
 impl OldKeys for ServiceKeys {
-    fn find<'a>(&'a self, secret: &'a str) -> BoxFuture<'a, Result<Option<ApiKey>, Failure>> {
+    fn find<'a>(&'a self, secret: &'a str) -> BoxFuture<'a, Result<Option<ApiKey>, Problem>> {
         Box::pin(async move {
-            let client = &self.0;
+            let (client, cx) = (&self.0, &self.0.context());
             let name = secret.strip_prefix(STORE_SECRET_PREFIX).and_then(|it| it.split_once('_'));
             if let Some(name) = name.and_then(|it| it.0.parse().ok())
                 && has::<Catalog>(client)
-                && let Some(key) = find_of_store(client, name, secret).await?
+                && let Some(key) = find_of_store(cx, name, secret).await?
             {
                 return Ok(Some(key));
             }
             // A capture key may be any text.
-            if has::<Warehouse>(client) {
-                find_of_warehouse(client, secret).await
-            } else {
-                Ok(None)
-            }
+            if has::<Warehouse>(client) { find_of_warehouse(cx, secret).await } else { Ok(None) }
         })
     }
 
-    fn list(&self, from: Id, count: usize) -> BoxFuture<'_, Result<Vec<ApiKey>, Failure>> {
+    fn list(&self, from: Id, count: usize) -> BoxFuture<'_, Result<Vec<ApiKey>, Problem>> {
         Box::pin(async move {
-            let (client, mut first) = (&self.0, BTreeMap::new());
-            if is_moved(client).await? {
+            let (client, cx, mut first) = (&self.0, &self.0.context(), BTreeMap::new());
+            if is_moved(cx).await? {
                 return Ok(Vec::new());
             }
             let mut add = |held: Vec<ClientKey>| {
@@ -126,25 +122,25 @@ impl OldKeys for ServiceKeys {
             };
             add(capture_keys(read_warehouse(client).await?));
             for names in changed_stores(client).await?.chunks(PAGE_STORES_MAX) {
-                let reads: Vec<_> = names.iter().map(|it| read_store_keys(client, it)).collect();
+                let reads: Vec<_> = names.iter().map(|it| read_store_keys(cx, it)).collect();
                 add(try_join_all(reads).await?.concat());
             }
             Ok(first.into_values().collect())
         })
     }
 
-    fn remove(&self, id: Id) -> BoxFuture<'_, Result<Option<ApiKey>, Failure>> {
+    fn remove(&self, id: Id) -> BoxFuture<'_, Result<Option<ApiKey>, Problem>> {
         Box::pin(async move {
-            let (client, found) = (&self.0, self.list(id, 1).await?.pop());
+            let (client, cx, found) = (&self.0, &self.0.context(), self.list(id, 1).await?.pop());
             let Some(key) = found.filter(|it| it.id == id) else { return Ok(None) };
             let store = narrowed(&key.scopes[0], STORES_SCOPE).and_then(|it| it.0.parse().ok());
             if let Some(store) = store {
-                delete_store_key(client, &store, id).await?;
+                delete_store_key(cx, &store, id).await?;
             } else if let Some(mut settings) = read_warehouse(client).await? {
                 settings.capture_keys.retain(|it| capture_key(it).key.id != id);
                 // Release 4 can only replace all settings, so this undoes a change since the read, and turns the warehouse on
                 // again. It refuses only if it has got another bucket, for which it was turned off and has lost its keys.
-                call(client, &WarehouseId::ONLY, &settings).await.map(drop)?;
+                cx.try_call(&WarehouseId::ONLY, &settings).await.map(drop)?;
             }
             Ok(Some(key))
         })
@@ -152,42 +148,42 @@ impl OldKeys for ServiceKeys {
 }
 
 async fn find_of_store(
-    client: &Client,
+    cx: &RequestContext,
     name: StoreName,
     secret: &str,
-) -> Result<Option<ApiKey>, Failure> {
+) -> Result<Option<ApiKey>, Problem> {
     let read = FindStore(name.clone());
-    let store = ask_recent(client, [(CATALOG, read.clone())]).await?.remove(0).ok();
+    let store = cx.ask_recent_as_caller(CATALOG, read.clone()).await?.ok();
     let owner = store.as_ref().map(|it| it.id);
-    let adopted: Adopted = ask_keyring(client, ReadAdopted(owner.unwrap_or(WAREHOUSE))).await?;
+    let adopted: Adopted = ask_keyring(cx, ReadAdopted(owner.unwrap_or(WAREHOUSE))).await?;
     if adopted.is_complete {
         return Ok(owner.and_then(|it| find(it, adopted.keys, secret)));
     }
     if let Some(key) = store.and_then(|it| find(it.id, store_keys(&name, it), secret)) {
-        return unless_revoked(client, key).await;
+        return unless_revoked(cx, key).await;
     }
     // The cache may lack a key that a node of release 4 has just created.
-    let Ok(store) = ask(client, &CATALOG, &read).await? else { return Ok(None) };
+    let Ok(store) = cx.try_ask(&CATALOG, &read).await? else { return Ok(None) };
     let owner = store.id;
     match find(owner, store_keys(&name, store), secret) {
-        Some(key) => unless_revoked(client, key).await,
-        None => find_just_moved(client, owner, secret).await,
+        Some(key) => unless_revoked(cx, key).await,
+        None => find_just_moved(cx, owner, secret).await,
     }
 }
 
-async fn find_of_warehouse(client: &Client, secret: &str) -> Result<Option<ApiKey>, Failure> {
-    let adopted: Adopted = ask_keyring(client, ReadAdopted(WAREHOUSE)).await?;
+async fn find_of_warehouse(cx: &RequestContext, secret: &str) -> Result<Option<ApiKey>, Problem> {
+    let adopted: Adopted = ask_keyring(cx, ReadAdopted(WAREHOUSE)).await?;
     if adopted.is_complete {
         return Ok(find(WAREHOUSE, adopted.keys, secret));
     }
-    let Ok(view) = ask_recent(client, [(WarehouseId::ONLY, ReadWarehouse {})]).await?.remove(0);
+    let Ok(view) = cx.ask_recent_as_caller(WarehouseId::ONLY, ReadWarehouse {}).await?;
     let held = capture_keys(view.settings);
     // The move takes them all at once.
     if held.is_empty() {
-        return find_just_moved(client, WAREHOUSE, secret).await;
+        return find_just_moved(cx, WAREHOUSE, secret).await;
     }
     let Some(key) = find(WAREHOUSE, held, secret) else { return Ok(None) };
-    unless_revoked(client, key).await
+    unless_revoked(cx, key).await
 }
 
 fn find(owner: Id, keys: Vec<ClientKey>, secret: &str) -> Option<ApiKey> {
@@ -197,50 +193,51 @@ fn find(owner: Id, keys: Vec<ClientKey>, secret: &str) -> Option<ApiKey> {
 
 /// During the move, a key may have left its owner before the cached answer to [`ReadAdopted`] has it.
 async fn find_just_moved(
-    client: &Client,
+    cx: &RequestContext,
     owner: Id,
     secret: &str,
-) -> Result<Option<ApiKey>, Failure> {
+) -> Result<Option<ApiKey>, Problem> {
     let digest = owned_digest(owner, &sha256(secret.as_bytes()));
-    Ok(ask_recent(client, [(KeyringId::ONLY, FindApiKey(digest))]).await?.remove(0).ok())
+    Ok(cx.ask_recent_as_caller(KeyringId::ONLY, FindApiKey(digest)).await?.ok())
 }
 
 /// An owner may still hold a key that is revoked in the keyring alone, as by a restore.
-async fn unless_revoked(client: &Client, key: ApiKey) -> Result<Option<ApiKey>, Failure> {
-    let is_revoked = ask_keyring(client, IsRevoked(key.id)).await?;
+async fn unless_revoked(cx: &RequestContext, key: ApiKey) -> Result<Option<ApiKey>, Problem> {
+    let is_revoked = ask_keyring(cx, IsRevoked(key.id)).await?;
     Ok((!is_revoked).then_some(key))
 }
 
-async fn is_moved(client: &Client) -> Result<bool, Failure> {
-    let answer = ask(client, &KeyringId::ONLY, &ReadAdopted(WAREHOUSE)).await;
+async fn is_moved(cx: &RequestContext) -> Result<bool, Problem> {
+    let answer = cx.try_ask(&KeyringId::ONLY, &ReadAdopted(WAREHOUSE)).await;
     or_default(answer).map(|it| it.is_complete)
 }
 
-async fn ask_keyring<Q>(client: &Client, query: Q) -> Result<Q::Reply, Failure>
+async fn ask_keyring<Q>(cx: &RequestContext, query: Q) -> Result<Q::Reply, Problem>
 where
     Q: Query<Kind = Keyring, Error = Never, Reply: Default>,
 {
-    or_default(ask_recent(client, [(KeyringId::ONLY, query)]).await.map(|mut it| it.remove(0)))
+    or_default(cx.ask_recent_as_caller(KeyringId::ONLY, query).await)
 }
 
 /// While the queries about the move are unsupported, the keyring has adopted no key, and recorded no revocation.
-fn or_default<T: Default>(answer: Result<Result<T, Never>, Failure>) -> Result<T, Failure> {
+fn or_default<T: Default>(answer: Result<Result<T, Never>, Problem>) -> Result<T, Problem> {
     match answer {
         Ok(Ok(reply)) => Ok(reply),
-        Err(Failure::Malformed) => Ok(T::default()),
-        Err(failure) => Err(failure),
+        Err(problem) if problem.class == Failure::Malformed.class() => Ok(T::default()),
+        Err(problem) => Err(problem),
     }
 }
 
-async fn adopt(client: &Client, owner: Id, keys: Vec<ClientKey>) -> Result<(), Failure> {
-    call(client, &KeyringId::ONLY, &AdoptKeys { owner, keys, is_last: false }).await.map(drop)
+async fn adopt(cx: &RequestContext, owner: Id, keys: Vec<ClientKey>) -> Result<(), Problem> {
+    cx.try_call(&KeyringId::ONLY, &AdoptKeys { owner, keys, is_last: false }).await.map(drop)
 }
 
 /// The stores that may have keys: adding one is a change.
-async fn changed_stores(client: &Client) -> Result<Vec<StoreName>, Failure> {
+async fn changed_stores(client: &Client) -> Result<Vec<StoreName>, Problem> {
     let (mut names, mut from) = (Vec::new(), has::<Catalog>(client).then_some(None));
     while let Some(first) = from {
-        let Ok(page) = ask(client, &CATALOG, &PageStores { from: first, limit: u32::MAX }).await?;
+        let page =
+            client.context().ask(&CATALOG, &PageStores { from: first, limit: u32::MAX }).await?;
         from = page.0.get(PAGE_STORES_MAX).map(|it| Some(it.0.clone()));
         let stores = page.0.into_iter().take(PAGE_STORES_MAX);
         names.extend(stores.filter(|it| it.1.revision > 0).map(|it| it.0));
@@ -248,20 +245,20 @@ async fn changed_stores(client: &Client) -> Result<Vec<StoreName>, Failure> {
     Ok(names)
 }
 
-async fn read_store_keys(client: &Client, name: &StoreName) -> Result<Vec<ClientKey>, Failure> {
-    let store = ask(client, &CATALOG, &FindStore(name.clone())).await?;
+async fn read_store_keys(cx: &RequestContext, name: &StoreName) -> Result<Vec<ClientKey>, Problem> {
+    let store = cx.try_ask(&CATALOG, &FindStore(name.clone())).await?;
     Ok(store.map_or_default(|it| store_keys(name, it)))
 }
 
-async fn delete_store_key(client: &Client, store: &StoreName, id: Id) -> Result<(), Failure> {
-    call(client, &CATALOG, &DeleteStoreKey { store: store.clone(), id }).await.map(drop)
+async fn delete_store_key(cx: &RequestContext, store: &StoreName, id: Id) -> Result<(), Problem> {
+    cx.try_call(&CATALOG, &DeleteStoreKey { store: store.clone(), id }).await.map(drop)
 }
 
-async fn read_warehouse(client: &Client) -> Result<Option<WarehouseSettings>, Failure> {
+async fn read_warehouse(client: &Client) -> Result<Option<WarehouseSettings>, Problem> {
     if !has::<Warehouse>(client) {
         return Ok(None);
     }
-    let Ok(view) = ask(client, &WarehouseId::ONLY, &ReadWarehouse {}).await?;
+    let view = client.context().ask(&WarehouseId::ONLY, &ReadWarehouse {}).await?;
     Ok(view.settings)
 }
 

@@ -1,30 +1,28 @@
 //! Adds the posts of earlier releases to the index, so that they are found by their id alone.
 
 use base::accounts::api::{Account, UserId};
-use cluster::request::Failure;
 use cluster::slots::SLOTS;
+use entity::{Problem, RequestContext};
 use futures::future::try_join_all;
-use runtime::calls::{ask, call};
-use runtime::client::Client;
 use runtime::led::Row;
 use social::posts::api::{AuthorId, BucketId, IndexPosts, ReadIndexedSlots};
 
 use crate::step::Batch;
 
 /// Indexes the posts of accounts, unless release 4 has finished their shard.
-pub(crate) async fn index(Batch { client, shard, rows }: Batch<'_>) -> Result<(), Failure> {
-    let Ok(indexed) = ask(client, &BucketId(0), &ReadIndexedSlots { shard: shard.0 }).await?;
+pub(crate) async fn index(Batch { cx, shard, rows }: Batch<'_>) -> Result<(), Problem> {
+    let indexed = cx.ask(&BucketId(0), &ReadIndexedSlots { shard: shard.0 }).await?;
     if indexed >= u32::from(SLOTS) {
         return Ok(());
     }
     let users: Vec<UserId> = rows.iter().filter_map(Row::entity::<Account>).collect();
-    try_join_all(users.into_iter().map(|it| index_author(client, AuthorId(it)))).await.map(drop)
+    try_join_all(users.into_iter().map(|it| index_author(cx, AuthorId(it)))).await.map(drop)
 }
 
-async fn index_author(client: &Client, author: AuthorId) -> Result<(), Failure> {
+async fn index_author(cx: &RequestContext, author: AuthorId) -> Result<(), Problem> {
     let mut after = None;
     loop {
-        let Ok(page) = call(client, &author, &IndexPosts { after }).await?;
+        let page = cx.call(&author, &IndexPosts { after }).await?;
         after = page.next;
         if after.is_none() {
             return Ok(());

@@ -3,21 +3,19 @@
 use std::time::Duration;
 
 use cluster::meta::backups::RestoreStage;
-use cluster::request::Failure;
 use cluster::slots::ShardId;
-use entity::Release;
+use entity::{Problem, Release, RequestContext};
 use futures::future::BoxFuture;
 use moderation::moderation::api::{
     IsMigrated, MigrationId, NoteScanProgress, ReadScanProgress, ScanProgress,
 };
-use runtime::calls::{ask, call};
 use runtime::client::Client;
 use runtime::led::{Row, Scan, ScanError};
 
 /// Interval between the rounds of a step in the background, and after a failure.
 pub(crate) const PERIOD: Duration = Duration::from_secs(5);
 
-type Migrated<'a> = BoxFuture<'a, Result<(), Failure>>;
+type Migrated<'a> = BoxFuture<'a, Result<(), Problem>>;
 
 pub(crate) struct Step {
     pub(crate) id: MigrationId,
@@ -37,7 +35,7 @@ pub(crate) enum Work {
 /// The next rows of a scan. After a failure or a failover, some are given again.
 #[derive(Clone, Copy)]
 pub(crate) struct Batch<'a> {
-    pub(crate) client: &'a Client,
+    pub(crate) cx: &'a RequestContext,
     pub(crate) shard: ShardId,
     pub(crate) rows: &'a [Row],
 }
@@ -56,7 +54,7 @@ impl Step {
             if !self.can_run_at(roster.release()) || roster.restore != RestoreStage::Done {
                 continue;
             }
-            if ask(client, &self.id, &IsMigrated {}).await == Ok(Ok(true)) {
+            if client.context().ask(&self.id, &IsMigrated {}).await == Ok(true) {
                 return;
             }
             // The new shard of a split waits until it has its rows.
@@ -78,7 +76,8 @@ impl Step {
     }
 
     async fn migrate(&self, client: &Client, shard: ShardId) -> Result<(), ScanError> {
-        let Ok(progress) = ask(client, &self.id, &ReadScanProgress { shard: shard.0 }).await?;
+        let cx = &client.context();
+        let progress = cx.ask(&self.id, &ReadScanProgress { shard: shard.0 }).await?;
         let ScanProgress::NextSlot(mut noted) = progress else { return Ok(()) };
         let note = |progress| {
             // What a split has taken from under this scan, the new shard scans.
@@ -95,17 +94,17 @@ impl Step {
                     if rows.is_empty() {
                         continue;
                     }
-                    migrate(Batch { client, shard, rows: &rows }).await?;
+                    migrate(Batch { cx, shard, rows: &rows }).await?;
                     if let Some(slot) = scan.slot().filter(|it| *it > noted) {
                         let next = note(ScanProgress::NextSlot(slot));
-                        let Ok(()) = call(client, &self.id, &next).await?;
+                        cx.call(&self.id, &next).await?;
                         noted = slot;
                     }
                 }
             }
         }
-        let Ok(()) = call(client, &self.id, &note(ScanProgress::Done)).await?;
-        if ask(client, &self.id, &IsMigrated {}).await? == Ok(true) {
+        cx.call(&self.id, &note(ScanProgress::Done)).await?;
+        if cx.ask(&self.id, &IsMigrated {}).await? {
             tracing::info!(step = self.name, "migration complete");
         }
         Ok(())

@@ -11,7 +11,6 @@ use cluster::slots::{META, ShardId};
 use cluster::transport::NodeId;
 use entity::{Data, Release, Time, data};
 use futures::future::join_all;
-use runtime::calls::ask_recent;
 use runtime::changes::{ChangeFeed, next_change};
 use runtime::client::Client;
 use runtime::node::Node;
@@ -513,12 +512,12 @@ async fn current(view: &SearchView) -> Option<SynonymTokens> {
         is_due
     });
     if is_due {
-        let answers = tokio::select! {
+        let cx = view.client.context();
+        let read = tokio::select! {
             biased;
-            read = ask_recent(&view.client, [(ThesaurusId::ONLY, ReadThesaurus {})]) => read.ok(),
+            read = cx.ask_recent_as_caller(ThesaurusId::ONLY, ReadThesaurus {}) => read.ok().and_then(Result::ok),
             () = view.context().sleep(TIMEOUT) => None,
         };
-        let read = answers.and_then(|mut it| it.pop()?.ok());
         view.thesaurus.with(|it| match read {
             Some(tokens) => *it = ThesaurusCopy { tokens: Some(tokens), retry_at: None },
             None => it.retry_at = Some(view.context().now() + RETRY_PERIOD),

@@ -16,7 +16,6 @@ use gateway::driver::{Driver, RequestScope};
 use gateway::job_runner::{Failure, Job, JobHandle, Worker};
 use gateway::page::Page;
 use gateway::part::{Mount, OpenError, Part};
-use runtime::calls::{ask_recent, call};
 use runtime::client::Client;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
@@ -226,8 +225,7 @@ fn open(job: &Job, client: &Client) -> Result<Delivery, Failure> {
 /// Reports what became of a delivery: a target that is gone is removed, and after a failure another channel follows.
 async fn report(delivery: &Delivery, outcome: Outcome, client: &Client) -> Result<(), Failure> {
     let note = NoteDelivery { delivery: delivery.delivery, outcome };
-    let noted = call(client, &DispatcherId(delivery.user), &note).await;
-    noted.map_err(Failure::retry)?.map_err(|never| match never {})
+    Ok(client.context().call(&DispatcherId(delivery.user), &note).await?)
 }
 
 async fn note(handle: &JobHandle, step: &Step) -> Result<(), Failure> {
@@ -278,9 +276,10 @@ async fn send(
     // Apps open paths; people need a URL.
     let origin = if is_person { senders.public_url() } else { "" };
     let (delivery, people) = current(delivery, driver).await?;
-    let templates = ask_recent(client, [(TemplateBookId::ONLY, delivery.templates())]).await;
-    let templates = templates.map_err(NotSent::later)?.into_iter().flatten();
-    let templates = templates.flat_map(|it| it.items).collect();
+    let templates =
+        client.context().ask_recent_as_caller(TemplateBookId::ONLY, delivery.templates()).await;
+    let templates =
+        templates.map_err(NotSent::later)?.into_iter().flat_map(|it| it.items).collect();
     let known = MessageContext { people, templates, origin: origin.to_owned() };
     let message = Message::of(&delivery, compose(&delivery, &known));
     let sent = senders.send(&delivery.address, &message, key).await;

@@ -25,7 +25,7 @@ use edge::webhooks::api::{
     WebhookPayload, WebhookSecret, WebhookSettings, attempts_queue,
 };
 use entity::digest::sha256;
-use entity::{Id, Method, Permission, Problem, Refusal, Stream, Time};
+use entity::{Id, Method, Permission, Problem, Refusal, RequestContext, Stream, Time};
 use futures::FutureExt;
 use futures::future::join_all;
 use gateway::action::Action;
@@ -42,8 +42,7 @@ use http_body_util::BodyExt;
 use outbound::{Egress, FetchError, FunctionInvoker, Guard, WebClient, retry_after};
 use prometheus::{IntCounterVec, Opts};
 use ring::hmac;
-use runtime::calls::{address, ask, call, reply};
-use runtime::client::Client;
+use runtime::client::{Client, address};
 use runtime::led::{self, Consumer};
 use serde::Deserialize;
 use tasks::Shared;
@@ -147,7 +146,7 @@ async fn set_webhook(
     }
 
     let secret = WebhookSecret::of(&gateway.driver.ports.secret());
-    reply(call(&gateway.client, &CatalogId::ONLY, &StoreWebhook { name, settings, secret }).await)
+    gateway.client.context().call(&CatalogId::ONLY, &StoreWebhook { name, settings, secret }).await
 }
 
 // Copy of the catalog in the memory of a node, so that writes and deliveries do not depend on the shard that has it.
@@ -197,7 +196,7 @@ impl WebhookCatalogCache {
 
     /// Reads the entity, and updates the copy.
     pub(crate) async fn load(&self) -> Result<Arc<LoadedWebhooks>, Problem> {
-        let loaded = Arc::new(reply(ask(&self.client, &CatalogId::ONLY, &LoadWebhooks {}).await)?);
+        let loaded = Arc::new(self.client.context().ask(&CatalogId::ONLY, &LoadWebhooks {}).await?);
         self.copy.send_if_modified(|copy| {
             let is_new =
                 copy.as_ref().is_none_or(|it| it.version <= loaded.version && *it != loaded);
@@ -347,13 +346,14 @@ async fn fan_out(
 ) -> Result<(), Problem> {
     // The copy may lack a webhook that was created just before these events.
     let all = catalog.load().await?;
+    let cx = catalog.client.context();
     let added: Vec<_> =
-        all.webhooks.iter().map(|it| add(&catalog.client, &it.webhook, shard, &events)).collect();
+        all.webhooks.iter().map(|it| add(&cx, &it.webhook, shard, &events)).collect();
     join_all(added).await.into_iter().collect()
 }
 
 async fn add(
-    client: &Client,
+    cx: &RequestContext,
     webhook: &Webhook,
     shard: ShardId,
     events: &[EventView],
@@ -363,7 +363,7 @@ async fn add(
         let Some(payload) = payload_of(webhook, shard, event) else { continue };
         let size = payload.body.text().len() + payload.event.len() + OVERHEAD_BYTES;
         if payloads.len() == BATCH_MAX || bytes + size > DATA_BYTES_MAX {
-            reply(call(client, &webhook.id, &AddPayloads { payloads }).await)?;
+            cx.call(&webhook.id, &AddPayloads { payloads }).await?;
             (payloads, bytes) = (Vec::new(), 0);
         }
         payloads.push(payload);
@@ -372,7 +372,7 @@ async fn add(
     if payloads.is_empty() {
         return Ok(());
     }
-    reply(call(client, &webhook.id, &AddPayloads { payloads }).await)
+    cx.call(&webhook.id, &AddPayloads { payloads }).await
 }
 
 /// An event that is read again gets the same id.
@@ -422,12 +422,13 @@ pub(crate) fn worker(catalog: WebhookCatalogCache, web: WebClient, metrics: &Met
 
 impl WebhookSender {
     async fn run(self: Arc<Self>, job: Job) -> Result<(), Failure> {
-        Box::pin(self.attempt(job.read()?)).await.map_err(|it| Failure::retry(it.detail))
+        Ok(Box::pin(self.attempt(job.read()?)).await?)
     }
 
     async fn attempt(&self, job: WebhookJob) -> Result<(), Problem> {
         let (client, read) = (&self.catalog.client, ReadPayload { delivery: job.delivery });
-        let found = ask(client, &job.webhook, &read).await.map_err(|it| it.problem())?;
+        let cx = client.context();
+        let found = cx.try_ask(&job.webhook, &read).await?;
         let Some(delivery) = found.ok().filter(|it| it.awaits(job)) else { return Ok(()) };
         let Some(stored) = self.catalog.find(job.webhook).await? else { return Ok(()) };
         let lane = self.lane(&stored.webhook);
@@ -462,9 +463,9 @@ impl WebhookSender {
                 webhook = webhook.name.as_str(),
                 "receiver answered 410; disabling its webhook"
             );
-            reply(call(client, &CatalogId::ONLY, &DisableWebhook { webhook }).await)?;
+            cx.call(&CatalogId::ONLY, &DisableWebhook { webhook }).await?;
         }
-        lane.record(client, AttemptReport { job, attempt, retry_seconds }).await
+        lane.record(&cx, AttemptReport { job, attempt, retry_seconds }).await
     }
 
     fn lane(&self, webhook: &Webhook) -> Arc<WebhookLane> {
@@ -561,7 +562,7 @@ impl WebhookLane {
     /// Waits until the log has a report. The reports that arrive during one commit share the next one.
     pub(crate) async fn record(
         &self,
-        client: &Client,
+        cx: &RequestContext,
         report: AttemptReport,
     ) -> Result<(), Problem> {
         let (log, (sender, mut recorded)) = (report.job.webhook, oneshot::channel());
@@ -578,7 +579,7 @@ impl WebhookLane {
                 let count = all.len().min(BATCH_MAX);
                 all.drain(..count).unzip()
             });
-            let result = reply(call(client, &log, &RecordAttempts { reports }).await);
+            let result = cx.call(&log, &RecordAttempts { reports }).await;
             for sender in senders {
                 // A job that was aborted needs no answer.
                 drop(sender.send(result.clone()));

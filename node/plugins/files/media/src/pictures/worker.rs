@@ -18,7 +18,6 @@ use gateway::job_runner::{Failure, Job, JobHandle, Worker, run_bulk};
 use gateway::picture_memory::PictureMemory;
 use images::error::FILE_BYTES_MAX;
 use images::{ImageError, InputFormat, decoding_bytes, second_try};
-use runtime::calls::{ask, call};
 use runtime::client::Client;
 use tokio::sync::Semaphore;
 use tokio::time::Instant;
@@ -83,12 +82,11 @@ impl FileWorker {
 
     /// Processes a file, unless an attempt before has reported it, and removes what is not shown of it.
     async fn process(&self, job: MediaJob, client: &Client) -> Result<(), Failure> {
-        let (library, file) = (LibraryId(job.owner), job.file);
-        let find = async || ask(client, &library, &ReadFile { file }).await.map_err(Failure::retry);
+        let (cx, library, file) = (client.context(), LibraryId(job.owner), job.file);
+        let find = async || cx.try_ask(&library, &ReadFile { file }).await;
         if find().await?.is_ok_and(|it| it.state == FileState::Waiting) {
             let note = NoteProcessed { file, outcome: self.judge(job, client).await? };
-            let noted = call(client, &library, &note).await.map_err(Failure::retry)?;
-            noted.map_err(|never| match never {})?;
+            cx.call(&library, &note).await?;
         }
         match find().await? {
             Ok(found) => self.delete(job, needless(&found)).await,

@@ -72,10 +72,10 @@ pub async fn enter(request: &AdapterRequest, key: Option<ViewerKey>) -> Result<P
 /// # Errors
 ///
 /// The rule refuses, or cannot be run now.
-pub async fn authorize(
+pub async fn authorize<F: Future<Output = Result<FileAudience, Problem>> + Send>(
     pass: &mut Pass,
     headers: &HeaderMap,
-    rule: impl Fn(&RequestContext) -> Result<FileAudience, Problem>,
+    rule: impl Fn(RequestContext) -> F + Send + Sync,
 ) -> Result<FileAudience, Problem> {
     match pass.run(&rule).await {
         Err(problem) if problem.class.status == 404 && has_credentials(headers) => {

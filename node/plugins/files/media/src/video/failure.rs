@@ -1,6 +1,5 @@
 //! Failures of an attempt: what operators read, and what the owner of a video does after the last one.
 
-use cluster::request::Failure as NoAnswer;
 use entity::Problem;
 
 use crate::video::process::ProcessError;
@@ -13,7 +12,7 @@ pub(crate) enum AttemptError {
     Process(ProcessError),
     /// An entity does not answer.
     #[error("{0}")]
-    NoAnswer(NoAnswer),
+    NoAnswer(Problem),
     /// The storage does not take or give bytes.
     #[error("{}: {}", .0.class.code, .0.detail)]
     Storage(Problem),

@@ -21,7 +21,6 @@ use files::videos::api::{
 use futures::stream::poll_fn;
 use futures::{FutureExt, StreamExt};
 use gateway::job_runner::{Failure, Job, JobHandle, Worker};
-use runtime::calls::{ask, call};
 use tasks::{NodeContext, Shared};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::sleep;
@@ -121,7 +120,7 @@ impl VideoWorker {
         is_shared: bool,
         handle: &JobHandle,
     ) -> Result<(), AttemptError> {
-        let planned = ask(handle.client(), &video.video, &ReadPlan { task }).await;
+        let planned = handle.client().context().try_ask(&video.video, &ReadPlan { task }).await;
         let planned = match planned.map_err(AttemptError::NoAnswer)? {
             Ok(planned) if planned.is_wanted => planned,
             Ok(_) => return Ok(()),
@@ -247,12 +246,13 @@ async fn note(
     handle: &JobHandle,
 ) -> Result<TaskNoted, AttemptError> {
     let node = handle.client().router().peers().me().0;
-    let noted = call(handle.client(), &video, &NoteTask { task, node, outcome, attempt }).await;
-    noted.map_err(AttemptError::NoAnswer)?.map_err(|never| match never {})
+    let noted =
+        handle.client().context().call(&video, &NoteTask { task, node, outcome, attempt }).await;
+    noted.map_err(AttemptError::NoAnswer)
 }
 
 async fn is_wanted(video: VideoId, task: TaskId, handle: &JobHandle) -> Result<bool, AttemptError> {
-    let planned = ask(handle.client(), &video, &ReadPlan { task }).await;
+    let planned = handle.client().context().try_ask(&video, &ReadPlan { task }).await;
     Ok(planned.map_err(AttemptError::NoAnswer)?.is_ok_and(|it| it.is_wanted))
 }
 
@@ -322,7 +322,7 @@ async fn other_renditions(
     task: TaskId,
     handle: &JobHandle,
 ) -> Result<Vec<TaskId>, AttemptError> {
-    let listed = ask(handle.client(), &video, &ListTasks {}).await;
+    let listed = handle.client().context().try_ask(&video, &ListTasks {}).await;
     // A deleted video has none.
     let tasks = listed.map_err(AttemptError::NoAnswer)?.into_iter().flat_map(|it| it.tasks);
     let open = tasks.filter(|it| matches!(it.state, TaskState::Waiting | TaskState::Enqueued));

@@ -9,7 +9,7 @@ use axum::http::request::Parts;
 use axum::http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode, header};
 use axum::response::Response;
 use axum::routing::MethodFilter;
-use base::outcome::{PARTLY_DONE, after_change};
+use base::outcome::{PARTLY_DONE, partly_done};
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use blobs::{FileName, FileStorage, ObjectClient, reader};
@@ -543,7 +543,7 @@ impl Uploader {
                 // It is joined already, or the length will show that it is missing.
                 Err(problem) if problem.class.status == 404 => {}
                 Err(problem) if at > 0 && problem.class.status < 429 => {
-                    return Err(after_change(problem));
+                    return Err(partly_done(problem));
                 }
                 joined => joined?,
             }
@@ -657,7 +657,7 @@ pub(super) async fn append(
         let stored = objects.receive_blob(owner, &mut bytes, &mut |_| {}).await?;
         drop(bytes);
         if stored.blob.size == 0 {
-            objects.discard(owner, stored, None).await;
+            objects.discard(owner, stored).await;
             return Ok(offset);
         }
         offset = commit(objects, owner, view, offset, stored).await?;
@@ -684,13 +684,13 @@ async fn append_checked(
     let mut body = pieces(body, FILE_BYTES_MAX);
     let stored = objects.receive_blob(owner, &mut body, &mut |piece| digest.update(piece)).await?;
     if digest.finish().as_ref() != sum {
-        objects.discard(owner, stored, None).await;
+        objects.discard(owner, stored).await;
         return Err(
             CHECKSUM.because("The checksum is not that of the body. Nothing of it is kept.")
         );
     }
     if stored.blob.size == 0 {
-        objects.discard(owner, stored, None).await;
+        objects.discard(owner, stored).await;
         return Ok(view.offset);
     }
     commit(objects, owner, view, view.offset, stored).await
@@ -707,7 +707,7 @@ async fn commit(
     // Nothing else bounds an upload whose length is deferred.
     let bytes = offset + stored.blob.size;
     if bytes > FILE_BYTES_MAX {
-        objects.discard(owner, stored, None).await;
+        objects.discard(owner, stored).await;
         return Err(AddFileError::FileSize { bytes }.problem());
     }
     let append = AppendPart { upload: view.upload, turn: view.turn, offset, part: part(stored) };
