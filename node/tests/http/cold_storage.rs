@@ -10,7 +10,6 @@ use actors::accounts::api::UserId;
 use actors::objects::api::{BlobId, FindReads, ForgetReads, StorageId};
 use entity::Id;
 use rig::{Rig, ask, quick};
-use runtime::calls;
 use serde_json::{Value, json};
 use testkit::{folder, until};
 
@@ -76,12 +75,12 @@ async fn unread_files_move_and_are_served(place: Option<PathBuf>) {
     let all = blobs(&first);
     until("the worker has read both", async || {
         let find = FindReads { blobs: all.clone() };
-        let found = calls::ask(&rig.client, &owner, &find).await.expect("it answers");
+        let found = rig.client.context().try_ask(&owner, &find).await.expect("it answers");
         found.is_ok_and(|it| it.read_at.len() == 2 && it.read_at.iter().all(Option::is_some))
     })
     .await;
     let forget = ForgetReads { blobs: vec![all[0]] };
-    calls::call(&rig.client, &owner, &forget).await.expect("it answers").expect("no refusal");
+    rig.client.context().call(&owner, &forget).await.expect("no refusal");
     for file in files_in(&first) {
         age(&file);
     }

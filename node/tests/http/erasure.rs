@@ -6,7 +6,6 @@ use actors::jobs::api::{Enqueue, JobId, ListJobs, ListedJobs, NewJob, QueueId};
 use actors::notifications::api::{Category, Delivery, Language, Line, NotificationId};
 use entity::{Id, Time};
 use rig::{Rig, ask, quick, rig};
-use runtime::calls;
 use serde_json::{Value, json};
 use testkit::{matching, until};
 
@@ -189,21 +188,14 @@ async fn check_dead_jobs(queue: &'static str, payload: fn(&str) -> Value) {
         |(id, user): (u128, &String)| NewJob::of_text(JobId(Id(id)), payload(user).to_string());
     let jobs = [(1, &ann.id), (2, &ben.id)].map(job).to_vec();
     let partition = jobs[0].partition(&QueueId::system(queue));
-    calls::call(&rig.client, &partition, &Enqueue { jobs })
-        .await
-        .expect("answered")
-        .expect("accepted");
+    rig.client.context().call(&partition, &Enqueue { jobs }).await.expect("accepted");
     let list = ListJobs {
         of: ListedJobs::Dead,
         cursor: None,
         limit: 9_u32.try_into().expect("it is small"),
     };
     let dead = async || {
-        let jobs = calls::ask(&rig.client, &partition, &list)
-            .await
-            .expect("answered")
-            .expect("accepted")
-            .jobs;
+        let jobs = rig.client.context().ask(&partition, &list).await.expect("accepted").jobs;
         jobs.iter().map(|it| it.job.0.0).collect::<Vec<_>>()
     };
     until("both jobs have failed", async || dead().await == [1, 2]).await;

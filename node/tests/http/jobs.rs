@@ -7,13 +7,12 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
 use actors::jobs::api::{
-    Backoff, CHECKPOINT_BYTES_MAX, ERROR_BYTES_MAX, PAYLOAD_BYTES_MAX, Partitions, QueueId,
-    QueueOwnerId, QueueOwners, QueueSettings, Take, WorkerId,
+    Backoff, CHECKPOINT_BYTES_MAX, ERROR_BYTES_MAX, PAYLOAD_BYTES_MAX, Partition, QueueId,
+    QueueOwner, QueueOwnerId, QueueSettings, Take, WorkerId,
 };
 use entity::{Address, Key, Kind};
 use gateway::job_runner::{Failure, Job, JobHandle, Pool, Worker};
 use rig::{Answer, Rig, ask, quick, rig};
-use runtime::calls::call;
 use serde_json::{Value, json};
 use testkit::{TIMEOUT, browse, matching, until};
 use tokio::sync::Notify;
@@ -150,7 +149,7 @@ async fn a_job_of_a_worker_that_is_gone_goes_on_before_its_lease_ends() {
     let take =
         Take { limit: 1, lease_seconds: Some(3_600), worker: Some(gone), is_group_whole: false };
     for partition in queue.partitions() {
-        call(&rig.client, &partition, &take).await.expect("it answers").expect("it is sound");
+        rig.client.context().call(&partition, &take).await.expect("it is sound");
     }
     counts(&rig, "tests.it", "running", 1).await;
     let second = pool(&rig, worker());
@@ -225,9 +224,9 @@ async fn queues_are_listed_while_a_shard_does_not_answer() {
     counts(&rig, "jobs.probe", "done", 1).await;
     let roster = rig.client.router().roster();
     let shard_for = |kind, key| roster.shard_for(&Address { kind, key }).expect("it is known");
-    let owner = shard_for(QueueOwners::TAG, QueueOwnerId::SYSTEM.to_bytes());
+    let owner = shard_for(QueueOwner::TAG, QueueOwnerId::SYSTEM.to_bytes());
     let queue = QueueId::system("jobs.probe");
-    let shards = queue.partitions().map(|it| shard_for(Partitions::TAG, it.to_bytes()));
+    let shards = queue.partitions().map(|it| shard_for(Partition::TAG, it.to_bytes()));
     let shards: Vec<_> = shards.collect();
     let away = *shards.iter().find(|it| **it != owner).expect("they are spread");
     rig.client.router().unhost(roster.group_of(away));

@@ -2,7 +2,7 @@
 
 use actors::accounts::api::{Secret, UserId};
 use actors::notifications::api::{
-    AddTarget, Address, DispatcherId, Dispatchers, InboxId, Notice, Notify,
+    AddTarget, Address, Dispatcher, DispatcherId, InboxId, Notice, Notify,
 };
 use actors::notifications::unsubscribe::UnsubscribeToken;
 use cluster::request::Answer as Answered;
@@ -24,7 +24,7 @@ event! { PollClosed "test.poll_closed" }
 pub(crate) struct Poll {}
 
 /// A poll was closed.
-#[data]
+#[data(json)]
 pub(crate) struct PollClosed {
     /// Who had opened it.
     pub(crate) owner: UserId,
@@ -33,7 +33,7 @@ pub(crate) struct PollClosed {
 #[actor("test.poll", key = Id)]
 impl Poll {
     /// Closes the poll.
-    #[command(1)]
+    #[command(1, json)]
     fn close_poll(&mut self, cx: &mut Context) {
         cx.publish(&PollClosed { owner: UserId(cx.key()) });
     }
@@ -187,7 +187,7 @@ pub(crate) async fn unsubscribe_token(rig: &Rig) -> UnsubscribeToken {
     let target = address.target();
     let add = AddTarget { address, label: String::new(), secret: secret.clone() };
     // The secret is in the mail, which is not sent here.
-    let to = entity::Address { kind: Dispatchers::TAG, key: DispatcherId(user).to_bytes() };
+    let to = entity::Address { kind: Dispatcher::TAG, key: DispatcherId(user).to_bytes() };
     let request = Request { to, tag: AddTarget::TAG, body: add.encoded(Release::NEWEST) };
     let answer = rig.client.command(Caller::Operator, None, request).await;
     assert!(matches!(answer, Answered::Outcome(Outcome::Reply(_))), "{answer:?}");

@@ -16,7 +16,6 @@ use actors::objects::api::{
 use entity::Id;
 use futures::future::join_all;
 use rig::{Rig, ask, quick, rig};
-use runtime::calls::call;
 use serde_json::{Value, json};
 use testkit::{PYTHON_ENV, folder, tool};
 use tokio::task::spawn_blocking;
@@ -199,10 +198,10 @@ async fn an_upload_is_completed_while_a_later_one_has_a_thousand_parts() {
         let (headers, (metadata, tags, checksum, length)) =
             (ObjectHeaders::default(), Default::default());
         let begin = BeginUpload { upload, place, headers, metadata, tags, checksum, length };
-        call(&rig.client, &owner, &begin).await.unwrap().unwrap();
+        rig.client.context().call(&owner, &begin).await.unwrap();
         let put = async |number: &u16| {
             let put = PutPart { upload, number: *number, part: part.clone() };
-            call(&rig.client, &owner, &put).await.unwrap().unwrap();
+            rig.client.context().call(&owner, &put).await.unwrap();
         };
         for numbers in (1..=parts).collect::<Vec<_>>().chunks(50) {
             join_all(numbers.iter().map(&put)).await;
@@ -217,5 +216,5 @@ async fn an_upload_is_completed_while_a_later_one_has_a_thousand_parts() {
         checksum,
         condition: Condition::Any,
     };
-    call(&rig.client, &owner, &complete).await.unwrap().unwrap();
+    rig.client.context().call(&owner, &complete).await.unwrap();
 }

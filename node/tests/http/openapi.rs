@@ -2,12 +2,16 @@
 //!
 //! Covers: `gateway`.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use entity::Method;
+use entity::export::schemars::SchemaGenerator;
 use entity::reply::ReplyForm;
 use rig::{Rig, ask, rig};
 use serde_json::{Value, json};
+
+/// The mark in the schema of a `#[data]` type that lacks `json`.
+const NOT_JSON: &str = "x-not-json";
 
 /// Routes that answer with one thing, which has arrays among its fields.
 const NO_LISTS: &[&str] = &[
@@ -284,6 +288,42 @@ async fn the_document_is_well_formed() {
             assert!(operation["security"].is_array(), "{id}");
         }
     }
+}
+
+/// The names of the definitions in a document that have the mark of a type without `json`, or inline such a type.
+fn without_json(document: &Value) -> Vec<&str> {
+    let sections = ["/components/schemas", "/paths", "/x-channels/channels"];
+    let definitions = sections.into_iter().filter_map(|it| document.pointer(it)?.as_object());
+    let marked = definitions.flatten().filter(|(_, it)| it.to_string().contains(NOT_JSON));
+    marked.map(|(name, _)| name.as_str()).collect()
+}
+
+/// In tests every type has a schema, so the compiler misses what would fail in the program that ships.
+#[tokio::test]
+async fn every_described_type_is_marked_as_json() {
+    const ADVICE: &str =
+        "write `#[data(json)]`, or `#[command(N, json)]`, for these types or those inlined in them";
+    let document = document().await;
+    assert!(!document.to_string().contains(NOT_JSON), "{ADVICE}: {:?}", without_json(&document));
+
+    // The document has the fields of a request without their type, and has no events.
+    let mut generator = SchemaGenerator::default();
+    let mut schemas = BTreeMap::new();
+    for service in actors::services() {
+        for route in &service.routes {
+            let both = [(route.fields)(&mut generator), (route.reply)(&mut generator)];
+            schemas.insert(format!("{} {}", route.method.name(), route.path), json!(both));
+        }
+        for channel in &service.channels {
+            let both = [(channel.keyed)(&mut generator), (channel.shown)(&mut generator)];
+            schemas.insert(format!("channel {}", channel.name), json!(both));
+        }
+        for event in &service.events {
+            schemas.insert(event.name.to_owned(), json!((event.layout.schema)(&mut generator)));
+        }
+    }
+    let all = json!({ "components": { "schemas": generator.definitions() }, "paths": schemas });
+    assert_eq!(without_json(&all), [""; 0], "{ADVICE}");
 }
 
 #[tokio::test]

@@ -15,7 +15,6 @@ use actors::videos::api::{TaskId, VideoId, VideoJob, Work, queue};
 use config::Config;
 use entity::Id;
 use rig::{Rig, User, ask, quick};
-use runtime::calls;
 use serde_json::{Value, json};
 use testkit::{folder, matching, until};
 
@@ -92,7 +91,7 @@ async fn objects(rig: &Rig, user: &User, video: &str) -> Vec<(String, u64)> {
     let list = ListObjects { bucket, prefix: prefix.clone(), delimiter, after, limit };
     let owner = StorageId(UserId(user.id.parse::<Id>().expect("an id")));
     let ObjectList { objects, .. } =
-        calls::ask(&rig.client, &owner, &list).await.expect("it answers").expect("a bucket");
+        rig.client.context().ask(&owner, &list).await.expect("a bucket");
     let task = |key: &str| key[prefix.len()..key.find('.').expect("an attempt follows")].to_owned();
     objects.into_iter().map(|it| (task(&it.key), it.size)).collect()
 }
@@ -145,11 +144,11 @@ async fn what_a_dead_node_has_stored_for_a_deleted_video_is_removed() {
         checksum: None,
         condition: Condition::Any,
     };
-    calls::call(&rig.client, &StorageId(owner), &put).await.unwrap().unwrap();
+    rig.client.context().call(&StorageId(owner), &put).await.unwrap();
     let job =
         NewJob::new(JobId(Id(1)), &VideoJob { owner, video, work: Work::Task(TaskId::Pictures) });
     let partition = job.partition(&queue());
-    calls::call(&rig.client, &partition, &Enqueue { jobs: vec![job] }).await.unwrap().unwrap();
+    rig.client.context().call(&partition, &Enqueue { jobs: vec![job] }).await.unwrap();
     until("the late object is deleted", &is_empty).await;
     rig.stop().await;
 }

@@ -7,7 +7,6 @@ use entity::Id;
 use futures::FutureExt;
 use futures::future::join_all;
 use rig::stores::Site;
-use runtime::calls::call;
 use serde_json::json;
 use stores::stores::api::{CountReads, PartitionId};
 
@@ -27,11 +26,11 @@ async fn waiting_commands_of_a_client_that_has_timed_out_do_not_run() {
 async fn an_unanswered_command_holds_up_no_others_to_its_shard() {
     const AT_ONCE: u64 = 256;
     let site = Site::start().await;
-    let client = site.rig.client.clone().retried_for(Duration::from_mins(2));
+    let cx = site.rig.client.clone().retried_for(Duration::from_mins(2)).context();
     let partition = PartitionId { is_volatile: true, store: Id(1), number: 0, count: 1 };
     let command = CountReads::default();
-    let send = || call(&client, &partition, &command);
-    assert_eq!(send().await, Ok(Ok(())));
+    let send = || cx.call(&partition, &command);
+    assert_eq!(send().await, Ok(()));
     // A command stays unanswered for its sender while it is not polled.
     let _unanswered = loop {
         let mut pending = Box::pin(send());
@@ -41,7 +40,7 @@ async fn an_unanswered_command_holds_up_no_others_to_its_shard() {
     };
     for _ in 0..=SENDER_WINDOW / AT_ONCE {
         for answer in join_all((0..AT_ONCE).map(|_| send())).await {
-            assert_eq!(answer, Ok(Ok(())));
+            assert_eq!(answer, Ok(()));
         }
     }
 }

@@ -5,7 +5,6 @@
 use std::time::Duration;
 
 use entity::sealing::Credentials;
-use entity::tables;
 use rig::{Answer as Response, Rig, ask, quick};
 use roost::prelude::*;
 use serde_json::{Value, json};

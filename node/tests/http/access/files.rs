@@ -7,7 +7,6 @@ use std::time::Duration;
 use actors::accounts::api::UserId;
 use actors::media::api::{FileId, LibraryId, RestoreFile, TakeDownFile};
 use rig::{Answer, Rig, User, ask, rig};
-use runtime::calls::call;
 use serde_json::{Value, json};
 use testkit::{matching, until};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -265,7 +264,7 @@ async fn a_file_that_is_taken_down_is_neither_served_nor_attached() {
     let library = LibraryId(UserId(ann.id.parse().unwrap()));
     let ids = files.map(|it| FileId(it.parse().unwrap()));
     for file in ids {
-        call(&rig.client, &library, &TakeDownFile { file }).await.unwrap().unwrap();
+        rig.client.context().call(&library, &TakeDownFile { file }).await.unwrap();
     }
     becomes(&rig, None, &all, 404).await;
     becomes(&rig, Some(&ann), &all, 404).await;
@@ -286,7 +285,7 @@ async fn a_file_that_is_taken_down_is_neither_served_nor_attached() {
     }
 
     for file in ids {
-        call(&rig.client, &library, &RestoreFile { file }).await.unwrap().unwrap();
+        rig.client.context().call(&library, &RestoreFile { file }).await.unwrap();
     }
     becomes(&rig, Some(&ann), &all, 200).await;
     publish(&rig, &ann, "public", &files).await;

@@ -10,7 +10,6 @@ use actors::api_keys::api::{AddApiKey, ApiKey, KeyringId, SCOPED_KEYS_MAX};
 use entity::digest::sha256;
 use futures::{FutureExt, StreamExt, stream};
 use rig::{Answer, Rig, ask, quick, rig};
-use runtime::calls::{call, reply};
 use serde_json::{Value, json};
 use testkit::{curl_signed, matching, until};
 
@@ -46,7 +45,7 @@ impl Key {
         let secret = format!("roost_key_{id}");
         let key = ApiKey { id, name: "erp".to_owned(), scopes, expires_at: None };
         let add = AddApiKey { key, digest: Digest(sha256(secret.as_bytes())) };
-        reply(call(&rig.client, &KeyringId::ONLY, &add).await).expect("it is valid");
+        rig.client.context().call(&KeyringId::ONLY, &add).await.expect("it is valid");
         Self { id: id.to_string(), secret }
     }
 

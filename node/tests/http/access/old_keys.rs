@@ -11,7 +11,6 @@ use futures::poll;
 use migrations::move_keys;
 use rig::stores::{CLOSED, Site};
 use rig::{Rig, ask, quick};
-use runtime::calls::{self, call, reply};
 use serde_json::{Value, json};
 use testkit::until;
 
@@ -25,7 +24,7 @@ async fn store_key(rig: &Rig, label: &str, is_read_only: bool) -> Key {
     let digest = sha256(secret.as_bytes());
     let add = AddStoreKey { store, label: label.to_owned(), is_read_only, digest };
     Key {
-        id: reply(call(&rig.client, &CATALOG, &add).await).expect("it is added").id.to_string(),
+        id: rig.client.context().call(&CATALOG, &add).await.expect("it is added").id.to_string(),
         secret,
     }
 }
@@ -48,17 +47,16 @@ async fn capture(rig: &Rig, secret: &str) -> String {
 async fn unmoved_key(rig: &Rig, label: &str) -> Key {
     let key = store_key(rig, label, false).await;
     let adopt = AdoptKeys { owner: Id::MIN, keys: Vec::new(), is_last: false };
-    reply(call(&rig.client, &KeyringId::ONLY, &adopt).await).expect("it is not refused");
+    rig.client.context().call(&KeyringId::ONLY, &adopt).await.expect("it is not refused");
     until("it works", async || write(rig, &key).await == "ok").await;
     key
 }
 
 /// How many keys the store and the warehouse hold.
 async fn held_count(rig: &Rig) -> usize {
-    let store = reply(
-        calls::ask(&rig.client, &CATALOG, &FindStore("a".parse().expect("it is a name"))).await,
-    );
-    let view = reply(calls::ask(&rig.client, &WarehouseId::ONLY, &ReadWarehouse {}).await);
+    let store =
+        rig.client.context().ask(&CATALOG, &FindStore("a".parse().expect("it is a name"))).await;
+    let view = rig.client.context().ask(&WarehouseId::ONLY, &ReadWarehouse {}).await;
     let settings = view.expect("it answers").settings;
     store.expect("it exists").access_keys.len() + settings.map_or(0, |it| it.capture_keys.len())
 }
@@ -69,10 +67,10 @@ async fn keys_keep_their_secrets_ids_and_rights_through_the_upgrade() {
     let warehouse = json!({ "owner": rig.register("lake").await.id, "bucket": "lake" });
     operate(rig, "PUT warehouse", warehouse.clone()).await;
     operate(rig, "POST /v2/stores", json!({ "store": "a" })).await;
-    let view = reply(calls::ask(&rig.client, &WarehouseId::ONLY, &ReadWarehouse {}).await).unwrap();
+    let view = rig.client.context().ask(&WarehouseId::ONLY, &ReadWarehouse {}).await.unwrap();
     let mut settings = view.settings.unwrap();
     settings.capture_keys = vec!["roost_key_one".to_owned(), "roostkey_a_two".to_owned()];
-    reply(call(&rig.client, &WarehouseId::ONLY, &settings).await).unwrap();
+    rig.client.context().call(&WarehouseId::ONLY, &settings).await.unwrap();
     operate(rig, "PUT warehouse", warehouse).await;
     let (writer, reader) = (store_key(rig, "1", false).await, store_key(rig, "2", true).await);
     let (early, plain) = (store_key(rig, "3", false).await, Key::plain(rig, &["all"]).await);
@@ -113,7 +111,7 @@ async fn keys_keep_their_secrets_ids_and_rights_through_the_upgrade() {
 
     // Settings that were read before the move bring no key back.
     revoke_first().await;
-    reply(call(&rig.client, &WarehouseId::ONLY, &settings).await).unwrap();
+    rig.client.context().call(&WarehouseId::ONLY, &settings).await.unwrap();
     until("both are refused", async || captured().await == ["capture_key_invalid"; 2]).await;
     operate(rig, "DELETE /v2/stores/a", NONE).await;
     operate(rig, "POST /v2/stores", json!({ "store": "a" })).await;
@@ -124,8 +122,7 @@ async fn keys_keep_their_secrets_ids_and_rights_through_the_upgrade() {
 async fn a_move_that_stops_at_any_call_loses_no_key_and_brings_none_back() {
     let (site, _) = Site::with(json!({})).await;
     let rig = &site.rig;
-    let read =
-        async || reply(calls::ask(&rig.client, &KeyringId::ONLY, &ReadAdopted(Id::MIN)).await);
+    let read = async || rig.client.context().ask(&KeyringId::ONLY, &ReadAdopted(Id::MIN)).await;
     until("the node's own move has ended", async || read().await.unwrap().is_complete).await;
     for waits in 0..12 {
         let kept = unmoved_key(rig, &format!("kept{waits}")).await;
@@ -153,7 +150,7 @@ async fn a_move_that_stops_at_any_call_loses_no_key_and_brings_none_back() {
     // A restore repeats a revocation in the keyring alone.
     let restored = unmoved_key(rig, "restored").await;
     let delete = DeleteApiKey { id: restored.id.parse().unwrap() };
-    reply(call(&rig.client, &KeyringId::ONLY, &delete).await).unwrap();
+    rig.client.context().call(&KeyringId::ONLY, &delete).await.unwrap();
     until("it is refused", async || write(rig, &restored).await == "token_invalid").await;
     move_keys(&rig.client).await.unwrap();
     assert_eq!(write(rig, &restored).await, "token_invalid");

@@ -8,7 +8,6 @@ use actors::accounts::api::{SetStanding, Standing, UserId};
 use futures::future::join_all;
 use jwt::SigningKey;
 use rig::{Rig, ask, quick, rig};
-use runtime::calls::call;
 use serde_json::json;
 use testkit::{folder, matching, until};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -218,10 +217,7 @@ async fn the_jwt_of_a_provider_stands_for_the_account_of_its_subject() {
     assert_eq!(send(&rig, &token, "DELETE /v2/me/session", NONE).await.code(), "session_missing");
 
     let user: UserId = me.field("user").parse().unwrap();
-    call(&rig.client, &user, &SetStanding { standing: Standing::Suspended })
-        .await
-        .unwrap()
-        .unwrap();
+    rig.client.context().call(&user, &SetStanding { standing: Standing::Suspended }).await.unwrap();
     becomes(&rig, &token, "token_invalid").await;
     for request in
         [ask("POST /v2/operator/users/7/tokens"), ask("GET /v2/me").header("Roost-Act-As: 7")]

@@ -1,7 +1,7 @@
 //! Accounts over HTTP: another handle, another password, a reset, deletion.
 
 use actors::accounts::api::UserId;
-use actors::jobs::api::{ListQueues, OpenQueue, QueueId, QueueOwnerId, QueueOwners, QueueSettings};
+use actors::jobs::api::{ListQueues, OpenQueue, QueueId, QueueOwner, QueueOwnerId, QueueSettings};
 use actors::links::api::{LinkOwnerId, ListLinks};
 use actors::notifications::api::{
     DispatcherId, InboxId, ListAuthors, ListDeliveries, ListNotifications, ListTargets, ListTopics,
@@ -171,7 +171,7 @@ fn lists(user: UserId) -> Vec<List> {
 async fn schedule_a_report(rig: &Rig, ann: &User, user: UserId) {
     let queue = QueueId::of_account(user, "reports").expect("a name");
     let open = OpenQueue { queue, settings: QueueSettings::default(), labels: Vec::new() };
-    let to = Address { kind: QueueOwners::TAG, key: QueueOwnerId(user.0).to_bytes() };
+    let to = Address { kind: QueueOwner::TAG, key: QueueOwnerId(user.0).to_bytes() };
     let request = Request { to, tag: OpenQueue::TAG, body: open.encoded(Release::NEWEST) };
     let opened = rig.client.command(Caller::Operator, None, request).await;
     assert!(matches!(opened, Answered::Outcome(Outcome::Reply(_))), "{opened:?}");

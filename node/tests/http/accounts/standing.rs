@@ -4,7 +4,6 @@
 
 use actors::accounts::api::{SetStanding, Standing, UserId};
 use rig::{Answer, Rig, User, rig};
-use runtime::calls::call;
 use serde_json::json;
 use testkit::{curl_signed, matching, until};
 
@@ -28,8 +27,8 @@ async fn key_is(rig: &Rig, [id, secret]: &[String; 2], expected: &str) {
 
 pub(crate) async fn set(rig: &Rig, user: &User, standing: Standing) {
     let user: UserId = user.id.parse().expect("an id");
-    let set = call(&rig.client, &user, &SetStanding { standing }).await;
-    set.expect("it answers").expect("the account exists");
+    let set = rig.client.context().call(&user, &SetStanding { standing }).await;
+    set.expect("the account exists");
 }
 
 pub(crate) fn problem(answer: &Answer) -> (u16, String) {

@@ -2,7 +2,6 @@
 
 use actors::accounts::api::{SetStanding, Standing, UserId};
 use rig::rig;
-use runtime::calls::call;
 use serde_json::json;
 
 use super::person::{NONE, channel, column, three};
@@ -132,7 +131,7 @@ async fn offers_end_with_the_suspension_or_deletion_of_their_sender() {
     ben.finds("/v2/me/conversations", "/items/3/role", json!("invited")).await;
 
     let (user, standing) = (UserId(ann.id.parse().unwrap()), Standing::Suspended);
-    call(&rig.client, &user, &SetStanding { standing }).await.unwrap().unwrap();
+    rig.client.context().call(&user, &SetStanding { standing }).await.unwrap();
     cho.does("POST /v2/me/deletion", json!({ "password": "correct horse" })).await;
     ben.finds("/v2/me/conversations", "/items", json!([])).await;
     for group in groups {

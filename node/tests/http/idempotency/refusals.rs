@@ -2,7 +2,6 @@
 
 use entity::builtin::prelude::*;
 use rig::{Ask, Rig, User, ask, quick};
-use runtime::calls;
 use serde_json::json;
 use testkit::until;
 
@@ -65,18 +64,13 @@ impl Jar {
 }
 
 /// Adds a coin, and asks before and after that.
-#[data]
-struct Save {
-    jar: Id,
-}
-
 #[operation(errors(LOCKED, PARTLY_DONE))]
-async fn run_save(request: &Save, cx: &RequestContext) -> Result<Id, Problem> {
-    if cx.ask(&request.jar, &ReadJar {}).await?.mode == Mode::Locked {
+async fn save(cx: &RequestContext, jar: Id) -> Result<Id, Problem> {
+    if cx.ask(&jar, &ReadJar {}).await?.mode == Mode::Locked {
         return Err(LOCKED.because("The jar is locked."));
     }
-    let coin = cx.call(&request.jar, &AddCoin {}).await?;
-    if cx.ask(&request.jar, &ReadJar {}).await?.mode == Mode::Leaking {
+    let coin = cx.call(&jar, &AddCoin {}).await?;
+    if cx.ask(&jar, &ReadJar {}).await?.mode == Mode::Leaking {
         return Err(PARTLY_DONE.because("The jar leaks."));
     }
     Ok(coin)
@@ -102,12 +96,12 @@ impl Site {
 
     /// Sets the mode of a jar, and then sends the request.
     async fn save(&self, jar: Id, mode: Mode, key: &str) -> rig::Answer {
-        let Ok(()) = calls::call(&self.rig.client, &jar, &mode).await.expect("it answers");
+        self.rig.client.context().call(&jar, &mode).await.expect("it answers");
         self.rig.send(self.request(jar, key)).await
     }
 
     async fn coins(&self, jar: Id) -> usize {
-        let Ok(jar) = calls::ask(&self.rig.client, &jar, &ReadJar {}).await.expect("it answers");
+        let jar = self.rig.client.context().ask(&jar, &ReadJar {}).await.expect("it answers");
         jar.coins.len()
     }
 }
@@ -158,7 +152,7 @@ async fn a_full_disk_replays_and_deletes_and_stores_no_new_refusal() {
     let post = rig.send(ask("POST /v2/posts").token(token).json(r#"{"body": "Hello"}"#)).await;
     assert_eq!(rig.send(ask("PUT /dav/a").token(token).bytes("one")).await.status, 201);
     rig.client.node().disk().set_reserve(u64::MAX);
-    let is_refused = async |jar| calls::call(&rig.client, &jar, &Mode::Locked).await.is_err();
+    let is_refused = async |jar| rig.client.context().call(&jar, &Mode::Locked).await.is_err();
     for jar in (0..32).map(Id) {
         until("every shard refuses commands", async || is_refused(jar).await).await;
     }

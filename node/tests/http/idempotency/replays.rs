@@ -95,15 +95,10 @@ async fn a_refusal_by_a_query_stays_and_uses_up_its_key() {
 }
 
 /// Reads the caller's sessions so many times, and counts once.
-#[data]
-struct ReadAndCount {
-    times: u16,
-}
-
 #[operation]
-async fn read_and_count(request: &ReadAndCount, cx: &RequestContext) -> Result<u64, Problem> {
+async fn read_and_count(cx: &RequestContext, times: u16) -> Result<u64, Problem> {
     let account = cx.account()?;
-    cx.ask_many((0..request.times).map(|_| (UserId(account), ListSessions {}))).await?;
+    cx.ask_many((0..times).map(|_| (UserId(account), ListSessions {}))).await?;
     cx.call(&account, &Count { what: "sheep".into(), is_loud: None }).await
 }
 
@@ -182,10 +177,10 @@ async fn a_replaced_token_cannot_guess_the_key_to_its_successor() {
 async fn a_new_command_is_not_sent_until_the_cluster_is_finalized() {
     let rig = Rig::of_previous_release(&quick()).await;
     let ann = SubscriberId(UserId(Id(1)));
-    let join = || runtime::calls::call(&rig.client, &ann, &JoinAllTopic {});
-    assert_eq!(join().await, Err(Failure::Malformed));
+    let join = async || rig.client.context().call(&ann, &JoinAllTopic {}).await;
+    assert_eq!(join().await.map_err(|it| it.class), Err(Failure::Malformed.class()));
     finalize(&rig).await;
-    assert_eq!(join().await, Ok(Ok(())));
+    assert_eq!(join().await, Ok(()));
 }
 
 #[tokio::test]

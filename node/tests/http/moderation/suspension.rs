@@ -6,7 +6,6 @@ use actors::posts::api::{AuthorId, Publish};
 use cluster::request::Failure;
 use futures::future::join_all;
 use rig::{ask, rig};
-use runtime::calls::call;
 use serde_json::{Value, json};
 use testkit::{after_at_most, by_day_or_night, matching, until, until_within};
 
@@ -26,12 +25,12 @@ async fn a_large_account_is_hidden_within_two_seconds() {
     let spam = Publish { body: "cheap #watches".to_owned() };
     // The shard refuses posts while the messages of earlier ones fill its queues.
     let publish = async || {
-        let answer = call(&rig.client, &author, &spam).await;
-        matching(answer, |it| !matches!(it, Err(Failure::Overloaded)))
+        let answer = rig.client.context().call(&author, &spam).await;
+        matching(answer, |it| !it.as_ref().is_err_and(|it| it.class == Failure::Overloaded.class()))
     };
     for _ in 0..by_day_or_night(200, 100_000) / BATCH_POSTS {
         let batch = join_all((0..BATCH_POSTS).map(|_| until("a post is taken", &publish))).await;
-        assert!(batch.into_iter().all(|it| it.unwrap().is_ok()));
+        assert!(batch.into_iter().all(|it| it.is_ok()));
     }
     send(&ann.token, &format!("PUT /v2/me/following/{}", ben.id), json!({})).await;
     send(&ben.token, &format!("PUT /v2/me/following/{}", ann.id), json!({})).await;

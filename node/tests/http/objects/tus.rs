@@ -8,7 +8,6 @@ use actors::objects::api::{
 };
 use entity::Id;
 use rig::{Answer, Rig, User, ask, rig};
-use runtime::calls;
 use testkit::{matching, until};
 
 use crate::files::fetch;
@@ -148,8 +147,8 @@ async fn small_chunks_are_merged() {
     let owner = StorageId(UserId(tus.user.id.parse().unwrap()));
     let upload = partial.rsplit('/').next().unwrap().parse().unwrap();
     let parts =
-        calls::ask(&tus.rig.client, &owner, &ListParts { upload, after: 0, limit: 200 }).await;
-    assert!(parts.unwrap().unwrap().parts.len() <= 65);
+        tus.rig.client.context().ask(&owner, &ListParts { upload, after: 0, limit: 200 }).await;
+    assert!(parts.unwrap().parts.len() <= 65);
 
     let twice = format!("Upload-Concat: final;{partial} {partial}");
     assert_eq!(tus.send("POST /files/tus", &[&twice], "").await.code(), "upload_header");
@@ -167,13 +166,13 @@ async fn a_refused_creation_leaves_no_upload() {
     assert_eq!(refused.code(), "upload_length");
     let owner = StorageId(UserId(tus.user.id.parse().unwrap()));
     let list = ListUploads { bucket: BUCKET.to_owned(), prefix: String::new() };
-    assert_eq!(calls::ask(&tus.rig.client, &owner, &list).await.unwrap().unwrap().uploads, []);
+    assert_eq!(tus.rig.client.context().ask(&owner, &list).await.unwrap().uploads, []);
 }
 
 #[tokio::test]
 async fn an_interrupted_concatenation_is_completed_unless_a_part_is_missing() {
     let tus = Tus::new().await;
-    let (client, owner) = (&tus.rig.client, StorageId(UserId(tus.user.id.parse().unwrap())));
+    let (cx, owner) = (tus.rig.client.context(), StorageId(UserId(tus.user.id.parse().unwrap())));
     for (number, is_missing) in [(1, false), (2, true)] {
         let headers = ["Upload-Concat: partial", "Upload-Length: 3"];
         let (one, two) = (tus.create(&headers, "one").await, tus.create(&headers, "two").await);
@@ -198,9 +197,9 @@ async fn an_interrupted_concatenation_is_completed_unless_a_part_is_missing() {
             checksum: None,
             length: None,
         };
-        calls::call(client, &owner, &begin).await.unwrap().unwrap();
+        cx.call(&owner, &begin).await.unwrap();
         let from = one.rsplit('/').next().unwrap().parse().unwrap();
-        calls::call(client, &owner, &JoinUpload { upload, from }).await.unwrap().unwrap();
+        cx.call(&owner, &JoinUpload { upload, from }).await.unwrap();
 
         let joined = format!("/files/tus/{upload}");
         if is_missing {

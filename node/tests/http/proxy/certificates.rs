@@ -19,7 +19,6 @@ use entity::Time;
 use entity::transaction::{Order, Range};
 use gateway::Server;
 use rig::{Rig, quick, rig};
-use runtime::calls::{ask, call};
 use serde_json::{Value, json};
 use testkit::{curl, folder, matching, until, until_within};
 use tokio::process::Command;
@@ -175,7 +174,7 @@ async fn a_certificate_outlasts_an_authority_that_is_down_and_forgets_the_accoun
 
     pebble.stop().await;
     let adopt = AdoptAcmeDirectory { directory: "other".into() };
-    call(&rig.client, &CatalogId::ONLY, &adopt).await.unwrap().unwrap();
+    rig.client.context().call(&CatalogId::ONLY, &adopt).await.unwrap();
     assert!(settled(&rig, 1).await[0]["error"].is_string());
     assert_serves(&rig, &pebble.root(), "a.example").await;
 
@@ -288,7 +287,7 @@ async fn a_certificate_is_renewed_only_while_it_has_a_route() {
             expires_at: expires_at.parse().unwrap(),
             renews_at: Time(0),
         };
-        call(&rig.client, &CatalogId::ONLY, &due).await.unwrap().unwrap();
+        rig.client.context().call(&CatalogId::ONLY, &due).await.unwrap();
     }
     until_renewed(&rig, &before[1]).await;
     assert_eq!(settled(&rig, 2).await[0]["expires_at"], before[0]["expires_at"]);
@@ -305,7 +304,7 @@ async fn certificates_of_another_directory_are_ordered_anew() {
     pebble.start(rig.address).await;
     // As a node does at its start, if its settings name another directory than that of the certificate.
     let adopt = AdoptAcmeDirectory { directory: "other".into() };
-    call(&rig.client, &CatalogId::ONLY, &adopt).await.unwrap().unwrap();
+    rig.client.context().call(&CatalogId::ONLY, &adopt).await.unwrap();
     until_renewed(&rig, &before[0]).await;
     assert_serves(&rig, &pebble.root(), "a.example").await;
 }
@@ -335,7 +334,7 @@ async fn an_existing_account_gets_the_contact_of_the_settings() {
     let stored =
         json!({ "id": format!("{base}/account"), "key_pkcs8": key, "directory": directory });
     let account = AcmeAccount { directory, credentials: stored.to_string() };
-    call(&rig.client, &CatalogId::ONLY, &KeepAcmeAccount(account)).await.unwrap().unwrap();
+    rig.client.context().call(&CatalogId::ONLY, &KeepAcmeAccount(account)).await.unwrap();
     order(&rig, "a.example").await;
     let payload = BASE64URL_NOPAD.encode(br#"{"contact":["mailto:ops@example.com"]}"#);
     until("the contact arrives", async || received.borrow().contains(&payload)).await;
@@ -361,22 +360,22 @@ async fn private_keys_are_stored_sealed() {
     let silent = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let directory = format!("https://{}/dir", silent.local_addr().unwrap());
     let rig = Rig::start(&quick().with("acme", "directory", directory)).await;
-    let (client, catalog) = (&rig.client, &CatalogId::ONLY);
+    let (cx, catalog) = (rig.client.context(), &CatalogId::ONLY);
     let account = |key: &str| AcmeAccount { directory: "other".into(), credentials: key.into() };
-    call(client, catalog, &KeepAcmeAccount(account(KEY))).await.unwrap().unwrap();
+    cx.call(catalog, &KeepAcmeAccount(account(KEY))).await.unwrap();
     manage(&rig, "PUT", "certificates/a.example", json!({})).await;
-    let expires_at = client.now() + Duration::from_hours(24);
+    let expires_at = rig.client.now() + Duration::from_hours(24);
     let chain = CertifiedChain { chain: vec![vec![1]], key: KEY.into(), expires_at };
     let report =
         ReportOrder { host: "a.example".into(), progress: OrderProgress::Issued(chain.clone()) };
-    call(client, catalog, &report).await.unwrap().unwrap();
+    cx.call(catalog, &report).await.unwrap();
     // A later row of the same entity shows that both keys have reached the engine.
     manage(&rig, "PUT", "certificates/later.example", json!({})).await;
     until("the later row is stored", async || rows_with(&rig, "later.example") > 0).await;
 
     assert_eq!(rows_with(&rig, KEY), 0);
-    assert_eq!(call(client, catalog, &KeepAcmeAccount(account(""))).await, Ok(Ok(account(KEY))));
-    let keys = ask(client, catalog, &ReadCertificateKeys {}).await.unwrap().unwrap();
+    assert_eq!(cx.call(catalog, &KeepAcmeAccount(account(""))).await, Ok(account(KEY)));
+    let keys = cx.ask(catalog, &ReadCertificateKeys {}).await.unwrap();
     assert_eq!(keys.hosts[0].issued, Some(chain));
 }
 

@@ -6,7 +6,6 @@ use actors::crawls::api::fingerprint;
 use actors::previews::api::{PreviewId, ReadPreviewPicture, WantPreview};
 use image::{ImageFormat, RgbImage};
 use rig::{Answer, Rig, ask, rig};
-use runtime::calls::{ask as ask_entity, call};
 use serde_json::json;
 use testkit::{Site, curl, folder, matching, until};
 
@@ -51,12 +50,14 @@ async fn a_link_is_fetched_once_and_its_picture_served_by_the_node() {
 
     // No address leads to an entity whose key can be computed from a URL.
     let guessed = PreviewId(fingerprint(url.as_bytes()));
-    call(&rig.client, &guessed, &WantPreview { url: format!("{}/bird", site.url) })
+    rig.client
+        .context()
+        .call(&guessed, &WantPreview { url: format!("{}/bird", site.url) })
         .await
-        .unwrap()
         .unwrap();
-    let has_picture =
-        async || ask_entity(&rig.client, &guessed, &ReadPreviewPicture {}).await.unwrap().is_ok();
+    let has_picture = async || {
+        rig.client.context().try_ask(&guessed, &ReadPreviewPicture {}).await.unwrap().is_ok()
+    };
     until("it is fetched", has_picture).await;
     let guess = rig.send(ask(&format!("GET /v2/previews/{guessed}/picture"))).await;
     assert_eq!(guess.code(), "preview_unknown");

@@ -157,10 +157,7 @@ async fn store(lake: &Lake, facts: &[Fact]) {
             checksum,
             condition,
         };
-        runtime::calls::call(&lake.rig.client, &owner, &put)
-            .await
-            .expect("it answers")
-            .expect("it is stored");
+        lake.rig.client.context().call(&owner, &put).await.expect("it is stored");
     }
     lake.loaded().await;
 }

@@ -11,6 +11,6 @@ pub mod stores;
 mod wire;
 
 pub use node::{Rig, User, quick, rig};
-pub use probe::{Count, Probes};
+pub use probe::{Count, Probe};
 pub use testkit::http::{Answer, Ask, ask};
 pub use wire::{Wire, frame};

@@ -13,7 +13,7 @@ pub struct Probe {
 }
 
 /// Counts once more.
-#[data]
+#[data(json)]
 pub struct Count {
     /// What is counted.
     pub what: String,
@@ -30,40 +30,21 @@ impl Probe {
         self.count
     }
 
-    #[command(2)]
-    fn handle_break(&mut self, _: Break) {
+    /// Panics in the handler.
+    #[command(2, json)]
+    fn r#break(&mut self) {
         panic!("canary: a secret of the handler")
     }
 
     /// Asks how often it was counted.
-    #[query(1)]
+    #[query(1, json)]
     fn counted(&self) -> u64 {
         self.count
     }
 }
 
-/// Panics in the handler.
-#[data]
-pub struct Break {}
-
-macro_rules! operations {
-    ($($name:ident -> $reply:ty { $self:ident, $cx:ident => $run:expr })+) => { $(
-        impl Operation for $name {
-            type Reply = $reply;
-
-            fn problems() -> Vec<ProblemClass> {
-                Vec::new()
-            }
-
-            fn run(&$self, $cx: &RequestContext) -> Result<$reply, Problem> {
-                $run
-            }
-        }
-    )+ };
-}
-
 /// Says what it was told.
-#[data]
+#[json]
 pub struct Echo {
     /// A part of the path.
     pub number: u64,
@@ -78,51 +59,53 @@ pub struct Echo {
     pub offset: Option<entity::Offset>,
 }
 
+#[operation]
+async fn echo(request: Echo) -> Result<Echo, Problem> {
+    Ok(request)
+}
+
 /// Panics outside of any entity.
-#[data]
-pub struct Crash {}
+#[operation]
+async fn crash() -> Result<(), Problem> {
+    panic!("canary: a secret of the operation")
+}
 
 /// Never comes to an end.
-#[data]
-pub struct Spin {}
+#[operation]
+async fn spin(cx: &RequestContext) -> Result<(), Problem> {
+    loop {
+        cx.pause(Duration::ZERO).await?;
+    }
+}
 
 /// Takes longer than any request may.
-#[data]
-pub struct Sleep {
+#[operation]
+async fn sleep(
+    cx: &RequestContext,
     /// Counts first.
-    pub counts: bool,
+    counts: bool,
+) -> Result<(), Problem> {
+    if counts {
+        cx.call(&cx.account()?, &Count { what: "sheep".into(), is_loud: None }).await?;
+    }
+    cx.pause(Duration::from_hours(1)).await
 }
 
 /// Counts as two commands.
-#[data]
-pub struct CountTwice {
+#[operation]
+async fn count_twice(
+    cx: &RequestContext,
     /// What is counted.
-    pub what: String,
+    what: String,
+) -> Result<[u64; 2], Problem> {
+    let (account, count) = (cx.account()?, Count { what, is_loud: None });
+    Ok([cx.call(&account, &count).await?, cx.call(&account, &count).await?])
 }
 
 /// Two secrets and an id.
-#[data]
-pub struct Secrets {}
-
-operations! {
-    Echo -> Self { self, _cx => Ok(self.clone()) }
-    Crash -> () { self, _cx => panic!("canary: a secret of the operation") }
-    Spin -> () { self, cx => loop { cx.pause(Duration::ZERO)? } }
-    Sleep -> () { self, cx => {
-        if self.counts {
-            let account = cx.account()?;
-            cx.call(&account, &Count { what: "sheep".into(), is_loud: None })??;
-        }
-        cx.pause(Duration::from_hours(1))
-    } }
-    CountTwice -> [u64; 2] { self, cx => {
-        let account = cx.account()?;
-        let count = Count { what: self.what.clone(), is_loud: None };
-        Ok([cx.call(&account, &count)??, cx.call(&account, &count)??])
-    } }
-    Secrets -> (Id, [u8; 32], [u8; 32]) { self, cx => {
-        Ok((cx.request()?, cx.secret()?, cx.secret()?))
-    } }
+#[operation]
+async fn secrets(cx: &RequestContext) -> Result<(Id, [u8; 32], [u8; 32]), Problem> {
+    Ok((cx.request().await?, cx.secret().await?, cx.secret().await?))
 }
 
 /// The probe, as a service.
