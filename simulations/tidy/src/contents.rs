@@ -67,6 +67,7 @@ mod tests {
     #[test]
     fn code_is_found() {
         check("src/mod.rs", "//! Doc.\nfn f() {}\n", &[2]);
+        check("actors/chat/src/chat/rooms/mod.rs", "fn f() {}\n", &[1]);
         check(
             "src/lib.rs",
             "mod a;\nmod b {\n    mod c;\n}\nconst C: [u8; 1] = [0];\nuse d;\n",
@@ -86,5 +87,6 @@ mod tests {
             &[],
         );
         check("src/room.rs", "fn f() {}\n", &[]);
+        check("actors/chat/src/chat/mod.rs", "pub fn service() {}\n", &[]);
     }
 }

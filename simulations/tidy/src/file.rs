@@ -70,9 +70,14 @@ impl File {
         Some((name, &self.path[..self.path.len() - rest.len() - 1]))
     }
 
-    /// Whether the file is a table of contents.
+    /// Whether the file has this name, and lies directly in the folder of a service.
+    pub fn is_service_file(&self, name: &str) -> bool {
+        self.service().is_some_and(|(_, folder)| self.path == format!("{folder}/{name}"))
+    }
+
+    /// Whether the file is a table of contents. The `mod.rs` of a service is not: it defines the service.
     pub fn is_contents(&self) -> bool {
-        matches!(self.name(), "lib.rs" | "mod.rs")
+        matches!(self.name(), "lib.rs" | "mod.rs") && !self.is_service_file("mod.rs")
     }
 }
 

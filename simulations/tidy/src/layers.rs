@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::fault::Fault;
 use crate::file::File;
+use crate::lex::Token;
 use crate::manifest;
 use crate::paths::{Path, paths};
 
@@ -119,9 +120,12 @@ const PURE_DEPENDENCIES: [&str; 26] = [
     "unicode-properties",
 ];
 
+/// The model builds its operations on the channels and combinators of `futures`. Services get `join` from the model.
+const MODEL_DEPENDENCY: (&str, &str) = ("entity", "futures");
+
 /// What would let a protocol act as another than the caller that the gateway's admission has found.
 const BACK_DOORS: [[&str; 2]; 3] =
-    [["Caller", "Operator"], ["driver", "RequestScope"], ["runtime", "calls"]];
+    [["Caller", "Operator"], ["driver", "RequestScope"], ["RequestContext", "new"]];
 
 /// The plugins that have work of their own, which they do as the operator. `centrifugo` renders channels, and keeps those
 /// of the operator's back ends. All others only serve callers.
@@ -164,6 +168,7 @@ pub fn edges(files: &[File]) -> Vec<Fault> {
                 Some(folder) if !allowed.iter().any(|it| fits(it, name, folder)) => {
                     format!("`{package}` must not see `{name}`")
                 }
+                None if (package, name) == MODEL_DEPENDENCY => continue,
                 None if is_pure && !PURE_DEPENDENCIES.contains(&name) => {
                     format!("`{package}` is pure; `{name}` is not among what it may be built with")
                 }
@@ -196,11 +201,16 @@ pub fn back_doors(file: &File) -> Vec<Fault> {
     let is_back_door =
         |path: &Path| path.parts.windows(2).any(|it| BACK_DOORS.iter().any(|door| it == door));
     let message = "a protocol runs operations with the `Pass` of `Gateway::enter`";
-    paths(file)
-        .into_iter()
-        .filter(is_back_door)
-        .map(|it| Fault::new(&file.path, it.line, "door", message))
-        .collect()
+    let named = paths(file).into_iter().filter(is_back_door).map(|it| it.line);
+    let contexts = file.tokens.windows(7).filter(|it| is_worker_context(it)).map(|it| it[4].line);
+    named.chain(contexts).map(|line| Fault::new(&file.path, line, "door", message)).collect()
+}
+
+/// Whether the fifth of seven tokens calls `Client::context` or `context_as`. `Peers::context` is the node's clock.
+fn is_worker_context(tokens: &[Token]) -> bool {
+    let is_of_peers = tokens[2].is("peers") || (tokens[0].is("peers") && tokens[1].is("("));
+    let is_context = tokens[4].is("context") && tokens[6].is(")") && !is_of_peers;
+    tokens[3].is(".") && tokens[5].is("(") && (is_context || tokens[4].is("context_as"))
 }
 
 /// Finds services that use more of another one than its `api`; workloads use each other as well.
@@ -292,8 +302,9 @@ mod tests {
     #[test]
     fn back_doors_are_found() {
         let check = |path: &str, text: &str| back_doors(&File::new(path, text)).len();
-        let text = "use runtime::calls::call;\nconst A: Caller = Caller::Operator;\n";
-        assert_eq!(check("node/plugins/files/s3/src/a.rs", text), 2);
+        let text = "const A: Caller = Caller::Operator;\nlet cx = client.context();\nclient.context_as(a);\n\
+                    router.peers().context().now();\npeers.context();\n";
+        assert_eq!(check("node/plugins/files/s3/src/a.rs", text), 3);
         assert_eq!(check("node/plugins/files/media/src/video/a.rs", text), 0);
     }
 
@@ -301,7 +312,7 @@ mod tests {
     fn check_insides(text: &str, expected: &[usize]) {
         let files = [
             File::new("actors/chat/src/chat/room.rs", text),
-            File::new("actors/social/src/feeds/api.rs", ""),
+            File::new("actors/social/src/feeds/mod.rs", ""),
             File::new("actors/base/src/ids.rs", ""),
         ];
         let lines: Vec<usize> = insides(&files).iter().map(|it| it.line).collect();

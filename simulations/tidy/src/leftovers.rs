@@ -2,6 +2,7 @@
 
 use crate::fault::Fault;
 use crate::file::File;
+use crate::lex::closing;
 
 /// Notes to oneself.
 const MARKERS: [&str; 3] = ["FIXME", "TODO", "XXX"];
@@ -37,9 +38,19 @@ pub fn markers(file: &File) -> Vec<Fault> {
     faults
 }
 
-/// Finds lints that are silenced for ever and without a reason.
+/// Finds lints that are silenced for ever and without a reason. Generated code may allow a lint with a reason, because a
+/// macro cannot know whether it will occur.
 pub fn silenced_lints(file: &File) -> Vec<Fault> {
     let tokens = &file.tokens;
+    let is_quote = |at: &usize| {
+        tokens[*at].is("!") && matches!(&*tokens[at - 1].text, "quote" | "parse_quote")
+    };
+    let quoted: Vec<_> =
+        (1..tokens.len()).filter(is_quote).map(|at| at..closing(tokens, at + 1)).collect();
+    let is_excused = |at: &usize| {
+        quoted.iter().any(|it| it.contains(at))
+            && tokens[*at..closing(tokens, at + 1)].iter().any(|it| it.is("reason"))
+    };
     let message = "use `#[expect(..., reason = \"...\")]`, which goes away with its cause";
     let is_allow = |at: &usize| {
         let start = *at + 1 + usize::from(tokens.get(*at + 1).is_some_and(|it| it.is("!")));
@@ -48,7 +59,7 @@ pub fn silenced_lints(file: &File) -> Vec<Fault> {
             && words.iter().zip(["[", "allow", "("]).all(|(it, word)| it.is(word))
             && !words.is_empty()
     };
-    let found = (0..tokens.len()).filter(is_allow);
+    let found = (0..tokens.len()).filter(|at| is_allow(at) && !is_excused(at));
     found.map(|at| Fault::new(&file.path, tokens[at].line, "allow", message)).collect()
 }
 
@@ -104,12 +115,22 @@ mod tests {
 
     #[test]
     fn silenced_lints_are_found() {
-        for text in ["#[allow(dead_code)]", "#![allow(unused)]", "#[ allow (a, reason = \"b\") ]"] {
+        for text in [
+            "#[allow(dead_code)]",
+            "#![allow(unused)]",
+            "#[ allow (a, reason = \"b\") ]",
+            "quote!(#[allow(a)])",
+        ] {
             assert_eq!(silenced_lints(&File::new("a.rs", text)).len(), 1, "{text}");
         }
-        for text in
-            ["#[expect(a, reason = \"b\")]", "// #[allow(a)]", "allow(a)", "#", "\"#[allow(a)]\""]
-        {
+        for text in [
+            "#[expect(a, reason = \"b\")]",
+            "// #[allow(a)]",
+            "allow(a)",
+            "#",
+            "\"#[allow(a)]\"",
+            "quote!(#[allow(a, reason = \"b\")])",
+        ] {
             assert_eq!(silenced_lints(&File::new("a.rs", text)), [], "{text}");
         }
     }

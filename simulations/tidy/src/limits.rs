@@ -1,4 +1,4 @@
-//! A contract states the limit of everything that can grow.
+//! A service states the limit of everything that can grow.
 
 use std::ops::Range;
 
@@ -9,21 +9,23 @@ use crate::lex::{Token, after_prefix, closing};
 /// What a doc comment says when it states a limit.
 const STATEMENTS: [&str; 4] = ["_MAX`]", "at most", "At most", "bytes"];
 
-/// Finds fields of an `api.rs` that hold a `String` or `Vec` and do not say how long it may get.
+/// Finds fields that hold a `String` or `Vec` and do not say how long it may get: those of a service's `types.rs`, and
+/// the parameters of which its handlers make requests.
 /// A field without a name is documented by the struct or variant it is in.
 pub fn unstated_limits(file: &File) -> Vec<Fault> {
-    let is_api = file.service().is_some() && file.name() == "api.rs";
+    let is_types = file.service().is_some() && file.name() == "types.rs";
     let mut faults = Vec::new();
-    for at in (0..file.tokens.len()).filter(|_| is_api) {
-        let is_item = file.tokens[at].is("struct") || file.tokens[at].is("enum");
-        if is_item && file.tokens.get(at + 1).is_some_and(Token::is_word) {
+    for (at, it) in file.tokens.windows(3).enumerate().filter(|_| file.service().is_some()) {
+        if is_types && (it[0].is("struct") || it[0].is("enum")) && it[1].is_word() {
             faults.extend(Item { file, at }.faults());
+        } else if it[0].is("#") && (it[2].is("command") || it[2].is("query")) {
+            faults.extend(Item { file, at: after_prefix(&file.tokens, at) }.faults());
         }
     }
     faults
 }
 
-/// A struct or enum; its keyword is at index `at`.
+/// A struct, an enum or a handler; its keyword is at index `at`.
 #[derive(Clone, Copy)]
 struct Item<'a> {
     file: &'a File,
@@ -36,7 +38,7 @@ impl<'a> Item<'a> {
         let fields = parts(self.tokens(), open);
         if self.tokens()[self.at].is("enum") {
             fields.into_iter().flat_map(|it| self.variant(&it)).collect()
-        } else if self.tokens()[open].is("{") {
+        } else if self.tokens()[open].is("{") || self.tokens()[self.at].is("fn") {
             fields.into_iter().filter_map(|it| self.named(&it)).collect()
         } else {
             let own = self.docs(self.first_line(), self.at);
@@ -140,7 +142,7 @@ mod tests {
 
     #[track_caller]
     fn check(text: &str, expected: &[usize]) {
-        let faults = unstated_limits(&File::new("actors/chat/src/chat/api.rs", text));
+        let faults = unstated_limits(&File::new("actors/chat/src/chat/types.rs", text));
         let lines: Vec<usize> = faults.iter().map(|it| it.line).collect();
         assert_eq!(lines, expected, "{text}");
     }
@@ -157,6 +159,10 @@ mod tests {
             &[6],
         );
         check("enum E {\n    A(u8),\n    /// B.\n    B(Vec<u8>),\n}", &[4]);
+        check(
+            "#[command(1)]\nfn a(\n    /// At most 3.\n    b: String,\n    c: String,\n) {}",
+            &[5],
+        );
         check("//! At most 3.\npub struct B(String);", &[2]);
         check("/// At most 3.\nstruct A;\n/// B.\npub struct B(pub String);", &[4]);
     }

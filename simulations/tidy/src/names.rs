@@ -25,7 +25,7 @@ pub fn type_names(file: &File) -> Vec<Fault> {
     faults
 }
 
-/// Finds modules, files and folders named after no thing.
+/// Finds modules, files and folders named after no thing. A service may have one `types.rs`, for what its files share.
 pub fn module_names(file: &File) -> Vec<Fault> {
     if !file.is_rust() {
         return Vec::new();
@@ -34,7 +34,8 @@ pub fn module_names(file: &File) -> Vec<Fault> {
         let message = format!("`{name}` is a place, not a thing; name what it holds");
         Fault::new(&file.path, line, RULE, message)
     };
-    let stem = file.path.strip_suffix(".rs").unwrap_or(&file.path);
+    let suffix = if file.is_service_file("types.rs") { "types.rs" } else { ".rs" };
+    let stem = file.path.strip_suffix(suffix).unwrap_or(&file.path);
     let mut faults: Vec<Fault> =
         stem.split('/').filter(|it| MODULES.contains(it)).map(|it| fault(1, it)).collect();
     for three in file.tokens.windows(3) {
@@ -72,12 +73,19 @@ mod tests {
 
     #[test]
     fn empty_module_names_are_found() {
-        for (path, text) in
-            [("src/utils.rs", ""), ("src/common/a.rs", ""), ("src/a.rs", "mod types { }")]
-        {
+        for (path, text) in [
+            ("src/utils.rs", ""),
+            ("src/common/a.rs", ""),
+            ("src/a.rs", "mod types { }"),
+            ("actors/chat/src/types.rs", ""),
+        ] {
             assert_eq!(module_names(&File::new(path, text)).len(), 1, "{path}");
         }
-        for (path, text) in [("src/room.rs", "mod b;"), ("docs/common/a.txt", "")] {
+        for (path, text) in [
+            ("src/room.rs", "mod b;"),
+            ("docs/common/a.txt", ""),
+            ("actors/chat/src/chat/types.rs", ""),
+        ] {
             assert_eq!(module_names(&File::new(path, text)), [], "{path}");
         }
     }

@@ -39,6 +39,9 @@ const DRIVERS: [&str; 10] = [
 /// Where services are.
 const SERVICES: &str = "actors/";
 
+/// The model. Its operations, like those of services, are `async`, and can await nothing but their context.
+const MODEL: &str = "cluster/entity/";
+
 /// Finds clocks, chance, I/O, tasks and unordered collections in services and `cluster`.
 pub fn impurities(file: &File) -> Vec<Fault> {
     let is_program = file.path.starts_with("actors/examples/") && file.name() == "main.rs";
@@ -57,8 +60,9 @@ pub fn impurities(file: &File) -> Vec<Fault> {
             faults.push(fault(path.line, &path.parts.join("::"), why));
         }
     }
+    let may_await = is_actors || file.path.starts_with(MODEL);
     for pair in file.tokens.windows(2) {
-        if let Some(why) = banned_pair(&pair[0], &pair[1]) {
+        if let Some(why) = banned_pair(&pair[0], &pair[1], may_await) {
             faults.push(fault(pair[0].line, &format!("{} {}", pair[0].text, pair[1].text), why));
         }
     }
@@ -80,7 +84,7 @@ pub fn unordered_waits(file: &File) -> Vec<Fault> {
 
 fn banned(path: &Path, is_actors: bool) -> Option<&'static str> {
     if is_actors && path.contains(&["serde_json", "Value"]) {
-        return Some("a contract has types");
+        return Some("requests and replies have types");
     }
     let named = BANNED.iter().find(|it| path.contains(it.0)).map(|it| it.1);
     let is_crate = path.is_import || path.parts.len() > 1;
@@ -88,8 +92,8 @@ fn banned(path: &Path, is_actors: bool) -> Option<&'static str> {
     named.or(from)
 }
 
-fn banned_pair(first: &Token, second: &Token) -> Option<&'static str> {
-    if first.is("async") || (first.is(".") && second.is("await")) {
+fn banned_pair(first: &Token, second: &Token, may_await: bool) -> Option<&'static str> {
+    if !may_await && (first.is("async") || (first.is(".") && second.is("await"))) {
         return Some("nothing here awaits");
     }
     (first.is("println") && second.is("!")).then_some("output belongs to the edge")
@@ -108,8 +112,6 @@ mod tests {
     #[test]
     fn impurities_are_found() {
         for text in [
-            "fn f() { g().await }",
-            "async fn f() {}",
             "let now = std::time::Instant::now();",
             "use std::time::{Duration, SystemTime};",
             "use std::{net, time::Duration};",
@@ -127,6 +129,15 @@ mod tests {
         check("cluster/entity/src/kind.rs", "use std::fs;", 1);
         check("actors/chat/src/chat/main.rs", "use std::fs;", 1);
         check("actors/examples/shop/src/stock.rs", "use std::fs;", 1);
+    }
+
+    #[test]
+    fn only_services_and_the_model_await() {
+        for text in ["fn f() { g().await }", "async fn f() {}"] {
+            check("actors/chat/src/chat/room.rs", text, 0);
+            check("cluster/entity/src/operation.rs", text, 0);
+            check("cluster/core/src/executor/run.rs", text, 1);
+        }
     }
 
     #[test]

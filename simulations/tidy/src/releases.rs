@@ -116,8 +116,7 @@ pub fn downgrades(files: &[File]) -> Vec<Fault> {
     faults
 }
 
-/// Finds code that names an old layout, other than in an import, as `previous`, or in a contract: an old command keeps
-/// its tag.
+/// Finds code that names an old layout, other than in an import or as `previous`.
 pub fn old_layout_uses(files: &[File]) -> Vec<Fault> {
     let (old, others): (Vec<_>, Vec<_>) = files.iter().partition(|it| it.name() == OLD_LAYOUTS);
     let pairs = old.iter().flat_map(|it| it.tokens.windows(2));
@@ -125,15 +124,13 @@ pub fn old_layout_uses(files: &[File]) -> Vec<Fault> {
     let names: BTreeSet<&str> = declared.map(|it| &*it[1].text).collect();
     let mut faults = Vec::new();
     for file in others {
-        // The token that ends an import, the value of `previous`, or the name behind a tag.
+        // The token that ends an import or the value of `previous`.
         let mut ends: &[&str] = &[];
         for pair in shipped(file).windows(2) {
             if pair[0].is("use") && !pair[1].is("<") {
                 ends = &[";"];
             } else if pair[0].is("previous") && pair[1].is("=") {
                 ends = &[",", ")", ";"];
-            } else if number(pair[0]).is_some() && pair[1].is(":") {
-                ends = &["->", ",", "}"];
             } else if ends.iter().any(|it| pair[0].is(it)) {
                 ends = &[];
             }
@@ -306,7 +303,7 @@ mod tests {
             ("a.rs", "use a::{B, PostV1}; fn f(it: PostV1) {}", 1),
             ("a.rs", "#[data(version = 2, previous = a::PostV1)] struct Post(PostV1);", 1),
             ("a.rs", "#[data(version = 2, previous = PostV1)] struct Post;", 0),
-            ("a.rs", "commands { 1: PostV1 -> (), 2: Read -> PostV1 }", 1),
+            ("a.rs", "#[command(1)] fn post(&mut self, post: PostV1) {}", 1),
             ("a.rs", "#[cfg(test)] mod tests { fn f(it: PostV1) {} }", 0),
             ("a/tests/a.rs", "fn f(it: PostV1) {}", 0),
         ] {

@@ -12,7 +12,7 @@ const SETTINGS: &str = "config/roost.toml";
 const ALL: &str = "actors/all/src/services.rs";
 
 /// What every service has in its folder.
-const PARTS: [&str; 4] = ["api.rs", "mod.rs", "service.rs", "workload.rs"];
+const PARTS: [&str; 2] = ["mod.rs", "workload.rs"];
 
 /// Finds services without one of `PARTS`, or without a golden transcript.
 pub fn incomplete_services(files: &[File]) -> Vec<Fault> {
@@ -75,11 +75,9 @@ pub fn folders(files: &[File]) -> BTreeSet<&str> {
 mod tests {
     use super::*;
 
-    const WHOLE: [&str; 5] = [
-        "actors/chat/src/chat/api.rs",
+    const WHOLE: [&str; 3] = [
         "actors/chat/src/chat/golden/hold.txt",
         "actors/chat/src/chat/mod.rs",
-        "actors/chat/src/chat/service.rs",
         "actors/chat/src/chat/workload.rs",
     ];
 
@@ -110,7 +108,7 @@ mod tests {
                     impl Setting for Most { const NAME: &str = \"chat.most\"; }";
         for (documented, expected) in [("\n\"chat.most\" = 7\n", 0), ("\n\"chat.room\" = 7\n", 1)] {
             let files =
-                [File::new("actors/chat/src/chat/api.rs", code), File::new(SETTINGS, documented)];
+                [File::new("actors/chat/src/chat/room.rs", code), File::new(SETTINGS, documented)];
             assert_eq!(undocumented_settings(&files).len(), expected, "{documented}");
         }
     }
