@@ -39,20 +39,16 @@ pub enum Phase {
     Drawn,
 }
 
-/// The room after each change. A client that reconnects gets the items that it has missed.
-pub enum Changes {}
-
-impl Stream for Changes {
-    const NAME: &'static str = "changes";
-    const TAG: u8 = 1;
-    const ITEMS_MAX: u64 = 32;
-    type Item = Room;
+streams! {
+    /// The room after each change. A client that reconnects gets the items that it has missed.
+    1: pub Changes "changes": [Room; 32];
 }
 
 #[actor("room", key = String, streams(Changes))]
 impl Room {
+    /// Takes a seat or returns to it, and replies with the player's mark.
     #[command(1)]
-    fn join(&mut self, _: JoinRoom, cx: &mut Context<'_, Self>) -> Result<Mark, JoinError> {
+    fn join_room(&mut self, cx: &mut Context) -> Result<Mark, JoinError> {
         if let Caller::Account(player) = *cx.caller()
             && self.phase == Phase::Waiting
             && !self.players.contains(&player)
@@ -67,13 +63,14 @@ impl Room {
         Ok(mark)
     }
 
+    /// Marks a cell. The cells are numbered from 0 to 8, row by row.
     #[command(2)]
-    fn play(&mut self, play: Play, cx: &mut Context<'_, Self>) -> Result<Mark, PlayError> {
+    fn play(&mut self, cx: &mut Context, cell: u8) -> Result<Mark, PlayError> {
         let mark = match self.phase {
             Phase::Turn { mark, .. } if self.mark_of(cx.caller()) == Some(mark) => mark,
             _ => return Err(PlayError::NotYourTurn),
         };
-        let cell = self.board.get_mut(usize::from(play.cell)).filter(|it| it.is_none());
+        let cell = self.board.get_mut(usize::from(cell)).filter(|it| it.is_none());
         *cell.ok_or(PlayError::Cell)? = Some(mark);
 
         if LINES.iter().any(|line| line.iter().all(|it| self.board[*it] == Some(mark))) {
@@ -87,8 +84,9 @@ impl Room {
         Ok(mark)
     }
 
+    /// Ends the game if the time of the turn is over.
     #[command(3)]
-    fn check_clock(&mut self, _: CheckClock, cx: &mut Context<'_, Self>) {
+    fn check_clock(&mut self, cx: &mut Context) {
         // Timers are never cancelled, so this may be that of an earlier turn.
         if let Phase::Turn { mark, until } = self.phase
             && until <= cx.now()
@@ -98,12 +96,13 @@ impl Room {
         }
     }
 
+    /// Shows the players and the board.
     #[query(1)]
-    fn show(&self, _: ShowRoom) -> Room {
+    fn show_room(&self) -> Room {
         self.clone()
     }
 
-    fn begin_turn(&mut self, mark: Mark, cx: &mut Context<'_, Self>) {
+    fn begin_turn(&mut self, mark: Mark, cx: &mut Context) {
         let until = cx.now() + TURN_TIMEOUT;
         self.phase = Phase::Turn { mark, until };
         cx.wake_at(until, &CheckClock {});
@@ -120,25 +119,6 @@ impl Mark {
         if self == Self::X { Self::O } else { Self::X }
     }
 }
-
-/// Takes a seat or returns to it, and replies with the player's mark.
-#[data]
-pub struct JoinRoom {}
-
-/// Marks a cell.
-#[data]
-pub struct Play {
-    /// From 0 to 8, row by row.
-    pub cell: u8,
-}
-
-/// Ends the game if the time of the turn is over.
-#[data]
-pub struct CheckClock {}
-
-/// Shows the players and the board.
-#[data]
-pub struct ShowRoom {}
 
 refusals! {
     pub JoinError { NoSeat => 409 "no_seat" "There is no seat for you; you can watch." }

@@ -31,22 +31,25 @@ pub enum Status {
 
 #[actor("order", key = u64)]
 impl Order {
+    /// Places an order, which expires unless it is paid within 15 minutes.
     #[command(1)]
-    fn place(
+    fn place_order(
         &mut self,
-        place: PlaceOrder,
-        cx: &mut Context<'_, Self>,
+        cx: &mut Context,
+        wallet: String,
+        cents: u32,
     ) -> Result<Status, PlaceError> {
         if self.status != Status::Unplaced {
             return Err(PlaceError::Exists);
         }
-        *self = Self { wallet: place.wallet, cents: place.cents, status: Status::Open };
+        *self = Self { wallet, cents, status: Status::Open };
         cx.wake_at(cx.now() + PAYMENT_TIMEOUT, &Expire {});
         Ok(self.status)
     }
 
+    /// Begins the payment. A declined one may be tried again.
     #[command(2)]
-    fn pay(&mut self, _: Pay, cx: &mut Context<'_, Self>) -> Result<Status, PayError> {
+    fn pay(&mut self, cx: &mut Context) -> Result<Status, PayError> {
         if !matches!(self.status, Status::Open | Status::Declined) {
             return Err(PayError::NotPayable { status: self.status });
         }
@@ -55,8 +58,9 @@ impl Order {
         Ok(self.status)
     }
 
+    /// Reports that the wallet has paid.
     #[command(3)]
-    fn charged(&mut self, _: Charged, cx: &mut Context<'_, Self>) {
+    fn charged(&mut self, cx: &mut Context) {
         if self.status == Status::Expired {
             // The timer fired while the payment was under way.
             cx.send(&self.wallet, &Deposit { cents: self.cents });
@@ -65,52 +69,28 @@ impl Order {
         }
     }
 
+    /// Reports that the wallet has refused to pay.
     #[command(4)]
-    fn declined(&mut self, _: Declined) {
+    fn declined(&mut self) {
         if self.status == Status::Paying {
             self.status = Status::Declined;
         }
     }
 
+    /// Ends the time for the payment.
     #[command(5)]
-    fn expire(&mut self, _: Expire) {
+    fn expire(&mut self) {
         if self.status != Status::Paid {
             self.status = Status::Expired;
         }
     }
 
+    /// Shows the order with its status.
     #[query(1)]
-    fn show(&self, _: ShowOrder) -> Order {
+    fn show_order(&self) -> Order {
         self.clone()
     }
 }
-
-/// Places an order, which expires unless it is paid within 15 minutes.
-#[data]
-pub struct PlaceOrder {
-    pub wallet: String,
-    pub cents: u32,
-}
-
-/// Begins the payment. A declined one may be tried again.
-#[data]
-pub struct Pay {}
-
-/// Reports that the wallet has paid.
-#[data]
-pub struct Charged {}
-
-/// Reports that the wallet has refused to pay.
-#[data]
-pub struct Declined {}
-
-/// Ends the time for the payment.
-#[data]
-pub struct Expire {}
-
-/// Shows the order with its status.
-#[data]
-pub struct ShowOrder {}
 
 refusals! {
     pub PlaceError { Exists => 409 "order_exists" "This order exists; take another number." }

@@ -12,41 +12,27 @@ pub struct Wallet {
 
 #[actor("wallet", key = String)]
 impl Wallet {
+    /// Adds money, and replies with the new balance.
     #[command(1)]
-    fn deposit(&mut self, deposit: Deposit) -> u64 {
-        self.cents += u64::from(deposit.cents);
+    fn deposit(&mut self, _: &mut Context, cents: u32) -> u64 {
+        self.cents += u64::from(cents);
         self.cents
     }
 
+    /// Pays for an order, and tells it so.
     #[command(2)]
-    fn charge(&mut self, charge: Charge, cx: &mut Context<'_, Self>) -> Result<(), ChargeError> {
-        self.cents = self.cents.checked_sub(charge.cents.into()).ok_or(ChargeError::Funds)?;
-        cx.send(&charge.order, &Charged {});
+    fn charge(&mut self, cx: &mut Context, order: u64, cents: u32) -> Result<(), ChargeError> {
+        self.cents = self.cents.checked_sub(cents.into()).ok_or(ChargeError::Funds)?;
+        cx.send(&order, &Charged {});
         Ok(())
     }
 
+    /// Shows the balance in cents.
     #[query(1)]
-    fn balance(&self, _: Balance) -> u64 {
+    fn balance(&self) -> u64 {
         self.cents
     }
 }
-
-/// Adds money, and replies with the new balance.
-#[data]
-pub struct Deposit {
-    pub cents: u32,
-}
-
-/// Pays for an order, and tells it so.
-#[data]
-pub struct Charge {
-    pub order: u64,
-    pub cents: u32,
-}
-
-/// Shows the balance in cents.
-#[data]
-pub struct Balance {}
 
 refusals! {
     pub ChargeError { Funds => 409 "insufficient_funds" "The wallet has too little money." }

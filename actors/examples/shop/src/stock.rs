@@ -8,41 +8,29 @@ pub struct Stock {
     count: i64,
 }
 
+/// Each handler declares its request: `add` declares the command `Add { count }`.
 #[actor("stock", key = String)]
 impl Stock {
     #[command(1)]
-    fn add(&mut self, add: Add) -> i64 {
-        self.count += i64::from(add.count);
+    fn add(&mut self, _: &mut Context, count: u32) -> i64 {
+        self.count += i64::from(count);
         self.count
     }
 
     #[command(2)]
-    fn sell(&mut self, sell: Sell) -> Result<i64, SellError> {
-        if self.count < i64::from(sell.count) {
+    fn sell(&mut self, _: &mut Context, count: u32) -> Result<i64, SellError> {
+        if self.count < i64::from(count) {
             return Err(SellError::OutOfStock { left: self.count });
         }
-        self.count -= i64::from(sell.count);
+        self.count -= i64::from(count);
         Ok(self.count)
     }
 
     #[query(1)]
-    fn count(&self, _: Count) -> i64 {
+    fn count(&self) -> i64 {
         self.count
     }
 }
-
-#[data]
-pub struct Add {
-    pub count: u32,
-}
-
-#[data]
-pub struct Sell {
-    pub count: u32,
-}
-
-#[data]
-pub struct Count {}
 
 refusals! {
     pub SellError { OutOfStock { left: i64 } => 409 "out_of_stock" "Only {left} are left." }
