@@ -30,8 +30,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use crate::content::UNSAFE;
 use crate::login::DriveCredentials;
-use crate::plugin::DriveState;
-use crate::session::{DriveQuery, DriveSession};
+use crate::session::{DriveQuery, DriveSession, DriveState};
 
 pub(crate) const ARCHIVE: Adapter =
     Adapter { name: "DownloadDriveArchive", method: MethodFilter::GET, path: "/v2/drive/archive" };

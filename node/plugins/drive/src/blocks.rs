@@ -15,8 +15,7 @@ use gateway::problem::{INVALID_INPUT, RANGE_NOT_SATISFIABLE};
 use serde::Deserialize;
 
 use crate::content::incomplete;
-use crate::plugin::DriveState;
-use crate::session::{DriveQuery, DriveSession};
+use crate::session::{DriveQuery, DriveSession, DriveState};
 
 pub(crate) const SEND: Adapter =
     Adapter { name: "SendDriveBlocks", method: MethodFilter::POST, path: "/v2/drive/blocks" };

@@ -16,8 +16,7 @@ use runtime::client::address;
 use runtime::follow::Event;
 use tokio::time::{Instant, sleep_until};
 
-use crate::plugin::DriveState;
-use crate::session::{DriveSession, json};
+use crate::session::{DriveSession, DriveState, json};
 
 pub(crate) const POLL: Adapter =
     Adapter { name: "ListDriveChanges", method: MethodFilter::GET, path: "/v2/drive/changes" };

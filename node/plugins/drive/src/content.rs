@@ -39,9 +39,7 @@ use media::uploads::{ObjectBytes, ascii, disposition};
 use sha1::Sha1;
 use sha2::Sha256;
 
-use crate::plugin::DriveState;
-use crate::session::{DriveQuery, DriveSession};
-use crate::webdav::BAD_REQUEST;
+use crate::session::{BAD_REQUEST, DriveQuery, DriveSession, DriveState};
 
 pub(crate) const UPLOAD: Adapter =
     Adapter { name: "UploadDriveFile", method: MethodFilter::PUT, path: "/v2/drive/content" };

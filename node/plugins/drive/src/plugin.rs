@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use blobs::ObjectClient;
 use blobs::client::{CONTENT_INCOMPLETE, STORE_FAILED, STORE_NOT_SHARED};
 use config::{Config, SettingError};
 use drive::drive::api::{BLOCK_BYTES_MAX, DriveChanges, DriveEntry, DriveError, HASHES_MAX};
@@ -14,16 +13,16 @@ use gateway::openapi::Description;
 use gateway::outline::Outline;
 use gateway::part::{Mount, OpenError, Part};
 use gateway::problem::{RANGE_NOT_SATISFIABLE, UNAUTHENTICATED};
-use media::clamd::Clamd;
 use tokio::sync::Semaphore;
 
 use crate::archive::{self, ARCHIVE, EXPORT, EXPORT_FILES, SELECTION, TOO_MANY};
 use crate::blocks::{self, BODY_BYTES_MAX, FETCH, RANGES_MAX, SEND};
 use crate::changes::{self, POLL, WAIT_SECONDS_MAX};
 use crate::content::{self, DOWNLOAD, DOWNLOAD_FILE, SCAN_FAILED, UNSAFE, UPLOAD};
-use crate::login;
-use crate::thumbnails::{self, NO_THUMBNAIL, THUMBNAIL, Thumbnails};
-use crate::webdav::{self, BAD_REQUEST};
+use crate::login::accept_keys;
+use crate::session::{BAD_REQUEST, DriveState, Thumbnails};
+use crate::thumbnails::{self, NO_THUMBNAIL, THUMBNAIL};
+use crate::webdav::{self};
 
 /// Adds the drive of each account, with `WebDAV`.
 pub fn plugin() -> Plugin {
@@ -33,14 +32,6 @@ pub fn plugin() -> Plugin {
 /// Bytes and changes of drives. It needs the [`ObjectClient`] and the edge cache, and uses the [`Clamd`] if there is one.
 #[derive(Debug)]
 pub struct Drives;
-
-/// State shared by all drive requests.
-pub(crate) struct DriveState {
-    pub(crate) archive_budget: Arc<Semaphore>,
-    pub(crate) objects: ObjectClient,
-    pub(crate) scanner: Option<Clamd>,
-    pub(crate) thumbnails: Thumbnails,
-}
 
 impl Part for Drives {
     fn read(_: &Config) -> Result<Self, SettingError> {
@@ -56,7 +47,7 @@ impl Part for Drives {
             scanner: node.find(),
             thumbnails,
         });
-        login::accept_keys(node);
+        accept_keys(node);
         node.adapter(ARCHIVE, &stores, archive::serve);
         node.adapter(SELECTION, &stores, archive::serve);
         node.adapter(EXPORT, &stores, archive::export);

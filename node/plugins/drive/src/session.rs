@@ -10,17 +10,42 @@ use axum::response::{IntoResponse, Response};
 use blobs::ObjectClient;
 use drive::drive::api::{Drive, DriveId, ShareKey, open_drive};
 use entity::route::Access;
-use entity::{Command, Problem, Query};
+use entity::{Command, Problem, ProblemClass, Query};
 use files::objects::api::StorageId;
+use gateway::Ports;
 use gateway::adapter::AdapterRequest;
 use gateway::admission::Pass;
+use gateway::picture_memory::PictureMemory;
 use gateway::problem::INVALID_INPUT;
 use gateway::query::parameters;
 use media::clamd::Clamd;
+use media::image_sizes::PictureDecoder;
+use proxy::EdgeCache;
 use serde::Serialize;
+use tokio::sync::Semaphore;
 
 use crate::login::DriveCredentials;
-use crate::plugin::DriveState;
+
+/// A header, address or body is malformed.
+pub(crate) const BAD_REQUEST: ProblemClass =
+    ProblemClass { status: 400, code: "drive_request_malformed" };
+
+/// State shared by all drive requests.
+pub(crate) struct DriveState {
+    pub(crate) archive_budget: Arc<Semaphore>,
+    pub(crate) objects: ObjectClient,
+    pub(crate) scanner: Option<Clamd>,
+    pub(crate) thumbnails: Thumbnails,
+}
+
+/// The resources with which thumbnails are made and cached.
+pub(crate) struct Thumbnails {
+    pub(crate) cache: Arc<EdgeCache>,
+    pub(crate) decoder: Option<PictureDecoder>,
+    pub(crate) memory: PictureMemory,
+    pub(crate) ports: Ports,
+    pub(crate) turns: Arc<Semaphore>,
+}
 
 /// A request that was let in. Each of its steps passes the access rule again, and has a deadline of its own.
 pub(crate) struct DriveSession {

@@ -14,7 +14,6 @@ use drive::drive::api::Revision;
 use entity::{Problem, ProblemClass};
 use files::media::api::Size;
 use futures::TryStreamExt;
-use gateway::Ports;
 use gateway::adapter::{Adapter, AdapterRequest};
 use gateway::part::Mount;
 use gateway::picture_memory::PictureMemory;
@@ -23,16 +22,13 @@ use images::error::FILE_BYTES_MAX;
 use images::{
     DecodedImage, ImageError, Picture, PictureOutputFormat, ResizeSpec, decoding_bytes, second_try,
 };
-use media::image_sizes::PictureDecoder;
 use media::uploads::access::REVALIDATED;
 use media::uploads::{ObjectBytes, ascii};
-use proxy::EdgeCache;
 use tokio::sync::Semaphore;
 use tokio::time::timeout;
 
 use crate::content::{find_file, has_extension};
-use crate::plugin::DriveState;
-use crate::session::{DriveQuery, DriveSession};
+use crate::session::{DriveQuery, DriveSession, DriveState, Thumbnails};
 
 pub(crate) const THUMBNAIL: Adapter =
     Adapter { name: "ShowDriveThumbnail", method: MethodFilter::GET, path: "/v2/drive/thumbnail" };
@@ -55,15 +51,6 @@ const DECODING_MAX: Duration = Duration::from_secs(15);
 
 /// The edge cache keeps a thumbnail for a week.
 const CACHED: &str = "max-age=604800";
-
-/// Makes and caches thumbnails.
-pub(crate) struct Thumbnails {
-    cache: Arc<EdgeCache>,
-    decoder: Option<PictureDecoder>,
-    memory: PictureMemory,
-    ports: Ports,
-    turns: Arc<Semaphore>,
-}
 
 pub(crate) async fn serve(
     stores: Arc<DriveState>,

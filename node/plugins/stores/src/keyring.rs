@@ -4,7 +4,7 @@ use entity::permission::narrowed;
 use gateway::keys::ScopeForm;
 use stores::stores::api::{STORES_SCOPE, StoreName};
 
-pub(crate) const FORM: ScopeForm =
+pub(crate) const KEY_FORM: ScopeForm =
     ScopeForm { name: "stores:STORE[:read]", fits: |it| store_of(it).is_some(), signs: false };
 
 /// The store of a key, if its scopes name exactly one.

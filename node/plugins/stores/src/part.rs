@@ -18,11 +18,12 @@ use stores::stores::api::{STORES_SCOPE, StoreName};
 use tasks::Shared;
 use tokio::time::Instant;
 
+use crate::keyring::KEY_FORM;
 use crate::socket::ClientMemory;
 use crate::statistics::StoreStatistics;
 use crate::store::OpenStore;
 use crate::topology::ClusterPort;
-use crate::{connection, keyring, topology};
+use crate::{connection, topology};
 
 const SECTION: Section = Section::table("stores");
 
@@ -101,7 +102,7 @@ impl Part for RedisPort {
             summary: "Lists the nodes that serve the Redis protocol, with their addresses.",
             problems: &[],
         };
-        node.scope_form(keyring::FORM);
+        node.scope_form(KEY_FORM);
         node.permit(Permission::of(STORES_SCOPE).read_only(), &[ports.name]);
         node.action(&ports, &server, topology::list_ports);
 

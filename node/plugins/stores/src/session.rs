@@ -25,7 +25,7 @@ use tokio::time::Instant;
 use crate::connection::RedisConnection;
 use crate::errors::{self, Error, RedisCallError};
 use crate::keyring::only_store;
-use crate::slowlog::{self, ENTRIES_MAX};
+use crate::slowlog::{ENTRIES_MAX, words_of};
 use crate::statistics::{CallOrigin, StoreStatistics};
 use crate::store::{DEADLINE, OpenStore, enter, find, run_until};
 use crate::{observer, tracking};
@@ -113,9 +113,7 @@ impl RedisConnection {
         let reply = self.own_reply(command, words).await;
         // The time of `WATCH` is that of its unit.
         if let Some(origin) = origin.filter(|_| command.name != "watch") {
-            origin.count_time(command, began.elapsed().as_nanos(), || {
-                slowlog::words_of(command, words)
-            });
+            origin.count_time(command, began.elapsed().as_nanos(), || words_of(command, words));
             if reply.is_err() {
                 origin.count_failure(command);
             }

@@ -23,7 +23,7 @@ pub(crate) const ENTRIES_MAX: i64 = 10_000;
 
 /// Most words of an entry, and most bytes of each. Source: Redis.
 const WORDS_MAX: usize = 32;
-const WORD_BYTES_MAX: usize = 128;
+const LOGGED_WORD_BYTES_MAX: usize = 128;
 
 /// A call as it is logged: abbreviated, and without secrets.
 pub(crate) type Words = Vec<Vec<u8>>;
@@ -83,7 +83,9 @@ pub(crate) fn words_of(command: &Command, words: &[&[u8]]) -> Words {
     let count = if words.len() > WORDS_MAX { WORDS_MAX - 1 } else { words.len() };
     let rest =
         (count < words.len()).then(|| format!("... ({} more arguments)", words.len() - count));
-    redacted(command, &words[..count], WORD_BYTES_MAX).chain(rest.map(String::into_bytes)).collect()
+    redacted(command, &words[..count], LOGGED_WORD_BYTES_MAX)
+        .chain(rest.map(String::into_bytes))
+        .collect()
 }
 
 /// The words of an entry for a unit. A transaction is `EXEC` with its calls behind it, but not its watched keys.

@@ -5,4 +5,4 @@ mod request;
 mod writes;
 mod xml;
 
-pub(crate) use request::{BAD_REQUEST, is_webdav, serve};
+pub(crate) use request::{is_webdav, serve};

@@ -14,11 +14,11 @@ use files::objects::api::{ReadUsage, Usage};
 use futures::{Stream, stream};
 use roxmltree::Node;
 
-use super::request::{BAD_REQUEST, DavRequest, href};
+use super::request::{DavRequest, href};
 use super::writes::{SUPPORTED, discovery};
 use super::xml::{self, DAV, PropertyName, about, escape, propstat, status};
 use crate::content::{http_date, media_type};
-use crate::session::DriveSession;
+use crate::session::{BAD_REQUEST, DriveSession};
 
 /// The properties that the server computes, and that `allprop` has. npm's `webdav` looks for the quota there.
 const LIVE: [&str; 11] = [

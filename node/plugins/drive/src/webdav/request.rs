@@ -17,13 +17,8 @@ use gateway::problem::{NOT_FOUND, respond};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
 
 use crate::login::{DriveAccess, DriveCredentials};
-use crate::plugin::DriveState;
-use crate::session::DriveSession;
+use crate::session::{BAD_REQUEST, DriveSession, DriveState};
 use crate::webdav::writes::read_token;
-
-/// A header, address or body is malformed.
-pub(crate) const BAD_REQUEST: ProblemClass =
-    ProblemClass { status: 400, code: "drive_request_malformed" };
 
 /// The method is unknown, or not for this kind of entry.
 pub(super) const METHOD: ProblemClass = ProblemClass { status: 405, code: "method_not_allowed" };

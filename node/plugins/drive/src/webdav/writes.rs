@@ -17,9 +17,10 @@ use futures::{StreamExt, TryStreamExt, stream};
 use gateway::problem::UNSUPPORTED_MEDIA_TYPE;
 use media::uploads::ascii;
 
-use super::request::{BAD_REQUEST, DavRequest, METHOD, href, malformed};
+use super::request::{DavRequest, METHOD, href, malformed};
 use super::xml;
 use crate::content::{check_whole, incomplete};
+use crate::session::BAD_REQUEST;
 
 /// The destination is outside of the drive or share. Source of the status: RFC 4918, 9.8.5.
 const ELSEWHERE: ProblemClass = ProblemClass { status: 502, code: "drive_destination" };

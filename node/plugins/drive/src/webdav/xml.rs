@@ -10,7 +10,7 @@ use entity::Problem;
 use futures::{Stream, StreamExt, TryStreamExt, stream};
 use roxmltree::{Document, Node, ParsingOptions};
 
-use super::request::BAD_REQUEST;
+use crate::session::BAD_REQUEST;
 
 pub(super) const DAV: &str = "DAV:";
 

@@ -13,7 +13,7 @@ use entity::{Operation, Problem, Refusal, RequestContext};
 use futures::FutureExt;
 use futures::future::try_join_all;
 use isolate::{BODY_BYTES_MAX, Host, HostCall, HostReply, ListedKey, METADATA_BYTES_MAX};
-use resp::request::Call;
+use resp::request::Call as RedisCall;
 use stores::stores::api::{
     Batch, BatchError, Binary, Blob, CATALOG, CHANGE_BYTES_MAX, FindStore, KeyEntry, KeyError,
     Mode, Outcome, PartitionId, Read, ReadChunk, Run, Stage, StoreName, Unit,
@@ -137,7 +137,7 @@ impl KvNamespace<'_> {
             Ok(entry) => value_of(entry),
             Err(problem) if problem.class == KeyError::Unknown.problem().class => None,
             Err(problem) if problem.class == KeyError::EntrySize.problem().class => {
-                let call = Call::of(&["GET", get.key.as_str()]);
+                let call = RedisCall::of(&["GET", get.key.as_str()]);
                 string_of(self.command(&get.key, call).await?)?
             }
             Err(problem) => return Err(problem.detail),
@@ -161,7 +161,7 @@ impl KvNamespace<'_> {
             if let Some(ttl) = &ttl {
                 words.extend([b"EX".as_slice(), ttl.as_bytes()]);
             }
-            return string_of(self.command(&key, Call::of(&words)).await?).map(drop);
+            return string_of(self.command(&key, RedisCall::of(&words)).await?).map(drop);
         }
         let put = PutKey {
             store: self.store.clone(),
@@ -209,8 +209,12 @@ impl KvNamespace<'_> {
         let (name, expiration) = (entry.key.clone(), entry.expires_at.map(|it| it.0 / 1_000_000));
         let mut start = value_of(entry);
         if start.is_none() {
-            let call =
-                Call::of(&["GETRANGE", name.as_str(), "0", LINE_BYTES_MAX.to_string().as_str()]);
+            let call = RedisCall::of(&[
+                "GETRANGE",
+                name.as_str(),
+                "0",
+                LINE_BYTES_MAX.to_string().as_str(),
+            ]);
             // A key of another type is listed without metadata.
             start = string_of(self.command(&name, call).await?).ok().flatten();
         }
@@ -219,7 +223,7 @@ impl KvNamespace<'_> {
 
     /// Runs a Redis command on the partition of a key, and returns its reply in RESP2. Its query adds no hit:
     /// [`GetKey`] has counted that.
-    async fn command(&self, key: &str, call: Call) -> Result<Vec<u8>, String> {
+    async fn command(&self, key: &str, call: RedisCall) -> Result<Vec<u8>, String> {
         let store =
             self.run(async |cx| cx.ask(&CATALOG, &FindStore(self.store.clone())).await).await?;
         let partition = store.first().of_key(key.as_bytes());
@@ -251,7 +255,7 @@ impl KvNamespace<'_> {
         self.assemble(partition, &reply).await
     }
 
-    async fn stage(&self, partition: PartitionId, call: Call) -> Result<Blob, String> {
+    async fn stage(&self, partition: PartitionId, call: RedisCall) -> Result<Blob, String> {
         let mut chunks = Vec::new();
         let mut blob = Blob::of_calls(&call.into_bytes(), &mut |bytes| {
             chunks.push(Stage(Binary(bytes.to_vec())));

@@ -219,7 +219,7 @@ impl CallJournal {
 }
 
 /// Adds the route with the calls of all nodes.
-pub(crate) fn show(node: &mut Mount<'_>, runner: &Arc<FunctionRunner>) {
+pub(crate) fn show_calls(node: &mut Mount<'_>, runner: &Arc<FunctionRunner>) {
     let action = Action {
         name: "ListFunctionCalls",
         method: Method::Get,

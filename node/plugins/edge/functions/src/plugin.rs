@@ -22,8 +22,9 @@ use schemars::JsonSchema;
 use serde::Deserialize;
 use tokio::time::timeout;
 
+use crate::events;
+use crate::journal::show_calls;
 use crate::runner::{FunctionRunner, pool};
-use crate::{events, journal};
 
 /// Adds functions in JavaScript, and the command `functions`.
 pub fn plugin() -> Plugin {
@@ -69,7 +70,7 @@ impl Part for FunctionsPart {
             node.need::<Egress>().streaming_client(Some(self.0)),
         );
         add_route(node, &runner);
-        journal::show(node, &runner);
+        show_calls(node, &runner);
 
         let (for_requests, for_jobs) = (Arc::clone(&runner), Arc::clone(&runner));
         node.need::<FunctionInvoker>().0.get_or_init(|| {

@@ -16,7 +16,7 @@ use axum::http::{HeaderValue, Method, Request, Response, StatusCode, Uri, Versio
 use edge::upstreams::api::UpstreamProtocol;
 use futures::future::BoxFuture;
 use futures::task::AtomicWaker;
-use gateway::early_hints::EarlyHints;
+use gateway::connections::EarlyHints;
 use http_body_util::BodyExt;
 use hyper::body::{Body as HttpBody, Bytes, Frame, Incoming, SizeHint};
 use hyper::client::conn::http1::{SendRequest, handshake};

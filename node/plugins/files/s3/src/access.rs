@@ -16,17 +16,21 @@ use gateway::keys::ScopeForm;
 use http::HeaderMap;
 use s3s::access::{S3Access, S3AccessContext};
 use s3s::auth::{S3Auth, SecretKey};
-use s3s::dto::GetObjectInput;
+use s3s::dto::{GetObjectInput};
 use s3s::path::S3Path;
 use s3s::{S3Request, S3Result, s3_error};
 
-use crate::backend::Backend;
 use crate::errors::failed;
 use crate::fields::judge_names;
 use crate::public::{AnonymousRequest, PublicReadPolicy};
-use crate::reading::ResponseOverrides;
 use crate::second_pass::FirstPass;
 use crate::text::read_query;
+
+/// Serves operations with the object storage of the account that has signed them.
+#[derive(Clone, Debug)]
+pub(crate) struct Backend {
+    pub(crate) objects: ObjectClient,
+}
 
 /// The scopes of the keyring that stand for an access key.
 pub(crate) const FORM: ScopeForm = ScopeForm {
@@ -236,4 +240,23 @@ pub(crate) fn admitted<T>(request: &S3Request<T>) -> S3Result<&Arc<AuthorizedS3R
 /// The storage that a request uses.
 pub(crate) fn owner<T>(request: &S3Request<T>) -> S3Result<StorageId> {
     admitted(request).map(|it| it.owner)
+}
+
+/// The headers that a `GET` wants in place of the stored ones. They pass `s3s` by, which would refuse all but ASCII.
+#[derive(Clone, Default)]
+pub(crate) struct ResponseOverrides(pub(crate) [Option<String>; 5]);
+
+impl ResponseOverrides {
+    /// Exchanges them with those of an input.
+    pub(crate) fn swap(mut self, input: &mut GetObjectInput) -> Self {
+        let fields = [
+            &mut input.response_cache_control,
+            &mut input.response_content_disposition,
+            &mut input.response_content_encoding,
+            &mut input.response_content_language,
+            &mut input.response_content_type,
+        ];
+        self.0.iter_mut().zip(fields).for_each(|(own, field)| std::mem::swap(own, field));
+        self
+    }
 }

@@ -7,8 +7,7 @@ use s3s::dto::{
 };
 use s3s::{S3Request, S3Result, s3_error};
 
-use crate::access::owner;
-use crate::backend::Backend;
+use crate::access::{Backend, owner};
 use crate::checksums::{has_one_part, set_checksum, type_of, write};
 use crate::lists::limit;
 use crate::text::{etag, read_version, timestamp, write_version};

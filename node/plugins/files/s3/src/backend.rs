@@ -3,7 +3,6 @@
 
 use std::sync::Arc;
 
-use blobs::ObjectClient;
 #[cfg_attr(
     not(test),
     expect(
@@ -17,12 +16,6 @@ use s3s::{S3, S3Request, S3Response, S3Result};
 use crate::access::{admitted, owner};
 use crate::amend::{written, written_completion, written_creation, written_tags};
 use crate::fields::judge;
-
-/// Serves operations with the object storage of the account that has signed them.
-#[derive(Clone, Debug)]
-pub(crate) struct Backend {
-    pub(crate) objects: ObjectClient,
-}
 
 /// Gives each request to the [`Backend`] that the gate has made for it.
 pub(crate) struct Dispatcher;

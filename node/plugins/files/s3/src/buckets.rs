@@ -24,8 +24,7 @@ use s3s::dto::{
 };
 use s3s::{S3Request, S3Result, s3_error};
 
-use crate::access::owner;
-use crate::backend::Backend;
+use crate::access::{Backend, owner};
 use crate::errors::{failed, is_unsupported};
 use crate::fields::judge;
 use crate::lists::{limit, write_owner};

@@ -6,7 +6,7 @@ use http::{HeaderMap, header};
 use s3s::dto::{ETag, ETagCondition, Timestamp};
 use s3s::{S3Error, S3Result, s3_error};
 
-use crate::backend::Backend;
+use crate::access::Backend;
 use crate::errors::failed;
 use crate::text::{http_date, read_time, timestamp};
 

@@ -10,8 +10,7 @@ use s3s::dto::{
 };
 use s3s::{S3Request, S3Result, s3_error};
 
-use crate::access::owner;
-use crate::backend::Backend;
+use crate::access::{Backend, owner};
 use crate::conditions::{is_among, is_same_second};
 use crate::errors::failed;
 use crate::text::{read_version, write_version};

@@ -13,8 +13,7 @@ use s3s::dto::{
 };
 use s3s::{S3Request, S3Result, s3_error};
 
-use crate::access::owner;
-use crate::backend::Backend;
+use crate::access::{Backend, owner};
 use crate::checksums::algorithm_of;
 use crate::errors::failed;
 use crate::text::{ListKeyEncoding, encode, etag, read_version, timestamp, write_version};

@@ -17,8 +17,7 @@ use s3s::dto::{
 };
 use s3s::{S3Request, S3Result, s3_error};
 
-use crate::access::{admitted, owner};
-use crate::backend::Backend;
+use crate::access::{Backend, admitted, owner};
 use crate::checksums::{Digests, VerifiedDigests, claimed, kind_of, set_checksum, type_of};
 use crate::conditions::{condition, source_conditions};
 use crate::errors::failed;

@@ -14,8 +14,7 @@ use s3s::path::S3Path;
 use s3s::{S3Error, S3Request, S3Result, s3_error};
 use serde_json::{Map, Value};
 
-use crate::access::owner;
-use crate::backend::Backend;
+use crate::access::{Backend, owner};
 
 /// Longest policy, in bytes. Source: S3.
 const POLICY_BYTES_MAX: usize = 20 * 1024;

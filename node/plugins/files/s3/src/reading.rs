@@ -20,8 +20,7 @@ use s3s::header::{X_AMZ_DELETE_MARKER, X_AMZ_VERSION_ID};
 use s3s::{S3Error, S3Request, S3Response, S3Result, s3_error};
 use sync_wrapper::SyncStream;
 
-use crate::access::owner;
-use crate::backend::Backend;
+use crate::access::{Backend, ResponseOverrides, owner};
 use crate::checksums::{has_one_part, set_checksum, type_of};
 use crate::conditions::{Conditions, is_range_current};
 use crate::errors::{failed, no_part, unread, with_headers};
@@ -101,25 +100,6 @@ macro_rules! found {
         }
         found
     }};
-}
-
-/// The headers that a `GET` wants in place of the stored ones. They pass `s3s` by, which would refuse all but ASCII.
-#[derive(Clone, Default)]
-pub(crate) struct ResponseOverrides([Option<String>; 5]);
-
-impl ResponseOverrides {
-    /// Exchanges them with those of an input.
-    pub(crate) fn swap(mut self, input: &mut GetObjectInput) -> Self {
-        let fields = [
-            &mut input.response_cache_control,
-            &mut input.response_content_disposition,
-            &mut input.response_content_encoding,
-            &mut input.response_content_language,
-            &mut input.response_content_type,
-        ];
-        self.0.iter_mut().zip(fields).for_each(|(own, field)| std::mem::swap(own, field));
-        self
-    }
 }
 
 /// The headers that were stored with an object. The fields of `s3s` for them hold only ASCII.

@@ -10,8 +10,7 @@ use s3s::dto::{
 use s3s::xml::{Deserialize, Deserializer};
 use s3s::{S3Request, S3Result, s3_error};
 
-use crate::access::owner;
-use crate::backend::Backend;
+use crate::access::{Backend, owner};
 use crate::errors::failed;
 use crate::text::{read_query, read_version};
 

@@ -22,8 +22,7 @@ use s3s::dto::{
 };
 use s3s::{S3ErrorCode, S3Request, S3Result, s3_error};
 
-use crate::access::owner;
-use crate::backend::Backend;
+use crate::access::{Backend, owner};
 use crate::checksums::{
     ClaimedChecksums, Digests, VerifiedDigests, algorithm_of, checksum_of, claimed, etag_of_parts,
     hasher, kind_of, read, set_checksum, type_of,

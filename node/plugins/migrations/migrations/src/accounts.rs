@@ -11,7 +11,7 @@ use social::notifications::api::{JoinAllTopic, SubscriberId};
 use crate::step::Batch;
 
 /// Adds accounts to the moderators' list.
-pub(crate) async fn list(Batch { cx, rows, .. }: Batch<'_>) -> Result<(), Problem> {
+pub(crate) async fn list_accounts(Batch { cx, rows, .. }: Batch<'_>) -> Result<(), Problem> {
     for users in active(rows).chunks(ADDED_ACCOUNTS_MAX) {
         cx.call(&AccountListId::ONLY, &AddAccounts { users: users.to_vec() }).await?;
     }

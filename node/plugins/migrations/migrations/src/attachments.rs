@@ -22,8 +22,8 @@ use crate::step::Batch;
 /// Lists accounts, and records the attachments of their posts and of conversations.
 ///
 /// Both are one step, because releases 3 and 4 listed the accounts of a shard before they noted any progress of this one.
-pub(crate) async fn record(batch: Batch<'_>) -> Result<(), Problem> {
-    accounts::list(batch).await?;
+pub(crate) async fn record_attachments(batch: Batch<'_>) -> Result<(), Problem> {
+    accounts::list_accounts(batch).await?;
     for head in batch.rows {
         if let Some(user) = head.entity::<Account>() {
             record_posts(batch.cx, user).await?;

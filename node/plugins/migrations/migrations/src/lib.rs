@@ -1,9 +1,8 @@
 //! The steps that add or move rows of earlier releases. Each is idempotent, writes through the ledger, and resumes where
 //! an earlier attempt of any node has stopped.
 //!
-//! - `plugin`: the list of all steps
+//! - `plugin`: the list of all steps, and what each does
 //! - `step`: runs a step on the shards that this node leads, and records its progress
-//! - `accounts`, `attachments`, `credentials`, `posts`: what the steps do
 
 mod accounts;
 mod attachments;

@@ -27,14 +27,14 @@ static STEPS: [Step; 6] = [
         name: "attachments",
         needs_finalization: false,
         work: Work::Scan(&[Account::TAG, Conversation::TAG], None, |it| {
-            attachments::record(it).boxed()
+            attachments::record_attachments(it).boxed()
         }),
     },
     Step {
         id: MigrationId(1),
         name: "index of posts",
         needs_finalization: false,
-        work: Work::Scan(&[Account::TAG], None, |it| posts::index(it).boxed()),
+        work: Work::Scan(&[Account::TAG], None, |it| posts::index_posts(it).boxed()),
     },
     Step {
         id: MigrationId(2),

@@ -10,7 +10,7 @@ use social::posts::api::{AuthorId, BucketId, IndexPosts, ReadIndexedSlots};
 use crate::step::Batch;
 
 /// Indexes the posts of accounts, unless release 4 has finished their shard.
-pub(crate) async fn index(Batch { cx, shard, rows }: Batch<'_>) -> Result<(), Problem> {
+pub(crate) async fn index_posts(Batch { cx, shard, rows }: Batch<'_>) -> Result<(), Problem> {
     let indexed = cx.ask(&BucketId(0), &ReadIndexedSlots { shard: shard.0 }).await?;
     if indexed >= u32::from(SLOTS) {
         return Ok(());

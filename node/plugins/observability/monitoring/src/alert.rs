@@ -16,7 +16,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Deserializer;
 
 use crate::notifier::AlertReceiver;
-use crate::samples::{BUCKETS, Samples, bucket_quantile, is_counter};
+use crate::samples::{BUCKETS, Labels, Samples, WINDOW_SECONDS_MAX, bucket_quantile, is_counter};
 
 /// How long a resolved alert is listed, and its notification is tried.
 const RESOLVED_KEPT: Duration = Duration::from_hours(24);
@@ -191,9 +191,6 @@ impl Alert {
 
 // Alerting rules: a threshold on a metric, or on the number of log lines.
 
-/// Names of labels with their values.
-pub(crate) type Labels = BTreeMap<String, String>;
-
 /// Groups of series, each with a value.
 pub(crate) type Rows = Vec<(Labels, f64)>;
 
@@ -202,9 +199,6 @@ pub(crate) const INSTANCE: &str = "instance";
 
 /// The metric that says whether a node answers. No node has it of itself.
 pub(crate) const UP: &str = "up";
-
-/// Longest window of a rule, in seconds. Bounds the memory for counters, and the search of logs.
-pub(crate) const WINDOW_SECONDS_MAX: u32 = 3_600;
 
 /// Longest summary, comment, pattern or text to search for, in characters.
 const TEXT_CHARS_MAX: usize = 200;

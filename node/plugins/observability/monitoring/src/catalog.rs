@@ -44,7 +44,7 @@ pub(crate) async fn own_names(monitor: &Monitor) -> BTreeSet<String> {
 }
 
 /// roost's own metrics, the received ones, and those that rules name.
-pub(crate) async fn list(monitor: &Monitor) -> Vec<AlertMetric> {
+pub(crate) async fn list_metrics(monitor: &Monitor) -> Vec<AlertMetric> {
     let (mut names, peers) = tokio::join!(own_names(monitor), monitor.exchange());
     let received: Vec<_> = monitor.received.with(|it| it.1.names().cloned().collect());
     names.extend(received.iter().map(|it| it.strip_suffix(BUCKETS).unwrap_or(it).to_owned()));

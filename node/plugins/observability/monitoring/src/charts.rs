@@ -208,7 +208,7 @@ async fn serve(monitor: Arc<Monitor>) {
 }
 
 /// Adds the tasks and the routes.
-pub(crate) fn add(node: &mut Mount<'_>, monitor: &Arc<Monitor>) {
+pub(crate) fn add_chart_routes(node: &mut Mount<'_>, monitor: &Arc<Monitor>) {
     let [recorded, served, listed, shown] = [0; 4].map(|_| Arc::clone(monitor));
     monitor.client().supervisor().keep("monitoring.record", move || record(Arc::clone(&recorded)));
     monitor.client().supervisor().keep("monitoring.receive", move || serve(Arc::clone(&served)));
@@ -225,7 +225,7 @@ pub(crate) fn add(node: &mut Mount<'_>, monitor: &Arc<Monitor>) {
     let (path, summary) =
         ("/v2/operator/received-metric-history", "Yields a metric of a program over time.");
     let page = Page { access, ..Page::json("ReadReceivedMetricHistory", path, summary) };
-    node.page(&page, move |request| show(Arc::clone(&shown), request));
+    node.page(&page, move |request| show_chart(Arc::clone(&shown), request));
     // It replaces the description of the page, which has no parameters.
     Outline::new(page.name, "operator", summary)
         .secured("operator")
@@ -251,7 +251,7 @@ async fn list(monitor: Arc<Monitor>) -> Result<Response, Problem> {
     Ok(Response::new(json!({ "items": items }).to_string().into()))
 }
 
-async fn show(monitor: Arc<Monitor>, request: AdapterRequest) -> Result<Response, Problem> {
+async fn show_chart(monitor: Arc<Monitor>, request: AdapterRequest) -> Result<Response, Problem> {
     let mut given = parameters(request.head.uri.query().unwrap_or_default())?;
     let (Some(service), Some(name)) = (given.remove("service"), given.remove("name")) else {
         return Err(INVALID_INPUT.because("Give `service` and `name`."));

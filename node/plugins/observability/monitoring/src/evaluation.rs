@@ -14,10 +14,10 @@ use gateway::metrics::as_float;
 use telemetry::LogFilter;
 
 use crate::alert::{
-    Alert, AlertRule, AlertState, INSTANCE, Labels, LogCount, MetricQuery, Observation, Rows,
-    State, UP,
+    Alert, AlertRule, AlertState, INSTANCE, LogCount, MetricQuery, Observation, Rows, State, UP,
 };
 use crate::monitor::{Monitor, MonitorPeer, Report};
+use crate::samples::Labels;
 
 /// The metric of the only rules that are evaluated without a majority of the nodes.
 const MAJORITY: &str = "roost_majority_reachable";

@@ -21,10 +21,9 @@ use schemars::JsonSchema;
 use serde::Serialize;
 use tokio::time::Instant;
 
-use crate::alert::Labels;
 use crate::history::{COLUMNS, Steps};
 use crate::monitor::{HISTORY, Monitor};
-use crate::samples::Samples;
+use crate::samples::{Labels, Samples, quantile};
 
 const PATH: &str = "/v2/operator/metric-history";
 
@@ -134,27 +133,14 @@ impl Scrape<'_> {
     }
 }
 
-/// A quantile of cumulative buckets, interpolated within its bucket. Above the last bound it is that bound.
-pub(crate) fn quantile(share: f64, buckets: &[(f64, f64)]) -> Option<f64> {
-    let rank = Some(share * buckets.last()?.1).filter(|it| *it > 0.0)?;
-    let at = buckets.iter().position(|it| it.1 >= rank)?;
-    let ((low, below), (high, within)) =
-        (*buckets[..at].last().unwrap_or(&(0.0, 0.0)), buckets[at]);
-    Some(if high.is_finite() {
-        low + (high - low) * (rank - below) / (within - below)
-    } else {
-        low
-    })
-}
-
 /// Adds the route.
-pub(crate) fn add(node: &mut Mount<'_>, monitor: &Arc<Monitor>) {
+pub(crate) fn add_figure_routes(node: &mut Mount<'_>, monitor: &Arc<Monitor>) {
     let summary =
         "Yields the main figures of the cluster and of each node over time. Needs no quorum.";
     let page = Page { access: Access::Operator, ..Page::json("MetricHistory", PATH, summary) };
     let monitor = Arc::clone(monitor);
     node.permit(Permission::of("alerts").metrics(), &[page.name]);
-    node.page(&page, move |request| show(Arc::clone(&monitor), request));
+    node.page(&page, move |request| show_figures(Arc::clone(&monitor), request));
     // It replaces the description of the page, which has no parameters.
     Outline::new(page.name, "operator", summary)
         .secured("operator")
@@ -165,7 +151,7 @@ pub(crate) fn add(node: &mut Mount<'_>, monitor: &Arc<Monitor>) {
         .add(&mut node.description, "get", PATH);
 }
 
-async fn show(monitor: Arc<Monitor>, request: AdapterRequest) -> Result<Response, Problem> {
+async fn show_figures(monitor: Arc<Monitor>, request: AdapterRequest) -> Result<Response, Problem> {
     let steps =
         wanted(parameters(request.head.uri.query().unwrap_or_default())?, monitor.client().now())?;
     let answers = monitor.ask_all::<Option<Vec<Vec<Option<f32>>>>>(HISTORY, &steps).await;

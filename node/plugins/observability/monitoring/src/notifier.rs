@@ -25,9 +25,9 @@ use tokio::time::timeout;
 use url::{Position, Url};
 
 use crate::alert::{
-    Alert, AlertSeverity, AlertState, LABELS_MAX, Labels, Matchers, State, Table, has_matcher,
-    is_name,
+    Alert, AlertSeverity, AlertState, LABELS_MAX, Matchers, State, Table, has_matcher, is_name,
 };
+use crate::samples::Labels;
 
 /// How long a webhook may take to answer, with all redirects.
 const WEBHOOK_TIMEOUT: Duration = Duration::from_secs(10);
@@ -662,7 +662,7 @@ mod tests {
 
     /// Evaluates once a minute. Each word has the alerts that fire, `s` if `a` is silenced, and `!` if the rule is
     /// critical. Yields what is sent in each minute, with firing alerts in capitals.
-    fn run(receiver: &str, script: &str) -> String {
+    fn run_receiver(receiver: &str, script: &str) -> String {
         let mut state = State::default();
         state.receivers.set("ann", Some(toml::from_str(receiver).unwrap()), Time(0));
         let minutes = script.split(' ').zip(1..).map(|(word, minute)| {
@@ -732,8 +732,8 @@ mod tests {
             ("heartbeat_seconds = 60", "a", "-"),
         ];
         for (receiver, script, expected) in cases {
-            assert_eq!(run(receiver, script), expected, "{receiver}: {script}");
+            assert_eq!(run_receiver(receiver, script), expected, "{receiver}: {script}");
         }
-        assert_eq!(run("", &["a"; 241].join(" ")), format!("A {}A", "- ".repeat(239)));
+        assert_eq!(run_receiver("", &["a"; 241].join(" ")), format!("A {}A", "- ".repeat(239)));
     }
 }

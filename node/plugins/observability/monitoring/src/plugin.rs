@@ -13,8 +13,10 @@ use prometheus::{Counter, Gauge, Registry};
 use runtime::client::Client;
 use serde::Deserialize;
 
+use crate::charts::add_chart_routes;
+use crate::figures::add_figure_routes;
 use crate::monitor::Monitor;
-use crate::{charts, evaluation, figures, routes};
+use crate::{evaluation, routes};
 
 /// Adds the history of metrics, and alerts.
 pub fn plugin() -> Plugin {
@@ -61,8 +63,8 @@ impl Part for Monitoring {
         let interval = Duration::from_secs(self.interval_seconds.into());
         let monitor = Arc::new(Monitor::open(node, interval));
         routes::add(node, &monitor);
-        figures::add(node, &monitor);
-        charts::add(node, &monitor);
+        add_figure_routes(node, &monitor);
+        add_chart_routes(node, &monitor);
 
         let client = node.gateway.client.clone();
         let [served, sampled, evaluated] = [0; 3].map(|_| Arc::clone(&monitor));

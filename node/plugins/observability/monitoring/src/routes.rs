@@ -132,7 +132,7 @@ pub(crate) fn add(node: &mut Mount<'_>, monitor: &Arc<Monitor>) {
     let summary =
         "Lists the metrics that alerting rules can name, with the rules that match no series.";
     let page = Page::json("ListAlertMetrics", "/v2/operator/alert-metrics", summary);
-    list(node, monitor, &page, |monitor, _| async move { catalog::list(&monitor).await });
+    list(node, monitor, &page, |monitor, _| async move { catalog::list_metrics(&monitor).await });
     node.permit(
         ALERTS.metrics(),
         &["ListAlertMetrics", "ListAlertRules", "ListAlerts", "ListSilences"],

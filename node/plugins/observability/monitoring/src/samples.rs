@@ -12,8 +12,11 @@ use telemetry::Overflow;
 use telemetry::otlp::{MetricId, MetricKind, Point};
 use tokio::time::Instant;
 
-use crate::alert::{Labels, WINDOW_SECONDS_MAX};
-use crate::figures::quantile;
+/// Longest window of a rule, in seconds. Bounds the memory for counters, and the search of logs.
+pub(crate) const WINDOW_SECONDS_MAX: u32 = 3_600;
+
+/// Names of labels with their values.
+pub(crate) type Labels = BTreeMap<String, String>;
 
 /// Series by metric and labels. Each has its changes, the latest last.
 #[derive(Debug, Default)]
@@ -331,6 +334,19 @@ pub(crate) fn bucket_quantile(share: f64, series: &[(&Labels, f64)]) -> Option<f
         cumulative.push((high, total));
     }
     quantile(share, &cumulative)
+}
+
+/// A quantile of cumulative buckets, interpolated within its bucket. Above the last bound it is that bound.
+pub(crate) fn quantile(share: f64, buckets: &[(f64, f64)]) -> Option<f64> {
+    let rank = Some(share * buckets.last()?.1).filter(|it| *it > 0.0)?;
+    let at = buckets.iter().position(|it| it.1 >= rank)?;
+    let ((low, below), (high, within)) =
+        (*buckets[..at].last().unwrap_or(&(0.0, 0.0)), buckets[at]);
+    Some(if high.is_finite() {
+        low + (high - low) * (rank - below) / (within - below)
+    } else {
+        low
+    })
 }
 
 #[cfg(test)]

@@ -46,7 +46,7 @@ struct PartResponse {
 }
 
 /// Answers an operation of this node; with no bytes if no shard has answered.
-pub(crate) async fn answer(view: Arc<SearchView>, question: Bytes) -> Vec<u8> {
+pub(crate) async fn answer_search(view: Arc<SearchView>, question: Bytes) -> Vec<u8> {
     search(&view, &question).await.map_or_default(|it| it.encoded(Release::NEWEST).into())
 }
 

@@ -78,9 +78,9 @@ impl SearchView {
         let view =
             Arc::new(Self { client: client.clone(), index, cache, thesaurus, orders, state });
         view.keep("search.index", run);
-        view.serve(VIEW, aggregator::answer);
-        view.serve(THESAURUS_VIEW, answer);
-        view.serve(PART_SERVICE, aggregator::answer_part);
+        view.serve(VIEW, aggregator::answer_search);
+        view.serve(THESAURUS_VIEW, answer_with_synonyms);
+        view.serve(PART_SERVICE, aggregator::answer_search_part);
         view.serve(STATUS_SERVICE, |it, _| ready(it.status().encoded(Release::NEWEST).into()));
         view.serve(REBUILD_SERVICE, |it, _| {
             it.state.with(|it| it.is_rebuild_ordered = true);
@@ -493,7 +493,7 @@ pub(crate) struct ThesaurusCopy {
 }
 
 /// Answers an operation of this node; with no bytes if its queries were run, and no shard has answered.
-pub(crate) async fn answer(view: Arc<SearchView>, question: Bytes) -> Vec<u8> {
+pub(crate) async fn answer_with_synonyms(view: Arc<SearchView>, question: Bytes) -> Vec<u8> {
     let synonyms = current(&view).await;
     let answer = if synonyms.as_ref().is_some_and(|it| it.lines.is_empty()) {
         aggregator::search(&view, &question).await.map(HitsOrSynonyms::Hits)

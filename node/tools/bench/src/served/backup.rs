@@ -8,11 +8,11 @@ use tokio::sync::watch;
 
 use super::failover::NodeEndpoints;
 use super::files::parts;
-use super::operator::BenchOperatorClient;
+use super::operator::{BenchOperatorClient, ServedError};
 use super::phases::PhasedWriters;
 use super::restart::fill;
 use super::spawned::stop;
-use super::target::{ServedError, Target, register};
+use super::target::{Target, register};
 use super::tus;
 use crate::figure::Figure;
 use crate::progress::BenchProgress;

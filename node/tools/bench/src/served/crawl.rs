@@ -20,9 +20,9 @@ use tokio::process::Command;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 
-use super::operator::BenchOperatorClient;
+use super::operator::{BenchOperatorClient, ServedError};
 use super::program::locate;
-use super::target::{ServedError, Target};
+use super::target::Target;
 use crate::figure::{Figure, as_float};
 use crate::progress::BenchProgress;
 

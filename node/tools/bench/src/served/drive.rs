@@ -22,9 +22,10 @@ use tokio::process::Command;
 use tokio::time::{Instant, sleep};
 
 use super::load::Latencies;
+use super::operator::ServedError;
 use super::program::locate;
 use super::spawned::SpawnedCluster;
-use super::target::{ServedError, Target, TargetCluster, register};
+use super::target::{Target, TargetCluster, register};
 use super::watching::DevicePair;
 use crate::figure::{Figure, as_float};
 use crate::progress::BenchProgress;

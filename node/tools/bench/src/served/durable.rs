@@ -18,8 +18,9 @@ use super::etcd::Etcd;
 use super::load::{Latencies, SendSchedule};
 use super::map::ReportedShardMap;
 use super::members::BaselineProcesses;
+use super::operator::ServedError;
 use super::spawned::SpawnedCluster;
-use super::target::{ServedError, Target, TargetCluster};
+use super::target::{Target, TargetCluster};
 use crate::figure::{Figure, as_float};
 use crate::progress::BenchProgress;
 

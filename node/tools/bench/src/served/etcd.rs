@@ -14,12 +14,12 @@ use http_body_util::{BodyExt, Full};
 use hyper_util::client::legacy::Client;
 use hyper_util::client::legacy::connect::HttpConnector;
 use hyper_util::rt::TokioExecutor;
-use prost::Message;
+use prost::Message as _;
 use tokio::time::timeout;
 
 use super::connection::{ANSWER_MAX, NO_ANSWER, ProbeOutcome, ProbeWrite, WriteConnection};
 use super::members::BaselineProcesses;
-use super::target::ServedError;
+use super::operator::ServedError;
 
 /// Client with one connection to each member. Clones share the connections.
 #[derive(Clone)]
@@ -30,7 +30,7 @@ pub(super) struct Etcd {
 }
 
 /// What etcd's `Put` takes, as far as it is used.
-#[derive(Clone, PartialEq, Message)]
+#[derive(Clone, PartialEq, prost::Message)]
 struct Put {
     #[prost(bytes = "vec", tag = "1")]
     key: Vec<u8>,
@@ -82,7 +82,7 @@ impl Etcd {
 }
 
 /// Starts `count` members, and waits until they take a write.
-pub(super) async fn start(count: u16) -> Result<BaselineProcesses, ServedError> {
+pub(super) async fn start_etcd(count: u16) -> Result<BaselineProcesses, ServedError> {
     let (mut members, mut nodes) = (BaselineProcesses::new()?, Vec::new());
     for number in 1..=count {
         let mut url = || members.ports.reserve().map(|it| format!("http://{it}"));

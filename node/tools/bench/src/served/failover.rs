@@ -16,8 +16,9 @@ use tokio::time::{Instant, sleep, timeout};
 use super::connection::{HttpLoadConnection, NO_ANSWER, ProbeOutcome, ProbeWrite, WriteConnection};
 use super::load::Latencies;
 use super::map::{ReportedShardMap, SettleCondition};
+use super::operator::ServedError;
 use super::spawned::SpawnedCluster;
-use super::target::{ServedError, Target, TargetCluster};
+use super::target::{Target, TargetCluster};
 use crate::figure::{Figure, as_float};
 use crate::progress::BenchProgress;
 

@@ -18,9 +18,9 @@ use object_store::{ObjectStore, ObjectStoreExt, PutPayload, WriteMultipart};
 use serde_json::json;
 use tokio::time::{Instant, timeout};
 
-use super::operator::BenchOperatorClient;
+use super::operator::{BenchOperatorClient, ServedError};
 use super::spawned::SpawnedCluster;
-use super::target::{ServedError, Target, TargetCluster, register};
+use super::target::{Target, TargetCluster, register};
 use super::tus;
 use crate::figure::{Figure, as_float};
 use crate::progress::BenchProgress;

@@ -11,8 +11,9 @@ use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
 
 use super::load::Latencies;
+use super::operator::ServedError;
 use super::spawned::SpawnedCluster;
-use super::target::{ServedError, Target, TargetCluster};
+use super::target::{Target, TargetCluster};
 use crate::figure::{Figure, as_float};
 use crate::progress::BenchProgress;
 

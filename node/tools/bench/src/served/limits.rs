@@ -13,7 +13,8 @@ use tokio::time::{Instant, sleep};
 
 use super::connection::{MultiplexedSocket, ProbeOutcome};
 use super::load::SendSchedule;
-use super::target::{ServedError, Target, TargetCluster};
+use super::operator::ServedError;
+use super::target::{Target, TargetCluster};
 use crate::figure::{Figure, as_float};
 use crate::progress::BenchProgress;
 

@@ -12,7 +12,7 @@ use futures::future::try_join_all;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep_until, timeout_at};
 
-use crate::served::ServedError;
+use super::operator::ServedError;
 use crate::served::connection::HttpLoadConnection;
 
 /// A request.

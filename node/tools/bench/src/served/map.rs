@@ -10,8 +10,7 @@ use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use tokio::time::sleep;
 
-use super::operator::BenchOperatorClient;
-use super::target::ServedError;
+use super::operator::{BenchOperatorClient, ServedError};
 
 /// Most polls until all shards serve.
 const POLLS_MAX: u32 = 300;

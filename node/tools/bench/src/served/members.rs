@@ -10,7 +10,7 @@ use testkit::local_cluster::{OwnedProcess, ReservedPorts};
 use tokio::time::{Instant, sleep, timeout_at};
 
 use super::connection::{NO_ANSWER, ProbeOutcome, ProbeWrite, WriteConnection};
-use super::target::ServedError;
+use super::operator::ServedError;
 use crate::scratch::BenchFolder;
 
 /// Longest wait for one step of the start.

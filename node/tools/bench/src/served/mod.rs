@@ -37,4 +37,4 @@ mod target;
 mod tus;
 mod wire;
 
-pub use target::ServedError;
+pub use operator::ServedError;

@@ -13,8 +13,8 @@ use tokio::time::{Instant, sleep};
 
 use super::durable::Durable;
 use super::load::Latencies;
-use super::operator::BenchOperatorClient;
-use super::target::{ServedError, Target};
+use super::operator::{BenchOperatorClient, ServedError};
+use super::target::Target;
 use crate::figure::{Figure, as_float};
 use crate::progress::BenchProgress;
 

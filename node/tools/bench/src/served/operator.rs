@@ -1,18 +1,43 @@
 //! The operator's routes of one node: drains, splits, backups, and their progress.
 
+use std::io;
 use std::path::Path;
 use std::time::Duration;
 
 use axum::http::Method;
 use boot::world;
 use client::api::{Api, ApiError, Call};
+use client::operate::options::ProofError;
 use client::status::NodePlacement;
 use cluster::slots::ShardId;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
 
-use super::target::ServedError;
+use crate::import::ImportError;
+
+/// Why nothing was measured.
+#[derive(Debug, thiserror::Error)]
+pub enum ServedError {
+    /// The operator's credentials are missing or unusable.
+    #[error(transparent)]
+    Proof(#[from] ProofError),
+    /// An error of the operating system.
+    #[error(transparent)]
+    Io(#[from] io::Error),
+    /// The request for the cluster's layout failed.
+    #[error(transparent)]
+    Api(#[from] ApiError),
+    /// A data set cannot be read or imported.
+    #[error(transparent)]
+    Import(#[from] ImportError),
+    /// The cluster's answer has an unknown format.
+    #[error("the node runs another release: {0}")]
+    Answer(#[from] serde_json::Error),
+    /// Something was refused that never should be, or the cluster is not what is needed.
+    #[error("{0}")]
+    Other(String),
+}
 
 /// Poll interval for the progress of a move or a backup.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);

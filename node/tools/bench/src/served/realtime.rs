@@ -18,9 +18,10 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 
 use super::load::{Latencies, SendSchedule};
+use super::operator::ServedError;
 use super::spawned::SpawnedCluster;
 use super::subscriber::{ChannelSubscriber, NodeUrls, PublishHandle, ReceivedPosts};
-use super::target::{ServedError, Target, TargetCluster};
+use super::target::{Target, TargetCluster};
 use crate::figure::{Figure, as_count, as_float};
 use crate::import::{Account, Graph, Phases, Plan};
 use crate::progress::BenchProgress;

@@ -14,8 +14,9 @@ use serde_json::{Value, json};
 use tokio::time::sleep;
 
 use super::load::{PreparedRequest, all, during};
+use super::operator::ServedError;
 use super::spawned::SpawnedCluster;
-use super::target::{ServedError, Target};
+use super::target::Target;
 use crate::figure::{Figure, as_float};
 use crate::import::input;
 use crate::progress::BenchProgress;

@@ -19,8 +19,9 @@ use super::connection::{ProbeOutcome, ProbeWrite, WriteConnection};
 use super::failover::{NodeEndpoints, PAUSE};
 use super::load::{Latencies, SendSchedule};
 use super::map::{ReplicaPositions, ReportedShardMap, SettleCondition};
+use super::operator::ServedError;
 use super::spawned::SpawnedCluster;
-use super::target::{ServedError, Target};
+use super::target::Target;
 use crate::figure::{Figure, as_float};
 use crate::progress::BenchProgress;
 

@@ -10,7 +10,7 @@ use testkit::local_cluster::command;
 
 use super::connection::{HttpLoadConnection, WriteConnection};
 use super::members::BaselineProcesses;
-use super::target::ServedError;
+use super::operator::ServedError;
 
 /// Counters for each partition that are written before the measurement, so that all partitions have a leader.
 const FIRST_WRITES: u64 = 16;
@@ -23,7 +23,7 @@ struct RestateAddresses {
 }
 
 /// Starts `count` nodes and the counter from the npm packages in a folder, and waits until each node takes writes.
-pub(super) async fn start(
+pub(super) async fn start_restate(
     packages: &Path,
     count: u16,
     partitions: u32,

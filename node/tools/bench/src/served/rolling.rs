@@ -14,10 +14,11 @@ use tokio::time::Instant;
 
 use super::load::{Latencies, SendSchedule};
 use super::map::{ReportedShardMap, SettleCondition};
+use super::operator::ServedError;
 use super::realtime::{By, SubscriberPool};
 use super::spawned::SpawnedCluster;
 use super::subscriber::ReceivedPosts;
-use super::target::{ServedError, Target};
+use super::target::Target;
 use crate::figure::{Figure, as_float};
 use crate::progress::BenchProgress;
 

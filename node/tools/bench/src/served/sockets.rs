@@ -10,8 +10,9 @@ use tokio_rustls::TlsConnector;
 
 use super::connection::{MultiplexedSocket, ProbeOutcome, ProbeWrite};
 use super::load::Latencies;
+use super::operator::ServedError;
 use super::spawned::SpawnedCluster;
-use super::target::{ServedError, Target, TargetCluster};
+use super::target::{Target, TargetCluster};
 use super::wire::trust;
 use crate::figure::{Figure, as_float};
 use crate::progress::BenchProgress;

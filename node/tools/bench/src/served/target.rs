@@ -1,21 +1,21 @@
 //! Target cluster of a benchmark: a running one, or a temporary one.
 
-use std::io;
 use std::path::{Path, PathBuf};
 
 use axum::http::Method;
 use boot::world;
 use clap::Args;
-use client::api::{Api, ApiError, Call};
-use client::operate::options::{OperatorCredentials, ProofError};
+use client::api::{Api, Call};
+use client::operate::options::OperatorCredentials;
 use serde_json::json;
 
+use super::etcd::start_etcd;
 use super::map::{ReportedShardMap, SettleCondition};
 use super::members::BaselineProcesses;
+use super::operator::ServedError;
 use super::program::roost;
+use super::restate::start_restate;
 use super::spawned::SpawnedCluster;
-use super::{etcd, restate};
-use crate::import::ImportError;
 use crate::progress::BenchProgress;
 
 /// Which cluster is measured.
@@ -58,29 +58,6 @@ pub(super) struct TargetCluster {
     pub(super) map: ReportedShardMap,
 }
 
-/// Why nothing was measured.
-#[derive(Debug, thiserror::Error)]
-pub enum ServedError {
-    /// The operator's credentials are missing or unusable.
-    #[error(transparent)]
-    Proof(#[from] ProofError),
-    /// An error of the operating system.
-    #[error(transparent)]
-    Io(#[from] io::Error),
-    /// The request for the cluster's layout failed.
-    #[error(transparent)]
-    Api(#[from] ApiError),
-    /// A data set cannot be read or imported.
-    #[error(transparent)]
-    Import(#[from] ImportError),
-    /// The cluster's answer has an unknown format.
-    #[error("the node runs another release: {0}")]
-    Answer(#[from] serde_json::Error),
-    /// Something was refused that never should be, or the cluster is not what is needed.
-    #[error("{0}")]
-    Other(String),
-}
-
 impl Target {
     /// Adds an environment variable for the temporary cluster.
     pub(super) fn with_variable(&self, name: &'static str, value: &'static str) -> Self {
@@ -96,7 +73,7 @@ impl Target {
     ) -> Result<(Option<BaselineProcesses>, Vec<String>), ServedError> {
         let Some(count) = self.spawn else { return Ok((None, self.to.clone())) };
         progress.begin(format!("starting etcd with {}", nodes(count)));
-        let members = etcd::start(count).await?;
+        let members = start_etcd(count).await?;
         let urls = members.urls.clone();
         Ok((Some(members), urls))
     }
@@ -110,7 +87,7 @@ impl Target {
         let missing = "name a number of nodes with --spawn: the benchmark starts Restate itself";
         let count = self.spawn.ok_or_else(|| ServedError::Other(missing.to_owned()))?;
         progress.begin(format!("starting Restate with {}", nodes(count)));
-        restate::start(packages, count, self.shards).await
+        start_restate(packages, count, self.shards).await
     }
 
     /// Starts a cluster for a benchmark that cannot use a running one; `why` is the reason for that.

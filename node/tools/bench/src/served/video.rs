@@ -15,9 +15,10 @@ use serde::Deserialize;
 use tokio::process::Command;
 use tokio::time::{Instant, sleep};
 
+use super::operator::ServedError;
 use super::program::roost;
 use super::spawned::SpawnedCluster;
-use super::target::{ServedError, Target, TargetCluster, register};
+use super::target::{Target, TargetCluster, register};
 use crate::figure::Figure;
 use crate::progress::BenchProgress;
 use crate::scratch::BenchFolder;

@@ -17,9 +17,9 @@ use tokio::process::Command;
 use tokio::time::{Instant, sleep};
 
 use super::files::{BUCKET, failed, service};
-use super::operator::BenchOperatorClient;
+use super::operator::{BenchOperatorClient, ServedError};
 use super::program::locate;
-use super::target::{ServedError, Target, register};
+use super::target::{Target, register};
 use crate::figure::{Figure, as_float};
 use crate::progress::BenchProgress;
 

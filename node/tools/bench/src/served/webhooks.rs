@@ -19,8 +19,8 @@ use tokio::net::TcpListener;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 
-use super::operator::BenchOperatorClient;
-use super::target::{ServedError, Target, register};
+use super::operator::{BenchOperatorClient, ServedError};
+use super::target::{Target, register};
 use crate::figure::{Figure, as_float};
 use crate::progress::BenchProgress;
 

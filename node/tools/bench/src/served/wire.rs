@@ -18,7 +18,7 @@ use tokio_rustls::client::TlsStream;
 use tokio_tungstenite::tungstenite::protocol::WebSocketConfig;
 use tokio_tungstenite::{WebSocketStream, client_async_with_config};
 
-use super::target::ServedError;
+use super::operator::ServedError;
 
 /// What is read at once, in bytes. It is cleared for each read: the library's own 128 KiB cost half of
 /// a client's time.

@@ -1,4 +1,4 @@
-//! WebSocket with `permessage-deflate` (RFC 7692).
+//! WebSocket compression: `permessage-deflate` (RFC 7692), without context takeover.
 
 use std::collections::{BTreeSet, VecDeque};
 use std::io::{self, Cursor};
@@ -28,7 +28,7 @@ use crate::socket::encoding::{ProtocolEncoding, ReplyFrame};
 use crate::socket::transport::{FrameSendResult, READ_BYTES, WRITE_MAX};
 
 /// A WebSocket on which each message may be compressed.
-pub(in crate::socket) struct DeflateSocket {
+pub(super) struct DeflateSocket {
     socket: WebSocketStream<Relabel<TokioIo<Upgraded>>>,
     window_bits: u8,
     /// Of a client's message, both as it is sent and inflated.
@@ -131,7 +131,7 @@ const FLUSH_END: &[u8] = &[0, 0, 0xff, 0xff];
 const FINAL_BLOCK: &[u8] = &[1, 0, 0, 0xff, 0xff];
 
 /// Compresses a message, unless it is short or would not get shorter.
-pub(super) fn deflate(message: &[u8], window_bits: u8) -> Option<Vec<u8>> {
+fn deflate(message: &[u8], window_bits: u8) -> Option<Vec<u8>> {
     if message.len() < MESSAGE_BYTES_MIN {
         return None;
     }
@@ -247,13 +247,13 @@ const BINARY: u8 = 2;
 
 /// The original type of a message, before relabelling.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct MessageLabel {
-    pub(super) data: Data,
-    pub(super) is_compressed: bool,
+struct MessageLabel {
+    data: Data,
+    is_compressed: bool,
 }
 
 /// A connection whose incoming messages are relabelled.
-pub(super) struct Relabel<S> {
+struct Relabel<S> {
     stream: S,
     /// The bytes of the current frame's header received so far.
     header: Vec<u8>,
@@ -264,7 +264,7 @@ pub(super) struct Relabel<S> {
 }
 
 impl<S> Relabel<S> {
-    pub(super) fn new(stream: S) -> Self {
+    fn new(stream: S) -> Self {
         Self { stream, header: Vec::new(), payload_bytes: 0, labels: VecDeque::new() }
     }
 

@@ -1,5 +1,0 @@
-//! WebSocket compression: `permessage-deflate` (RFC 7692), without context takeover.
-
-mod socket;
-
-pub(super) use socket::{DeflateOffer, DeflateSocket};
