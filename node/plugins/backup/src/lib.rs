@@ -15,7 +15,6 @@ pub mod recover;
 mod restore;
 mod rows;
 mod settings;
-mod thread;
 #[cfg(not(any(test, feature = "encryption")))]
 mod unencrypted;
 mod verification;
@@ -24,10 +23,9 @@ pub use archive::{Archive, BLOBS_AT_ONCE, unless_damaged};
 pub use blob_store::BlobSource;
 pub use encryption::KeyPair;
 pub use offline::{ChainSummary, OfflineTarget, TargetContents};
-pub use part::Backup;
+pub use part::{Backup, run_apart};
 pub use problems::{DAMAGED, FOLDER_FAILED, NOT_FOUND, SOURCE_UNKNOWN, retry, unavailable};
 pub use restore::{ProgressReporter, RestorePoint, RestoreRequest, Restorer, copy_blob};
 pub use settings::{HAS_ENCRYPTION, LOCAL, Settings, check_target};
-pub use thread::run_apart;
 #[cfg(not(any(test, feature = "encryption")))]
 use unencrypted as encryption;

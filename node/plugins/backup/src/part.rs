@@ -3,7 +3,9 @@
 use std::future::ready;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::sync::atomic::AtomicU64;
+use std::sync::atomic::Ordering::Relaxed;
+use std::thread;
 use std::time::Duration;
 
 use blob_store::BlobSource;
@@ -20,8 +22,9 @@ use prometheus::{Gauge, Registry};
 use runtime::backup::export;
 use runtime::client::Client;
 use runtime::router::ATTEMPT_TIMEOUT;
-use tasks::Shared;
-use tokio::sync::Notify;
+use tasks::{Priority, Shared};
+use tokio::runtime::Builder;
+use tokio::sync::{Notify, oneshot};
 use tokio::time::{Instant, sleep, timeout_at};
 
 use crate::archive::Archive;
@@ -29,7 +32,6 @@ use crate::capture::ReadThrottle;
 use crate::job::{BackupJob, BackupReport, BackupTrigger, StartBackup, TargetCache};
 use crate::local;
 use crate::settings::{SECTION, Settings, check_target, local_folder};
-use crate::thread::run_apart;
 use crate::verification::{
     BackupFindings, BackupWarning, Damage, ManualBackup, manual_failure, unless_recent, verify,
     warning,
@@ -487,4 +489,26 @@ fn split<T, E>(result: Option<Result<T, E>>) -> (Option<T>, Option<E>) {
     result.map_or((None, None), |it| {
         it.map_or_else(|error| (None, Some(error)), |it| (Some(it), None))
     })
+}
+
+// Threads for backups and restores, which compress, hash and wait for disks.
+
+/// Runs work on a thread of its own, which ends with this task.
+pub async fn run_apart<F: Future<Output = ()>>(work: impl FnOnce() -> F + Send + 'static) {
+    let (mut alive, ended) = oneshot::channel::<()>();
+    let runtime = Builder::new_current_thread().enable_all().thread_name("backup").build();
+    let started = runtime.and_then(|runtime| {
+        let run = move || async move {
+            Priority::Bulk.apply();
+            tokio::select! {
+                () = work() => {}
+                () = alive.closed() => {}
+            }
+        };
+        thread::Builder::new().name("backup".to_owned()).spawn(move || runtime.block_on(run()))
+    });
+    match started {
+        Ok(_) => ended.await.unwrap_or_default(),
+        Err(error) => tracing::error!(%error, "starting a thread for backups failed"),
+    }
 }

@@ -29,8 +29,7 @@ use time::OffsetDateTime;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use crate::content::UNSAFE;
-use crate::login::DriveCredentials;
-use crate::session::{DriveQuery, DriveSession, DriveState};
+use crate::session::{DriveCredentials, DriveQuery, DriveSession, DriveState};
 
 pub(crate) const ARCHIVE: Adapter =
     Adapter { name: "DownloadDriveArchive", method: MethodFilter::GET, path: "/v2/drive/archive" };

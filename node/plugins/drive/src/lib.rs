@@ -1,6 +1,5 @@
 //! The drive beside its routes: bytes, long polls and `WebDAV`.
 //!
-//! - `login`: tokens, and the access keys of devices
 //! - `session`: a caller who was let in, with the drive or share that the request is about
 //! - `content`, `blocks`, `changes`, `archive`, `thumbnails`: the adapters under `/v2/drive` and `/files`
 //! - `webdav`: `/dav/` and `/dav-shared/`
@@ -9,7 +8,6 @@ mod archive;
 mod blocks;
 mod changes;
 mod content;
-mod login;
 mod plugin;
 mod session;
 mod thumbnails;

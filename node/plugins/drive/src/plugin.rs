@@ -19,10 +19,9 @@ use crate::archive::{self, ARCHIVE, EXPORT, EXPORT_FILES, SELECTION, TOO_MANY};
 use crate::blocks::{self, BODY_BYTES_MAX, FETCH, RANGES_MAX, SEND};
 use crate::changes::{self, POLL, WAIT_SECONDS_MAX};
 use crate::content::{self, DOWNLOAD, DOWNLOAD_FILE, SCAN_FAILED, UNSAFE, UPLOAD};
-use crate::login::accept_keys;
-use crate::session::{BAD_REQUEST, DriveState, Thumbnails};
+use crate::session::{BAD_REQUEST, DriveState, Thumbnails, accept_keys};
 use crate::thumbnails::{self, NO_THUMBNAIL, THUMBNAIL};
-use crate::webdav::{self};
+use crate::webdav;
 
 /// Adds the drive of each account, with `WebDAV`.
 pub fn plugin() -> Plugin {

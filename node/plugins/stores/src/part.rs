@@ -18,7 +18,7 @@ use stores::stores::api::{STORES_SCOPE, StoreName};
 use tasks::Shared;
 use tokio::time::Instant;
 
-use crate::keyring::KEY_FORM;
+use crate::session::KEY_FORM;
 use crate::socket::ClientMemory;
 use crate::statistics::StoreStatistics;
 use crate::store::OpenStore;

@@ -4,14 +4,16 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 
+use entity::permission::narrowed;
 use entity::{Id, Problem, RequestContext};
-use gateway::keys::{ApiKey, is_key};
+use gateway::keys::{ApiKey, ScopeForm, is_key};
 use gateway::limiter::Scope;
 use resp::number::parse_integer;
 use resp::request::ARGUMENT_BYTES_MAX;
 use resp::{Protocol, Reply};
 use stores::stores::api::{
-    AddStore, AddStoreError, Budget, CATALOG, DATABASES, ReadUsage, STORE_DATA, Store, StoreName,
+    AddStore, AddStoreError, Budget, CATALOG, DATABASES, ReadUsage, STORE_DATA, STORES_SCOPE,
+    Store, StoreName,
 };
 use stores::stores::commands::dispatch::{
     BLOCKS, Command, GROWS, Keys, NO_PERMISSION, NO_SCRIPT, WRITES, arity_error, database, shown,
@@ -24,9 +26,7 @@ use tokio::time::Instant;
 
 use crate::connection::RedisConnection;
 use crate::errors::{self, Error, RedisCallError};
-use crate::keyring::only_store;
-use crate::slowlog::{ENTRIES_MAX, words_of};
-use crate::statistics::{CallOrigin, StoreStatistics};
+use crate::statistics::{CallOrigin, ENTRIES_MAX, StoreStatistics, words_of};
 use crate::store::{DEADLINE, OpenStore, enter, find, run_until};
 use crate::{observer, tracking};
 
@@ -669,4 +669,19 @@ impl RedisConnection {
             format!("{failed} - argument must be between {least} and {most} inclusive")
         })
     }
+}
+
+// The scopes that open a store.
+
+pub(crate) const KEY_FORM: ScopeForm =
+    ScopeForm { name: "stores:STORE[:read]", fits: |it| store_of(it).is_some(), signs: false };
+
+/// The store of a key, if its scopes name exactly one.
+fn only_store(scopes: &[String]) -> Option<StoreName> {
+    let mut stores = scopes.iter().filter_map(|it| store_of(it));
+    stores.next().filter(|first| stores.all(|it| it == *first))
+}
+
+fn store_of(scope: &str) -> Option<StoreName> {
+    narrowed(scope, STORES_SCOPE)?.0.parse().ok()
 }

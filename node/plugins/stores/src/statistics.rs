@@ -2,27 +2,29 @@
 //!
 //! Partitions have no clock. A lane measures each batch, and its units share that time by the steps that they have spent.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 use std::net::SocketAddr;
 use std::sync::atomic::Ordering::Relaxed;
-use std::sync::atomic::{AtomicBool, AtomicU64};
+use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use entity::Id;
 use resp::Reply;
-use stores::stores::api::{INLINE_BYTES_MAX, Outcome, STORES_MAX};
-use stores::stores::commands::dispatch::Command;
+use resp::number::parse_integer;
+use resp::request::split_call;
+use stores::stores::api::{INLINE_BYTES_MAX, Outcome, STORES_MAX, Unit};
+use stores::stores::commands::dispatch::{Command, NO_PERMISSION, subcommand_error};
 use stores::stores::commands::info::Info;
 use stores::stores::commands::table::{self, COMMANDS};
 use tasks::Shared;
 use tokio::sync::Notify;
+use tokio::time::Instant;
 
 use crate::connection::RedisConnection;
-use crate::errors::RedisCallError;
+use crate::errors::{Error, RedisCallError};
 use crate::lane::PendingUnit;
 use crate::part::RedisServer;
-use crate::slowlog::{self, SlowLog, Words};
 
 /// Most error codes that are counted apart, and the longest of them in bytes. Scripts can make up any number.
 const ERROR_CODES_MAX: usize = 128;
@@ -180,7 +182,7 @@ impl PendingUnit {
         let count = outcome.map_or(1, Outcome::count);
         let each = nanos / count as u128;
         for piece in self.unit.pieces().take(count) {
-            let words = || words.clone().unwrap_or_else(|| slowlog::words_of_unit(command, piece));
+            let words = || words.clone().unwrap_or_else(|| words_of_unit(command, piece));
             origin.count_time(command, each, words);
         }
         if let Some(Outcome::Reply(reply)) = outcome
@@ -209,8 +211,7 @@ impl RedisConnection {
     /// The trace for a unit of the call that was observed last.
     pub(crate) fn trace(&self, calls: &[u8]) -> UnitTrace {
         let command = self.granted().command.expect("a call is observed before it is sent");
-        let words =
-            (calls.len() > INLINE_BYTES_MAX).then(|| slowlog::words_of_unit(command, calls));
+        let words = (calls.len() > INLINE_BYTES_MAX).then(|| words_of_unit(command, calls));
         UnitTrace { origin: Arc::clone(&self.granted().origin), command, words }
     }
 
@@ -263,11 +264,7 @@ pub(crate) struct MonitorQueue {
 }
 
 /// The words of a call as others may see them: without those that may be secrets, and cut to `bytes_max` each.
-pub(crate) fn redacted(
-    command: &Command,
-    words: &[&[u8]],
-    bytes_max: usize,
-) -> impl Iterator<Item = Vec<u8>> {
+fn redacted(command: &Command, words: &[&[u8]], bytes_max: usize) -> impl Iterator<Item = Vec<u8>> {
     let public_count = match command.name {
         "auth" | "hello" => 1,
         "config" => 3,
@@ -344,5 +341,118 @@ impl MonitorQueue {
         });
         self.added.notify_one();
         bytes <= UNSENT_BYTES_MAX
+    }
+}
+
+// `SLOWLOG`: the latest slow calls that a node has served for one store.
+
+/// Highest `slowlog-max-len`. An entry takes up to 6 KB.
+pub(crate) const ENTRIES_MAX: i64 = 10_000;
+
+/// Most words of an entry, and most bytes of each. Source: Redis.
+const WORDS_MAX: usize = 32;
+const LOGGED_WORD_BYTES_MAX: usize = 128;
+
+/// A call as it is logged: abbreviated, and without secrets.
+pub(crate) type Words = Vec<Vec<u8>>;
+
+pub(crate) struct SlowLog {
+    /// `slowlog-log-slower-than`; negative: nothing is logged.
+    pub(crate) threshold_micros: AtomicI64,
+    /// `slowlog-max-len`
+    pub(crate) entries_max: AtomicI64,
+    /// The next id, and the entries with the latest first.
+    entries: Shared<(u64, VecDeque<SlowlogEntry>)>,
+}
+
+struct SlowlogEntry {
+    id: u64,
+    ended_at: Instant,
+    micros: u64,
+    words: Words,
+    address: SocketAddr,
+    name: String,
+}
+
+/// With the default settings of Redis.
+impl Default for SlowLog {
+    fn default() -> Self {
+        let (threshold_micros, entries_max) = (AtomicI64::new(10_000), AtomicI64::new(128));
+        Self { threshold_micros, entries_max, entries: Shared::default() }
+    }
+}
+
+impl SlowLog {
+    /// Logs a call if it was slow.
+    fn offer(&self, origin: &CallOrigin, micros: u64, words: impl FnOnce() -> Words) {
+        if !u64::try_from(self.threshold_micros.load(Relaxed)).is_ok_and(|it| micros >= it) {
+            return;
+        }
+        let (words, address, name) = (words(), origin.address, origin.name.with(|it| it.clone()));
+        self.entries.with(|(id, entries)| {
+            entries.push_front(SlowlogEntry {
+                id: *id,
+                ended_at: Instant::now(),
+                micros,
+                words,
+                address,
+                name,
+            });
+            entries.truncate(
+                self.entries_max.load(Relaxed).try_into().expect("checked by CONFIG SET"),
+            );
+            *id += 1;
+        });
+    }
+}
+
+/// The words of an entry for a call.
+pub(crate) fn words_of(command: &Command, words: &[&[u8]]) -> Words {
+    let count = if words.len() > WORDS_MAX { WORDS_MAX - 1 } else { words.len() };
+    let rest =
+        (count < words.len()).then(|| format!("... ({} more arguments)", words.len() - count));
+    redacted(command, &words[..count], LOGGED_WORD_BYTES_MAX)
+        .chain(rest.map(String::into_bytes))
+        .collect()
+}
+
+/// The words of an entry for a unit. A transaction is `EXEC` with its calls behind it, but not its watched keys.
+fn words_of_unit(command: &Command, mut calls: &[u8]) -> Words {
+    Unit::split_client(&mut calls);
+    let calls =
+        std::iter::from_fn(|| split_call(&mut calls)).filter(|it| table::find(it[0]).is_some());
+    let head = (command.name == "exec").then_some(&b"EXEC"[..]);
+    words_of(command, &head.into_iter().chain(calls.flatten()).collect::<Vec<_>>())
+}
+
+impl RedisConnection {
+    pub(crate) fn slowlog(&self, words: &[&[u8]]) -> Result<Reply, Error> {
+        let entries = &self.statistics().slow_log.entries;
+        let count = match (&*words[1].to_ascii_lowercase(), &words[2..]) {
+            (b"len", []) => return Ok(entries.with(|it| it.1.len()).into()),
+            // Entries have arguments that no key holds, such as those of scripts.
+            _ if self.granted().is_read_only => return Err(NO_PERMISSION.to_owned()),
+            (b"reset", []) => {
+                entries.with(|it| it.1.clear());
+                return Ok(Reply::ok());
+            }
+            (b"get", []) => Some(10),
+            (b"get", [count]) => parse_integer(count).filter(|it| *it >= -1),
+            _ => return Err(subcommand_error(words)),
+        };
+        let count = count.ok_or("ERR count should be greater than or equal to -1")?;
+        let count = usize::try_from(count).unwrap_or(usize::MAX);
+        let now = self.server.unix_time();
+        let show = |entry: &SlowlogEntry| {
+            Reply::Array(vec![
+                entry.id.into(),
+                now.saturating_sub(entry.ended_at.elapsed()).as_secs().into(),
+                entry.micros.into(),
+                Reply::array(entry.words.iter().map(Reply::bulk)),
+                Reply::bulk(entry.address.to_string()),
+                Reply::bulk(&entry.name),
+            ])
+        };
+        Ok(entries.with(|it| Reply::array(it.1.iter().take(count).map(show))))
     }
 }

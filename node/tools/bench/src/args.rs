@@ -39,7 +39,7 @@ use super::served::video::Video;
 use super::served::warehouse::Warehouse;
 use super::served::webhooks::Webhooks;
 use super::thumbnails::Thumbnails;
-use super::{cluster, recovery, warnings};
+use super::{cluster, recovery};
 
 /// Runs benchmarks on this machine or against a running cluster.
 #[derive(Clone, Debug, Parser)]
@@ -411,7 +411,7 @@ impl Bench {
     /// the others say more about its host.
     async fn measure(&self, what: &What) -> Result<(), Box<dyn Error>> {
         let progress = if self.json { BenchProgress::hidden() } else { BenchProgress::drawn() };
-        warnings::show(&progress);
+        show(&progress);
         let before = MachineCpuTime::now();
         let figures = what.measure(&progress).await;
         progress.clear();
@@ -515,5 +515,36 @@ impl Cluster {
         // The nodes have threads of their own, and wait for them: not on one of the caller's.
         std::thread::scope(|scope| scope.spawn(|| cluster::run(&load)).join())
             .expect("a panic has been told already")
+    }
+}
+
+// Warnings during a benchmark, written to standard error.
+
+/// The log filter: only this program's own warnings, not those of its libraries.
+const SHOWN: &str = "bench=warn";
+
+/// Shows from now on what goes wrong, without disturbing what is drawn.
+pub(super) fn show(progress: &BenchProgress) {
+    let progress = progress.clone();
+    let lines = tracing_subscriber::fmt()
+        .with_env_filter(SHOWN)
+        .with_writer(move || WarningWriter(progress.clone()))
+        .with_ansi(false)
+        .with_target(false)
+        .without_time();
+    // An existing subscriber receives the warnings as well.
+    lines.try_init().ok();
+}
+
+/// Lines beside what is drawn.
+struct WarningWriter(BenchProgress);
+
+impl Write for WarningWriter {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        self.0.aside(|| io::stderr().write(bytes))
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        io::stderr().flush()
     }
 }

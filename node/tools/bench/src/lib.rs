@@ -3,7 +3,6 @@
 //! - `args`: the command line
 //! - `figure`: what was measured
 //! - `progress`: what is done now and how far it is, for people
-//! - `warnings`: what goes wrong meanwhile
 //! - `scratch`: a folder that is thrown away afterwards
 //! - `executor`: one shard alone, with a ledger in memory
 //! - `cluster`: several nodes with all they have, but for a network
@@ -24,6 +23,5 @@ pub mod recovery;
 mod scratch;
 pub mod served;
 mod thumbnails;
-mod warnings;
 
 pub use args::Bench;

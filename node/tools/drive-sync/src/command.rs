@@ -13,14 +13,16 @@ use std::time::Duration;
 use clap::Args;
 use client::access::{ClusterAccess, LoginRole, account_token_file, login_folder};
 use client::operate::table::{Table, bytes, escaped};
-use drive::drive::api::DrivePath;
+use drive::drive::api::{DrivePath, ShareKey, fold};
 use drive::drive::reconcile::{Scope, key};
 use entity::Backoff;
 use futures::future::LocalBoxFuture;
 use indicatif::{HumanBytes, ProgressBar, ProgressStyle};
 use notify::event::{ModifyKind, RenameMode};
 use notify::{Event, EventKind, EventKindMask, RecommendedWatcher, RecursiveMode, Watcher};
+use reqwest::Method;
 use rustix::io::Errno;
+use serde::Deserialize;
 use serde_json::{Value, json};
 use tokio::sync::{Notify, mpsc, watch};
 use tokio::time::{Instant, sleep, timeout};
@@ -28,9 +30,10 @@ use tokio::time::{Instant, sleep, timeout};
 use crate::device::WatchEvents;
 use crate::error::at;
 use crate::patterns::{IgnorePatterns, read_text, remember};
+use crate::remote::DriveClient;
 use crate::state::{Confirmation, FOLDER, StatusFiles, SyncStatus};
 use crate::trash::{LocalTrash, TrashLimits};
-use crate::{SyncError, SyncOptions, SyncSummary, SyncedFolder, shares};
+use crate::{SyncError, SyncOptions, SyncSummary, SyncedFolder};
 
 /// Poll interval of `--watch` for a confirmation.
 const CONFIRMATION_POLL: Duration = Duration::from_millis(500);
@@ -169,7 +172,7 @@ impl SyncFolder {
         let access =
             ClusterAccess::find(LoginRole::Device, &self.to, self.ca_file.as_deref(), token)?;
         let share = match &self.share {
-            Some(wanted) => Some(shares::find(&access, wanted).await?),
+            Some(wanted) => Some(find(&access, wanted).await?),
             None => None,
         };
         // Credentials that lie in the folder stay on this machine.
@@ -602,4 +605,56 @@ fn ignored_at(path: &DrivePath, patterns: &IgnorePatterns) -> Option<DrivePath> 
     all.filter(|it| !it.is_root() && patterns.is_ignored(it, true))
         .filter(|it| it != path || patterns.is_ignored(it, false))
         .last()
+}
+
+// Finds the shared folder that `--share` names.
+
+/// Most pages of shares that are searched for a name.
+const PAGES_MAX: usize = 1_000;
+
+#[derive(Deserialize)]
+struct SharePageBody {
+    items: Vec<ShareBody>,
+    next: Option<String>,
+}
+
+#[derive(Deserialize)]
+struct ShareBody {
+    #[serde(rename = "share")]
+    key: ShareKey,
+    name: String,
+    #[serde(default)]
+    is_file: bool,
+}
+
+/// The one folder with this name or key among those that are shared with the account.
+pub(crate) async fn find(access: &ClusterAccess, wanted: &str) -> Result<ShareKey, SyncError> {
+    let remote = DriveClient::new(access, ProgressBar::hidden())?;
+    let (mut all, mut cursor) = (Vec::new(), None);
+    for _ in 0..PAGES_MAX {
+        let page: SharePageBody =
+            remote.query(Method::GET, "shares", &[("cursor", cursor)]).await?;
+        all.extend(page.items);
+        cursor = page.next;
+        if cursor.is_none() {
+            break;
+        }
+    }
+    // A stranger could name a folder after the key of another.
+    let key = wanted.parse::<ShareKey>().ok();
+    let fits =
+        |it: &ShareBody| key.map_or_else(|| fold(&it.name) == fold(wanted), |key| key == it.key);
+    let is_file = all.extract_if(.., |it| it.is_file).filter(fits).count() > 0;
+    let (found, others): (Vec<_>, Vec<_>) = all.into_iter().partition(fits);
+    let (why, listed) = match &found[..] {
+        [only] => return Ok(only.key),
+        [] if is_file => (
+            "share_unknown: that is a single file; open it in the app. The shared folders are",
+            &others,
+        ),
+        [] => ("share_unknown: no such folder is shared with you. These are", &others),
+        _ => ("share_ambiguous: several folders have this name. Use a key", &found),
+    };
+    let listed: Vec<_> = listed.iter().map(|it| format!("{:?} ({})", it.name, it.key)).collect();
+    Err(SyncError::Setup(format!("{why}: [{}]", listed.join(", "))))
 }

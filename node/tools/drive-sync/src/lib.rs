@@ -10,7 +10,6 @@ mod error;
 mod patterns;
 mod remote;
 mod scan;
-mod shares;
 mod state;
 mod trash;
 mod upload;

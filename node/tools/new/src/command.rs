@@ -5,8 +5,6 @@ use std::{fs, io};
 
 use clap::Parser;
 
-use crate::template;
-
 /// Longest name of a project, in characters.
 const NAME_CHARS_MAX: usize = 32;
 
@@ -77,7 +75,7 @@ impl New {
             return Err(Error::Exists(self.folder.clone()));
         }
         let (name, source) = (self.name()?, self.source()?);
-        create(&self.folder, &template::files(&name, &source))
+        create(&self.folder, &files(&name, &source))
             .map_err(|error| Error::Write(self.folder.clone(), error))?;
         Ok(format!(
             "Created {name}, with roost from {source}. In its folder:\n  \
@@ -135,4 +133,30 @@ fn create(folder: &Path, files: &[(&str, String)]) -> io::Result<()> {
         fs::remove_dir_all(folder)?;
     }
     written
+}
+
+// The files of a new project. Its source is the example `shop`, which the workspace compiles and tests.
+
+macro_rules! from_checkout {
+    ($path:literal) => {
+        include_str!(concat!("../../../../", $path))
+    };
+}
+
+/// Returns the path and the text of each file. `source` is the TOML field by which cargo finds roost.
+fn files(name: &str, source: &str) -> [(&'static str, String); 9] {
+    let named = |text: &str| text.replace("\"shop\"", &format!("\"{name}\""));
+    let manifest = named(include_str!("../template/manifest.toml"));
+    [
+        (".gitignore", "/data\n/target\n".to_owned()),
+        // Cargo keeps these versions, with which roost is tested, and drops the entries that it does not need.
+        ("Cargo.lock", from_checkout!("Cargo.lock").to_owned()),
+        ("Cargo.toml", manifest.replace("path = \"ROOST\"", source)),
+        ("clippy.toml", include_str!("../template/clippy.toml").to_owned()),
+        ("rust-toolchain.toml", from_checkout!("rust-toolchain.toml").to_owned()),
+        ("rustfmt.toml", from_checkout!("rustfmt.toml").to_owned()),
+        ("src/main.rs", named(from_checkout!("actors/examples/shop/src/main.rs"))),
+        ("src/stock.rs", from_checkout!("actors/examples/shop/src/stock.rs").to_owned()),
+        ("src/tests.rs", from_checkout!("actors/examples/shop/src/tests.rs").to_owned()),
+    ]
 }

@@ -15,7 +15,6 @@ mod identity;
 mod messages;
 mod protobuf;
 mod reply;
-mod requests;
 mod revocation;
 mod session;
 mod stream;

@@ -2,7 +2,6 @@
 
 mod properties;
 mod request;
-mod writes;
 mod xml;
 
 pub(crate) use request::{is_webdav, serve};

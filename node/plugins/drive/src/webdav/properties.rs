@@ -14,8 +14,7 @@ use files::objects::api::{ReadUsage, Usage};
 use futures::{Stream, stream};
 use roxmltree::Node;
 
-use super::request::{DavRequest, href};
-use super::writes::{SUPPORTED, discovery};
+use super::request::{DavRequest, SUPPORTED, discovery, href};
 use super::xml::{self, DAV, PropertyName, about, escape, propstat, status};
 use crate::content::{http_date, media_type};
 use crate::session::{BAD_REQUEST, DriveSession};

@@ -23,8 +23,7 @@ use serde::Deserialize;
 use tokio::time::timeout;
 
 use crate::events;
-use crate::journal::show_calls;
-use crate::runner::{FunctionRunner, pool};
+use crate::runner::{FunctionRunner, pool, show_calls};
 
 /// Adds functions in JavaScript, and the command `functions`.
 pub fn plugin() -> Plugin {

@@ -10,9 +10,8 @@ use gateway::part::{Mount, OpenError};
 use tokio::net::TcpStream;
 use tokio::time::{Instant, timeout};
 
-use crate::backend::seconds;
+use crate::backend::{CONNECT_MAX, seconds};
 use crate::balancer::hash;
-use crate::client::CONNECT_MAX;
 use crate::forward::ReverseProxy;
 use crate::tunnel;
 

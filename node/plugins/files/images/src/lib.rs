@@ -5,7 +5,6 @@
 //! - `format`: recognises formats by content; what their headers tell
 //! - `memory`: estimates what a picture takes
 //! - `markers`, `png`, `tiff`: the structure of HEIF, JPEG, PNG, and TIFF with Exif
-//! - `foreign`: pictures that another process decodes
 //! - `frames`: counts and decodes the frames of animations
 //! - `canvas`: pixels; sizes, turns, flattening
 //! - `colours`: conversion to sRGB, from RGB and from CMYK
@@ -18,7 +17,6 @@ mod canvas;
 mod colours;
 mod container;
 pub mod error;
-mod foreign;
 mod format;
 mod frames;
 mod markers;
@@ -29,7 +27,6 @@ mod tiff;
 mod webp;
 
 pub use error::ImageError;
-pub use foreign::{DecodedImage, second_try};
 pub use format::{InputFormat, PictureOutputFormat};
 pub use memory::decoding_bytes;
-pub use picture::{Picture, PictureInfo, Pixels, ResizeSpec};
+pub use picture::{DecodedImage, Picture, PictureInfo, Pixels, ResizeSpec, second_try};

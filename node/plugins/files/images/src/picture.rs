@@ -3,7 +3,7 @@ use std::io::Cursor;
 
 use image::codecs::jpeg::JpegEncoder;
 use image::metadata::Orientation;
-use image::{DynamicImage, ExtendedColorType, ImageDecoder, ImageReader};
+use image::{DynamicImage, ExtendedColorType, ImageDecoder, ImageReader, RgbaImage};
 use moxcms::{ColorProfile, DataColorSpace, Layout, TransformOptions};
 use zune_jpeg::JpegDecoder;
 use zune_jpeg::zune_core::bytestream::ZCursor;
@@ -134,7 +134,7 @@ impl<'a> Picture<'a> {
     }
 
     /// Brings decoded pixels into the size, the colours and the position in which they are shown.
-    pub(crate) fn of_still(
+    fn of_still(
         format: InputFormat,
         still: Canvas,
         colours: Option<&ToSrgb>,
@@ -360,4 +360,53 @@ fn inks(stored: [u8; INKS], space: ColorSpace) -> [u8; INKS] {
     #[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "it saturates")]
     let [cyan, magenta, yellow] = inks.map(|it| it.round() as u8);
     [cyan, magenta, yellow, !stored[3]]
+}
+
+// Pictures that another process decodes: formats that need decoders in C, and files that the decoders here cannot read.
+
+/// A still picture as another process has decoded it, in the size that it is shown with.
+#[derive(Debug)]
+pub struct DecodedImage {
+    /// Width in pixels.
+    pub width: u32,
+    /// Height in pixels.
+    pub height: u32,
+    /// Row by row, four bytes each. Exif data has not turned them yet.
+    pub rgba: Vec<u8>,
+    /// Their ICC profile; empty if there is none.
+    pub profile: Vec<u8>,
+    /// Their colour primaries, as ITU-T H.273 numbers them. They count if there is no profile.
+    pub primaries: u8,
+}
+
+/// Whether another decoder may read a file that [`Picture::read`] has refused with `error`. It reads no animations.
+pub fn second_try(file: &[u8], error: &ImageError) -> bool {
+    let is_still = match InputFormat::of(file) {
+        Some(InputFormat::Bmp | InputFormat::Heif | InputFormat::Jpeg | InputFormat::Tiff) => true,
+        Some(InputFormat::Png) => png::frames(file) == 1,
+        Some(InputFormat::Gif | InputFormat::Webp) | None => false,
+    };
+    is_still
+        && matches!(
+            error,
+            ImageError::Foreign | ImageError::Pixels { .. } | ImageError::Damaged { .. }
+        )
+}
+
+impl Picture<'_> {
+    /// Takes what another process has decoded of `file`.
+    ///
+    /// # Errors
+    ///
+    /// The pixels do not fit the size.
+    pub fn of_decoded(file: &[u8], decoded: DecodedImage) -> Result<Self, ImageError> {
+        let DecodedImage { width, height, rgba, profile, primaries } = decoded;
+        let format = InputFormat::of(file).ok_or(ImageError::Format)?;
+        let image = RgbaImage::from_raw(width, height, rgba).filter(|_| width.min(height) > 0);
+        let image = image.ok_or(ImageError::Pixels { width, height })?;
+        let exif = exif(file, format);
+        let colours = ToSrgb::new(&profile, exif).or_else(|| ToSrgb::of_primaries(primaries));
+        let turn = exif.and_then(Orientation::from_exif_chunk).unwrap_or(Orientation::NoTransforms);
+        Self::of_still(format, Canvas::new(image.into()), colours.as_ref(), turn)
+    }
 }

@@ -17,7 +17,7 @@ use crate::access::{admitted, owner};
 use crate::amend::{written, written_completion, written_creation, written_tags};
 use crate::fields::judge;
 
-/// Gives each request to the [`Backend`] that the gate has made for it.
+/// Gives each request to the `Backend` that the gate has made for it.
 pub(crate) struct Dispatcher;
 
 /// The result of an operation: its output, or a response with headers that the output has no fields

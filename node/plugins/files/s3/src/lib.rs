@@ -2,7 +2,7 @@
 //!
 //! The crate `s3s` reads requests and writes responses; what it leaves open is here. It is named nowhere else.
 
-mod access;
+pub mod access;
 mod amend;
 mod attributes;
 mod backend;
@@ -17,12 +17,10 @@ mod form;
 mod lists;
 mod objects;
 mod plugin;
-pub mod public;
 mod reading;
 pub mod requests;
 mod second_pass;
-mod service;
-pub mod signed;
+pub mod service;
 mod tags;
 pub mod text;
 pub mod uploads;

@@ -3,7 +3,7 @@
 use http::request::Parts;
 use http::{HeaderMap, Method, header};
 
-use crate::public::AnonymousRequest;
+use crate::access::AnonymousRequest;
 
 /// How a signature begins.
 const ALGORITHM: &str = "AWS4-HMAC-SHA256";

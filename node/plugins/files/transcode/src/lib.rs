@@ -12,12 +12,12 @@
 
 pub mod frame;
 pub mod order;
-pub mod program;
 pub mod report;
 
 pub use frame::{OutputFrameMessage, read_frame, write_frame};
-pub use order::{EncodeOrder, Order, PicturesOrder, Rate, SoundOrder, StillFormat, StillOrder};
-pub use program::{CHECK, PROGRAM};
+pub use order::{
+    CHECK, EncodeOrder, Order, PROGRAM, PicturesOrder, Rate, SoundOrder, StillFormat, StillOrder,
+};
 pub use report::{
     Checked, MadePictures, MadeStill, MadeTrack, Probed, ProbedTrack, Refused, Report, Segment,
 };

@@ -4,11 +4,7 @@
 //! - `plugin`: the list of all steps, and what each does
 //! - `step`: runs a step on the shards that this node leads, and records its progress
 
-mod accounts;
-mod attachments;
-mod credentials;
 mod plugin;
-mod posts;
 mod step;
 
 pub use key_migration::move_keys;

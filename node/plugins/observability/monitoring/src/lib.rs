@@ -1,13 +1,9 @@
 //! History of metrics, and alerts. Nothing here needs a quorum: each node keeps it in its data folder.
 
 mod alert;
-mod catalog;
-mod charts;
 mod evaluation;
-mod figures;
 mod history;
 mod monitor;
-mod notifier;
 mod plugin;
 mod routes;
 mod samples;

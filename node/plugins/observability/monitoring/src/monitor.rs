@@ -1,34 +1,52 @@
-//! Monitor of a node: samples its metrics, keeps history and state on its disk, and exchanges them with other nodes.
+//! The monitor of a node, with the figures and charts that it shows.
 
 use std::collections::BTreeMap;
-use std::io;
+use std::mem::replace;
+use std::ops::Add;
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
+use std::{fs, io};
 
+use axum::response::Response;
 use bytes::Bytes;
 use cluster::transport::NodeId;
+use data_encoding::HEXLOWER;
+use entity::route::Access;
+use entity::{Method, Permission, Problem, Time};
 use futures::future::ready;
 use gateway::Gateway;
+use gateway::adapter::AdapterRequest;
+use gateway::metrics::as_float;
+use gateway::outline::Outline;
+use gateway::page::Page;
 use gateway::part::Mount;
+use gateway::problem::{
+    DUPLICATE_PARAMETER, INVALID_INPUT, MALFORMED_QUERY, NOT_FOUND, OVERLOADED,
+};
+use gateway::query::parameters;
+use prometheus::proto::{Metric, MetricFamily};
 use runtime::client::Client;
+use schemars::JsonSchema;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
+use serde_json::json;
 use tasks::Shared;
 use telemetry::Telemetry;
+use telemetry::otlp::{MetricId, MetricKind};
 use tokio::sync::{Mutex, Notify};
 use tokio::task::spawn_blocking;
 use tokio::time::{Instant, sleep, timeout};
 
-use crate::alert::{Rows, State, StateFile};
-use crate::charts::Charts;
-use crate::figures::{FigureMeter, SECOND};
-use crate::history::HistoryFile;
-use crate::notifier::Notifier;
-use crate::samples::{ReceivedMetrics, Samples};
+use crate::alert::{Notifier, Rows, State, StateFile};
+use crate::history::{COLUMNS, HistoryFile, Steps};
+use crate::samples::{
+    BUCKETS, Cardinality, Labels, METRICS_MAX, ReceivedMetrics, Samples, bucket_quantile, quantile,
+};
 
 /// The [service](runtime::rpc) that answers with the columns of some steps.
-pub(crate) const HISTORY: &str = "monitoring.history";
+const HISTORY: &str = "monitoring.history";
 
 /// The service that takes a [`State`], and answers with a [`Report`].
 const EXCHANGE: &str = "monitoring.exchange";
@@ -245,7 +263,7 @@ impl Monitor {
     }
 
     /// Asks a service of all nodes at once.
-    pub(crate) async fn ask_all<T: DeserializeOwned>(
+    async fn ask_all<T: DeserializeOwned>(
         &self,
         service: &str,
         question: &impl Serialize,
@@ -271,7 +289,7 @@ pub(crate) fn encode(value: &impl Serialize) -> Vec<u8> {
 }
 
 /// Does blocking work on a file. A disk that hangs holds one thread for each file, and no task.
-pub(crate) async fn on_disk<F: Send + 'static, T: Send + 'static>(
+async fn on_disk<F: Send + 'static, T: Send + 'static>(
     file: &Arc<Mutex<F>>,
     work: impl FnOnce(&mut F) -> io::Result<T> + Send + 'static,
 ) -> io::Result<T> {
@@ -280,4 +298,438 @@ pub(crate) async fn on_disk<F: Send + 'static, T: Send + 'static>(
         spawn_blocking(move || work(&mut file)).await?
     };
     timeout(DISK_TIMEOUT, working).await?
+}
+
+// Figures that have a history, and the route that gathers them from all nodes.
+
+const PATH: &str = "/v2/operator/metric-history";
+
+/// Microseconds of a second.
+const SECOND: u64 = 1_000_000;
+
+/// A name, how the values of nodes make that of the cluster, and how it follows from a scrape.
+type Figure = (&'static str, fn(f32, f32) -> f32, fn(&Scrape<'_>) -> Option<f64>);
+
+/// The position of a figure is its column in the history file: new ones go to the end.
+const FIGURES: [Figure; 14] = [
+    ("requests_per_second", f32::add, |it| it.rate("roost_requests_total", |_| true)),
+    ("errors_per_second", f32::add, |it| {
+        it.rate("roost_requests_total", |of| of.get("status").is_some_and(|it| it.starts_with('5')))
+    }),
+    ("latency_p99_seconds", f32::max, |it| quantile(0.99, &it.latency)),
+    ("sockets", f32::add, |it| it.max("roost_sockets")),
+    ("deliveries_per_second", f32::add, |it| it.rate("roost_deliveries_total", |_| true)),
+    ("jobs_ready", f32::add, |it| {
+        Some(it.sum("roost_queue_jobs", None, |of| of.get("state").is_some_and(|it| it == "ready")))
+    }),
+    ("shards_led", f32::add, |it| Some(it.sum("roost_shard_serving", None, |_| true))),
+    ("replica_lag_entries", f32::max, |it| it.max("roost_copy_lag_entries")),
+    ("host_cpu_ratio", f32::max, |it| {
+        let idle = it.rate("roost_host_cpu_idle_seconds_total", |_| true)?;
+        Some(1.0 - idle / it.rate("roost_host_cpu_seconds_total", |_| true)?)
+    }),
+    ("process_cpu_cores", f32::add, |it| it.rate("roost_cpu_seconds", |_| true)),
+    ("host_memory_ratio", f32::max, |it| {
+        Some(it.max("roost_host_memory_used_bytes")? / it.max("roost_host_memory_bytes")?)
+    }),
+    ("process_memory_bytes", f32::add, |it| it.max("roost_resident_bytes")),
+    ("disk_used_bytes", f32::add, |it| it.max("roost_storage_used_bytes")),
+    ("disk_free_bytes", f32::min, |it| it.max("roost_storage_free_bytes")),
+];
+
+const _: () = assert!(FIGURES.len() <= COLUMNS);
+
+/// Computes the figures of consecutive scrapes.
+#[derive(Debug, Default)]
+pub(crate) struct FigureMeter {
+    scraped_at: Option<Instant>,
+    /// Requests of all routes within each upper bound of latency.
+    buckets: Vec<f64>,
+}
+
+/// The latest scrape, compared with the one before it.
+struct Scrape<'a> {
+    samples: &'a Samples,
+    elapsed: Option<Duration>,
+    /// Upper bounds of latency, each with the requests since then that were within it.
+    latency: Vec<(f64, f64)>,
+}
+
+/// The mean of each step by figure; null where there was no sample.
+pub(crate) type Series = BTreeMap<&'static str, Vec<Option<f32>>>;
+
+/// Figures of the cluster and its nodes over time.
+#[derive(JsonSchema, Serialize)]
+struct MetricHistory {
+    /// When the first step begins.
+    from: Time,
+    /// Length of a step.
+    step_seconds: u64,
+    /// Of the nodes that have answered: their sum, or the worst value where a sum means nothing.
+    cluster: Series,
+    /// By name of the node; null if it has not answered.
+    nodes: BTreeMap<String, Option<Series>>,
+}
+
+impl FigureMeter {
+    /// The value of each figure, from a scrape that the samples have just taken in.
+    #[expect(clippy::cast_possible_truncation, reason = "a chart needs no more than 7 digits")]
+    fn measure(&mut self, samples: &Samples, all: &[MetricFamily]) -> Vec<Option<f32>> {
+        let mut latency: Vec<(f64, f64)> = Vec::new();
+        let requests = all.iter().filter(|it| it.name() == "roost_request_seconds");
+        for route in requests.flat_map(MetricFamily::get_metric).map(Metric::get_histogram) {
+            let buckets = route.get_bucket().iter();
+            let buckets = buckets.map(|it| (it.upper_bound(), it.cumulative_count()));
+            latency.resize(route.get_bucket().len() + 1, (0.0, 0.0));
+            let buckets = buckets.chain([(f64::INFINITY, route.get_sample_count())]);
+            for (sum, (bound, count)) in latency.iter_mut().zip(buckets) {
+                *sum = (bound, sum.1 + as_float(count));
+            }
+        }
+        let before = replace(&mut self.buckets, latency.iter().map(|it| it.1).collect());
+        latency.iter_mut().zip(before).for_each(|(it, before)| it.1 -= before);
+        let before = replace(&mut self.scraped_at, samples.taken_at);
+        let elapsed = samples.taken_at.zip(before).map(|(now, before)| now - before);
+        let scrape = Scrape { samples, elapsed, latency };
+        let value = |it: &Figure| it.2(&scrape).map(|it| it as f32).filter(|it| it.is_finite());
+        FIGURES.iter().map(value).collect()
+    }
+}
+
+impl Scrape<'_> {
+    fn max(&self, name: &str) -> Option<f64> {
+        self.samples.read(name, None).map(|it| it.1).reduce(f64::max)
+    }
+
+    fn sum(&self, name: &str, window: Option<Duration>, is_meant: fn(&Labels) -> bool) -> f64 {
+        self.samples.read(name, window).filter(|it| is_meant(it.0)).fold(0.0, |sum, it| sum + it.1)
+    }
+
+    fn rate(&self, name: &str, is_meant: fn(&Labels) -> bool) -> Option<f64> {
+        self.elapsed.map(|it| self.sum(name, Some(it), is_meant) / it.as_secs_f64())
+    }
+}
+
+/// Adds the route.
+pub(crate) fn add_figure_routes(node: &mut Mount<'_>, monitor: &Arc<Monitor>) {
+    let summary =
+        "Yields the main figures of the cluster and of each node over time. Needs no quorum.";
+    let page = Page { access: Access::Operator, ..Page::json("MetricHistory", PATH, summary) };
+    let monitor = Arc::clone(monitor);
+    node.permit(Permission::of("alerts").metrics(), &[page.name]);
+    node.page(&page, move |request| show_figures(Arc::clone(&monitor), request));
+    // It replaces the description of the page, which has no parameters.
+    Outline::new(page.name, "operator", summary)
+        .secured("operator")
+        .optional("query", "from", "A time of RFC 3339; an hour before `to` when not given.")
+        .optional("query", "to", "A time of RFC 3339; now when not given.")
+        .problems(Method::Get, &[DUPLICATE_PARAMETER, INVALID_INPUT, MALFORMED_QUERY, NOT_FOUND])
+        .reply_json(200, "The figures.", &node.description.schema::<MetricHistory>())
+        .add(&mut node.description, "get", PATH);
+}
+
+async fn show_figures(monitor: Arc<Monitor>, request: AdapterRequest) -> Result<Response, Problem> {
+    let steps =
+        wanted(parameters(request.head.uri.query().unwrap_or_default())?, monitor.client().now())?;
+    let answers = monitor.ask_all::<Option<Vec<Vec<Option<f32>>>>>(HISTORY, &steps).await;
+    let (mut cluster, mut nodes) = (Series::new(), BTreeMap::new());
+    for peer in answers {
+        let columns = peer.answer.flatten();
+        for ((name, combine, _), column) in FIGURES.iter().zip(columns.iter().flatten()) {
+            let all = cluster.entry(name).or_insert_with(|| vec![None; column.len()]);
+            for (all, value) in all.iter_mut().zip(column) {
+                *all = all.iter().chain(value).copied().reduce(combine);
+            }
+        }
+        nodes.insert(peer.name, columns.map(|it| FIGURES.iter().map(|it| it.0).zip(it).collect()));
+    }
+    let (from, step_seconds) = (Time(steps.first * steps.seconds * SECOND), steps.seconds);
+    let history = serde_json::to_string(&MetricHistory { from, step_seconds, cluster, nodes });
+    Ok(Response::new(history.expect("it is plain data").into()))
+}
+
+/// The steps that a query string asks for.
+fn wanted(mut given: BTreeMap<String, String>, now: Time) -> Result<Steps, Problem> {
+    let mut time = |name: &str| {
+        let time = given.remove(name).map(|it| it.parse::<Time>()).transpose();
+        time.map_err(|error| INVALID_INPUT.because(format!("`{name}`: {error}.")))
+    };
+    let to = time("to")?.unwrap_or(now);
+    let from = time("from")?.unwrap_or(Time(to.0.saturating_sub(3_600 * SECOND)));
+    if let Some(name) = given.keys().next() {
+        return Err(INVALID_INPUT.because(format!("There is no parameter {name:?}.")));
+    }
+    if from > to {
+        return Err(INVALID_INPUT.because("`from` is later than `to`."));
+    }
+    Ok(Steps::covering(from.0 / SECOND, to.0 / SECOND, now.0 / SECOND))
+}
+
+// History of received metrics: a history file for each metric of each service, and the routes that read them.
+
+/// The [service](runtime::rpc) that answers with the columns of a metric.
+const CHART: &str = "monitoring.chart";
+
+/// Rates and quantiles are those of this time: two intervals of an SDK's exporter.
+const WINDOW: Duration = Duration::from_mins(2);
+
+/// Most files. Beyond it, those go that were not written for longest.
+const FILES_MAX: usize = 2 * METRICS_MAX;
+
+const CHART_COLUMNS: usize = 5;
+
+type Figures = Vec<Option<f32>>;
+
+/// The folder of the files.
+#[derive(Debug)]
+pub(crate) struct Charts(pub(crate) PathBuf);
+
+/// A metric that a program has sent by OTLP.
+#[derive(JsonSchema, Serialize)]
+struct ReceivedMetric {
+    #[serde(flatten)]
+    id: MetricId,
+    #[serde(flatten)]
+    cardinality: Cardinality,
+}
+
+/// Figures of a received metric over time.
+#[derive(JsonSchema, Serialize)]
+struct ReceivedMetricHistory {
+    /// When the first step begins.
+    from: Time,
+    /// Length of a step.
+    step_seconds: u64,
+    /// Over all series. A counter has `per_second`; a gauge `sum`, `mean`, `min` and `max`; a histogram `per_second`,
+    /// `mean`, `p50`, `p95` and `p99`.
+    figures: Series,
+}
+
+impl Charts {
+    fn history(&self, MetricId { service, name, kind }: &MetricId) -> HistoryFile<CHART_COLUMNS> {
+        let kind = format!("{kind:?}").to_lowercase();
+        HistoryFile(
+            self.0.join([name.clone(), HEXLOWER.encode(service.as_bytes()), kind].join(".")),
+        )
+    }
+
+    fn list(&self) -> io::Result<Vec<MetricId>> {
+        let parse = |file: &str| {
+            let (name, rest) = file.split_once('.')?;
+            let (service, kind) = rest.split_once('.')?;
+            let service = String::from_utf8(HEXLOWER.decode(service.as_bytes()).ok()?).ok()?;
+            Some(MetricId {
+                service,
+                name: name.to_owned(),
+                kind: serde_json::from_value(kind.into()).ok()?,
+            })
+        };
+        let mut all = Vec::new();
+        if self.0.try_exists()? {
+            for entry in fs::read_dir(&self.0)? {
+                all.extend(entry?.file_name().to_str().and_then(parse));
+            }
+        }
+        all.sort();
+        Ok(all)
+    }
+
+    fn written_at(&self, id: &MetricId) -> impl Ord + use<> {
+        fs::metadata(self.history(id).0).and_then(|it| it.modified()).ok()
+    }
+
+    fn add(&self, now: Time, figures: &[(MetricId, Figures)]) -> io::Result<()> {
+        fs::create_dir_all(&self.0)?;
+        figures.iter().try_for_each(|(id, it)| self.history(id).add(now.0 / SECOND, it))?;
+        let mut all = self.list()?;
+        if all.len() > FILES_MAX {
+            all.sort_by_cached_key(|it| self.written_at(it));
+        }
+        all.iter().rev().skip(FILES_MAX).try_for_each(|it| fs::remove_file(self.history(it).0))
+    }
+
+    /// A metric whose type has changed has the history of its latest one.
+    fn read(
+        &self,
+        service: &str,
+        name: &str,
+        steps: Steps,
+    ) -> io::Result<Option<(MetricKind, Vec<Figures>)>> {
+        let named = self.list()?.into_iter().filter(|it| it.service == service && it.name == name);
+        let Some(id) = named.max_by_key(|it| self.written_at(it)) else { return Ok(None) };
+        Ok(Some((id.kind, self.history(&id).read(steps)?)))
+    }
+}
+
+/// The names of the figures that [`measure`] yields.
+fn names(kind: MetricKind) -> &'static [&'static str] {
+    match kind {
+        MetricKind::Counter => &["per_second"],
+        MetricKind::Gauge => &["sum", "mean", "min", "max"],
+        MetricKind::Histogram => &["per_second", "mean", "p50", "p95", "p99"],
+    }
+}
+
+#[expect(clippy::cast_possible_truncation, reason = "a chart needs no more than 7 digits")]
+fn measure(samples: &Samples, id: &MetricId) -> Figures {
+    let window = (id.kind != MetricKind::Gauge).then_some(WINDOW);
+    let read = |suffix: &str| {
+        let name = format!("{}{suffix}", id.name);
+        let series = samples.read(&name, window);
+        series.filter(|it| it.0.get("service_name") == Some(&id.service)).collect::<Vec<_>>()
+    };
+    let fold =
+        |suffix: &str, join: fn(f64, f64) -> f64| read(suffix).iter().map(|it| it.1).reduce(join);
+    let sum = |suffix: &str| fold(suffix, |all, it| all + it);
+    let rate = |suffix: &str| sum(suffix).map(|it| it / WINDOW.as_secs_f64());
+    let figures = match id.kind {
+        MetricKind::Counter => vec![rate("")],
+        MetricKind::Gauge => {
+            let mean = sum("").map(|it| it / as_float(read("").len() as u64));
+            vec![sum(""), mean, fold("", f64::min), fold("", f64::max)]
+        }
+        MetricKind::Histogram => {
+            let (mean, buckets) =
+                (sum("_sum").zip(sum("_count")).map(|it| it.0 / it.1), read(BUCKETS));
+            let quantiles = [0.5, 0.95, 0.99].map(|it| bucket_quantile(it, &buckets));
+            [rate("_count"), mean].into_iter().chain(quantiles).collect()
+        }
+    };
+    figures.into_iter().map(|it| it.map(|it| it as f32).filter(|it| it.is_finite())).collect()
+}
+
+/// Samples the received metrics and writes their history, for ever.
+async fn record(monitor: Arc<Monitor>) {
+    let mut was_failing = false;
+    loop {
+        sleep(monitor.interval).await;
+        let (shared, now, taken_at) =
+            (Arc::clone(&monitor), monitor.client().now(), Instant::now());
+        let sample = move || {
+            shared.received.with(|(received, samples)| {
+                received.expire(now);
+                samples.take_series(received.series(), taken_at);
+                received.metrics().map(|it| (it.clone(), measure(samples, it))).collect::<Vec<_>>()
+            })
+        };
+        // It fails only when the runtime shuts down.
+        let figures = spawn_blocking(sample).await.unwrap_or_default();
+        if figures.is_empty() || monitor.client().node().disk().is_full() {
+            continue;
+        }
+        let added = on_disk(&monitor.charts, move |it| Charts::add(it, now, &figures)).await;
+        if let (Err(error), false) = (&added, was_failing) {
+            tracing::warn!(%error, "writing the history of received metrics failed");
+        }
+        was_failing = added.is_err();
+    }
+}
+
+/// Takes data points and answers with charts, for ever.
+async fn serve(monitor: Arc<Monitor>) {
+    let (rpc, this) = (monitor.client().node().rpc(), &*monitor);
+    let take = |body: Bytes| async move {
+        let Ok(points) = serde_json::from_slice(&body) else { return Vec::new() };
+        encode(&this.received.with(|it| it.0.add(points, this.client().now())))
+    };
+    let chart = |body: Bytes| async move {
+        let Ok((service, name, steps)) = serde_json::from_slice::<(String, String, Steps)>(&body)
+        else {
+            return Vec::new();
+        };
+        let read = on_disk(&this.charts, move |it| it.read(&service, &name, steps)).await;
+        read.map_or_else(|_| Vec::new(), |it| encode(&it))
+    };
+    tokio::join!(rpc.serve(telemetry::METRICS, take), rpc.serve(CHART, chart));
+}
+
+/// Adds the tasks and the routes.
+pub(crate) fn add_chart_routes(node: &mut Mount<'_>, monitor: &Arc<Monitor>) {
+    let [recorded, served, listed, shown] = [0; 4].map(|_| Arc::clone(monitor));
+    monitor.client().supervisor().keep("monitoring.record", move || record(Arc::clone(&recorded)));
+    monitor.client().supervisor().keep("monitoring.receive", move || serve(Arc::clone(&served)));
+    node.permit(Permission::of("telemetry"), &["ListReceivedMetrics", "ReadReceivedMetricHistory"]);
+
+    let (access, items) = (Access::Operator, node.description.schema::<Vec<ReceivedMetric>>());
+    let schema =
+        json!({ "type": "object", "required": ["items"], "properties": { "items": items } });
+    let summary = "Lists the metrics that programs have sent by OTLP.";
+    let page = Page::json("ListReceivedMetrics", "/v2/operator/received-metrics", summary);
+    let page = Page { access, schema, problems: &[NOT_FOUND], list: Some("items"), ..page };
+    node.page(&page, move |_| list(Arc::clone(&listed)));
+
+    let (path, summary) =
+        ("/v2/operator/received-metric-history", "Yields a metric of a program over time.");
+    let page = Page { access, ..Page::json("ReadReceivedMetricHistory", path, summary) };
+    node.page(&page, move |request| show_chart(Arc::clone(&shown), request));
+    // It replaces the description of the page, which has no parameters.
+    Outline::new(page.name, "operator", summary)
+        .secured("operator")
+        .required("query", "service", "The program.")
+        .required("query", "name", "The metric, as it is listed.")
+        .optional("query", "from", "A time of RFC 3339; an hour before `to` when not given.")
+        .optional("query", "to", "A time of RFC 3339; now when not given.")
+        .problems(Method::Get, &[DUPLICATE_PARAMETER, INVALID_INPUT, MALFORMED_QUERY, NOT_FOUND])
+        .reply_json(200, "The figures.", &node.description.schema::<ReceivedMetricHistory>())
+        .add(&mut node.description, "get", path);
+}
+
+async fn list(monitor: Arc<Monitor>) -> Result<Response, Problem> {
+    let all = on_disk(&monitor.charts, |it| it.list()).await;
+    let all =
+        all.map_err(|error| OVERLOADED.because(format!("The list was not read: {error}.")))?;
+    let now = monitor.client().now();
+    let view = |id: MetricId| {
+        let cardinality = monitor.received.with(|it| it.0.cardinality(&id, now));
+        ReceivedMetric { id, cardinality }
+    };
+    let items: Vec<_> = all.into_iter().map(view).collect();
+    Ok(Response::new(json!({ "items": items }).to_string().into()))
+}
+
+async fn show_chart(monitor: Arc<Monitor>, request: AdapterRequest) -> Result<Response, Problem> {
+    let mut given = parameters(request.head.uri.query().unwrap_or_default())?;
+    let (Some(service), Some(name)) = (given.remove("service"), given.remove("name")) else {
+        return Err(INVALID_INPUT.because("Give `service` and `name`."));
+    };
+    let steps = wanted(given, monitor.client().now())?;
+    let peers =
+        monitor.ask_all::<Option<(MetricKind, Vec<Figures>)>>(CHART, &(service, name, steps)).await;
+    if peers.iter().all(|it| it.answer.is_none()) {
+        return Err(OVERLOADED.because("No node has read the history. Try again later."));
+    }
+    let mut figures = Series::new();
+    for (kind, columns) in peers.into_iter().filter_map(|it| it.answer.flatten()) {
+        for (name, column) in names(kind).iter().zip(columns) {
+            // All nodes get the same points. One that was away has missed some, and has counted less.
+            let all = figures.entry(name).or_insert_with(|| vec![None; column.len()]);
+            for (all, value) in all.iter_mut().zip(column) {
+                *all = all.iter().copied().chain(value).reduce(f32::max);
+            }
+        }
+    }
+    if figures.is_empty() {
+        return Err(NOT_FOUND.because("This service has sent no such metric."));
+    }
+    let (from, step_seconds) = (Time(steps.first * steps.seconds * SECOND), steps.seconds);
+    Ok(Response::new(encode(&ReceivedMetricHistory { from, step_seconds, figures }).into()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn quantiles_are_interpolated() {
+        let cases = [
+            ([0.0, 0.0, 0.0], None),
+            ([8.0, 8.0, 8.0], Some(0.5)),
+            ([2.0, 6.0, 8.0], Some(2.0)),
+            ([0.0, 1.0, 8.0], Some(3.0)),
+        ];
+        for (counts, expected) in cases {
+            let buckets: Vec<_> = [1.0, 3.0, f64::INFINITY].into_iter().zip(counts).collect();
+            assert_eq!(quantile(0.5, &buckets), expected, "{counts:?}");
+        }
+    }
 }

@@ -13,9 +13,7 @@ use prometheus::{Counter, Gauge, Registry};
 use runtime::client::Client;
 use serde::Deserialize;
 
-use crate::charts::add_chart_routes;
-use crate::figures::add_figure_routes;
-use crate::monitor::Monitor;
+use crate::monitor::{Monitor, add_chart_routes, add_figure_routes};
 use crate::{evaluation, routes};
 
 /// Adds the history of metrics, and alerts.

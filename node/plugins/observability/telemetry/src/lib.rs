@@ -2,7 +2,6 @@
 //! its own data folder, and a search asks all nodes: nothing needs a quorum.
 //!
 //! - `recorder`: the stores of a node, and what it writes to them
-//! - `log_layer`: the log lines of this process
 //! - `intake`: OTLP over HTTP and gRPC
 //! - `export`: OTLP to another receiver
 //! - `store`: segment files with Bloom filters, and their search
@@ -19,7 +18,6 @@ mod export;
 mod intake;
 mod jaeger;
 mod jaeger_v3;
-mod log_layer;
 pub mod otlp;
 mod plugin;
 mod query;
@@ -31,6 +29,6 @@ mod store;
 
 pub use crate::otlp::Level;
 pub use intake::{METRICS, Overflow};
-pub use log_layer::LogLayer;
 pub use plugin::{TelemetryPart, plugin};
+pub use recorder::LogLayer;
 pub use search::{LogFilter, Telemetry};

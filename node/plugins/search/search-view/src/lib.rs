@@ -2,9 +2,7 @@
 //!
 //! - [`port`]: what an engine does; [`scan`]: the plain one, for simulations and as the oracle of tests
 //! - `view`: the state of a node, and its tasks
-//! - `aggregator`: asks nodes, and merges their hits
 
-mod aggregator;
 mod follower;
 pub mod port;
 pub mod scan;

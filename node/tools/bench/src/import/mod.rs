@@ -17,7 +17,6 @@
 //! | `progress` | shows how far it is                                               |
 //! | [`error`]  | says what went wrong, and what to do                              |
 
-pub mod draw;
 pub mod error;
 
 mod args;
@@ -25,9 +24,8 @@ mod graph;
 pub(crate) mod input;
 mod lanes;
 mod phases;
-mod plan;
+pub mod plan;
 mod progress;
-mod settle;
 mod state;
 mod verify;
 

@@ -3,31 +3,39 @@
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::error::Error;
-use std::iter;
+use std::path::Path;
+use std::process::Command;
 use std::sync::Arc;
 use std::time::Duration;
+use std::{fs, io, iter};
 
-use axum::http::header::{AUTHORIZATION, CONTENT_TYPE, HOST};
-use axum::http::{Method, Request, StatusCode};
+use axum::http::header::{AUTHORIZATION, CONTENT_TYPE, HOST, TE};
+use axum::http::{Method, Request, StatusCode, Uri};
+use boot::world::{self, TimeUsage};
 use bytes::Bytes;
 use clap::ValueEnum;
 use futures::{SinkExt, StreamExt};
 use http_body_util::{BodyExt, Full};
 use hyper::client::conn::http1::{SendRequest, handshake};
-use hyper_util::rt::TokioIo;
+use hyper_util::client::legacy::Client;
+use hyper_util::client::legacy::connect::HttpConnector;
+use hyper_util::rt::{TokioExecutor, TokioIo};
+use prost::Message as _;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
+use testkit::local_cluster::{OwnedProcess, ReservedPorts};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
 use tokio::sync::{mpsc, oneshot};
 use tokio::task::{JoinSet, yield_now};
-use tokio::time::timeout;
+use tokio::time::{Instant, sleep, timeout, timeout_at};
 use tokio_rustls::TlsConnector;
 use tokio_tungstenite::WebSocketStream;
 use tokio_tungstenite::tungstenite::{Message, Utf8Bytes};
 
-use super::etcd::Etcd;
+use super::operator::ServedError;
 use super::wire::{connect, connect_securely};
+use crate::scratch::BenchFolder;
 
 /// Longest wait for an answer: above what a node allows itself.
 pub(super) const ANSWER_MAX: Duration = Duration::from_secs(15);
@@ -440,4 +448,182 @@ fn hear(
         asks.send(outcome).ok();
     }
     Ok(())
+}
+
+// The processes of etcd or Restate that are started for a comparison, and thrown away afterwards.
+
+/// Longest wait for one step of the start.
+const TIMEOUT: Duration = Duration::from_mins(1);
+
+/// Pause between attempts.
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
+
+/// The file with the output of all processes.
+const LOG: &str = "log";
+
+/// The processes, in a folder of their own.
+pub(super) struct BaselineProcesses {
+    // Dropped before their folder.
+    processes: Vec<OwnedProcess>,
+    /// The addresses for clients.
+    pub(super) urls: Vec<String>,
+    pub(super) ports: ReservedPorts,
+    folder: BenchFolder,
+}
+
+impl BaselineProcesses {
+    pub(super) fn new() -> io::Result<Self> {
+        let (processes, urls, ports) = Default::default();
+        Ok(Self { processes, urls, ports, folder: BenchFolder::new()? })
+    }
+
+    pub(super) fn folder(&self) -> &Path {
+        self.folder.path()
+    }
+
+    pub(super) fn spawn(&mut self, command: &mut Command) -> io::Result<()> {
+        let process = OwnedProcess::start(command, &self.folder().join(LOG))?;
+        self.processes.push(process);
+        Ok(())
+    }
+
+    /// Resource usage of all processes.
+    pub(super) fn used(&self) -> TimeUsage {
+        let all = self.processes.iter().filter_map(|it| TimeUsage::by(it.0.id().cast_signed()));
+        let none = TimeUsage { cpu: Duration::ZERO, wall: TimeUsage::now().wall };
+        all.fold(none, |sum, one| TimeUsage { cpu: sum.cpu + one.cpu, wall: sum.wall })
+    }
+
+    /// Waits until each of the first `count` probes has taken a write.
+    pub(super) async fn wait_for_writes(
+        &mut self,
+        mut way: WriteConnection,
+        count: u64,
+    ) -> Result<(), ServedError> {
+        for probe in 0..count {
+            let write = ProbeWrite { probe, value: "".into(), key: String::new() };
+            let attempt = async || match way.write(&write).await {
+                ProbeOutcome::Done(_) => Ok(()),
+                ProbeOutcome::Again(code) | ProbeOutcome::Refused(code) => Err(code),
+            };
+            self.retry(attempt).await?;
+        }
+        Ok(())
+    }
+
+    /// Repeats a step of the start until it succeeds. Fails with the log if a process ends or the time is up.
+    pub(super) async fn retry(
+        &mut self,
+        mut attempt: impl AsyncFnMut() -> Result<(), String>,
+    ) -> Result<(), ServedError> {
+        let deadline = Instant::now() + TIMEOUT;
+        loop {
+            let result = timeout_at(deadline, attempt()).await;
+            let Err(error) = result.unwrap_or_else(|_late| Err(NO_ANSWER.to_owned())) else {
+                return Ok(());
+            };
+            let all_run = self.processes.iter_mut().all(|it| matches!(it.0.try_wait(), Ok(None)));
+            if !all_run || Instant::now() + POLL_INTERVAL >= deadline {
+                let log = fs::read_to_string(self.folder().join(LOG))?;
+                return Err(ServedError::Other(format!(
+                    "the cluster does not start: {error}\n{log}"
+                )));
+            }
+            sleep(POLL_INTERVAL).await;
+        }
+    }
+}
+
+// Writes to etcd over gRPC: what roost is compared with.
+//
+// A unary call is a POST over HTTP/2. Source: `doc/PROTOCOL-HTTP2.md` of gRPC.
+
+/// Client with one connection to each member. Clones share the connections.
+#[derive(Clone)]
+pub(super) struct Etcd {
+    client: Client<HttpConnector, Full<Bytes>>,
+    /// Address of `Put` at each member.
+    puts: Arc<[Uri]>,
+}
+
+/// What etcd's `Put` takes, as far as it is used.
+#[derive(Clone, PartialEq, prost::Message)]
+struct Put {
+    #[prost(bytes = "vec", tag = "1")]
+    key: Vec<u8>,
+    #[prost(bytes = "vec", tag = "2")]
+    value: Vec<u8>,
+}
+
+impl Etcd {
+    /// A client that connects to a member at its first write there. `urls` is not empty.
+    pub(super) fn new(urls: &[String]) -> Result<Self, ServedError> {
+        let put = |url: &String| format!("{}/etcdserverpb.KV/Put", url.trim_end_matches('/'));
+        let puts: Result<Arc<[Uri]>, _> = urls.iter().map(|it| put(it).parse()).collect();
+        let puts = puts.map_err(|_malformed| ServedError::Other("invalid URI".to_owned()))?;
+        let mut connector = HttpConnector::new();
+        connector.set_nodelay(true);
+        let client = Client::builder(TokioExecutor::new()).http2_only(true).build(connector);
+        Ok(Self { client, puts })
+    }
+
+    /// Sends a write to a random member, and waits for the answer. etcd reports no count of writes.
+    pub(super) async fn write(&self, write: &ProbeWrite) -> ProbeOutcome {
+        match timeout(ANSWER_MAX, self.call(write)).await {
+            Ok(Some(status)) if status == "0" => ProbeOutcome::Done(0),
+            Ok(Some(status)) => ProbeOutcome::Again(format!("grpc_status_{status}")),
+            Ok(None) => ProbeOutcome::Again("connection_broken".to_owned()),
+            Err(_late) => ProbeOutcome::Again(NO_ANSWER.to_owned()),
+        }
+    }
+
+    /// Calls `Put`, and yields its gRPC status, if one arrives.
+    async fn call(&self, write: &ProbeWrite) -> Option<String> {
+        let key = format!("probe/{}", write.probe).into_bytes();
+        let put = Put { key, value: write.value.as_bytes().to_vec() }.encode_to_vec();
+        let length = u32::try_from(put.len()).expect("values are small");
+        // The first byte says that the message is not compressed.
+        let message = [&[0][..], &length.to_be_bytes(), &put].concat();
+        let member = usize::try_from(world::chance() % self.puts.len() as u64).ok()?;
+        let request = Request::post(&self.puts[member])
+            .header(CONTENT_TYPE, "application/grpc")
+            .header(TE, "trailers")
+            .body(Full::from(message))
+            .expect("the address is parsed, and the headers are constants");
+        let (head, body) = self.client.request(request).await.ok()?.into_parts();
+        let body = body.collect().await.ok()?;
+        // An error may come without a body, and then has its status among the headers.
+        let status = body.trailers().unwrap_or(&head.headers).get("grpc-status")?;
+        status.to_str().ok().map(str::to_owned)
+    }
+}
+
+/// Starts `count` members, and waits until they take a write.
+pub(super) async fn start_etcd(count: u16) -> Result<BaselineProcesses, ServedError> {
+    let (mut members, mut nodes) = (BaselineProcesses::new()?, Vec::new());
+    for number in 1..=count {
+        let mut url = || members.ports.reserve().map(|it| format!("http://{it}"));
+        nodes.push((format!("m{number}"), url()?, url()?));
+    }
+    let all: Vec<_> = nodes.iter().map(|(name, _, peer)| format!("{name}={peer}")).collect();
+    for (name, client, peer) in nodes {
+        let mut etcd = Command::new("etcd");
+        etcd.args(["--name", &name, "--initial-cluster", &all.join(","), "--log-level", "error"]);
+        etcd.args(["--listen-client-urls", &client, "--advertise-client-urls", &client]);
+        etcd.args(["--listen-peer-urls", &peer, "--initial-advertise-peer-urls", &peer]);
+        etcd.arg("--data-dir").arg(members.folder().join(name));
+        members.spawn(&mut etcd).map_err(not_started)?;
+        members.urls.push(client);
+    }
+    let way = WriteConnection::Etcd(Box::new(Etcd::new(&members.urls)?));
+    members.wait_for_writes(way, 1).await?;
+    Ok(members)
+}
+
+fn not_started(error: io::Error) -> ServedError {
+    if error.kind() == io::ErrorKind::NotFound {
+        let what = "there is no etcd in the PATH: install etcd (Debian: etcd-server)";
+        return ServedError::Other(what.to_owned());
+    }
+    ServedError::Io(error)
 }

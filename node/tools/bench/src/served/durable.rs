@@ -11,14 +11,11 @@ use tokio::task::JoinSet;
 use tokio::time::Instant;
 
 use super::connection::{
-    HttpLoadConnection, MultiplexedSocket, NO_ANSWER, ProbeOutcome, ProbeWrite, Wire,
-    WriteConnection,
+    BaselineProcesses, Etcd, HttpLoadConnection, MultiplexedSocket, NO_ANSWER, ProbeOutcome,
+    ProbeWrite, Wire, WriteConnection,
 };
-use super::etcd::Etcd;
 use super::load::{Latencies, SendSchedule};
-use super::map::ReportedShardMap;
-use super::members::BaselineProcesses;
-use super::operator::ServedError;
+use super::operator::{ReportedShardMap, ServedError};
 use super::spawned::SpawnedCluster;
 use super::target::{Target, TargetCluster};
 use crate::figure::{Figure, as_float};

@@ -15,8 +15,7 @@ use tokio::time::{Instant, sleep, timeout};
 
 use super::connection::{HttpLoadConnection, NO_ANSWER, ProbeOutcome, ProbeWrite, WriteConnection};
 use super::load::Latencies;
-use super::map::{ReportedShardMap, SettleCondition};
-use super::operator::ServedError;
+use super::operator::{ReportedShardMap, ServedError, SettleCondition};
 use super::spawned::SpawnedCluster;
 use super::target::{Target, TargetCluster};
 use crate::figure::{Figure, as_float};

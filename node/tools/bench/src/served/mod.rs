@@ -22,10 +22,7 @@ mod watching;
 pub mod webhooks;
 
 pub mod connection;
-mod etcd;
 pub mod load;
-mod map;
-mod members;
 mod operator;
 pub mod phases;
 pub mod program;

@@ -13,8 +13,7 @@ use tokio::time::Instant;
 
 use super::connection::{HttpLoadConnection, ProbeOutcome, ProbeWrite};
 use super::load::{Latencies, SendSchedule};
-use super::map::ReportedShardMap;
-use super::operator::{BenchOperatorClient, ServedError};
+use super::operator::{BenchOperatorClient, ReportedShardMap, ServedError};
 use super::target::{Target, TargetCluster};
 use crate::figure::{Figure, as_float};
 use crate::progress::BenchProgress;

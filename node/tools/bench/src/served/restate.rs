@@ -8,8 +8,7 @@ use axum::http::Method;
 use serde_json::json;
 use testkit::local_cluster::command;
 
-use super::connection::{HttpLoadConnection, WriteConnection};
-use super::members::BaselineProcesses;
+use super::connection::{BaselineProcesses, HttpLoadConnection, WriteConnection};
 use super::operator::ServedError;
 
 /// Counters for each partition that are written before the measurement, so that all partitions have a leader.

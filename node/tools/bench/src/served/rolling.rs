@@ -13,8 +13,7 @@ use tokio::sync::watch;
 use tokio::time::Instant;
 
 use super::load::{Latencies, SendSchedule};
-use super::map::{ReportedShardMap, SettleCondition};
-use super::operator::ServedError;
+use super::operator::{ReportedShardMap, ServedError, SettleCondition};
 use super::realtime::{By, SubscriberPool};
 use super::spawned::SpawnedCluster;
 use super::subscriber::ReceivedPosts;

@@ -9,10 +9,8 @@ use client::api::{Api, Call};
 use client::operate::options::OperatorCredentials;
 use serde_json::json;
 
-use super::etcd::start_etcd;
-use super::map::{ReportedShardMap, SettleCondition};
-use super::members::BaselineProcesses;
-use super::operator::ServedError;
+use super::connection::{BaselineProcesses, start_etcd};
+use super::operator::{ReportedShardMap, ServedError, SettleCondition};
 use super::program::roost;
 use super::restate::start_restate;
 use super::spawned::SpawnedCluster;

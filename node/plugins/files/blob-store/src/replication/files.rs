@@ -13,8 +13,7 @@ use std::time::{Duration, SystemTime};
 
 use entity::Time;
 
-use crate::replication::name::{Name, PARTITIONS};
-use crate::replication::wire::Facts;
+use crate::replication::wire::{Facts, Name, PARTITIONS};
 
 /// Bytes under one checksum: the least that a read takes from the disk.
 pub(crate) const BLOCK_BYTES: usize = 64 << 10;

@@ -4,7 +4,6 @@
 
 pub mod cluster;
 mod files;
-mod name;
 mod node;
 mod repair;
 mod stopped;

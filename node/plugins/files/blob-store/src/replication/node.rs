@@ -22,8 +22,9 @@ use tokio::sync::{Mutex, MutexGuard, Semaphore, oneshot};
 
 use crate::replication::cluster::{BlobCluster, MembershipView, quorum};
 use crate::replication::files::{BLOCK_BYTES, ReplicaDir};
-use crate::replication::name::{Name, PARTITIONS};
-use crate::replication::wire::{CHUNK_BYTES, Facts, Listed, Request, Response, decode, encode};
+use crate::replication::wire::{
+    CHUNK_BYTES, Facts, Listed, Name, PARTITIONS, Request, Response, decode, encode,
+};
 
 /// How long a node may take to answer, besides the time for its disk.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(10);

@@ -12,9 +12,8 @@ use futures::future::{join, join_all, try_join_all};
 
 use crate::replication::cluster::MembershipView;
 use crate::replication::files::ReplicaDir;
-use crate::replication::name::{Name, PARTITIONS};
 use crate::replication::node::{Census, EXAMPLES_MAX, PartitionSummary, QuorumUpload, Replicas};
-use crate::replication::wire::{Facts, Listed, Request, Response, encode};
+use crate::replication::wire::{Facts, Listed, Name, PARTITIONS, Request, Response, encode};
 
 /// Poll interval for a reason to look at the copies, and the first pause after a failure.
 const PERIOD: Duration = Duration::from_millis(500);

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use object_store::path::Path;
 
 use crate::replication::files::{BLOCK_BYTES, ReplicaDir};
-use crate::replication::name::Name;
+use crate::replication::wire::Name;
 
 /// Bytes that are read at once.
 const PIECE_BYTES: usize = 16 * BLOCK_BYTES;

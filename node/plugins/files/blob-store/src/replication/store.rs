@@ -17,9 +17,8 @@ use object_store::{
     PutPayload, PutResult, Result, UploadPart,
 };
 
-use crate::replication::name::Name;
 use crate::replication::node::{QuorumUpload, Replicas};
-use crate::replication::wire::{CHUNK_BYTES, Facts, Request, Response};
+use crate::replication::wire::{CHUNK_BYTES, Facts, Name, Request, Response};
 
 /// An upload whose parts, but for the last, are whole blocks.
 #[derive(Debug)]

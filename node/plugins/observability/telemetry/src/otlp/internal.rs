@@ -10,8 +10,7 @@ use opentelemetry_proto::tonic::logs::v1::{LogRecord, ResourceLogs, ScopeLogs};
 use opentelemetry_proto::tonic::resource::v1::Resource;
 use opentelemetry_proto::tonic::trace::v1 as trace;
 
-use crate::otlp::batch::{Batch, ExportRequest};
-use crate::otlp::record::{Level, NAMED_BY};
+use crate::otlp::record::{Batch, ExportRequest, Level, NAMED_BY};
 
 /// The flags of a span whose parent is in another program, and of one whose parent is not.
 const REMOTE: u32 = 0x300;

@@ -16,8 +16,9 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use xxhash_rust::xxh3::xxh3_64;
 
-use crate::otlp::batch::{DecodeError, Encoding, decode, from_repaired, response};
-use crate::otlp::record::{attributes, text_of, time_of};
+use crate::otlp::record::{
+    DecodeError, Encoding, attributes, decode, from_repaired, response, text_of, time_of,
+};
 use crate::otlp::redact::{REDACTED, has_text, is_plural, is_secret, redact};
 use crate::otlp::sanitize::AHEAD_MAX;
 

@@ -1,6 +1,5 @@
 //! The OpenTelemetry protocol (OTLP): spans, log lines and metrics as they are sent, stored and exported.
 
-mod batch;
 mod internal;
 mod metrics;
 mod record;
@@ -8,8 +7,10 @@ mod redact;
 mod sanitize;
 mod structured;
 
-pub use batch::{Batch, DecodeError, Encoding, Signal};
 pub use internal::LogLine;
 pub use metrics::{AcceptedPoints, Bucket, MetricId, MetricKind, Point, is_received};
-pub use record::{Attributes, Event, Kind, Level, Record, ResourceGroup, text_of};
+pub use record::{
+    Attributes, Batch, DecodeError, Encoding, Event, Kind, Level, Record, ResourceGroup, Signal,
+    text_of,
+};
 pub use sanitize::SanitizedBatch;

@@ -9,8 +9,7 @@ use opentelemetry_proto::tonic::logs::v1::LogRecord;
 use opentelemetry_proto::tonic::resource::v1::Resource;
 use opentelemetry_proto::tonic::trace::v1::Span;
 
-use crate::otlp::batch::{Batch, ExportRequest};
-use crate::otlp::record::{ITEMS_MAX, TEXT_BYTES_MAX, json_of, time_of};
+use crate::otlp::record::{Batch, ExportRequest, ITEMS_MAX, TEXT_BYTES_MAX, json_of, time_of};
 use crate::otlp::redact::{REDACTED, has_text, is_plural, is_secret, redact, redact_fields};
 use crate::otlp::structured::{any_of, extract_fields};
 

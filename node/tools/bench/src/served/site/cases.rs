@@ -2,17 +2,19 @@
 
 use std::collections::BTreeMap;
 use std::hint::black_box;
+use std::io;
 use std::ops::Range;
 use std::time::Duration;
 
 use boot::world;
 use clap::{Args, ValueEnum};
 use futures::future::{join, join_all};
+use tokio::io::AsyncWriteExt;
+use tokio::net::TcpStream;
 use tokio::task::spawn_blocking;
-use tokio::time::{Instant, sleep, sleep_until};
+use tokio::time::{Instant, sleep, sleep_until, timeout_at};
 
-use super::deaf;
-use super::requests::{Fixture, SiteRequestKind};
+use super::requests::{Callers, Fixture, SiteRequestKind};
 use super::traffic::{ArrivalProcess, NOT_SENT, RequestSample, TrafficGenerator, TrafficSamples};
 use crate::figure::{Figure, as_count, as_float};
 use crate::progress::BenchProgress;
@@ -249,7 +251,7 @@ impl Site {
 
     async fn deaf(&self, fixture: &Fixture) -> SiteMeasurement {
         let window = self.window(fixture, 1).await;
-        let opening = deaf::open(&fixture.busy, window.end);
+        let opening = open(&fixture.busy, window.end);
         let (streams, mut figures) = join(opening, self.observe(fixture, window)).await;
         figures.push(figure("busy_connections", as_float(streams?.len() as u64), "1"));
         Ok(figures)
@@ -385,4 +387,48 @@ fn memory(metric: &'static str, bytes: u64) -> Figure {
 
 fn figure(metric: &'static str, value: f64, unit: &'static str) -> Figure {
     Figure::new("site", metric, value, unit)
+}
+
+// A client that pipelines requests on many connections and never reads the replies.
+
+/// Connections, half of them over HTTP and half over the Redis protocol.
+const CONNECTIONS: usize = 128;
+
+/// Requests on each connection. They fit into its socket buffers, and their replies do not.
+const PIPELINE_REQUESTS: usize = 1_000;
+
+/// The key that is requested.
+const KEY: &str = "unread";
+
+/// Size of its value.
+const VALUE_BYTES: usize = 64 << 10;
+
+/// Returns the connections whose requests were sent before the deadline. Dropping them ends the load.
+pub(super) async fn open(callers: &Callers, deadline: Instant) -> io::Result<Vec<TcpStream>> {
+    callers.store.connect(0).await?.call(&["SET", KEY, &"x".repeat(VALUE_BYTES)]).await?;
+    let opening = (0..CONNECTIONS).map(|number| async move {
+        let stream = if number < CONNECTIONS / 2 {
+            timeout_at(deadline, request_feeds(callers, number)).await
+        } else {
+            timeout_at(deadline, request_values(callers, number)).await
+        };
+        stream.ok()?.ok()
+    });
+    Ok(join_all(opening).await.into_iter().flatten().collect())
+}
+
+async fn request_feeds(callers: &Callers, number: usize) -> io::Result<TcpStream> {
+    let url = &callers.urls[number % callers.urls.len()];
+    let host = url.trim_start_matches("http://").trim_end_matches('/');
+    let token = &callers.members[0].token;
+    let request = format!(
+        "GET /v2/me/feed HTTP/1.1\r\nHost: {host}\r\nAuthorization: Bearer {token}\r\n\r\n"
+    );
+    let mut stream = TcpStream::connect(host).await?;
+    stream.write_all(request.repeat(PIPELINE_REQUESTS).as_bytes()).await?;
+    Ok(stream)
+}
+
+async fn request_values(callers: &Callers, number: usize) -> io::Result<TcpStream> {
+    callers.store.connect(number).await?.send_unread(&["GET", KEY], PIPELINE_REQUESTS).await
 }

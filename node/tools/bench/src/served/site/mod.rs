@@ -1,7 +1,6 @@
 //! A whole site under steady load, beside one busy client or after an overload.
 
 mod cases;
-mod deaf;
 mod requests;
 mod traffic;
 
