@@ -31,13 +31,6 @@ pub const DEVICES_MAX: usize = 16;
 /// Longest name of a device, in characters: holds a UUID.
 pub const DEVICE_CHARS_MAX: usize = 40;
 
-/// Says that a device goes. It counts for 10 more seconds. A repeat changes nothing.
-#[data(json)]
-pub struct SignOffDevice {
-    /// Its name, at most 40 characters.
-    pub device: String,
-}
-
 /// Who sees the presence of a user. Neither side of a block sees the other's.
 #[data(json)]
 #[derive(Copy, Default)]
@@ -49,13 +42,6 @@ pub enum PresenceAudience {
     Followed,
     /// The user alone.
     OnlyMe,
-}
-
-/// Forgets everything, because the account was deleted.
-#[data]
-pub struct ErasePresence {
-    /// Whether it is the last time: the first time it comes again later, for requests that were still under way.
-    pub is_last: bool,
 }
 
 /// A user's presence, and who sees it.

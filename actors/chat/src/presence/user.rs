@@ -4,8 +4,8 @@ use base::closing::go_on;
 use entity::builtin::prelude::*;
 
 use crate::presence::types::{
-    DEVICE_CHARS_MAX, DEVICES_MAX, ErasePresence, GRACE, HEARTBEAT_TTL, HeartbeatError,
-    OwnPresence, PresenceAudience, PresenceId, PresenceStatus, SignOffDevice, UserPresence,
+    DEVICE_CHARS_MAX, DEVICES_MAX, GRACE, HEARTBEAT_TTL, HeartbeatError, OwnPresence,
+    PresenceAudience, PresenceId, PresenceStatus, UserPresence,
 };
 
 /// A user's presence.
@@ -31,15 +31,9 @@ struct Device {
 
 type Cx<'a> = Context<'a, Presence>;
 
-/// Changes of the status.
-pub enum Changes {}
-
-impl Stream for Changes {
-    const NAME: &'static str = "changes";
-    const TAG: u8 = 1;
-    /// A longer history would tell when the user comes and goes.
-    const ITEMS_MAX: u64 = 1;
-    type Item = UserPresence;
+streams! {
+    /// Changes of the status. A longer history would tell when the user comes and goes.
+    1: pub Changes "changes": [UserPresence; 1];
 }
 
 #[actor("presence.user", key = PresenceId, streams(Changes))]
@@ -78,13 +72,18 @@ impl Presence {
         Ok(())
     }
 
-    #[command(2, frees_space)]
-    fn sign_off_device(&mut self, off: SignOffDevice, cx: &mut Context) {
+    /// Says that a device goes. It counts for 10 more seconds. A repeat changes nothing.
+    #[command(2, frees_space, json)]
+    fn sign_off_device(
+        &mut self,
+        cx: &mut Context,
+        /// Its name, at most 40 characters.
+        device: String,
+    ) {
         let end = cx.now() + GRACE;
-        if let Some(device) =
-            self.devices.iter_mut().find(|it| it.name == off.device && it.until > end)
+        if let Some(found) = self.devices.iter_mut().find(|it| it.name == device && it.until > end)
         {
-            (device.online_until, device.until) = (device.online_until.min(end), end);
+            (found.online_until, found.until) = (found.online_until.min(end), end);
             self.heard_at = Some(cx.now());
             self.unite(cx);
         }
@@ -110,11 +109,17 @@ impl Presence {
         self.unite(cx);
     }
 
+    /// Forgets everything, because the account was deleted.
     #[command(5, frees_space)]
-    fn erase_presence(&mut self, erase: ErasePresence, cx: &mut Context) {
+    fn erase_presence(
+        &mut self,
+        cx: &mut Context,
+        /// Whether this is the final pass, which catches requests that were under way during the first.
+        is_last: bool,
+    ) {
         *self = Self::default();
         let had_some = cx.forget::<Changes>(1) > 0;
-        go_on(had_some, erase.is_last, |is_last| ErasePresence { is_last }, cx);
+        go_on(had_some, is_last, |is_last| ErasePresence { is_last }, cx);
     }
 
     /// Asks for the caller's presence, and who sees it.

@@ -7,13 +7,11 @@ use std::collections::BTreeMap;
 use base::accounts::api::{Open, PasswordHash, UserId};
 use entity::Id;
 use entity::setting::Settings;
-use workload::{Call, Done, Fate, PendingOperations, Rng, Under, View, Workload, Wrong, holds};
+use workload::{Call, Done, Fate, PendingOperations, Rng, View, Workload, Wrong, holds};
 
 use crate::presence::oracle::{Facts, UserRelation};
-use crate::presence::types::{
-    OwnPresence, PresenceId, PresenceStatus, SignOffDevice, UserPresence,
-};
-use crate::presence::user::{MyPresence, SendHeartbeat, SetPresenceAudience};
+use crate::presence::types::{OwnPresence, PresenceId, PresenceStatus, UserPresence};
+use crate::presence::user::{MyPresence, SendHeartbeat, SetPresenceAudience, SignOffDevice};
 
 /// The first user of this workload.
 const USERS_FROM: u128 = 45_000_000;
