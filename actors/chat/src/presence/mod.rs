@@ -4,22 +4,20 @@
 
 #[cfg(feature = "simulated")]
 mod oracle;
-mod types;
 mod user;
-pub mod watch;
 #[cfg(feature = "simulated")]
 pub mod workload;
 
 use base::accounts::api::AccountClosed;
 use entity::builtin::prelude::*;
 
-use crate::presence::types::{ErasePresence, PresenceId, SignOffDevice};
-use crate::presence::user::{MyPresence, Presence, SendHeartbeat, SetPresenceAudience};
-use crate::presence::watch::{PresenceChannel, PresenceOfUsers};
+use crate::presence::user::{
+    ErasePresence, MyPresence, Presence, PresenceChannel, PresenceId, PresenceOfUsers,
+    SendHeartbeat, SetPresenceAudience, SignOffDevice,
+};
 
 /// What other services and plugins may use.
 pub mod api {
-    pub use super::types::*;
     pub use super::user::*;
 }
 

@@ -8,8 +8,7 @@ use social::blocks::api::{Block, BlockerId};
 use social::follows::api::{Follow, FollowerId};
 use workload::{Call, Fate, Rng, View, holds};
 
-use crate::presence::types::{PresenceAudience, PresenceId};
-use crate::presence::watch::{PresenceChannel, PresenceOfUsers};
+use crate::presence::user::{PresenceAudience, PresenceChannel, PresenceId, PresenceOfUsers};
 
 /// A follow or block of the second user by the first. Each is called once at most, and never taken back.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]

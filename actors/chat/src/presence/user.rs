@@ -1,12 +1,88 @@
-//! The devices of one user, united into one status.
+//! Presence entity, which unites the devices of a user into one status, and the query and the channel for other users.
 
+use std::time::Duration;
+
+use base::accounts::api::{Profile, UserId, UserIds};
 use base::closing::go_on;
 use entity::builtin::prelude::*;
+use social::blocks::api::{BlockerId, FindHidden};
+use social::follows::api::{FindRelation, FollowerId};
 
-use crate::presence::types::{
-    DEVICE_CHARS_MAX, DEVICES_MAX, GRACE, HEARTBEAT_TTL, HeartbeatError, OwnPresence,
-    PresenceAudience, PresenceId, PresenceStatus, UserPresence,
-};
+refusals! {
+    /// Why a heartbeat does not count.
+    pub HeartbeatError {
+        Device => 422 "presence_device" "Name the device with 1 to {DEVICE_CHARS_MAX} characters, such as a UUID.",
+    }
+}
+
+/// Names a user's presence. Lives where the user's account lives.
+#[data(json)]
+#[derive(Copy, Ord, PartialOrd)]
+pub struct PresenceId(pub UserId);
+
+entity::key! { PresenceId(UserId) }
+
+/// How long a heartbeat counts. Browsers run the timers of hidden pages only once a minute.
+pub const HEARTBEAT_TTL: Duration = Duration::from_secs(90);
+
+/// How long a device that signs off or is put away counts as before: a reloaded page changes nothing.
+pub const GRACE: Duration = Duration::from_secs(10);
+
+/// Most devices of a user that count. One more replaces the one that says least.
+pub const DEVICES_MAX: usize = 16;
+
+/// Longest name of a device, in characters: holds a UUID.
+pub const DEVICE_CHARS_MAX: usize = 40;
+
+/// Who sees the presence of a user. Neither side of a block sees the other's.
+#[data(json)]
+#[derive(Copy, Default)]
+pub enum PresenceAudience {
+    /// Every account.
+    Everyone,
+    /// Users whom the user follows.
+    #[default]
+    Followed,
+    /// The user alone.
+    OnlyMe,
+}
+
+/// A user's presence, and who sees it.
+#[data(json)]
+#[derive(Copy)]
+pub struct OwnPresence {
+    /// The presence.
+    pub presence: UserPresence,
+    /// Who sees it.
+    pub audience: PresenceAudience,
+}
+
+/// The presence of a user, over all devices.
+#[data(json)]
+#[derive(Copy)]
+pub struct UserPresence {
+    /// Whose.
+    pub user: UserId,
+    /// How it is.
+    pub status: PresenceStatus,
+    /// When a user who is offline was last heard of, if ever.
+    pub last_seen_at: Option<Time>,
+    /// Counts the changes of `status`: of two, the one with the higher version holds.
+    pub version: u64,
+}
+
+/// Whether a user is there.
+#[data(json)]
+#[derive(Copy, Default)]
+pub enum PresenceStatus {
+    /// No device is there.
+    #[default]
+    Offline,
+    /// Devices are there, and the user uses none.
+    Away,
+    /// The user uses a device.
+    Online,
+}
 
 /// A user's presence.
 #[data(json)]
@@ -158,4 +234,81 @@ impl Presence {
         let last_seen_at = self.heard_at.filter(|_| self.status == PresenceStatus::Offline);
         UserPresence { user: cx.key().0, status: self.status, last_seen_at, version: self.version }
     }
+}
+
+/// The presence of some users.
+#[json]
+pub struct UserPresences {
+    /// In the order asked, each once. Those that the caller may not see are left out.
+    pub items: Vec<UserPresence>,
+}
+
+/// The channel `presence:USER`.
+#[derive(Debug)]
+pub enum PresenceChannel {}
+
+/// Asks whether users are online.
+#[operation]
+async fn presence_of_users(
+    cx: &RequestContext,
+    /// 1 to 100 ids with commas between them.
+    ids: UserIds,
+) -> Result<UserPresences, Problem> {
+    let visible = visible(&ids.distinct(), cx).await?;
+    // Not from the cache: a client that subscribes and then asks must miss no change.
+    let found = cx.ask_many(visible.into_iter().map(|it| (PresenceId(it), MyPresence {}))).await?;
+    Ok(UserPresences { items: found.into_iter().map(|Ok(it)| it.presence).collect() })
+}
+
+impl Channel for PresenceChannel {
+    const NAME: &'static str = "presence";
+    const KEY: &'static str = "user";
+    const ABOUT: &'static str =
+        "Whether a user is online, away or offline, for those who may see it.";
+    const AUDIENCE: Audience = Audience::Authorized;
+    const VIEW: View = View::Shared;
+    type Kind = Presence;
+    type Stream = Changes;
+    type Shown = UserPresence;
+
+    async fn show(
+        items: &[UserPresence],
+        _: &RequestContext,
+    ) -> Result<Vec<UserPresence>, Problem> {
+        Ok(items.to_vec())
+    }
+
+    async fn authorizes(user: &PresenceId, cx: &RequestContext) -> Result<bool, Problem> {
+        Ok(!visible(&[user.0], cx).await?.is_empty())
+    }
+}
+
+/// Those of some users whose presence the caller may see, as of a second ago at most.
+async fn visible(users: &[UserId], cx: &RequestContext) -> Result<Vec<UserId>, Problem> {
+    let caller = UserId(cx.account()?);
+    let (presences, relations) = join(
+        cx.ask_many_recent(users.iter().map(|it| (PresenceId(*it), MyPresence {}))),
+        cx.ask_many_recent(users.iter().map(|it| (FollowerId(*it), FindRelation { user: caller }))),
+    )
+    .await?;
+    let blocks = users.iter().map(|it| (BlockerId(*it), FindHidden { users: vec![caller] }));
+    let (blocks, profiles) = join(
+        cx.ask_many_recent(blocks),
+        cx.ask_many_recent(users.iter().map(|it| (*it, Profile {}))),
+    )
+    .await?;
+    let all = presences.into_iter().zip(relations).zip(blocks).zip(profiles);
+    let visible = all.filter_map(|(((Ok(own), Ok(relation)), Ok(hidden)), profile)| {
+        // A suspended account has no profile.
+        profile.ok()?;
+        let is_among = match own.audience {
+            PresenceAudience::Everyone => true,
+            PresenceAudience::Followed => relation.is_following,
+            PresenceAudience::OnlyMe => false,
+        };
+        let is_blocked = hidden.users.iter().any(|it| it.is_blocked || it.is_blocking);
+        let is_shown = is_among && !is_blocked || probe::mutant!(PresenceUnchecked);
+        Some(own.presence.user).filter(|it| *it == caller || is_shown)
+    });
+    Ok(visible.collect())
 }

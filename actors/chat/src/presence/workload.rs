@@ -10,8 +10,10 @@ use entity::setting::Settings;
 use workload::{Call, Done, Fate, PendingOperations, Rng, View, Workload, Wrong, holds};
 
 use crate::presence::oracle::{Facts, UserRelation};
-use crate::presence::types::{OwnPresence, PresenceId, PresenceStatus, UserPresence};
-use crate::presence::user::{MyPresence, SendHeartbeat, SetPresenceAudience, SignOffDevice};
+use crate::presence::user::{
+    MyPresence, OwnPresence, PresenceId, PresenceStatus, SendHeartbeat, SetPresenceAudience,
+    SignOffDevice, UserPresence,
+};
 
 /// The first user of this workload.
 const USERS_FROM: u128 = 45_000_000;
