@@ -81,13 +81,9 @@ async fn add_to_list(
 ) -> Result<(), Problem> {
     let owner = ListOwnerId(UserId(cx.account()?));
     cx.ask(&user, &Profile {}).await?;
-    unless_blocked(
-        user,
-        cx,
-        async || cx.call(&owner, &AddMember { list, user }).await,
-        async || cx.call(&owner, &RemoveMember { list, user }).await,
-    )
-    .await
+    let add = cx.call(&owner, &AddMember { list, user });
+    let remove = cx.call(&owner, &RemoveMember { list, user });
+    unless_blocked(user, cx, add, remove).await
 }
 
 /// Asks who is on a list, in the order of their ids.
@@ -102,12 +98,11 @@ async fn list_members(
     #[serde(default)]
     limit: PageLimit,
 ) -> Result<ListMembersPage, Problem> {
-    let after = cursor;
     let owner = ListOwnerId(UserId(cx.account()?));
-    let page = cx.ask(&owner, &PageMembers { list, after, limit }).await?;
-    let profiles = page.members.iter().map(|it| (it.user, Profile {}));
+    let page = cx.ask(&owner, &PageMembers { list, after: cursor, limit }).await?;
+    let profiles = page.items.iter().map(|it| (it.user, Profile {}));
     let profiles = cx.ask_many_recent(profiles).await?.into_iter();
-    let users = page.members.iter().zip(profiles);
+    let users = page.items.iter().zip(profiles);
     let users = users.filter_map(|(member, it)| Some(ListMember::new(*member, it.ok()?)));
     Ok(ListMembersPage { items: users.collect(), next: page.next })
 }
@@ -120,8 +115,6 @@ impl ListMember {
         Self { user, handle, display_name, avatar, is_locked, custom, created_at, since }
     }
 }
-
-// Operation that creates a list and shows it.
 
 /// Creates a list without members.
 #[operation(errors(SaveListError))]
@@ -136,8 +129,6 @@ async fn new_list(
     let list = cx.call(&owner, &create).await?.list;
     Ok(ListView { list, name: create.name, members: 0, created_at: list.0.time() })
 }
-
-// List feed operation: a page of the posts of all members of a list.
 
 /// Asks for the newest posts of all members of a list, newest first. What they share is not among them.
 #[operation(errors(HomeFeedError, UnknownListError))]

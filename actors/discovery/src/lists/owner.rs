@@ -2,15 +2,14 @@
 
 use base::accounts::api::UserId;
 use base::closing::go_on;
-use base::page::{PageLimit, page};
+use base::page::PageLimit;
 use base::text::is_blank;
 use entity::builtin::prelude::*;
 use social::blocks::api::{UserBlocked, undo_if_blocked};
 
 use crate::lists::types::{
-    AddMemberError, CreatedList, DeleteAllLists, LISTS_MAX, ListId, ListOverview, ListOwnerId,
-    ListView, MEMBERS_MAX, Member, MemberIds, MemberIdsPage, NAME_CHARS_MAX, SaveListError,
-    UnknownListError,
+    AddMemberError, CreatedList, LISTS_MAX, ListId, ListOverview, ListOwnerId, ListView,
+    MEMBERS_MAX, Member, MemberIds, NAME_CHARS_MAX, SaveListError, UnknownListError,
 };
 
 /// A user as the owner of lists. All of it is in tables.
@@ -81,8 +80,8 @@ impl ListOwner {
         /// Which list.
         list: ListId,
     ) {
-        for member in members(list, None, MEMBERS_MAX as usize, cx) {
-            cx.remove::<Members>(&(list, member.user));
+        for user in members(list, cx) {
+            cx.remove::<Members>(&(list, user));
         }
         cx.remove::<Lists>(&list);
     }
@@ -130,14 +129,20 @@ impl ListOwner {
         cx.remove::<Members>(&(list, user));
     }
 
+    /// Deletes all lists, one after the other, because the account was deleted.
     #[command(6, frees_space)]
-    fn delete_all_lists(&mut self, all: DeleteAllLists, cx: &mut Context) -> Result<(), Never> {
+    #[derive(Copy)]
+    fn delete_all_lists(
+        &mut self,
+        cx: &mut Context,
+        /// Whether this is the final pass, which catches requests that were under way during the first.
+        is_last: bool,
+    ) {
         let first = cx.scan_all::<Lists>(1).pop();
         if let Some((list, _)) = first {
-            self.handle(DeleteList { list }, cx)?;
+            self.delete_list(cx, list);
         }
-        go_on(first.is_some(), all.is_last, |is_last| DeleteAllLists { is_last }, cx);
-        Ok(())
+        go_on(first.is_some(), is_last, |is_last| DeleteAllLists { is_last }, cx);
     }
 
     /// Asks for the user's lists, the oldest first.
@@ -159,31 +164,26 @@ impl ListOwner {
         list: ListId,
         /// Begins behind this user, with the first one when not given.
         after: Option<UserId>,
-        /// Most users wanted.
         limit: PageLimit,
-    ) -> Result<MemberIdsPage, UnknownListError> {
+    ) -> Result<Page<Member, UserId>, UnknownListError> {
         check_list(list, cx)?;
-        let items_max = limit.items();
-        let found = members(list, after, items_max + 1, cx);
-        let (rows, next) = page(found.into_iter().map(|it| (it.user, it)).collect(), items_max);
-        Ok(MemberIdsPage { members: rows.into_iter().map(|(_, it)| it).collect(), next })
+        let page = cx.page_under::<Members, _, _>(&list, after, limit.items());
+        Ok(page.map(|(user, since)| Member { user, since }))
     }
 
     /// Asks who is on a list.
     #[query(3)]
     fn all_members(&self, cx: &Context, list: ListId) -> Result<MemberIds, UnknownListError> {
         check_list(list, cx)?;
-        let found = members(list, None, MEMBERS_MAX as usize, cx);
-        Ok(MemberIds { users: found.into_iter().map(|it| it.user).collect() })
+        Ok(MemberIds { users: members(list, cx) })
     }
 
     /// Takes a user off all lists. A repeat changes nothing.
     #[command(7, frees_space)]
-    fn remove_from_lists(&mut self, cx: &mut Context, user: UserId) -> Result<(), Never> {
+    fn remove_from_lists(&mut self, cx: &mut Context, user: UserId) {
         for (list, _) in cx.scan_all::<Lists>(LISTS_MAX) {
-            self.handle(RemoveMember { list, user }, cx)?;
+            self.remove_member(cx, list, user);
         }
-        Ok(())
     }
 }
 
@@ -195,25 +195,15 @@ fn check_name(name: &str) -> Result<(), SaveListError> {
     }
 }
 
-fn check_list(list: ListId, view: &Context<'_, ListOwner>) -> Result<(), UnknownListError> {
-    view.get::<Lists>(&list).map(|_| ()).ok_or(UnknownListError::Unknown)
+fn check_list(list: ListId, cx: &Context<'_, ListOwner>) -> Result<(), UnknownListError> {
+    cx.get::<Lists>(&list).map(|_| ()).ok_or(UnknownListError::Unknown)
 }
 
-/// Members of a list, in the order of their ids, from behind one of them.
-fn members(
-    list: ListId,
-    after: Option<UserId>,
-    limit: usize,
-    view: &Context<'_, ListOwner>,
-) -> Vec<Member> {
-    let from = after.map_or(UserId::MIN, UserId::next);
-    let rows = view.scan::<Members>(&(list, from), limit);
-    let of_list = rows.into_iter().take_while(|((it, _), _)| *it == list);
-    of_list.map(|((_, user), since)| Member { user, since }).collect()
+fn members(list: ListId, cx: &Context<'_, ListOwner>) -> Vec<UserId> {
+    cx.page_under::<Members, _, _>(&list, None, MEMBERS_MAX as usize).map(|it| it.0).items
 }
 
-// Owner entity: a block takes each of the two users off the lists of the other.
-
+/// A block takes each of the two users off the lists of the other.
 pub(super) fn blocked(it: &UserBlocked) -> Vec<(ListOwnerId, RemoveFromLists)> {
     it.sides().map(|(owner, user)| (ListOwnerId(owner), RemoveFromLists { user })).into()
 }

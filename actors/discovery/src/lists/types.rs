@@ -31,14 +31,6 @@ pub struct CreatedList {
     pub list: ListId,
 }
 
-/// Deletes all lists, one after the other, because the account was deleted.
-#[data]
-#[derive(Copy)]
-pub struct DeleteAllLists {
-    /// Whether it is the last time: the first time it comes again later, for requests that were still under way.
-    pub is_last: bool,
-}
-
 /// A user's lists.
 #[data(json)]
 pub struct ListOverview {
@@ -57,15 +49,6 @@ pub struct ListView {
     pub members: u32,
     /// When it was created.
     pub created_at: Time,
-}
-
-/// Some of the members of a list.
-#[data]
-pub struct MemberIdsPage {
-    /// In the order of their ids, at most as many as wanted.
-    pub members: Vec<Member>,
-    /// Where to go on (`after`), when there are more.
-    pub next: Option<UserId>,
 }
 
 /// A member of a list.

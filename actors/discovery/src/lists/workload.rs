@@ -8,9 +8,7 @@ use entity::setting::Settings;
 use entity::{Caller, Id};
 use social::posts::api::{AuthorId, PostId, Publish};
 use social::posts::workload::archive;
-use workload::{
-    Call, Done, Fate, Odds, PendingOperations, Rng, Under, View, Workload, Wrong, holds,
-};
+use workload::{Call, Done, Fate, Odds, PendingOperations, Rng, View, Workload, Wrong, holds};
 
 use crate::lists::operations::ListFeed;
 use crate::lists::owner::{AddMember, AllMembers, CreateList, DeleteList, MyLists, RemoveMember};
