@@ -1,24 +1,20 @@
 //! Lists: users whom a user reads together, followed or not.
 
-pub mod operations;
 mod owner;
-mod types;
 #[cfg(feature = "simulated")]
 pub mod workload;
 
 use base::accounts::api::AccountClosed;
 use entity::builtin::prelude::*;
 
-use crate::lists::operations::{AddToList, ListFeed, ListMembers, NewList, ShowLists};
-use crate::lists::owner::{DeleteList, ListOwner, RemoveMember, RenameList, blocked};
-use crate::lists::types::{DeleteAllLists, ListOwnerId};
-
-pub use owner::Lists;
+use crate::lists::owner::{
+    AddToList, DeleteAllLists, DeleteList, ListFeed, ListMembers, ListOwner, ListOwnerId, NewList,
+    RemoveMember, RenameList, ShowLists, blocked,
+};
 
 /// What other services and plugins may use.
 pub mod api {
     pub use super::owner::*;
-    pub use super::types::*;
 }
 
 /// Entities, subscriptions, routes of lists.

@@ -10,9 +10,10 @@ use social::posts::api::{AuthorId, PostId, Publish};
 use social::posts::workload::archive;
 use workload::{Call, Done, Fate, Odds, PendingOperations, Rng, View, Workload, Wrong, holds};
 
-use crate::lists::operations::ListFeed;
-use crate::lists::owner::{AddMember, AllMembers, CreateList, DeleteList, MyLists, RemoveMember};
-use crate::lists::types::{CreatedList, ListId, ListOwnerId};
+use crate::lists::owner::{
+    AddMember, AllMembers, CreateList, CreatedList, DeleteList, ListFeed, ListId, ListOwnerId,
+    MyLists, RemoveMember,
+};
 
 /// The first user of this workload. All of them are authors, the first ones keep lists.
 const USERS_FROM: u128 = 11_000_000;
