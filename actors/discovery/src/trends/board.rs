@@ -13,7 +13,7 @@ use crate::trends::types::{
 #[derive(Default)]
 pub struct Board {
     count: u32,
-    /// What is not above this has no place on a full board: it was the lowest score when that was looked up last. All
+    /// The score that a subject has to exceed to enter a full board: the lowest one at the last scan. All
     /// scores lose weight alike, so it holds until a place becomes free.
     bar: Score,
 }
@@ -27,13 +27,7 @@ tables! {
 impl Board {
     /// Tells a board how a hashtag or post stands. A board that is full keeps those with the highest scores.
     #[command(1)]
-    fn rank(
-        &mut self,
-        cx: &mut Context,
-        subject: Subject,
-        /// How it stands.
-        standing: Standing,
-    ) {
+    fn rank(&mut self, cx: &mut Context, subject: Subject, standing: Standing) {
         if cx.get::<Leaders>(&subject).is_none() {
             if self.count as usize == LEADERS_MAX && !self.make_room(standing.score, cx) {
                 return;

@@ -67,11 +67,12 @@ async fn trending_tags(
         let Subject::Tag(tag) = subject else { return None };
         Some((score, TagTrend { tag, posts, score }))
     });
-    let tags = best(&tags.collect::<Vec<_>>(), limit, |batch| {
-        let allowed = batch.iter().filter(|it| !blocklist.blocks(&it.1.tag.to_string()));
-        check_tags(allowed.cloned().collect(), cx).await
-    })?;
-    Ok(TagTrends { items: tags })
+    let tags: Vec<_> = tags.collect();
+    let check = |mut batch: Scored<TagTrend>| {
+        batch.retain(|it| !blocklist.blocks(&it.1.tag.to_string()));
+        check_tags(batch, cx)
+    };
+    Ok(TagTrends { items: best(&tags, limit, check).await? })
 }
 
 /// Asks for the public posts that many accounts like and share lately.
@@ -90,14 +91,14 @@ async fn trending_posts(
     let mut posts: Scored<PostRef> = board.leaders.into_iter().filter_map(post).collect();
     let hidden = hidden(&posts.iter().map(|it| it.1.author).collect(), cx).await?;
     posts.retain(|it| !hidden.contains(&it.1.author));
-    Ok(PostTrends { items: best(&posts, limit, |batch| check_posts(batch, cx).await)? })
+    Ok(PostTrends { items: best(&posts, limit, |batch| check_posts(batch, cx)).await? })
 }
 
 /// Fills a page from a board. `check` drops leaders or lowers their scores, so those below may take their places.
-fn best<L, T>(
+async fn best<L: Clone, T, F: Future<Output = Result<Scored<T>, Problem>>>(
     leaders: &[(u32, L)],
     limit: PageLimit,
-    mut check: impl FnMut(&[(u32, L)]) -> Result<Scored<T>, Problem>,
+    check: impl Fn(Scored<L>) -> F,
 ) -> Result<Vec<T>, Problem> {
     let mut found: Scored<T> = Vec::new();
     let (first, others) = leaders.split_at(limit.items().min(leaders.len()));
@@ -105,7 +106,7 @@ fn best<L, T>(
         if found.get(limit.items() - 1).is_some_and(|last| last.0 >= batch[0].0) {
             break;
         }
-        found.extend(check(batch)?);
+        found.extend(check(batch.to_vec()).await?);
         found.sort_by_key(|it| Reverse(it.0));
     }
     Ok(found.into_iter().take(limit.items()).map(|it| it.1).collect())
@@ -141,7 +142,7 @@ async fn check_tags(
 
 /// Keeps the public posts, and limits their scores to the likes and shares that are counted now.
 async fn check_posts(
-    posts: &[(u32, PostRef)],
+    posts: Scored<PostRef>,
     cx: &RequestContext,
 ) -> Result<Scored<PostCard>, Problem> {
     let cards = cards(&posts.iter().map(|it| it.1).collect::<Vec<_>>(), cx).await?;

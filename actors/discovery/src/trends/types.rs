@@ -40,7 +40,7 @@ pub struct Standing {
     pub posts: u32,
 }
 
-/// What trends.
+/// The subjects on a board.
 #[data]
 pub struct LeaderList {
     /// The highest score first, at most [`LEADERS_MAX`].
