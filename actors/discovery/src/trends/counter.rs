@@ -3,8 +3,9 @@
 use base::accounts::api::UserId;
 use entity::builtin::prelude::*;
 
-use crate::trends::board::{Rank, Unrank};
-use crate::trends::types::{REPORT_INTERVAL, Score, Standing, Subject, TREND_POINTS_MIN, day};
+use crate::trends::board::{
+    REPORT_INTERVAL, Rank, Score, Standing, Subject, TREND_POINTS_MIN, Unrank, day,
+};
 
 /// Old rows that are removed by one vote: more than it adds, so a hashtag keeps those of a few days at most.
 const FORGOTTEN_MAX: usize = 2;

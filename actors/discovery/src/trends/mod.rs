@@ -5,8 +5,7 @@
 
 mod board;
 mod counter;
-pub mod trending;
-mod types;
+mod trending;
 #[cfg(feature = "simulated")]
 pub mod workload;
 
@@ -16,16 +15,15 @@ use entity::event::Commands;
 use social::posts::api::{PostDeleted, PostId, PostPublished, PostRef, tags};
 use social::reactions::api::{PostLiked, PostShared, PostUnliked, PostUnshared};
 
-use crate::trends::board::Board;
+use crate::trends::board::{Board, Subject};
 use crate::trends::counter::{AddVote, Counter, RemoveVote, UseTag, Withdraw};
 use crate::trends::trending::{TrendingPosts, TrendingTags};
-use crate::trends::types::Subject;
 
 /// What other services and plugins may use.
 pub mod api {
     pub use super::board::*;
     pub use super::counter::*;
-    pub use super::types::*;
+    pub use super::trending::*;
 }
 
 /// Entities, subscriptions, routes of trends.

@@ -14,8 +14,7 @@ use social::posts::api::{
     PostCard, PostRef, ReadUsage, TagName, TagUsage, USAGE_AUTHORS_MAX, Visibility, cards,
 };
 
-use crate::trends::board::ListLeaders;
-use crate::trends::types::{BoardId, Leader, Subject, VOTE_POINTS, aged};
+use crate::trends::board::{BoardId, Leader, ListLeaders, Subject, VOTE_POINTS, aged};
 
 /// Fewest votes behind a trend.
 const VOTES_MIN: u32 = 2;

@@ -8,9 +8,10 @@ use entity::setting::Settings;
 use entity::{Id, Time};
 use workload::{Call, Done, Fate, PendingOperations, Rng, View, Workload, Wrong, holds};
 
-use crate::trends::board::ListLeaders;
+use crate::trends::board::{
+    BoardId, LeaderList, ListLeaders, Subject, TREND_POINTS_MIN, VOTE_POINTS,
+};
 use crate::trends::counter::{ReadStanding, UseTag};
-use crate::trends::types::{BoardId, LeaderList, Subject, TREND_POINTS_MIN, VOTE_POINTS};
 
 /// The first user of this workload.
 const USERS_FROM: u128 = 11_000_000;
