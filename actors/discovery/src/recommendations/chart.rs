@@ -7,7 +7,6 @@ use crate::recommendations::heat::Heat;
 use crate::recommendations::types::{
     CHART_AUTHOR_MAX, CHART_MAX, ChartId, HotPost, HotPosts, LeaveChart,
 };
-use crate::recommendations::viewer::CorrectHeat;
 
 /// A chart.
 #[data]
@@ -27,20 +26,14 @@ streams! {
 impl Chart {
     /// Lets posts that are shown again compete with the heat that they had. Requests skip those that are still hidden.
     #[command(3)]
-    fn return_to_chart(
-        &mut self,
-        cx: &mut Context,
-        /// What is undone.
-        undone: LeaveChart,
-    ) -> Result<(), Never> {
+    fn return_to_chart(&mut self, cx: &mut Context, undone: LeaveChart) {
         let LeaveChart { author, post: only } = undone;
         for (_, post) in cx.read_back::<Removed>(Offset(u64::MAX), CHART_MAX) {
             let is_meant = post.of.author == author && only.is_none_or(|it| it == post.of.post);
             if is_meant && cx.get::<Hottest>(&post.of.post).is_none() {
-                self.handle(EnterChart { post }, cx)?;
+                self.enter_chart(cx, post);
             }
         }
-        Ok(())
     }
 
     /// Tells a chart the heat of a post. The chart keeps the hottest, of all and of each author; one of new posts keeps the latest.
@@ -67,12 +60,20 @@ impl Chart {
         self.top.put(post, CHART_MAX, cx);
     }
 
+    /// Corrects the heat of a post, if the chart has it.
     #[command(4)]
-    fn correct_heat(&mut self, correct: CorrectHeat, cx: &mut Context) {
-        if let Some(post) = cx.get::<Hottest>(&correct.post) {
+    #[data(release = 5)]
+    fn correct_heat(
+        &mut self,
+        cx: &mut Context,
+        post: PostId,
+        /// Its heat from now on.
+        heat: Heat,
+    ) {
+        if let Some(kept) = cx.get::<Hottest>(&post) {
             // The removal has the table look for its coldest post again.
-            self.top.remove(correct.post, cx);
-            self.top.put(HotPost { heat: correct.heat, ..post }, CHART_MAX, cx);
+            self.top.remove(post, cx);
+            self.top.put(HotPost { heat, ..kept }, CHART_MAX, cx);
         }
     }
 
@@ -106,7 +107,7 @@ tables! {
     1: pub(super) Hottest "hottest": PostId => HotPost;
 }
 
-/// The part of a head that goes with [`Hottest`].
+/// The part of a state that goes with [`Hottest`].
 #[data]
 #[derive(Default)]
 pub(super) struct Top {
@@ -153,6 +154,6 @@ impl Top {
 }
 
 /// All posts of the table.
-pub(super) fn list<E: Entity>(view: &Context<'_, E>) -> HotPosts {
-    HotPosts { posts: view.scan_all::<Hottest>(CHART_MAX).into_iter().map(|it| it.1).collect() }
+pub(super) fn list<E: Entity>(cx: &Context<'_, E>) -> HotPosts {
+    HotPosts { posts: cx.scan_all::<Hottest>(CHART_MAX).into_iter().map(|it| it.1).collect() }
 }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use entity::{Time, data};
+use entity::Time;
 
 /// Time in which a view loses half of its weight.
 const HALF_LIFE: Duration = Duration::from_hours(48);

@@ -286,12 +286,11 @@ async fn posts(
         let mut cards = cards(&some.iter().map(|it| it.item).collect::<Vec<_>>(), cx).await?;
         cards.retain(|it| !only_videos || videos(&it.attachments).next().is_some());
         cards.retain(is_recommendable);
-        items.extend(without_unavailable(cards, reader, cx).await?.into_iter().filter_map(
-            |card| {
-                let reason = some.iter().find(|it| it.item.post == card.post)?.reason;
-                Some(Recommendation { post: Some(card), person: None, reason })
-            },
-        ));
+        let cards = without_unavailable(cards, reader, cx).await?;
+        items.extend(cards.into_iter().filter_map(|card| {
+            let reason = some.iter().find(|it| it.item.post == card.post)?.reason;
+            Some(Recommendation { post: Some(card), person: None, reason })
+        }));
         if items.len() >= limit {
             break;
         }
@@ -571,9 +570,10 @@ async fn shown(
     cx: &RequestContext,
 ) -> Result<Vec<Recommendation>, Problem> {
     let wanted = candidates.iter().filter(|it| reader.wants(it.item.0)).take(CHECKED_MAX);
-    let excluded = reader.excluded(&wanted.clone().map(|it| it.item).collect(), cx).await?;
-    let best: Vec<_> =
-        wanted.filter(|it| !excluded.contains(&it.item)).take(limit + SPARE).collect();
+    let mut best: Vec<_> = wanted.collect();
+    let excluded = reader.excluded(&best.iter().map(|it| it.item).collect(), cx).await?;
+    best.retain(|it| !excluded.contains(&it.item));
+    best.truncate(limit + SPARE);
 
     let asked = best.iter().map(|it| (FollowerId(reader.user), FindRelation { user: it.item }));
     let relations = cx.ask_many(asked).await?.into_iter().flatten();

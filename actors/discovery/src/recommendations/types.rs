@@ -7,6 +7,8 @@ use entity::builtin::prelude::*;
 use files::media::api::FileId;
 use social::posts::api::{PostId, PostRef};
 
+use crate::recommendations::heat::Heat;
+
 /// Names a user as a viewer. Lives where the user's account lives.
 #[data]
 #[derive(Copy, Ord, PartialOrd)]
@@ -120,7 +122,6 @@ pub struct ReportedView {
 #[data]
 #[derive(Copy)]
 pub struct CheckedView {
-    /// What was reported.
     pub view: ReportedView,
     /// Whether it counts for recommendations.
     pub is_counted: bool,
@@ -133,20 +134,11 @@ pub struct Discoverability {
     pub is_discoverable: bool,
 }
 
-/// Removes history, opt-out and dismissals, page by page, because the account was deleted.
-#[data]
-#[derive(Copy)]
-pub struct EraseViewer {
-    /// Whether it is the last time: the first time it comes again later, for requests that were still under way.
-    pub is_last: bool,
-}
-
 /// A viewer at a moment.
 #[data]
 pub struct ViewerState {
     /// What the user has seen and dismissed.
     pub history: ViewHistory,
-    /// When it was read.
     pub now: Time,
 }
 
@@ -172,10 +164,6 @@ pub struct SeenPost {
     pub at: Time,
 }
 
-/// Removes the counts of a post without a view for [`COUNTS_TTL`]. Posts send this to themselves.
-#[data]
-pub struct ExpireViews {}
-
 /// Removes hidden and deleted posts from the chart. Further views enter a post again.
 #[data]
 #[derive(Copy)]
@@ -197,7 +185,6 @@ pub struct HotPosts {
 #[derive(Copy)]
 pub struct HotPost {
     pub of: PostRef,
-    /// Its views.
     pub heat: Heat,
 }
 

@@ -4,13 +4,11 @@ use entity::builtin::prelude::*;
 use entity::digest::sha256;
 use social::posts::api::PostId;
 
-use crate::recommendations::chart::{EnterChart, Hottest, Top, list};
+use crate::recommendations::chart::{CorrectHeat, EnterChart, Hottest, Top, list};
 use crate::recommendations::heat::Heat;
 use crate::recommendations::types::{
-    COUNTS_TTL, COVISIT_VIEWERS_MIN, COVISITS_MAX, ChartId, ExpireViews, HotPost, HotPosts,
-    ViewedPostId,
+    COUNTS_TTL, COVISIT_VIEWERS_MIN, COVISITS_MAX, ChartId, HotPost, HotPosts, ViewedPostId,
 };
-use crate::recommendations::viewer::{CorrectHeat, MarkViewer};
 
 /// Growth of the heat at which the charts are told again: a million views are some two hundred messages.
 const REPORTED_GROWTH: f64 = 1.0625;
@@ -57,19 +55,27 @@ impl ViewedPost {
         }
     }
 
+    /// Leaves one viewer out of the counts of the post, or counts them again.
     #[command(5)]
-    fn mark_viewer(&mut self, mark: MarkViewer, cx: &mut Context) {
+    #[data(release = 5)]
+    fn mark_viewer(
+        &mut self,
+        cx: &mut Context,
+        /// When the post was seen.
+        at: Time,
+        /// Whether the viewer is left out from now on.
+        is_suspended: bool,
+    ) {
         if self.expires_at.is_none() {
             return;
         }
-        if mark.is_suspended {
+        if is_suspended {
             self.viewers = self.viewers.saturating_sub(1);
             // Rounding would leave some heat of the last viewer.
-            self.heat =
-                if self.viewers == 0 { Heat::default() } else { self.heat.minus(Heat(mark.at)) };
+            self.heat = if self.viewers == 0 { Heat::default() } else { self.heat.minus(Heat(at)) };
         } else {
             self.viewers = self.viewers.saturating_add(1);
-            self.heat = self.heat.plus(Heat(mark.at));
+            self.heat = self.heat.plus(Heat(at));
         }
 
         let change = self.heat.weight(self.reported.0);
@@ -110,10 +116,11 @@ impl ViewedPost {
         }
     }
 
+    /// Removes the counts of a post without a view for [`COUNTS_TTL`]. Posts send this to themselves.
     #[command(3, frees_space)]
-    fn expire_views(&mut self, expire: ExpireViews, cx: &mut Context) {
+    fn expire_views(&mut self, cx: &mut Context) {
         if let Some(later) = self.expires_at.filter(|it| *it > cx.now()) {
-            cx.wake_at(later, &expire);
+            cx.wake_at(later, &ExpireViews {});
             return;
         }
         for it in list(cx).posts {

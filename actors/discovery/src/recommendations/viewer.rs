@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use base::accounts::api::UserId;
 use base::closing::go_on;
-use base::suspension::{Suspension, forget_suspension, is_suspended};
+use base::suspension::{self, Suspension, forget_suspension};
 use entity::builtin::prelude::*;
 use entity::limits::SCAN_ROWS_MAX;
 use files::media::api::FileId;
@@ -14,11 +14,13 @@ use social::posts::api::{Attachment, PostId, PostRef, PostView, Visibility, look
 use crate::recommendations::heat::Heat;
 use crate::recommendations::types::{
     AGE_SECONDS_MAX, COUNTS_TTL, COVISIT_WINDOW, CheckedView, DISMISSED_MAX, Discoverability,
-    DismissError, EraseViewer, HISTORY_MAX, HotPost, RecordViewsError, ReportedView, SeenPost,
+    DismissError, HISTORY_MAX, HotPost, RecordViewsError, ReportedView, SeenPost,
     SetDiscoverabilityError, VIEWS_MAX, ViewHistory, ViewRecorded, ViewedKind, ViewedPostId,
     ViewerId, ViewerState, WATCHED_MS_MAX,
 };
-use crate::recommendations::viewed_post::{CountCovisit, CountTaste, CountViewer, Taste};
+use crate::recommendations::viewed_post::{
+    CountCovisit, CountTaste, CountViewer, MarkViewer, Taste,
+};
 
 /// A user as a viewer.
 #[data]
@@ -41,6 +43,12 @@ tables! {
     3: pub(super) OptOut "opt_out": () => ();
 }
 
+/// Notes that a video has counted a view of the user.
+#[data(release = 5)]
+pub struct NoteVideoView {
+    pub video: VideoId,
+}
+
 type Cx<'a> = Context<'a, Viewer>;
 
 #[actor(
@@ -57,7 +65,7 @@ impl Viewer {
         views: Vec<CheckedView>,
     ) {
         let mut history = seen(cx);
-        let is_counting = !is_suspended(cx);
+        let is_counting = !suspension::is_suspended(cx);
         for CheckedView { view, is_counted } in views {
             if is_counted && is_counting && history.iter().all(|it| it.post != view.post) {
                 history.insert(0, count(view, &history, cx));
@@ -127,8 +135,15 @@ impl Viewer {
         Discoverability { is_discoverable: cx.get::<OptOut>(&()).is_none() }
     }
 
+    /// Removes history, opt-out and dismissals, page by page, because the account was deleted.
     #[command(4, frees_space)]
-    fn erase_viewer(&mut self, erase: EraseViewer, cx: &mut Context) -> Result<(), Never> {
+    #[derive(Copy)]
+    fn erase_viewer(
+        &mut self,
+        cx: &mut Context,
+        /// Whether this is the final pass, which catches requests that were under way during the first.
+        is_last: bool,
+    ) {
         cx.forget::<Seen>(HISTORY_MAX);
         if cx.last::<VideoViews>() > Offset(0) {
             cx.forget::<VideoViews>(HISTORY_MAX);
@@ -138,10 +153,9 @@ impl Viewer {
             cx.remove::<OptOut>(&());
         }
         for (item, ()) in cx.scan_all::<Dismissed>(SCAN_ROWS_MAX) {
-            self.handle(Undismiss { item }, cx)?;
+            self.undismiss(cx, item);
         }
-        go_on(self.dismissed_count > 0, erase.is_last, |is_last| EraseViewer { is_last }, cx);
-        Ok(())
+        go_on(self.dismissed_count > 0, is_last, |is_last| EraseViewer { is_last }, cx);
     }
 
     /// Asks what the user has seen and dismissed.
@@ -159,19 +173,21 @@ impl Viewer {
     #[command(6)]
     fn note_video_view(&mut self, view: NoteVideoView, cx: &mut Context) {
         // The end of the suspension would count it a second time.
-        if !is_suspended(cx) {
+        if !suspension::is_suspended(cx) {
             cx.append::<VideoViews>(&view);
         }
     }
 
+    /// Withdraws the views in the user's history, or counts them again. A repeat changes nothing.
     #[command(7)]
-    fn suspend_views(&mut self, set: SuspendViews, cx: &mut Context) {
-        match (is_suspended(cx), set.is_suspended) {
+    #[data(release = 5)]
+    fn suspend_views(&mut self, cx: &mut Context, is_suspended: bool) {
+        match (suspension::is_suspended(cx), is_suspended) {
             (false, true) => cx.put::<Suspension>(&(), &()),
             (true, false) => cx.remove::<Suspension>(&()),
             (false, false) | (true, true) => return,
         }
-        let (is_suspended, now) = (set.is_suspended, cx.now());
+        let now = cx.now();
         for it in seen(cx).into_iter().filter(|it| now.since(it.at) < COUNTS_TTL) {
             cx.send(&ViewedPostId(it.post), &MarkViewer { at: it.at, is_suspended });
         }
@@ -183,12 +199,7 @@ impl Viewer {
     /// Goes on with the views of videos, for which [`SuspendViews`] has no messages left. Viewers send this to themselves.
     #[command(8)]
     #[data(release = 5)]
-    fn suspend_video_views(
-        &mut self,
-        cx: &mut Context,
-        /// Whether the account is suspended.
-        is_suspended: bool,
-    ) {
+    fn suspend_video_views(&mut self, cx: &mut Context, is_suspended: bool) {
         for (_, view) in cx.read_back::<VideoViews>(Offset::MAX, HISTORY_MAX) {
             cx.send(&view.video, &MarkView { is_suspended });
         }
@@ -196,8 +207,8 @@ impl Viewer {
 }
 
 /// The history, the last reported first.
-pub(super) fn seen(view: &Cx<'_>) -> Vec<SeenPost> {
-    view.read_back::<Seen>(Offset(u64::MAX), HISTORY_MAX).into_iter().map(|it| it.1).collect()
+pub(super) fn seen(cx: &Cx<'_>) -> Vec<SeenPost> {
+    cx.read_back::<Seen>(Offset(u64::MAX), HISTORY_MAX).into_iter().map(|it| it.1).collect()
 }
 
 /// Adds a first view to the history, and has it counted. Videos are co-visits of videos only, or the many posts that
@@ -219,8 +230,6 @@ fn count(view: ReportedView, history: &[SeenPost], cx: &mut Cx<'_>) -> SeenPost 
     }
     seen
 }
-
-// Record operation: the views and watch time that a client reports.
 
 /// Reports posts that the caller has seen, and videos of posts that the caller has watched.
 #[json]
@@ -300,36 +309,4 @@ pub(super) fn videos(attachments: &[Attachment]) -> impl Iterator<Item = FileId>
         Attachment::Poll(_) => &[],
     });
     files.filter(|it| it.duration_ms.is_some()).map(|it| it.file)
-}
-
-// The views of a suspended account leave the counts of posts and videos, and return with it.
-
-/// Withdraws the views in the user's history, or counts them again. A repeat changes nothing.
-#[data(release = 5)]
-pub struct SuspendViews {
-    /// Whether the account is suspended.
-    pub is_suspended: bool,
-}
-
-/// Notes that a video has counted a view of the user.
-#[data(release = 5)]
-pub struct NoteVideoView {
-    pub video: VideoId,
-}
-
-/// Leaves one viewer out of the counts of the post, or counts them again.
-#[data(release = 5)]
-pub struct MarkViewer {
-    /// When the post was seen.
-    pub at: Time,
-    /// Whether the viewer is left out from now on.
-    pub is_suspended: bool,
-}
-
-/// Corrects the heat of a post, if the chart has it.
-#[data(release = 5)]
-pub struct CorrectHeat {
-    pub post: PostId,
-    /// Its heat from now on.
-    pub heat: Heat,
 }
