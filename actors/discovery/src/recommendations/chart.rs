@@ -3,9 +3,8 @@
 use entity::builtin::prelude::*;
 use social::posts::api::PostId;
 
-use crate::recommendations::heat::Heat;
 use crate::recommendations::types::{
-    CHART_AUTHOR_MAX, CHART_MAX, ChartId, HotPost, HotPosts, LeaveChart,
+    CHART_AUTHOR_MAX, CHART_MAX, ChartId, Heat, HotPost, HotPosts, LeaveChart,
 };
 
 /// A chart.

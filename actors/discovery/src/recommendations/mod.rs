@@ -4,11 +4,10 @@
 //! and co-visits and reports to a chart. A request gathers candidates from these, the follow graph and trends, and ranks them.
 
 mod chart;
-mod heat;
-pub mod recommend;
+mod recommend;
 mod types;
 mod viewed_post;
-pub mod viewer;
+mod viewer;
 #[cfg(feature = "simulated")]
 pub mod workload;
 
@@ -21,21 +20,18 @@ use social::posts::api::{
 };
 
 use crate::recommendations::chart::{Chart, EnterChart, ReturnToChart};
-use crate::recommendations::heat::Heat;
 use crate::recommendations::recommend::Recommend;
-use crate::recommendations::types::{
-    ChartId, EraseViewer, HotPost, LeaveChart, ViewRecorded, ViewerId,
-};
+use crate::recommendations::types::{ChartId, Heat, HotPost, LeaveChart, ViewRecorded, ViewerId};
 use crate::recommendations::viewed_post::ViewedPost;
 use crate::recommendations::viewer::{
-    Dismiss, GetDiscoverability, NoteVideoView, RecordViews, SetDiscoverability, SuspendViews,
-    Undismiss, Viewer,
+    Dismiss, EraseViewer, GetDiscoverability, NoteVideoView, RecordViews, SetDiscoverability,
+    SuspendViews, Undismiss, Viewer,
 };
 
 /// What other services and plugins may use.
 pub mod api {
     pub use super::chart::*;
-    pub use super::heat::*;
+    pub use super::recommend::*;
     pub use super::types::*;
     pub use super::viewed_post::*;
     pub use super::viewer::*;

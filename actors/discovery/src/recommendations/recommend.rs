@@ -15,9 +15,8 @@ use social::posts::api::{PostCard, PostId, PostRef, Visibility, cards, look_up};
 use social::reactions::api::{ListOwn, Reaction, ReactorId};
 
 use crate::recommendations::chart::ListChart;
-use crate::recommendations::heat::Heat;
 use crate::recommendations::types::{
-    ChartId, RecommendError, ViewHistory, ViewedPostId, ViewerId, ViewerState,
+    ChartId, Heat, RecommendError, ViewHistory, ViewedPostId, ViewerId, ViewerState,
 };
 use crate::recommendations::viewed_post::{ListCovisits, ReadAudience, Taste};
 use crate::recommendations::viewer::{GetDiscoverability, ReadViewer, videos};

@@ -5,9 +5,8 @@ use entity::digest::sha256;
 use social::posts::api::PostId;
 
 use crate::recommendations::chart::{CorrectHeat, EnterChart, Hottest, Top, list};
-use crate::recommendations::heat::Heat;
 use crate::recommendations::types::{
-    COUNTS_TTL, COVISIT_VIEWERS_MIN, COVISITS_MAX, ChartId, HotPost, HotPosts, ViewedPostId,
+    COUNTS_TTL, COVISIT_VIEWERS_MIN, COVISITS_MAX, ChartId, Heat, HotPost, HotPosts, ViewedPostId,
 };
 
 /// Growth of the heat at which the charts are told again: a million views are some two hundred messages.

@@ -11,10 +11,9 @@ use files::media::api::FileId;
 use files::videos::api::{MarkView, VideoId};
 use social::posts::api::{Attachment, PostId, PostRef, PostView, Visibility, look_up};
 
-use crate::recommendations::heat::Heat;
 use crate::recommendations::types::{
     AGE_SECONDS_MAX, COUNTS_TTL, COVISIT_WINDOW, CheckedView, DISMISSED_MAX, Discoverability,
-    DismissError, HISTORY_MAX, HotPost, RecordViewsError, ReportedView, SeenPost,
+    DismissError, HISTORY_MAX, Heat, HotPost, RecordViewsError, ReportedView, SeenPost,
     SetDiscoverabilityError, VIEWS_MAX, ViewHistory, ViewRecorded, ViewedKind, ViewedPostId,
     ViewerId, ViewerState, WATCHED_MS_MAX,
 };
@@ -207,7 +206,7 @@ impl Viewer {
 }
 
 /// The history, the last reported first.
-pub(super) fn seen(cx: &Cx<'_>) -> Vec<SeenPost> {
+fn seen(cx: &Cx<'_>) -> Vec<SeenPost> {
     cx.read_back::<Seen>(Offset(u64::MAX), HISTORY_MAX).into_iter().map(|it| it.1).collect()
 }
 

@@ -11,8 +11,9 @@ use social::posts::api::PostId;
 use workload::{Call, Done, Fate, PendingOperations, Rng, View, Workload, Wrong, holds};
 
 use crate::recommendations::chart::ListChart;
-use crate::recommendations::heat::Heat;
-use crate::recommendations::types::{COUNTS_TTL, ChartId, CheckedView, ReportedView, ViewerId};
+use crate::recommendations::types::{
+    COUNTS_TTL, ChartId, CheckedView, Heat, ReportedView, ViewerId,
+};
 use crate::recommendations::viewer::{NoteViews, ReadViewer};
 
 /// The first user of this workload, and the first post.
