@@ -3,31 +3,24 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use base::accounts::api::{AccountProfile, Profile, UserId};
-use base::page::PageLimit;
-use chat::chat::api::{
-    ChatInboxId, ConversationId, NoMemberError, PageMessages, ReadableConversations,
-};
+use base::page::{PageLimit};
+use chat::chat::api::{ChatInboxId, ConversationId, NoMemberError, PageMessages, ReadableConversations};
 use drive::drive::api::{DriveId, LabelShares, ReadableShares, ShareIds};
-use entity::builtin::prelude::*;
-use entity::operation::{NO_ACCOUNT, STEPS_MAX};
-use entity::search::Readers;
 use entity::{Data, Release};
+use entity::builtin::prelude::{*};
+use entity::operation::{NO_ACCOUNT, STEPS_MAX};
+use entity::search::{Readers};
 use social::blocks::api::{AllHidden, BlockerId};
 use social::follows::api::{AllFollowed, FollowerId};
 use social::posts::api::{Author, PostId, Visibility};
 
 use crate::search::hits::{LOAD_STEPS_MAX, Loaded, keys, load};
 use crate::search::index::entry::{FACETS, Keyword, hit_id};
-use crate::search::index::query::{
-    FRESH_MAX_AGE_MS, Hits, HitsOrSynonyms, IndexQueries, IndexQuery, Matcher, THESAURUS_VIEW, VIEW,
-};
+use crate::search::index::query::{FRESH_MAX_AGE_MS, Hits, HitsOrSynonyms, IndexQueries, IndexQuery, Matcher, THESAURUS_VIEW, VIEW};
 use crate::search::parse::{Matching, ParsedQuery};
 use crate::search::popularity::{NoteSearches, QUERY_KIND};
-use crate::search::request::{
-    AuthorCount, KindCount, Search, SearchCursor, SearchFacets, SearchKind, SearchPage,
-    SearchResult, TagCount,
-};
-use crate::search::snippet::snippet;
+use crate::search::request::{AuthorCount, KindCount, Search, SearchCursor, SearchFacets, SearchKind, SearchPage, SearchResult, TagCount};
+use crate::search::snippet::{snippet};
 use crate::search::types::{QUERY_CHARS_MAX, SearchError, Searched, SearcherId};
 
 /// The kinds that only their owner or a member finds.
@@ -37,7 +30,7 @@ const PRIVATE: [SearchKind; 3] = [SearchKind::File, SearchKind::Message, SearchK
 const ROUNDS_MAX: usize = 3;
 
 // Beside the rounds there are the scope, the synonyms, the authors and the looser queries.
-const _: () = assert!(ROUNDS_MAX * (LOAD_STEPS_MAX + 2) + 7 <= STEPS_MAX);
+pub(super) const _: () = assert!(ROUNDS_MAX * (LOAD_STEPS_MAX + 2) + 7 <= STEPS_MAX);
 
 /// Values of a facet that clients get.
 const FACET_VALUES: usize = 10;
@@ -58,20 +51,20 @@ async fn search(request: &Search, cx: &RequestContext) -> Result<SearchPage, Pro
     parsed.filters.resolve(cx).await?;
     let given = request.cursor.as_ref().map(|it| it.matching).or(request.matching);
     let (mut matching, mut checked) = (given.unwrap_or(Matching::All), CheckedHits::default());
-    let plain = || scope.queries(request.filtered(&parsed, matching));
+    let plain = scope.queries(request.filtered(&parsed, matching));
     let (mut first, mut lacks_synonyms, mut rounds) = (None, false, 0);
-    match ask_index::<HitsOrSynonyms>(THESAURUS_VIEW, plain, cx).await? {
+    match ask_index::<HitsOrSynonyms>(THESAURUS_VIEW, &plain, cx).await? {
         HitsOrSynonyms::Hits(hits) => first = Some(hits),
         HitsOrSynonyms::Synonyms(Some(thesaurus)) => parsed.add_synonyms(&thesaurus),
         HitsOrSynonyms::Synonyms(None) => lacks_synonyms = true,
     }
     loop {
-        let queries = || {
+        let mut found = if let Some(hits) = first.take() {
+            hits
+        } else {
             let dropped = checked.dropped.clone();
-            scope.queries(IndexQuery { dropped, ..request.filtered(&parsed, matching) })
+            scope.ask(IndexQuery { dropped, ..request.filtered(&parsed, matching) }, cx).await?
         };
-        let mut found: Hits =
-            first.take().map_or_else(|| ask_index(VIEW, queries, cx).await, Ok)?;
         found.is_partial |= lacks_synonyms;
         let is_open = found.total == 0 && given.is_none();
         if let Some(looser) = is_open.then(|| parsed.looser(matching)).flatten() {
@@ -81,7 +74,7 @@ async fn search(request: &Search, cx: &RequestContext) -> Result<SearchPage, Pro
         rounds += 1;
         if checked.check(&found, request.limit, &mut scope, cx).await? || rounds == ROUNDS_MAX {
             let page = request.page(found, checked, (matching, &parsed.to_index(matching)));
-            request.remember(&parsed, &page, cx).await;
+            request.remember(&parsed, &page, cx);
             return Ok(page);
         }
     }
@@ -186,7 +179,7 @@ impl Search {
     }
 
     /// Adds a search to the caller's history. It counts for suggestions if it has found something public as it was typed.
-    async fn remember(&self, parsed: &ParsedQuery, page: &SearchPage, cx: &RequestContext) {
+    fn remember(&self, parsed: &ParsedQuery, page: &SearchPage, cx: &RequestContext) {
         let is_new = !self.typing && self.cursor.is_none() && self.conversation.is_none();
         let is_public = |it: &SearchResult| match &it.post {
             Some(post) => post.visibility == Visibility::Public,
@@ -292,7 +285,7 @@ impl CallerSearchScope {
     }
 
     /// All that the caller may find.
-    pub(super) async fn whole(cx: &RequestContext) -> Result<Self, Problem> {
+    async fn whole(cx: &RequestContext) -> Result<Self, Problem> {
         let mut scope = Self::public(cx).await?;
         let Some(user) = caller(cx) else { return Ok(scope) };
         let inbox = [(ChatInboxId(user), ReadableConversations {})];
@@ -313,7 +306,7 @@ impl CallerSearchScope {
     }
 
     /// One conversation, which the caller has to read.
-    pub(super) async fn conversation(
+    async fn conversation(
         of: ConversationId,
         cx: &RequestContext,
     ) -> Result<Self, Problem> {
@@ -327,14 +320,12 @@ impl CallerSearchScope {
     /// Runs a query on the public entries and on the private ones, as far as they are in the scope.
     pub(super) async fn ask(
         &self,
-        query: &IndexQuery,
-        cx: &RequestContext,
-    ) -> Result<Hits, Problem> {
-        ask_index(VIEW, || self.queries(query.clone()), cx).await
+        query: IndexQuery, cx: &RequestContext) -> Result<Hits, Problem> {
+ask_index(VIEW, &self.queries(query), cx).await
     }
 
-    /// The queries that [`Self::ask`] runs.
-    pub(super) fn queries(&self, mut public: IndexQuery) -> IndexQueries {
+    /// The queries that `Self::ask` runs.
+    fn queries(&self, mut public: IndexQuery) -> IndexQueries {
         if !self.hidden.is_empty() {
             public.excluded.push(Matcher::any(self.hidden.iter().map(|it| Keyword::Author(it.0))));
         }
@@ -353,10 +344,9 @@ impl CallerSearchScope {
     }
 }
 
-/// Asks a view of the index. The queries are built once, however often the operation runs again.
 async fn ask_index<A: Data>(
     view: &'static str,
-    queries: impl FnOnce() -> IndexQueries,
+    queries: &IndexQueries,
     cx: &RequestContext,
 ) -> Result<A, Problem> {
     Ok(cx.ask_view(view, queries).await?.ok_or(SearchError::Unavailable)?)

@@ -6,16 +6,14 @@ use base::accounts::api::{Account, ReadProfile, UserId};
 use chat::chat::api::{Conversation, ConversationId, Seq, visible_messages};
 use crawler::crawls::api::{CrawlId, HostName, PageText, ReadPageText, Site};
 use drive::drive::api::{Drive, DriveId, EntryId, FindEntry, FoundEntry};
-use entity::builtin::prelude::*;
 use entity::{Key, Kind};
+use entity::builtin::prelude::{*};
 use files::media::api::{FileId, Library, LibraryId, ReadFile};
-use social::blocks::api::hidden;
-use social::posts::api::{
-    Attachment, Author, PostCard, PostId, PostRef, Tag, TagName, TaggedPosts, current_cards,
-    look_up,
-};
+use social::blocks::api::{hidden};
+use social::posts::api::{Attachment, Author, PostCard, PostId, PostRef, Tag, TagName, TaggedPosts, current_cards, look_up};
 
-use crate::search::index::query::Hit;
+use crate::search::find::{_};
+use crate::search::index::query::{Hit};
 use crate::search::request::{FoundPage, SearchKind, SearchResult};
 
 /// Most steps of [`load`].

@@ -4,23 +4,20 @@
 //! Counts decay forward (Cormode and others, 2009): a score is the time at which a single search would weigh as much as all
 //! together. So time alone changes neither a row nor the order, and the index sorts by popularity as it sorts by date.
 
-use std::time::Duration;
+use std::time::{Duration};
 
-use base::accounts::api::UserId;
-use base::closing::go_on;
+use base::accounts::api::{UserId};
+use base::closing::{go_on};
 use base::suspension::{Mark, PAGE_PAUSE};
 use base::text::{is_blank, is_ignorable};
-use entity::Gather;
-use entity::builtin::prelude::*;
+use entity::{Gather};
+use entity::builtin::prelude::{*};
 use entity::search::{Document, Related, Searchable};
-use unicode_normalization::UnicodeNormalization;
+use unicode_normalization::{UnicodeNormalization};
 
-use crate::search::index::entry::hit_id;
-use crate::search::types::{
-    CountSearch, EraseSearches, ForgetSearches, HISTORY_MAX, MarkSearch, QueryCounterId,
-    REMEMBERED_CHARS_MAX, RecentSearch, RecentSearches, SampleOneIn, Searched, SearcherId,
-    SearchersMin, SuspendSearches, UserSearched,
-};
+use crate::search::find::{_};
+use crate::search::index::entry::{hit_id};
+use crate::search::types::{CountSearch, HISTORY_MAX, MarkSearch, QueryCounterId, REMEMBERED_CHARS_MAX, RecentSearch, RecentSearches, SampleOneIn, Searched, SearcherId, SearchersMin, UserSearched};
 
 /// The kind of these documents. Searches do not find them.
 pub(super) const QUERY_KIND: &str = "query";
@@ -46,7 +43,6 @@ const MARKED_ROWS: usize = 200;
 /// Withdraws all searches of a suspended account, or counts them again, page by page.
 #[data(release = 5)]
 pub struct MarkSearcher {
-    /// Whom it concerns.
     pub mark: Mark,
     /// The query at which the page begins.
     pub from: String,
@@ -63,7 +59,7 @@ pub struct QueryCounter {
 tables! {
     /// Queries in their normal form.
     1: pub(super) Queries "queries": String => Popularity;
-    /// Who has searched for a suggested query, up to [`SPARE_SEARCHERS_MAX`] more than it needs.
+    /// The searchers of a suggested query, up to [`SPARE_SEARCHERS_MAX`] more than it needs.
     2: pub(super) Supporters "supporters": String => SupporterList;
     /// The searchers of a query whom [`MarkSearcher`] has withdrawn.
     3: pub(super) Withdrawn "withdrawn": String => SupporterList;
@@ -77,7 +73,7 @@ pub(super) struct SupporterList {
 #[data]
 pub(super) struct Popularity {
     score: Time,
-    /// Who has searched for it, until they are enough.
+    /// Its searchers, until they are enough.
     searchers: Option<Vec<u32>>,
 }
 
@@ -271,30 +267,44 @@ impl Searcher {
         self.history.truncate(HISTORY_MAX);
     }
 
-    #[command(2, frees_space)]
-    fn forget_searches(&mut self, forget: ForgetSearches, cx: &mut Context) {
+    /// Removes a search from the caller's history, or all. A repeat changes nothing.
+    #[command(2, frees_space, json)]
+    fn forget_searches(
+&mut self, cx: &mut Context,
+    /// The query, at most 80 characters; all when not given.
+    q: Option<String>,
+    ) {
         self.forgotten_at = cx.now();
-        let only = forget.q.as_deref().map(normal_form);
+        let only = q.as_deref().map(normal_form);
         self.history.retain(|it| only.as_ref().is_some_and(|q| *q != it.search.q));
     }
 
+    /// Removes the history of a deleted account.
     #[command(3, frees_space)]
-    fn erase_searches(&mut self, erase: EraseSearches, cx: &mut Context) {
+    fn erase_searches(
+&mut self, cx: &mut Context,
+    /// Whether this is the final pass.
+    is_last: bool,
+    ) {
         self.history.clear();
-        go_on(false, erase.is_last, |is_last| EraseSearches { is_last }, cx);
+        go_on(false, is_last, |is_last| EraseSearches { is_last }, cx);
     }
 
+    /// Withdraws the searches in the history from the popular ones during a suspension, or counts them again.
     #[command(4)]
-    fn suspend_searches(&mut self, all: SuspendSearches, cx: &mut Context) {
+    fn suspend_searches(
+&mut self, cx: &mut Context,
+    is_suspended: bool,
+    ) {
         for it in self.history.iter().filter(|it| it.counted_at != Time::default()) {
             let search = CountSearch::of(cx.key().0, &it.search.q);
-            let mark = MarkSearch { search, is_suspended: all.is_suspended };
+            let mark = MarkSearch { search, is_suspended };
             cx.send(&QueryCounterId::of(&it.search.q), &mark);
         }
         // Only the counters know what has left the history.
         let is_whole = self.history.len() < HISTORY_MAX && self.forgotten_at == Time::default();
         if !is_whole {
-            let mark = Mark { user: cx.key().0, is_suspended: all.is_suspended };
+            let mark = Mark { user: cx.key().0, is_suspended };
             cx.send_many(QueryCounterId::all(), &MarkSearcher { mark, from: String::new() });
         }
     }

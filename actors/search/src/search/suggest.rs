@@ -1,23 +1,21 @@
 //! Suggestions for what a user has begun to type: searches, people behind `@`, and hashtags behind `#`.
 
 use base::accounts::api::{Account, AccountProfile, Profile, UserId};
-use entity::Key;
-use entity::builtin::prelude::*;
-use social::posts::api::Tag;
+use entity::{Key, Kind};
+use entity::builtin::prelude::{*};
+use social::posts::api::{Tag};
 
-use crate::search::blocklist::ReadBlocklist;
-use crate::search::find::{CallerSearchScope, caller};
+use crate::search::blocklist::{ReadBlocklist};
+use crate::search::find::{CallerSearchScope, _, caller};
 use crate::search::hits::{hashtags, keys};
-use crate::search::index::entry::Keyword;
+use crate::search::index::entry::{Keyword};
 use crate::search::index::query::{FRESH_MAX_AGE_MS, Hit, IndexQuery, Matcher, SearchSort};
-use crate::search::parse::name_boosts;
+use crate::search::parse::{name_boosts};
 use crate::search::popularity::{ListSearches, QUERY_KIND};
-use crate::search::request::SearchKind;
-use crate::search::text::hangul::{in_other_layout, initials, is_consonant};
-use crate::search::text::tokens::name_key;
-use crate::search::types::{
-    BlocklistId, QUERY_CHARS_MAX, SUGGESTIONS_MAX, SearchError, SearcherId,
-};
+use crate::search::request::{SearchKind};
+use crate::search::text::hangul::{in_other_layout, initials};
+use crate::search::text::tokens::{name_key};
+use crate::search::types::{BlocklistId, QUERY_CHARS_MAX, SUGGESTIONS_MAX, SearchError, SearcherId};
 
 /// Shortest prefix in which a typing error is tolerated, in keystrokes.
 const FUZZY_KEYS_MIN: usize = 4;
@@ -127,7 +125,7 @@ async fn tags(typed: &str, cx: &RequestContext) -> Result<Vec<Suggestion>, Probl
     exact.required.push(Matcher::any([Keyword::MainName(&name_key(typed))]).into());
     let scope = CallerSearchScope::default();
     let hits =
-        [scope.ask(&exact, cx).await?.hits, complete(typed, &query, &scope, cx).await?].concat();
+        [scope.ask(exact, cx).await?.hits, complete(typed, &query, &scope, cx).await?].concat();
     let shown = hashtags(&keys::<Tag, _, _>(&hits), cx).await?;
     let names = hits.iter().filter_map(|hit| shown.iter().find(|it| it.0 == hit.place.id));
     let names = names.map(|(_, (_, name))| name).filter(|it| !blocklist.blocks(it));
@@ -140,7 +138,7 @@ async fn people(typed: &str, cx: &RequestContext) -> Result<Vec<Suggestion>, Pro
     let boosted = [name_boosts(&name_key(typed)), vec![(followed, FOLLOWED_BOOST)]].concat();
     let query = IndexQuery { boosted, ..of_kind(SearchKind::Person.name()) };
     let hits = complete(typed, &query, &scope, cx).await?;
-    let users = hits.iter().filter(|it| it.kind == <Account as entity::Kind>::TAG);
+    let users = hits.iter().filter(|it| it.kind == Account::TAG);
     let users = users.filter_map(|it| UserId::from_bytes(&it.entity)).take(SUGGESTIONS_MAX);
     let profiles =
         cx.ask_many_recent(users.map(|it| (it, Profile {}))).await?.into_iter().flatten();
@@ -170,21 +168,21 @@ async fn complete(
 ) -> Result<Vec<Hit>, Problem> {
     let key = name_key(typed);
     if key.is_empty() {
-        return Ok(if is_punctuation(typed) { Vec::new() } else { scope.ask(of, cx).await?.hits });
+        return Ok(if is_punctuation(typed) { Vec::new() } else { scope.ask(of.clone(), cx).await?.hits });
     }
-    let mut ask = async |matcher: fn(String) -> Matcher, key: &str| {
+    let ask = |matcher: fn(String) -> Matcher, key: &str| {
         let mut query = of.clone();
         query.required.push(matcher(Keyword::Name(key).to_string()).into());
-        Ok::<_, Problem>(scope.ask(&query, cx).await?.hits)
+        scope.ask(query, cx)
     };
-    let mut hits = ask(Matcher::Prefix, &key)?;
+    let mut hits = ask(Matcher::Prefix, &key).await?.hits;
     if hits.is_empty()
         && let Some(other) = other_layout(typed)
     {
-        hits = ask(Matcher::Prefix, &other)?;
+        hits = ask(Matcher::Prefix, &other).await?.hits;
     }
     if hits.is_empty() && key.chars().count() >= FUZZY_KEYS_MIN {
-        hits = ask(Matcher::FuzzyPrefix, &key)?;
+        hits = ask(Matcher::FuzzyPrefix, &key).await?.hits;
     }
     Ok(hits)
 }

@@ -1,14 +1,12 @@
 //! Thesaurus entity: sets of synonyms. Queries are expanded with them, so a change needs no rebuild.
 
-use base::page::{PageLimit, page};
-use entity::builtin::prelude::*;
+use base::page::{PageLimit};
+use entity::builtin::prelude::{*};
 
-use crate::search::index::query::Matcher;
-use crate::search::text::tokens::{self, ScriptRun, runs};
-use crate::search::types::{
-    SYNONYM_CHARS_MAX, SYNONYM_SETS_MAX, SYNONYMS_MAX, SetSynonyms, SynonymError, SynonymSet,
-    SynonymSets, SynonymTokens, ThesaurusId,
-};
+use crate::search::find::{_};
+use crate::search::index::query::{Matcher};
+use crate::search::text::tokens::{ScriptRun, runs, tokens};
+use crate::search::types::{SYNONYMS_MAX, SYNONYM_CHARS_MAX, SYNONYM_SETS_MAX, SynonymError, SynonymSet, SynonymSets, SynonymTokens, ThesaurusId};
 
 /// The thesaurus. All of it is in its table.
 #[data]
@@ -22,13 +20,16 @@ tables! {
 
 #[actor("search.thesaurus", key = ThesaurusId, tables(Sets))]
 impl Thesaurus {
-    #[command(1)]
+    /// Makes words or phrases find each other in searches. It replaces the set of that name.
+    #[command(1, json)]
     fn set_synonyms(
-        &mut self,
-        set: SetSynonyms,
-        cx: &mut Context,
+&mut self, cx: &mut Context,
+    /// The name of the set, at most 40 characters.
+    name: String,
+    /// Two to at most 10, each of at most 40 characters.
+    #[schemars(extend("examples" = [["tv", "television"]]))]
+    words: Vec<String>,
     ) -> Result<SynonymSet, SynonymError> {
-        let SetSynonyms { name, words } = set;
         if !(2..=SYNONYMS_MAX).contains(&words.len())
             || !words.iter().chain([&name]).all(|it| is_valid(it))
         {
@@ -41,7 +42,7 @@ impl Thesaurus {
 
         let set =
             SynonymSet { name, words, created_at: before.map_or(cx.now(), |it| it.created_at) };
-        cx.put::<Sets>(&set.name, &set);
+        cx.put::<Sets>(&name, &set);
         Ok(set)
     }
 
@@ -71,8 +72,8 @@ impl Thesaurus {
     ) -> SynonymSets {
         let mut rows = cx.scan_all::<Sets>(SYNONYM_SETS_MAX);
         rows.retain(|it| Some(&it.0) > cursor.as_ref());
-        let (rows, next) = page(rows, limit.items());
-        SynonymSets { items: rows.into_iter().map(|it| it.1).collect(), next }
+        let Page { items, next } = Page::of_rows(rows, limit.items()).map(|it| it.1);
+SynonymSets { items, next }
     }
 
     /// Asks for all synonyms in the form in which they are matched.

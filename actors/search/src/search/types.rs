@@ -1,7 +1,7 @@
 //! Shared types of the entities behind suggestions and synonyms: ids, limits, replies and refusals.
 
-use base::accounts::api::UserId;
-use entity::builtin::prelude::*;
+use base::accounts::api::{UserId};
+use entity::builtin::prelude::{*};
 
 /// Names a user as one who searches. Lives where the user's account lives.
 #[data]
@@ -104,19 +104,7 @@ pub struct UserSearched {
     pub missed: Option<String>,
 }
 
-/// Removes a search from the caller's history, or all. A repeat changes nothing.
-#[data(json)]
-pub struct ForgetSearches {
-    /// The query, at most 80 characters; all when not given.
-    pub q: Option<String>,
-}
 
-/// Removes the history of a deleted account.
-#[data]
-pub struct EraseSearches {
-    /// Whether this is the final pass.
-    pub is_last: bool,
-}
 
 /// The history of a user.
 #[data(json)]
@@ -143,28 +131,15 @@ pub struct CountSearch {
     pub searcher: u32,
 }
 
-/// Withdraws the searches in the history from the popular ones during a suspension, or counts them again.
-#[data]
-pub struct SuspendSearches {
-    /// Whether the account is suspended.
-    pub is_suspended: bool,
-}
 
 /// Leaves an account out of those that have searched for a text, or counts it again. A repeat changes nothing.
 #[data]
 pub struct MarkSearch {
     /// The search as it was counted.
     pub search: CountSearch,
-    /// Whether the account is suspended.
     pub is_suspended: bool,
 }
 
-/// Takes a text off the blocklist. A repeat changes nothing.
-#[data(json)]
-pub struct UnblockSuggestion {
-    /// As it is listed, at most 80 characters.
-    pub text: String,
-}
 
 /// The blocklist of suggestions.
 #[data(json)]
@@ -180,15 +155,6 @@ pub struct BlockedPhrases {
     pub phrases: Vec<String>,
 }
 
-/// Makes words or phrases find each other in searches. It replaces the set of that name.
-#[data(json)]
-pub struct SetSynonyms {
-    /// The name of the set, at most 40 characters.
-    pub name: String,
-    /// Two to at most 10, each of at most 40 characters.
-    #[schemars(extend("examples" = [["tv", "television"]]))]
-    pub words: Vec<String>,
-}
 
 /// Some sets of synonyms.
 #[data(json)]

@@ -10,7 +10,7 @@ use entity::{Id, Time};
 use crate::search::text::fold::folded;
 use crate::search::text::hangul::{dictionary_form, initials, keystrokes, without_particle};
 use crate::search::text::tokens::{
-    self, Analysis, GAP, Script, ScriptRun, name_key, runs, variants,
+    Analysis, GAP, Script, ScriptRun, name_key, runs, tokens, variants,
 };
 use crate::search::types::QUERY_CHARS_MAX;
 

@@ -3,7 +3,6 @@
 pub(super) mod entry;
 pub(super) mod query;
 
-pub(super) use entry::word_keywords;
 pub use entry::{ANALYSIS, Entry, FACETS, Keyword, hit_id};
 pub use query::{
     BASE_SCORE, Clause, FACET_VALUES_MAX, FRESH_MAX_AGE_MS, FRESHNESS_BOOST, FRESHNESS_HALF_LIFE,
