@@ -18,10 +18,10 @@ use crate::search::hits::{LOAD_STEPS_MAX, Loaded, keys, load};
 use crate::search::index::entry::{FACETS, Keyword, hit_id};
 use crate::search::index::query::{FRESH_MAX_AGE_MS, Hits, HitsOrSynonyms, IndexQueries, IndexQuery, Matcher, THESAURUS_VIEW, VIEW};
 use crate::search::parse::{Matching, ParsedQuery};
-use crate::search::popularity::{NoteSearches, QUERY_KIND};
+use crate::search::popularity::{NoteSearches, QUERY_KIND, Searched, SearcherId};
 use crate::search::request::{AuthorCount, KindCount, Search, SearchCursor, SearchFacets, SearchKind, SearchPage, SearchResult, TagCount};
 use crate::search::snippet::{snippet};
-use crate::search::types::{QUERY_CHARS_MAX, SearchError, Searched, SearcherId};
+use crate::search::types::{QUERY_CHARS_MAX, SearchError};
 
 /// The kinds that only their owner or a member finds.
 const PRIVATE: [SearchKind; 3] = [SearchKind::File, SearchKind::Message, SearchKind::Drive];

@@ -11,11 +11,11 @@ use crate::search::hits::{hashtags, keys};
 use crate::search::index::entry::{Keyword};
 use crate::search::index::query::{FRESH_MAX_AGE_MS, Hit, IndexQuery, Matcher, SearchSort};
 use crate::search::parse::{name_boosts};
-use crate::search::popularity::{ListSearches, QUERY_KIND};
+use crate::search::popularity::{ListSearches, QUERY_KIND, SearcherId};
 use crate::search::request::{SearchKind};
 use crate::search::text::hangul::{in_other_layout, initials};
 use crate::search::text::tokens::{name_key};
-use crate::search::types::{BlocklistId, QUERY_CHARS_MAX, SUGGESTIONS_MAX, SearchError, SearcherId};
+use crate::search::types::{BlocklistId, QUERY_CHARS_MAX, SUGGESTIONS_MAX, SearchError};
 
 /// Shortest prefix in which a typing error is tolerated, in keystrokes.
 const FUZZY_KEYS_MIN: usize = 4;

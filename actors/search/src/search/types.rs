@@ -1,17 +1,8 @@
-//! Shared types of the entities behind suggestions and synonyms: ids, limits, replies and refusals.
+//! Limits and refusals of search, and the ids and replies of the blocklist and the thesaurus.
 
-use base::accounts::api::{UserId};
 use entity::builtin::prelude::{*};
 
-/// Names a user as one who searches. Lives where the user's account lives.
-#[data]
-#[derive(Copy, Ord, PartialOrd)]
-pub struct SearcherId(pub UserId);
 
-/// Names a counter of searches.
-#[data]
-#[derive(Copy, Ord, PartialOrd)]
-pub struct QueryCounterId(pub u32);
 
 /// Names the blocklist.
 #[data]
@@ -23,7 +14,7 @@ pub struct BlocklistId(pub u32);
 #[derive(Copy, Ord, PartialOrd)]
 pub struct ThesaurusId(pub u32);
 
-entity::key! { SearcherId(UserId) QueryCounterId(u32) BlocklistId(u32) ThesaurusId(u32) }
+entity::key! { BlocklistId(u32) ThesaurusId(u32) }
 
 impl ThesaurusId {
     /// The only one.
@@ -41,8 +32,6 @@ pub const QUERY_CHARS_MAX: usize = 300;
 /// Longest query that is remembered and suggested, and longest entry of the blocklist, in characters: one line.
 pub const REMEMBERED_CHARS_MAX: usize = 80;
 
-/// Most searches in the history of a user.
-pub const HISTORY_MAX: usize = 30;
 
 /// Most suggestions for one prefix.
 pub const SUGGESTIONS_MAX: usize = 10;
@@ -59,86 +48,20 @@ pub const SYNONYMS_MAX: usize = 10;
 /// Longest synonym and longest name of a set, in characters: a few words.
 pub const SYNONYM_CHARS_MAX: usize = 40;
 
-/// How many accounts have to search for a text before it is suggested to others.
-#[derive(Debug)]
-pub enum SearchersMin {}
-
-/// One of so many searches is counted for suggestions.
-#[derive(Debug)]
-pub enum SampleOneIn {}
-
-impl Setting for SearchersMin {
-    const NAME: &'static str = "suggestions.accounts_min";
-    const DEFAULT: u64 = 5;
-    const MIN: u64 = 2;
-    const MAX: u64 = 1_000;
-}
-
-impl Setting for SampleOneIn {
-    const NAME: &'static str = "suggestions.sample_one_in";
-    const DEFAULT: u64 = 1;
-    const MIN: u64 = 1;
-    const MAX: u64 = 10_000;
-}
-
-/// A search.
-#[data]
-pub struct Searched {
-    /// The query in its normal form, at most [`REMEMBERED_CHARS_MAX`] characters.
-    pub q: String,
-    /// Whether it may be suggested to others.
-    pub is_counted: bool,
-    /// Whether it has found nothing.
-    #[serde(default)]
-    pub is_missed: bool,
-}
-
-event! { UserSearched "search.searched" }
-
-/// An account has searched.
-#[data(json)]
-pub struct UserSearched {
-    /// Which one.
-    pub user: UserId,
-    /// The query if it has found nothing and was not for files, messages or the drive alone, at most [`REMEMBERED_CHARS_MAX`] characters.
-    pub missed: Option<String>,
-}
 
 
 
-/// The history of a user.
-#[data(json)]
-pub struct RecentSearches {
-    /// The latest first, at most 30.
-    pub items: Vec<RecentSearch>,
-}
-
-/// A search in a history.
-#[data(json)]
-pub struct RecentSearch {
-    /// The query in lower case, at most 80 characters.
-    pub q: String,
-    /// When it was last made.
-    pub created_at: Time,
-}
-
-/// Counts a search.
-#[data]
-pub struct CountSearch {
-    /// The query in its normal form, at most [`REMEMBERED_CHARS_MAX`] characters.
-    pub q: String,
-    /// A hash of account and query: it tells those apart who have searched for this one.
-    pub searcher: u32,
-}
 
 
-/// Leaves an account out of those that have searched for a text, or counts it again. A repeat changes nothing.
-#[data]
-pub struct MarkSearch {
-    /// The search as it was counted.
-    pub search: CountSearch,
-    pub is_suspended: bool,
-}
+
+
+
+
+
+
+
+
+
 
 
 /// The blocklist of suggestions.

@@ -9,8 +9,7 @@ use entity::setting::{Settings};
 use workload::{Call, Done, Fate, PendingOperations, Rng, View, Workload, Wrong, holds};
 
 use crate::search::find::{_};
-use crate::search::popularity::{ForgetSearches, IsSuggested, ListSearches, NoteSearches};
-use crate::search::types::{QueryCounterId, Searched, SearcherId, SearchersMin};
+use crate::search::popularity::{ForgetSearches, IsSuggested, ListSearches, NoteSearches, QueryCounterId, Searched, SearcherId, SearchersMin};
 
 /// The first user of this workload.
 const USERS_FROM: u128 = 58_000_000;
