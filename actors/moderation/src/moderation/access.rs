@@ -4,8 +4,8 @@ use base::accounts::api::{ReadStanding, Standing, UserId};
 use entity::builtin::prelude::*;
 use entity::operation::NO_ACCOUNT;
 
+use crate::moderation::desk::IsModerator;
 use crate::moderation::refusals::ModeratorError;
-use crate::moderation::types::IsModerator;
 use crate::moderation::values::DeskId;
 
 /// Refuses callers that may not moderate. It reads no cache, so a suspension or a lost role counts at once.

@@ -1,10 +1,10 @@
 //! Account list entity: an index of all accounts by age and standing, kept up to date by their events.
 
 use base::accounts::api::{Standing, UserId};
-use base::page::{PageLimit, page};
+use base::page::PageLimit;
 use entity::builtin::prelude::*;
 
-use crate::moderation::types::{ADDED_ACCOUNTS_MAX, ListedAccount, ListedAccounts};
+use crate::moderation::types::ListedAccount;
 use crate::moderation::values::AccountListId;
 
 /// The list of accounts; all of it is in tables.
@@ -19,6 +19,7 @@ tables! {
     1: pub(super) Listed "listed": (u8, UserId) => ListedAccount;
 }
 
+// Command 5, query 2 and table 2 are retired.
 #[actor("moderation.accounts", key = AccountListId, tables(Listed))]
 impl AccountList {
     /// Lists accounts as active. Those that are listed already stay as they are.
@@ -26,7 +27,7 @@ impl AccountList {
     fn add_accounts(
         &mut self,
         cx: &mut Context,
-        /// At most [`ADDED_ACCOUNTS_MAX`].
+        /// At most `ADDED_ACCOUNTS_MAX`.
         users: Vec<UserId>,
     ) {
         for user in users {
@@ -38,13 +39,7 @@ impl AccountList {
 
     /// Lists an account with this standing.
     #[command(2)]
-    fn note_standing(
-        &mut self,
-        cx: &mut Context,
-        /// The account.
-        user: UserId,
-        standing: Standing,
-    ) {
+    fn note_standing(&mut self, cx: &mut Context, user: UserId, standing: Standing) {
         let reason = take(user, cx).and_then(|it| it.reason);
         let reason = reason.filter(|_| standing == Standing::Pending);
         put(&ListedAccount { user, standing, reason }, cx);
@@ -55,7 +50,6 @@ impl AccountList {
     fn note_application(
         &mut self,
         cx: &mut Context,
-        /// The account.
         user: UserId,
         /// At most 500 characters.
         reason: String,
@@ -68,12 +62,7 @@ impl AccountList {
 
     /// Removes a deleted account from the list.
     #[command(4, frees_space)]
-    fn remove_account(
-        &mut self,
-        cx: &mut Context,
-        /// The account.
-        user: UserId,
-    ) {
+    fn remove_account(&mut self, cx: &mut Context, user: UserId) {
         take(user, cx);
     }
 
@@ -84,21 +73,18 @@ impl AccountList {
         cx: &Context,
         /// Only those with this standing.
         standing: Option<Standing>,
-        /// The `next` of the page before.
         cursor: Option<UserId>,
-        /// Most items wanted.
         limit: PageLimit,
-    ) -> ListedAccounts {
+    ) -> Page<ListedAccount, UserId> {
         let before = key(standing, cursor.unwrap_or(UserId(Id::MAX)));
         let mut rows = cx.scan_back::<Listed>(&before, limit.items() + 1);
         rows.retain(|((section, _), _)| *section == before.0);
-        let (rows, next) = page(rows, limit.items());
+
         let shown = |(_, it): (_, ListedAccount)| ListedAccount {
             reason: it.reason.filter(|_| it.standing == Standing::Pending),
             ..it
         };
-        let accounts = rows.into_iter().map(shown).collect();
-        ListedAccounts { accounts, next: next.map(|it| it.1) }
+        Page::of_rows(rows, limit.items()).map(shown).map_next(|it| it.1)
     }
 }
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use base::accounts::api::{CLOSED_SETTLES_AFTER, ForceClose, Profile, ReadStanding, UserId};
 use base::closing::PAUSE;
-use base::page::{PageLimit, page};
+use base::page::PageLimit;
 use chat::chat::api::{
     ConversationId, FindLastReadable, FindMessage, InspectMessage, Seq, Summarize,
 };
@@ -21,8 +21,7 @@ use crate::moderation::file_access::file_audience;
 use crate::moderation::inspect::{SubjectContent, inspect};
 use crate::moderation::refusals::ReportError;
 use crate::moderation::types::{
-    AddReport, CASE_REPORTS_MAX, COMMENT_CHARS_MAX, CasePage, IsFileReported, OPEN_REPORTS_MAX,
-    PAGE_CASES_MAX,
+    AddReport, CASE_REPORTS_MAX, COMMENT_CHARS_MAX, OPEN_REPORTS_MAX, PAGE_CASES_MAX,
 };
 use crate::moderation::values::{
     CaseState, DeskId, MessageRef, ReportCase, ReportReason, ReportSubject, SUBJECT_KEY_MIN,
@@ -76,11 +75,9 @@ impl Desk {
         &self,
         cx: &Context,
         state: CaseState,
-        /// The `next` of the page before.
         cursor: Option<Id>,
-        /// Most items wanted.
         limit: PageLimit,
-    ) -> CasePage {
+    ) -> Page<ReportCase, Id> {
         let limit = limit.items().min(PAGE_CASES_MAX);
         let mut rows = match state {
             CaseState::Open => {
@@ -92,14 +89,14 @@ impl Desk {
             }
         };
         rows.retain(|(key, _)| *key == state.key(key.1));
-        let (rows, next) = page(rows, limit);
-        CasePage { cases: rows.into_iter().map(|it| it.1).collect(), next: next.map(|it| it.1) }
+        Page::of_rows(rows, limit).map(|it| it.1).map_next(|it| it.1)
     }
 
+    /// Asks whether an open case or the evidence of a closed one includes a file.
     #[query(6)]
-    fn is_file_reported(&self, asked: IsFileReported, cx: &Context) -> bool {
-        let rows = cx.scan::<ReportedFiles>(&(asked.file, SUBJECT_KEY_MIN), 1);
-        rows.iter().any(|((file, _), ())| *file == asked.file)
+    fn is_file_reported(&self, cx: &Context, file: FileId) -> bool {
+        let rows = cx.scan::<ReportedFiles>(&(file, SUBJECT_KEY_MIN), 1);
+        rows.iter().any(|(key, ())| key.0 == file)
     }
 
     /// Adds a report with a copy of its subject, and notifies the moderators.
@@ -133,29 +130,29 @@ impl Desk {
 
     /// Erases a copy whose time is over. The desk sends this to itself.
     #[command(12, frees_space)]
-    fn expire_evidence(
-        &mut self,
-        cx: &mut Context,
-        /// What it is a copy of.
-        subject: ReportSubject,
-        /// Which copy.
-        id: Id,
-    ) {
+    fn expire_evidence(&mut self, cx: &mut Context, subject: ReportSubject, id: Id) {
         erase_copy(subject, id, cx);
     }
 
+    /// Erases the copies of an account's content, page by page. Replies whether there were any.
     #[command(13, frees_space)]
-    fn erase_evidence(&mut self, erase: EraseEvidence, cx: &mut Context) -> bool {
-        let mut rows = cx.scan::<CopiesByOwner>(&(erase.owner, Id::MIN), PAGE);
-        rows.retain(|((owner, _), _)| *owner == erase.owner);
+    fn erase_evidence(
+        &mut self,
+        cx: &mut Context,
+        owner: UserId,
+        /// Whether this is the final pass, which finds reports that were under way at the erasure.
+        is_last: bool,
+    ) -> bool {
+        let mut rows = cx.scan::<CopiesByOwner>(&(owner, Id::MIN), PAGE);
+        rows.retain(|(key, _)| key.0 == owner);
         for &((_, id), subject) in &rows {
             erase_copy(subject, id, cx);
         }
 
         if rows.len() == PAGE {
-            cx.wake_at(cx.now() + PAUSE, &erase);
-        } else if !erase.is_last {
-            cx.wake_at(cx.now() + CLOSED_SETTLES_AFTER, &EraseEvidence { is_last: true, ..erase });
+            cx.wake_at(cx.now() + PAUSE, &EraseEvidence { owner, is_last });
+        } else if !is_last {
+            cx.wake_at(cx.now() + CLOSED_SETTLES_AFTER, &EraseEvidence { owner, is_last: true });
         }
         !rows.is_empty()
     }
@@ -163,15 +160,9 @@ impl Desk {
     /// Erases the copies of an owner, and has the account deleted.
     #[command(17, frees_space)]
     #[data(release = 5)]
-    fn erase_owner(
-        &mut self,
-        cx: &mut Context,
-        /// The account.
-        owner: UserId,
-    ) -> Result<(), Never> {
-        self.handle(EraseEvidence { owner, is_last: false }, cx)?;
+    fn erase_owner(&mut self, cx: &mut Context, owner: UserId) {
+        self.erase_evidence(cx, owner, false);
         cx.send(&owner, &ForceClose {});
-        Ok(())
     }
 
     /// Always answered with yes. Nodes of release 4 ask it before they report or erase.
@@ -202,17 +193,15 @@ impl Desk {
         EvidenceList { items: if is_rest { rest } else { items } }
     }
 
-    /// Asks for the reports of a user in the cases that are kept.
+    /// Asks for the reports of a user in the cases that are kept. A page may be empty although more follow.
     #[query(20)]
     fn page_own_reports(
         &self,
         cx: &Context,
         reporter: UserId,
-        /// The `next` of the page before.
         cursor: Option<Id>,
-        /// Most reports wanted.
         limit: PageLimit,
-    ) -> OwnReports {
+    ) -> Page<OwnReport, Id> {
         let (from, mut found, mut ends) = (cursor.unwrap_or(Id::MIN), Vec::new(), Vec::new());
         for state in [CaseState::Open, CaseState::TakenDown] {
             let mut rows = cx.scan::<Cases>(&state.key(from), SCANNED_MAX + 1);
@@ -230,7 +219,7 @@ impl Desk {
         ends.extend(found.get(limit.items()).map(|it| it.0));
         let next = ends.into_iter().min();
         found.retain(|(id, _)| next.is_none_or(|it| *id < it));
-        OwnReports { reports: found.into_iter().map(|it| it.1).collect(), next }
+        Page { items: found.into_iter().map(|it| it.1).collect(), next }
     }
 }
 
@@ -344,15 +333,6 @@ pub(super) const ANSWERED_MAX: usize = 15;
 /// Most copies that one command erases.
 const PAGE: usize = 20;
 
-/// Erases the copies of an account's content, page by page. Replies whether there were any.
-#[data]
-pub struct EraseEvidence {
-    /// The account.
-    pub owner: UserId,
-    /// Whether this is the final pass, which finds reports that were under way at the erasure.
-    pub is_last: bool,
-}
-
 /// The evidence of a case.
 #[data]
 pub struct EvidenceList {
@@ -440,15 +420,6 @@ fn notice(case: Id) -> Notice {
 /// Most cases of each state that one query reads. Reports have no index by reporter.
 const SCANNED_MAX: usize = 200;
 
-/// Some reports of a user.
-#[data]
-pub struct OwnReports {
-    /// At most as many as wanted. There may be none although more follow.
-    pub reports: Vec<OwnReport>,
-    /// The cursor of the next page, if there is one.
-    pub next: Option<Id>,
-}
-
 /// A report that the user has made.
 #[data(json)]
 pub struct OwnReport {
@@ -462,8 +433,6 @@ pub struct OwnReport {
     pub created_at: Time,
 }
 
-// Operation that reports a subject to the moderators.
-
 /// How long files are retained for a report that the desk has not accepted yet. The desk extends it.
 const PROVISIONAL_TTL: Duration = Duration::from_hours(1);
 
@@ -471,22 +440,19 @@ const PROVISIONAL_TTL: Duration = Duration::from_hours(1);
 /// copy of it. Its owner is not told of the report.
 ///
 /// An account has one open report for each subject, and at most 20 in all.
-#[json]
-pub struct SendReport {
+#[operation(errors(ReportError, NOT_FINALIZED))]
+async fn send_report(
+    cx: &RequestContext,
     /// What is reported.
-    pub subject: ReportSubject,
+    subject: ReportSubject,
     /// The category.
-    pub reason: ReportReason,
+    reason: ReportReason,
     /// What moderators should know, at most 500 characters.
     #[serde(default)]
     #[schemars(length(max = COMMENT_CHARS_MAX))]
-    pub comment: String,
-}
-
-#[operation(errors(ReportError, NOT_FINALIZED))]
-async fn send_report(request: &SendReport, cx: &RequestContext) -> Result<(), Problem> {
-    let (reporter, SendReport { subject, reason, comment }) =
-        (UserId(cx.account()?), request.clone());
+    comment: String,
+) -> Result<(), Problem> {
+    let reporter = UserId(cx.account()?);
     let is_conversation = matches!(subject, ReportSubject::Conversation(_));
     let content =
         if may_report(reporter, subject, cx).await? { inspect(subject, cx).await? } else { None };

@@ -15,10 +15,7 @@ use crate::moderation::cases::{
 };
 use crate::moderation::invitations::{Invitations, InvitationsByModerator, end_invitations};
 use crate::moderation::refusals::{ActionError, ModeratorError};
-use crate::moderation::types::{
-    CASE_REPORTS_MAX, COMMENT_CHARS_MAX, IsModerator, ModerationEntries, ModeratorIds,
-    SetModerator, TakeAction,
-};
+use crate::moderation::types::{CASE_REPORTS_MAX, COMMENT_CHARS_MAX, TakeAction};
 use crate::moderation::values::{
     CaseState, DeskId, FileRef, LoggedAction, LoggedChange, ModerationAction, ModerationEntry,
     ReportCase, ReportSubject, SUBJECT_KEY_MIN, SubjectKey,
@@ -56,9 +53,7 @@ impl Actor {
     pub(super) fn of(cx: &Cx<'_>) -> Option<Self> {
         match *cx.caller() {
             Caller::Operator => Some(Self::Operator),
-            Caller::Account(id) => {
-                is_moderator(UserId(id), cx).then_some(Self::Moderator(UserId(id)))
-            }
+            Caller::Account(id) => has_role(UserId(id), cx).then_some(Self::Moderator(UserId(id))),
             Caller::Anyone | Caller::Entity(_) | Caller::Itself => None,
         }
     }
@@ -83,7 +78,7 @@ impl Actor {
     }
 }
 
-pub(super) fn is_moderator(user: UserId, cx: &Cx<'_>) -> bool {
+pub(super) fn has_role(user: UserId, cx: &Cx<'_>) -> bool {
     cx.get::<Moderators>(&user).is_some()
 }
 
@@ -93,44 +88,47 @@ pub(super) fn is_moderator(user: UserId, cx: &Cx<'_>) -> bool {
     Bars), handlers(cases, invitations, registration)
 )]
 impl Desk {
+    /// Grants or revokes the role of a moderator. For the operator. A repeat changes nothing.
     #[command(1, frees_space)]
-    fn set_moderator(&mut self, set: SetModerator, cx: &mut Context) -> Result<(), ModeratorError> {
+    fn set_moderator(
+        &mut self,
+        cx: &mut Context,
+        user: UserId,
+        /// Whether it has the role from now on.
+        is_moderator: bool,
+    ) -> Result<(), ModeratorError> {
         if Actor::of(cx) != Some(Actor::Operator) {
             return Err(ModeratorError::NoModerator);
         }
-        if is_moderator(set.user, cx) == set.is_moderator {
+        if has_role(user, cx) == is_moderator {
             return Ok(());
         }
 
-        let change = if set.is_moderator {
-            cx.put::<Moderators>(&set.user, &());
+        let change = if is_moderator {
+            cx.put::<Moderators>(&user, &());
             LoggedChange::RoleGranted
         } else {
-            cx.remove::<Moderators>(&set.user);
-            end_invitations(set.user, cx);
+            cx.remove::<Moderators>(&user);
+            end_invitations(user, cx);
             LoggedChange::RoleRevoked
         };
-        Actor::Operator.log(change, Some(set.user), String::new(), cx);
+        Actor::Operator.log(change, Some(user), String::new(), cx);
         Ok(())
     }
 
     /// Removes the role of a deleted account.
     #[command(2, frees_space)]
-    fn forget_moderator(
-        &mut self,
-        cx: &mut Context,
-        /// The account.
-        user: UserId,
-    ) {
-        if is_moderator(user, cx) {
+    fn forget_moderator(&mut self, cx: &mut Context, user: UserId) {
+        if has_role(user, cx) {
             cx.remove::<Moderators>(&user);
             end_invitations(user, cx);
         }
     }
 
+    /// Asks whether an account has the role of a moderator.
     #[query(1)]
-    fn is_moderator(&self, asked: IsModerator, cx: &Context) -> bool {
-        is_moderator(asked.user, cx)
+    fn is_moderator(&self, cx: &Context, user: UserId) -> bool {
+        has_role(user, cx)
     }
 
     /// Asks for the moderators, in the order of their ids.
@@ -138,14 +136,10 @@ impl Desk {
     fn page_moderators(
         &self,
         cx: &Context,
-        /// The `next` of the page before.
         cursor: Option<UserId>,
-        /// Most items wanted.
         limit: PageLimit,
-    ) -> ModeratorIds {
-        let (from, limit) = (cursor.map_or(UserId::MIN, UserId::next), limit.items());
-        let (rows, next) = page(cx.scan::<Moderators>(&from, limit + 1), limit);
-        ModeratorIds { users: rows.into_iter().map(|it| it.0).collect(), next }
+    ) -> Page<UserId, UserId> {
+        cx.page::<Moderators>(cursor.as_ref(), limit.items()).map(|it| it.0)
     }
 
     /// Asks for entries of the log, newest first.
@@ -153,14 +147,11 @@ impl Desk {
     fn page_moderation_log(
         &self,
         cx: &Context,
-        /// The `next` of the page before.
         cursor: Option<Id>,
-        /// Most items wanted.
         limit: PageLimit,
-    ) -> ModerationEntries {
+    ) -> Page<ModerationEntry, Id> {
         let (before, limit) = (cursor.unwrap_or(Id::MAX), limit.items());
-        let (rows, next) = page(cx.scan_back::<Log>(&before, limit + 1), limit);
-        ModerationEntries { entries: rows.into_iter().map(|it| it.1).collect(), next }
+        Page::of_rows(cx.scan_back::<Log>(&before, limit + 1), limit).map(|it| it.1)
     }
 
     #[command(4, frees_space)]
@@ -267,7 +258,7 @@ impl Desk {
 
 const GONE: &NoteSubjectGone = &NoteSubjectGone {};
 
-/// What a restoration has to undo.
+/// A take-down, as a restoration has to undo it.
 #[data]
 pub(super) struct TakeDownRow {
     /// The files that went with the subject.
@@ -289,7 +280,7 @@ impl TakeAction {
         }
         let is_suspension =
             matches!(self.action, ModerationAction::Suspend | ModerationAction::Unsuspend);
-        if is_suspension && owner.is_some_and(|it| is_moderator(it, cx)) {
+        if is_suspension && owner.is_some_and(|it| has_role(it, cx)) {
             return Err(ActionError::OfModerator);
         }
         Ok(())
@@ -415,16 +406,6 @@ fn holds(file: FileId, limit: usize, cx: &Cx<'_>) -> Vec<(FileId, SubjectKey)> {
 
 // Barring of hashtags by moderators. The desk logs each decision, and the service of posts carries it out.
 
-/// Lists the barred hashtags in alphabetical order. For moderators.
-#[data(json)]
-pub struct ListBarredHashtags {
-    /// The `next` of the page before; the first page when not given.
-    pub cursor: Option<TagName>,
-    /// Most hashtags wanted: 1 to 100, 20 when not given.
-    #[serde(default)]
-    pub limit: PageLimit,
-}
-
 /// Some barred hashtags.
 #[data(json)]
 pub struct BarredHashtagPage {
@@ -446,21 +427,26 @@ pub struct BarredHashtag {
 }
 
 #[operation(errors(problems(ActionError::PROBLEMS)))]
-async fn run_bar_hashtag(request: &BarHashtag, cx: &RequestContext) -> Result<(), Problem> {
+async fn bar_hashtag(request: &BarHashtag, cx: &RequestContext) -> Result<(), Problem> {
     authorize(cx).await?;
     cx.call(&DeskId::ONLY, request).await
 }
 
 #[operation(errors(BarHashtag::problems()))]
-async fn run_unbar_hashtag(request: &UnbarHashtag, cx: &RequestContext) -> Result<(), Problem> {
+async fn unbar_hashtag(request: &UnbarHashtag, cx: &RequestContext) -> Result<(), Problem> {
     authorize(cx).await?;
     cx.call(&DeskId::ONLY, request).await
 }
 
+/// Lists the barred hashtags in alphabetical order. For moderators.
 #[operation(errors(problems(&[])))]
-async fn run_list_barred_hashtags(
-    request: &ListBarredHashtags,
+async fn list_barred_hashtags(
     cx: &RequestContext,
+    /// The `next` of the page before; the first page when not given.
+    cursor: Option<TagName>,
+    /// Most hashtags wanted: 1 to 100, 20 when not given.
+    #[serde(default)]
+    limit: PageLimit,
 ) -> Result<BarredHashtagPage, Problem> {
     authorize(cx).await?;
     cx.ask(&DeskId::ONLY, request).await

@@ -22,17 +22,14 @@ use social::blocks::api::check_blocked;
 use social::posts::api::{AuthorId, InspectPost, PostId, PostRef, Visibility, look_up};
 
 use crate::moderation::access::may_moderate;
+use crate::moderation::cases::IsFileReported;
 use crate::moderation::migration::{IsMigrated, MigrationId};
-use crate::moderation::types::IsFileReported;
 use crate::moderation::values::DeskId;
 
 /// Decides whether the caller may fetch a file now, in any size or form. Every way to its bytes asks this.
 ///
-/// For a public file and a caller without an account, all answers come from the read cache.
-///
-/// # Errors
-///
-/// [`Problem::Suspended`]. The inner error is the refusal: a file that the caller may not fetch is unknown.
+/// For a public file and a caller without an account, all answers come from the read cache. The inner error is the
+/// refusal: a file that the caller may not fetch is unknown.
 pub async fn file_audience(
     owner: UserId,
     file: FileId,
@@ -98,8 +95,10 @@ async fn audience_of_unattached(
         Ok(Some(uses))
     };
     // A chat message may reach its readers before the library, which is on another shard, has heard of it.
-    let uses = if cx.account().is_ok() { poll(cx, first_uses).await? } else { first_uses(cx)? };
-    uses.map_or(Ok(None), |uses| audience_of_uses(owner, file, &uses, cx).await)
+    let uses =
+        if cx.account().is_ok() { poll(cx, first_uses).await? } else { first_uses().await? };
+    let Some(uses) = uses else { return Ok(None) };
+    audience_of_uses(owner, file, &uses, cx).await
 }
 
 /// The audience of an attached file. None if the caller is not its owner, and reads nothing that shows it.
@@ -122,7 +121,8 @@ async fn audience_of_uses(
         || !posts.is_empty()
         || probe::mutant!(FileUnchecked)
         || sees_a_conversation(file, uses, cx).await?
-        || (reads_a_message(file, uses, cx).await? && !is_blocked(owner, cx).await?);
+        // A block hides messages in groups too.
+|| (reads_a_message(file, uses, cx).await? && check_blocked(owner, cx).await.is_ok());
     Ok(is_reader.then_some(FileAudience::Readers))
 }
 
@@ -152,20 +152,7 @@ async fn audience_of_backfilled(
     Ok(if is_public { Some(FileAudience::PublicBackfilled) } else { audience })
 }
 
-/// Whether there is a block between the caller and a user. It hides their messages in groups too.
-async fn is_blocked(user: UserId, cx: &RequestContext) -> Result<bool, Problem> {
-    match check_blocked(user, cx).await {
-        Ok(()) => Ok(false),
-        Err(_) => Ok(true),
-        Err(Problem::Suspended) => Err(Problem::Suspended),
-    }
-}
-
-/// Applies [`file_audience`] to a video.
-///
-/// # Errors
-///
-/// [`UnknownVideoError`] if the caller may not fetch it.
+/// Applies [`file_audience`] to a video. One that the caller may not fetch is unknown.
 pub async fn video_audience(
     video: &VideoView,
     cx: &RequestContext,

@@ -12,7 +12,7 @@ use files::media::api::{FileId, FileState, InspectFile, InspectedFile, LibraryId
 use social::polls::api::Results;
 use social::posts::api::{Attachment, AuthorId, InspectPost, PostView};
 
-use crate::moderation::values::ReportSubject;
+use crate::moderation::values::{FileRef, MessageRef, ReportSubject};
 
 /// The content of a post, message, file, profile or conversation.
 #[data(json)]
@@ -76,16 +76,12 @@ pub(super) async fn inspect(
             let content = of_post(it.author, found.post, cx).await?;
             Some(SubjectContent { is_taken_down: found.is_taken_down, ..content })
         }
-        ReportSubject::Message(it) => cx
-            .try_ask(&it.conversation, &InspectMessage { seq: it.seq })
-            .await?
-            .ok()
-            .map(of_message),
-        ReportSubject::File(it) => cx
-            .try_ask(&LibraryId(it.owner), &InspectFile { file: it.file })
-            .await?
-            .ok()
-            .and_then(of_file),
+        ReportSubject::Message(MessageRef { conversation, seq }) => {
+            cx.try_ask(&conversation, &InspectMessage { seq }).await?.ok().map(of_message)
+        }
+        ReportSubject::File(FileRef { owner, file }) => {
+            cx.try_ask(&LibraryId(owner), &InspectFile { file }).await?.ok().and_then(of_file)
+        }
         ReportSubject::Account(user) => {
             cx.try_ask(&user, &InspectAccount {}).await?.ok().map(of_account)
         }
@@ -107,12 +103,11 @@ pub(super) async fn is_taken_down(
     Ok(inspect(subject, cx).await?.map(|it| it.is_taken_down))
 }
 
-/// Reads accounts, each once and in the order of their ids. Deleted ones are left out.
+/// Reads accounts in the order of their ids. Deleted ones are left out.
 pub(super) async fn summaries(
-    users: impl IntoIterator<Item = UserId>,
+    users: BTreeSet<UserId>,
     cx: &RequestContext,
 ) -> Result<Vec<AccountSummary>, Problem> {
-    let users: BTreeSet<UserId> = users.into_iter().collect();
     let found = cx.ask_many(users.into_iter().map(|it| (it, InspectAccount {}))).await?;
     Ok(found.into_iter().flatten().map(summary).collect())
 }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use base::accounts::api::UserId;
 use base::dated::Dated;
-use base::page::{PageLimit, page};
+use base::page::PageLimit;
 use entity::builtin::prelude::*;
 
 use crate::moderation::access::{authorize, problems};
@@ -80,7 +80,7 @@ impl Desk {
 
     /// Takes one use of an invitation.
     #[command(8)]
-    fn redeem_invitation(
+    pub(super) fn redeem_invitation(
         &mut self,
         cx: &mut Context,
         code: InvitationCode,
@@ -125,8 +125,11 @@ impl Desk {
         limit: PageLimit,
     ) -> SiteInvitationPage {
         let (before, limit) = (cursor.unwrap_or(InvitationCode(Id::MAX)), limit.items());
-        let (rows, next) = page(cx.scan_back::<Invitations>(&before, limit + 1), limit);
-        SiteInvitationPage { items: rows.into_iter().map(|it| it.1).collect(), next }
+        let page = Page::of_rows(cx.scan_back::<Invitations>(&before, limit + 1), limit);
+        SiteInvitationPage {
+            items: page.items.into_iter().map(|it| it.1).collect(),
+            next: page.next,
+        }
     }
 }
 
@@ -150,8 +153,6 @@ fn remove(code: InvitationCode, moderator: Option<UserId>, cx: &mut Cx<'_>) {
     }
 }
 
-// Operations that make, list and revoke invitations.
-
 /// Makes an invitation code. For moderators.
 #[operation(errors(problems(SiteInvitationError::PROBLEMS)))]
 async fn create_site_invitation(
@@ -171,7 +172,7 @@ async fn create_site_invitation(
 }
 
 #[operation(errors(problems(&[])))]
-async fn run_list_site_invitations(
+async fn list_site_invitations(
     request: &ListSiteInvitations,
     cx: &RequestContext,
 ) -> Result<SiteInvitationPage, Problem> {
@@ -180,7 +181,7 @@ async fn run_list_site_invitations(
 }
 
 #[operation(errors(problems(SiteInvitationError::PROBLEMS)))]
-async fn run_revoke_site_invitation(
+async fn revoke_site_invitation(
     request: &RevokeSiteInvitation,
     cx: &RequestContext,
 ) -> Result<(), Problem> {

@@ -32,8 +32,6 @@ pub struct Migration {
     is_complete: bool,
 }
 
-type Cx<'a> = Context<'a, Migration>;
-
 tables! {
     /// The progress of each shard whose scan has begun.
     1: pub(super) Scans "scans": u32 => ScanProgress;
@@ -46,15 +44,13 @@ impl Migration {
     fn note_scan_progress(
         &mut self,
         cx: &mut Context,
-        /// Number of the shard.
         shard: u32,
         /// How many shards the step has to scan.
         shard_count: u32,
-        /// How far it was scanned.
         progress: ScanProgress,
-    ) -> Result<(), Never> {
-        if progress <= self.answer(ReadScanProgress { shard }, cx)? {
-            return Ok(());
+    ) {
+        if progress <= self.read_scan_progress(cx, shard) {
+            return;
         }
 
         cx.put::<Scans>(&shard, &progress);
@@ -63,17 +59,11 @@ impl Migration {
             // A split adds a shard, and nothing that was not recorded.
             self.is_complete |= self.done_count >= shard_count;
         }
-        Ok(())
     }
 
     /// Asks how far a shard was scanned.
     #[query(1)]
-    fn read_scan_progress(
-        &self,
-        cx: &Context,
-        /// Number of the shard.
-        shard: u32,
-    ) -> ScanProgress {
+    fn read_scan_progress(&self, cx: &Context, shard: u32) -> ScanProgress {
         cx.get::<Scans>(&shard).unwrap_or(ScanProgress::NextSlot(0))
     }
 

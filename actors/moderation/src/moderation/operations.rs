@@ -1,12 +1,12 @@
 //! Operations of moderators and the operator: actions, lists, reviews, roles, and the erasure of an account.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use base::accounts::api::{
     Close, Credentials, FindHolder, FindOwner, FindOwnerError, ForceClose, HandleName,
     InspectAccount, ProfileError, ReadStanding, Standing, UserId,
 };
-use base::outcome::{PARTLY_DONE, partly_done, poll};
+use base::outcome::{PARTLY_DONE, poll};
 use base::page::PageLimit;
 use entity::builtin::prelude::*;
 use social::posts::api::{AuthorId, InspectPosts, PostId, Visibility};
@@ -16,14 +16,12 @@ use crate::moderation::account_list::PageAccounts;
 use crate::moderation::cases::{
     ANSWERED_MAX, CaseEvidence, EraseEvidence, EraseOwner, PageCases, ReadEvidence,
 };
-use crate::moderation::desk::{PageModerationLog, PageModerators};
+use crate::moderation::desk::{IsModerator, PageModerationLog, PageModerators, SetModerator};
 use crate::moderation::inspect::{
     AccountSummary, SubjectContent, inspect, is_taken_down, of_account, of_post, summaries, summary,
 };
 use crate::moderation::refusals::{ActionError, ModeratorError};
-use crate::moderation::types::{
-    COMMENT_CHARS_MAX, IsModerator, ModerationEntries, SetModerator, TakeAction,
-};
+use crate::moderation::types::{COMMENT_CHARS_MAX, TakeAction};
 use crate::moderation::values::{
     AccountListId, CaseState, DeskId, FileRef, LoggedChange, ModerationAction, ModerationEntry,
     ReportCase, ReportSubject, UserReport,
@@ -142,34 +140,22 @@ async fn may_have_open_evidence(
     let asked = ReadEvidence { subject, is_rest: false };
     let evidence = cx.ask(&DeskId::ONLY, &asked).await?;
     let page = PageCases { state: CaseState::TakenDown, cursor: None, limit: PageLimit::default() };
-    let cases = cx.ask(&DeskId::ONLY, &page).await?.cases;
+    let cases = cx.ask(&DeskId::ONLY, &page).await?.items;
     let reports = cases.into_iter().filter(|it| it.subject == subject).flat_map(|it| it.reports);
     let closed: Vec<_> = reports.map(|it| it.created_at).collect();
     Ok(evidence.items.iter().any(|it| !closed.contains(&it.created_at)))
 }
 
 /// Waits until the messages of the desk have been handled.
-async fn await_effect(
+async fn await_effect<F: Future<Output = Result<bool, Problem>>>(
     cx: &RequestContext,
-    is_done: impl Fn(&RequestContext) -> Result<bool, Problem>,
+    is_done: impl Fn() -> F,
 ) -> Result<(), Problem> {
-    Ok(poll(cx, |cx| Ok(is_done(cx)?.then_some(()))).await?.ok_or(ActionError::Unfinished)?)
+    let done = poll(cx, async || Ok(is_done().await?.then_some(()))).await?;
+    Ok(done.ok_or(ActionError::Unfinished)?)
 }
 
 // Operations that list the queue, the accounts and the log for moderators.
-
-/// Lists reported subjects as they were and as they are, with their reports. For moderators, who do not see their own.
-#[json]
-pub struct ListCases {
-    /// Open cases, oldest first, when not given; those that are taken down come newest first.
-    #[serde(default)]
-    pub state: CaseState,
-    /// The `next` of the page before; the first page when not given.
-    pub cursor: Option<Id>,
-    /// Most cases wanted: 1 to 100. A page has at most 20.
-    #[serde(default)]
-    pub limit: PageLimit,
-}
 
 /// Some cases.
 #[json]
@@ -196,20 +182,6 @@ pub struct CaseView {
     pub reports: Vec<UserReport>,
 }
 
-/// Lists accounts with their standing, newest first. For moderators.
-#[json]
-pub struct ListAllAccounts {
-    /// Only accounts with this standing.
-    pub standing: Option<Standing>,
-    /// Only the account with this handle.
-    pub handle: Option<HandleName>,
-    /// The `next` of the page before; the first page when not given.
-    pub cursor: Option<UserId>,
-    /// Most accounts wanted: 1 to 100, 20 when not given.
-    #[serde(default)]
-    pub limit: PageLimit,
-}
-
 /// Some accounts.
 #[json]
 pub struct AccountSummaryPage {
@@ -217,16 +189,6 @@ pub struct AccountSummaryPage {
     pub items: Vec<AccountSummary>,
     /// The cursor of the next page, if there is one.
     pub next: Option<UserId>,
-}
-
-/// Lists what moderators and the operator did, newest first. For moderators, who get no notes on their own subjects.
-#[json]
-pub struct ListModerationLog {
-    /// The `next` of the page before; the first page when not given.
-    pub cursor: Option<Id>,
-    /// Most entries wanted: 1 to 100, 20 when not given.
-    #[serde(default)]
-    pub limit: PageLimit,
 }
 
 /// Some entries of the log.
@@ -240,18 +202,28 @@ pub struct ModerationLogPage {
     pub next: Option<Id>,
 }
 
+/// Lists reported subjects as they were and as they are, with their reports. For moderators, who do not see their own.
 #[operation(errors(problems(&[])))]
-async fn list_cases(request: &ListCases, cx: &RequestContext) -> Result<CaseList, Problem> {
+async fn list_cases(
+    cx: &RequestContext,
+    /// Open cases, oldest first, when not given; those that are taken down come newest first.
+    #[serde(default)]
+    state: CaseState,
+    /// The `next` of the page before; the first page when not given.
+    cursor: Option<Id>,
+    /// Most cases wanted: 1 to 100. A page has at most 20.
+    #[serde(default)]
+    limit: PageLimit,
+) -> Result<CaseList, Problem> {
     authorize(cx).await?;
-    let ListCases { state, cursor, limit } = *request;
     let page = cx.ask(&DeskId::ONLY, &PageCases { state, cursor, limit }).await?;
     let asked = page
-        .cases
+        .items
         .iter()
         .map(|it| (DeskId::ONLY, ReadEvidence { subject: it.subject, is_rest: false }));
     let kept = cx.ask_many(asked).await?;
-    let (mut cases, mut users) = (Vec::new(), Vec::new());
-    for (ReportCase { subject, reports }, Ok(kept)) in page.cases.into_iter().zip(kept) {
+    let (mut cases, mut users) = (Vec::new(), BTreeSet::new());
+    for (ReportCase { subject, reports }, Ok(kept)) in page.items.into_iter().zip(kept) {
         let content = inspect(subject, cx).await?;
         let mut evidence = kept.items;
         if evidence.len() == ANSWERED_MAX {
@@ -271,22 +243,30 @@ async fn list_cases(request: &ListCases, cx: &RequestContext) -> Result<CaseList
     Ok(CaseList { items: cases, accounts: summaries(users, cx).await?, next: page.next })
 }
 
+/// Lists accounts with their standing, newest first. For moderators.
 #[operation(errors(problems(&[])))]
 async fn list_all_accounts(
-    request: &ListAllAccounts,
     cx: &RequestContext,
+    /// Only accounts with this standing.
+    standing: Option<Standing>,
+    /// Only the account with this handle.
+    handle: Option<HandleName>,
+    /// The `next` of the page before; the first page when not given.
+    cursor: Option<UserId>,
+    /// Most accounts wanted: 1 to 100, 20 when not given.
+    #[serde(default)]
+    limit: PageLimit,
 ) -> Result<AccountSummaryPage, Problem> {
     authorize(cx).await?;
-    let ListAllAccounts { standing, cursor, limit, .. } = *request;
-    let (mut reasons, next) = if let Some(handle) = &request.handle {
+    let (mut reasons, next) = if let Some(handle) = &handle {
         let owner = cx.try_ask(handle, &FindOwner {}).await?.into_iter().map(|it| it.user);
         let on_page = owner.filter(|user| cursor.is_none_or(|it| *user < it));
         (on_page.map(|user| (user, None)).collect::<BTreeMap<_, _>>(), None)
     } else {
         let page = cx.ask(&AccountListId::ONLY, &PageAccounts { standing, cursor, limit }).await?;
-        (page.accounts.into_iter().map(|it| (it.user, it.reason)).collect(), page.next)
+        (page.items.into_iter().map(|it| (it.user, it.reason)).collect(), page.next)
     };
-    let mut accounts = summaries(reasons.keys().copied(), cx).await?;
+    let mut accounts = summaries(reasons.keys().copied().collect(), cx).await?;
     // The list follows the accounts with a delay.
     accounts.retain(|it| standing.is_none_or(|wanted| it.standing == wanted));
     accounts.reverse();
@@ -303,14 +283,18 @@ fn may_concern(entry: &ModerationEntry, reader: Id) -> bool {
         && entry.user.or(action.subject.owner()).is_none_or(|it| it.0 == reader)
 }
 
+/// Lists what moderators and the operator did, newest first. For moderators, who get no notes on their own subjects.
 #[operation(errors(problems(&[])))]
 async fn list_moderation_log(
-    request: &ListModerationLog,
     cx: &RequestContext,
+    /// The `next` of the page before; the first page when not given.
+    cursor: Option<Id>,
+    /// Most entries wanted: 1 to 100, 20 when not given.
+    #[serde(default)]
+    limit: PageLimit,
 ) -> Result<ModerationLogPage, Problem> {
     authorize(cx).await?;
-    let ListModerationLog { cursor, limit } = *request;
-    let ModerationEntries { mut entries, next } =
+    let Page { items: mut entries, next } =
         cx.ask(&DeskId::ONLY, &PageModerationLog { cursor, limit }).await?;
     if let Caller::Account(reader) = *cx.caller() {
         for entry in entries.iter_mut().filter(|it| may_concern(it, reader)) {
@@ -318,8 +302,8 @@ async fn list_moderation_log(
             entry.note.clear();
         }
     }
-    let accounts =
-        summaries(entries.iter().flat_map(|it| [it.moderator, it.user]).flatten(), cx).await?;
+    let named = entries.iter().flat_map(|it| [it.moderator, it.user]).flatten().collect();
+    let accounts = summaries(named, cx).await?;
     Ok(ModerationLogPage { items: entries, accounts, next })
 }
 
@@ -332,18 +316,6 @@ pub struct ReviewedAccount {
     pub account: AccountSummary,
     /// The texts and pictures of its profile.
     pub content: SubjectContent,
-}
-
-/// Lists the public posts and comments of an account, newest first, whatever its standing is. For moderators.
-#[json]
-pub struct ReviewPosts {
-    /// The account.
-    pub user: UserId,
-    /// The `next` of the page before; the first page when not given.
-    pub cursor: Option<PostId>,
-    /// Most posts wanted: 1 to 100. A page has at most 15.
-    #[serde(default)]
-    pub limit: PageLimit,
 }
 
 /// Some posts of an account.
@@ -378,13 +350,19 @@ async fn review_account(
     Ok(ReviewedAccount { account: summary(found.clone()), content: of_account(found) })
 }
 
+/// Lists the public posts and comments of an account, newest first, whatever its standing is. For moderators.
 #[operation(errors(problems(ProfileError::PROBLEMS)))]
 async fn review_posts(
-    request: &ReviewPosts,
     cx: &RequestContext,
+    /// The account.
+    user: UserId,
+    /// The `next` of the page before; the first page when not given.
+    cursor: Option<PostId>,
+    /// Most posts wanted: 1 to 100. A page has at most 15.
+    #[serde(default)]
+    limit: PageLimit,
 ) -> Result<ReviewedPostPage, Problem> {
     authorize(cx).await?;
-    let ReviewPosts { user, cursor, limit } = *request;
     cx.ask(&user, &ReadStanding {}).await?;
     let page = cx.ask(&AuthorId(user), &InspectPosts { before: cursor, limit }).await?;
     let mut items = Vec::new();
@@ -404,16 +382,6 @@ async fn review_posts(
 pub struct OwnRole {
     /// Whether the caller is a moderator.
     pub is_moderator: bool,
-}
-
-/// Lists the moderators, oldest account first. For moderators.
-#[json]
-pub struct ListModerators {
-    /// The `next` of the page before; the first page when not given.
-    pub cursor: Option<UserId>,
-    /// Most moderators wanted: 1 to 100, 20 when not given.
-    #[serde(default)]
-    pub limit: PageLimit,
 }
 
 /// Some moderators.
@@ -454,27 +422,25 @@ async fn read_own_role(cx: &RequestContext) -> Result<OwnRole, Problem> {
     Ok(OwnRole { is_moderator: cx.ask(&DeskId::ONLY, &IsModerator { user }).await? })
 }
 
+/// Lists the moderators, oldest account first. For moderators.
 #[operation(errors(problems(&[])))]
 async fn list_moderators(
-    request: &ListModerators,
     cx: &RequestContext,
+    /// The `next` of the page before; the first page when not given.
+    cursor: Option<UserId>,
+    /// Most moderators wanted: 1 to 100, 20 when not given.
+    #[serde(default)]
+    limit: PageLimit,
 ) -> Result<ModeratorPage, Problem> {
     authorize(cx).await?;
-    let ListModerators { cursor, limit } = *request;
     let page = cx.ask(&DeskId::ONLY, &PageModerators { cursor, limit }).await?;
-    Ok(ModeratorPage { items: summaries(page.users, cx).await?, next: page.next })
+    Ok(ModeratorPage {
+        items: summaries(page.items.into_iter().collect(), cx).await?,
+        next: page.next,
+    })
 }
 
 // Erasure of an account by the operator. It is here because it includes the evidence of reports.
-
-/// Deletes an account with all its data, also a suspended or pending one. There is no way back.
-///
-/// It erases the evidence of reports too, also after the user has deleted the account. The handle stays taken for 30 days.
-#[json]
-struct EraseAccount {
-    /// The handle of the account.
-    handle: HandleName,
-}
 
 /// The route, which clients find among those of accounts.
 pub(super) fn erasure_route() -> Route {
@@ -484,13 +450,20 @@ pub(super) fn erasure_route() -> Route {
     route.scope(Permission::of("accounts"))
 }
 
+/// Deletes an account with all its data, also a suspended or pending one. There is no way back.
+///
+/// It erases the evidence of reports too, also after the user has deleted the account. The handle stays taken for 30 days.
 #[operation(errors(FindOwnerError, PARTLY_DONE))]
-async fn erase_account(request: &EraseAccount, cx: &RequestContext) -> Result<(), Problem> {
-    if let Ok(owner) = cx.try_ask(&request.handle, &FindOwner {}).await?
+async fn erase_account(
+    cx: &RequestContext,
+    /// The handle of the account.
+    handle: HandleName,
+) -> Result<(), Problem> {
+    if let Ok(owner) = cx.try_ask(&handle, &FindOwner {}).await?
         && let Ok(password_hash) = cx.try_ask(&owner.user, &Credentials {}).await?
     {
         let erase = EraseOwner { owner: owner.user };
-        if cx.if_supported(cx.try_call(&DeskId::ONLY, &erase)).await?.is_some() {
+        if cx.if_supported(cx.call(&DeskId::ONLY, &erase)).await?.is_some() {
             // The desk sends this too, but the next request may come sooner.
             return cx.call(&owner.user, &ForceClose {}).await;
         }
@@ -498,7 +471,7 @@ async fn erase_account(request: &EraseAccount, cx: &RequestContext) -> Result<()
         return cx.try_call(&owner.user, &Close { password_hash }).await?.map_err(partly_done);
     }
     // The last holder may have deleted the account, or only changed its handle.
-    if let Ok(last) = cx.try_ask(&request.handle, &FindHolder {}).await?
+    if let Ok(last) = cx.try_ask(&handle, &FindHolder {}).await?
         && cx.try_ask(&last.user, &ReadStanding {}).await?.is_err()
         && erase_evidence(last.user, cx).await?
     {

@@ -14,7 +14,7 @@ use crate::moderation::refusals::NotAdmittedError;
 use crate::moderation::types::COMMENT_CHARS_MAX;
 use crate::moderation::values::{AccountListId, DeskId, InvitationCode};
 
-/// What admits an account to a restricted site.
+/// The basis on which an account is admitted to a restricted site.
 #[data]
 pub enum RegistrationBasis {
     /// An invitation, which loses a use. The account is active.
@@ -172,9 +172,7 @@ async fn admit(
     cx.call(&DeskId::ONLY, &RedeemInvitation { code }).await?;
     let opened = register.open(&applicant, cx).await;
     // An account whose handle was taken stays refused, so a repeat of the request sends the same commands.
-    if matches!(opened, Err(Stop::Refused(_)))
-        && cx.ask(&applicant.user, &Status {}).await? == AccountStatus::Refused
-    {
+    if opened.is_err() && cx.ask(&applicant.user, &Status {}).await? == AccountStatus::Refused {
         cx.call(&DeskId::ONLY, &RefundInvitation { code }).await?;
     }
     opened?;
@@ -182,7 +180,7 @@ async fn admit(
 }
 
 /// Has the desk open the account, and waits until it is active or the saga is undone. In a cluster of release 4 it
-/// does nothing and yields false.
+/// does nothing and returns false.
 async fn open_by_saga(
     applicant: &ValidatedRegistration,
     basis: RegistrationBasis,
@@ -190,10 +188,10 @@ async fn open_by_saga(
 ) -> Result<bool, Problem> {
     let (user, open) = (applicant.user, applicant.open.clone());
     let begin = BeginRegistration { user, open, basis, first_steps: applicant.first_steps.clone() };
-    let Some(saga) = cx.if_supported(cx.try_call(&DeskId::ONLY, &begin)).await? else {
+    let Some(saga) = cx.if_supported(cx.call(&DeskId::ONLY, &begin)).await? else {
         return Ok(false);
     };
-    applicant.await_saga(saga?, cx).await.map(|()| true)
+    applicant.await_saga(saga, cx).await.map(|()| true)
 }
 
 #[handlers(registration)]
@@ -204,13 +202,11 @@ impl Desk {
     fn begin_registration(
         &mut self,
         cx: &mut Context,
-        /// The account.
         user: UserId,
         /// Its handle and password hash.
         open: Open,
-        /// What admits it.
         basis: RegistrationBasis,
-        /// What the saga does before it takes the handle.
+        /// The steps before the saga takes the handle: at most as many as a saga has.
         first_steps: Vec<Step>,
     ) -> Result<SagaId, NotAdmittedError> {
         // An account that owns its handle cannot be refused.
@@ -219,7 +215,7 @@ impl Desk {
             .pivot(&open.handle, &Confirm { account: user });
         Ok(match basis {
             RegistrationBasis::Invitation(code) => {
-                self.handle(RedeemInvitation { code }, cx)?;
+                self.redeem_invitation(cx, code)?;
                 saga.then(&user, &open).begin_or(&RefundInvitation { code }, cx)
             }
             RegistrationBasis::Application(reason) => saga

@@ -1,8 +1,12 @@
 //! Shared types of moderation: ids, limits, replies and refusals.
 
 use base::accounts::api::{Standing, UserId};
-use entity::{Id, data};
+use entity::data;
 use files::media::api::FileId;
+
+use crate::moderation::values::{
+    FileRef, InvitationCode, ModerationAction, ReportReason, ReportSubject, SiteInvitation,
+};
 
 /// Longest comment of a report or note of an action, in characters: a few sentences.
 pub const COMMENT_CHARS_MAX: usize = 500;
@@ -28,28 +32,16 @@ pub const INVITATION_HOURS_MAX: u32 = 366 * 24;
 /// Validity of an invitation when none is given, in hours: a week.
 pub const INVITATION_HOURS_DEFAULT: u32 = 7 * 24;
 
-/// Most accounts of one [`AddAccounts`]. Each takes two rows.
+/// Most accounts of one `AddAccounts`. Each takes two rows.
 pub const ADDED_ACCOUNTS_MAX: usize = 500;
-
-/// Grants or revokes the role of a moderator. For the operator. A repeat changes nothing.
-#[data]
-pub struct SetModerator {
-    /// The account.
-    pub user: UserId,
-    /// Whether it has the role from now on.
-    pub is_moderator: bool,
-}
 
 /// Adds a report to the open case of its subject. Whether the reporter may see the subject is not checked here.
 #[data]
 pub struct AddReport {
-    /// Who reports it.
     pub reporter: UserId,
-    /// What is reported.
     pub subject: ReportSubject,
     /// Its files, at most as many as a post or message has. Moderators may fetch them while the case is open.
     pub files: Vec<FileId>,
-    /// The category.
     pub reason: ReportReason,
     /// At most [`COMMENT_CHARS_MAX`] characters.
     pub comment: String,
@@ -69,37 +61,6 @@ pub struct TakeAction {
     pub note: String,
 }
 
-/// Asks whether an account has the role of a moderator.
-#[data]
-pub struct IsModerator {
-    /// The account.
-    pub user: UserId,
-}
-
-/// Asks whether an open case or the evidence of a closed one includes a file.
-#[data]
-pub struct IsFileReported {
-    pub file: FileId,
-}
-
-/// Some moderators.
-#[data]
-pub struct ModeratorIds {
-    /// At most as many as wanted.
-    pub users: Vec<UserId>,
-    /// The cursor of the next page, if there is one.
-    pub next: Option<UserId>,
-}
-
-/// Some cases.
-#[data]
-pub struct CasePage {
-    /// At most as many as wanted, and at most [`PAGE_CASES_MAX`].
-    pub cases: Vec<ReportCase>,
-    /// The cursor of the next page, if there is one.
-    pub next: Option<Id>,
-}
-
 /// Some invitations.
 #[data(json)]
 pub struct SiteInvitationPage {
@@ -109,28 +70,9 @@ pub struct SiteInvitationPage {
     pub next: Option<InvitationCode>,
 }
 
-/// Some entries of the log.
-#[data]
-pub struct ModerationEntries {
-    /// At most as many as wanted.
-    pub entries: Vec<ModerationEntry>,
-    /// The cursor of the next page, if there is one.
-    pub next: Option<Id>,
-}
-
-/// Some accounts.
-#[data]
-pub struct ListedAccounts {
-    /// At most as many as wanted.
-    pub accounts: Vec<ListedAccount>,
-    /// The cursor of the next page, if there is one.
-    pub next: Option<UserId>,
-}
-
 /// An account in the list.
 #[data]
 pub struct ListedAccount {
-    /// The account.
     pub user: UserId,
     pub standing: Standing,
     /// What it wrote at registration while it is pending, at most 500 characters.

@@ -128,7 +128,6 @@ pub struct UserReport {
 /// A case: a subject with its reports.
 #[data]
 pub struct ReportCase {
-    /// What was reported.
     pub subject: ReportSubject,
     /// Oldest first, at most 20.
     pub reports: Vec<UserReport>,

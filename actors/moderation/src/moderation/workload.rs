@@ -112,7 +112,7 @@ impl Moderating {
 
     fn check_log(&self, view: &mut View<'_>) -> Result<(), Wrong> {
         let page = PageModerationLog { cursor: None, limit: PageLimit::MAX };
-        let log = view.ask(&DeskId::ONLY, &page)?.entries;
+        let log = view.ask(&DeskId::ONLY, &page)?.items;
         for (note, fate) in &self.actions {
             let count = log.iter().filter(|it| it.note == *note).count() as u64;
             holds(fate.allows(count), || format!("{note} is {fate:?}, and logged {count} times"))?;
@@ -134,7 +134,7 @@ impl Moderating {
             holds(standing == logged, || format!("{user} is {standing:?}, logged as {logged:?}"))?;
             let (cursor, limit) = (Some(user.next()), PageLimit::default());
             let page = PageAccounts { standing: Some(standing), cursor, limit };
-            let listed = view.ask(&AccountListId::ONLY, &page)?.accounts;
+            let listed = view.ask(&AccountListId::ONLY, &page)?.items;
             holds(listed.iter().any(|it| it.user == user), || format!("{user} is not listed"))?;
 
             let file = file_of(user);
@@ -147,7 +147,7 @@ impl Moderating {
 
     fn check_limits(&self, view: &mut View<'_>) -> Result<(), Wrong> {
         let (state, limit) = (CaseState::Open, PageLimit::MAX);
-        let cases = view.ask(&DeskId::ONLY, &PageCases { state, cursor: None, limit })?.cases;
+        let cases = view.ask(&DeskId::ONLY, &PageCases { state, cursor: None, limit })?.items;
         let reports =
             cases.iter().flat_map(|it| it.reports.iter().map(|of| (it.subject, of.reporter)));
         let is_distinct = reports.clone().collect::<BTreeSet<_>>().len() == reports.count();
