@@ -6,7 +6,7 @@ use entity::operation::NO_ACCOUNT;
 
 use crate::moderation::desk::IsModerator;
 use crate::moderation::refusals::ModeratorError;
-use crate::moderation::values::DeskId;
+use crate::moderation::values::ModerationId;
 
 /// Refuses callers that may not moderate. It reads no cache, so a suspension or a lost role counts at once.
 pub(super) async fn authorize(cx: &RequestContext) -> Result<(), Problem> {
@@ -19,7 +19,7 @@ pub(super) async fn authorize(cx: &RequestContext) -> Result<(), Problem> {
 
 /// Whether an account is an active moderator.
 pub(super) async fn may_moderate(user: UserId, cx: &RequestContext) -> Result<bool, Problem> {
-    Ok(cx.ask(&DeskId::ONLY, &IsModerator { user }).await?
+    Ok(cx.ask(&ModerationId::ONLY, &IsModerator { user }).await?
         && cx.try_ask(&user, &ReadStanding {}).await? == Ok(Standing::Active))
 }
 

@@ -16,7 +16,7 @@ use files::objects::api::{RetainObjects, StorageId};
 use social::notifications::api::{InboxId, Notice, Notify};
 use social::posts::api::{AuthorId, PostView, ReadPost, Visibility, look_up};
 
-use crate::moderation::desk::{Cx, Desk, Moderators, unlist_case};
+use crate::moderation::desk::{Cx, Moderation, Moderators, unlist_case};
 use crate::moderation::file_access::file_audience;
 use crate::moderation::inspect::{SubjectContent, inspect};
 use crate::moderation::refusals::ReportError;
@@ -24,7 +24,7 @@ use crate::moderation::types::{
     AddReport, CASE_REPORTS_MAX, COMMENT_CHARS_MAX, OPEN_REPORTS_MAX, PAGE_CASES_MAX,
 };
 use crate::moderation::values::{
-    CaseState, DeskId, MessageRef, ReportCase, ReportReason, ReportSubject, SUBJECT_KEY_MIN,
+    CaseState, MessageRef, ModerationId, ReportCase, ReportReason, ReportSubject, SUBJECT_KEY_MIN,
     SubjectKey, UserReport,
 };
 
@@ -63,7 +63,7 @@ impl CaseState {
 }
 
 #[handlers(cases)]
-impl Desk {
+impl Moderation {
     #[command(3)]
     fn add_report(&mut self, add: AddReport, cx: &mut Context) -> Result<(), ReportError> {
         add_report(add, cx).map(drop)
@@ -128,7 +128,7 @@ impl Desk {
         Ok(())
     }
 
-    /// Erases a copy whose time is over. The desk sends this to itself.
+    /// Erases a copy whose time is over. It is a timer.
     #[command(12, frees_space)]
     fn expire_evidence(&mut self, cx: &mut Context, subject: ReportSubject, id: Id) {
         erase_copy(subject, id, cx);
@@ -433,7 +433,7 @@ pub struct OwnReport {
     pub created_at: Time,
 }
 
-/// How long files are retained for a report that the desk has not accepted yet. The desk extends it.
+/// How long files are retained for a report that is not accepted yet. Its acceptance extends that.
 const PROVISIONAL_TTL: Duration = Duration::from_hours(1);
 
 /// Reports a post, message, file, account or conversation that the caller may see. Moderators are notified, and get a
@@ -485,7 +485,7 @@ async fn add_with_evidence(
         text.truncate(text.floor_char_boundary(bytes_left));
         bytes_left -= text.len();
     }
-    cx.call(&DeskId::ONLY, &AddReportWithEvidence { report, id, content }).await
+    cx.call(&ModerationId::ONLY, &AddReportWithEvidence { report, id, content }).await
 }
 
 /// Asks the access rule of the subject's service. A block does not protect from reports: public posts, mentions and direct

@@ -17,16 +17,16 @@ use crate::moderation::invitations::{Invitations, InvitationsByModerator, end_in
 use crate::moderation::refusals::{ActionError, ModeratorError};
 use crate::moderation::types::{CASE_REPORTS_MAX, COMMENT_CHARS_MAX, TakeAction};
 use crate::moderation::values::{
-    CaseState, DeskId, FileRef, LoggedAction, LoggedChange, ModerationAction, ModerationEntry,
-    ReportCase, ReportSubject, SUBJECT_KEY_MIN, SubjectKey,
+    CaseState, FileRef, LoggedAction, LoggedChange, ModerationAction, ModerationEntry,
+    ModerationId, ReportCase, ReportSubject, SUBJECT_KEY_MIN, SubjectKey,
 };
 
-/// The desk; all of it is in tables.
+/// The moderation of the site. All of it is in tables.
 #[data]
 #[derive(Default)]
-pub struct Desk {}
+pub struct Moderation {}
 
-pub(super) type Cx<'a> = Context<'a, Desk>;
+pub(super) type Cx<'a> = Context<'a, Moderation>;
 
 tables! {
     /// The accounts with the role of a moderator.
@@ -83,11 +83,11 @@ pub(super) fn has_role(user: UserId, cx: &Cx<'_>) -> bool {
 }
 
 #[actor(
-    "moderation.desk", key = DeskId, tables(Moderators, Log, Cases, OpenCases, ReportCounts,
+    "moderation.desk", key = ModerationId, tables(Moderators, Log, Cases, OpenCases, ReportCounts,
     TakeDowns, FileHolds, Invitations, ReportedFiles, InvitationsByModerator, Copies, CopiesByOwner,
     Bars), handlers(cases, invitations, registration)
 )]
-impl Desk {
+impl Moderation {
     /// Grants or revokes the role of a moderator. For the operator. A repeat changes nothing.
     #[command(1, frees_space)]
     fn set_moderator(
@@ -194,7 +194,7 @@ impl Desk {
         Ok(())
     }
 
-    /// Comes back to the desk when the subject of an action was deleted meanwhile. Changes nothing.
+    /// Comes back when the subject of an action was deleted meanwhile. Changes nothing.
     #[command(5)]
     fn note_subject_gone(&mut self) {}
 
@@ -254,7 +254,7 @@ impl Desk {
     }
 }
 
-// Actions of the desk: take-downs, suspensions and decisions about pending accounts.
+// Actions: take-downs, suspensions and decisions about pending accounts.
 
 const GONE: &NoteSubjectGone = &NoteSubjectGone {};
 
@@ -404,7 +404,7 @@ fn holds(file: FileId, limit: usize, cx: &Cx<'_>) -> Vec<(FileId, SubjectKey)> {
     rows.into_iter().map(|it| it.0).filter(|it| it.0 == file).collect()
 }
 
-// Barring of hashtags by moderators. The desk logs each decision, and the service of posts carries it out.
+// Barring of hashtags by moderators. Each decision is logged here, and the service of posts carries it out.
 
 /// Some barred hashtags.
 #[data(json)]
@@ -429,13 +429,13 @@ pub struct BarredHashtag {
 #[operation(errors(problems(ActionError::PROBLEMS)))]
 async fn bar_hashtag(request: &BarHashtag, cx: &RequestContext) -> Result<(), Problem> {
     authorize(cx).await?;
-    cx.call(&DeskId::ONLY, request).await
+    cx.call(&ModerationId::ONLY, request).await
 }
 
 #[operation(errors(BarHashtag::problems()))]
 async fn unbar_hashtag(request: &UnbarHashtag, cx: &RequestContext) -> Result<(), Problem> {
     authorize(cx).await?;
-    cx.call(&DeskId::ONLY, request).await
+    cx.call(&ModerationId::ONLY, request).await
 }
 
 /// Lists the barred hashtags in alphabetical order. For moderators.
@@ -449,5 +449,5 @@ async fn list_barred_hashtags(
     limit: PageLimit,
 ) -> Result<BarredHashtagPage, Problem> {
     authorize(cx).await?;
-    cx.ask(&DeskId::ONLY, request).await
+    cx.ask(&ModerationId::ONLY, request).await
 }

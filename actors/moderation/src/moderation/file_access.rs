@@ -24,7 +24,7 @@ use social::posts::api::{AuthorId, InspectPost, PostId, PostRef, Visibility, loo
 use crate::moderation::access::may_moderate;
 use crate::moderation::cases::IsFileReported;
 use crate::moderation::migration::{IsMigrated, MigrationId};
-use crate::moderation::values::DeskId;
+use crate::moderation::values::ModerationId;
 
 /// Decides whether the caller may fetch a file now, in any size or form. Every way to its bytes asks this.
 ///
@@ -201,7 +201,7 @@ async fn is_reviewer(owner: UserId, cx: &RequestContext) -> Result<bool, Problem
 }
 
 async fn is_reported(file: FileId, cx: &RequestContext) -> Result<bool, Problem> {
-    cx.ask(&DeskId::ONLY, &IsFileReported { file }).await
+    cx.ask(&ModerationId::ONLY, &IsFileReported { file }).await
 }
 
 /// Whether the profile or a public post of an account shows the file, or would if the account were not suspended.

@@ -8,13 +8,13 @@ use base::page::PageLimit;
 use entity::builtin::prelude::*;
 
 use crate::moderation::access::{authorize, problems};
-use crate::moderation::desk::{Actor, Cx, Desk};
+use crate::moderation::desk::{Actor, Cx, Moderation};
 use crate::moderation::refusals::{NotAdmittedError, SiteInvitationError};
 use crate::moderation::types::{
     INVITATION_HOURS_DEFAULT, INVITATION_HOURS_MAX, INVITATION_USES_MAX, MODERATOR_INVITATIONS_MAX,
     SiteInvitationPage,
 };
-use crate::moderation::values::{DeskId, InvitationCode, LoggedChange, SiteInvitation};
+use crate::moderation::values::{InvitationCode, LoggedChange, ModerationId, SiteInvitation};
 
 tables! {
     /// The invitations, oldest first. Those that are used up stay until they expire.
@@ -24,7 +24,7 @@ tables! {
 }
 
 #[handlers(invitations)]
-impl Desk {
+impl Moderation {
     /// Makes an invitation of the caller.
     #[command(6)]
     fn add_invitation(
@@ -103,7 +103,7 @@ impl Desk {
         }
     }
 
-    /// Removes an invitation that has expired. The desk sends this to itself.
+    /// Removes an invitation that has expired. It is a timer.
     #[command(10, frees_space)]
     fn expire_invitation(&mut self, cx: &mut Context, code: InvitationCode) {
         if let Some(invitation) = cx.get::<Invitations>(&code)
@@ -167,7 +167,7 @@ async fn create_site_invitation(
     authorize(cx).await?;
     let bits = u64::from_be_bytes(*cx.secret().await?.first_chunk().expect("a secret is longer"));
     let (uses_max, hours) = (uses_max.unwrap_or(1), hours.unwrap_or(INVITATION_HOURS_DEFAULT));
-    let thing = cx.call(&DeskId::ONLY, &AddInvitation { bits, uses_max, hours }).await?;
+    let thing = cx.call(&ModerationId::ONLY, &AddInvitation { bits, uses_max, hours }).await?;
     Ok(Dated { created_at: thing.code.0.time(), thing })
 }
 
@@ -177,7 +177,7 @@ async fn list_site_invitations(
     cx: &RequestContext,
 ) -> Result<SiteInvitationPage, Problem> {
     authorize(cx).await?;
-    cx.ask(&DeskId::ONLY, request).await
+    cx.ask(&ModerationId::ONLY, request).await
 }
 
 #[operation(errors(problems(SiteInvitationError::PROBLEMS)))]
@@ -186,5 +186,5 @@ async fn revoke_site_invitation(
     cx: &RequestContext,
 ) -> Result<(), Problem> {
     authorize(cx).await?;
-    cx.call(&DeskId::ONLY, request).await
+    cx.call(&ModerationId::ONLY, request).await
 }

@@ -23,8 +23,8 @@ use crate::moderation::inspect::{
 use crate::moderation::refusals::{ActionError, ModeratorError};
 use crate::moderation::types::{COMMENT_CHARS_MAX, TakeAction};
 use crate::moderation::values::{
-    AccountListId, CaseState, DeskId, FileRef, LoggedChange, ModerationAction, ModerationEntry,
-    ReportCase, ReportSubject, UserReport,
+    AccountListId, CaseState, FileRef, LoggedChange, ModerationAction, ModerationEntry,
+    ModerationId, ReportCase, ReportSubject, UserReport,
 };
 
 /// Dismisses reports, takes down or restores content, suspends or unsuspends an account, or approves or rejects a pending
@@ -90,7 +90,7 @@ impl Moderate {
         let Some(content) = inspect(self.subject, cx).await? else {
             // A take-down closes the case of a deleted subject without erasing its evidence.
             let asked = ReadEvidence { subject: self.subject, is_rest: false };
-            let evidence = cx.ask(&DeskId::ONLY, &asked).await?;
+            let evidence = cx.ask(&ModerationId::ONLY, &asked).await?;
             let owner = evidence.items.first().map(|it| it.content.owner);
             return if is_take_down && owner.is_none() {
                 Err(ActionError::SubjectUnknown.into())
@@ -104,7 +104,7 @@ impl Moderate {
             && matches!(self.subject, ReportSubject::Conversation(_))
             && !may_have_open_evidence(self.subject, cx).await?
         {
-            // The desk keeps no record of a reset, so it would log the repeat.
+            // A reset leaves no record, so its repeat would be logged.
             return Self { action: ModerationAction::Dismiss, ..self.clone() }
                 .take(Some(owner), Vec::new(), cx)
                 .await;
@@ -128,7 +128,7 @@ impl Moderate {
         cx: &RequestContext,
     ) -> Result<(), Problem> {
         let Self { action, subject, note } = self.clone();
-        cx.call(&DeskId::ONLY, &TakeAction { action, subject, owner, files, note }).await
+        cx.call(&ModerationId::ONLY, &TakeAction { action, subject, owner, files, note }).await
     }
 }
 
@@ -138,15 +138,15 @@ async fn may_have_open_evidence(
     cx: &RequestContext,
 ) -> Result<bool, Problem> {
     let asked = ReadEvidence { subject, is_rest: false };
-    let evidence = cx.ask(&DeskId::ONLY, &asked).await?;
+    let evidence = cx.ask(&ModerationId::ONLY, &asked).await?;
     let page = PageCases { state: CaseState::TakenDown, cursor: None, limit: PageLimit::default() };
-    let cases = cx.ask(&DeskId::ONLY, &page).await?.items;
+    let cases = cx.ask(&ModerationId::ONLY, &page).await?.items;
     let reports = cases.into_iter().filter(|it| it.subject == subject).flat_map(|it| it.reports);
     let closed: Vec<_> = reports.map(|it| it.created_at).collect();
     Ok(evidence.items.iter().any(|it| !closed.contains(&it.created_at)))
 }
 
-/// Waits until the messages of the desk have been handled.
+/// Waits until the messages of an action have been handled.
 async fn await_effect<F: Future<Output = Result<bool, Problem>>>(
     cx: &RequestContext,
     is_done: impl Fn() -> F,
@@ -216,11 +216,11 @@ async fn list_cases(
     limit: PageLimit,
 ) -> Result<CaseList, Problem> {
     authorize(cx).await?;
-    let page = cx.ask(&DeskId::ONLY, &PageCases { state, cursor, limit }).await?;
+    let page = cx.ask(&ModerationId::ONLY, &PageCases { state, cursor, limit }).await?;
     let asked = page
         .items
         .iter()
-        .map(|it| (DeskId::ONLY, ReadEvidence { subject: it.subject, is_rest: false }));
+        .map(|it| (ModerationId::ONLY, ReadEvidence { subject: it.subject, is_rest: false }));
     let kept = cx.ask_many(asked).await?;
     let (mut cases, mut users) = (Vec::new(), BTreeSet::new());
     for (ReportCase { subject, reports }, Ok(kept)) in page.items.into_iter().zip(kept) {
@@ -228,7 +228,7 @@ async fn list_cases(
         let mut evidence = kept.items;
         if evidence.len() == ANSWERED_MAX {
             evidence.extend(
-                cx.ask(&DeskId::ONLY, &ReadEvidence { subject, is_rest: true }).await?.items,
+                cx.ask(&ModerationId::ONLY, &ReadEvidence { subject, is_rest: true }).await?.items,
             );
         }
         let versions = content.iter().chain(evidence.iter().map(|it| &it.content));
@@ -295,7 +295,7 @@ async fn list_moderation_log(
 ) -> Result<ModerationLogPage, Problem> {
     authorize(cx).await?;
     let Page { items: mut entries, next } =
-        cx.ask(&DeskId::ONLY, &PageModerationLog { cursor, limit }).await?;
+        cx.ask(&ModerationId::ONLY, &PageModerationLog { cursor, limit }).await?;
     if let Caller::Account(reader) = *cx.caller() {
         for entry in entries.iter_mut().filter(|it| may_concern(it, reader)) {
             // It could name the reporter.
@@ -401,7 +401,7 @@ async fn grant_moderator(
     handle: HandleName,
 ) -> Result<(), Problem> {
     let user = cx.ask(&handle, &FindOwner {}).await?.user;
-    cx.call(&DeskId::ONLY, &SetModerator { user, is_moderator: true }).await
+    cx.call(&ModerationId::ONLY, &SetModerator { user, is_moderator: true }).await
 }
 
 /// Takes the role of a moderator from an account. A repeat changes nothing.
@@ -412,14 +412,14 @@ async fn revoke_moderator(
     handle: HandleName,
 ) -> Result<(), Problem> {
     let user = cx.ask(&handle, &FindOwner {}).await?.user;
-    cx.call(&DeskId::ONLY, &SetModerator { user, is_moderator: false }).await
+    cx.call(&ModerationId::ONLY, &SetModerator { user, is_moderator: false }).await
 }
 
 /// Asks whether the caller is a moderator.
 #[operation]
 async fn read_own_role(cx: &RequestContext) -> Result<OwnRole, Problem> {
     let user = UserId(cx.account()?);
-    Ok(OwnRole { is_moderator: cx.ask(&DeskId::ONLY, &IsModerator { user }).await? })
+    Ok(OwnRole { is_moderator: cx.ask(&ModerationId::ONLY, &IsModerator { user }).await? })
 }
 
 /// Lists the moderators, oldest account first. For moderators.
@@ -433,7 +433,7 @@ async fn list_moderators(
     limit: PageLimit,
 ) -> Result<ModeratorPage, Problem> {
     authorize(cx).await?;
-    let page = cx.ask(&DeskId::ONLY, &PageModerators { cursor, limit }).await?;
+    let page = cx.ask(&ModerationId::ONLY, &PageModerators { cursor, limit }).await?;
     Ok(ModeratorPage {
         items: summaries(page.items.into_iter().collect(), cx).await?,
         next: page.next,
@@ -463,8 +463,8 @@ async fn erase_account(
         && let Ok(password_hash) = cx.try_ask(&owner.user, &Credentials {}).await?
     {
         let erase = EraseOwner { owner: owner.user };
-        if cx.if_supported(cx.call(&DeskId::ONLY, &erase)).await?.is_some() {
-            // The desk sends this too, but the next request may come sooner.
+        if cx.if_supported(cx.call(&ModerationId::ONLY, &erase)).await?.is_some() {
+            // `EraseOwner` sends this too, but the next request may come sooner.
             return cx.call(&owner.user, &ForceClose {}).await;
         }
         erase_evidence(owner.user, cx).await?;
@@ -482,5 +482,5 @@ async fn erase_account(
 
 /// Returns whether there was any.
 async fn erase_evidence(owner: UserId, cx: &RequestContext) -> Result<bool, Problem> {
-    cx.call(&DeskId::ONLY, &EraseEvidence { owner, is_last: false }).await
+    cx.call(&ModerationId::ONLY, &EraseEvidence { owner, is_last: false }).await
 }

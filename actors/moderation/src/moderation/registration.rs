@@ -8,11 +8,11 @@ use base::sagas::api::{Saga, SagaId, Step};
 use entity::builtin::prelude::*;
 
 use crate::moderation::account_list::NoteApplication;
-use crate::moderation::desk::Desk;
+use crate::moderation::desk::Moderation;
 use crate::moderation::invitations::{RedeemInvitation, RefundInvitation};
 use crate::moderation::refusals::NotAdmittedError;
 use crate::moderation::types::COMMENT_CHARS_MAX;
-use crate::moderation::values::{AccountListId, DeskId, InvitationCode};
+use crate::moderation::values::{AccountListId, InvitationCode, ModerationId};
 
 /// The basis on which an account is admitted to a restricted site.
 #[data]
@@ -169,17 +169,17 @@ async fn admit(
     if open_by_saga(&applicant, RegistrationBasis::Invitation(code), cx).await? {
         return register.log_in(applicant, cx).await.map(Some);
     }
-    cx.call(&DeskId::ONLY, &RedeemInvitation { code }).await?;
+    cx.call(&ModerationId::ONLY, &RedeemInvitation { code }).await?;
     let opened = register.open(&applicant, cx).await;
     // An account whose handle was taken stays refused, so a repeat of the request sends the same commands.
     if opened.is_err() && cx.ask(&applicant.user, &Status {}).await? == AccountStatus::Refused {
-        cx.call(&DeskId::ONLY, &RefundInvitation { code }).await?;
+        cx.call(&ModerationId::ONLY, &RefundInvitation { code }).await?;
     }
     opened?;
     register.log_in(applicant, cx).await.map(Some)
 }
 
-/// Has the desk open the account, and waits until it is active or the saga is undone. In a cluster of release 4 it
+/// Begins the saga that opens the account, and waits until it is active or the saga is undone. In a cluster of release 4 it
 /// does nothing and returns false.
 async fn open_by_saga(
     applicant: &ValidatedRegistration,
@@ -188,14 +188,14 @@ async fn open_by_saga(
 ) -> Result<bool, Problem> {
     let (user, open) = (applicant.user, applicant.open.clone());
     let begin = BeginRegistration { user, open, basis, first_steps: applicant.first_steps.clone() };
-    let Some(saga) = cx.if_supported(cx.call(&DeskId::ONLY, &begin)).await? else {
+    let Some(saga) = cx.if_supported(cx.call(&ModerationId::ONLY, &begin)).await? else {
         return Ok(false);
     };
     applicant.await_saga(saga, cx).await.map(|()| true)
 }
 
 #[handlers(registration)]
-impl Desk {
+impl Moderation {
     /// Begins the saga that takes the handle and opens the account. A taken handle costs no use of an invitation.
     #[command(16)]
     #[data(release = 5)]

@@ -6,10 +6,10 @@ use entity::builtin::prelude::*;
 use files::media::api::FileId;
 use social::posts::api::{PostRef, TagName};
 
-/// Names the desk, of which there is one.
+/// Names the moderation entity, of which there is one.
 #[data]
 #[derive(Copy, Ord, PartialOrd)]
-pub struct DeskId(pub u8);
+pub struct ModerationId(pub u8);
 
 /// Names the list of accounts, of which there is one.
 #[data]
@@ -22,9 +22,9 @@ pub struct AccountListId(pub u8);
 #[schemars(inline)]
 pub struct InvitationCode(pub Id);
 
-entity::key! { DeskId(u8) AccountListId(u8) InvitationCode(Id) }
+entity::key! { ModerationId(u8) AccountListId(u8) InvitationCode(Id) }
 
-impl DeskId {
+impl ModerationId {
     /// The only one.
     pub const ONLY: Self = Self(0);
 }

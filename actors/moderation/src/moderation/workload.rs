@@ -16,8 +16,8 @@ use crate::moderation::desk::PageModerationLog;
 use crate::moderation::invitations::{AddInvitation, RedeemInvitation};
 use crate::moderation::types::{AddReport, TakeAction};
 use crate::moderation::values::{
-    AccountListId, CaseState, DeskId, FileRef, InvitationCode, LoggedAction, LoggedChange,
-    ModerationAction, ReportReason, ReportSubject, SiteInvitation,
+    AccountListId, CaseState, FileRef, InvitationCode, LoggedAction, LoggedChange,
+    ModerationAction, ModerationId, ReportReason, ReportSubject, SiteInvitation,
 };
 
 /// Ids of the accounts: no other workload has these.
@@ -87,7 +87,7 @@ impl Moderating {
         let note = format!("action {}", self.begun);
         let act = |action, subject| {
             let (owner, files, note) = (Some(user), vec![file_of(user)], note.clone());
-            Call::command(&DeskId::ONLY, &TakeAction { action, subject, owner, files, note })
+            Call::command(&ModerationId::ONLY, &TakeAction { action, subject, owner, files, note })
         };
         Some(match (chance.below(9), self.code) {
             (0, _) => (Step::ChangeStanding(note.clone()), act(Suspend, account)),
@@ -96,23 +96,23 @@ impl Moderating {
             (3, _) => (Step::Other, act(Restore, file)),
             (4, _) => (Step::Other, act(Dismiss, file)),
             (5, Some(code)) => {
-                (Step::Redeem, Call::command(&DeskId::ONLY, &RedeemInvitation { code }))
+                (Step::Redeem, Call::command(&ModerationId::ONLY, &RedeemInvitation { code }))
             }
             (5, None) => {
                 let add = AddInvitation { bits: 7, uses_max: USES, hours: 1 };
-                (Step::Invite, Call::command(&DeskId::ONLY, &add))
+                (Step::Invite, Call::command(&ModerationId::ONLY, &add))
             }
             _ => {
                 let (files, reason, comment) = (Vec::new(), ReportReason::Spam, String::new());
                 let add = AddReport { reporter, subject: file, files, reason, comment };
-                (Step::Other, Call::command(&DeskId::ONLY, &add))
+                (Step::Other, Call::command(&ModerationId::ONLY, &add))
             }
         })
     }
 
     fn check_log(&self, view: &mut View<'_>) -> Result<(), Wrong> {
         let page = PageModerationLog { cursor: None, limit: PageLimit::MAX };
-        let log = view.ask(&DeskId::ONLY, &page)?.items;
+        let log = view.ask(&ModerationId::ONLY, &page)?.items;
         for (note, fate) in &self.actions {
             let count = log.iter().filter(|it| it.note == *note).count() as u64;
             holds(fate.allows(count), || format!("{note} is {fate:?}, and logged {count} times"))?;
@@ -147,7 +147,7 @@ impl Moderating {
 
     fn check_limits(&self, view: &mut View<'_>) -> Result<(), Wrong> {
         let (state, limit) = (CaseState::Open, PageLimit::MAX);
-        let cases = view.ask(&DeskId::ONLY, &PageCases { state, cursor: None, limit })?.items;
+        let cases = view.ask(&ModerationId::ONLY, &PageCases { state, cursor: None, limit })?.items;
         let reports =
             cases.iter().flat_map(|it| it.reports.iter().map(|of| (it.subject, of.reporter)));
         let is_distinct = reports.clone().collect::<BTreeSet<_>>().len() == reports.count();
