@@ -4,8 +4,16 @@ use base::accounts::api::{Standing, UserId};
 use base::page::PageLimit;
 use entity::builtin::prelude::*;
 
-use crate::moderation::types::ListedAccount;
-use crate::moderation::values::AccountListId;
+use crate::moderation::types::AccountListId;
+
+/// An account in the list.
+#[data]
+pub struct ListedAccount {
+    pub user: UserId,
+    pub standing: Standing,
+    /// What it wrote at registration while it is pending, at most 500 characters.
+    pub reason: Option<String>,
+}
 
 /// The list of accounts; all of it is in tables.
 #[data]

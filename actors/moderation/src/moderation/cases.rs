@@ -16,40 +16,28 @@ use files::objects::api::{RetainObjects, StorageId};
 use social::notifications::api::{InboxId, Notice, Notify};
 use social::posts::api::{AuthorId, PostView, ReadPost, Visibility, look_up};
 
-use crate::moderation::desk::{Cx, Moderation, Moderators, unlist_case};
 use crate::moderation::file_access::file_audience;
 use crate::moderation::inspect::{SubjectContent, inspect};
-use crate::moderation::refusals::ReportError;
+use crate::moderation::moderators::{
+    CaseEvidence, Cases, Copies, CopiesByOwner, Cx, Moderation, Moderators, OpenCaseRow, OpenCases,
+    ReportCounts, ReportedFiles, TakeDowns,
+};
 use crate::moderation::types::{
-    AddReport, CASE_REPORTS_MAX, COMMENT_CHARS_MAX, OPEN_REPORTS_MAX, PAGE_CASES_MAX,
-};
-use crate::moderation::values::{
-    CaseState, MessageRef, ModerationId, ReportCase, ReportReason, ReportSubject, SUBJECT_KEY_MIN,
-    SubjectKey, UserReport,
+    CASE_REPORTS_MAX, COMMENT_CHARS_MAX, CaseState, FileRef, MessageRef, ModerationId,
+    OPEN_REPORTS_MAX, PAGE_CASES_MAX, ReportCase, ReportError, ReportReason, ReportSubject,
+    SUBJECT_KEY_MIN, UserReport,
 };
 
-tables! {
-    /// The cases by state, and by the time when they got it.
-    3: pub(super) Cases "cases": (u8, Id) => ReportCase;
-    /// The open case of each subject that has one.
-    4: pub(super) OpenCases "open_cases": SubjectKey => OpenCaseRow;
-    /// For each file, the subjects whose open case or evidence includes it.
-    9: pub(super) ReportedFiles "reported_files": (FileId, SubjectKey) => ();
-    /// The number of open reports of each reporter that has some.
-    5: pub(super) ReportCounts "report_counts": UserId => u32;
-    /// The copies of each subject.
-    11: pub(super) Copies "copies": (SubjectKey, Id) => CaseEvidence;
-    /// The copies of each account's content, with their subjects.
-    12: pub(super) CopiesByOwner "copies_by_owner": (UserId, Id) => ReportSubject;
-}
-
-/// Index entry of an open case.
+/// Adds a report to the open case of its subject. Whether the reporter may see the subject is not checked here.
 #[data]
-pub(super) struct OpenCaseRow {
-    /// Its place in the queue.
-    id: Id,
-    /// The files that its subject had at any of the reports.
-    files: Vec<FileId>,
+pub struct AddReport {
+    pub reporter: UserId,
+    pub subject: ReportSubject,
+    /// Its files, at most as many as a post or message has. Moderators may fetch them while the case is open.
+    pub files: Vec<FileId>,
+    pub reason: ReportReason,
+    /// At most [`COMMENT_CHARS_MAX`] characters.
+    pub comment: String,
 }
 
 impl CaseState {
@@ -143,13 +131,13 @@ impl Moderation {
         /// Whether this is the final pass, which finds reports that were under way at the erasure.
         is_last: bool,
     ) -> bool {
-        let mut rows = cx.scan::<CopiesByOwner>(&(owner, Id::MIN), PAGE);
+        let mut rows = cx.scan::<CopiesByOwner>(&(owner, Id::MIN), ERASED_MAX);
         rows.retain(|(key, _)| key.0 == owner);
         for &((_, id), subject) in &rows {
             erase_copy(subject, id, cx);
         }
 
-        if rows.len() == PAGE {
+        if rows.len() == ERASED_MAX {
             cx.wake_at(cx.now() + PAUSE, &EraseEvidence { owner, is_last });
         } else if !is_last {
             cx.wake_at(cx.now() + CLOSED_SETTLES_AFTER, &EraseEvidence { owner, is_last: true });
@@ -331,24 +319,13 @@ pub const EVIDENCE_BYTES_MAX: usize = 52_000;
 pub(super) const ANSWERED_MAX: usize = 15;
 
 /// Most copies that one command erases.
-const PAGE: usize = 20;
+const ERASED_MAX: usize = 20;
 
 /// The evidence of a case.
 #[data]
 pub struct EvidenceList {
     /// Oldest first, at most 15. Successive equal copies are one item.
     pub items: Vec<CaseEvidence>,
-}
-
-/// A subject as it was reported.
-#[data(json)]
-pub struct CaseEvidence {
-    /// Its texts and files at that time.
-    pub content: SubjectContent,
-    /// When it was reported.
-    pub created_at: Time,
-    /// When this copy is erased, unless its report is dismissed.
-    pub expires_at: Time,
 }
 
 /// The latest copies of a subject with their ids, oldest first: as many as a case has reports.
@@ -524,4 +501,19 @@ async fn may_report(
 /// The last message that the caller could read as a member: removing a member does not protect from reports.
 async fn last_readable(of: ConversationId, cx: &RequestContext) -> Result<Option<Seq>, Problem> {
     Ok(cx.try_ask(&of, &FindLastReadable {}).await?.ok())
+}
+
+/// Removes a subject from those that are taken down, and returns its files and its case.
+pub(super) fn unlist_case(
+    subject: ReportSubject,
+    cx: &mut Cx<'_>,
+) -> Option<(Vec<FileRef>, Option<ReportCase>)> {
+    let row = cx.get::<TakeDowns>(&subject.key())?;
+    cx.remove::<TakeDowns>(&subject.key());
+    let case = row.case.and_then(|id| {
+        let case = cx.get::<Cases>(&CaseState::TakenDown.key(id));
+        cx.remove::<Cases>(&CaseState::TakenDown.key(id));
+        case
+    });
+    Some((row.files, case))
 }

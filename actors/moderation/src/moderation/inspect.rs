@@ -12,7 +12,7 @@ use files::media::api::{FileId, FileState, InspectFile, InspectedFile, LibraryId
 use social::polls::api::Results;
 use social::posts::api::{Attachment, AuthorId, InspectPost, PostView};
 
-use crate::moderation::values::{FileRef, MessageRef, ReportSubject};
+use crate::moderation::types::{FileRef, MessageRef, ReportSubject};
 
 /// The content of a post, message, file, profile or conversation.
 #[data(json)]

@@ -2,25 +2,27 @@
 
 use std::time::Duration;
 
-use base::accounts::api::UserId;
 use base::dated::Dated;
 use base::page::PageLimit;
 use entity::builtin::prelude::*;
 
-use crate::moderation::access::{authorize, problems};
-use crate::moderation::desk::{Actor, Cx, Moderation};
-use crate::moderation::refusals::{NotAdmittedError, SiteInvitationError};
-use crate::moderation::types::{
-    INVITATION_HOURS_DEFAULT, INVITATION_HOURS_MAX, INVITATION_USES_MAX, MODERATOR_INVITATIONS_MAX,
-    SiteInvitationPage,
+use crate::moderation::moderators::{
+    Actor, Invitations, InvitationsByModerator, Moderation, authorize, codes_of, problems,
+    remove_invitation,
 };
-use crate::moderation::values::{InvitationCode, LoggedChange, ModerationId, SiteInvitation};
+use crate::moderation::types::{
+    INVITATION_HOURS_DEFAULT, INVITATION_HOURS_MAX, INVITATION_USES_MAX, InvitationCode,
+    LoggedChange, MODERATOR_INVITATIONS_MAX, ModerationId, NotAdmittedError, SiteInvitation,
+    SiteInvitationError,
+};
 
-tables! {
-    /// The invitations, oldest first. Those that are used up stay until they expire.
-    8: pub(super) Invitations "invitations": InvitationCode => SiteInvitation;
-    /// The invitations of each moderator.
-    10: pub(super) InvitationsByModerator "invitations_by_moderator": (UserId, InvitationCode) => ();
+/// Some invitations.
+#[data(json)]
+pub struct SiteInvitationPage {
+    /// At most as many as wanted.
+    pub items: Vec<SiteInvitation>,
+    /// The cursor of the next page, if there is one.
+    pub next: Option<InvitationCode>,
 }
 
 #[handlers(invitations)]
@@ -73,7 +75,7 @@ impl Moderation {
         let actor = Actor::of(cx).ok_or(SiteInvitationError::NoModerator)?;
         let invitation = cx.get::<Invitations>(&code).ok_or(SiteInvitationError::Unknown)?;
 
-        remove(code, invitation.moderator, cx);
+        remove_invitation(code, invitation.moderator, cx);
         actor.log(LoggedChange::InvitationRevoked(code), None, String::new(), cx);
         Ok(())
     }
@@ -109,7 +111,7 @@ impl Moderation {
         if let Some(invitation) = cx.get::<Invitations>(&code)
             && invitation.expires_at <= cx.now()
         {
-            remove(code, invitation.moderator, cx);
+            remove_invitation(code, invitation.moderator, cx);
         }
     }
 
@@ -130,26 +132,6 @@ impl Moderation {
             items: page.items.into_iter().map(|it| it.1).collect(),
             next: page.next,
         }
-    }
-}
-
-/// Removes the invitations of an account that may no longer moderate.
-pub(super) fn end_invitations(moderator: UserId, cx: &mut Cx<'_>) {
-    for code in codes_of(moderator, cx) {
-        remove(code, Some(moderator), cx);
-    }
-}
-
-fn codes_of(moderator: UserId, cx: &Cx<'_>) -> Vec<InvitationCode> {
-    let first = (moderator, InvitationCode(Id::MIN));
-    let rows = cx.scan::<InvitationsByModerator>(&first, MODERATOR_INVITATIONS_MAX).into_iter();
-    rows.filter_map(|((user, code), ())| (user == moderator).then_some(code)).collect()
-}
-
-fn remove(code: InvitationCode, moderator: Option<UserId>, cx: &mut Cx<'_>) {
-    cx.remove::<Invitations>(&code);
-    if let Some(moderator) = moderator {
-        cx.remove::<InvitationsByModerator>(&(moderator, code));
     }
 }
 

@@ -1,22 +1,20 @@
 //! Moderation: users report content, moderators take it down and suspend accounts, and registration is restricted.
 //!
-//! One entity, the desk, has moderators, reports, invitations and the log. It logs an action in the same transaction
+//! One entity has moderators, reports, invitations and the log. It logs an action in the same transaction
 //! that sends its commands, so no action takes effect without a log entry. An open case keeps a copy of its subject as it
 //! was reported; the queue also reads the current one from its service.
 
-mod access;
 mod account_list;
-pub mod cases;
-mod desk;
+mod actions;
+mod cases;
 mod file_access;
-pub mod inspect;
-pub mod invitations;
+mod inspect;
+mod invitations;
 mod migration;
-pub mod operations;
-mod refusals;
+mod moderators;
+mod operations;
 pub mod registration;
 mod types;
-mod values;
 #[cfg(feature = "simulated")]
 pub mod workload;
 
@@ -24,33 +22,33 @@ use base::accounts::api::{AccountClosed, AccountOpened, Register, StandingChange
 use entity::builtin::prelude::*;
 
 use crate::moderation::account_list::{AccountList, AddAccounts, NoteStanding, RemoveAccount};
+use crate::moderation::actions::{BarHashtag, ListBarredHashtags, UnbarHashtag};
 use crate::moderation::cases::SendReport;
-use crate::moderation::desk::{
-    BarHashtag, Desk, ForgetModerator, ListBarredHashtags, UnbarHashtag,
-};
 use crate::moderation::file_access::{picture_route, video_channel, video_route};
 use crate::moderation::invitations::{
     CreateSiteInvitation, ListSiteInvitations, RevokeSiteInvitation,
 };
 use crate::moderation::migration::Migration;
+use crate::moderation::moderators::{ForgetModerator, Moderation};
 use crate::moderation::operations::{
     GrantModerator, ListAllAccounts, ListCases, ListModerationLog, ListModerators, Moderate,
     ReadOwnRole, ReviewAccount, ReviewPosts, RevokeModerator, erasure_route,
 };
-use crate::moderation::values::{AccountListId, DeskId};
+use crate::moderation::types::{AccountListId, ModerationId};
 
 /// What other services and plugins may use.
 pub mod api {
     pub use super::account_list::*;
+    pub use super::actions::*;
     pub use super::cases::*;
-    pub use super::desk::*;
     pub use super::file_access::*;
+    pub use super::inspect::*;
     pub use super::invitations::*;
     pub use super::migration::*;
-    pub use super::refusals::*;
+    pub use super::moderators::*;
+    pub use super::operations::*;
     pub use super::registration::*;
     pub use super::types::*;
-    pub use super::values::*;
 }
 
 /// Entities, subscriptions and routes of moderation.
@@ -60,7 +58,7 @@ pub fn service() -> Service {
     create_account.name = "CreateAccount";
     let mut service = Service::new("moderation")
         .needs("accounts")
-        .entity::<Desk>()
+        .entity::<Moderation>()
         .entity::<AccountList>()
         .entity::<Migration>()
         .on(|it: &AccountOpened| vec![(AccountListId::ONLY, AddAccounts { users: vec![it.user] })])
@@ -68,7 +66,7 @@ pub fn service() -> Service {
             vec![(AccountListId::ONLY, NoteStanding { user: it.user, standing: it.standing })]
         })
         .on(|it: &AccountClosed| vec![(AccountListId::ONLY, RemoveAccount { user: it.user })])
-        .on(|it: &AccountClosed| vec![(DeskId::ONLY, ForgetModerator { user: it.user })])
+        .on(|it: &AccountClosed| vec![(ModerationId::ONLY, ForgetModerator { user: it.user })])
         .route(Route::operation::<SendReport>(Method::Post, "/v2/reports"))
         .route(Route::operation::<ReadOwnRole>(Method::Get, "/v2/me/role"))
         .route(moderated::<ListCases>(Method::Get, "/v2/moderation/cases"))

@@ -11,20 +11,19 @@ use base::page::PageLimit;
 use entity::builtin::prelude::*;
 use social::posts::api::{AuthorId, InspectPosts, PostId, Visibility};
 
-use crate::moderation::access::{authorize, problems};
 use crate::moderation::account_list::PageAccounts;
-use crate::moderation::cases::{
-    ANSWERED_MAX, CaseEvidence, EraseEvidence, EraseOwner, PageCases, ReadEvidence,
-};
-use crate::moderation::desk::{IsModerator, PageModerationLog, PageModerators, SetModerator};
+use crate::moderation::actions::TakeAction;
+use crate::moderation::cases::{ANSWERED_MAX, EraseEvidence, EraseOwner, PageCases, ReadEvidence};
 use crate::moderation::inspect::{
     AccountSummary, SubjectContent, inspect, is_taken_down, of_account, of_post, summaries, summary,
 };
-use crate::moderation::refusals::{ActionError, ModeratorError};
-use crate::moderation::types::{COMMENT_CHARS_MAX, TakeAction};
-use crate::moderation::values::{
-    AccountListId, CaseState, FileRef, LoggedChange, ModerationAction, ModerationEntry,
-    ModerationId, ReportCase, ReportSubject, UserReport,
+use crate::moderation::moderators::{
+    CaseEvidence, IsModerator, PageModerationLog, PageModerators, SetModerator, authorize, problems,
+};
+use crate::moderation::types::{
+    AccountListId, ActionError, COMMENT_CHARS_MAX, CaseState, FileRef, LoggedChange,
+    ModerationAction, ModerationEntry, ModerationId, ModeratorError, ReportCase, ReportSubject,
+    UserReport,
 };
 
 /// Dismisses reports, takes down or restores content, suspends or unsuspends an account, or approves or rejects a pending

@@ -8,11 +8,11 @@ use base::sagas::api::{Saga, SagaId, Step};
 use entity::builtin::prelude::*;
 
 use crate::moderation::account_list::NoteApplication;
-use crate::moderation::desk::Moderation;
 use crate::moderation::invitations::{RedeemInvitation, RefundInvitation};
-use crate::moderation::refusals::NotAdmittedError;
-use crate::moderation::types::COMMENT_CHARS_MAX;
-use crate::moderation::values::{AccountListId, InvitationCode, ModerationId};
+use crate::moderation::moderators::Moderation;
+use crate::moderation::types::{
+    AccountListId, COMMENT_CHARS_MAX, InvitationCode, ModerationId, NotAdmittedError,
+};
 
 /// The basis on which an account is admitted to a restricted site.
 #[data]

@@ -11,11 +11,11 @@ use files::media::api::{AddFile, FileId, InspectFile, LibraryId};
 use workload::{Call, Done, Fate, PendingOperations, Rng, View, Workload, Wrong, holds};
 
 use crate::moderation::account_list::PageAccounts;
-use crate::moderation::cases::PageCases;
-use crate::moderation::desk::PageModerationLog;
+use crate::moderation::actions::TakeAction;
+use crate::moderation::cases::{AddReport, PageCases};
 use crate::moderation::invitations::{AddInvitation, RedeemInvitation};
-use crate::moderation::types::{AddReport, TakeAction};
-use crate::moderation::values::{
+use crate::moderation::moderators::PageModerationLog;
+use crate::moderation::types::{
     AccountListId, CaseState, FileRef, InvitationCode, LoggedAction, LoggedChange,
     ModerationAction, ModerationId, ReportReason, ReportSubject, SiteInvitation,
 };

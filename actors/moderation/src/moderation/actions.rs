@@ -1,159 +1,41 @@
-//! Moderation entity: moderators, their actions, and the log. `cases` and `invitations` have its other handlers.
+//! Actions of moderators: take-downs, suspensions, decisions about pending accounts, and bars of hashtags.
 
 use base::accounts::api::{RejectAccount, SetStanding, Standing, UserId};
-use base::page::{PageLimit, page};
+use base::page::PageLimit;
 use chat::chat::api::{ResetConversation, RestoreMessage, TakeDownMessage};
 use entity::builtin::prelude::*;
 use entity::limits::SCAN_ROWS_MAX;
 use files::media::api::{FileId, LibraryId, RestoreFile, TakeDownFile};
 use social::posts::api::{AuthorId, BarTag, RestorePost, TagName, TakeDownPost};
 
-use crate::moderation::access::{authorize, problems};
-use crate::moderation::cases::{
-    Cases, Copies, CopiesByOwner, OpenCases, ReportCounts, ReportedFiles, close_case, copies,
-    dismiss_case, erase_evidence,
+use crate::moderation::cases::{close_case, copies, dismiss_case, erase_evidence, unlist_case};
+use crate::moderation::moderators::{
+    Actor, BarredHashtag, Bars, Cases, Cx, FileHolds, Moderation, TakeDownRow, TakeDowns,
+    authorize, end_invitations, has_role, problems,
 };
-use crate::moderation::invitations::{Invitations, InvitationsByModerator, end_invitations};
-use crate::moderation::refusals::{ActionError, ModeratorError};
-use crate::moderation::types::{CASE_REPORTS_MAX, COMMENT_CHARS_MAX, TakeAction};
-use crate::moderation::values::{
-    CaseState, FileRef, LoggedAction, LoggedChange, ModerationAction, ModerationEntry,
-    ModerationId, ReportCase, ReportSubject, SUBJECT_KEY_MIN, SubjectKey,
+use crate::moderation::types::{
+    ActionError, CASE_REPORTS_MAX, COMMENT_CHARS_MAX, CaseState, FileRef, LoggedAction,
+    LoggedChange, ModerationAction, ModerationId, ReportSubject, SUBJECT_KEY_MIN, SubjectKey,
 };
 
-/// The moderation of the site. All of it is in tables.
+const GONE: &NoteSubjectGone = &NoteSubjectGone {};
+
+/// Logs an action of the caller, closes the case, and sends the commands that carry the action out. A repeated
+/// dismissal, take-down or restoration changes nothing.
 #[data]
-#[derive(Default)]
-pub struct Moderation {}
-
-pub(super) type Cx<'a> = Context<'a, Moderation>;
-
-tables! {
-    /// The accounts with the role of a moderator.
-    1: pub(super) Moderators "moderators": UserId => ();
-    /// The log, oldest first. Entries are never removed.
-    2: pub(super) Log "log": Id => ModerationEntry;
-    /// The subjects that are taken down, and the accounts and conversations whose closed case still has evidence.
-    6: pub(super) TakeDowns "take_downs": SubjectKey => TakeDownRow;
-    /// For each file, the take-downs that include it. A file of two posts comes back only with the second.
-    7: pub(super) FileHolds "file_holds": (FileId, SubjectKey) => ();
-    /// The barred hashtags with the reasons.
-    13: pub(super) Bars "bars": TagName => BarredHashtag;
+pub struct TakeAction {
+    pub action: ModerationAction,
+    pub subject: ReportSubject,
+    /// The account that the subject is or belongs to; none if the subject is deleted.
+    pub owner: Option<UserId>,
+    /// Files that are taken down with it, at most as many as a post or message has.
+    pub files: Vec<FileRef>,
+    /// At most [`COMMENT_CHARS_MAX`] characters.
+    pub note: String,
 }
 
-/// The caller of a command that needs the role.
-#[derive(Clone, Copy, Eq, PartialEq)]
-pub(super) enum Actor {
-    Operator,
-    Moderator(UserId),
-}
-
-impl Actor {
-    /// The caller, if it is the operator or has the role.
-    pub(super) fn of(cx: &Cx<'_>) -> Option<Self> {
-        match *cx.caller() {
-            Caller::Operator => Some(Self::Operator),
-            Caller::Account(id) => has_role(UserId(id), cx).then_some(Self::Moderator(UserId(id))),
-            Caller::Anyone | Caller::Entity(_) | Caller::Itself => None,
-        }
-    }
-
-    pub(super) fn moderator(self) -> Option<UserId> {
-        match self {
-            Self::Operator => None,
-            Self::Moderator(user) => Some(user),
-        }
-    }
-
-    /// Appends an entry to the log.
-    pub(super) fn log(
-        self,
-        change: LoggedChange,
-        user: Option<UserId>,
-        note: String,
-        cx: &mut Cx<'_>,
-    ) {
-        let (id, created_at, moderator) = (cx.id(), cx.now(), self.moderator());
-        cx.put::<Log>(&id, &ModerationEntry { id, created_at, moderator, change, user, note });
-    }
-}
-
-pub(super) fn has_role(user: UserId, cx: &Cx<'_>) -> bool {
-    cx.get::<Moderators>(&user).is_some()
-}
-
-#[actor(
-    "moderation.desk", key = ModerationId, tables(Moderators, Log, Cases, OpenCases, ReportCounts,
-    TakeDowns, FileHolds, Invitations, ReportedFiles, InvitationsByModerator, Copies, CopiesByOwner,
-    Bars), handlers(cases, invitations, registration)
-)]
+#[handlers(actions)]
 impl Moderation {
-    /// Grants or revokes the role of a moderator. For the operator. A repeat changes nothing.
-    #[command(1, frees_space)]
-    fn set_moderator(
-        &mut self,
-        cx: &mut Context,
-        user: UserId,
-        /// Whether it has the role from now on.
-        is_moderator: bool,
-    ) -> Result<(), ModeratorError> {
-        if Actor::of(cx) != Some(Actor::Operator) {
-            return Err(ModeratorError::NoModerator);
-        }
-        if has_role(user, cx) == is_moderator {
-            return Ok(());
-        }
-
-        let change = if is_moderator {
-            cx.put::<Moderators>(&user, &());
-            LoggedChange::RoleGranted
-        } else {
-            cx.remove::<Moderators>(&user);
-            end_invitations(user, cx);
-            LoggedChange::RoleRevoked
-        };
-        Actor::Operator.log(change, Some(user), String::new(), cx);
-        Ok(())
-    }
-
-    /// Removes the role of a deleted account.
-    #[command(2, frees_space)]
-    fn forget_moderator(&mut self, cx: &mut Context, user: UserId) {
-        if has_role(user, cx) {
-            cx.remove::<Moderators>(&user);
-            end_invitations(user, cx);
-        }
-    }
-
-    /// Asks whether an account has the role of a moderator.
-    #[query(1)]
-    fn is_moderator(&self, cx: &Context, user: UserId) -> bool {
-        has_role(user, cx)
-    }
-
-    /// Asks for the moderators, in the order of their ids.
-    #[query(2)]
-    fn page_moderators(
-        &self,
-        cx: &Context,
-        cursor: Option<UserId>,
-        limit: PageLimit,
-    ) -> Page<UserId, UserId> {
-        cx.page::<Moderators>(cursor.as_ref(), limit.items()).map(|it| it.0)
-    }
-
-    /// Asks for entries of the log, newest first.
-    #[query(5)]
-    fn page_moderation_log(
-        &self,
-        cx: &Context,
-        cursor: Option<Id>,
-        limit: PageLimit,
-    ) -> Page<ModerationEntry, Id> {
-        let (before, limit) = (cursor.unwrap_or(Id::MAX), limit.items());
-        Page::of_rows(cx.scan_back::<Log>(&before, limit + 1), limit).map(|it| it.1)
-    }
-
     #[command(4, frees_space)]
     fn take_action(&mut self, take: TakeAction, cx: &mut Context) -> Result<(), ActionError> {
         use ModerationAction::{Approve, Dismiss, Reject, Restore, Suspend, TakeDown, Unsuspend};
@@ -254,19 +136,6 @@ impl Moderation {
     }
 }
 
-// Actions: take-downs, suspensions and decisions about pending accounts.
-
-const GONE: &NoteSubjectGone = &NoteSubjectGone {};
-
-/// A take-down, as a restoration has to undo it.
-#[data]
-pub(super) struct TakeDownRow {
-    /// The files that went with the subject.
-    files: Vec<FileRef>,
-    /// Its case among those that are taken down, if it was reported.
-    case: Option<Id>,
-}
-
 impl TakeAction {
     fn check(&self, actor: Actor, cx: &Cx<'_>) -> Result<(), ActionError> {
         check_note(&self.note)?;
@@ -312,21 +181,6 @@ fn close_with_evidence(subject: ReportSubject, cx: &mut Cx<'_>) {
     let id = cx.id();
     cx.put::<Cases>(&CaseState::TakenDown.key(id), &case);
     cx.put::<TakeDowns>(&subject.key(), &TakeDownRow { files: Vec::new(), case: Some(id) });
-}
-
-/// Removes a subject from those that are taken down, and returns its files and its case.
-pub(super) fn unlist_case(
-    subject: ReportSubject,
-    cx: &mut Cx<'_>,
-) -> Option<(Vec<FileRef>, Option<ReportCase>)> {
-    let row = cx.get::<TakeDowns>(&subject.key())?;
-    cx.remove::<TakeDowns>(&subject.key());
-    let case = row.case.and_then(|id| {
-        let case = cx.get::<Cases>(&CaseState::TakenDown.key(id));
-        cx.remove::<Cases>(&CaseState::TakenDown.key(id));
-        case
-    });
-    Some((row.files, case))
 }
 
 /// Takes a subject down with its files, and returns whether that changed anything.
@@ -413,17 +267,6 @@ pub struct BarredHashtagPage {
     pub items: Vec<BarredHashtag>,
     /// The cursor of the next page, if there is one.
     pub next: Option<TagName>,
-}
-
-/// A barred hashtag.
-#[data(json)]
-pub struct BarredHashtag {
-    /// The hashtag.
-    pub tag: TagName,
-    /// What the moderator wrote, at most 500 characters.
-    pub note: String,
-    /// When it was barred.
-    pub created_at: Time,
 }
 
 #[operation(errors(problems(ActionError::PROBLEMS)))]
