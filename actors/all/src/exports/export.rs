@@ -9,8 +9,7 @@ use base::text::text;
 use data_encoding::HEXLOWER;
 use entity::builtin::prelude::*;
 
-use crate::exports::buckets;
-use crate::exports::section::{Section, SectionPage};
+use crate::exports::section::Section;
 use crate::exports::types::{ExportItem, ITEMS_MAX};
 
 /// Asks for one's own data, page by page; files are listed without their content. What is added meanwhile may be left out; nothing comes twice.
@@ -20,17 +19,6 @@ pub struct Export {
     pub cursor: Option<ExportCursor>,
     /// Most items wanted: 1 to 100, 100 when not given.
     pub limit: Option<PageLimit>,
-}
-
-/// Exports the data of any account, also a suspended or pending one, in the pages that its user would get.
-#[json]
-pub(super) struct ExportAnyAccount {
-    /// The handle of the account.
-    handle: HandleName,
-    /// The `next` of the page before; begins with the first when not given.
-    cursor: Option<ExportCursor>,
-    /// Most items wanted: 1 to 100, 100 when not given.
-    limit: Option<PageLimit>,
 }
 
 /// Some of what belongs to a user.
@@ -115,16 +103,22 @@ async fn export(request: &Export, cx: &RequestContext) -> Result<ExportPage, Pro
     request.page(UserId(cx.account()?), cx).await
 }
 
+/// Exports the data of any account, also a suspended or pending one, in the pages that its user would get.
 #[operation(errors(FindOwnerError))]
 async fn export_any_account(
-    request: &ExportAnyAccount,
     cx: &RequestContext,
+    /// The handle of the account.
+    handle: HandleName,
+    /// The `next` of the page before; begins with the first when not given.
+    cursor: Option<ExportCursor>,
+    /// Most items wanted: 1 to 100, 100 when not given.
+    limit: Option<PageLimit>,
 ) -> Result<ExportPage, Problem> {
-    let owner = cx.ask(&request.handle, &FindOwner {}).await?.user;
+    let owner = cx.ask(&handle, &FindOwner {}).await?.user;
     // The handle learns of a deletion a moment after the account.
     cx.try_ask(&owner, &ReadStanding {}).await?.or(Err(FindOwnerError::Unknown))?;
     cx.ask_as(owner.0);
-    Export { cursor: request.cursor.clone(), limit: request.limit }.page(owner, cx).await
+    Export { cursor, limit }.page(owner, cx).await
 }
 
 impl Export {
@@ -137,7 +131,7 @@ impl Export {
                 items.extend(found);
                 return Ok(ExportPage { items, next: next.map(ExportCursor::in_buckets) });
             }
-            let SectionPage { items: found, next } =
+            let Page { items: found, next } =
                 cursor.section.read(owner, cursor.after, limit, cx).await?;
             items.extend(found);
             cursor.after = next;

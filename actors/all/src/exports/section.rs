@@ -1,7 +1,7 @@
 //! Sections of an export: each is a list of another service.
 
 use base::accounts::api::{InspectAccount, UserId};
-use base::page::{PageLimit, page};
+use base::page::PageLimit;
 use chat::chat::api::{
     ChatInboxId, ChatMessage, ChatRole, ConversationId, InspectMessage, PageWritten, Summarize,
     find_messages, listed_conversations, read_details,
@@ -13,13 +13,13 @@ use edge::identities::api::{IdentityOwnerId, ListIdentities};
 use entity::builtin::prelude::*;
 use files::media::api::{FileId, LibraryId, ListFiles};
 use links::links::api::{LinkOwnerId, ListLinks, ReadLink};
-use moderation::moderation::api::{DeskId, PageOwnReports};
+use moderation::moderation::api::{ModerationId, PageOwnReports};
 use search::search::api::{ListSearches, SearcherId};
 use social::blocks::api::{BarredPage, BarredUser, BlockerId, ListBlocked, ListMuted};
 use social::follows::api::{FollowerId, Following};
 use social::notifications::api::{DispatcherId, ReadPreferences};
 use social::polls::api::{
-    PagePolls, PageVotedPolls, PollId, PollView, PollsPage, PollsterId, Results,
+    PagePolls, PageVotedPolls, PollId, PollOwnerId, PollView, PollsPage, Results,
 };
 use social::posts::api::{AuthorId, ExportPosts, FindFollowers, PostId};
 use social::reactions::api::{ListOwn, Reaction, ReactorId};
@@ -82,12 +82,8 @@ pub enum Section {
     Reports,
 }
 
-/// Some items of a section.
-pub(super) struct SectionPage {
-    pub(super) items: Vec<ExportItem>,
-    /// Where the section goes on, when there is more.
-    pub(super) next: Option<Id>,
-}
+/// Some items of a section, with the cursor at which it goes on.
+type SectionPage = Page<ExportItem, Id>;
 
 impl Section {
     /// Every section, in the order of an export.
@@ -163,15 +159,7 @@ impl Section {
         let (author, blocker) = (AuthorId(owner), BlockerId(owner));
         let reacted = |reaction| ListOwn { reaction, before: after, limit };
         Ok(match self {
-            Self::Profile => {
-                // An account that was deleted a moment ago has none.
-                let profile =
-                    cx.try_ask(&owner, &InspectAccount {}).await?.ok().map(|it| it.profile);
-                SectionPage {
-                    items: profile.into_iter().map(ExportItem::Profile).collect(),
-                    next: None,
-                }
-            }
+            Self::Profile => profile(owner, cx).await?,
             Self::Posts | Self::Comments => {
                 texts(author, &ExportPosts { before, limit, is_in_feeds: self == Self::Posts }, cx)
                     .await?
@@ -182,13 +170,13 @@ impl Section {
             Self::Following => {
                 let page = cx.ask(&FollowerId(owner), &Following { after: user, limit }).await?;
                 let items = page.users.into_iter().map(ExportItem::Following).collect();
-                SectionPage { items, next: page.next.map(|it| it.0) }
+                Page { items, next: page.next.map(|it| it.0) }
             }
             Self::Followers => {
                 let page = cx.ask(&author, &FindFollowers { after: user, limit }).await?;
                 let follower = |user| ExportItem::Follower(OwnFollower { user });
                 let items = page.followers.into_iter().map(follower).collect();
-                SectionPage { items, next: page.next.map(|it| it.0) }
+                Page { items, next: page.next.map(|it| it.0) }
             }
             Self::Blocks => barred(
                 cx.ask(&blocker, &ListBlocked { cursor: user, limit }).await?,
@@ -207,13 +195,13 @@ impl Section {
                 let cursor = after.map(FileId);
                 let page = cx.ask(&LibraryId(owner), &ListFiles { cursor, limit }).await?;
                 let items = page.files.into_iter().map(ExportItem::File).collect();
-                SectionPage { items, next: page.next.map(|it| it.0) }
+                Page { items, next: page.next.map(|it| it.0) }
             }
             Self::Conversations => conversations(owner, after, limit, cx).await?,
             Self::Messages => messages(owner, &PageWritten { cursor: after, limit }, cx).await?,
             Self::Notifications => {
                 let settings = cx.ask(&DispatcherId(owner), &ReadPreferences {}).await?;
-                SectionPage { items: vec![ExportItem::NotificationSettings(settings)], next: None }
+                Page { items: vec![ExportItem::NotificationSettings(settings)], next: None }
             }
             Self::Searches => searches(owner, cx).await?,
             Self::Drive => {
@@ -229,6 +217,13 @@ impl Section {
     }
 }
 
+async fn profile(owner: UserId, cx: &RequestContext) -> Result<SectionPage, Problem> {
+    // An account that was deleted a moment ago has none.
+    let found = cx.try_ask(&owner, &InspectAccount {}).await?;
+    let items = found.into_iter().map(|it| ExportItem::Profile(it.profile)).collect();
+    Ok(Page { items, next: None })
+}
+
 /// They are few, so the cursor counts them.
 async fn identities(
     owner: UserId,
@@ -238,27 +233,26 @@ async fn identities(
 ) -> Result<SectionPage, Problem> {
     let list = cx.try_ask(&IdentityOwnerId(owner), &ListIdentities {}).await?;
     let all = (0..).map(Id).zip(list.into_iter().flat_map(|it| it.identities));
-    let (rows, next) = page(all.filter(|it| Some(it.0) > after).collect(), limit.items());
-    Ok(SectionPage { items: rows.into_iter().map(|it| ExportItem::Identity(it.1)).collect(), next })
+    let rows = all.filter(|it| Some(it.0) > after).collect();
+    Ok(Page::of_rows(rows, limit.items()).map(|it| ExportItem::Identity(it.1)))
 }
 
 async fn reports(list: &PageOwnReports, cx: &RequestContext) -> Result<SectionPage, Problem> {
-    let page = cx.if_supported(cx.ask(&DeskId::ONLY, list)).await?;
-    let (reports, next) = page.map_or_default(|it| (it.reports, it.next));
-    Ok(SectionPage { items: reports.into_iter().map(ExportItem::Report).collect(), next })
+    let page = cx.if_supported(cx.ask(&ModerationId::ONLY, list)).await?;
+    Ok(page.unwrap_or_default().map(ExportItem::Report))
 }
 
 async fn searches(owner: UserId, cx: &RequestContext) -> Result<SectionPage, Problem> {
     let recent = cx.try_ask(&SearcherId(owner), &ListSearches {}).await?;
     let recent = recent.into_iter().filter(|it| !it.items.is_empty());
     let items = recent.map(|it| ExportItem::Searches(OwnSearches { searches: it.items }));
-    Ok(SectionPage { items: items.collect(), next: None })
+    Ok(Page { items: items.collect(), next: None })
 }
 
 async fn views(owner: UserId, cx: &RequestContext) -> Result<SectionPage, Problem> {
     let history = cx.ask(&ViewerId(owner), &ReadViewer {}).await?.history;
     let history = [history].into_iter().filter(|it| *it != ViewHistory::default());
-    Ok(SectionPage { items: history.map(ExportItem::Views).collect(), next: None })
+    Ok(Page { items: history.map(ExportItem::Views).collect(), next: None })
 }
 
 async fn entries(
@@ -268,7 +262,7 @@ async fn entries(
 ) -> Result<SectionPage, Problem> {
     let EntryPage { entries, next } = cx.ask(&DriveId(owner), &list).await?;
     let items = entries.into_iter().map(ExportItem::DriveEntry).collect();
-    Ok(SectionPage { items, next: next.map(|it| it.0) })
+    Ok(Page { items, next: next.map(|it| it.0) })
 }
 
 async fn texts(
@@ -278,17 +272,11 @@ async fn texts(
 ) -> Result<SectionPage, Problem> {
     let page = cx.ask(&author, list).await?;
     let item = if list.is_in_feeds { ExportItem::Post } else { ExportItem::Comment };
-    Ok(SectionPage {
-        items: page.posts.into_iter().map(item).collect(),
-        next: page.next.map(|it| it.0),
-    })
+    Ok(Page { items: page.posts.into_iter().map(item).collect(), next: page.next.map(|it| it.0) })
 }
 
 fn barred(page: BarredPage, item: fn(BarredUser) -> ExportItem) -> SectionPage {
-    SectionPage {
-        items: page.users.into_iter().map(item).collect(),
-        next: page.next.map(|it| it.0),
-    }
+    Page { items: page.users.into_iter().map(item).collect(), next: page.next.map(|it| it.0) }
 }
 
 async fn reactions(
@@ -298,7 +286,7 @@ async fn reactions(
 ) -> Result<SectionPage, Problem> {
     let page = cx.ask(&ReactorId(owner), list).await?;
     let given = |of| ExportItem::Reaction(GivenReaction { reaction: list.reaction, of });
-    Ok(SectionPage { items: page.posts.into_iter().map(given).collect(), next: page.next })
+    Ok(Page { items: page.posts.into_iter().map(given).collect(), next: page.next })
 }
 
 async fn lists(
@@ -321,7 +309,7 @@ async fn lists(
         let found = members.ok().map(|it| OwnList { list, name, created_at, members: it.users });
         items.extend(found.map(ExportItem::List));
     }
-    Ok(SectionPage { items, next })
+    Ok(Page { items, next })
 }
 
 async fn polls(
@@ -329,13 +317,13 @@ async fn polls(
     list: &PagePolls,
     cx: &RequestContext,
 ) -> Result<SectionPage, Problem> {
-    let page = cx.ask(&PollsterId(owner), list).await?;
+    let page = cx.ask(&PollOwnerId(owner), list).await?;
     let results = cx.ask_many(page.polls.iter().map(|poll| (*poll, Results {}))).await?;
     let mut items = Vec::new();
     for (poll, results) in page.polls.into_iter().zip(results) {
         items.extend(results.ok().map(|results| ExportItem::Poll(OpenedPoll { poll, results })));
     }
-    Ok(SectionPage { items, next: page.next.map(|it| it.0) })
+    Ok(Page { items, next: page.next.map(|it| it.0) })
 }
 
 async fn votes(
@@ -343,7 +331,7 @@ async fn votes(
     page: PagePolls,
     cx: &RequestContext,
 ) -> Result<SectionPage, Problem> {
-    let PollsPage { polls, next } = cx.ask(&PollsterId(owner), &PageVotedPolls { page }).await?;
+    let PollsPage { polls, next } = cx.ask(&PollOwnerId(owner), &PageVotedPolls { page }).await?;
     let results = cx.ask_many(polls.iter().map(|poll| (*poll, Results {}))).await?;
     let own = polls.into_iter().zip(results).filter_map(|(poll, it)| {
         let PollView { question, choices: offered, chosen, .. } = it.ok()?;
@@ -351,7 +339,7 @@ async fn votes(
         let text = offered.into_iter().nth(usize::from(choice))?.text;
         Some(ExportItem::Vote(OwnVote { poll, question, choice, text }))
     });
-    Ok(SectionPage { items: own.collect(), next: next.map(|it| it.0) })
+    Ok(Page { items: own.collect(), next: next.map(|it| it.0) })
 }
 
 async fn conversations(
@@ -362,7 +350,7 @@ async fn conversations(
 ) -> Result<SectionPage, Problem> {
     let ids = listed_conversations(owner, after.map(ConversationId), cx).await?;
     let asked = ids.into_iter().map(|it| (it, Summarize {}));
-    let (asked, next) = page(asked.collect(), limit.items());
+    let Page { items: asked, next } = Page::of_rows(asked.collect(), limit.items());
     let summaries = cx.ask_many(asked.iter().cloned()).await?;
     let found = asked.iter().zip(summaries).filter_map(|((id, _), it)| Some((*id, it.ok()?)));
     let joined: Vec<_> = found.filter(|(_, it)| it.role >= Some(ChatRole::Member)).collect();
@@ -374,10 +362,7 @@ async fn conversations(
             created_at: it.created_at,
             custom: it.custom,
         });
-    Ok(SectionPage {
-        items: own.map(ExportItem::Conversation).collect(),
-        next: next.map(|it| it.0),
-    })
+    Ok(Page { items: own.map(ExportItem::Conversation).collect(), next: next.map(|it| it.0) })
 }
 
 async fn messages(
@@ -386,14 +371,14 @@ async fn messages(
     cx: &RequestContext,
 ) -> Result<SectionPage, Problem> {
     let page = cx.ask(&ChatInboxId(owner), list).await?;
-    let written = page.messages.iter().map(|it| (it.conversation, it.seq));
-    let mut found = find_messages(written.clone().collect(), cx).await?;
+    let mut missing: Vec<_> = page.items.iter().map(|it| (it.conversation, it.seq)).collect();
+    let mut found = find_messages(missing.iter().copied().collect(), cx).await?;
     found.retain(|_, it| it.author.is_some());
 
     // The rest is deleted or taken down. The user may have left, so what others added stays out.
-    let hidden: Vec<_> = written.filter(|it| !found.contains_key(it)).collect();
-    let held = cx.ask_many(hidden.iter().map(|&(id, seq)| (id, InspectMessage { seq }))).await?;
-    found.extend(hidden.into_iter().zip(held).filter_map(|(key, it)| {
+    missing.retain(|it| !found.contains_key(it));
+    let held = cx.ask_many(missing.iter().map(|&(id, seq)| (id, InspectMessage { seq }))).await?;
+    found.extend(missing.into_iter().zip(held).filter_map(|(key, it)| {
         let message = it.ok().filter(|it| it.author == owner)?.message;
         Some((key, ChatMessage { replies: 0, reactions: Vec::new(), ..message }))
     }));
@@ -402,7 +387,7 @@ async fn messages(
         created_at: message.created_at,
         message,
     });
-    Ok(SectionPage { items: own.map(ExportItem::Message).collect(), next: page.next })
+    Ok(Page { items: own.map(ExportItem::Message).collect(), next: page.next })
 }
 
 async fn links(
@@ -414,5 +399,5 @@ async fn links(
     let links = cx.ask_many(page.codes.into_iter().map(|code| (code, ReadLink {}))).await?;
     // One that was deleted a moment ago is not there any more.
     let items = links.into_iter().flatten().map(ExportItem::Link).collect();
-    Ok(SectionPage { items, next: page.next })
+    Ok(Page { items, next: page.next })
 }

@@ -8,7 +8,7 @@ use discovery::lists::api::ListId;
 use discovery::recommendations::api::ViewHistory;
 use drive::drive::api::DriveEntry;
 use edge::identities::api::LinkedIdentity;
-use entity::{Time, json};
+use entity::Time;
 use files::media::api::FileView;
 use files::objects::api::{BucketView, ListedObject};
 use links::links::api::LinkView;
