@@ -1,4 +1,4 @@
-//! List operations: the data of an account, for its user and for the operator.
+//! Operations that export an account, for its user and for the operator. Buckets with their objects come last.
 
 use std::fmt;
 use std::str::FromStr;
@@ -8,9 +8,12 @@ use base::page::PageLimit;
 use base::text::text;
 use data_encoding::HEXLOWER;
 use entity::builtin::prelude::*;
+use files::objects::api::{ListBuckets, ListObjects, StorageId};
 
-use crate::exports::section::Section;
-use crate::exports::types::{ExportItem, ITEMS_MAX};
+use crate::exports::section::{ExportItem, OwnObject, Section};
+
+/// Most items of one page.
+pub const ITEMS_MAX: PageLimit = PageLimit::MAX;
 
 /// Asks for one's own data, page by page; files are listed without their content. What is added meanwhile may be left out; nothing comes twice.
 #[json]
@@ -127,7 +130,7 @@ impl Export {
         let (mut items, mut cursor) = (Vec::new(), self.cursor.clone().unwrap_or_default());
         while let Some(limit) = self.limit.unwrap_or(ITEMS_MAX).left(items.len()) {
             if let Some(position) = &cursor.buckets {
-                let (found, next) = buckets::read(owner, position, limit, cx).await?;
+                let (found, next) = read_bucket(owner, position, limit, cx).await?;
                 items.extend(found);
                 return Ok(ExportPage { items, next: next.map(ExportCursor::in_buckets) });
             }
@@ -145,4 +148,36 @@ impl Export {
         }
         Ok(ExportPage { items, next: Some(cursor) })
     }
+}
+
+/// Reads one page of one bucket, and returns the position behind it: `BUCKET`, or `BUCKET/KEY` for what follows that key.
+async fn read_bucket(
+    owner: UserId,
+    position: &str,
+    limit: PageLimit,
+    cx: &RequestContext,
+) -> Result<(Vec<ExportItem>, Option<String>), Problem> {
+    let (from, key) = position.split_once('/').map_or((position, None), |it| (it.0, Some(it.1)));
+    let buckets = cx.ask(&StorageId(owner), &ListBuckets {}).await?.buckets;
+    let mut buckets = buckets.into_iter().filter(|it| it.name.as_str() >= from);
+    let Some(view) = buckets.next() else { return Ok((Vec::new(), None)) };
+    let (bucket, key) = (view.name.clone(), key.filter(|_| view.name == from));
+
+    let mut items = Vec::from_iter(key.is_none().then_some(ExportItem::Bucket(view)));
+    let Some(limit) = limit.left(items.len()) else {
+        return Ok((items, Some(format!("{bucket}/"))));
+    };
+    let list = ListObjects {
+        bucket: bucket.clone(),
+        prefix: String::new(),
+        delimiter: None,
+        after: key.filter(|it| !it.is_empty()).map(str::to_owned),
+        limit: limit.items().try_into().expect("a page is small"),
+    };
+    // One that was deleted a moment ago is not there any more.
+    let page = cx.try_ask(&StorageId(owner), &list).await?.ok();
+    let (objects, next) = page.map_or_default(|it| (it.objects, it.next));
+    let own = objects.into_iter().map(|object| OwnObject { bucket: bucket.clone(), object });
+    items.extend(own.map(ExportItem::Object));
+    Ok((items, next.map(|key| format!("{bucket}/{key}")).or(buckets.next().map(|it| it.name))))
 }

@@ -2,10 +2,8 @@
 //!
 //! It has no state of its own: an operation walks through the lists of other services, one after the other.
 
-mod buckets;
 pub mod export;
 pub mod section;
-mod types;
 #[cfg(feature = "simulated")]
 pub mod workload;
 
@@ -15,7 +13,8 @@ use crate::exports::export::{Export, ExportAnyAccount};
 
 /// What other services and plugins may use.
 pub mod api {
-    pub use super::types::*;
+    pub use super::export::*;
+    pub use super::section::*;
 }
 
 /// Routes of exports.

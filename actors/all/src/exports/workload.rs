@@ -11,7 +11,7 @@ use social::reactions::api::{React, Reaction, ReactorId};
 use workload::{Call, Done, Fate, PendingOperations, Rng, View, Workload, Wrong, holds};
 
 use crate::exports::export::Export;
-use crate::exports::types::ExportItem;
+use crate::exports::section::ExportItem;
 
 /// The first user of this workload.
 const USERS_FROM: u128 = 12_000_000;
