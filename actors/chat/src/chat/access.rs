@@ -68,7 +68,7 @@ impl Conversation {
         Ok((user, self.reader(user, cx).ok_or(NoMemberError::Unknown)?))
     }
 
-    /// Checks the caller's access to a group or channel, and yields the caller's role.
+    /// Checks the caller's access to a group or channel, and returns the caller's role.
     pub(super) fn require(
         &self,
         access: ConversationAccess,

@@ -198,9 +198,10 @@ async fn show_changes(
     let named = items.iter().zip(&messages).flat_map(|(it, message)| {
         actors(it, message.as_deref()).map(move |user| (it.reader.or(account), user))
     });
-    let users = Users::find(&named.clone().map(|it| it.1).collect(), cx).await?;
-    let hidden =
-        hidden_pairs(named.filter_map(|(it, user)| Some((it?, user))).collect(), cx).await?;
+    let named: Vec<_> = named.collect();
+    let users = Users::find(&named.iter().map(|it| it.1).collect(), cx).await?;
+    let pairs = named.into_iter().filter_map(|(reader, user)| Some((reader?, user)));
+    let hidden = hidden_pairs(pairs.collect(), cx).await?;
     let shown = items.iter().zip(messages).map(|(it, message)| {
         let is_hidden = |user| it.reader.or(account).is_some_and(|it| hidden.contains(&(it, user)));
         let message = message.map(|it| users.show(it.into_owned(), is_hidden));
@@ -241,7 +242,7 @@ async fn messages_of<'a>(
 fn actors(
     it: &DeliverChange,
     message: Option<&ChatMessage>,
-) -> impl Iterator<Item = UserId> + Clone + use<> {
+) -> impl Iterator<Item = UserId> + use<> {
     let reactor = if let ChatChange::Reacted(it) = &it.change { Some(it.user) } else { None };
     message.and_then(|it| it.author).into_iter().chain(reactor)
 }
@@ -251,9 +252,7 @@ fn member(activity: &ChatActivity) -> UserId {
     user
 }
 
-// Blocks and mutes on live channels: who is hidden from whom.
-//
-// Routes ask the same of the blocks service without the read cache.
+// Blocks and mutes on live channels. Routes ask the same of the blocks service without the read cache.
 
 /// Those pairs of reader and user in which the reader is not to see the user.
 async fn hidden_pairs(

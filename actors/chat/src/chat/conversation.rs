@@ -4,29 +4,27 @@ use std::time::Duration;
 
 use base::accounts::api::UserId;
 use base::custom::Custom;
-use base::outcome::{PARTLY_DONE, partly_done};
+use base::outcome::PARTLY_DONE;
 use base::text::is_blank;
 use base::version::{field, is_outdated};
 use entity::Data;
 use entity::builtin::prelude::*;
 use entity::limits::SCAN_ROWS_MAX;
-use entity::route::present;
 use files::media::api::{FileId, FileUse, LibraryId, ReadFile, attach_files, detach_files};
 
 use crate::chat::access::{ConversationAccess, caller};
 use crate::chat::directory::delist;
 use crate::chat::events::{ConversationDeleted, ConversationWritten, MessageDeleted};
-use crate::chat::file_uses;
 use crate::chat::limits::{
     CHANGES_MAX, DEPARTURES_MAX, INVITED_MAX, NAME_CHARS_MAX, TOPIC_CHARS_MAX,
 };
-use crate::chat::members::{CreateConversation, Invite, InviteToConversation, role_of};
+use crate::chat::members::{CreateConversation, InviteToConversation, role_of};
 use crate::chat::messages::with_content;
 use crate::chat::old_layouts::{MemberV1, UpdateConversationV1};
-use crate::chat::read::{ConversationView, ReadConversation};
+use crate::chat::read::{ConversationView, read_conversation};
 use crate::chat::refusals::{ConversationError, NoMemberError};
 use crate::chat::suspension::{Suspension, forget_suspension};
-use crate::chat::types::{DeliverChange, EditConversation, EraseUser, StartDirect, Summary};
+use crate::chat::types::{DeliverChange, Summary};
 use crate::chat::values::{
     ChatActivity, ChatChange, ChatInboxId, ChatMessage, ChatRole, ConversationId, ConversationKind,
     Seq,
@@ -68,7 +66,7 @@ pub(super) type Cx<'a> = Context<'a, Conversation>;
 )]
 impl Conversation {
     #[command(1)]
-    fn create_conversation(
+    pub(super) fn create_conversation(
         &mut self,
         create: CreateConversation,
         cx: &mut Context,
@@ -83,43 +81,45 @@ impl Conversation {
         self.is_read_only = create.is_read_only;
         self.set_role(owner, Some(ChatRole::Owner), cx);
         self.publish_settings(owner, cx);
-        create.invited.into_iter().try_for_each(|user| self.handle(Invite { user }, cx))
+        create.invited.into_iter().try_for_each(|user| self.invite(cx, user))
     }
 
+    /// Puts a direct conversation into the caller's list. It comes into that of the other user with the next message.
     #[command(2)]
-    fn start_direct(
-        &mut self,
-        start: StartDirect,
-        cx: &mut Context,
-    ) -> Result<(), ConversationError> {
-        let user = caller(cx)?;
-        if user == start.user || cx.key() != ConversationId::direct(user, start.user) {
+    fn start_direct(&mut self, cx: &mut Context, user: UserId) -> Result<(), ConversationError> {
+        let caller = caller(cx)?;
+        if caller == user || cx.key() != ConversationId::direct(caller, user) {
             return Err(ConversationError::Direct);
         }
 
         let is_new = !self.exists();
-        (self.kind, self.pair) = (ConversationKind::Direct, vec![user, start.user]);
+        (self.kind, self.pair) = (ConversationKind::Direct, vec![caller, user]);
         if is_new {
             store_details(|_| (), cx);
-            self.publish_settings(user, cx);
+            self.publish_settings(caller, cx);
         }
-        self.set_role(user, Some(ChatRole::Member), cx);
+        self.set_role(caller, Some(ChatRole::Member), cx);
         Ok(())
     }
 
+    /// Changes a group or a channel. For admins. What is not given stays as it is.
     #[command(3)]
     fn edit_conversation(
         &mut self,
-        edit: EditConversation,
         cx: &mut Context,
+        /// What it is called, at most 100 characters.
+        #[schemars(length(min = 1, max = NAME_CHARS_MAX))]
+        name: Option<String>,
+        /// Whether only admins write.
+        is_read_only: Option<bool>,
     ) -> Result<(), ConversationError> {
         self.require(ConversationAccess::Moderate, cx)?;
-        if let Some(name) = edit.name {
+        if let Some(name) = name {
             check_name(&name)?;
             self.name = Some(name);
-            self.reword_invitations(UserId::MIN, cx);
+            self.reword_invitations(cx, UserId::MIN);
         }
-        self.is_read_only = edit.is_read_only.unwrap_or(self.is_read_only);
+        self.is_read_only = is_read_only.unwrap_or(self.is_read_only);
 
         self.notify_all(&ChatChange::Settings, None, cx);
         self.publish_settings(caller(cx)?, cx);
@@ -152,16 +152,15 @@ impl Conversation {
 
     /// Creates a group or a channel with custom fields.
     #[command(35)]
-    fn create_with_custom(
+    pub(super) fn create_with_custom(
         &mut self,
         cx: &mut Context,
         create: CreateConversation,
-        /// The application's own fields.
         custom: Custom,
     ) -> Result<(), ConversationError> {
         if self.version == 0 {
             store_details(|it| it.custom = Some(custom), cx);
-            self.handle(create, cx)?;
+            self.create_conversation(create, cx)?;
         }
         Ok(())
     }
@@ -216,7 +215,7 @@ impl Conversation {
             self.notify_all(&ChatChange::Settings, None, cx);
             self.publish_settings(actor, cx);
         } else {
-            self.handle(EditConversation { name, is_read_only }, cx)?;
+            self.edit_conversation(cx, name, is_read_only)?;
         }
         Ok(())
     }
@@ -248,8 +247,9 @@ impl Conversation {
         Ok(())
     }
 
+    /// Removes the next rows of a deleted conversation.
     #[command(38, frees_space)]
-    fn purge_conversation(&mut self, purge: PurgeConversation, cx: &mut Context) {
+    fn purge_conversation(&mut self, cx: &mut Context) {
         if self.exists() {
             return;
         }
@@ -259,13 +259,13 @@ impl Conversation {
             || remove_messages::<TakenDown>(cx) > 0
             || remove_messages::<Messages>(cx) > 0
         {
-            cx.wake_at(cx.now() + DELETION_PAUSE, &purge);
+            cx.wake_at(cx.now() + DELETION_PAUSE, &PurgeConversation {});
         }
     }
 
+    /// Removes a user with all messages and reactions, one after the other, because the account was deleted.
     #[command(21, frees_space)]
-    fn erase_user(&mut self, erase: EraseUser, cx: &mut Context) {
-        let user = erase.user;
+    fn erase_user(&mut self, cx: &mut Context, user: UserId) {
         if self.pair.contains(&user) {
             store_details(|it| it.custom = None, cx);
         }
@@ -292,7 +292,7 @@ impl Conversation {
         } else {
             return;
         }
-        cx.wake_at(cx.now() + REMOVAL_PAUSE, &erase);
+        cx.wake_at(cx.now() + REMOVAL_PAUSE, &EraseUser { user });
     }
 
     /// Asks for a group or channel as a moderator sees it. A direct conversation is unknown.
@@ -317,7 +317,7 @@ impl Conversation {
         );
 
         delist(cx);
-        self.reword_invitations(UserId::MIN, cx);
+        self.reword_invitations(cx, UserId::MIN);
         self.notify_all(&ChatChange::Settings, None, cx);
         self.publish_settings(owner(cx), cx);
         Ok(())
@@ -445,19 +445,10 @@ tables! {
 streams! {
     /// Changes of a large conversation.
     11: pub Changes "changes": [DeliverChange; CHANGES_MAX];
+    /// Typing notices and read receipts of a small conversation. Few are kept: they are outdated within seconds.
+    12: pub Activities "activities": [ChatActivity; 16];
     /// The users who last left a large conversation, or were removed from it.
     17: pub(super) Departures "departures": [UserId; DEPARTURES_MAX as u64];
-}
-
-/// Typing notices and read receipts of a small conversation.
-pub enum Activities {}
-
-impl Stream for Activities {
-    const NAME: &'static str = "activities";
-    const TAG: u8 = 12;
-    /// Few: they are outdated within seconds.
-    const ITEMS_MAX: u64 = 16;
-    type Item = ChatActivity;
 }
 
 // Details of a conversation: its topic, category, picture and custom fields, and the time of its creation.
@@ -501,9 +492,7 @@ pub struct UpdateConversation {
 #[data]
 #[derive(Default)]
 pub struct ConversationDetails {
-    /// When it was created.
     pub created_at: Time,
-    /// What it is about.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub topic: Option<String>,
     /// The heading under which lists group it with others.
@@ -511,7 +500,6 @@ pub struct ConversationDetails {
     pub category: Option<String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub picture: Option<ConversationPicture>,
-    /// The application's own fields.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub custom: Option<Custom>,
 }
@@ -532,7 +520,7 @@ impl ConversationPicture {
 }
 
 #[operation(errors(InviteToConversation::problems(), PARTLY_DONE))]
-async fn run_update_conversation(
+async fn update_conversation(
     request: &UpdateConversation,
     cx: &RequestContext,
 ) -> Result<ConversationView, Problem> {
@@ -540,16 +528,13 @@ async fn run_update_conversation(
     check_peer(conversation, cx).await?;
     if let Some(file) = request.picture.flatten() {
         let library = LibraryId(UserId(cx.account()?));
-        if !cx
-            .try_ask(&library, &ReadFile { file })
-            .await?
-            .is_ok_and(|it| it.is_shown() && it.picture.is_some())
-        {
+        let found = cx.try_ask(&library, &ReadFile { file }).await?;
+        if !found.is_ok_and(|it| it.is_shown() && it.picture.is_some()) {
             return Err(ConversationError::Picture.into());
         }
     }
     cx.call(&conversation, request).await?;
-    ReadConversation { conversation }.run(cx).await.map_err(partly_done)
+    read_conversation(cx, conversation).await.map_err(partly_done)
 }
 
 impl Conversation {
@@ -636,12 +621,8 @@ pub struct DeleteConversation {
     pub conversation: ConversationId,
 }
 
-/// Removes the next rows of a deleted conversation.
-#[data]
-pub struct PurgeConversation {}
-
 #[operation(errors(ConversationError))]
-async fn run_delete_conversation(
+async fn delete_conversation(
     request: &DeleteConversation,
     cx: &RequestContext,
 ) -> Result<(), Problem> {
@@ -710,13 +691,14 @@ impl Conversation {
     ) {
         let message = new.filter(|it| it.encoded(cx.release()).len() <= CARRIED_BYTES_MAX).cloned();
         let (conversation, change) = (cx.key(), change.clone());
-        let mut told = DeliverChange { conversation, change, reader: None, counts: None, message };
+        let mut delivery =
+            DeliverChange { conversation, change, reader: None, counts: None, message };
         if self.is_large {
-            cx.append_enriched::<Changes>(&told.stored(), &told);
+            cx.append_enriched::<Changes>(&delivery.stored(), &delivery);
         }
         for (user, member) in self.members_if_small(cx) {
-            (told.reader, told.counts) = (Some(user), Some(self.counts(&member, cx)));
-            cx.send(&ChatInboxId(user), &told);
+            (delivery.reader, delivery.counts) = (Some(user), Some(self.counts(&member, cx)));
+            cx.send(&ChatInboxId(user), &delivery);
         }
     }
 
@@ -724,8 +706,8 @@ impl Conversation {
     pub(super) fn notify(&self, user: UserId, change: ChatChange, cx: &mut Cx<'_>) {
         let counts = cx.get::<Members>(&user).map(|it| self.counts(&it, cx));
         let (conversation, reader) = (cx.key(), Some(user));
-        let told = DeliverChange { conversation, change, reader, counts, message: None };
-        cx.send(&ChatInboxId(user), &told);
+        let delivery = DeliverChange { conversation, change, reader, counts, message: None };
+        cx.send(&ChatInboxId(user), &delivery);
     }
 
     /// Sends some members of a large conversation their counts. In a small one they come with each change.
@@ -776,7 +758,6 @@ pub struct InspectedConversation {
     /// Its name, and its topic and category if it has them.
     pub texts: Vec<String>,
     pub picture: Option<ConversationPicture>,
-    /// The application's own fields.
     pub custom: Option<Custom>,
     /// Whether it is as [`ResetConversation`] leaves it.
     pub is_reset: bool,

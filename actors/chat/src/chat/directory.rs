@@ -1,6 +1,6 @@
 //! Directory of public channels: those that an admin has listed. Other channels are found only by their ids.
 
-use base::page::{PageLimit, page};
+use base::page::PageLimit;
 use entity::builtin::prelude::*;
 
 use crate::chat::access::ConversationAccess;
@@ -9,15 +9,6 @@ use crate::chat::read::{ConversationView, show};
 use crate::chat::refusals::{ListingError, NoMemberError};
 use crate::chat::suspension::cancel_relisting;
 use crate::chat::values::{ChannelDirectoryId, ConversationId, ConversationKind};
-
-/// Some ids of the directory.
-#[data(json)]
-pub struct ListedChannels {
-    /// At most as many as wanted.
-    pub conversations: Vec<ConversationId>,
-    /// Where to go on, when there are more.
-    pub next: Option<ConversationId>,
-}
 
 /// Some public channels.
 #[json]
@@ -39,11 +30,11 @@ tables! {
 }
 
 #[operation]
-async fn run_public_channels(
+async fn public_channels(
     request: &PublicChannels,
     cx: &RequestContext,
 ) -> Result<PublicChannelsPage, Problem> {
-    let ListedChannels { conversations, next } = cx.ask(&ChannelDirectoryId::ONLY, request).await?;
+    let Page { items: conversations, next } = cx.ask(&ChannelDirectoryId::ONLY, request).await?;
     let summaries = cx.ask_many(conversations.iter().map(|it| (*it, Summarize {}))).await?;
     // The last member of one may have left a moment ago.
     let open = conversations.into_iter().zip(summaries).filter_map(|(id, it)| Some((id, it.ok()?)));
@@ -54,14 +45,7 @@ async fn run_public_channels(
 impl ChannelDirectory {
     /// Tells the directory that a channel is listed, or no longer.
     #[command(1)]
-    fn note_listing(
-        &mut self,
-        cx: &mut Context,
-        /// Which channel.
-        conversation: ConversationId,
-        /// Whether it is listed.
-        is_listed: bool,
-    ) {
+    fn note_listing(&mut self, cx: &mut Context, conversation: ConversationId, is_listed: bool) {
         if is_listed {
             cx.put::<Channels>(&conversation, &());
         } else {
@@ -79,10 +63,9 @@ impl ChannelDirectory {
         /// Most channels wanted: 1 to 100, 20 when not given.
         #[serde(default)]
         limit: PageLimit,
-    ) -> ListedChannels {
+    ) -> Page<ConversationId, ConversationId> {
         let (before, wanted) = (cursor.unwrap_or(ConversationId(Id::MAX)), limit.items());
-        let (rows, next) = page(cx.scan_back::<Channels>(&before, wanted + 1), wanted);
-        ListedChannels { conversations: rows.into_iter().map(|it| it.0).collect(), next }
+        Page::of_rows(cx.scan_back::<Channels>(&before, wanted + 1), wanted).map(|it| it.0)
     }
 }
 

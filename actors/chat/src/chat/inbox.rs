@@ -6,21 +6,19 @@ use std::collections::BTreeMap;
 
 use base::accounts::api::UserId;
 use base::closing::go_on;
-use base::page::{PageLimit, page};
+use base::page::PageLimit;
 use entity::Query;
 use entity::builtin::prelude::*;
 use entity::limits::SCAN_ROWS_MAX;
 
-use crate::chat::conversation::{self, Conversation};
+use crate::chat::conversation::{Conversation, EraseUser};
 use crate::chat::limits::{
     CHANGES_MAX, LARGE_CONVERSATIONS_MAX, POLLED_MAX, UNINDEXED_MAX, WAITING_MAX,
 };
 use crate::chat::members::{EndInvitationFrom, EndPending};
 use crate::chat::refusals::InboxFullError;
 use crate::chat::suspension::WithdrawOffers;
-use crate::chat::types::{
-    DeliverChange, DeliveredChanges, EraseInbox, EraseUser, NoteWritten, Summary, WrittenPage,
-};
+use crate::chat::types::{DeliverChange, DeliveredChanges, NoteWritten, Summary};
 use crate::chat::values::{ChatInboxId, ChatRole, ConversationId};
 
 /// Most rows of each table that are removed at once for a deleted account.
@@ -78,9 +76,9 @@ streams! {
 )]
 impl ChatInbox {
     #[command(1)]
-    fn deliver_change(&mut self, told: DeliverChange, cx: &mut Context) {
-        cx.append_enriched::<Deliveries>(&told.stored(), &told);
-        self.reindex(told.conversation, cx);
+    fn deliver_change(&mut self, delivery: DeliverChange, cx: &mut Context) {
+        cx.append_enriched::<Deliveries>(&delivery.stored(), &delivery);
+        self.reindex(delivery.conversation, cx);
     }
 
     /// Tells an inbox what its user is in a conversation.
@@ -114,8 +112,14 @@ impl ChatInbox {
         cx.put::<Written>(&id, &written);
     }
 
+    /// Removes the user from all conversations, page by page, because the account was deleted.
     #[command(4, frees_space)]
-    fn erase_inbox(&mut self, erase: EraseInbox, cx: &mut Context) {
+    fn erase_inbox(
+        &mut self,
+        cx: &mut Context,
+        /// Whether this is the final pass, which catches requests that were under way during the first.
+        is_last: bool,
+    ) {
         let (known, written) =
             (cx.scan_all::<Known>(ERASED_MAX), cx.scan_all::<Written>(ERASED_MAX));
         for (conversation, ()) in &known {
@@ -130,13 +134,13 @@ impl ChatInbox {
             cx.remove::<Suspended>(&());
         }
         let removed = known.len() + written.len() + cx.forget::<Deliveries>(ERASED_MAX);
-        go_on(removed > 0, erase.is_last, |is_last| EraseInbox { is_last }, cx);
+        go_on(removed > 0, is_last, |is_last| EraseInbox { is_last }, cx);
     }
 
     /// Asks which conversations a user is in, or is invited to: the first [`UNINDEXED_MAX`], which in release 4 are all.
     #[query(1)]
-    fn listed_conversations(&self, cx: &Context) -> Result<ConversationIds, Never> {
-        self.answer(PageListed { after: None }, cx)
+    fn listed_conversations(&self, cx: &Context) -> ConversationIds {
+        self.page_listed(cx, None)
     }
 
     /// Asks which conversations a user is in, or is invited to: the next 1,000 by their ids.
@@ -173,15 +177,12 @@ impl ChatInbox {
     fn page_written(
         &self,
         cx: &Context,
-        /// The `next` of the page before.
         cursor: Option<Id>,
-        /// Most messages wanted.
         limit: PageLimit,
-    ) -> WrittenPage {
+    ) -> Page<NoteWritten, Id> {
         let items_max = limit.items();
         let rows = cx.scan_back::<Written>(&cursor.unwrap_or(Id::MAX), items_max + 1);
-        let (rows, next) = page(rows, items_max);
-        WrittenPage { messages: rows.into_iter().map(|it| it.1).collect(), next }
+        Page::of_rows(rows, items_max).map(|it| it.1)
     }
 
     /// Asks what the devices of a user were handed.
@@ -216,14 +217,23 @@ impl ChatInbox {
         }
     }
 
+    /// Asks which conversations may be on a page of the user's list.
     #[query(7)]
-    fn page_inbox(&self, asked: PageInbox, cx: &Context) -> InboxPage {
+    fn page_inbox(
+        &self,
+        cx: &Context,
+        /// Only message requests, or only the others.
+        is_request: Option<bool>,
+        /// The sort key behind which the page begins.
+        cursor: Option<Id>,
+        limit: PageLimit,
+    ) -> InboxPage {
         let polled = self.polled(cx);
         if !self.is_indexed() {
             return InboxPage { polled, ..InboxPage::default() };
         }
-        let (before, wanted) = (asked.cursor.unwrap_or(Id::MAX), asked.limit.items() + 1);
-        let parts = [false, true].into_iter().filter(|it| asked.is_request != Some(!it));
+        let (before, wanted) = (cursor.unwrap_or(Id::MAX), limit.items() + 1);
+        let parts = [false, true].into_iter().filter(|it| is_request != Some(!it));
         let mut indexed: Vec<_> =
             parts.flat_map(|is_request| latest(is_request, before, wanted, cx)).collect();
         indexed.sort_unstable_by(|one, other| other.cmp(one));
@@ -286,7 +296,7 @@ impl ChatInbox {
 }
 
 impl ChatInbox {
-    /// Checks that a conversation fits into a list of release 4, and yields the invitation or request that has to go for it.
+    /// Checks that a conversation fits into a list of release 4, and returns the invitation or request that has to go for it.
     fn room_for(
         &self,
         conversation: ConversationId,
@@ -320,8 +330,8 @@ pub(super) async fn ask_inbox<Q: Query<Kind = ChatInbox, Error = Never>>(
     cx: &RequestContext,
 ) -> Result<Q::Reply, Problem> {
     let inbox = ChatInboxId(user);
-    match cx.if_supported(cx.try_ask(&inbox, query)).await? {
-        Some(Ok(reply)) => Ok(reply),
+    match cx.if_supported(cx.ask(&inbox, query)).await? {
+        Some(reply) => Ok(reply),
         None => Ok(convert(cx.ask(&inbox, &ListedConversations {}).await?.conversations)),
     }
 }
@@ -355,17 +365,6 @@ pub struct UnreadTotals {
     pub mentions: u64,
 }
 
-/// Asks which conversations may be on a page of the user's list.
-#[data]
-pub struct PageInbox {
-    /// Only message requests, or only the others.
-    pub is_request: Option<bool>,
-    /// The sort key behind which the page begins.
-    pub cursor: Option<Id>,
-    /// Most conversations wanted.
-    pub limit: PageLimit,
-}
-
 /// The conversations that may be on a page.
 #[data]
 #[derive(Default)]
@@ -383,12 +382,7 @@ impl Conversation {
     /// Asks a conversation to send its position to the inbox of a user.
     #[command(60)]
     #[data(release = 5)]
-    fn report_position(
-        &mut self,
-        cx: &mut Context,
-        /// Whose inbox.
-        user: UserId,
-    ) {
+    fn report_position(&mut self, cx: &mut Context, user: UserId) {
         if !self.is_large && self.reader(user, cx).is_some() {
             let position = self.summary(user, cx).position();
             cx.send(&ChatInboxId(user), &NotePosition { conversation: cx.key(), position });
@@ -481,7 +475,7 @@ fn poll(conversations: Vec<ConversationId>, cx: &mut Cx<'_>) {
     cx.send_many(conversations, &ReportPosition { user: cx.key().0 });
 }
 
-/// Yields whether the conversation had one.
+/// Returns whether the conversation had one.
 fn remove_position(conversation: ConversationId, cx: &mut Cx<'_>) -> bool {
     let Some(position) = cx.get::<Positions>(&conversation) else { return false };
     cx.remove::<Positions>(&conversation);

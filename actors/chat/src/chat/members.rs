@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 
 use base::accounts::api::{Profile, ProfileError, ReadStanding, UserId};
 use base::custom::Custom;
-use base::outcome::{PARTLY_DONE, partly_done};
-use base::page::{PageLimit, page};
+use base::outcome::PARTLY_DONE;
+use base::page::PageLimit;
 use entity::builtin::prelude::*;
 use social::blocks::api::{BlockedError, BlockerId, FindHidden};
 use social::follows::api::{FindRelation, FollowerId};
@@ -13,7 +13,7 @@ use social::follows::api::{FindRelation, FollowerId};
 use crate::chat::access::{ConversationAccess, caller};
 use crate::chat::conversation::{
     Admins, Bans, ClientIds, Conversation, CreateWithCustom, Cx, Departures, FormerMembers,
-    Invitations, Inviters, Member, Members,
+    Invitations, Inviters, Member, Members, StartDirect,
 };
 use crate::chat::directory::delist;
 use crate::chat::events::UserInvited;
@@ -21,12 +21,12 @@ use crate::chat::inbox::{CheckRoom, NoteFollowedSender, NoteRole, NoteSender};
 use crate::chat::limits::{
     CHANNEL_MEMBERS_MAX, GROUP_MEMBERS_MAX, INVITED_MAX, LargeAboveMembers, NAME_CHARS_MAX,
 };
-use crate::chat::messages::{AppendWithCustom, FindMessage};
-use crate::chat::read::{ConversationView, ReadConversation, show_own};
+use crate::chat::messages::AppendWithCustom;
+use crate::chat::read::{ConversationView, read_conversation, show_own};
 use crate::chat::refusals::{ConversationError, InboxFullError, MessageError, NoMemberError};
 use crate::chat::reminders::follow_role;
 use crate::chat::suspension::{active_heir, count_if_suspended, is_suspended};
-use crate::chat::types::{Append, RosterEntry, RosterPage, SentMessage, SetChatRole, StartDirect};
+use crate::chat::types::{Append, RosterEntry, SentMessage};
 use crate::chat::values::{
     ChatChange, ChatInboxId, ChatMessage, ChatRole, ConversationId, ConversationKind, RoleChange,
     Roster, Seq,
@@ -37,7 +37,11 @@ use crate::chat::view::{MessageView, Users};
 impl Conversation {
     /// Invites a user. A repeat changes nothing.
     #[command(4)]
-    fn invite(&mut self, cx: &mut Context, user: UserId) -> Result<(), ConversationError> {
+    pub(super) fn invite(
+        &mut self,
+        cx: &mut Context,
+        user: UserId,
+    ) -> Result<(), ConversationError> {
         self.require(ConversationAccess::Read, cx)?;
         match role_of(user, cx) {
             Some(ChatRole::Banned) => return Err(ConversationError::Banned),
@@ -90,7 +94,7 @@ impl Conversation {
     ) -> Result<(), ConversationError> {
         if user != caller(cx)? {
             self.require_above(user, cx)?;
-            self.revoke_invitations(user, UserId::MIN, cx);
+            self.revoke_invitations(cx, user, UserId::MIN);
         }
         self.remove(user, cx);
         Ok(())
@@ -106,7 +110,7 @@ impl Conversation {
     #[command(7)]
     fn ban(&mut self, cx: &mut Context, user: UserId) -> Result<(), ConversationError> {
         self.require_above(user, cx)?;
-        self.revoke_invitations(user, UserId::MIN, cx);
+        self.revoke_invitations(cx, user, UserId::MIN);
         self.set_role(user, Some(ChatRole::Banned), cx);
         Ok(())
     }
@@ -126,13 +130,17 @@ impl Conversation {
         Ok(())
     }
 
-    #[command(9)]
+    /// Gives a member a role. For the owner, who becomes an admin by making another member the owner.
+    #[command(9, json)]
     fn set_chat_role(
         &mut self,
-        set: SetChatRole,
         cx: &mut Context,
+        /// Whom.
+        user: UserId,
+        /// `member`, `admin` or `owner`.
+        role: ChatRole,
     ) -> Result<(), ConversationError> {
-        let (SetChatRole { user, role }, owner) = (set, caller(cx)?);
+        let owner = caller(cx)?;
         self.require(ConversationAccess::Own, cx)?;
         if user == owner || role < ChatRole::Member || role_of(user, cx) < Some(ChatRole::Member) {
             return Err(ConversationError::Role);
@@ -153,38 +161,29 @@ impl Conversation {
     fn page_roster(
         &self,
         cx: &Context,
-        /// Which users.
         roster: Roster,
         /// Begins behind this user.
         cursor: Option<UserId>,
-        /// Most users wanted.
         limit: PageLimit,
-    ) -> Result<RosterPage, ConversationError> {
+    ) -> Result<Page<RosterEntry, UserId>, ConversationError> {
         if !probe::mutant!(ChatRosterUnchecked) {
             self.calling_reader(cx)?;
         }
-        let from = UserId(cursor.map_or(Id::MIN, |it| Id(it.0.0.saturating_add(1))));
-        let wanted = limit.items() + 1;
-        let outside = |rows: Vec<(UserId, Time)>, role| {
-            rows.into_iter().map(|(user, _)| (user, (role, None))).collect()
+        let (after, limit) = (cursor.as_ref(), limit.items());
+        let outside = |page: Page<(UserId, Time), UserId>, role| {
+            page.map(|(user, _)| RosterEntry { user, role, read: None })
         };
-        let rows = match roster {
-            Roster::Members => {
-                let rows = cx.scan::<Members>(&from, wanted).into_iter();
-                let entry = |it: Member| {
-                    (it.role.max(ChatRole::Member), self.shares_activity(&it).then_some(it.read))
-                };
-                rows.map(|(user, it)| (user, entry(it))).collect()
-            }
-            Roster::Invited => outside(cx.scan::<Invitations>(&from, wanted), ChatRole::Invited),
+        Ok(match roster {
+            Roster::Members => cx.page::<Members>(after, limit).map(|(user, it)| {
+                let read = self.shares_activity(&it).then_some(it.read);
+                RosterEntry { user, role: it.role.max(ChatRole::Member), read }
+            }),
+            Roster::Invited => outside(cx.page::<Invitations>(after, limit), ChatRole::Invited),
             Roster::Banned => {
                 self.require(ConversationAccess::Moderate, cx)?;
-                outside(cx.scan::<Bans>(&from, wanted), ChatRole::Banned)
+                outside(cx.page::<Bans>(after, limit), ChatRole::Banned)
             }
-        };
-        let (rows, next) = page(rows, limit.items());
-        let users = rows.into_iter().map(|(user, (role, read))| RosterEntry { user, role, read });
-        Ok(RosterPage { users: users.collect(), next })
+        })
     }
 
     /// Says that pending users follow the caller: a request needs no acceptance, and strangers do not displace an invitation.
@@ -206,13 +205,12 @@ impl Conversation {
         Ok(())
     }
 
-    /// An invitation or a message, and [`AdmitFollowers`], in one transaction. Yields the message, if it is one.
+    /// An invitation or a message, and [`AdmitFollowers`], in one transaction. Returns the message, if it is one.
     #[command(51)]
     #[data(release = 5)]
     fn reach_followers(
         &mut self,
         cx: &mut Context,
-        /// The invitation or message.
         outreach: Outreach,
         /// The followers of the caller among those whom it reaches.
         admit: AdmitFollowers,
@@ -220,26 +218,47 @@ impl Conversation {
         let invited = |it: Result<(), _>| it.map(|()| None).map_err(OutreachError::Conversation);
         let written = |it: Result<_, _>| it.map(Some).map_err(OutreachError::Message);
         let sent = match outreach {
-            Outreach::Create(it) => invited(self.handle(it, cx)),
-            Outreach::CreateWithCustom(it) => invited(self.handle(it, cx)),
-            Outreach::Invite(it) => invited(self.handle(it, cx)),
-            Outreach::Append(it) => written(self.handle(it, cx)),
-            Outreach::AppendWithCustom(it) => written(self.handle(it, cx)),
+            Outreach::Create(it) => invited(self.create_conversation(it, cx)),
+            Outreach::CreateWithCustom(it) => {
+                invited(self.create_with_custom(cx, it.create, it.custom))
+            }
+            Outreach::Invite(it) => invited(self.invite(cx, it.user)),
+            Outreach::Append(it) => written(self.append(it, cx)),
+            Outreach::AppendWithCustom(it) => {
+                written(self.append_with_custom(cx, it.append, it.custom))
+            }
         }?;
         // A caller who is no member stays a stranger.
-        let (Ok(()) | Err(NoMemberError::Unknown)) = self.handle(admit, cx);
-        let find = |it: SentMessage| self.answer(FindMessage { seq: it.seq }, cx);
+        let (Ok(()) | Err(NoMemberError::Unknown)) = self.admit_followers(cx, admit.users);
+        let find = |it: SentMessage| self.find_message(cx, it.seq);
         sent.map(find).transpose().map_err(OutreachError::Message)
     }
 
+    /// Ends the invitation or the request of a user. Changes nothing if the user has accepted it meanwhile.
     #[command(25, frees_space)]
-    fn handle_end_pending(&mut self, EndPending { user }: EndPending, cx: &mut Context) {
-        self.end_pending(user, cx);
+    pub(super) fn end_pending(&mut self, cx: &mut Context, user: UserId) {
+        if role_of(user, cx) == Some(ChatRole::Invited) {
+            self.set_role(user, None, cx);
+        }
     }
 
+    /// Revokes the invitations that a removed member has made, page by page.
     #[command(26, frees_space)]
-    fn handle_revoke_invitations(&mut self, revoke: RevokeInvitations, cx: &mut Context) {
-        self.revoke_invitations(revoke.inviter, revoke.from, cx);
+    pub(super) fn revoke_invitations(
+        &mut self,
+        cx: &mut Context,
+        /// The removed member.
+        inviter: UserId,
+        /// The first invited user to look at.
+        from: UserId,
+    ) {
+        let (users, next) = made_by::<Inviters>(inviter, from, cx);
+        for user in users {
+            self.remove(user, cx);
+        }
+        if let Some(from) = next {
+            cx.wake_at(cx.now(), &RevokeInvitations { inviter, from });
+        }
     }
 
     /// Asks who may have invited the caller. Refused if the caller has no invitation.
@@ -254,13 +273,12 @@ impl Conversation {
     fn end_invitation_from(
         &mut self,
         cx: &mut Context,
-        /// Who is invited.
         user: UserId,
         /// The other side of a block.
         inviter: UserId,
     ) {
         if possible_inviters(user, cx).is_some_and(|it| it.contains(&inviter)) {
-            self.end_pending(user, cx);
+            self.end_pending(cx, user);
         }
     }
 }
@@ -388,24 +406,17 @@ const REVOKED_MAX: usize = 4;
 /// A command that may make users pending.
 #[data]
 pub enum Outreach {
-    /// A new conversation.
     Create(CreateConversation),
-    /// A new conversation with custom fields.
     CreateWithCustom(CreateWithCustom),
-    /// An invitation.
     Invite(Invite),
-    /// A message.
     Append(Append),
-    /// A message with custom fields.
     AppendWithCustom(AppendWithCustom),
 }
 
 /// The refusal of an [`Outreach`].
 #[data]
 pub enum OutreachError {
-    /// Of a new conversation or an invitation.
     Conversation(ConversationError),
-    /// Of a message.
     Message(MessageError),
 }
 
@@ -425,21 +436,6 @@ impl Refusal for OutreachError {
             Self::Message(it) => it.problem(),
         }
     }
-}
-
-/// Ends the invitation or the request of a user. Changes nothing if the user has accepted it meanwhile.
-#[data]
-pub struct EndPending {
-    pub user: UserId,
-}
-
-/// Revokes the invitations that a removed member has made, page by page.
-#[data]
-pub struct RevokeInvitations {
-    /// The removed member.
-    pub inviter: UserId,
-    /// The first invited user to look at.
-    pub from: UserId,
 }
 
 impl Conversation {
@@ -468,26 +464,10 @@ impl Conversation {
         }
     }
 
-    pub(super) fn end_pending(&mut self, user: UserId, cx: &mut Cx<'_>) {
-        if role_of(user, cx) == Some(ChatRole::Invited) {
-            self.set_role(user, None, cx);
-        }
-    }
-
     /// Accepts the request that waits for a user, if there is one.
     pub(super) fn accept(&mut self, user: UserId, cx: &mut Cx<'_>) {
         if self.kind == ConversationKind::Direct && role_of(user, cx) == Some(ChatRole::Invited) {
             self.set_role(user, Some(ChatRole::Member), cx);
-        }
-    }
-
-    pub(super) fn revoke_invitations(&mut self, inviter: UserId, from: UserId, cx: &mut Cx<'_>) {
-        let (users, next) = made_by::<Inviters>(inviter, from, cx);
-        for user in users {
-            self.remove(user, cx);
-        }
-        if let Some(from) = next {
-            cx.wake_at(cx.now(), &RevokeInvitations { inviter, from });
         }
     }
 }
@@ -514,7 +494,7 @@ async fn followers_among(users: &[UserId], cx: &RequestContext) -> Result<Vec<Us
 }
 
 impl Outreach {
-    /// Sends it to a conversation, and admits those of the users whom it reaches that follow the caller. Yields the message,
+    /// Sends it to a conversation, and admits those of the users whom it reaches that follow the caller. Returns the message,
     /// if it is one.
     pub(super) async fn send(
         self,
@@ -526,21 +506,21 @@ impl Outreach {
         let has_followers = !admit.users.is_empty();
         let is_message = matches!(self, Self::Append(_) | Self::AppendWithCustom(_));
         let authors = is_message.then_some(UserId(cx.account()?)).into_iter().collect();
-        let both = async || {
+        let both = async {
             cx.require::<ReachFollowers>()?;
             let author = Users::find(&authors, cx).await?;
             let reach = ReachFollowers { outreach: self.clone(), admit: admit.clone() };
             Ok(cx.call(&conversation, &reach).await?.map(|it| author.show(it, |_| false)))
         };
         if (has_followers || is_message)
-            && let Some(sent) = cx.if_supported(both()).await?
+            && let Some(sent) = cx.if_supported(both).await?
         {
             return Ok(sent);
         }
         let sent = match &self {
-            Self::Create(it) => cx.try_call(&conversation, it).await?.map(|()| None)?,
-            Self::CreateWithCustom(it) => cx.try_call(&conversation, it).await?.map(|()| None)?,
-            Self::Invite(it) => cx.try_call(&conversation, it).await?.map(|()| None)?,
+            Self::Create(it) => cx.call(&conversation, it).await.map(|()| None)?,
+            Self::CreateWithCustom(it) => cx.call(&conversation, it).await.map(|()| None)?,
+            Self::Invite(it) => cx.call(&conversation, it).await.map(|()| None)?,
             Self::Append(it) => Some(cx.call(&conversation, it).await?),
             Self::AppendWithCustom(it) => Some(cx.call(&conversation, it).await?),
         };
@@ -548,7 +528,8 @@ impl Outreach {
             // A caller who has left meanwhile stays a stranger; the invitation or message stands.
             let (Ok(()) | Err(NoMemberError::Unknown)) = cx.try_call(&conversation, &admit).await?;
         }
-        sent.map(|it| show_own(conversation, it.seq, cx).await.map_err(partly_done)).transpose()
+        let Some(sent) = sent else { return Ok(None) };
+        show_own(conversation, sent.seq, cx).await.map(Some).map_err(partly_done)
     }
 }
 
@@ -596,27 +577,6 @@ fn possible_inviters(user: UserId, cx: &Cx<'_>) -> Option<Vec<UserId>> {
 
 // Operations that start conversations, and bring users in or keep them out.
 
-/// Creates a group or a channel. The caller is its owner.
-#[json]
-pub struct NewConversation {
-    /// `group` or `channel`; a group when not given.
-    #[serde(default)]
-    pub kind: ConversationKind,
-    /// What it is called, at most 100 characters.
-    #[schemars(length(min = 1, max = NAME_CHARS_MAX))]
-    pub name: String,
-    /// Whether only admins write.
-    #[serde(default)]
-    pub is_read_only: bool,
-    /// Users to invite, at most 100.
-    #[serde(default)]
-    #[schemars(length(max = INVITED_MAX))]
-    pub invited: Vec<UserId>,
-    /// The application's own fields.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub custom: Option<Custom>,
-}
-
 /// Creates a group or a channel without custom fields.
 #[data]
 pub struct CreateConversation {
@@ -635,31 +595,38 @@ pub struct CreateConversation {
     pub invited: Vec<UserId>,
 }
 
-/// Accepts an invitation or a message request, or joins a channel. Earlier messages of a group or channel can be read, and
-/// count as read. A repeat changes nothing.
-#[json]
-pub struct JoinConversation {
-    /// Which one.
-    pub conversation: ConversationId,
-}
-
+/// Creates a group or a channel. The caller is its owner.
 #[operation(errors(InviteToConversation::problems(), InboxFullError, PARTLY_DONE))]
 async fn new_conversation(
-    request: &NewConversation,
     cx: &RequestContext,
+    /// `group` or `channel`; a group when not given.
+    #[serde(default)]
+    kind: ConversationKind,
+    /// What it is called, at most 100 characters.
+    #[schemars(length(min = 1, max = NAME_CHARS_MAX))]
+    name: String,
+    /// Whether only admins write.
+    #[serde(default)]
+    is_read_only: bool,
+    /// Users to invite, at most 100.
+    #[serde(default)]
+    #[schemars(length(max = INVITED_MAX))]
+    invited: Vec<UserId>,
+    /// The application's own fields.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    custom: Option<Custom>,
 ) -> Result<ConversationView, Problem> {
-    let NewConversation { kind, name, is_read_only, invited, custom } = request.clone();
-    let create = CreateConversation { kind, name, is_read_only, invited };
+    let create = CreateConversation { kind, name, is_read_only, invited: invited.clone() };
     create.check()?;
     let conversation = ConversationId(cx.request().await?);
-    check_reachable(&request.invited, cx).await?;
+    check_reachable(&invited, cx).await?;
     check_room(conversation, cx).await?;
     let outreach = match custom {
         Some(custom) => Outreach::CreateWithCustom(CreateWithCustom { create, custom }),
         None => Outreach::Create(create),
     };
-    outreach.send(conversation, &request.invited, cx).await?;
-    ReadConversation { conversation }.run(cx).await.map_err(partly_done)
+    outreach.send(conversation, &invited, cx).await?;
+    read_conversation(cx, conversation).await.map_err(partly_done)
 }
 
 /// Opens the one conversation of the caller and another user, who sees it with the first message: as a request,
@@ -674,7 +641,7 @@ async fn open_direct_conversation(
     check_reachable(&[user], cx).await?;
     check_room(conversation, cx).await?;
     cx.call(&conversation, &StartDirect { user }).await?;
-    ReadConversation { conversation }.run(cx).await.map_err(partly_done)
+    read_conversation(cx, conversation).await.map_err(partly_done)
 }
 
 /// Invites a user to a group or a channel. A repeat changes nothing.
@@ -690,14 +657,20 @@ async fn invite_to_conversation(
     Outreach::Invite(Invite { user }).send(conversation, &[user], cx).await.map(drop)
 }
 
+/// Accepts an invitation or a message request, or joins a channel. Earlier messages of a group or channel can be read, and
+/// count as read. A repeat changes nothing.
 #[operation(errors(ConversationError, InboxFullError))]
-async fn join_conversation(request: &JoinConversation, cx: &RequestContext) -> Result<(), Problem> {
-    check_room(request.conversation, cx).await?;
-    for conversation in invited_across_block(&[request.conversation], cx).await? {
+async fn join_conversation(
+    cx: &RequestContext,
+    /// Which one.
+    conversation: ConversationId,
+) -> Result<(), Problem> {
+    check_room(conversation, cx).await?;
+    for conversation in invited_across_block(&[conversation], cx).await? {
         let user = UserId(cx.account()?);
         cx.call(&conversation, &EndPending { user }).await?;
     }
-    cx.call(&request.conversation, &Join {}).await
+    cx.call(&conversation, &Join {}).await
 }
 
 /// Removes a user with a lower role, who cannot come back until the ban is lifted. For admins. A repeat changes nothing.

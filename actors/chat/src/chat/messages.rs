@@ -2,13 +2,12 @@
 
 use base::accounts::api::UserId;
 use base::custom::Custom;
-use base::page::{PageLimit, page};
+use base::page::PageLimit;
 use base::text::is_blank;
 use base::version::{field, is_outdated};
 use entity::Data;
 use entity::builtin::prelude::*;
 use entity::limits::ANSWER_BYTES_MAX;
-use entity::route::present;
 use social::posts::api::Mention;
 
 use crate::chat::access::{ConversationAccess, caller};
@@ -16,7 +15,6 @@ use crate::chat::conversation::{
     ClientIds, Conversation, Cx, Emojis, Messages, Pins, Reactions, TakenDown, Threads, Uncounted,
 };
 use crate::chat::events::{MessageDeleted, MessageWritten};
-use crate::chat::file_uses;
 use crate::chat::limits::{
     BODY_CHARS_MAX, CLIENT_ID_CHARS_MAX, NEW_REACTIONS_MAX, PINS_MAX, REACTIONS_MAX,
 };
@@ -37,7 +35,6 @@ use crate::chat::write::{SendTyping, check_peer};
 /// Changes what it names of an own message. A repeat changes nothing.
 #[data(version = 2, release = 5, previous = ChangeMessageV1)]
 pub struct ChangeMessage {
-    /// Which message.
     pub seq: Seq,
     /// The new text.
     pub body: Option<String>,
@@ -54,25 +51,23 @@ pub struct ChangeMessage {
 #[handlers(messages)]
 impl Conversation {
     #[command(11)]
-    fn handle_append(
+    pub(super) fn append(
         &mut self,
         append: Append,
         cx: &mut Context,
     ) -> Result<SentMessage, MessageError> {
-        self.append(append, None, cx)
+        self.append_message(append, None, cx)
     }
 
     /// Appends a message with custom fields.
     #[command(33)]
-    fn append_with_custom(
+    pub(super) fn append_with_custom(
         &mut self,
         cx: &mut Context,
-        /// The message.
         append: Append,
-        /// The application's own fields.
         custom: Custom,
     ) -> Result<SentMessage, MessageError> {
-        self.append(append, Some(custom), cx)
+        self.append_message(append, Some(custom), cx)
     }
 
     /// Replaces the text of an own message.
@@ -80,17 +75,15 @@ impl Conversation {
     fn rewrite(
         &mut self,
         cx: &mut Context,
-        /// Which message.
         seq: Seq,
         /// The text, at most [`BODY_CHARS_MAX`] characters.
         body: String,
         /// Users whom the text names: at most 100, and all members for `@everyone`.
         mentions: Vec<Mention>,
     ) -> Result<(), MessageError> {
-        self.handle(
-            ChangeMessage { seq, body: Some(body), mentions, custom: None, if_match: None },
-            cx,
-        )
+        let change =
+            ChangeMessage { seq, body: Some(body), mentions, custom: None, if_match: None };
+        self.change_message(change, cx)
     }
 
     #[command(34)]
@@ -220,15 +213,14 @@ impl Conversation {
             bytes <= PAGE_BYTES_MAX
         });
         let fitting = fitting.count();
-        let (rows, next) = page(rows, fitting);
-        let messages = rows.into_iter().map(|(_, message)| found(message, user, cx));
-        Ok(StoredMessages { messages: messages.collect(), next })
+        let page = Page::of_rows(rows, fitting).map(|(_, message)| found(message, user, cx));
+        Ok(StoredMessages { messages: page.items, next: page.next })
     }
 
     /// Asks for a message, deleted or not. An account gets it as a member, or as its author. No route leads here: callers
     /// without an account are the nodes, which show the channel of a large conversation.
     #[query(3)]
-    fn find_message(&self, cx: &Context, seq: Seq) -> Result<ChatMessage, MessageError> {
+    pub(super) fn find_message(&self, cx: &Context, seq: Seq) -> Result<ChatMessage, MessageError> {
         if !self.exists() {
             return Err(MessageError::NoMember);
         }
@@ -290,13 +282,8 @@ impl Conversation {
 
     /// Makes a message look deleted to all members. A repeat changes nothing; a deleted message is unknown.
     #[command(22, frees_space)]
-    fn take_down_message(
-        &mut self,
-        cx: &mut Context,
-        /// Which message.
-        seq: Seq,
-    ) -> Result<(), MessageError> {
-        let found = self.answer(InspectMessage { seq }, cx)?;
+    fn take_down_message(&mut self, cx: &mut Context, seq: Seq) -> Result<(), MessageError> {
+        let found = self.inspect_message(cx, seq)?;
         if found.is_taken_down {
             return Ok(());
         }
@@ -308,14 +295,9 @@ impl Conversation {
 
     /// Undoes a take-down. A repeat changes nothing; a message that was deleted meanwhile is unknown.
     #[command(23)]
-    fn restore_message(
-        &mut self,
-        cx: &mut Context,
-        /// Which message.
-        seq: Seq,
-    ) -> Result<(), MessageError> {
+    fn restore_message(&mut self, cx: &mut Context, seq: Seq) -> Result<(), MessageError> {
         let InspectedMessage { author, mut message, is_taken_down } =
-            self.answer(InspectMessage { seq }, cx)?;
+            self.inspect_message(cx, seq)?;
         if !is_taken_down {
             return Ok(());
         }
@@ -335,12 +317,7 @@ impl Conversation {
 
     /// Asks for a message as a moderator sees it, taken down or not. A deleted message is unknown.
     #[query(5)]
-    fn inspect_message(
-        &self,
-        cx: &Context,
-        /// Which message.
-        seq: Seq,
-    ) -> Result<InspectedMessage, MessageError> {
+    fn inspect_message(&self, cx: &Context, seq: Seq) -> Result<InspectedMessage, MessageError> {
         if !self.exists() {
             return Err(MessageError::Unknown { seq: seq.0 });
         }
@@ -353,7 +330,7 @@ impl Conversation {
 }
 
 impl Conversation {
-    fn append(
+    fn append_message(
         &mut self,
         append: Append,
         custom: Option<Custom>,
@@ -408,9 +385,7 @@ impl Conversation {
         }
         Ok(SentMessage { seq, sent_at })
     }
-}
 
-impl Conversation {
     fn writer(&self, cx: &Cx<'_>) -> Result<UserId, MessageError> {
         let (user, _) = self.calling_reader(cx)?;
         if self.access(user, cx) < ConversationAccess::Write {
@@ -567,7 +542,6 @@ pub struct PageMessages {
     pub is_forward: bool,
     /// Only the messages in the thread of this one.
     pub thread: Option<Seq>,
-    /// Most messages wanted.
     pub limit: PageLimit,
 }
 
@@ -640,13 +614,13 @@ pub struct ChatPins {
 }
 
 #[operation(errors(SendTyping::problems(), PinMessageError))]
-async fn run_pin_message(request: &PinMessage, cx: &RequestContext) -> Result<(), Problem> {
+async fn pin_message(request: &PinMessage, cx: &RequestContext) -> Result<(), Problem> {
     check_peer(request.conversation, cx).await?;
     cx.call(&request.conversation, request).await
 }
 
 #[operation(errors(NoMemberError))]
-async fn run_pinned_messages(
+async fn pinned_messages(
     request: &PinnedMessages,
     cx: &RequestContext,
 ) -> Result<ChatPins, Problem> {
@@ -679,7 +653,6 @@ impl Conversation {
 /// A message as a moderator sees it.
 #[data(version = 2)]
 pub struct InspectedMessage {
-    /// Who wrote it.
     pub author: UserId,
     /// The message with its content.
     pub message: ChatMessage,

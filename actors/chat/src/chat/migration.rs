@@ -3,7 +3,6 @@
 //! The query checks no membership: no route leads here.
 
 use base::accounts::api::UserId;
-use base::page::page;
 use entity::builtin::prelude::*;
 use files::media::api::FileId;
 
@@ -18,14 +17,12 @@ const PAGE: usize = 100;
 pub struct MessageFilesPage {
     /// At most 100. There may be none although more follow.
     pub messages: Vec<MessageFiles>,
-    /// Where to go on, when there are more.
     pub next: Option<Seq>,
 }
 
 /// The files of one message.
 #[data]
 pub struct MessageFiles {
-    /// Which message.
     pub seq: Seq,
     /// Who wrote it, and owns the files.
     pub author: UserId,
@@ -36,14 +33,9 @@ pub struct MessageFiles {
 impl Conversation {
     /// Asks which files the messages show, oldest first. Messages that are taken down count: they may be restored.
     #[query(20)]
-    fn page_message_files(
-        &self,
-        cx: &Context,
-        /// The `next` of the page before.
-        after: Option<Seq>,
-    ) -> MessageFilesPage {
+    fn page_message_files(&self, cx: &Context, after: Option<Seq>) -> MessageFilesPage {
         let from = Seq(after.map_or(0, |it| it.0.saturating_add(1)));
-        let (mut rows, next) = page(cx.scan::<Messages>(&from, PAGE + 1), PAGE);
+        let Page { items: mut rows, next } = cx.page::<Messages>(after.as_ref(), PAGE);
         let taken_down = cx.scan::<TakenDown>(&from, PAGE).into_iter();
         rows.extend(taken_down.filter(|(seq, _)| next.is_none_or(|last| *seq <= last)));
 

@@ -3,7 +3,6 @@
 use std::time::Duration;
 
 use base::accounts::api::UserId;
-use base::page::page;
 use entity::builtin::prelude::*;
 
 use crate::chat::conversation::Conversation;
@@ -33,9 +32,9 @@ impl ChatInbox {
             }
             return;
         };
-        let (rows, last) = page(cx.scan::<Known>(&from, PAGE + 1), PAGE);
-        cx.send_many(rows.into_iter().map(|it| it.0), &NotePeerName { user: cx.key().0 });
-        if let Some(last) = last {
+        let page = Page::of_rows(cx.scan::<Known>(&from, PAGE + 1), PAGE);
+        cx.send_many(page.items.into_iter().map(|it| it.0), &NotePeerName { user: cx.key().0 });
+        if let Some(last) = page.next {
             cx.wake_at(cx.now(), &AnnounceName { from: Some(last.next()) });
         }
     }
@@ -46,12 +45,7 @@ impl Conversation {
     /// Tells a direct conversation that one of its users has a new name.
     #[command(61)]
     #[data(release = 5)]
-    fn note_peer_name(
-        &mut self,
-        cx: &mut Context,
-        /// Who has.
-        user: UserId,
-    ) {
+    fn note_peer_name(&mut self, cx: &mut Context, user: UserId) {
         if let Some(peer) = self.peer_of(user).filter(|it| self.reader(*it, cx).is_some()) {
             self.notify(peer, ChatChange::Settings, cx);
         }

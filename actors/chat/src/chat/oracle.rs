@@ -291,15 +291,12 @@ impl Reader<'_> {
     }
 
     /// Runs an operation as the user; none if it is refused.
-    fn attempt<T>(
+    fn attempt<T, F: Future<Output = Result<T, Problem>> + Send>(
         &self,
         view: &mut View<'_>,
-        operation: impl Fn(&RequestContext) -> Result<T, Problem>,
+        operation: impl FnOnce(RequestContext) -> F,
     ) -> Result<Option<T>, String> {
-        view.run(&Caller::Account(self.user.0), async |cx| match operation(&cx).await {
-            Err(_) => Ok(None),
-            other => other.map(Some),
-        })
+        Ok(view.run_or_refusal(&Caller::Account(self.user.0), operation)?.0.ok())
     }
 
     fn check_admitted(&self, way: &str, is_admitted: bool) -> Result<(), String> {

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use base::accounts::api::UserId;
 use base::custom::Custom;
-use base::page::{PageLimit, page};
+use base::page::PageLimit;
 use entity::builtin::prelude::*;
 use entity::operation::ASKED_MAX;
 use social::blocks::api::hidden;
@@ -20,18 +20,6 @@ use crate::chat::values::{
     ChatMessage, ChatRole, ConversationId, ConversationKind, Roster, Seq, UnreadCounts,
 };
 use crate::chat::view::{ChatUser, MessageState, MessageView, Users};
-
-/// Asks for the caller's conversations and invitations, the one with the latest message first.
-#[json]
-pub struct MyConversations {
-    /// Only message requests, or only the others; both when not given.
-    pub is_request: Option<bool>,
-    /// The `next` of the page before; begins with the first when not given.
-    pub cursor: Option<Id>,
-    /// Most conversations wanted: 1 to 100, 20 when not given.
-    #[serde(default)]
-    pub limit: PageLimit,
-}
 
 /// Some conversations of a user.
 #[json]
@@ -121,12 +109,18 @@ pub struct ChatMember {
     pub read: Option<Seq>,
 }
 
+/// Asks for the caller's conversations and invitations, the one with the latest message first.
 #[operation]
 async fn my_conversations(
-    request: &MyConversations,
     cx: &RequestContext,
+    /// Only message requests, or only the others; both when not given.
+    is_request: Option<bool>,
+    /// The `next` of the page before; begins with the first when not given.
+    cursor: Option<Id>,
+    /// Most conversations wanted: 1 to 100, 20 when not given.
+    #[serde(default)]
+    limit: PageLimit,
 ) -> Result<ConversationsPage, Problem> {
-    let MyConversations { is_request, cursor, limit } = *request;
     let all = |polled| InboxPage { polled, ..InboxPage::default() };
     let InboxPage { polled, indexed, totals } =
         ask_inbox(UserId(cx.account()?), &PageInbox { is_request, cursor, limit }, all, cx).await?;
@@ -147,14 +141,14 @@ async fn my_conversations(
             unread += it.totals.unread;
             mentions += it.totals.mentions;
         }
-        let summary = summary.filter(|it| request.is_request != Some(!it.is_request()));
+        let summary = summary.filter(|it| is_request != Some(!it.is_request()));
         // A row of the index keeps its place even if it is not shown, so that `next` leads behind it.
         let key = key.or_else(|| summary.as_ref().map(|it| sort_key(id, it.active_at)));
         rows.extend(key.map(|key| (key, summary.map(|it| (id, it)))));
     }
-    rows.retain(|(key, _)| request.cursor.is_none_or(|it| *key < it));
+    rows.retain(|(key, _)| cursor.is_none_or(|it| *key < it));
     rows.sort_unstable_by_key(|it| Reverse(it.0));
-    let (rows, next) = page(rows, request.limit.items());
+    let Page { items: rows, next } = Page::of_rows(rows, limit.items());
     let mut conversations = show(rows.into_iter().filter_map(|it| it.1).collect(), cx).await?;
     conversations.retain(|it| it.role.is_some());
     Ok(ConversationsPage { items: conversations, next, unread, mentions })
@@ -162,7 +156,7 @@ async fn my_conversations(
 
 /// Asks for a conversation that the caller is in or is invited to, or for any channel.
 #[operation(errors(NoMemberError))]
-async fn read_conversation(
+pub(super) async fn read_conversation(
     cx: &RequestContext,
     /// Which one.
     conversation: ConversationId,
@@ -188,14 +182,14 @@ async fn chat_history(
     #[serde(default)]
     limit: PageLimit,
 ) -> Result<ChatHistoryPage, Problem> {
-    let is_forward = forward;
-    let page = cx.ask(&conversation, &PageMessages { cursor, is_forward, thread, limit }).await?;
+    let query = PageMessages { cursor, is_forward: forward, thread, limit };
+    let page = cx.ask(&conversation, &query).await?;
     Ok(ChatHistoryPage { items: show_messages(page.messages, cx).await?, next: page.next })
 }
 
 /// Reads one message, as the history shows it. A deleted one is unknown.
-#[operation(errors(MessageError::PROBLEMS.iter().filter(|it| it.status == 404).copied().collect()))]
-async fn get_message(
+#[operation(errors(not_found_problems()))]
+pub(super) async fn get_message(
     cx: &RequestContext,
     /// Of which conversation.
     conversation: ConversationId,
@@ -206,6 +200,10 @@ async fn get_message(
     let found = show_messages(page.messages, cx).await?.pop();
     let found = found.filter(|it| it.seq == seq && it.state != MessageState::Deleted);
     Ok(found.ok_or(MessageError::Unknown { seq: seq.0 })?)
+}
+
+fn not_found_problems() -> Vec<ProblemClass> {
+    MessageError::PROBLEMS.iter().filter(|it| it.status == 404).copied().collect()
 }
 
 /// Asks who is in a conversation, in the order of their ids.
@@ -224,9 +222,9 @@ async fn conversation_members(
     limit: PageLimit,
 ) -> Result<ChatMembersPage, Problem> {
     let page = cx.ask(&conversation, &PageRoster { roster, cursor, limit }).await?;
-    let listed = page.users.iter().map(|it| it.user).collect();
+    let listed = page.items.iter().map(|it| it.user).collect();
     let (users, hidden) = (Users::find(&listed, cx).await?, hidden(&listed, cx).await?);
-    let members = page.users.iter().filter_map(|it| {
+    let members = page.items.iter().filter_map(|it| {
         let read = it.read.filter(|_| !hidden.contains(&it.user));
         Some(ChatMember { profile: users.get(it.user)?, role: it.role, read })
     });
@@ -310,11 +308,7 @@ pub(super) async fn show(
     Ok(shown.collect())
 }
 
-/// Reads a message as the calling account sees it now. It has an author.
-///
-/// # Errors
-///
-/// [`MessageError`]: the caller may not read it, or it is deleted or taken down.
+/// Reads a message as the calling account sees it now. It has an author: one that is deleted or taken down is unknown.
 pub async fn read_message(
     conversation: ConversationId,
     seq: Seq,

@@ -61,21 +61,29 @@ impl Conversation {
 
     /// Notifies the members whom a message mentions, unless they have read it.
     #[command(19)]
-    fn remind_mentioned(
-        &mut self,
-        cx: &mut Context,
-        /// Which message.
-        seq: Seq,
-    ) {
+    fn remind_mentioned(&mut self, cx: &mut Context, seq: Seq) {
         if let Some(message) = cx.get::<Messages>(&seq) {
             let members = message.mentioned().filter_map(|it| Some((it, self.reader(it, cx)?)));
             notify(MENTION, &message, members.collect(), cx);
         }
     }
 
+    /// Puts the conversation's new name into the notifications of its open invitations, page by page.
     #[command(30)]
-    fn handle_reword_invitations(&mut self, reword: RewordInvitations, cx: &mut Context) {
-        self.reword_invitations(reword.from, cx);
+    pub(super) fn reword_invitations(
+        &mut self,
+        cx: &mut Context,
+        /// The first invited user.
+        from: UserId,
+    ) {
+        // The conversation may have been erased since the page before.
+        let Some(excerpt) = self.name.clone() else { return };
+        let rows = cx.scan::<Invitations>(&from, PAGE);
+        if let Some((last, _)) = rows.get(PAGE - 1) {
+            cx.wake_at(cx.now(), &RewordInvitations { from: last.next() });
+        }
+        let invitation = Notice { excerpt, ..notice(INVITATION, cx.key(), Seq(0), from) };
+        cx.send_many(rows.into_iter().map(|(user, _)| InboxId(user)), &invitation.reworded());
     }
 }
 
@@ -212,26 +220,6 @@ fn notice(category: &'static str, conversation: ConversationId, seq: Seq, actor:
 
 /// Most invitations that one command rewords.
 const PAGE: usize = 500;
-
-/// Puts the conversation's new name into the notifications of its open invitations, page by page.
-#[data]
-pub struct RewordInvitations {
-    /// The first invited user.
-    pub from: UserId,
-}
-
-impl Conversation {
-    pub(super) fn reword_invitations(&self, from: UserId, cx: &mut Cx<'_>) {
-        // The conversation may have been erased since the page before.
-        let Some(excerpt) = self.name.clone() else { return };
-        let rows = cx.scan::<Invitations>(&from, PAGE);
-        if let Some((last, _)) = rows.get(PAGE - 1) {
-            cx.wake_at(cx.now(), &RewordInvitations { from: last.next() });
-        }
-        let invitation = Notice { excerpt, ..notice(INVITATION, cx.key(), Seq(0), from) };
-        cx.send_many(rows.into_iter().map(|(user, _)| InboxId(user)), &invitation.reworded());
-    }
-}
 
 /// Changes the notifications of an edited message. A user whom it no longer mentions loses that of the mention.
 pub(super) fn follow_edit(conversation: &Conversation, message: &ChatMessage, cx: &mut Cx<'_>) {

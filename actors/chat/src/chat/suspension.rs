@@ -87,13 +87,7 @@ impl ChatInbox {
 impl Conversation {
     /// Makes a conversation follow the standing of a user. A repeat changes nothing.
     #[command(39, frees_space)]
-    fn follow_standing(
-        &mut self,
-        cx: &mut Context,
-        user: UserId,
-        /// What to do.
-        step: StandingStep,
-    ) {
+    fn follow_standing(&mut self, cx: &mut Context, user: UserId, step: StandingStep) {
         if !self.exists() {
             return;
         }
@@ -116,9 +110,9 @@ impl Conversation {
         if self.access(user, cx) == ConversationAccess::Own {
             delist(cx);
         }
-        self.revoke_invitations(user, UserId::MIN, cx);
+        self.revoke_invitations(cx, user, UserId::MIN);
         if let Some(receiver) = self.peer_of(user) {
-            self.end_pending(receiver, cx);
+            self.end_pending(cx, receiver);
         }
     }
 }
@@ -138,7 +132,7 @@ impl Conversation {
         if let Some(receiver) = self.peer_of(user) {
             let waiting = cx.get::<Members>(&receiver).filter(|it| it.role == ChatRole::Invited);
             suspension.request = waiting.map(|it| it.read);
-            self.end_pending(receiver, cx);
+            self.end_pending(cx, receiver);
         }
         if self.access(user, cx) == ConversationAccess::Own && cx.get::<Listing>(&()).is_some() {
             suspension.was_listed = true;

@@ -5,44 +5,22 @@ use entity::builtin::prelude::*;
 use social::posts::api::Mention;
 
 use crate::chat::old_layouts::DeliverChangeV1;
-
-/// Puts a direct conversation into the caller's list. It comes into that of the other user with the next message.
-#[data]
-pub struct StartDirect {
-    /// The other user.
-    pub user: UserId,
-}
-
-/// Changes a group or a channel. For admins. What is not given stays as it is.
-#[data]
-pub struct EditConversation {
-    /// What it is called, at most 100 characters.
-    #[schemars(length(min = 1, max = NAME_CHARS_MAX))]
-    pub name: Option<String>,
-    /// Whether only admins write.
-    pub is_read_only: Option<bool>,
-}
-
-/// Gives a member a role. For the owner, who becomes an admin by making another member the owner.
-#[data(json)]
-pub struct SetChatRole {
-    /// Whom.
-    pub user: UserId,
-    /// `member`, `admin` or `owner`.
-    pub role: ChatRole,
-}
+use crate::chat::values::{
+    ChatChange, ChatFile, ChatMessage, ChatRole, ConversationId, ConversationKind, Seq,
+    UnreadCounts,
+};
 
 /// Appends a message. Outside of threads it marks the conversation as read for its author. A repeat gets the first reply.
 #[data]
 #[derive(Default)]
 pub struct Append {
-    /// Names it among the messages of its author, at most [`CLIENT_ID_CHARS_MAX`] characters.
+    /// Names it among the messages of its author, at most `CLIENT_ID_CHARS_MAX` characters.
     pub client_id: String,
-    /// The text, at most [`BODY_CHARS_MAX`] characters.
+    /// The text, at most `BODY_CHARS_MAX` characters.
     pub body: String,
     /// Users whom the text names: at most 100, and all members for `@everyone`. Only members count.
     pub mentions: Vec<Mention>,
-    /// At most [`FILES_MAX`].
+    /// At most `FILES_MAX`.
     pub files: Vec<ChatFile>,
     /// The message that it quotes.
     pub reply_to: Option<Seq>,
@@ -63,28 +41,19 @@ pub struct SentMessage {
 /// Reacts to a message. A repeat changes nothing.
 #[data]
 pub struct AddReaction {
-    /// Which message.
     pub seq: Seq,
-    /// One emoji, at most [`EMOJI_CHARS_MAX`] characters.
+    /// One emoji, at most `EMOJI_CHARS_MAX` characters.
     pub emoji: String,
-}
-
-/// Removes a user with all messages and reactions, one after the other, because the account was deleted.
-#[data]
-pub struct EraseUser {
-    pub user: UserId,
 }
 
 /// A conversation as it stands for one user.
 #[data]
 pub struct Summary {
-    /// Who can be in it.
     pub kind: ConversationKind,
-    /// At most [`NAME_CHARS_MAX`] characters.
+    /// At most `NAME_CHARS_MAX` characters.
     pub name: Option<String>,
     /// The other user of a direct conversation.
     pub peer: Option<UserId>,
-    /// How many members it has.
     pub members: u32,
     /// Whether its changes are published once instead of copied into inboxes.
     pub is_large: bool,
@@ -100,21 +69,11 @@ pub struct Summary {
     pub active_at: Time,
 }
 
-/// Some users of a conversation.
-#[data]
-pub struct RosterPage {
-    /// At most as many as wanted.
-    pub users: Vec<RosterEntry>,
-    /// Where to go on, when there are more.
-    pub next: Option<UserId>,
-}
-
 /// A user of a conversation.
 #[data]
 #[derive(Copy)]
 pub struct RosterEntry {
     pub user: UserId,
-    /// As what.
     pub role: ChatRole,
     /// How far a member of a small conversation has read.
     pub read: Option<Seq>,
@@ -138,29 +97,12 @@ pub struct DeliverChange {
 #[derive(Copy)]
 pub struct NoteWritten {
     pub conversation: ConversationId,
-    /// Which message.
     pub seq: Seq,
-}
-
-/// Removes the user from all conversations, page by page, because the account was deleted.
-#[data]
-pub struct EraseInbox {
-    /// Whether it is the last time: the first time it comes again later, for requests that were still under way.
-    pub is_last: bool,
-}
-
-/// Some messages of a user.
-#[data]
-pub struct WrittenPage {
-    /// At most as many as wanted.
-    pub messages: Vec<NoteWritten>,
-    /// Where to go on, when there are more.
-    pub next: Option<Id>,
 }
 
 /// Changes in an inbox.
 #[data(version = 2)]
 pub struct DeliveredChanges {
-    /// The oldest first, at most [`CHANGES_MAX`].
+    /// The oldest first, at most `CHANGES_MAX`.
     pub changes: Vec<DeliverChange>,
 }

@@ -7,7 +7,7 @@
 use std::iter::successors;
 
 use base::accounts::api::UserId;
-use entity::{Context, handlers};
+use entity::builtin::prelude::*;
 
 use crate::chat::access::ConversationAccess;
 use crate::chat::conversation::{
@@ -32,7 +32,7 @@ impl Conversation {
         /// The latest message that was read.
         seq: Seq,
     ) -> Result<UnreadCounts, MessageError> {
-        let ((user, mut member), seq) = (self.calling_reader(cx)?, seq);
+        let (user, mut member) = self.calling_reader(cx)?;
         if seq > self.last {
             return Err(MessageError::Unknown { seq: seq.0 });
         }
@@ -153,7 +153,7 @@ fn author_behind(message: &ChatMessage, cx: &Cx<'_>) -> Option<(UserId, Member)>
     Some((author, cx.get::<Members>(&author).filter(|it| it.read < message.seq)?))
 }
 
-/// Adds a message to a sorted list, which keeps the latest ones. Yields whether it is new there.
+/// Adds a message to a sorted list, which keeps the latest ones. Returns whether it is new there.
 fn insert(list: &mut Vec<Seq>, seq: Seq, count_max: usize) -> bool {
     let Err(at) = list.binary_search(&seq) else { return false };
     list.insert(at, seq);

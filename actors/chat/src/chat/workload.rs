@@ -13,9 +13,9 @@ use entity::builtin::prelude::*;
 use entity::setting::Settings;
 use social::blocks::api::{Block, BlockerId, Mute, Unblock, Unmute};
 use social::posts::api::Mention;
-use workload::{Call, Done, Fate, PendingOperations, Rng, Under, View, Workload, Wrong, holds};
+use workload::{Call, Done, Fate, PendingOperations, Rng, View, Workload, Wrong, holds};
 
-use crate::chat::conversation::Conversation;
+use crate::chat::conversation::{Conversation, StartDirect};
 use crate::chat::inbox::ReadDeliveries;
 use crate::chat::members::{Ban, CreateConversation, Join, LiftBan, RemoveFromConversation};
 use crate::chat::messages::{
@@ -23,7 +23,7 @@ use crate::chat::messages::{
 };
 use crate::chat::oracle::{Fact, Facts, Reader};
 use crate::chat::read::{ChatHistory, ConversationMembers, ConversationView, MyConversations};
-use crate::chat::types::{AddReaction, Append, DeliverChange, SentMessage, StartDirect};
+use crate::chat::types::{AddReaction, Append, DeliverChange, SentMessage};
 use crate::chat::unread::MarkConversationRead;
 use crate::chat::values::{
     ChatChange, ChatInboxId, ConversationId, ConversationKind, Roster, Seq, UnreadCounts,
@@ -294,7 +294,7 @@ impl Chatting {
     }
 }
 
-/// Checks that each message came right behind the one before, and to a member. Yields the latest counts.
+/// Checks that each message came right behind the one before, and to a member. Returns the latest counts.
 fn check_order(told: &[DeliverChange]) -> Result<Option<UnreadCounts>, String> {
     let mut before: Option<UnreadCounts> = None;
     for it in told {

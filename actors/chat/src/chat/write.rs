@@ -4,11 +4,10 @@ use std::collections::BTreeSet;
 
 use base::accounts::api::{Profile, ProfileError, UserId};
 use base::custom::Custom;
-use base::outcome::{PARTLY_DONE, partly_done};
+use base::outcome::PARTLY_DONE;
 use base::page::PageLimit;
 use base::write_check::{CHECK_PROBLEMS, WriteKind, check_write};
 use entity::builtin::prelude::*;
-use entity::route::present;
 use files::media::api::{FileId, FileView, LibraryId, ReadFile, UnknownFileError};
 use social::blocks::api::{BlockedError, BlockerId, FindHidden, check_blocked};
 use social::posts::api::{Mention, mentioned, mentions};
@@ -17,7 +16,7 @@ use crate::chat::conversation::Summarize;
 use crate::chat::limits::{BODY_CHARS_MAX, CLIENT_ID_CHARS_MAX, EMOJI_CHARS_MAX, FILES_MAX};
 use crate::chat::members::{Outreach, PageRoster};
 use crate::chat::messages::{AppendWithCustom, ChangeMessage, check_size};
-use crate::chat::read::{GetMessage, read_message};
+use crate::chat::read::{get_message, read_message};
 use crate::chat::refusals::{MessageError, NoMemberError};
 use crate::chat::types::{AddReaction, Append};
 use crate::chat::unread::NoteTyping;
@@ -99,7 +98,7 @@ async fn update_message(
     let mentions = mentioned_in(conversation, text, cx).await?;
     let change = ChangeMessage { seq, body, mentions, custom, if_match };
     cx.call(&conversation, &change).await?;
-    GetMessage { conversation, seq }.run(cx).await.map_err(partly_done)
+    get_message(cx, conversation, seq).await.map_err(partly_done)
 }
 
 /// Reacts to a message, but not across a block. A repeat changes nothing.
@@ -114,7 +113,7 @@ async fn add_chat_reaction(
     #[schemars(length(min = 1, max = EMOJI_CHARS_MAX))]
     emoji: String,
 ) -> Result<(), Problem> {
-    let add = AddReaction { seq, emoji: emoji.clone() };
+    let add = AddReaction { seq, emoji };
     add.check()?;
     check_peer(conversation, cx).await?;
     if let Some(author) = read_message(conversation, seq, cx).await?.author {
@@ -134,7 +133,7 @@ async fn send_typing(
     cx.call(&conversation, &NoteTyping {}).await
 }
 
-/// Checks that the other user of a direct conversation can be reached. Yields that user if they are not in it now.
+/// Checks that the other user of a direct conversation can be reached. Returns that user if they are not in it now.
 pub(super) async fn check_peer(
     conversation: ConversationId,
     cx: &RequestContext,
@@ -182,7 +181,7 @@ async fn mentioned_in(
         return Ok(named);
     }
 
-    let mut members = members(conversation, cx).await?;
+    let mut members = all_members(conversation, cx).await?;
     let author = UserId(cx.account()?);
     members.retain(|user| *user != author && named.iter().all(|it| it.user != *user));
     let asked = FindHidden { users: members.iter().copied().collect() };
@@ -198,7 +197,7 @@ async fn mentioned_in(
 }
 
 /// The members of a small conversation: two pages at most.
-async fn members(
+async fn all_members(
     conversation: ConversationId,
     cx: &RequestContext,
 ) -> Result<BTreeSet<UserId>, Problem> {
@@ -206,7 +205,7 @@ async fn members(
     let mut members = BTreeSet::new();
     loop {
         let page = cx.ask(&conversation, &asked).await?;
-        members.extend(page.users.iter().map(|it| it.user));
+        members.extend(page.items.iter().map(|it| it.user));
         asked.cursor = page.next;
         if asked.cursor.is_none() {
             return Ok(members);
