@@ -8,15 +8,13 @@ use base::page::PageLimit;
 use entity::builtin::prelude::*;
 use social::blocks::api::{BarredPage, BlockerId, FindHidden, ListMuted};
 
-use crate::chat::access::ListDepartures;
-use crate::chat::conversation::{Activities, Changes, Conversation, Summarize};
+use crate::chat::conversation::{Activities, Changes, Conversation, ListDepartures, Summarize};
 use crate::chat::inbox::{ChatInbox, Deliveries, IsMember};
-use crate::chat::read::find_messages;
-use crate::chat::types::{DeliverChange, Summary};
-use crate::chat::values::{
-    ChatActivity, ChatChange, ChatInboxId, ChatMessage, ConversationId, ReadReceipt, UnreadCounts,
+use crate::chat::read::{MessageView, Users, find_messages};
+use crate::chat::types::{
+    ChatActivity, ChatChange, ChatInboxId, ChatMessage, ConversationId, DeliverChange, ReadReceipt,
+    Summary, UnreadCounts,
 };
-use crate::chat::view::{MessageView, Users};
 
 /// The channel `chat:USER`.
 #[derive(Debug)]

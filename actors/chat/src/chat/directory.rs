@@ -3,21 +3,12 @@
 use base::page::PageLimit;
 use entity::builtin::prelude::*;
 
-use crate::chat::access::ConversationAccess;
-use crate::chat::conversation::{Conversation, Cx, Listing, Summarize};
-use crate::chat::read::{ConversationView, show};
-use crate::chat::refusals::{ListingError, NoMemberError};
-use crate::chat::suspension::cancel_relisting;
-use crate::chat::values::{ChannelDirectoryId, ConversationId, ConversationKind};
-
-/// Some public channels.
-#[json]
-pub struct PublicChannelsPage {
-    /// At most as many as wanted.
-    pub items: Vec<ConversationView>,
-    /// Where to go on (`cursor`), when there are more.
-    pub next: Option<ConversationId>,
-}
+use crate::chat::conversation::{
+    CANDIDATES_MAX, Conversation, ConversationAccess, Cx, Listing, Suspension, Suspensions,
+};
+use crate::chat::types::{
+    ChannelDirectoryId, ConversationId, ConversationKind, ListingError, NoMemberError,
+};
 
 /// The directory.
 #[data]
@@ -27,18 +18,6 @@ pub struct ChannelDirectory {}
 tables! {
     /// Listed channels.
     1: pub(super) Channels "channels": ConversationId => ();
-}
-
-#[operation]
-async fn public_channels(
-    request: &PublicChannels,
-    cx: &RequestContext,
-) -> Result<PublicChannelsPage, Problem> {
-    let Page { items: conversations, next } = cx.ask(&ChannelDirectoryId::ONLY, request).await?;
-    let summaries = cx.ask_many(conversations.iter().map(|it| (*it, Summarize {}))).await?;
-    // The last member of one may have left a moment ago.
-    let open = conversations.into_iter().zip(summaries).filter_map(|(id, it)| Some((id, it.ok()?)));
-    Ok(PublicChannelsPage { items: show(open.collect(), cx).await?, next })
 }
 
 #[actor("chat.directory", key = ChannelDirectoryId, tables(Channels))]
@@ -118,5 +97,14 @@ pub(super) fn delist(cx: &mut Cx<'_>) {
             &ChannelDirectoryId::ONLY,
             &NoteListing { conversation: cx.key(), is_listed: false },
         );
+    }
+}
+
+/// Keeps a channel out of the directory when the present suspensions end.
+fn cancel_relisting(cx: &mut Cx<'_>) {
+    for (user, suspension) in cx.scan_all::<Suspensions>(CANDIDATES_MAX) {
+        if suspension.was_listed {
+            cx.put::<Suspensions>(&user, &Suspension { was_listed: false, ..suspension });
+        }
     }
 }

@@ -5,24 +5,18 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use base::accounts::api::UserId;
-use base::closing::go_on;
 use base::page::PageLimit;
 use entity::Query;
 use entity::builtin::prelude::*;
 use entity::limits::SCAN_ROWS_MAX;
 
-use crate::chat::conversation::{Conversation, EraseUser};
-use crate::chat::limits::{
-    CHANGES_MAX, LARGE_CONVERSATIONS_MAX, POLLED_MAX, UNINDEXED_MAX, WAITING_MAX,
-};
+use crate::chat::conversation::Conversation;
 use crate::chat::members::{EndInvitationFrom, EndPending};
-use crate::chat::refusals::InboxFullError;
-use crate::chat::suspension::WithdrawOffers;
-use crate::chat::types::{DeliverChange, DeliveredChanges, NoteWritten, Summary};
-use crate::chat::values::{ChatInboxId, ChatRole, ConversationId};
-
-/// Most rows of each table that are removed at once for a deleted account.
-const ERASED_MAX: usize = 200;
+use crate::chat::types::{
+    CHANGES_MAX, ChatInboxId, ChatRole, ConversationId, DeliverChange, InboxFullError,
+    LARGE_CONVERSATIONS_MAX, NoteFollowedSender, NoteRole, NoteSender, NoteWritten, POLLED_MAX,
+    Summary, UNINDEXED_MAX, WAITING_MAX,
+};
 
 /// A user as a member of conversations.
 #[data(json)]
@@ -39,7 +33,7 @@ pub struct ConversationIds {
     pub conversations: Vec<ConversationId>,
 }
 
-pub(super) type Cx<'a> = Context<'a, ChatInbox>;
+type Cx<'a> = Context<'a, ChatInbox>;
 
 tables! {
     /// Conversations that the user is in, or is invited to.
@@ -71,8 +65,7 @@ streams! {
 
 #[actor(
     "chat.inbox", key = ChatInboxId, tables(Listed, Known, Written, Waiting, Blocks, Suspended,
-    Polled, Positions, ByActivity, Totals), streams(Deliveries), handlers(names, searchable,
-    suspension)
+    Polled, Positions, ByActivity, Totals), streams(Deliveries), handlers(accounts, searchable)
 )]
 impl ChatInbox {
     #[command(1)]
@@ -81,15 +74,9 @@ impl ChatInbox {
         self.reindex(delivery.conversation, cx);
     }
 
-    /// Tells an inbox what its user is in a conversation.
     #[command(2)]
-    fn note_role(
-        &mut self,
-        cx: &mut Context,
-        conversation: ConversationId,
-        /// None: the user has left.
-        role: Option<ChatRole>,
-    ) -> Result<(), InboxFullError> {
+    fn note_role(&mut self, note: NoteRole, cx: &mut Context) -> Result<(), InboxFullError> {
+        let NoteRole { conversation, role } = note;
         let before = cx.get::<Listed>(&conversation);
         if let Some(role) = role.filter(|it| *it >= ChatRole::Invited) {
             if let Some(displaced) = self.room_for(conversation, cx)? {
@@ -110,31 +97,6 @@ impl ChatInbox {
     fn note_written(&mut self, written: NoteWritten, cx: &mut Context) {
         let id = cx.id();
         cx.put::<Written>(&id, &written);
-    }
-
-    /// Removes the user from all conversations, page by page, because the account was deleted.
-    #[command(4, frees_space)]
-    fn erase_inbox(
-        &mut self,
-        cx: &mut Context,
-        /// Whether this is the final pass, which catches requests that were under way during the first.
-        is_last: bool,
-    ) {
-        let (known, written) =
-            (cx.scan_all::<Known>(ERASED_MAX), cx.scan_all::<Written>(ERASED_MAX));
-        for (conversation, ()) in &known {
-            cx.remove::<Known>(conversation);
-            cx.send(conversation, &WithdrawOffers { user: cx.key().0 });
-            cx.send(conversation, &EraseUser { user: cx.key().0 });
-        }
-        for (id, _) in &written {
-            cx.remove::<Written>(id);
-        }
-        if cx.get::<Suspended>(&()).is_some() {
-            cx.remove::<Suspended>(&());
-        }
-        let removed = known.len() + written.len() + cx.forget::<Deliveries>(ERASED_MAX);
-        go_on(removed > 0, is_last, |is_last| EraseInbox { is_last }, cx);
     }
 
     /// Asks which conversations a user is in, or is invited to: the first [`UNINDEXED_MAX`], which in release 4 are all.
@@ -255,11 +217,10 @@ impl ChatInbox {
         }
     }
 
-    /// Tells an inbox that its user follows the sender of an invitation.
     #[command(6)]
-    fn note_followed_sender(&mut self, cx: &mut Context, conversation: ConversationId) {
-        if let Some(entry) = cx.get::<Waiting>(&conversation) {
-            self.keep(conversation, WaitingEntry { is_followed: true, ..entry }, cx);
+    fn note_followed_sender(&mut self, note: NoteFollowedSender, cx: &mut Context) {
+        if let Some(entry) = cx.get::<Waiting>(&note.conversation) {
+            self.keep(note.conversation, WaitingEntry { is_followed: true, ..entry }, cx);
         }
     }
 
@@ -537,14 +498,6 @@ fn first_keys<T: Table<Key = ConversationId>>(cx: &Cx<'_>) -> Vec<ConversationId
 // Invitations of strangers and those of followed users have a limit each, and above it the sender who has the most loses
 // the oldest. Requests have none, because their messages were accepted: each sender has at most one.
 
-/// Tells an inbox from whom an invitation or a request is.
-#[data]
-pub struct NoteSender {
-    pub conversation: ConversationId,
-    /// Who has invited or written.
-    pub sender: UserId,
-}
-
 /// An invitation or a request.
 #[data]
 #[derive(Copy)]
@@ -623,4 +576,11 @@ fn first_to_go(entries: &[(ConversationId, WaitingEntry)]) -> Option<Conversatio
         *counts.entry(it.sender).or_default() += 1;
     }
     entries.iter().max_by_key(|(_, it)| (counts[&it.sender], Reverse(it.since))).map(|it| it.0)
+}
+
+/// Changes in an inbox.
+#[data(version = 2)]
+pub struct DeliveredChanges {
+    /// The oldest first, at most [`CHANGES_MAX`].
+    pub changes: Vec<DeliverChange>,
 }

@@ -1,37 +1,31 @@
-//! Membership of a conversation: roles, bans, invitations and message requests, and the operations that change it.
+//! Membership of a conversation: roles, bans, invitations and message requests.
 
-use std::collections::BTreeSet;
-
-use base::accounts::api::{Profile, ProfileError, ReadStanding, UserId};
-use base::custom::Custom;
-use base::outcome::PARTLY_DONE;
+use base::accounts::api::UserId;
 use base::page::PageLimit;
 use entity::builtin::prelude::*;
-use social::blocks::api::{BlockedError, BlockerId, FindHidden};
-use social::follows::api::{FindRelation, FollowerId};
 
-use crate::chat::access::{ConversationAccess, caller};
 use crate::chat::conversation::{
-    Admins, Bans, ClientIds, Conversation, CreateWithCustom, Cx, Departures, FormerMembers,
-    Invitations, Inviters, Member, Members, StartDirect,
+    Admins, Bans, CANDIDATES_MAX, ClientIds, Conversation, ConversationAccess, Cx, Departures,
+    FormerMembers, Invitations, Inviters, Member, Members, SuspendedCount, caller, is_suspended,
+    role_of,
 };
 use crate::chat::directory::delist;
-use crate::chat::events::UserInvited;
-use crate::chat::inbox::{CheckRoom, NoteFollowedSender, NoteRole, NoteSender};
-use crate::chat::limits::{
-    CHANNEL_MEMBERS_MAX, GROUP_MEMBERS_MAX, INVITED_MAX, LargeAboveMembers, NAME_CHARS_MAX,
-};
-use crate::chat::messages::AppendWithCustom;
-use crate::chat::read::{ConversationView, read_conversation, show_own};
-use crate::chat::refusals::{ConversationError, InboxFullError, MessageError, NoMemberError};
 use crate::chat::reminders::follow_role;
-use crate::chat::suspension::{active_heir, count_if_suspended, is_suspended};
-use crate::chat::types::{Append, RosterEntry, SentMessage};
-use crate::chat::values::{
-    ChatChange, ChatInboxId, ChatMessage, ChatRole, ConversationId, ConversationKind, RoleChange,
-    Roster, Seq,
+use crate::chat::types::{
+    CHANNEL_MEMBERS_MAX, ChatChange, ChatInboxId, ChatRole, ConversationError, ConversationKind,
+    GROUP_MEMBERS_MAX, LargeAboveMembers, NoMemberError, NoteFollowedSender, NoteRole, NoteSender,
+    RoleChange, Roster, Seq, UserInvited,
 };
-use crate::chat::view::{MessageView, Users};
+
+/// A user of a conversation.
+#[data]
+#[derive(Copy)]
+pub struct RosterEntry {
+    pub user: UserId,
+    pub role: ChatRole,
+    /// How far a member of a small conversation has read.
+    pub read: Option<Seq>,
+}
 
 #[handlers(members)]
 impl Conversation {
@@ -188,7 +182,7 @@ impl Conversation {
 
     /// Says that pending users follow the caller: a request needs no acceptance, and strangers do not displace an invitation.
     #[command(24)]
-    fn admit_followers(
+    pub(super) fn admit_followers(
         &mut self,
         cx: &mut Context,
         /// Who, at most 100.
@@ -203,35 +197,6 @@ impl Conversation {
             }
         }
         Ok(())
-    }
-
-    /// An invitation or a message, and [`AdmitFollowers`], in one transaction. Returns the message, if it is one.
-    #[command(51)]
-    #[data(release = 5)]
-    fn reach_followers(
-        &mut self,
-        cx: &mut Context,
-        outreach: Outreach,
-        /// The followers of the caller among those whom it reaches.
-        admit: AdmitFollowers,
-    ) -> Result<Option<ChatMessage>, OutreachError> {
-        let invited = |it: Result<(), _>| it.map(|()| None).map_err(OutreachError::Conversation);
-        let written = |it: Result<_, _>| it.map(Some).map_err(OutreachError::Message);
-        let sent = match outreach {
-            Outreach::Create(it) => invited(self.create_conversation(it, cx)),
-            Outreach::CreateWithCustom(it) => {
-                invited(self.create_with_custom(cx, it.create, it.custom))
-            }
-            Outreach::Invite(it) => invited(self.invite(cx, it.user)),
-            Outreach::Append(it) => written(self.append(it, cx)),
-            Outreach::AppendWithCustom(it) => {
-                written(self.append_with_custom(cx, it.append, it.custom))
-            }
-        }?;
-        // A caller who is no member stays a stranger.
-        let (Ok(()) | Err(NoMemberError::Unknown)) = self.admit_followers(cx, admit.users);
-        let find = |it: SentMessage| self.find_message(cx, it.seq);
-        sent.map(find).transpose().map_err(OutreachError::Message)
     }
 
     /// Ends the invitation or the request of a user. Changes nothing if the user has accepted it meanwhile.
@@ -377,66 +342,16 @@ fn index_role(user: UserId, before: Option<ChatRole>, role: Option<ChatRole>, cx
     }
 }
 
-impl Member {
-    pub(super) fn new(role: ChatRole, read: Seq, since: Time) -> Self {
-        let (mentions, notified, typed_at, is_muted, answers) = Default::default();
-        Self { role, since, read, mentions, notified, typed_at, is_muted, answers }
-    }
-}
-
-/// A user's role in the conversation.
-pub(super) fn role_of(user: UserId, cx: &Cx<'_>) -> Option<ChatRole> {
-    let member = cx.get::<Members>(&user).map(|it| it.role);
-    member
-        .or_else(|| cx.get::<Invitations>(&user).map(|_| ChatRole::Invited))
-        .or_else(|| cx.get::<Bans>(&user).map(|_| ChatRole::Banned))
-}
-
 // Pending members of a conversation: invited users, and the receiver of a message request.
 //
 // The receiver of a request is a row of `Members` with the role `Invited`: they read like a member, but the sender learns
-// nothing of that. Their inbox limits how many invitations and requests wait; see `waiting`.
+// nothing of that. Their inbox limits how many invitations and requests wait.
 
 /// Most invitations that one command looks at.
 const SCANNED_MAX: usize = 500;
 
 /// Most invitations that one command revokes: all members are sent each change.
 const REVOKED_MAX: usize = 4;
-
-/// A command that may make users pending.
-#[data]
-pub enum Outreach {
-    Create(CreateConversation),
-    CreateWithCustom(CreateWithCustom),
-    Invite(Invite),
-    Append(Append),
-    AppendWithCustom(AppendWithCustom),
-}
-
-/// The refusal of an [`Outreach`].
-#[data]
-pub enum OutreachError {
-    Conversation(ConversationError),
-    Message(MessageError),
-}
-
-impl Refusal for OutreachError {
-    const PROBLEMS: &'static [ProblemClass] = &{
-        const FIRST: &[ProblemClass] = ConversationError::PROBLEMS;
-        let mut all = [FIRST[0]; FIRST.len() + MessageError::PROBLEMS.len()];
-        let (first, second) = all.split_at_mut(FIRST.len());
-        first.copy_from_slice(FIRST);
-        second.copy_from_slice(MessageError::PROBLEMS);
-        all
-    };
-
-    fn problem(&self) -> Problem {
-        match self {
-            Self::Conversation(it) => it.problem(),
-            Self::Message(it) => it.problem(),
-        }
-    }
-}
 
 impl Conversation {
     /// Makes a user pending: invited to a group or channel, or the receiver of a request.
@@ -484,56 +399,7 @@ pub(super) fn made_by<T: Table<Key = UserId, Row = UserId>>(
     (users, made.next().or(rows.get(SCANNED_MAX - 1).map(|it| it.0.next())))
 }
 
-/// Those of some users who follow the caller.
-async fn followers_among(users: &[UserId], cx: &RequestContext) -> Result<Vec<UserId>, Problem> {
-    let user = UserId(cx.account()?);
-    let relations =
-        cx.ask_many(users.iter().map(|it| (FollowerId(*it), FindRelation { user }))).await?;
-    let related = users.iter().zip(relations);
-    Ok(related.filter_map(|(user, Ok(it))| it.is_following.then_some(*user)).collect())
-}
-
-impl Outreach {
-    /// Sends it to a conversation, and admits those of the users whom it reaches that follow the caller. Returns the message,
-    /// if it is one.
-    pub(super) async fn send(
-        self,
-        conversation: ConversationId,
-        reached: &[UserId],
-        cx: &RequestContext,
-    ) -> Result<Option<MessageView>, Problem> {
-        let admit = AdmitFollowers { users: followers_among(reached, cx).await? };
-        let has_followers = !admit.users.is_empty();
-        let is_message = matches!(self, Self::Append(_) | Self::AppendWithCustom(_));
-        let authors = is_message.then_some(UserId(cx.account()?)).into_iter().collect();
-        let both = async {
-            cx.require::<ReachFollowers>()?;
-            let author = Users::find(&authors, cx).await?;
-            let reach = ReachFollowers { outreach: self.clone(), admit: admit.clone() };
-            Ok(cx.call(&conversation, &reach).await?.map(|it| author.show(it, |_| false)))
-        };
-        if (has_followers || is_message)
-            && let Some(sent) = cx.if_supported(both).await?
-        {
-            return Ok(sent);
-        }
-        let sent = match &self {
-            Self::Create(it) => cx.call(&conversation, it).await.map(|()| None)?,
-            Self::CreateWithCustom(it) => cx.call(&conversation, it).await.map(|()| None)?,
-            Self::Invite(it) => cx.call(&conversation, it).await.map(|()| None)?,
-            Self::Append(it) => Some(cx.call(&conversation, it).await?),
-            Self::AppendWithCustom(it) => Some(cx.call(&conversation, it).await?),
-        };
-        if has_followers {
-            // A caller who has left meanwhile stays a stranger; the invitation or message stands.
-            let (Ok(()) | Err(NoMemberError::Unknown)) = cx.try_call(&conversation, &admit).await?;
-        }
-        let Some(sent) = sent else { return Ok(None) };
-        show_own(conversation, sent.seq, cx).await.map(Some).map_err(partly_done)
-    }
-}
-
-// Invitations across a block: who may have made an invitation, and the check when it is listed, read or accepted.
+// Invitations across a block: the users who may have made an invitation.
 //
 // Older data lacks inviters and blocks. Such invitations count as made by each member of that time.
 
@@ -542,27 +408,6 @@ impl Outreach {
 pub struct PossibleInviters {
     /// At most [`GROUP_MEMBERS_MAX`].
     pub users: Vec<UserId>,
-}
-
-/// Those of some conversations in which the caller's invitation is from the other side of a block.
-pub(super) async fn invited_across_block(
-    conversations: &[ConversationId],
-    cx: &RequestContext,
-) -> Result<BTreeSet<ConversationId>, Problem> {
-    if conversations.is_empty() {
-        return Ok(BTreeSet::new());
-    }
-    let caller = BlockerId(UserId(cx.account()?));
-    let answers = cx.ask_reachable(conversations.iter().map(|it| (*it, FindInviters {}))).await?;
-    let answered = conversations.iter().zip(answers);
-    let (invitations, questions): (Vec<_>, Vec<_>) = answered
-        .filter_map(|(id, it)| Some((*id, (caller, FindHidden { users: it?.ok()?.users }))))
-        .unzip();
-    let answered = invitations.into_iter().zip(cx.ask_many(questions).await?);
-    let across = answered.filter_map(|(id, Ok(hidden))| {
-        hidden.users.iter().any(|it| it.is_blocked || it.is_blocking).then_some(id)
-    });
-    Ok(across.collect())
 }
 
 /// None if the user is not invited. Of a channel, which needs no invitation, it looks at as many members as a group has.
@@ -575,131 +420,23 @@ fn possible_inviters(user: UserId, cx: &Cx<'_>) -> Option<Vec<UserId>> {
     Some(members.filter(|(_, it)| it.since <= invited_at).map(|it| it.0).collect())
 }
 
-// Operations that start conversations, and bring users in or keep them out.
-
-/// Creates a group or a channel without custom fields.
-#[data]
-pub struct CreateConversation {
-    /// `group` or `channel`; a group when not given.
-    #[serde(default)]
-    pub kind: ConversationKind,
-    /// What it is called, at most 100 characters.
-    #[schemars(length(min = 1, max = NAME_CHARS_MAX))]
-    pub name: String,
-    /// Whether only admins write.
-    #[serde(default)]
-    pub is_read_only: bool,
-    /// Users to invite, at most 100.
-    #[serde(default)]
-    #[schemars(length(max = INVITED_MAX))]
-    pub invited: Vec<UserId>,
+/// The first admin who is not suspended, or else the first such member.
+pub(super) fn active_heir(cx: &Cx<'_>) -> Option<UserId> {
+    let is_active = |user: &UserId| !is_suspended(*user, cx);
+    let mut admins = cx.scan_all::<Admins>(CANDIDATES_MAX).into_iter().map(|it| it.0);
+    let members = || cx.scan_all::<Members>(CANDIDATES_MAX).into_iter().map(|it| it.0);
+    admins.find(is_active).or_else(|| members().find(is_active))
 }
 
-/// Creates a group or a channel. The caller is its owner.
-#[operation(errors(InviteToConversation::problems(), InboxFullError, PARTLY_DONE))]
-async fn new_conversation(
-    cx: &RequestContext,
-    /// `group` or `channel`; a group when not given.
-    #[serde(default)]
-    kind: ConversationKind,
-    /// What it is called, at most 100 characters.
-    #[schemars(length(min = 1, max = NAME_CHARS_MAX))]
-    name: String,
-    /// Whether only admins write.
-    #[serde(default)]
-    is_read_only: bool,
-    /// Users to invite, at most 100.
-    #[serde(default)]
-    #[schemars(length(max = INVITED_MAX))]
-    invited: Vec<UserId>,
-    /// The application's own fields.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    custom: Option<Custom>,
-) -> Result<ConversationView, Problem> {
-    let create = CreateConversation { kind, name, is_read_only, invited: invited.clone() };
-    create.check()?;
-    let conversation = ConversationId(cx.request().await?);
-    check_reachable(&invited, cx).await?;
-    check_room(conversation, cx).await?;
-    let outreach = match custom {
-        Some(custom) => Outreach::CreateWithCustom(CreateWithCustom { create, custom }),
-        None => Outreach::Create(create),
-    };
-    outreach.send(conversation, &invited, cx).await?;
-    read_conversation(cx, conversation).await.map_err(partly_done)
-}
-
-/// Opens the one conversation of the caller and another user, who sees it with the first message: as a request,
-/// unless they follow the caller. A repeat changes nothing.
-#[operation(errors(NewConversation::problems()))]
-async fn open_direct_conversation(
-    cx: &RequestContext,
-    /// The other user.
-    user: UserId,
-) -> Result<ConversationView, Problem> {
-    let conversation = ConversationId::direct(UserId(cx.account()?), user);
-    check_reachable(&[user], cx).await?;
-    check_room(conversation, cx).await?;
-    cx.call(&conversation, &StartDirect { user }).await?;
-    read_conversation(cx, conversation).await.map_err(partly_done)
-}
-
-/// Invites a user to a group or a channel. A repeat changes nothing.
-#[operation(errors(ConversationError, ProfileError, BlockedError))]
-async fn invite_to_conversation(
-    cx: &RequestContext,
-    /// To which.
-    conversation: ConversationId,
-    /// Whom.
-    user: UserId,
-) -> Result<(), Problem> {
-    check_reachable(&[user], cx).await?;
-    Outreach::Invite(Invite { user }).send(conversation, &[user], cx).await.map(drop)
-}
-
-/// Accepts an invitation or a message request, or joins a channel. Earlier messages of a group or channel can be read, and
-/// count as read. A repeat changes nothing.
-#[operation(errors(ConversationError, InboxFullError))]
-async fn join_conversation(
-    cx: &RequestContext,
-    /// Which one.
-    conversation: ConversationId,
-) -> Result<(), Problem> {
-    check_room(conversation, cx).await?;
-    for conversation in invited_across_block(&[conversation], cx).await? {
-        let user = UserId(cx.account()?);
-        cx.call(&conversation, &EndPending { user }).await?;
+/// Changes [`SuspendedCount`] if a user is a suspended member. Call it after either begins, and before either ends.
+pub(super) fn count_if_suspended(user: UserId, change: i32, cx: &mut Cx<'_>) {
+    if !is_suspended(user, cx) || cx.get::<Members>(&user).is_none() {
+        return;
     }
-    cx.call(&conversation, &Join {}).await
-}
-
-/// Removes a user with a lower role, who cannot come back until the ban is lifted. For admins. A repeat changes nothing.
-#[operation(errors(ConversationError, ProfileError))]
-async fn ban_from_conversation(
-    cx: &RequestContext,
-    /// From which.
-    conversation: ConversationId,
-    /// Whom.
-    user: UserId,
-) -> Result<(), Problem> {
-    // A suspended account has no profile, and can be banned before it returns.
-    cx.ask(&user, &ReadStanding {}).await?;
-    cx.call(&conversation, &Ban { user }).await
-}
-
-/// Checks that users exist, and that no block stands between them and the caller.
-async fn check_reachable(users: &[UserId], cx: &RequestContext) -> Result<(), Problem> {
-    for profile in cx.ask_many(users.iter().map(|it| (*it, Profile {}))).await? {
-        profile?;
+    let count = cx.get::<SuspendedCount>(&()).unwrap_or(0).saturating_add_signed(change);
+    if count == 0 {
+        cx.remove::<SuspendedCount>(&());
+    } else {
+        cx.put::<SuspendedCount>(&(), &count);
     }
-    let caller = BlockerId(UserId(cx.account()?));
-    let hidden = cx.ask(&caller, &FindHidden { users: users.to_vec() }).await?.users;
-    if hidden.iter().any(|it| it.is_blocked || it.is_blocking) {
-        return Err(BlockedError::Blocked.into());
-    }
-    Ok(())
-}
-
-async fn check_room(conversation: ConversationId, cx: &RequestContext) -> Result<(), Problem> {
-    cx.ask(&ChatInboxId(UserId(cx.account()?)), &CheckRoom { conversation }).await
 }

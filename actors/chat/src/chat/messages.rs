@@ -3,34 +3,63 @@
 use base::accounts::api::UserId;
 use base::custom::Custom;
 use base::page::PageLimit;
+use base::released::Patched;
 use base::text::is_blank;
 use base::version::{field, is_outdated};
 use entity::Data;
 use entity::builtin::prelude::*;
 use entity::limits::ANSWER_BYTES_MAX;
+use files::media::api::{FileId, FileUse, attach_files, detach_files};
 use social::posts::api::Mention;
 
-use crate::chat::access::{ConversationAccess, caller};
 use crate::chat::conversation::{
-    ClientIds, Conversation, Cx, Emojis, Messages, Pins, Reactions, TakenDown, Threads, Uncounted,
+    ClientIds, Conversation, ConversationAccess, Cx, Emojis, Messages, Pins, Reactions, TakenDown,
+    Threads, Uncounted, caller, is_suspended, stored,
 };
-use crate::chat::events::{MessageDeleted, MessageWritten};
-use crate::chat::limits::{
-    BODY_CHARS_MAX, CLIENT_ID_CHARS_MAX, NEW_REACTIONS_MAX, PINS_MAX, REACTIONS_MAX,
-};
-use crate::chat::old_layouts::ChangeMessageV1;
-use crate::chat::read::show_messages;
-use crate::chat::refusals::{MessageError, NoMemberError, PinMessageError};
 use crate::chat::reminders::{follow_edit, withdraw_notifications};
-use crate::chat::suspension::is_suspended;
-use crate::chat::types::{AddReaction, Append, NoteWritten, SentMessage};
-use crate::chat::unread::{count_mentions, discount_mentions, read};
-use crate::chat::values::{
-    ChatChange, ChatInboxId, ChatMessage, ConversationId, ConversationKind, EmojiCount,
+use crate::chat::types::{
+    BODY_CHARS_MAX, CLIENT_ID_CHARS_MAX, ChatChange, ChatFile, ChatInboxId, ChatMessage,
+    ConversationId, ConversationKind, EmojiCount, MessageDeleted, MessageError, MessageWritten,
+    NEW_REACTIONS_MAX, NoMemberError, NoteWritten, PINS_MAX, PinMessageError, REACTIONS_MAX,
     ReactionChange, Seq,
 };
-use crate::chat::view::MessageView;
-use crate::chat::write::{SendTyping, check_peer};
+use crate::chat::unread::{count_mentions, discount_mentions, read};
+
+/// Appends a message. Outside of threads it marks the conversation as read for its author. A repeat gets the first reply.
+#[data]
+#[derive(Default)]
+pub struct Append {
+    /// Names it among the messages of its author, at most [`CLIENT_ID_CHARS_MAX`] characters.
+    pub client_id: String,
+    /// The text, at most [`BODY_CHARS_MAX`] characters.
+    pub body: String,
+    /// Users whom the text names: at most 100, and all members for `@everyone`. Only members count.
+    pub mentions: Vec<Mention>,
+    /// At most `FILES_MAX`.
+    pub files: Vec<ChatFile>,
+    /// The message that it quotes.
+    pub reply_to: Option<Seq>,
+    /// A message of the thread that it belongs to.
+    pub thread: Option<Seq>,
+}
+
+/// A message that was sent.
+#[data]
+#[derive(Copy)]
+pub struct SentMessage {
+    /// Its place in the conversation.
+    pub seq: Seq,
+    /// When the conversation took it.
+    pub sent_at: Time,
+}
+
+/// Reacts to a message. A repeat changes nothing.
+#[data]
+pub struct AddReaction {
+    pub seq: Seq,
+    /// One emoji, at most `EMOJI_CHARS_MAX` characters.
+    pub emoji: String,
+}
 
 /// Changes what it names of an own message. A repeat changes nothing.
 #[data(version = 2, release = 5, previous = ChangeMessageV1)]
@@ -46,6 +75,14 @@ pub struct ChangeMessage {
     /// The `ETag` that it has to have.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub if_match: Option<String>,
+}
+
+base::old_layouts! {
+    written
+    pub struct ChangeMessageV1 for ChangeMessage {
+        seq: Seq, body: Option<String>, mentions: Vec<Mention>, custom: Patched<Custom>;
+        if_match = None
+    }
 }
 
 #[handlers(messages)]
@@ -327,6 +364,23 @@ impl Conversation {
         let author = message.author.expect("only deleted messages have no author");
         Ok(InspectedMessage { author, message, is_taken_down })
     }
+
+    /// Asks which files the messages show, oldest first. Messages that are taken down count: they may be restored.
+    /// It is for the migration of older messages, and checks no membership: no route leads here.
+    #[query(20)]
+    fn page_message_files(&self, cx: &Context, after: Option<Seq>) -> MessageFilesPage {
+        let from = Seq(after.map_or(0, |it| it.0.saturating_add(1)));
+        let Page { items: mut rows, next } = cx.page::<Messages>(after.as_ref(), FILES_PAGE_ROWS);
+        let taken_down = cx.scan::<TakenDown>(&from, FILES_PAGE_ROWS).into_iter();
+        rows.extend(taken_down.filter(|(seq, _)| next.is_none_or(|last| *seq <= last)));
+
+        let messages = rows.into_iter().filter_map(|(seq, message)| {
+            let author = message.author.filter(|_| !message.files.is_empty())?;
+            let files = message.files.iter().map(|it| it.file).collect();
+            Some(MessageFiles { seq, author, files })
+        });
+        MessageFilesPage { messages: messages.collect(), next }
+    }
 }
 
 impl Conversation {
@@ -372,7 +426,7 @@ impl Conversation {
         }
         self.store(&mut message, cx);
         cx.put::<ClientIds>(&name, &seq);
-        file_uses::sent(author, &message, cx);
+        attach_message_files(author, &message, cx);
 
         self.notify_all(&ChatChange::Sent(seq), Some(&message), cx);
         self.report_counts(message.mentioned().chain([author]), cx);
@@ -404,7 +458,7 @@ impl Conversation {
     /// Deletes a message for good, also one that is taken down.
     pub(super) fn delete(&mut self, message: &ChatMessage, cx: &mut Cx<'_>) {
         self.unpin(message.seq, cx);
-        file_uses::deleted(message, cx);
+        detach_message_files(message, cx);
         if cx.get::<TakenDown>(&message.seq).is_some() {
             cx.remove::<TakenDown>(&message.seq);
         } else {
@@ -514,11 +568,6 @@ pub(super) fn check_size(body: &str) -> Result<(), MessageError> {
     }
 }
 
-/// A message, deleted or not.
-pub(super) fn stored(seq: Seq, cx: &Cx<'_>) -> Result<ChatMessage, MessageError> {
-    cx.get::<Messages>(&seq).ok_or(MessageError::Unknown { seq: seq.0 })
-}
-
 fn undeleted(seq: Seq, cx: &Cx<'_>) -> Result<ChatMessage, MessageError> {
     let found = cx.get::<Messages>(&seq).filter(|it| it.author.is_some());
     found.ok_or(MessageError::Unknown { seq: seq.0 })
@@ -559,12 +608,12 @@ pub struct StoredMessages {
 pub struct FoundMessage {
     /// The message.
     pub message: ChatMessage,
-    /// The member's reactions to it, at most [`REACTIONS_MAX`](crate::chat::api::REACTIONS_MAX).
+    /// The member's reactions to it, at most [`REACTIONS_MAX`].
     pub own_reactions: Vec<String>,
 }
 
 /// A message with the reactions of its reader.
-pub(super) fn found(message: ChatMessage, reader: UserId, cx: &Cx<'_>) -> FoundMessage {
+fn found(message: ChatMessage, reader: UserId, cx: &Cx<'_>) -> FoundMessage {
     let has_none = message.reactions.is_empty();
     let own_reactions = if has_none { Vec::new() } else { reactions_of(reader, message.seq, cx) };
     FoundMessage { message, own_reactions }
@@ -606,28 +655,6 @@ pub struct PinnedMessages {
     pub conversation: ConversationId,
 }
 
-/// The pinned messages of a conversation.
-#[json]
-pub struct ChatPins {
-    /// The latest first, at most 20.
-    pub items: Vec<MessageView>,
-}
-
-#[operation(errors(SendTyping::problems(), PinMessageError))]
-async fn pin_message(request: &PinMessage, cx: &RequestContext) -> Result<(), Problem> {
-    check_peer(request.conversation, cx).await?;
-    cx.call(&request.conversation, request).await
-}
-
-#[operation(errors(NoMemberError))]
-async fn pinned_messages(
-    request: &PinnedMessages,
-    cx: &RequestContext,
-) -> Result<ChatPins, Problem> {
-    let pinned = cx.ask(&request.conversation, request).await?;
-    Ok(ChatPins { items: show_messages(pinned.messages, cx).await? })
-}
-
 impl Conversation {
     pub(super) fn unpin(&self, seq: Seq, cx: &mut Cx<'_>) {
         if cx.get::<Pins>(&seq).is_some() {
@@ -663,4 +690,46 @@ pub struct InspectedMessage {
 /// A message with its content even if it is taken down, or the place of a deleted one.
 pub(super) fn with_content(seq: Seq, cx: &Cx<'_>) -> Result<ChatMessage, MessageError> {
     cx.get::<TakenDown>(&seq).map_or_else(|| stored(seq, cx), Ok)
+}
+
+// Files of messages.
+
+/// Most messages examined for one page.
+const FILES_PAGE_ROWS: usize = 100;
+
+/// Some messages with files.
+#[data]
+pub struct MessageFilesPage {
+    /// At most 100. There may be none although more follow.
+    pub messages: Vec<MessageFiles>,
+    pub next: Option<Seq>,
+}
+
+/// The files of one message.
+#[data]
+pub struct MessageFiles {
+    pub seq: Seq,
+    /// Who wrote it, and owns the files.
+    pub author: UserId,
+    pub files: Vec<FileId>,
+}
+
+/// Tells the author's library which files a new message shows, so that they are served to its readers only.
+fn attach_message_files(author: UserId, message: &ChatMessage, cx: &mut Cx<'_>) {
+    attach_files(author, file_ids(message), file_use(message, cx), cx);
+}
+
+/// Reports the files of a deleted message. One that is taken down keeps its uses: it may be restored.
+pub(super) fn detach_message_files(message: &ChatMessage, cx: &mut Cx<'_>) {
+    if let Some(author) = message.author {
+        detach_files(author, file_ids(message), file_use(message, cx), cx);
+    }
+}
+
+fn file_ids(message: &ChatMessage) -> Vec<FileId> {
+    message.files.iter().map(|it| it.file).collect()
+}
+
+fn file_use(message: &ChatMessage, cx: &Cx<'_>) -> FileUse {
+    FileUse::Message { conversation: cx.key().0, seq: message.seq.0 }
 }

@@ -2,33 +2,24 @@
 //!
 //! A conversation orders its messages and holds the read position of each member, so unread counts have one source.
 
-mod access;
+mod accounts;
 pub mod channel;
 mod conversation;
 mod directory;
-mod events;
-mod file_uses;
 mod inbox;
-mod limits;
-pub mod members;
+mod members;
 mod messages;
-mod migration;
-mod names;
-mod old_layouts;
 #[cfg(feature = "simulated")]
 mod oracle;
 pub mod read;
-mod refusals;
 mod reminders;
 mod searchable;
-mod suspension;
+mod settings;
 mod types;
 pub mod unread;
-mod values;
-pub mod view;
 #[cfg(feature = "simulated")]
 pub mod workload;
-pub mod write;
+mod write;
 
 use base::accounts::api::{AccountClosed, AccountNameChanged, HandleChanged};
 use base::version::versioned;
@@ -36,60 +27,49 @@ use entity::Method::{Delete, Get, Patch, Post, Put};
 use entity::builtin::prelude::*;
 use social::blocks::api::{UserBlocked, UserUnblocked};
 
+use crate::chat::accounts::{EraseInbox, renamed, standing_changed};
 use crate::chat::channel::{ActivityChannel, ConversationChannel, InboxChannel};
-use crate::chat::conversation::{
-    Conversation, DeleteConversation, MuteConversation, UpdateConversation,
-};
+use crate::chat::conversation::{Conversation, MuteConversation};
 use crate::chat::directory::{
     ChannelDirectory, PublicChannels, ReadChannelListing, SetChannelListing,
 };
-use crate::chat::events::{
-    ConversationDeleted, ConversationWritten, MessageDeleted, MessageMissed, MessageWritten,
-    UserInvited,
-};
 use crate::chat::inbox::{ChatInbox, NoteChatBlock};
-use crate::chat::limits::LargeAboveMembers;
-use crate::chat::members::{
-    BanFromConversation, InviteToConversation, JoinConversation, LiftBan, NewConversation,
-    OpenDirectConversation, RemoveFromConversation,
-};
+use crate::chat::members::{LiftBan, RemoveFromConversation, SetChatRole};
 use crate::chat::messages::{
     DeleteMessage, PinMessage, PinnedMessages, RemoveChatReaction, UnpinMessage,
 };
-use crate::chat::names::renamed;
 use crate::chat::read::{
     ChatHistory, ConversationMembers, GetMessage, MyConversations, ReadConversation,
 };
 use crate::chat::reminders::{invited, missed};
-use crate::chat::suspension::standing_changed;
-use crate::chat::types::{EraseInbox, SetChatRole};
+use crate::chat::searchable::messages;
+use crate::chat::settings::{DeleteConversation, UpdateConversation};
+use crate::chat::types::{
+    ChatInboxId, ConversationDeleted, ConversationWritten, LargeAboveMembers, MessageDeleted,
+    MessageMissed, MessageWritten, UserInvited,
+};
 use crate::chat::unread::MarkConversationRead;
-use crate::chat::values::ChatInboxId;
-use crate::chat::write::{AddChatReaction, SendMessage, SendTyping, UpdateMessage};
-
-pub use conversation::Changes;
+use crate::chat::write::{
+    AddChatReaction, BanFromConversation, InviteToConversation, JoinConversation, NewConversation,
+    OpenDirectConversation, SendMessage, SendTyping, UpdateMessage,
+};
 
 /// What other services and plugins may use.
 pub mod api {
-    pub use super::access::*;
+    pub use super::accounts::*;
+    pub use super::channel::*;
     pub use super::conversation::*;
     pub use super::directory::*;
-    pub use super::events::*;
     pub use super::inbox::*;
-    pub use super::limits::*;
     pub use super::members::*;
     pub use super::messages::*;
-    pub use super::migration::*;
-    pub use super::names::*;
     pub use super::read::*;
-    pub use super::refusals::*;
     pub use super::reminders::*;
     pub use super::searchable::*;
-    pub use super::suspension::*;
+    pub use super::settings::*;
     pub use super::types::*;
     pub use super::unread::*;
-    pub use super::values::*;
-    pub use super::view::*;
+    pub use super::write::*;
 }
 
 const ONE: &str = "/v2/conversations/{conversation}";
@@ -114,7 +94,7 @@ pub fn service() -> Service {
         .entity::<Conversation>()
         .entity::<ChatInbox>()
         .entity::<ChannelDirectory>()
-        .searchable(searchable::messages())
+        .searchable(messages())
         .setting::<LargeAboveMembers>()
         .publishes::<MessageWritten>()
         .publishes::<MessageDeleted>()

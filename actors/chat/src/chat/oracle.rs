@@ -12,12 +12,13 @@ use workload::{Fate, View, holds};
 use crate::chat::channel::{ActivityChannel, ActivityEvent, ConversationChannel, InboxChannel};
 use crate::chat::inbox::ReadDeliveries;
 use crate::chat::messages::PinnedMessages;
-use crate::chat::read::{ChatHistory, ConversationMembers, ReadConversation, read_message};
-use crate::chat::types::DeliverChange;
-use crate::chat::values::{
-    ChatActivity, ChatChange, ChatInboxId, ConversationId, ReactionChange, Roster, Seq,
+use crate::chat::read::{
+    ChatHistory, ConversationMembers, MessageState, MessageView, ReadConversation, read_message,
 };
-use crate::chat::view::{MessageState, MessageView};
+use crate::chat::types::{
+    ChatActivity, ChatChange, ChatInboxId, ConversationId, DeliverChange, ReactionChange, Roster,
+    Seq,
+};
 
 /// Something that calls change.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]

@@ -1,25 +1,170 @@
-//! Operations that read conversations, their messages and their members.
+//! Operations that read conversations, their messages and their members, in the form that clients get.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
-use base::accounts::api::UserId;
+use base::accounts::api::{AccountProfile, HandleName, Profile, UserId};
 use base::custom::Custom;
 use base::page::PageLimit;
 use entity::builtin::prelude::*;
 use entity::operation::ASKED_MAX;
-use social::blocks::api::hidden;
+use social::blocks::api::{BlockerId, FindHidden, hidden};
+use social::posts::api::Mention;
 
-use crate::chat::conversation::{ConversationPicture, Summarize, read_details};
+use crate::chat::conversation::{ConversationDetails, Summarize};
+use crate::chat::directory::PublicChannels;
 use crate::chat::inbox::{InboxPage, PageInbox, UnreadTotals, ask_inbox, sort_key};
-use crate::chat::members::{PageRoster, invited_across_block};
-use crate::chat::messages::{FindMessage, FoundMessage, PageMessages};
-use crate::chat::refusals::{ConversationError, MessageError, NoMemberError};
-use crate::chat::types::Summary;
-use crate::chat::values::{
-    ChatMessage, ChatRole, ConversationId, ConversationKind, Roster, Seq, UnreadCounts,
+use crate::chat::members::{FindInviters, PageRoster};
+use crate::chat::messages::{FindMessage, FoundMessage, PageMessages, PinnedMessages};
+use crate::chat::settings::{ReadDetails, unstored};
+use crate::chat::types::{
+    ChannelDirectoryId, ChatFile, ChatMessage, ChatRole, ConversationError, ConversationId,
+    ConversationKind, ConversationPicture, EmojiCount, MessageError, NoMemberError, Roster, Seq,
+    Summary, UnreadCounts,
 };
-use crate::chat::view::{ChatUser, MessageState, MessageView, Users};
+
+/// A message.
+#[data(json)]
+pub struct MessageView {
+    /// Its place in the conversation.
+    pub seq: Seq,
+    /// Of two copies of a message, the one with the higher version holds.
+    pub version: u64,
+    /// Whether its content is shown.
+    pub state: MessageState,
+    /// Who wrote it; none if it is deleted.
+    pub author: Option<ChatUser>,
+    /// The id of the author. This field and the next four are the same as in posts.
+    pub author_id: Option<UserId>,
+    /// The author's handle.
+    pub handle: Option<HandleName>,
+    /// Name that is shown beside the handle, if the author has one.
+    pub display_name: Option<String>,
+    /// The file with the author's picture.
+    pub avatar: Option<Id>,
+    /// The application's own fields of the author's account.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub author_custom: Option<Custom>,
+    /// What the author's client calls it.
+    pub client_id: String,
+    /// The text.
+    pub body: String,
+    /// Members whom the text names.
+    pub mentions: Vec<Mention>,
+    /// Files of the author.
+    pub files: Vec<ChatFile>,
+    /// The message that it quotes.
+    pub reply_to: Option<Seq>,
+    /// The first message of its thread.
+    pub thread: Option<Seq>,
+    /// Messages in the thread that it begins, deleted ones included.
+    pub replies: u64,
+    /// In the order in which they were first given.
+    pub reactions: Vec<EmojiCount>,
+    /// The caller's reactions, where the message is read by itself or in pages of the history.
+    pub own_reactions: Option<Vec<String>>,
+    /// When the conversation took it.
+    pub created_at: Time,
+    /// When its text was last changed.
+    pub edited_at: Option<Time>,
+    /// The application's own fields.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub custom: Option<Custom>,
+}
+
+/// Whether the content of a message is shown.
+#[data(json)]
+#[derive(Copy)]
+pub enum MessageState {
+    /// It is.
+    Visible,
+    /// Not to this reader, because of a block or a mute.
+    Hidden,
+    /// It is deleted.
+    Deleted,
+}
+
+/// A user with what is needed to show them.
+#[data(json)]
+pub struct ChatUser {
+    /// Who.
+    pub user: UserId,
+    /// Their handle.
+    pub handle: HandleName,
+    /// Name that is shown beside the handle, if they have one.
+    pub display_name: Option<String>,
+    /// The file with their picture.
+    pub avatar: Option<Id>,
+    /// The application's own fields of the account. A message has them as `author_custom` instead.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub custom: Option<Custom>,
+}
+
+/// Users who have an account.
+pub(super) struct Users(BTreeMap<UserId, ChatUser>);
+
+impl Users {
+    pub(super) async fn find(
+        users: &BTreeSet<UserId>,
+        cx: &RequestContext,
+    ) -> Result<Self, Problem> {
+        let profiles = cx.ask_many_recent(users.iter().map(|it| (*it, Profile {}))).await?;
+        let users = profiles.into_iter().flatten().map(|profile| {
+            let AccountProfile { user, handle, display_name, avatar, custom, .. } = profile;
+            (user, ChatUser { user, handle, display_name, avatar, custom })
+        });
+        Ok(Self(users.collect()))
+    }
+
+    pub(super) fn has(&self, user: UserId) -> bool {
+        self.0.contains_key(&user)
+    }
+
+    pub(super) fn get(&self, user: UserId) -> Option<ChatUser> {
+        self.0.get(&user).cloned()
+    }
+
+    /// Shows a message. One of a deleted account is deleted, even before the conversation knows.
+    pub(super) fn show(
+        &self,
+        mut message: ChatMessage,
+        is_hidden: impl Fn(UserId) -> bool,
+    ) -> MessageView {
+        let mut author = message.author.and_then(|it| self.get(it));
+        let state = match &author {
+            None => MessageState::Deleted,
+            Some(author) if is_hidden(author.user) => MessageState::Hidden,
+            Some(_) => MessageState::Visible,
+        };
+        if state != MessageState::Visible {
+            (message.client_id, message.body, message.mentions, message.files) = Default::default();
+            message.custom = None;
+        }
+        MessageView {
+            seq: message.seq,
+            version: message.version,
+            state,
+            author_id: author.as_ref().map(|it| it.user),
+            handle: author.as_ref().map(|it| it.handle.clone()),
+            display_name: author.as_ref().and_then(|it| it.display_name.clone()),
+            avatar: author.as_ref().and_then(|it| it.avatar),
+            author_custom: author.as_mut().and_then(|it| it.custom.take()),
+            author,
+            client_id: message.client_id,
+            body: message.body,
+            mentions: message.mentions,
+            files: message.files,
+            reply_to: message.reply_to,
+            thread: message.thread,
+            replies: message.replies,
+            reactions: message.reactions,
+            own_reactions: None,
+            created_at: message.created_at,
+            edited_at: message.edited_at,
+            custom: message.custom,
+        }
+    }
+}
 
 /// Some conversations of a user.
 #[json]
@@ -231,12 +376,6 @@ async fn conversation_members(
     Ok(ChatMembersPage { items: members.collect(), next: page.next })
 }
 
-impl Summary {
-    pub(super) fn is_request(&self) -> bool {
-        self.kind == ConversationKind::Direct && self.role == Some(ChatRole::Invited)
-    }
-}
-
 /// Shows messages to the caller.
 pub(super) async fn show_messages(
     found: Vec<FoundMessage>,
@@ -262,7 +401,7 @@ pub(super) async fn show_own(
 }
 
 /// Shows conversations to the caller. An invitation across a block counts as none, which leaves a group out.
-pub(super) async fn show(
+async fn show(
     mut all: Vec<(ConversationId, Summary)>,
     cx: &RequestContext,
 ) -> Result<Vec<ConversationView>, Problem> {
@@ -330,4 +469,74 @@ pub async fn find_messages(
     let found =
         cx.ask_many(wanted.iter().map(|(id, seq)| (*id, FindMessage { seq: *seq }))).await?;
     Ok(wanted.into_iter().zip(found).filter_map(|(key, it)| Some((key, it.ok()?))).collect())
+}
+
+/// The details of each conversation. A user may have left a moment ago.
+pub async fn read_details(
+    all: &[(ConversationId, Summary)],
+    cx: &RequestContext,
+) -> Result<Vec<ConversationDetails>, Problem> {
+    let found = cx.ask_many(all.iter().map(|it| (it.0, ReadDetails {}))).await?;
+    let details = all.iter().zip(found).map(|((id, summary), found)| {
+        found.unwrap_or_else(|_| unstored(*id, || summary.active_at))
+    });
+    Ok(details.collect())
+}
+
+/// Those of some conversations in which the caller's invitation is from the other side of a block.
+pub(super) async fn invited_across_block(
+    conversations: &[ConversationId],
+    cx: &RequestContext,
+) -> Result<BTreeSet<ConversationId>, Problem> {
+    if conversations.is_empty() {
+        return Ok(BTreeSet::new());
+    }
+    let caller = BlockerId(UserId(cx.account()?));
+    let answers = cx.ask_reachable(conversations.iter().map(|it| (*it, FindInviters {}))).await?;
+    let answered = conversations.iter().zip(answers);
+    let (invitations, questions): (Vec<_>, Vec<_>) = answered
+        .filter_map(|(id, it)| Some((*id, (caller, FindHidden { users: it?.ok()?.users }))))
+        .unzip();
+    let answered = invitations.into_iter().zip(cx.ask_many(questions).await?);
+    let across = answered.filter_map(|(id, Ok(hidden))| {
+        hidden.users.iter().any(|it| it.is_blocked || it.is_blocking).then_some(id)
+    });
+    Ok(across.collect())
+}
+
+/// The pinned messages of a conversation.
+#[json]
+pub struct ChatPins {
+    /// The latest first, at most 20.
+    pub items: Vec<MessageView>,
+}
+
+#[operation(errors(NoMemberError))]
+async fn pinned_messages(
+    request: &PinnedMessages,
+    cx: &RequestContext,
+) -> Result<ChatPins, Problem> {
+    let pinned = cx.ask(&request.conversation, request).await?;
+    Ok(ChatPins { items: show_messages(pinned.messages, cx).await? })
+}
+
+/// Some public channels.
+#[json]
+pub struct PublicChannelsPage {
+    /// At most as many as wanted.
+    pub items: Vec<ConversationView>,
+    /// Where to go on (`cursor`), when there are more.
+    pub next: Option<ConversationId>,
+}
+
+#[operation]
+async fn public_channels(
+    request: &PublicChannels,
+    cx: &RequestContext,
+) -> Result<PublicChannelsPage, Problem> {
+    let Page { items: conversations, next } = cx.ask(&ChannelDirectoryId::ONLY, request).await?;
+    let summaries = cx.ask_many(conversations.iter().map(|it| (*it, Summarize {}))).await?;
+    // The last member of one may have left a moment ago.
+    let open = conversations.into_iter().zip(summaries).filter_map(|(id, it)| Some((id, it.ok()?)));
+    Ok(PublicChannelsPage { items: show(open.collect(), cx).await?, next })
 }

@@ -13,16 +13,16 @@ use social::notifications::api::{
 };
 
 use crate::chat::conversation::{
-    Conversation, Cx, Invitations, Member, Members, Messages, Notified, NotifiedUsers,
+    Conversation, Cx, Invitations, Member, Members, Messages, Notified, NotifiedUsers, is_suspended,
 };
-use crate::chat::events::{MessageMissed, UserInvited};
-use crate::chat::limits::NOTIFY_AFTER;
-use crate::chat::suspension::is_suspended;
-use crate::chat::values::{ChatMessage, ChatRole, ConversationId, ConversationKind, Seq};
+use crate::chat::types::{
+    ChatMessage, ChatRole, ConversationId, ConversationKind, MessageMissed, NOTIFY_AFTER, Seq,
+    UserInvited,
+};
 
-pub(super) const MESSAGE: &str = "chat_message";
+const MESSAGE: &str = "chat_message";
 const MENTION: &str = "chat_mention";
-pub(super) const INVITATION: &str = "chat_invitation";
+const INVITATION: &str = "chat_invitation";
 
 /// Most messages that one reminder looks at: the latest ones.
 const LOOKED_AT_MAX: usize = 20;
@@ -78,8 +78,8 @@ impl Conversation {
     ) {
         // The conversation may have been erased since the page before.
         let Some(excerpt) = self.name.clone() else { return };
-        let rows = cx.scan::<Invitations>(&from, PAGE);
-        if let Some((last, _)) = rows.get(PAGE - 1) {
+        let rows = cx.scan::<Invitations>(&from, REWORDED_MAX);
+        if let Some((last, _)) = rows.get(REWORDED_MAX - 1) {
             cx.wake_at(cx.now(), &RewordInvitations { from: last.next() });
         }
         let invitation = Notice { excerpt, ..notice(INVITATION, cx.key(), Seq(0), from) };
@@ -219,7 +219,7 @@ fn notice(category: &'static str, conversation: ConversationId, seq: Seq, actor:
 // Notifications follow their messages and their readers: edits change them, and they go when a user leaves.
 
 /// Most invitations that one command rewords.
-const PAGE: usize = 500;
+const REWORDED_MAX: usize = 500;
 
 /// Changes the notifications of an edited message. A user whom it no longer mentions loses that of the mention.
 pub(super) fn follow_edit(conversation: &Conversation, message: &ChatMessage, cx: &mut Cx<'_>) {

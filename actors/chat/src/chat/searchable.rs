@@ -7,11 +7,9 @@ use entity::search::{Document, Readers, Related, Searchable};
 
 use crate::chat::conversation::{Conversation, Messages};
 use crate::chat::inbox::{ChatInbox, ConversationIds, Listed};
-use crate::chat::limits::{SEARCHED_MAX, UNINDEXED_MAX};
 use crate::chat::messages::{FoundMessage, PageMessages};
-use crate::chat::read::show_messages;
-use crate::chat::values::{ChatMessage, ChatRole, ConversationId, Seq};
-use crate::chat::view::{MessageState, MessageView};
+use crate::chat::read::{MessageState, MessageView, show_messages};
+use crate::chat::types::{ChatMessage, ChatRole, ConversationId, SEARCHED_MAX, Seq, UNINDEXED_MAX};
 
 #[handlers(searchable)]
 impl ChatInbox {

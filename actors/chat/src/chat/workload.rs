@@ -15,20 +15,23 @@ use social::blocks::api::{Block, BlockerId, Mute, Unblock, Unmute};
 use social::posts::api::Mention;
 use workload::{Call, Done, Fate, PendingOperations, Rng, View, Workload, Wrong, holds};
 
-use crate::chat::conversation::{Conversation, StartDirect};
+use crate::chat::conversation::Conversation;
 use crate::chat::inbox::ReadDeliveries;
-use crate::chat::members::{Ban, CreateConversation, Join, LiftBan, RemoveFromConversation};
+use crate::chat::members::{Ban, Join, LiftBan, RemoveFromConversation};
 use crate::chat::messages::{
-    DeleteMessage, PinMessage, RemoveChatReaction, RestoreMessage, Rewrite, TakeDownMessage,
+    AddReaction, Append, DeleteMessage, PinMessage, RemoveChatReaction, RestoreMessage, Rewrite,
+    SentMessage, TakeDownMessage,
 };
 use crate::chat::oracle::{Fact, Facts, Reader};
-use crate::chat::read::{ChatHistory, ConversationMembers, ConversationView, MyConversations};
-use crate::chat::types::{AddReaction, Append, DeliverChange, SentMessage};
-use crate::chat::unread::MarkConversationRead;
-use crate::chat::values::{
-    ChatChange, ChatInboxId, ConversationId, ConversationKind, Roster, Seq, UnreadCounts,
+use crate::chat::read::{
+    ChatHistory, ConversationMembers, ConversationView, MessageView, MyConversations,
 };
-use crate::chat::view::MessageView;
+use crate::chat::settings::{CreateConversation, StartDirect};
+use crate::chat::types::{
+    ChatChange, ChatInboxId, ConversationId, ConversationKind, DeliverChange, Roster, Seq,
+    UnreadCounts,
+};
+use crate::chat::unread::MarkConversationRead;
 
 /// The first user of this workload, who is in every conversation to the end, and on no side of a block or a mute.
 const USERS_FROM: u128 = 44_000_000;

@@ -1,8 +1,9 @@
-//! Operations that write into a conversation. In a direct one they are refused while one user blocks the other.
+//! Operations that start or change a conversation, or write into it. In a direct one they are refused while one user blocks
+//! the other.
 
 use std::collections::BTreeSet;
 
-use base::accounts::api::{Profile, ProfileError, UserId};
+use base::accounts::api::{Profile, ProfileError, ReadStanding, UserId};
 use base::custom::Custom;
 use base::outcome::PARTLY_DONE;
 use base::page::PageLimit;
@@ -10,18 +11,29 @@ use base::write_check::{CHECK_PROBLEMS, WriteKind, check_write};
 use entity::builtin::prelude::*;
 use files::media::api::{FileId, FileView, LibraryId, ReadFile, UnknownFileError};
 use social::blocks::api::{BlockedError, BlockerId, FindHidden, check_blocked};
+use social::follows::api::{FindRelation, FollowerId};
 use social::posts::api::{Mention, mentioned, mentions};
 
-use crate::chat::conversation::Summarize;
-use crate::chat::limits::{BODY_CHARS_MAX, CLIENT_ID_CHARS_MAX, EMOJI_CHARS_MAX, FILES_MAX};
-use crate::chat::members::{Outreach, PageRoster};
-use crate::chat::messages::{AppendWithCustom, ChangeMessage, check_size};
-use crate::chat::read::{get_message, read_message};
-use crate::chat::refusals::{MessageError, NoMemberError};
-use crate::chat::types::{AddReaction, Append};
+use crate::chat::conversation::{Conversation, Summarize};
+use crate::chat::inbox::CheckRoom;
+use crate::chat::members::{AdmitFollowers, Ban, EndPending, Invite, Join, PageRoster};
+use crate::chat::messages::{
+    AddReaction, Append, AppendWithCustom, ChangeMessage, PinMessage, SentMessage, check_size,
+};
+use crate::chat::read::{
+    ConversationView, MessageView, Users, get_message, invited_across_block, read_conversation,
+    read_message, show_own,
+};
+use crate::chat::reminders::invited;
+use crate::chat::settings::{
+    CreateConversation, CreateWithCustom, DeleteConversation, StartDirect, UpdateConversation,
+};
+use crate::chat::types::{
+    BODY_CHARS_MAX, CLIENT_ID_CHARS_MAX, ChatFile, ChatInboxId, ChatMessage, ChatRole,
+    ConversationError, ConversationId, ConversationKind, EMOJI_CHARS_MAX, FILES_MAX, INVITED_MAX,
+    InboxFullError, MessageError, NAME_CHARS_MAX, NoMemberError, PinMessageError, Roster, Seq,
+};
 use crate::chat::unread::NoteTyping;
-use crate::chat::values::{ChatFile, ChatRole, ConversationId, ConversationKind, Roster, Seq};
-use crate::chat::view::{MessageView, Users};
 
 /// Sends a message. Outside of threads it marks the conversation as read.
 #[json]
@@ -134,7 +146,7 @@ async fn send_typing(
 }
 
 /// Checks that the other user of a direct conversation can be reached. Returns that user if they are not in it now.
-pub(super) async fn check_peer(
+async fn check_peer(
     conversation: ConversationId,
     cx: &RequestContext,
 ) -> Result<Option<UserId>, Problem> {
@@ -211,4 +223,265 @@ async fn all_members(
             return Ok(members);
         }
     }
+}
+
+#[operation(errors(SendTyping::problems(), PinMessageError))]
+async fn pin_message(request: &PinMessage, cx: &RequestContext) -> Result<(), Problem> {
+    check_peer(request.conversation, cx).await?;
+    cx.call(&request.conversation, request).await
+}
+
+// Operations that start conversations, and bring users in or keep them out.
+
+/// Creates a group or a channel. The caller is its owner.
+#[operation(errors(InviteToConversation::problems(), InboxFullError, PARTLY_DONE))]
+async fn new_conversation(
+    cx: &RequestContext,
+    /// `group` or `channel`; a group when not given.
+    #[serde(default)]
+    kind: ConversationKind,
+    /// What it is called, at most 100 characters.
+    #[schemars(length(min = 1, max = NAME_CHARS_MAX))]
+    name: String,
+    /// Whether only admins write.
+    #[serde(default)]
+    is_read_only: bool,
+    /// Users to invite, at most 100.
+    #[serde(default)]
+    #[schemars(length(max = INVITED_MAX))]
+    invited: Vec<UserId>,
+    /// The application's own fields.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    custom: Option<Custom>,
+) -> Result<ConversationView, Problem> {
+    let create = CreateConversation { kind, name, is_read_only, invited: invited.clone() };
+    create.check()?;
+    let conversation = ConversationId(cx.request().await?);
+    check_reachable(&invited, cx).await?;
+    check_room(conversation, cx).await?;
+    let outreach = match custom {
+        Some(custom) => Outreach::CreateWithCustom(CreateWithCustom { create, custom }),
+        None => Outreach::Create(create),
+    };
+    outreach.send(conversation, &invited, cx).await?;
+    read_conversation(cx, conversation).await.map_err(partly_done)
+}
+
+/// Opens the one conversation of the caller and another user, who sees it with the first message: as a request,
+/// unless they follow the caller. A repeat changes nothing.
+#[operation(errors(NewConversation::problems()))]
+async fn open_direct_conversation(
+    cx: &RequestContext,
+    /// The other user.
+    user: UserId,
+) -> Result<ConversationView, Problem> {
+    let conversation = ConversationId::direct(UserId(cx.account()?), user);
+    check_reachable(&[user], cx).await?;
+    check_room(conversation, cx).await?;
+    cx.call(&conversation, &StartDirect { user }).await?;
+    read_conversation(cx, conversation).await.map_err(partly_done)
+}
+
+/// Invites a user to a group or a channel. A repeat changes nothing.
+#[operation(errors(ConversationError, ProfileError, BlockedError))]
+async fn invite_to_conversation(
+    cx: &RequestContext,
+    /// To which.
+    conversation: ConversationId,
+    /// Whom.
+    user: UserId,
+) -> Result<(), Problem> {
+    check_reachable(&[user], cx).await?;
+    Outreach::Invite(Invite { user }).send(conversation, &[user], cx).await.map(drop)
+}
+
+/// Accepts an invitation or a message request, or joins a channel. Earlier messages of a group or channel can be read, and
+/// count as read. A repeat changes nothing.
+#[operation(errors(ConversationError, InboxFullError))]
+async fn join_conversation(
+    cx: &RequestContext,
+    /// Which one.
+    conversation: ConversationId,
+) -> Result<(), Problem> {
+    check_room(conversation, cx).await?;
+    for conversation in invited_across_block(&[conversation], cx).await? {
+        let user = UserId(cx.account()?);
+        cx.call(&conversation, &EndPending { user }).await?;
+    }
+    cx.call(&conversation, &Join {}).await
+}
+
+/// Removes a user with a lower role, who cannot come back until the ban is lifted. For admins. A repeat changes nothing.
+#[operation(errors(ConversationError, ProfileError))]
+async fn ban_from_conversation(
+    cx: &RequestContext,
+    /// From which.
+    conversation: ConversationId,
+    /// Whom.
+    user: UserId,
+) -> Result<(), Problem> {
+    // A suspended account has no profile, and can be banned before it returns.
+    cx.ask(&user, &ReadStanding {}).await?;
+    cx.call(&conversation, &Ban { user }).await
+}
+
+/// Checks that users exist, and that no block stands between them and the caller.
+async fn check_reachable(users: &[UserId], cx: &RequestContext) -> Result<(), Problem> {
+    for profile in cx.ask_many(users.iter().map(|it| (*it, Profile {}))).await? {
+        profile?;
+    }
+    let caller = BlockerId(UserId(cx.account()?));
+    let hidden = cx.ask(&caller, &FindHidden { users: users.to_vec() }).await?.users;
+    if hidden.iter().any(|it| it.is_blocked || it.is_blocking) {
+        return Err(BlockedError::Blocked.into());
+    }
+    Ok(())
+}
+
+async fn check_room(conversation: ConversationId, cx: &RequestContext) -> Result<(), Problem> {
+    cx.ask(&ChatInboxId(UserId(cx.account()?)), &CheckRoom { conversation }).await
+}
+
+#[operation(errors(InviteToConversation::problems(), PARTLY_DONE))]
+async fn update_conversation(
+    request: &UpdateConversation,
+    cx: &RequestContext,
+) -> Result<ConversationView, Problem> {
+    let conversation = request.conversation;
+    check_peer(conversation, cx).await?;
+    if let Some(file) = request.picture.flatten() {
+        let library = LibraryId(UserId(cx.account()?));
+        let found = cx.try_ask(&library, &ReadFile { file }).await?;
+        if !found.is_ok_and(|it| it.is_shown() && it.picture.is_some()) {
+            return Err(ConversationError::Picture.into());
+        }
+    }
+    cx.call(&conversation, request).await?;
+    read_conversation(cx, conversation).await.map_err(partly_done)
+}
+
+#[operation(errors(ConversationError))]
+async fn delete_conversation(
+    request: &DeleteConversation,
+    cx: &RequestContext,
+) -> Result<(), Problem> {
+    cx.call(&request.conversation, request).await
+}
+
+// Invitations and messages that admit the followers of the caller at once.
+
+/// A command that may make users pending.
+#[data]
+pub enum Outreach {
+    Create(CreateConversation),
+    CreateWithCustom(CreateWithCustom),
+    Invite(Invite),
+    Append(Append),
+    AppendWithCustom(AppendWithCustom),
+}
+
+/// The refusal of an [`Outreach`].
+#[data]
+pub enum OutreachError {
+    Conversation(ConversationError),
+    Message(MessageError),
+}
+
+impl Refusal for OutreachError {
+    const PROBLEMS: &'static [ProblemClass] = &{
+        const FIRST: &[ProblemClass] = ConversationError::PROBLEMS;
+        let mut all = [FIRST[0]; FIRST.len() + MessageError::PROBLEMS.len()];
+        let (first, second) = all.split_at_mut(FIRST.len());
+        first.copy_from_slice(FIRST);
+        second.copy_from_slice(MessageError::PROBLEMS);
+        all
+    };
+
+    fn problem(&self) -> Problem {
+        match self {
+            Self::Conversation(it) => it.problem(),
+            Self::Message(it) => it.problem(),
+        }
+    }
+}
+
+#[handlers(write)]
+impl Conversation {
+    /// An invitation or a message, and [`AdmitFollowers`], in one transaction. Returns the message, if it is one.
+    #[command(51)]
+    #[data(release = 5)]
+    fn reach_followers(
+        &mut self,
+        cx: &mut Context,
+        outreach: Outreach,
+        /// The followers of the caller among those whom it reaches.
+        admit: AdmitFollowers,
+    ) -> Result<Option<ChatMessage>, OutreachError> {
+        let invited = |it: Result<(), _>| it.map(|()| None).map_err(OutreachError::Conversation);
+        let written = |it: Result<_, _>| it.map(Some).map_err(OutreachError::Message);
+        let sent = match outreach {
+            Outreach::Create(it) => invited(self.create_conversation(it, cx)),
+            Outreach::CreateWithCustom(it) => {
+                invited(self.create_with_custom(cx, it.create, it.custom))
+            }
+            Outreach::Invite(it) => invited(self.invite(cx, it.user)),
+            Outreach::Append(it) => written(self.append(it, cx)),
+            Outreach::AppendWithCustom(it) => {
+                written(self.append_with_custom(cx, it.append, it.custom))
+            }
+        }?;
+        // A caller who is no member stays a stranger.
+        let (Ok(()) | Err(NoMemberError::Unknown)) = self.admit_followers(cx, admit.users);
+        let find = |it: SentMessage| self.find_message(cx, it.seq);
+        sent.map(find).transpose().map_err(OutreachError::Message)
+    }
+}
+
+impl Outreach {
+    /// Sends it to a conversation, and admits those of the users whom it reaches that follow the caller. Returns the message,
+    /// if it is one.
+    pub(super) async fn send(
+        self,
+        conversation: ConversationId,
+        reached: &[UserId],
+        cx: &RequestContext,
+    ) -> Result<Option<MessageView>, Problem> {
+        let admit = AdmitFollowers { users: followers_among(reached, cx).await? };
+        let has_followers = !admit.users.is_empty();
+        let is_message = matches!(self, Self::Append(_) | Self::AppendWithCustom(_));
+        let authors = is_message.then_some(UserId(cx.account()?)).into_iter().collect();
+        let both = async {
+            cx.require::<ReachFollowers>()?;
+            let author = Users::find(&authors, cx).await?;
+            let reach = ReachFollowers { outreach: self.clone(), admit: admit.clone() };
+            Ok(cx.call(&conversation, &reach).await?.map(|it| author.show(it, |_| false)))
+        };
+        if (has_followers || is_message)
+            && let Some(sent) = cx.if_supported(both).await?
+        {
+            return Ok(sent);
+        }
+        let sent = match &self {
+            Self::Create(it) => cx.call(&conversation, it).await.map(|()| None)?,
+            Self::CreateWithCustom(it) => cx.call(&conversation, it).await.map(|()| None)?,
+            Self::Invite(it) => cx.call(&conversation, it).await.map(|()| None)?,
+            Self::Append(it) => Some(cx.call(&conversation, it).await?),
+            Self::AppendWithCustom(it) => Some(cx.call(&conversation, it).await?),
+        };
+        if has_followers {
+            // A caller who has left meanwhile stays a stranger; the invitation or message stands.
+            let (Ok(()) | Err(NoMemberError::Unknown)) = cx.try_call(&conversation, &admit).await?;
+        }
+        let Some(sent) = sent else { return Ok(None) };
+        show_own(conversation, sent.seq, cx).await.map(Some).map_err(partly_done)
+    }
+}
+
+/// Those of some users who follow the caller.
+async fn followers_among(users: &[UserId], cx: &RequestContext) -> Result<Vec<UserId>, Problem> {
+    let user = UserId(cx.account()?);
+    let relations =
+        cx.ask_many(users.iter().map(|it| (FollowerId(*it), FindRelation { user }))).await?;
+    let related = users.iter().zip(relations);
+    Ok(related.filter_map(|(user, Ok(it))| it.is_following.then_some(*user)).collect())
 }

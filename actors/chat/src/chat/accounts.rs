@@ -1,32 +1,50 @@
-//! Suspension of an account. It leaves the member counts, its groups get another owner, its channels leave the
-//! directory, and its requests and invitations are held back. All of that is undone when it ends.
+//! Changes of accounts that chat follows: new names, suspensions and deletions.
 //!
-//! Commands that work page by page read the present standing, so a suspension may end at any point.
+//! A suspended user leaves the member counts, their groups get another owner, their channels leave the directory, and their
+//! requests and invitations are held back. All of that is undone when the suspension ends. Commands that work page by page
+//! read the present standing, so it may end at any point.
+
+use std::time::Duration;
 
 use base::accounts::api::{Standing, StandingChanged, UserId};
+use base::closing::go_on;
 use entity::builtin::prelude::*;
 
-use crate::chat::access::ConversationAccess;
 use crate::chat::conversation::{
-    Admins, Conversation, Cx, HeldInvitations, Inviters, Listing, Member, Members, SuspendedCount,
-    Suspensions,
+    Bans, CANDIDATES_MAX, ClientIds, Conversation, ConversationAccess, Cx, Details, FormerMembers,
+    HeldInvitations, Inviters, Listing, Member, Members, Reactions, Suspension, Suspensions,
+    is_suspended, role_of, stored,
 };
 use crate::chat::directory::{delist, list};
-use crate::chat::inbox::{ChatInbox, Known, Suspended};
-use crate::chat::members::{made_by, role_of};
-use crate::chat::values::{ChatInboxId, ChatRole, ConversationId, ConversationKind, Seq};
+use crate::chat::inbox::{ChatInbox, Deliveries, Known, Suspended, Written};
+use crate::chat::members::{active_heir, count_if_suspended, made_by};
+use crate::chat::messages::with_content;
+use crate::chat::settings::store_details;
+use crate::chat::types::{ChatChange, ChatInboxId, ChatRole, ConversationId, Seq};
 
-/// Most conversations that one command tells of a suspension.
-const TOLD_MAX: usize = 200;
-
-/// Most admins, members or suspended users among whom an heir or an owner is sought.
-const CANDIDATES_MAX: usize = 1_000;
+/// Most conversations that one command notifies of a suspension.
+const FOLLOWING_MAX: usize = 200;
 
 /// As the `from` of a [`NoteChatSuspension`], it begins a suspension.
 const BEGIN: ConversationId = ConversationId(Id::MIN);
 
 /// As that `from`, it ends one.
 const END: ConversationId = ConversationId(Id::MAX);
+
+/// A command ends after this many messages, mentions and notifications together. Each writes about a kilobyte at most.
+const RECOUNTED_MAX: usize = 100;
+
+/// Most conversations that one command notifies of a new name.
+const ANNOUNCED_MAX: usize = 200;
+
+/// Clients then read the conversation again, and the read cache has the old profile for up to a second.
+const ANNOUNCE_AFTER: Duration = Duration::from_millis(1_500);
+
+/// Most rows of each table that are removed at once for a deleted account.
+const ERASED_MAX: usize = 200;
+
+/// Pause between two removals: each is sent to all members.
+const REMOVAL_PAUSE: Duration = Duration::from_millis(20);
 
 /// A step of [`FollowStanding`]. The inbox sends the first two, and the conversation goes on with the others.
 #[data]
@@ -41,19 +59,7 @@ pub enum StandingStep {
     Messages(String),
 }
 
-/// What a conversation gives back to a user at the end of a suspension.
-#[data]
-#[derive(Default)]
-pub(super) struct Suspension {
-    /// The member who owns it in the user's place.
-    heir: Option<UserId>,
-    was_heir_admin: bool,
-    was_listed: bool,
-    /// How far the receiver of the user's request had read.
-    request: Option<Seq>,
-}
-
-#[handlers(suspension)]
+#[handlers(accounts)]
 impl ChatInbox {
     /// Tells all conversations of a user that a suspension begins or ends, page by page.
     #[command(8)]
@@ -71,9 +77,9 @@ impl ChatInbox {
             from = BEGIN;
         }
 
-        let mut known = cx.scan::<Known>(&from, TOLD_MAX + 1).into_iter().map(|it| it.0);
+        let mut known = cx.scan::<Known>(&from, FOLLOWING_MAX + 1).into_iter().map(|it| it.0);
         let is_suspended = cx.get::<Suspended>(&()).is_some();
-        for conversation in known.by_ref().take(TOLD_MAX) {
+        for conversation in known.by_ref().take(FOLLOWING_MAX) {
             let step = if is_suspended { StandingStep::Suspend } else { StandingStep::Reinstate };
             cx.send(&conversation, &FollowStanding { user, step });
         }
@@ -81,9 +87,56 @@ impl ChatInbox {
             cx.wake_at(cx.now(), &NoteChatSuspension { from });
         }
     }
+
+    /// Tells the direct conversations of a user of a new name, page by page.
+    #[command(10)]
+    #[data(release = 5)]
+    fn announce_name(
+        &mut self,
+        cx: &mut Context,
+        /// The first conversation to tell. None begins a moment later.
+        from: Option<ConversationId>,
+    ) {
+        let Some(from) = from else {
+            if let Some((first, ())) = cx.scan::<Known>(&ConversationId::FIRST_DIRECT, 1).pop() {
+                cx.wake_at(cx.now() + ANNOUNCE_AFTER, &AnnounceName { from: Some(first) });
+            }
+            return;
+        };
+        let page = Page::of_rows(cx.scan::<Known>(&from, ANNOUNCED_MAX + 1), ANNOUNCED_MAX);
+        cx.send_many(page.items.into_iter().map(|it| it.0), &NotePeerName { user: cx.key().0 });
+        if let Some(last) = page.next {
+            cx.wake_at(cx.now(), &AnnounceName { from: Some(last.next()) });
+        }
+    }
+
+    /// Removes the user from all conversations, page by page, because the account was deleted.
+    #[command(4, frees_space)]
+    fn erase_inbox(
+        &mut self,
+        cx: &mut Context,
+        /// Whether this is the final pass, which catches requests that were under way during the first.
+        is_last: bool,
+    ) {
+        let (known, written) =
+            (cx.scan_all::<Known>(ERASED_MAX), cx.scan_all::<Written>(ERASED_MAX));
+        for (conversation, ()) in &known {
+            cx.remove::<Known>(conversation);
+            cx.send(conversation, &WithdrawOffers { user: cx.key().0 });
+            cx.send(conversation, &EraseUser { user: cx.key().0 });
+        }
+        for (id, _) in &written {
+            cx.remove::<Written>(id);
+        }
+        if cx.get::<Suspended>(&()).is_some() {
+            cx.remove::<Suspended>(&());
+        }
+        let removed = known.len() + written.len() + cx.forget::<Deliveries>(ERASED_MAX);
+        go_on(removed > 0, is_last, |is_last| EraseInbox { is_last }, cx);
+    }
 }
 
-#[handlers(suspension)]
+#[handlers(accounts)]
 impl Conversation {
     /// Makes a conversation follow the standing of a user. A repeat changes nothing.
     #[command(39, frees_space)]
@@ -115,18 +168,50 @@ impl Conversation {
             self.end_pending(cx, receiver);
         }
     }
+
+    /// Tells a direct conversation that one of its users has a new name.
+    #[command(61)]
+    #[data(release = 5)]
+    fn note_peer_name(&mut self, cx: &mut Context, user: UserId) {
+        if let Some(peer) = self.peer_of(user).filter(|it| self.reader(*it, cx).is_some()) {
+            self.notify(peer, ChatChange::Settings, cx);
+        }
+    }
+
+    /// Removes a user with all messages and reactions, one after the other, because the account was deleted.
+    #[command(21, frees_space)]
+    fn erase_user(&mut self, cx: &mut Context, user: UserId) {
+        if self.pair.contains(&user) {
+            store_details(|it| it.custom = None, cx);
+        }
+        if cx.get::<Details>(&()).and_then(|it| it.picture).is_some_and(|it| it.owner == user) {
+            store_details(|it| it.picture = None, cx);
+        }
+        self.pair.retain(|it| *it != user);
+        self.remove(user, cx);
+        cx.remove::<Bans>(&user);
+        if cx.get::<FormerMembers>(&user).is_some() {
+            cx.remove::<FormerMembers>(&user);
+        }
+        forget_suspension(user, cx);
+
+        let written = cx.scan::<ClientIds>(&(user, String::new()), 1).pop();
+        let reacted = cx.scan::<Reactions>(&(user, Seq(0)), 1).pop();
+        let message = |seq, cx: &Cx<'_>| with_content(seq, cx).expect("messages keep their place");
+        if let Some((name, seq)) = written.filter(|(key, _)| key.0 == user) {
+            cx.remove::<ClientIds>(&name);
+            self.delete(&message(seq, cx), cx);
+        } else if let Some(((_, seq), mut emojis)) = reacted.filter(|(key, _)| key.0 == user) {
+            let emoji = emojis.0.pop().expect("a row goes with its last reaction");
+            self.remove_reaction(user, message(seq, cx), emoji, cx);
+        } else {
+            return;
+        }
+        cx.wake_at(cx.now() + REMOVAL_PAUSE, &EraseUser { user });
+    }
 }
 
 impl Conversation {
-    /// The members without the suspended ones. A direct conversation counts all, since `check_peer` tells from the
-    /// count whether the other user has left.
-    pub(super) fn shown_member_count(&self, cx: &Cx<'_>) -> u32 {
-        if self.kind == ConversationKind::Direct {
-            return self.members;
-        }
-        self.members - cx.get::<SuspendedCount>(&()).unwrap_or(0)
-    }
-
     fn suspend(&mut self, user: UserId, cx: &mut Cx<'_>) {
         let mut suspension = Suspension::default();
         if let Some(receiver) = self.peer_of(user) {
@@ -190,6 +275,30 @@ impl Conversation {
         }
     }
 
+    /// Makes the unread counts agree with the present standing of an author, for one page of messages.
+    pub(super) fn recount_page(&mut self, author: UserId, mut after: String, cx: &mut Cx<'_>) {
+        let mut rows = cx.scan::<ClientIds>(&(author, after.clone()), RECOUNTED_MAX + 1);
+        rows.retain(|(key, _)| key.0 == author && key.1 != after);
+
+        let mut work = 0;
+        for ((_, client_id), seq) in rows {
+            let mut message = stored(seq, cx).expect("messages keep their place");
+            work += 1 + message.mentions.len() + self.mark_notified(&message, author, cx);
+            self.recount(&mut message, cx);
+            after = client_id;
+            if work >= RECOUNTED_MAX {
+                break;
+            }
+        }
+
+        if work > 0 {
+            self.version += 1;
+            continue_with(author, StandingStep::Messages(after), cx);
+        } else if !after.is_empty() {
+            self.notify_all(&ChatChange::Settings, None, cx);
+        }
+    }
+
     /// Finds an heir for a suspended owner who had none, because all members were suspended until one came.
     pub(super) fn replace_suspended_owner(&mut self, cx: &mut Cx<'_>) {
         if self.members as usize <= CANDIDATES_MAX {
@@ -213,46 +322,12 @@ impl Conversation {
     }
 }
 
-/// The first admin who is not suspended, or else the first such member.
-pub(super) fn active_heir(cx: &Cx<'_>) -> Option<UserId> {
-    let is_active = |user: &UserId| !is_suspended(*user, cx);
-    let mut admins = cx.scan_all::<Admins>(CANDIDATES_MAX).into_iter().map(|it| it.0);
-    let members = || cx.scan_all::<Members>(CANDIDATES_MAX).into_iter().map(|it| it.0);
-    admins.find(is_active).or_else(|| members().find(is_active))
-}
-
-pub(super) fn continue_with(user: UserId, step: StandingStep, cx: &mut Cx<'_>) {
+fn continue_with(user: UserId, step: StandingStep, cx: &mut Cx<'_>) {
     cx.wake_at(cx.now(), &FollowStanding { user, step });
 }
 
-pub(super) fn is_suspended(user: UserId, cx: &Cx<'_>) -> bool {
-    cx.get::<Suspensions>(&user).is_some()
-}
-
-/// Changes [`SuspendedCount`] if a user is a suspended member. Call it after either begins, and before either ends.
-pub(super) fn count_if_suspended(user: UserId, change: i32, cx: &mut Cx<'_>) {
-    if !is_suspended(user, cx) || cx.get::<Members>(&user).is_none() {
-        return;
-    }
-    let count = cx.get::<SuspendedCount>(&()).unwrap_or(0).saturating_add_signed(change);
-    if count == 0 {
-        cx.remove::<SuspendedCount>(&());
-    } else {
-        cx.put::<SuspendedCount>(&(), &count);
-    }
-}
-
-/// Keeps a channel out of the directory when the present suspensions end.
-pub(super) fn cancel_relisting(cx: &mut Cx<'_>) {
-    for (user, suspension) in cx.scan_all::<Suspensions>(CANDIDATES_MAX) {
-        if suspension.was_listed {
-            cx.put::<Suspensions>(&user, &Suspension { was_listed: false, ..suspension });
-        }
-    }
-}
-
 /// Removes what was held back for or from a deleted account.
-pub(super) fn forget_suspension(user: UserId, cx: &mut Cx<'_>) {
+fn forget_suspension(user: UserId, cx: &mut Cx<'_>) {
     if cx.get::<HeldInvitations>(&user).is_some() {
         cx.remove::<HeldInvitations>(&user);
     }
@@ -269,4 +344,8 @@ pub(super) fn standing_changed(it: &StandingChanged) -> Vec<(ChatInboxId, NoteCh
         Standing::Suspended => BEGIN,
     };
     vec![(ChatInboxId(it.user), NoteChatSuspension { from })]
+}
+
+pub(super) fn renamed(user: UserId) -> Vec<(ChatInboxId, AnnounceName)> {
+    vec![(ChatInboxId(user), AnnounceName { from: None })]
 }
