@@ -608,7 +608,7 @@ pub struct StoredMessages {
 pub struct FoundMessage {
     /// The message.
     pub message: ChatMessage,
-    /// The member's reactions to it, at most [`REACTIONS_MAX`].
+    /// The member's reactions to it, at most [`REACTIONS_MAX`](crate::chat::api::REACTIONS_MAX).
     pub own_reactions: Vec<String>,
 }
 

@@ -123,16 +123,19 @@ impl Moderation {
         Ok(())
     }
 
-    #[query(9)]
-    fn list_barred_hashtags(&self, asked: ListBarredHashtags, cx: &Context) -> BarredHashtagPage {
-        let limit = asked.limit.items();
-        let mut rows = match &asked.cursor {
-            Some(cursor) => cx.scan::<Bars>(cursor, limit + 2),
-            None => cx.scan_all::<Bars>(limit + 1),
-        };
-        rows.retain(|(tag, _)| Some(tag) != asked.cursor.as_ref());
-        let (rows, next) = page(rows, limit);
-        BarredHashtagPage { items: rows.into_iter().map(|it| it.1).collect(), next }
+    /// Lists the barred hashtags in alphabetical order. For moderators.
+    #[query(9, json)]
+    fn list_barred_hashtags(
+        &self,
+        cx: &Context,
+        /// The `next` of the page before; the first page when not given.
+        cursor: Option<TagName>,
+        /// Most hashtags wanted: 1 to 100, 20 when not given.
+        #[serde(default)]
+        limit: PageLimit,
+    ) -> BarredHashtagPage {
+        let page = cx.page::<Bars>(cursor.as_ref(), limit.items()).map(|it| it.1);
+        BarredHashtagPage { items: page.items, next: page.next }
     }
 }
 
@@ -281,15 +284,10 @@ async fn unbar_hashtag(request: &UnbarHashtag, cx: &RequestContext) -> Result<()
     cx.call(&ModerationId::ONLY, request).await
 }
 
-/// Lists the barred hashtags in alphabetical order. For moderators.
 #[operation(errors(problems(&[])))]
 async fn list_barred_hashtags(
+    request: &ListBarredHashtags,
     cx: &RequestContext,
-    /// The `next` of the page before; the first page when not given.
-    cursor: Option<TagName>,
-    /// Most hashtags wanted: 1 to 100, 20 when not given.
-    #[serde(default)]
-    limit: PageLimit,
 ) -> Result<BarredHashtagPage, Problem> {
     authorize(cx).await?;
     cx.ask(&ModerationId::ONLY, request).await

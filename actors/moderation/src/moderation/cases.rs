@@ -25,7 +25,7 @@ use crate::moderation::moderators::{
 use crate::moderation::types::{
     CASE_REPORTS_MAX, COMMENT_CHARS_MAX, CaseState, FileRef, MessageRef, ModerationId,
     OPEN_REPORTS_MAX, PAGE_CASES_MAX, ReportCase, ReportError, ReportReason, ReportSubject,
-    SUBJECT_KEY_MIN, UserReport,
+    UserReport,
 };
 
 /// Adds a report to the open case of its subject. Whether the reporter may see the subject is not checked here.
@@ -78,13 +78,6 @@ impl Moderation {
         };
         rows.retain(|(key, _)| *key == state.key(key.1));
         Page::of_rows(rows, limit).map(|it| it.1).map_next(|it| it.1)
-    }
-
-    /// Asks whether an open case or the evidence of a closed one includes a file.
-    #[query(6)]
-    fn is_file_reported(&self, cx: &Context, file: FileId) -> bool {
-        let rows = cx.scan::<ReportedFiles>(&(file, SUBJECT_KEY_MIN), 1);
-        rows.iter().any(|(key, ())| key.0 == file)
     }
 
     /// Adds a report with a copy of its subject, and notifies the moderators.

@@ -21,9 +21,8 @@ use files::videos::api::{
 use social::blocks::api::check_blocked;
 use social::posts::api::{AuthorId, InspectPost, PostId, PostRef, Visibility, look_up};
 
-use crate::moderation::cases::IsFileReported;
 use crate::moderation::migration::{IsMigrated, MigrationId};
-use crate::moderation::moderators::may_moderate;
+use crate::moderation::moderators::{IsFileReported, may_moderate};
 use crate::moderation::types::ModerationId;
 
 /// Decides whether the caller may fetch a file now, in any size or form. Every way to its bytes asks this.

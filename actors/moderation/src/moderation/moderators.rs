@@ -12,7 +12,8 @@ use social::posts::api::TagName;
 use crate::moderation::inspect::SubjectContent;
 use crate::moderation::types::{
     FileRef, InvitationCode, LoggedChange, MODERATOR_INVITATIONS_MAX, ModerationEntry,
-    ModerationId, ModeratorError, ReportCase, ReportSubject, SiteInvitation, SubjectKey,
+    ModerationId, ModeratorError, ReportCase, ReportSubject, SUBJECT_KEY_MIN, SiteInvitation,
+    SubjectKey,
 };
 
 /// The moderation of the site. All of it is in tables.
@@ -202,6 +203,13 @@ impl Moderation {
     ) -> Page<ModerationEntry, Id> {
         let (before, limit) = (cursor.unwrap_or(Id::MAX), limit.items());
         Page::of_rows(cx.scan_back::<Log>(&before, limit + 1), limit).map(|it| it.1)
+    }
+
+    /// Asks whether an open case or the evidence of a closed one includes a file.
+    #[query(6)]
+    fn is_file_reported(&self, cx: &Context, file: FileId) -> bool {
+        let rows = cx.scan::<ReportedFiles>(&(file, SUBJECT_KEY_MIN), 1);
+        rows.iter().any(|(key, ())| key.0 == file)
     }
 }
 

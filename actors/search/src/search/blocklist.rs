@@ -1,11 +1,13 @@
 //! Blocklist entity: words and phrases that are not suggested and do not trend.
 
-use entity::builtin::prelude::{*};
+use entity::builtin::prelude::*;
 
-use crate::search::find::{_};
-use crate::search::popularity::{normal_form};
+use crate::search::popularity::normal_form;
 use crate::search::text::tokens::{runs, tokens};
-use crate::search::types::{BLOCKED_MAX, BlockSuggestionError, BlockedPhrases, BlockedSuggestions, BlocklistId, REMEMBERED_CHARS_MAX};
+use crate::search::types::{
+    BLOCKED_MAX, BlockSuggestionError, BlockedPhrases, BlockedSuggestions, BlocklistId,
+    REMEMBERED_CHARS_MAX,
+};
 
 /// The blocklist. All of it is in its table.
 #[data]
@@ -39,9 +41,10 @@ impl Blocklist {
     /// Takes a text off the blocklist. A repeat changes nothing.
     #[command(2, frees_space, json)]
     fn unblock_suggestion(
-&mut self, cx: &mut Context,
-    /// As it is listed, at most 80 characters.
-    text: String,
+        &mut self,
+        cx: &mut Context,
+        /// As it is listed, at most 80 characters.
+        text: String,
     ) {
         if let Some(text) = key(&text) {
             cx.remove::<Texts>(&text);

@@ -3,24 +3,31 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use base::accounts::api::{AccountProfile, Profile, UserId};
-use base::page::{PageLimit};
-use chat::chat::api::{ChatInboxId, ConversationId, NoMemberError, PageMessages, ReadableConversations};
+use base::page::PageLimit;
+use chat::chat::api::{
+    ChatInboxId, ConversationId, NoMemberError, PageMessages, ReadableConversations,
+};
 use drive::drive::api::{DriveId, LabelShares, ReadableShares, ShareIds};
-use entity::{Data, Release};
-use entity::builtin::prelude::{*};
+use entity::builtin::prelude::*;
 use entity::operation::{NO_ACCOUNT, STEPS_MAX};
-use entity::search::{Readers};
+use entity::search::Readers;
+use entity::{Data, Release};
 use social::blocks::api::{AllHidden, BlockerId};
 use social::follows::api::{AllFollowed, FollowerId};
 use social::posts::api::{Author, PostId, Visibility};
 
 use crate::search::hits::{LOAD_STEPS_MAX, Loaded, keys, load};
 use crate::search::index::entry::{FACETS, Keyword, hit_id};
-use crate::search::index::query::{FRESH_MAX_AGE_MS, Hits, HitsOrSynonyms, IndexQueries, IndexQuery, Matcher, THESAURUS_VIEW, VIEW};
+use crate::search::index::query::{
+    FRESH_MAX_AGE_MS, Hits, HitsOrSynonyms, IndexQueries, IndexQuery, Matcher, THESAURUS_VIEW, VIEW,
+};
 use crate::search::parse::{Matching, ParsedQuery};
 use crate::search::popularity::{NoteSearches, QUERY_KIND, Searched, SearcherId};
-use crate::search::request::{AuthorCount, KindCount, Search, SearchCursor, SearchFacets, SearchKind, SearchPage, SearchResult, TagCount};
-use crate::search::snippet::{snippet};
+use crate::search::request::{
+    AuthorCount, KindCount, Search, SearchCursor, SearchFacets, SearchKind, SearchPage,
+    SearchResult, TagCount,
+};
+use crate::search::snippet::snippet;
 use crate::search::types::{QUERY_CHARS_MAX, SearchError};
 
 /// The kinds that only their owner or a member finds.
@@ -30,7 +37,7 @@ const PRIVATE: [SearchKind; 3] = [SearchKind::File, SearchKind::Message, SearchK
 const ROUNDS_MAX: usize = 3;
 
 // Beside the rounds there are the scope, the synonyms, the authors and the looser queries.
-pub(super) const _: () = assert!(ROUNDS_MAX * (LOAD_STEPS_MAX + 2) + 7 <= STEPS_MAX);
+const _: () = assert!(ROUNDS_MAX * (LOAD_STEPS_MAX + 2) + 7 <= STEPS_MAX);
 
 /// Values of a facet that clients get.
 const FACET_VALUES: usize = 10;
@@ -306,10 +313,7 @@ impl CallerSearchScope {
     }
 
     /// One conversation, which the caller has to read.
-    async fn conversation(
-        of: ConversationId,
-        cx: &RequestContext,
-    ) -> Result<Self, Problem> {
+    async fn conversation(of: ConversationId, cx: &RequestContext) -> Result<Self, Problem> {
         cx.account()?;
         let limit = 1.try_into().expect("a page may have one item");
         cx.ask(&of, &PageMessages { cursor: None, is_forward: false, thread: None, limit }).await?;
@@ -320,11 +324,13 @@ impl CallerSearchScope {
     /// Runs a query on the public entries and on the private ones, as far as they are in the scope.
     pub(super) async fn ask(
         &self,
-        query: IndexQuery, cx: &RequestContext) -> Result<Hits, Problem> {
-ask_index(VIEW, &self.queries(query), cx).await
+        query: IndexQuery,
+        cx: &RequestContext,
+    ) -> Result<Hits, Problem> {
+        ask_index(VIEW, &self.queries(query), cx).await
     }
 
-    /// The queries that `Self::ask` runs.
+    /// The queries that [`Self::ask`] runs.
     fn queries(&self, mut public: IndexQuery) -> IndexQueries {
         if !self.hidden.is_empty() {
             public.excluded.push(Matcher::any(self.hidden.iter().map(|it| Keyword::Author(it.0))));

@@ -1,4 +1,4 @@
-//! Loads hits from the services that own them, as the caller and past the read cache. What they do not show is no result.
+//! Loads hits from the services that own them, as the caller and past the read cache. Hits that they do not show are dropped.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -6,14 +6,16 @@ use base::accounts::api::{Account, ReadProfile, UserId};
 use chat::chat::api::{Conversation, ConversationId, Seq, visible_messages};
 use crawler::crawls::api::{CrawlId, HostName, PageText, ReadPageText, Site};
 use drive::drive::api::{Drive, DriveId, EntryId, FindEntry, FoundEntry};
+use entity::builtin::prelude::*;
 use entity::{Key, Kind};
-use entity::builtin::prelude::{*};
 use files::media::api::{FileId, Library, LibraryId, ReadFile};
-use social::blocks::api::{hidden};
-use social::posts::api::{Attachment, Author, PostCard, PostId, PostRef, Tag, TagName, TaggedPosts, current_cards, look_up};
+use social::blocks::api::hidden;
+use social::posts::api::{
+    Attachment, Author, PostCard, PostId, PostRef, Tag, TagName, TaggedPosts, current_cards,
+    look_up,
+};
 
-use crate::search::find::{_};
-use crate::search::index::query::{Hit};
+use crate::search::index::query::Hit;
 use crate::search::request::{FoundPage, SearchKind, SearchResult};
 
 /// Most steps of [`load`].

@@ -17,19 +17,20 @@ pub mod workload;
 
 use base::accounts::api::{AccountClosed, Standing, StandingChanged};
 use entity::Method::{Delete, Get, Put};
-use entity::builtin::prelude::{*};
+use entity::builtin::prelude::*;
 
-use crate::search::blocklist::{BlockSuggestion, Blocklist, ListBlockedSuggestions, UnblockSuggestion};
-use crate::search::parse::{Matching, ParsedQuery};
-use crate::search::popularity::{EraseSearches, ForgetSearches, ListSearches, QueryCounter, SampleOneIn, Searcher, SearcherId, SearchersMin, SuspendSearches, UserSearched, suggested};
-use crate::search::request::{Search};
-use crate::search::suggest::{Suggest};
+use crate::search::blocklist::{
+    BlockSuggestion, Blocklist, ListBlockedSuggestions, UnblockSuggestion,
+};
+use crate::search::popularity::{
+    EraseSearches, ForgetSearches, ListSearches, QueryCounter, SampleOneIn, Searcher, SearcherId,
+    SearchersMin, SuspendSearches, UserSearched, suggested,
+};
+use crate::search::request::Search;
+use crate::search::suggest::Suggest;
 use crate::search::thesaurus::{DeleteSynonyms, ListSynonyms, SetSynonyms, Thesaurus};
 
-
-
 pub use parse::{Matching, ParsedQuery};
-
 pub use snippet::SnippetPart;
 
 /// What other services and plugins may use.

@@ -1,19 +1,23 @@
 //! Query syntax: words, `"phrases"`, `-excluded`, `prefix*`, `#tags`, `OR` and filters. Other signs separate words.
 
-use std::{slice};
-use std::collections::{BTreeSet};
-use std::time::{Duration};
+use std::collections::BTreeSet;
+use std::slice;
+use std::time::Duration;
 
 use base::accounts::api::{FindOwner, HandleName};
-use entity::builtin::prelude::{*};
-use social::posts::api::{TagName};
+use entity::builtin::prelude::*;
+use social::posts::api::TagName;
 
-use crate::search::find::{_};
-use crate::search::index::entry::{Keyword};
+use crate::search::index::entry::Keyword;
 use crate::search::index::query::{Clause, IndexQuery, Matcher, PhraseTerm};
-use crate::search::text::hangul::{dictionary_form, in_other_layout, keystrokes, may_end_noun, without_particle};
-use crate::search::text::tokens::{Script, ScriptRun, literal, name_key, regrouped, runs, splits, tokens, variants, with_other_long_vowels};
-use crate::search::types::{SynonymTokens};
+use crate::search::text::hangul::{
+    dictionary_form, in_other_layout, is_consonant, keystrokes, may_end_noun, without_particle,
+};
+use crate::search::text::tokens::{
+    Script, ScriptRun, literal, name_key, regrouped, runs, splits, tokens, variants,
+    with_other_long_vowels,
+};
+use crate::search::types::SynonymTokens;
 
 /// Most words in which typing errors are tolerated. Each costs a pass over the dictionary.
 const FUZZY_WORDS_MAX: usize = 8;
@@ -472,7 +476,7 @@ impl Word {
         !self.alternatives.is_empty() || self.runs.iter().any(is_inflected) || self.verb().is_some()
     }
 
-    /// Matches it in this very form. Where scripts are mixed, it takes `Self::literals` to tell English forms apart.
+    /// Matches it in this very form. Where scripts are mixed, it takes [`Self::literals`] to tell English forms apart.
     fn as_typed(&self) -> Matcher {
         let is_spaced = self.runs.iter().all(|it| it.script == Script::Spaced);
         self.literals().next().filter(|_| is_spaced).unwrap_or_else(|| phrase(&self.runs))

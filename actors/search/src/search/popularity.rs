@@ -4,20 +4,19 @@
 //! Counts decay forward (Cormode and others, 2009): a score is the time at which a single search would weigh as much as all
 //! together. So time alone changes neither a row nor the order, and the index sorts by popularity as it sorts by date.
 
-use std::time::{Duration};
+use std::time::Duration;
 
-use base::accounts::api::{UserId};
-use base::closing::{go_on};
+use base::accounts::api::UserId;
+use base::closing::go_on;
 use base::suspension::{Mark, PAGE_PAUSE};
 use base::text::{is_blank, is_ignorable};
-use entity::{Gather};
-use entity::builtin::prelude::{*};
+use entity::Gather;
+use entity::builtin::prelude::*;
 use entity::search::{Document, Related, Searchable};
-use unicode_normalization::{UnicodeNormalization};
+use unicode_normalization::UnicodeNormalization;
 
-use crate::search::find::{_};
-use crate::search::index::entry::{hit_id};
-use crate::search::types::{REMEMBERED_CHARS_MAX};
+use crate::search::index::entry::hit_id;
+use crate::search::types::REMEMBERED_CHARS_MAX;
 
 /// Names a user as one who searches. Lives where the user's account lives.
 #[data]
@@ -363,9 +362,10 @@ impl Searcher {
     /// Removes a search from the caller's history, or all. A repeat changes nothing.
     #[command(2, frees_space, json)]
     fn forget_searches(
-&mut self, cx: &mut Context,
-    /// The query, at most 80 characters; all when not given.
-    q: Option<String>,
+        &mut self,
+        cx: &mut Context,
+        /// The query, at most 80 characters; all when not given.
+        q: Option<String>,
     ) {
         self.forgotten_at = cx.now();
         let only = q.as_deref().map(normal_form);
@@ -375,9 +375,10 @@ impl Searcher {
     /// Removes the history of a deleted account.
     #[command(3, frees_space)]
     fn erase_searches(
-&mut self, cx: &mut Context,
-    /// Whether this is the final pass.
-    is_last: bool,
+        &mut self,
+        cx: &mut Context,
+        /// Whether this is the final pass.
+        is_last: bool,
     ) {
         self.history.clear();
         go_on(false, is_last, |is_last| EraseSearches { is_last }, cx);
@@ -385,10 +386,7 @@ impl Searcher {
 
     /// Withdraws the searches in the history from the popular ones during a suspension, or counts them again.
     #[command(4)]
-    fn suspend_searches(
-&mut self, cx: &mut Context,
-    is_suspended: bool,
-    ) {
+    fn suspend_searches(&mut self, cx: &mut Context, is_suspended: bool) {
         for it in self.history.iter().filter(|it| it.counted_at != Time::default()) {
             let search = CountSearch::of(cx.key().0, &it.search.q);
             let mark = MarkSearch { search, is_suspended };

@@ -1,23 +1,22 @@
 //! The fields of a search, and its results.
 
-use std::{fmt};
-use std::str::{FromStr};
+use std::fmt;
+use std::str::FromStr;
 
 use base::accounts::api::{AccountProfile, UserId, UserProfile};
-use base::page::{PageLimit};
-use base::text::{text};
+use base::page::PageLimit;
+use base::text::text;
 use chat::chat::api::{ConversationId, MessageView};
-use data_encoding::{BASE64URL_NOPAD};
+use data_encoding::BASE64URL_NOPAD;
 use drive::drive::api::{DriveEntry, ShareKey};
 use entity::{Data, Release, Time, data};
-use files::media::api::{FileView};
+use files::media::api::FileView;
 use social::posts::api::{PostCard, TagName};
 
-use crate::search::find::{_};
 use crate::search::index::query::{Place, SearchSort, Statistics};
-use crate::search::parse::{Matching};
-use crate::search::snippet::{SnippetPart};
-use crate::search::types::{QUERY_CHARS_MAX};
+use crate::search::parse::Matching;
+use crate::search::snippet::SnippetPart;
+use crate::search::types::QUERY_CHARS_MAX;
 
 /// Searches all that the caller may see, except what belongs to blocked and muted users.
 #[data(json)]

@@ -1,14 +1,13 @@
 //! Snippets: the part of a text around its first match, with the matches marked.
 
-use std::ops::{Range};
+use std::ops::Range;
 
-use entity::{data};
-use social::posts::api::{tags};
+use entity::data;
+use social::posts::api::tags;
 
-use crate::search::find::{_};
 use crate::search::index::entry::{Keyword, word_keywords};
 use crate::search::index::query::{IndexQuery, Matcher, PhraseTerm};
-use crate::search::text::hangul::{keystrokes};
+use crate::search::text::hangul::keystrokes;
 use crate::search::text::tokens::{Analysis, LITERAL_MARK, ScriptRun, Token};
 
 /// Longest snippet, in characters: two or three lines.

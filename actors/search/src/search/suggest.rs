@@ -1,20 +1,20 @@
 //! Suggestions for what a user has begun to type: searches, people behind `@`, and hashtags behind `#`.
 
 use base::accounts::api::{Account, AccountProfile, Profile, UserId};
+use entity::builtin::prelude::*;
 use entity::{Key, Kind};
-use entity::builtin::prelude::{*};
-use social::posts::api::{Tag};
+use social::posts::api::Tag;
 
-use crate::search::blocklist::{ReadBlocklist};
-use crate::search::find::{CallerSearchScope, _, caller};
+use crate::search::blocklist::ReadBlocklist;
+use crate::search::find::{CallerSearchScope, caller};
 use crate::search::hits::{hashtags, keys};
-use crate::search::index::entry::{Keyword};
+use crate::search::index::entry::Keyword;
 use crate::search::index::query::{FRESH_MAX_AGE_MS, Hit, IndexQuery, Matcher, SearchSort};
-use crate::search::parse::{name_boosts};
+use crate::search::parse::name_boosts;
 use crate::search::popularity::{ListSearches, QUERY_KIND, SearcherId};
-use crate::search::request::{SearchKind};
-use crate::search::text::hangul::{in_other_layout, initials};
-use crate::search::text::tokens::{name_key};
+use crate::search::request::SearchKind;
+use crate::search::text::hangul::{in_other_layout, initials, is_consonant};
+use crate::search::text::tokens::name_key;
 use crate::search::types::{BlocklistId, QUERY_CHARS_MAX, SUGGESTIONS_MAX, SearchError};
 
 /// Shortest prefix in which a typing error is tolerated, in keystrokes.
@@ -168,7 +168,11 @@ async fn complete(
 ) -> Result<Vec<Hit>, Problem> {
     let key = name_key(typed);
     if key.is_empty() {
-        return Ok(if is_punctuation(typed) { Vec::new() } else { scope.ask(of.clone(), cx).await?.hits });
+        return Ok(if is_punctuation(typed) {
+            Vec::new()
+        } else {
+            scope.ask(of.clone(), cx).await?.hits
+        });
     }
     let ask = |matcher: fn(String) -> Matcher, key: &str| {
         let mut query = of.clone();

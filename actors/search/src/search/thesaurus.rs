@@ -1,12 +1,14 @@
 //! Thesaurus entity: sets of synonyms. Queries are expanded with them, so a change needs no rebuild.
 
-use base::page::{PageLimit};
-use entity::builtin::prelude::{*};
+use base::page::PageLimit;
+use entity::builtin::prelude::*;
 
-use crate::search::find::{_};
-use crate::search::index::query::{Matcher};
+use crate::search::index::query::Matcher;
 use crate::search::text::tokens::{ScriptRun, runs, tokens};
-use crate::search::types::{SYNONYMS_MAX, SYNONYM_CHARS_MAX, SYNONYM_SETS_MAX, SynonymError, SynonymSet, SynonymSets, SynonymTokens, ThesaurusId};
+use crate::search::types::{
+    SYNONYM_CHARS_MAX, SYNONYM_SETS_MAX, SYNONYMS_MAX, SynonymError, SynonymSet, SynonymSets,
+    SynonymTokens, ThesaurusId,
+};
 
 /// The thesaurus. All of it is in its table.
 #[data]
@@ -23,12 +25,13 @@ impl Thesaurus {
     /// Makes words or phrases find each other in searches. It replaces the set of that name.
     #[command(1, json)]
     fn set_synonyms(
-&mut self, cx: &mut Context,
-    /// The name of the set, at most 40 characters.
-    name: String,
-    /// Two to at most 10, each of at most 40 characters.
-    #[schemars(extend("examples" = [["tv", "television"]]))]
-    words: Vec<String>,
+        &mut self,
+        cx: &mut Context,
+        /// The name of the set, at most 40 characters.
+        name: String,
+        /// Two to at most 10, each of at most 40 characters.
+        #[schemars(extend("examples" = [["tv", "television"]]))]
+        words: Vec<String>,
     ) -> Result<SynonymSet, SynonymError> {
         if !(2..=SYNONYMS_MAX).contains(&words.len())
             || !words.iter().chain([&name]).all(|it| is_valid(it))
@@ -73,7 +76,7 @@ impl Thesaurus {
         let mut rows = cx.scan_all::<Sets>(SYNONYM_SETS_MAX);
         rows.retain(|it| Some(&it.0) > cursor.as_ref());
         let Page { items, next } = Page::of_rows(rows, limit.items()).map(|it| it.1);
-SynonymSets { items, next }
+        SynonymSets { items, next }
     }
 
     /// Asks for all synonyms in the form in which they are matched.

@@ -1,8 +1,6 @@
 //! Limits and refusals of search, and the ids and replies of the blocklist and the thesaurus.
 
-use entity::builtin::prelude::{*};
-
-
+use entity::builtin::prelude::*;
 
 /// Names the blocklist.
 #[data]
@@ -32,7 +30,6 @@ pub const QUERY_CHARS_MAX: usize = 300;
 /// Longest query that is remembered and suggested, and longest entry of the blocklist, in characters: one line.
 pub const REMEMBERED_CHARS_MAX: usize = 80;
 
-
 /// Most suggestions for one prefix.
 pub const SUGGESTIONS_MAX: usize = 10;
 
@@ -48,22 +45,6 @@ pub const SYNONYMS_MAX: usize = 10;
 /// Longest synonym and longest name of a set, in characters: a few words.
 pub const SYNONYM_CHARS_MAX: usize = 40;
 
-
-
-
-
-
-
-
-
-
-
-
-
-
-
-
-
 /// The blocklist of suggestions.
 #[data(json)]
 pub struct BlockedSuggestions {
@@ -77,7 +58,6 @@ pub struct BlockedPhrases {
     /// At most [`BLOCKED_MAX`], with a space before and behind each token.
     pub phrases: Vec<String>,
 }
-
 
 /// Some sets of synonyms.
 #[data(json)]

@@ -3,13 +3,15 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use base::accounts::api::{UserId};
-use entity::{Id};
-use entity::setting::{Settings};
+use base::accounts::api::UserId;
+use entity::Id;
+use entity::setting::Settings;
 use workload::{Call, Done, Fate, PendingOperations, Rng, View, Workload, Wrong, holds};
 
-use crate::search::find::{_};
-use crate::search::popularity::{ForgetSearches, IsSuggested, ListSearches, NoteSearches, QueryCounterId, Searched, SearcherId, SearchersMin};
+use crate::search::popularity::{
+    ForgetSearches, IsSuggested, ListSearches, NoteSearches, QueryCounterId, Searched, SearcherId,
+    SearchersMin,
+};
 
 /// The first user of this workload.
 const USERS_FROM: u128 = 58_000_000;
