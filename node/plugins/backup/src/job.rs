@@ -52,7 +52,7 @@ const LISTED_ON_DISK_MAX: usize = 50_000;
 const RETENTION_PERIOD: Duration = Duration::from_hours(1);
 
 /// Makes a backup.
-#[data]
+#[data(json)]
 pub(crate) struct StartBackup {
     /// An absolute folder on the machine of this node, or `s3://bucket/prefix`.
     pub(crate) target: String,
@@ -64,7 +64,7 @@ pub(crate) struct StartBackup {
 }
 
 /// A complete backup.
-#[data]
+#[data(json)]
 pub(crate) struct BackupReport {
     /// The moment that it restores.
     until: Time,

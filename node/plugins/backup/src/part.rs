@@ -111,7 +111,7 @@ struct BackupStatus {
 }
 
 /// Backups, as this node sees them.
-#[data]
+#[data(json)]
 struct BackupsView {
     /// Whether the backup that was started here last has not ended.
     running: bool,
@@ -134,7 +134,7 @@ struct BackupsView {
 }
 
 /// The schedule of backups. The first node that has one and is up runs it.
-#[data]
+#[data(json)]
 struct BackupSchedule {
     /// The name of that node.
     node: String,
@@ -147,7 +147,7 @@ struct BackupSchedule {
 }
 
 /// Why a backup has failed.
-#[data]
+#[data(json)]
 struct BackupFailure {
     /// A stable code.
     code: String,

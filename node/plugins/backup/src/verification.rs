@@ -160,7 +160,7 @@ const SHOWN_FOR: Duration = Duration::from_hours(24);
 const LOGGED_MAX: usize = 100;
 
 /// Something about backups that an operator should look at.
-#[data]
+#[data(json)]
 pub(crate) struct BackupWarning {
     /// A stable code.
     pub(crate) code: String,

@@ -41,14 +41,14 @@ pub(crate) struct ClusterPort {
 }
 
 /// The nodes that serve the Redis protocol.
-#[data]
+#[data(json)]
 pub(crate) struct StorePorts {
     /// Those that have answered within a second.
     ports: Vec<StorePort>,
 }
 
 /// The Redis port of a node.
-#[data]
+#[data(json)]
 struct StorePort {
     /// The number of the node.
     node: u32,

@@ -41,7 +41,7 @@ const PLACEHOLDERS: &str = "$posthog_cookieless,0,[object Object],anonymous,dist
                             guest,id,none,not_authenticated,null,true,undefined";
 
 /// Erases a person.
-#[data]
+#[data(json)]
 struct ErasePerson {
     /// Any of the person's ids, at most 200 bytes.
     person: String,

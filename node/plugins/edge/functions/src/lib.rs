@@ -1,6 +1,6 @@
 //! Runs the operator's JavaScript for requests, events and schedules.
 //!
-//! - `runner`: the processes of each version; calls for requests and jobs
+//! - `runner`: the processes of each version; calls for requests and jobs, their host calls, and their log
 //! - `messages`: HTTP messages to and from a function
 //! - `events`: consumer that makes jobs of events
 //!

@@ -173,7 +173,7 @@ const METRICS: [Metric; 4] = [
 ];
 
 /// Where blobs are kept.
-#[data]
+#[data(json)]
 #[derive(Copy)]
 enum BlobLocation {
     /// On the disks of the nodes.
@@ -183,14 +183,14 @@ enum BlobLocation {
 }
 
 /// Moves all blobs.
-#[data]
+#[data(json)]
 struct MoveBlobs {
     /// Where to.
     location: BlobLocation,
 }
 
 /// Where the blobs are.
-#[data]
+#[data(json)]
 struct BlobsView {
     /// Where new ones go.
     location: BlobLocation,
@@ -203,8 +203,9 @@ struct BlobsView {
 }
 
 /// The blobs of a node.
-#[data]
+#[data(json)]
 struct NodeBlobs {
+    /// Its name.
     name: String,
     /// None if it has not answered.
     report: Option<BlobReport>,

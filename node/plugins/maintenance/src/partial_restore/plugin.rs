@@ -58,7 +58,7 @@ struct Restores {
 }
 
 /// Restores a store, or a bucket of an account.
-#[data(secret)]
+#[data(json, secret)]
 struct StartRestore {
     /// An absolute folder on the machine of this node, or `s3://bucket/prefix`.
     target: String,
@@ -86,7 +86,7 @@ enum RestoreSource {
 }
 
 /// The restore that was started on this node last.
-#[data]
+#[data(json)]
 #[derive(Default)]
 struct RestoreView {
     /// The new name. Null if the node has run no restore since it has started.
@@ -102,7 +102,7 @@ struct RestoreView {
 }
 
 /// Why a restore has failed.
-#[data]
+#[data(json)]
 struct RestoreFailure {
     /// A stable code.
     code: String,

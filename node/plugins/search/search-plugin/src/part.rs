@@ -37,7 +37,7 @@ struct SearchService {
 }
 
 /// The search index of the cluster.
-#[data]
+#[data(json)]
 struct SearchStatus {
     /// The engine of the node that says so.
     engine: SearchEngine,
@@ -46,7 +46,7 @@ struct SearchStatus {
 }
 
 /// Where the search index is.
-#[data]
+#[data(json)]
 #[derive(Copy)]
 enum SearchEngine {
     /// There is none.
@@ -58,7 +58,7 @@ enum SearchEngine {
 }
 
 /// The search index on one node.
-#[data]
+#[data(json)]
 struct SearchNode {
     /// The name of the node.
     name: String,

@@ -40,7 +40,7 @@ pub trait SearchEngineIndex: Send + Sync {
 pub type Checkpoints = BTreeMap<ShardId, Checkpoint>;
 
 /// How far a shard is indexed: its log up to a position, and all its rows but those that wait for a scan.
-#[data]
+#[data(json)]
 #[derive(Default)]
 pub struct Checkpoint {
     /// The last entry of the log that was read.

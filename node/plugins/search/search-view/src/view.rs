@@ -528,7 +528,7 @@ async fn current(view: &SearchView) -> Option<SynonymTokens> {
 }
 
 /// The search index, as one node sees it.
-#[data]
+#[data(json)]
 #[derive(Default)]
 pub struct IndexStatus {
     /// The shards that it indexes: its replicas, or with an external engine those that it leads.
@@ -546,8 +546,9 @@ pub struct IndexStatus {
 }
 
 /// How far a shard is indexed.
-#[data]
+#[data(json)]
 pub struct IndexedShard {
+    /// The shard.
     pub shard: ShardId,
     /// Whether it answers.
     pub state: IndexState,
@@ -558,7 +559,7 @@ pub struct IndexedShard {
 }
 
 /// How complete the index of a shard is. Queries take the best one, and are partial unless that is current.
-#[data]
+#[data(json)]
 #[derive(Copy, Ord, PartialOrd)]
 pub enum IndexState {
     /// It lacks older things, until its rebuild ends.

@@ -71,7 +71,7 @@ pub(crate) struct SharedCounts {
 }
 
 /// An entry before it is encrypted. Times are since 1970.
-#[data(json)]
+#[data]
 struct Record {
     /// The last purge that the node knew before the fetch.
     position: Offset,

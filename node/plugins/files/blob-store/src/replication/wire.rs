@@ -7,7 +7,7 @@ use object_store::path::Path;
 /// Most bytes of a blob in one message: whole blocks.
 pub(crate) const CHUNK_BYTES: usize = 1 << 20;
 
-#[data(json)]
+#[data]
 pub(crate) enum Request {
     /// Stages the bytes of the message. With `facts` the upload is complete, and becomes a durable copy.
     Write { upload: u64, name: Name, from: u64, facts: Option<Facts> },
@@ -27,7 +27,7 @@ pub(crate) enum Request {
     Repair,
 }
 
-#[data(json)]
+#[data]
 pub(crate) enum Response {
     Done,
     /// The bytes that were asked for follow.
@@ -41,7 +41,7 @@ pub(crate) enum Response {
 }
 
 /// What is known of a blob besides its bytes.
-#[data(json)]
+#[data]
 #[derive(Copy)]
 pub(crate) struct Facts {
     pub(crate) size: u64,
@@ -49,7 +49,7 @@ pub(crate) struct Facts {
 }
 
 /// A copy in a list.
-#[data(json)]
+#[data]
 pub(crate) struct Listed {
     pub(crate) name: Name,
     pub(crate) facts: Facts,
@@ -77,7 +77,7 @@ pub(crate) const PARTITIONS: u16 = 1_024;
 const NAME_BYTES_MAX: usize = 200;
 
 /// The path of a blob, with full stops between its parts.
-#[data(json)]
+#[data]
 #[derive(Ord, PartialOrd)]
 pub(crate) struct Name(pub(crate) String);
 

@@ -1,4 +1,4 @@
-//! Sizes of a picture: all named ones, which are made ahead, or one that is asked for.
+//! Sizes of uploaded pictures, for the worker that stores them and for downloads that ask for others.
 
 use std::io;
 use std::sync::Arc;
@@ -11,7 +11,7 @@ use files::media::api::{
 use files::media::size::AVATAR_SIDE;
 use futures::future::BoxFuture;
 use images::{DecodedImage, Picture, ResizeSpec};
-pub use images::{ImageError, PictureOutputFormat, Pixels};
+pub use images::{ImageError, PictureOutputFormat, Pixels, decoding_bytes};
 use tokio::time::Instant;
 
 /// A picture in all its sizes.
