@@ -9,7 +9,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use base::outcome::{DELIVERY_VIEW, Delivery, PAUSE_MAX, PAUSE_MIN, after_change};
+use base::outcome::{DELIVERY_VIEW, Delivery, PAUSE_MAX, PAUSE_MIN, partly_done};
 use base::write_check;
 use boot::secret::Secret;
 use boot::world::SECRET_BYTES;
@@ -410,7 +410,7 @@ pub(crate) fn after(problem: Problem, calls: usize) -> Problem {
     let denies = is_repeated(class) || class.status >= 500 && Effect::of(class) == Effect::None;
     match calls {
         1.. if denies => Failure::Unknown.problem(),
-        1.. if class.status == 413 => after_change(problem),
+        1.. if class.status == 413 => partly_done(problem),
         _ => problem,
     }
 }
