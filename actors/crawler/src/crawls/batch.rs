@@ -94,16 +94,6 @@ pub struct Validators {
     pub last_modified: Option<String>,
 }
 
-/// Stores what the job has left out of some pages, unless their batch has ended.
-#[data]
-pub struct StoreNotes {
-    pub batch: Id,
-    /// At most [`BATCH_PAGES_MAX`].
-    pub notes: Vec<PageNote>,
-    /// Links that are too deep or shaped like a trap, each as "URL are WHY"; at most as many as fit into a command.
-    pub cut_links: Vec<PageNote>,
-}
-
 /// What is left out of a page, and why.
 #[data]
 pub struct PageNote {

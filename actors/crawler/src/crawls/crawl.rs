@@ -9,10 +9,8 @@ use files::objects::api::{ReadBucket, StorageId, is_service_bucket};
 
 use crate::crawls::batch::{BATCH_PAGES_MAX, CrawlJob, Turn};
 use crate::crawls::types::{
-    CRAWLS_MAX, CrawlArchive, CrawlHost, CrawlHostPage, CrawlId, CrawlIds, CrawlListId,
-    CrawlSettings, CrawlState, CrawlView, DropCrawl, ForgetCrawl, HostName, NoteCrawl,
-    OpenCrawlError, OpenCrawlWith, PageCounts, SteerCrawlError, TurnEnded, UnknownCrawlError,
-    batches_queue, invalid,
+    CRAWLS_MAX, CrawlArchive, CrawlId, CrawlSettings, CrawlState, CrawlView, DropCrawl, HostName,
+    OpenCrawlError, PageCounts, SteerCrawlError, UnknownCrawlError, batches_queue, invalid,
 };
 
 type Cx<'a> = Context<'a, Crawl>;
@@ -82,13 +80,39 @@ enum HostPhase {
 #[data]
 pub(super) struct HostError(String);
 
+/// Begins a crawl. A repeat changes nothing.
+#[data]
+pub struct OpenCrawlWith(pub CrawlSettings);
+
+/// A page of hosts.
+#[data(json)]
+pub struct CrawlHostPage {
+    /// At most 100.
+    pub items: Vec<CrawlHost>,
+    /// Where to go on (`cursor`), when there are more.
+    pub next: Option<HostName>,
+}
+
+/// A host of a crawl.
+#[data(json)]
+pub struct CrawlHost {
+    /// Its name.
+    pub host: HostName,
+    /// Addresses that were fetched.
+    pub fetched: u64,
+    /// Addresses that wait.
+    pub queued: u64,
+    /// Why its last turn has failed, or one of its seeds; at most 300 characters.
+    pub error: Option<String>,
+}
+
 #[actor(
     "crawls.crawl", key = CrawlId, tables(Settings, Hosts, Waiting, HostErrors),
     handlers(old_layouts)
 )]
 impl Crawl {
     #[command(7)]
-    fn open_crawl_with(
+    pub(super) fn open_crawl_with(
         &mut self,
         open: OpenCrawlWith,
         cx: &mut Context,
@@ -101,7 +125,7 @@ impl Crawl {
             cx.send_or(&CrawlListId(0), &NoteCrawl(cx.key()), &DeleteCrawl {});
             NewJob::new(JobId(cx.id()), &CrawlJob::Seeds(cx.key())).enqueue(cx, &batches_queue());
         }
-        Ok(self.answer(ReadCrawl {}, cx).expect("it has a state"))
+        Ok(self.read_crawl(cx).expect("it has a state"))
     }
 
     /// Pauses, resumes or cancels a crawl. Batches that are under way end first.
@@ -131,7 +155,7 @@ impl Crawl {
         }
         (self.state, self.reason) = (Some(state), reason);
         self.grant(cx);
-        Ok(self.answer(ReadCrawl {}, cx).expect("it has a state"))
+        Ok(self.read_crawl(cx).expect("it has a state"))
     }
 
     /// Deletes a crawl, and soon after its pages. WARC files stay. A repeat changes nothing.
@@ -197,9 +221,25 @@ impl Crawl {
         self.grant(cx);
     }
 
+    /// A host gives its turn back.
     #[command(5)]
-    fn turn_ended(&mut self, ended: TurnEnded, cx: &mut Context) {
-        let TurnEnded { host, granted, counts, queued, wants_more, has_stored, error } = ended;
+    fn turn_ended(
+        &mut self,
+        cx: &mut Context,
+        host: HostName,
+        /// The pages of the budget that the turn had.
+        granted: u32,
+        /// What came of it.
+        counts: PageCounts,
+        /// Addresses that the host has yet to fetch.
+        queued: u64,
+        /// Whether it wants another turn.
+        wants_more: bool,
+        /// Whether it has ever stored a page of the crawl.
+        has_stored: bool,
+        /// Why it has failed, or one of its seeds; at most 300 characters.
+        error: Option<String>,
+    ) {
         let Some(known) = self.state.and(cx.get::<Hosts>(&host)) else { return };
         let before = self.counts;
         self.counts = PageCounts {
@@ -247,7 +287,7 @@ impl Crawl {
     fn read_crawl(&self, cx: &Context) -> Result<CrawlView, UnknownCrawlError> {
         let is_idle = !self.is_seeding && self.turns == 0 && self.waiting.0 == self.waiting.1;
         let state = self.state.ok_or(UnknownCrawlError::Unknown)?;
-        let mut settings = self.answer(ReadCrawlSettings {}, cx)?;
+        let mut settings = self.read_crawl_settings(cx)?;
         let (state, reason) = if state != CrawlState::Running || !is_idle {
             (state, self.reason.clone())
         } else if self.has_stored {
@@ -352,6 +392,26 @@ impl Crawl {
 
 // List entity: the ids of all crawls.
 
+/// Names the list of crawls, of which there is one.
+#[data]
+#[derive(Copy, Ord, PartialOrd)]
+pub struct CrawlListId(pub u8);
+
+entity::key! { CrawlListId(u8) }
+
+/// The ids of all crawls, at most [`CRAWLS_MAX`], oldest first.
+#[data]
+#[derive(Default)]
+pub struct CrawlIds(pub Vec<CrawlId>);
+
+/// Lists a crawl. A repeat changes nothing.
+#[data]
+pub struct NoteCrawl(pub CrawlId);
+
+/// Takes a crawl off the list.
+#[data]
+pub struct ForgetCrawl(pub CrawlId);
+
 #[actor("crawls.list", key = CrawlListId)]
 impl CrawlIds {
     #[command(1)]
@@ -380,13 +440,13 @@ impl CrawlIds {
 
 /// Crawls.
 #[json]
-pub(super) struct CrawlList {
+pub struct CrawlList {
     /// At most 100, newest first.
     items: Vec<CrawlView>,
 }
 
 #[operation(errors(OpenCrawlError))]
-async fn crawl_settings(
+async fn start_crawl(
     request: &CrawlSettings,
     cx: &RequestContext,
 ) -> Result<Dated<CrawlView>, Problem> {

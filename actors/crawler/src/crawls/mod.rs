@@ -11,9 +11,11 @@ pub mod workload;
 use entity::builtin::prelude::*;
 use entity::search::Searchable;
 
-use crate::crawls::crawl::{Crawl, DeleteCrawl, ListCrawlHosts, ListCrawls, ReadCrawl, SteerCrawl};
+use crate::crawls::crawl::{
+    Crawl, CrawlIds, DeleteCrawl, ListCrawlHosts, ListCrawls, ReadCrawl, SteerCrawl,
+};
 use crate::crawls::site::{ListCrawledPages, Site, TextParts, Texts, document};
-use crate::crawls::types::{CrawlIds, CrawlSettings, PageFetched};
+use crate::crawls::types::{CrawlSettings, PageFetched};
 
 /// What other services and plugins may use.
 pub mod api {

@@ -3,10 +3,8 @@
 use base::jobs::api::Priority;
 use entity::builtin::prelude::*;
 
-use crate::crawls::crawl::Crawl;
-use crate::crawls::types::{
-    CrawlArchive, CrawlScope, CrawlSettings, CrawlView, OpenCrawlError, OpenCrawlWith,
-};
+use crate::crawls::crawl::{Crawl, OpenCrawlWith};
+use crate::crawls::types::{CrawlArchive, CrawlScope, CrawlSettings, CrawlView, OpenCrawlError};
 
 base::old_layouts! {
     pub struct CrawlSettingsV1 for CrawlSettings {
@@ -29,6 +27,6 @@ impl Crawl {
         open: OpenCrawl,
         cx: &mut Context,
     ) -> Result<CrawlView, OpenCrawlError> {
-        self.handle(OpenCrawlWith(open.0.into()), cx)
+        self.open_crawl_with(OpenCrawlWith(open.0.into()), cx)
     }
 }

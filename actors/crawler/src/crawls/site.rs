@@ -1,4 +1,7 @@
 //! Host entity: the addresses that each crawl has seen there, and the one batch that is under way.
+//!
+//! A page is stored as itself until the canonical page that it names is stored and indexable. So an address that fails,
+//! redirects, names another or is never fetched hides nothing. The two pages may be of two hosts.
 
 use std::time::Duration;
 
@@ -11,17 +14,15 @@ use entity::transaction::Order;
 
 use crate::crawls::batch::{
     BATCH_PAGES_MAX, BatchPage, BatchView, Canonicity, Content, CrawlJob, Fetched, HostFailure,
-    Link, PageName, PageNote, PageOutcome, PageText, ROBOTS_BYTES_MAX, StoreNotes, Turn,
-    Validators,
+    Link, PageName, PageNote, PageOutcome, PageText, ROBOTS_BYTES_MAX, Turn, Validators,
 };
-use crate::crawls::crawl::{CountAlias, WantTurns};
+use crate::crawls::crawl::{CountAlias, TurnEnded, WantTurns};
 use crate::crawls::types::{
-    CrawlId, CrawledPage, CrawledPages, DropCrawl, HostName, IsCanonical, PageCounts, PageFetched,
-    ReadPageText, ResolveAliases, Revisit, TurnEnded, UnknownCrawlError, batches_queue,
+    CrawlId, DropCrawl, HostName, PageCounts, PageFetched, UnknownCrawlError, batches_queue,
     fingerprint,
 };
 
-pub(super) type Cx<'a> = Context<'a, Site>;
+type Cx<'a> = Context<'a, Site>;
 
 /// How long a robots.txt holds. Source: RFC 9309, 2.4.
 const ROBOTS_TTL: Duration = Duration::from_hours(24);
@@ -34,36 +35,82 @@ const TRAP_DUPLICATES_MIN: u32 = 25;
 
 const TRAP_RATIO: u32 = 4;
 
+/// Most aliases that one command resolves.
+const RESOLVED_MAX: usize = 200;
+
+/// Most rows of a table that one command removes.
+const REMOVED_MAX: usize = 200;
+
 /// A host.
 #[data(json)]
 #[derive(Default)]
 pub struct Site {
-    pub(super) batch: Option<Batch>,
+    batch: Option<Batch>,
     /// Those that wait for it; one for each crawl at most.
     turns: Vec<Turn>,
     /// The pause that the last batch has asked for.
-    pub(super) pause_ms: u32,
+    pause_ms: u32,
     /// Batches in a row that have failed.
-    pub(super) failures: u8,
-    pub(super) not_before: Option<Time>,
+    failures: u8,
+    not_before: Option<Time>,
 }
 
 #[data(json)]
-pub(super) struct Batch {
-    pub(super) id: Id,
-    pub(super) turn: Turn,
+struct Batch {
+    id: Id,
+    turn: Turn,
     origin: String,
     /// None once its crawl is deleted.
-    pub(super) entries: Vec<BatchEntry>,
+    entries: Vec<BatchEntry>,
 }
 
 #[data(json)]
 #[derive(Copy)]
-pub(super) struct BatchEntry {
-    pub(super) page: Id,
+struct BatchEntry {
+    page: Id,
     /// Its number in [`Due`] if it is a revisit, otherwise in [`Queue`].
-    pub(super) place: Id,
-    pub(super) is_revisit: bool,
+    place: Id,
+    is_revisit: bool,
+}
+
+/// Asks for a turn if a page is due again. A host sends this to itself.
+#[data]
+pub struct Revisit(pub CrawlId);
+
+/// Asks whether a page is stored, may be indexed, and names no other as canonical.
+#[data]
+pub struct IsCanonical(pub CrawlId, pub Id);
+
+/// Has the pages marked that wait for this canonical one. A host sends this to itself.
+#[data]
+pub struct ResolveAliases(pub CrawlId, pub Id);
+
+/// Asks for the text of a page that search has found, as far as an answer holds it.
+#[data]
+pub struct ReadPageText(pub CrawlId, pub Id);
+
+/// A page of addresses.
+#[data(json, version = 2)]
+pub struct CrawledPages {
+    /// At most 100.
+    pub items: Vec<CrawledPage>,
+    /// Where to go on (`cursor`), when there are more.
+    pub next: Option<Id>,
+}
+
+/// An address that a crawl knows.
+#[data(json)]
+pub struct CrawledPage {
+    /// Its URL, at most 2,000 bytes.
+    pub url: String,
+    /// Links from a seed to it.
+    pub depth: u32,
+    /// What became of it; none while it waits.
+    pub outcome: Option<PageOutcome>,
+    /// When that was.
+    pub fetched_at: Option<Time>,
+    /// Why the page, a part of it or some of its links are left out; at most 4,000 bytes.
+    pub reason: Option<String>,
 }
 
 #[actor(
@@ -246,22 +293,29 @@ impl Site {
         cx.send(&crawl, &CountAlias {});
     }
 
+    /// Stores what the job has left out of some pages, unless their batch has ended.
     #[command(12)]
-    fn store_notes(&mut self, it: StoreNotes, cx: &mut Context) {
-        for PageNote { page, text } in it.notes {
-            if let Some(key) = self.key_in(it.batch, page) {
-                cx.put::<Notes>(&key, &StoredNote { batch: it.batch, text });
+    fn store_notes(
+        &mut self,
+        cx: &mut Context,
+        batch: Id,
+        /// At most [`BATCH_PAGES_MAX`].
+        notes: Vec<PageNote>,
+        /// Links that are too deep or shaped like a trap, each as "URL are WHY"; at most as many as fit into a command.
+        cut_links: Vec<PageNote>,
+    ) {
+        for PageNote { page, text } in notes {
+            if let Some(key) = self.key_in(batch, page) {
+                cx.put::<Notes>(&key, &StoredNote { batch, text });
             }
         }
-        let Some(batch) = self.batch.as_ref().filter(|own| own.id == it.batch) else {
-            return;
-        };
-        let crawl = batch.turn.crawl;
+        let Some(own) = self.batch.as_ref().filter(|it| it.id == batch) else { return };
+        let crawl = own.turn.crawl;
         let totals = cx.get::<Totals>(&(crawl, Id::MIN)).filter(|it| it.seed_error.is_none());
         let Some(mut totals) = totals else { return };
-        cx.prefetch::<Pages>(it.cut_links.iter().map(|it| (crawl, it.page)));
+        cx.prefetch::<Pages>(cut_links.iter().map(|it| (crawl, it.page)));
         // A link back to a known page leaves nothing out.
-        let cut = it.cut_links.into_iter().find(|it| cx.get::<Pages>(&(crawl, it.page)).is_none());
+        let cut = cut_links.into_iter().find(|it| cx.get::<Pages>(&(crawl, it.page)).is_none());
         if let Some(PageNote { page, text }) = cut {
             totals.seed_error = Some(SeedError { page, why: format!("{CUT_LINKS}{text}") });
             cx.put::<Totals>(&(crawl, Id::MIN), &totals);
@@ -368,11 +422,10 @@ impl Site {
         batch: Id,
         /// At most as many as fit into a command.
         texts: Vec<PageText>,
-    ) -> Result<(), Never> {
+    ) {
         for part in texts {
-            self.handle(StoreTextPart { batch, index: 0, count: 1, part }, cx)?;
+            self.store_text_part(cx, batch, 0, 1, part);
         }
-        Ok(())
     }
 
     /// Stores a part of a long text, unless its batch has ended. Part 0 is sent last, and has the page indexed.
@@ -422,7 +475,7 @@ impl Site {
     }
 
     /// Makes a batch of the next turn, unless one is under way. A turn without work is given back.
-    pub(super) fn begin(&mut self, cx: &mut Cx<'_>) {
+    fn begin(&mut self, cx: &mut Cx<'_>) {
         while self.batch.is_none() && !self.turns.is_empty() {
             let turn = self.turns.remove(0);
             let size =
@@ -474,7 +527,7 @@ fn end_turn(
     cx.send(&turn.crawl, &ended);
 }
 
-pub(super) fn known(crawl: CrawlId, page: Id, cx: &Cx<'_>) -> KnownPage {
+fn known(crawl: CrawlId, page: Id, cx: &Cx<'_>) -> KnownPage {
     cx.get::<Pages>(&(crawl, page)).expect("a queue names it")
 }
 
@@ -495,111 +548,84 @@ fn origin(url: &str) -> String {
 
 // Rows of a host. All but its robots.txt belong to one crawl, and have that and a number as their key.
 
-macro_rules! tables {
-    ($($(#[$about:meta])* $table:ident $name:literal $tag:literal: $row:ty;)+) => {
-        $(
-            $(#[$about])*
-            pub(super) enum $table {}
-
-            impl Table for $table {
-                const NAME: &'static str = $name;
-                const TAG: u8 = $tag;
-                type Key = (CrawlId, Id);
-                type Row = $row;
-            }
-        )+
-
-        /// Removes some rows of a crawl, and says whether there were any.
-        fn remove_some(crawl: CrawlId, cx: &mut Context<'_, Site>) -> bool {
-            [$(remove_of::<$table>(crawl, cx)),+].contains(&true)
-        }
-    };
-}
-
 tables! {
     /// Every address that was seen, by its fingerprint.
-    Pages "pages" 1: KnownPage;
+    1: pub(super) Pages "pages": (CrawlId, Id) => KnownPage;
     /// The addresses that wait, by depth and number.
-    Queue "queue" 2: Id;
+    2: pub(super) Queue "queue": (CrawlId, Id) => Id;
     /// The pages that are fetched again, by time and number.
-    Due "due" 3: Id;
+    3: pub(super) Due "due": (CrawlId, Id) => Id;
     /// The texts for search, or their first parts, by the fingerprint of their address.
-    Texts "texts" 4: PageText;
+    4: pub(super) Texts "texts": (CrawlId, Id) => PageText;
     /// The first page with each content, by the fingerprint of that.
-    Bodies "bodies" 5: Id;
+    5: pub(super) Bodies "bodies": (CrawlId, Id) => Id;
     /// The first page with each vocabulary, by its pattern and the hash of that.
-    Simhashes "simhashes" 6: Id;
+    6: pub(super) Simhashes "simhashes": (CrawlId, Id) => Id;
     /// How the pages of each pattern have turned out.
-    Patterns "patterns" 7: PatternCounts;
+    7: pub(super) Patterns "patterns": (CrawlId, Id) => PatternCounts;
     /// One row, with the number 0.
-    Totals "totals" 8: SiteTotals;
+    8: pub(super) Totals "totals": (CrawlId, Id) => SiteTotals;
     /// The pages that wait for their canonical address, by half of its fingerprint and half of their own.
-    Aliases "aliases" 10: PageName;
+    10: pub(super) Aliases "aliases": (CrawlId, Id) => PageName;
     /// What is left out of a page, by its fingerprint.
-    Notes "notes" 12: StoredNote;
-}
-
-tables! {
+    12: pub(super) Notes "notes": (CrawlId, Id) => StoredNote;
     /// The further parts of long [`Texts`], from 1 on.
     11: pub(super) TextParts "text_parts": ((CrawlId, Id), u8) => String;
     /// The robots.txt of each origin.
     9: pub(super) RobotsFiles "robots": String => StoredRobots;
 }
 
-/// Most rows of a table that one command removes.
-const REMOVED_MAX: usize = 200;
-
 #[data]
 pub(super) struct KnownPage {
-    pub(super) link: Link,
+    link: Link,
     /// With its time.
-    pub(super) outcome: Option<(PageOutcome, Time)>,
-    pub(super) validators: Validators,
-    pub(super) digest: Option<Id>,
-    pub(super) canonicity: Canonicity,
+    outcome: Option<(PageOutcome, Time)>,
+    validators: Validators,
+    digest: Option<Id>,
+    canonicity: Canonicity,
     /// Whether it has rows in [`Aliases`].
-    pub(super) is_awaited: bool,
+    is_awaited: bool,
     /// Requests without a response since the last one with.
-    pub(super) failures: u8,
+    failures: u8,
     /// How often the time between its revisits has doubled.
-    pub(super) doublings: u8,
+    doublings: u8,
 }
 
 #[data]
 #[derive(Default)]
 pub(super) struct PatternCounts {
-    pub(super) distinct: u32,
-    pub(super) duplicates: u32,
+    distinct: u32,
+    duplicates: u32,
 }
 
 #[data]
 #[derive(Default)]
 pub(super) struct SiteTotals {
-    pub(super) seen: u64,
-    pub(super) queued: u64,
+    seen: u64,
+    queued: u64,
     /// The time of the latest wake-up for a revisit.
-    pub(super) wakes_at: Option<Time>,
-    pub(super) has_stored: bool,
+    wakes_at: Option<Time>,
+    has_stored: bool,
     /// The latest seed that has failed, until a revisit of it succeeds; or else why addresses are left out.
-    pub(super) seed_error: Option<SeedError>,
+    seed_error: Option<SeedError>,
 }
 
 #[data]
-pub(super) struct SeedError {
-    pub(super) page: Id,
-    pub(super) why: String,
+struct SeedError {
+    page: Id,
+    why: String,
 }
 
 #[data]
 pub(super) struct StoredNote {
-    pub(super) batch: Id,
-    pub(super) text: String,
+    batch: Id,
+    text: String,
 }
 
 #[data]
 pub(super) struct StoredRobots {
-    pub(super) rules: String,
-    pub(super) at: Time,
+    rules: String,
+    at: Time,
 }
 
 impl KnownPage {
@@ -620,7 +646,7 @@ impl KnownPage {
 }
 
 /// A key that sorts by `high`, then by `low`.
-pub(super) fn number(high: u64, low: u64) -> Id {
+fn number(high: u64, low: u64) -> Id {
     Id(u128::from(high) << 64 | u128::from(low))
 }
 
@@ -635,7 +661,7 @@ fn range<T: Table<Key = (CrawlId, Id)>>(
     crawl: CrawlId,
     (from, to): (Id, Id),
     limit: usize,
-    cx: &Context<'_, Site>,
+    cx: &Cx<'_>,
 ) -> Vec<(Id, T::Row)> {
     let rows = cx.scan_range::<T>((&(crawl, from), &(crawl, to)), Order::Up, limit);
     rows.into_iter().map(|(key, row)| (key.1, row)).collect()
@@ -644,7 +670,24 @@ fn range<T: Table<Key = (CrawlId, Id)>>(
 /// All numbers.
 const ALL: (Id, Id) = (Id::MIN, Id(u128::MAX));
 
-fn remove_of<T: Table<Key = (CrawlId, Id)>>(crawl: CrawlId, cx: &mut Context<'_, Site>) -> bool {
+/// Removes some rows of a crawl, and says whether there were any.
+fn remove_some(crawl: CrawlId, cx: &mut Cx<'_>) -> bool {
+    let removed = [
+        remove_of::<Pages>(crawl, cx),
+        remove_of::<Queue>(crawl, cx),
+        remove_of::<Due>(crawl, cx),
+        remove_of::<Texts>(crawl, cx),
+        remove_of::<Bodies>(crawl, cx),
+        remove_of::<Simhashes>(crawl, cx),
+        remove_of::<Patterns>(crawl, cx),
+        remove_of::<Totals>(crawl, cx),
+        remove_of::<Aliases>(crawl, cx),
+        remove_of::<Notes>(crawl, cx),
+    ];
+    removed.contains(&true)
+}
+
+fn remove_of<T: Table<Key = (CrawlId, Id)>>(crawl: CrawlId, cx: &mut Cx<'_>) -> bool {
     let rows = range::<T>(crawl, ALL, REMOVED_MAX, cx);
     for (number, _) in &rows {
         cx.remove::<T>(&(crawl, *number));
@@ -652,14 +695,7 @@ fn remove_of<T: Table<Key = (CrawlId, Id)>>(crawl: CrawlId, cx: &mut Context<'_,
     !rows.is_empty()
 }
 
-// Host entity: canonical addresses. A page is stored as itself until the page that it names is stored and indexable.
-//
-// So an address that fails, redirects, names another or is never fetched hides nothing. The two pages may be of two hosts.
-
-/// Most aliases that one command resolves.
-const RESOLVED_MAX: usize = 200;
-
-// Host entity: the list of addresses, with the reasons why something is left out.
+// The list of addresses, with the reasons why something is left out.
 
 const TRAP: &str = "Too many addresses like it had nothing new; follows_traps fetches it.";
 
@@ -690,7 +726,7 @@ fn explain(crawl: CrawlId, page: &KnownPage, cx: &Cx<'_>) -> Option<String> {
     })
 }
 
-// Host entity: the end of a batch. All its results count at once, so no page is stored twice.
+// The end of a batch. All its results count at once, so no page is stored twice.
 
 /// Requests for a page without a response, after which it has failed.
 const PAGE_FAILURES_MAX: u8 = 3;
@@ -893,7 +929,7 @@ fn settle(turn: &Turn, mut totals: SiteTotals, cx: &mut Cx<'_>) {
     cx.put::<Totals>(&(turn.crawl, Id::MIN), &totals);
 }
 
-// Host entity: the texts of pages for search. A long one spans several rows, and is one document.
+// The texts of pages for search. A long one spans several rows, and is one document.
 
 /// Further parts that fit into an answer. Snippets come from these.
 const ANSWER_PARTS_MAX: usize = 19;

@@ -1,4 +1,4 @@
-//! Shared types of crawls: ids, limits, replies and refusals.
+//! Ids, settings, replies and refusals of crawls.
 
 use base::accounts::api::UserId;
 use base::jobs::api::{Priority, QueueId};
@@ -6,7 +6,6 @@ use entity::builtin::prelude::*;
 use entity::digest::sha256;
 use entity::{Data, Release};
 
-use crate::crawls::crawl::CrawlIds;
 use crate::crawls::old_layouts::CrawlSettingsV1;
 
 event! { PageFetched "crawls.fetched" }
@@ -25,18 +24,13 @@ pub fn batches_queue() -> QueueId {
 #[schemars(inline)]
 pub struct CrawlId(pub Id);
 
-/// Names the list of crawls, of which there is one.
-#[data]
-#[derive(Copy, Ord, PartialOrd)]
-pub struct CrawlListId(pub u8);
-
 /// A host in lower case, without a port; at most 253 characters.
 #[data(json)]
 #[derive(Ord, PartialOrd)]
 #[schemars(inline)]
 pub struct HostName(pub String);
 
-entity::key! { CrawlId(Id) CrawlListId(u8) HostName(String) }
+entity::key! { CrawlId(Id) HostName(String) }
 
 /// Names a page within its host: 128 bits of the digest of its URL. So is a body named.
 pub fn fingerprint(bytes: &[u8]) -> Id {
@@ -56,10 +50,6 @@ pub struct PageFetched {
     pub batch: Id,
 }
 
-/// Begins a crawl. A repeat changes nothing.
-#[data]
-pub struct OpenCrawlWith(pub CrawlSettings);
-
 /// How a crawl stands.
 #[data(json)]
 #[derive(Copy)]
@@ -74,24 +64,6 @@ pub enum CrawlState {
     Done,
     /// As `done`, but no address has led to a page.
     Failed,
-}
-
-/// A host gives its turn back.
-#[data]
-pub struct TurnEnded {
-    pub host: HostName,
-    /// The pages of the budget that the turn had.
-    pub granted: u32,
-    /// What came of it.
-    pub counts: PageCounts,
-    /// Addresses that the host has yet to fetch.
-    pub queued: u64,
-    /// Whether it wants another turn.
-    pub wants_more: bool,
-    /// Whether it has ever stored a page of the crawl.
-    pub has_stored: bool,
-    /// Why it has failed, or one of its seeds; at most 300 characters.
-    pub error: Option<String>,
 }
 
 /// Addresses by what became of them.
@@ -133,84 +105,9 @@ pub struct CrawlView {
     pub hosts: u64,
 }
 
-/// A page of hosts.
-#[data(json)]
-pub struct CrawlHostPage {
-    /// At most 100.
-    pub items: Vec<CrawlHost>,
-    /// Where to go on (`cursor`), when there are more.
-    pub next: Option<HostName>,
-}
-
-/// A host of a crawl.
-#[data(json)]
-pub struct CrawlHost {
-    /// Its name.
-    pub host: HostName,
-    /// Addresses that were fetched.
-    pub fetched: u64,
-    /// Addresses that wait.
-    pub queued: u64,
-    /// Why its last turn has failed, or one of its seeds; at most 300 characters.
-    pub error: Option<String>,
-}
-
-/// Lists a crawl. A repeat changes nothing.
-#[data]
-pub struct NoteCrawl(pub CrawlId);
-
-/// Takes a crawl off the list.
-#[data]
-pub struct ForgetCrawl(pub CrawlId);
-
-/// The ids of all crawls, at most [`CRAWLS_MAX`], oldest first.
-#[data]
-#[derive(Default)]
-pub struct CrawlIds(pub Vec<CrawlId>);
-
-/// Asks for a turn if a page is due again. A host sends this to itself.
-#[data]
-pub struct Revisit(pub CrawlId);
-
 /// Removes all that a host has of a crawl.
 #[data]
 pub struct DropCrawl(pub CrawlId);
-
-/// Asks whether a page is stored, may be indexed, and names no other as canonical.
-#[data]
-pub struct IsCanonical(pub CrawlId, pub Id);
-
-/// Has the pages marked that wait for this canonical one. A host sends this to itself.
-#[data]
-pub struct ResolveAliases(pub CrawlId, pub Id);
-
-/// A page of addresses.
-#[data(json, version = 2)]
-pub struct CrawledPages {
-    /// At most 100.
-    pub items: Vec<CrawledPage>,
-    /// Where to go on (`cursor`), when there are more.
-    pub next: Option<Id>,
-}
-
-/// An address that a crawl knows.
-#[data(json)]
-pub struct CrawledPage {
-    /// Its URL, at most 2,000 bytes.
-    pub url: String,
-    /// Links from a seed to it.
-    pub depth: u32,
-    /// What became of it; none while it waits.
-    pub outcome: Option<PageOutcome>,
-    /// When that was.
-    pub fetched_at: Option<Time>,
-    /// Why the page, a part of it or some of its links are left out; at most 4,000 bytes.
-    pub reason: Option<String>,
-}
-
-/// Asks for the text of a page that search has found, as far as an answer holds it.
-#[data]
-pub struct ReadPageText(pub CrawlId, pub Id);
 
 impl PageCounts {
     /// Addresses that count against a budget.

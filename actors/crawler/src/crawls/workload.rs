@@ -12,11 +12,9 @@ use workload::{Call, Done, Rng, View, Workload, Wrong, holds};
 use crate::crawls::batch::{
     BatchView, Canonicity, Content, Fetched, Link, PageOutcome, Validators,
 };
-use crate::crawls::crawl::{ReadCrawl, WantTurns};
+use crate::crawls::crawl::{OpenCrawlWith, ReadCrawl, WantTurns};
 use crate::crawls::site::{AddLinks, EndBatch, ListCrawledPages, ReadBatch};
-use crate::crawls::types::{
-    CrawlId, CrawlScope, CrawlSettings, CrawlState, HostName, OpenCrawlWith, fingerprint,
-};
+use crate::crawls::types::{CrawlId, CrawlScope, CrawlSettings, CrawlState, HostName, fingerprint};
 
 const CRAWL: CrawlId = CrawlId(Id(61_000_000));
 const HOSTS: u64 = 3;

@@ -1,19 +1,18 @@
 //! Previews of links: title, description and picture of a page, fetched once for all readers.
 
 mod preview;
-mod types;
 #[cfg(feature = "simulated")]
 pub mod workload;
 
 use entity::builtin::prelude::*;
 
-use crate::previews::preview::{FetchPreview, Preview, ShowPreview, ShowPreviewPicture};
-use crate::previews::types::PreviewsEnabled;
+use crate::previews::preview::{
+    FetchPreview, Preview, PreviewsEnabled, ShowPreview, ShowPreviewPicture,
+};
 
 /// What other services and plugins may use.
 pub mod api {
     pub use super::preview::*;
-    pub use super::types::*;
 }
 
 /// For how many seconds a browser keeps a picture.

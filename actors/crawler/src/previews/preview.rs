@@ -2,18 +2,96 @@
 
 use std::time::Duration;
 
-use base::jobs::api::{JobId, NewJob};
+use base::jobs::api::{JobId, NewJob, QueueId};
 use base::outcome::poll;
 use entity::builtin::prelude::*;
 use entity::reply::Content;
 
 use crate::crawls::api::fingerprint;
-use crate::previews::types::{
-    LinkPreview, PreviewError, PreviewId, PreviewJob, PreviewPicture, PreviewState,
-    PreviewsEnabled, StorePreview, previews_queue,
-};
 
-type Cx<'a> = Context<'a, Preview>;
+/// Names a preview: a keyed hash of its URL and context.
+#[data(json)]
+#[derive(Copy, Ord, PartialOrd)]
+#[schemars(inline)]
+pub struct PreviewId(pub Id);
+
+entity::key! { PreviewId(Id) }
+
+/// Largest picture, in bytes.
+pub const PICTURE_BYTES_MAX: usize = 55_000;
+
+/// The queue of previews. The payload of a job is a [`PreviewJob`].
+pub fn previews_queue() -> QueueId {
+    QueueId::system("previews.fetch")
+}
+
+/// Whether the site shows previews.
+#[derive(Debug)]
+pub enum PreviewsEnabled {}
+
+impl Setting for PreviewsEnabled {
+    const NAME: &'static str = "previews.enabled";
+    const DEFAULT: u64 = 1;
+    const MIN: u64 = 0;
+    const MAX: u64 = 1;
+}
+
+/// Fetches a preview.
+#[data]
+pub struct PreviewJob {
+    pub preview: PreviewId,
+    /// At most 2,048 characters.
+    pub url: String,
+}
+
+/// Stores what was fetched. A page without a title has no preview.
+#[data]
+#[derive(Default)]
+pub struct StorePreview {
+    /// At most 300 characters.
+    pub title: String,
+    /// At most 500 characters.
+    pub description: String,
+    pub picture: Option<PreviewPicture>,
+}
+
+/// A picture as WebP, at most [`PICTURE_BYTES_MAX`] bytes.
+#[data]
+pub struct PreviewPicture(pub Vec<u8>);
+
+/// The preview of a link.
+#[data(json)]
+pub struct LinkPreview {
+    /// Whether there is something to show.
+    pub state: PreviewState,
+    /// At most 300 characters.
+    pub title: String,
+    /// At most 500 characters.
+    pub description: String,
+    /// The path of its picture on this site, at most 100 characters.
+    pub picture: Option<String>,
+}
+
+/// How a preview stands.
+#[data(json)]
+#[derive(Copy)]
+pub enum PreviewState {
+    /// It is being fetched: ask again in a moment.
+    Fetching,
+    /// It has a title.
+    Ready,
+    /// The page has failed, or has no title.
+    Empty,
+}
+
+refusals! {
+    /// Why there is no preview.
+    pub PreviewError {
+        Unknown => 404 "preview_unknown" "This address has no preview yet; an account can ask for one.",
+        Url => 422 "preview_url" "Give a URL of HTTP or HTTPS, of at most 2,048 characters.",
+        Off => 409 "previews_off" "This site shows no previews.",
+    }
+}
 
 /// How long a preview is kept.
 pub(super) const READY_TTL: Duration = Duration::from_hours(3 * 24);
@@ -30,6 +108,8 @@ tables! {
     /// The picture; one row at most.
     1: pub(super) Pictures "pictures": () => PreviewPicture;
 }
+
+type Cx<'a> = Context<'a, Preview>;
 
 #[actor("previews.preview", key = PreviewId, tables(Pictures))]
 impl Preview {
@@ -109,61 +189,47 @@ fn check_enabled(cx: &Cx<'_>) -> Result<(), PreviewError> {
 // time that an answer takes.
 
 /// Asks for the preview of a link, if it has been fetched.
-#[json]
-pub(super) struct ShowPreview {
+#[operation(errors(PreviewError))]
+async fn show_preview(
+    cx: &RequestContext,
     /// The link, at most 2,048 characters.
     url: String,
     /// The `context` with which it was fetched.
     context: Option<String>,
+) -> Result<LinkPreview, Problem> {
+    let (preview, _) = name(&url, context.as_deref(), cx).await?;
+    Ok(shown(preview, cx.ask_many_recent([(entity_of(preview), ReadPreview {})]).await?.remove(0)?))
 }
 
 /// Has the preview of a link fetched unless it was, and waits for it for about a second.
-#[json]
-pub(super) struct FetchPreview {
+#[operation(errors(PreviewError))]
+async fn fetch_preview(
+    cx: &RequestContext,
     /// The link, at most 2,048 characters.
     url: String,
     /// A text that only the readers of the link know, such as the id of its post. Callers with the same one share the
     /// preview. Without it, the preview is the caller's own.
     context: Option<String>,
+) -> Result<LinkPreview, Problem> {
+    let (preview, url) = name(&url, context.as_deref(), cx).await?;
+    let entity = entity_of(preview);
+    cx.call(&entity, &WantPreview { url }).await?;
+    let read = async || Ok::<_, Problem>(shown(preview, cx.ask(&entity, &ReadPreview {}).await?));
+    let fetched = async || Ok(Some(read().await?).filter(|it| it.state != PreviewState::Fetching));
+    match poll(cx, fetched).await? {
+        Some(preview) => Ok(preview),
+        None => read().await,
+    }
 }
 
 /// Asks for the picture of a preview.
-#[json]
-pub(super) struct ShowPreviewPicture {
-    /// Which preview.
-    preview: PreviewId,
-}
-
-#[operation(errors(PreviewError))]
-async fn show_preview(request: &ShowPreview, cx: &RequestContext) -> Result<LinkPreview, Problem> {
-    let (preview, _) = name(&request.url, request.context.as_deref(), cx).await?;
-    Ok(shown(preview, cx.ask_many_recent([(entity_of(preview), ReadPreview {})]).await?.remove(0)?))
-}
-
-#[operation(errors(PreviewError))]
-async fn fetch_preview(
-    request: &FetchPreview,
-    cx: &RequestContext,
-) -> Result<LinkPreview, Problem> {
-    let (preview, url) = name(&request.url, request.context.as_deref(), cx).await?;
-    let entity = entity_of(preview);
-    cx.call(&entity, &WantPreview { url }).await?;
-    let read = async || Ok(shown(preview, cx.ask(&entity, &ReadPreview {}).await?));
-    let fetched =
-        poll(
-            cx,
-            async || Ok(Some(read(cx).await?).filter(|it| it.state != PreviewState::Fetching)),
-        )
-        .await?;
-    fetched.map_or_else(|| read(cx).await, Ok)
-}
-
 #[operation(errors([PreviewError::Unknown, PreviewError::Off].map(|it| it.problem().class)))]
 async fn show_preview_picture(
-    request: &ShowPreviewPicture,
     cx: &RequestContext,
+    /// Which preview.
+    preview: PreviewId,
 ) -> Result<Content, Problem> {
-    let asked = [(entity_of(request.preview), ReadPreviewPicture {})];
+    let asked = [(entity_of(preview), ReadPreviewPicture {})];
     let picture = cx.ask_many_recent(asked).await?.remove(0)?;
     Ok(Content { bytes: picture.0 })
 }

@@ -10,9 +10,9 @@ use workload::model::{Model, Step, Transition, workload_of};
 use workload::{Rng, Workload};
 
 use crate::previews::preview::{
-    EMPTY_TTL, READY_TTL, ReadPreview, ReadPreviewPicture, WantPreview,
+    EMPTY_TTL, LinkPreview, PreviewId, PreviewPicture, READY_TTL, ReadPreview, ReadPreviewPicture,
+    StorePreview, WantPreview,
 };
-use crate::previews::types::{LinkPreview, PreviewId, PreviewPicture, StorePreview};
 
 const PREVIEW: PreviewId = PreviewId(Id(61_000_001));
 

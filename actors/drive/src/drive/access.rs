@@ -6,41 +6,23 @@ use entity::builtin::prelude::*;
 use social::blocks::api::check_blocked;
 
 use crate::drive::path::DrivePath;
-use crate::drive::sharing::{Members, Pins, ShareKey, admit};
-use crate::drive::tree::{Cx, DriveNode, ROOT, locate};
-use crate::drive::types::{DriveEntry, DriveError, DriveId};
+use crate::drive::tables::{
+    Cx, DriveNode, LinkSecrets, Links, Members, Pins, ROOT, StoredLink, digest_of, locate,
+};
+use crate::drive::types::{DriveEntry, DriveError, DriveId, Role, ShareKey};
 
 /// [`DriveScope::since`] of callers who get no earlier revisions.
 const NEVER: Offset = Offset(u64::MAX);
 
-/// What a caller may do. Each role has the rights of those before it.
-#[data(json)]
-#[derive(Copy, Ord, PartialOrd)]
-pub enum Role {
-    /// Has a link: lists and downloads what is there now.
-    Visitor,
-    /// Also sees the changes and revisions since it was shared.
-    Viewer,
-    /// Also writes, moves and deletes, within the quota of the owner.
-    Editor,
-    /// Also shares, and has the trash.
-    Owner,
-}
-
-/// The drive that a request is about: that of a share, or else the caller's own.
-///
-/// # Errors
-///
-/// The owner is suspended or deleted, or there is a block between them and the caller; or the caller has no account.
+/// The drive that a request is about: that of a share, or else the caller's own. Refuses a share whose owner is suspended,
+/// deleted, or on the other side of a block.
 pub async fn open_drive(share: Option<ShareKey>, cx: &RequestContext) -> Result<DriveId, Problem> {
     let Some(ShareKey { owner, .. }) = share else { return Ok(DriveId(UserId(cx.account()?))) };
     if cx.ask_many_recent([(owner, Profile {})]).await?.remove(0).is_err() {
         return Err(DriveError::ShareUnknown.into());
     }
-    match check_blocked(owner, cx).await {
-        Err(_) => Err(DriveError::ShareUnknown.into()),
-        checked => checked.map(|()| DriveId(owner)),
-    }
+    check_blocked(owner, cx).await.or(Err(DriveError::ShareUnknown))?;
+    Ok(DriveId(owner))
 }
 
 /// The part of a drive that a caller may use.
@@ -143,4 +125,19 @@ fn account(cx: &Cx<'_>) -> Option<UserId> {
         Caller::Account(account) => Some(UserId(account)),
         Caller::Anyone | Caller::Operator | Caller::Entity(_) | Caller::Itself => None,
     }
+}
+
+/// The digest of a link that is open now.
+pub(super) fn admit(key: ShareKey, cx: &Cx<'_>) -> Result<Id, DriveError> {
+    let link = find_link(key, cx)?;
+    let is_open = link.password.is_none() || key.proof == Some(link.proof);
+    key.link.filter(|_| is_open).map(digest_of).ok_or(DriveError::LinkPassword)
+}
+
+pub(super) fn find_link(key: ShareKey, cx: &Cx<'_>) -> Result<LinkSecrets, DriveError> {
+    let secret = key.link.ok_or(DriveError::ShareUnknown)?;
+    let earlier = || cx.get::<Links>(&(key.entry, secret)).filter(|it| it.link.is_none());
+    let row = cx.get::<Links>(&(key.entry, digest_of(secret))).or_else(earlier);
+    let link = row.and_then(StoredLink::secrets).ok_or(DriveError::ShareUnknown)?;
+    link.expires_at.is_none_or(|it| cx.now() < it).then_some(link).ok_or(DriveError::LinkExpired)
 }

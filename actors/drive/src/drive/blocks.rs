@@ -13,9 +13,10 @@ use files::objects::api::{
 };
 
 use crate::drive::content::{BLOCK_BYTES_MIN, BlockHash, LIST_HASHES_MAX};
-use crate::drive::tree::{Cx, Drive, page_size};
+use crate::drive::tables::{Block, Blocks, Body, Cx, Drive, Packs, Unused};
 use crate::drive::types::{
-    DriveError, DriveId, FILE_BYTES_MAX, HASHES_MAX, LISTED_MAX, UNUSED_KEPT,
+    DriveError, DriveId, FILE_BYTES_MAX, HASHES_MAX, LISTED_MAX, ScanVerdict, UNUSED_KEPT,
+    check_batch, page_size,
 };
 
 /// Most levels of lists. Five are enough for the largest file.
@@ -24,33 +25,6 @@ const HEIGHT_MAX: u8 = 12;
 /// Bytes that one command of a removal writes before it leaves the rest to the next. With them it stays below the limit of rows.
 pub(super) const STEP_BYTES: usize = 60_000;
 
-tables! {
-    /// Blocks and lists by their hash.
-    4: pub(super) Blocks "blocks": BlockHash => Block;
-    /// Blocks without references, by the time at which they go.
-    5: pub(super) Unused "unused": (Time, BlockHash) => ();
-    /// How many blocks each blob has left. The drive has one reference to it in the storage.
-    6: pub(super) Packs "packs": BlobId => u64;
-}
-
-/// A block or a list.
-#[data(json)]
-pub(super) struct Block {
-    pub(super) size: u64,
-    pub(super) body: Body,
-    /// Revisions and lists that name it.
-    references: u64,
-    /// Until when it is kept while there are none.
-    until: Time,
-    pub(super) verdict: Option<ScanVerdict>,
-}
-
-#[data(json)]
-pub(super) enum Body {
-    Bytes { blob: Blob, offset: u64 },
-    List { height: u8, children: Vec<(BlockHash, u64)> },
-}
-
 /// Blocks and lists that have to be sent.
 #[data(json)]
 pub struct CheckedBlocks {
@@ -58,24 +32,8 @@ pub struct CheckedBlocks {
     pub missing: Vec<BlockHash>,
 }
 
-/// What a virus scanner has found.
-#[data(json)]
-#[derive(Copy)]
-pub enum ScanVerdict {
-    /// Nothing.
-    Clean,
-    /// A virus.
-    Infected,
-    /// It does not take content of this size.
-    TooLarge,
-}
-
 /// Hands blobs that were written to the storage of a drive, and waits until the drive has their blocks. The inner error
 /// says that the storage has not taken them.
-///
-/// # Errors
-///
-/// [`Stop`], also when the drive takes too long.
 pub async fn hold_blocks(
     drive: DriveId,
     packs: &[NewPack],
@@ -199,12 +157,11 @@ impl Drive {
 
     /// Gives up the uploads that are not committed yet, so that they take no quota.
     #[command(16, frees_space)]
-    fn discard_unused(&mut self, cx: &mut Context) -> Result<(), Never> {
+    fn discard_unused(&mut self, cx: &mut Context) {
         if self.sweeps_at.is_some() {
             self.discarded_until = cx.now() + UNUSED_KEPT;
-            self.handle(SweepBlocks {}, cx)?;
+            self.sweep_blocks(cx);
         }
-        Ok(())
     }
 
     /// Notes what a virus scanner has found.
@@ -337,10 +294,6 @@ fn release_blobs(blobs: Vec<BlobId>, cx: &mut Cx<'_>) {
     if !blobs.is_empty() {
         cx.send(&StorageId(cx.key().0), &ReleaseBlobs { blobs });
     }
-}
-
-pub(super) fn check_batch(count: usize, most: usize) -> Result<(), DriveError> {
-    if count > most { Err(DriveError::Batch { most: most as u64 }) } else { Ok(()) }
 }
 
 // Ranges of content: the blocks that they consist of, and where their bytes are.

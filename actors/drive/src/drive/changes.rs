@@ -10,32 +10,14 @@ use std::str::FromStr;
 use base::text::text;
 use entity::builtin::prelude::*;
 
-use crate::drive::access::{DriveScope, Role};
-use crate::drive::old_layouts::TouchV1;
+use crate::drive::access::DriveScope;
 use crate::drive::path::{DrivePath, fold};
-use crate::drive::sharing::ShareKey;
-use crate::drive::tree::{Cx, Drive, Location, PAGE_PATH_BYTES, child, locate, page_size};
-use crate::drive::types::{CHANGES_MAX, DriveEntry, DriveError, EntryId, LISTED_MAX, MARKS_MAX};
-
-streams! {
-    /// The places that have changed lately.
-    13: pub ChangeLog "changes": [Touch; CHANGES_MAX];
-}
-
-/// A name in a folder has changed.
-#[data(json, version = 2, previous = TouchV1)]
-pub struct Touch {
-    /// The folder; all zeros for the root.
-    pub folder: EntryId,
-    /// The name, at most 255 characters.
-    pub name: String,
-    /// Whether a folder has come or gone with all that is below it.
-    pub is_tree: bool,
-    /// When.
-    pub at: Time,
-    /// A random number, which tells this change from one that a restored cluster has lost.
-    pub mark: u64,
-}
+use crate::drive::tables::{
+    ChangeLog, Cx, Drive, Location, Marks, ROW_MARKS, Touch, child, locate,
+};
+use crate::drive::types::{
+    DriveEntry, DriveError, LISTED_MAX, PAGE_PATH_BYTES, Role, ShareKey, page_size,
+};
 
 /// Some changes.
 #[data(version = 2)]
@@ -65,7 +47,7 @@ pub struct DriveChange {
 impl Drive {
     /// Asks what has changed below a folder.
     #[query(3)]
-    fn list_drive_changes(
+    pub(super) fn list_drive_changes(
         &self,
         cx: &Context,
         /// A shared folder, if it is not about one's own drive.
@@ -179,20 +161,6 @@ impl Channel for DriveChannel {
 // A cluster that is put back from a copy uses offsets again, and with a wrong clock also times and ids. So each change has
 // a random mark, which its cursor repeats. Marks are kept much longer than changes.
 
-/// Marks in one row.
-const ROW_MARKS: u16 = 500;
-
-/// Bits of a mark: what a number in JavaScript holds.
-const MARK_BITS: u32 = 53;
-
-tables! {
-    /// The marks of changes that have left the log, by the offset before the first of them.
-    14: pub(super) Marks "marks": u64 => ChangeMarks;
-}
-
-#[data]
-pub(super) struct ChangeMarks(Vec<u64>);
-
 /// A place in the changes of a drive.
 #[data(json)]
 #[derive(Copy, Default)]
@@ -233,21 +201,6 @@ impl ChangeCursor {
     fn first_from(offset: Offset, cx: &Cx<'_>) -> Option<Self> {
         cx.read::<ChangeLog>(offset, 1).pop().map(|(offset, it)| Self { offset, mark: it.mark })
     }
-}
-
-/// Appends a change to the log, and saves the marks of those that will leave it next.
-pub(super) fn record(folder: EntryId, name: String, is_tree: bool, cx: &mut Cx<'_>) -> Offset {
-    let (at, mark) = (cx.now(), cx.entropy() >> (u64::BITS - MARK_BITS));
-    let offset = cx.append::<ChangeLog>(&Touch { folder, name, is_tree, at, mark });
-    let leaving = (offset.0 + u64::from(ROW_MARKS)).checked_sub(CHANGES_MAX);
-    if let Some(before) = leaving.filter(|it| it.is_multiple_of(ROW_MARKS.into())) {
-        let changes = cx.read::<ChangeLog>(Offset(before + 1), ROW_MARKS.into());
-        cx.put::<Marks>(&before, &ChangeMarks(changes.iter().map(|it| it.1.mark).collect()));
-        if let Some(oldest) = before.checked_sub(MARKS_MAX) {
-            cx.remove::<Marks>(&oldest);
-        }
-    }
-    offset
 }
 
 impl FromStr for ChangeCursor {

@@ -10,6 +10,7 @@ pub mod reconcile;
 pub mod revisions;
 mod searchable;
 mod sharing;
+mod tables;
 mod trash;
 mod tree;
 mod types;
@@ -18,10 +19,10 @@ mod webdav;
 pub mod workload;
 
 use base::accounts::api::AccountClosed;
+use entity::MaybeNew;
 use entity::builtin::prelude::*;
 use entity::operation::{NO_ACCOUNT, NOT_FINALIZED};
 use entity::search::Searchable;
-use entity::{Command, MaybeNew, Query};
 use files::objects::api::BlobsHeld;
 
 use crate::drive::access::open_drive;
@@ -36,12 +37,13 @@ use crate::drive::sharing::{
     ListDriveMembers, ListDrivePins, ListDriveShares, PinDriveFiles, ShareDriveFolder,
     UnlockDriveLink, UnshareDriveFolder,
 };
+use crate::drive::tables::{Drive, Entries};
 use crate::drive::trash::{
     DeleteDriveEntry, EmptyDriveTrash, ListDriveTrash, PurgeDriveTrash, RestoreDriveTrash,
 };
 use crate::drive::tree::{
-    CloseDrive, CommitDriveFiles, Committed, CreateDriveFolder, Drive, DriveEntries, Entries,
-    ListDriveEntries, MoveDriveEntry, ReadDriveEntry, SetDriveAttributes,
+    CloseDrive, CommitDriveFiles, Committed, CreateDriveFolder, DriveEntries, ListDriveEntries,
+    MoveDriveEntry, ReadDriveEntry, SetDriveAttributes,
 };
 use crate::drive::types::{DriveEntry, DriveError, DriveId};
 
@@ -56,6 +58,7 @@ pub mod api {
     pub use super::revisions::*;
     pub use super::searchable::*;
     pub use super::sharing::*;
+    pub use super::tables::*;
     pub use super::trash::*;
     pub use super::tree::*;
     pub use super::types::*;
@@ -112,7 +115,7 @@ async fn commit_drive_files(
     request: &CommitDriveFiles,
     cx: &RequestContext,
 ) -> Result<Committed, Problem> {
-    call_drive(open_drive(None, cx).await?, request, cx).await
+    cx.call(&open_drive(None, cx).await?, request).await
 }
 
 #[operation(errors(DriveError))]
@@ -120,23 +123,7 @@ async fn check_drive_history(
     request: &CheckDriveHistory,
     cx: &RequestContext,
 ) -> Result<DriveHistory, Problem> {
-    ask_drive(open_drive(request.share, cx).await?, request, cx).await
-}
-
-async fn ask_drive<Q: Query<Kind = Drive>>(
-    drive: DriveId,
-    query: &Q,
-    cx: &RequestContext,
-) -> Result<Q::Reply, Problem> {
-    cx.ask(&drive, query).await
-}
-
-async fn call_drive<C: Command<Kind = Drive>>(
-    drive: DriveId,
-    command: &C,
-    cx: &RequestContext,
-) -> Result<C::Reply, Problem> {
-    cx.call(&drive, command).await
+    cx.ask(&open_drive(request.share, cx).await?, request).await
 }
 
 /// Makes operations of commands and queries with a field `share`: each goes to the drive that the access rule opens.
@@ -150,21 +137,21 @@ macro_rules! through_share {
                 [DriveError::PROBLEMS, &[NO_ACCOUNT], new.as_slice()].concat()
             }
 
-            fn run(&self, cx: &RequestContext) -> Result<$reply, Problem> {
-                $step(open_drive(self.share, cx)?, self, cx)
+            async fn run(&self, cx: &RequestContext) -> Result<$reply, Problem> {
+                cx.$step(&open_drive(self.share, cx).await?, self).await
             }
         }
     )+ };
 }
 
 through_share! {
-    ask_drive ListDriveEntries -> DriveEntries,
-    ask_drive ListDriveRevisions -> DriveRevisions,
-    ask_drive ReadDriveEntry -> DriveEntry,
-    call_drive CreateDriveFolder -> DriveEntry,
-    call_drive DeleteDriveEntry -> (),
-    call_drive MoveDriveEntry -> DriveEntry,
-    call_drive PinDriveFiles -> (),
-    call_drive RestoreDriveRevision -> DriveEntry,
-    call_drive SetDriveAttributes -> (),
+    ask ListDriveEntries -> DriveEntries,
+    ask ListDriveRevisions -> DriveRevisions,
+    ask ReadDriveEntry -> DriveEntry,
+    call CreateDriveFolder -> DriveEntry,
+    call DeleteDriveEntry -> (),
+    call MoveDriveEntry -> DriveEntry,
+    call PinDriveFiles -> (),
+    call RestoreDriveRevision -> DriveEntry,
+    call SetDriveAttributes -> (),
 }

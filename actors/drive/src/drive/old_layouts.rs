@@ -2,15 +2,13 @@
 
 use entity::builtin::prelude::*;
 
-use crate::drive::changes::Touch;
 use crate::drive::content::BlockHash;
 use crate::drive::path::DrivePath;
-use crate::drive::sharing::ShareKey;
+use crate::drive::tables::{Entry, Renamed, Touch};
 use crate::drive::tree::{
-    CommitDriveFiles, Committed, CommittedFile, CreateDriveFolder, Entry, MoveDriveEntry, NewFile,
-    PutFile, Renamed,
+    CommitDriveFiles, Committed, CommittedFile, CreateDriveFolder, MoveDriveEntry, NewFile, PutFile,
 };
-use crate::drive::types::{DriveEntry, EntryId, Revision, RevisionId};
+use crate::drive::types::{DriveEntry, EntryId, Revision, RevisionId, ShareKey};
 
 base::old_layouts! {
     pub struct CommitDriveFilesV1 for CommitDriveFiles { files: Vec<NewFileV1> => list }

@@ -5,73 +5,30 @@ use std::time::Duration;
 use base::accounts::api::UserId;
 use entity::builtin::prelude::*;
 
-use crate::drive::access::{DriveScope, Role};
+use crate::drive::access::DriveScope;
 use crate::drive::blocks::refer;
-use crate::drive::changes::ChangeLog;
 use crate::drive::content::BlockHash;
 use crate::drive::path::DrivePath;
-use crate::drive::sharing::{ShareKey, pin_if_announced};
-use crate::drive::tree::{Cx, Drive, DriveNode, Entry, FileMode, child, locate, rows_of};
-use crate::drive::types::{
-    DriveEntry, DriveError, DriveId, EntryId, HISTORY_KEPT, REVISIONS_KEPT, REVISIONS_MAX,
-    Revision, RevisionId,
+use crate::drive::sharing::pin_if_announced;
+use crate::drive::tables::{
+    ChangeLog, Cx, Drive, DriveNode, Entry, Revisions, StoredRevision, child, locate, put_current,
+    rows_of,
 };
-use crate::drive::webdav::LockReach;
+use crate::drive::types::{
+    DriveEntry, DriveError, DriveId, EntryId, FileMode, HISTORY_KEPT, LockReach, REVISIONS_KEPT,
+    REVISIONS_MAX, Revision, RevisionId, Role, ShareKey,
+};
 
 const DAY: Duration = Duration::from_hours(24);
 
 /// Effects of some twenty edits. Beyond them messages set the wake-ups, of which one command may have only 64.
 const BATCH_BYTES_MIN: usize = 8_000;
 
-tables! {
-    /// The revisions of each file, with the current one.
-    3: pub(super) Revisions "revisions": (EntryId, Id) => StoredRevision;
-}
-
-/// A revision, and for how long it was the current one.
-#[data(version = 2, release = 5, previous = Revision)]
-#[derive(Copy)]
-pub(super) struct StoredRevision {
-    pub(super) file: Revision,
-    /// The change that replaced it. None for the current one, and if that was before release 5.
-    replaced: Option<Offset>,
-}
-
-impl Upgrade<Revision> for StoredRevision {
-    fn up(file: Revision) -> Self {
-        Self { file, replaced: None }
-    }
-
-    fn down(&self) -> Revision {
-        self.file
-    }
-}
-
 /// The revisions of a file.
 #[data(json)]
 pub struct DriveRevisions {
     /// The current one first, at most 100.
     pub items: Vec<Revision>,
-}
-
-/// Asks for a file as it is, or as it was.
-#[data]
-pub struct FindRevision {
-    /// A shared folder or link, if it is not about one's own drive.
-    pub share: Option<ShareKey>,
-    /// The file.
-    #[serde(default)]
-    pub path: DrivePath,
-    /// Which revision; the current one when not given.
-    pub revision: Option<RevisionId>,
-}
-
-/// Removes the revisions of a file that are not kept any more. It comes daily while the file has earlier ones.
-#[data]
-#[derive(Copy)]
-pub struct ThinRevisions {
-    /// The file.
-    pub entry: EntryId,
 }
 
 /// New content and attributes of a file.
@@ -177,10 +134,6 @@ pub(super) fn create_file(
     Ok(node)
 }
 
-pub(super) fn put_current(entry: EntryId, file: Revision, cx: &mut Cx<'_>) {
-    cx.put::<Revisions>(&(entry, file.revision.0), &StoredRevision { file, replaced: None });
-}
-
 /// The revisions that a caller may read, the current one first. Others than the owner get only what they could have read
 /// when it was current: it was replaced after they had joined, and after the file had come to its place in the share.
 fn readable(
@@ -236,10 +189,17 @@ pub fn expired(stored: &[Time], now: Time) -> Vec<usize> {
 
 #[handlers(revisions)]
 impl Drive {
+    /// Removes the revisions of a file that are not kept any more. It comes daily while the file has earlier ones.
     #[command(14, frees_space)]
-    fn thin_revisions(&mut self, thin: ThinRevisions, cx: &mut Context) {
-        if self.thin(thin.entry, cx) {
-            cx.wake_at(cx.now() + DAY, &thin);
+    #[derive(Copy)]
+    fn thin_revisions(
+        &mut self,
+        cx: &mut Context,
+        /// The file.
+        entry: EntryId,
+    ) {
+        if self.thin(entry, cx) {
+            cx.wake_at(cx.now() + DAY, &ThinRevisions { entry });
         }
     }
 
@@ -279,12 +239,23 @@ impl Drive {
         Ok(DriveRevisions { items: readable(&scope, &scope.find(&path, cx)?, cx)? })
     }
 
+    /// Asks for a file as it is, or as it was.
     #[query(5)]
-    fn find_revision(&self, find: FindRevision, cx: &Context) -> Result<DriveEntry, DriveError> {
-        let scope = DriveScope::open(find.share, Role::Visitor, cx)?;
-        let mut node = scope.find(&find.path, cx)?;
+    fn find_revision(
+        &self,
+        cx: &Context,
+        /// A shared folder or link, if it is not about one's own drive.
+        share: Option<ShareKey>,
+        /// The file.
+        #[serde(default)]
+        path: DrivePath,
+        /// Which revision; the current one when not given.
+        revision: Option<RevisionId>,
+    ) -> Result<DriveEntry, DriveError> {
+        let scope = DriveScope::open(share, Role::Visitor, cx)?;
+        let mut node = scope.find(&path, cx)?;
         let current = node.entry.file.ok_or(DriveError::NotFile)?.revision;
-        if let Some(revision) = find.revision.filter(|it| *it != current) {
+        if let Some(revision) = revision.filter(|it| *it != current) {
             node.entry.file = Some(find_readable(&scope, &node, revision, cx)?);
         }
         Ok(scope.show(&node, cx))

@@ -7,16 +7,13 @@ use entity::Gather;
 use entity::builtin::prelude::*;
 use entity::search::{Document, Readers, Related};
 
-use crate::drive::access::{DriveScope, Role};
-use crate::drive::sharing::{Members, ShareKey, Shares};
-use crate::drive::trash::STEP_ENTRIES;
-use crate::drive::tree::{Cx, Drive, DriveNode, Entry, children, locate, rows_of};
-use crate::drive::types::{DriveEntry, DriveError, DriveId, EntryId, LISTED_MAX};
-
-tables! {
-    /// Has a row once [`LabelShares`] has run.
-    15: pub(super) Labelled "labelled": () => ();
-}
+use crate::drive::access::DriveScope;
+use crate::drive::tables::{
+    Cx, Drive, DriveNode, Entry, Labelled, Members, Shares, children, locate, rows_of,
+};
+use crate::drive::types::{
+    DriveEntry, DriveError, DriveId, EntryId, LISTED_MAX, Role, STEP_ENTRIES, ShareKey,
+};
 
 /// An entry as the caller reaches it.
 #[data(version = 2)]
@@ -60,7 +57,11 @@ impl Drive {
     /// Asks for an entry that is not in the trash, as its owner or as a member.
     #[query(17)]
     #[derive(Copy)]
-    fn find_entry(&self, cx: &Context, entry: EntryId) -> Result<FoundEntry, DriveError> {
+    pub(super) fn find_entry(
+        &self,
+        cx: &Context,
+        entry: EntryId,
+    ) -> Result<FoundEntry, DriveError> {
         let node = DriveNode::get(entry, cx).ok_or(DriveError::Unknown)?;
         let shares = node.entry.shares.iter().map(|it| Some(ShareKey::of(cx.key().0, *it)));
         let found = [None].into_iter().chain(shares).find_map(|share| {

@@ -1,48 +1,26 @@
 //! Sharing of files and folders: members, links, and the revisions that are pinned for them.
 
 use std::collections::BTreeMap;
-use std::fmt;
-use std::str::FromStr;
 
-use base::accounts::api::{Password, PasswordError, PasswordHash, Profile, UserId};
-use base::page::{PageLimit, fill, page};
-use base::text::text;
+use base::accounts::api::{Password, PasswordError, Profile, UserId};
+use base::page::{PageLimit, fill};
 use entity::builtin::prelude::*;
-use entity::digest::sha256;
-use entity::sealing::Credentials;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use social::blocks::api::{BlockedError, check_blocked, hidden};
 use social::notifications::api::{InboxId, Notice, Notify};
 
-use crate::drive::access::{DriveScope, Role, open_drive};
-use crate::drive::blocks::{check_batch, refer};
-use crate::drive::changes::ChangeLog;
+use crate::drive::access::{DriveScope, find_link, open_drive};
+use crate::drive::blocks::refer;
 use crate::drive::content::BlockHash;
 use crate::drive::path::DrivePath;
-use crate::drive::tree::{Cx, Drive, DriveNode, ROOT, locate, rows_of};
-use crate::drive::types::{
-    COMMITTED_MAX, DriveError, DriveId, EntryId, LINKS_MAX, MEMBERS_MAX, Revision, RevisionId,
+use crate::drive::tables::{
+    ChangeLog, Cx, Drive, DriveNode, LinkSecrets, Links, Member, Members, Pins, ROOT, Replaced,
+    Shares, StoredLink, digest_of, locate, rows_of,
 };
-use crate::drive::webdav::LockReach;
-
-tables! {
-    /// The members of each shared folder.
-    8: pub(super) Members "members": (EntryId, Id) => Member;
-    /// The folders of others that the owner of this drive is a member of, each with its owner.
-    9: pub(super) Shares "shares": EntryId => UserId;
-    /// The pinned revisions of each file, by the id of a member or the digest of a link. Each has a reference to its content.
-    16: pub(super) Pins "pins": (EntryId, Id) => Revision;
-    /// The files whose next content may be another document.
-    17: pub(super) Replaced "replaced": EntryId => ();
-}
-
-#[data(json)]
-#[derive(Copy)]
-pub(super) struct Member {
-    pub(super) role: Role,
-    /// The last change before they joined.
-    pub(super) since: Offset,
-}
+use crate::drive::types::{
+    COMMITTED_MAX, DriveError, DriveId, EntryId, LINKS_MAX, LockReach, MEMBERS_MAX, Revision,
+    RevisionId, Role, ShareKey, check_batch,
+};
 
 /// Shares a folder or a file with an account, which is notified, or changes its role.
 #[data(json)]
@@ -53,24 +31,6 @@ pub struct ShareDriveFolder {
     pub user: UserId,
     /// `viewer` or `editor`.
     pub role: Role,
-}
-
-/// Leaves a shared folder. A repeat changes nothing.
-#[json]
-#[derive(Copy)]
-pub(super) struct LeaveDriveShare {
-    /// Which one.
-    share: ShareKey,
-}
-
-/// Notes that the owner of this drive is a member of a folder, or no longer.
-#[data]
-#[derive(Copy)]
-pub struct NoteShare {
-    /// The folder or file.
-    pub entry: EntryId,
-    /// Its owner; none when the membership has ended.
-    pub owner: Option<UserId>,
 }
 
 /// The members of a folder or file.
@@ -88,15 +48,6 @@ pub struct DriveMember {
     pub user: UserId,
     /// What they may do.
     pub role: Role,
-}
-
-/// Notes of shared folders. Their owners say whether they still hold.
-#[data]
-pub struct SharePage {
-    /// At most as many as wanted.
-    pub shares: Vec<ShareKey>,
-    /// Where to go on, when there are more.
-    pub next: Option<EntryId>,
 }
 
 /// A folder or file that another account shares with the caller.
@@ -129,7 +80,7 @@ pub(super) struct SharedFolders {
 pub(super) struct ListDriveShares(PageShares);
 
 #[operation(errors(DriveError, BlockedError, <Profile as entity::Query>::Error::PROBLEMS))]
-async fn run_share_drive_folder(
+async fn share_drive_folder(
     request: &ShareDriveFolder,
     cx: &RequestContext,
 ) -> Result<(), Problem> {
@@ -139,10 +90,16 @@ async fn run_share_drive_folder(
     cx.call(&own, request).await
 }
 
+/// Leaves a shared folder. A repeat changes nothing.
 #[operation]
-async fn leave_drive_share(request: &LeaveDriveShare, cx: &RequestContext) -> Result<(), Problem> {
-    let leave = ForgetMember { entry: request.share.entry, user: UserId(cx.account()?) };
-    cx.call(&DriveId(request.share.owner), &leave).await
+#[derive(Copy)]
+async fn leave_drive_share(
+    cx: &RequestContext,
+    /// Which one.
+    share: ShareKey,
+) -> Result<(), Problem> {
+    let leave = ForgetMember { entry: share.entry, user: UserId(cx.account()?) };
+    cx.call(&DriveId(share.owner), &leave).await
 }
 
 #[operation]
@@ -152,18 +109,19 @@ async fn list_drive_shares(
 ) -> Result<SharedFolders, Problem> {
     let own = DriveId(UserId(cx.account()?));
     let (shares, next) = fill(request.0.cursor, request.0.limit, async |cursor, limit| {
-        let SharePage { shares, next } = cx.ask(&own, &PageShares { cursor, limit }).await?;
+        let Page { items: shares, next } = cx.ask(&own, &PageShares { cursor, limit }).await?;
         let hidden = hidden(&shares.iter().map(|it| it.owner).collect(), cx).await?;
         let owners = cx.ask_many_recent(shares.iter().map(|it| (it.owner, Profile {}))).await?;
-        let shown = shares
+        let questions: Vec<_> = shares
             .into_iter()
             .zip(owners)
-            .filter(|(it, owner)| owner.is_ok() && !hidden.contains(&it.owner));
-        let found = cx
-            .ask_many(shown.map(|(share, _)| (DriveId(share.owner), ReadShare { share })))
-            .await?;
+            .filter(|(it, owner)| owner.is_ok() && !hidden.contains(&it.owner))
+            .map(|(share, _)| (DriveId(share.owner), ReadShare { share }))
+            .collect();
+        let found = cx.ask_many(questions).await?;
         Ok((found.into_iter().flatten().collect(), next))
-    })?;
+    })
+    .await?;
     Ok(SharedFolders { items: shares, next })
 }
 
@@ -209,7 +167,7 @@ impl Drive {
         user: UserId,
     ) -> Result<(), DriveError> {
         let entry = DriveScope::open(None, Role::Owner, cx)?.find(&path, cx)?.id;
-        let Ok(()) = self.handle(ForgetMember { entry, user }, cx);
+        self.forget_member(cx, entry, user);
         Ok(())
     }
 
@@ -232,11 +190,20 @@ impl Drive {
         }
     }
 
+    /// Notes that the owner of this drive is a member of a folder, or no longer.
     #[command(21)]
-    fn note_share(&mut self, note: NoteShare, cx: &mut Context) {
-        match note.owner {
-            Some(owner) => cx.put::<Shares>(&note.entry, &owner),
-            None => cx.remove::<Shares>(&note.entry),
+    #[derive(Copy)]
+    fn note_share(
+        &mut self,
+        cx: &mut Context,
+        /// The folder or file.
+        entry: EntryId,
+        /// Its owner; none when the membership has ended.
+        owner: Option<UserId>,
+    ) {
+        match owner {
+            Some(owner) => cx.put::<Shares>(&entry, &owner),
+            None => cx.remove::<Shares>(&entry),
         }
     }
 
@@ -265,13 +232,9 @@ impl Drive {
         /// Most folders wanted.
         #[serde(default)]
         limit: PageLimit,
-    ) -> SharePage {
+    ) -> Page<ShareKey, EntryId> {
         let rows = cx.scan_back::<Shares>(&cursor.unwrap_or(EntryId(Id::MAX)), limit.items() + 1);
-        let (rows, next) = page(rows, limit.items());
-        SharePage {
-            shares: rows.into_iter().map(|(entry, owner)| ShareKey::of(owner, entry)).collect(),
-            next,
-        }
+        Page::of_rows(rows, limit.items()).map(|(entry, owner)| ShareKey::of(owner, entry))
     }
 
     /// Asks for a shared folder.
@@ -360,7 +323,7 @@ impl Drive {
         /// The link.
         share: ShareKey,
     ) -> Result<LinkSecrets, DriveError> {
-        find(share, cx)
+        find_link(share, cx)
     }
 
     /// Announces that the next content of some files may be another document. The write that brings it pins their links and
@@ -476,124 +439,7 @@ fn notice(owner: UserId, entry: EntryId) -> Notice {
     Notice { actor: Some(owner), link, ..Notice::new("drive_share", entry.to_string()) }
 }
 
-// Keys of shared folders and links.
-
-/// Leads into the drive of another account: to a folder that is shared with the caller, or to what a link shows. Paths
-/// then begin there.
-#[data(json, secret)]
-#[derive(Copy)]
-#[serde(try_from = "String", into = "String")]
-#[schemars(inline, extend(
-    "pattern" = "^[0-7][0-9a-hjkmnp-tv-z]{25}(\\.[0-7][0-9a-hjkmnp-tv-z]{25}){1,3}$",
-    "examples" = ["0000000000000g000000000001.0000000000000g000000000002"],
-))]
-pub struct ShareKey {
-    /// Whose drive.
-    pub owner: UserId,
-    /// What is shared.
-    pub entry: EntryId,
-    /// The secret of a link.
-    pub link: Option<Id>,
-    /// The secret that the password of the link yields.
-    pub proof: Option<Id>,
-}
-
-/// The text is no key.
-#[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub struct NoShareKey;
-
-impl ShareKey {
-    /// The key of a folder for its members.
-    pub fn of(owner: UserId, entry: EntryId) -> Self {
-        Self { owner, entry, link: None, proof: None }
-    }
-}
-
-impl FromStr for ShareKey {
-    type Err = NoShareKey;
-
-    fn from_str(text: &str) -> Result<Self, NoShareKey> {
-        let ids: Option<Vec<Id>> = text.splitn(4, '.').map(|it| it.parse().ok()).collect();
-        let Some([owner, entry, secrets @ ..]) = ids.as_deref() else { return Err(NoShareKey) };
-        let (link, proof) = (secrets.first().copied(), secrets.get(1).copied());
-        Ok(Self { owner: UserId(*owner), entry: EntryId(*entry), link, proof })
-    }
-}
-
-impl fmt::Display for ShareKey {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}.{}", self.owner, self.entry)?;
-        self.link.iter().chain(&self.proof).try_for_each(|it| write!(f, ".{it}"))
-    }
-}
-
-impl fmt::Display for NoShareKey {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "expected the `share` of a shared folder or of a link")
-    }
-}
-
-impl std::error::Error for NoShareKey {}
-
-text!(ShareKey);
-
 // Links: a secret that lets anyone read a file or folder, perhaps with a password and until some time.
-
-/// The links of each entry, by the digest of their secret.
-pub(super) enum Links {}
-
-impl Table for Links {
-    const NAME: &'static str = "links";
-    const TAG: u8 = 10;
-    type Key = (EntryId, Id);
-    type Row = StoredLink;
-    const CREDENTIALS: Credentials<StoredLink> = Some(|row, visit| {
-        if let Some(link) = &mut row.link {
-            visit("drive link", link);
-        }
-        visit("its proof of the password", &mut row.proof);
-    });
-
-    fn conceal_key((entry, key): (EntryId, Id), row: &mut StoredLink) -> (EntryId, Id) {
-        if row.link.is_some() {
-            return (entry, key);
-        }
-        row.link = Some(key.to_string());
-        (entry, digest_of(key))
-    }
-}
-
-/// A link with its [`LinkSecrets`]. Its ids are texts, which do not parse while they are locked.
-#[data(secret, version = 2, previous = LinkSecrets)]
-pub(super) struct StoredLink {
-    /// Its secret. Older rows lack it: there it is in the key.
-    link: Option<String>,
-    password: Option<PasswordHash>,
-    proof: String,
-    expires_at: Option<Time>,
-}
-
-/// What guards a link.
-#[data(secret)]
-pub struct LinkSecrets {
-    /// The hash of its password, if it has one.
-    pub password: Option<PasswordHash>,
-    /// What the password yields.
-    pub proof: Id,
-    /// When it stops working, if ever.
-    pub expires_at: Option<Time>,
-}
-
-/// Creates a link by which anyone reads a file, or a folder with all that is in it.
-#[json]
-pub(super) struct CreateDriveLink {
-    /// The file or folder.
-    path: DrivePath,
-    /// What visitors have to know as well.
-    password: Option<Password>,
-    /// When it stops working; never when not given.
-    expires_at: Option<Time>,
-}
 
 /// A link.
 #[data(json)]
@@ -613,42 +459,46 @@ pub struct DriveLinks {
     pub items: Vec<DriveLink>,
 }
 
+/// Creates a link by which anyone reads a file, or a folder with all that is in it.
+#[operation(errors(DriveError, PasswordError))]
+async fn create_drive_link(
+    cx: &RequestContext,
+    /// The file or folder.
+    path: DrivePath,
+    /// What visitors have to know as well.
+    password: Option<Password>,
+    /// When it stops working; never when not given.
+    expires_at: Option<Time>,
+) -> Result<DriveLink, Problem> {
+    let own = DriveId(UserId(cx.account()?));
+    password.as_ref().map(Password::check).transpose()?;
+    let password = match password {
+        Some(password) => Some(password.hash(cx).await?),
+        None => None,
+    };
+    let secret = cx.secret().await?;
+    let [link, proof] = [0, 1].map(|at| Id(u128::from_be_bytes(secret.as_chunks().0[at])));
+    let secrets = LinkSecrets { password, proof, expires_at };
+    cx.call(&own, &AddLink { path, link, secrets }).await
+}
+
 /// Exchanges the password of a link for a `share` that works without it.
-#[json]
-pub(super) struct UnlockDriveLink {
+#[operation(errors(DriveError))]
+async fn unlock_drive_link(
+    cx: &RequestContext,
     /// The link.
     share: ShareKey,
     /// Its password.
     password: Password,
-}
-
-#[operation(errors(DriveError, PasswordError))]
-async fn create_drive_link(
-    request: &CreateDriveLink,
-    cx: &RequestContext,
 ) -> Result<DriveLink, Problem> {
-    let own = DriveId(UserId(cx.account()?));
-    request.password.as_ref().map(Password::check).transpose()?;
-    let password = request.password.as_ref().map(|it| it.hash(cx).await).transpose()?;
-    let secret = cx.secret().await?;
-    let [link, proof] = [0, 1].map(|at| Id(u128::from_be_bytes(secret.as_chunks().0[at])));
-    let secrets = LinkSecrets { password, proof, expires_at: request.expires_at };
-    cx.call(&own, &AddLink { path: request.path.clone(), link, secrets }).await
-}
-
-#[operation(errors(DriveError))]
-async fn unlock_drive_link(
-    request: &UnlockDriveLink,
-    cx: &RequestContext,
-) -> Result<DriveLink, Problem> {
-    let drive = open_drive(Some(request.share), cx).await?;
-    let secrets = cx.ask(&drive, &ReadLinkSecrets { share: request.share }).await?;
+    let drive = open_drive(Some(share), cx).await?;
+    let secrets = cx.ask(&drive, &ReadLinkSecrets { share }).await?;
     if let Some(hash) = &secrets.password
-        && !request.password.matches(hash, cx).await?
+        && !password.matches(hash, cx).await?
     {
         return Err(DriveError::LinkPassword.into());
     }
-    Ok(secrets.show(ShareKey { proof: Some(secrets.proof), ..request.share }))
+    Ok(secrets.show(ShareKey { proof: Some(secrets.proof), ..share }))
 }
 
 impl LinkSecrets {
@@ -662,45 +512,6 @@ fn link_keys(entry: EntryId, cx: &Cx<'_>) -> BTreeMap<Id, ShareKey> {
     let links = rows_of::<Links>(entry, LINKS_MAX, cx).into_iter();
     let digest = |id, row: &StoredLink| if row.link.is_some() { id } else { digest_of(id) };
     links.map(|(id, row)| (digest(id, &row), row.key((entry, id), cx))).collect()
-}
-
-/// The digest of a link that is open now.
-pub(super) fn admit(key: ShareKey, cx: &Cx<'_>) -> Result<Id, DriveError> {
-    let link = find(key, cx)?;
-    let is_open = link.password.is_none() || key.proof == Some(link.proof);
-    key.link.filter(|_| is_open).map(digest_of).ok_or(DriveError::LinkPassword)
-}
-
-fn find(key: ShareKey, cx: &Cx<'_>) -> Result<LinkSecrets, DriveError> {
-    let secret = key.link.ok_or(DriveError::ShareUnknown)?;
-    let earlier = || cx.get::<Links>(&(key.entry, secret)).filter(|it| it.link.is_none());
-    let row = cx.get::<Links>(&(key.entry, digest_of(secret))).or_else(earlier);
-    let link = row.and_then(StoredLink::secrets).ok_or(DriveError::ShareUnknown)?;
-    link.expires_at.is_none_or(|it| cx.now() < it).then_some(link).ok_or(DriveError::LinkExpired)
-}
-
-fn digest_of(secret: Id) -> Id {
-    Id(u128::from_be_bytes(sha256(&secret.0.to_be_bytes()).as_chunks().0[0]))
-}
-
-impl StoredLink {
-    /// A locked link has its digest, which opens nothing, but is enough to delete it.
-    fn key(&self, (entry, id): (EntryId, Id), cx: &Cx<'_>) -> ShareKey {
-        let link = self.link.as_ref().and_then(|it| it.parse().ok()).unwrap_or(id);
-        ShareKey { link: Some(link), ..ShareKey::of(cx.key().0, entry) }
-    }
-
-    /// None if they are locked.
-    fn secrets(self) -> Option<LinkSecrets> {
-        let Self { password, proof, expires_at, .. } = self;
-        Some(LinkSecrets { password, proof: proof.parse().ok()?, expires_at })
-    }
-}
-
-impl From<LinkSecrets> for StoredLink {
-    fn from(LinkSecrets { password, proof, expires_at }: LinkSecrets) -> Self {
-        Self { link: None, password, proof: proof.to_string(), expires_at }
-    }
 }
 
 // Pins: when another file takes the place of a shared one, its links and members keep the revision that they had.

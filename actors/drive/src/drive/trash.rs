@@ -3,50 +3,26 @@
 use std::cell::LazyCell;
 use std::iter::successors;
 
-use base::page::{PageLimit, page};
+use base::page::PageLimit;
 use entity::builtin::prelude::*;
 use entity::transaction::Order;
 
-use crate::drive::access::{DriveScope, Role};
+use crate::drive::access::DriveScope;
 use crate::drive::blocks::STEP_BYTES;
-use crate::drive::changes::{ChangeCursor, ChangeLog, ListDriveChanges, Touch};
+use crate::drive::changes::ChangeCursor;
 use crate::drive::path::{DEPTH_MAX, DrivePath, fold};
-use crate::drive::revisions::Revisions;
-use crate::drive::sharing::{ShareKey, unshare};
-use crate::drive::tree::{
-    Cx, Drive, DriveNode, Entries, FileMode, Location, Names, ROOT, child, children, free_copy,
-    locate, rows_of,
+use crate::drive::sharing::unshare;
+use crate::drive::tables::{
+    ChangeLog, Cx, Drive, DriveNode, Entries, Location, Names, Properties, ROOT, Revisions, Touch,
+    Trash, child, children, free_copy, locate, rows_of,
 };
 use crate::drive::types::{
-    DriveEntry, DriveError, EntryId, HISTORY_KEPT, REVISIONS_MAX, RevisionId,
+    DriveEntry, DriveError, EntryId, FileMode, HISTORY_KEPT, LockReach, REVISIONS_MAX, RevisionId,
+    Role, STEP_ENTRIES, ShareKey, TrashItem,
 };
-use crate::drive::webdav::{LockReach, Properties};
-
-/// Most entries that one command of a walk takes. Each may be a folder, which needs a wake-up.
-pub(super) const STEP_ENTRIES: usize = 50;
 
 /// Most changes after a deletion in which a restore traces the moves of a shared folder: one page of the log.
 const TRACED_MAX: usize = 1_000;
-
-tables! {
-    /// Deleted entries, oldest first.
-    7: pub(super) Trash "trash": Id => TrashItem;
-}
-
-/// A deleted file, or a deleted folder with all that was in it.
-#[data(json)]
-pub struct TrashItem {
-    /// Names it in the trash.
-    pub item: Id,
-    /// The file or folder.
-    pub entry: EntryId,
-    /// Where it was.
-    pub path: DrivePath,
-    /// The size of a file, in bytes; none for a folder.
-    pub size: Option<u64>,
-    /// When it was deleted. It goes for good 30 days later.
-    pub deleted_at: Time,
-}
 
 /// A page of the trash.
 #[data(json)]
@@ -55,31 +31,6 @@ pub struct TrashPage {
     pub items: Vec<TrashItem>,
     /// Where to go on (`cursor`), when there are more.
     pub next: Option<Id>,
-}
-
-/// Puts an item back where it was, or beside what is there now. Its members and links work again.
-#[data(json)]
-#[derive(Copy)]
-pub struct RestoreDriveTrash {
-    /// Which one.
-    pub item: Id,
-}
-
-/// Deletes an item of the trash for good. A repeat changes nothing.
-#[data(json)]
-#[derive(Copy)]
-pub struct PurgeDriveTrash {
-    /// Which one.
-    pub item: Id,
-}
-
-/// Removes what is in a folder that is gone, page by page.
-#[data(json)]
-pub struct Purge {
-    /// The folder.
-    pub folder: EntryId,
-    /// The last name that is removed, at most 255 characters.
-    pub after: String,
 }
 
 #[handlers(trash)]
@@ -101,8 +52,7 @@ impl Drive {
         let scope = DriveScope::open(share, Role::Editor, cx)?;
         let file = scope.find_below(&path, cx)?.entry.file;
         let has_changed = |cursor| {
-            let found = self
-                .answer(ListDriveChanges { share, path: path.clone(), cursor, limit: None }, cx);
+            let found = self.list_drive_changes(cx, share, path.clone(), cursor, None);
             !found.is_ok_and(|it| it.changes.is_empty() && !it.has_more)
         };
         if base.is_some_and(|it| file.map(|it| it.revision) != Some(it))
@@ -113,15 +63,18 @@ impl Drive {
         self.delete(&scope, &path, &[], cx)
     }
 
-    #[command(9)]
+    /// Puts an item back where it was, or beside what is there now. Its members and links work again.
+    #[command(9, json)]
+    #[derive(Copy)]
     fn restore_drive_trash(
         &mut self,
-        it: RestoreDriveTrash,
         cx: &mut Context,
+        /// Which one.
+        item: Id,
     ) -> Result<DriveEntry, DriveError> {
         let scope = DriveScope::open(None, Role::Owner, cx)?;
         let TrashItem { entry, path, .. } =
-            cx.get::<Trash>(&it.item).ok_or(DriveError::TrashUnknown)?;
+            cx.get::<Trash>(&item).ok_or(DriveError::TrashUnknown)?;
         let mut node = DriveNode::get(entry, cx).expect("the trash keeps its entries");
         let own = own_folder(&node, &path, cx);
         if own.as_ref().is_none_or(|it| it.placed > node.entry.placed) {
@@ -140,24 +93,31 @@ impl Drive {
         }
         self.check_locks(&scope, &path, LockReach::Name, &[], cx)?;
 
-        cx.remove::<Trash>(&it.item);
+        cx.remove::<Trash>(&item);
         node.attach(folder, path.names().next_back().expect("it is not the root"), cx)?;
         Ok(scope.show(&node, cx))
     }
 
-    #[command(10, frees_space)]
-    fn purge_drive_trash(&mut self, purge: PurgeDriveTrash, cx: &mut Context) {
-        if let Some(item) = cx.get::<Trash>(&purge.item) {
-            cx.remove::<Trash>(&purge.item);
-            self.purge(&DriveNode::get(item.entry, cx).expect("the trash keeps its entries"), cx);
+    /// Deletes an item of the trash for good. A repeat changes nothing.
+    #[command(10, frees_space, json)]
+    #[derive(Copy)]
+    fn purge_drive_trash(
+        &mut self,
+        cx: &mut Context,
+        /// Which one.
+        item: Id,
+    ) {
+        if let Some(TrashItem { entry, .. }) = cx.get::<Trash>(&item) {
+            cx.remove::<Trash>(&item);
+            self.remove_entry(&DriveNode::get(entry, cx).expect("the trash keeps its entries"), cx);
         }
     }
 
     /// Deletes all items of the trash for good.
     #[command(11, frees_space, json)]
-    fn empty_drive_trash(&mut self, cx: &mut Context) -> Result<(), Never> {
+    fn empty_drive_trash(&mut self, cx: &mut Context) {
         let to = cx.id();
-        self.handle(ExpireTrash { from: Id::MIN, to }, cx)
+        self.expire_trash(cx, Id::MIN, to);
     }
 
     /// Deletes a range of the trash for good, page by page.
@@ -170,7 +130,7 @@ impl Drive {
         from: Id,
         /// Behind the last item.
         to: Id,
-    ) -> Result<(), Never> {
+    ) {
         // A command that lacks rows runs again, with a later `to`. A range that ended there would never be fetched.
         let items = cx.scan_range::<Trash>((&from, &Id::MAX), Order::Up, STEP_ENTRIES + 1);
         for (at, (item, _)) in items.into_iter().take_while(|it| it.0 < to).enumerate() {
@@ -178,20 +138,27 @@ impl Drive {
                 cx.wake_at(cx.now(), &ExpireTrash { from: item, to });
                 break;
             }
-            self.handle(PurgeDriveTrash { item }, cx)?;
+            self.purge_drive_trash(cx, item);
         }
-        Ok(())
     }
 
-    #[command(13, frees_space)]
-    fn handle_purge(&mut self, Purge { folder, mut after }: Purge, cx: &mut Context) {
+    /// Removes what is in a folder that is gone, page by page.
+    #[command(13, frees_space, json)]
+    fn purge(
+        &mut self,
+        cx: &mut Context,
+        /// The folder.
+        folder: EntryId,
+        /// The last name that is removed, at most 255 characters.
+        mut after: String,
+    ) {
         for (at, node) in children(folder, &after, STEP_ENTRIES + 1, cx).into_iter().enumerate() {
             if at == STEP_ENTRIES || cx.effects_bytes() > STEP_BYTES {
                 cx.wake_at(cx.now(), &Purge { folder, after });
                 break;
             }
             cx.remove::<Names>(&(folder, fold(&node.entry.name)));
-            self.purge(&node, cx);
+            self.remove_entry(&node, cx);
             after = node.entry.name;
         }
     }
@@ -209,8 +176,8 @@ impl Drive {
         limit: PageLimit,
     ) -> TrashPage {
         let rows = cx.scan_back::<Trash>(&cursor.unwrap_or(Id::MAX), limit.items() + 1);
-        let (rows, next) = page(rows, limit.items());
-        TrashPage { items: rows.into_iter().map(|it| it.1).collect(), next }
+        let Page { items, next } = Page::of_rows(rows, limit.items()).map(|it| it.1);
+        TrashPage { items, next }
     }
 }
 
@@ -235,7 +202,7 @@ impl Drive {
     }
 
     /// Removes an entry that no folder has any more.
-    fn purge(&mut self, DriveNode { id, entry }: &DriveNode, cx: &mut Cx<'_>) {
+    fn remove_entry(&mut self, DriveNode { id, entry }: &DriveNode, cx: &mut Cx<'_>) {
         cx.remove::<Entries>(id);
         if entry.has_properties {
             cx.remove::<Properties>(id);

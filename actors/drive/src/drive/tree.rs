@@ -1,253 +1,30 @@
-//! Drive entity: the tables of its tree, and the commands and queries that read and edit it. Every edit is appended to the
-//! change log.
-
-use std::fmt;
-use std::str::FromStr;
+//! Commands and queries that read and edit the tree of a drive.
 
 use base::closing::go_on;
-use base::page::{PageLimit, page};
+use base::page::PageLimit;
 use entity::builtin::prelude::*;
-use entity::transaction::Order;
 
-use crate::drive::access::{DriveScope, Role};
-use crate::drive::blocks::{Blocks, DiscardUnused, Packs, Unused, check_batch};
-use crate::drive::changes::{ChangeCursor, ChangeLog, Marks, record};
+use crate::drive::access::DriveScope;
+use crate::drive::blocks::DiscardUnused;
+use crate::drive::changes::ChangeCursor;
 use crate::drive::content::BlockHash;
 use crate::drive::old_layouts::{
-    CommitDriveFilesV1, CommittedV1, CreateDriveFolderV1, EntryV1, MoveDriveEntryV1, PutFileV1,
+    CommitDriveFilesV1, CommittedV1, CreateDriveFolderV1, MoveDriveEntryV1, PutFileV1,
 };
-use crate::drive::path::{DEPTH_MAX, DrivePath, PATH_BYTES_MAX, fold};
-use crate::drive::revisions::{FileWrite, Revisions, put_current};
-use crate::drive::searchable::{FindEntry, Labelled};
-use crate::drive::sharing::{ForgetMember, Links, Members, Pins, Replaced, ShareKey, Shares};
-use crate::drive::trash::{EmptyDriveTrash, Purge, Trash};
+use crate::drive::path::DrivePath;
+use crate::drive::revisions::FileWrite;
+use crate::drive::sharing::ForgetMember;
+use crate::drive::tables::{
+    ChangeLog, Cx, Drive, DriveNode, Entries, Labelled, Marks, ROOT, Shares, child, children,
+    free_copy, locate,
+};
+use crate::drive::trash::{EmptyDriveTrash, Purge};
 use crate::drive::types::{
-    COMMITTED_MAX, DriveEntry, DriveError, DriveId, EntryId, LISTED_MAX, Revision, RevisionId,
+    COMMITTED_MAX, DriveEntry, DriveError, DriveId, EntryId, FileMode, LISTED_MAX, LockReach,
+    PAGE_PATH_BYTES, RevisionId, Role, ShareKey, check_batch, page_size,
 };
-use crate::drive::webdav::{LockReach, Locks, Properties};
-
-/// An entry with its id.
-#[derive(Clone, Debug)]
-pub(super) struct DriveNode {
-    pub(super) id: EntryId,
-    pub(super) entry: Entry,
-}
-
-/// Position of an entry relative to an ancestor.
-#[derive(Clone, Debug, Default)]
-pub(super) struct Location {
-    pub(super) path: DrivePath,
-    /// The last change that put it, or a folder on the way, at its place.
-    pub(super) placed: Offset,
-}
-
-impl DriveNode {
-    pub(super) fn root() -> Self {
-        Self { id: ROOT, entry: Entry::default() }
-    }
-
-    pub(super) fn get(id: EntryId, cx: &Cx<'_>) -> Option<Self> {
-        cx.get::<Entries>(&id).map(|entry| Self { id, entry })
-    }
-
-    pub(super) fn is_folder(&self) -> bool {
-        self.entry.file.is_none()
-    }
-
-    pub(super) fn find(&self, path: &DrivePath, cx: &Cx<'_>) -> Option<Self> {
-        path.names().try_fold(self.clone(), |node, name| child(node.id, name, cx))
-    }
-
-    pub(super) fn save(&self, cx: &mut Cx<'_>) {
-        cx.put::<Entries>(&self.id, &self.entry);
-    }
-
-    /// Saves a change that devices have to learn of.
-    pub(super) fn publish(&self, cx: &mut Cx<'_>) {
-        self.save(cx);
-        self.touch(false, cx);
-    }
-
-    /// Adds a new entry to a folder.
-    pub(super) fn create(
-        folder: EntryId,
-        name: &str,
-        entry: Entry,
-        cx: &mut Cx<'_>,
-    ) -> Result<Self, DriveError> {
-        let mut node = Self { id: EntryId(cx.id()), entry };
-        node.place(folder, name, cx)?;
-        node.entry.shares = node.labels(cx);
-        node.entry.placed = node.touch(false, cx);
-        node.save(cx);
-        Ok(node)
-    }
-
-    /// Adds a detached entry to a folder, with all that is below it.
-    pub(super) fn attach(
-        &mut self,
-        folder: EntryId,
-        name: &str,
-        cx: &mut Cx<'_>,
-    ) -> Result<(), DriveError> {
-        self.place(folder, name, cx)?;
-        self.entry.placed = self.touch(self.is_folder(), cx);
-        self.save(cx);
-        self.relabel(cx);
-        Ok(())
-    }
-
-    /// Takes it out of its folder.
-    pub(super) fn detach(&mut self, cx: &mut Cx<'_>) {
-        self.entry.placed = self.touch(self.is_folder(), cx);
-        let folder = self.entry.parent.take().expect("it was found in a folder");
-        cx.remove::<Names>(&(folder, fold(&self.entry.name)));
-        self.save(cx);
-    }
-
-    /// The folder at a path, which is created with those above it as far as they are missing.
-    pub(super) fn make_folders(
-        &self,
-        path: &DrivePath,
-        cx: &mut Cx<'_>,
-    ) -> Result<Self, DriveError> {
-        let mut node = self.clone();
-        for name in path.names() {
-            if !node.is_folder() {
-                break;
-            }
-            node = match child(node.id, name, cx) {
-                Some(found) => found,
-                None => Self::create(node.id, name, Entry::default(), cx)?,
-            };
-        }
-        node.is_folder().then_some(node).ok_or(DriveError::NotFolder)
-    }
-
-    fn touch(&self, is_tree: bool, cx: &mut Cx<'_>) -> Offset {
-        record(self.entry.parent.unwrap_or(ROOT), self.entry.name.clone(), is_tree, cx)
-    }
-
-    /// Gives it a name in a folder, unless a path to it or below it would be too long.
-    fn place(&mut self, folder: EntryId, name: &str, cx: &mut Cx<'_>) -> Result<(), DriveError> {
-        (self.entry.parent, self.entry.name) = (Some(folder), name.to_owned());
-        self.entry.renamed = None;
-        cx.put::<Names>(&(folder, fold(name)), &self.id);
-
-        let mut names = self.entry.below_names + 1;
-        let mut bytes = self.entry.below_bytes + 1 + name.len() as u64;
-        let mut above = Self::get(folder, cx);
-        while names <= DEPTH_MAX as u64 && bytes <= PATH_BYTES_MAX as u64 {
-            let Some(mut node) = above else { return Ok(()) };
-            if node.entry.below_names < names || node.entry.below_bytes < bytes {
-                node.entry.below_names = node.entry.below_names.max(names);
-                node.entry.below_bytes = node.entry.below_bytes.max(bytes);
-                node.save(cx);
-            }
-            (names, bytes) = (names + 1, bytes + 1 + node.entry.name.len() as u64);
-            above = node.entry.parent.and_then(|it| Self::get(it, cx));
-        }
-        Err(DriveError::PathSize)
-    }
-}
-
-pub(super) fn child(folder: EntryId, name: &str, cx: &Cx<'_>) -> Option<DriveNode> {
-    DriveNode::get(cx.get::<Names>(&(folder, fold(name)))?, cx)
-}
-
-/// The entries of a folder in the order of their folded names, behind a name.
-pub(super) fn children(folder: EntryId, after: &str, limit: usize, cx: &Cx<'_>) -> Vec<DriveNode> {
-    let from = (folder, format!("{}\0", fold(after)));
-    let to = (EntryId(Id(folder.0.0.saturating_add(1))), String::new());
-    let rows = cx.scan_range::<Names>((&from, &to), Order::Up, limit);
-    cx.prefetch::<Entries>(rows.iter().map(|it| it.1));
-    rows.into_iter().map(|(_, id)| DriveNode::get(id, cx).expect("a name has its entry")).collect()
-}
-
-/// The rows that a table has for one entry, by the id behind that of the entry.
-pub(super) fn rows_of<T: Table<Key = (EntryId, Id)>>(
-    entry: EntryId,
-    limit: usize,
-    cx: &Cx<'_>,
-) -> Vec<(Id, T::Row)> {
-    let rows = cx.scan_range::<T>((&(entry, Id::MIN), &(entry, Id::MAX)), Order::Up, limit);
-    rows.into_iter().map(|((_, key), row)| (key, row)).collect()
-}
-
-/// Where an entry is below `root`; none if it is elsewhere, or in the trash.
-pub(super) fn locate(mut id: EntryId, root: EntryId, cx: &Cx<'_>) -> Option<Location> {
-    let (mut names, mut placed) = (Vec::new(), Offset(0));
-    while id != root {
-        let entry = cx.get::<Entries>(&id)?;
-        (id, placed) = (entry.parent?, placed.max(entry.placed));
-        names.push(entry.name);
-    }
-    let path = names.iter().rev().fold(DrivePath::default(), |path, name| path.child(name));
-    Some(Location { path, placed })
-}
-
-// Drive entity: its head, and the tables of its tree.
-
-/// What handlers of a drive get.
-pub(super) type Cx<'a> = Context<'a, Drive>;
-
-/// The root folder. It has no row.
-pub(super) const ROOT: EntryId = EntryId(Id::MIN);
-
-/// A drive.
-#[data(json)]
-#[derive(Default)]
-pub struct Drive {
-    /// When the first unused block is due, if there is any.
-    pub(super) sweeps_at: Option<Time>,
-    /// Unused blocks that would be kept until this time go at once.
-    pub(super) discarded_until: Time,
-    /// When the last lock ends.
-    pub(super) locked_until: Time,
-}
-
-tables! {
-    /// Files and folders, also those in the trash.
-    1: pub(super) Entries "entries": EntryId => Entry;
-    /// The entries of each folder, by their folded names. A move changes one row of it.
-    2: pub(super) Names "names": (EntryId, String) => EntryId;
-}
-
-/// A file or folder.
-#[data(json, version = 2, previous = EntryV1)]
-#[derive(Default)]
-pub(super) struct Entry {
-    /// None for the root, and for an item of the trash.
-    pub(super) parent: Option<EntryId>,
-    pub(super) name: String,
-    pub(super) file: Option<Revision>,
-    /// The change that put it at its place, or into the trash.
-    pub(super) placed: Offset,
-    /// Most names of any path that there ever was below it. With `below_bytes` it lets a move check the limits of paths.
-    pub(super) below_names: u64,
-    /// Most bytes of such a path.
-    pub(super) below_bytes: u64,
-    pub(super) is_shared: bool,
-    pub(super) has_properties: bool,
-    /// Set if a file has got its name by a rename of `WebDAV`.
-    pub(super) renamed: Option<Renamed>,
-    pub(super) mode: Option<FileMode>,
-    /// Its labels for search: the entries with members on its path, the outermost first.
-    pub(super) shares: Vec<EntryId>,
-}
-
-/// The last rename of a file.
-#[data(json)]
-pub(super) struct Renamed {
-    /// Its name before.
-    pub(super) from: String,
-    pub(super) at: Time,
-}
 
 // Queries of the tree: one entry, pages of a folder, and pages of all entries.
-
-/// Bytes of paths after which a page ends early, so that it fits into an answer.
-pub(super) const PAGE_PATH_BYTES: usize = 300_000;
 
 /// Entries of a folder that a recursive listing reads at once. What is below the first of them may fill the page.
 const SIBLINGS_AHEAD: usize = 128;
@@ -275,11 +52,7 @@ pub struct EntryPage {
     pub next: Option<EntryId>,
 }
 
-#[actor(
-    "drive.drive", key = DriveId, tables(Entries, Names, Revisions, Blocks, Unused, Packs, Trash,
-    Members, Shares, Links, Locks, Properties, Marks, Labelled, Pins, Replaced), streams(ChangeLog),
-    handlers(blocks, changes, revisions, searchable, sharing, trash, webdav)
-)]
+#[handlers(tree)]
 impl Drive {
     /// Asks for a file or folder.
     #[query(1, json)]
@@ -351,10 +124,9 @@ impl Drive {
         /// Most entries wanted.
         limit: PageLimit,
     ) -> EntryPage {
-        let from = EntryId(Id(after.map_or(0, |it| it.0.0.saturating_add(1))));
-        let (rows, next) = page(cx.scan::<Entries>(&from, limit.items() + 1), limit.items());
-        let entries = rows.into_iter().flat_map(|(entry, _)| self.answer(FindEntry { entry }, cx));
-        EntryPage { entries: entries.map(|it| it.entry).collect(), next }
+        let Page { items, next } = cx.page::<Entries>(after.as_ref(), limit.items());
+        let found = items.into_iter().flat_map(|(entry, _)| self.find_entry(cx, entry));
+        EntryPage { entries: found.map(|it| it.entry).collect(), next }
     }
 
     #[command(3)]
@@ -441,8 +213,15 @@ impl Drive {
         Ok(())
     }
 
+    /// Removes files, trash, members and links, and leaves the folders of others.
     #[command(29, frees_space)]
-    fn close_drive(&mut self, close: CloseDrive, cx: &mut Context) {
+    #[derive(Copy)]
+    fn close_drive(
+        &mut self,
+        cx: &mut Context,
+        /// Whether it is the last time: the first time it comes again later, for requests that were still under way.
+        is_last: bool,
+    ) {
         let (user, shares) = (cx.key().0, cx.scan_all::<Shares>(LEFT_MAX));
         for (entry, owner) in &shares {
             cx.remove::<Shares>(entry);
@@ -465,7 +244,7 @@ impl Drive {
             cx.wake_at(cx.now(), &DiscardUnused {});
         }
         let has_removed = changes + shares.len() + marks.len() > 0;
-        go_on(has_removed, close.is_last, |is_last| CloseDrive { is_last }, cx);
+        go_on(has_removed, is_last, |is_last| CloseDrive { is_last }, cx);
     }
 }
 
@@ -515,16 +294,7 @@ impl ListingWalk<'_> {
     }
 }
 
-/// The items of a page that a client asks for.
-pub(super) fn page_size(limit: Option<u16>) -> Result<usize, DriveError> {
-    let size = limit.map_or(LISTED_MAX, usize::from);
-    (1..=LISTED_MAX).contains(&size).then_some(size).ok_or(DriveError::Limit)
-}
-
 // Commands that write files, create folders and move entries. The first writer wins; the next gets a conflicted copy.
-
-/// Most conflicted copies of one name on one day.
-const COPIES_MAX: u32 = 1_000;
 
 /// Content for a path. Missing folders are created.
 #[data(json)]
@@ -694,38 +464,6 @@ fn check_folder(
     if expected.is_some() && expected != parent { Err(DriveError::Changed) } else { Ok(parent) }
 }
 
-/// The first path for a conflicted copy that is free, or has an entry that `fits`.
-pub(super) fn free_copy(
-    folder: EntryId,
-    path: &DrivePath,
-    fits: impl Fn(&DriveNode) -> bool,
-    cx: &Cx<'_>,
-) -> Result<DrivePath, DriveError> {
-    for number in 1..=COPIES_MAX {
-        let copy = path.conflicted(cx.now(), number).or(Err(DriveError::PathSize))?;
-        if copy.split().and_then(|(_, name)| child(folder, name, cx)).is_none_or(|it| fits(&it)) {
-            return Ok(copy);
-        }
-    }
-    Err(DriveError::Exists)
-}
-
-// Attributes that change without the content: the mode of an entry, and the time of a file.
-
-/// The bits of a mode that travel. Set-user-id and its like do not.
-const PERMISSIONS: u32 = 0o777;
-
-/// Unix permissions as a decimal number: 420 is `rw-r--r--`. Devices apply them; they grant nothing in the drive.
-#[data(json)]
-#[derive(Copy)]
-#[serde(try_from = "u32", into = "u32")]
-#[schemars(inline, extend("minimum" = 0, "maximum" = PERMISSIONS))]
-pub struct FileMode(u32);
-
-/// The number is no mode.
-#[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub struct NoFileMode;
-
 /// New attributes of a file or folder. Those that are not given stay.
 #[data(json)]
 #[derive(Copy)]
@@ -740,85 +478,5 @@ pub struct EntryAttributes {
     pub modified_at: Option<Time>,
 }
 
-impl DriveNode {
-    /// Sets the attributes that are given.
-    pub(super) fn set_attributes(
-        &mut self,
-        mode: Option<FileMode>,
-        modified_at: Option<Time>,
-        cx: &mut Cx<'_>,
-    ) -> Result<(), DriveError> {
-        let before = (self.entry.mode, self.entry.file);
-        self.entry.mode = mode.or(self.entry.mode);
-        if let Some(at) = modified_at {
-            self.entry.file.as_mut().ok_or(DriveError::NotFile)?.modified_at = at;
-        }
-        if (self.entry.mode, self.entry.file) != before {
-            if let Some(file) = self.entry.file {
-                put_current(self.id, file, cx);
-            }
-            self.publish(cx);
-        }
-        Ok(())
-    }
-}
-
-impl FileMode {
-    /// The permissions in a mode as `stat` has it.
-    pub const fn new(mode: u32) -> Self {
-        Self(mode & PERMISSIONS)
-    }
-
-    /// The number for `chmod`.
-    pub const fn bits(self) -> u32 {
-        self.0
-    }
-
-    /// The mode of a file that two have become: it allows group and others only what both did.
-    pub(super) fn stricter(modes: [Option<Self>; 2]) -> Option<Self> {
-        modes.into_iter().flatten().reduce(|first, second| Self(first.0 & (second.0 | 0o700)))
-    }
-}
-
-impl TryFrom<u32> for FileMode {
-    type Error = NoFileMode;
-
-    fn try_from(bits: u32) -> Result<Self, NoFileMode> {
-        (bits <= PERMISSIONS).then_some(Self(bits)).ok_or(NoFileMode)
-    }
-}
-
-impl From<FileMode> for u32 {
-    fn from(mode: FileMode) -> Self {
-        mode.0
-    }
-}
-
-impl FromStr for FileMode {
-    type Err = NoFileMode;
-
-    fn from_str(text: &str) -> Result<Self, NoFileMode> {
-        text.parse::<u32>().or(Err(NoFileMode))?.try_into()
-    }
-}
-
-impl fmt::Display for NoFileMode {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "expected permissions as a decimal number from 0 to {PERMISSIONS}")
-    }
-}
-
-impl std::error::Error for NoFileMode {}
-
-// Removal of a drive, because its account was deleted.
-
 /// Most shared folders that one command leaves, and most rows of marks that it removes.
 const LEFT_MAX: usize = 100;
-
-/// Removes files, trash, members and links, and leaves the folders of others.
-#[data]
-#[derive(Copy)]
-pub struct CloseDrive {
-    /// Whether it is the last time: the first time it comes again later, for requests that were still under way.
-    pub is_last: bool,
-}

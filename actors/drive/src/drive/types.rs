@@ -1,11 +1,16 @@
-//! Shared types of the drive: ids, limits, replies and refusals.
+//! Ids, limits, entries, share keys and refusals of the drive.
 
+use std::fmt;
+use std::str::FromStr;
 use std::time::Duration;
 
 use base::accounts::api::UserId;
+use base::text::text;
 use entity::builtin::prelude::*;
 
+use crate::drive::content::{BLOCK_BYTES_MIN, BlockHash, LIST_HASHES_MAX};
 use crate::drive::old_layouts::DriveEntryV1;
+use crate::drive::path::{DEPTH_MAX, DrivePath, PATH_BYTES_MAX};
 
 /// Names the drive of an account. Lives where the account lives.
 #[data(json)]
@@ -77,6 +82,22 @@ pub const LOCK_TTL_MAX: Duration = Duration::from_hours(1);
 /// Most bytes of all properties of an entry.
 pub const PROPERTIES_BYTES_MAX: usize = 4_096;
 
+/// Most entries that one command of a walk takes. Each may be a folder, which needs a wake-up.
+pub(super) const STEP_ENTRIES: usize = 50;
+
+/// Bytes of paths after which a page ends early, so that it fits into an answer.
+pub(super) const PAGE_PATH_BYTES: usize = 300_000;
+
+/// The items of a page that a client asks for.
+pub(super) fn page_size(limit: Option<u16>) -> Result<usize, DriveError> {
+    let size = limit.map_or(LISTED_MAX, usize::from);
+    (1..=LISTED_MAX).contains(&size).then_some(size).ok_or(DriveError::Limit)
+}
+
+pub(super) fn check_batch(count: usize, most: usize) -> Result<(), DriveError> {
+    if count > most { Err(DriveError::Batch { most: most as u64 }) } else { Ok(()) }
+}
+
 /// A file or folder.
 #[data(json, version = 2, previous = DriveEntryV1)]
 pub struct DriveEntry {
@@ -114,6 +135,93 @@ pub struct Revision {
     pub author: UserId,
 }
 
+/// What a caller may do. Each role has the rights of those before it.
+#[data(json)]
+#[derive(Copy, Ord, PartialOrd)]
+pub enum Role {
+    /// Has a link: lists and downloads what is there now.
+    Visitor,
+    /// Also sees the changes and revisions since it was shared.
+    Viewer,
+    /// Also writes, moves and deletes, within the quota of the owner.
+    Editor,
+    /// Also shares, and has the trash.
+    Owner,
+}
+
+/// A deleted file, or a deleted folder with all that was in it.
+#[data(json)]
+pub struct TrashItem {
+    /// Names it in the trash.
+    pub item: Id,
+    /// The file or folder.
+    pub entry: EntryId,
+    /// Where it was.
+    pub path: DrivePath,
+    /// The size of a file, in bytes; none for a folder.
+    pub size: Option<u64>,
+    /// When it was deleted. It goes for good 30 days later.
+    pub deleted_at: Time,
+}
+
+/// What a virus scanner has found.
+#[data(json)]
+#[derive(Copy)]
+pub enum ScanVerdict {
+    /// Nothing.
+    Clean,
+    /// A virus.
+    Infected,
+    /// It does not take content of this size.
+    TooLarge,
+}
+
+/// The properties of an entry.
+#[data]
+pub struct EntryProperties {
+    pub entry: EntryId,
+    /// At most 4,096 bytes together.
+    pub properties: Vec<Property>,
+}
+
+/// What a client notes with an entry.
+#[data(json)]
+pub struct Property {
+    /// The XML namespace of its name.
+    pub namespace: String,
+    pub name: String,
+    /// Its whole element; none to remove it.
+    pub xml: Option<String>,
+}
+
+/// A lock.
+#[data]
+pub struct Lock {
+    /// What its holder sends with each change. It counts only from the account that took the lock.
+    pub token: Id,
+    /// Who took it.
+    pub user: UserId,
+    /// What is locked.
+    pub path: DrivePath,
+    /// Whether all that is below is locked too.
+    pub is_deep: bool,
+    /// Whether others may take shared locks beside it.
+    pub is_shared: bool,
+    /// What its client says of itself, as XML: at most 1,024 bytes.
+    pub owner: String,
+    /// When it ends.
+    pub until: Time,
+}
+
+/// Extent of a change at a path, which decides the locks that it conflicts with.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub(super) enum LockReach {
+    /// The content or properties of the entry.
+    Content,
+    /// Also the list of its folder, and all that is below it.
+    Name,
+}
+
 refusals! {
     /// Why a drive refuses. Nearly every request resolves a share and a path, so all have these in common.
     #[json]
@@ -148,3 +256,123 @@ refusals! {
         NotFinalized => 409 "cluster_not_finalized" "Pins work once the upgrade of the cluster is finalized with `roost finalize`.",
     }
 }
+
+/// The bits of a mode that travel. Set-user-id and its like do not.
+const PERMISSIONS: u32 = 0o777;
+
+/// Unix permissions as a decimal number: 420 is `rw-r--r--`. Devices apply them; they grant nothing in the drive.
+#[data(json)]
+#[derive(Copy)]
+#[serde(try_from = "u32", into = "u32")]
+#[schemars(inline, extend("minimum" = 0, "maximum" = PERMISSIONS))]
+pub struct FileMode(u32);
+
+impl FileMode {
+    /// The permissions in a mode as `stat` has it.
+    pub const fn new(mode: u32) -> Self {
+        Self(mode & PERMISSIONS)
+    }
+
+    /// The number for `chmod`.
+    pub const fn bits(self) -> u32 {
+        self.0
+    }
+
+    /// The mode of a file that two have become: it allows group and others only what both did.
+    pub(super) fn stricter(modes: [Option<Self>; 2]) -> Option<Self> {
+        modes.into_iter().flatten().reduce(|first, second| Self(first.0 & (second.0 | 0o700)))
+    }
+}
+
+impl TryFrom<u32> for FileMode {
+    type Error = NoFileMode;
+
+    fn try_from(bits: u32) -> Result<Self, NoFileMode> {
+        (bits <= PERMISSIONS).then_some(Self(bits)).ok_or(NoFileMode)
+    }
+}
+
+impl From<FileMode> for u32 {
+    fn from(mode: FileMode) -> Self {
+        mode.0
+    }
+}
+
+impl FromStr for FileMode {
+    type Err = NoFileMode;
+
+    fn from_str(text: &str) -> Result<Self, NoFileMode> {
+        text.parse::<u32>().or(Err(NoFileMode))?.try_into()
+    }
+}
+
+/// The number is no mode.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub struct NoFileMode;
+
+impl fmt::Display for NoFileMode {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "expected permissions as a decimal number from 0 to {PERMISSIONS}")
+    }
+}
+
+impl std::error::Error for NoFileMode {}
+
+/// Leads into the drive of another account: to a folder that is shared with the caller, or to what a link shows. Paths
+/// then begin there.
+#[data(json, secret)]
+#[derive(Copy)]
+#[serde(try_from = "String", into = "String")]
+#[schemars(inline, extend(
+    "pattern" = "^[0-7][0-9a-hjkmnp-tv-z]{25}(\\.[0-7][0-9a-hjkmnp-tv-z]{25}){1,3}$",
+    "examples" = ["0000000000000g000000000001.0000000000000g000000000002"],
+))]
+pub struct ShareKey {
+    /// Whose drive.
+    pub owner: UserId,
+    /// What is shared.
+    pub entry: EntryId,
+    /// The secret of a link.
+    pub link: Option<Id>,
+    /// The secret that the password of the link yields.
+    pub proof: Option<Id>,
+}
+
+impl ShareKey {
+    /// The key of a folder for its members.
+    pub fn of(owner: UserId, entry: EntryId) -> Self {
+        Self { owner, entry, link: None, proof: None }
+    }
+}
+
+impl FromStr for ShareKey {
+    type Err = NoShareKey;
+
+    fn from_str(text: &str) -> Result<Self, NoShareKey> {
+        let ids: Option<Vec<Id>> = text.splitn(4, '.').map(|it| it.parse().ok()).collect();
+        let Some([owner, entry, secrets @ ..]) = ids.as_deref() else { return Err(NoShareKey) };
+        let (link, proof) = (secrets.first().copied(), secrets.get(1).copied());
+        Ok(Self { owner: UserId(*owner), entry: EntryId(*entry), link, proof })
+    }
+}
+
+impl fmt::Display for ShareKey {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}.{}", self.owner, self.entry)?;
+        self.link.iter().chain(&self.proof).try_for_each(|it| write!(f, ".{it}"))
+    }
+}
+
+text!(ShareKey);
+
+/// The text is no key.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub struct NoShareKey;
+
+impl fmt::Display for NoShareKey {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "expected the `share` of a shared folder or of a link")
+    }
+}
+
+impl std::error::Error for NoShareKey {}

@@ -9,45 +9,23 @@ use base::accounts::api::UserId;
 use entity::builtin::prelude::*;
 use unicode_normalization::UnicodeNormalization;
 
-use crate::drive::access::{DriveScope, Role};
-use crate::drive::blocks::{check_batch, refer};
+use crate::drive::access::DriveScope;
+use crate::drive::blocks::refer;
 use crate::drive::content::BlockHash;
 use crate::drive::path::DrivePath;
 use crate::drive::revisions::{FileWrite, create_file};
-use crate::drive::sharing::{ShareKey, is_replaceable, pin_before};
-use crate::drive::tree::{Cx, Drive, DriveNode, Entry, FileMode, ROOT, Renamed, child, locate};
+use crate::drive::sharing::{is_replaceable, pin_before};
+use crate::drive::tables::{
+    Cx, Drive, DriveNode, Entry, Locks, Properties, ROOT, Renamed, child, locate,
+};
 use crate::drive::types::{
-    DriveEntry, DriveError, EntryId, LOCK_OWNER_BYTES_MAX, LOCK_TTL_MAX, LOCKS_MAX,
-    MEMBER_LOCKS_MAX, PROPERTIES_BYTES_MAX, RevisionId,
+    DriveEntry, DriveError, EntryId, EntryProperties, FileMode, LOCK_OWNER_BYTES_MAX, LOCK_TTL_MAX,
+    LOCKS_MAX, Lock, LockReach, MEMBER_LOCKS_MAX, PROPERTIES_BYTES_MAX, Property, RevisionId, Role,
+    ShareKey, check_batch,
 };
 
 /// Most entries whose properties fit into one answer.
 pub const DESCRIBED_MAX: usize = 150;
-
-tables! {
-    /// The properties of the entries that have any.
-    12: pub(super) Properties "properties": EntryId => EntryProperties;
-    /// Locks by their token, with paths from the root of the drive.
-    11: pub(super) Locks "locks": Id => Lock;
-}
-
-/// The properties of an entry.
-#[data]
-pub struct EntryProperties {
-    pub entry: EntryId,
-    /// At most 4,096 bytes together.
-    pub properties: Vec<Property>,
-}
-
-/// What a client notes with an entry.
-#[data(json)]
-pub struct Property {
-    /// The XML namespace of its name.
-    pub namespace: String,
-    pub name: String,
-    /// Its whole element; none to remove it.
-    pub xml: Option<String>,
-}
 
 /// What is at a path.
 #[data(version = 2)]
@@ -65,19 +43,6 @@ pub struct Inspected {
 pub struct FoundProperties {
     /// Of the entries that have any.
     pub found: Vec<EntryProperties>,
-}
-
-/// Changes a path, if it is as expected.
-#[data]
-pub struct ChangeGuarded {
-    /// A shared folder, if it is not about one's own drive.
-    pub share: Option<ShareKey>,
-    pub path: DrivePath,
-    /// What the conditions of the request have seen.
-    pub expected: Vec<Expected>,
-    /// The tokens of locks that the client holds.
-    pub tokens: Vec<Id>,
-    pub change: Change,
 }
 
 /// What has to be at a path.
@@ -150,16 +115,23 @@ impl Drive {
         /// The tokens of locks that the client holds.
         tokens: Vec<Id>,
     ) -> Result<Changed, DriveError> {
-        self.handle(ChangeGuarded { share, path, expected, tokens, change: Change::Delete }, cx)
+        self.change_guarded(cx, share, path, expected, tokens, Change::Delete)
     }
 
+    /// Changes a path, if it is as expected.
     #[command(24)]
     fn change_guarded(
         &mut self,
-        it: ChangeGuarded,
         cx: &mut Context,
+        /// A shared folder, if it is not about one's own drive.
+        share: Option<ShareKey>,
+        path: DrivePath,
+        /// What the conditions of the request have seen.
+        expected: Vec<Expected>,
+        /// The tokens of locks that the client holds.
+        tokens: Vec<Id>,
+        change: Change,
     ) -> Result<Changed, DriveError> {
-        let ChangeGuarded { share, path, expected, tokens, change } = it;
         let scope = DriveScope::open(share, Role::Editor, cx)?;
         check_case(&scope, &path, cx)?;
         if let Change::Move(to) | Change::Copy(to) = &change {
@@ -257,9 +229,26 @@ impl Drive {
         })
     }
 
+    /// Locks a path. An empty file is created if nothing is there.
     #[command(25)]
-    fn lock_path(&mut self, it: LockPath, cx: &mut Context) -> Result<Lock, DriveError> {
-        let LockPath { share, path, is_deep, is_shared, owner, seconds, tokens } = it;
+    fn lock_path(
+        &mut self,
+        cx: &mut Context,
+        /// A shared folder, if it is not about one's own drive.
+        share: Option<ShareKey>,
+        /// What is locked.
+        path: DrivePath,
+        /// [`Lock::is_deep`]
+        is_deep: bool,
+        /// [`Lock::is_shared`]
+        is_shared: bool,
+        /// [`Lock::owner`]
+        owner: String,
+        /// For how long, in seconds; more than an hour means an hour.
+        seconds: u32,
+        /// The tokens of locks that the client holds.
+        tokens: Vec<Id>,
+    ) -> Result<Lock, DriveError> {
         let scope = DriveScope::open(share, Role::Editor, cx)?;
         check_case(&scope, &path, cx)?;
         let (token, user, until) = (cx.id(), scope.user, cx.now());
@@ -401,7 +390,7 @@ impl Drive {
 }
 
 /// The folder of a path, which has to exist, and its last name.
-pub(super) fn place<'a>(
+fn place<'a>(
     scope: &DriveScope,
     path: &'a DrivePath,
     cx: &Cx<'_>,
@@ -430,12 +419,12 @@ fn find(scope: &DriveScope, path: &DrivePath, cx: &Cx<'_>) -> Option<DriveNode> 
     check_case(scope, path, cx).ok().and(scope.root.find(path, cx))
 }
 
-pub(super) fn properties(node: &DriveNode, cx: &Cx<'_>) -> Vec<Property> {
+fn properties(node: &DriveNode, cx: &Cx<'_>) -> Vec<Property> {
     let found = node.entry.has_properties.then(|| cx.get::<Properties>(&node.id)).flatten();
     found.map_or_default(|it| it.properties)
 }
 
-pub(super) fn describe(
+fn describe(
     mut node: DriveNode,
     properties: Vec<Property>,
     cx: &mut Cx<'_>,
@@ -454,53 +443,6 @@ pub(super) fn describe(
 }
 
 // Write locks of `WebDAV` (RFC 4918, 6 and 7). They are on paths, and hold against every way of writing.
-
-/// A lock.
-#[data]
-pub struct Lock {
-    /// What its holder sends with each change. It counts only from the account that took the lock.
-    pub token: Id,
-    /// Who took it.
-    pub user: UserId,
-    /// What is locked.
-    pub path: DrivePath,
-    /// Whether all that is below is locked too.
-    pub is_deep: bool,
-    /// Whether others may take shared locks beside it.
-    pub is_shared: bool,
-    /// What its client says of itself, as XML: at most 1,024 bytes.
-    pub owner: String,
-    /// When it ends.
-    pub until: Time,
-}
-
-/// Locks a path. An empty file is created if nothing is there.
-#[data]
-pub struct LockPath {
-    /// A shared folder, if it is not about one's own drive.
-    pub share: Option<ShareKey>,
-    /// What is locked.
-    pub path: DrivePath,
-    /// [`Lock::is_deep`]
-    pub is_deep: bool,
-    /// [`Lock::is_shared`]
-    pub is_shared: bool,
-    /// [`Lock::owner`]
-    pub owner: String,
-    /// For how long, in seconds; more than an hour means an hour.
-    pub seconds: u32,
-    /// The tokens of locks that the client holds.
-    pub tokens: Vec<Id>,
-}
-
-/// Extent of a change at a path, which decides the locks that it conflicts with.
-#[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(super) enum LockReach {
-    /// The content or properties of the entry.
-    Content,
-    /// Also the list of its folder, and all that is below it.
-    Name,
-}
 
 impl Lock {
     /// Whether it locks a path.
@@ -603,7 +545,7 @@ impl Drive {
 // Saves by renaming over `WebDAV`: when a new file continues an old one, with its revisions, links and members.
 //
 // The protocol does not say whether a program is saving or a person is replacing one document by another. So the links and
-// members are [pinned](crate::drive::pins) to the old revision.
+// members are pinned to the old revision.
 
 /// Longest time between two steps of a save.
 const SAVING_MAX: Duration = Duration::from_mins(1);

@@ -5,18 +5,17 @@ use std::time::Duration;
 use base::accounts::api::UserId;
 use base::closing::go_on;
 use base::jobs::api::{JobId, NewJob};
-use base::page::{PageLimit, page};
+use base::page::PageLimit;
 use base::text::is_blank;
 use entity::builtin::prelude::*;
 use entity::search::{Document, Readers, Related};
 
 use crate::media::size::{AnySize, FileObject, Size};
 use crate::media::types::{
-    AddFileError, CONTENT_TYPE_BYTES_MAX, DESCRIPTION_CHARS_MAX, DeleteAllFiles, DescribeFileError,
-    FILE_BYTES_MAX, FILES_MAX, FileAdded, FileDeleted, FileId, FileList, FileReady, FileRefused,
-    FileState, FileView, FindFileError, LibraryId, LocateFile, Located, MediaJob, NAME_CHARS_MAX,
-    Outcome, Picture, REASON_BYTES_MAX, Task, UnknownFileError, VideoUploaded, WAITING_MAX,
-    cache_tag, queue,
+    AddFileError, CONTENT_TYPE_BYTES_MAX, DESCRIPTION_CHARS_MAX, DescribeFileError, FILE_BYTES_MAX,
+    FILES_MAX, FileAdded, FileDeleted, FileId, FileList, FileReady, FileRefused, FileState,
+    FileView, FindFileError, LibraryId, Located, MediaJob, NAME_CHARS_MAX, Outcome, Picture,
+    REASON_BYTES_MAX, Task, UnknownFileError, VideoUploaded, WAITING_MAX, cache_tag, queue,
 };
 use crate::objects::api::{RetainObjects, StorageId};
 use crate::purges::api::{OrderPurge, PurgeLogId};
@@ -191,8 +190,15 @@ impl Library {
         Ok(())
     }
 
+    /// Deletes all files, page by page, because the account was deleted. Their bytes go with the storage of the account.
     #[command(5, frees_space)]
-    fn delete_all_files(&mut self, all: DeleteAllFiles, cx: &mut Context) {
+    #[derive(Copy)]
+    fn delete_all_files(
+        &mut self,
+        cx: &mut Context,
+        /// Whether it is the last time: the first time it comes again later, for uploads that were still under way.
+        is_last: bool,
+    ) {
         let files = cx.scan_all::<Files>(PAGE);
         for (file, stored) in &files {
             self.remove(*file, stored, cx);
@@ -201,7 +207,7 @@ impl Library {
             }
         }
 
-        go_on(!files.is_empty(), all.is_last, |is_last| DeleteAllFiles { is_last }, cx);
+        go_on(!files.is_empty(), is_last, |is_last| DeleteAllFiles { is_last }, cx);
     }
 
     /// Asks whether a file could be added, before its bytes are sent.
@@ -243,14 +249,23 @@ impl Library {
         limit: PageLimit,
     ) -> FileList {
         let (before, items_max) = (cursor.unwrap_or(FileId::MAX), limit.items());
-        let (rows, next) = page(cx.scan_back::<Files>(&before, items_max + 1), items_max);
-        let files = rows.into_iter().map(|(file, stored)| view(file, stored, cx)).collect();
+        let page = Page::of_rows(cx.scan_back::<Files>(&before, items_max + 1), items_max);
+        let Page { items: files, next } = page.map(|(file, stored)| view(file, stored, cx));
         FileList { files, next }
     }
 
+    /// Asks which object has the bytes of a file in a size.
     #[query(4)]
-    fn locate_file(&self, asked: LocateFile, cx: &Context) -> Result<Located, FindFileError> {
-        let LocateFile { file, size, takes_webp } = asked;
+    #[derive(Copy)]
+    fn locate_file(
+        &self,
+        cx: &Context,
+        file: FileId,
+        /// Which size. Files that are no pictures have their original only.
+        size: AnySize,
+        /// Whether the client takes WebP.
+        takes_webp: bool,
+    ) -> Result<Located, FindFileError> {
         let stored = listed_or_retained(file, cx).ok_or(FindFileError::Unknown)?;
         match stored.state {
             // The access rule gives evidence to moderators only.
@@ -405,6 +420,23 @@ impl Library {
     }
 }
 
+/// Asks which object has the bytes of a file in a size. Its caller has checked access.
+#[operation(errors(FindFileError))]
+#[derive(Copy)]
+async fn find_file(
+    cx: &RequestContext,
+    /// Whose file it is.
+    owner: UserId,
+    /// Which one.
+    file: FileId,
+    /// In which size.
+    size: AnySize,
+    /// Whether the client takes WebP.
+    takes_webp: bool,
+) -> Result<Located, Problem> {
+    cx.ask(&LibraryId(owner), &LocateFile { file, size, takes_webp }).await
+}
+
 impl Library {
     fn check(&self, name: &str, bytes: Option<u64>) -> Result<(), AddFileError> {
         let chars = name.chars().count();
@@ -502,7 +534,7 @@ fn cut(mut reason: String) -> String {
     reason
 }
 
-// Library entity: files that are retained as the evidence of a report.
+// Files that are retained as the evidence of a report.
 //
 // The owner can delete a retained file, or the account. The file then leaves the library, and only `LocateFile` finds it, which callers reach
 // through the access rule. Its bytes are deleted when its last retention ends.
@@ -542,7 +574,7 @@ fn listed_or_retained(file: FileId, cx: &Cx<'_>) -> Option<StoredFile> {
     cx.get::<Files>(&file).or_else(|| cx.get::<DeletedFiles>(&file))
 }
 
-// Library entity: take-down of a file by a moderator, and its undoing. The bytes stay stored.
+// Take-down of a file by a moderator, and its undoing. The bytes stay stored.
 //
 // The library does not check the caller: the operation that sends these commands does.
 
@@ -571,7 +603,7 @@ impl StoredFile {
     }
 }
 
-// Library entity: the posts and messages that show each file. The access rule for files asks these for their readers.
+// The posts and messages that show each file. The access rule for files asks these for their readers.
 
 /// Most uses of one file that are kept; the oldest are forgotten. Bounds the questions of one download.
 pub const USES_MAX: usize = 500;

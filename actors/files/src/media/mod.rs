@@ -16,9 +16,11 @@ use base::accounts::api::AccountClosed;
 use entity::builtin::prelude::*;
 use entity::search::Searchable;
 
-use crate::media::library::{DeleteFile, DescribeFile, ListFiles, ReadFile, document};
+use crate::media::library::{
+    DeleteAllFiles, DeleteFile, DescribeFile, Files, Library, ListFiles, ReadFile, document,
+};
 use crate::media::types::{
-    DeleteAllFiles, FileAdded, FileDeleted, FileReady, FileRefused, LibraryId, VideoUploaded,
+    FileAdded, FileDeleted, FileReady, FileRefused, LibraryId, VideoUploaded,
 };
 
 pub use library::{Files, Library, Uses};

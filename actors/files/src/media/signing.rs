@@ -5,10 +5,21 @@ use std::fmt;
 use base::accounts::api::UserId;
 use entity::builtin::prelude::*;
 
-use crate::media::library::FileAudience;
+use crate::media::library::{FileAudience, LocateFile};
 use crate::media::size::{AnySize, CustomSize, PictureShape, Size, WIDTH_MAX, WIDTH_MIN};
-use crate::media::types::{FileId, FindFileError, LibraryId, LocateFile, SignPictureError};
-use crate::videos::api::address_until;
+use crate::media::types::{FileId, FindFileError, LibraryId};
+
+/// How long a signed address is valid, in seconds: a day, so that a player that was paused goes on.
+const ADDRESS_SECONDS: u64 = 24 * 60 * 60;
+
+/// Addresses end at full hours, in seconds: within an hour everybody gets the same.
+const ROUNDED_SECONDS: u64 = 60 * 60;
+
+/// The expiry of an address that is made now, in seconds since 1970.
+pub fn address_until(now: Time) -> u64 {
+    let seconds = now.since(Time::default()).as_secs() + ADDRESS_SECONDS;
+    seconds.next_multiple_of(ROUNDED_SECONDS)
+}
 
 /// Signs the address of a picture in any size. The address needs no token. If the picture is not public, the address
 /// names the caller, and works for a day while the caller may see the picture.
@@ -34,6 +45,13 @@ pub struct PictureAddress {
     pub address: String,
 }
 
+refusals! {
+    /// Why the address of a picture is not signed.
+    pub SignPictureError {
+        Width { width: u32 } => 422 "picture_width" "The picture would be {width} pixels wide; ask for {WIDTH_MIN} to {WIDTH_MAX}.",
+    }
+}
+
 impl SignPicture {
     /// Signs the address for a caller who may fetch the picture.
     pub async fn sign(
@@ -55,7 +73,7 @@ impl SignPicture {
         } else {
             // The address itself is signed, so that no other spelling of it is valid.
             let address = format!("/media/{user}/{file}/{size}");
-            format!("{address}-{}", cx.sign(&address)?)
+            format!("{address}-{}", cx.sign(&address).await?)
         };
         let query =
             ViewerKey::sign(&address, audience, cx).await?.map(|key| format!("?viewer={key}"));

@@ -3,10 +3,9 @@
 use std::fmt;
 use std::str::FromStr;
 
-use base::accounts::api::UserId;
 use entity::builtin::prelude::*;
 
-use crate::media::types::{FileId, FindFileError, LibraryId, LocateFile, Located, Picture};
+use crate::media::types::{FileId, Picture};
 
 /// In which size a file is wanted.
 #[data(json)]
@@ -247,23 +246,4 @@ impl FromStr for CustomSize {
         }
         Err(NoCustomSize)
     }
-}
-
-// Operation that finds the object of a file in a size. Its caller has checked access.
-
-/// Asks which object has the bytes of a file in a size.
-#[operation(errors(FindFileError))]
-#[derive(Copy)]
-async fn find_file(
-    cx: &RequestContext,
-    /// Whose file it is.
-    owner: UserId,
-    /// Which one.
-    file: FileId,
-    /// In which size.
-    size: AnySize,
-    /// Whether the client takes WebP.
-    takes_webp: bool,
-) -> Result<Located, Problem> {
-    cx.ask(&LibraryId(owner), &LocateFile { file, size, takes_webp }).await
 }

@@ -1,4 +1,4 @@
-//! Shared types of uploaded files: ids, limits, replies and refusals.
+//! Ids, limits, events, replies and refusals of uploaded files.
 
 use base::accounts::api::UserId;
 use base::jobs::api::QueueId;
@@ -150,14 +150,6 @@ pub enum Outcome {
     Unreadable(String),
 }
 
-/// Deletes all files, page by page, because the account was deleted. Their bytes go with the storage of the account.
-#[data]
-#[derive(Copy)]
-pub struct DeleteAllFiles {
-    /// Whether it is the last time: the first time it comes again later, for uploads that were still under way.
-    pub is_last: bool,
-}
-
 /// Files of a user.
 #[data(json)]
 pub struct FileList {
@@ -233,17 +225,6 @@ pub struct Picture {
     pub is_opaque: bool,
 }
 
-/// Asks which object has the bytes of a file in a size.
-#[data]
-#[derive(Copy)]
-pub struct LocateFile {
-    pub file: FileId,
-    /// Which size. Files that are no pictures have their original only.
-    pub size: AnySize,
-    /// Whether the client takes WebP.
-    pub takes_webp: bool,
-}
-
 /// Where the bytes of a file are, and how they are served.
 #[data(json)]
 pub struct Located {
@@ -284,10 +265,5 @@ refusals! {
         Waiting => 404 "file_waiting" "The file is still being processed; try again in a moment.",
         Refused => 404 "file_refused" "The file cannot be shown; its owner can read why.",
         NoPicture => 404 "file_no_picture" "The file is no picture: it has no other size than `original`.",
-    }
-
-    /// Why the address of a picture is not signed.
-    pub SignPictureError {
-        Width { width: u32 } => 422 "picture_width" "The picture would be {width} pixels wide; ask for {WIDTH_MIN} to {WIDTH_MAX}.",
     }
 }

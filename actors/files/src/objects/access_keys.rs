@@ -1,27 +1,120 @@
 //! Access keys of a storage, and the operation that creates one.
 
+use std::fmt;
+use std::str::FromStr;
+
 use base::accounts::api::UserId;
+use base::text::text;
 use entity::builtin::prelude::*;
 use entity::digest::hex;
+use entity::id::ID_TEXT_CHARS;
 use entity::route::INVALID_INPUT;
 use entity::sealing::is_sealed;
 
-use crate::objects::access_key::{
-    AccessKey, AccessKeyId, AccessKeyList, AccessKeyView, AddKey, AddedKey, DeleteAllKeys,
-};
-use crate::objects::storage::{AccessKeys, Storage};
+use crate::objects::storage::{AccessKey, AccessKeys, Storage};
 use crate::objects::types::{ACCESS_KEYS_MAX, AddKeyError, StorageId, UnknownKeyError};
+
+/// Names an access key, and the account that it belongs to.
+#[data(json)]
+#[derive(Copy, Ord, PartialOrd)]
+#[serde(try_from = "String", into = "String")]
+#[schemars(inline, extend("examples" = ["0000000000000g000000000001k1"]))]
+pub struct AccessKeyId {
+    /// Whose it is.
+    pub owner: UserId,
+    /// Which of the owner's keys, from 1.
+    pub number: u32,
+}
+
+/// The text names no access key.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub struct NoAccessKeyId;
+
+impl fmt::Display for NoAccessKeyId {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "expected an access key id")
+    }
+}
+
+impl std::error::Error for NoAccessKeyId {}
+
+/// Stands between the id of the account and the number: S3 allows letters and digits only.
+const SEPARATOR: char = 'k';
+
+impl fmt::Display for AccessKeyId {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}{SEPARATOR}{}", self.owner, self.number)
+    }
+}
+
+impl FromStr for AccessKeyId {
+    type Err = NoAccessKeyId;
+
+    fn from_str(text: &str) -> Result<Self, NoAccessKeyId> {
+        let parsed = text.split_at_checked(ID_TEXT_CHARS).and_then(|(owner, rest)| {
+            let number = rest.strip_prefix(SEPARATOR)?;
+            let is_number =
+                number.bytes().all(|it| it.is_ascii_digit()) && !number.starts_with('0');
+            let number = is_number.then(|| number.parse().ok())??;
+            Some(Self { owner: owner.parse().ok()?, number })
+        });
+        parsed.ok_or(NoAccessKeyId)
+    }
+}
+
+text!(AccessKeyId);
+
+/// An access key that was added.
+#[data]
+#[derive(Copy)]
+pub struct AddedKey {
+    pub number: u32,
+}
+
+/// All access keys of an account.
+#[data(json)]
+pub struct AccessKeyList {
+    /// The oldest first, at most 50.
+    pub items: Vec<AccessKeyView>,
+}
+
+/// An access key.
+#[data(json)]
+pub struct AccessKeyView {
+    /// What clients call it.
+    pub access_key_id: AccessKeyId,
+    /// What it is for, at most 100 characters.
+    pub label: String,
+    /// Whether it can only read.
+    pub is_read_only: bool,
+    /// The only bucket that it can use, if there is one: at most 63 characters.
+    pub bucket: Option<String>,
+    /// When it was added.
+    pub created_at: Time,
+}
 
 #[handlers(access_keys)]
 impl Storage {
+    /// Adds an access key.
     #[command(14)]
-    fn add_key(&mut self, add: AddKey, cx: &mut Context) -> Result<AddedKey, AddKeyError> {
+    #[data(secret)]
+    fn add_key(
+        &mut self,
+        cx: &mut Context,
+        /// What signs requests: 64 hexadecimal digits.
+        secret: String,
+        /// What it is for, at most 100 characters.
+        label: String,
+        /// Whether it can only read.
+        is_read_only: bool,
+        /// The only bucket that it can use, if there is one: at most 63 characters.
+        bucket: Option<String>,
+    ) -> Result<AddedKey, AddKeyError> {
         if cx.scan_all::<AccessKeys>(ACCESS_KEYS_MAX).len() == ACCESS_KEYS_MAX {
             return Err(AddKeyError::Full);
         }
 
         self.access_keys += 1;
-        let AddKey { secret, label, is_read_only, bucket } = add;
         let key = AccessKey { secret, label, is_read_only, bucket, created_at: cx.now() };
         cx.put::<AccessKeys>(&self.access_keys, &key);
         Ok(AddedKey { number: self.access_keys })
@@ -42,8 +135,9 @@ impl Storage {
         }
     }
 
+    /// Deletes all access keys, because the password has changed.
     #[command(23, frees_space)]
-    fn delete_all_keys(&mut self, _: DeleteAllKeys, cx: &mut Context) {
+    pub(super) fn delete_all_keys(&mut self, cx: &mut Context) {
         for (number, _) in cx.scan_all::<AccessKeys>(ACCESS_KEYS_MAX) {
             cx.remove::<AccessKeys>(&number);
         }
@@ -71,28 +165,11 @@ impl Storage {
     }
 }
 
-// Operation: creates an access key, with a secret that is shown once.
-
 /// Longest label of an access key, in characters.
 const LABEL_CHARS_MAX: usize = 100;
 
 /// Longest name of a bucket, in characters. Source: S3.
 const BUCKET_CHARS_MAX: usize = 63;
-
-/// Creates an access key for clients of S3.
-#[json]
-pub struct CreateAccessKey {
-    /// What it is for, at most 100 characters.
-    #[serde(default)]
-    #[schemars(length(max = LABEL_CHARS_MAX))]
-    pub label: String,
-    /// Whether it can only read.
-    #[serde(default)]
-    pub is_read_only: bool,
-    /// The only bucket that it can use, if there is one: at most 63 characters.
-    #[schemars(length(max = BUCKET_CHARS_MAX))]
-    pub bucket: Option<String>,
-}
 
 /// An access key with its secret, which is never shown again.
 #[json(secret)]
@@ -105,16 +182,25 @@ pub struct CreatedAccessKey {
     pub created_at: Time,
 }
 
+/// Creates an access key for clients of S3.
 #[operation(errors(AddKeyError))]
 async fn create_access_key(
-    request: &CreateAccessKey,
     cx: &RequestContext,
+    /// What it is for, at most 100 characters.
+    #[serde(default)]
+    #[schemars(length(max = LABEL_CHARS_MAX))]
+    label: String,
+    /// Whether it can only read.
+    #[serde(default)]
+    is_read_only: bool,
+    /// The only bucket that it can use, if there is one: at most 63 characters.
+    #[schemars(length(max = BUCKET_CHARS_MAX))]
+    bucket: Option<String>,
 ) -> Result<CreatedAccessKey, Problem> {
     let owner = UserId(cx.account()?);
-    check_length("label", &request.label, LABEL_CHARS_MAX)?;
-    check_length("bucket", request.bucket.as_deref().unwrap_or_default(), BUCKET_CHARS_MAX)?;
+    check_length("label", &label, LABEL_CHARS_MAX)?;
+    check_length("bucket", bucket.as_deref().unwrap_or_default(), BUCKET_CHARS_MAX)?;
     let secret: String = hex(&cx.secret().await?);
-    let CreateAccessKey { label, is_read_only, bucket } = request.clone();
     let add = AddKey { secret: secret.clone(), label, is_read_only, bucket };
     let number = cx.call(&StorageId(owner), &add).await?.number;
     let access_key_id = AccessKeyId { owner, number };

@@ -64,6 +64,28 @@ pub struct BlobStore {
     last_check: Option<CheckReport>,
 }
 
+/// Bytes in the blob store, as they are stored.
+#[data(json)]
+#[derive(Copy, Default)]
+pub struct StoreSpace {
+    /// Uploaded pictures, in all sizes.
+    pub picture_bytes: u64,
+    /// Uploaded videos and other files.
+    pub file_bytes: u64,
+    /// Objects of S3.
+    pub object_bytes: u64,
+    /// What is in cold storage, of any kind.
+    pub cold_bytes: u64,
+}
+
+tables! {
+    /// The space, in one row.
+    1: pub Spaces "spaces": u8 => StoreSpace;
+}
+
+/// The key of the only row.
+pub(super) const ONLY: u8 = 0;
+
 #[actor("objects.blob_store", key = BlobStoreId, tables(Spaces))]
 impl BlobStore {
     /// Notes a blob store, if none is noted yet.
@@ -85,9 +107,8 @@ impl BlobStore {
         &mut self,
         _: &mut Context,
         /// What was found.
-        report: CheckReport,
+        mut report: CheckReport,
     ) {
-        let mut report = report;
         report.damaged_blobs.truncate(DAMAGED_MAX);
         self.last_check = Some(report);
     }
@@ -117,28 +138,4 @@ impl BlobStore {
     fn read_space(&self, cx: &Context) -> StoreSpace {
         cx.get::<Spaces>(&ONLY).unwrap_or_default()
     }
-}
-
-// Blob store entity: how much space the last check has found, by what it is for.
-
-tables! {
-    /// The space, in one row.
-    1: pub Spaces "spaces": u8 => StoreSpace;
-}
-
-/// The key of the only row.
-const ONLY: u8 = 0;
-
-/// Bytes in the blob store, as they are stored.
-#[data(json)]
-#[derive(Copy, Default)]
-pub struct StoreSpace {
-    /// Uploaded pictures, in all sizes.
-    pub picture_bytes: u64,
-    /// Uploaded videos and other files.
-    pub file_bytes: u64,
-    /// Objects of S3.
-    pub object_bytes: u64,
-    /// What is in cold storage, of any kind.
-    pub cold_bytes: u64,
 }

@@ -5,20 +5,18 @@ use std::time::Duration;
 use base::accounts::api::{FindOwner, FindOwnerError, HandleName};
 use entity::builtin::prelude::*;
 
-use crate::objects::bucket::{
-    BucketList, BucketRules, BucketView, CorsRule, DeleteBucket, DeleteBucketWithUploads,
-    ExpiryRule, ReadBucket, Versioning, is_service_bucket,
-};
-use crate::objects::object::{Blob, Content, DeletedKey, NewBody, Object, StoredBlob, TextPair};
 use crate::objects::storage::{
-    BlobKind, Bucket, Buckets, Cx, GRACE, Hashes, Joined, ObjectKey, Objects, OverQuota, PartKey,
-    PartRow, Parts, Storage, Unreferenced, UploadMinutes, Uploads, Version, VersionKey, Versions,
+    BlobKind, Bucket, BucketImport, Buckets, Cx, GRACE, Hashes, Imports, Joined, ObjectKey,
+    Objects, Options, OverQuota, PartKey, PartRow, Parts, Storage, Unreferenced, Uploads, Version,
+    VersionKey, Versions, find_bucket, remove_bucket, upload_ttl,
 };
 use crate::objects::types::{
-    BUCKETS_MAX, BucketError, CreateBucketError, DeleteBucketError, ImportBucketError,
-    SetOptionError, StorageId, UPLOADS_MAX,
+    BUCKETS_MAX, Blob, BucketError, BucketOptions, BucketRules, Content, CorsRule,
+    CreateBucketError, DeleteBucketError, Expiration, ExpiryRule, ImportBucketError,
+    LifecycleFilter, LifecycleRule, NewBody, Object, SetOptionError, StorageId, StoredBlob,
+    TextPair, UPLOADS_MAX, Versioning, is_service_bucket,
 };
-use crate::objects::versions::{earlier, is_latest_marker};
+use crate::objects::versions::{DeletedKey, earlier, is_latest_marker};
 
 /// Most characters of a bucket name, and fewest. Source: S3.
 const NAME_CHARS: std::ops::RangeInclusive<usize> = 3..=63;
@@ -42,9 +40,34 @@ impl Storage {
     }
 }
 
-/// Finds a bucket.
-pub(super) fn find_bucket(name: &str, cx: &Cx<'_>) -> Option<Bucket> {
-    cx.get::<Buckets>(&name.to_owned())
+/// Deletes a bucket that is empty.
+#[data(json)]
+pub struct DeleteBucket {
+    /// Its name, at most 63 characters.
+    pub bucket: String,
+}
+
+/// As [`DeleteBucket`], and aborts the uploads to it in the same transaction.
+#[data(release = 5)]
+pub struct DeleteBucketWithUploads(pub DeleteBucket);
+
+/// All buckets, by name.
+#[data(json)]
+pub struct BucketList {
+    /// At most 100.
+    #[serde(rename = "items")]
+    pub buckets: Vec<BucketView>,
+}
+
+/// A bucket.
+#[data(json)]
+pub struct BucketView {
+    /// Its name, at most 63 characters.
+    pub name: String,
+    /// When it was created.
+    pub created_at: Time,
+    /// What holds for its objects.
+    pub rules: BucketRules,
 }
 
 /// Whether a name follows the rules of S3, which make it a part of a host name.
@@ -122,7 +145,7 @@ impl Storage {
                 self.abort(upload, cx);
             }
         }
-        self.handle(delete, cx)
+        self.delete_bucket(delete, cx)
     }
 
     /// Asks for all buckets.
@@ -133,22 +156,34 @@ impl Storage {
         BucketList { buckets: buckets.into_iter().map(|(name, it)| it.view(name)).collect() }
     }
 
+    /// Asks for one bucket.
     #[query(2)]
-    fn read_bucket(&self, read: ReadBucket, cx: &Context) -> Result<BucketView, BucketError> {
-        let bucket = find_bucket(&read.bucket, cx).ok_or(BucketError::Unknown)?;
-        Ok(bucket.view(read.bucket))
+    fn read_bucket(
+        &self,
+        cx: &Context,
+        /// Its name, at most 63 characters.
+        bucket: String,
+    ) -> Result<BucketView, BucketError> {
+        Ok(find_bucket(&bucket, cx).ok_or(BucketError::Unknown)?.view(bucket))
     }
 
+    /// Replaces one option of a bucket, and leaves the others.
     #[command(24)]
-    fn set_option(&mut self, set: SetOption, cx: &mut Context) -> Result<(), SetOptionError> {
-        let SetOption { bucket: name, option } = set;
-        let mut bucket = find_bucket(&name, cx).ok_or(SetOptionError::Unknown)?;
-        let before = cx.get::<Options>(&name).unwrap_or_default();
+    fn set_option(
+        &mut self,
+        cx: &mut Context,
+        /// Its name, at most 63 characters.
+        bucket: String,
+        /// The option with its new value.
+        option: BucketOption,
+    ) -> Result<(), SetOptionError> {
+        let mut row = find_bucket(&bucket, cx).ok_or(SetOptionError::Unknown)?;
+        let before = cx.get::<Options>(&bucket).unwrap_or_default();
         let mut options = before.clone();
         match option {
-            BucketOption::Versioning(versioning) => bucket.rules.versioning = versioning,
+            BucketOption::Versioning(versioning) => row.rules.versioning = versioning,
             BucketOption::Cors(rules) => {
-                (options.cors_names, bucket.rules.cors) =
+                (options.cors_names, row.rules.cors) =
                     rules.into_iter().map(|it| (it.name, it.rule)).unzip();
                 if options.cors_names.iter().all(Option::is_none) {
                     options.cors_names.clear();
@@ -156,7 +191,7 @@ impl Storage {
             }
             // Rules that only delete by prefix and age are stored in the row of the bucket.
             BucketOption::Lifecycle(rules) => {
-                (bucket.rules.expiry, options.lifecycle) =
+                (row.rules.expiry, options.lifecycle) =
                     match rules.iter().map(LifecycleRule::as_expiry).collect() {
                         Some(expiry) => (expiry, Vec::new()),
                         None => (Vec::new(), rules),
@@ -166,26 +201,40 @@ impl Storage {
             BucketOption::Tags(tags) => options.tags = tags,
         }
 
-        cx.put::<Buckets>(&name, &bucket);
+        cx.put::<Buckets>(&bucket, &row);
         if options != before {
-            cx.put::<Options>(&name, &options);
+            cx.put::<Options>(&bucket, &options);
         }
-        if !enabled_rules(&name, &bucket, cx).is_empty() {
+        if !enabled_rules(&bucket, &row, cx).is_empty() {
             self.expire_at(cx.now() + PERIOD, cx);
         }
         Ok(())
     }
 
+    /// Asks for the options of a bucket, with all its lifecycle rules.
     #[query(15)]
-    fn read_options(&self, read: ReadOptions, cx: &Context) -> Result<BucketOptions, BucketError> {
-        let bucket = find_bucket(&read.bucket, cx).ok_or(BucketError::Unknown)?;
-        Ok(options(&read.bucket, &bucket, cx))
+    fn read_options(
+        &self,
+        cx: &Context,
+        /// Its name, at most 63 characters.
+        bucket: String,
+    ) -> Result<BucketOptions, BucketError> {
+        let row = find_bucket(&bucket, cx).ok_or(BucketError::Unknown)?;
+        Ok(options(&bucket, &row, cx))
     }
 
+    /// Deletes what has expired, page by page.
     #[command(20, frees_space)]
-    fn expire(&mut self, expire: Expire, cx: &mut Context) {
-        let Expire { bucket: name, key } = expire;
-        if name.is_empty() {
+    #[derive(Default)]
+    fn expire(
+        &mut self,
+        cx: &mut Context,
+        /// Where the page begins: the bucket, at most 63 characters.
+        bucket: String,
+        /// The key in it, at most 1,024 bytes.
+        key: String,
+    ) {
+        if bucket.is_empty() {
             // An earlier wake-up has taken its place.
             if self.expires_at.is_none_or(|it| it > cx.now()) {
                 return;
@@ -193,41 +242,48 @@ impl Storage {
             self.expires_at = None;
             self.expire_uploads(cx);
         }
-        let buckets = cx.scan::<Buckets>(&name, BUCKETS_MAX);
-        let with_rules = |(name, bucket): (String, Bucket)| {
-            let rules = enabled_rules(&name, &bucket, cx);
-            (!rules.is_empty()).then_some((name, bucket, rules))
+        let buckets = cx.scan::<Buckets>(&bucket, BUCKETS_MAX);
+        let with_rules = |(found, row): (String, Bucket)| {
+            let rules = enabled_rules(&found, &row, cx);
+            (!rules.is_empty()).then_some((found, row, rules))
         };
-        let Some((found, bucket, rules)) = buckets.into_iter().find_map(with_rules) else {
+        let Some((found, row, rules)) = buckets.into_iter().find_map(with_rules) else {
             // There were some.
-            if !name.is_empty() {
+            if !bucket.is_empty() {
                 self.expire_at(cx.now() + PERIOD, cx);
             }
             return;
         };
-        let from = if found == name { key } else { String::new() };
+        let from = if found == bucket { key } else { String::new() };
         if from.is_empty() && rules.iter().any(|it| it.upload_days.is_some()) {
             self.abort_old_uploads(&found, &rules, cx);
         }
-        match self.expire_objects(&bucket, &rules, from, cx) {
+        match self.expire_objects(&row, &rules, from, cx) {
             Some(key) => cx.wake_at(cx.now(), &Expire { bucket: found, key }),
             None => cx.wake_at(cx.now(), &ExpireVersions { bucket: found, after: None }),
         }
     }
 
+    /// Removes the versions and delete markers of a bucket that have expired, page by page.
     #[command(27, frees_space)]
-    fn expire_versions(&mut self, expire: ExpireVersions, cx: &mut Context) {
-        let ExpireVersions { bucket: name, mut after } = expire;
+    fn expire_versions(
+        &mut self,
+        cx: &mut Context,
+        /// The bucket, at most 63 characters.
+        bucket: String,
+        /// The last one of the page before.
+        mut after: Option<PassedVersion>,
+    ) {
         let (mut rows, mut rules) = (Vec::new(), Vec::new());
-        if let Some(bucket) = find_bucket(&name, cx) {
-            let object = |key: &str| ObjectKey { bucket: bucket.number, key: key.to_owned() };
+        if let Some(row) = find_bucket(&bucket, cx) {
+            let object = |key: &str| ObjectKey { bucket: row.number, key: key.to_owned() };
             let from = match &after {
                 Some(it) => VersionKey::behind(object(&it.key), it.version),
                 None => VersionKey::first(object("")),
             };
             (rows, rules) =
-                (cx.scan::<Versions>(&from, EXPIRY_PAGE), enabled_rules(&name, &bucket, cx));
-            rows.retain(|(key, _)| key.object.bucket == bucket.number);
+                (cx.scan::<Versions>(&from, EXPIRY_PAGE), enabled_rules(&bucket, &row, cx));
+            rows.retain(|(key, _)| key.object.bucket == row.number);
         }
 
         // Later versions may have been deleted since the page before.
@@ -248,9 +304,9 @@ impl Storage {
             });
         }
         if rows.len() == EXPIRY_PAGE {
-            cx.wake_at(cx.now(), &ExpireVersions { bucket: name, after });
+            cx.wake_at(cx.now(), &ExpireVersions { bucket, after });
         } else {
-            cx.wake_at(cx.now(), &Expire::behind(&name));
+            cx.wake_at(cx.now(), &Expire::behind(&bucket));
         }
     }
 
@@ -319,91 +375,7 @@ impl Bucket {
     }
 }
 
-// Storage entity: options of a bucket, each set by itself: versioning, CORS, lifecycle, policy, tags.
-
-tables! {
-    /// Options that the row of a bucket has no field for, by the name of the bucket.
-    14: pub Options "options": String => BucketOptions;
-    /// Imports under way.
-    20: pub Imports "imports": Id => BucketImport;
-}
-
-/// Options of a bucket besides its [`crate::objects::api::BucketRules`].
-#[data]
-#[derive(Default)]
-pub struct BucketOptions {
-    /// The names of its CORS rules in their order, at most 100; empty if no rule has one.
-    pub cors_names: Vec<Option<String>>,
-    /// At most 100 rules.
-    pub lifecycle: Vec<LifecycleRule>,
-    /// What everybody may read, as a bucket policy of S3: at most 20 KiB.
-    pub policy: Option<String>,
-    /// At most 50, each with a name of its own.
-    pub tags: Vec<TextPair>,
-}
-
-/// Deletes objects, versions or uploads by age.
-#[data]
-#[derive(Default)]
-pub struct LifecycleRule {
-    /// Names the rule, at most 255 characters.
-    pub name: String,
-    /// Whether it is applied.
-    pub is_enabled: bool,
-    /// What it is applied to.
-    pub filter: LifecycleFilter,
-    /// When present objects are deleted.
-    pub expiration: Option<Expiration>,
-    /// When earlier versions are removed.
-    pub noncurrent: Option<NoncurrentExpiration>,
-    /// Uploads are aborted so many days after they began.
-    pub upload_days: Option<u32>,
-}
-
-/// Selects objects: all of it has to hold.
-#[data]
-#[derive(Default)]
-pub struct LifecycleFilter {
-    /// The beginning of their keys, at most 1,024 bytes.
-    pub prefix: String,
-    /// Tags that they have, at most 10.
-    pub tags: Vec<TextPair>,
-    /// They are longer than this.
-    pub above_bytes: Option<u64>,
-    /// They are shorter than this.
-    pub below_bytes: Option<u64>,
-}
-
-/// When present objects are deleted, and delete markers that hide no version any more.
-#[data]
-#[derive(Copy)]
-pub enum Expiration {
-    /// So many days after they were stored.
-    Days(u32),
-    /// From this time on.
-    Date(Time),
-    /// Objects stay. Such markers are removed at once, or not at all.
-    Markers(bool),
-}
-
-/// When earlier versions are removed.
-#[data]
-#[derive(Copy)]
-pub struct NoncurrentExpiration {
-    /// So many days after a later version has replaced them.
-    pub days: u32,
-    /// So many of the latest ones stay, however old they are.
-    pub kept: Option<u32>,
-}
-
-/// Replaces one option of a bucket, and leaves the others.
-#[data]
-pub struct SetOption {
-    /// Its name, at most 63 characters.
-    pub bucket: String,
-    /// The option with its new value.
-    pub option: BucketOption,
-}
+// Options of a bucket, each set by itself: versioning, CORS, lifecycle, policy, tags.
 
 /// An option of a bucket.
 #[data]
@@ -428,13 +400,6 @@ pub struct NamedCorsRule {
     pub rule: CorsRule,
 }
 
-/// Asks for the options of a bucket, with all its lifecycle rules.
-#[data]
-pub struct ReadOptions {
-    /// Its name, at most 63 characters.
-    pub bucket: String,
-}
-
 fn options(name: &str, bucket: &Bucket, cx: &Cx<'_>) -> BucketOptions {
     let mut options = cx.get::<Options>(&name.to_owned()).unwrap_or_default();
     options.lifecycle.extend(bucket.rules.expiry.iter().cloned().map(LifecycleRule::from));
@@ -444,14 +409,6 @@ fn options(name: &str, bucket: &Bucket, cx: &Cx<'_>) -> BucketOptions {
 /// The lifecycle rules of a bucket that are applied.
 fn enabled_rules(name: &str, bucket: &Bucket, cx: &Cx<'_>) -> Vec<LifecycleRule> {
     options(name, bucket, cx).lifecycle.into_iter().filter(|it| it.is_enabled).collect()
-}
-
-/// Removes a bucket with its options.
-pub(super) fn remove_bucket(name: &String, cx: &mut Cx<'_>) {
-    cx.remove::<Buckets>(name);
-    if cx.get::<Options>(name).is_some() {
-        cx.remove::<Options>(name);
-    }
 }
 
 impl From<ExpiryRule> for LifecycleRule {
@@ -473,7 +430,7 @@ impl LifecycleRule {
     }
 }
 
-// Storage entity: deletion of objects, versions and uploads by age.
+// Deletion of objects, versions and uploads by age.
 
 /// How often expired objects are looked for where there are rules.
 const PERIOD: Duration = Duration::from_hours(1);
@@ -482,25 +439,6 @@ const PERIOD: Duration = Duration::from_hours(1);
 const EXPIRY_PAGE: usize = 250;
 
 const DAY: Duration = Duration::from_hours(24);
-
-/// Deletes what has expired, page by page.
-#[data]
-#[derive(Default)]
-pub struct Expire {
-    /// Where the page begins: the bucket, at most 63 characters.
-    pub bucket: String,
-    /// The key in it, at most 1,024 bytes.
-    pub key: String,
-}
-
-/// Removes the versions and delete markers of a bucket that have expired, page by page.
-#[data]
-pub struct ExpireVersions {
-    /// The bucket, at most 63 characters.
-    pub bucket: String,
-    /// The last one of the page before.
-    pub after: Option<PassedVersion>,
-}
 
 /// A version that was looked at.
 #[data]
@@ -512,11 +450,6 @@ pub struct PassedVersion {
     pub modified_at: Time,
     /// How many noncurrent versions of the object were looked at, with it.
     pub noncurrent: u32,
-}
-
-/// An upload to which no part comes for so long is aborted.
-pub(super) fn upload_ttl(cx: &Cx<'_>) -> Duration {
-    Duration::from_mins(cx.setting::<UploadMinutes>())
 }
 
 impl Storage {
@@ -637,23 +570,13 @@ impl LifecycleFilter {
     }
 }
 
-// Storage entity: import of a bucket from a backup.
+// Import of a bucket from a backup.
 //
 // Its objects are stored under a number that no bucket has, and one command names that. The importer renews a lease
 // meanwhile; when that ends, the objects are removed.
 
 /// Most objects, and most versions, that one command removes.
 const REMOVAL_PAGE: usize = 100;
-
-/// An import under way.
-#[data]
-#[derive(Copy)]
-pub struct BucketImport {
-    /// The number of its bucket.
-    number: u32,
-    /// When its lease ends.
-    until: Time,
-}
 
 /// A step in the import of a bucket.
 #[data]
@@ -810,7 +733,7 @@ async fn create_account_bucket(
     bucket: String,
 ) -> Result<(), Problem> {
     let storage = storage_of(&handle, cx).await?;
-    cx.call(&storage, &CreateBucket { bucket: bucket.clone() }).await
+    cx.call(&storage, &CreateBucket { bucket }).await
 }
 
 /// Deletes an empty bucket of an account.
@@ -823,7 +746,7 @@ async fn delete_account_bucket(
     bucket: String,
 ) -> Result<(), Problem> {
     let storage = storage_of(&handle, cx).await?;
-    cx.call(&storage, &DeleteBucket { bucket: bucket.clone() }).await
+    cx.call(&storage, &DeleteBucket { bucket }).await
 }
 
 async fn storage_of(handle: &HandleName, cx: &RequestContext) -> Result<StorageId, Problem> {

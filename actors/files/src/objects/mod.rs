@@ -1,23 +1,10 @@
-//! Object storage: buckets and objects of each account, and what their bytes are stored as.
-//!
-//! - [`api`]: contract of object storage, with all `refusals`
-//! - `bucket`, `object`, `access_key`: its types, by subject
-//! - [`Storage`]: storage entity, one per account; `tables` has its tables
-//! - `buckets`, `versions`, `uploads`: what it handles, by subject
-//! - [`BlobStore`]: blob store that all nodes use
-//! - [`ReadRecord`]: when blobs were read, for cold storage
-//! - `access_keys`: access keys of an account
-//! - [`service`]: service definition
-//! - `workload`: simulation workload
+//! Object storage: buckets and objects of each account, and the blobs that hold their bytes.
 
 mod types;
 
-mod access_key;
 pub mod access_keys;
 pub mod blob_store;
-mod bucket;
 pub mod buckets;
-mod object;
 pub mod reads;
 pub mod storage;
 mod uploads;
@@ -28,28 +15,27 @@ pub mod workload;
 use base::accounts::api::{AccountClosed, PasswordChanged};
 use entity::builtin::prelude::*;
 
-use crate::objects::access_key::DeleteAllKeys;
-use crate::objects::access_keys::{CreateAccessKey, DeleteKey, ListKeys};
-use crate::objects::blob_store::{ReadSpace, ReadStore};
-use crate::objects::bucket::DeleteBucket;
+use crate::objects::access_keys::{CreateAccessKey, DeleteAllKeys, DeleteKey, ListKeys};
+use crate::objects::blob_store::{BlobStore, ReadSpace, ReadStore};
 use crate::objects::buckets::{
-    CreateAccountBucket, CreateBucket, DeleteAccountBucket, ListAccountBuckets, ListBuckets,
+    CreateAccountBucket, CreateBucket, DeleteAccountBucket, DeleteBucket, ListAccountBuckets,
+    ListBuckets,
 };
 use crate::objects::reads::ReadRecord;
-use crate::objects::storage::{BlobsHeld, CloseStorage, QuotaMib, ReadUsage};
+use crate::objects::storage::{
+    BlobsHeld, CloseStorage, QuotaMib, ReadUsage, Storage, UploadMinutes,
+};
 use crate::objects::types::StorageId;
+use crate::objects::versions::BUCKET;
 
 pub use blob_store::BlobStore;
 pub use storage::{Storage, UploadMinutes};
 
 /// What other services and plugins may use.
 pub mod api {
-    pub use super::access_key::*;
     pub use super::access_keys::*;
     pub use super::blob_store::*;
-    pub use super::bucket::*;
     pub use super::buckets::*;
-    pub use super::object::*;
     pub use super::reads::*;
     pub use super::storage::*;
     pub use super::types::*;

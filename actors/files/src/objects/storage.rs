@@ -7,18 +7,14 @@ use base::closing::go_on;
 use base::jobs::api::{JobId, NewJob, QueueId};
 use entity::Key;
 use entity::builtin::prelude::*;
+use entity::permission::narrowed;
 use entity::sealing::Credentials;
 
 use crate::media::api::{BUCKET, FileId, is_picture_key};
-use crate::objects::access_key::{AccessKey, DeleteAllKeys};
-use crate::objects::bucket::BucketRules;
-use crate::objects::buckets::{Imports, Options, find_bucket, remove_bucket};
-use crate::objects::object::{
-    Blob, BlobForm, Checksum, ChecksumKind, Content, ContentHash, NewBody, Object, ObjectHeaders,
-    ObjectPlace, StoredBlob, TextPair,
-};
 use crate::objects::types::{
-    BUCKETS_MAX, BlobId, LISTED_MAX, StorageId, StoreError, UploadId, Usage,
+    BUCKETS_MAX, Blob, BlobForm, BlobId, BucketOptions, BucketRules, Checksum, ChecksumKind,
+    Content, ContentHash, LISTED_MAX, NewBody, Object, ObjectHeaders, ObjectPlace, StorageId,
+    StoreError, StoredBlob, TextPair, UploadId, Usage,
 };
 
 /// What handlers of a storage get.
@@ -68,6 +64,11 @@ impl Setting for UploadMinutes {
     const MAX: u64 = 366 * 24 * 60;
 }
 
+/// An upload to which no part comes for so long is aborted.
+pub(super) fn upload_ttl(cx: &Cx<'_>) -> Duration {
+    Duration::from_mins(cx.setting::<UploadMinutes>())
+}
+
 /// The quota, when `more` bytes would exceed it.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct OverQuota {
@@ -83,6 +84,7 @@ impl Storage {
     }
 }
 
+// Command 3 and query 5 are retired.
 #[actor(
     "objects.storage", key = StorageId, tables(Buckets, Objects, Versions, Inline, Blobs, Hashes,
     Unreferenced, Uploads, Parts, Joined, AccessKeys, Abandoned, Kinds, Options, Imports, Retained,
@@ -240,9 +242,16 @@ impl Storage {
         }
     }
 
+    /// Removes buckets, objects, uploads and access keys, page by page.
     #[command(21, frees_space)]
-    fn close_storage(&mut self, close: CloseStorage, cx: &mut Context) -> Result<(), Never> {
-        self.handle(DeleteAllKeys {}, cx)?;
+    #[derive(Copy)]
+    fn close_storage(
+        &mut self,
+        cx: &mut Context,
+        /// Whether it is the last time: the first time it comes again later, for requests that were still under way.
+        is_last: bool,
+    ) {
+        self.delete_all_keys(cx);
         let has_retained = !cx.scan_all::<Retained>(1).is_empty();
         if has_retained {
             cx.put::<Closing>(&(), &());
@@ -274,8 +283,7 @@ impl Storage {
         }
 
         let had_some = uploads.len() + objects.len() + versions.len() > 0;
-        go_on(had_some, close.is_last, |is_last| CloseStorage { is_last }, cx);
-        Ok(())
+        go_on(had_some, is_last, |is_last| CloseStorage { is_last }, cx);
     }
 }
 
@@ -310,6 +318,10 @@ tables! {
     12: pub Abandoned "abandoned": UploadId => ();
     /// The purpose of each blob. Blobs of S3 objects have no row.
     13: pub Kinds "kinds": BlobId => BlobKind;
+    /// Options that the row of a bucket has no field for, by the name of the bucket.
+    14: pub Options "options": String => BucketOptions;
+    /// Imports under way.
+    20: pub Imports "imports": Id => BucketImport;
 }
 
 /// A bucket. Its objects are found by its number.
@@ -320,6 +332,29 @@ pub struct Bucket {
     pub(super) created_at: Time,
     /// What holds for its objects.
     pub rules: BucketRules,
+}
+
+/// An import under way.
+#[data]
+#[derive(Copy)]
+pub struct BucketImport {
+    /// The number of its bucket.
+    pub(super) number: u32,
+    /// When its lease ends.
+    pub(super) until: Time,
+}
+
+/// Finds a bucket.
+pub(super) fn find_bucket(name: &str, cx: &Cx<'_>) -> Option<Bucket> {
+    cx.get::<Buckets>(&name.to_owned())
+}
+
+/// Removes a bucket with its options.
+pub(super) fn remove_bucket(name: &String, cx: &mut Cx<'_>) {
+    cx.remove::<Buckets>(name);
+    if cx.get::<Options>(name).is_some() {
+        cx.remove::<Options>(name);
+    }
 }
 
 /// Names an object within a storage.
@@ -463,6 +498,35 @@ pub struct PartRow {
     pub(super) md5: [u8; 16],
     pub(super) checksum: Option<Checksum>,
     pub(super) at: Time,
+}
+
+/// An access key with its secret.
+#[data(secret)]
+pub struct AccessKey {
+    /// What signs requests: 64 hexadecimal digits.
+    pub secret: String,
+    /// What it is for, at most 100 characters.
+    pub label: String,
+    /// Whether it can only read.
+    pub is_read_only: bool,
+    /// The only bucket that it can use, if there is one: at most 63 characters.
+    pub bucket: Option<String>,
+    /// When it was added.
+    pub created_at: Time,
+}
+
+impl AccessKey {
+    /// The account and the rights that the scope `objects:ACCOUNT_ID[/BUCKET][:read]` of the keyring stands for. It has no secret.
+    pub fn of_scope(scope: &str) -> Option<(UserId, Self)> {
+        let (place, is_read_only) = narrowed(scope, "objects")?;
+        let (owner, bucket) = match place.split_once('/') {
+            Some((_, bucket)) if bucket.is_empty() || bucket.contains(['/', ':']) => return None,
+            Some((owner, bucket)) => (owner, Some(bucket.to_owned())),
+            None => (place, None),
+        };
+        let (secret, label, created_at) = Default::default();
+        Some((owner.parse().ok()?, Self { secret, label, is_read_only, bucket, created_at }))
+    }
 }
 
 /// Access keys by number.
@@ -636,7 +700,7 @@ pub(super) fn find_blob(id: BlobId, cx: &Cx<'_>) -> Blob {
     Blob { id, size: row.size, form: row.form }
 }
 
-// Storage entity: the purposes of blobs.
+// The purposes of blobs.
 
 /// What a blob is for. That of equal contents is for what came first.
 #[data]
@@ -683,7 +747,7 @@ impl BlobKind {
     }
 }
 
-// Storage entity: blobs that another service names, such as the blocks of the drive. They count in the quota.
+// Blobs that another service names, such as the blocks of the drive. They count in the quota.
 
 /// A blob that was written, and the blocks that it consists of.
 #[data]
@@ -723,18 +787,10 @@ pub struct HeldBlob {
     pub blocks: Vec<PackedBlock>,
 }
 
-// Storage entity: removal of everything, because the account was deleted. Retained files go when their retention ends.
+// Removal of everything, because the account was deleted. Retained files go when their retention ends.
 
 /// Most objects, versions and uploads removed by one command.
 const PAGE: usize = 250;
-
-/// Removes buckets, objects, uploads and access keys, page by page.
-#[data]
-#[derive(Copy)]
-pub struct CloseStorage {
-    /// Whether it is the last time: the first time it comes again later, for requests that were still under way.
-    pub is_last: bool,
-}
 
 /// The first page of the objects that belong to no retained file. The keys of a file begin with its id and a slash.
 fn removable_objects(cx: &Cx<'_>) -> Vec<(ObjectKey, Object)> {

@@ -1,7 +1,10 @@
-//! Shared types of object storage: ids, limits, replies and refusals.
+//! Ids, limits and refusals of object storage, and the stored forms of objects and bucket rules.
 
 use base::accounts::api::UserId;
+use entity::Key;
 use entity::builtin::prelude::*;
+
+use crate::objects::blob_store::ONLY;
 
 /// Names the object storage of an account. Lives where the account lives.
 #[data]
@@ -14,6 +17,12 @@ pub struct StorageId(pub UserId);
 #[schemars(inline)]
 pub struct BlobId(pub Id);
 
+/// Names an upload. Later ones have larger ids.
+#[data(json)]
+#[derive(Copy, Ord, PartialOrd)]
+#[schemars(inline)]
+pub struct UploadId(pub Id);
+
 /// Names the one blob store.
 #[data]
 #[derive(Copy, Ord, PartialOrd)]
@@ -24,7 +33,7 @@ impl BlobStoreId {
     pub const ONLY: Self = Self(0);
 }
 
-entity::key! { StorageId(UserId) BlobId(Id) BlobStoreId(u8) }
+entity::key! { StorageId(UserId) BlobId(Id) UploadId(Id) BlobStoreId(u8) }
 
 /// Longest content that is stored as a row of the storage, in bytes. Longer content is a blob.
 pub const INLINE_BYTES_MAX: usize = 8 * 1024;
@@ -190,147 +199,369 @@ refusals! {
     }
 }
 
-// Uploads in parts as the contract has them.
+// Objects and their content.
 
-/// Names an upload. Later ones have larger ids.
-#[data(json)]
-#[derive(Copy, Ord, PartialOrd)]
-#[schemars(inline)]
-pub struct UploadId(pub Id);
-
-entity::key! { UploadId(Id) }
-
-/// Name of metadata that belongs to an upload alone: its object does not get it. No client can give this name.
-pub const UPLOAD_NOTE: &str = "";
-
-/// Begins an upload in parts. A repeat changes nothing.
+/// Where an object is.
 #[data]
-pub struct BeginUpload {
-    /// Names it.
-    pub upload: UploadId,
-    /// Where the object will be.
-    pub place: ObjectPlace,
-    /// How it will be served.
+#[derive(Ord, PartialOrd)]
+pub struct ObjectPlace {
+    /// The bucket, at most 63 characters. One whose name begins with a dot belongs to a service.
+    pub bucket: String,
+    /// The key: 1 to 1,024 bytes.
+    pub key: String,
+}
+
+/// An object without its key.
+#[data(json)]
+pub struct Object {
+    /// Names this content of the key. Later ones have larger ids.
+    pub version: Id,
+    /// Whether the bucket kept versions when it was stored. Clients call the others `null`.
+    pub is_versioned: bool,
+    /// When it was stored.
+    pub modified_at: Time,
+    /// How long it is, in bytes.
+    pub size: u64,
+    /// MD5 in hexadecimal digits. That of an upload in parts is the MD5 of theirs, a hyphen, and how many there were. At most
+    /// 40 characters.
+    pub etag: String,
+    /// Where its bytes are.
+    pub content: Content,
+    /// How it is served.
     pub headers: ObjectHeaders,
     /// What its client notes with it, at most 2,048 bytes.
     pub metadata: Vec<TextPair>,
     /// At most 10, each with a name of its own.
     pub tags: Vec<TextPair>,
-    /// How its parts are checked.
-    pub checksum: Option<ChecksumKind>,
-    /// How many bytes it will have, if its client knows.
-    pub length: Option<u64>,
+    /// A checksum that its client has sent.
+    pub checksum: Option<Checksum>,
 }
 
-/// Adds a part. One with the same number is replaced.
+/// How clients name a version.
 #[data]
-pub struct PutPart {
-    /// To which upload.
-    pub upload: UploadId,
-    /// From 1 to [`PARTS_MAX`].
-    pub number: u16,
-    /// Its content.
-    pub part: Part,
+#[derive(Copy)]
+pub enum VersionName {
+    /// The one that was stored while the bucket kept no versions.
+    Null,
+    /// Another one.
+    Id(Id),
 }
 
-/// The content of a part.
+/// Where the bytes of an object are.
 #[data(json)]
-pub struct Part {
-    /// Its bytes.
-    pub stored: StoredBlob,
-    /// Their MD5.
-    pub md5: [u8; 16],
-    /// A checksum that the client has sent.
-    pub checksum: Option<Checksum>,
-}
-
-/// A part that was appended.
-#[data]
 #[derive(Copy)]
-pub struct AppendedPart {
-    /// Where the next one begins.
-    pub offset: u64,
+pub enum Content {
+    /// In a row of the storage.
+    Inline(BlobId),
+    /// In a blob.
+    Blob(Blob),
+    /// In the parts of an upload, in their order.
+    Parts(UploadId),
 }
 
-/// Makes an object of parts.
-#[data]
-pub struct CompleteUpload {
-    pub upload: UploadId,
-    /// [`UploadView::changes`] when the parts were listed: a later part is not left out unseen.
-    pub changes: u32,
-    /// The parts, as ranges of their numbers in order: at most 5,000. None: all of them.
-    pub parts: Vec<PartNumbers>,
-    /// [`Object::etag`], at most 40 characters.
-    pub etag: String,
-    /// The checksum of the object.
-    pub checksum: Option<Checksum>,
-    /// How the object has to be before.
-    pub condition: Condition,
-}
-
-/// Parts that follow each other.
-#[data]
+/// Stored bytes.
+#[data(json)]
 #[derive(Copy)]
-pub struct PartNumbers {
-    pub first: u16,
-    pub last: u16,
+pub struct Blob {
+    /// Names them in the blob store, together with the account.
+    pub id: BlobId,
+    /// How many there are, uncompressed.
+    pub size: u64,
+    /// How they are stored.
+    pub form: BlobForm,
 }
 
-/// Removes parts that nothing refers to any more, page by page.
-#[data]
+/// How a blob is stored.
+#[data(json)]
 #[derive(Copy)]
-pub struct RemoveParts {}
-
-/// All uploads under way.
-#[data]
-pub struct UploadList {
-    /// By key, the oldest first, at most 1,000.
-    pub uploads: Vec<UploadView>,
+pub enum BlobForm {
+    /// As it is.
+    Plain,
+    /// Compressed, in frames that can be read one by one.
+    Compressed,
 }
 
-/// An upload under way.
+/// Headers of HTTP that an object is served with. Each has at most 1,000 bytes.
+#[data(json)]
+#[derive(Default)]
+pub struct ObjectHeaders {
+    /// `Content-Type`
+    pub content_type: Option<String>,
+    /// `Content-Disposition`
+    pub content_disposition: Option<String>,
+    /// `Content-Encoding`
+    pub content_encoding: Option<String>,
+    /// `Content-Language`
+    pub content_language: Option<String>,
+    /// `Cache-Control`
+    pub cache_control: Option<String>,
+    /// `Expires`
+    pub expires: Option<String>,
+}
+
+/// A text under a name.
+#[data(json)]
+#[derive(Ord, PartialOrd)]
+pub struct TextPair {
+    /// The name, at most 128 characters.
+    pub name: String,
+    /// The text, at most 2,048 bytes.
+    pub text: String,
+}
+
+/// A checksum of content.
+#[data(json)]
+pub struct Checksum {
+    /// How it is computed.
+    pub kind: ChecksumKind,
+    /// Its value as base64, at most 64 characters; that of parts ends with their number.
+    pub text: String,
+    /// Whether it is that of the whole content, and not of the checksums of its parts.
+    pub is_of_whole: bool,
+}
+
+/// How a checksum is computed.
+#[data(json)]
+#[derive(Copy)]
+pub enum ChecksumKind {
+    /// CRC-32, as in ZIP files.
+    Crc32,
+    /// CRC-32C.
+    Crc32c,
+    /// CRC-64/NVME.
+    Crc64Nvme,
+    /// SHA-1.
+    Sha1,
+    /// SHA-256.
+    Sha256,
+}
+
+/// BLAKE3 of content.
+#[data(json)]
+#[derive(Copy, Ord, PartialOrd)]
+pub struct ContentHash(pub [u8; 32]);
+
+impl Key for ContentHash {
+    fn encode(&self, to: &mut Vec<u8>) {
+        to.extend_from_slice(&self.0);
+    }
+
+    fn decode(from: &mut &[u8]) -> Option<Self> {
+        let (hash, rest) = from.split_first_chunk()?;
+        *from = rest;
+        Some(Self(*hash))
+    }
+}
+
+/// A blob that was written for a command, which takes it over or gives it back to be removed.
+#[data(json)]
+#[derive(Copy)]
+pub struct StoredBlob {
+    /// The blob.
+    pub blob: Blob,
+    /// Its hash: equal contents are stored once.
+    pub hash: ContentHash,
+}
+
+/// New content.
 #[data]
-pub struct UploadView {
-    pub upload: UploadId,
-    /// Where the object will be.
-    pub place: ObjectPlace,
-    /// When it began.
-    pub begun_at: Time,
-    /// When it is aborted unless parts come.
-    pub expires_at: Time,
-    /// How many bytes its parts have.
-    pub offset: u64,
-    /// How many bytes it will have, if its client knows.
-    pub length: Option<u64>,
-    /// Counts how often it was taken over.
-    pub turn: u32,
-    /// Counts its changes.
-    pub changes: u32,
+pub enum NewBody {
+    /// The bytes themselves, at most [`INLINE_BYTES_MAX`].
+    Inline(Vec<u8>),
+    /// A blob that was written for this.
+    Stored(StoredBlob),
+}
+
+/// How an object has to be for a change.
+#[data]
+#[derive(Default)]
+pub enum Condition {
+    /// As it is.
+    #[default]
+    Any,
+    /// There is none.
+    Absent,
+    /// There is one.
+    Present,
+    /// Its `ETag` is this one, at most 40 characters.
+    Matches(String),
+    /// Its `ETag` is another one than this, at most 40 characters.
+    Differs(String),
+}
+
+/// An object that was stored.
+#[data]
+pub struct ObjectPut {
+    /// Names its content. `None`: the bucket keeps no versions.
+    pub version: Option<Id>,
+    /// When it was stored.
+    pub modified_at: Time,
+}
+
+/// What is noted with the content of an object.
+#[data]
+pub struct ObjectNotes {
+    /// How it is served.
+    pub headers: ObjectHeaders,
     /// What its client notes with it, at most 2,048 bytes.
     pub metadata: Vec<TextPair>,
-    /// How its parts are checked.
-    pub checksum: Option<ChecksumKind>,
 }
 
-/// Some parts.
-#[data]
-pub struct PartList {
-    /// In order, at most 1,000.
-    pub parts: Vec<PartView>,
-    /// Whether others follow.
-    pub has_more: bool,
+impl Condition {
+    /// Whether an object is so.
+    pub(super) fn holds(&self, object: Option<&Object>) -> bool {
+        match self {
+            Self::Any => true,
+            Self::Absent => object.is_none(),
+            Self::Present => object.is_some(),
+            Self::Matches(etag) => object.is_some_and(|it| it.etag == *etag),
+            Self::Differs(etag) => object.is_none_or(|it| it.etag != *etag),
+        }
+    }
 }
 
-/// A part.
+impl NewBody {
+    /// How many bytes it has.
+    pub fn size(&self) -> u64 {
+        match self {
+            Self::Inline(bytes) => bytes.len() as u64,
+            Self::Stored(stored) => stored.blob.size,
+        }
+    }
+}
+
+impl Object {
+    /// The name of this version for clients.
+    pub fn version_name(&self) -> VersionName {
+        if self.is_versioned { VersionName::Id(self.version) } else { VersionName::Null }
+    }
+}
+
+// Rules and options of buckets.
+
+/// Whether a name is that of a bucket that belongs to a service: clients of S3 do not see it, and it exists once something
+/// is put into it.
+pub fn is_service_bucket(name: &str) -> bool {
+    name.starts_with('.')
+}
+
+/// What holds for all objects of a bucket.
+#[data(json)]
+#[derive(Default)]
+pub struct BucketRules {
+    /// Whether replaced and deleted objects are kept.
+    pub versioning: Versioning,
+    /// Which pages of other sites may use it, at most 100 rules.
+    pub cors: Vec<CorsRule>,
+    /// When objects are deleted by themselves, at most 100 rules.
+    pub expiry: Vec<ExpiryRule>,
+}
+
+/// Whether replaced and deleted objects are kept.
+#[data(json)]
+#[derive(Copy, Default)]
+pub enum Versioning {
+    /// They are not.
+    #[default]
+    Off,
+    /// They are.
+    On,
+    /// Those that were kept stay, and no others are.
+    Suspended,
+}
+
+/// Allows requests of pages from other sites.
+#[data(json)]
+pub struct CorsRule {
+    /// Origins, each with at most one `*`: at most 100.
+    pub origins: Vec<String>,
+    /// Methods in capitals, at most 5.
+    pub methods: Vec<String>,
+    /// Headers that they may send, each with at most one `*`: at most 100.
+    pub headers: Vec<String>,
+    /// Headers that they may read, at most 100.
+    pub exposed: Vec<String>,
+    /// For how long browsers may remember that.
+    pub max_age_seconds: Option<u32>,
+}
+
+/// Deletes objects some days after they were stored.
+#[data(json)]
+pub struct ExpiryRule {
+    /// Names the rule, at most 255 characters.
+    pub name: String,
+    /// The beginning of their keys, at most 1,024 bytes.
+    pub prefix: String,
+    /// After how many days.
+    pub days: u32,
+    /// Whether it is applied.
+    pub is_enabled: bool,
+}
+
+/// Options of a bucket besides its [`BucketRules`].
 #[data]
-pub struct PartView {
-    /// From 1 to [`PARTS_MAX`].
-    pub number: u16,
-    /// Its bytes.
-    pub blob: Blob,
-    pub md5: [u8; 16],
-    /// A checksum that the client has sent.
-    pub checksum: Option<Checksum>,
-    /// When it came.
-    pub at: Time,
+#[derive(Default)]
+pub struct BucketOptions {
+    /// The names of its CORS rules in their order, at most 100; empty if no rule has one.
+    pub cors_names: Vec<Option<String>>,
+    /// At most 100 rules.
+    pub lifecycle: Vec<LifecycleRule>,
+    /// What everybody may read, as a bucket policy of S3: at most 20 KiB.
+    pub policy: Option<String>,
+    /// At most 50, each with a name of its own.
+    pub tags: Vec<TextPair>,
+}
+
+/// Deletes objects, versions or uploads by age.
+#[data]
+#[derive(Default)]
+pub struct LifecycleRule {
+    /// Names the rule, at most 255 characters.
+    pub name: String,
+    /// Whether it is applied.
+    pub is_enabled: bool,
+    /// What it is applied to.
+    pub filter: LifecycleFilter,
+    /// When present objects are deleted.
+    pub expiration: Option<Expiration>,
+    /// When earlier versions are removed.
+    pub noncurrent: Option<NoncurrentExpiration>,
+    /// Uploads are aborted so many days after they began.
+    pub upload_days: Option<u32>,
+}
+
+/// Selects objects: all of it has to hold.
+#[data]
+#[derive(Default)]
+pub struct LifecycleFilter {
+    /// The beginning of their keys, at most 1,024 bytes.
+    pub prefix: String,
+    /// Tags that they have, at most 10.
+    pub tags: Vec<TextPair>,
+    /// They are longer than this.
+    pub above_bytes: Option<u64>,
+    /// They are shorter than this.
+    pub below_bytes: Option<u64>,
+}
+
+/// When present objects are deleted, and delete markers that hide no version any more.
+#[data]
+#[derive(Copy)]
+pub enum Expiration {
+    /// So many days after they were stored.
+    Days(u32),
+    /// From this time on.
+    Date(Time),
+    /// Objects stay. Such markers are removed at once, or not at all.
+    Markers(bool),
+}
+
+/// When earlier versions are removed.
+#[data]
+#[derive(Copy)]
+pub struct NoncurrentExpiration {
+    /// So many days after a later version has replaced them.
+    pub days: u32,
+    /// So many of the latest ones stay, however old they are.
+    pub kept: Option<u32>,
 }

@@ -1,28 +1,130 @@
 //! Multipart uploads of a storage, from beginning to completion.
 
-use entity::{Context, handlers};
+use entity::builtin::prelude::*;
 
-use crate::objects::buckets::{find_bucket, upload_ttl};
-use crate::objects::object::{Content, ObjectNotes, ObjectPut};
 use crate::objects::storage::{
     Abandoned, BlobKind, Cx, Joined, ObjectKey, Objects, OverQuota, PartKey, PartRow, Parts,
-    Storage, Upload, Uploads, find_blob,
+    Storage, Upload, Uploads, find_blob, find_bucket, upload_ttl,
 };
 use crate::objects::types::{
-    AppendedPart, BeginUpload, BucketError, CompleteUpload, CompleteUploadError, JOINED_MAX,
-    JoinUploadError, LISTED_MAX, PARTS_MAX, Part, PartError, PartList, PartNumbers, PartView,
-    PutPart, RemoveParts, UPLOAD_NOTE, UPLOADS_MAX, UploadError, UploadId, UploadList, UploadView,
+    Blob, BucketError, Checksum, ChecksumKind, CompleteUploadError, Condition, Content, JOINED_MAX,
+    JoinUploadError, LISTED_MAX, ObjectHeaders, ObjectNotes, ObjectPlace, ObjectPut, PARTS_MAX,
+    PartError, StoredBlob, TextPair, UPLOADS_MAX, UploadError, UploadId,
 };
 use crate::objects::versions::{NewObject, are_notes, is_key};
 
 /// Most parts that an upload may leave out when it is completed: they are removed at once.
 const LEFT_OUT_MAX: usize = 500;
 
+/// Most parts removed by one command.
+const PAGE: usize = 250;
+
+/// Name of metadata that belongs to an upload alone: its object does not get it. No client can give this name.
+pub const UPLOAD_NOTE: &str = "";
+
+/// The content of a part.
+#[data(json)]
+pub struct Part {
+    /// Its bytes.
+    pub stored: StoredBlob,
+    /// Their MD5.
+    pub md5: [u8; 16],
+    /// A checksum that the client has sent.
+    pub checksum: Option<Checksum>,
+}
+
+/// A part that was appended.
+#[data]
+#[derive(Copy)]
+pub struct AppendedPart {
+    /// Where the next one begins.
+    pub offset: u64,
+}
+
+/// Parts that follow each other.
+#[data]
+#[derive(Copy)]
+pub struct PartNumbers {
+    pub first: u16,
+    pub last: u16,
+}
+
+/// All uploads under way.
+#[data]
+pub struct UploadList {
+    /// By key, the oldest first, at most 1,000.
+    pub uploads: Vec<UploadView>,
+}
+
+/// An upload under way.
+#[data]
+pub struct UploadView {
+    pub upload: UploadId,
+    /// Where the object will be.
+    pub place: ObjectPlace,
+    /// When it began.
+    pub begun_at: Time,
+    /// When it is aborted unless parts come.
+    pub expires_at: Time,
+    /// How many bytes its parts have.
+    pub offset: u64,
+    /// How many bytes it will have, if its client knows.
+    pub length: Option<u64>,
+    /// Counts how often it was taken over.
+    pub turn: u32,
+    /// Counts its changes.
+    pub changes: u32,
+    /// What its client notes with it, at most 2,048 bytes.
+    pub metadata: Vec<TextPair>,
+    /// How its parts are checked.
+    pub checksum: Option<ChecksumKind>,
+}
+
+/// Some parts.
+#[data]
+pub struct PartList {
+    /// In order, at most 1,000.
+    pub parts: Vec<PartView>,
+    /// Whether others follow.
+    pub has_more: bool,
+}
+
+/// A part.
+#[data]
+pub struct PartView {
+    /// From 1 to [`PARTS_MAX`].
+    pub number: u16,
+    /// Its bytes.
+    pub blob: Blob,
+    pub md5: [u8; 16],
+    /// A checksum that the client has sent.
+    pub checksum: Option<Checksum>,
+    /// When it came.
+    pub at: Time,
+}
+
 #[handlers(uploads)]
 impl Storage {
+    /// Begins an upload in parts. A repeat changes nothing.
     #[command(8)]
-    fn begin_upload(&mut self, begin: BeginUpload, cx: &mut Context) -> Result<(), UploadError> {
-        let BeginUpload { upload, place, headers, metadata, tags, checksum, length } = begin;
+    fn begin_upload(
+        &mut self,
+        cx: &mut Context,
+        /// Names it.
+        upload: UploadId,
+        /// Where the object will be.
+        place: ObjectPlace,
+        /// How it will be served.
+        headers: ObjectHeaders,
+        /// What its client notes with it, at most 2,048 bytes.
+        metadata: Vec<TextPair>,
+        /// At most 10, each with a name of its own.
+        tags: Vec<TextPair>,
+        /// How its parts are checked.
+        checksum: Option<ChecksumKind>,
+        /// How many bytes it will have, if its client knows.
+        length: Option<u64>,
+    ) -> Result<(), UploadError> {
         if cx.get::<Uploads>(&upload).is_some() {
             return Ok(());
         }
@@ -102,22 +204,31 @@ impl Storage {
         Ok(())
     }
 
+    /// Makes an object of parts.
     #[command(12)]
     fn complete_upload(
         &mut self,
-        complete: CompleteUpload,
         cx: &mut Context,
+        upload: UploadId,
+        /// [`UploadView::changes`] when the parts were listed: a later part is not left out unseen.
+        changes: u32,
+        /// The parts, as ranges of their numbers in order: at most 5,000. None: all of them.
+        parts: Vec<PartNumbers>,
+        /// [`Object::etag`], at most 40 characters.
+        etag: String,
+        /// The checksum of the object.
+        checksum: Option<Checksum>,
+        /// How the object has to be before.
+        condition: Condition,
     ) -> Result<ObjectPut, CompleteUploadError> {
-        let CompleteUpload { upload, changes, parts: named, etag, checksum, condition } = complete;
         let row = cx.get::<Uploads>(&upload).ok_or(CompleteUploadError::Unknown)?;
         if row.changes != changes {
             return Err(CompleteUploadError::Changed);
         }
-        let parts = parts_of(upload, cx);
         let (kept, left_out): (Vec<_>, Vec<_>) =
-            parts.into_iter().partition(|(key, _)| is_named(key.number, &named));
-        let counts = named.iter().map(|it| usize::from(it.last.saturating_sub(it.first)) + 1);
-        let are_all_here = named.is_empty() || kept.len() == counts.sum::<usize>();
+            parts_of(upload, cx).into_iter().partition(|(key, _)| is_named(key.number, &parts));
+        let counts = parts.iter().map(|it| usize::from(it.last.saturating_sub(it.first)) + 1);
+        let are_all_here = parts.is_empty() || kept.len() == counts.sum::<usize>();
         if kept.is_empty() || !are_all_here || left_out.len() > LEFT_OUT_MAX {
             return Err(CompleteUploadError::NoParts);
         }
@@ -173,13 +284,23 @@ impl Storage {
         Ok(UploadList { uploads: uploads.into_iter().map(|(id, it)| it.view(id, cx)).collect() })
     }
 
+    /// Adds a part. One with the same number is replaced.
     #[command(9)]
-    fn handle_put_part(&mut self, put: PutPart, cx: &mut Context) -> Result<(), PartError> {
-        let mut row = cx.get::<Uploads>(&put.upload).ok_or(PartError::Unknown)?;
-        if !(1..=PARTS_MAX).contains(&put.number) {
+    fn put_part(
+        &mut self,
+        cx: &mut Context,
+        /// To which upload.
+        upload: UploadId,
+        /// From 1 to [`PARTS_MAX`].
+        number: u16,
+        /// Its content.
+        part: Part,
+    ) -> Result<(), PartError> {
+        let mut row = cx.get::<Uploads>(&upload).ok_or(PartError::Unknown)?;
+        if !(1..=PARTS_MAX).contains(&number) {
             return Err(PartError::Number);
         }
-        self.put_part(put.upload, &mut row, put, cx)
+        self.store_part(PartKey { upload, number }, &mut row, part, cx)
     }
 
     /// Adds the next part of an upload that comes in one stream.
@@ -211,7 +332,7 @@ impl Storage {
             return Err(PartError::Number);
         }
 
-        self.put_part(upload, &mut row, PutPart { upload, number, part }, cx)?;
+        self.store_part(PartKey { upload, number }, &mut row, part, cx)?;
         Ok(AppendedPart { offset: row.offset })
     }
 
@@ -287,8 +408,10 @@ impl Storage {
         Ok(())
     }
 
+    /// Removes parts that nothing refers to any more, page by page.
     #[command(19, frees_space)]
-    fn remove_parts(&mut self, remove: RemoveParts, cx: &mut Context) {
+    #[derive(Copy)]
+    fn remove_parts(&mut self, cx: &mut Context) {
         let Some((upload, ())) = cx.scan_all::<Abandoned>(1).pop() else {
             self.removes_parts = false;
             return;
@@ -302,7 +425,7 @@ impl Storage {
         if parts.len() < PAGE {
             cx.remove::<Abandoned>(&upload);
         }
-        cx.wake_at(cx.now(), &remove);
+        cx.wake_at(cx.now(), &RemoveParts {});
     }
 
     /// Asks for the parts of an upload, or of an object that was uploaded so.
@@ -340,6 +463,40 @@ impl Storage {
         cx.remove::<Uploads>(&upload);
         self.abandon(upload, cx);
     }
+
+    /// Adds a part to an upload, in the place of one with the same number.
+    fn store_part(
+        &mut self,
+        key: PartKey,
+        row: &mut Upload,
+        Part { stored, md5, checksum }: Part,
+        cx: &mut Cx<'_>,
+    ) -> Result<(), PartError> {
+        let size = stored.blob.size;
+        let over = |it: OverQuota| PartError::Quota { quota_mib: it.quota_mib };
+        self.check_room(size, cx).map_err(over)?;
+
+        if let Some(before) = cx.get::<Parts>(&key) {
+            row.offset -= before.size;
+            self.release_blob(before.blob, cx);
+        }
+        let blob = self.take_blob(stored, BlobKind::of(&row.place), cx).id;
+        cx.put::<Parts>(&key, &PartRow { blob, size, md5, checksum, at: cx.now() });
+        row.offset += size;
+        row.changes += 1;
+        row.changed_at = cx.now();
+        cx.put::<Uploads>(&key.upload, row);
+        Ok(())
+    }
+
+    /// Has the parts of an upload removed, which neither it nor an object needs any more.
+    pub(super) fn abandon(&mut self, upload: UploadId, cx: &mut Cx<'_>) {
+        cx.put::<Abandoned>(&upload, &());
+        if !self.removes_parts {
+            self.removes_parts = true;
+            cx.wake_at(cx.now(), &RemoveParts {});
+        }
+    }
 }
 
 /// Whether a part is among those that were named.
@@ -373,11 +530,6 @@ impl PartKey {
     }
 }
 
-// Storage entity: parts of uploads.
-
-/// Most parts removed by one command.
-const PAGE: usize = 250;
-
 /// All parts of an upload in their order.
 fn parts_of(upload: UploadId, cx: &Cx<'_>) -> Vec<(PartKey, PartRow)> {
     let (mut parts, mut from) = (Vec::new(), PartKey::first(upload));
@@ -393,49 +545,9 @@ fn parts_of(upload: UploadId, cx: &Cx<'_>) -> Vec<(PartKey, PartRow)> {
     }
 }
 
-impl Storage {
-    /// Adds a part to an upload, in the place of one with the same number.
-    fn put_part(
-        &mut self,
-        upload: UploadId,
-        row: &mut Upload,
-        new: PutPart,
-        cx: &mut Cx<'_>,
-    ) -> Result<(), PartError> {
-        let Part { stored, md5, checksum } = new.part;
-        let size = stored.blob.size;
-        let over = |it: OverQuota| PartError::Quota { quota_mib: it.quota_mib };
-        self.check_room(size, cx).map_err(over)?;
-
-        let key = PartKey { upload, number: new.number };
-        if let Some(before) = cx.get::<Parts>(&key) {
-            row.offset -= before.size;
-            self.release_blob(before.blob, cx);
-        }
-        let blob = self.take_blob(stored, BlobKind::of(&row.place), cx).id;
-        cx.put::<Parts>(&key, &PartRow { blob, size, md5, checksum, at: cx.now() });
-        row.offset += size;
-        row.changes += 1;
-        row.changed_at = cx.now();
-        cx.put::<Uploads>(&upload, row);
-        Ok(())
-    }
-}
-
 /// The number of the part behind the last one.
 fn next_number(upload: UploadId, cx: &Cx<'_>) -> u16 {
     let last = cx.scan_back::<Parts>(&PartKey { upload, number: u16::MAX }, 1).pop();
     let last = last.filter(|(key, _)| key.upload == upload);
     last.map_or(1, |(key, _)| key.number + 1)
-}
-
-impl Storage {
-    /// Has the parts of an upload removed, which neither it nor an object needs any more.
-    pub(super) fn abandon(&mut self, upload: UploadId, cx: &mut Cx<'_>) {
-        cx.put::<Abandoned>(&upload, &());
-        if !self.removes_parts {
-            self.removes_parts = true;
-            cx.wake_at(cx.now(), &RemoveParts {});
-        }
-    }
 }

@@ -6,24 +6,143 @@ use std::time::Duration;
 use entity::builtin::prelude::*;
 use entity::digest::{hex, sha256};
 
-use crate::objects::bucket::{Versioning, is_service_bucket};
-use crate::objects::buckets::find_bucket;
-use crate::objects::object::{
-    Condition, Content, DeletedKey, DeletedObject, DeletedObjects, FoundObject, ListObjects,
-    ListVersions, ListedObject, ListedVersion, NewBody, Object, ObjectList, ObjectNotes,
-    ObjectPlace, ObjectPut, PutObject, TextPair, VersionList, VersionName,
-};
 use crate::objects::storage::{
     BlobKind, Bucket, Cx, Inline, ObjectKey, Objects, OverQuota, Storage, Version, VersionKey,
-    Versions,
+    Versions, find_bucket,
 };
 use crate::objects::types::{
-    BucketError, CopyObjectError, DELETED_MAX, DeleteIfError, KEY_BYTES_MAX, LISTED_MAX,
-    METADATA_BYTES_MAX, ReadObjectError, SERVICE_METADATA_BYTES_MAX, StoreError, TAGS_MAX,
+    BucketError, Checksum, Condition, Content, CopyObjectError, DELETED_MAX, DeleteIfError,
+    KEY_BYTES_MAX, LISTED_MAX, METADATA_BYTES_MAX, NewBody, Object, ObjectHeaders, ObjectNotes,
+    ObjectPlace, ObjectPut, ReadObjectError, SERVICE_METADATA_BYTES_MAX, StoreError, TAGS_MAX,
+    TextPair, VersionName, Versioning, is_service_bucket,
 };
 
 /// Versions that the first scan for the one called `null` reads, and each further one. Most objects have few.
 const SCANNED: [usize; 2] = [16, 1_000];
+
+/// Stores an object. One with the same key is replaced, or becomes an earlier version.
+#[data]
+pub struct PutObject {
+    pub place: ObjectPlace,
+    pub body: NewBody,
+    /// [`Object::etag`], at most 40 characters.
+    pub etag: String,
+    /// How it is served.
+    pub headers: ObjectHeaders,
+    /// What its client notes with it, at most 2,048 bytes.
+    pub metadata: Vec<TextPair>,
+    /// At most 10, each with a name of its own.
+    pub tags: Vec<TextPair>,
+    /// A checksum that its client has sent.
+    pub checksum: Option<Checksum>,
+    /// How the object has to be before.
+    pub condition: Condition,
+}
+
+/// An object that is to be deleted.
+#[data]
+pub struct DeletedKey {
+    /// Its key, at most 1,024 bytes.
+    pub key: String,
+    /// The version that is removed for ever; the object as a whole when not given.
+    pub version: Option<VersionName>,
+}
+
+/// What became of objects that were to be deleted.
+#[data]
+pub struct DeletedObjects {
+    /// In the order of the command.
+    pub objects: Vec<DeletedObject>,
+}
+
+/// An object that was deleted.
+#[data]
+#[derive(Copy)]
+pub struct DeletedObject {
+    /// The delete marker that was added, or removed.
+    pub marker: Option<VersionName>,
+}
+
+/// An object, with its bytes if they are in a row.
+#[data]
+pub struct FoundObject {
+    pub object: Object,
+    /// Its bytes, at most [`crate::objects::api::INLINE_BYTES_MAX`].
+    pub bytes: Option<Vec<u8>>,
+}
+
+/// Asks for the objects of a bucket, by key.
+#[data]
+pub struct ListObjects {
+    /// The bucket, at most 63 characters.
+    pub bucket: String,
+    /// How their keys begin, at most 1,024 bytes.
+    pub prefix: String,
+    /// What ends a folder, at most 1,024 bytes: objects behind it are listed as one entry.
+    pub delimiter: Option<String>,
+    /// Lists what comes behind this key or folder, at most 1,024 bytes.
+    pub after: Option<String>,
+    /// Most entries, at most [`crate::objects::api::LISTED_MAX`].
+    pub limit: u32,
+}
+
+/// Some objects of a bucket.
+#[data]
+pub struct ObjectList {
+    /// By key. There may be fewer than wanted although more follow.
+    pub objects: Vec<ListedObject>,
+    /// Common beginnings of keys, up to the delimiter, at most 1,000.
+    pub folders: Vec<String>,
+    /// Where to go on, when there is more: at most 1,024 bytes.
+    pub next: Option<String>,
+}
+
+/// An object in a list.
+#[data(json)]
+pub struct ListedObject {
+    /// Its key, at most 1,024 bytes.
+    pub key: String,
+    /// [`Object::size`]
+    pub size: u64,
+    /// [`Object::etag`], at most 40 characters.
+    pub etag: String,
+    /// [`Object::modified_at`]
+    pub modified_at: Time,
+}
+
+/// Asks for the versions of objects: by key, the latest first.
+#[data]
+pub struct ListVersions {
+    /// The bucket, at most 63 characters.
+    pub bucket: String,
+    /// How their keys begin, at most 1,024 bytes.
+    pub prefix: String,
+    /// Lists what comes behind this key, at most 1,024 bytes.
+    pub after: Option<String>,
+    /// Most keys.
+    pub limit: u32,
+}
+
+/// Versions of some objects.
+#[data]
+pub struct VersionList {
+    /// By key, the latest first, at most 1,000 and those of the last key.
+    pub versions: Vec<ListedVersion>,
+    /// Where to go on, when there is more: at most 1,024 bytes.
+    pub next: Option<String>,
+}
+
+/// A version in a list.
+#[data]
+pub struct ListedVersion {
+    pub object: ListedObject,
+    /// Names the version.
+    pub version: VersionName,
+    /// Whether it is what a client gets that names no version.
+    pub is_latest: bool,
+    /// Whether it only says that the object was deleted.
+    pub is_marker: bool,
+}
 
 /// A version that was found.
 pub(super) enum ResolvedVersion {
@@ -42,13 +161,6 @@ impl ResolvedVersion {
             }
             Self::Earlier { .. } => None,
         }
-    }
-}
-
-impl Object {
-    /// The name of this version for clients.
-    pub fn version_name(&self) -> VersionName {
-        if self.is_versioned { VersionName::Id(self.version) } else { VersionName::Null }
     }
 }
 
@@ -380,25 +492,39 @@ impl Storage {
         Ok(self.delete(&bucket, object, cx))
     }
 
+    /// Copies an object, if its destination is as a condition says.
     #[command(26)]
-    fn copy_if(&mut self, copy: CopyIf, cx: &mut Context) -> Result<ObjectPut, CopyObjectError> {
-        let CopyIf { copy, condition } = copy;
+    fn copy_if(
+        &mut self,
+        cx: &mut Context,
+        copy: CopyObject,
+        /// How the destination has to be before.
+        condition: Condition,
+    ) -> Result<ObjectPut, CopyObjectError> {
         let bucket = find_bucket(&copy.to.bucket, cx).ok_or(CopyObjectError::UnknownBucket)?;
         let key = ObjectKey { bucket: bucket.number, key: copy.to.key.clone() };
         if !condition.holds(cx.get::<Objects>(&key).as_ref()) {
             return Err(CopyObjectError::Condition);
         }
 
-        self.handle(copy, cx)
+        let CopyObject { from, version, to, replaced, tags, etag } = copy;
+        self.copy_object(cx, from, version, to, replaced, tags, etag)
     }
 
+    /// Stores an object under a key that was never used, and unlists another one of its bucket.
     #[command(32)]
     fn supersede_object(
         &mut self,
-        it: SupersedeObject,
         cx: &mut Context,
+        /// The new object. Its condition applies to the old one.
+        put: PutObject,
+        /// The key of the old one, if there is one: at most 1,024 bytes.
+        old: Option<String>,
+        /// A prefix within which the new key has to be the last, at most 1,024 bytes. It fences writers that number their objects.
+        last_in: Option<String>,
+        /// For how long the old one can still be read by its key.
+        kept_seconds: u32,
     ) -> Result<ObjectPut, StoreError> {
-        let SupersedeObject { put, old, last_in, kept_seconds } = it;
         let bucket = find_bucket(&put.place.bucket, cx).ok_or(StoreError::UnknownBucket)?.number;
         let old = old.map(|key| ObjectKey { bucket, key });
         let object = old.as_ref().and_then(|it| cx.get::<Objects>(it));
@@ -410,7 +536,7 @@ impl Storage {
             return Err(StoreError::Condition);
         }
 
-        let stored = self.handle(PutObject { condition: Condition::Absent, ..put }, cx)?;
+        let stored = self.put_object(PutObject { condition: Condition::Absent, ..put }, cx)?;
         let Some((old, object)) = old.zip(object) else { return Ok(stored) };
         let waiting = self.open_bucket(BUCKET, cx).expect("it is a service's").number;
         let key = waiting_key(&old);
@@ -418,7 +544,8 @@ impl Storage {
         let objects = vec![DeletedKey { key: key.clone(), version: None }];
         let delete = DeleteObjects { bucket: BUCKET.to_owned(), objects };
         // The owner may have used the old key a second time.
-        self.handle(delete.clone(), cx).expect("the bucket was just opened");
+        self.delete_objects(cx, delete.bucket.clone(), delete.objects.clone())
+            .expect("the bucket was just opened");
         cx.put::<Objects>(&ObjectKey { bucket: waiting, key }, &object);
 
         let has_room = self.check_room(object.size * SPARE_OBJECTS, cx).is_ok();
@@ -481,7 +608,7 @@ impl Storage {
     }
 }
 
-// Storage entity: puts, copies, tags, and reads single objects.
+// Puts, copies, tags, and reads single objects.
 
 /// Whether a key can name an object.
 pub(super) fn is_key(key: &str) -> bool {
@@ -496,29 +623,6 @@ pub(super) fn are_notes(place: &ObjectPlace, metadata: &[TextPair], tags: &[Text
     bytes <= bytes_max && tags.len() <= TAGS_MAX
 }
 
-impl Condition {
-    /// Whether an object is so.
-    pub(super) fn holds(&self, object: Option<&Object>) -> bool {
-        match self {
-            Self::Any => true,
-            Self::Absent => object.is_none(),
-            Self::Present => object.is_some(),
-            Self::Matches(etag) => object.is_some_and(|it| it.etag == *etag),
-            Self::Differs(etag) => object.is_none_or(|it| it.etag != *etag),
-        }
-    }
-}
-
-impl NewBody {
-    /// How many bytes it has.
-    pub fn size(&self) -> u64 {
-        match self {
-            Self::Inline(bytes) => bytes.len() as u64,
-            Self::Stored(stored) => stored.blob.size,
-        }
-    }
-}
-
 /// An object that takes its place in a bucket.
 pub(super) struct NewObject {
     pub(super) content: Content,
@@ -526,7 +630,7 @@ pub(super) struct NewObject {
     pub(super) etag: String,
     pub(super) notes: ObjectNotes,
     pub(super) tags: Vec<TextPair>,
-    pub(super) checksum: Option<crate::objects::api::Checksum>,
+    pub(super) checksum: Option<Checksum>,
 }
 
 impl Storage {
@@ -566,38 +670,15 @@ impl Storage {
     }
 }
 
-// Storage entity: deletes and copies that depend on the object which they would remove.
-
-/// Copies an object, if its destination is as a condition says.
-#[data]
-pub struct CopyIf {
-    pub copy: CopyObject,
-    /// How the destination has to be before.
-    pub condition: Condition,
-}
-
-// Storage entity: replaces an object by one with another key, while the old key stays readable for a time.
+// Replaces an object by one with another key, while the old key stays readable for a time.
 //
 // Engines list a folder and read its files later. Every listing has one of the two objects, and each key keeps its bytes.
 
 /// The bucket in which superseded objects wait for their deletion.
-const BUCKET: &str = ".superseded";
+pub(super) const BUCKET: &str = ".superseded";
 
 /// A superseded object is kept only if the quota has room for so many more of its size.
 const SPARE_OBJECTS: u64 = 4;
-
-/// Stores an object under a key that was never used, and unlists another one of its bucket.
-#[data]
-pub struct SupersedeObject {
-    /// The new object. Its condition applies to the old one.
-    pub put: PutObject,
-    /// The key of the old one, if there is one: at most 1,024 bytes.
-    pub old: Option<String>,
-    /// A prefix within which the new key has to be the last, at most 1,024 bytes. It fences writers that number their objects.
-    pub last_in: Option<String>,
-    /// For how long the old one can still be read by its key.
-    pub kept_seconds: u32,
-}
 
 /// Finds an object that was superseded and is still kept.
 fn find_superseded(key: &ObjectKey, cx: &Cx<'_>) -> Option<ResolvedVersion> {
@@ -610,7 +691,7 @@ fn waiting_key(of: &ObjectKey) -> String {
     format!("{}/{}", of.bucket, hex(&sha256(of.key.as_bytes())))
 }
 
-// Storage entity: lists of objects.
+// Lists of objects.
 
 /// Most scans for one page. Each folder that has more objects than a scan reads costs one.
 const SCANS_MAX: usize = 16;
@@ -681,10 +762,10 @@ fn fill(
     page: &mut ObjectPageBuilder,
     list: &ListObjects,
     from: &ObjectKey,
-    view: &Context<'_, Storage>,
+    cx: &Cx<'_>,
 ) -> Option<ObjectKey> {
     let limit = if list.delimiter.is_some() { FOLDER_ROWS } else { page.left + 1 };
-    let rows = view.scan::<Objects>(from, limit);
+    let rows = cx.scan::<Objects>(from, limit);
     let (is_end, mut skipped) = (rows.len() < limit.min(LISTED_MAX as usize), None::<String>);
     let mut reached = None;
     for (key, object) in rows {
@@ -720,7 +801,7 @@ fn fill(
     Some(ObjectKey { bucket, key })
 }
 
-// Storage entity: lists of versions.
+// Lists of versions.
 
 /// Most versions in one answer: it has to hold them with the longest keys.
 const PAGE_MAX: u32 = 750;
@@ -736,7 +817,7 @@ pub struct PageVersions {
 
 impl PageVersions {
     /// The first version that may be listed.
-    fn start(&self, bucket: u32, view: &Cx<'_>) -> VersionKey {
+    fn start(&self, bucket: u32, cx: &Cx<'_>) -> VersionKey {
         let ListVersions { prefix, after, .. } = &self.list;
         let within = after.clone().filter(|it| it >= prefix).zip(self.after_version);
         let Some((key, name)) = within else {
@@ -745,7 +826,7 @@ impl PageVersions {
         let object = ObjectKey { bucket, key };
         match name {
             VersionName::Id(id) => VersionKey::behind(object, id),
-            VersionName::Null => match find_version(&object, Some(name), view) {
+            VersionName::Null => match find_version(&object, Some(name), cx) {
                 Some(ResolvedVersion::Present(it)) => VersionKey::behind(object, it.version),
                 Some(ResolvedVersion::Earlier { key, .. }) => {
                     VersionKey::behind(object, key.version())
@@ -758,8 +839,8 @@ impl PageVersions {
 }
 
 /// Whether a row of [`Versions`] is the delete marker that stands for its object.
-pub(super) fn is_latest_marker(marker: &VersionKey, view: &Cx<'_>) -> bool {
-    let latest = find_version(&marker.object, None, view);
+pub(super) fn is_latest_marker(marker: &VersionKey, cx: &Cx<'_>) -> bool {
+    let latest = find_version(&marker.object, None, cx);
     matches!(latest, Some(ResolvedVersion::Earlier { key, .. }) if key == *marker)
 }
 

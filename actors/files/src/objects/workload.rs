@@ -10,14 +10,15 @@ use workload::{
     Call, Done, Fate, Odds, PendingOperations, Rng, Under, View, Workload, Wrong, holds,
 };
 
-use crate::objects::object::{
-    Blob, BlobForm, Condition, Content, ContentHash, DeletedKey, NewBody, ObjectHeaders,
-    ObjectPlace, PutObject, StoredBlob,
-};
 use crate::objects::storage::{AreKnown, Discard, KnownBlob, ListGarbage};
-use crate::objects::types::{BeginUpload, BlobId, Part, StorageId, UploadId, UploadView};
-use crate::objects::uploads::{AppendPart, FindUpload, ListParts, TakeOver};
-use crate::objects::versions::{CopyObject, DeleteObjects, FindObject};
+use crate::objects::types::{
+    Blob, BlobForm, BlobId, Condition, Content, ContentHash, NewBody, ObjectHeaders, ObjectPlace,
+    StorageId, StoredBlob, UploadId,
+};
+use crate::objects::uploads::{
+    AppendPart, BeginUpload, FindUpload, ListParts, Part, TakeOver, UploadView,
+};
+use crate::objects::versions::{CopyObject, DeleteObjects, DeletedKey, FindObject, PutObject};
 
 /// Whose storage it is.
 const OWNER: StorageId = StorageId(UserId(Id(14_000_000)));

@@ -2,10 +2,74 @@
 
 use entity::builtin::prelude::*;
 
-use crate::purges::types::{
-    LISTED_MAX, OrderPurge, PURGES_MAX, Purge, PurgeError, PurgeList, PurgeLogId, TARGET_BYTES_MAX,
-    Target,
-};
+/// Names the entity, of which there is one.
+#[data]
+#[derive(Copy, Ord, PartialOrd)]
+pub struct PurgeLogId(pub u8);
+
+entity::key! { PurgeLogId(u8) }
+
+impl PurgeLogId {
+    /// The only one.
+    pub const ONLY: Self = Self(0);
+}
+
+/// Longest address, and longest tag, in bytes.
+pub const TARGET_BYTES_MAX: usize = 2_048;
+
+/// Most purges that are kept. A node that has missed more drops everything.
+pub const PURGES_MAX: u64 = 1_024;
+
+/// Most purges in the answer to [`ListPurges`].
+pub const LISTED_MAX: usize = 100;
+
+/// Drops responses from the edge caches of all nodes, within a second. Give one of the fields.
+#[data(json)]
+pub struct OrderPurge {
+    /// Drops the responses of this address: `https://img.example.com/a.png`, at most 2,048 bytes.
+    pub url: Option<String>,
+    /// Drops the responses with this tag in `Cache-Tag` or `Surrogate-Key`, at most 2,048 bytes.
+    pub tag: Option<String>,
+    /// Drops all responses.
+    #[serde(default)]
+    pub all: bool,
+}
+
+/// The latest purges.
+#[data(json)]
+pub struct PurgeList {
+    /// At most [`LISTED_MAX`], the latest first.
+    pub items: Vec<Purge>,
+}
+
+/// A purge that was ordered.
+#[data(json)]
+pub struct Purge {
+    /// When.
+    pub created_at: Time,
+    /// What is dropped.
+    pub target: Target,
+}
+
+/// What is dropped.
+#[data(json)]
+pub enum Target {
+    /// The responses of an address, at most [`TARGET_BYTES_MAX`].
+    Url(String),
+    /// The responses with a tag, at most [`TARGET_BYTES_MAX`].
+    Tag(String),
+    /// All responses.
+    All,
+}
+
+refusals! {
+    /// Why nothing is purged.
+    pub PurgeError {
+        Target => 422 "purge_target" "Give one of `url`, `tag` and `all`: {{\"tag\": \"news\"}}.",
+        Size { bytes: u64 } => 422 "purge_size" "The address or tag has {bytes} bytes; use 1 to {TARGET_BYTES_MAX}.",
+        Url => 422 "purge_url" "The address begins with http://, https:// or a slash.",
+    }
+}
 
 /// The latest purges; all of it is in a stream.
 #[data]

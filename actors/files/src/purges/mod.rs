@@ -1,22 +1,19 @@
 //! Purges: operators drop responses from the edge caches of all nodes.
 
 mod log;
-mod types;
 #[cfg(feature = "simulated")]
 pub mod workload;
 
 use entity::builtin::prelude::*;
 
 use crate::media::api::{FileDeleted, cache_tag};
-use crate::purges::log::{ListPurges, PurgeLog};
-use crate::purges::types::{OrderPurge, PurgeLogId};
+use crate::purges::log::{ListPurges, OrderPurge, PurgeLog, PurgeLogId};
 
 pub use log::Purges;
 
 /// What other services and plugins may use.
 pub mod api {
     pub use super::log::*;
-    pub use super::types::*;
 }
 
 /// Entity and routes of purges.

@@ -5,8 +5,7 @@ use std::collections::BTreeMap;
 use entity::setting::Settings;
 use workload::{Call, Done, Fate, PendingOperations, Rng, View, Workload, Wrong, holds};
 
-use crate::purges::log::ListPurges;
-use crate::purges::types::{LISTED_MAX, OrderPurge, PurgeLogId, Target};
+use crate::purges::log::{LISTED_MAX, ListPurges, OrderPurge, PurgeLogId, Target};
 
 /// The workload of purges.
 pub fn workload(chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {

@@ -1,7 +1,6 @@
 //! Videos: renditions that players can switch between, made of an uploaded file by many nodes.
 
 pub mod plan;
-mod types;
 mod video;
 pub mod watcher;
 #[cfg(feature = "simulated")]
@@ -11,21 +10,18 @@ use base::accounts::api::AccountClosed;
 use entity::builtin::prelude::*;
 
 use crate::media::api::{FileDeleted, VideoUploaded};
-use crate::videos::types::{
-    ForgetPositions, RetryVideo, VideoEnded, VideoId, VideoPlayable, VideoViewed, WatcherId,
-};
+use crate::videos::plan::VideoId;
 use crate::videos::video::{
-    CancelVideo, CountView, DeleteVideo, ListTasks, ReportMinutes, StartVideo,
+    CancelVideo, CountView, DeleteVideo, ListTasks, ReportMinutes, RetryVideo, StartVideo, Video,
+    VideoEnded, VideoPlayable, VideoViewed,
 };
-use crate::videos::watcher::{NotePosition, Watcher};
+use crate::videos::watcher::{ForgetPositions, NotePosition, Watcher, WatcherId};
 
-pub use api::VideoProgress;
-pub use video::{Attempts, Changes, Results, Tasks, Video, Viewers, Waiting};
+pub use video::{Attempts, Changes, Results, Tasks, Video, VideoProgress, Viewers, Waiting};
 
 /// What other services and plugins may use.
 pub mod api {
     pub use super::plan::*;
-    pub use super::types::*;
     pub use super::video::*;
     pub use super::watcher::*;
 }

@@ -3,9 +3,31 @@
 use std::cmp::Ordering;
 use std::ops::Range;
 
-use entity::{Id, Key, data};
+use entity::Key;
+use entity::builtin::prelude::*;
 
-use crate::videos::types::{DURATION_SECONDS_MAX, TRACKS_MAX, VideoId};
+use crate::media::api::FileId;
+
+/// Names a video: the file that was uploaded.
+#[data(json)]
+#[derive(Copy, Ord, PartialOrd)]
+#[schemars(inline)]
+pub struct VideoId(pub FileId);
+
+entity::key! { VideoId(FileId) }
+
+impl VideoId {
+    /// The id of the file.
+    pub fn id(self) -> Id {
+        self.0.0
+    }
+}
+
+/// Longest video, in seconds: 4 hours.
+pub const DURATION_SECONDS_MAX: u32 = 4 * 60 * 60;
+
+/// Most sound tracks of a video that are kept, and most captions.
+pub const TRACKS_MAX: usize = 8;
 
 /// Length of a segment, in seconds: players switch between renditions as often.
 pub const SEGMENT_SECONDS: u32 = 4;
@@ -130,10 +152,6 @@ impl Plan {
 
 impl Source {
     /// Checks the source against the limits of videos.
-    ///
-    /// # Errors
-    ///
-    /// Why no video can be made of it, for people.
     pub(super) fn checked(mut self) -> Result<Self, &'static str> {
         let Rate { frames, seconds } = self.rate;
         if self.duration_ms > u64::from(DURATION_SECONDS_MAX) * 1_000 {

@@ -5,52 +5,372 @@ use std::time::Duration;
 
 use base::accounts::api::UserId;
 use base::closing::PAUSE;
-use base::jobs::api::{JobId, NewJob, Priority};
+use base::jobs::api::{JobId, NewJob, Priority, QueueId};
 use entity::builtin::prelude::*;
 use entity::limits::SCAN_ROWS_MAX;
 
 use crate::media::api::cache_tag;
 use crate::purges::api::{OrderPurge, PurgeLogId};
-use crate::videos::plan::{CHUNKS_MAX, Made, Outcome, Plan, Rendition, SegmentedTrack, TaskId};
-use crate::videos::types::{
-    ChangeVideoError, LocatedPart, PROGRESS_MAX, Part, PlannedTask, REASON_BYTES_MAX, RetryVideo,
-    SoundTrack, TASKS_AT_ONCE, TRACKS_MAX, TaskList, TaskNoted, TaskState, TaskView, TrackList,
-    UnknownVideoError, VideoEnded, VideoId, VideoJob, VideoPlayable, VideoProgress, VideoState,
-    VideoTrack, VideoView, VideoViewed, Work, queue,
+use crate::videos::plan::{
+    CHUNKS_MAX, Made, Outcome, Plan, Previews, Rate, Rendition, SegmentedTrack, Source,
+    SourceTrack, TRACKS_MAX, TaskId, VideoId,
 };
+
+event! {
+    VideoPlayable "videos.playable"
+    VideoEnded "videos.ended"
+    VideoViewed "videos.viewed"
+}
+
+/// A video can be watched: its first rendition is there.
+#[data(json)]
+#[derive(Copy)]
+pub struct VideoPlayable {
+    /// Whose video it is.
+    pub owner: UserId,
+    /// Which one.
+    pub video: VideoId,
+}
+
+/// Nothing more is made of a video, until somebody asks for it.
+#[data(json)]
+#[derive(Copy)]
+pub struct VideoEnded {
+    /// Whose video it is.
+    pub owner: UserId,
+    /// Which one.
+    pub video: VideoId,
+    /// How it ended.
+    pub state: VideoState,
+}
+
+/// Somebody watches a video, for the first time on this day.
+#[data(json)]
+#[derive(Copy)]
+pub struct VideoViewed {
+    /// Whose video it is.
+    pub owner: UserId,
+    /// Which one.
+    pub video: VideoId,
+    /// Who watches it.
+    pub viewer: UserId,
+}
+
+/// Tasks of one video that are enqueued at once. The others follow as these end, so that a long video does not hold up
+/// short ones.
+pub const TASKS_AT_ONCE: usize = 16;
+
+/// Most changes of a video that are kept for clients that come back. Each says how far the video is.
+pub const PROGRESS_MAX: u64 = 16;
+
+/// Longest reason why a video is not shown, in bytes. The rest is cut off.
+pub const REASON_BYTES_MAX: usize = 200;
+
+/// The queue of [`VideoJob`]s.
+pub fn queue() -> QueueId {
+    QueueId::system("videos.process")
+}
+
+/// Chunks of another encoder version after which a rendition is made anew with that version, unless one has fitted
+/// meanwhile: no node has the old one any more. Below the attempts of a job, so that one missing chunk is enough.
+const MISFITS_MAX: u8 = 8;
+
+/// Most rows of each table removed by one command.
+const PAGE: usize = 500;
+
+/// Viewers of earlier days that each view removes. More than one, so that they become fewer.
+const FORGOTTEN: usize = 2;
+
+/// Why a video is given up.
+const STALLED: &str = "No node has finished a task of the video for hours; try again.";
+
+/// After how many minutes without a finished task a video is given up.
+#[derive(Debug)]
+pub enum ReportMinutes {}
+
+impl Setting for ReportMinutes {
+    const NAME: &'static str = "videos.report_minutes";
+    /// As long as the longest lease of a job.
+    const DEFAULT: u64 = 12 * 60;
+    const MIN: u64 = 10;
+    const MAX: u64 = 366 * 24 * 60;
+}
+
+/// Something to be done with a video.
+#[data]
+#[derive(Copy)]
+pub struct VideoJob {
+    /// Whose video it is.
+    pub owner: UserId,
+    pub video: VideoId,
+    /// What is to be done.
+    pub work: Work,
+}
+
+/// What is to be done with a video.
+#[data]
+#[derive(Copy)]
+pub enum Work {
+    /// One task of its plan, which is reported with [`NoteTask`].
+    Task(TaskId),
+    /// Delete all that was made of it.
+    Delete,
+}
+
+/// What a report has changed.
+#[data]
+#[derive(Copy)]
+pub enum TaskNoted {
+    /// It counts, or did so before.
+    Taken,
+    /// The video was deleted or cancelled, or another attempt counts: what this one has stored has to be deleted.
+    Obsolete,
+    /// It was encoded by another version than the chunks before, and does not fit them: another node should try.
+    OtherEncoder,
+}
+
+/// How far a video is.
+#[data(json)]
+#[derive(Copy)]
+pub enum VideoState {
+    /// It waits to be looked at.
+    Waiting,
+    /// Its renditions are being made. It can be watched if `is_playable` is true.
+    Processing,
+    /// All renditions are there.
+    Ready,
+    /// Something failed: `reason` says what. It can be watched if `is_playable` is true.
+    Failed,
+    /// Its owner has stopped it.
+    Cancelled,
+}
+
+/// A video.
+#[data(json)]
+pub struct VideoView {
+    /// Which one.
+    pub video: VideoId,
+    /// Whose it is.
+    pub owner: UserId,
+    /// How far it is.
+    pub state: VideoState,
+    /// Whether it can be watched.
+    pub is_playable: bool,
+    /// What failed or was left out, at most [`REASON_BYTES_MAX`].
+    pub reason: Option<String>,
+    /// Tasks that are done.
+    pub tasks_done: u32,
+    /// All tasks, once they are planned.
+    pub tasks: u32,
+    /// What is known of the file, once it was looked at.
+    pub source: Option<Source>,
+    /// The renditions that can be watched, the smallest first: at most 8.
+    pub renditions: Vec<Rendition>,
+    /// Pictures for the time line, once they are there.
+    pub previews: Option<Previews>,
+    /// How often it was watched: once per viewer and day.
+    pub views: u64,
+    /// When it was uploaded.
+    pub created_at: Time,
+}
+
+/// A task with its plan.
+#[data]
+pub struct PlannedTask {
+    /// Whether it is still to be done: it may be done, cancelled or deleted.
+    pub is_wanted: bool,
+    /// The plan; none before the file was looked at.
+    pub plan: Option<Plan>,
+}
+
+/// The tasks of a video, in the order in which they begin.
+#[data(json)]
+pub struct TaskList {
+    /// At most 2,000.
+    #[serde(rename = "items")]
+    pub tasks: Vec<TaskView>,
+}
+
+/// A task, for people.
+#[data(json)]
+#[derive(Copy)]
+pub struct TaskView {
+    /// Which one.
+    pub task: TaskId,
+    /// How far it is.
+    pub state: TaskState,
+    /// Number of the node that has run it last.
+    pub node: Option<u32>,
+}
+
+/// How far a task is.
+#[data(json)]
+#[derive(Copy)]
+pub enum TaskState {
+    /// Others come first.
+    Waiting,
+    /// It is in the queue, or runs.
+    Enqueued,
+    /// It is done.
+    Done,
+    /// It has failed for good.
+    Failed,
+}
+
+/// Tracks that can be watched: none before the video can be.
+#[data]
+pub struct TrackList {
+    /// How long the video is, in milliseconds.
+    pub duration_ms: u64,
+    /// The renditions that are whole, the smallest first: at most 8.
+    pub renditions: Vec<VideoTrack>,
+    /// The sound tracks, at most [`TRACKS_MAX`].
+    pub sounds: Vec<SoundTrack>,
+    /// The captions, at most [`TRACKS_MAX`]: their number and what is known of them.
+    pub captions: Vec<(u8, SourceTrack)>,
+}
+
+/// A rendition that can be watched.
+#[data]
+pub struct VideoTrack {
+    pub number: u8,
+    /// Its picture.
+    pub rendition: Rendition,
+    /// Its frames per second.
+    pub rate: Rate,
+    /// Its segments.
+    pub track: SegmentedTrack,
+}
+
+/// A sound track that can be heard.
+#[data]
+pub struct SoundTrack {
+    pub number: u8,
+    /// What is known of it.
+    pub source: SourceTrack,
+    /// Its segments.
+    pub track: SegmentedTrack,
+}
+
+/// A part of a video that clients load.
+#[data(json)]
+#[derive(Copy)]
+pub enum Part {
+    /// The header of a rendition.
+    VideoHeader(u8),
+    /// A segment of a rendition, counted from 0.
+    VideoSegment(u8, u32),
+    /// The header of a sound track.
+    SoundHeader(u8),
+    /// A segment of a sound track, counted from 0.
+    SoundSegment(u8, u32),
+    /// Captions, as `WebVTT`.
+    Captions(u8),
+    /// The picture that is shown before the video begins, as JPEG.
+    Poster,
+    /// All pictures for the time line in one, as JPEG.
+    Previews,
+}
+
+/// Where a part is.
+#[data]
+#[derive(Copy)]
+pub struct LocatedPart {
+    /// Whose storage has it.
+    pub owner: UserId,
+    /// Which task has made it. [`TaskId::object_key`] names the object.
+    pub task: TaskId,
+    /// Which attempt at the task counts.
+    pub attempt: Option<Id>,
+    /// Its first byte.
+    pub from: u64,
+    /// Its length in bytes.
+    pub bytes: u64,
+}
+
+refusals! {
+    /// Why there is nothing to say of a video.
+    pub UnknownVideoError {
+        Unknown => 404 "video_unknown" "There is no such video; it may have been deleted, or still be scanned.",
+    }
+
+    /// Why a video is not changed.
+    pub ChangeVideoError {
+        Unknown => 404 "video_unknown" "You have no such video; it may have been deleted, or still be scanned.",
+        Rendition => 422 "video_rendition" "The video has no such rendition; they are counted from 0.",
+        Locked => 409 "video_locked" "Only the operator can change the processing of this video now; you can still delete it.",
+    }
+}
+
+// Moderation declares the live channel with these items, together with the access rule.
+
+/// How far a video is.
+#[data(json)]
+#[derive(Copy)]
+pub struct VideoProgress {
+    /// Whether something is still being made.
+    pub state: VideoState,
+    /// Whether it can be watched.
+    pub is_playable: bool,
+    /// Tasks that are done.
+    pub tasks_done: u32,
+    /// All tasks that are known.
+    pub tasks: u32,
+}
 
 /// A video; nothing for a file that is none, or was deleted.
 #[data(json)]
 #[derive(Default)]
 pub struct Video {
-    pub(super) details: Option<Box<Details>>,
+    details: Option<Box<Details>>,
 }
 
 /// How far a video is.
 #[data(json)]
 pub struct Details {
-    pub(super) owner: UserId,
-    pub(super) created_at: Time,
-    pub(super) state: VideoState,
+    owner: UserId,
+    created_at: Time,
+    state: VideoState,
     /// What failed, or was left out.
-    pub(super) reason: Option<String>,
+    reason: Option<String>,
     /// All tasks, how many of them are done, and how many are in the queue or run.
-    pub(super) tasks: u32,
-    pub(super) tasks_done: u32,
-    pub(super) tasks_enqueued: u32,
+    tasks: u32,
+    tasks_done: u32,
+    tasks_enqueued: u32,
     /// How often tasks were made anew. Tells jobs of the same task apart.
-    pub(super) round: u16,
+    round: u16,
     /// The smallest first; none before the file was looked at.
-    pub(super) renditions: Vec<Rendering>,
+    renditions: Vec<Rendering>,
     /// A bit for each sound track without which the video is not shown yet.
-    pub(super) sounds_missing: u8,
+    sounds_missing: u8,
     /// Whether it was told that the video can be watched.
-    pub(super) was_playable: bool,
+    was_playable: bool,
     /// When the last task was reported.
-    pub(super) reported_at: Time,
+    reported_at: Time,
     /// Whether a wake-up will look at that.
-    pub(super) is_guarded: bool,
-    pub(super) views: u64,
+    is_guarded: bool,
+    views: u64,
+}
+
+/// How far a rendition is.
+#[data(json)]
+pub struct Rendering {
+    /// Chunks that are not there.
+    missing: u16,
+    /// Digest of the header that all chunks have, once there is one.
+    header: Option<[u8; 16]>,
+    /// Chunks with another header since the last one that fitted.
+    misfits: u8,
+}
+
+impl Rendering {
+    fn new(chunks: u16) -> Self {
+        Self { missing: chunks, header: None, misfits: 0 }
+    }
+
+    fn is_whole(&self) -> bool {
+        self.missing == 0
+    }
 }
 
 tables! {
@@ -81,12 +401,12 @@ streams! {
 #[derive(Copy)]
 pub struct BegunTask {
     /// Never [`TaskState::Waiting`].
-    pub(super) state: TaskState,
+    state: TaskState,
     /// Number of the node that has reported it.
-    pub(super) node: Option<u32>,
+    node: Option<u32>,
 }
 
-pub(super) type Cx<'a> = Context<'a, Video>;
+type Cx<'a> = Context<'a, Video>;
 
 #[actor(
     "videos.video", key = VideoId, tables(Plans, Waiting, Tasks, Results, Viewers, Attempts,
@@ -165,14 +485,18 @@ impl Video {
         TaskNoted::Taken
     }
 
-    #[command(3)]
+    /// Makes what has failed or was cancelled again: one rendition, or all that is missing.
+    #[command(3, json)]
+    #[derive(Copy)]
     fn retry_video(
         &mut self,
-        retry: RetryVideo,
         cx: &mut Context,
+        /// Which rendition alone, counted from 0. It is made anew even if it is there.
+        #[serde(default)]
+        rendition: Option<u8>,
     ) -> Result<VideoView, ChangeVideoError> {
         let video = self.own(cx.caller())?;
-        if let Some(rendition) = retry.rendition {
+        if let Some(rendition) = rendition {
             if usize::from(rendition) >= video.renditions.len() {
                 return Err(ChangeVideoError::Rendition);
             }
@@ -180,11 +504,10 @@ impl Video {
             video.make_anew(rendition, cx);
         }
         // Parts keep their addresses, and playlists of a ready video are cached for ever, also those that lack a track.
-        if retry.rendition.is_some() || (video.state == VideoState::Ready && video.reason.is_some())
-        {
+        if rendition.is_some() || (video.state == VideoState::Ready && video.reason.is_some()) {
             cx.send(&PurgeLogId::ONLY, &OrderPurge::tag(cache_tag(cx.key().0)));
         }
-        video.retry(retry.rendition, cx);
+        video.retry(rendition, cx);
         Ok(video.view(cx))
     }
 
@@ -406,6 +729,18 @@ impl Video {
     }
 }
 
+impl Video {
+    /// The video, for its owner and for operators.
+    fn own(&mut self, caller: &Caller) -> Result<&mut Details, ChangeVideoError> {
+        let video = self.details.as_deref_mut().filter(|it| it.is_of(caller));
+        video.ok_or(ChangeVideoError::Unknown)
+    }
+
+    fn known(&self) -> Result<&Details, UnknownVideoError> {
+        self.details.as_deref().ok_or(UnknownVideoError::Unknown)
+    }
+}
+
 impl Details {
     fn new(owner: UserId, now: Time) -> Self {
         let (reason, tasks_done, tasks_enqueued, round, renditions) = Default::default();
@@ -429,7 +764,7 @@ impl Details {
     }
 
     /// Whether something is still being made.
-    pub(super) fn is_under_way(&self) -> bool {
+    fn is_under_way(&self) -> bool {
         match self.state {
             VideoState::Waiting | VideoState::Processing => true,
             VideoState::Ready | VideoState::Failed | VideoState::Cancelled => false,
@@ -437,7 +772,7 @@ impl Details {
     }
 
     /// Whether one rendition is whole, and every sound track that has not failed.
-    pub(super) fn is_playable(&self) -> bool {
+    fn is_playable(&self) -> bool {
         self.sounds_missing == 0 && self.renditions.iter().any(Rendering::is_whole)
     }
 
@@ -504,7 +839,7 @@ impl Details {
 
     /// Enqueues the next tasks, as many as may be in the queue, and tells how far the video is. Without a task left, it
     /// has ended.
-    pub(super) fn go_on(&mut self, cx: &mut Cx<'_>) {
+    fn go_on(&mut self, cx: &mut Cx<'_>) {
         let free = TASKS_AT_ONCE.saturating_sub(self.tasks_enqueued as usize);
         let next = if free == 0 { Vec::new() } else { cx.scan_all::<Waiting>(free) };
         for (task, ()) in next {
@@ -534,7 +869,7 @@ impl Details {
     }
 
     /// Nothing more is made of the video.
-    pub(super) fn end(&mut self, state: VideoState, cx: &mut Cx<'_>) {
+    fn end(&mut self, state: VideoState, cx: &mut Cx<'_>) {
         self.state = state;
         self.notify(cx);
         cx.publish(&VideoEnded { owner: self.owner, video: cx.key(), state });
@@ -558,31 +893,7 @@ impl Details {
         let job = NewJob::new(job_id(video, self.round, task), &job);
         NewJob { priority, ..job }.enqueue_with(video.id(), cx, &queue());
     }
-}
 
-/// The job of a task: the same each time within a round. The lower half of a file's id is random, so no other video has it.
-fn job_id(video: VideoId, round: u16, task: TaskId) -> JobId {
-    let name = u128::from(round) << 32 | u128::from(task.place());
-    JobId(Id(video.id().0 ^ name))
-}
-
-// Video entity: owners and operators make what is missing again, or stop it.
-
-/// Refuses the owner of a retained video.
-fn check_unlocked(cx: &Cx<'_>) -> Result<(), ChangeVideoError> {
-    let is_locked = *cx.caller() != Caller::Operator && cx.get::<Retention>(&()).is_some();
-    if is_locked { Err(ChangeVideoError::Locked) } else { Ok(()) }
-}
-
-impl Video {
-    /// The video, for its owner and for operators.
-    fn own(&mut self, caller: &Caller) -> Result<&mut Details, ChangeVideoError> {
-        let video = self.details.as_deref_mut().filter(|it| it.is_of(caller));
-        video.ok_or(ChangeVideoError::Unknown)
-    }
-}
-
-impl Details {
     /// Whether the caller may change the video: its owner, and operators.
     fn is_of(&self, caller: &Caller) -> bool {
         match caller {
@@ -635,46 +946,7 @@ impl Details {
         }
         self.tasks_enqueued = 0;
     }
-}
 
-// Video entity: queries, for people, for workers, and for the gateway.
-
-/// The chunk that has a segment, and the segment's number there. All chunks but the last have the same number of segments;
-/// a file that ends before its stated length has no more behind its end.
-fn chunk_of(plan: &Plan, segment: u32) -> (u16, u32) {
-    let last = plan.chunks.saturating_sub(1);
-    let chunk = u16::try_from(segment / plan.chunk_segments).unwrap_or(last).min(last);
-    (chunk, segment - u32::from(chunk) * plan.chunk_segments)
-}
-
-/// The chunks of a rendition as one track.
-fn joined(rendition: u8, cx: &Cx<'_>) -> Option<SegmentedTrack> {
-    let rows = cx.scan::<Results>(&TaskId::Encode(rendition, 0), CHUNKS_MAX.into());
-    let mut chunks = rows.into_iter().filter_map(|(task, made)| match (task, made) {
-        (TaskId::Encode(of, _), Made::Track(track)) if of == rendition => Some(track),
-        (_, Made::Track(_) | Made::Pictures { .. } | Made::Captions { .. }) => None,
-    });
-    let mut track = chunks.next()?;
-    track.segments.extend(chunks.flat_map(|it| it.segments));
-    Some(track)
-}
-
-impl SegmentedTrack {
-    /// The first byte of a segment, and its length.
-    fn locate(&self, number: u32) -> Option<(u64, u32)> {
-        let (before, rest) = self.segments.split_at_checked(usize::try_from(number).ok()?)?;
-        let from = before.iter().map(|it| u64::from(it.bytes)).sum::<u64>();
-        Some((u64::from(self.header_bytes) + from, rest.first()?.bytes))
-    }
-}
-
-impl Video {
-    fn known(&self) -> Result<&Details, UnknownVideoError> {
-        self.details.as_deref().ok_or(UnknownVideoError::Unknown)
-    }
-}
-
-impl Details {
     /// The renditions that are whole, with their numbers.
     fn whole(&self, plan: &Plan) -> impl Iterator<Item = (u8, Rendition)> {
         let all = (0..).zip(&plan.renditions).zip(&self.renditions);
@@ -682,7 +954,7 @@ impl Details {
     }
 
     /// The video as clients see it.
-    pub(super) fn view(&self, cx: &Cx<'_>) -> VideoView {
+    fn view(&self, cx: &Cx<'_>) -> VideoView {
         let plan = cx.get::<Plans>(&());
         let pictures = cx.get::<Results>(&TaskId::Pictures);
         let renditions = plan.iter().flat_map(|it| self.whole(it)).map(|(_, it)| it).collect();
@@ -704,50 +976,7 @@ impl Details {
             created_at: self.created_at,
         }
     }
-}
 
-// Video entity: deletion with its file.
-
-/// Most rows of each table removed by one command.
-const PAGE: usize = 500;
-
-/// Removes rows of a table, at most [`PAGE`], and yields how many there were.
-fn remove_page<T: Table>(cx: &mut Cx<'_>) -> usize {
-    let rows = cx.scan_all::<T>(PAGE);
-    for (key, _) in &rows {
-        cx.remove::<T>(key);
-    }
-    rows.len()
-}
-
-// Renditions that are being made: which chunks are missing, and whether all are of one encoder.
-
-/// Chunks of another encoder version after which a rendition is made anew with that version, unless one has fitted
-/// meanwhile: no node has the old one any more. Below the attempts of a job, so that one missing chunk is enough.
-const MISFITS_MAX: u8 = 8;
-
-/// How far a rendition is.
-#[data(json)]
-pub struct Rendering {
-    /// Chunks that are not there.
-    pub(super) missing: u16,
-    /// Digest of the header that all chunks have, once there is one.
-    header: Option<[u8; 16]>,
-    /// Chunks with another header since the last one that fitted.
-    misfits: u8,
-}
-
-impl Rendering {
-    pub(super) fn new(chunks: u16) -> Self {
-        Self { missing: chunks, header: None, misfits: 0 }
-    }
-
-    pub(super) fn is_whole(&self) -> bool {
-        self.missing == 0
-    }
-}
-
-impl Details {
     /// Whether players can go on from the other chunks of a rendition to the one that was made. All else fits always.
     fn fits(&mut self, task: TaskId, outcome: &Outcome, cx: &mut Cx<'_>) -> bool {
         let (TaskId::Encode(rendition, _), Outcome::Made(Made::Track(track))) = (task, outcome)
@@ -793,33 +1022,7 @@ impl Details {
             self.tasks_enqueued -= 1;
         }
     }
-}
 
-/// The rows of the chunks of a rendition.
-fn chunks<T: Table<Key = TaskId>>(rendition: u8, cx: &Cx<'_>) -> Vec<(TaskId, T::Row)> {
-    let mut rows = cx.scan::<T>(&TaskId::Encode(rendition, 0), CHUNKS_MAX.into());
-    rows.retain(|(task, _)| matches!(task, TaskId::Encode(it, _) if *it == rendition));
-    rows
-}
-
-// Video entity: its end when no task is reported for long.
-
-/// After how many minutes without a finished task a video is given up.
-#[derive(Debug)]
-pub enum ReportMinutes {}
-
-impl Setting for ReportMinutes {
-    const NAME: &'static str = "videos.report_minutes";
-    /// As long as the longest lease of a job.
-    const DEFAULT: u64 = 12 * 60;
-    const MIN: u64 = 10;
-    const MAX: u64 = 366 * 24 * 60;
-}
-
-/// Why a video is given up.
-const STALLED: &str = "No node has finished a task of the video for hours; try again.";
-
-impl Details {
     /// Sets a wake-up that checks for stalled tasks, unless one is pending.
     fn guard(&mut self, cx: &mut Cx<'_>) {
         if !self.is_guarded {
@@ -829,14 +1032,66 @@ impl Details {
     }
 }
 
+/// The job of a task: the same each time within a round. The lower half of a file's id is random, so no other video has it.
+fn job_id(video: VideoId, round: u16, task: TaskId) -> JobId {
+    let name = u128::from(round) << 32 | u128::from(task.place());
+    JobId(Id(video.id().0 ^ name))
+}
+
+/// Refuses the owner of a retained video.
+fn check_unlocked(cx: &Cx<'_>) -> Result<(), ChangeVideoError> {
+    let is_locked = *cx.caller() != Caller::Operator && cx.get::<Retention>(&()).is_some();
+    if is_locked { Err(ChangeVideoError::Locked) } else { Ok(()) }
+}
+
+/// The chunk that has a segment, and the segment's number there. All chunks but the last have the same number of segments;
+/// a file that ends before its stated length has no more behind its end.
+fn chunk_of(plan: &Plan, segment: u32) -> (u16, u32) {
+    let last = plan.chunks.saturating_sub(1);
+    let chunk = u16::try_from(segment / plan.chunk_segments).unwrap_or(last).min(last);
+    (chunk, segment - u32::from(chunk) * plan.chunk_segments)
+}
+
+/// The chunks of a rendition as one track.
+fn joined(rendition: u8, cx: &Cx<'_>) -> Option<SegmentedTrack> {
+    let rows = cx.scan::<Results>(&TaskId::Encode(rendition, 0), CHUNKS_MAX.into());
+    let mut chunks = rows.into_iter().filter_map(|(task, made)| match (task, made) {
+        (TaskId::Encode(of, _), Made::Track(track)) if of == rendition => Some(track),
+        (_, Made::Track(_) | Made::Pictures { .. } | Made::Captions { .. }) => None,
+    });
+    let mut track = chunks.next()?;
+    track.segments.extend(chunks.flat_map(|it| it.segments));
+    Some(track)
+}
+
+impl SegmentedTrack {
+    /// The first byte of a segment, and its length.
+    fn locate(&self, number: u32) -> Option<(u64, u32)> {
+        let (before, rest) = self.segments.split_at_checked(usize::try_from(number).ok()?)?;
+        let from = before.iter().map(|it| u64::from(it.bytes)).sum::<u64>();
+        Some((u64::from(self.header_bytes) + from, rest.first()?.bytes))
+    }
+}
+
+/// Removes rows of a table, at most [`PAGE`], and yields how many there were.
+fn remove_page<T: Table>(cx: &mut Cx<'_>) -> usize {
+    let rows = cx.scan_all::<T>(PAGE);
+    for (key, _) in &rows {
+        cx.remove::<T>(key);
+    }
+    rows.len()
+}
+
+/// The rows of the chunks of a rendition.
+fn chunks<T: Table<Key = TaskId>>(rendition: u8, cx: &Cx<'_>) -> Vec<(TaskId, T::Row)> {
+    let mut rows = cx.scan::<T>(&TaskId::Encode(rendition, 0), CHUNKS_MAX.into());
+    rows.retain(|(task, _)| matches!(task, TaskId::Encode(it, _) if *it == rendition));
+    rows
+}
+
 fn stall_timeout(cx: &Cx<'_>) -> Duration {
     Duration::from_mins(cx.setting::<ReportMinutes>())
 }
-
-// Video entity: its views. Each viewer counts once a day.
-
-/// Viewers of earlier days that each view removes. More than one, so that they become fewer.
-const FORGOTTEN: usize = 2;
 
 /// The day of a time, counted from 1970, in UTC.
 fn day(now: Time) -> u32 {

@@ -6,12 +6,27 @@ use base::accounts::api::UserId;
 use base::closing::go_on;
 use entity::builtin::prelude::*;
 
-use crate::media::api::{FileAudience, ViewerKey};
-use crate::videos::plan::{Previews, Rendition, Source};
-use crate::videos::types::{
-    ADDRESS_SECONDS, ForgetPositions, POSITIONS_MAX, VideoId, VideoState, VideoView, WatchPosition,
-    WatcherId,
-};
+use crate::media::api::{FileAudience, ViewerKey, address_until};
+use crate::videos::plan::{Previews, Rendition, Source, VideoId};
+use crate::videos::video::{VideoState, VideoView};
+
+/// Names a user as one who watches videos. Lives where the user's account lives.
+#[data]
+#[derive(Copy, Ord, PartialOrd)]
+pub struct WatcherId(pub UserId);
+
+entity::key! { WatcherId(UserId) }
+
+/// Positions that are kept for a user. The oldest are forgotten.
+pub const POSITIONS_MAX: usize = 1_000;
+
+/// Where a user is in a video.
+#[data]
+#[derive(Copy)]
+pub struct WatchPosition {
+    /// In milliseconds from its beginning; 0 if it was not begun, or watched to its end.
+    pub position_ms: u64,
+}
 
 /// Most positions forgotten by one command.
 const PAGE: usize = 500;
@@ -72,13 +87,20 @@ impl Watcher {
         self.positions += 1;
     }
 
+    /// Forgets all positions, because the account was deleted.
     #[command(2, frees_space)]
-    fn forget_positions(&mut self, forget: ForgetPositions, cx: &mut Context) {
+    #[derive(Copy)]
+    fn forget_positions(
+        &mut self,
+        cx: &mut Context,
+        /// Whether it is the last time: the first time it comes again later, for requests that were still under way.
+        is_last: bool,
+    ) {
         let positions = cx.scan_all::<ByTime>(PAGE);
         for ((noted_at, video), ()) in &positions {
             self.forget(*video, *noted_at, cx);
         }
-        go_on(!positions.is_empty(), forget.is_last, |is_last| ForgetPositions { is_last }, cx);
+        go_on(!positions.is_empty(), is_last, |is_last| ForgetPositions { is_last }, cx);
     }
 
     /// Asks where the user has stopped.
@@ -199,15 +221,6 @@ impl WatchedVideo {
 
 // Signed addresses of a video. Everything that players load lies under one address, so that playlists name their parts
 // relative to it.
-
-/// Addresses end at full hours, in seconds: within an hour everybody gets the same.
-const ROUNDED_SECONDS: u64 = 60 * 60;
-
-/// When an address ends that is made now, in seconds since 1970.
-pub fn address_until(now: Time) -> u64 {
-    let seconds = now.since(Time::default()).as_secs() + ADDRESS_SECONDS;
-    seconds.next_multiple_of(ROUNDED_SECONDS)
-}
 
 /// The signed part of an address.
 pub fn signed_text(video: VideoId, until: u64) -> String {

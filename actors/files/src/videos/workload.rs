@@ -13,12 +13,12 @@ use workload::{
 
 use crate::media::api::FileId;
 use crate::videos::plan::{
-    Made, Outcome, Previews, Rate, Segment, SegmentedTrack, Source, SourceTrack, TaskId,
+    Made, Outcome, Previews, Rate, Segment, SegmentedTrack, Source, SourceTrack, TaskId, VideoId,
 };
-use crate::videos::types::{
-    TaskList, TaskNoted, TaskState, VideoId, VideoJob, VideoState, VideoView, Work, queue,
+use crate::videos::video::{
+    DeleteVideo, ListTasks, NoteTask, ReadTracks, ReadVideo, StartVideo, TaskList, TaskNoted,
+    TaskState, VideoJob, VideoState, VideoView, Work, queue,
 };
-use crate::videos::video::{DeleteVideo, ListTasks, NoteTask, ReadTracks, ReadVideo, StartVideo};
 
 /// The owner of all videos. Their ids follow.
 const OWNER: UserId = UserId(Id(15_000_000));

@@ -9,8 +9,7 @@ use crate::drive::path::DrivePath;
 use crate::drive::reconcile::trees::{
     Excluded, Item, Scope, Side, Sides, Tree, above, key, split, take,
 };
-use crate::drive::tree::FileMode;
-use crate::drive::types::RevisionId;
+use crate::drive::types::{FileMode, RevisionId};
 
 /// Most replaced contents that are remembered for a file. An older one that comes back may make a conflicted copy.
 const REPLACED_MAX: usize = 8;

@@ -8,8 +8,7 @@ use unicode_normalization::UnicodeNormalization;
 
 use crate::drive::content::BlockHash;
 use crate::drive::path::{DrivePath, fold};
-use crate::drive::tree::FileMode;
-use crate::drive::types::RevisionId;
+use crate::drive::types::{FileMode, RevisionId};
 
 /// Files and folders by their [`key`].
 pub type Tree = BTreeMap<String, Item>;

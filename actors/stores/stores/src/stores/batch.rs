@@ -1,4 +1,4 @@
-//! Batches of Redis commands, and their outcomes, as the contract has them.
+//! Batches of Redis commands, and their outcomes.
 
 use entity::{Gather, data};
 use resp::request::{Call, split_encoded};

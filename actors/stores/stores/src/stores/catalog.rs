@@ -14,17 +14,16 @@ use crate::stores::store::{
     Budget, Eviction, Layout, Store, StoreDurability, StoreKey, StoreKeyView, StoreName, StoreUsage,
 };
 use crate::stores::types::{
-    ACCESS_KEYS_MAX, AddStore, AddStoreError, AddStoreKey, AddStoreKeyError, CATALOG, CatalogId,
-    DeleteStoreKey, FindStore, ImportStoreError, LABEL_CHARS_MAX, MEMORY_BYTES_DEFAULT,
-    MEMORY_BYTES_MAX, MEMORY_BYTES_MIN, PAGE_STORES_MAX, PageStores, SHARDED_PARTITIONS,
-    STORES_MAX, SetBudget, SetBudgetError, StoresPage, UnknownStoreError,
+    ACCESS_KEYS_MAX, AddStoreError, AddStoreKeyError, CATALOG, CatalogId, ImportStoreError,
+    LABEL_CHARS_MAX, MEMORY_BYTES_DEFAULT, MEMORY_BYTES_MAX, MEMORY_BYTES_MIN, PAGE_STORES_MAX,
+    SHARDED_PARTITIONS, STORES_MAX, SetBudgetError, UnknownStoreError,
 };
 
 /// The catalog.
 #[data(json)]
 #[derive(Default)]
 pub struct Catalog {
-    pub(super) stores: u32,
+    stores: u32,
 }
 
 tables! {
@@ -36,25 +35,53 @@ tables! {
 
 type Cx<'a> = Context<'a, Catalog>;
 
+/// Changes the memory of a volatile store. What is left out stays.
+#[data(json)]
+pub struct SetBudget {
+    /// Which store.
+    pub store: StoreName,
+    /// Most bytes of its keys, on all nodes together: 1 MiB to 1 TiB.
+    pub memory_bytes_max: Option<u64>,
+    /// What is evicted.
+    pub eviction: Option<Eviction>,
+}
+
+/// Asks for a store.
+#[data]
+pub struct FindStore(pub StoreName);
+
+/// At most a page of stores.
+#[data]
+pub struct StoresPage(pub Vec<(StoreName, Store)>);
+
 #[actor("stores.catalog", key = CatalogId, tables(Stores, Imports))]
 impl Catalog {
+    /// Adds a store.
     #[command(1)]
-    fn add_store(&mut self, add: AddStore, cx: &mut Context) -> Result<Store, AddStoreError> {
-        if add.budget.is_some_and(|it| !is_allowed(it)) {
+    fn add_store(
+        &mut self,
+        cx: &mut Context,
+        store: StoreName,
+        /// How many partitions it has.
+        partitions: u8,
+        /// Its memory, if it is volatile.
+        budget: Option<Budget>,
+    ) -> Result<Store, AddStoreError> {
+        if budget.is_some_and(|it| !is_allowed(it)) {
             return Err(AddStoreError::Memory);
         }
-        if cx.get::<Stores>(&add.store).is_some() {
+        if cx.get::<Stores>(&store).is_some() {
             return Err(AddStoreError::Exists);
         }
         if self.stores == STORES_MAX {
             return Err(AddStoreError::Count);
         }
 
-        let (partitions, budget) = (add.partitions.max(1), add.budget);
-        let store = Store { id: cx.id(), revision: 0, partitions, budget, access_keys: Vec::new() };
+        let partitions = partitions.max(1);
+        let row = Store { id: cx.id(), revision: 0, partitions, budget, access_keys: Vec::new() };
         self.stores += 1;
-        cx.put::<Stores>(&add.store, &store);
-        Ok(store)
+        cx.put::<Stores>(&store, &row);
+        Ok(row)
     }
 
     #[command(2)]
@@ -87,36 +114,46 @@ impl Catalog {
         Ok(())
     }
 
+    /// Adds an access key.
     #[command(4)]
     fn add_store_key(
         &mut self,
-        add: AddStoreKey,
         cx: &mut Context,
+        /// For which store.
+        store: StoreName,
+        /// What it is for, at most [`LABEL_CHARS_MAX`] characters.
+        label: String,
+        /// Whether it can only read.
+        is_read_only: bool,
+        /// SHA-256 of its secret.
+        digest: [u8; 32],
     ) -> Result<StoreKeyView, AddStoreKeyError> {
-        let AddStoreKey { store: name, label, is_read_only, digest } = add;
-        let mut store = cx.get::<Stores>(&name).ok_or(AddStoreKeyError::Unknown)?;
+        let mut row = cx.get::<Stores>(&store).ok_or(AddStoreKeyError::Unknown)?;
         if label.chars().count() > LABEL_CHARS_MAX {
             return Err(AddStoreKeyError::Label);
         }
-        if store.access_keys.len() == ACCESS_KEYS_MAX {
+        if row.access_keys.len() == ACCESS_KEYS_MAX {
             return Err(AddStoreKeyError::Count);
         }
 
         let view = StoreKeyView { id: cx.id(), label, is_read_only, created_at: cx.now() };
-        store.access_keys.push(StoreKey { view: view.clone(), digest });
-        save(&name, &mut store, cx);
+        row.access_keys.push(StoreKey { view: view.clone(), digest });
+        save(&store, &mut row, cx);
         Ok(view)
     }
 
+    /// Deletes an access key. Its connections end within seconds. A repeat changes nothing.
     #[command(5, frees_space)]
     fn delete_store_key(
         &mut self,
-        delete: DeleteStoreKey,
         cx: &mut Context,
+        store: StoreName,
+        /// Which key.
+        id: Id,
     ) -> Result<(), UnknownStoreError> {
-        let mut store = cx.get::<Stores>(&delete.store).ok_or(UnknownStoreError::Unknown)?;
-        store.access_keys.retain(|it| it.view.id != delete.id);
-        save(&delete.store, &mut store, cx);
+        let mut row = cx.get::<Stores>(&store).ok_or(UnknownStoreError::Unknown)?;
+        row.access_keys.retain(|it| it.view.id != id);
+        save(&store, &mut row, cx);
         Ok(())
     }
 
@@ -125,10 +162,18 @@ impl Catalog {
         cx.get::<Stores>(&find.0).ok_or(UnknownStoreError::Unknown)
     }
 
+    /// Asks for stores in the order of their names.
     #[query(2)]
-    fn page_stores(&self, page: PageStores, cx: &Context) -> StoresPage {
-        let limit = (page.limit as usize).min(PAGE_STORES_MAX + 1);
-        let stores = match page.from {
+    fn page_stores(
+        &self,
+        cx: &Context,
+        /// The first one.
+        from: Option<StoreName>,
+        /// How many, at most one above [`PAGE_STORES_MAX`].
+        limit: u32,
+    ) -> StoresPage {
+        let limit = (limit as usize).min(PAGE_STORES_MAX + 1);
+        let stores = match from {
             Some(from) => cx.scan::<Stores>(&from, limit),
             None => cx.scan_all::<Stores>(limit),
         };
@@ -181,7 +226,7 @@ fn is_allowed(budget: Budget) -> bool {
     (MEMORY_BYTES_MIN..=MEMORY_BYTES_MAX).contains(&budget.bytes)
 }
 
-// Catalog entity: import of a store from a backup.
+// Import of a store from a backup.
 //
 // The partitions are filled under an id that no name leads to, and one command names them. The importer renews a lease
 // meanwhile; when that ends, the partitions are cleared.
@@ -227,23 +272,6 @@ fn lease(import: ImportStore, seconds: u32, cx: &mut Cx<'_>) {
 }
 
 // Operations of operators: create and show stores.
-
-/// Asks for a store.
-#[json]
-pub struct ShowStore {
-    /// Which one.
-    pub store: StoreName,
-}
-
-/// Asks for stores, in the order of their names.
-#[json]
-pub struct ListStores {
-    /// How many; a page has 50 at most.
-    #[serde(default)]
-    pub limit: PageLimit,
-    /// The `next` of the page before.
-    pub cursor: Option<StoreName>,
-}
 
 /// A store.
 #[data(json)]
@@ -307,21 +335,34 @@ async fn create_store(
 }
 
 #[operation(errors(SetBudgetError))]
-async fn run_set_budget(request: &SetBudget, cx: &RequestContext) -> Result<StoreView, Problem> {
+async fn set_budget(request: &SetBudget, cx: &RequestContext) -> Result<StoreView, Problem> {
     let store = cx.call(&CATALOG, request).await?;
     Ok(views(cx, vec![(request.store.clone(), store)]).await?.remove(0))
 }
 
+/// Asks for a store.
 #[operation(errors(UnknownStoreError))]
-async fn show_store(request: &ShowStore, cx: &RequestContext) -> Result<StoreView, Problem> {
-    let store = cx.ask(&CATALOG, &FindStore(request.store.clone())).await?;
-    Ok(views(cx, vec![(request.store.clone(), store)]).await?.remove(0))
+async fn show_store(
+    cx: &RequestContext,
+    /// Which one.
+    store: StoreName,
+) -> Result<StoreView, Problem> {
+    let row = cx.ask(&CATALOG, &FindStore(store.clone())).await?;
+    Ok(views(cx, vec![(store, row)]).await?.remove(0))
 }
 
+/// Asks for stores, in the order of their names.
 #[operation]
-async fn list_stores(request: &ListStores, cx: &RequestContext) -> Result<StoreList, Problem> {
-    let limit = request.limit.items().min(PAGE_STORES_MAX);
-    let page = PageStores { from: request.cursor.clone(), limit: u32::from(request.limit) + 1 };
+async fn list_stores(
+    cx: &RequestContext,
+    /// How many; a page has 50 at most.
+    #[serde(default)]
+    limit: PageLimit,
+    /// The `next` of the page before.
+    cursor: Option<StoreName>,
+) -> Result<StoreList, Problem> {
+    let page = PageStores { from: cursor, limit: u32::from(limit) + 1 };
+    let limit = limit.items().min(PAGE_STORES_MAX);
     let mut stores = cx.ask(&CATALOG, &page).await?.0;
     let next = stores.get(limit).map(|it| it.0.clone());
     stores.truncate(limit);

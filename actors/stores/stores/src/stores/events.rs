@@ -1,4 +1,4 @@
-//! Channels, keyspace notifications and key invalidations, as the contract has them.
+//! Channels, keyspace notifications and key invalidations.
 
 use std::fmt;
 

@@ -19,21 +19,22 @@ pub mod workload;
 
 use entity::builtin::prelude::*;
 
-use crate::stores::catalog::{CreateStore, DeleteStore, ListStores, ShowStore};
+use crate::stores::catalog::{Catalog, CreateStore, DeleteStore, ListStores, SetBudget, ShowStore};
+use crate::stores::http::coordinator::Coordinator;
 use crate::stores::http::operations::{
     AcquireLease, DeleteEntry, GetKey, ListEntries, PutKey, ReleaseLease, RenewLease, Transact,
     WatchKeys,
 };
+use crate::stores::partition::rows::Partition;
 use crate::stores::store::{STORE_DATA, STORES_SCOPE};
-use crate::stores::types::{CommandMemoryMib, SetBudget};
+use crate::stores::types::CommandMemoryMib;
 
 pub use catalog::{Catalog, Stores};
 pub use http::coordinator::{Coordinator, Transaction, Transactions, coordinator_of};
-pub use partition::notifications::Invalidations;
 pub use partition::rows::{
     Chunks, Consumer, Consumers, Creations, Deadlines, Delivery, Element, Elements, Garbage, Group,
-    Groups, Hashes, Holders, Holding, Keys, Locks, Messages, Partition, Pending, Prepared, Raw,
-    Record, Refuse, Signals,
+    Groups, Hashes, Holders, Holding, Invalidations, Keys, Locks, Messages, Partition, Pending,
+    Prepared, Raw, Record, Refuse, Signals,
 };
 
 /// What other services and plugins may use.
@@ -42,15 +43,9 @@ pub mod api {
     pub use super::blob::*;
     pub use super::catalog::*;
     pub use super::events::*;
-    pub use super::http::apply::{Fingerprint, PageEntries};
-    pub use super::http::change::{
-        Action, Applied, Apply, ApplyDeletion, CHANGE_BYTES_MAX, CHANGE_KEYS_MAX, Change,
-        Coordinate, CoordinateDeletion, Decision, ENTRY_BYTES_MAX, EntriesPage, FindEntry,
-        Fingerprint, Finish, Finished, ForgetTransaction, HTTP_KEY_BYTES_MAX, KeyCondition,
-        KeyEntry, PageEntries, Prepare, ReadDecision, TTL_MS_MAX, Vote, WAIT_MS_MAX,
-        WATCH_KEYS_MAX, WrittenKey,
-    };
-    pub use super::http::coordinator::{Coordinator, DECISION_TTL, Finished, Vote};
+    pub use super::http::apply::*;
+    pub use super::http::change::*;
+    pub use super::http::coordinator::*;
     pub use super::partition::channels::Listen;
     pub use super::partition::import::ImportPartition;
     pub use super::partition::notifications::ReadKeyObservers;

@@ -1,4 +1,4 @@
-//! Stores, as the contract has them.
+//! A store: its name, layout, memory budget, access keys and usage.
 
 use std::fmt;
 use std::str::FromStr;
@@ -8,13 +8,15 @@ use entity::builtin::prelude::*;
 use entity::digest::DIGEST_BYTES;
 
 use crate::stores::slot::PartitionId;
-use crate::stores::types::NAME_CHARS_MAX;
 
 /// The scope of all stores.
 pub const STORES_SCOPE: &str = "stores";
 
 /// What a key of the keyring needs for the data of a store.
 pub const STORE_DATA: Permission = Permission::of(STORES_SCOPE).per("store").unaudited();
+
+/// Longest name of a store, in characters.
+pub const NAME_CHARS_MAX: usize = 63;
 
 /// Names a store: 1 to 63 characters of a-z, 0-9 and `-`.
 #[data(json)]
@@ -123,6 +125,15 @@ pub struct StoreUsage {
     pub expired_keys: u64,
     /// Keys that were evicted.
     pub evicted_keys: u64,
+}
+
+/// What a partition holds.
+#[data(json)]
+pub struct PartitionUsage {
+    /// In all.
+    pub usage: StoreUsage,
+    /// Keys, and keys with an expiry, in each database: at most 16.
+    pub databases: Vec<(u64, u64)>,
 }
 
 impl Store {

@@ -1,4 +1,4 @@
-//! Shared types of key-value stores: ids, limits, replies and refusals.
+//! Ids, limits and refusals of key-value stores.
 
 use std::fmt;
 use std::time::Duration;
@@ -7,6 +7,8 @@ use entity::builtin::prelude::*;
 use entity::limits::BULK_BYTES_MAX;
 use entity::setting::Settings;
 use resp::request::CALL_BYTES_MAX;
+
+use crate::stores::blob::INLINE_BYTES_MAX;
 
 /// Names the catalog.
 #[data]
@@ -28,9 +30,6 @@ pub const STORES_MAX: u32 = 1_000;
 
 /// Most stores on a page: the usage of all their partitions is asked in one step.
 pub const PAGE_STORES_MAX: usize = 50;
-
-/// Longest name of a store, in characters.
-pub const NAME_CHARS_MAX: usize = 63;
 
 /// Most access keys of a store.
 pub const ACCESS_KEYS_MAX: usize = 50;
@@ -68,73 +67,26 @@ pub const SIGNALS_MAX: usize = 100;
 /// How long the subscriptions of a node count after its last [`Listen`].
 pub const LISTENER_TTL: Duration = Duration::from_secs(20);
 
-/// Adds a store.
-#[data]
-pub struct AddStore {
-    pub store: StoreName,
-    /// How many partitions it has.
-    pub partitions: u8,
-    /// Its memory, if it is volatile.
-    pub budget: Option<Budget>,
-}
+/// Longest key or prefix over HTTP, in bytes.
+pub const HTTP_KEY_BYTES_MAX: usize = 512;
 
-/// Changes the memory of a volatile store. What is left out stays.
-#[data(json)]
-pub struct SetBudget {
-    /// Which store.
-    pub store: StoreName,
-    /// Most bytes of its keys, on all nodes together: 1 MiB to 1 TiB.
-    pub memory_bytes_max: Option<u64>,
-    /// What is evicted.
-    pub eviction: Option<Eviction>,
-}
+/// Most conditions and writes of a change.
+pub const CHANGE_KEYS_MAX: usize = 128;
 
-/// Adds an access key.
-#[data]
-pub struct AddStoreKey {
-    /// For which store.
-    pub store: StoreName,
-    /// What it is for, at most [`LABEL_CHARS_MAX`] characters.
-    pub label: String,
-    /// Whether it can only read.
-    pub is_read_only: bool,
-    /// SHA-256 of its secret.
-    pub digest: [u8; 32],
-}
+/// Most bytes of the keys and values of a change: it is one command, and one row while it is prepared.
+pub const CHANGE_BYTES_MAX: usize = 48_000;
 
-/// Deletes an access key. Its connections end within seconds. A repeat changes nothing.
-#[data]
-pub struct DeleteStoreKey {
-    pub store: StoreName,
-    /// Which key.
-    pub id: Id,
-}
+/// Longest value that is read over HTTP, in bytes: as Base64 it is one answer.
+pub const ENTRY_BYTES_MAX: usize = 700_000;
 
-/// Asks for a store.
-#[data]
-pub struct FindStore(pub StoreName);
+/// Longest time to live, in milliseconds: a hundred years.
+pub const TTL_MS_MAX: u64 = 100 * 365 * 24 * 60 * 60 * 1_000;
 
-/// Asks for stores in the order of their names.
-#[data]
-pub struct PageStores {
-    /// The first one.
-    pub from: Option<StoreName>,
-    /// How many, at most one above [`PAGE_STORES_MAX`].
-    pub limit: u32,
-}
+/// Longest wait of a watch, in milliseconds: within the deadline of a request.
+pub const WAIT_MS_MAX: u64 = 5_000;
 
-/// At most a page of stores.
-#[data]
-pub struct StoresPage(pub Vec<(StoreName, Store)>);
-
-/// What a partition holds.
-#[data(json)]
-pub struct PartitionUsage {
-    /// In all.
-    pub usage: StoreUsage,
-    /// Keys, and keys with an expiry, in each database: at most 16.
-    pub databases: Vec<(u64, u64)>,
-}
+/// Most keys of a partition under a watched prefix: each look reads them all.
+pub const WATCH_KEYS_MAX: usize = 10_000;
 
 refusals! {
     /// Why there is nothing to say of a store.

@@ -15,8 +15,9 @@ use workload::{Call, Done, PendingOperations, Rng, View, Workload, Wrong, holds}
 
 use crate::stores::batch::{Batch, Mode, Outcome, Ran, Read, Run, Unit};
 use crate::stores::blob::{Binary, Blob};
-use crate::stores::http::change::{Action, Change, Coordinate, FindEntry, KeyCondition, KeyEntry};
-use crate::stores::http::coordinator::{DECISION_TTL, coordinator_of};
+use crate::stores::http::apply::{FindEntry, KeyEntry};
+use crate::stores::http::change::{Action, Change, KeyCondition};
+use crate::stores::http::coordinator::{Coordinate, DECISION_TTL, coordinator_of};
 use crate::stores::slot::PartitionId;
 use crate::stores::types::KeyError;
 

@@ -1,13 +1,15 @@
-//! Commands that count, find and combine the bits of strings.
+//! Commands for the bits of strings, and for integers at any bit.
 
 use std::iter::zip;
 use std::ops::Range;
 
 use resp::Reply;
+use resp::number::parse_integer;
 
 use crate::stores::commands::dispatch::{Answer, Args, Error, SYNTAX};
-use crate::stores::commands::strings::{OpenString, is_reversed, substring, write};
+use crate::stores::commands::strings::{OpenString, check_length, is_reversed, substring, write};
 use crate::stores::partition::pages::SEGMENT_BYTES;
+use crate::stores::partition::rows::Value;
 use crate::stores::partition::tx::Tx;
 
 /// Takes `BIT` or `BYTE`, which may end a call, and yields the bits of that unit.
@@ -104,4 +106,160 @@ pub(super) fn combine(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
         write(tx, entry, &result, None);
     }
     Ok(result.len().into())
+}
+
+// Commands for integers at any bit of a string: `BITFIELD`, and `GETBIT` and `SETBIT` for those of one bit.
+
+const BIT: &str = "ERR bit is not an integer or out of range";
+const TYPE: &str = "ERR Invalid bitfield type. Use something like i16 u8. Note that u64 is not supported but i64 is.";
+
+/// An integer within a string, with its highest bit first.
+#[derive(Clone, Copy)]
+struct Field {
+    offset: usize,
+    bits: usize,
+    is_signed: bool,
+}
+
+#[derive(Clone, Copy)]
+enum Change {
+    Set(i64),
+    Increment(i64),
+}
+
+/// Overflow policy for a number that does not fit into its field.
+#[derive(Clone, Copy)]
+enum Overflow {
+    Wrap,
+    Saturate,
+    Fail,
+}
+
+/// It only reads, unless it has a change.
+type Operation = (Field, Option<(Change, Overflow)>);
+
+impl Field {
+    /// Takes a type and an offset, which counts in such fields behind `#`.
+    fn take(args: &mut Args<'_>) -> Result<Self, Error> {
+        let (sign, digits) = args.take()?.split_first().ok_or(TYPE)?;
+        let bits = parse_integer(digits).and_then(|it| usize::try_from(it).ok());
+        let ((b'i', Some(bits @ 1..=64)) | (b'u', Some(bits @ 1..=63))) = (sign, bits) else {
+            return Err(TYPE.into());
+        };
+        let offset = match args.take()? {
+            [b'#', index @ ..] => offset(index, bits)?,
+            word => offset(word, 1)?,
+        };
+        Ok(Self { offset, bits, is_signed: *sign == b'i' })
+    }
+
+    /// The bytes that it has bits of.
+    fn bytes(self) -> Range<usize> {
+        self.offset / 8..(self.offset + self.bits).div_ceil(8)
+    }
+
+    fn fit(self, number: i128, overflow: Overflow) -> Option<i128> {
+        let count = 1 << self.bits;
+        let least = if self.is_signed { -count / 2 } else { 0 };
+        match overflow {
+            Overflow::Wrap => Some((number - least).rem_euclid(count) + least),
+            Overflow::Saturate => Some(number.clamp(least, least + count - 1)),
+            Overflow::Fail => (least..least + count).contains(&number).then_some(number),
+        }
+    }
+
+    /// Yields the number for the reply, and whether the field has changed. None if an overflow fails.
+    fn apply(
+        self,
+        tx: &mut Tx<'_>,
+        string: &mut Value,
+        change: Option<(Change, Overflow)>,
+    ) -> Option<(i128, bool)> {
+        let bytes = tx.read_range(string, self.bytes());
+        let window = bytes.iter().fold(0, |window, byte| window << 8 | i128::from(*byte));
+        let shift = 8 * self.bytes().end - self.offset - self.bits;
+        let old = self.fit(window >> shift, Overflow::Wrap)?;
+        let Some((change, overflow)) = change else { return Some((old, false)) };
+        let wanted = match change {
+            Change::Set(number) if self.is_signed => number.into(),
+            Change::Set(number) => number.cast_unsigned().into(),
+            Change::Increment(by) => old + i128::from(by),
+        };
+        let new = self.fit(wanted, overflow)?;
+        if new != old {
+            let window = window ^ ((old ^ new) & ((1 << self.bits) - 1)) << shift;
+            tx.write_range(string, self.bytes().start, &window.to_be_bytes()[16 - bytes.len()..]);
+        }
+        Some((if matches!(change, Change::Set(_)) { old } else { new }, new != old))
+    }
+}
+
+/// Reads an offset in units of so many bits. As in Redis, it is below 2³².
+fn offset(word: &[u8], unit_bits: usize) -> Result<usize, Error> {
+    let bits = parse_integer(word).and_then(|it| usize::try_from(it).ok()?.checked_mul(unit_bits));
+    let bits = bits.filter(|it| u32::try_from(*it).is_ok());
+    Ok(bits.ok_or("ERR bit offset is not an integer or out of range")?)
+}
+
+/// `GETBIT` and `SETBIT`.
+pub(super) fn bit(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
+    let key = args.take()?;
+    let field = Field { offset: offset(args.take()?, 1)?, bits: 1, is_signed: false };
+    let change = match (args.left() > 0).then(|| args.integer_or(BIT)).transpose()? {
+        Some(..0 | 2..) => return Err(BIT.into()),
+        bit => bit.map(|it| (Change::Set(it), Overflow::Wrap)),
+    };
+    Ok(apply_all(tx, key, &[(field, change)])?[0].into())
+}
+
+/// `BITFIELD` and `BITFIELD_RO`.
+pub(super) fn fields(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
+    let (key, mut overflow, mut operations) = (args.take()?, Overflow::Wrap, Vec::new());
+    while let Some(option) = args.option() {
+        match (&*option, args.left()) {
+            ("get", 2..) => operations.push((Field::take(args)?, None)),
+            ("set" | "incrby", 3..) => {
+                let change = if option == "set" { Change::Set } else { Change::Increment };
+                operations.push((Field::take(args)?, Some((change(args.integer()?), overflow))));
+            }
+            ("overflow", _) => {
+                overflow = match &*args.option().ok_or(SYNTAX)? {
+                    "wrap" => Overflow::Wrap,
+                    "sat" => Overflow::Saturate,
+                    "fail" => Overflow::Fail,
+                    _ => return Err("ERR Invalid OVERFLOW type specified".into()),
+                };
+            }
+            _ => return Err(SYNTAX.into()),
+        }
+    }
+    if args.name == "bitfield_ro" && operations.iter().any(|it| it.1.is_some()) {
+        return Err("ERR BITFIELD_RO only supports the GET subcommand".into());
+    }
+    apply_all(tx, key, &operations).map(Reply::array)
+}
+
+/// The string grows for every field that is written, also if an overflow fails.
+fn apply_all(
+    tx: &mut Tx<'_>,
+    key: &[u8],
+    operations: &[Operation],
+) -> Result<Vec<Option<i64>>, Error> {
+    let mut string = OpenString::open(tx, key)?;
+    let end = operations.iter().filter(|it| it.1.is_some()).map(|it| it.0.bytes().end).max();
+    let end = end.filter(|it| *it > string.bytes());
+    if let Some(end) = end {
+        check_length(end)?;
+        tx.write_range(&mut string.it, end, &[]);
+    }
+    let (mut numbers, mut has_changed) = (Vec::new(), end.is_some());
+    for (field, change) in operations {
+        let applied = field.apply(tx, &mut string.it, *change);
+        has_changed |= applied.is_some_and(|it| it.1);
+        numbers.push(applied.map(|it| it.0.try_into().expect("a field has at most 64 bits")));
+    }
+    if has_changed {
+        string.save(tx);
+    }
+    Ok(numbers)
 }

@@ -1,4 +1,4 @@
-//! Commands as values, and the one way by which a call of a client or of a script runs.
+//! Commands as values: their flags, keys, arguments and errors.
 
 use std::borrow::Cow;
 
@@ -6,7 +6,6 @@ use entity::transaction::Order;
 use resp::Reply;
 use resp::number::{parse_double, parse_integer};
 
-use crate::stores::commands::table::find;
 use crate::stores::partition::tx::Tx;
 use crate::stores::types::DATABASES;
 
@@ -30,9 +29,6 @@ pub const NO_PERMISSION: &str = "NOPERM this access key can only read";
 
 /// The error for a write to a full store or disk.
 pub const OUT_OF_MEMORY: &str = "OOM command not allowed when used memory > 'maxmemory'.";
-
-/// Steps of a call, and of each of its words.
-const CALL_STEPS: (u64, u64) = (200, 10);
 
 /// Most bytes of a client's word in an error.
 const SHOWN_BYTES_MAX: usize = 128;
@@ -71,24 +67,6 @@ pub enum Keys {
 }
 
 impl Command {
-    /// Finds the command of a call, and checks the number of its words.
-    ///
-    /// # Errors
-    ///
-    /// The error for the client.
-    pub fn of(words: &[&[u8]]) -> Result<&'static Self, String> {
-        let Some(command) = find(words[0]) else {
-            let arguments = words[1..].iter().take(3).map(|it| ["'", &shown(it), "' "].concat());
-            let (name, arguments) = (shown(words[0]), arguments.collect::<String>());
-            return Err(format!(
-                "ERR unknown command '{name}', with args beginning with: {arguments}"
-            ));
-        };
-        let count = usize::from(command.arity.unsigned_abs());
-        let fits = words.len() == count || command.arity < 0 && words.len() > count;
-        fits.then_some(command).ok_or_else(|| arity_error(command.name))
-    }
-
     /// Whether it has a flag.
     pub fn has(&self, flag: u8) -> bool {
         self.flags & flag == flag
@@ -168,46 +146,6 @@ pub fn shown(word: &[u8]) -> String {
 }
 
 impl Tx<'_> {
-    /// Runs a call.
-    pub fn call(&mut self, words: &[&[u8]]) -> Reply {
-        self.spend(CALL_STEPS.0 + CALL_STEPS.1 * words.len() as u64);
-        let answer = self.admit(words).and_then(|(command, run)| {
-            self.publish_changes("", &[]);
-            self.session.is_reading = !command.may_write();
-            let answer = run(self, &mut Args::new(command.name, words));
-            self.publish_changes(command.name, words);
-            answer
-        });
-        answer.unwrap_or_else(|Error(text)| Reply::Error(text.into_owned()))
-    }
-
-    fn admit(&self, words: &[&[u8]]) -> Result<(&'static Command, Handler), Error> {
-        let is_script = self.session.is_script;
-        let command = match Command::of(words) {
-            Err(_) if is_script && find(words[0]).is_none() => {
-                Err("ERR Unknown Redis command called from script")?
-            }
-            Err(_) if is_script => {
-                Err("ERR Wrong number of args calling Redis command from script")?
-            }
-            found => found?,
-        };
-        let is_partial = command.has(ALL_PARTITIONS) && self.id.count > 1;
-        let run = command.run.filter(|_| !is_script || !command.has(NO_SCRIPT) && !is_partial);
-        let run = run.ok_or("ERR This Redis command is not allowed from script")?;
-        if command.has(WRITES) {
-            self.check_writable()?;
-        }
-        if command.has(GROWS) && self.is_full {
-            return Err(OUT_OF_MEMORY.into());
-        }
-        let is_foreign = |key: &&[u8]| self.id.of_key(key) != self.id;
-        if is_script && self.id.count > 1 && command.keys_of(words).iter().any(is_foreign) {
-            return Err("ERR Script attempted to access a non local key in a cluster node".into());
-        }
-        Ok((command, run))
-    }
-
     pub(super) fn check_writable(&self) -> Result<(), Error> {
         self.session.write_error.map_or(Ok(()), |it| Err(it.into()))
     }
@@ -414,10 +352,6 @@ impl<'a> Args<'a> {
 }
 
 /// The number of a database, in a store of so many partitions.
-///
-/// # Errors
-///
-/// The error for the client.
 pub fn database(word: &[u8], partitions: u8) -> Result<u8, &'static str> {
     let number = u8::try_from(parse_integer(word).ok_or(NOT_INTEGER)?).ok();
     match number.filter(|it| *it < DATABASES).ok_or("ERR DB index is out of range")? {

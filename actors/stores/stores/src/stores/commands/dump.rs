@@ -8,8 +8,8 @@ use resp::request::{Call, split_call};
 
 use crate::stores::blob::{Binary, Blob};
 use crate::stores::commands::dispatch::{Answer, Args, Error, SYNTAX, size};
-use crate::stores::commands::groups::{self, OpenGroup};
-use crate::stores::commands::{positions, sorted_sets, stream_info, streams};
+use crate::stores::commands::streams::{self, OpenGroup};
+use crate::stores::commands::{positions, sorted_sets};
 use crate::stores::partition::members::Member;
 use crate::stores::partition::rows::{
     Collection, Consumer, Consumers, Delivery, Element, Elements, Group, Groups, Pending, Position,
@@ -159,7 +159,7 @@ fn write_hash(tx: &mut Tx<'_>, fields: Vec<rdb::Field>) -> Collection {
 
 fn read_stream(tx: &mut Tx<'_>, stream: &Collection) -> rdb::Stream {
     let entries = streams::entries(tx, stream, (stream.low, stream.high), Order::Up, usize::MAX);
-    let groups = stream_info::groups(tx, stream);
+    let groups = streams::groups(tx, stream);
     let entries = entries.into_iter().map(|(id, element)| {
         let bytes = tx.load(&element.value);
         let words = split_call(&mut &bytes[..]).expect("stored as a call");
@@ -179,7 +179,7 @@ fn read_group(tx: &mut Tx<'_>, group: &OpenGroup) -> rdb::Group {
     let pending = pending.into_iter().map(|(id, Delivery { consumer, at, count })| {
         (id.0, rdb::Delivery { consumer: consumer.0, at, count })
     });
-    let consumers = stream_info::consumers(tx, group);
+    let consumers = streams::consumers(tx, group);
     rdb::Group {
         last_id: group.it.last_delivered.0,
         entries_read: group.it.entries_read,
@@ -190,7 +190,7 @@ fn read_group(tx: &mut Tx<'_>, group: &OpenGroup) -> rdb::Group {
 
 fn write_stream(tx: &mut Tx<'_>, from: rdb::Stream) -> Result<Collection, Error> {
     for name in from.groups.iter().flat_map(|(name, it)| it.consumers.keys().chain([name])) {
-        groups::name(name)?;
+        streams::name(name)?;
     }
 
     let stream = Collection {

@@ -1,11 +1,13 @@
-//! Geo commands that add or look at single places. A place is a member of a sorted set, whose score is a geohash.
+//! Geo commands. A place is a member of a sorted set, whose score is a geohash.
 
+use entity::transaction::Order;
 use resp::Reply;
 use resp::number::trim_zeros;
 
 use crate::stores::commands::dispatch::{Answer, Args, Error, SYNTAX};
-use crate::stores::commands::geohash::{self, Point};
-use crate::stores::commands::sorted_sets::{add_pairs, score_of};
+use crate::stores::commands::geohash::{self, Point, Shape};
+use crate::stores::commands::sorted_sets::{add_pairs, bits_of, score_of};
+use crate::stores::partition::ordered::{NAME_AT, VisibleRows};
 use crate::stores::partition::rows::{Collection, Type};
 use crate::stores::partition::tx::Tx;
 
@@ -76,4 +78,177 @@ pub(super) fn show_point(point: Point) -> Reply {
 
 pub(super) fn show_distance(distance: f64) -> Reply {
     Reply::bulk(format!("{distance:.4}"))
+}
+
+// `GEOSEARCH` and `GEORADIUS` with their variants: the places within a circle or a box.
+
+#[derive(Default)]
+struct GeoSearchOptions<'a> {
+    member: Option<Point>,
+    point: Option<Point>,
+    /// With the unit of distances, in metres.
+    circle: Option<(Shape, f64)>,
+    rectangle: Option<(Shape, f64)>,
+    order: Option<Order>,
+    count: Option<usize>,
+    /// Whether the first places that are found will do.
+    takes_any: bool,
+    /// Whether the distance, the hash and the coordinates are shown.
+    shown: [bool; 3],
+    target: Option<&'a [u8]>,
+    stores_distances: bool,
+}
+
+struct GeoMatch {
+    name: Vec<u8>,
+    score: f64,
+    meters: f64,
+}
+
+pub(super) fn search(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
+    let target = (args.name == "geosearchstore").then(|| args.take()).transpose()?;
+    let set = tx.collection(args.take()?, Type::SortedSet)?;
+    let options = options(tx, args, set.as_ref(), target)?;
+    if options.target.is_some() && options.shown.contains(&true) {
+        let what = if target.is_some() { "GEOSEARCHSTORE" } else { "STORE option in GEORADIUS" };
+        return Err(format!(
+            "ERR {what} is not compatible with WITHDIST, WITHHASH and WITHCOORD options"
+        )
+        .into());
+    }
+    let missing = |both| {
+        format!("ERR exactly one of {both} can be specified for {}", args.name.to_uppercase())
+    };
+    let centre =
+        options.member.or(options.point).ok_or_else(|| missing("FROMMEMBER or FROMLONLAT"))?;
+    let (shape, unit) =
+        options.circle.or(options.rectangle).ok_or_else(|| missing("BYRADIUS and BYBOX"))?;
+    if options.takes_any && options.count.is_none() {
+        return Err("ERR the ANY argument requires COUNT argument".into());
+    }
+
+    let count = options.count.unwrap_or(usize::MAX);
+    let enough = if options.takes_any { count } else { usize::MAX };
+    let mut places = set.map_or_default(|it| find(tx, &it, shape, centre, enough));
+    match options.order.or((count < enough).then_some(Order::Up)) {
+        Some(Order::Up) => places.sort_by(|one, other| one.meters.total_cmp(&other.meters)),
+        Some(Order::Down) => places.sort_by(|one, other| other.meters.total_cmp(&one.meters)),
+        None => {}
+    }
+    let places = places.into_iter().take(count);
+    let Some(target) = options.target else {
+        return Ok(Reply::array(places.map(|it| show(it, options.shown, unit))));
+    };
+    let member = |it: GeoMatch| {
+        (it.name, if options.stores_distances { it.meters / unit } else { it.score })
+    };
+    Ok(sorted_sets::store(tx, target, places.map(member)))
+}
+
+fn find(
+    tx: &mut Tx<'_>,
+    set: &Collection,
+    shape: Shape,
+    centre: Point,
+    enough: usize,
+) -> Vec<GeoMatch> {
+    let mut places = Vec::new();
+    for [low, end] in shape.cover(centre) {
+        let mut rows = VisibleRows::new(
+            tx,
+            set,
+            set.scores(bits_of(low), bits_of(end) - 1),
+            Order::Up,
+            enough,
+        );
+        while places.len() < enough
+            && let Some(row) = rows.next(tx)
+        {
+            let score = score_of(row.1.number);
+            if let Some(meters) = shape.measure(centre, geohash::decode(score)) {
+                places.push(GeoMatch { name: tx.named(row, NAME_AT).name, score, meters });
+            }
+        }
+    }
+    places
+}
+
+fn show(place: GeoMatch, shown @ [distance, hash, point]: [bool; 3], unit: f64) -> Reply {
+    if !shown.contains(&true) {
+        return place.name.into();
+    }
+    let fields = [
+        Some(place.name.into()),
+        distance.then(|| show_distance(place.meters / unit)),
+        hash.then(|| Reply::Integer(geohash::hash_of(place.score))),
+        point.then(|| show_point(geohash::decode(place.score))),
+    ];
+    Reply::array(fields.into_iter().flatten())
+}
+
+fn options<'a>(
+    tx: &mut Tx<'_>,
+    args: &mut Args<'a>,
+    set: Option<&Collection>,
+    target: Option<&'a [u8]>,
+) -> Result<GeoSearchOptions<'a>, Error> {
+    // In a missing key nothing is found, around whatever centre.
+    let mut locate = |name| {
+        let point = set.map_or(Some([0.0; 2]), |it| point_of(tx, it, name));
+        point.ok_or("ERR could not decode requested zset member")
+    };
+    let mut it = GeoSearchOptions { target, ..GeoSearchOptions::default() };
+    let is_search = args.name.starts_with("geosearch");
+    if !is_search {
+        let is_by_member = args.name.contains("member");
+        it.point = Some(if is_by_member { locate(args.take()?)? } else { take_point(args)? });
+        // Without a member to begin at, Redis does not read the radius.
+        it.circle = Some(if is_by_member && set.is_none() {
+            args.take_many(2).map(|_| (Shape::Circle(0.0), 1.0))?
+        } else {
+            take_circle(args)?
+        });
+    }
+    while let Some(option) = args.option() {
+        match (&*option, args.left()) {
+            ("withdist", _) => it.shown[0] = true,
+            ("withhash", _) => it.shown[1] = true,
+            ("withcoord", _) => it.shown[2] = true,
+            ("any", _) => it.takes_any = true,
+            ("asc", _) => it.order = Some(Order::Up),
+            ("desc", _) => it.order = Some(Order::Down),
+            ("count", _) => {
+                let count = usize::try_from(args.integer()?).ok().filter(|count| *count > 0);
+                it.count = Some(count.ok_or("ERR COUNT must be > 0")?);
+            }
+            ("storedist", _) if target.is_some() => it.stores_distances = true,
+            ("store" | "storedist", _) if !is_search && !args.name.ends_with("_ro") => {
+                (it.target, it.stores_distances) = (Some(args.take()?), option == "storedist");
+            }
+            _ if !is_search => return Err(SYNTAX.into()),
+            ("frommember", _) if it.point.is_none() => it.member = Some(locate(args.take()?)?),
+            ("fromlonlat", 2..) if it.member.is_none() => it.point = Some(take_point(args)?),
+            ("byradius", 2..) if it.rectangle.is_none() => it.circle = Some(take_circle(args)?),
+            ("bybox", 3..) if it.circle.is_none() => it.rectangle = Some(take_box(args)?),
+            _ => return Err(SYNTAX.into()),
+        }
+    }
+    Ok(it)
+}
+
+fn take_circle(args: &mut Args<'_>) -> Result<(Shape, f64), Error> {
+    let radius = args.double().or(Err("ERR need numeric radius"))?;
+    if radius < 0.0 {
+        return Err("ERR radius cannot be negative".into());
+    }
+    take_unit(args).map(|unit| (Shape::Circle(radius * unit), unit))
+}
+
+fn take_box(args: &mut Args<'_>) -> Result<(Shape, f64), Error> {
+    let width = args.double().or(Err("ERR need numeric width"))?;
+    let height = args.double().or(Err("ERR need numeric height"))?;
+    if width.min(height) < 0.0 {
+        return Err("ERR height or width cannot be negative".into());
+    }
+    take_unit(args).map(|unit| (Shape::Box([width, height].map(|it| it * unit / 2.0)), unit))
 }

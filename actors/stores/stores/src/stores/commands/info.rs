@@ -8,8 +8,8 @@ use crate::stores::commands::dispatch::{Answer, Args};
 use crate::stores::partition::rows::ReadUsage;
 use crate::stores::partition::tx::Tx;
 use crate::stores::slot::PartitionId;
-use crate::stores::store::{Budget, Eviction, StoreUsage};
-use crate::stores::types::{DATABASES, PartitionUsage};
+use crate::stores::store::{Budget, Eviction, PartitionUsage, StoreUsage};
+use crate::stores::types::DATABASES;
 
 /// The release of Redis whose commands a store has. Clients choose their commands by it.
 pub const VERSION: &str = "7.4.0";

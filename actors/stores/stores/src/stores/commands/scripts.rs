@@ -1,16 +1,15 @@
-//! Commands for Lua scripts. Their sources are rows, so `EVALSHA` works after a change of the leader.
+//! Commands for Lua scripts and functions. Their sources are rows, so `EVALSHA` works after a change of the leader.
 
+use std::collections::BTreeSet;
 use std::rc::Rc;
 
-use lua::{Host, Program, Run, SourceKind, Stop};
+use lua::{Function, Host, Program, Run, SourceKind, Stop};
+use resp::request::{ARGUMENT_BYTES_MAX, Call, split_call};
 use resp::{Protocol, Reply};
 
 use crate::stores::blob::Blob;
-use crate::stores::commands::dispatch::{
-    Answer, Args, Command, Error, NO_PERMISSION, OUT_OF_MEMORY, WRITES,
-};
+use crate::stores::commands::dispatch::{Answer, Args, Error, OUT_OF_MEMORY, shown};
 use crate::stores::commands::keys::flush_mode;
-use crate::stores::commands::table::find;
 use crate::stores::partition::rows::{Chunks, Collection, Raw, Type};
 use crate::stores::partition::tx::{CallSession, Interrupt, ROW_BYTES, Tx};
 
@@ -34,10 +33,7 @@ impl Host for Tx<'_> {
     }
 
     fn permits(&self, words: &[&[u8]]) -> Result<bool, &'static str> {
-        find(words[0]).ok_or("ERR Invalid command passed to redis.acl_check_cmd()")?;
-        let command =
-            Command::of(words).or(Err("ERR Wrong number of args for redis.acl_check_cmd()"))?;
-        Ok(!command.has(WRITES) || self.session.write_error != Some(NO_PERMISSION))
+        self.is_permitted(words)
     }
 
     fn yield_point(&self) {
@@ -179,4 +175,260 @@ pub(super) fn manage(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
         (Some("kill"), 0) => Err(NOT_BUSY.into()),
         _ => Err(args.subcommand_error()),
     }
+}
+
+// Commands for libraries of Lua functions. One hash has the source of each library, and for each function a list of words:
+// its library, its name, its flags, and the SHA-1 of the source.
+
+/// Prefixes of the fields of libraries and of functions.
+const LIBRARY: &[u8] = b"library:";
+const FUNCTION: &[u8] = b"function:";
+
+/// Prefix of the word with the SHA-1. Older rows lack that word.
+const SHA1: &str = "sha1=";
+
+/// Most steps of the body of a library: about half a second, as in Redis.
+const LOAD_STEPS_MAX: u64 = 50_000_000;
+
+struct Library<'a> {
+    name: String,
+    source: &'a [u8],
+    sha1: String,
+    functions: Vec<Function>,
+}
+
+/// Treatment of the stored libraries when others are added.
+#[derive(Clone, Copy, Eq, PartialEq)]
+enum LibraryRestorePolicy {
+    /// All stay.
+    Append,
+    /// Those of the same names go.
+    Replace,
+    /// All go.
+    Flush,
+}
+
+fn functions(tx: &Tx<'_>) -> Collection {
+    tx.head.functions.as_deref().copied().unwrap_or(Collection::new(0, Type::Hash))
+}
+
+/// Names of functions are the same in any case.
+fn function_field(name: &[u8]) -> Vec<u8> {
+    [FUNCTION, &name.to_ascii_lowercase()].concat()
+}
+
+fn field(tx: &mut Tx<'_>, name: &[u8]) -> Option<Vec<u8>> {
+    tx.member(&functions(tx), name).map(|it| tx.load(&it.value))
+}
+
+fn parse<'a>(tx: &mut Tx<'_>, source: &'a [u8]) -> Result<Library<'a>, Error> {
+    let (sha1, mut steps) = (lua::sha1_hex(source), LOAD_STEPS_MAX);
+    let program = Program::cached(SourceKind::Library, &sha1, || source.to_vec())?;
+    let functions = lua::load_library(&program, &mut steps, tx);
+    tx.spend(LOAD_STEPS_MAX - steps);
+    Ok(Library { name: program.name.clone(), source, sha1, functions: functions? })
+}
+
+/// The sources of the libraries whose names match a pattern.
+fn sources(tx: &mut Tx<'_>, pattern: &[u8]) -> Vec<Vec<u8>> {
+    let (mut members, pattern) = (tx.members(&functions(tx)), pattern.to_ascii_lowercase());
+    members.retain(|it| {
+        it.name
+            .strip_prefix(LIBRARY)
+            .is_some_and(|it| tx.matches(&pattern, &it.to_ascii_lowercase()))
+    });
+    members.iter().map(|it| tx.load(&it.element.value)).collect()
+}
+
+/// `FCALL`, also read-only.
+pub(super) fn call_function(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
+    let function = field(tx, &function_field(args.take()?)).ok_or("ERR Function not found")?;
+    let inputs = inputs(args.integer().or(Err("ERR Bad number of keys provided"))?, args)?;
+    let words = split_call(&mut &function[..]).expect("stored as a call");
+    let library = tx.member(&functions(tx), &[LIBRARY, words[0]].concat());
+    let source = library.expect("a function goes with its library").value;
+    let texts: Vec<_> =
+        words[1..].iter().map(|it| String::from_utf8_lossy(it).into_owned()).collect();
+    let sha1 = texts.last().and_then(|it| it.strip_prefix(SHA1));
+    let sha1 = sha1.map_or_else(|| lua::sha1_hex(&tx.load(&source)), str::to_owned);
+    let library = program(tx, SourceKind::Library, &sha1, &source)?;
+    run(tx, args.name, (&library, Some(&texts[0])), inputs, Some(&texts[1..]))
+}
+
+/// `FUNCTION`
+pub(super) fn manage_functions(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
+    let subcommand = args.option().unwrap_or_default();
+    if matches!(&*subcommand, "delete" | "flush" | "load" | "restore") {
+        tx.check_writable()?;
+    }
+    match (&*subcommand, args.left()) {
+        ("load" | "restore", 1..) if tx.is_full => Err(OUT_OF_MEMORY.into()),
+        ("load", 1..) => load_library(tx, args),
+        ("restore", 1 | 2) => restore(tx, args),
+        ("dump", 0) => Ok(rdb::payload::of_libraries(&sources(tx, b"*")).into()),
+        ("delete", 1) => {
+            let name = args.take()?;
+            field(tx, &[LIBRARY, name].concat()).ok_or("ERR Library not found")?;
+            tx.head.functions = Some(Box::new(without(tx, name)));
+            Ok(Reply::ok())
+        }
+        ("flush", 0 | 1) => {
+            flush_mode(args).or(Err("ERR FUNCTION FLUSH only supports SYNC|ASYNC option"))?;
+            flush(tx);
+            Ok(Reply::ok())
+        }
+        ("list", _) => list(tx, args),
+        ("stats", 0) => Ok(statistics(tx)),
+        ("kill", 0) => Err(NOT_BUSY.into()),
+        ("flush" | "restore", 2..) => Err(format!("ERR unknown subcommand or wrong number of arguments for '{subcommand}'. Try FUNCTION HELP.").into()),
+        _ => Err(args.subcommand_error()),
+    }
+}
+
+fn load_library(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
+    let (source, options) = args.rest().split_last().expect("the caller has counted");
+    if let Some(option) = options.iter().find(|it| !it.eq_ignore_ascii_case(b"replace")) {
+        return Err(format!("ERR Unknown option given: {}", shown(option)).into());
+    }
+    let library = parse(tx, source)?;
+    let reply = Reply::bulk(&library.name);
+    add(
+        tx,
+        &[library],
+        if options.is_empty() {
+            LibraryRestorePolicy::Append
+        } else {
+            LibraryRestorePolicy::Replace
+        },
+    )?;
+    Ok(reply)
+}
+
+fn restore(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
+    let payload = args.take()?;
+    let policy = match args.option().as_deref() {
+        None | Some("append") => LibraryRestorePolicy::Append,
+        Some("replace") => LibraryRestorePolicy::Replace,
+        Some("flush") => LibraryRestorePolicy::Flush,
+        Some(_) => {
+            Err("ERR Wrong restore policy given, value should be either FLUSH, APPEND or REPLACE.")?
+        }
+    };
+    let sources = match rdb::payload::libraries(payload, ARGUMENT_BYTES_MAX) {
+        Err(rdb::Error::Checksum | rdb::Error::Version(_)) => {
+            Err("ERR DUMP payload version or checksum are wrong")?
+        }
+        sources => sources.map_err(|error| format!("ERR {error}"))?,
+    };
+    let libraries: Vec<_> = sources.iter().map(|it| parse(tx, it)).collect::<Result<_, _>>()?;
+    // Here Redis puts no quotes around a name.
+    add(tx, &libraries, policy).map_err(|Error(text)| text.replace('\'', ""))?;
+    Ok(Reply::ok())
+}
+
+/// Stores all libraries, or none if a name is taken.
+fn add(
+    tx: &mut Tx<'_>,
+    libraries: &[Library<'_>],
+    policy: LibraryRestorePolicy,
+) -> Result<(), Error> {
+    let mut fields = BTreeSet::new();
+    for Library { name, .. } in libraries {
+        let key = [LIBRARY, name.as_bytes()].concat();
+        if policy == LibraryRestorePolicy::Append && field(tx, &key).is_some()
+            || !fields.insert(key)
+        {
+            return Err(format!("ERR Library '{name}' already exists").into());
+        }
+    }
+    let stays =
+        |function: Vec<u8>| !libraries.iter().any(|it| is_of(&function, it.name.as_bytes()));
+    for Function { name, .. } in libraries.iter().flat_map(|it| &it.functions) {
+        let key = function_field(name.as_bytes());
+        if policy != LibraryRestorePolicy::Flush && field(tx, &key).is_some_and(stays)
+            || !fields.insert(key)
+        {
+            return Err(format!("ERR Function {name} already exists").into());
+        }
+    }
+
+    if policy == LibraryRestorePolicy::Flush {
+        flush(tx);
+    }
+    for Library { name, source, sha1, functions } in libraries {
+        let (mut all, sha1) = (without(tx, name.as_bytes()), [SHA1, sha1].concat());
+        tx.put_member(&mut all, &[LIBRARY, name.as_bytes()].concat(), source);
+        for function in functions {
+            let words: Vec<_> =
+                [name, &function.name].into_iter().chain(&function.flags).chain([&sha1]).collect();
+            let key = function_field(function.name.as_bytes());
+            tx.put_member(&mut all, &key, &Call::of(&words).into_bytes());
+        }
+        tx.head.functions = Some(Box::new(all));
+    }
+    Ok(())
+}
+
+fn flush(tx: &mut Tx<'_>) {
+    tx.change().functions.take().inspect(|it| tx.drop_collection(it));
+}
+
+fn statistics(tx: &mut Tx<'_>) -> Reply {
+    let members = tx.members(&functions(tx));
+    let count = |prefix| members.iter().filter(|it| it.name.starts_with(prefix)).count().into();
+    let counts =
+        Reply::fields([("libraries_count", count(LIBRARY)), ("functions_count", count(FUNCTION))]);
+    Reply::fields([("running_script", Reply::Null), ("engines", Reply::fields([("LUA", counts)]))])
+}
+
+fn is_of(mut function: &[u8], library: &[u8]) -> bool {
+    split_call(&mut function).is_some_and(|it| it[0] == library)
+}
+
+/// Removes a library with its functions, and yields the hash.
+fn without(tx: &mut Tx<'_>, library: &[u8]) -> Collection {
+    let mut all =
+        Some(functions(tx)).filter(|it| it.id != 0).unwrap_or_else(|| tx.create(Type::Hash));
+    for member in tx.members(&all) {
+        let is_its_function =
+            member.name.starts_with(FUNCTION) && is_of(&tx.load(&member.element.value), library);
+        if is_its_function || member.name.strip_prefix(LIBRARY) == Some(library) {
+            tx.remove_member(&mut all, &member.name);
+        }
+    }
+    all
+}
+
+fn list(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
+    let (mut pattern, mut with_code) = (None, false);
+    while args.left() > 0 {
+        if pattern.is_none() && args.flag("libraryname") {
+            pattern = Some(args.take().or(Err("ERR library name argument was not given"))?);
+        } else if !with_code && args.flag("withcode") {
+            with_code = true;
+        } else {
+            return Err(format!("ERR Unknown argument {}", shown(args.take()?)).into());
+        }
+    }
+    let mut found = Vec::new();
+    for source in sources(tx, pattern.unwrap_or(b"*")) {
+        let Library { name, functions, .. } = parse(tx, &source)?;
+        let functions = Reply::array(functions.into_iter().map(|it| {
+            let flags = Reply::Set(it.flags.into_iter().map(Reply::Status).collect());
+            Reply::fields([
+                ("name", Reply::bulk(it.name)),
+                ("description", it.description.map(Reply::bulk).into()),
+                ("flags", flags),
+            ])
+        }));
+        let fields = [
+            ("library_name", Reply::bulk(name)),
+            ("engine", "LUA".into()),
+            ("functions", functions),
+        ];
+        found.push(Reply::fields(
+            fields.into_iter().chain(with_code.then(|| ("library_code", source.into()))),
+        ));
+    }
+    Ok(Reply::Array(found))
 }

@@ -4,7 +4,7 @@ use resp::Reply;
 
 use crate::stores::blob::Binary;
 use crate::stores::commands::dispatch::{Answer, Args};
-use crate::stores::commands::groups::name;
+use crate::stores::commands::streams::name;
 use crate::stores::events::Topic;
 use crate::stores::partition::tx::Tx;
 

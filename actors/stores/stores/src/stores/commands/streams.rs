@@ -1,14 +1,18 @@
-//! Commands for the entries of streams. An entry is the row of its id, with its fields and values as the words of a call.
+//! Commands for streams and their consumer groups. An entry is the row of its id, with its fields and values as the words
+//! of a call.
 
 use entity::transaction::Order;
 use resp::request::{Call, split_call};
 use resp::{Protocol, Reply};
 
 use crate::stores::blob::{Binary, Blob};
-use crate::stores::commands::dispatch::{Answer, Args, Error, NO_KEY, SYNTAX, size};
-use crate::stores::commands::groups;
-use crate::stores::partition::rows::{Collection, Element, Elements, Position, Type};
+use crate::stores::commands::dispatch::{Answer, Args, Error, NO_KEY, SYNTAX, shown, size};
+use crate::stores::partition::rows::{
+    Collection, Consumer, Consumers, Delivery, Element, Elements, Group, Groups, ID_BYTES, Pending,
+    Position, Raw, Type,
+};
 use crate::stores::partition::tx::{Cursor, Tx};
+use crate::stores::types::TOPIC_BYTES_MAX;
 
 const INVALID_ID: &str = "ERR Invalid stream ID specified as stream command argument";
 
@@ -325,7 +329,7 @@ fn read_options<'a>(args: &mut Args<'a>) -> Result<StreamReadOptions<'a>, Error>
                 reading.timeout_ms = Some(timeout.try_into().or(Err("ERR timeout is negative"))?);
             }
             "group" if is_group => {
-                reading.reader = Some((args.take()?, groups::name(args.take()?)?));
+                reading.reader = Some((args.take()?, name(args.take()?)?));
             }
             "noack" if is_group => reading.is_unacknowledged = true,
             "streams" => break,
@@ -349,7 +353,7 @@ pub(super) fn read(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
     let (first_index, ids) = (args.at, args.rest());
     let (mut found, mut pinned) = (Vec::new(), Vec::new());
     if reading.reader.is_some() {
-        found = groups::read(tx, &reading, keys, ids)?;
+        found = read_as_group(tx, &reading, keys, ids)?;
     }
     for (index, (key, id)) in
         (first_index..).zip(keys.iter().zip(ids)).filter(|_| reading.reader.is_none())
@@ -384,4 +388,642 @@ pub(super) fn read(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
         }
         Protocol::Resp3 => Reply::Map(found),
     })
+}
+
+// Consumer groups of streams: their consumers, and the entries that are pending.
+
+const NO_STREAM: &str = "ERR The XGROUP subcommand requires the key to exist. Note that for CREATE you may want to use the MKSTREAM option to create an empty stream automatically.";
+
+/// A group that is being read or changed. Changes end with [`OpenGroup::save`].
+pub(super) struct OpenGroup {
+    pub(super) stream: Collection,
+    key: Raw,
+    pub(super) it: Group,
+}
+
+/// Checks the name of a group, a consumer or a channel.
+pub(super) fn name(word: &[u8]) -> Result<&[u8], Error> {
+    let fits = word.len() <= TOPIC_BYTES_MAX;
+    fits.then_some(word)
+        .ok_or_else(|| format!("ERR a name has at most {TOPIC_BYTES_MAX} bytes").into())
+}
+
+fn missing(key: &[u8], group: &[u8]) -> String {
+    format!("NOGROUP No such key '{}' or consumer group '{}'", shown(key), shown(group))
+}
+
+impl OpenGroup {
+    pub(super) fn new(stream: Collection, (key, it): (Raw, Group)) -> Self {
+        Self { stream, key, it }
+    }
+
+    pub(super) fn find(tx: &mut Tx<'_>, key: &[u8], group: &[u8]) -> Result<Option<Self>, Error> {
+        let Some(stream) = tx.collection(key, Type::Stream)? else { return Ok(None) };
+        let key = Raw::of(stream.id).with(name(group)?);
+        Ok(tx.get::<Groups>(&key).map(|it| Self { stream, key, it }))
+    }
+
+    pub(super) fn open(tx: &mut Tx<'_>, key: &[u8], group: &[u8]) -> Result<Self, Error> {
+        Self::find(tx, key, group)?.ok_or_else(|| missing(key, group).into())
+    }
+
+    /// As [`OpenGroup::open`], with the error for a stream that is known to be there.
+    pub(super) fn of_stream(tx: &mut Tx<'_>, key: &[u8], group: &[u8]) -> Result<Self, Error> {
+        Self::find(tx, key, group)?.ok_or_else(|| {
+            let (group, key) = (shown(group), shown(key));
+            format!("NOGROUP No such consumer group '{group}' for key name '{key}'").into()
+        })
+    }
+
+    pub(super) fn save(mut self, tx: &mut Tx<'_>) {
+        if self.it.pending > 0 {
+            self.it.low = self
+                .deliveries(Position(0), Position::MAX, 1)
+                .next(tx)
+                .map_or(self.it.low, |it| it.0.position());
+        }
+        tx.cx().put::<Groups>(&self.key, &self.it);
+    }
+
+    /// Key prefix of its consumers and its pending entries.
+    pub(super) fn prefix(&self) -> Raw {
+        Raw::of(self.stream.id).with(self.it.id.to_be_bytes())
+    }
+
+    fn pending_key(&self, id: Position) -> Raw {
+        self.prefix().with(id.0.to_be_bytes())
+    }
+
+    /// The range of the pending entries from one id to another.
+    pub(super) fn pending_range(&self, first: Position, last: Position) -> (Raw, Raw) {
+        (self.pending_key(first.max(self.it.low)), self.pending_key(last).with([0]))
+    }
+
+    pub(super) fn deliveries(
+        &self,
+        first: Position,
+        last: Position,
+        rows: usize,
+    ) -> Cursor<Pending> {
+        Cursor::new(self.pending_range(first, last), Order::Up, rows)
+    }
+
+    /// At most so many pending entries from an id on that are wanted.
+    pub(super) fn select(
+        &self,
+        tx: &mut Tx<'_>,
+        (first, last): (Position, Position),
+        count: usize,
+        is_wanted: impl Fn(&Delivery) -> bool,
+    ) -> Vec<(Position, Delivery)> {
+        let mut cursor = self.deliveries(first, last, count);
+        let wanted = std::iter::from_fn(|| cursor.next(tx)).filter(|it| is_wanted(&it.1));
+        wanted.take(count).map(|(key, delivery)| (key.position(), delivery)).collect()
+    }
+
+    pub(super) fn delivery(&self, tx: &mut Tx<'_>, id: Position) -> Option<Delivery> {
+        tx.get::<Pending>(&self.pending_key(id))
+    }
+
+    /// Adds, changes or removes a pending entry, which was `old`.
+    pub(super) fn replace(
+        &mut self,
+        tx: &mut Tx<'_>,
+        id: Position,
+        old: Option<&Delivery>,
+        new: Option<&Delivery>,
+    ) {
+        tx.replace::<Pending>(&self.pending_key(id), old, new);
+        self.it.low = if self.it.pending == 0 { id } else { self.it.low.min(id) };
+        for (delivery, sign) in [(new, 1), (old, -1)] {
+            let Some(delivery) = delivery else { continue };
+            let key = self.prefix().with(&delivery.consumer.0);
+            let mut consumer = tx.get::<Consumers>(&key).expect("a consumer goes with its entries");
+            consumer.pending = consumer.pending.saturating_add_signed(sign);
+            self.it.pending = self.it.pending.saturating_add_signed(sign);
+            tx.cx().put::<Consumers>(&key, &consumer);
+        }
+    }
+
+    /// Notes that a consumer of the stream with this name asks for entries, and says whether it is new.
+    pub(super) fn see(&mut self, tx: &mut Tx<'_>, stream: &[u8], consumer: &[u8]) -> bool {
+        let key = self.prefix().with(consumer);
+        let old = tx.get::<Consumers>(&key);
+        let new = Consumer { seen_at: tx.now, ..old.unwrap_or_default() };
+        tx.replace::<Consumers>(&key, old.as_ref(), Some(&new));
+        if old.is_none() {
+            self.it.consumers += 1;
+            tx.notify("xgroup-createconsumer", stream);
+        }
+        old.is_none()
+    }
+
+    /// Notes that a consumer has got entries that are pending now.
+    pub(super) fn note_active(&self, tx: &mut Tx<'_>, consumer: &[u8]) {
+        let key = self.prefix().with(consumer);
+        let old = tx.get::<Consumers>(&key).expect("it was seen before");
+        let new = Consumer { active_at: Some(tx.now), ..old };
+        tx.cx().put::<Consumers>(&key, &new);
+    }
+
+    /// Delivers entries that no consumer has got yet.
+    fn deliver(
+        &mut self,
+        tx: &mut Tx<'_>,
+        reading: &StreamReadOptions<'_>,
+        consumer: &[u8],
+    ) -> Option<Reply> {
+        let new = entries_after(tx, &self.stream, self.it.last_delivered, reading.count);
+        if new.is_empty() {
+            return None;
+        }
+        let first = edge(tx, &self.stream, Order::Up).map(|it| it.0);
+        for (id, _) in &new {
+            let counted =
+                exact_entries_read(self, first).filter(|_| Some(self.it.last_delivered) >= first);
+            self.it.entries_read =
+                counted.map(|it| it + 1).or_else(|| entries_up_to(&self.stream, first, *id));
+            self.it.last_delivered = *id;
+            if !reading.is_unacknowledged {
+                let (old, new) = (
+                    self.delivery(tx, *id),
+                    Delivery { consumer: Binary(consumer.to_vec()), at: tx.now, count: 1 },
+                );
+                self.replace(tx, *id, old.as_ref(), Some(&new));
+            }
+        }
+        if !reading.is_unacknowledged {
+            self.note_active(tx, consumer);
+        }
+        Some(show_all(tx, &new))
+    }
+
+    /// Delivers again what is pending for a consumer behind an id.
+    fn redeliver(
+        &mut self,
+        tx: &mut Tx<'_>,
+        count: usize,
+        consumer: &[u8],
+        after: Position,
+    ) -> Reply {
+        let ids = (Position(after.0.saturating_add(1)), Position::MAX);
+        let pending = self.select(tx, ids, count, |it| it.consumer.0 == consumer);
+        Reply::array(pending.into_iter().map(|(id, old)| {
+            let Some(element) = find(tx, &self.stream, id) else {
+                return Reply::array([show_id(id), Reply::NullArray]);
+            };
+            let new = Delivery { at: tx.now, count: old.count.saturating_add(1), ..old.clone() };
+            self.replace(tx, id, Some(&old), Some(&new));
+            show(tx, &(id, element))
+        }))
+    }
+}
+
+/// The result of `XREADGROUP` for each key.
+fn read_as_group(
+    tx: &mut Tx<'_>,
+    reading: &StreamReadOptions<'_>,
+    keys: &[&[u8]],
+    ids: &[&[u8]],
+) -> Result<Vec<(Reply, Reply)>, Error> {
+    let Some((name, consumer)) = reading.reader else { return Ok(Vec::new()) };
+    let mut afters = Vec::new();
+    for (key, id) in keys.iter().zip(ids) {
+        OpenGroup::find(tx, key, name)?
+            .ok_or_else(|| missing(key, name) + " in XREADGROUP with GROUP option")?;
+        afters.push((*id != b">").then(|| parse_id(id, 0)).transpose()?);
+    }
+    let mut found = Vec::new();
+    for (key, after) in keys.iter().zip(afters) {
+        let mut group = OpenGroup::open(tx, key, name)?;
+        group.see(tx, key, consumer);
+        let entries = match after {
+            Some(after) => Some(group.redeliver(tx, reading.count, consumer, after)),
+            None => group.deliver(tx, reading, consumer),
+        };
+        group.save(tx);
+        found.extend(entries.map(|it| (Reply::bulk(key), it)));
+    }
+    Ok(found)
+}
+
+pub(super) fn acknowledge(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
+    let Some(mut group) = OpenGroup::find(tx, args.take()?, args.take()?)? else {
+        return Ok(Reply::Integer(0));
+    };
+    let before = group.it.pending;
+    for id in parse_ids(args)? {
+        if let Some(old) = group.delivery(tx, id) {
+            group.replace(tx, id, Some(&old), None);
+        }
+    }
+    let acknowledged = before - group.it.pending;
+    group.save(tx);
+    Ok(acknowledged.into())
+}
+
+/// `XGROUP`
+pub(super) fn manage_groups(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
+    let subcommand = args.option().unwrap_or_default();
+    if !matches!(
+        (&*subcommand, args.left()),
+        ("create" | "setid", 3..) | ("destroy", 2) | ("createconsumer" | "delconsumer", 3)
+    ) {
+        return Err(args.subcommand_error());
+    }
+    let (key, group_name) = (args.take()?, name(args.take()?)?);
+    if subcommand == "create" {
+        return create(tx, args, key, group_name);
+    }
+    tx.collection(key, Type::Stream)?.ok_or(NO_STREAM)?;
+    if subcommand == "destroy" {
+        return Ok(OpenGroup::find(tx, key, group_name)?
+            .map(|it| destroy(tx, key, &it))
+            .is_some()
+            .into());
+    }
+    let mut group = OpenGroup::of_stream(tx, key, group_name)?;
+    let word = name(args.take()?)?;
+    let reply = match &*subcommand {
+        "setid" => {
+            (group.it.last_delivered, group.it.entries_read) =
+                (start(word, &group.stream)?, entries_read(args)?);
+            args.end()?;
+            tx.signal_key(key, &group.stream);
+            tx.notify("xgroup-setid", key);
+            Reply::ok()
+        }
+        "createconsumer" => (tx.get::<Consumers>(&group.prefix().with(word)).is_none()
+            && group.see(tx, key, word))
+        .into(),
+        _ => delete_consumer(tx, key, &mut group, word).into(),
+    };
+    group.save(tx);
+    Ok(reply)
+}
+
+fn start(word: &[u8], stream: &Collection) -> Result<Position, Error> {
+    if word == b"$" { Ok(stream.high) } else { parse_bound(word, Order::Up) }
+}
+
+fn entries_read(args: &mut Args<'_>) -> Result<Option<u64>, Error> {
+    match if args.flag("entriesread") { args.integer()? } else { -1 } {
+        ..-1 => Err("ERR value for ENTRIESREAD must be positive or -1".into()),
+        count => Ok(count.try_into().ok()),
+    }
+}
+
+fn create(tx: &mut Tx<'_>, args: &mut Args<'_>, key: &[u8], name: &[u8]) -> Answer {
+    let (id, creates, entries_read) = (args.take()?, args.flag("mkstream"), entries_read(args)?);
+    let creates = args.flag("mkstream") || creates;
+    args.end()?;
+    let is_new = tx.collection(key, Type::Stream)?.is_none();
+    if is_new && !creates {
+        return Err(NO_STREAM.into());
+    }
+    let stream = tx.open_or_create(key, Type::Stream)?;
+    let (row, last_delivered) = (Raw::of(stream.it.id).with(name), start(id, &stream.it)?);
+    if tx.get::<Groups>(&row).is_some() {
+        return Err("BUSYGROUP Consumer Group name already exists".into());
+    }
+    let group = Group {
+        id: tx.next_id(),
+        last_delivered,
+        entries_read,
+        consumers: 0,
+        pending: 0,
+        low: Position(0),
+    };
+    tx.insert::<Groups>(&row, &group);
+    if is_new {
+        tx.save(stream);
+    }
+    tx.notify("xgroup-create", key);
+    Ok(Reply::ok())
+}
+
+fn destroy(tx: &mut Tx<'_>, key: &[u8], group: &OpenGroup) {
+    tx.remove::<Groups>(&group.key, &group.it);
+    tx.discard::<Consumers>(group.prefix());
+    tx.discard::<Pending>(group.prefix());
+    tx.signal_key(key, &group.stream);
+    tx.notify("xgroup-destroy", key);
+}
+
+/// Yields how many entries were pending for it.
+fn delete_consumer(tx: &mut Tx<'_>, stream: &[u8], group: &mut OpenGroup, name: &[u8]) -> u64 {
+    let key = group.prefix().with(name);
+    let Some(consumer) = tx.get::<Consumers>(&key) else { return 0 };
+    let count = size(consumer.pending);
+    for (id, old) in
+        group.select(tx, (Position(0), Position::MAX), count, |it| it.consumer.0 == name)
+    {
+        group.replace(tx, id, Some(&old), None);
+    }
+    tx.remove::<Consumers>(&key, &consumer);
+    group.it.consumers -= 1;
+    tx.notify("xgroup-delconsumer", stream);
+    consumer.pending
+}
+
+// `XINFO`, and how far a group is behind.
+
+const EVERY_ID: (Position, Position) = (Position(0), Position::MAX);
+
+/// The time of a consumer that has never been active.
+const NEVER: Reply = Reply::Integer(-1);
+
+/// How many entries a group has read, unless some that it has yet to read may have been deleted. `first` is the first entry.
+pub(super) fn exact_entries_read(group: &OpenGroup, first: Option<Position>) -> Option<u64> {
+    let is_fragmented = group.stream.deleted >= group.it.last_delivered.max(Position(1));
+    group.it.entries_read.filter(|_| first.is_none() || !is_fragmented)
+}
+
+/// How many entries were added up to an id, if that can be known.
+pub(super) fn entries_up_to(
+    stream: &Collection,
+    first: Option<Position>,
+    id: Position,
+) -> Option<u64> {
+    if stream.added == 0 || id == stream.high || first.is_none() && id < stream.high {
+        return Some(stream.added);
+    }
+    let first = first.filter(|it| stream.deleted < *it && id <= *it)?;
+    Some(stream.added - stream.count + u64::from(id == first))
+}
+
+pub(super) fn consumers(tx: &mut Tx<'_>, group: &OpenGroup) -> Vec<(Vec<u8>, Consumer)> {
+    let rows = tx.scan::<Consumers>(group.prefix().prefixed(), Order::Up, usize::MAX);
+    rows.into_iter().map(|(key, it)| (key.0[2 * ID_BYTES..].to_vec(), it)).collect()
+}
+
+pub(super) fn groups(tx: &mut Tx<'_>, stream: &Collection) -> Vec<(Vec<u8>, OpenGroup)> {
+    let rows = tx.scan::<Groups>(Raw::of(stream.id).prefixed(), Order::Up, usize::MAX);
+    rows.into_iter()
+        .map(|row| (row.0.0[ID_BYTES..].to_vec(), OpenGroup::new(*stream, row)))
+        .collect()
+}
+
+fn progress(
+    tx: &mut Tx<'_>,
+    group @ OpenGroup { stream, it, .. }: &OpenGroup,
+) -> [(&'static str, Reply); 3] {
+    let (first, last) = (edge(tx, stream, Order::Up).map(|it| it.0), it.last_delivered);
+    let lag = if first.is_none_or(|first| last.max(stream.deleted) < first) {
+        Some(stream.count.cast_signed())
+    } else {
+        let read = exact_entries_read(group, first).or_else(|| entries_up_to(stream, first, last));
+        read.map(|it| stream.added.wrapping_sub(it).cast_signed())
+    };
+    [
+        ("last-delivered-id", show_id(last)),
+        ("entries-read", it.entries_read.into()),
+        ("lag", lag.into()),
+    ]
+}
+
+pub(super) fn info(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
+    let subcommand = args.option().unwrap_or_default();
+    if !matches!((&*subcommand, args.left()), ("stream", 1..) | ("groups", 1) | ("consumers", 2)) {
+        return Err(args.subcommand_error());
+    }
+    let key = args.take()?;
+    let stream = tx.collection(key, Type::Stream)?.ok_or(NO_KEY)?;
+    if subcommand == "consumers" {
+        let (group, now) = (OpenGroup::of_stream(tx, key, args.take()?)?, tx.now);
+        return Ok(Reply::array(consumers(tx, &group).into_iter().map(|(name, it)| {
+            let idle = now.saturating_sub(it.seen_at);
+            Reply::fields([
+                ("name", name.into()),
+                ("pending", it.pending.into()),
+                ("idle", idle.into()),
+                ("inactive", it.active_at.map_or(NEVER, |it| now.saturating_sub(it).into())),
+            ])
+        })));
+    }
+    if subcommand == "groups" {
+        return Ok(Reply::array(groups(tx, &stream).into_iter().map(|(name, group)| {
+            let counts = [
+                ("name", name.into()),
+                ("consumers", group.it.consumers.into()),
+                ("pending", group.it.pending.into()),
+            ];
+            Reply::fields(counts.into_iter().chain(progress(tx, &group)))
+        })));
+    }
+    let is_full = args.flag("full");
+    let count =
+        if is_full && args.flag("count") { args.integer()?.try_into().unwrap_or(10) } else { 10 };
+    args.end()?;
+    Ok(show_stream(tx, &stream, is_full.then_some(if count == 0 { usize::MAX } else { count })))
+}
+
+/// With `count`, it lists at most so many of everything.
+fn show_stream(tx: &mut Tx<'_>, stream: &Collection, count: Option<usize>) -> Reply {
+    let (first, groups) = (edge(tx, stream, Order::Up), groups(tx, stream));
+    // Each entry is a row, and so a key and a node of the tree that Redis reports.
+    let mut fields = vec![
+        ("length", stream.count.into()),
+        ("radix-tree-keys", stream.count.into()),
+        ("radix-tree-nodes", stream.count.into()),
+        ("last-generated-id", show_id(stream.high)),
+        ("max-deleted-entry-id", show_id(stream.deleted)),
+        ("entries-added", stream.added.into()),
+        ("recorded-first-entry-id", show_id(first.as_ref().map_or(Position(0), |it| it.0))),
+    ];
+    if let Some(count) = count {
+        let entries = entries(tx, stream, EVERY_ID, Order::Up, count);
+        fields.push(("entries", show_all(tx, &entries)));
+        fields.push((
+            "groups",
+            Reply::array(
+                groups.into_iter().map(|(name, it)| show_group(tx, name.into(), &it, count)),
+            ),
+        ));
+    } else {
+        let [first, last] =
+            [first, edge(tx, stream, Order::Down)].map(|it| it.map(|it| show(tx, &it)).into());
+        fields.extend([
+            ("groups", groups.len().into()),
+            ("first-entry", first),
+            ("last-entry", last),
+        ]);
+    }
+    Reply::fields(fields)
+}
+
+fn show_group(tx: &mut Tx<'_>, name: Reply, group: &OpenGroup, count: usize) -> Reply {
+    let pending = |tx: &mut Tx<'_>, of: Option<&[u8]>| {
+        let found =
+            group.select(tx, EVERY_ID, count, |it| of.is_none_or(|name| name == it.consumer.0));
+        Reply::array(found.into_iter().map(|(id, Delivery { consumer, at, count })| {
+            let consumer = of.is_none().then(|| consumer.0.into());
+            Reply::array([show_id(id)].into_iter().chain(consumer).chain([at.into(), count.into()]))
+        }))
+    };
+    let consumers = Reply::array(consumers(tx, group).into_iter().map(|(name, it)| {
+        let pending = pending(tx, Some(&name));
+        Reply::fields([
+            ("name", name.into()),
+            ("seen-time", it.seen_at.into()),
+            ("active-time", it.active_at.map_or(NEVER, Reply::from)),
+            ("pel-count", it.pending.into()),
+            ("pending", pending),
+        ])
+    }));
+    let rest = [
+        ("pel-count", group.it.pending.into()),
+        ("pending", pending(tx, None)),
+        ("consumers", consumers),
+    ];
+    Reply::fields([("name", name)].into_iter().chain(progress(tx, group)).chain(rest))
+}
+
+// Commands that list the pending entries of a group, and give them to another consumer.
+
+/// Pending entries that `XAUTOCLAIM` looks at for each that it may claim. Source: Redis.
+const ATTEMPTS_PER_CLAIM: usize = 10;
+
+/// How entries are claimed.
+struct Claim<'a> {
+    consumer: &'a [u8],
+    idle_min: u64,
+    /// The time of the delivery.
+    at: u64,
+    /// The count of deliveries, if it is given.
+    count: Option<u64>,
+    is_forced: bool,
+    is_id_only: bool,
+}
+
+enum Claimed {
+    Yes(Reply),
+    No,
+    /// The entry is gone, and no longer pending.
+    Deleted,
+}
+
+fn milliseconds(args: &mut Args<'_>) -> Result<u64, Error> {
+    Ok(args.integer()?.try_into().unwrap_or(0))
+}
+
+impl<'a> Claim<'a> {
+    fn take(args: &mut Args<'a>, now: u64) -> Result<Self, Error> {
+        let (consumer, idle_min) = (name(args.take()?)?, milliseconds(args)?);
+        Ok(Self { consumer, idle_min, at: now, count: None, is_forced: false, is_id_only: false })
+    }
+
+    fn apply(&self, tx: &mut Tx<'_>, group: &mut OpenGroup, id: Position) -> Claimed {
+        let old = group.delivery(tx, id);
+        let Some(element) = find(tx, &group.stream, id) else {
+            old.inspect(|it| group.replace(tx, id, Some(it), None));
+            return Claimed::Deleted;
+        };
+        if old.as_ref().map_or(!self.is_forced, |it| tx.now.saturating_sub(it.at) < self.idle_min) {
+            return Claimed::No;
+        }
+        let counted =
+            old.as_ref().map_or(1, |it| it.count).saturating_add((!self.is_id_only).into());
+        let new = Delivery {
+            consumer: Binary(self.consumer.to_vec()),
+            at: self.at.min(tx.now),
+            count: self.count.unwrap_or(counted),
+        };
+        group.note_active(tx, self.consumer);
+        group.replace(tx, id, old.as_ref(), Some(&new));
+        Claimed::Yes(if self.is_id_only { show_id(id) } else { show(tx, &(id, element)) })
+    }
+}
+
+pub(super) fn claim(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
+    let key = args.take()?;
+    let mut group = OpenGroup::open(tx, key, args.take()?)?;
+    let (mut claim, mut ids) = (Claim::take(args, tx.now)?, Vec::new());
+    while let Ok(word) = args.take() {
+        match &*word.to_ascii_lowercase() {
+            b"idle" => claim.at = tx.now.saturating_sub(milliseconds(args)?),
+            b"time" => claim.at = milliseconds(args)?,
+            b"retrycount" => claim.count = args.integer()?.try_into().ok(),
+            b"force" => claim.is_forced = true,
+            b"justid" => claim.is_id_only = true,
+            b"lastid" => {
+                group.it.last_delivered = group.it.last_delivered.max(parse_id(args.take()?, 0)?);
+            }
+            _ => ids.push(parse_id(word, 0)?),
+        }
+    }
+    group.see(tx, key, claim.consumer);
+    let mut claimed = Vec::new();
+    for id in ids {
+        if let Claimed::Yes(reply) = claim.apply(tx, &mut group, id) {
+            claimed.push(reply);
+        }
+    }
+    group.save(tx);
+    Ok(Reply::Array(claimed))
+}
+
+pub(super) fn auto_claim(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
+    const COUNT: &str = "ERR COUNT must be > 0";
+    let (key, group, mut claim) = (args.take()?, args.take()?, Claim::take(args, tx.now)?);
+    let (first, mut count) = (parse_bound(args.take()?, Order::Up)?, 100);
+    while let Some(option) = args.option() {
+        match &*option {
+            "count" => count = args.at_least(1, COUNT)?,
+            "justid" => claim.is_id_only = true,
+            _ => return Err(SYNTAX.into()),
+        }
+    }
+    let mut attempts = count.checked_mul(ATTEMPTS_PER_CLAIM).ok_or(COUNT)?;
+    let mut group = OpenGroup::open(tx, key, group)?;
+    group.see(tx, key, claim.consumer);
+    let mut cursor = group.deliveries(first, Position::MAX, count + 1);
+    let (mut claimed, mut deleted) = (Vec::new(), Vec::new());
+    let next = loop {
+        let Some(id) = cursor.next(tx).map(|it| it.0.position()) else { break Position(0) };
+        if attempts == 0 || claimed.len() + deleted.len() == count {
+            break id;
+        }
+        attempts -= 1;
+        match claim.apply(tx, &mut group, id) {
+            Claimed::Yes(reply) => claimed.push(reply),
+            Claimed::Deleted => deleted.push(show_id(id)),
+            Claimed::No => {}
+        }
+    };
+    group.save(tx);
+    Ok(Reply::array([show_id(next), Reply::Array(claimed), Reply::Array(deleted)]))
+}
+
+pub(super) fn pending(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
+    let (key, group) = (args.take()?, args.take()?);
+    if args.left() == 0 {
+        let group = OpenGroup::open(tx, key, group)?;
+        return Ok(summary(tx, &group));
+    }
+    let idle_min = if args.flag("idle") { milliseconds(args)? } else { 0 };
+    let ids = (parse_bound(args.take()?, Order::Up)?, parse_bound(args.take()?, Order::Down)?);
+    let (count, consumer, now) =
+        (args.integer()?.try_into().unwrap_or(0), args.take().ok(), tx.now);
+    args.end()?;
+    let idle = |it: &Delivery| now.saturating_sub(it.at);
+    let is_wanted =
+        |it: &Delivery| idle(it) >= idle_min && consumer.is_none_or(|name| name == it.consumer.0);
+    let found = OpenGroup::open(tx, key, group)?.select(tx, ids, count, is_wanted);
+    let show = |(id, it): &(_, Delivery)| {
+        Reply::array([show_id(*id), Reply::bulk(&it.consumer.0), idle(it).into(), it.count.into()])
+    };
+    Ok(Reply::array(found.iter().map(show)))
+}
+
+fn summary(tx: &mut Tx<'_>, group: &OpenGroup) -> Reply {
+    let [first, last] = [Order::Up, Order::Down].map(|end| {
+        let edge =
+            tx.scan::<Pending>(group.pending_range(Position(0), Position::MAX), end, 1).pop();
+        edge.map(|it| show_id(it.0.position())).into()
+    });
+    let busy = consumers(tx, group).into_iter().filter(|it| it.1.pending > 0);
+    let busy = busy.map(|(name, it)| Reply::array([name, it.pending.to_string().into_bytes()]));
+    let busy = if group.it.pending == 0 { Reply::NullArray } else { Reply::array(busy) };
+    Reply::array([group.it.pending.into(), first, last, busy])
 }

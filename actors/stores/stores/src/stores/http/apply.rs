@@ -5,19 +5,49 @@ use entity::Key;
 use entity::builtin::prelude::*;
 
 use crate::stores::blob::{Binary, INLINE_BYTES_MAX};
-use crate::stores::http::change::{
-    Action, Applied, Apply, ApplyDeletion, Change, ENTRY_BYTES_MAX, EntriesPage, FindEntry, Finish,
-    KeyEntry, Prepare, WATCH_KEYS_MAX, WrittenKey,
-};
-use crate::stores::http::coordinator::{Finished, Vote, coordinator_of};
+use crate::stores::http::change::{Action, Applied, Change, WrittenKey};
+use crate::stores::http::coordinator::{Finish, Finished, Prepare, Vote, coordinator_of};
 use crate::stores::partition::rows::{
     Cx, ID_BYTES, Locks, Partition, Prepared, Raw, Record, Value, mix, short,
 };
 use crate::stores::partition::tx::{Interrupt, Tx};
-use crate::stores::types::KeyError;
+use crate::stores::store::Budget;
+use crate::stores::types::{ENTRY_BYTES_MAX, KeyError, WATCH_KEYS_MAX};
 
 /// A page of entries ends above this, in bytes: the pages of all partitions of a store may be in one message.
 const PAGE_BYTES: usize = 300_000;
+
+/// Makes a change within one partition.
+#[data]
+pub struct Apply {
+    pub change: Change,
+    /// The memory of the partition, if it is volatile.
+    pub budget: Option<Budget>,
+}
+
+/// As [`Apply`], for a change that only deletes. It is taken on a nearly full disk.
+#[data(release = 5)]
+pub struct ApplyDeletion(pub Apply);
+
+/// Asks for a key.
+#[data]
+pub struct FindEntry(pub String);
+
+/// A key with its value.
+#[data(json)]
+pub struct KeyEntry {
+    /// Its name.
+    pub key: String,
+    /// Its value, if that is UTF-8. A list has neither this nor `value_base64` for a value above 24,000 bytes, and for a
+    /// key that holds no string.
+    pub value: Option<String>,
+    /// Its value, if that is not UTF-8.
+    pub value_base64: Option<String>,
+    /// Rises with each change, also across deletions.
+    pub version: u64,
+    /// When it expires.
+    pub expires_at: Option<Time>,
+}
 
 /// Runs a turn, and says why it was interrupted.
 fn turn<T>(
@@ -155,14 +185,14 @@ impl Partition {
         from: Binary,
         /// How many at most.
         limit: u32,
-    ) -> Result<EntriesPage, KeyError> {
+    ) -> Result<Page<(Binary, KeyEntry), Binary>, KeyError> {
         turn(&mut Tx::query(&mut self.clone(), cx, 0), |tx| {
             let mut keys = tx.keys_from(prefix.as_bytes(), &from.0);
             let (mut entries, mut bytes) = (Vec::new(), 0);
             while let Some((key, record)) = keys.next(tx) {
                 let cursor = Binary(key.0[ID_BYTES..].to_vec());
                 if entries.len() == limit as usize || bytes > PAGE_BYTES || tx.is_long() {
-                    return Ok(EntriesPage { entries, next: Some(cursor) });
+                    return Ok(Page { items: entries, next: Some(cursor) });
                 }
                 let is_short = record.value.string_bytes().is_some_and(|it| it <= INLINE_BYTES_MAX);
                 let value = if is_short { tx.string(&record.value) } else { None };
@@ -171,7 +201,7 @@ impl Partition {
                     entries.push((cursor, show(record.name(&key), &record, value)));
                 }
             }
-            Ok(EntriesPage { entries, next: None })
+            Ok(Page { items: entries, next: None })
         })
     }
 

@@ -10,10 +10,7 @@ use std::time::Duration;
 
 use entity::builtin::prelude::*;
 
-use crate::stores::http::change::{
-    Applied, Coordinate, CoordinateDeletion, Decision, Finish, ForgetTransaction, Prepare,
-    ReadDecision,
-};
+use crate::stores::http::change::{Applied, Change};
 use crate::stores::partition::rows::hash;
 use crate::stores::slot::PartitionId;
 use crate::stores::types::{CoordinatorId, KeyError};
@@ -60,6 +57,56 @@ pub fn coordinator_of(transaction: Id) -> CoordinatorId {
     CoordinatorId(hash(0, &transaction.0.to_le_bytes()).to_le_bytes()[0])
 }
 
+/// Begins the two-phase commit of a change of several partitions.
+#[data]
+pub struct Coordinate {
+    /// Names the transaction.
+    pub id: Id,
+    /// The share of each partition.
+    pub shares: Vec<(PartitionId, Change)>,
+}
+
+/// As [`Coordinate`], for a transaction that only deletes. It is taken on a nearly full disk.
+#[data(release = 5)]
+pub struct CoordinateDeletion(pub Coordinate);
+
+/// Has a partition check its conditions, lock its keys, and vote.
+#[data]
+pub struct Prepare {
+    /// Which transaction.
+    pub id: Id,
+    /// Its share.
+    pub change: Change,
+}
+
+/// Has a partition apply or drop what it has prepared, and unlock its keys.
+#[data]
+pub struct Finish {
+    /// Which transaction.
+    pub id: Id,
+    /// The decision.
+    pub is_committed: bool,
+}
+
+/// Removes a transaction that has ended. The coordinator tells itself so.
+#[data]
+pub struct ForgetTransaction(pub Id);
+
+/// Asks how a transaction has ended.
+#[data]
+pub struct ReadDecision(pub Id);
+
+/// How a transaction has ended.
+#[data]
+pub enum Decision {
+    /// It has not ended, or long ago.
+    Unknown,
+    /// All partitions have applied it.
+    Committed(Applied),
+    /// None has.
+    Aborted(KeyError),
+}
+
 #[actor("stores.coordinator", key = CoordinatorId, tables(Transactions))]
 impl Coordinator {
     #[command(1)]
@@ -88,7 +135,7 @@ impl Coordinator {
         if !deletion.0.shares.iter().all(|it| it.1.is_deletion()) {
             return Err(KeyError::Full);
         }
-        let Ok(()) = self.handle(deletion.0, cx);
+        self.coordinate(deletion.0, cx);
         Ok(())
     }
 

@@ -10,32 +10,23 @@ use entity::builtin::prelude::*;
 
 use crate::stores::batch::CountReads;
 use crate::stores::blob::Binary;
-use crate::stores::http::apply::{Fingerprint, PageEntries};
-use crate::stores::http::change::{
-    Action, Applied, Apply, ApplyDeletion, CHANGE_BYTES_MAX, CHANGE_KEYS_MAX, Change, Coordinate,
-    CoordinateDeletion, Decision, FindEntry, HTTP_KEY_BYTES_MAX, KeyCondition, KeyEntry,
-    ReadDecision, TTL_MS_MAX, WAIT_MS_MAX, WrittenKey,
+use crate::stores::catalog::FindStore;
+use crate::stores::http::apply::{
+    Apply, ApplyDeletion, FindEntry, Fingerprint, KeyEntry, PageEntries,
 };
-use crate::stores::http::coordinator::coordinator_of;
+use crate::stores::http::change::{Action, Applied, Change, KeyCondition, WrittenKey};
+use crate::stores::http::coordinator::{
+    Coordinate, CoordinateDeletion, Decision, ReadDecision, coordinator_of,
+};
 use crate::stores::slot::PartitionId;
 use crate::stores::store::{Store, StoreName};
 use crate::stores::types::{
-    CATALOG, FindStore, KeyError, KeyInputError, LeaseError, StoreAccessError, UndecidedError,
+    CATALOG, CHANGE_BYTES_MAX, CHANGE_KEYS_MAX, HTTP_KEY_BYTES_MAX, KeyError, KeyInputError,
+    LeaseError, StoreAccessError, TTL_MS_MAX, UndecidedError, WAIT_MS_MAX,
 };
 
 /// Poll interval of a watch, in milliseconds. An operation has too few steps for a shorter one.
-const LOOK_PERIOD_MS: u64 = 200;
-
-/// Asks for a key that holds a string.
-#[json(secret)]
-pub struct GetKey {
-    /// Which store.
-    pub store: StoreName,
-    /// Which key, at most 512 bytes.
-    pub key: String,
-    /// A key with the scope `stores:STORE`.
-    pub api_key: Option<String>,
-}
+const POLL_PERIOD_MS: u64 = 200;
 
 /// A page of keys.
 #[json]
@@ -47,23 +38,6 @@ pub struct EntryList {
     pub next: Option<Binary>,
 }
 
-/// Waits until a key, or one of the keys with a prefix, is other than a tag says. Without a tag it answers at once.
-#[json(secret)]
-pub struct WatchKeys {
-    /// Which store.
-    pub store: StoreName,
-    /// The key, at most 512 bytes.
-    pub key: Option<String>,
-    /// The prefix, instead.
-    pub prefix: Option<String>,
-    /// The `tag` of the watch before.
-    pub tag: Option<String>,
-    /// Longest wait in milliseconds: at most 5,000, which is the default.
-    pub wait_ms: Option<u64>,
-    /// A key with the scope `stores:STORE`.
-    pub api_key: Option<String>,
-}
-
 /// How watched keys are.
 #[json]
 pub struct WatchedKeys {
@@ -73,18 +47,28 @@ pub struct WatchedKeys {
     pub has_changed: bool,
 }
 
+/// Asks for a key that holds a string.
 #[operation(errors(problems()))]
-async fn get_key(request: &GetKey, cx: &RequestContext) -> Result<KeyEntry, Problem> {
-    let store = enter(cx, &request.store, request.api_key.as_deref()).await?;
-    check_key(&request.key)?;
-    let partition = store.first().of_key(request.key.as_bytes());
+#[json(secret)]
+async fn get_key(
+    cx: &RequestContext,
+    /// Which store.
+    store: StoreName,
+    /// Which key, at most 512 bytes.
+    key: String,
+    /// A key with the scope `stores:STORE`.
+    api_key: Option<String>,
+) -> Result<KeyEntry, Problem> {
+    let store = enter(cx, &store, api_key.as_deref()).await?;
+    check_key(&key)?;
+    let partition = store.first().of_key(key.as_bytes());
     let found = poll(cx, async || {
-        let found = cx.try_ask(&partition, &FindEntry(request.key.clone())).await?;
+        let found = cx.try_ask(&partition, &FindEntry(key.clone())).await?;
         if found != Err(KeyError::Expired) {
             return Ok(Some(found).filter(|it| *it != Err(KeyError::Locked)));
         }
         // The expiry has to commit before it is told. A condition has the partition look at the key.
-        let conditions = vec![KeyCondition { key: request.key.clone(), version: 0 }];
+        let conditions = vec![KeyCondition { key: key.clone(), version: 0 }];
         let change = Change { conditions, writes: Vec::new() };
         let is_gone = cx
             .try_call(&partition, &Apply { change, budget: store.partition_budget() })
@@ -127,7 +111,7 @@ async fn list_entries(
     let (mut entries, mut ends) = (Vec::new(), Vec::new());
     for page in cx.ask_many(store.first().siblings().map(|it| (it, page.clone()))).await? {
         let page = page?;
-        entries.extend(page.entries);
+        entries.extend(page.items);
         ends.extend(page.next);
     }
     entries.sort_by(|one, other| one.0.cmp(&other.0));
@@ -138,44 +122,60 @@ async fn list_entries(
     Ok(EntryList { entries: entries.map(|it| it.1).collect(), next })
 }
 
+/// Waits until a key, or one of the keys with a prefix, is other than a tag says. Without a tag it answers at once.
 #[operation(errors(problems()))]
-async fn watch_keys(request: &WatchKeys, cx: &RequestContext) -> Result<WatchedKeys, Problem> {
-    let store = enter(cx, &request.store, request.api_key.as_deref()).await?;
-    let mut left_ms = request.wait_ms.unwrap_or(WAIT_MS_MAX);
+#[json(secret)]
+async fn watch_keys(
+    cx: &RequestContext,
+    /// Which store.
+    store: StoreName,
+    /// The key, at most 512 bytes.
+    key: Option<String>,
+    /// The prefix, instead.
+    prefix: Option<String>,
+    /// The `tag` of the watch before.
+    tag: Option<String>,
+    /// Longest wait in milliseconds: at most 5,000, which is the default.
+    wait_ms: Option<u64>,
+    /// A key with the scope `stores:STORE`.
+    api_key: Option<String>,
+) -> Result<WatchedKeys, Problem> {
+    let row = enter(cx, &store, api_key.as_deref()).await?;
+    let mut left_ms = wait_ms.unwrap_or(WAIT_MS_MAX);
     let ((Some(name), None, ..=WAIT_MS_MAX) | (None, Some(name), ..=WAIT_MS_MAX)) =
-        (&request.key, &request.prefix, left_ms)
+        (&key, &prefix, left_ms)
     else {
         return Err(KeyInputError::Watch.into());
     };
     check_key(name)?;
-    let question = Fingerprint { name: name.clone(), is_prefix: request.key.is_none() };
+    let question = Fingerprint { name: name.clone(), is_prefix: key.is_none() };
     let mut is_cached = false;
     loop {
-        let tag = tag(cx, &store, &question, is_cached).await?;
-        let has_changed = request.tag.as_ref() != Some(&tag);
+        let current = current_tag(cx, &row, &question, is_cached).await?;
+        let has_changed = tag.as_ref() != Some(&current);
         if has_changed || left_ms == 0 {
-            enter(cx, &request.store, request.api_key.as_deref()).await?;
-            return Ok(WatchedKeys { tag, has_changed });
+            enter(cx, &store, api_key.as_deref()).await?;
+            return Ok(WatchedKeys { tag: current, has_changed });
         }
-        cx.pause(Duration::from_millis(left_ms.min(LOOK_PERIOD_MS))).await?;
+        cx.pause(Duration::from_millis(left_ms.min(POLL_PERIOD_MS))).await?;
         // A volatile partition lets keys expire without a commit, which is what ends a cached answer.
-        (left_ms, is_cached) = (left_ms.saturating_sub(LOOK_PERIOD_MS), store.budget.is_none());
+        (left_ms, is_cached) = (left_ms.saturating_sub(POLL_PERIOD_MS), row.budget.is_none());
     }
 }
 
-async fn tag(
+async fn current_tag(
     cx: &RequestContext,
     store: &Store,
     question: &Fingerprint,
     is_cached: bool,
 ) -> Result<String, Problem> {
     let own = store.first().of_key(question.name.as_bytes());
-    let asked = own
+    let asked: Vec<_> = own
         .siblings()
         .filter(|it| question.is_prefix || *it == own)
-        .map(|it| (it, question.clone()));
-    let answers =
-        if is_cached { cx.ask_many_recent(asked).await } else { cx.ask_many(asked).await }?;
+        .map(|it| (it, question.clone()))
+        .collect();
+    let answers = if is_cached { cx.ask_many_recent(asked) } else { cx.ask_many(asked) }.await?;
     let sum = answers.into_iter().try_fold(0_u64, |sum, it| it.map(|it| sum.wrapping_add(it)))?;
     Ok(format!("{sum:016x}"))
 }
@@ -184,25 +184,6 @@ async fn tag(
 
 /// Pause before a transaction's decision is first asked for: it takes five records.
 const DECISION_PAUSE: Duration = Duration::from_millis(10);
-
-/// Sets a key to a string. It replaces a value of any type, and its expiry.
-#[json(secret)]
-pub struct PutKey {
-    /// Which store.
-    pub store: StoreName,
-    /// Which key, at most 512 bytes.
-    pub key: String,
-    /// The value as text; with the key at most 48,000 bytes.
-    pub value: Option<String>,
-    /// The value as Base64, instead.
-    pub value_base64: Option<String>,
-    /// Milliseconds after which the key expires.
-    pub ttl_ms: Option<u64>,
-    /// The version that the key has to have; 0 if it must not be there.
-    pub if_version: Option<u64>,
-    /// A key with the scope `stores:STORE`.
-    pub api_key: Option<String>,
-}
 
 /// A write of a transaction. It has one of `value`, `value_base64` and `delete`.
 #[json]
@@ -236,7 +217,7 @@ impl KeyWrite {
 
 impl Change {
     /// A change of one key.
-    pub(super) fn of_key((key, action): (String, Action), version: Option<u64>) -> Self {
+    fn of_key((key, action): (String, Action), version: Option<u64>) -> Self {
         let conditions =
             Vec::from_iter(version.map(|version| KeyCondition { key: key.clone(), version }));
         Self { conditions, writes: vec![(key, action)] }
@@ -286,7 +267,7 @@ impl Change {
     }
 
     /// Makes the change: in one command, which waits a little for locks, or by a two-phase commit.
-    pub(super) async fn commit(
+    async fn commit(
         self,
         cx: &RequestContext,
         store: &Store,
@@ -333,9 +314,26 @@ impl Change {
     }
 }
 
+/// Sets a key to a string. It replaces a value of any type, and its expiry.
 #[operation(errors(problems()))]
-async fn put_key(request: &PutKey, cx: &RequestContext) -> Result<WrittenKey, Problem> {
-    let PutKey { store, key, value, value_base64, ttl_ms, if_version, api_key } = request.clone();
+#[json(secret)]
+async fn put_key(
+    cx: &RequestContext,
+    /// Which store.
+    store: StoreName,
+    /// Which key, at most 512 bytes.
+    key: String,
+    /// The value as text; with the key at most 48,000 bytes.
+    value: Option<String>,
+    /// The value as Base64, instead.
+    value_base64: Option<String>,
+    /// Milliseconds after which the key expires.
+    ttl_ms: Option<u64>,
+    /// The version that the key has to have; 0 if it must not be there.
+    if_version: Option<u64>,
+    /// A key with the scope `stores:STORE`.
+    api_key: Option<String>,
+) -> Result<WrittenKey, Problem> {
     let store = enter(cx, &store, api_key.as_deref()).await?;
     let write = KeyWrite { key, value, value_base64, ttl_ms, delete: false }.action()?;
     Ok(Change::of_key(write, if_version).commit(cx, &store).await??.written.remove(0))
@@ -356,7 +354,7 @@ async fn delete_entry(
     api_key: Option<String>,
 ) -> Result<(), Problem> {
     let store = enter(cx, &store, api_key.as_deref()).await?;
-    Change::of_key((key.clone(), Action::Delete), if_version).commit(cx, &store).await??;
+    Change::of_key((key, Action::Delete), if_version).commit(cx, &store).await??;
     Ok(())
 }
 
@@ -443,8 +441,8 @@ async fn acquire_lease(
     /// A key with the scope `stores:STORE`.
     api_key: Option<String>,
 ) -> Result<HeldLease, Problem> {
-    let put = Action::Put(Binary(holder.clone().into_bytes()), Some(ttl_ms));
-    change(cx, (&store, api_key.as_deref()), (key.clone(), put), None).await
+    let put = Action::Put(Binary(holder.into_bytes()), Some(ttl_ms));
+    change(cx, (&store, api_key.as_deref()), (key, put), None).await
 }
 
 /// Renews a lease that has not expired. Its token stays.
@@ -463,7 +461,7 @@ async fn renew_lease(
     /// A key with the scope `stores:STORE`.
     api_key: Option<String>,
 ) -> Result<HeldLease, Problem> {
-    let renewal = (key.clone(), Action::Renew(ttl_ms));
+    let renewal = (key, Action::Renew(ttl_ms));
     change(cx, (&store, api_key.as_deref()), renewal, Some(token)).await
 }
 
@@ -481,7 +479,7 @@ async fn release_lease(
     /// A key with the scope `stores:STORE`.
     api_key: Option<String>,
 ) -> Result<(), Problem> {
-    let release = (key.clone(), Action::Delete);
+    let release = (key, Action::Delete);
     change(cx, (&store, api_key.as_deref()), release, Some(token)).await.map(drop)
 }
 
@@ -509,6 +507,6 @@ fn check_key(key: &str) -> Result<(), KeyInputError> {
 }
 
 /// The problems that all these operations have.
-pub(super) fn problems() -> Vec<ProblemClass> {
+fn problems() -> Vec<ProblemClass> {
     [StoreAccessError::PROBLEMS, KeyInputError::PROBLEMS, KeyError::PROBLEMS].concat()
 }

@@ -9,8 +9,9 @@ use entity::builtin::prelude::*;
 use crate::stores::batch::Ready;
 use crate::stores::blob::{Binary, Blob};
 use crate::stores::events::{Audience, Listening, Published, Topic};
-use crate::stores::partition::notifications::{Invalidations, KeyChange};
-use crate::stores::partition::rows::{Collection, Listener, Messages, Partition, Signals, Type};
+use crate::stores::partition::rows::{
+    Collection, Invalidations, Listener, Messages, Partition, Signals, Type,
+};
 use crate::stores::partition::tx::Tx;
 use crate::stores::slot::PartitionId;
 use crate::stores::types::{LISTENER_TTL, Limit, ListenError};
@@ -23,18 +24,6 @@ const COUNT_MASK: u64 = u32::MAX as u64;
 
 /// Most nodes with subscribers: they are in the head.
 const LISTENERS_MAX: usize = 250;
-
-/// Messages and key events that a turn publishes to other nodes when it ends.
-#[derive(Default)]
-pub(crate) struct Outgoing {
-    messages: Vec<(Audience, Binary, Blob)>,
-    pub(super) changes: Vec<KeyChange>,
-    /// What keyspace notifications take of the messages.
-    pub(super) notified_bytes: usize,
-    /// Changed keys, each with its client.
-    pub(super) invalidated: BTreeMap<Binary, u64>,
-    pub(crate) invalidates_all: bool,
-}
 
 impl Listener {
     /// The collection that counts a topic, and the first of its 32 bits in the number of an element.

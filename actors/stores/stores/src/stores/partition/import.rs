@@ -4,7 +4,7 @@ use entity::Data;
 use entity::builtin::prelude::*;
 
 use crate::stores::blob::Binary;
-use crate::stores::http::change::Finish;
+use crate::stores::http::coordinator::Finish;
 use crate::stores::partition::rows::{
     Chunks, Consumers, Creations, Cx, Deadlines, Elements, Garbage, Groups, HASH_BYTES, Hashes,
     Holders, ID_BYTES, Keys, Locks, Part, Partition, Pending, Prepared, Raw, Refuse,

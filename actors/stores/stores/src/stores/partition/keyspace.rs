@@ -5,12 +5,11 @@ use entity::transaction::Order;
 use crate::stores::batch::{Blocked, Signal};
 use crate::stores::blob::Binary;
 use crate::stores::commands::dispatch::Error;
-use crate::stores::partition::notifications::KeyEffect;
 use crate::stores::partition::rows::{
     Collection, Consumers, Creations, Database, Deadlines, Elements, Groups, HASH_BYTES, Hashes,
     ID_BYTES, Keys, Locks, NAME_BYTES_MAX, Pending, Raw, Record, Type, Value, hash, short,
 };
-use crate::stores::partition::tx::{Cursor, Interrupt, Tx};
+use crate::stores::partition::tx::{Cursor, Interrupt, KeyEffect, Tx};
 use crate::stores::types::{KEY_BYTES_MAX, Limit, WATCHED_MAX};
 
 /// Buckets of [`Creations`]. A key that is created in the bucket of a watched, missing key aborts the transaction too.

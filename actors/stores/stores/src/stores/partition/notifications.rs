@@ -7,8 +7,8 @@ use crate::stores::events::{
     Audience, EventClasses, Invalidated, KeyObservers, KeyspaceSetting, ObserveKeys, TrackingLease,
 };
 use crate::stores::partition::channels::items;
-use crate::stores::partition::rows::{ID_BYTES, Partition, Raw, Record};
-use crate::stores::partition::tx::Tx;
+use crate::stores::partition::rows::{ID_BYTES, Invalidations, Partition, Raw, Record};
+use crate::stores::partition::tx::{KeyChange, KeyEffect, Tx};
 use crate::stores::types::LISTENER_TTL;
 
 /// Estimated overhead of a change in the effects of a turn, besides its key, in bytes.
@@ -17,28 +17,6 @@ const CHANGE_BYTES: usize = 100;
 /// Most bytes of the notifications of a turn. The rest are dropped and their subscribers closed, so that no command is
 /// refused for them. Source: what the other effects leave of a record.
 const NOTIFIED_BYTES_MAX: usize = 2_500_000;
-
-/// Effect of a call on a key.
-#[derive(Clone, Copy, Eq, PartialEq)]
-pub(super) enum KeyEffect {
-    /// It was looked up in vain.
-    Missed,
-    /// It was not there before the write that follows.
-    Created,
-    /// It has another value or expiry.
-    Written { expires: bool },
-    /// An event that does not depend on the call.
-    Event(&'static str),
-    /// An event of expiry or eviction, which no client has caused.
-    Lapsed(&'static str),
-}
-
-/// An effect that is not published yet.
-pub(super) struct KeyChange {
-    database: u8,
-    key: Vec<u8>,
-    effect: KeyEffect,
-}
 
 impl Tx<'_> {
     fn is_observed(&self) -> bool {
@@ -243,11 +221,6 @@ const KEY_BYTES: usize = 24;
 
 /// Most bytes of the invalidations of a turn. Above it, all keys are invalidated.
 const INVALIDATED_BYTES_MAX: usize = 500_000;
-
-streams! {
-    /// Changed keys. A node that has missed some tells its clients to forget all.
-    30: pub Invalidations "invalidations": [Invalidated; 64];
-}
 
 #[handlers(notifications)]
 impl Partition {

@@ -12,13 +12,11 @@ use entity::digest::sha256;
 
 use crate::stores::batch::{CountReads, Ready};
 use crate::stores::blob::{Binary, Blob};
-use crate::stores::events::{KeyObservers, Published};
+use crate::stores::events::{Invalidated, KeyObservers, Published};
 use crate::stores::http::change::Change;
 use crate::stores::old_layouts::{ConsumerV1, PartitionV1};
-use crate::stores::partition::notifications::Invalidations;
 use crate::stores::slot::PartitionId;
-use crate::stores::store::{Budget, StoreUsage};
-use crate::stores::types::PartitionUsage;
+use crate::stores::store::{Budget, PartitionUsage, StoreUsage};
 
 /// Longest name that stands whole in the key of a row, in bytes. A longer one is its beginning and a digest there, and
 /// stands whole in the row. See `ties` for the order of such names.
@@ -34,47 +32,33 @@ pub const ID_BYTES: usize = 8;
 #[derive(Clone, Eq, Ord, PartialEq, PartialOrd)]
 pub struct Raw(pub(crate) Vec<u8>);
 
-macro_rules! tables {
-    ($($(#[$doc:meta])* $tag:literal $name:literal $table:ident -> $row:ty,)+) => { $(
-        $(#[$doc])*
-        pub enum $table {}
-
-        impl Table for $table {
-            const NAME: &'static str = $name;
-            const TAG: u8 = $tag;
-            type Key = Raw;
-            type Row = $row;
-        }
-    )+ };
-}
-
 tables! {
     /// Space, name.
-    1 "keys" Keys -> Record,
+    1: pub Keys "keys": Raw => Record;
     /// Space, hash, name: the order of `SCAN`, in which a cursor is a number, and where random keys are drawn.
-    2 "hashes" Hashes -> (),
+    2: pub Hashes "hashes": Raw => ();
     /// Time, then the key of the row in [`Keys`]. Behind the highest time, the same for the first field of each hash to expire.
-    3 "deadlines" Deadlines -> (),
+    3: pub Deadlines "deadlines": Raw => ();
     /// Collection, `Part`, and what that says.
-    4 "elements" Elements -> Element,
+    4: pub Elements "elements": Raw => Element;
     /// Stream, name.
-    5 "groups" Groups -> Group,
+    5: pub Groups "groups": Raw => Group;
     /// Stream, group, name.
-    6 "consumers" Consumers -> Consumer,
+    6: pub Consumers "consumers": Raw => Consumer;
     /// Stream, group, entry.
-    7 "pending" Pending -> Delivery,
+    7: pub Pending "pending": Raw => Delivery;
     /// Id.
-    8 "chunks" Chunks -> Binary,
+    8: pub Chunks "chunks": Raw => Binary;
     /// Id of a chunk.
-    9 "holders" Holders -> Holding,
+    9: pub Holders "holders": Raw => Holding;
     /// Time at which it is due, a unique number.
-    10 "garbage" Garbage -> Refuse,
+    10: pub Garbage "garbage": Raw => Refuse;
     /// Bucket of keys: the version of the last key that was created in it.
-    11 "creations" Creations -> u64,
+    11: pub Creations "creations": Raw => u64;
     /// Name of a key: the transaction that has prepared it.
-    12 "locks" Locks -> Id,
+    12: pub Locks "locks": Raw => Id;
     /// Transaction.
-    13 "prepared" Prepared -> Change,
+    13: pub Prepared "prepared": Raw => Change;
 }
 
 streams! {
@@ -82,6 +66,8 @@ streams! {
     14: pub Signals "signals": [Ready; 64];
     /// Published messages. A node that has missed some closes its subscribers.
     15: pub Messages "messages": [Published; 1_024];
+    /// Changed keys. A node that has missed some tells its clients to forget all.
+    30: pub Invalidations "invalidations": [Invalidated; 64];
 }
 
 /// Tag that follows the collection in a key of [`Elements`].

@@ -5,12 +5,13 @@ use entity::transaction::Order;
 
 use crate::stores::blob::Binary;
 use crate::stores::commands::dispatch::size;
+use crate::stores::partition::ordered::Row;
 use crate::stores::partition::rows::{
     Chunks, Collection, Consumers, Deadlines, Element, Elements, Garbage, Groups, Holders,
     ID_BYTES, Keys, Part, Partition, Pending, Position, Raw, Record, Refuse, Stored, Type, Value,
     short,
 };
-use crate::stores::partition::tx::{Cursor, Tx};
+use crate::stores::partition::tx::{Cursor, FREEING_DUE, Tx};
 use crate::stores::store::Eviction;
 use crate::stores::types::DATABASES;
 
@@ -23,9 +24,6 @@ const WAKE_MS_MAX: u64 = 1 << 26;
 /// A volatile partition has room for as many bytes of loose chunks as its budget, within these bounds. Above that they are
 /// removed early, and their readers try again.
 const LOOSE_BYTES: (u64, u64) = (64 << 20, 256 << 20);
-
-/// The due time of rows that were discarded [to free space](Tx::free_space_soon). It tells their sweep to go on so.
-pub(super) const FREEING_DUE: u64 = 0;
 
 impl Stored for Refuse {}
 

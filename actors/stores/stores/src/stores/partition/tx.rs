@@ -6,15 +6,16 @@
 use std::collections::BTreeMap;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 
+use entity::Command;
+use entity::builtin::prelude::*;
 use entity::transaction::{Order, UnwindReason};
-use entity::{Table, Time};
 use resp::Protocol;
 
 use crate::stores::batch::{Blocked, CountReads, Ready, Signal};
 use crate::stores::blob::{Binary, Blob};
-use crate::stores::partition::channels::Outgoing;
+use crate::stores::events::Audience;
+use crate::stores::partition::ordered::Row;
 use crate::stores::partition::rows::{Cx, Garbage, Partition, Raw, Refuse, Stored, hash, mix};
-use crate::stores::partition::sweep::FREEING_DUE;
 use crate::stores::slot::PartitionId;
 use crate::stores::types::{CommandMemoryMib, Limit, MemoryLimits, SIGNALS_MAX, STEPS_MAX};
 
@@ -32,6 +33,9 @@ pub const ROW_BYTES: usize = 160;
 
 /// Steps between two yield points.
 const YIELD_STEPS: u64 = 1 << 15;
+
+/// The due time of rows that were discarded [to free space](Tx::free_space_soon). It tells their sweep to go on so.
+pub(super) const FREEING_DUE: u64 = 0;
 
 /// Why a turn is unwound.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -130,6 +134,40 @@ pub(crate) struct CallSession {
     pub(crate) is_script: bool,
 }
 
+/// Messages and key events that a turn publishes to other nodes when it ends.
+#[derive(Default)]
+pub(crate) struct Outgoing {
+    pub(super) messages: Vec<(Audience, Binary, Blob)>,
+    pub(super) changes: Vec<KeyChange>,
+    /// What keyspace notifications take of the messages.
+    pub(super) notified_bytes: usize,
+    /// Changed keys, each with its client.
+    pub(super) invalidated: BTreeMap<Binary, u64>,
+    pub(crate) invalidates_all: bool,
+}
+
+/// Effect of a call on a key.
+#[derive(Clone, Copy, Eq, PartialEq)]
+pub(super) enum KeyEffect {
+    /// It was looked up in vain.
+    Missed,
+    /// It was not there before the write that follows.
+    Created,
+    /// It has another value or expiry.
+    Written { expires: bool },
+    /// An event that does not depend on the call.
+    Event(&'static str),
+    /// An event of expiry or eviction, which no client has caused.
+    Lapsed(&'static str),
+}
+
+/// An effect that is not published yet.
+pub(super) struct KeyChange {
+    pub(super) database: u8,
+    pub(super) key: Vec<u8>,
+    pub(super) effect: KeyEffect,
+}
+
 /// Reads the rows of a range one by one, in pages that grow.
 pub(crate) struct Cursor<T: Table> {
     range: Option<(Raw, Raw)>,
@@ -147,8 +185,8 @@ impl<'a> Tx<'a> {
     }
 
     /// The turn of a query, with a copy of the head.
-    pub(crate) fn query(head: &'a mut Partition, view: &'a Cx<'_>, seed: u64) -> Self {
-        Self::new(Access::Query(view), head, (view.key(), view.now()), seed)
+    pub(crate) fn query(head: &'a mut Partition, cx: &'a Cx<'_>, seed: u64) -> Self {
+        Self::new(Access::Query(cx), head, (cx.key(), cx.now()), seed)
     }
 
     fn new(
@@ -158,7 +196,7 @@ impl<'a> Tx<'a> {
         chance: u64,
     ) -> Self {
         let command_mib = match &access {
-            Access::Query(view) => view.setting::<CommandMemoryMib>(),
+            Access::Query(cx) => cx.setting::<CommandMemoryMib>(),
             Access::Command(cx) => cx.setting::<CommandMemoryMib>(),
         };
         Self {
@@ -190,7 +228,7 @@ impl<'a> Tx<'a> {
 
     pub(crate) fn view(&self) -> &Cx<'a> {
         match &self.access {
-            Access::Query(view) => view,
+            Access::Query(cx) => cx,
             Access::Command(cx) => cx,
         }
     }
