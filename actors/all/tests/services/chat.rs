@@ -5,9 +5,9 @@ use std::time::Duration;
 use actors::accounts::api::{Secret, SetStanding, Standing};
 use actors::blocks::api::{BlockerId, Mute};
 use actors::chat::api::{
-    AddReaction, Append, ChatActivity, ChatChange, ChatFile, ChatInboxId, ChatInboxes,
-    ConversationId, Conversations, DeliverChange, Invite, Join, ListedConversations, NOTIFY_AFTER,
-    NoteRole, ReactionChange, ReadDeliveries, RestoreMessage, Seq, TakeDownMessage,
+    AddReaction, Append, ChatActivity, ChatChange, ChatFile, ChatInbox, ChatInboxId, Conversation,
+    ConversationId, DeliverChange, Invite, Join, ListedConversations, NOTIFY_AFTER, NoteRole,
+    ReactionChange, ReadDeliveries, RestoreMessage, Seq, TakeDownMessage,
 };
 use actors::chat::channel::{ActivityChannel, ActivityEvent, ConversationChannel};
 use actors::media::api::FileId;
@@ -57,7 +57,7 @@ fn create(world: &mut World, kind: &str) -> ConversationId {
 
 /// Leaves an invitation by the member, and all blocks so far, without these tables.
 fn invite_without_inviter(world: &mut World, chat: ConversationId) {
-    let inbox = Address { kind: ChatInboxes::TAG, key: user(INVITED).to_bytes() };
+    let inbox = Address { kind: ChatInbox::TAG, key: user(INVITED).to_bytes() };
     let (member, invite) = (Caller::Account(Id(MEMBER)), Invite { user: user(INVITED) });
     // Creates the inbox, unless a block has.
     world
@@ -67,7 +67,7 @@ fn invite_without_inviter(world: &mut World, chat: ConversationId) {
     world.call_as(&member, &chat, &invite).expect("members invite");
     world.settle();
     world.remove_rows(&inbox, &LATER_OF_INBOX);
-    let conversation = Address { kind: Conversations::TAG, key: chat.to_bytes() };
+    let conversation = Address { kind: Conversation::TAG, key: chat.to_bytes() };
     world.remove_rows(&conversation, &LATER_OF_CONVERSATION);
 }
 
@@ -211,7 +211,7 @@ fn a_deleted_conversation_closes_at_once_and_leaves_no_row() {
         }
     }
     world.pass(Duration::from_mins(1));
-    assert_eq!(world.row_count(&Address { kind: Conversations::TAG, key: chat.to_bytes() }), 0);
+    assert_eq!(world.row_count(&Address { kind: Conversation::TAG, key: chat.to_bytes() }), 0);
     for by in [OWNER, INVITED, 209] {
         let listed = world.ask(&ChatInboxId(user(by)), &ListedConversations {}).unwrap();
         assert!(listed.conversations.is_empty(), "{by}");

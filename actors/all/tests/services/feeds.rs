@@ -205,7 +205,7 @@ fn a_deleted_post_is_not_pulled_any_more() {
     delete(&mut world, 1, post);
     let pulled = Pulled { before: None, limit: PageLimit::MAX };
     let pulled = world.ask(&AuthorId(user(1)), &pulled).expect("it never refuses");
-    assert_eq!(pulled.posts, [kept]);
+    assert_eq!(pulled.items, [kept]);
 }
 
 #[test]

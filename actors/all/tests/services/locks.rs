@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use actors::accounts::api::{AnnounceLock, SetStanding, Standing};
-use actors::feeds::{FeedChannel, FeedEvent, FeedItem};
+use actors::feeds::api::{FeedChannel, FeedEvent, FeedItem};
 use actors::posts::api::{AuthorId, Publish, RestorePost, TakeDownPost};
 use entity::{Caller, Channel, Release};
 use serde_json::{Value, json};

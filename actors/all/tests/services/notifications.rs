@@ -8,8 +8,8 @@ use actors::chat::api::{
     RemoveFromConversation, Rewrite, Seq,
 };
 use actors::notifications::api::{
-    AddTarget, Address, Category, Delivery, DispatcherId, Dispatchers, Hide, ITEMS_MAX, InboxId,
-    Inboxes, KEYS_MAX, Language, Line, ListDeliveries, ListNotifications, Notice, NotificationId,
+    AddTarget, Address, Category, Delivery, Dispatcher, DispatcherId, Hide, ITEMS_MAX, Inbox,
+    InboxId, KEYS_MAX, Language, Line, ListDeliveries, ListNotifications, Notice, NotificationId,
     Notify, Sendable, Subject, sendable,
 };
 use actors::page::PageLimit;
@@ -125,7 +125,7 @@ fn comments_follow_edits_and_deletions_in_the_list_and_in_jobs() {
         let second = comment(&mut world, 3, &post, "second");
         let job = stored(&world).remove(0);
         if is_old {
-            forget_later_tables::<Inboxes>(&mut world);
+            forget_later_tables::<Inbox>(&mut world);
         }
 
         edit(&mut world, 2, &first, "not the latest");
@@ -237,7 +237,7 @@ fn what_an_old_inbox_did_not_list_is_still_sent() {
     let Ok(()) = world.call(&InboxId(user(READER)), &Hide { categories: categories.to_vec() });
     let post = publish(&mut world, READER, &json!({ "body": "Hello" }));
     let answer = comment(&mut world, 2, &post, "first");
-    forget_later_tables::<Inboxes>(&mut world);
+    forget_later_tables::<Inbox>(&mut world);
     let subject = Subject { author: user(READER), post: post.parse().expect("an id") };
     let jobs = categories.map(|it| Line { subject: Some(subject), ..unlisted(it, &answer) });
     let texts = |world: &mut World| jobs.each_ref().map(|it| sent(world, it));
@@ -261,7 +261,7 @@ fn a_deleted_comment_of_an_old_notification_has_no_text() {
         .map(|(by, post)| PostRef { author: user(by), post: post.parse().expect("an id") });
     let notice = Notice { excerpt: "first".to_owned(), ..Notice::of_comment(answer, post) };
     world.call(&InboxId(user(READER)), &Notify { notice }).expect("it is within the limits");
-    forget_later_tables::<Inboxes>(&mut world);
+    forget_later_tables::<Inbox>(&mut world);
 
     let job = stored(&world).remove(0);
     assert_eq!(job.excerpt, "first");
@@ -372,7 +372,7 @@ fn strangers_have_a_budget_of_their_own() {
     world.call(&DispatcherId(user(READER)), &add).expect("it is the first");
     follow(&mut world, READER, 2);
     world.settle();
-    forget_later_tables::<Dispatchers>(&mut world);
+    forget_later_tables::<Dispatcher>(&mut world);
 
     for key in 0..30 {
         notify(&mut world, 3, format!("one {key}"));

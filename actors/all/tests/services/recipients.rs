@@ -10,11 +10,10 @@ use actors::accounts::api::{
 use actors::chat::api::{Append, ConversationId, CreateConversation, Invite, Join, NOTIFY_AFTER};
 use actors::follows::api::{AcceptAll, FollowerId, RequestFollow};
 use actors::notifications::api::{
-    ACTORS_MAX, Address, Delivery, DispatcherId, InboxId, JoinAllTopic, Language, ListDeliveries,
-    ListNotifications, ListTargets, Notice, Notify, Sendable, StrangerPushes, SubscriberId,
-    sendable,
+    ACTORS_MAX, AddAddress, Address, Delivery, DispatcherId, InboxId, JoinAllTopic, Language,
+    ListDeliveries, ListNotifications, ListTargets, Notice, Notify, Sendable, StrangerPushes,
+    SubscriberId, sendable,
 };
-use actors::notifications::targets::AddAddress;
 use actors::page::PageLimit;
 use actors::posts::api::{AuthorId, SetSuspended};
 use entity::{Caller, Id, Operation, Release};

@@ -5,8 +5,9 @@ use std::time::Duration;
 use actors::accounts::api::SetStanding;
 use actors::accounts::api::Standing::{self, Active, Suspended};
 use actors::chat::api::{Append, ConversationId, Seq, StartDirect, TakeDownMessage};
-use actors::notifications::api::InboxCounts;
-use actors::notifications::{InboxChange, NotificationEvent, NotificationsChannel};
+use actors::notifications::api::{
+    InboxChange, InboxCounts, NotificationEvent, NotificationsChannel,
+};
 use actors::posts::api::{
     AuthorId, BarTag, IndexPosts, Publish, RestorePost, SetSuspended, TagName, TakeDownPost,
 };

@@ -11,14 +11,14 @@ use crate::scope::{NoRows, scope};
 
 #[data]
 #[derive(Default)]
-struct Shelf {
+pub struct Shelf {
     title: String,
     book_count: u64,
 }
 
 tables! {
-    1: Books "books": (u16, u8) => u64;
-    2: Titles "titles": (String, u8) => u64;
+    1: pub Books "books": (u16, u8) => u64;
+    2: pub Titles "titles": (String, u8) => u64;
 }
 
 #[actor("library.shelf", key = u64, tables(Books, Titles), handlers(stock))]

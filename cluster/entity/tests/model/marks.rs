@@ -14,7 +14,7 @@ use crate::scope::{NoRows, scope};
 
 #[data]
 #[derive(Default)]
-struct Door {}
+pub struct Door {}
 
 #[data]
 struct Opened {}

@@ -12,7 +12,7 @@ use roost::{Data, Execution, Key, Progress, Release};
 
 #[data]
 #[derive(Default)]
-struct Meter {
+pub struct Meter {
     value: u64,
 }
 

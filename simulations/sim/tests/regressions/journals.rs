@@ -24,11 +24,14 @@ tables! {
     1: pub(crate) Pages "pages": u64 => String;
 }
 
+/// Writes all pages, and replies the new edition.
+#[data]
+pub(crate) struct Rewrite;
+
 #[actor("sim.book", key = u64, id = 60_090, tables(Pages), long_answers, volatile = is_volatile)]
 impl Book {
-    /// Writes all pages, and replies the new edition.
     #[command(1)]
-    fn rewrite(&mut self, cx: &mut Context) -> u64 {
+    fn rewrite(&mut self, Rewrite: Rewrite, cx: &mut Context) -> u64 {
         cx.allow_bulk();
         self.edition += 1;
         (0..PAGES).for_each(|it| cx.put::<Pages>(&it, &page(self.edition, it)));
@@ -36,7 +39,7 @@ impl Book {
     }
 
     #[query(1)]
-    fn read_all(&self, cx: &Context) -> String {
+    fn read_all(&self, ReadAll: ReadAll, cx: &Context) -> String {
         cx.scan_all::<Pages>(1_000).into_iter().map(|it| it.1).collect()
     }
 }
@@ -45,18 +48,21 @@ fn is_volatile(key: &[u8]) -> bool {
     u64::from_bytes(key) == Some(VOLATILE)
 }
 
+#[data]
+pub(crate) struct ReadAll;
+
 fn page(edition: u64, number: u64) -> String {
     format!("{edition:5}{number:5}").repeat(PAGE_BYTES / 10)
 }
 
 impl Cluster {
     async fn rewrite(&self, node: NodeId, book: u64) -> u64 {
-        let command = request(Call::command(&book, &Rewrite {}));
+        let command = request(Call::command(&book, &Rewrite));
         reply(&self.node(node).client.command(Caller::Operator, None, command).boxed_local().await)
     }
 
     async fn has_edition(&self, node: NodeId, book: u64, edition: u64) -> bool {
-        let query = vec![request(Call::query(&book, &ReadAll {}))];
+        let query = vec![request(Call::query(&book, &ReadAll))];
         let answers = self.node(node).client.ask(Caller::Operator, query).boxed_local().await;
         reply::<String>(&answers[0]) == (0..PAGES).map(|it| page(edition, it)).collect::<String>()
     }

@@ -9,13 +9,11 @@ use actors::chat::api::{ChatChange, ConversationId, DeliverChange, Seq, Summariz
 use actors::chat::channel::{ConversationChannel, InboxChannel};
 use actors::chat::read::{ChatHistory, ConversationMembers};
 use actors::notifications::api::{
-    Delivery, HearAuthor, InboxId, Language, ListNotifications, Sendable, SubscriberId, sendable,
+    Delivery, HearAuthor, InboxChange, InboxId, Language, ListNotifications, MyNotifications,
+    NotificationEvent, NotificationsChannel, Sendable, SubscriberId, sendable,
 };
-use actors::notifications::my_notifications::MyNotifications;
-use actors::notifications::{InboxChange, NotificationEvent, NotificationsChannel};
 use actors::objects::api::Condition;
-use actors::presence::api::PresenceId;
-use actors::presence::watch::PresenceChannel;
+use actors::presence::api::{PresenceChannel, PresenceId};
 use actors::warehouse::api::{LastFile, next_file};
 use entity::service::registry;
 use entity::{Caller, Channel, Id};

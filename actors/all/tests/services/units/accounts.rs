@@ -367,8 +367,8 @@ mod token {
 }
 
 mod totp {
-    use base::accounts::api::{Password, PasswordHash, Profile};
-    use base::accounts::second_factor::{SetUpSecondFactor, TotpKey, step};
+    use base::accounts::api::{Password, PasswordHash, Profile, SetUpSecondFactor};
+    use base::accounts::second_factor::{TotpKey, step};
     use entity::operation::Done;
     use entity::registry::Outcome;
     use entity::{Answer, Caller, Data, Id, Operation, Release, Time};

@@ -4,7 +4,7 @@ mod channel {
     use base::accounts::api::{Account, UserId};
     use entity::operation::Step;
     use entity::{Caller, Channel, Id, Kind};
-    use social::feeds::{FeedChannel, FeedItem};
+    use social::feeds::api::{FeedChannel, FeedItem};
     use social::posts::api::{Author, PostId};
 
     use crate::units::lone::run_scripted;
@@ -62,8 +62,7 @@ mod cursor {
 mod merge {
     use base::accounts::api::UserId;
     use entity::Id;
-    use social::feeds::api::{FeedPost, NewestPosts, SourceList};
-    use social::feeds::home_feed::Merge;
+    use social::feeds::api::{FeedPost, Merge, NewestPosts, SourceList};
     use social::posts::api::{PostId, PostIdsPage};
 
     fn post(number: u128) -> PostId {
@@ -143,8 +142,7 @@ mod merge {
 
 mod public_feed {
     use entity::{Address, ChannelType, Key, Kind};
-    use social::feeds::api::{Feed, FeedId};
-    use social::feeds::public_feed::PublicChannel;
+    use social::feeds::api::{Feed, FeedId, PublicChannel};
 
     #[test]
     fn only_the_public_feed_is_public() {
@@ -159,7 +157,7 @@ mod rank {
     use std::time::Duration;
 
     use entity::Time;
-    use social::feeds::rank::{doublings, rank_of};
+    use social::feeds::api::{doublings, rank_of};
 
     #[test]
     fn reactions_lift_a_post_by_hours() {

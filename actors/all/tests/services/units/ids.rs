@@ -1,8 +1,9 @@
 //! Unit tests of the service `ids`.
 
 mod format {
-    use base::ids::api::{EPOCH, GeneratorId, Place, SEQUENCE_MAX};
-    use base::ids::operations::{IdFields, IdFormat, read, write};
+    use base::ids::api::{
+        EPOCH, GeneratorId, IdFields, IdFormat, Place, SEQUENCE_MAX, read, write,
+    };
     use entity::Time;
 
     const SEED: [u8; 32] = [7; 32];

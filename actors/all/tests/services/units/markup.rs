@@ -2,9 +2,9 @@
 #![expect(clippy::unwrap_used, reason = "a test")]
 
 use entity::Key;
-use social::posts::markup::links::links;
-use social::posts::markup::marks::{handle, marked, tag};
-use social::posts::markup::{MENTIONS_MAX, TAG_CHARS_MAX, TAGS_MAX, TagName, mentions, tags};
+use social::posts::markup::{
+    MENTIONS_MAX, TAG_CHARS_MAX, TAGS_MAX, TagName, handle, links, marked, mentions, tag, tags,
+};
 
 /// A line of `cases.txt` with its `\u{…}` replaced.
 fn unescaped(line: &str) -> String {

@@ -1,8 +1,7 @@
 //! Unit tests of the service `notifications`.
 
 mod address {
-    use social::notifications::api::{Address, TargetError};
-    use social::notifications::targets::{ENDPOINT_BYTES_MAX, TOKEN_BYTES_MAX};
+    use social::notifications::api::{Address, ENDPOINT_BYTES_MAX, TOKEN_BYTES_MAX, TargetError};
 
     /// A point of the curve as browsers send it, with another first byte, and with another length.
     fn key(first: &str, chars: usize) -> String {
@@ -282,8 +281,7 @@ mod compose {
 mod item {
     use base::accounts::api::UserId;
     use entity::{Id, Time};
-    use social::notifications::Item;
-    use social::notifications::api::Notice;
+    use social::notifications::api::{Item, Notice};
 
     fn comment(number: u64, user: u128) -> Notice {
         let notice = Notice::new("comment", format!("c{number}"));
@@ -394,8 +392,7 @@ mod names {
 }
 
 mod notice {
-    use social::notifications::api::{Notice, NoticeError, excerpt};
-    use social::notifications::notice::LINK_BYTES_MAX;
+    use social::notifications::api::{LINK_BYTES_MAX, Notice, NoticeError, excerpt};
 
     #[test]
     fn notices_are_checked() {
@@ -533,8 +530,9 @@ mod preferences {
 }
 
 mod template {
-    use social::notifications::api::{Category, Language, SetTemplate, TemplateError};
-    use social::notifications::template::PlaceholderValues;
+    use social::notifications::api::{
+        Category, Language, PlaceholderValues, SetTemplate, TemplateError,
+    };
 
     #[test]
     fn values_are_not_taken_for_templates() {
@@ -583,8 +581,7 @@ mod template {
 mod unsubscribe {
     use base::accounts::api::{Secret, UserId};
     use entity::Id;
-    use social::notifications::api::TargetId;
-    use social::notifications::unsubscribe::{NoUnsubscribeToken, UnsubscribeToken};
+    use social::notifications::api::{NoUnsubscribeToken, TargetId, UnsubscribeToken};
 
     #[test]
     fn a_token_comes_back_from_its_text() {

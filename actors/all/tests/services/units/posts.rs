@@ -6,8 +6,7 @@ mod attach {
     use files::media::api::{FileId, FileState, FileView};
     use files::videos::api::{Rate, Source, VideoId, VideoState, VideoView};
     use social::polls::api::PollId;
-    use social::posts::api::{NewAttachment, PublishError};
-    use social::posts::new_post::{check, video};
+    use social::posts::api::{NewAttachment, PublishError, check, video};
 
     #[test]
     fn attachments_are_counted() {

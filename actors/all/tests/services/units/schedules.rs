@@ -126,8 +126,7 @@ mod rule {
 
 mod schedule_name {
     use base::jobs::api::QueueOwnerId;
-    use base::schedules::api::{ListSchedules, ScheduleName};
-    use base::schedules::schedule_name::NAME_CHARS_MAX;
+    use base::schedules::api::{ListSchedules, NAME_CHARS_MAX, ScheduleName};
 
     use super::with_schedules;
 

@@ -4,12 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use actors::accounts::api::{SessionId, UserId};
-use actors::feeds::Pushed;
-use actors::feeds::api::{Feed, FeedId};
-use actors::follows::Changes;
-use actors::follows::api::{Follower, FollowerId};
-use actors::posts::Posted;
-use actors::posts::api::{Author, AuthorId};
+use actors::feeds::api::{Feed, FeedId, Pushed};
+use actors::follows::api::{Changes, Follower, FollowerId};
+use actors::posts::api::{Author, AuthorId, Posted};
 use cluster::stream::StreamId;
 use entity::{Address, Key, Kind, Stream, Time};
 use serde_json::{Value, json};

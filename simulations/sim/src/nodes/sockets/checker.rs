@@ -4,9 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use actors::accounts::api::UserId;
-use actors::feeds::FeedItem;
-use actors::follows::FollowsEvent;
-use actors::posts::PostChange;
+use actors::feeds::api::FeedItem;
+use actors::follows::api::FollowsEvent;
+use actors::posts::api::PostChange;
 use entity::{Data, Offset, Time};
 use serde_json::{Value, json};
 use workload::holds;
