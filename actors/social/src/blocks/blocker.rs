@@ -1,16 +1,133 @@
-//! Blocker entity: whom one user blocks and mutes, and who blocks the user.
+//! Blocker entity: whom one user blocks and mutes, and who blocks the user. With the checks that other services make.
+
+use std::collections::BTreeSet;
 
 use base::accounts::api::{AllUsers, UserId};
 use base::closing::go_on;
-use base::page::{PageLimit, page};
+use base::page::PageLimit;
+use entity::Command;
 use entity::builtin::prelude::*;
+use entity::operation::ASKED_MAX;
 
-use crate::blocks::hidden::RequireUnblocked;
-use crate::blocks::types::{
-    BARRED_MAX, BarredPage, BarredUser, BlockError, BlockedError, BlockerId, FOUND_MAX, FindHidden,
-    HiddenUser, HiddenUsers, UnblockAll, UserBlocked, UserHidden, UserShown, UserUnblocked,
-};
 use crate::follows::api::{ListedUser, PeoplePage, people};
+
+event! {
+    UserBlocked "blocks.blocked"
+    UserUnblocked "blocks.unblocked"
+    UserHidden "blocks.hidden"
+    UserShown "blocks.shown"
+}
+
+/// A user blocks another one: neither sees or reaches the other.
+#[data(json)]
+pub struct UserBlocked {
+    /// Who blocks.
+    pub actor: UserId,
+    /// Whom.
+    pub user: UserId,
+}
+
+impl UserBlocked {
+    /// Each of the two users with the other one.
+    pub fn sides(&self) -> [(UserId, UserId); 2] {
+        [(self.actor, self.user), (self.user, self.actor)]
+    }
+}
+
+/// A user blocks another one no more. The other one may still block them.
+#[data(json)]
+pub struct UserUnblocked {
+    /// Who had blocked.
+    pub actor: UserId,
+    /// Whom.
+    pub user: UserId,
+}
+
+/// A user is not to see another one any more, because of a block by one of the two, or of a mute.
+#[data(json)]
+pub struct UserHidden {
+    /// Who is not to see.
+    pub reader: UserId,
+    /// Whom.
+    pub user: UserId,
+}
+
+/// A user is to see another one again: neither blocks the other, and there is no mute.
+#[data(json)]
+pub struct UserShown {
+    /// Who sees again.
+    pub reader: UserId,
+    /// Whom.
+    pub user: UserId,
+}
+
+/// Names a user as one who blocks and mutes others. Lives where the user's account lives.
+#[data]
+#[derive(Copy, Ord, PartialOrd)]
+pub struct BlockerId(pub UserId);
+
+entity::key! { BlockerId(UserId) }
+
+/// Most users that one user blocks, and most that one mutes.
+pub const BARRED_MAX: u32 = 10_000;
+
+/// Most users in one [`FindHidden`].
+pub const FOUND_MAX: usize = ASKED_MAX;
+
+/// Most blocks of each kind removed by one command: each is told to several entities.
+const PAGE: usize = 50;
+
+/// Users whom a user is not to see.
+#[data]
+pub struct HiddenUsers {
+    /// In the order asked, at most [`FOUND_MAX`]. Those who are to be seen are not among them.
+    pub users: Vec<HiddenUser>,
+}
+
+/// A user whom another one is not to see.
+#[data]
+#[derive(Copy)]
+pub struct HiddenUser {
+    pub user: UserId,
+    /// Whether the reader blocks them.
+    pub is_blocked: bool,
+    /// Whether they block the reader.
+    pub is_blocking: bool,
+    /// Whether the reader mutes them.
+    pub is_muted: bool,
+}
+
+/// Some of the users that a user blocks or mutes.
+#[data]
+pub struct BarredPage {
+    /// In the order of their ids, at most as many as wanted.
+    pub users: Vec<BarredUser>,
+    /// The cursor of the next page.
+    pub next: Option<UserId>,
+}
+
+/// A user who is blocked or muted.
+#[data(json)]
+#[derive(Copy)]
+pub struct BarredUser {
+    /// Who.
+    pub user: UserId,
+    /// Since when.
+    pub since: Time,
+}
+
+refusals! {
+    /// Why a user is not blocked or muted.
+    pub BlockError {
+        Oneself => 422 "block_self" "You cannot block or mute yourself; name another user.",
+        Full => 409 "blocks_full" "You can block {BARRED_MAX} users and mute as many; take some back first.",
+    }
+
+    /// Why something cannot be done with what belongs to another user.
+    pub BlockedError {
+        Blocked => 403 "user_blocked" "One of you blocks the other: neither can react to, comment on, write to or follow the other.",
+    }
+}
 
 /// A user as one who blocks and mutes others.
 #[data]
@@ -108,40 +225,39 @@ impl Blocker {
 
     /// Tells a user that another one blocks them. A repeat changes nothing.
     #[command(5)]
-    fn note_blocked(
-        &mut self,
-        cx: &mut Context,
-        /// Who blocks.
-        by: UserId,
-    ) {
+    fn note_blocked(&mut self, cx: &mut Context, by: UserId) {
         changing(by, cx, |cx| cx.put::<BlockedBy>(&by, &()));
     }
 
     /// Tells a user that another one blocks them no more. A repeat changes nothing.
     #[command(6, frees_space)]
-    fn note_unblocked(
-        &mut self,
-        cx: &mut Context,
-        /// Who had blocked.
-        by: UserId,
-    ) {
+    fn note_unblocked(&mut self, cx: &mut Context, by: UserId) {
         changing(by, cx, |cx| cx.remove::<BlockedBy>(&by));
     }
 
+    /// Changes nothing, and is refused while one of the two users blocks the other.
     #[command(8)]
+    #[data(release = 5)]
     fn require_unblocked(
         &mut self,
-        require: RequireUnblocked,
         cx: &mut Context,
+        /// The other user.
+        user: UserId,
     ) -> Result<(), BlockedError> {
-        let is_barred = look(require.user, cx).is_some_and(|it| it.is_blocked || it.is_blocking);
+        let is_barred = hidden_user(user, cx).is_some_and(|it| it.is_blocked || it.is_blocking);
         if is_barred { Err(BlockedError::Blocked) } else { Ok(()) }
     }
 
+    /// Asks which of some users the user is not to see, and why.
     #[query(1)]
-    fn find_hidden(&self, find: FindHidden, cx: &Context) -> HiddenUsers {
-        let users = find.users.into_iter().take(FOUND_MAX);
-        HiddenUsers { users: users.filter_map(|it| look(it, cx)).collect() }
+    fn find_hidden(
+        &self,
+        cx: &Context,
+        /// Whom, at most [`FOUND_MAX`].
+        users: Vec<UserId>,
+    ) -> HiddenUsers {
+        let users = users.into_iter().take(FOUND_MAX);
+        HiddenUsers { users: users.filter_map(|it| hidden_user(it, cx)).collect() }
     }
 
     /// Asks for the ids of all whom the user blocks or mutes, and of the first [`BARRED_MAX`] who block the user.
@@ -183,26 +299,31 @@ impl Blocker {
         barred::<Muted>(cursor, limit, cx)
     }
 
+    /// Takes back all blocks and mutes of the user and all blocks by others, page by page, because the account was deleted.
     #[command(7, frees_space)]
-    fn unblock_all(&mut self, all: UnblockAll, cx: &mut Context) -> Result<(), Never> {
+    fn unblock_all(
+        &mut self,
+        cx: &mut Context,
+        /// Whether it is the last time: the first time it comes again later, for requests that were still under way.
+        is_last: bool,
+    ) {
         let closed = cx.key().0;
         let blocked = cx.scan_all::<Blocked>(PAGE);
         let muted = cx.scan_all::<Muted>(PAGE);
         let blocked_by = cx.scan_all::<BlockedBy>(PAGE);
         for (user, _) in &blocked {
-            self.handle(Unblock { user: *user }, cx)?;
+            self.unblock(cx, *user);
         }
         for (user, _) in &muted {
-            self.handle(Unmute { user: *user }, cx)?;
+            self.unmute(cx, *user);
         }
         for (by, ()) in &blocked_by {
-            self.handle(NoteUnblocked { by: *by }, cx)?;
+            self.note_unblocked(cx, *by);
             cx.send(&BlockerId(*by), &Unblock { user: closed });
         }
 
         let had_some = !(blocked.is_empty() && muted.is_empty() && blocked_by.is_empty());
-        go_on(had_some, all.is_last, |is_last| UnblockAll { is_last }, cx);
-        Ok(())
+        go_on(had_some, is_last, |is_last| UnblockAll { is_last }, cx);
     }
 }
 
@@ -213,27 +334,27 @@ fn check_room(actor: UserId, user: UserId, count: u32) -> Result<(), BlockError>
     if count == BARRED_MAX { Err(BlockError::Full) } else { Ok(()) }
 }
 
-/// Changes what stands between the user and another one, and publishes it if that hides them, or shows them again.
+/// Changes the blocks or the mute between the user and another one, and publishes it if that hides them, or shows them again.
 fn changing<'a>(
     user: UserId,
     cx: &mut Context<'a, Blocker>,
     change: impl FnOnce(&mut Context<'a, Blocker>),
 ) {
-    let was_hidden = look(user, cx).is_some();
+    let was_hidden = hidden_user(user, cx).is_some();
     change(cx);
     let reader = cx.key().0;
-    match (was_hidden, look(user, cx).is_some()) {
+    match (was_hidden, hidden_user(user, cx).is_some()) {
         (false, true) => cx.publish(&UserHidden { reader, user }),
         (true, false) => cx.publish(&UserShown { reader, user }),
         (true, true) | (false, false) => {}
     }
 }
 
-/// Why a user is not to be seen; nothing if they are.
-fn look(user: UserId, view: &Context<'_, Blocker>) -> Option<HiddenUser> {
-    let is_blocked = view.get::<Blocked>(&user).is_some();
-    let is_blocking = view.get::<BlockedBy>(&user).is_some();
-    let is_muted = view.get::<Muted>(&user).is_some();
+/// The reasons for which a user is hidden, if there are any.
+fn hidden_user(user: UserId, cx: &Context<'_, Blocker>) -> Option<HiddenUser> {
+    let is_blocked = cx.get::<Blocked>(&user).is_some();
+    let is_blocking = cx.get::<BlockedBy>(&user).is_some();
+    let is_muted = cx.get::<Muted>(&user).is_some();
     let found = HiddenUser { user, is_blocked, is_blocking, is_muted };
     (is_blocked || is_blocking || is_muted).then_some(found)
 }
@@ -241,54 +362,42 @@ fn look(user: UserId, view: &Context<'_, Blocker>) -> Option<HiddenUser> {
 fn barred<T: Table<Key = UserId, Row = Time>>(
     cursor: Option<UserId>,
     limit: PageLimit,
-    view: &Context<'_, Blocker>,
+    cx: &Context<'_, Blocker>,
 ) -> BarredPage {
-    let from = cursor.map_or(UserId::MIN, UserId::next);
-    let (rows, next) = page(view.scan::<T>(&from, limit.items() + 1), limit.items());
-    let users = rows.into_iter().map(|(user, since)| BarredUser { user, since });
+    let Page { items, next } = cx.page::<T>(cursor.as_ref(), limit.items());
+    let users = items.into_iter().map(|(user, since)| BarredUser { user, since });
     BarredPage { users: users.collect(), next }
 }
 
-// Blocker entity: removal of all blocks and mutes of a deleted account.
-
-/// Most blocks of each kind removed by one command: each is told to several entities.
-const PAGE: usize = 50;
-
-// List operations: whom the user blocks, and whom the user mutes.
-
 /// Asks whom the user blocks, in the order of their ids.
-#[json]
-pub struct MyBlocks {
-    /// The `next` of the page before; begins with the first when not given.
-    pub cursor: Option<UserId>,
-    /// Most users wanted: 1 to 100, 20 when not given.
-    #[serde(default)]
-    pub limit: PageLimit,
-}
-
-/// Asks whom the user mutes, in the order of their ids.
-#[json]
-pub struct MyMutes {
-    /// The `next` of the page before; begins with the first when not given.
-    pub cursor: Option<UserId>,
-    /// Most users wanted: 1 to 100, 20 when not given.
-    #[serde(default)]
-    pub limit: PageLimit,
-}
-
 #[operation]
-async fn my_blocks(request: &MyBlocks, cx: &RequestContext) -> Result<PeoplePage, Problem> {
+async fn my_blocks(
+    cx: &RequestContext,
+    /// The `next` of the page before; begins with the first when not given.
+    cursor: Option<UserId>,
+    /// Most users wanted: 1 to 100, 20 when not given.
+    #[serde(default)]
+    limit: PageLimit,
+) -> Result<PeoplePage, Problem> {
     let blocker = BlockerId(UserId(cx.account()?));
-    people(request.cursor, request.limit, cx, |cursor, limit, cx| {
+    people(cursor, limit, cx, async |cursor, limit| {
         Ok(listed(&cx.ask(&blocker, &ListBlocked { cursor, limit }).await?))
     })
     .await
 }
 
+/// Asks whom the user mutes, in the order of their ids.
 #[operation]
-async fn my_mutes(request: &MyMutes, cx: &RequestContext) -> Result<PeoplePage, Problem> {
+async fn my_mutes(
+    cx: &RequestContext,
+    /// The `next` of the page before; begins with the first when not given.
+    cursor: Option<UserId>,
+    /// Most users wanted: 1 to 100, 20 when not given.
+    #[serde(default)]
+    limit: PageLimit,
+) -> Result<PeoplePage, Problem> {
     let blocker = BlockerId(UserId(cx.account()?));
-    people(request.cursor, request.limit, cx, |cursor, limit, cx| {
+    people(cursor, limit, cx, async |cursor, limit| {
         Ok(listed(&cx.ask(&blocker, &ListMuted { cursor, limit }).await?))
     })
     .await
@@ -297,4 +406,64 @@ async fn my_mutes(request: &MyMutes, cx: &RequestContext) -> Result<PeoplePage, 
 fn listed(page: &BarredPage) -> (Vec<ListedUser>, Option<UserId>) {
     let users = page.users.iter().map(|it| ListedUser { user: it.user, since: Some(it.since) });
     (users.collect(), page.next)
+}
+
+/// Which of some users the caller is not to see: one question, and none for a caller without an account.
+pub async fn hidden(
+    users: &BTreeSet<UserId>,
+    cx: &RequestContext,
+) -> Result<BTreeSet<UserId>, Problem> {
+    Ok(find(users, cx).await?.into_iter().map(|it| it.user).collect())
+}
+
+/// Refuses what neither side of a block can do with what belongs to the other.
+pub async fn check_blocked(user: UserId, cx: &RequestContext) -> Result<(), Problem> {
+    if relation(user, cx).await?.is_some_and(|it| it.is_blocked || it.is_blocking) {
+        return Err(BlockedError::Blocked.into());
+    }
+    Ok(())
+}
+
+/// Makes a tie to a user that a block ends, such as a place on a list. A block that comes at the same moment may find
+/// nothing to end yet, so the block is checked for again, and `undo` ends the tie. The handler of `make` calls
+/// [`undo_if_blocked`], in case the request ends in between.
+pub async fn unless_blocked(
+    user: UserId,
+    cx: &RequestContext,
+    make: impl Future<Output = Result<(), Problem>>,
+    undo: impl Future<Output = Result<(), Problem>>,
+) -> Result<(), Problem> {
+    check_blocked(user, cx).await?;
+    make.await?;
+    let checked = check_blocked(user, cx).await;
+    if checked.is_err() {
+        undo.await?;
+    }
+    checked
+}
+
+/// The second check of [`unless_blocked`], as a message of the handler that makes the tie.
+pub fn undo_if_blocked<E: Entity, U: Command<Kind = E::Kind>>(
+    (owner, user): (UserId, UserId),
+    undo: &U,
+    cx: &mut Context<'_, E>,
+) {
+    cx.send_or(&BlockerId(owner), &RequireUnblocked { user }, undo);
+}
+
+/// The reasons for which a user is hidden from the caller, if there are any.
+pub async fn relation(user: UserId, cx: &RequestContext) -> Result<Option<HiddenUser>, Problem> {
+    Ok(find(&BTreeSet::from([user]), cx).await?.pop())
+}
+
+async fn find(users: &BTreeSet<UserId>, cx: &RequestContext) -> Result<Vec<HiddenUser>, Problem> {
+    let Caller::Account(reader) = *cx.caller() else { return Ok(Vec::new()) };
+    let reader = BlockerId(UserId(reader));
+    let users: Vec<UserId> = users.iter().copied().collect();
+    let questions = users.chunks(FOUND_MAX).map(|it| (reader, FindHidden { users: it.to_vec() }));
+    let mut found = Vec::new();
+    for answer in cx.ask_many(questions).await? {
+        found.extend(answer?.users);
+    }
+    Ok(found)
 }

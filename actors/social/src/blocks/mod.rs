@@ -3,27 +3,21 @@
 //! A block holds both ways; a mute only hides, and the muted user does not learn of it. One entity per user knows both,
 //! and publishes whom the user sees no more: feeds and notifications follow that.
 
-pub mod blocker;
-mod hidden;
-mod types;
+mod blocker;
 #[cfg(feature = "simulated")]
 pub mod workload;
 
 use base::accounts::api::AccountClosed;
 use entity::builtin::prelude::*;
 
-use crate::blocks::blocker::{Block, Blocker, Mute, MyBlocks, MyMutes, Unblock, Unmute};
-use crate::blocks::types::{
-    BlockerId, UnblockAll, UserBlocked, UserHidden, UserShown, UserUnblocked,
+use crate::blocks::blocker::{
+    Block, Blocker, BlockerId, Mute, MyBlocks, MyMutes, Unblock, UnblockAll, Unmute, UserBlocked,
+    UserHidden, UserShown, UserUnblocked,
 };
 
-pub use blocker::Blocked;
-
-/// What other services and plugins may use.
+/// The interface for other services and plugins.
 pub mod api {
     pub use super::blocker::*;
-    pub use super::hidden::*;
-    pub use super::types::*;
 }
 
 /// Entities, events, routes of blocks.

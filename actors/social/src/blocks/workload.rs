@@ -10,8 +10,7 @@ use workload::{
     Call, Done, Fate, Odds, PendingOperations, Rng, Under, View, Workload, Wrong, holds,
 };
 
-use crate::blocks::blocker::{Block, Mute, Unblock, Unmute};
-use crate::blocks::types::{BlockerId, FindHidden, HiddenUser};
+use crate::blocks::blocker::{Block, BlockerId, FindHidden, HiddenUser, Mute, Unblock, Unmute};
 use crate::follows::api::{AcceptRequest, FindRelation, Follow, FollowerId, RequestFollow};
 
 /// The first user of this workload.

@@ -1,4 +1,4 @@
-//! Live channel of a user's feed.
+//! Live channels of a user's feed and of the public feed.
 
 use std::collections::BTreeMap;
 
@@ -7,9 +7,8 @@ use entity::builtin::prelude::*;
 
 use crate::blocks::api::hidden;
 use crate::feeds::feed::{Feed, FeedItem, Pushed};
-use crate::feeds::home_feed::{FeedCandidate, Hydrated};
-use crate::feeds::types::HomeItem;
-use crate::posts::api::{PostId, PostRef, PostView, current_posts, has_private};
+use crate::feeds::home_feed::{FeedCandidate, HomeItem, Hydrated};
+use crate::posts::api::{PostId, PostRef, PostView, current_posts, differing_readers, has_private};
 
 /// The channel `feed:USER`.
 #[derive(Debug)]
@@ -66,7 +65,7 @@ fn has_edits(items: &[FeedItem]) -> bool {
 }
 
 /// The posts and shares that have come or changed with some items.
-pub(super) fn posts<'a>(items: impl Iterator<Item = &'a FeedItem>) -> Vec<PostRef> {
+fn posts<'a>(items: impl Iterator<Item = &'a FeedItem>) -> Vec<PostRef> {
     let posts = items.filter_map(|it| match *it {
         FeedItem::Post { author, post, .. } | FeedItem::Edited { author, post } => {
             Some(PostRef { author, post })
@@ -77,10 +76,7 @@ pub(super) fn posts<'a>(items: impl Iterator<Item = &'a FeedItem>) -> Vec<PostRe
 }
 
 /// Shows items of any feed.
-pub(crate) async fn show(
-    items: &[FeedItem],
-    cx: &RequestContext,
-) -> Result<Vec<FeedEvent>, Problem> {
+async fn show(items: &[FeedItem], cx: &RequestContext) -> Result<Vec<FeedEvent>, Problem> {
     let (mut candidates, mut known) = (Vec::new(), Vec::new());
     let hidden = hidden(&posts(items.iter()).iter().map(|it| it.author).collect(), cx).await?;
     for item in items {
@@ -117,4 +113,36 @@ pub(crate) async fn show(
         FeedItem::Withdrawn { author, post } => FeedEvent::Withdrawn { post, author },
     });
     Ok(shown.collect())
+}
+
+/// The channel `public:all`.
+#[derive(Debug)]
+pub enum PublicChannel {}
+
+impl Channel for PublicChannel {
+    const NAME: &'static str = "public";
+    const KEY: &'static str = "all";
+    const ABOUT: &'static str =
+        "The newest posts of all authors. There is one channel, `public:all`.";
+    const AUDIENCE: Audience = Audience::Everyone;
+    const VIEW: View = View::PerReader;
+    const ONLY: Option<(&'static str, &'static str)> = Some(("all", "00000000000000000000000000"));
+    type Kind = Feed;
+    type Stream = Pushed;
+    type Shown = FeedEvent;
+
+    async fn show(items: &[FeedItem], cx: &RequestContext) -> Result<Vec<FeedEvent>, Problem> {
+        show(items, cx).await
+    }
+
+    async fn differing(
+        items: &[FeedItem],
+        readers: &[Id],
+        cx: &RequestContext,
+    ) -> Result<Vec<Id>, Problem> {
+        if probe::mutant!(PublicChannelUnchecked) {
+            return Ok(Vec::new());
+        }
+        differing_readers(&posts(items.iter()), readers, cx).await
+    }
 }

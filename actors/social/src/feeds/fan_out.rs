@@ -1,14 +1,44 @@
 //! Fan-out entity: pushes an author's posts to the feeds of many followers.
 
+use std::time::Duration;
+
 use base::accounts::api::UserId;
 use entity::builtin::prelude::*;
 
-use crate::feeds::feed::{AuthorPulled, DeliverEdit, DeliverShare, Withdraw};
-use crate::feeds::types::{
-    BacklogSize, Deliver, FanOutId, FeedId, FollowersPageError, LISTING_RETRY, SpreadError,
-    TASKS_MAX,
-};
+use crate::feeds::feed::{AuthorPulled, Deliver, DeliverEdit, DeliverShare, FeedId, Withdraw};
 use crate::posts::api::{AuthorId, ListFollowers, PostId};
+
+/// Names an author as the source of pushes. Lives where the author's account lives.
+#[data]
+#[derive(Copy, Ord, PartialOrd)]
+pub struct FanOutId(pub UserId);
+
+entity::key! { FanOutId(UserId) }
+
+/// Most pushes that one author's fan-out has before it. Even for ten million followers, a day's work.
+pub const TASKS_MAX: u64 = 10_000;
+
+/// How long a fan-out waits before it asks again for followers that it was refused.
+pub const LISTING_RETRY: Duration = Duration::from_secs(1);
+
+/// How many pushes wait.
+#[data]
+pub struct BacklogSize {
+    /// At most [`TASKS_MAX`].
+    pub tasks: u64,
+}
+
+refusals! {
+    /// Why nothing is spread.
+    pub SpreadError {
+        Full => 429 "fan_out_full" "{TASKS_MAX} pushes are waiting; redrive this one once they are done.",
+    }
+
+    /// Why a page of followers is of no use.
+    pub FollowersPageError {
+        NotAsked => 409 "fan_out_page_not_asked" "The fan-out expects another page of followers, or none.",
+    }
+}
 
 /// A queue of pushes, worked off one page of followers at a time.
 ///
@@ -28,11 +58,11 @@ pub struct FanOut {
 tables! {
     /// The tasks that are not done, by number.
     1: pub Tasks "tasks": u64 => Task;
-    /// Whose posts are shared, by the number of the task that delivers the share.
+    /// The authors of shared posts, by the number of the task that delivers the share.
     2: pub SharedFrom "shared_from": u64 => UserId;
 }
 
-/// What to tell the feeds of all followers.
+/// A message for the feeds of all followers.
 #[data]
 #[derive(Copy)]
 pub enum Task {
@@ -50,12 +80,7 @@ pub enum Task {
 impl FanOut {
     /// Pushes a post into the feeds of all followers, page by page, after what came before it.
     #[command(1)]
-    fn spread(
-        &mut self,
-        cx: &mut Context,
-        /// Which post of the author.
-        post: PostId,
-    ) -> Result<(), SpreadError> {
+    fn spread(&mut self, cx: &mut Context, post: PostId) -> Result<(), SpreadError> {
         self.add(Task::Deliver { post }, cx)
     }
 
@@ -66,7 +91,6 @@ impl FanOut {
         cx: &mut Context,
         /// The id of the share.
         post: PostId,
-        /// Whose post is shared.
         of: UserId,
     ) -> Result<(), SpreadError> {
         self.add(Task::Deliver { post }, cx)?;
@@ -76,24 +100,14 @@ impl FanOut {
 
     /// Tells the feeds of all followers that a post is deleted, page by page, after what came before it.
     #[command(6)]
-    fn spread_withdrawn(
-        &mut self,
-        cx: &mut Context,
-        /// Which post of the author.
-        post: PostId,
-    ) -> Result<(), SpreadError> {
+    fn spread_withdrawn(&mut self, cx: &mut Context, post: PostId) -> Result<(), SpreadError> {
         self.add(Task::Withdraw { post }, cx)
     }
 
     /// Tells the feeds of all followers that a post was edited, page by page, after what came before it.
     #[command(8)]
     #[data(release = 5)]
-    fn spread_edit(
-        &mut self,
-        cx: &mut Context,
-        /// Which post of the author.
-        post: PostId,
-    ) -> Result<(), SpreadError> {
+    fn spread_edit(&mut self, cx: &mut Context, post: PostId) -> Result<(), SpreadError> {
         self.add(Task::Edit { post }, cx)
     }
 

@@ -5,16 +5,123 @@ use std::iter;
 
 use base::accounts::api::UserId;
 use base::closing::go_on;
-use base::page::{PageLimit, page};
+use base::page::PageLimit;
+use entity::Gather;
 use entity::builtin::prelude::*;
 use entity::limits::SCAN_ROWS_MAX;
+use entity::operation::ASKED_MAX;
 
-use crate::feeds::old_layouts::{FeedItemV1, FeedV1};
-use crate::feeds::types::{
-    Deliver, EXAMINED_MAX, FeedEntry, FeedId, FeedPage, FeedPost, ITEMS_MAX, MeasureGaps, Newest,
-    NewestPosts, SOURCES_MAX, SourceList,
-};
 use crate::posts::api::{AuthorId, MeasureGap, PostId};
+
+/// Names a user as the owner of a feed. Lives where the user's account lives.
+#[data(json)]
+#[derive(Copy, Ord, PartialOrd)]
+pub struct FeedId(pub UserId);
+
+impl FeedId {
+    /// The public feed: no user has this id, and every post comes into it.
+    pub const PUBLIC: Self = Self(UserId::MIN);
+}
+
+entity::key! { FeedId(UserId) }
+
+/// Most items that a feed keeps: people do not read on for longer than that.
+pub const ITEMS_MAX: u64 = 4_096;
+
+/// Most items that one [`Page`] looks at. Items of authors who were unfollowed are passed over, and
+/// a page must not become a walk through the whole feed because of them.
+pub const EXAMINED_MAX: usize = 1_000;
+
+/// Most authors in one answer to [`Newest`] or [`Sources`]: as many as can be asked at once.
+pub const SOURCES_MAX: usize = ASKED_MAX;
+
+/// Longest text that goes to feeds with its post, in bytes: what one command may send holds it once for every
+/// follower whom an author delivers to itself.
+pub const BODY_DELIVERED_MAX: usize = 1_000;
+
+/// Puts a post into the feed. Two deliveries are two items: links deliver exactly once.
+#[data(json, version = 2, previous = DeliverV1)]
+pub struct Deliver {
+    /// Who published it.
+    pub author: UserId,
+    /// Which post.
+    pub post: PostId,
+    /// Its text, at most [`BODY_DELIVERED_MAX`] bytes: connected followers see the post without a query to the
+    /// author. None if it is longer, or comes through the fan-out.
+    pub body: Option<String>,
+}
+
+impl Gather for MeasureGaps {
+    fn gather(&mut self, _: Self) {}
+}
+
+/// Asks for the newest posts of a page of the home feed, and for the authors who may have more of them.
+#[data(json)]
+pub struct Newest {
+    /// The page begins with the first post older than this one.
+    pub before: PostId,
+    /// Ignored. Nodes of release 4 send this layout.
+    pub item: Option<Offset>,
+    /// Most posts wanted.
+    #[serde(default)]
+    pub limit: PageLimit,
+}
+
+/// The part of a page that the feed has itself, and the authors to ask for the rest.
+#[data(version = 2)]
+pub struct NewestPosts {
+    /// The page begins with the first post older than this one.
+    pub before: PostId,
+    /// It is complete down to this one: with `posts`, and with what `sources` have.
+    pub since: PostId,
+    /// Newest first, one more than wanted at most.
+    pub posts: Vec<FeedPost>,
+    /// Authors whose posts the feed may lack.
+    pub sources: SourceList,
+    /// The newest post to take from each source that pushes the later ones, at most [`SOURCES_MAX`].
+    pub ends: Vec<FeedPost>,
+    /// Whether [`MeasureGaps`] has something to ask.
+    pub is_unmeasured: bool,
+}
+
+/// A post of a feed.
+#[data]
+#[derive(Copy)]
+pub struct FeedPost {
+    pub author: UserId,
+    pub post: PostId,
+}
+
+/// Authors to be asked for their posts.
+#[data]
+pub struct SourceList {
+    /// At most [`SOURCES_MAX`].
+    pub authors: Vec<UserId>,
+    /// Behind whom the list goes on, when there are more.
+    pub next: Option<UserId>,
+}
+
+/// Some of a feed's items.
+#[data]
+pub struct FeedPage {
+    /// Newest first, at most as many as wanted.
+    pub items: Vec<FeedEntry>,
+    /// The cursor of the next page.
+    pub next: Option<Offset>,
+}
+
+/// An item of a feed.
+#[data]
+#[derive(Copy)]
+pub struct FeedEntry {
+    /// Its place in the feed.
+    pub offset: Offset,
+    pub author: UserId,
+    pub post: PostId,
+}
+
+/// Most rows of each table removed by one command.
+const PAGE: usize = 250;
 
 /// Items read at once: mostly a page is full after the first of them.
 const READ_ITEMS: usize = 101;
@@ -28,15 +135,15 @@ const PUBLIC_EDITS_MAX: usize = 75;
 pub struct Feed {
     /// Whether there are [`HiddenAuthors`]: others' deliveries need not look. Older heads lack it, so what
     /// hidden authors push may reach the channel; pages leave it out all the same.
-    pub(super) has_hidden: bool,
+    has_hidden: bool,
 }
 
 streams! {
-    /// What was pushed, whether it is shown or not.
+    /// The pushed items, shown or not.
     1: pub Pushed "pushed": [FeedItem; ITEMS_MAX];
 }
 
-/// What was pushed.
+/// An item of the stream of a feed.
 #[data(version = 2, previous = FeedItemV1)]
 pub enum FeedItem {
     /// A followed user has published a post.
@@ -53,9 +160,9 @@ pub enum FeedItem {
 }
 
 tables! {
-    /// Whose items are shown.
+    /// The authors whose items are shown.
     2: pub FollowedAuthors "followed_authors": UserId => ();
-    /// Who has posts to pull, followed or not. Authors never cease to: what is known of them need not be
+    /// Authors with posts to pull, followed or not. Authors never cease to: what is known of them need not be
     /// forgotten when they are unfollowed, so no order of messages can lose it.
     3: pub PulledFrom "pulled_from": UserId => ();
     /// When items of the stream arrived, some of them.
@@ -154,7 +261,7 @@ impl Feed {
         author: UserId,
     ) {
         cx.put::<PulledFrom>(&author, &());
-        open(author, cx);
+        mark_pulled(author, cx);
     }
 
     /// Asks for what was pushed, newest first: items of authors who are followed now, and the user's own.
@@ -183,10 +290,12 @@ impl Feed {
         FeedPage { items, next }
     }
 
-    #[command(6)]
-    fn measure_gaps(&mut self, _: MeasureGaps, cx: &mut Context) {
+    /// Asks the authors of whom nothing is known how far their gaps reach. Pages send it while there are such authors; a
+    /// repeat asks no author twice.
+    #[command(6, json)]
+    fn measure_gaps(&mut self, cx: &mut Context) {
         let has_taken_all_in = take_in(cx);
-        let has_asked_all = ask(cx);
+        let has_asked_all = ask_for_gaps(cx);
         if !has_taken_all_in || !has_asked_all {
             cx.send(&cx.key(), &MeasureGaps {});
         }
@@ -206,7 +315,7 @@ impl Feed {
         newest: Option<PostId>,
     ) {
         if cx.get::<Gaps>(&author) == Some(Gap::Asked { at: asked }) {
-            set(author, Some(newest.map_or(Gap::Unknown, |post| Gap::Until { post })), cx);
+            set_gap(author, Some(newest.map_or(Gap::Unknown, |post| Gap::Until { post })), cx);
         }
     }
 
@@ -222,7 +331,7 @@ impl Feed {
             let is_followed = !probe::mutant!(HiddenFollowLost);
             cx.put::<HiddenAuthors>(&author, &HiddenAuthor { is_followed });
         } else {
-            add(author, cx);
+            add_author(author, cx);
         }
     }
 
@@ -238,7 +347,7 @@ impl Feed {
         if is_hidden(author, cx) {
             cx.put::<HiddenAuthors>(&author, &HiddenAuthor { is_followed: false });
         }
-        remove(author, cx);
+        remove_author(author, cx);
     }
 
     /// Tells that the user is not to see an author: no items of theirs come into the feed, whether they are followed or not.
@@ -253,7 +362,7 @@ impl Feed {
         if !is_hidden(author, cx) {
             let is_followed = is_followed(author, cx);
             cx.put::<HiddenAuthors>(&author, &HiddenAuthor { is_followed });
-            remove(author, cx);
+            remove_author(author, cx);
         }
         self.has_hidden = true;
     }
@@ -271,7 +380,7 @@ impl Feed {
         cx.remove::<HiddenAuthors>(&author);
         self.has_hidden = !cx.scan_all::<HiddenAuthors>(1).is_empty();
         if hidden.is_followed {
-            add(author, cx);
+            add_author(author, cx);
         }
     }
 
@@ -319,14 +428,20 @@ impl Feed {
         everyone(Some(after), cx)
     }
 
-    #[command(11, frees_space)]
-    fn forget_authors(&mut self, forget: ForgetAuthors, cx: &mut Context) {
+    /// Forgets all authors and posts, page by page, because the account was deleted.
+    #[command(11, frees_space, json)]
+    fn forget_authors(
+        &mut self,
+        cx: &mut Context,
+        /// Whether it is the last time: the first time it comes again later, for requests that were still under way.
+        is_last: bool,
+    ) {
         let followed = cx.scan_all::<FollowedAuthors>(PAGE);
         let hidden = cx.scan_all::<HiddenAuthors>(PAGE);
         let pulled = cx.scan_all::<PulledFrom>(PAGE);
         let arrivals = cx.scan_all::<Arrivals>(PAGE);
         for (author, ()) in &followed {
-            remove(*author, cx);
+            remove_author(*author, cx);
         }
         for (author, _) in &hidden {
             cx.remove::<HiddenAuthors>(author);
@@ -345,14 +460,14 @@ impl Feed {
             cx.remove::<TakenIn>(&());
             *self = Self::default();
         }
-        go_on(rows > 0, forget.is_last, |is_last| ForgetAuthors { is_last }, cx);
+        go_on(rows > 0, is_last, |is_last| ForgetAuthors { is_last }, cx);
     }
 }
 
 impl Feed {
     /// Whether the user is not to see an author. Costs nothing while nobody is hidden.
-    fn hides(&self, author: UserId, view: &Context<'_, Self>) -> bool {
-        self.has_hidden && is_hidden(author, view)
+    fn hides(&self, author: UserId, cx: &Context<'_, Self>) -> bool {
+        self.has_hidden && is_hidden(author, cx)
     }
 }
 
@@ -368,21 +483,21 @@ impl FeedItem {
 
 /// Whether the feed takes another edit. The public feed has only the posts of its stream, so edits must not displace them
 /// all. A user's feed gets older posts from their authors.
-fn has_room_for_edit(view: &Context<'_, Feed>) -> bool {
-    if view.key() != FeedId::PUBLIC {
+fn has_room_for_edit(cx: &Context<'_, Feed>) -> bool {
+    if cx.key() != FeedId::PUBLIC {
         return true;
     }
-    let latest = view.read_back::<Pushed>(Offset::MAX, READ_ITEMS);
+    let latest = cx.read_back::<Pushed>(Offset::MAX, READ_ITEMS);
     latest.iter().filter(|it| matches!(it.1, FeedItem::Edited { .. })).count() < PUBLIC_EDITS_MAX
 }
 
 /// Reads items backwards, in steps of [`READ_ITEMS`], only as far as they are taken.
 fn newest_first(
     mut before: Offset,
-    view: &Context<'_, Feed>,
+    cx: &Context<'_, Feed>,
 ) -> impl Iterator<Item = (Offset, FeedItem)> {
     let steps = iter::from_fn(move || {
-        let items = view.read_back::<Pushed>(before, READ_ITEMS);
+        let items = cx.read_back::<Pushed>(before, READ_ITEMS);
         before = items.last()?.0;
         Some(items)
     });
@@ -390,13 +505,13 @@ fn newest_first(
 }
 
 /// Whether an author's items are shown. The user's own always are, and everyone's in the public feed.
-pub(super) fn is_shown(author: UserId, view: &Context<'_, Feed>) -> bool {
-    let feed = view.key();
-    author == feed.0 || feed == FeedId::PUBLIC || is_followed(author, view)
+fn is_shown(author: UserId, cx: &Context<'_, Feed>) -> bool {
+    let feed = cx.key();
+    author == feed.0 || feed == FeedId::PUBLIC || is_followed(author, cx)
 }
 
-pub(super) fn is_followed(author: UserId, view: &Context<'_, Feed>) -> bool {
-    view.get::<FollowedAuthors>(&author).is_some()
+fn is_followed(author: UserId, cx: &Context<'_, Feed>) -> bool {
+    cx.get::<FollowedAuthors>(&author).is_some()
 }
 
 // Window of a feed: the posts that were pushed lately, newest first.
@@ -428,32 +543,32 @@ fn note_arrival(offset: Offset, cx: &mut Context<'_, Feed>) {
     }
 }
 
-/// What was pushed.
+/// The posts that were pushed lately.
 #[derive(Debug)]
-pub(super) struct Window {
+struct Window {
     /// Posts that are shown, with their authors.
-    pub(super) posts: BTreeMap<PostId, UserId>,
+    posts: BTreeMap<PostId, UserId>,
     /// These are all that were pushed and are as new as this one or newer.
-    pub(super) since: PostId,
+    since: PostId,
 }
 
 impl Window {
     /// Reads the posts older than `before`: the newest `count` at least, if there are as many.
-    pub(super) fn read(before: PostId, count: usize, view: &Context<'_, Feed>) -> Self {
-        let last = view.last::<Pushed>();
-        let end = end(last, view);
+    fn read(before: PostId, count: usize, cx: &Context<'_, Feed>) -> Self {
+        let last = cx.last::<Pushed>();
+        let end = end(last, cx);
         if before <= end {
             return Self { posts: BTreeMap::new(), since: end };
         }
         let mut reading = WindowScan::new(before, last);
         let mut blocks = 1;
         loop {
-            let arrivals = view.scan_back::<Arrivals>(&reading.unread, blocks);
+            let arrivals = cx.scan_back::<Arrivals>(&reading.unread, blocks);
             let oldest = arrivals.into_iter().rfind(|(offset, _)| is_whole(*offset, last));
             let since = oldest.as_ref().map_or(end, |(_, time)| published_before(*time));
             match oldest {
-                Some((offset, _)) => reading.read_to(offset, view),
-                None if end == PostId::MIN => reading.read_to(Offset(0), view),
+                Some((offset, _)) => reading.read_to(offset, cx),
+                None if end == PostId::MIN => reading.read_to(Offset(0), cx),
                 None => {}
             }
             if oldest.is_none() || reading.posts.range(since..).count() >= count {
@@ -485,19 +600,19 @@ impl WindowScan {
     }
 
     /// Reads the items behind `until`.
-    fn read_to(&mut self, until: Offset, view: &Context<'_, Feed>) {
+    fn read_to(&mut self, until: Offset, cx: &Context<'_, Feed>) {
         while until < self.unread {
             let behind = Offset(self.unread.0 + 1);
             let count = usize::try_from(self.unread.0 - until.0).unwrap_or(usize::MAX);
             let count = count.min(SCAN_ROWS_MAX);
-            for (_, item) in view.read_back::<Pushed>(behind, count) {
-                self.take(&item, view);
+            for (_, item) in cx.read_back::<Pushed>(behind, count) {
+                self.take(&item, cx);
             }
             self.unread = Offset(self.unread.0 - count as u64);
         }
     }
 
-    fn take(&mut self, item: &FeedItem, view: &Context<'_, Feed>) {
+    fn take(&mut self, item: &FeedItem, cx: &Context<'_, Feed>) {
         match *item {
             FeedItem::Withdrawn { post, .. } => {
                 self.withdrawn.insert(post);
@@ -505,7 +620,7 @@ impl WindowScan {
             FeedItem::Edited { .. } => {}
             FeedItem::Post { author, post, .. } => {
                 let is_wanted = post < self.before && !self.withdrawn.contains(&post);
-                let shown = || is_shown(author, view);
+                let shown = || is_shown(author, cx);
                 if is_wanted && *self.authors.entry(author).or_insert_with(shown) {
                     self.posts.insert(post, author);
                 }
@@ -516,9 +631,9 @@ impl WindowScan {
 
 /// All that was pushed and is as new as this post or newer is still there. [`PostId::MIN`] when nothing was ever
 /// dropped.
-fn end(last: Offset, view: &Context<'_, Feed>) -> PostId {
+fn end(last: Offset, cx: &Context<'_, Feed>) -> PostId {
     let Some(dropped @ 1..) = last.0.checked_sub(ITEMS_MAX) else { return PostId::MIN };
-    let oldest = view.scan::<Arrivals>(&Offset(dropped), 1).pop();
+    let oldest = cx.scan::<Arrivals>(&Offset(dropped), 1).pop();
     oldest.map_or(PostId::MAX, |(_, time)| published_before(time))
 }
 
@@ -538,7 +653,7 @@ fn published_before(time: Time) -> PostId {
 // it if a node is down. What was published before is the author's gap, and pages ask the author for it.
 //
 // **Every post of a followed author is in the stream, or on its way there, unless it is in the author's gap or older
-// than the [window](super::window).** Nothing is known of a new follow, so its gap has no end. The next page that is
+// than the window.** Nothing is known of a new follow, so its gap has no end. The next page that is
 // read, or one of the next arrivals, lets the feed ask how far the gap reaches (`MeasureGaps`), and the author answers
 // with its newest post of that time (`GapMeasured`). Follow, unfollow and question take the same link, so the author
 // answers while it knows the follower because of that very follow, or not at all.
@@ -549,7 +664,7 @@ fn published_before(time: Time) -> PostId {
 /// Most authors asked by one command, and most follows of an earlier release that it takes in.
 const MEASURED_MAX: usize = 250;
 
-/// Which posts of an author the stream may lack.
+/// The posts of an author that the stream may lack.
 #[data]
 #[derive(Copy)]
 pub enum Gap {
@@ -583,24 +698,19 @@ impl Gap {
 }
 
 /// The gap of an author who is followed from now on.
-pub(super) fn begin(author: UserId, cx: &mut Context<'_, Feed>) {
+fn begin_gap(author: UserId, cx: &mut Context<'_, Feed>) {
     if cx.get::<TakenIn>(&()).is_none() && !has_old_follows(cx) {
         cx.put::<TakenIn>(&(), &LAST);
     }
     let gap = unmeasured(author, cx);
     let is_forgotten = probe::mutant!(GapForgotten);
-    set(author, Some(if is_forgotten { Gap::Until { post: PostId::MIN } } else { gap }), cx);
-}
-
-/// An author who is followed no more has no gap.
-fn remove_gap(author: UserId, cx: &mut Context<'_, Feed>) {
-    set(author, None, cx);
+    set_gap(author, Some(if is_forgotten { Gap::Until { post: PostId::MIN } } else { gap }), cx);
 }
 
 /// An author has posts to pull.
-pub(super) fn open(author: UserId, cx: &mut Context<'_, Feed>) {
+fn mark_pulled(author: UserId, cx: &mut Context<'_, Feed>) {
     if cx.get::<Gaps>(&author).is_some() {
-        set(author, Some(Gap::Pulled), cx);
+        set_gap(author, Some(Gap::Pulled), cx);
     }
 }
 
@@ -608,15 +718,15 @@ pub(super) fn open(author: UserId, cx: &mut Context<'_, Feed>) {
 ///
 /// A gap that is not measured yet will reach at least to the time of the question: the author handles it later, by the
 /// hybrid clock. If it has not been asked yet, that time is now or later.
-fn newest_taken(end: PostId, author: UserId, view: &Context<'_, Feed>) -> Option<PostId> {
+fn newest_taken(end: PostId, author: UserId, cx: &Context<'_, Feed>) -> Option<PostId> {
     if probe::mutant!(GapOverread) {
         return Some(PostId::MAX);
     }
     if end < ENDLESS {
         return Some(end);
     }
-    let time = match view.get::<Gaps>(&author)? {
-        Gap::Unknown => view.now(),
+    let time = match cx.get::<Gaps>(&author)? {
+        Gap::Unknown => cx.now(),
         Gap::Asked { at } => at,
         Gap::Until { .. } | Gap::Pulled => return None,
     };
@@ -624,33 +734,33 @@ fn newest_taken(end: PostId, author: UserId, view: &Context<'_, Feed>) -> Option
 }
 
 /// Whether there are follows of an earlier release that have no gaps yet.
-fn has_old_follows(view: &Context<'_, Feed>) -> bool {
-    let taken_in = view.get::<TakenIn>(&()).unwrap_or(UserId::MIN);
-    taken_in != LAST && !view.scan::<FollowedAuthors>(&taken_in.next(), 1).is_empty()
+fn has_old_follows(cx: &Context<'_, Feed>) -> bool {
+    let taken_in = cx.get::<TakenIn>(&()).unwrap_or(UserId::MIN);
+    taken_in != LAST && !cx.scan::<FollowedAuthors>(&taken_in.next(), 1).is_empty()
 }
 
 /// Whether there are authors to be asked how far their gaps reach.
-fn has_unknown(view: &Context<'_, Feed>) -> bool {
-    !unknown(1, view).is_empty()
+fn has_unknown(cx: &Context<'_, Feed>) -> bool {
+    !unknown_gaps(1, cx).is_empty()
 }
 
 /// Behind every user.
 const LAST: UserId = UserId(Id::MAX);
 
-fn unmeasured(author: UserId, view: &Context<'_, Feed>) -> Gap {
-    if view.get::<PulledFrom>(&author).is_some() { Gap::Pulled } else { Gap::Unknown }
+fn unmeasured(author: UserId, cx: &Context<'_, Feed>) -> Gap {
+    if cx.get::<PulledFrom>(&author).is_some() { Gap::Pulled } else { Gap::Unknown }
 }
 
-fn unknown(count: usize, view: &Context<'_, Feed>) -> Vec<UserId> {
-    let ends = view.scan::<GapEnds>(&(PostId::MAX, UserId::MIN), count);
+fn unknown_gaps(count: usize, cx: &Context<'_, Feed>) -> Vec<UserId> {
+    let ends = cx.scan::<GapEnds>(&(PostId::MAX, UserId::MIN), count);
     ends.into_iter().map(|((_, author), ())| author).collect()
 }
 
 /// Asks authors how far their gaps reach. Tells whether there are no others.
-fn ask(cx: &mut Context<'_, Feed>) -> bool {
-    let (authors, at) = (unknown(MEASURED_MAX, cx), cx.now());
+fn ask_for_gaps(cx: &mut Context<'_, Feed>) -> bool {
+    let (authors, at) = (unknown_gaps(MEASURED_MAX, cx), cx.now());
     for author in &authors {
-        set(*author, Some(Gap::Asked { at }), cx);
+        set_gap(*author, Some(Gap::Asked { at }), cx);
         let question = MeasureGap { follower: cx.key().0, asked: at };
         let refused = GapMeasured { author: *author, asked: at, newest: None };
         cx.send_or(&AuthorId(*author), &question, &refused);
@@ -667,7 +777,7 @@ fn take_in(cx: &mut Context<'_, Feed>) -> bool {
     let follows = cx.scan::<FollowedAuthors>(&taken_in.next(), MEASURED_MAX);
     for (author, ()) in &follows {
         if cx.get::<Gaps>(author).is_none() {
-            set(*author, Some(unmeasured(*author, cx)), cx);
+            set_gap(*author, Some(unmeasured(*author, cx)), cx);
         }
     }
     let is_done = follows.len() < MEASURED_MAX;
@@ -676,7 +786,7 @@ fn take_in(cx: &mut Context<'_, Feed>) -> bool {
     is_done
 }
 
-fn set(author: UserId, gap: Option<Gap>, cx: &mut Context<'_, Feed>) {
+fn set_gap(author: UserId, gap: Option<Gap>, cx: &mut Context<'_, Feed>) {
     if let Some(before) = cx.get::<Gaps>(&author) {
         cx.remove::<GapEnds>(&(before.end(), author));
     }
@@ -693,7 +803,7 @@ fn set(author: UserId, gap: Option<Gap>, cx: &mut Context<'_, Feed>) {
 // what they push is dropped. Whether the user follows them is kept here until they are shown again. That is like a new
 // follow: pages ask the author for what the feed has missed.
 
-/// What is kept of a hidden author.
+/// The state of a hidden author.
 #[data]
 #[derive(Copy)]
 pub struct HiddenAuthor {
@@ -702,22 +812,22 @@ pub struct HiddenAuthor {
 }
 
 /// Whether the user is not to see an author.
-pub(super) fn is_hidden(author: UserId, view: &Context<'_, Feed>) -> bool {
-    view.get::<HiddenAuthors>(&author).is_some()
+fn is_hidden(author: UserId, cx: &Context<'_, Feed>) -> bool {
+    cx.get::<HiddenAuthors>(&author).is_some()
 }
 
 /// Shows the posts of an author from now on.
-fn add(author: UserId, cx: &mut Context<'_, Feed>) {
+fn add_author(author: UserId, cx: &mut Context<'_, Feed>) {
     if !is_followed(author, cx) {
-        begin(author, cx);
+        begin_gap(author, cx);
         cx.put::<FollowedAuthors>(&author, &());
     }
 }
 
 /// Passes over the posts of an author from now on.
-pub(super) fn remove(author: UserId, cx: &mut Context<'_, Feed>) {
+fn remove_author(author: UserId, cx: &mut Context<'_, Feed>) {
     cx.remove::<FollowedAuthors>(&author);
-    remove_gap(author, cx);
+    set_gap(author, None, cx);
 }
 
 // Newest posts of a feed: those of its stream, and the authors who have to be asked for others.
@@ -749,9 +859,9 @@ impl PageReach {
 
     /// The ends and authors of the gaps that reach into the page; none when they are too many. Each gap ends with a post,
     /// which fills the page as well, so there are few of them even if nobody whom the user follows has published since.
-    fn gaps(&mut self, view: &Context<'_, Feed>) -> Option<Vec<(PostId, UserId)>> {
+    fn gaps(&mut self, cx: &Context<'_, Feed>) -> Option<Vec<(PostId, UserId)>> {
         let mut gaps = Vec::new();
-        for (end, author) in gap_ends(view) {
+        for (end, author) in gap_ends(cx) {
             if end < self.since {
                 break;
             }
@@ -769,10 +879,10 @@ impl PageReach {
 }
 
 /// Gaps with a post, the latest end first, read only as far as they are taken.
-fn gap_ends(view: &Context<'_, Feed>) -> impl Iterator<Item = (PostId, UserId)> {
+fn gap_ends(cx: &Context<'_, Feed>) -> impl Iterator<Item = (PostId, UserId)> {
     let mut before = (PostId::MAX, UserId(Id::MAX));
     let steps = iter::from_fn(move || {
-        let ends = view.scan_back::<GapEnds>(&before, READ_GAPS);
+        let ends = cx.scan_back::<GapEnds>(&before, READ_GAPS);
         before = ends.last()?.0;
         Some(ends)
     });
@@ -780,23 +890,44 @@ fn gap_ends(view: &Context<'_, Feed>) -> impl Iterator<Item = (PostId, UserId)> 
 }
 
 /// Everybody whom the user follows, and the user, page by page.
-fn everyone(after: Option<UserId>, view: &Context<'_, Feed>) -> SourceList {
-    let from = after.map_or(UserId::MIN, UserId::next);
-    let (follows, next) = page(view.scan::<FollowedAuthors>(&from, SOURCES_MAX), SOURCES_MAX - 1);
-    let own = after.is_none().then_some(view.key().0);
+fn everyone(after: Option<UserId>, cx: &Context<'_, Feed>) -> SourceList {
+    let entity::Page { items: follows, next } =
+        cx.page::<FollowedAuthors>(after.as_ref(), SOURCES_MAX - 1);
+    let own = after.is_none().then_some(cx.key().0);
     let authors = own.into_iter().chain(follows.into_iter().map(|(author, ())| author)).collect();
     SourceList { authors, next }
 }
 
-// Feed entity: removal of the feed of a deleted account.
+// Stored layouts of earlier releases.
 
-/// Most rows of each table removed by one command.
-const PAGE: usize = 250;
+base::old_layouts! {
+    pub struct DeliverV1 for Deliver { author: UserId, post: PostId; body = None }
+}
 
-/// Forgets all authors and posts, page by page, because the account was deleted.
-#[data(json)]
-#[derive(Copy)]
-pub struct ForgetAuthors {
-    /// Whether it is the last time: the first time it comes again later, for requests that were still under way.
-    pub is_last: bool,
+/// [`Feed`] without hidden authors.
+#[data]
+pub struct FeedV1 {}
+
+impl From<FeedV1> for Feed {
+    fn from(_: FeedV1) -> Self {
+        Self::default()
+    }
+}
+
+/// [`FeedItem`] without a text.
+#[data]
+pub enum FeedItemV1 {
+    /// [`FeedItem::Post`]
+    Post { author: UserId, post: PostId },
+    /// [`FeedItem::Withdrawn`]
+    Withdrawn { author: UserId, post: PostId },
+}
+
+impl From<FeedItemV1> for FeedItem {
+    fn from(old: FeedItemV1) -> Self {
+        match old {
+            FeedItemV1::Post { author, post } => Self::Post { author, post, body: None },
+            FeedItemV1::Withdrawn { author, post } => Self::Withdrawn { author, post },
+        }
+    }
 }

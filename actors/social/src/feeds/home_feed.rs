@@ -1,24 +1,27 @@
-//! Reading a feed: merges pushed and pulled posts into a page and hydrates it, for the home feed and for any set of
-//! authors.
+//! Reading a feed: merges pushed and pulled posts into a page, hydrates it and ranks it. For the home feed, the public
+//! feed, and any set of authors.
 
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
+use std::str::FromStr;
+use std::time::Duration;
 
-use base::accounts::api::{AccountProfile, Profile, UserId};
+use base::accounts::api::{AccountProfile, HandleName, Profile, UserId};
+use base::custom::Custom;
 use base::page::PageLimit;
+use base::text::text;
 use entity::builtin::prelude::*;
 use entity::operation::STEPS_MAX;
 
 use crate::blocks::api::hidden;
-use crate::feeds::feed::Sources;
-use crate::feeds::rank::rank;
-use crate::feeds::types::{
-    Cursor, FeedId, HomeFeedError, HomeItem, MeasureGaps, Newest, NewestPosts, SOURCES_MAX, Share,
-};
+use crate::feeds::feed::{FeedId, MeasureGaps, Newest, NewestPosts, Page, SOURCES_MAX, Sources};
 use crate::follows::api::FOLLOWING_MAX;
 use crate::posts::api::{
-    AuthorId, PostId, PostIds, PostIdsPage, PostRef, PostView, look_up, look_up_for_feed,
+    Attachment, AuthorId, Mention, PostId, PostIds, PostIdsPage, PostRef, PostView, Visibility,
+    look_up, look_up_for_feed,
 };
-use crate::reactions::api::engagement;
+use crate::reactions::api::{Engagement, ListOwn, Reaction, ReactorId, engagement};
 
 /// Most steps that one round of a request takes: the feed names all whom a user may follow, list by list, and each
 /// list of authors is asked; some authors are asked again; then texts and names are read.
@@ -63,6 +66,13 @@ pub struct HomePage {
     pub items: Vec<HomeItem>,
     /// Where to go on (`cursor`), when there may be more.
     pub next: Option<Cursor>,
+}
+
+refusals! {
+    /// Why there is no page.
+    pub HomeFeedError {
+        CursorInvalid => 422 "invalid_input" "The cursor is not the `next` of a page; begin without one.",
+    }
 }
 
 #[operation(errors(HomeFeedError))]
@@ -133,12 +143,54 @@ impl UncheckedPage {
     }
 }
 
+// Public feed: the newest posts of all authors, for visitors without an account.
+
+/// Most rounds of a page. Each replaces what the reader does not see of the one before.
+const PUBLIC_ROUNDS_MAX: usize = 4;
+
+/// Some of the public feed.
+#[json]
+pub struct PublicPage {
+    /// Newest first, at most as many as wanted. There may be fewer although more follow.
+    pub items: Vec<HomeItem>,
+    /// Where to go on (`cursor`), when there may be more.
+    pub next: Option<Offset>,
+}
+
+/// Asks for the newest posts of all authors.
+#[operation]
+async fn public_posts(
+    cx: &RequestContext,
+    /// The `next` of the page before; begins with the newest when not given.
+    cursor: Option<Offset>,
+    /// Most items wanted: 1 to 100, 20 when not given.
+    #[serde(default)]
+    limit: PageLimit,
+) -> Result<PublicPage, Problem> {
+    let (mut hydrated, mut next) = (Hydrated::default(), cursor);
+    for _ in 0..PUBLIC_ROUNDS_MAX {
+        let Some(limit) = limit.left(hydrated.items.len()) else { break };
+        let mut pages =
+            cx.ask_many_recent([(FeedId::PUBLIC, Page { before: next, limit })]).await?;
+        let page = pages.pop().expect("one answer for each question")?;
+        let hidden = hidden(&page.items.iter().map(|it| it.author).collect(), cx).await?;
+        let shown = page.items.iter().filter(|it| !hidden.contains(&it.author));
+        let shown = shown.map(|it| FeedCandidate { author: it.author, post: it.post });
+        hydrated.add(&shown.collect::<Vec<_>>(), cx).await?;
+        next = page.next;
+        if next.is_none() {
+            break;
+        }
+    }
+    Ok(PublicPage { items: hydrated.items, next })
+}
+
 // Feed of any users: posts that they have published themselves, whether the reader follows them or not.
 
 /// Most rounds of a page. Each replaces what turned out to be deleted, or a share, in the one before.
 const ROUNDS_MAX: usize = 5;
 
-/// Which part of a feed is wanted.
+/// Cursor and size of a page of a feed.
 #[derive(Clone, Copy, Debug)]
 pub struct FeedPageRequest<'a> {
     /// The `next` of the page before.
@@ -149,10 +201,6 @@ pub struct FeedPageRequest<'a> {
 
 /// Reads posts of some users, at most [`SOURCES_MAX`], newest first: without shares, and
 /// without users whom the reader is not to see.
-///
-/// # Errors
-///
-/// [`HomeFeedError`].
 pub async fn members_feed(
     mut users: BTreeSet<UserId>,
     wanted: FeedPageRequest<'_>,
@@ -183,7 +231,7 @@ pub async fn members_feed(
 /// them, whose authors are hidden; names.
 const HYDRATION_STEPS_MAX: usize = 7;
 
-/// Items that are complete, and what making them brought to light.
+/// Complete items, with the posts and profiles that were read for them.
 #[derive(Debug, Default)]
 pub(crate) struct Hydrated {
     /// In the order of the candidates.
@@ -210,7 +258,7 @@ impl Hydrated {
         let shared: Vec<PostRef> = posts.values().filter_map(|it| it.share_of).collect();
         let authors: BTreeSet<UserId> = shared.iter().map(|it| it.author).collect();
         let (originals, hidden) = if probe::mutant!(ShareUnchecked) {
-            (look_up_for_feed(&shared, [], cx).await?.0, BTreeSet::new())
+            (look_up_for_feed(&shared, &[], cx).await?.0, BTreeSet::new())
         } else {
             (look_up(&shared, cx).await?, hidden(&authors, cx).await?)
         };
@@ -265,7 +313,8 @@ impl Hydrated {
         let unknown = candidates.iter().filter(|it| !self.known.contains_key(&it.post));
         let mut authors: BTreeSet<UserId> = candidates.iter().map(|it| it.author).collect();
         authors.retain(|it| !self.profiles.contains_key(it));
-        let (mut posts, profiles) = look_up_for_feed(&refs(unknown), authors, cx).await?;
+        let (mut posts, profiles) =
+            look_up_for_feed(&refs(unknown), &Vec::from_iter(authors), cx).await?;
         self.learn_profiles(profiles);
         posts.append(&mut self.known);
         Ok(posts)
@@ -289,7 +338,6 @@ fn refs<'a>(candidates: impl Iterator<Item = &'a FeedCandidate>) -> Vec<PostRef>
 /// A post that belongs on the page, if it still exists.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct FeedCandidate {
-    /// Who published it.
     pub(crate) author: UserId,
     pub post: PostId,
 }
@@ -357,7 +405,7 @@ impl Merge {
 /// Posts that the authors are asked for at once, all together: as many as fill pages, not memory.
 const ASKED_POSTS: usize = 2_000;
 
-/// Posts that each author is asked for at least. Who has more for the page is asked again.
+/// Posts that each author is asked for at least. One with more for the page is asked again.
 const ASKED_POSTS_MIN: usize = 4;
 
 /// How many posts each of some authors is asked for at first.
@@ -375,7 +423,7 @@ pub(crate) fn positions(authors: &[UserId], newest: &NewestPosts) -> Vec<(UserId
 }
 
 /// Asks authors for posts, each from a position on. Tells how many steps that took.
-pub(crate) async fn ask(
+async fn ask(
     merge: &mut Merge,
     asked: Vec<(UserId, PostId)>,
     limit: PageLimit,
@@ -392,4 +440,209 @@ pub(crate) async fn ask(
         merge.add(author, page);
     }
     Ok(1)
+}
+
+// Pagination cursor of a feed.
+
+/// The text before the post's id.
+const PREFIX: &str = "18446744073709551615-";
+
+/// A reader's position: the last post of a page. The text is opaque to clients, and has 47 bytes.
+#[data(json)]
+#[derive(Copy)]
+#[serde(try_from = "String", into = "String")]
+pub struct Cursor(pub PostId);
+
+impl Cursor {
+    /// The position that a request names, the newest when it names none.
+    pub(crate) fn read(text: Option<&str>) -> Result<Self, HomeFeedError> {
+        text.map_or(Ok(Self(PostId::MAX)), str::parse).or(Err(HomeFeedError::CursorInvalid))
+    }
+}
+
+/// The text is no cursor.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub struct NoCursor;
+
+impl fmt::Display for NoCursor {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "expected a cursor: the `next` of the page before")
+    }
+}
+
+impl std::error::Error for NoCursor {}
+
+impl FromStr for Cursor {
+    type Err = NoCursor;
+
+    fn from_str(text: &str) -> Result<Self, NoCursor> {
+        let cursor = Self(text.strip_prefix(PREFIX).ok_or(NoCursor)?.parse().or(Err(NoCursor))?);
+        // An id may have several texts; a cursor has one.
+        (cursor.to_string() == text).then_some(cursor).ok_or(NoCursor)
+    }
+}
+
+impl fmt::Display for Cursor {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{PREFIX}{}", self.0)
+    }
+}
+
+text!(Cursor);
+
+// Items of feeds: posts with what is needed to show them, and who has shared them.
+
+/// A post with what is needed to show it.
+#[json]
+pub struct HomeItem {
+    /// The post.
+    pub post: PostId,
+    /// Who published it.
+    pub author: UserId,
+    /// This repeats `author`, under the name that messages have for it.
+    pub author_id: UserId,
+    /// The author's handle.
+    pub handle: HandleName,
+    /// Name that is shown beside the handle, at most 50 characters, if the author has one.
+    pub display_name: Option<String>,
+    /// The file with the author's picture.
+    pub avatar: Option<Id>,
+    /// The application's own fields of the author's account.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub author_custom: Option<Custom>,
+    /// The text, at most 4096 characters.
+    pub body: String,
+    /// When it was published.
+    pub created_at: Time,
+    /// The post that it answers.
+    pub reply_to: Option<PostRef>,
+    /// When its text was changed last.
+    pub edited_at: Option<Time>,
+    /// What readers are told before they see the text, at most 200 characters.
+    pub warning: Option<String>,
+    /// Accounts that the text names, at most 50.
+    pub mentions: Vec<Mention>,
+    /// Who may read it.
+    pub visibility: Visibility,
+    /// The post that it quotes.
+    pub quote: Option<PostRef>,
+    /// What is attached to it, at most 4.
+    pub attachments: Vec<Attachment>,
+    /// The application's own fields.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub custom: Option<Custom>,
+    /// Who has brought it into the feed, if that was not its author.
+    pub share: Option<Share>,
+    /// Its counts, and what the reader has done with it. Ranked pages, lists and pages `with_engagement` have it.
+    pub engagement: Option<Engagement>,
+}
+
+/// A share: a post of one user that another one passes on to their followers.
+#[json]
+pub struct Share {
+    /// The share's own id. It is withdrawn under this one.
+    pub post: PostId,
+    /// Who shares.
+    pub user: UserId,
+    /// Their handle.
+    pub handle: HandleName,
+    /// Name that is shown beside the handle, at most 50 characters, if they have one.
+    pub display_name: Option<String>,
+}
+
+impl HomeItem {
+    /// A post with what is known of its author.
+    pub(super) fn new(view: PostView, author: AccountProfile) -> Self {
+        let AccountProfile {
+            user: author,
+            handle,
+            display_name,
+            avatar,
+            custom: author_custom,
+            ..
+        } = author;
+        let PostView { post, body, created_at, reply_to, edited_at, warning, mentions, .. } = view;
+        let PostView { visibility, quote, attachments, custom, .. } = view;
+        Self {
+            post,
+            author,
+            author_id: author,
+            handle,
+            display_name,
+            avatar,
+            author_custom,
+            body,
+            created_at,
+            reply_to,
+            edited_at,
+            warning,
+            mentions,
+            visibility,
+            quote,
+            attachments,
+            custom,
+            share: None,
+            engagement: None,
+        }
+    }
+
+    /// The id under which it came into the feed: that of the share, if it is one.
+    pub(super) fn entry(&self) -> PostId {
+        self.share.as_ref().map_or(self.post, |it| it.post)
+    }
+}
+
+impl Share {
+    /// A share with what is known of the user who shares.
+    pub(super) fn new(post: PostId, user: &AccountProfile) -> Self {
+        let AccountProfile { user, handle, display_name, .. } = user.clone();
+        Self { post, user, handle, display_name }
+    }
+}
+
+// Ranking of a page: which posts a reader probably cares for.
+//
+// A post ranks by its time, as if it had been published later than it was: by `REACTIONS_WORTH` for each doubling of
+// the reactions and comments that it has, and by `AFFINITY_WORTH` for each doubling of the reader's own reactions to
+// the author. So a post without reactions is where it is in the order of time, and no post stays on top for good.
+
+/// Ranking bonus for twice as many reactions and comments: people look at a feed a few times a day.
+const REACTIONS_WORTH: Duration = Duration::from_hours(1);
+
+/// Ranking bonus for twice as many of the reader's own reactions to the author.
+const AFFINITY_WORTH: Duration = Duration::from_hours(2);
+
+/// Puts the items of a page in the order of their ranks.
+async fn rank(items: &mut [HomeItem], cx: &RequestContext) -> Result<(), Problem> {
+    let affinity = affinity(cx).await?;
+    items.sort_by_cached_key(|it| {
+        let reactions = it.engagement.map_or(0, |it| it.likes + it.shares + it.comments);
+        Reverse(rank_of(it.entry().0.time(), reactions, affinity.get(&it.author).copied()))
+    });
+    Ok(())
+}
+
+/// The time by which a post is sorted: that of its publication, later for reactions.
+pub fn rank_of(published: Time, reactions: u32, own: Option<u32>) -> Time {
+    published
+        + REACTIONS_WORTH * doublings(reactions)
+        + AFFINITY_WORTH * doublings(own.unwrap_or(0))
+}
+
+/// 0 for none, 1 for one, 2 for three, 3 for seven.
+pub fn doublings(count: u32) -> u32 {
+    count.saturating_add(1).ilog2()
+}
+
+/// How often the reader has liked or shared posts of each author lately: among the last 100 likes and as many shares.
+async fn affinity(cx: &RequestContext) -> Result<BTreeMap<UserId, u32>, Problem> {
+    let reader = ReactorId(UserId(cx.account()?));
+    let list = |reaction| (reader, ListOwn { reaction, before: None, limit: PageLimit::MAX });
+    let mut affinity = BTreeMap::new();
+    for page in cx.ask_many([Reaction::Like, Reaction::Share].map(list)).await? {
+        for post in page?.posts {
+            *affinity.entry(post.author).or_default() += 1;
+        }
+    }
+    Ok(affinity)
 }

@@ -7,13 +7,9 @@
 mod channel;
 mod fan_out;
 mod feed;
-pub mod home_feed;
+mod home_feed;
 #[cfg(feature = "simulated")]
 mod newcomer_workload;
-mod old_layouts;
-pub mod public_feed;
-pub mod rank;
-mod types;
 #[cfg(feature = "simulated")]
 pub mod workload;
 
@@ -21,25 +17,20 @@ use base::accounts::api::AccountClosed;
 use entity::builtin::prelude::*;
 
 use crate::blocks::api::{UserHidden, UserShown};
+use crate::feeds::channel::{FeedChannel, PublicChannel};
 use crate::feeds::fan_out::FanOut;
 use crate::feeds::feed::{
-    AuthorFollowed, AuthorHidden, AuthorShown, AuthorUnfollowed, ForgetAuthors,
+    AuthorFollowed, AuthorHidden, AuthorShown, AuthorUnfollowed, Feed, FeedId, ForgetAuthors,
 };
-use crate::feeds::home_feed::HomeFeed;
-use crate::feeds::public_feed::{PublicChannel, PublicPosts};
-use crate::feeds::types::FeedId;
+use crate::feeds::home_feed::{HomeFeed, PublicPosts};
 use crate::follows::api::{UserFollowed, UserUnfollowed};
 
-pub use channel::{FeedChannel, FeedEvent};
-pub use feed::{Feed, FeedItem, Pushed};
-pub use old_layouts::{FeedItemV1, FeedV1};
-
-/// What other services and plugins may use.
+/// The interface for other services and plugins.
 pub mod api {
+    pub use super::channel::*;
     pub use super::fan_out::*;
     pub use super::feed::*;
     pub use super::home_feed::*;
-    pub use super::types::*;
 }
 
 /// Entities, subscriptions, routes, channels of feeds.

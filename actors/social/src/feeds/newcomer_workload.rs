@@ -8,8 +8,8 @@ use base::page::PageLimit;
 use entity::Id;
 use workload::{Call, Done, Rng, holds};
 
+use crate::feeds::feed::{FeedId, MeasureGaps, Newest, NewestPosts};
 use crate::feeds::home_feed::{Merge, positions};
-use crate::feeds::types::{FeedId, MeasureGaps, Newest, NewestPosts};
 use crate::follows::api::{Follow, FollowerId};
 use crate::posts::api::{AuthorId, PostId, PostIds, PostIdsPage};
 

@@ -10,10 +10,10 @@ use entity::{Caller, Data, Id};
 use workload::{Call, Done, Odds, PendingOperations, Rng, Under, View, Workload, Wrong, holds};
 
 use crate::blocks::api::{Block, BlockerId, FindHidden, Mute, Unblock, Unmute};
-use crate::feeds::fan_out::Backlog;
-use crate::feeds::home_feed::{FeedOrder, HomeFeed};
+use crate::feeds::fan_out::{Backlog, FanOutId};
+use crate::feeds::feed::{FeedId, ITEMS_MAX, MeasureGaps};
+use crate::feeds::home_feed::{FeedOrder, HomeFeed, HomeItem};
 use crate::feeds::newcomer_workload::Newcomers;
-use crate::feeds::types::{FanOutId, FeedId, HomeItem, ITEMS_MAX, MeasureGaps};
 use crate::follows::api::{Follow, FollowError, FollowerId, Unfollow};
 use crate::follows::workload::followed;
 use crate::posts::api::{

@@ -1,20 +1,118 @@
-//! Follower entity: the users that one user follows, and requests to follow.
+//! Follower entity: the users that one user follows, requests to follow, and the live channel of the follows.
+//!
+//! Both sides know a request by its id. So an answer to a request that was taken back changes nothing, even if there is
+//! another one by then. During a suspension follows stay, but are counted on neither side.
 
 use base::accounts::api::{AllUsers, UserId};
 use base::closing::go_on;
-use base::page::{PageLimit, page};
+use base::page::PageLimit;
 use base::suspension::{
     Mark, Marked, MarkedCount, Suspension, Sweep, forget_suspension, marked_count, unmark,
 };
 use entity::builtin::prelude::*;
 
-use crate::follows::types::{
-    AcceptAll, CHANGES_MAX, FOLLOWING_MAX, FollowError, Followed, FollowerCounts, FollowerId,
-    FollowingPage, REQUESTED_MAX, Relation, RequestsPage, UnfollowAll, UnknownRequestError,
-    UserFollowed, UserUnfollowed,
-};
 use crate::notifications::api::{DispatcherId, InboxId, NoteFollows, Notice, Notify, mark_actor};
 use crate::posts::api::{AuthorId, MarkFollower};
+
+/// Names a user as a follower. Lives where the user's account lives.
+#[data(json)]
+#[derive(Copy, Ord, PartialOrd)]
+pub struct FollowerId(pub UserId);
+
+entity::key! { FollowerId(UserId) }
+
+event! {
+    UserFollowed "follows.followed"
+    UserUnfollowed "follows.unfollowed"
+}
+
+/// A user began to follow another one.
+#[data(json)]
+pub struct UserFollowed {
+    /// Who follows.
+    pub follower: UserId,
+    /// The user who is followed.
+    pub user: UserId,
+}
+
+/// A user ceased to follow another one.
+#[data(json)]
+pub struct UserUnfollowed {
+    /// Who followed.
+    pub follower: UserId,
+    /// The user who was followed.
+    pub user: UserId,
+}
+
+/// Most users that one user follows. Bounds what a feed has to tell apart.
+pub const FOLLOWING_MAX: u32 = 10_000;
+
+/// Most requests of one user that wait for an answer. Bounds what is counted before the next one.
+pub const REQUESTED_MAX: u32 = 500;
+
+/// Most changes that are kept for clients that come back. Clients that missed more read the list.
+pub const CHANGES_MAX: u64 = 256;
+
+/// Most follows, and most requests of each kind, removed by one command: each is told to several entities.
+const REMOVAL_PAGE: usize = 100;
+
+/// Most follows in one message.
+const FOLLOWS_PER_MESSAGE: usize = 500;
+
+/// Most requests answered by one command. Each is told to its user and to the inbox.
+const ACCEPTED_MAX: usize = 100;
+
+/// The follow and the follow requests between two users.
+#[data]
+#[derive(Copy)]
+pub struct Relation {
+    /// Whether the user follows the other one.
+    pub is_following: bool,
+    /// Whether the user has asked to follow the other one.
+    pub is_requested: bool,
+    /// Whether the other one has asked to follow the user.
+    pub has_requested: bool,
+}
+
+/// Some of the users that a user follows.
+#[data]
+pub struct FollowingPage {
+    /// In the order of their ids, at most as many as wanted.
+    pub users: Vec<Followed>,
+    /// The cursor of the next page.
+    pub next: Option<UserId>,
+}
+
+/// A user who is followed.
+#[data(json)]
+pub struct Followed {
+    /// Who.
+    pub user: UserId,
+    /// Since when.
+    pub since: Time,
+}
+
+/// How many users a user follows.
+#[data]
+pub struct FollowerCounts {
+    /// At most [`FOLLOWING_MAX`].
+    pub following: u32,
+}
+
+refusals! {
+    /// Why a user is not followed.
+    pub FollowError {
+        Oneself => 422 "follow_self" "You cannot follow yourself; follow another user.",
+        Full => 409 "following_full" "You can follow at most {FOLLOWING_MAX} users; unfollow some first.",
+        Blocked => 403 "user_blocked" "One of you blocks the other: neither can follow the other.",
+        Requested => 409 "follow_requests_full" "{REQUESTED_MAX} of your requests are not answered yet; take some back first.",
+    }
+
+    /// Why a request to follow is not accepted.
+    pub UnknownRequestError {
+        Unknown => 404 "follow_request_unknown" "There is no such request; it may have been taken back.",
+    }
+}
 
 /// A user as a follower of others.
 #[data(json)]
@@ -86,7 +184,7 @@ impl Follower {
         let is_removed = *cx.caller() == Caller::Account(user.0)
             && (cx.get::<Follows>(&user).is_some() || cx.get::<Requested>(&user).is_some());
         if is_removed {
-            note_rejection(user, cx);
+            cx.put::<Rejecters>(&user, &());
         }
         take_back(user, cx);
         if cx.get::<Follows>(&user).is_none() {
@@ -112,12 +210,9 @@ impl Follower {
         #[serde(default)]
         limit: PageLimit,
     ) -> FollowingPage {
-        let from = after.map_or(UserId::MIN, UserId::next);
-        let items_max = limit.items();
-        let (rows, next) = page(cx.scan::<Follows>(&from, items_max + 1), items_max);
-        let users =
-            rows.into_iter().map(|(user, Since { time })| Followed { user, since: time }).collect();
-        FollowingPage { users, next }
+        let page = cx.page::<Follows>(after.as_ref(), limit.items());
+        let Page { items, next } = page.map(|(user, it)| Followed { user, since: it.time });
+        FollowingPage { users: items, next }
     }
 
     /// Asks for the ids of all whom the user follows: at most [`FOLLOWING_MAX`].
@@ -157,11 +252,11 @@ impl Follower {
         blocker: UserId,
         /// Whom.
         blocked: UserId,
-    ) -> Result<(), Never> {
+    ) {
         cx.put::<FollowBlocks>(&(blocker, blocked), &());
         let user = if blocker == cx.key().0 { blocked } else { blocker };
-        self.handle(RejectRequest { user }, cx)?;
-        self.handle(Unfollow { user }, cx)
+        self.reject_request(cx, user);
+        self.unfollow(cx, user);
     }
 
     /// Tells both sides that a block is taken back.
@@ -178,17 +273,23 @@ impl Follower {
         cx.remove::<FollowBlocks>(&(blocker, blocked));
     }
 
-    #[command(3, frees_space)]
-    fn unfollow_all(&mut self, all: UnfollowAll, cx: &mut Context) -> Result<(), Never> {
+    /// Ceases to follow all users, page by page, because the account was deleted.
+    #[command(3, frees_space, json)]
+    fn unfollow_all(
+        &mut self,
+        cx: &mut Context,
+        /// Whether it is the last time: the first time it comes again later, for requests that were still under way.
+        is_last: bool,
+    ) {
         let follows = cx.scan_all::<Follows>(REMOVAL_PAGE).into_iter().map(|(user, _)| user);
         let requested = cx.scan_all::<Requested>(REMOVAL_PAGE).into_iter().map(|(user, _)| user);
         let followed: Vec<_> = follows.chain(requested).collect();
         let requests = cx.scan_all::<Requests>(REMOVAL_PAGE);
         for user in &followed {
-            self.handle(Unfollow { user: *user }, cx)?;
+            self.unfollow(cx, *user);
         }
         for (user, _) in &requests {
-            self.handle(RejectRequest { user: *user }, cx)?;
+            self.reject_request(cx, *user);
         }
         let rejecters = cx.scan_all::<Rejecters>(REMOVAL_PAGE);
         for (user, ()) in &rejecters {
@@ -197,8 +298,7 @@ impl Follower {
 
         forget_suspension(cx);
         let had_some = !followed.is_empty() || !requests.is_empty() || !rejecters.is_empty();
-        go_on(had_some, all.is_last, |is_last| UnfollowAll { is_last }, cx);
-        Ok(())
+        go_on(had_some, is_last, |is_last| UnfollowAll { is_last }, cx);
     }
 
     /// Tells the dispatcher of the user's notifications whom the user follows, page by page.
@@ -210,9 +310,8 @@ impl Follower {
         /// Begins behind this user, with the first one when not given.
         after: Option<UserId>,
     ) {
-        let from = after.map_or(UserId::MIN, UserId::next);
-        let (rows, after) =
-            page(cx.scan::<Follows>(&from, FOLLOWS_PER_MESSAGE + 1), FOLLOWS_PER_MESSAGE);
+        let Page { items: rows, next: after } =
+            cx.page::<Follows>(after.as_ref(), FOLLOWS_PER_MESSAGE);
         if !rows.is_empty() {
             let users = rows.into_iter().map(|(user, _)| user).collect();
             cx.send(&DispatcherId(cx.key().0), &NoteFollows { users, is_followed: true });
@@ -318,14 +417,15 @@ impl Follower {
         }
     }
 
-    #[command(10)]
-    fn accept_all(&mut self, all: AcceptAll, cx: &mut Context) {
-        let requests = cx.scan_all::<Requests>(PAGE);
+    /// Accepts all requests, page by page, because the user lets everybody follow now.
+    #[command(10, json)]
+    fn accept_all(&mut self, cx: &mut Context) {
+        let requests = cx.scan_all::<Requests>(ACCEPTED_MAX);
         for (follower, request) in &requests {
             close(*follower, *request, FollowDecision::Accepted, cx);
         }
-        if requests.len() == PAGE {
-            cx.wake_at(cx.now(), &all);
+        if requests.len() == ACCEPTED_MAX {
+            cx.wake_at(cx.now(), &AcceptAll {});
         }
     }
 
@@ -354,7 +454,7 @@ impl Follower {
             let notice = accepted(user, cx.now());
             cx.send(&InboxId(cx.key().0), &Notify { notice });
         } else {
-            note_rejection(user, cx);
+            cx.put::<Rejecters>(&user, &());
         }
     }
 
@@ -368,21 +468,24 @@ impl Follower {
         /// Most users wanted: 1 to 100, 20 when not given.
         #[serde(default)]
         limit: PageLimit,
-    ) -> RequestsPage {
-        let from = after.map_or(UserId::MIN, UserId::next);
-        let items_max = limit.items();
-        let (rows, next) = page(cx.scan::<Requests>(&from, items_max + 1), items_max);
-        let users = rows.into_iter().map(|(user, it)| Followed { user, since: it.time() });
-        RequestsPage { users: users.collect(), next }
+    ) -> Page<Followed, UserId> {
+        let page = cx.page::<Requests>(after.as_ref(), limit.items());
+        page.map(|(user, request)| Followed { user, since: request.time() })
     }
 
-    #[command(14)]
-    fn sweep_follows(&mut self, all: SweepFollows, cx: &mut Context) {
+    /// Tells the followed users of a suspension of this one, or of its end.
+    #[command(14, json)]
+    fn sweep_follows(
+        &mut self,
+        cx: &mut Context,
+        /// How far it has come.
+        sweep: Sweep,
+    ) {
         let next = |sweep| SweepFollows { sweep };
-        let rows = all.sweep.page::<Follows, _, _>(UserId, |it| it.0, next, cx);
-        let mark = all.sweep.mark(cx.key().0);
+        let rows = sweep.page::<Follows, _, _>(UserId, |it| it.0, next, cx);
+        let mark = sweep.mark(cx.key().0);
         cx.send_many(rows.into_iter().map(|it| AuthorId(it.0)), &MarkFollower { mark });
-        if all.sweep.before.is_none() {
+        if sweep.before.is_none() {
             for (user, _) in cx.scan_all::<Requested>(REQUESTED_MAX as usize) {
                 mark_actor(user, requested(mark.user), mark.is_suspended, cx);
             }
@@ -408,7 +511,7 @@ impl Follower {
 
 impl Follower {
     /// Whether the user may follow another one, or ask to.
-    pub(super) fn check(&self, user: UserId, cx: &Context<'_, Self>) -> Result<(), FollowError> {
+    fn check(&self, user: UserId, cx: &Context<'_, Self>) -> Result<(), FollowError> {
         if cx.key().0 == user {
             return Err(FollowError::Oneself);
         }
@@ -424,7 +527,7 @@ impl Follower {
     }
 
     /// Begins to follow a user who is not followed yet.
-    pub(super) fn begin(&mut self, user: UserId, cx: &mut Context<'_, Self>) {
+    fn begin(&mut self, user: UserId, cx: &mut Context<'_, Self>) {
         self.following_count += 1;
         cx.put::<Follows>(&user, &Since { time: cx.now() });
         cx.append::<Changes>(&FollowsEvent::Followed { user });
@@ -432,16 +535,60 @@ impl Follower {
     }
 }
 
-// Follower entity: blocks, which end follows and requests, and keep new ones away.
-
 /// Whether there is a block between the user and another one.
-pub(super) fn is_blocked(user: UserId, cx: &Context<'_, Follower>) -> bool {
+fn is_blocked(user: UserId, cx: &Context<'_, Follower>) -> bool {
     let follower = cx.key().0;
     let pairs = [(follower, user), (user, follower)];
     pairs.iter().any(|it| cx.get::<FollowBlocks>(it).is_some())
 }
 
-// Live channel of a user's follows.
+/// Somebody asks to follow the user. All who do are one line, and one who asks again and again is told of once.
+fn requested(follower: UserId) -> Notice {
+    let (group, actor) = ("follow_requests".to_owned(), Some(follower));
+    let link = Some("/people/requests".to_owned());
+    Notice { group, actor, link, ..Notice::new("follow_request", follower.to_string()) }
+}
+
+/// Another user has let this one follow, `since` a time.
+fn accepted(user: UserId, since: Time) -> Notice {
+    let (group, key) = ("follows_accepted".to_owned(), format!("{user} {since}"));
+    Notice { group, actor: Some(user), ..Notice::new("follow_accepted", key) }
+}
+
+/// A user's answer to a follow request.
+#[derive(Clone, Copy, Eq, PartialEq)]
+enum FollowDecision {
+    /// The other one follows.
+    Accepted,
+    /// The other one does not.
+    Rejected,
+}
+
+/// Answers a request.
+fn close(follower: UserId, request: Id, verdict: FollowDecision, cx: &mut Context<'_, Follower>) {
+    remove(follower, cx);
+    let (user, is_accepted) = (cx.key().0, verdict == FollowDecision::Accepted);
+    cx.send(&FollowerId(follower), &CloseRequest { user, request, is_accepted });
+}
+
+/// Takes back what the user has asked of another one, if there is anything.
+fn take_back(user: UserId, cx: &mut Context<'_, Follower>) {
+    let Some(request) = cx.get::<Requested>(&user) else { return };
+    cx.remove::<Requested>(&user);
+    cx.send(&FollowerId(user), &ForgetRequest { follower: cx.key().0, request });
+}
+
+/// How many requests of the user wait for an answer.
+fn waiting(cx: &Context<'_, Follower>) -> u32 {
+    let requested = cx.scan_all::<Requested>(REQUESTED_MAX as usize);
+    u32::try_from(requested.len()).expect("not above the limit")
+}
+
+fn remove(follower: UserId, cx: &mut Context<'_, Follower>) {
+    cx.remove::<Requests>(&follower);
+    let withdraw = requested(follower).withdrawn();
+    cx.send(&InboxId(cx.key().0), &withdraw);
+}
 
 /// The channel `follows:USER`.
 #[derive(Debug)]
@@ -480,91 +627,4 @@ impl Channel for FollowsChannel {
     ) -> Result<Vec<FollowsEvent>, Problem> {
         Ok(items.to_vec())
     }
-}
-
-// Follower entity: removal of all follows and requests of a deleted account.
-
-/// Most follows, and most requests of each kind, removed by one command: each is told to several entities.
-const REMOVAL_PAGE: usize = 100;
-
-// Notices of requests to follow, and the copy of the follows by which notifications tell strangers apart.
-
-/// Most follows in one message.
-const FOLLOWS_PER_MESSAGE: usize = 500;
-
-/// Somebody asks to follow the user. All who do are one line, and one who asks again and again is told of once.
-fn requested(follower: UserId) -> Notice {
-    let (group, actor) = ("follow_requests".to_owned(), Some(follower));
-    let link = Some("/people/requests".to_owned());
-    Notice { group, actor, link, ..Notice::new("follow_request", follower.to_string()) }
-}
-
-/// Another user has let this one follow, `since` a time.
-pub(super) fn accepted(user: UserId, since: Time) -> Notice {
-    let (group, key) = ("follows_accepted".to_owned(), format!("{user} {since}"));
-    Notice { group, actor: Some(user), ..Notice::new("follow_accepted", key) }
-}
-
-// Follower entity: the users who have removed this follower, or rejected a request. No route shows them.
-
-/// Records that `user` has turned the follower away.
-fn note_rejection(user: UserId, cx: &mut Context<'_, Follower>) {
-    cx.put::<Rejecters>(&user, &());
-}
-
-// Requests to follow users who decide who follows them.
-//
-// Both sides know a request by its id. So an answer to a request that was taken back changes nothing, even if there is
-// another one by then.
-
-/// Most requests answered by one command. Each is told to its user and to the inbox.
-pub(super) const PAGE: usize = 100;
-
-/// A user's answer to a follow request.
-#[derive(Clone, Copy, Eq, PartialEq)]
-pub(super) enum FollowDecision {
-    /// The other one follows.
-    Accepted,
-    /// The other one does not.
-    Rejected,
-}
-
-/// Answers a request.
-pub(super) fn close(
-    follower: UserId,
-    request: Id,
-    verdict: FollowDecision,
-    cx: &mut Context<'_, Follower>,
-) {
-    remove(follower, cx);
-    let (user, is_accepted) = (cx.key().0, verdict == FollowDecision::Accepted);
-    cx.send(&FollowerId(follower), &CloseRequest { user, request, is_accepted });
-}
-
-/// Takes back what the user has asked of another one, if there is anything.
-fn take_back(user: UserId, cx: &mut Context<'_, Follower>) {
-    let Some(request) = cx.get::<Requested>(&user) else { return };
-    cx.remove::<Requested>(&user);
-    cx.send(&FollowerId(user), &ForgetRequest { follower: cx.key().0, request });
-}
-
-/// How many requests of the user wait for an answer.
-pub(super) fn waiting(cx: &Context<'_, Follower>) -> u32 {
-    let requested = cx.scan_all::<Requested>(REQUESTED_MAX as usize);
-    u32::try_from(requested.len()).expect("not above the limit")
-}
-
-fn remove(follower: UserId, cx: &mut Context<'_, Follower>) {
-    cx.remove::<Requests>(&follower);
-    let withdraw = requested(follower).withdrawn();
-    cx.send(&InboxId(cx.key().0), &withdraw);
-}
-
-// Follower entity: follows stay during a suspension, but are counted on neither side.
-
-/// Tells the followed users of a suspension of this one, or of its end.
-#[data(json)]
-pub struct SweepFollows {
-    /// How far it has come.
-    pub sweep: Sweep,
 }

@@ -3,9 +3,7 @@
 //! One entity per user, which publishes each change. Users who decide who follows them are asked first.
 
 mod follower;
-pub mod operations;
-mod people;
-mod types;
+mod operations;
 #[cfg(feature = "simulated")]
 pub mod workload;
 
@@ -14,29 +12,24 @@ use entity::builtin::prelude::*;
 
 use crate::blocks::api::{UserBlocked, UserUnblocked};
 use crate::follows::follower::{
-    AcceptRequest, FollowsChannel, NoteBlock, NoteUnblock, RejectRequest, Unfollow,
+    AcceptRequest, Follower, FollowerId, FollowsChannel, NoteBlock, NoteUnblock, RejectRequest,
+    Unfollow, UnfollowAll, UserFollowed, UserUnfollowed,
 };
 use crate::follows::operations::{
     FollowRequests, FollowUser, MyFollowing, Relationship, RemoveOwnFollower, UserFollowers,
     UserFollowing,
 };
-use crate::follows::types::{FollowerId, UnfollowAll, UserFollowed, UserUnfollowed};
 
-pub use follower::{Changes, Follower, Follows, FollowsEvent, Requests, Since};
-
-/// What other services and plugins may use.
+/// The interface for other services and plugins.
 pub mod api {
     pub use super::follower::*;
-    pub use super::people::*;
-    pub use super::types::*;
+    pub use super::operations::*;
 }
 
 /// Entities, events, routes, channels of follows.
 pub fn service() -> Service {
     let request = "/v2/me/follow-requests/{user}";
-    // Over a socket, its name is the one that it was released under.
-    let mut following = Route::operation::<MyFollowing>(Method::Get, "/v2/me/following");
-    following.name = "Following";
+
     Service::new("follows")
         .entity::<Follower>()
         .publishes::<UserFollowed>()
@@ -50,7 +43,7 @@ pub fn service() -> Service {
             let note = NoteUnblock { blocker: it.actor, blocked: it.user };
             [it.actor, it.user].map(|of| (FollowerId(of), note)).into()
         })
-        .route(following)
+        .route(Route::operation::<MyFollowing>(Method::Get, "/v2/me/following").named("Following"))
         .route(Route::operation::<FollowUser>(Method::Put, "/v2/me/following/{user}"))
         .route(Route::command::<Unfollow>(Method::Delete, "/v2/me/following/{user}", Of::Caller))
         .route(Route::operation::<RemoveOwnFollower>(Method::Delete, "/v2/me/followers/{user}"))

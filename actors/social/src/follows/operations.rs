@@ -2,28 +2,17 @@
 
 use std::collections::BTreeSet;
 
-use base::accounts::api::{HandleName, Profile, ProfileError, UserId};
+use base::accounts::api::{AccountProfile, HandleName, Profile, ProfileError, UserId};
 use base::custom::Custom;
-use base::page::PageLimit;
+use base::page::{PageLimit, fill};
 use entity::builtin::prelude::*;
 
 use crate::blocks::api::{BlockedError, check_blocked, hidden, relation};
 use crate::follows::follower::{
-    FindRelation, Follow, Following, ListRequests, RequestFollow, Unfollow,
+    FindRelation, Follow, FollowError, Followed, FollowerId, Following, ListRequests,
+    RequestFollow, Unfollow,
 };
-use crate::follows::people::{ListedUser, PeoplePage, Person, people};
-use crate::follows::types::{FollowError, Followed, FollowerId};
 use crate::posts::api::{AuthorId, FindFollowers};
-
-/// Asks whom the caller follows, in the order of their ids.
-#[json]
-pub struct MyFollowing {
-    /// The `next` of the page before; begins with the first when not given.
-    pub cursor: Option<UserId>,
-    /// Most users wanted: 1 to 100, 20 when not given.
-    #[serde(default)]
-    pub limit: PageLimit,
-}
 
 /// Some of the users whom the caller follows.
 #[json]
@@ -56,48 +45,19 @@ pub struct FollowedPerson {
     pub since: Time,
 }
 
-/// Asks who asks to follow the caller, in the order of their ids.
-#[json]
-pub struct FollowRequests {
-    /// The `next` of the page before; begins with the first when not given.
-    pub cursor: Option<UserId>,
-    /// Most users wanted: 1 to 100, 20 when not given.
-    #[serde(default)]
-    pub limit: PageLimit,
-}
-
-/// Asks whom a user follows, in the order of their ids.
-#[json]
-pub struct UserFollowing {
-    /// Which user.
-    pub user: UserId,
-    /// The `next` of the page before; begins with the first when not given.
-    pub cursor: Option<UserId>,
-    /// Most users wanted: 1 to 100, 20 when not given.
-    #[serde(default)]
-    pub limit: PageLimit,
-}
-
-/// Asks who follows a user, in the order of their ids.
-#[json]
-pub struct UserFollowers {
-    /// Which user.
-    pub user: UserId,
-    /// The `next` of the page before; begins with the first when not given.
-    pub cursor: Option<UserId>,
-    /// Most users wanted: 1 to 100, 20 when not given.
-    #[serde(default)]
-    pub limit: PageLimit,
-}
-
+/// Asks whom the caller follows, in the order of their ids.
 #[operation]
 async fn my_following(
-    request: &MyFollowing,
     cx: &RequestContext,
+    /// The `next` of the page before; begins with the first when not given.
+    cursor: Option<UserId>,
+    /// Most users wanted: 1 to 100, 20 when not given.
+    #[serde(default)]
+    limit: PageLimit,
 ) -> Result<MyFollowingPage, Problem> {
     let caller = UserId(cx.account()?);
-    let read = async |after, limit, cx: &RequestContext| following(caller, after, limit, cx).await;
-    let PeoplePage { items, next } = people(request.cursor, request.limit, cx, read).await?;
+    let read = |after, limit| following(caller, after, limit, cx);
+    let PeoplePage { items, next } = people(cursor, limit, cx, read).await?;
     Ok(MyFollowingPage { items: items.into_iter().filter_map(FollowedPerson::of).collect(), next })
 }
 
@@ -111,41 +71,58 @@ impl FollowedPerson {
     }
 }
 
+/// Asks who asks to follow the caller, in the order of their ids.
 #[operation]
 async fn follow_requests(
-    request: &FollowRequests,
     cx: &RequestContext,
+    /// The `next` of the page before; begins with the first when not given.
+    cursor: Option<UserId>,
+    /// Most users wanted: 1 to 100, 20 when not given.
+    #[serde(default)]
+    limit: PageLimit,
 ) -> Result<PeoplePage, Problem> {
     let caller = FollowerId(UserId(cx.account()?));
-    people(request.cursor, request.limit, cx, |after, limit, cx| {
+    people(cursor, limit, cx, async |after, limit| {
         let page = cx.ask(&caller, &ListRequests { after, limit }).await?;
-        Ok((listed(page.users), page.next))
+        Ok((listed(page.items), page.next))
     })
     .await
 }
 
+/// Asks whom a user follows, in the order of their ids.
 #[operation(errors(ProfileError, BlockedError))]
 async fn user_following(
-    request: &UserFollowing,
     cx: &RequestContext,
+    /// Which user.
+    user: UserId,
+    /// The `next` of the page before; begins with the first when not given.
+    cursor: Option<UserId>,
+    /// Most users wanted: 1 to 100, 20 when not given.
+    #[serde(default)]
+    limit: PageLimit,
 ) -> Result<PeoplePage, Problem> {
-    let user = request.user;
     check_reader(user, cx).await?;
-    people(request.cursor, request.limit, cx, |after, limit, cx| {
+    people(cursor, limit, cx, async |after, limit| {
         let (users, next) = following(user, after, limit, cx).await?;
         Ok((seen(user, users, cx).await?, next))
     })
     .await
 }
 
+/// Asks who follows a user, in the order of their ids.
 #[operation(errors(ProfileError, BlockedError))]
 async fn user_followers(
-    request: &UserFollowers,
     cx: &RequestContext,
+    /// Which user.
+    user: UserId,
+    /// The `next` of the page before; begins with the first when not given.
+    cursor: Option<UserId>,
+    /// Most users wanted: 1 to 100, 20 when not given.
+    #[serde(default)]
+    limit: PageLimit,
 ) -> Result<PeoplePage, Problem> {
-    let user = request.user;
     check_reader(user, cx).await?;
-    people(request.cursor, request.limit, cx, |after, limit, cx| {
+    people(cursor, limit, cx, async |after, limit| {
         let page = cx.ask(&AuthorId(user), &FindFollowers { after, limit }).await?;
         let users = page.followers.into_iter().map(|user| ListedUser { user, since: None });
         Ok((seen(user, users.collect(), cx).await?, page.next))
@@ -159,14 +136,12 @@ async fn check_reader(user: UserId, cx: &RequestContext) -> Result<(), Problem> 
     check_blocked(user, cx).await
 }
 
-type Listed = (Vec<ListedUser>, Option<UserId>);
-
 async fn following(
     user: UserId,
     after: Option<UserId>,
     limit: PageLimit,
     cx: &RequestContext,
-) -> Result<Listed, Problem> {
+) -> Result<ListedUsers, Problem> {
     let page = cx.ask(&FollowerId(user), &Following { after, limit }).await?;
     Ok((listed(page.users), page.next))
 }
@@ -190,8 +165,6 @@ async fn seen(
     Ok(users)
 }
 
-// Follow operation: follows a user, or asks one who decides who follows.
-
 /// Begins to follow a user: their posts come into the feed. Users who decide who follows are asked: then the follow
 /// begins when they accept. A repeat changes nothing.
 #[operation(errors(ProfileError, FollowError))]
@@ -208,8 +181,6 @@ async fn follow_user(
     }
     Ok(())
 }
-
-// Relationship operation: the relations between the caller and another user.
 
 /// What there is between two users, as one of them sees it.
 #[json]
@@ -259,20 +230,85 @@ async fn relationship(
     })
 }
 
-// Operation that removes a follower.
-
 /// Ends the follow of another user, who is not told and may follow again. A repeat changes nothing.
-#[json]
-pub struct RemoveOwnFollower {
-    /// Whose follow.
-    pub user: UserId,
-}
-
 #[operation]
 async fn remove_own_follower(
-    request: &RemoveOwnFollower,
     cx: &RequestContext,
+    /// Whose follow.
+    user: UserId,
 ) -> Result<(), Problem> {
-    let user = UserId(cx.account()?);
-    cx.call(&FollowerId(request.user), &Unfollow { user }).await
+    cx.call(&FollowerId(user), &Unfollow { user: UserId(cx.account()?) }).await
+}
+
+/// Some people of a list.
+#[json]
+pub struct PeoplePage {
+    /// In the order of their ids, at most as many as wanted. There may be fewer although more follow.
+    pub items: Vec<Person>,
+    /// Where to go on, when there are more.
+    pub next: Option<UserId>,
+}
+
+/// A user in a list.
+#[data(json)]
+pub struct Person {
+    /// Who.
+    pub user: UserId,
+    /// The user's handle.
+    pub handle: HandleName,
+    /// Name that is shown beside the handle, at most 50 characters, if the user has one.
+    pub display_name: Option<String>,
+    /// The file with the user's picture.
+    pub avatar: Option<Id>,
+    /// Whether the user decides who follows.
+    pub is_locked: bool,
+    /// The application's own fields of the account.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub custom: Option<Custom>,
+    /// When the account was opened.
+    pub created_at: Time,
+    /// Since when the user is in the list, where that is known.
+    pub since: Option<Time>,
+}
+
+/// A user of a list, of whom nothing else is known yet.
+#[derive(Clone, Copy, Debug)]
+pub struct ListedUser {
+    pub user: UserId,
+    /// Since when the user is in the list.
+    pub since: Option<Time>,
+}
+
+/// A page of a list, and the cursor of the next one.
+pub type ListedUsers = (Vec<ListedUser>, Option<UserId>);
+
+/// Fills a page of people. `read` gets the cursor and the number of users that are still wanted, and is called again if
+/// some have no account any more.
+pub async fn people<F: Future<Output = Result<ListedUsers, Problem>>>(
+    cursor: Option<UserId>,
+    limit: PageLimit,
+    cx: &RequestContext,
+    read: impl Fn(Option<UserId>, PageLimit) -> F,
+) -> Result<PeoplePage, Problem> {
+    let (users, next) = fill(cursor, limit, async |cursor, limit| {
+        let (listed, next) = read(cursor, limit).await?;
+        Ok((with_profiles(&listed, cx).await?, next))
+    })
+    .await?;
+    Ok(PeoplePage { items: users, next })
+}
+
+/// Adds their profiles to users of a list. Those who have no account any more are left out.
+pub async fn with_profiles(
+    listed: &[ListedUser],
+    cx: &RequestContext,
+) -> Result<Vec<Person>, Problem> {
+    let profiles = cx.ask_many_recent(listed.iter().map(|it| (it.user, Profile {}))).await?;
+    let people = listed.iter().zip(profiles).filter_map(|(it, profile)| {
+        let AccountProfile { user, handle, created_at, display_name, avatar, is_locked, custom } =
+            profile.ok()?;
+        let since = it.since;
+        Some(Person { user, handle, display_name, avatar, is_locked, custom, created_at, since })
+    });
+    Ok(people.collect())
 }

@@ -8,8 +8,7 @@ use entity::Id;
 use entity::setting::Settings;
 use workload::{Call, Done, Fate, PendingOperations, Rng, Under, View, Workload, Wrong, holds};
 
-use crate::follows::follower::{Counts, Follow, Following as Wanted, Unfollow};
-use crate::follows::types::FollowerId;
+use crate::follows::follower::{Counts, Follow, FollowerId, Following as Wanted, Unfollow};
 use crate::posts::api::{AuthorId, Counts as AuthorCounts};
 
 /// The first user of this workload.

@@ -10,20 +10,14 @@ use base::page::PageLimit;
 use entity::builtin::prelude::*;
 
 use crate::blocks::api::hidden;
-use crate::notifications::dispatcher::{Delivery, Line, NotificationId};
-use crate::notifications::inbox::{COMMENT, FindNotifications, FoundLine, FoundNotifications};
-use crate::notifications::mail_address::PASSWORD_RESET;
-use crate::notifications::notice::excerpt;
+use crate::notifications::dispatcher::Delivery;
+use crate::notifications::inbox::{FindNotifications, FoundLine, FoundNotifications, ListedLine};
 use crate::notifications::targets::ListTargets;
-use crate::notifications::types::{DispatcherId, InboxId, ListedLine};
+use crate::notifications::types::{
+    COMMENT, DispatcherId, InboxId, Line, MENTION, NotificationId, PASSWORD_RESET, POST, excerpt,
+};
 use crate::posts::api::{PostId, PostRef, look_up};
 use crate::reactions::api::{CommentOrder, ListComments};
-
-/// Category of posts that mention the user.
-pub const MENTION: &str = "mention";
-
-/// Category of posts of authors whom the user hears of at once.
-pub(super) const POST: &str = "post";
 
 /// The accounts that a reader may see.
 pub type People = BTreeMap<UserId, NamedUser>;
@@ -175,7 +169,7 @@ async fn find_comments(found: &mut [FoundLine], cx: &RequestContext) -> Result<(
     let pages = cx.ask_many_recent(posts.map(|post| (post, list.clone()))).await?;
     let unknown = found.iter_mut().filter(|it| unknown_comment_on(it).is_some());
     for (FoundLine { listed: ListedLine { line, .. }, comment }, Ok(page)) in unknown.zip(pages) {
-        let shown = page.comments.into_iter().filter(|it| !it.is_deleted).map(|it| it.comment);
+        let shown = page.items.into_iter().filter(|it| !it.is_deleted).map(|it| it.comment);
         let own = shown.filter(|it| line.actors.first() == Some(&it.author)).map(|it| it.post);
         *comment = own.min_by_key(|it| it.0.time().0.abs_diff(line.at.0));
     }

@@ -11,14 +11,15 @@ use workload::{
 };
 
 use crate::blocks::api::{Block, BlockerId};
-use crate::notifications::access::{MENTION, POST, Sendable, sendable};
-use crate::notifications::dispatcher::{Delivery, NotificationId};
-use crate::notifications::inbox::{COMMENT, InboxChange, ListNotifications};
+use crate::notifications::access::{Sendable, sendable};
+use crate::notifications::dispatcher::Delivery;
+use crate::notifications::inbox::{InboxChange, ListNotifications, ListedLine, NotificationList};
 use crate::notifications::my_notifications::{
     MyNotifications, NotificationEvent, NotificationsChannel,
 };
+use crate::notifications::subscriber::HearAuthor;
 use crate::notifications::types::{
-    Category, HearAuthor, InboxId, Language, ListedLine, NotificationList, SubscriberId,
+    COMMENT, Category, InboxId, Language, MENTION, NotificationId, POST, SubscriberId,
 };
 use crate::posts::api::{
     AuthorId, Delete, EditPost, Mention, PostId, PostRef, PublishPost, Published, Visibility,

@@ -4,61 +4,33 @@ use base::accounts::api::UserId;
 use base::closing::go_on;
 use entity::builtin::prelude::*;
 
-use crate::notifications::all_topic::LeftAllTopic;
 use crate::notifications::dispatcher::{
-    DeliveryLane, Dispatcher, DropAll, FollowedUsers, NotifiedCategories, Preferences,
-    StrangerBudgets,
+    DeliveryLane, Dispatcher, FollowedUsers, NotifiedCategories, Preferences, StrangerBudgets,
+    remove_target, targets,
 };
 use crate::notifications::inbox::{
     Changes, HiddenActors, Inbox, Items, KeyOrder, Keys, UNLISTED_MAX, Unlisted,
 };
 use crate::notifications::mail_address::remove_mail_address;
-use crate::notifications::subscriber::{Authors, JoinedTopics, Subscriber};
-use crate::notifications::targets::{remove_target, targets};
-use crate::notifications::topic::{Announcements, Leave, Members, Topic};
-use crate::notifications::types::{
-    AUTHORS_MAX, CATEGORIES_MAX, IgnoreAuthor, SubscriberId, TOPICS_MAX, TopicName,
+use crate::notifications::subscriber::{
+    AUTHORS_MAX, Authors, IgnoreAuthor, JoinedTopics, LeftAllTopic, Subscriber, TOPICS_MAX,
 };
+use crate::notifications::topic::{Announcements, Leave, Members, Topic};
+use crate::notifications::types::{CATEGORIES_MAX, SubscriberId, TopicName};
 
 /// Most rows of each table removed by one command.
 const PAGE: usize = 500;
 
-/// Empties the inbox, page by page, because the account was deleted.
-#[data]
-#[derive(Copy)]
-pub struct EmptyInbox {
-    /// Whether it is the last time: the first time it comes again later, for requests that were still under way.
-    pub is_last: bool,
-}
-
-/// Removes devices, addresses, preferences, and what waits to be sent, because the account was deleted.
-#[data]
-#[derive(Copy)]
-pub struct CeaseToSend {
-    /// Whether it is the last time: the first time it comes again later, for requests that were still under way.
-    pub is_last: bool,
-}
-
-/// Leaves all authors and topics, because the account was deleted.
-#[data]
-#[derive(Copy)]
-pub struct LeaveAll {
-    /// Whether it is the last time: the first time it comes again later, for requests that were still under way.
-    pub is_last: bool,
-}
-
-/// Ends the topic of an author whose account was deleted, once its users have been told that the posts are gone.
-#[data]
-#[derive(Copy)]
-pub struct EndTopic {
-    /// Whether that time is over.
-    pub is_last: bool,
-}
-
 #[handlers(closing)]
 impl Inbox {
+    /// Empties the inbox, page by page, because the account was deleted.
     #[command(11, frees_space)]
-    fn empty_inbox(&mut self, empty: EmptyInbox, cx: &mut Context) {
+    fn empty_inbox(
+        &mut self,
+        cx: &mut Context,
+        /// Whether it is the last time: the first time it comes again later, for requests that were still under way.
+        is_last: bool,
+    ) {
         let items = cx.scan_all::<Items>(PAGE);
         let keys = cx.scan_all::<KeyOrder>(PAGE);
         let hidden = cx.scan_all::<HiddenActors>(PAGE);
@@ -82,19 +54,25 @@ impl Inbox {
         if !had_some {
             *self = Self::default();
         }
-        go_on(had_some, empty.is_last, |is_last| EmptyInbox { is_last }, cx);
+        go_on(had_some, is_last, |is_last| EmptyInbox { is_last }, cx);
     }
 }
 
 #[handlers(closing)]
 impl Dispatcher {
+    /// Removes devices, addresses, preferences, and what waits to be sent, because the account was deleted.
     #[command(13, frees_space)]
-    fn cease_to_send(&mut self, cease: CeaseToSend, cx: &mut Context) -> Result<(), Never> {
+    fn cease_to_send(
+        &mut self,
+        cx: &mut Context,
+        /// Whether it is the last time: the first time it comes again later, for requests that were still under way.
+        is_last: bool,
+    ) {
         for (target, _) in targets(cx) {
             remove_target(target, cx);
         }
         remove_mail_address(cx);
-        self.handle(DropAll {}, cx)?;
+        self.drop_all(cx);
         self.cancel_deliveries(cx);
         for (category, ()) in cx.scan_all::<NotifiedCategories>(CATEGORIES_MAX) {
             cx.remove::<NotifiedCategories>(&category);
@@ -109,17 +87,22 @@ impl Dispatcher {
         }
         *self = Self::default();
 
-        go_on(followed.len() == PAGE, cease.is_last, |is_last| CeaseToSend { is_last }, cx);
-        Ok(())
+        go_on(followed.len() == PAGE, is_last, |is_last| CeaseToSend { is_last }, cx);
     }
 }
 
 #[handlers(closing)]
 impl Subscriber {
+    /// Leaves all authors and topics, because the account was deleted.
     #[command(5, frees_space)]
-    fn leave_all(&mut self, leave: LeaveAll, cx: &mut Context) -> Result<(), Never> {
+    fn leave_all(
+        &mut self,
+        cx: &mut Context,
+        /// Whether it is the last time: the first time it comes again later, for requests that were still under way.
+        is_last: bool,
+    ) {
         for (user, ()) in cx.scan_all::<Authors>(AUTHORS_MAX) {
-            self.handle(IgnoreAuthor { user }, cx)?;
+            self.ignore_author(cx, user);
         }
         for (topic, ()) in cx.scan_all::<JoinedTopics>(TOPICS_MAX) {
             cx.remove::<JoinedTopics>(&topic);
@@ -130,30 +113,34 @@ impl Subscriber {
             cx.remove::<LeftAllTopic>(&());
         }
 
-        go_on(false, leave.is_last, |is_last| LeaveAll { is_last }, cx);
-        Ok(())
+        go_on(false, is_last, |is_last| LeaveAll { is_last }, cx);
     }
 }
 
 #[handlers(closing)]
 impl Topic {
+    /// Ends the topic of an author whose account was deleted, once its users have been told that the posts are gone.
     #[command(5, frees_space)]
-    fn end_topic(&mut self, end: EndTopic, cx: &mut Context) -> Result<(), Never> {
-        let members = if end.is_last { cx.scan_all::<Members>(PAGE) } else { Vec::new() };
+    fn end_topic(
+        &mut self,
+        cx: &mut Context,
+        /// Whether that time is over.
+        is_last: bool,
+    ) {
+        let members = if is_last { cx.scan_all::<Members>(PAGE) } else { Vec::new() };
         for (user, ()) in &members {
-            self.handle(Leave { user: *user }, cx)?;
+            self.leave(cx, *user);
         }
         let author = UserId(cx.key().0);
         let subscribers = members.iter().map(|(user, ())| SubscriberId(*user));
         cx.send_many(subscribers, &IgnoreAuthor { user: author });
 
-        if end.is_last && members.is_empty() {
+        if is_last && members.is_empty() {
             for (number, _) in cx.scan_all::<Announcements>(PAGE) {
                 cx.remove::<Announcements>(&number);
             }
             *self = Self::default();
         }
-        go_on(!members.is_empty(), end.is_last, |is_last| EndTopic { is_last }, cx);
-        Ok(())
+        go_on(!members.is_empty(), is_last, |is_last| EndTopic { is_last }, cx);
     }
 }

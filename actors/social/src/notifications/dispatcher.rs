@@ -1,7 +1,6 @@
 //! Dispatcher entity: one user's preferences, delivery channels, and the outcomes of deliveries.
 
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use base::accounts::api::UserId;
@@ -9,22 +8,20 @@ use base::jobs::api::{CancelJob, JobId, NewJob, Priority};
 use entity::builtin::prelude::*;
 
 use crate::follows::api::{CopyFollows, FollowerId};
-use crate::notifications::inbox::{Hide, Inbox, Item, Items, Places};
-use crate::notifications::mail_address::MailAddresses;
-use crate::notifications::notice::{Subject, Urgency};
-use crate::notifications::targets::{
-    Address, Channel, SentCodes, Target, TargetId, Targets, remove_target, targets,
+use crate::notifications::address::{
+    Address, Channel, GiveUp, MailAddresses, SentCodes, TARGETS_MAX, Target, TargetId, Targets,
 };
-use crate::notifications::template::{FindTemplates, SUMMARY};
 use crate::notifications::types::{
-    Amend, CATEGORIES, CATEGORIES_MAX, Category, CategoryPreference, DELIVERIES_MAX, DeliveryList,
-    DeliveryState, DeliveryView, DispatcherId, ITEMS_MAX, InboxId, Language, MailChoice,
-    PreferencesError, SetPreferences, digest,
+    CATEGORIES, CATEGORIES_MAX, Category, CategoryPreference, DeliveryId, DispatcherId, InboxId,
+    Language, Line, MailChoice, NotificationId, PreferencesError, SetPreferences, Urgency,
 };
+
+/// Most deliveries that a user can look up. The oldest are forgotten.
+pub const DELIVERIES_MAX: usize = 100;
 
 pub(super) type Cx<'a> = Context<'a, Dispatcher>;
 
-/// How a user is reached.
+/// The delivery state of one user.
 #[data]
 #[derive(Default)]
 pub struct Dispatcher {
@@ -51,12 +48,60 @@ tables! {
     6: pub Deliveries "deliveries": DeliveryId => SentDelivery;
     /// Notifications that go to the next lane unless they are opened.
     5: pub Awaited "awaited": NotificationId => Unopened;
-    /// Whom the user follows or has answered. The user's own id is in it once the follows from before this table were asked for.
+    /// Users whom the user follows or has answered. The user's own id is in it once the follows from before this table were asked for.
     7: pub FollowedUsers "followed_users": UserId => ();
-    /// What strangers have had sent, by the number of the lane.
+    /// The messages that were sent for strangers, by the number of the lane.
     8: pub StrangerBudgets "stranger_budgets": u8 => StrangerBudget;
-    /// The places of notifications that only strangers have caused, with the stranger if it is one alone.
-    9: pub StrangerItems "stranger_items": Id => StrangerItem;
+}
+
+/// Tells an inbox which categories the user does not want in it.
+#[data]
+pub struct Hide {
+    /// All of them, at most 64.
+    pub categories: Vec<Category>,
+}
+
+/// Tells an inbox that a notification is by a followed user, and does not count among those of strangers.
+#[data]
+pub struct KeepNotification {
+    pub notification: NotificationId,
+}
+
+/// Deliveries of a user.
+#[data(json)]
+pub struct DeliveryList {
+    /// The latest first, at most 100.
+    pub items: Vec<DeliveryView>,
+}
+
+/// How a delivery stands.
+#[data(json)]
+pub struct DeliveryView {
+    /// Which one.
+    pub delivery: DeliveryId,
+    /// To which device or address.
+    pub target: TargetId,
+    /// How it is reached.
+    pub channel: Channel,
+    /// The notifications in it, at most [`LINES_MAX`].
+    pub notifications: Vec<NotificationId>,
+    /// How it stands.
+    pub state: DeliveryState,
+    /// When it was enqueued.
+    pub created_at: Time,
+}
+
+/// How far a delivery is.
+#[data(json)]
+pub enum DeliveryState {
+    /// It waits for a worker, or is tried again.
+    Queued,
+    /// The provider has taken it.
+    Sent,
+    /// It has failed for good, for this reason: at most 200 characters.
+    Failed(String),
+    /// The user has opened it.
+    Opened,
 }
 
 #[actor(
@@ -70,7 +115,6 @@ impl Dispatcher {
     fn dispatch(
         &mut self,
         cx: &mut Context,
-        /// What it says.
         line: Line,
         /// Whether it may wait.
         urgency: Urgency,
@@ -92,21 +136,28 @@ impl Dispatcher {
         self.schedule_wake_up(cx);
     }
 
+    /// Changes a notification that waits to be sent.
     #[command(2, frees_space)]
-    fn handle_amend(&mut self, amend: Amend, cx: &mut Context) {
+    fn amend(
+        &mut self,
+        cx: &mut Context,
+        notification: NotificationId,
+        /// What it says from now on. It is not sent any more when there is nothing: the user knows it, or it was taken back.
+        line: Option<Line>,
+    ) {
         for lane in DeliveryLane::ALL {
-            self.amend(lane, amend.notification, amend.line.as_ref(), cx);
+            self.amend_held(lane, notification, line.as_ref(), cx);
         }
-        match (cx.get::<Awaited>(&amend.notification), amend.line) {
+        match (cx.get::<Awaited>(&notification), line) {
             (Some(awaited), Some(line)) => awaited.with(line).keep(cx),
-            (Some(_), None) => self.forget(amend.notification, cx),
+            (Some(_), None) => self.forget(notification, cx),
             (None, _) => {}
         }
     }
 
     /// Drops all notifications that wait to be sent: the user knows them.
     #[command(3, frees_space)]
-    fn drop_all(&mut self, cx: &mut Context) {
+    pub(super) fn drop_all(&mut self, cx: &mut Context) {
         for lane in DeliveryLane::ALL {
             self.take_held(lane, cx);
         }
@@ -154,13 +205,7 @@ impl Dispatcher {
 
     /// Reports what became of a delivery. Only the first report of each counts.
     #[command(11, frees_space)]
-    fn note_delivery(
-        &mut self,
-        cx: &mut Context,
-        delivery: DeliveryId,
-        /// What became of it.
-        outcome: Outcome,
-    ) {
+    fn note_delivery(&mut self, cx: &mut Context, delivery: DeliveryId, outcome: Outcome) {
         let Some(sent) = cx.get::<Deliveries>(&delivery) else { return };
         if !matches!(sent.state, DeliveryState::Queued | DeliveryState::Opened) {
             return;
@@ -202,7 +247,7 @@ impl Dispatcher {
             }
         }
         for lane in DeliveryLane::ALL {
-            self.amend(lane, notification, None, cx);
+            self.amend_held(lane, notification, None, cx);
         }
         self.forget(notification, cx);
     }
@@ -235,7 +280,7 @@ impl Dispatcher {
 }
 
 impl Dispatcher {
-    /// Looks when the next thing is due, unless it looks before that anyway.
+    /// Sets a timer for the next thing that is due, unless an earlier one is set.
     fn schedule_wake_up(&mut self, cx: &mut Cx<'_>) {
         let lanes = self.lanes.iter().filter_map(|it| it.due);
         let Some(due) = lanes.chain(self.next_unopened(cx)).min() else { return };
@@ -249,6 +294,20 @@ impl Dispatcher {
 /// The user's preferences, or the defaults.
 pub(super) fn preferences(cx: &Cx<'_>) -> SetPreferences {
     cx.get::<Preferences>(&()).unwrap_or_default()
+}
+
+/// All devices and addresses.
+pub(super) fn targets(cx: &Cx<'_>) -> Vec<(TargetId, Target)> {
+    cx.scan_all::<Targets>(TARGETS_MAX)
+}
+
+/// Removes a device or an address, and tells the device that it has no account.
+pub(super) fn remove_target(id: TargetId, cx: &mut Cx<'_>) {
+    let Some(target) = cx.get::<Targets>(&id) else { return };
+    cx.remove::<Targets>(&id);
+    if target.address.of_person().is_none() {
+        cx.send(&id, &GiveUp { registration: target.registration });
+    }
 }
 
 fn note_category(category: &Category, cx: &mut Cx<'_>) {
@@ -308,7 +367,7 @@ pub(super) enum DeliveryLane {
     Digest,
 }
 
-/// What waits in a lane, and what it has sent lately.
+/// The queue of a lane, and its count for the hourly limit.
 #[data]
 #[derive(Copy, Default)]
 pub struct LaneState {
@@ -424,8 +483,8 @@ impl Dispatcher {
         let preference = preferences.of(&line.category);
         for lane in DeliveryLane::CHAIN {
             if lane.is_wanted(&preference, Urgency::Urgent) {
-                let parcel = DeliveryBatch::urgent(lane, line.clone());
-                self.send(&parcel, None, preferences, cx);
+                let batch = DeliveryBatch::urgent(lane, line.clone());
+                self.send(&batch, None, preferences, cx);
             }
         }
     }
@@ -444,16 +503,16 @@ impl Dispatcher {
     }
 
     /// Lets a notification wait in a lane. What waits there already is replaced.
-    pub(super) fn hold(
+    fn hold(
         &mut self,
-        via: DeliveryLane,
+        lane: DeliveryLane,
         line: &Line,
         preferences: &SetPreferences,
         cx: &mut Cx<'_>,
     ) {
-        let key = (via.number(), line.notification);
+        let key = (lane.number(), line.notification);
         let is_new = cx.get::<Held>(&key).is_none();
-        let (state, stranger) = (&mut self.lanes[via.index()], stranger(line, cx));
+        let (state, stranger) = (&mut self.lanes[lane.index()], stranger(line, cx));
         let room = if stranger.is_some() { HELD_MAX / 2 } else { HELD_MAX };
         if is_new && state.held as usize >= room {
             state.more += 1;
@@ -461,7 +520,7 @@ impl Dispatcher {
             state.held += u32::from(is_new);
             cx.put::<Held>(&key, line);
         }
-        let opens_at = state.opens_at(via, stranger, preferences, cx);
+        let opens_at = state.opens_at(lane, stranger, preferences, cx);
         state.due = Some(state.due.map_or(opens_at, |it| it.min(opens_at)));
     }
 
@@ -481,14 +540,14 @@ impl Dispatcher {
     }
 
     /// Changes what waits in a lane, or takes it out.
-    pub(super) fn amend(
+    fn amend_held(
         &mut self,
-        via: DeliveryLane,
+        lane: DeliveryLane,
         notification: NotificationId,
         line: Option<&Line>,
         cx: &mut Cx<'_>,
     ) {
-        let key = (via.number(), notification);
+        let key = (lane.number(), notification);
         if cx.get::<Held>(&key).is_none() {
             return;
         }
@@ -497,7 +556,7 @@ impl Dispatcher {
             return;
         }
         cx.remove::<Held>(&key);
-        let state = &mut self.lanes[via.index()];
+        let state = &mut self.lanes[lane.index()];
         state.held -= 1;
         if state.held == 0 {
             (state.more, state.due) = (0, None);
@@ -514,9 +573,9 @@ impl Dispatcher {
             let stranger = self.set_due(lane, preferences, cx);
             if self.lanes[lane.index()].due.is_some_and(|it| it <= cx.now()) {
                 let more = self.lanes[lane.index()].more;
-                let parcel = DeliveryBatch::of(lane, self.take_held(lane, cx), more);
+                let batch = DeliveryBatch::of(lane, self.take_held(lane, cx), more);
                 let stranger = stranger.filter(|_| lane != DeliveryLane::Digest);
-                self.send(&parcel, stranger, preferences, cx);
+                self.send(&batch, stranger, preferences, cx);
             }
         }
     }
@@ -538,24 +597,24 @@ impl Dispatcher {
     /// Enqueues a job for each device or address that a lane leads to, from the budget of a stranger or the usual one.
     fn send(
         &mut self,
-        parcel: &DeliveryBatch,
+        batch: &DeliveryBatch,
         stranger: Option<UserId>,
         preferences: &SetPreferences,
         cx: &mut Cx<'_>,
     ) {
-        let targets = targets(cx).into_iter().filter(|(_, it)| parcel.lane.leads_to(it));
+        let targets = targets(cx).into_iter().filter(|(_, it)| batch.lane.leads_to(it));
         let targets: Vec<_> = targets.collect();
         for (_, target) in &targets {
-            let delivery = parcel.delivery(target, preferences, cx);
-            self.enqueue(&delivery, parcel.lane, cx);
+            let delivery = batch.delivery(target, preferences, cx);
+            self.enqueue(&delivery, batch.lane, cx);
         }
         if !targets.is_empty() {
             match stranger {
-                Some(stranger) => spend(parcel.lane, stranger, cx),
-                None => self.lanes[parcel.lane.index()].count(cx.now()),
+                Some(stranger) => spend(batch.lane, stranger, cx),
+                None => self.lanes[batch.lane.index()].count(cx.now()),
             }
             let count = u32::try_from(targets.len()).unwrap_or(u32::MAX);
-            self.await_opening(parcel, count, preferences, cx);
+            self.await_opening(batch, count, preferences, cx);
         }
     }
 
@@ -589,8 +648,8 @@ impl DeliveryBatch {
     }
 
     /// One notification that does not wait.
-    pub(super) fn urgent(via: DeliveryLane, line: Line) -> Self {
-        Self { lane: via, lines: vec![line], more: 0, urgency: Urgency::Urgent }
+    pub(super) fn urgent(lane: DeliveryLane, line: Line) -> Self {
+        Self { lane, lines: vec![line], more: 0, urgency: Urgency::Urgent }
     }
 
     /// The delivery for one device or address.
@@ -706,11 +765,11 @@ impl SentDelivery {
 }
 
 impl Unopened {
-    pub(super) fn with(self, line: Line) -> Self {
+    fn with(self, line: Line) -> Self {
         Self { line, ..self }
     }
 
-    pub(super) fn keep(&self, cx: &mut Cx<'_>) {
+    fn keep(&self, cx: &mut Cx<'_>) {
         cx.put::<Awaited>(&self.line.notification, self);
     }
 }
@@ -745,21 +804,21 @@ impl Dispatcher {
     /// Awaits that what a lane has sent is opened, if another lane could send it.
     fn await_opening(
         &mut self,
-        parcel: &DeliveryBatch,
+        batch: &DeliveryBatch,
         living: u32,
         preferences: &SetPreferences,
         cx: &mut Cx<'_>,
     ) {
-        if parcel.urgency == Urgency::Urgent {
+        if batch.urgency == Urgency::Urgent {
             return;
         }
-        for line in &parcel.lines {
+        for line in &batch.lines {
             let is_new = cx.get::<Awaited>(&line.notification).is_none();
             let room = if stranger(line, cx).is_some() { AWAITED_MAX / 2 } else { AWAITED_MAX };
             let has_room = !is_new || self.awaited < room;
-            if has_room && next_lane(Some(parcel.lane), line, preferences, cx).is_some() {
+            if has_room && next_lane(Some(batch.lane), line, preferences, cx).is_some() {
                 let due = cx.now() + FALLBACK_AFTER;
-                Unopened { line: line.clone(), lane: parcel.lane.number(), living, due }.keep(cx);
+                Unopened { line: line.clone(), lane: batch.lane.number(), living, due }.keep(cx);
                 self.awaited += u32::from(is_new);
             }
         }
@@ -806,7 +865,7 @@ impl Dispatcher {
     }
 
     /// No longer awaits that a notification is opened.
-    pub(super) fn forget(&mut self, notification: NotificationId, cx: &mut Cx<'_>) {
+    fn forget(&mut self, notification: NotificationId, cx: &mut Cx<'_>) {
         if cx.get::<Awaited>(&notification).is_some() {
             cx.remove::<Awaited>(&notification);
             self.awaited -= 1;
@@ -828,12 +887,6 @@ impl Dispatcher {
 //
 // What strangers do has its own hourly budget in each lane and its own share of a full inbox, so it neither delays nor
 // displaces other notifications. The dispatcher keeps a copy of the user's follows to tell them apart.
-
-/// Notifications that one stranger keeps in a full inbox. Above that, the oldest of them falls out first.
-pub const STRANGER_ITEMS_MAX: usize = 20;
-
-/// Notifications that all strangers together keep in a full inbox. Above that, the oldest of them falls out first.
-pub const STRANGERS_ITEMS_MAX: usize = ITEMS_MAX / 2;
 
 /// Declares the hourly limit of a lane for all strangers together.
 macro_rules! hourly_limits {
@@ -871,27 +924,8 @@ pub struct StrangerBudget {
     senders: Vec<UserId>,
 }
 
-/// A notification of strangers.
-#[data]
-#[derive(Copy)]
-pub struct StrangerItem {
-    /// Its only actor. A group of several is charged to none of them.
-    actor: Option<UserId>,
-}
-
-#[handlers(dispatcher)]
-impl Inbox {
-    /// Tells an inbox that a notification is by a followed user, and does not count among those of strangers.
-    #[command(14, frees_space)]
-    fn keep_notification(&mut self, cx: &mut Context, notification: NotificationId) {
-        if let Some(place) = cx.get::<Places>(&notification) {
-            unmark(place, cx);
-        }
-    }
-}
-
 /// The latest actor of a notification, if that is a stranger.
-pub(super) fn stranger(line: &Line, cx: &Cx<'_>) -> Option<UserId> {
+fn stranger(line: &Line, cx: &Cx<'_>) -> Option<UserId> {
     line.actors.first().copied().filter(|it| cx.get::<FollowedUsers>(it).is_none())
 }
 
@@ -923,7 +957,7 @@ fn spent_until(lane: DeliveryLane, stranger: UserId, cx: &Cx<'_>) -> Option<Time
 }
 
 /// Counts a message that a lane has sent for a stranger.
-pub(super) fn spend(lane: DeliveryLane, stranger: UserId, cx: &mut Cx<'_>) {
+fn spend(lane: DeliveryLane, stranger: UserId, cx: &mut Cx<'_>) {
     let now = cx.now();
     let running = cx.get::<StrangerBudgets>(&lane.number()).filter(|it| now < it.hour + HOUR);
     let mut budget = running.unwrap_or(StrangerBudget { hour: now, senders: Vec::new() });
@@ -931,74 +965,10 @@ pub(super) fn spend(lane: DeliveryLane, stranger: UserId, cx: &mut Cx<'_>) {
     cx.put::<StrangerBudgets>(&lane.number(), &budget);
 }
 
-/// Counts a notification with actors among those of strangers, until the dispatcher says otherwise.
-pub(super) fn mark(place: Id, item: &Item, cx: &mut Context<'_, Inbox>) {
-    let actor = match item.line().actors[..] {
-        [] => return,
-        [only] => Some(only),
-        _ => None,
-    };
-    cx.put::<StrangerItems>(&place, &StrangerItem { actor });
-}
-
-/// No longer counts a notification among those of strangers.
-pub(super) fn unmark(place: Id, cx: &mut Context<'_, Inbox>) {
-    if cx.get::<StrangerItems>(&place).is_some() {
-        cx.remove::<StrangerItems>(&place);
-    }
-}
-
-/// The notification that falls out of a full inbox: the oldest of the stranger who has most, or of all strangers, if
-/// they are above their share; else the oldest of all.
-pub(super) fn displaced(cx: &mut Context<'_, Inbox>) -> Option<(Id, Item)> {
-    let rows = cx.scan_all::<StrangerItems>(ITEMS_MAX + 1);
-    let mut by_actor = BTreeMap::<UserId, (usize, Id)>::new();
-    for (place, actor) in rows.iter().filter_map(|(place, it)| Some((*place, it.actor?))) {
-        by_actor.entry(actor).or_insert((0, place)).0 += 1;
-    }
-    let of_one = by_actor.into_values().max().filter(|(count, _)| *count > STRANGER_ITEMS_MAX);
-    let of_all = rows.first().filter(|_| rows.len() > STRANGERS_ITEMS_MAX).map(|it| it.0);
-    if let Some(place) = of_one.map(|it| it.1).or(of_all) {
-        match cx.get::<Items>(&place) {
-            Some(item) => return Some((place, item)),
-            // Older data has marks of notifications that are gone.
-            None => unmark(place, cx),
-        }
-    }
-    cx.scan_all::<Items>(1).pop()
-}
-
 // Deliveries: payloads of the jobs that workers send to devices and addresses.
 
 /// Most notifications in one delivery. With the longest texts they fit into a job. Others are only counted.
 pub const LINES_MAX: usize = 10;
-
-/// Most actors that are named in a line.
-pub const NAMED_MAX: usize = 3;
-
-/// Names a notification within its inbox: a digest of its category and its group.
-#[data(json)]
-#[derive(Copy, Ord, PartialOrd)]
-#[schemars(inline)]
-pub struct NotificationId(pub Id);
-
-/// Names a delivery. Its job has the same id.
-#[data(json)]
-#[derive(Copy, Ord, PartialOrd)]
-#[schemars(inline)]
-pub struct DeliveryId(pub Id);
-
-entity::key! { NotificationId(Id) DeliveryId(Id) }
-
-impl NotificationId {
-    /// Before every notification.
-    pub const MIN: Self = Self(Id::MIN);
-
-    /// The notification that a group is shown as.
-    pub fn of(category: &Category, group: &str) -> Self {
-        Self(digest(&[category.as_str(), group]))
-    }
-}
 
 /// What a worker sends to one device or address. It is the payload of a job.
 ///
@@ -1028,26 +998,6 @@ pub struct Delivery {
     pub expires_at: Time,
     /// The path that ends these mails, for `List-Unsubscribe`: at most 200 bytes. Only mails have one.
     pub unsubscribe: Option<String>,
-}
-
-/// A notification as a list or a message shows it.
-#[data(json)]
-pub struct Line {
-    pub notification: NotificationId,
-    /// What it is about.
-    pub category: Category,
-    /// Who has done it, the latest first: at most [`NAMED_MAX`].
-    pub actors: Vec<UserId>,
-    /// How many others have.
-    pub others: u32,
-    /// The post that it concerns.
-    pub subject: Option<Subject>,
-    /// The beginning of a text: at most 200 characters.
-    pub excerpt: String,
-    /// Where it leads in the app: at most 300 bytes. To the subject or the actor when not given.
-    pub link: Option<String>,
-    /// When the latest of it happened.
-    pub at: Time,
 }
 
 impl Delivery {
@@ -1082,20 +1032,5 @@ impl Delivery {
             [only] if self.more == 0 => Some(only.notification),
             _ => None,
         }
-    }
-
-    /// The question for the operator's templates that the message needs.
-    pub fn templates(&self) -> FindTemplates {
-        let own = self.lines.iter().map(|it| it.category.clone());
-        let categories: BTreeSet<_> = own.chain([Category::new(SUMMARY)]).collect();
-        let categories = categories.into_iter().collect();
-        FindTemplates { categories, language: self.language.clone() }
-    }
-}
-
-impl Line {
-    /// The accounts whose handles are needed to show it.
-    pub fn people(&self) -> impl Iterator<Item = UserId> {
-        self.actors.iter().copied().chain(self.subject.map(|it| it.author))
     }
 }

@@ -3,20 +3,30 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use base::accounts::api::{Profile, UserId};
-use base::page::{PageLimit, page};
+use base::page::PageLimit;
 use entity::builtin::prelude::*;
 use entity::operation::ASKED_MAX;
 
 use crate::notifications::dispatcher::{
-    Dispatch, DropAll, Line, NAMED_MAX, NoteOpened, NotificationId, StrangerItems, displaced, mark,
-    unmark,
+    Amend, Dispatch, DropAll, Hide, KeepNotification, NoteOpened,
 };
-use crate::notifications::notice::{Notice, Subject, excerpt};
 use crate::notifications::types::{
-    ACTORS_MAX, Amend, CHANGES_MAX, Category, DispatcherId, ITEMS_MAX, InboxCounts, InboxId,
-    KEYS_MAX, ListedLine, NoticeError, NotificationError, NotificationList, Withdraw, digest,
+    COMMENT, Category, DispatcherId, InboxId, Line, NAMED_MAX, Notice, NoticeError, NotificationId,
+    Reword, Subject, Withdraw, digest, excerpt,
 };
 use crate::posts::api::PostId;
+
+/// Most notifications in an inbox. The oldest fall out, first those of strangers above their share.
+pub const ITEMS_MAX: usize = 500;
+
+/// Most actors of a notification that are told apart. One who comes back after so many others counts again.
+pub const ACTORS_MAX: usize = 64;
+
+/// Most deduplication keys that an inbox remembers. The oldest are forgotten.
+pub const KEYS_MAX: u64 = 2_000;
+
+/// Most changes of an inbox that are kept for clients that come back. Clients that missed more read the list.
+pub const CHANGES_MAX: u64 = 256;
 
 type Cx<'a> = Context<'a, Inbox>;
 
@@ -55,6 +65,8 @@ tables! {
     8: pub Unlisted "unlisted": u64 => UnlistedItem;
     /// Users whose notices are not taken.
     6: pub HiddenActors "hidden_actors": UserId => ();
+    /// The places of notifications that only strangers have caused, with the stranger if it is one alone.
+    9: pub StrangerItems "stranger_items": Id => StrangerItem;
 }
 
 /// A notice that the user was told.
@@ -82,15 +94,52 @@ pub enum InboxChange {
     Counts(InboxCounts),
 }
 
+/// Some notifications.
+#[data]
+pub struct NotificationList {
+    /// The latest first, at most as many as were wanted.
+    pub items: Vec<ListedLine>,
+    /// The cursor of the next page, if there is one.
+    pub next: Option<Id>,
+    /// How many there are in all.
+    pub counts: InboxCounts,
+}
+
+/// A notification in the list.
+#[data]
+pub struct ListedLine {
+    pub line: Line,
+    /// Whether the user has seen it in the list.
+    pub is_seen: bool,
+    /// Whether the user has read it.
+    pub is_read: bool,
+}
+
+/// How many notifications wait for the user.
+#[data(json)]
+#[derive(Copy, Default)]
+pub struct InboxCounts {
+    /// Those that are not read: at most [`ITEMS_MAX`].
+    pub unread: u32,
+    /// Those that are neither seen nor read.
+    pub unseen: u32,
+}
+
+refusals! {
+    /// Why there is nothing to do with a notification.
+    pub NotificationError {
+        Unknown => 404 "notification_unknown" "You have no such notification; it may have been archived.",
+    }
+}
+
 #[actor(
     "notifications.inbox", key = InboxId, tables(Items, Places, Keys, KeyOrder, HiddenActors,
-    QuotedComments, Unlisted, StrangerItems), streams(Changes), handlers(closing, dispatcher)
+    QuotedComments, Unlisted, StrangerItems), streams(Changes), handlers(closing)
 )]
 impl Inbox {
     /// Tells the user of something. What has a key that was told before is not told again.
     #[command(1)]
-    fn notify(&mut self, cx: &mut Context, notice: Notice) -> Result<(), NoticeError> {
-        let mut notice = notice;
+    fn notify(&mut self, cx: &mut Context, mut notice: Notice) -> Result<(), NoticeError> {
         notice.check()?;
         let key = key_of(&notice.category, &notice.key);
         let told = cx.get::<Keys>(&key);
@@ -220,15 +269,16 @@ impl Inbox {
         cx.send(&DispatcherId(cx.key().0), &NoteOpened { notification });
     }
 
-    /// Tells which categories the user does not want in the inbox.
     #[command(8, frees_space)]
-    fn hide(
-        &mut self,
-        _: &mut Context,
-        /// All of them, at most 64.
-        categories: Vec<Category>,
-    ) {
-        self.hidden = categories;
+    fn hide(&mut self, hide: Hide) {
+        self.hidden = hide.categories;
+    }
+
+    #[command(14, frees_space)]
+    fn keep_notification(&mut self, keep: KeepNotification, cx: &mut Context) {
+        if let Some(place) = cx.get::<Places>(&keep.notification) {
+            unmark(place, cx);
+        }
     }
 
     /// Asks for notifications, the latest first.
@@ -244,7 +294,7 @@ impl Inbox {
     ) -> NotificationList {
         let items_max = limit.items();
         let rows = cx.scan_back::<Items>(&cursor.unwrap_or(Id::MAX), items_max + 1);
-        let (rows, next) = page(rows, items_max);
+        let Page { items: rows, next } = Page::of_rows(rows, items_max);
         let items = rows.iter().map(|(place, item)| self.listed(*place, item)).collect();
         NotificationList { items, next, counts: self.counts }
     }
@@ -392,7 +442,7 @@ impl Inbox {
 
 impl Inbox {
     /// Gives a notice its number, and remembers its key. The oldest one is forgotten if there are too many.
-    pub(super) fn remember(&mut self, key: Id, told: Option<ToldKey>, cx: &mut Cx<'_>) -> u64 {
+    fn remember(&mut self, key: Id, told: Option<ToldKey>, cx: &mut Cx<'_>) -> u64 {
         if let Some(told) = told {
             cx.remove::<KeyOrder>(&told.number);
         }
@@ -465,7 +515,7 @@ impl Inbox {
     }
 
     /// Replaces an item by what is left of it. Yields what is still to be sent.
-    pub(super) fn leave(
+    fn leave(
         &mut self,
         place: Id,
         item: &Item,
@@ -499,15 +549,15 @@ impl Inbox {
         self.counts.unseen -= u32::from(!self.is_seen(place, item));
     }
 
-    pub(super) fn is_read(&self, place: Id, item: &Item) -> bool {
+    fn is_read(&self, place: Id, item: &Item) -> bool {
         item.is_read || place <= self.read_until
     }
 
-    pub(super) fn is_seen(&self, place: Id, item: &Item) -> bool {
+    fn is_seen(&self, place: Id, item: &Item) -> bool {
         self.is_read(place, item) || place <= self.seen_until
     }
 
-    pub(super) fn listed(&self, place: Id, item: &Item) -> ListedLine {
+    fn listed(&self, place: Id, item: &Item) -> ListedLine {
         let (is_seen, is_read) = (self.is_seen(place, item), self.is_read(place, item));
         ListedLine { line: item.line(), is_seen, is_read }
     }
@@ -527,7 +577,7 @@ impl Inbox {
 }
 
 /// A notification and its place.
-pub(super) fn find(notification: NotificationId, cx: &Cx<'_>) -> Option<(Id, Item)> {
+fn find(notification: NotificationId, cx: &Cx<'_>) -> Option<(Id, Item)> {
     let place = cx.get::<Places>(&notification)?;
     Some((place, cx.get::<Items>(&place).expect("every place has an item")))
 }
@@ -704,24 +754,8 @@ impl Item {
 // Changes in the live channel and jobs of workers hold old copies of a notification. Both are shown from what
 // `FindNotifications` answers instead.
 
-/// Category of comments. The subject of such a notice is the answered post, and its key is the id of the comment.
-pub const COMMENT: &str = "comment";
-
 /// Most notifications that are kept only to be sent. Older ones are not tracked.
 pub(super) const UNLISTED_MAX: usize = 200;
-
-/// Replaces the excerpt of a notice whose text was edited, if a notification shows it. Nothing is sent again.
-#[data]
-pub struct Reword {
-    /// The category of the notice.
-    pub category: Category,
-    /// Its key: at most 200 bytes.
-    pub key: String,
-    /// Its group: at most 200 bytes.
-    pub group: String,
-    /// The beginning of the new text: the first 200 characters are kept.
-    pub excerpt: String,
-}
 
 /// Notifications as they are now.
 #[data]
@@ -747,7 +781,6 @@ impl FoundNotifications {
 /// A notification with the reference to its text.
 #[data]
 pub struct FoundLine {
-    /// The notification.
     pub listed: ListedLine,
     /// The comment of its latest actor that it quotes. Older notifications have none.
     pub comment: Option<PostId>,
@@ -803,10 +836,8 @@ fn amend_unlisted(cx: &mut Cx<'_>, left: impl Fn(&UnlistedItem) -> Option<Item>)
     }
 }
 
-// Inbox entity: users whom its owner is not to see, because of a block or a mute.
-
 /// Whether the owner of the inbox is not to see a user.
-pub(super) fn is_hidden(user: UserId, cx: &Context<'_, Inbox>) -> bool {
+fn is_hidden(user: UserId, cx: &Context<'_, Inbox>) -> bool {
     cx.get::<HiddenActors>(&user).is_some()
 }
 
@@ -856,7 +887,7 @@ fn suspension_key(actor: UserId, item: &Item) -> Id {
     digest(&["suspended", &item.notification.to_string(), &actor.to_string()])
 }
 
-/// Which actors of the caller's notifications have no profile.
+/// The actors of the caller's notifications who have no profile.
 pub(super) struct Absences {
     lists: BTreeMap<NotificationId, ActorList>,
     absent: BTreeSet<UserId>,
@@ -872,12 +903,12 @@ impl Absences {
         // One actor with a profile keeps a notification, so mostly the latest one decides.
         let named = found.iter().flat_map(|it| &it.listed.line.actors);
         let latest = lists.iter().filter_map(|it| it.actors.first());
-        let mut absent = without_profile(named.chain(latest), cx).await?;
+        let mut absent = without_profile(named.chain(latest).copied().collect(), cx).await?;
         let affected = lists.iter().filter(|it| it.actors.iter().any(|user| absent.contains(user)));
         // Groups that are shown also count their unnamed actors.
         let large = lists.iter().take(found.len()).filter(|it| it.actors.len() > NAMED_MAX);
-        let more = without_profile(affected.chain(large).flat_map(|it| &it.actors), cx).await?;
-        absent.extend(more);
+        let more = affected.chain(large).flat_map(|it| &it.actors).copied().collect();
+        absent.extend(without_profile(more, cx).await?);
         Ok(Self { lists: lists.into_iter().map(|it| (it.notification, it)).collect(), absent })
     }
 
@@ -919,16 +950,69 @@ impl Absences {
 }
 
 /// Checks the first [`CHECKED_MAX`] distinct users, through the read cache.
-async fn without_profile<'a>(
-    users: impl Iterator<Item = &'a UserId>,
+async fn without_profile(
+    mut users: Vec<UserId>,
     cx: &RequestContext,
 ) -> Result<BTreeSet<UserId>, Problem> {
     let mut distinct = BTreeSet::new();
-    let users: Vec<_> =
-        users.copied().filter(|it| distinct.insert(*it)).take(CHECKED_MAX).collect();
+    users.retain(|it| distinct.insert(*it));
+    users.truncate(CHECKED_MAX);
     let mut profiles = Vec::new();
     for batch in users.chunks(ASKED_MAX) {
         profiles.extend(cx.ask_many_recent(batch.iter().map(|it| (*it, Profile {}))).await?);
     }
     Ok(users.into_iter().zip(profiles).filter(|it| it.1.is_err()).map(|it| it.0).collect())
+}
+
+// The share of strangers in a full inbox.
+
+/// Notifications that one stranger keeps in a full inbox. Above that, the oldest of them falls out first.
+pub const STRANGER_ITEMS_MAX: usize = 20;
+
+/// Notifications that all strangers together keep in a full inbox. Above that, the oldest of them falls out first.
+pub const STRANGERS_ITEMS_MAX: usize = ITEMS_MAX / 2;
+
+/// A notification of strangers.
+#[data]
+#[derive(Copy)]
+pub struct StrangerItem {
+    /// Its only actor. A group of several is charged to none of them.
+    actor: Option<UserId>,
+}
+
+/// Counts a notification with actors among those of strangers, until the dispatcher says otherwise.
+fn mark(place: Id, item: &Item, cx: &mut Cx<'_>) {
+    let actor = match item.line().actors[..] {
+        [] => return,
+        [only] => Some(only),
+        _ => None,
+    };
+    cx.put::<StrangerItems>(&place, &StrangerItem { actor });
+}
+
+/// No longer counts a notification among those of strangers.
+fn unmark(place: Id, cx: &mut Cx<'_>) {
+    if cx.get::<StrangerItems>(&place).is_some() {
+        cx.remove::<StrangerItems>(&place);
+    }
+}
+
+/// The notification that falls out of a full inbox: the oldest of the stranger who has most, or of all strangers, if
+/// they are above their share; else the oldest of all.
+fn displaced(cx: &mut Cx<'_>) -> Option<(Id, Item)> {
+    let rows = cx.scan_all::<StrangerItems>(ITEMS_MAX + 1);
+    let mut by_actor = BTreeMap::<UserId, (usize, Id)>::new();
+    for (place, actor) in rows.iter().filter_map(|(place, it)| Some((*place, it.actor?))) {
+        by_actor.entry(actor).or_insert((0, place)).0 += 1;
+    }
+    let of_one = by_actor.into_values().max().filter(|(count, _)| *count > STRANGER_ITEMS_MAX);
+    let of_all = rows.first().filter(|_| rows.len() > STRANGERS_ITEMS_MAX).map(|it| it.0);
+    if let Some(place) = of_one.map(|it| it.1).or(of_all) {
+        match cx.get::<Items>(&place) {
+            Some(item) => return Some((place, item)),
+            // Older data has marks of notifications that are gone.
+            None => unmark(place, cx),
+        }
+    }
+    cx.scan_all::<Items>(1).pop()
 }

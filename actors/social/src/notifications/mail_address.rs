@@ -6,22 +6,25 @@
 use std::fmt;
 use std::str::FromStr;
 
-use base::accounts::api::{ChangePassword, Digest, PasswordHash, RESET_TTL, Secret, UserId};
+use base::accounts::api::{
+    ChangePassword, Credentials, Digest, FindOwner, HandleName, Password, PasswordError,
+    PasswordHash, PasswordWrongError, ProfileError, RESET_TTL, ReadStanding, Secret, Standing,
+    UserId,
+};
+use base::outcome::{PARTLY_DONE, partly_done};
 use base::text::{read_hex, text, write_hex};
 use entity::builtin::prelude::*;
 use entity::digest::sha256;
 use entity::id::ID_TEXT_CHARS;
 
-use crate::notifications::dispatcher::{
-    Cx, Delivery, DeliveryId, DeliveryLane, Dispatcher, Line, preferences,
+use crate::notifications::address::{
+    Address, MailAddress, MailAddresses, ResetLink, TargetId, Targets,
 };
+use crate::notifications::dispatcher::{Cx, Delivery, DeliveryLane, Dispatcher, preferences};
 use crate::notifications::inbox::Item;
-use crate::notifications::notice::{Notice, Urgency};
-use crate::notifications::targets::{Address, TargetId, Targets};
-use crate::notifications::types::DispatcherId;
-
-/// The category of mails with a reset link.
-pub(super) const PASSWORD_RESET: &str = "password_reset";
+use crate::notifications::types::{
+    DeliveryId, DispatcherId, Line, Notice, PASSWORD_RESET, Urgency,
+};
 
 /// The page of the app that a reset link opens. The token follows as the fragment, which browsers do not send.
 const RESET_PAGE: &str = "/reset-password";
@@ -75,27 +78,8 @@ pub struct MailAddressView {
 #[serde(try_from = "String", into = "String")]
 #[schemars(inline, extend("pattern" = "^[0-7][0-9a-hjkmnp-tv-z]{25}[0-9a-f]{64}$"))]
 pub struct ResetToken {
-    pub(super) user: UserId,
-    pub(super) secret: Secret,
-}
-
-tables! {
-    /// The mail address of the account: one row at most.
-    16: pub MailAddresses "mail_addresses": () => MailAddress;
-}
-
-/// The mail address of an account, with the links that were sent there.
-#[data]
-pub struct MailAddress {
-    address: String,
-    links: Vec<ResetLink>,
-}
-
-/// A reset link that was sent.
-#[data]
-pub struct ResetLink {
-    digest: Digest,
-    expires_at: Time,
+    user: UserId,
+    secret: Secret,
 }
 
 /// The accounts that have one mail address.
@@ -189,7 +173,7 @@ impl Dispatcher {
         used: UseResetLink,
         change: ChangePassword,
     ) -> Result<PasswordHash, ResetLinkError> {
-        self.handle(used, cx)?;
+        self.use_reset_link(cx, used.digest)?;
         // A refusal says that the password has changed already, which is no reason for a dead letter.
         let user = cx.key().0;
         cx.send_or(&user, &change, &VoidResetLinks {});
@@ -207,35 +191,20 @@ impl Dispatcher {
 impl MailIndex {
     /// Notes that an account has the address.
     #[command(1)]
-    fn index_account(
-        &mut self,
-        _: &mut Context,
-        /// The account.
-        user: UserId,
-    ) {
+    fn index_account(&mut self, _: &mut Context, user: UserId) {
         self.users.insert(0, user);
         self.users.truncate(ACCOUNTS_MAX);
     }
 
     /// Notes that an account no longer has the address.
     #[command(2, frees_space)]
-    fn unindex_account(
-        &mut self,
-        _: &mut Context,
-        /// The account.
-        user: UserId,
-    ) {
+    fn unindex_account(&mut self, _: &mut Context, user: UserId) {
         self.users.retain(|it| *it != user);
     }
 
     /// Sends [`SendResetLink`] to each account with the address.
     #[command(3, frees_space)]
-    fn forward_reset_link(
-        &mut self,
-        cx: &mut Context,
-        /// What is sent.
-        send: SendResetLink,
-    ) {
+    fn forward_reset_link(&mut self, cx: &mut Context, send: SendResetLink) {
         for user in &self.users {
             cx.send(&DispatcherId(*user), &send);
         }
@@ -249,7 +218,7 @@ impl MailIndex {
 }
 
 /// The key of an address in the index. Users do not remember which letters they wrote as capitals.
-pub(super) fn index_of(address: &str) -> TargetId {
+fn index_of(address: &str) -> TargetId {
     Address::Mail { address: address.to_ascii_lowercase() }.target()
 }
 
@@ -312,3 +281,97 @@ impl FromStr for ResetToken {
 }
 
 text!(ResetToken);
+
+/// Adds the routes of these operations.
+pub(super) fn with_routes(service: Service) -> Service {
+    let (address, removal) = ("/v2/me/mail-address", "/v2/me/mail-address/removal");
+    let (links, redemption) = ("/v2/reset-links", "/v2/reset-links/redemption");
+    service
+        .route(Route::query::<ReadMailAddress>(address, Of::Caller))
+        .route(Route::operation::<PutMailAddress>(Method::Put, address))
+        .route(Route::operation::<DeleteMailAddress>(Method::Post, removal))
+        .route(Route::operation::<RequestResetLink>(Method::Post, links).anyone())
+        .route(Route::operation::<RedeemResetLink>(Method::Post, redemption).anyone())
+}
+
+/// Sets the mail address of the account, to which reset links are sent.
+#[operation(errors(DeleteMailAddress::problems(), MailRelayError, MailAddressError))]
+async fn put_mail_address(
+    cx: &RequestContext,
+    /// A mail address among the targets of notifications, confirmed with its code.
+    target: TargetId,
+    /// The password of the account.
+    password: Password,
+) -> Result<(), Problem> {
+    let user = UserId(cx.account()?);
+    cx.ask(&target, &CheckMailRelay {}).await?;
+    password.prove(user, cx).await?;
+    cx.call(&DispatcherId(user), &SetMailAddress { target }).await
+}
+
+/// Removes the mail address of the account.
+#[operation(errors(PasswordWrongError, ProfileError))]
+async fn delete_mail_address(
+    cx: &RequestContext,
+    /// The password of the account.
+    password: Password,
+) -> Result<(), Problem> {
+    let user = UserId(cx.account()?);
+    password.prove(user, cx).await?;
+    cx.call(&DispatcherId(user), &RemoveMailAddress {}).await
+}
+
+/// Mails a link that sets a new password. The reply is the same whether or not there is such an account or address.
+#[operation(errors(MailRelayError))]
+async fn request_reset_link(
+    cx: &RequestContext,
+    /// The handle of the account, or its mail address.
+    account: String,
+) -> Result<(), Problem> {
+    let account = account.trim();
+    let (index, send) = (index_of(account), SendResetLink { seed: Secret(cx.secret().await?) });
+    cx.ask(&index, &CheckMailRelay {}).await?;
+    let owner = match account.trim_start_matches('@').parse::<HandleName>() {
+        Ok(handle) => cx.try_ask(&handle, &FindOwner {}).await?.ok(),
+        Err(_) => None,
+    };
+    // Each case takes one command, so the time of the reply reveals nothing either.
+    match owner {
+        Some(owner) => cx.call(&DispatcherId(owner.user), &send).await,
+        None => cx.call(&index, &ForwardResetLink { send }).await,
+    }
+}
+
+/// Replaces a forgotten password and ends all sessions and access keys. A second factor stays on.
+///
+/// A link is valid once, for an hour.
+#[operation(errors(PasswordError, ResetLinkError, PARTLY_DONE))]
+async fn redeem_reset_link(
+    cx: &RequestContext,
+    /// What follows the `#` in the link.
+    token: ResetToken,
+    /// The password that the account is to have: 8 to 128 characters.
+    password: Password,
+) -> Result<(), Problem> {
+    password.check()?;
+    let ResetToken { user, secret } = &token;
+    let to = password.hash(cx).await?;
+    if cx.try_ask(user, &ReadStanding {}).await? != Ok(Standing::Active) {
+        return Err(ResetLinkError::Invalid.into());
+    }
+    let from = cx.try_ask(user, &Credentials {}).await?.or(Err(ResetLinkError::Invalid))?;
+    let (dispatcher, used) = (DispatcherId(*user), UseResetLink { digest: secret.digest() });
+    let mut change = ChangePassword { from, to };
+    let spend = SpendResetLink { used: used.clone(), change: change.clone() };
+    match cx.if_supported(cx.call(&dispatcher, &spend)).await? {
+        Some(to) => change.to = to,
+        None => cx.call(&dispatcher, &used).await?,
+    }
+    // From release 5 on the dispatcher sends this too, but the next request may come sooner. The first of the two counts.
+    if let Err(refusal) = cx.try_call(user, &change).await?
+        && cx.try_ask(user, &Credentials {}).await? != Ok(change.to)
+    {
+        return Err(partly_done(refusal));
+    }
+    Ok(())
+}

@@ -3,85 +3,71 @@
 mod access;
 #[cfg(feature = "simulated")]
 mod access_workload;
-mod all_topic;
+mod address;
 mod closing;
-pub mod dispatcher;
+mod dispatcher;
 mod inbox;
 mod mail_address;
-pub mod my_notifications;
-pub mod notice;
-mod old_layouts;
-pub mod reset_by_mail;
-pub mod subscriber;
-pub mod targets;
-pub mod template;
-pub mod topic;
+mod my_notifications;
+mod subscriber;
+mod targets;
+mod template;
+mod topic;
 mod types;
-pub mod unsubscribe;
 #[cfg(feature = "simulated")]
 pub mod workload;
 
 use base::accounts::api::{
-    AccountClosed, AccountOpened, PasswordChanged, SessionsEnded, StandingChanged, UserId,
+    AccountClosed, AccountOpened, PasswordChanged, SessionsEnded, StandingChanged,
 };
 use entity::builtin::prelude::*;
 use files::videos::api::{VideoEnded, VideoState};
 
 use crate::blocks::api::{UserBlocked, UserHidden, UserShown};
 use crate::follows::api::{UserFollowed, UserUnfollowed};
-use crate::notifications::access::POST;
-use crate::notifications::all_topic::JoinAllTopic;
+use crate::notifications::address::{Device, UNSUBSCRIBE_PATH};
 use crate::notifications::closing::{CeaseToSend, EmptyInbox, EndTopic, LeaveAll};
 use crate::notifications::dispatcher::{
-    Dispatcher, ListDeliveries, NoteFollows, NotificationId, ReadPreferences, StrangerMails,
-    StrangerPushes, StrangerTexts,
+    Dispatcher, ListDeliveries, NoteFollows, ReadPreferences, StrangerMails, StrangerPushes,
+    StrangerTexts,
 };
 use crate::notifications::inbox::{
-    ArchiveNotification, COMMENT, HideActor, Inbox, MarkAllRead, MarkOpened, MarkRead, MarkSeen,
-    Notify, ShowActor, WithdrawGroups,
+    ArchiveNotification, HideActor, Inbox, MarkAllRead, MarkOpened, MarkRead, MarkSeen, Notify,
+    ShowActor, WithdrawGroups,
 };
 use crate::notifications::mail_address::{MailIndex, ResetByMail, VoidResetLinks};
-use crate::notifications::my_notifications::MyNotifications;
-use crate::notifications::notice::{Notice, Subject, excerpt};
+use crate::notifications::my_notifications::{MyNotifications, NotificationsChannel};
 use crate::notifications::subscriber::{
-    HearOf, JoinTopic, LeaveTopic, ListAuthors, ListTopics, Subscriber,
+    HearOf, IgnoreAuthor, JoinAllTopic, JoinTopic, LeaveTopic, ListAuthors, ListTopics, Subscriber,
 };
 use crate::notifications::targets::{
-    AddAddress, ConfirmAddress, Device, EndDevices, ListTargets, RemoveTarget,
+    AddAddress, AskToUnsubscribe, ConfirmAddress, EndDevices, ListTargets, RemoveTarget,
+    Unsubscribe,
 };
 use crate::notifications::template::{
     DeleteTemplate, ListTemplates, PreviewTemplate, SetTemplate, TemplateBook,
 };
-use crate::notifications::topic::{Announce, Broadcast, ReadBroadcasts, Told};
+use crate::notifications::topic::{Broadcast, ReadBroadcasts, Topic, announce_post, withdraw_post};
 use crate::notifications::types::{
-    Category, DispatcherId, IgnoreAuthor, InboxId, SetPreferences, SubscriberId, TopicId,
+    COMMENT, Category, DispatcherId, InboxId, Notice, NotificationId, SetPreferences, SubscriberId,
+    TopicId, follow_notice,
 };
-use crate::notifications::unsubscribe::{AskToUnsubscribe, Unsubscribe};
-use crate::posts::api::{PostDeleted, PostId, PostPublished, PostTakenDown, Visibility};
+use crate::posts::api::{PostDeleted, PostTakenDown};
 
-pub use dispatcher::Held;
-pub use inbox::{Changes, InboxChange, Item, Items, Keys};
-pub use my_notifications::{NotificationEvent, NotificationsChannel};
-pub use old_layouts::TargetV1;
-pub use subscriber::Authors;
-pub use topic::{Members, Topic};
-
-/// What other services and plugins may use.
+/// The interface for other services and plugins.
 pub mod api {
     pub use super::access::*;
-    pub use super::all_topic::*;
+    pub use super::address::*;
     pub use super::closing::*;
     pub use super::dispatcher::*;
     pub use super::inbox::*;
     pub use super::mail_address::*;
-    pub use super::notice::*;
-    pub use super::service::*;
+    pub use super::my_notifications::*;
     pub use super::subscriber::*;
     pub use super::targets::*;
     pub use super::template::*;
     pub use super::topic::*;
     pub use super::types::*;
-    pub use crate::notifications::service::follow as follow_notice;
 }
 
 /// Entities, subscriptions, routes, channels of notifications.
@@ -102,8 +88,10 @@ pub fn service() -> Service {
         .on(|it: &SessionsEnded| vec![(DispatcherId(it.user), EndDevices { ended: *it })])
         .on(|it: &PasswordChanged| vec![(DispatcherId(it.user), VoidResetLinks {})])
         .on(|it: &StandingChanged| vec![(DispatcherId(it.user), VoidResetLinks {})])
-        .on(|it: &UserFollowed| vec![(InboxId(it.user), Notify { notice: follow(it.follower) })])
-        .on(|it: &UserUnfollowed| vec![(InboxId(it.user), follow(it.follower).withdrawn())])
+        .on(|it: &UserFollowed| {
+            vec![(InboxId(it.user), Notify { notice: follow_notice(it.follower) })]
+        })
+        .on(|it: &UserUnfollowed| vec![(InboxId(it.user), follow_notice(it.follower).withdrawn())])
         .on(|it: &UserFollowed| {
             vec![(
                 DispatcherId(it.follower),
@@ -139,7 +127,7 @@ pub fn service() -> Service {
             vec![(InboxId(it.author), WithdrawGroups { groups })]
         })
         .channel::<NotificationsChannel>();
-    for_operators(for_users(reset_by_mail::with_routes(service)))
+    for_operators(for_users(mail_address::with_routes(service)))
 }
 
 fn for_users(service: Service) -> Service {
@@ -174,11 +162,9 @@ fn for_users(service: Service) -> Service {
         .route(Route::command::<JoinTopic>(Method::Put, topic, me))
         .route(Route::command::<LeaveTopic>(Method::Delete, topic, me))
         .route(
-            Route::operation::<Unsubscribe>(Method::Post, unsubscribe::PATH)
-                .anyone()
-                .ignores_body(),
+            Route::operation::<Unsubscribe>(Method::Post, UNSUBSCRIBE_PATH).anyone().ignores_body(),
         )
-        .route(Route::content::<AskToUnsubscribe>(unsubscribe::PATH, "text/html").anyone())
+        .route(Route::content::<AskToUnsubscribe>(UNSUBSCRIBE_PATH, "text/html").anyone())
 }
 
 fn for_operators(service: Service) -> Service {
@@ -196,12 +182,6 @@ fn for_operators(service: Service) -> Service {
         .route(Route::operation::<ReadBroadcasts>(Method::Get, broadcasts).scope(own))
 }
 
-/// New followers are one line.
-pub(crate) fn follow(follower: UserId) -> Notice {
-    let group = "followers".to_owned();
-    Notice { group, actor: Some(follower), ..Notice::new("follow", follower.to_string()) }
-}
-
 /// Owners are told of what they wait for, and not of what they have done themselves.
 fn video(ended: &VideoEnded) -> Option<Notice> {
     let category = match ended.state {
@@ -210,27 +190,4 @@ fn video(ended: &VideoEnded) -> Option<Notice> {
         VideoState::Waiting | VideoState::Processing | VideoState::Cancelled => return None,
     };
     Some(Notice::new(category, ended.video.to_string()))
-}
-
-/// Tells those who hear of an author of a public post.
-pub(crate) fn announce_post(it: &PostPublished) -> Vec<(TopicId, Announce)> {
-    let (author, announcement) = (it.author, it.post.0);
-    let is_comment = it.reply_to.is_some_and(|it| it.author != author);
-    if is_comment || it.visibility != Visibility::Public {
-        return Vec::new();
-    }
-    let shown = it.warning.as_ref().unwrap_or(&it.body);
-    let notice = Notice { excerpt: excerpt(shown), ..post(author, it.post) };
-    vec![(TopicId::of_author(author), Announce { announcement, told: Told::Notice(notice) })]
-}
-
-/// Takes a post back from those who hear of its author.
-fn withdraw_post(author: UserId, id: PostId) -> Vec<(TopicId, Announce)> {
-    let told = Told::Withdrawn(post(author, id).withdrawn());
-    vec![(TopicId::of_author(author), Announce { announcement: id.0, told })]
-}
-
-fn post(author: UserId, post: PostId) -> Notice {
-    let (actor, subject) = (Some(author), Some(Subject { author, post }));
-    Notice { actor, subject, ..Notice::new(POST, post.to_string()) }
 }

@@ -7,13 +7,12 @@ use base::page::PageLimit;
 use entity::builtin::prelude::*;
 
 use crate::notifications::access::{NamedUser, People, check, current};
-use crate::notifications::dispatcher::NotificationId;
 use crate::notifications::inbox::{
-    Absences, COMMENT, Changes, FoundLine, Inbox, InboxChange, ListNotifications,
+    Absences, Changes, FoundLine, ITEMS_MAX, Inbox, InboxChange, InboxCounts, ListNotifications,
+    ListedLine,
 };
-use crate::notifications::notice::Subject;
 use crate::notifications::template::path;
-use crate::notifications::types::{Category, ITEMS_MAX, InboxCounts, InboxId, ListedLine};
+use crate::notifications::types::{COMMENT, Category, InboxId, NotificationId, Subject};
 
 /// Notifications of a user.
 #[json]
@@ -112,7 +111,7 @@ async fn with_comments(
 
 /// Shows notifications as the caller may see them, each in its place. An actor who is gone or hidden is counted among
 /// the others.
-pub(super) async fn show(
+async fn show(
     found: Vec<FoundLine>,
     cx: &RequestContext,
 ) -> Result<Vec<NotificationItem>, Problem> {
@@ -138,8 +137,6 @@ fn item(listed: ListedLine, people: &People) -> NotificationItem {
         is_read,
     }
 }
-
-// Live channel of an inbox.
 
 /// The channel `notifications:USER`.
 #[derive(Debug)]
@@ -180,11 +177,12 @@ impl Channel for NotificationsChannel {
             InboxChange::Changed(listed) => Some(listed),
             InboxChange::Archived(_) | InboxChange::Counts(_) => None,
         });
-        let found = current(changed.clone().map(|it| it.line.notification).collect(), cx).await?;
+        let changed: Vec<_> = changed.collect();
+        let found = current(changed.iter().map(|it| it.line.notification).collect(), cx).await?;
         let found = match found.filter(|_| !probe::mutant!(NotificationChannelUnchecked)) {
             Some(found) => found.items,
             // Without an answer of the inbox it is unknown whether the stored text still holds.
-            None => changed.map(without_text).collect(),
+            None => changed.into_iter().map(without_text).collect(),
         };
         let absences = Absences::of(&found, cx).await?;
         let found = found.into_iter().filter_map(|it| absences.apply(it)).collect();

@@ -1,4 +1,7 @@
 //! Subscriber entity: the authors and topics that one user hears of.
+//!
+//! Each account joins the topic `all` when it is opened, and a migration adds older ones. A subscriber stores only that
+//! its user has left it.
 
 use std::collections::BTreeSet;
 
@@ -6,14 +9,14 @@ use base::accounts::api::{Profile, ProfileError, UserId};
 use entity::builtin::prelude::*;
 
 use crate::blocks::api::{BlockedError, undo_if_blocked, unless_blocked};
-use crate::notifications::all_topic::{LeftAllTopic, NoteLeftAllTopic, is_in_all_topic};
 use crate::notifications::topic::{Join, Leave};
-use crate::notifications::types::{
-    AUTHORS_MAX, AuthorError, AuthorList, HearAuthor, IgnoreAuthor, SubscriberId, TOPICS_MAX,
-    TopicError, TopicId, TopicList, TopicName,
-};
+use crate::notifications::types::{SubscriberId, TopicId, TopicName};
 
-type Cx<'a> = Context<'a, Subscriber>;
+/// Most authors that a user hears of at once.
+pub const AUTHORS_MAX: usize = 500;
+
+/// Most topics of a user.
+pub const TOPICS_MAX: usize = 100;
 
 /// A user who hears of others; all of it is in tables.
 #[data]
@@ -25,37 +28,72 @@ tables! {
     1: pub Authors "authors": UserId => ();
     /// Topics of the user.
     2: pub JoinedTopics "joined_topics": TopicName => ();
+    /// Has a row if the user has left the topic `all`.
+    3: pub LeftAllTopic "left_all_topic": () => ();
+}
+
+/// Authors whose posts a user hears of at once.
+#[data(json)]
+pub struct AuthorList {
+    /// In the order of their ids, at most 500.
+    pub items: Vec<UserId>,
+}
+
+/// Topics of a user.
+#[data(json)]
+pub struct TopicList {
+    /// In the order of their names, at most 100.
+    pub items: Vec<TopicName>,
+}
+
+refusals! {
+    /// Why a user does not hear of an author's posts.
+    pub AuthorError {
+        Oneself => 422 "notification_author_self" "These are your own posts; choose another user.",
+        Full => 409 "notification_authors_full" "You hear of {AUTHORS_MAX} authors; leave one first.",
+    }
+
+    /// Why a user does not join a topic.
+    pub TopicError {
+        Full => 409 "notification_topics_full" "You are in {TOPICS_MAX} topics; leave one first.",
+    }
 }
 
 #[actor(
     "notifications.subscriber", key = SubscriberId, tables(Authors, JoinedTopics, LeftAllTopic),
-    handlers(all_topic, closing)
+    handlers(closing)
 )]
 impl Subscriber {
+    /// Asks to hear of each post of an author at once. A repeat changes nothing.
     #[command(1)]
-    fn hear_author(&mut self, hear: HearAuthor, cx: &mut Context) -> Result<(), AuthorError> {
-        let user = cx.key().0;
-        if hear.user == user {
+    fn hear_author(&mut self, cx: &mut Context, user: UserId) -> Result<(), AuthorError> {
+        let subscriber = cx.key().0;
+        if user == subscriber {
             return Err(AuthorError::Oneself);
         }
-        if cx.get::<Authors>(&hear.user).is_some() {
+        if cx.get::<Authors>(&user).is_some() {
             return Ok(());
         }
         if cx.scan_all::<Authors>(AUTHORS_MAX).len() == AUTHORS_MAX {
             return Err(AuthorError::Full);
         }
 
-        cx.put::<Authors>(&hear.user, &());
-        cx.send(&TopicId::of_author(hear.user), &Join { user });
-        undo_if_blocked((user, hear.user), &IgnoreAuthor { user: hear.user }, cx);
+        cx.put::<Authors>(&user, &());
+        cx.send(&TopicId::of_author(user), &Join { user: subscriber });
+        undo_if_blocked((subscriber, user), &IgnoreAuthor { user }, cx);
         Ok(())
     }
 
-    #[command(2, frees_space)]
-    fn ignore_author(&mut self, ignore: IgnoreAuthor, cx: &mut Context) {
-        cx.remove::<Authors>(&ignore.user);
-        let user = cx.key().0;
-        cx.send(&TopicId::of_author(ignore.user), &Leave { user });
+    /// Ends a [`HearAuthor`]. A repeat changes nothing.
+    #[command(2, frees_space, json)]
+    pub(super) fn ignore_author(
+        &mut self,
+        cx: &mut Context,
+        /// Which author.
+        user: UserId,
+    ) {
+        cx.remove::<Authors>(&user);
+        cx.send(&TopicId::of_author(user), &Leave { user: cx.key().0 });
     }
 
     /// Joins a topic: the user hears of its broadcasts. A repeat changes nothing.
@@ -92,6 +130,27 @@ impl Subscriber {
         cx.send(&topic.topic(), &Leave { user });
     }
 
+    /// Adds an account to the topic `all`, unless it has left it. A repeat changes nothing.
+    #[command(6)]
+    #[data(release = 5)]
+    fn join_all_topic(&mut self, cx: &mut Context) {
+        if is_in_all_topic(cx) {
+            cx.send(&TopicName::all().topic(), &Join { user: cx.key().0 });
+        }
+    }
+
+    /// A subscriber tells itself that its user has left the topic `all`. Until the cluster is finalized that is not stored,
+    /// because not every leader would erase it.
+    #[command(7, frees_space)]
+    #[data(release = 5)]
+    fn note_left_all_topic(&mut self, cx: &mut Context) {
+        cx.put::<LeftAllTopic>(&(), &());
+        // A `JoinAllTopic` may have come first.
+        if cx.get::<JoinedTopics>(&TopicName::all()).is_none() {
+            cx.send(&TopicName::all().topic(), &Leave { user: cx.key().0 });
+        }
+    }
+
     /// Asks for the authors whose posts the user hears of at once.
     #[query(1, json)]
     fn list_authors(&self, cx: &Context) -> AuthorList {
@@ -109,7 +168,10 @@ impl Subscriber {
     }
 }
 
-// Operation that lets a user hear of an author's posts at once.
+/// Whether the user is in the topic `all` without having asked for it.
+fn is_in_all_topic(cx: &Context<'_, Subscriber>) -> bool {
+    cx.get::<LeftAllTopic>(&()).is_none()
+}
 
 /// Notifies the user of each post of an author. It does not matter whether they follow the author. A repeat changes
 /// nothing.
@@ -122,11 +184,5 @@ async fn hear_of(
     let subscriber = SubscriberId(UserId(cx.account()?));
     let author = cx.ask(&user, &Profile {}).await?.user;
     let (hear, ignore) = (HearAuthor { user: author }, IgnoreAuthor { user: author });
-    unless_blocked(
-        author,
-        cx,
-        async || cx.call(&subscriber, &hear).await,
-        async || cx.call(&subscriber, &ignore).await,
-    )
-    .await
+    unless_blocked(author, cx, cx.call(&subscriber, &hear), cx.call(&subscriber, &ignore)).await
 }

@@ -1,6 +1,6 @@
 //! Message templates: placeholders, built-in and operators' texts, and the rendering of a delivery.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;
 
 use base::accounts::api::{HandleName, UserId};
@@ -8,23 +8,31 @@ use base::text::{escape_html, without_direction_controls};
 use entity::builtin::prelude::*;
 
 use crate::notifications::access::{NamedUser, People};
-use crate::notifications::dispatcher::{Delivery, Line, NotificationId};
-use crate::notifications::mail_address::PASSWORD_RESET;
+use crate::notifications::dispatcher::Delivery;
 use crate::notifications::types::{
-    Category, Language, TEMPLATES_MAX, TemplateBookId, TemplateError,
+    CODE, Category, Language, Line, NotificationId, PASSWORD_RESET, SUMMARY, TemplateBookId,
 };
 
 /// Longest text of a template, in characters.
 pub const TEXT_CHARS_MAX: usize = 500;
 
-/// The category of several notifications in one message.
-pub const SUMMARY: &str = "summary";
-
-/// The category of codes that confirm an address.
-pub const CODE: &str = "code";
-
 /// Placeholders, which templates write in braces.
 pub const PLACEHOLDERS: [&str; 4] = ["name", "second", "others", "excerpt"];
+
+/// Most templates of operators.
+pub const TEMPLATES_MAX: usize = 500;
+
+refusals! {
+    /// Why a template is not changed.
+    pub TemplateError {
+        Blank => 422 "notification_template_blank" "A title is empty; write one for one actor, for two, and for more.",
+        Lines => 422 "notification_template_lines" "A title has line breaks or other control characters; write it on one line.",
+        Size { chars: u64 } => 422 "notification_template_size" "A text has {chars} characters; use at most {TEXT_CHARS_MAX}.",
+        Placeholder => 422 "notification_template_placeholder" "A brace begins no placeholder; there are {PLACEHOLDERS_NAMED}.",
+        Full => 409 "notification_templates_full" "There are {TEMPLATES_MAX} templates; delete one first.",
+        Unknown => 404 "notification_template_unknown" "There is no such template.",
+    }
+}
 
 /// Sets the texts of a category in a language, for all users. They replace the built-in ones.
 ///
@@ -135,8 +143,6 @@ fn parts(mut template: &str) -> Vec<TemplatePart<'_>> {
 /// Most categories that one question is answered for.
 const FOUND_MAX: usize = 100;
 
-type Cx<'a> = Context<'a, TemplateBook>;
-
 /// The templates of operators; all of them are in a table.
 #[data]
 #[derive(Default)]
@@ -208,20 +214,20 @@ impl TemplateBook {
 
 /// The texts of a category in a language, with the placeholders of templates.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Texts<'a> {
-    pub(super) one: &'a str,
-    pub(super) two: &'a str,
-    pub(super) many: &'a str,
-    pub(super) body: &'a str,
+struct Texts<'a> {
+    one: &'a str,
+    two: &'a str,
+    many: &'a str,
+    body: &'a str,
 }
 
 /// Words that every message may need.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Words {
+struct Words {
     /// The name of an account that is gone.
-    pub(super) user: &'static str,
+    user: &'static str,
     /// The link that ends the mails.
-    pub(super) unsubscribe: &'static str,
+    unsubscribe: &'static str,
 }
 
 const fn texts(one: &'static str, two: &'static str, many: &'static str) -> Texts<'static> {
@@ -242,7 +248,7 @@ fn built_in(category: &Category, language: &Language, has_actor: bool) -> Texts<
 }
 
 /// The words of a language.
-pub(super) fn words(language: &Language) -> Words {
+fn words(language: &Language) -> Words {
     match language.as_str() {
         "ko" => Words { user: "알 수 없는 사용자", unsubscribe: "이 메일 그만 받기" },
         _ => Words { user: "a former user", unsubscribe: "Stop these mails" },
@@ -421,6 +427,16 @@ fn korean_of_site(category: &str, has_actor: bool) -> Texts<'static> {
 
 // Messages: texts of a delivery for devices, mails and phones.
 
+impl Delivery {
+    /// The question for the operator's templates that the message needs.
+    pub fn templates(&self) -> FindTemplates {
+        let own = self.lines.iter().map(|it| it.category.clone());
+        let categories: BTreeSet<_> = own.chain([Category::new(SUMMARY)]).collect();
+        let categories = categories.into_iter().collect();
+        FindTemplates { categories, language: self.language.clone() }
+    }
+}
+
 /// Names, templates and origin that are needed to render a delivery.
 #[derive(Clone, Debug, Default)]
 pub struct MessageContext {
@@ -568,23 +584,6 @@ fn html(parts: &[MessageLine], unsubscribe: Option<&str>, language: &Language) -
 
 // Preview operation: messages of a template, before it is used.
 
-/// Shows what messages a template makes, with made-up users. Changes nothing.
-#[json]
-pub struct PreviewTemplate {
-    /// The category.
-    pub category: Category,
-    /// The language.
-    pub language: Language,
-    /// The title with one actor, or none: 1 to 500 characters.
-    pub one: String,
-    /// The title with two actors: 1 to 500 characters.
-    pub two: String,
-    /// The title with more: 1 to 500 characters.
-    pub many: String,
-    /// What follows the title: at most 500 characters.
-    pub body: String,
-}
-
 /// Messages of a template.
 #[json]
 pub struct TemplatePreview {
@@ -603,30 +602,40 @@ pub struct PreviewedMessage {
     pub html: String,
 }
 
+/// Shows what messages a template makes, with made-up users. Changes nothing.
 #[operation(errors(TemplateError))]
 async fn preview_template(
-    request: &PreviewTemplate,
     _: &RequestContext,
+    /// The category.
+    category: Category,
+    /// The language.
+    language: Language,
+    /// The title with one actor, or none: 1 to 500 characters.
+    one: String,
+    /// The title with two actors: 1 to 500 characters.
+    two: String,
+    /// The title with more: 1 to 500 characters.
+    many: String,
+    /// What follows the title: at most 500 characters.
+    body: String,
 ) -> Result<TemplatePreview, Problem> {
-    let PreviewTemplate { category, language, one, two, many, body } = request.clone();
-    let template = SetTemplate { category, language, one, two, many, body };
+    let template = SetTemplate {
+        category: category.clone(),
+        language: language.clone(),
+        one,
+        two,
+        many,
+        body,
+    };
     template.check()?;
     let names = ["ann", "ben", "cho"].map(|it| it.parse::<HandleName>().expect("a handle"));
     let person = |(user, handle)| (user, NamedUser { user, handle, display_name: None });
     let people = (1..).map(|it| UserId(Id(it))).zip(names).map(person).collect();
     let known = MessageContext { people, templates: vec![template], origin: String::new() };
-    let message = |(actors, others)| {
-        let message = compose(&request.delivery(actors, others), &known);
-        PreviewedMessage { title: message.title, body: message.body, html: message.html }
-    };
-    Ok(TemplatePreview { messages: [(1, 0), (2, 0), (3, 9)].map(message).into() })
-}
-
-impl PreviewTemplate {
-    fn delivery(&self, actors: u128, others: u32) -> Delivery {
+    let message = |(actors, others): (u128, u32)| {
         let line = Line {
             notification: NotificationId(Id(1)),
-            category: self.category.clone(),
+            category: category.clone(),
             actors: (1..=actors).map(|it| UserId(Id(it))).collect(),
             others,
             subject: None,
@@ -634,6 +643,8 @@ impl PreviewTemplate {
             link: None,
             at: Time(0),
         };
-        Delivery::example(line, self.language.clone())
-    }
+        let message = compose(&Delivery::example(line, language.clone()), &known);
+        PreviewedMessage { title: message.title, body: message.body, html: message.html }
+    };
+    Ok(TemplatePreview { messages: [(1, 0), (2, 0), (3, 9)].map(message).into() })
 }

@@ -5,16 +5,20 @@ use base::text::is_blank;
 use entity::builtin::prelude::*;
 
 use crate::notifications::inbox::Notify;
-use crate::notifications::notice::{EXCERPT_CHARS_MAX, Notice, Urgency, excerpt};
 use crate::notifications::types::{
-    ANNOUNCEMENTS_KEPT, ANNOUNCEMENTS_MAX, AnnounceError, AnnouncementView, InboxId, TopicId,
-    TopicName, TopicView, Withdraw,
+    EXCERPT_CHARS_MAX, InboxId, LINK_BYTES_MAX, Notice, POST, Subject, TopicId, TopicName, Urgency,
+    Withdraw, excerpt,
 };
+use crate::posts::api::{PostId, PostPublished, Visibility};
+
+/// Most announcements that a topic has before it.
+pub const ANNOUNCEMENTS_MAX: u64 = 1_000;
+
+/// Latest announcements of a topic that operators can look up.
+pub const ANNOUNCEMENTS_KEPT: u64 = 20;
 
 /// Users who are told in one record. Half of what one command may send.
 const PAGE: usize = 500;
-
-type Cx<'a> = Context<'a, Topic>;
 
 /// The users of a topic, and what they are still to be told.
 ///
@@ -35,11 +39,11 @@ pub struct Topic {
 tables! {
     /// The users.
     1: pub Members "members": UserId => ();
-    /// What is to be told, and the latest of what was, by number.
+    /// The pending announcements and the latest finished ones, by number.
     2: pub Announcements "announcements": u64 => Announcement;
 }
 
-/// What all users of a topic are told.
+/// A message for all users of a topic, with its progress.
 #[data]
 pub struct Announcement {
     id: Id,
@@ -48,22 +52,42 @@ pub struct Announcement {
     count: u64,
 }
 
-/// Tells all users of a topic something, page by page, after what came before it.
-#[data]
-pub struct Announce {
-    /// Names it within the topic. Later ones are larger.
-    pub announcement: Id,
-    /// What they are told.
-    pub told: Told,
-}
-
-/// What the users of a topic are told.
+/// The content of an announcement.
 #[data]
 pub enum Told {
     /// Something new.
     Notice(Notice),
     /// That something is taken back.
     Withdrawn(Withdraw),
+}
+
+/// A topic.
+#[data(json)]
+pub struct TopicView {
+    /// How many users it has.
+    pub users: u64,
+    /// The latest first, at most [`ANNOUNCEMENTS_KEPT`]. What waits is among them.
+    pub items: Vec<AnnouncementView>,
+}
+
+/// How far an announcement is.
+#[data(json)]
+pub struct AnnouncementView {
+    /// Which one.
+    pub announcement: Id,
+    /// How many users have been told.
+    pub told: u64,
+    /// Whether all have.
+    pub is_done: bool,
+}
+
+refusals! {
+    /// Why a topic is not told anything.
+    pub AnnounceError {
+        Full => 503 "notification_announcements_full" "{ANNOUNCEMENTS_MAX} announcements wait in the topic; try again later.",
+        Link => 422 "notification_link" "The link is no path in the app; begin it with one slash, and use at most {LINK_BYTES_MAX} visible ASCII characters.",
+        Text { chars: u64 } => 422 "notification_text_size" "The text has {chars} characters; use 1 to {EXCERPT_CHARS_MAX}.",
+    }
 }
 
 impl TopicId {
@@ -86,15 +110,22 @@ impl Topic {
 
     /// Removes a user from a topic. A repeat changes nothing.
     #[command(2, frees_space)]
-    fn leave(&mut self, cx: &mut Context, user: UserId) {
+    pub(super) fn leave(&mut self, cx: &mut Context, user: UserId) {
         if cx.get::<Members>(&user).is_some() {
             self.users -= 1;
             cx.remove::<Members>(&user);
         }
     }
 
+    /// Tells all users of a topic something, page by page, after what came before it.
     #[command(3)]
-    fn announce(&mut self, announce: Announce, cx: &mut Context) -> Result<(), AnnounceError> {
+    fn announce(
+        &mut self,
+        cx: &mut Context,
+        /// Names it within the topic. Later ones are larger.
+        announcement: Id,
+        told: Told,
+    ) -> Result<(), AnnounceError> {
         // Most authors have no one who wants to hear of them at once.
         if self.users == 0 {
             return Ok(());
@@ -105,7 +136,6 @@ impl Topic {
 
         let was_idle = self.added == self.done;
         self.added += 1;
-        let Announce { announcement, told } = announce;
         cx.put::<Announcements>(&self.added, &Announcement { id: announcement, told, count: 0 });
         if was_idle {
             cx.wake_at(cx.now(), &GoOn {});
@@ -189,7 +219,7 @@ async fn broadcast(
     }
     let notice = Notice {
         excerpt: excerpt(&text),
-        link: link.clone(),
+        link,
         urgency,
         ..Notice::new("announcement", announcement.to_string())
     };
@@ -206,6 +236,28 @@ async fn read_broadcasts(
     /// Which topic.
     topic: TopicName,
 ) -> Result<TopicView, Problem> {
-    let topic = cx.ask(&topic.topic(), &ReadTopic {}).await?;
-    Ok(topic)
+    cx.ask(&topic.topic(), &ReadTopic {}).await
+}
+
+/// Tells those who hear of an author of a public post.
+pub(crate) fn announce_post(it: &PostPublished) -> Vec<(TopicId, Announce)> {
+    let (author, announcement) = (it.author, it.post.0);
+    let is_comment = it.reply_to.is_some_and(|it| it.author != author);
+    if is_comment || it.visibility != Visibility::Public {
+        return Vec::new();
+    }
+    let shown = it.warning.as_ref().unwrap_or(&it.body);
+    let notice = Notice { excerpt: excerpt(shown), ..post(author, it.post) };
+    vec![(TopicId::of_author(author), Announce { announcement, told: Told::Notice(notice) })]
+}
+
+/// Takes a post back from those who hear of its author.
+pub(super) fn withdraw_post(author: UserId, id: PostId) -> Vec<(TopicId, Announce)> {
+    let told = Told::Withdrawn(post(author, id).withdrawn());
+    vec![(TopicId::of_author(author), Announce { announcement: id.0, told })]
+}
+
+fn post(author: UserId, post: PostId) -> Notice {
+    let (actor, subject) = (Some(author), Some(Subject { author, post }));
+    Notice { actor, subject, ..Notice::new(POST, post.to_string()) }
 }

@@ -1,23 +1,20 @@
-//! Shared types of notifications: ids, limits, replies and refusals.
+//! Notices, names and preferences: the types that all entities of notifications share.
 //!
-//! Any service tells a user of something with [`Notify`], mostly by a subscription to an event in its own folder. The
-//! inbox groups it, and decides which channels get it and when. Workers send what it enqueues: a [`Delivery`] per job.
+//! Any service notifies a user with `Notify`, mostly by a subscription to an event in its own folder. The inbox groups
+//! it, and the dispatcher decides which channels get it and when. Workers send what that enqueues: a `Delivery` per job.
 
 use std::collections::BTreeSet;
 use std::fmt;
 use std::str::FromStr;
-use std::time::Duration;
 
-use base::accounts::api::{LABEL_CHARS_MAX, Secret, UserId};
+use base::accounts::api::UserId;
 use base::text::text;
 use base::zone::{DAY_MINUTES, Zone};
 use entity::Key;
 use entity::builtin::prelude::*;
 use entity::digest::sha256;
 
-use crate::notifications::notice::{EXCERPT_CHARS_MAX, KEY_BYTES_MAX, LINK_BYTES_MAX};
-use crate::notifications::targets::{CODES_MAX, ENDPOINT_BYTES_MAX, TOKEN_BYTES_MAX};
-use crate::notifications::template::{PLACEHOLDERS_NAMED, TEXT_CHARS_MAX};
+use crate::posts::api::{PostId, PostRef};
 
 /// Names a user as the owner of notifications. Lives where the user's account lives.
 #[data(json)]
@@ -51,41 +48,148 @@ impl TemplateBookId {
     pub const ONLY: Self = Self(0);
 }
 
-/// Most notifications in an inbox. The oldest fall out, first those of strangers above their share.
-pub const ITEMS_MAX: usize = 500;
+/// Longest key and group of a notice, in bytes. Only a digest is kept.
+pub const KEY_BYTES_MAX: usize = 200;
 
-/// Most actors of a notification that are told apart. One who comes back after so many others counts again.
-pub const ACTORS_MAX: usize = 64;
+/// Longest excerpt, in characters: about what a phone shows of a notification.
+pub const EXCERPT_CHARS_MAX: usize = 200;
 
-/// Most deduplication keys that an inbox remembers. The oldest are forgotten.
-pub const KEYS_MAX: u64 = 2_000;
+/// Longest link, in bytes.
+pub const LINK_BYTES_MAX: usize = 300;
 
-/// Most changes of an inbox that are kept for clients that come back. Clients that missed more read the list.
-pub const CHANGES_MAX: u64 = 256;
+/// Category of comments. The subject of such a notice is the answered post, and its key is the id of the comment.
+pub const COMMENT: &str = "comment";
 
-/// Most devices and addresses of a user.
-pub const TARGETS_MAX: usize = 20;
+/// Category of posts that mention the user.
+pub const MENTION: &str = "mention";
 
-/// Most deliveries that a user can look up. The oldest are forgotten.
-pub const DELIVERIES_MAX: usize = 100;
+/// Category of posts of authors whom the user hears of at once.
+pub(super) const POST: &str = "post";
 
-/// Most authors that a user hears of at once.
-pub const AUTHORS_MAX: usize = 500;
+/// The category of mails with a reset link.
+pub(super) const PASSWORD_RESET: &str = "password_reset";
 
-/// Most topics of a user.
-pub const TOPICS_MAX: usize = 100;
+/// The category of several notifications in one message.
+pub const SUMMARY: &str = "summary";
 
-/// Most announcements that a topic has before it.
-pub const ANNOUNCEMENTS_MAX: u64 = 1_000;
+/// The category of codes that confirm an address.
+pub const CODE: &str = "code";
 
-/// Latest announcements of a topic that operators can look up.
-pub const ANNOUNCEMENTS_KEPT: u64 = 20;
+/// A service's request to notify a user.
+///
+/// ```
+/// # use social::notifications::api::Notice;
+/// # use base::accounts::api::UserId;
+/// # use entity::Id;
+/// let (post, fan) = (Id(1), UserId(Id(2)));
+/// let group = post.to_string();
+/// let notice = Notice { group, actor: Some(fan), ..Notice::new("like", format!("{post} {fan}")) };
+/// assert_eq!(notice.check(), Ok(()));
+/// ```
+#[data]
+pub struct Notice {
+    /// What it is about. Users have preferences for each category, which need not be declared anywhere.
+    pub category: Category,
+    /// Names the fact within its category, such as post and fan: what has the same key is told once. 1 to 200 bytes.
+    pub key: String,
+    /// What is shown as one line within its category, such as a post that is liked: 1 to 200 bytes.
+    pub group: String,
+    /// The user who has done it.
+    pub actor: Option<UserId>,
+    /// The post that it concerns.
+    pub subject: Option<Subject>,
+    /// The beginning of a text, such as a comment: the first 200 characters are kept.
+    pub excerpt: String,
+    /// Where it leads in the app, at most 300 bytes. To the subject or the actor when not given.
+    pub link: Option<String>,
+    /// Whether it may wait.
+    pub urgency: Urgency,
+}
 
-/// Most templates of operators.
-pub const TEMPLATES_MAX: usize = 500;
+/// The post that a notification concerns.
+#[data(json)]
+#[derive(Copy)]
+pub struct Subject {
+    /// Who published it.
+    pub author: UserId,
+    /// Which post.
+    pub post: PostId,
+}
 
-/// How long the code that confirms an address is good for.
-pub const CODE_TTL: Duration = Duration::from_hours(1);
+/// Whether a notification may wait.
+#[data(json)]
+#[derive(Copy, Default)]
+pub enum Urgency {
+    /// It respects quiet hours, limits and digests.
+    #[default]
+    Normal,
+    /// It goes out at once, on every channel that the user allows.
+    Urgent,
+}
+
+impl Notice {
+    /// A notice that is a line of its own, without actor, subject and text.
+    pub fn new(category: &'static str, key: impl Into<String>) -> Self {
+        let (category, key) = (Category::new(category), key.into());
+        let (actor, subject, excerpt, link, urgency) = Default::default();
+        Self { category, group: key.clone(), key, actor, subject, excerpt, link, urgency }
+    }
+
+    /// The notice of a comment for the answered author, without its text. All comments on a post are one line.
+    pub fn of_comment(comment: PostRef, answered: PostRef) -> Self {
+        Self {
+            group: answered.post.to_string(),
+            actor: Some(comment.author),
+            subject: Some(Subject { author: answered.author, post: answered.post }),
+            ..Self::new(COMMENT, comment.post.to_string())
+        }
+    }
+
+    /// The command that withdraws it.
+    pub fn withdrawn(self) -> Withdraw {
+        let Self { category, key, group, actor, .. } = self;
+        Withdraw { category, key, group, actor }
+    }
+
+    /// The command that replaces the excerpt of an earlier notice with the same key.
+    pub fn reworded(self) -> Reword {
+        let Self { category, key, group, excerpt, .. } = self;
+        Reword { category, key, group, excerpt }
+    }
+
+    /// Checks the limits.
+    pub fn check(&self) -> Result<(), NoticeError> {
+        let bytes = [self.key.len(), self.group.len()];
+        if let Some(bytes) = bytes.into_iter().find(|it| !(1..=KEY_BYTES_MAX).contains(it)) {
+            return Err(NoticeError::Key { bytes: bytes as u64 });
+        }
+        let is_path = |it: &String| it.starts_with('/') && !it.starts_with("//");
+        let is_visible = |it: &String| it.bytes().all(|it| it.is_ascii_graphic());
+        let is_link = |it: &String| it.len() <= LINK_BYTES_MAX && is_path(it) && is_visible(it);
+        if self.link.as_ref().is_some_and(|it| !is_link(it)) {
+            return Err(NoticeError::Link);
+        }
+        Ok(())
+    }
+}
+
+/// The notice of a new follower. All new followers are one line.
+pub(crate) fn follow_notice(follower: UserId) -> Notice {
+    let group = "followers".to_owned();
+    Notice { group, actor: Some(follower), ..Notice::new("follow", follower.to_string()) }
+}
+
+/// The beginning of a text on one line, at most [`EXCERPT_CHARS_MAX`] characters.
+pub fn excerpt(text: &str) -> String {
+    let is_gap = |it: char| it.is_whitespace() || it.is_control();
+    let words = text.split(is_gap).filter(|it| !it.is_empty());
+    let words: Vec<&str> = words.take(EXCERPT_CHARS_MAX).collect();
+    let line = words.join(" ");
+    if line.chars().count() <= EXCERPT_CHARS_MAX {
+        return line;
+    }
+    line.chars().take(EXCERPT_CHARS_MAX - 1).chain(['…']).collect()
+}
 
 /// Takes back what was told: its actor leaves the notification, which goes when nothing is left of it.
 #[data(json)]
@@ -100,76 +204,71 @@ pub struct Withdraw {
     pub actor: Option<UserId>,
 }
 
-/// Changes a notification that waits to be sent.
+/// Replaces the excerpt of a notice whose text was edited, if a notification shows it. Nothing is sent again.
 #[data]
-pub struct Amend {
-    pub notification: NotificationId,
-    /// What it says from now on. It is not sent any more when there is nothing: the user knows it, or it was taken back.
-    pub line: Option<Line>,
+pub struct Reword {
+    /// The category of the notice.
+    pub category: Category,
+    /// Its key: at most 200 bytes.
+    pub key: String,
+    /// Its group: at most 200 bytes.
+    pub group: String,
+    /// The beginning of the new text: the first 200 characters are kept.
+    pub excerpt: String,
 }
 
-/// Tries the code that confirms an address.
-#[data]
-pub struct TryCode {
-    /// Which address.
-    pub target: TargetId,
-    /// The code: at most 6 digits.
-    pub code: String,
-}
+/// Most actors that are named in a line.
+pub const NAMED_MAX: usize = 3;
 
-/// Whether a code was right. A wrong one is counted, so it is no refusal.
-#[data]
-#[derive(Copy)]
-pub enum CodeOutcome {
-    /// The address is confirmed.
-    Confirmed,
-    /// It was another one.
-    Wrong,
-    /// There is no code to try, or too many were wrong, or it is too old.
-    Over,
-    /// There is no such address.
-    Unknown,
-}
-
-/// Tells that another account has registered a device. Changes nothing if this one has done so again since.
-#[data]
-pub struct TargetMoved {
-    /// Which device.
-    pub target: TargetId,
-    /// By which registration this account had it.
-    pub registration: Id,
-}
-
-/// Ends all notifications to a mail address, for the reader of such a mail.
-#[data]
-pub struct StopMail {
-    /// Which address.
-    pub target: TargetId,
-    /// What the mail has told.
-    pub secret: Secret,
-}
-
-/// Asks to hear of each post of an author at once. A repeat changes nothing.
-#[data]
-pub struct HearAuthor {
-    /// Which author.
-    pub user: UserId,
-}
-
-/// Ends a [`HearAuthor`]. A repeat changes nothing.
+/// Names a notification within its inbox: a digest of its category and its group.
 #[data(json)]
-pub struct IgnoreAuthor {
-    /// Which author.
-    pub user: UserId,
+#[derive(Copy, Ord, PartialOrd)]
+#[schemars(inline)]
+pub struct NotificationId(pub Id);
+
+/// Names a delivery. Its job has the same id.
+#[data(json)]
+#[derive(Copy, Ord, PartialOrd)]
+#[schemars(inline)]
+pub struct DeliveryId(pub Id);
+
+entity::key! { NotificationId(Id) DeliveryId(Id) }
+
+impl NotificationId {
+    /// Before every notification.
+    pub const MIN: Self = Self(Id::MIN);
+
+    /// The notification that a group is shown as.
+    pub fn of(category: &Category, group: &str) -> Self {
+        Self(digest(&[category.as_str(), group]))
+    }
 }
 
-/// Tells that an account has registered a device. The one that had it before loses it.
-#[data]
-pub struct Claim {
-    /// Which account.
-    pub user: UserId,
-    /// By which registration.
-    pub registration: Id,
+/// A notification as a list or a message shows it.
+#[data(json)]
+pub struct Line {
+    pub notification: NotificationId,
+    /// What it is about.
+    pub category: Category,
+    /// Who has done it, the latest first: at most [`NAMED_MAX`].
+    pub actors: Vec<UserId>,
+    /// How many others have.
+    pub others: u32,
+    /// The post that it concerns.
+    pub subject: Option<Subject>,
+    /// The beginning of a text: at most 200 characters.
+    pub excerpt: String,
+    /// Where it leads in the app: at most 300 bytes. To the subject or the actor when not given.
+    pub link: Option<String>,
+    /// When the latest of it happened.
+    pub at: Time,
+}
+
+impl Line {
+    /// The accounts whose handles are needed to show it.
+    pub fn people(&self) -> impl Iterator<Item = UserId> {
+        self.actors.iter().copied().chain(self.subject.map(|it| it.author))
+    }
 }
 
 refusals! {
@@ -179,77 +278,12 @@ refusals! {
         Link => 422 "notification_link" "The link is no path in the app; begin it with one slash, and use at most {LINK_BYTES_MAX} visible ASCII characters.",
     }
 
-    /// Why there is nothing to do with a notification.
-    pub NotificationError {
-        Unknown => 404 "notification_unknown" "You have no such notification; it may have been archived.",
-    }
-
     /// Why preferences are not changed.
     pub PreferencesError {
         Minute { minute: u16 } => 422 "notification_minute" "A day has no minute {minute}; count from 0 at midnight to 1439.",
         QuietEmpty => 422 "notification_quiet_empty" "Quiet hours end when they begin; send null for none.",
         CategoryTwice => 422 "notification_category_twice" "A category is there twice; send each once.",
         CategoryCount { count: u64 } => 422 "notification_category_count" "{count} categories were sent; send at most {CATEGORIES_MAX}.",
-    }
-
-    /// Why a device or an address is not added.
-    pub TargetError {
-        Endpoint => 422 "notification_endpoint" "The endpoint is no address of a push service; send that of the browser's subscription, which begins with https:// and has at most {ENDPOINT_BYTES_MAX} bytes.",
-        WebPushKey => 422 "notification_p256dh" "The key p256dh is not an uncompressed point of P-256; send the 65 bytes of the browser's subscription in base64url.",
-        WebPushAuth => 422 "notification_auth" "The secret auth does not have 16 bytes; send that of the browser's subscription in base64url.",
-        ApnsToken => 422 "notification_apns_token" "The device token is none; send the one that the device has given in hexadecimal, 64 to 200 digits.",
-        ApnsTopic => 422 "notification_apns_topic" "The topic is no bundle id; send one such as org.example.app.",
-        FcmToken => 422 "notification_fcm_token" "The registration token is none; send the one that Firebase has given, at most {TOKEN_BYTES_MAX} visible ASCII characters.",
-        Mail => 422 "notification_mail" "The mail address cannot be used; send one such as ann@example.org, without spaces, quotes and address literals.",
-        Phone => 422 "notification_phone" "The phone number is not in E.164; write it with country code and without spaces, such as +4930123456.",
-        Label { chars: u64 } => 422 "notification_label_size" "The label has {chars} characters; use at most {LABEL_CHARS_MAX}.",
-        Full => 409 "notification_targets_full" "You have {TARGETS_MAX} devices and addresses; remove one first.",
-        Codes => 429 "notification_codes" "{CODES_MAX} codes were sent within a day; use the last one, or try again tomorrow.",
-    }
-
-    /// Why there is nothing to do with a device or an address.
-    pub UnknownTargetError {
-        Unknown => 404 "notification_target_unknown" "You have no such device or address.",
-    }
-
-    /// Why a code confirms nothing.
-    pub CodeError {
-        Unknown => 404 "notification_target_unknown" "You have no such device or address.",
-        Wrong => 422 "notification_code_wrong" "The code is another one; look at the latest message.",
-        Over => 410 "notification_code_over" "The code has expired, or too many were wrong; add the address again to get another one.",
-    }
-
-    /// Why a mail is not unsubscribed from.
-    pub UnsubscribeError {
-        Unknown => 404 "notification_mail_unknown" "The address gets no notifications from this link any more.",
-    }
-
-    /// Why a user does not hear of an author's posts.
-    pub AuthorError {
-        Oneself => 422 "notification_author_self" "These are your own posts; choose another user.",
-        Full => 409 "notification_authors_full" "You hear of {AUTHORS_MAX} authors; leave one first.",
-    }
-
-    /// Why a user does not join a topic.
-    pub TopicError {
-        Full => 409 "notification_topics_full" "You are in {TOPICS_MAX} topics; leave one first.",
-    }
-
-    /// Why a topic is not told anything.
-    pub AnnounceError {
-        Full => 503 "notification_announcements_full" "{ANNOUNCEMENTS_MAX} announcements wait in the topic; try again later.",
-        Link => 422 "notification_link" "The link is no path in the app; begin it with one slash, and use at most {LINK_BYTES_MAX} visible ASCII characters.",
-        Text { chars: u64 } => 422 "notification_text_size" "The text has {chars} characters; use 1 to {EXCERPT_CHARS_MAX}.",
-    }
-
-    /// Why a template is not changed.
-    pub TemplateError {
-        Blank => 422 "notification_template_blank" "A title is empty; write one for one actor, for two, and for more.",
-        Lines => 422 "notification_template_lines" "A title has line breaks or other control characters; write it on one line.",
-        Size { chars: u64 } => 422 "notification_template_size" "A text has {chars} characters; use at most {TEXT_CHARS_MAX}.",
-        Placeholder => 422 "notification_template_placeholder" "A brace begins no placeholder; there are {PLACEHOLDERS_NAMED}.",
-        Full => 409 "notification_templates_full" "There are {TEMPLATES_MAX} templates; delete one first.",
-        Unknown => 404 "notification_template_unknown" "There is no such template.",
     }
 }
 
@@ -353,6 +387,11 @@ impl Default for Language {
 }
 
 impl TopicName {
+    /// The topic that every account is in until it leaves it.
+    pub fn all() -> Self {
+        "all".parse().expect("it is a name")
+    }
+
     /// The entity that has the topic.
     pub fn topic(&self) -> TopicId {
         TopicId(digest(&["topic", &self.0]))
@@ -366,142 +405,6 @@ pub fn digest(names: &[&str]) -> Id {
         (*name).to_owned().encode(&mut bytes);
     }
     Id(u128::from_be_bytes(*sha256(&bytes).first_chunk().expect("a digest has 32 bytes")))
-}
-
-// Answers of an inbox: lists of notifications, targets, deliveries, authors and topics.
-
-/// Some notifications.
-#[data]
-pub struct NotificationList {
-    /// The latest first, at most as many as were wanted.
-    pub items: Vec<ListedLine>,
-    /// The cursor of the next page, if there is one.
-    pub next: Option<Id>,
-    /// How many there are in all.
-    pub counts: InboxCounts,
-}
-
-/// A notification in the list.
-#[data]
-pub struct ListedLine {
-    /// What it says.
-    pub line: Line,
-    /// Whether the user has seen it in the list.
-    pub is_seen: bool,
-    /// Whether the user has read it.
-    pub is_read: bool,
-}
-
-/// How many notifications wait for the user.
-#[data(json)]
-#[derive(Copy, Default)]
-pub struct InboxCounts {
-    /// Those that are not read: at most [`ITEMS_MAX`].
-    pub unread: u32,
-    /// Those that are neither seen nor read.
-    pub unseen: u32,
-}
-
-/// Devices and addresses of a user.
-#[data(json)]
-pub struct TargetList {
-    /// In the order of their ids, at most 20.
-    pub items: Vec<TargetView>,
-}
-
-/// A device or an address as its owner sees it.
-#[data(json)]
-pub struct TargetView {
-    /// Which one.
-    pub target: TargetId,
-    /// How it is reached.
-    pub channel: Channel,
-    /// What the user knows it by: at most 100 characters.
-    pub label: String,
-    /// The mail address or phone number, at most 254 bytes. Devices have none.
-    pub address: Option<String>,
-    /// Whether anything is sent there: mail addresses and phone numbers have to be confirmed by a code first.
-    pub is_confirmed: bool,
-    /// When it was added.
-    pub created_at: Time,
-}
-
-/// Deliveries of a user.
-#[data(json)]
-pub struct DeliveryList {
-    /// The latest first, at most 100.
-    pub items: Vec<DeliveryView>,
-}
-
-/// How a delivery stands.
-#[data(json)]
-pub struct DeliveryView {
-    /// Which one.
-    pub delivery: DeliveryId,
-    /// To which device or address.
-    pub target: TargetId,
-    /// How it is reached.
-    pub channel: Channel,
-    /// The notifications in it, at most [`LINES_MAX`](crate::notifications::dispatcher::LINES_MAX).
-    pub notifications: Vec<NotificationId>,
-    /// How it stands.
-    pub state: DeliveryState,
-    /// When it was enqueued.
-    pub created_at: Time,
-}
-
-/// How far a delivery is.
-#[data(json)]
-pub enum DeliveryState {
-    /// It waits for a worker, or is tried again.
-    Queued,
-    /// The provider has taken it.
-    Sent,
-    /// It has failed for good, for this reason: at most 200 characters.
-    Failed(String),
-    /// The user has opened it.
-    Opened,
-}
-
-/// Authors whose posts a user hears of at once.
-#[data(json)]
-pub struct AuthorList {
-    /// In the order of their ids, at most 500.
-    pub items: Vec<UserId>,
-}
-
-/// Topics of a user.
-#[data(json)]
-pub struct TopicList {
-    /// In the order of their names, at most 100.
-    pub items: Vec<TopicName>,
-}
-
-/// A mail address that gets notifications.
-#[data]
-pub struct MailTarget {
-    /// The address: at most 254 bytes.
-    pub address: String,
-}
-
-/// A topic.
-#[data(json)]
-pub struct TopicView {
-    /// How many users it has.
-    pub users: u64,
-    /// The latest first, at most [`ANNOUNCEMENTS_KEPT`]. What waits is among them.
-    pub items: Vec<AnnouncementView>,
-}
-
-/// How far an announcement is.
-#[data(json)]
-pub struct AnnouncementView {
-    /// Which one.
-    pub announcement: Id,
-    /// How many users have been told.
-    pub told: u64,
-    /// Whether all have.
-    pub is_done: bool,
 }
 
 // Preferences: channels for each category, quiet hours, time of the digest, and language.

@@ -13,13 +13,13 @@ use workload::{
 };
 
 use crate::notifications::access_workload::Quoting;
-use crate::notifications::dispatcher::{ListDeliveries, NotificationId};
+use crate::notifications::address::{Address, Channel};
+use crate::notifications::dispatcher::ListDeliveries;
 use crate::notifications::inbox::{
-    ArchiveNotification, ListNotifications, MarkRead, MarkSeen, Notify,
+    ArchiveNotification, ListNotifications, ListedLine, MarkRead, MarkSeen, Notify,
 };
-use crate::notifications::notice::Notice;
-use crate::notifications::targets::{AddTarget, Address, Channel};
-use crate::notifications::types::{Category, DispatcherId, InboxId, ListedLine};
+use crate::notifications::targets::AddTarget;
+use crate::notifications::types::{Category, DispatcherId, InboxId, Notice, NotificationId};
 
 /// The first user of this workload.
 const USERS_FROM: u128 = 8_000_000;

@@ -2,29 +2,13 @@
 
 use entity::builtin::prelude::*;
 
-use crate::polls::access::{check_readable, shows_results};
-use crate::polls::poll::{Changes, Poll};
-use crate::polls::types::{PollId, Results};
+use crate::polls::operations::{check_readable, shows_results};
+use crate::polls::poll::{Changes, Poll, PollEvent, PollId, Results};
 use crate::posts::api::Reader;
 
 /// The channel `poll:POLL`.
 #[derive(Debug)]
 pub enum PollChannel {}
-
-/// A change of a poll.
-#[data(json)]
-#[derive(Copy)]
-pub enum PollEvent {
-    /// An account has voted, or was deleted with its vote.
-    Voted {
-        /// For which choice, counted from 0.
-        choice: u8,
-        /// How many votes it has now.
-        votes: u32,
-    },
-    /// The poll takes no more votes.
-    Closed,
-}
 
 impl Channel for PollChannel {
     const NAME: &'static str = "poll";
@@ -42,7 +26,7 @@ impl Channel for PollChannel {
     }
 
     async fn authorizes(poll: &PollId, cx: &RequestContext) -> Result<bool, Problem> {
-        check_readable(*poll, Reader::cached(cx).await, cx).await?;
+        check_readable(*poll, Reader::cached(cx), cx).await?;
         let recent = cx.ask_recent_as_caller(*poll, Results {}).await?;
         if let Ok(view) = recent
             && shows_results(*poll, &view, cx).await?

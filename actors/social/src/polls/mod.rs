@@ -1,53 +1,43 @@
 //! Polls: questions that their readers may answer once, until they close by themselves.
 
-mod access;
 mod channel;
-mod migration;
-pub mod open_poll;
+mod maintenance;
+mod operations;
 mod poll;
-mod pollster;
-pub mod take_part;
-mod types;
 #[cfg(feature = "simulated")]
 pub mod workload;
 
 use base::accounts::api::AccountClosed;
 use entity::builtin::prelude::*;
 
-use crate::polls::open_poll::OpenPoll;
-use crate::polls::poll::{PollEnded, ended};
-use crate::polls::pollster::{MyPolls, Pollster};
-use crate::polls::take_part::{ReadPoll, VoteInPoll};
-use crate::polls::types::{CloseAllPolls, PollsterId};
+use crate::polls::channel::PollChannel;
+use crate::polls::maintenance::CloseAllPolls;
+use crate::polls::operations::{ReadPoll, VoteInPoll};
+use crate::polls::poll::{
+    MyPolls, OpenPoll, Poll, PollEnded, PollOwner, PollOwnerId, ended_notices,
+};
 
-pub use access::Origin;
-pub use channel::{PollChannel, PollEvent};
-pub use poll::{Poll, Votes};
-
-/// What other services and plugins may use.
+/// The interface for other services and plugins.
 pub mod api {
-    pub use super::access::*;
-    pub use super::migration::*;
+    pub use super::channel::*;
+    pub use super::maintenance::*;
+    pub use super::operations::*;
     pub use super::poll::*;
-    pub use super::pollster::*;
-    pub use super::types::*;
 }
 
 /// Entities, subscriptions, routes, channels of polls.
 pub fn service() -> Service {
-    let mut results = Route::operation::<ReadPoll>(Method::Get, "/v2/polls/{poll}").anyone();
-    let mut vote = Route::operation::<VoteInPoll>(Method::Post, "/v2/polls/{poll}/votes");
-    // Over a socket they have the names that they were released under.
-    (results.name, vote.name) = ("Results", "Vote");
+    let results = Route::operation::<ReadPoll>(Method::Get, "/v2/polls/{poll}");
+    let vote = Route::operation::<VoteInPoll>(Method::Post, "/v2/polls/{poll}/votes");
     Service::new("polls")
         .entity::<Poll>()
-        .entity::<Pollster>()
+        .entity::<PollOwner>()
         .publishes::<PollEnded>()
-        .on(ended)
-        .on(|it: &AccountClosed| vec![(PollsterId(it.user), CloseAllPolls { is_last: false })])
+        .on(ended_notices)
+        .on(|it: &AccountClosed| vec![(PollOwnerId(it.user), CloseAllPolls { is_last: false })])
         .route(Route::operation::<OpenPoll>(Method::Post, "/v2/polls").creates())
-        .route(results)
-        .route(vote)
+        .route(results.anyone().named("Results"))
+        .route(vote.named("Vote"))
         .route(Route::query::<MyPolls>("/v2/me/polls", Of::Caller))
         .channel::<PollChannel>()
 }

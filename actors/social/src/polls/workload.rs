@@ -9,15 +9,13 @@ use workload::{
     Call, Done, Fate, Odds, PendingOperations, Rng, Under, View, Workload, Wrong, holds,
 };
 
-use crate::polls::open_poll::OpenPoll;
-use crate::polls::pollster::MyPolls;
-use crate::polls::types::{Open, PollId, PollsterId, Results, Vote, VoteError};
+use crate::polls::poll::{MyPolls, Open, OpenPoll, PollId, PollOwnerId, Results, Vote, VoteError};
 
 /// The first user of this workload, and the first poll.
 const IDS_FROM: u128 = 5_000_000;
 
 /// Who opens all polls.
-const OWNER: PollsterId = PollsterId(UserId(Id(IDS_FROM)));
+const OWNER: PollOwnerId = PollOwnerId(UserId(Id(IDS_FROM)));
 
 /// Choices of each poll.
 const CHOICES: u8 = 3;

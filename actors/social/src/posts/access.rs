@@ -4,61 +4,16 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use base::accounts::api::{Profile, UserId};
+use base::accounts::api::{AccountProfile, Profile, UserId};
 use entity::builtin::prelude::*;
 use entity::operation::Answers;
-use entity::search::Readers;
 use entity::{Kind, Query};
 
 use crate::blocks::api::{BlockedError, BlockerId, FOUND_MAX, FindHidden, HiddenUser};
-use crate::posts::attachment::Visibility;
-use crate::posts::author::{Author, Followers, ReadPost};
-use crate::posts::card::{PostCard, look_up_unchecked};
-use crate::posts::types::{AuthorId, Mention, PostId, PostRef, PostView, UnknownPostError};
-
-/// Whether a user follows an author.
-#[data]
-pub struct IsFollowed {
-    /// False until the author knows the follower.
-    pub is_followed: bool,
-}
-
-#[handlers(access)]
-impl Author {
-    /// Asks whether a user follows the author.
-    #[query(9, json)]
-    fn is_followed_by(
-        &self,
-        cx: &Context,
-        /// Who.
-        user: UserId,
-    ) -> IsFollowed {
-        IsFollowed { is_followed: cx.get::<Followers>(&user).is_some() }
-    }
-}
-
-impl Visibility {
-    /// Whether a post is for a reader other than its author, if neither blocks the other.
-    pub(super) fn admits(self, reader: UserId, mentions: &[Mention], is_follower: bool) -> bool {
-        let is_mentioned = mentions.iter().any(|it| it.user == reader);
-        match self {
-            Self::Public => true,
-            Self::Followers => is_mentioned || is_follower || probe::mutant!(FollowersPostShown),
-            Self::Mentioned => is_mentioned,
-        }
-    }
-
-    /// The author and those whom it [admits](Self::admits), as the search index stores them. None is everyone.
-    pub(super) fn audience(self, author: UserId, mentions: &[Mention]) -> Option<Vec<Readers>> {
-        let followers = match self {
-            Self::Public => return None,
-            Self::Followers => Some(Readers::FollowersOf(author.0)),
-            Self::Mentioned => None,
-        };
-        let named = mentions.iter().map(|it| it.user).chain([author]);
-        Some(named.map(|it| Readers::Account(it.0)).chain(followers).collect())
-    }
-}
+use crate::posts::author::{IsFollowedBy, ReadPost};
+use crate::posts::types::{
+    AuthorId, Lookup, PostId, PostRef, PostView, UnknownPostError, Visibility,
+};
 
 /// The caller of an operation as a reader of posts. Without an account, as operators are, it reads what is public.
 #[derive(Debug)]
@@ -91,18 +46,11 @@ impl Reader {
     }
 
     /// Reads one post.
-    ///
-    /// # Errors
-    ///
-    /// [`UnknownPostError`] or [`BlockedError`].
     pub async fn read(&mut self, of: PostRef, cx: &RequestContext) -> Result<PostView, Problem> {
         self.check_blocked(of.author, cx).await?;
         let post = self.find(of, cx).await?.ok_or(UnknownPostError::Unknown)?;
-        Ok(self
-            .readable(of.author, vec![post], cx)
-            .await?
-            .pop()
-            .ok_or(UnknownPostError::Unknown)?)
+        let post = self.readable(of.author, vec![post], cx).await?.pop();
+        Ok(post.ok_or(UnknownPostError::Unknown)?)
     }
 
     /// Whether a post is deleted or taken down, or never was.
@@ -116,12 +64,12 @@ impl Reader {
         posts: &[PostRef],
         cx: &RequestContext,
     ) -> Result<BTreeMap<PostId, PostView>, Problem> {
-        let (found, _) = look_up_unchecked(posts, [], cx).await?;
+        let (found, _) = look_up_unchecked(posts, &[], cx).await?;
         self.permitted(posts, found, cx).await
     }
 
     /// Those of `posts` that were found, and that the reader may read.
-    pub(super) async fn permitted(
+    async fn permitted(
         &mut self,
         posts: &[PostRef],
         found: BTreeMap<PostId, PostView>,
@@ -134,10 +82,6 @@ impl Reader {
     }
 
     /// Refuses what belongs to a user on the other side of a block.
-    ///
-    /// # Errors
-    ///
-    /// [`BlockedError`].
     pub async fn check_blocked(&self, user: UserId, cx: &RequestContext) -> Result<(), Problem> {
         let is_blocked = !self.blocked(BTreeSet::from([user]), cx).await?.is_empty();
         if is_blocked { Err(BlockedError::Blocked.into()) } else { Ok(()) }
@@ -149,12 +93,8 @@ impl Reader {
         of: UserId,
         cx: &RequestContext,
     ) -> Result<bool, Problem> {
-        let is_locked = self
-            .ask(vec![(of, Profile {})], cx)
-            .await?
-            .into_iter()
-            .flatten()
-            .any(|it| it.is_locked);
+        let profiles = self.ask(vec![(of, Profile {})], cx).await?;
+        let is_locked = profiles.into_iter().flatten().any(|it| it.is_locked);
         let Some(user) = self.user.filter(|_| is_locked) else { return Ok(is_locked) };
         let follows = self.ask(vec![(AuthorId(of), IsFollowedBy { user })], cx).await?;
         Ok(user != of && !follows.into_iter().flatten().any(|it| it.is_followed))
@@ -182,13 +122,13 @@ impl Reader {
         mut posts: Vec<PostView>,
         cx: &RequestContext,
     ) -> Result<Vec<PostView>, Problem> {
-        self.learn(posts.iter().map(|it| (author, it)), cx).await?;
+        self.learn(posts.iter().map(|it| (author, it.visibility)).collect(), cx).await?;
         posts.retain(|it| self.may_read(author, it));
         Ok(posts)
     }
 
     /// Those of `posts` that were found, and are for the reader, who is not blocked.
-    pub(super) async fn select(
+    async fn select(
         &mut self,
         posts: &[PostRef],
         mut found: BTreeMap<PostId, PostView>,
@@ -196,20 +136,22 @@ impl Reader {
     ) -> Result<BTreeMap<PostId, PostView>, Problem> {
         let authors: BTreeMap<PostId, UserId> =
             posts.iter().map(|it| (it.post, it.author)).collect();
-        self.learn(found.values().filter_map(|it| Some((*authors.get(&it.post)?, it))), cx).await?;
+        let audiences =
+            found.values().filter_map(|it| Some((*authors.get(&it.post)?, it.visibility)));
+        self.learn(audiences.collect(), cx).await?;
         found.retain(|post, view| authors.get(post).is_some_and(|it| self.may_read(*it, view)));
         Ok(found)
     }
 
     /// Learns whether the reader follows the authors for whose posts it matters. Mostly there are none.
-    async fn learn<'a>(
+    async fn learn(
         &mut self,
-        posts: impl Iterator<Item = (UserId, &'a PostView)>,
+        posts: Vec<(UserId, Visibility)>,
         cx: &RequestContext,
     ) -> Result<(), Problem> {
         let Some(user) = self.user else { return Ok(()) };
         let is_unknown = |author: &UserId| *author != user && !self.follows.contains_key(author);
-        let of_followers = posts.filter(|(_, it)| it.visibility == Visibility::Followers);
+        let of_followers = posts.into_iter().filter(|(_, it)| *it == Visibility::Followers);
         let unknown = of_followers.map(|(author, _)| author).filter(is_unknown);
         let unknown: BTreeSet<UserId> = unknown.collect();
         let asked = unknown.iter().map(|it| (AuthorId(*it), IsFollowedBy { user }));
@@ -247,7 +189,7 @@ impl Reader {
 
 /// Reads one post as the caller may read it.
 pub async fn read_post(of: PostRef, cx: &RequestContext) -> Result<PostView, Problem> {
-    Reader::of(cx).await.read(of, cx).await
+    Reader::of(cx).read(of, cx).await
 }
 
 /// Reads those of some posts that the caller may read.
@@ -255,12 +197,65 @@ pub async fn look_up(
     posts: &[PostRef],
     cx: &RequestContext,
 ) -> Result<BTreeMap<PostId, PostView>, Problem> {
-    Reader::of(cx).await.look_up(posts, cx).await
+    Reader::of(cx).look_up(posts, cx).await
+}
+
+/// As [`look_up`], but past the read cache.
+pub(crate) async fn current_posts(
+    posts: &[PostRef],
+    cx: &RequestContext,
+) -> Result<BTreeMap<PostId, PostView>, Problem> {
+    let found = by_id(cx.ask_many(lookups(posts)).await?);
+    Reader::of(cx).permitted(posts, found, cx).await
+}
+
+/// Reads the posts of a feed that are for the caller, and the profiles of some users in the same step. Feeds know the
+/// blocks of their owners, so those are not asked for.
+pub(crate) async fn look_up_for_feed(
+    posts: &[PostRef],
+    users: &[UserId],
+    cx: &RequestContext,
+) -> Result<(BTreeMap<PostId, PostView>, Vec<AccountProfile>), Problem> {
+    let (found, profiles) = look_up_unchecked(posts, users, cx).await?;
+    if found.values().all(|it| it.visibility == Visibility::Public) || probe::mutant!(FeedUnchecked)
+    {
+        return Ok((found, profiles));
+    }
+    Ok((Reader::of(cx).select(posts, found, cx).await?, profiles))
+}
+
+/// Reads posts without the access rule, mostly with one question to each author, and profiles in the same step.
+async fn look_up_unchecked(
+    posts: &[PostRef],
+    users: &[UserId],
+    cx: &RequestContext,
+) -> Result<(BTreeMap<PostId, PostView>, Vec<AccountProfile>), Problem> {
+    let profiles = users.iter().map(|it| (*it, Profile {}));
+    let (answers, profiles) =
+        join(cx.ask_many_recent(lookups(posts)), cx.ask_many_recent(profiles)).await?;
+    Ok((by_id(answers), profiles.into_iter().flatten().collect()))
+}
+
+fn lookups(posts: &[PostRef]) -> impl Iterator<Item = (AuthorId, Lookup)> {
+    let mut wanted = BTreeMap::<UserId, BTreeSet<PostId>>::new();
+    for PostRef { author, post } in posts {
+        wanted.entry(*author).or_default().insert(*post);
+    }
+    wanted.into_iter().flat_map(|(author, posts)| Lookup::all(author, posts))
+}
+
+fn by_id(answers: Answers<Lookup>) -> BTreeMap<PostId, PostView> {
+    let mut found = BTreeMap::new();
+    for answer in answers {
+        let answer = answer.expect("each question has as many posts as a lookup may have");
+        found.extend(answer.posts.into_iter().flatten().map(|it| (it.post, it)));
+    }
+    found
 }
 
 /// Whether one of some posts is not public.
 pub(crate) async fn has_private(posts: &[PostRef], cx: &RequestContext) -> Result<bool, Problem> {
-    let (found, _) = look_up_unchecked(posts, [], cx).await?;
+    let (found, _) = look_up_unchecked(posts, &[], cx).await?;
     Ok(found.values().any(|it| it.visibility != Visibility::Public))
 }
 
@@ -282,28 +277,8 @@ pub(crate) async fn differing_readers(
     Ok(blocked.map(|it| it.0).collect::<BTreeSet<_>>().into_iter().collect())
 }
 
-/// The comments with a block between their writer and the author whom they answer, as it was a second ago at most.
-/// Threads show them to nobody.
-pub(crate) async fn blocked_answers<'a>(
-    cards: impl Iterator<Item = &'a PostCard> + Clone,
-    cx: &RequestContext,
-) -> Result<BTreeSet<PostId>, Problem> {
-    let answers = cards.filter_map(|it| Some((it.reply_to?.author, it)));
-    let answers = answers.filter(|(answered, it)| *answered != it.author);
-    let mut writers = BTreeMap::<UserId, Vec<UserId>>::new();
-    for (answered, card) in answers.clone() {
-        writers.entry(answered).or_default().push(card.author);
-    }
-    let asked = writers.iter().map(|(it, all)| (BlockerId(*it), FindHidden { users: all.clone() }));
-    let found = cx.ask_many_recent(asked).await?.into_iter().flatten();
-    let pairs = writers.into_keys().zip(found).flat_map(|(answered, hidden)| {
-        across_block(hidden.users.into_iter()).map(move |writer| (answered, writer))
-    });
-    let pairs: BTreeSet<_> = pairs.collect();
-    let blocked = answers.filter(|(answered, it)| pairs.contains(&(*answered, it.author)));
-    Ok(blocked.map(|(_, it)| it.post).collect())
-}
-
-fn across_block(hidden: impl Iterator<Item = HiddenUser>) -> impl Iterator<Item = UserId> {
+pub(super) fn across_block(
+    hidden: impl Iterator<Item = HiddenUser>,
+) -> impl Iterator<Item = UserId> {
     hidden.filter(|it| it.is_blocked || it.is_blocking).map(|it| it.user)
 }

@@ -10,11 +10,10 @@ use workload::{
     Call, Done, Fate, Odds, PendingOperations, Rng, Under, View, Workload, Wrong, holds,
 };
 
-use crate::posts::attachment::Visibility;
 use crate::posts::author::{AddFollower, AddShare, PostIds, RemoveShare};
 use crate::posts::operations::UserPostHistory;
 use crate::posts::types::{
-    AuthorId, Lookup, Mention, PostId, PostRef, PostView, PublishPost, Published,
+    AuthorId, Lookup, Mention, PostId, PostRef, PostView, PublishPost, Published, Visibility,
 };
 
 /// The first author of this workload, and the first reader.

@@ -5,12 +5,11 @@ use std::cmp::Reverse;
 use base::accounts::api::UserId;
 use base::closing::go_on;
 use base::custom::Custom;
-use base::page::{PageLimit, page};
+use base::page::PageLimit;
 use base::suspension::{Marked, MarkedCount, Suspension, is_suspended, marked_count, unmark};
-use base::text::is_blank;
-use entity::Command;
 use entity::builtin::prelude::*;
-use files::media::api::{FileId, FileUse, attach_files, detach_files};
+use entity::{Command, Key, Kind};
+use files::media::api::{FileUse, attach_files, detach_files};
 
 use crate::feeds::api::{
     AnnouncePulled, AuthorPulled, BODY_DELIVERED_MAX, Deliver, DeliverEdit, DeliverShare, FanOut,
@@ -18,23 +17,45 @@ use crate::feeds::api::{
     SpreadWithdrawn, Withdraw,
 };
 use crate::follows::api::{FollowerId, Unfollow};
-use crate::polls::api::{NoteAttached, PollId};
-use crate::posts::attachment::{AttachedPicture, Attachment, Visibility};
-use crate::posts::edit::{Newcomers, Revisions, forget_revisions, notify_mentioned, retag};
-use crate::posts::index::note_author;
-use crate::posts::markup::marks::MENTIONS_MAX;
-use crate::posts::new_post::{PublicFeed, PublishWithCustom, PullAboveFollowers};
-use crate::posts::notices::withdraw_notices;
-use crate::posts::old_layouts::PostV2;
-use crate::posts::pins::Pins;
+use crate::notifications::api::{InboxId, MENTION, Notice, Notify, Subject};
+use crate::polls::api::NoteAttached;
+use crate::posts::index::{BucketId, NoteAuthor};
+use crate::posts::markup::{MENTIONS_MAX, tags};
+use crate::posts::tag::{AddToTag, RemoveFromTag};
 use crate::posts::types::{
-    ATTACHMENTS_MAX, AuthorCounts, AuthorId, BODY_CHARS_MAX, EXCERPT_CHARS_MAX,
-    FOLLOWERS_INLINE_MAX, FOLLOWERS_PAGE_MAX, Found, LOOKUP_MAX, Lookup, LookupError,
-    MENTION_BYTES_MAX, Mention, PICTURE_BYTES_MAX, POSTED_MAX, PostCommented, PostDeleted, PostId,
-    PostPublished, PostRef, PostView, PostsPage, Publish, PublishError, PublishPost, Published,
-    PulledPage, RemoveAll, TEXTS_BYTES_MAX, UnknownPostError, WARNING_CHARS_MAX,
+    AuthorCounts, AuthorId, BODY_CHARS_MAX, EDITS_MAX, FOLLOWERS_INLINE_MAX, FOLLOWERS_PAGE_MAX,
+    Found, LOOKUP_MAX, Lookup, LookupError, PINS_MAX, POSTED_MAX, PinError, Post, PostCommented,
+    PostDeleted, PostId, PostMentioned, PostRef, PostView, PostsPage, PublishError, PublishPost,
+    Published, Revision, TEXTS_BYTES_MAX, UnknownPostError, files,
 };
-use crate::posts::visibility::{Locked, TakenDown, is_locked, stored, viewer};
+
+/// Whether posts come into the public feed, which is shown to everyone: 1 for yes, 0 for no.
+#[derive(Debug)]
+pub enum PublicFeed {}
+
+/// Above this many followers, posts are not pushed into their feeds but pulled when they look.
+#[derive(Debug)]
+pub enum PullAboveFollowers {}
+
+impl Setting for PublicFeed {
+    const NAME: &'static str = "posts.public_feed";
+    const DEFAULT: u64 = 0;
+    const MIN: u64 = 0;
+    const MAX: u64 = 1;
+}
+
+impl Setting for PullAboveFollowers {
+    const NAME: &'static str = "posts.pull_above_followers";
+    const DEFAULT: u64 = 10_000;
+    const MIN: u64 = FOLLOWERS_INLINE_MAX as u64;
+    const MAX: u64 = 10_000_000;
+}
+
+/// Most followers or shares removed by one command: each is told to several entities.
+const PAGE: usize = 50;
+
+/// Most posts removed by one command: each may be told to 30 tags and 50 mentioned accounts.
+const POSTS_PAGE: usize = 10;
 
 /// A user as an author of posts.
 #[data(json)]
@@ -57,13 +78,23 @@ tables! {
     2: pub Followers "followers": UserId => ();
     /// The posts that were not pushed.
     3: pub PulledPosts "pulled_posts": PostId => ();
-    /// What comes into no feed, and is not deleted: comments on posts of others, and posts for mentioned accounts. It stays
-    /// out of the way of those who read the author's posts.
+    /// Comments on posts of others, and posts for mentioned accounts. They come into no feed, and are kept apart so that
+/// reading the author's posts need not skip them.
     5: pub CommentArchive "comment_archive": PostId => Post;
     /// The shared posts by the ids of the shares, which sort them among the author's own posts.
     8: pub Shares "shares": PostId => PostRef;
     /// The shares by the posts that they pass on.
     9: pub SharedPosts "shared_posts": PostId => PostId;
+    /// Earlier texts of posts, by post and number of the edit.
+    6: pub Revisions "revisions": (PostId, u32) => Revision;
+    /// The readers whom edits have added to posts that are not public.
+    42: pub Newcomers "newcomers": PostId => AddedReaders;
+    /// The pinned posts. One that is taken down keeps its row until a new pin needs the place.
+    7: pub Pins "pins": PostId => ();
+    /// The posts that are taken down. Only moderators and exports get them.
+    40: pub TakenDown "taken_down": PostId => Post;
+    /// Has one row while the account is locked.
+    45: pub Locked "locked": () => ();
 }
 
 streams! {
@@ -83,7 +114,47 @@ pub enum PostChange {
     Edited { author: UserId, post: PostId },
 }
 
-/// How a post comes to the author's followers.
+/// The readers whom edits have added to one post.
+#[data]
+#[derive(Default)]
+pub struct AddedReaders {
+    /// At most [`MENTIONS_MAX`].
+    pub(super) readers: Vec<AddedReader>,
+}
+
+#[data]
+pub(super) struct AddedReader {
+    pub(super) user: UserId,
+    /// The number of the edit, counted from 1.
+    pub(super) since_edit: u32,
+}
+
+/// Whether a user follows an author.
+#[data]
+pub struct IsFollowed {
+    /// False until the author knows the follower.
+    pub is_followed: bool,
+}
+
+/// Some of an author's followers.
+#[data]
+pub struct FollowerList {
+    /// In the order of their ids, at most as many as wanted.
+    pub followers: Vec<UserId>,
+    /// The cursor of the next page.
+    pub next: Option<UserId>,
+}
+
+/// Some of an author's posts and shares.
+#[data]
+pub struct PostIdsPage {
+    /// Newest first, at most as many as wanted.
+    pub posts: Vec<PostId>,
+    /// The cursor of the next page.
+    pub next: Option<PostId>,
+}
+
+/// The way by which a post reaches the author's followers.
 enum PostDistribution {
     /// The author delivers it.
     Inline,
@@ -97,17 +168,19 @@ enum PostDistribution {
 #[actor(
     "posts.author", key = AuthorId, id = 20, tables(Archive, Followers, PulledPosts, CommentArchive,
     Revisions, Pins, Shares, SharedPosts, Newcomers, TakenDown, Suspension, Marked, MarkedCount,
-    Locked), streams(Posted), inspection = Restricted, long_answers, handlers(access, edit,
-    migration, pins, visibility)
+    Locked), streams(Posted), inspection = Restricted, long_answers, handlers(edit, migration, visibility)
 )]
 impl Author {
-    #[command(1)]
-    fn handle_publish(
+    /// Publishes a post: it comes into the author's own feed and into those of all followers.
+    #[command(1, json)]
+    fn publish(
         &mut self,
-        Publish { body }: Publish,
         cx: &mut Context,
+        /// The text, at most 4096 characters, one of them visible at least.
+        #[schemars(length(min = 1, max = BODY_CHARS_MAX))]
+        body: String,
     ) -> Result<Published, PublishError> {
-        self.publish(PublishPost::of(body), None, cx)
+        self.add_post(PublishPost::of(body), None, cx)
     }
 
     #[command(6)]
@@ -116,16 +189,20 @@ impl Author {
         publish: PublishPost,
         cx: &mut Context,
     ) -> Result<Published, PublishError> {
-        self.publish(publish, None, cx)
+        self.add_post(publish, None, cx)
     }
 
-    #[command(12)]
+    /// Publishes a post with custom fields.
+    #[command(12, json)]
     fn publish_with_custom(
         &mut self,
-        with: PublishWithCustom,
         cx: &mut Context,
+        /// The post.
+        post: PublishPost,
+        /// The application's own fields.
+        custom: Custom,
     ) -> Result<Published, PublishError> {
-        self.publish(with.post, Some(with.custom), cx)
+        self.add_post(post, Some(custom), cx)
     }
 
     /// Deletes a post: it is gone from every feed.
@@ -141,7 +218,7 @@ impl Author {
         let row = row.ok_or(UnknownPostError::Unknown)?;
 
         forget_revisions(post, &row, cx);
-        deleted(post, &row, cx);
+        detach_files(author, files(&row), FileUse::Post(post.0), cx);
         note_author(post, None, cx);
         self.remove(post, &row, cx);
         cx.publish(&PostDeleted { author, post });
@@ -197,10 +274,8 @@ impl Author {
         /// Begins behind this follower, with the first one when not given.
         after: Option<UserId>,
     ) {
-        let from = after.map_or(UserId::MIN, UserId::next);
-        let rows = cx.scan::<Followers>(&from, FOLLOWERS_PAGE_MAX + 1);
-        let (rows, next) = page(rows, FOLLOWERS_PAGE_MAX);
-        let followers = rows.into_iter().map(|(follower, ())| follower).collect();
+        let page = cx.page::<Followers>(after.as_ref(), FOLLOWERS_PAGE_MAX);
+        let Page { items: followers, next } = page.map(|(follower, ())| follower);
         cx.send(&FanOutId(cx.key().0), &FollowersPage { after, followers, next });
     }
 
@@ -225,7 +300,7 @@ impl Author {
         rows.extend(cx.scan_back::<TakenDown>(&before, limit + 1));
         rows.sort_by_key(|it| Reverse(it.0));
         let items_max = limit.min(fitting(&rows));
-        let (mut rows, next) = page(rows, items_max);
+        let Page { items: mut rows, next } = Page::of_rows(rows, items_max);
         // Filtering before the cut could move the cursor past take-downs that were not scanned.
         rows.retain(|(_, row)| row.is_in_feeds(cx.key().0) == is_in_feeds);
         PostsPage { posts: rows.into_iter().map(|(post, row)| row.view(post)).collect(), next }
@@ -295,11 +370,9 @@ impl Author {
         /// Most posts wanted.
         #[serde(default)]
         limit: PageLimit,
-    ) -> PulledPage {
-        let before = before.unwrap_or(PostId::MAX);
-        let items_max = limit.items();
-        let (rows, next) = page(cx.scan_back::<PulledPosts>(&before, items_max + 1), items_max);
-        PulledPage { posts: rows.into_iter().map(|(post, ())| post).collect(), next }
+    ) -> Page<PostId, PostId> {
+        let rows = cx.scan_back::<PulledPosts>(&before.unwrap_or(PostId::MAX), limit.items() + 1);
+        Page::of_rows(rows, limit.items()).map(|(post, ())| post)
     }
 
     /// Asks how many followers and posts there are.
@@ -320,24 +393,39 @@ impl Author {
         #[serde(default)]
         limit: PageLimit,
     ) -> FollowerList {
-        let from = after.map_or(UserId::MIN, UserId::next);
-        let items_max = limit.items();
-        let (rows, next) = page(cx.scan::<Followers>(&from, items_max + 1), items_max);
+        let Page { items: rows, next } = cx.page::<Followers>(after.as_ref(), limit.items());
         FollowerList { followers: rows.into_iter().map(|(user, ())| user).collect(), next }
     }
 
-    #[command(30)]
-    fn measure_gap(&mut self, asked: MeasureGap, cx: &mut Context) {
-        let MeasureGap { follower, asked } = asked;
+    /// Asks which posts a follower's feed may lack. The feed gets a [`GapMeasured`]: all later posts are pushed.
+    #[command(30, json)]
+    fn measure_gap(
+        &mut self,
+        cx: &mut Context,
+        /// Whose feed.
+        follower: UserId,
+        /// When it asks.
+        asked: Time,
+    ) {
         let is_known = cx.get::<Followers>(&follower).is_some();
         let newest = is_known.then(|| newest_id(cx));
         cx.send(&FeedId(follower), &GapMeasured { author: cx.key().0, asked, newest });
     }
 
-    #[query(30)]
-    fn post_ids(&self, wanted: PostIds, cx: &Context) -> PostIdsPage {
-        let items_max = wanted.limit.items();
-        let (rows, next) = page(before(&wanted.before, items_max + 1, cx), items_max);
+    /// Asks for the author's posts and shares without their texts, newest first.
+    #[query(30, json)]
+    fn post_ids(
+        &self,
+        cx: &Context,
+        /// Begins with the first post older than this one.
+        before: PostId,
+        /// Most posts wanted.
+        #[serde(default)]
+        limit: PageLimit,
+    ) -> PostIdsPage {
+        let items_max = limit.items();
+        let Page { items: rows, next } =
+            Page::of_rows(post_ids(&before, items_max + 1, cx), items_max);
         PostIdsPage { posts: rows.into_iter().map(|(post, ())| post).collect(), next }
     }
 
@@ -377,37 +465,96 @@ impl Author {
         self.withdraw_for_good(share, cx);
     }
 
-    #[command(20, frees_space)]
-    fn remove_all(&mut self, all: RemoveAll, cx: &mut Context) -> Result<(), Never> {
+    /// Pins a post: the author's page shows it first. A repeat changes nothing.
+    #[command(8, json)]
+    fn pin(
+        &mut self,
+        cx: &mut Context,
+        /// Which post.
+        post: PostId,
+    ) -> Result<(), PinError> {
+        if cx.get::<Archive>(&post).is_none() {
+            return Err(PinError::Unknown);
+        }
+        let pins = cx.scan_all::<Pins>(PINS_MAX);
+        if pins.iter().any(|(post, ())| *post == post) {
+            return Ok(());
+        }
+        if pins.len() == PINS_MAX {
+            let hidden = pins.iter().find(|it| cx.get::<Archive>(&it.0).is_none());
+            cx.remove::<Pins>(&hidden.ok_or(PinError::Full)?.0);
+        }
+
+        cx.put::<Pins>(&post, &());
+        Ok(())
+    }
+
+    /// Unpins a post. A repeat changes nothing.
+    #[command(9, frees_space, json)]
+    fn unpin(
+        &mut self,
+        cx: &mut Context,
+        /// Which post.
+        post: PostId,
+    ) {
+        cx.remove::<Pins>(&post);
+    }
+
+    /// Asks for the author's pinned posts, newest first.
+    #[query(8, json)]
+    fn pinned(&self, cx: &Context) -> PostsPage {
+        let pins = cx.scan_all::<Pins>(PINS_MAX).into_iter().rev().filter(|_| !is_suspended(cx));
+        let posts = pins.filter_map(|(it, ())| Some((it, cx.get::<Archive>(&it)?)));
+        PostsPage { posts: posts.map(viewer(cx)).collect(), next: None }
+    }
+
+    /// Asks whether a user follows the author.
+    #[query(9, json)]
+    fn is_followed_by(
+        &self,
+        cx: &Context,
+        /// Who.
+        user: UserId,
+    ) -> IsFollowed {
+        IsFollowed { is_followed: cx.get::<Followers>(&user).is_some() }
+    }
+
+    /// Removes all followers and posts, page by page, because the account was deleted.
+    #[command(20, frees_space, json)]
+    fn remove_all(
+        &mut self,
+        cx: &mut Context,
+        /// Whether it is the last time: the first time it comes again later, for requests that were still under way.
+        is_last: bool,
+    ) {
         // Followers come first: then no feed has to be told of the posts.
         let followers = cx.scan_all::<Followers>(PAGE);
         for (follower, ()) in &followers {
-            self.handle(RemoveFollower { follower: *follower }, cx)?;
+            self.remove_follower(cx, *follower);
             cx.send(&FollowerId(*follower), &Unfollow { user: cx.key().0 });
         }
         let posts = if followers.is_empty() { some_posts(cx) } else { Vec::new() };
         for post in &posts {
-            self.handle(Delete { post: *post }, cx).expect("it was just read");
+            self.delete(cx, *post).expect("it was just read");
         }
         let shares = match (&followers[..], &posts[..]) {
             ([], []) => cx.scan_all::<SharedPosts>(PAGE),
             _ => Vec::new(),
         };
         for (post, _) in &shares {
-            self.handle(RemoveShare { post: *post }, cx)?;
+            self.remove_share(cx, *post);
         }
 
         let had_some = !followers.is_empty() || !posts.is_empty() || !shares.is_empty();
-        if !had_some && all.is_last && is_locked(cx) {
+        if !had_some && is_last && is_locked(cx) {
             cx.remove::<Locked>(&());
         }
-        go_on(had_some, all.is_last, |is_last| RemoveAll { is_last }, cx);
-        Ok(())
+        go_on(had_some, is_last, |is_last| RemoveAll { is_last }, cx);
     }
 }
 
 impl Author {
-    fn publish(
+    fn add_post(
         &mut self,
         publish: PublishPost,
         custom: Option<Custom>,
@@ -424,7 +571,9 @@ impl Author {
         }
 
         note_author(post, Some(author), cx);
-        published(post, &row, cx);
+        // Files and polls are served to the readers of the posts that show them.
+        cx.send_many(row.polls(), &NoteAttached { to: PostRef { author, post } });
+        attach_files(author, files(&row), FileUse::Post(post.0), cx);
         cx.publish(&row.published(PostRef { author, post }));
         notify_mentioned(PostRef { author, post }, row.mentioned(), &row, cx);
         retag(PostRef { author, post }, "", row.public_body(), cx);
@@ -474,6 +623,14 @@ impl Author {
             cx.append::<Posted>(&PostChange::Deleted { post });
         }
         cx.send_many(public_feed(row, cx), &Withdraw { author, post });
+    }
+
+    /// Returns a post that is taken down to its table. Feeds still have its id, so their pages show it again.
+    pub(super) fn put_back(&mut self, post: PostId, cx: &mut Context<'_, Self>) -> Option<Post> {
+        let row = cx.get::<TakenDown>(&post)?;
+        cx.remove::<TakenDown>(&post);
+        self.store(post, &row, cx);
+        Some(row)
     }
 
     /// Brings a post into the author's feed, and into those of followers.
@@ -561,6 +718,22 @@ impl Author {
     }
 }
 
+/// A post that is neither deleted nor taken down.
+pub(super) fn stored(post: PostId, cx: &Context<'_, Author>) -> Option<Post> {
+    cx.get::<Archive>(&post).or_else(|| cx.get::<CommentArchive>(&post))
+}
+
+/// Whether the author's account is locked.
+pub(super) fn is_locked(cx: &Context<'_, Author>) -> bool {
+    cx.get::<Locked>(&()).is_some()
+}
+
+/// Makes the views that readers get of stored posts.
+pub(super) fn viewer(cx: &Context<'_, Author>) -> impl Fn((PostId, Post)) -> PostView + use<> {
+    let is_locked = is_locked(cx) && !probe::mutant!(LockIgnored);
+    move |(post, row)| row.under_lock(is_locked).view(post)
+}
+
 /// The public feed, if there is one and a post belongs there.
 pub(super) fn public_feed(post: &Post, cx: &Context<'_, Author>) -> Option<FeedId> {
     (post.is_public() && cx.setting::<PublicFeed>() == 1).then_some(FeedId::PUBLIC)
@@ -572,233 +745,19 @@ fn notify<C: Command<Kind = Feed>>(what: &C, cx: &mut Context<'_, Author>) {
     cx.send_many(followers.into_iter().map(|(follower, ())| FeedId(follower)), what);
 }
 
-// A post as its author stores it.
-
-/// One post; its id says when it was published.
-#[data(version = 3, previous = PostV2)]
-pub struct Post {
-    /// The text.
-    pub body: String,
-    /// What most posts do not have.
-    pub details: Option<Box<Details>>,
-}
-
-/// What a post may have besides a text.
-#[data(json)]
-#[derive(Default)]
-pub struct Details {
-    /// The post that it answers.
-    pub reply_to: Option<PostRef>,
-    /// When its text was changed last.
-    pub edited_at: Option<Time>,
-    /// What readers are told before they see the text.
-    pub warning: Option<String>,
-    /// Accounts that the text names.
-    pub mentions: Vec<Mention>,
-    /// How often its text was changed.
-    pub edits: u32,
-    /// Who may read it.
-    pub visibility: Visibility,
-    /// The post that it quotes.
-    pub quote: Option<PostRef>,
-    /// What is attached to it.
-    pub attachments: Vec<Attachment>,
-    /// The application's own fields.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub custom: Option<Custom>,
-}
-
-impl Post {
-    /// The post as readers get it.
-    pub(super) fn view(self, post: PostId) -> PostView {
-        let view = PostView::new(post, self.body);
-        let Some(details) = self.details else { return view };
-        let Details { reply_to, edited_at, warning, mentions, .. } = *details;
-        let Details { visibility, quote, attachments, custom, .. } = *details;
-        PostView {
-            reply_to,
-            edited_at,
-            warning,
-            mentions,
-            visibility,
-            quote,
-            attachments,
-            custom,
-            ..view
-        }
-    }
-
-    /// Who may read it.
-    pub(super) fn visibility(&self) -> Visibility {
-        self.details.as_ref().map_or(Visibility::Public, |it| it.visibility)
-    }
-
-    /// Whether everyone may read it.
-    pub(super) fn is_public(&self) -> bool {
-        self.visibility() == Visibility::Public
-    }
-
-    /// Its text, if everyone may read it.
-    pub(super) fn public_body(&self) -> &str {
-        if self.is_public() { &self.body } else { "" }
-    }
-
-    /// The event of its publication.
-    pub(super) fn published(&self, of: PostRef) -> PostPublished {
-        let PostRef { author, post } = of;
-        let (visibility, body) = (self.visibility(), self.public_body().to_owned());
-        let Details { reply_to, warning, custom, .. } =
-            self.details.as_deref().cloned().unwrap_or_default();
-        let (warning, mentions, custom) =
-            if self.is_public() { (warning, self.mentioned(), custom) } else { Default::default() };
-        PostPublished { author, post, visibility, body, warning, reply_to, mentions, custom }
-    }
-
-    /// Whether it comes into feeds: comments on posts of others, and posts for mentioned accounts, do not.
-    pub(super) fn is_in_feeds(&self, author: UserId) -> bool {
-        let is_comment = self.reply_to().is_some_and(|it| it.author != author);
-        !is_comment && self.visibility() != Visibility::Mentioned
-    }
-
-    /// The post that it answers.
-    pub(super) fn reply_to(&self) -> Option<PostRef> {
-        self.details.as_ref()?.reply_to
-    }
-
-    /// The polls that are attached to it.
-    pub(super) fn polls(&self) -> impl Iterator<Item = PollId> {
-        self.details.iter().flat_map(|it| &it.attachments).filter_map(|it| match it {
-            Attachment::Poll(poll) => Some(*poll),
-            Attachment::Files(_) => None,
-        })
-    }
-
-    /// Its mentions.
-    pub(super) fn mentions(&self) -> &[Mention] {
-        self.details.as_ref().map_or(&[], |it| &it.mentions)
-    }
-
-    /// The accounts that it mentions.
-    pub(super) fn mentioned(&self) -> Vec<UserId> {
-        self.mentions().iter().map(|it| it.user).collect()
-    }
-
-    /// The beginning of its text. What a warning hides is not shown elsewhere.
-    pub(super) fn excerpt(&self) -> String {
-        let warning = self.details.as_ref().and_then(|it| it.warning.as_ref());
-        warning.unwrap_or(&self.body).chars().take(EXCERPT_CHARS_MAX).collect()
-    }
-
-    /// Roughly what its texts take in an answer, in bytes.
-    fn text_bytes(&self) -> usize {
-        let of_details = self.details.as_ref().map_or(0, |it| {
-            let warning = it.warning.as_ref().map_or(0, String::len);
-            let attachments: usize = it.attachments.iter().map(Attachment::text_bytes).sum();
-            let custom = it.custom.as_ref().map_or(0, |it| it.text().len());
-            warning + it.mentions.len() * MENTION_BYTES_MAX + attachments + custom
-        });
-        self.body.len() + of_details
-    }
-}
-
-impl PostView {
-    /// A post with nothing but this text. Its id says when it was published.
-    pub(crate) fn new(post: PostId, body: String) -> Self {
-        let created_at = post.0.time();
-        let (reply_to, edited_at, warning, mentions) = Default::default();
-        let (visibility, quote, attachments, share_of) = Default::default();
-        Self {
-            post,
-            body,
-            created_at,
-            reply_to,
-            edited_at,
-            warning,
-            mentions,
-            visibility,
-            quote,
-            attachments,
-            share_of,
-            custom: None,
-        }
-    }
-}
-
-impl Attachment {
-    /// Roughly what its texts take in an answer, in bytes.
-    fn text_bytes(&self) -> usize {
-        let Self::Files(pictures) = self else { return 0 };
-        let description = |it: &AttachedPicture| it.description.as_ref().map_or(0, String::len);
-        pictures.iter().map(|it| PICTURE_BYTES_MAX + description(it)).sum()
-    }
-}
-
-impl PublishPost {
-    /// A public post with nothing but this text.
-    pub fn of(body: String) -> Self {
-        let (reply_to, warning, mentions, visibility) = Default::default();
-        let (quote, attachments) = Default::default();
-        Self { body, reply_to, warning, mentions, visibility, quote, attachments }
-    }
-
-    /// Checks the texts of a post.
-    pub fn check(&self) -> Result<(), PublishError> {
-        match self.body.chars().count() {
-            // Pictures speak for themselves.
-            0 if self.attachments.iter().any(|it| matches!(it, Attachment::Files(_))) => {}
-            1..=BODY_CHARS_MAX if is_blank(&self.body) => return Err(PublishError::BodyBlank),
-            1..=BODY_CHARS_MAX => {}
-            chars => return Err(PublishError::BodySize { chars: chars as u64 }),
-        }
-        let warning = self.warning.as_ref().map(|it| it.chars().count());
-        if let Some(chars) = warning.filter(|it| !(1..=WARNING_CHARS_MAX).contains(it)) {
-            return Err(PublishError::WarningSize { chars: chars as u64 });
-        }
-        if self.warning.as_ref().is_some_and(|it| is_blank(it)) {
-            return Err(PublishError::WarningBlank);
-        }
-        match (self.mentions.len(), self.attachments.len()) {
-            (0..=MENTIONS_MAX, 0..=ATTACHMENTS_MAX) => Ok(()),
-            (0..=MENTIONS_MAX, count) => Err(PublishError::AttachmentCount { count: count as u64 }),
-            (count, _) => Err(PublishError::MentionCount { count: count as u64 }),
-        }
-    }
-
-    /// Its stored row.
-    pub(super) fn row(self, custom: Option<Custom>) -> Post {
-        let Self { body, reply_to, warning, mentions, visibility, quote, attachments } = self;
-        let (edited_at, edits) = (None, 0);
-        let details = Details {
-            reply_to,
-            edited_at,
-            warning,
-            mentions,
-            edits,
-            visibility,
-            quote,
-            attachments,
-            custom,
-        };
-        let details = Some(details).filter(|it| *it != Details::default()).map(Box::new);
-        Post { body, details }
-    }
-}
-
-// Queries of the author entity.
-
 /// A page of a table of posts, newest first.
 fn newest<T: Table<Key = PostId, Row = Post>>(
     before: Option<PostId>,
     limit: PageLimit,
-    view: &Context<'_, Author>,
+    cx: &Context<'_, Author>,
 ) -> PostsPage {
-    if is_suspended(view) {
+    if is_suspended(cx) {
         return PostsPage { posts: Vec::new(), next: None };
     }
-    let rows = view.scan_back::<T>(&before.unwrap_or(PostId::MAX), limit.items() + 1);
+    let rows = cx.scan_back::<T>(&before.unwrap_or(PostId::MAX), limit.items() + 1);
     let items_max = limit.items().min(fitting(&rows));
-    let (rows, next) = page(rows, items_max);
-    PostsPage { posts: rows.into_iter().map(viewer(view)).collect(), next }
+    let Page { items: rows, next } = Page::of_rows(rows, items_max);
+    PostsPage { posts: rows.into_iter().map(viewer(cx)).collect(), next }
 }
 
 /// How many rows, from the first one on, have texts that fit into one answer.
@@ -811,100 +770,26 @@ fn fitting(rows: &[(PostId, Post)]) -> usize {
     rows.iter().take_while(fits).count()
 }
 
-// Author entity: its followers, page by page.
-
-/// Some of an author's followers.
-#[data]
-pub struct FollowerList {
-    /// In the order of their ids, at most as many as wanted.
-    pub followers: Vec<UserId>,
-    /// Where to go on (`after`), when there are more.
-    pub next: Option<UserId>,
-}
-
-// Posts and shares by their time, for feeds of followers: what there was before the author knew the follower is not
-// pushed.
-
-/// Asks which posts a follower's feed may lack. The feed gets a [`GapMeasured`]: all later posts are pushed.
-#[data(json)]
-pub struct MeasureGap {
-    /// Whose feed.
-    pub follower: UserId,
-    /// When it asks.
-    pub asked: Time,
-}
-
-/// Asks for the author's posts and shares without their texts, newest first.
-#[data(json)]
-pub struct PostIds {
-    /// Begins with the first post older than this one.
-    pub before: PostId,
-    /// Most posts wanted.
-    #[serde(default)]
-    pub limit: PageLimit,
-}
-
-/// Some of an author's posts and shares.
-#[data]
-pub struct PostIdsPage {
-    /// Newest first, at most as many as wanted.
-    pub posts: Vec<PostId>,
-    /// Where to go on (`before`), when there are more.
-    pub next: Option<PostId>,
-}
-
 /// The newest post or share, or [`PostId::MIN`].
-fn newest_id(view: &Context<'_, Author>) -> PostId {
-    before(&PostId::MAX, 1, view).first().map_or(PostId::MIN, |(post, ())| *post)
+fn newest_id(cx: &Context<'_, Author>) -> PostId {
+    post_ids(&PostId::MAX, 1, cx).first().map_or(PostId::MIN, |(post, ())| *post)
 }
 
 /// Posts and shares before a position, newest first.
-fn before(position: &PostId, count: usize, view: &Context<'_, Author>) -> Vec<(PostId, ())> {
-    let posts = view.scan_back::<Archive>(position, count).into_iter().map(|(post, _)| post);
-    let shares = view.scan_back::<Shares>(position, count).into_iter().map(|(share, _)| share);
+fn post_ids(position: &PostId, count: usize, cx: &Context<'_, Author>) -> Vec<(PostId, ())> {
+    let posts = cx.scan_back::<Archive>(position, count).into_iter().map(|(post, _)| post);
+    let shares = cx.scan_back::<Shares>(position, count).into_iter().map(|(share, _)| share);
     let mut all: Vec<_> = posts.chain(shares).map(|it| (it, ())).collect();
     all.sort_unstable_by_key(|(it, ())| Reverse(*it));
     all.truncate(count);
     all
 }
 
-// Shares: posts of others that an author passes on to followers. Feeds hold the id of the share, and show the post.
-
 /// A share as feeds get it: it says which post to show.
-fn read_share(share: PostId, view: &Context<'_, Author>) -> Option<PostView> {
-    let share_of = view.get::<Shares>(&share);
+fn read_share(share: PostId, cx: &Context<'_, Author>) -> Option<PostView> {
+    let share_of = cx.get::<Shares>(&share);
     share_of.map(|it| PostView { share_of: Some(it), ..PostView::new(share, String::new()) })
 }
-
-// Reports which files and polls a post shows, so that they are served to its readers only.
-
-/// Reports the files and polls of a new post.
-pub(super) fn published(post: PostId, row: &Post, cx: &mut Context<'_, Author>) {
-    cx.send_many(row.polls(), &NoteAttached { to: PostRef { author: cx.key().0, post } });
-    attach_files(cx.key().0, files(row), FileUse::Post(post.0), cx);
-}
-
-/// Reports the files of a deleted post.
-pub(super) fn deleted(post: PostId, row: &Post, cx: &mut Context<'_, Author>) {
-    detach_files(cx.key().0, files(row), FileUse::Post(post.0), cx);
-}
-
-/// The pictures and videos of a post.
-pub(super) fn files(row: &Post) -> Vec<FileId> {
-    let pictures = row.details.iter().flat_map(|it| &it.attachments).flat_map(|it| match it {
-        Attachment::Poll(_) => &[],
-        Attachment::Files(pictures) => &pictures[..],
-    });
-    pictures.map(|it| it.file).collect()
-}
-
-// Author entity: removal of the followers and posts of a deleted account.
-
-/// Most followers or shares removed by one command: each is told to several entities.
-const PAGE: usize = 50;
-
-/// Most posts removed by one command: each may be told to 30 tags and 50 mentioned accounts.
-const POSTS_PAGE: usize = 10;
 
 /// Some of the posts that are left; comments when there are no others.
 fn some_posts(cx: &Context<'_, Author>) -> Vec<PostId> {
@@ -916,4 +801,89 @@ fn some_posts(cx: &Context<'_, Author>) -> Vec<PostId> {
         posts = cx.scan_all::<TakenDown>(POSTS_PAGE);
     }
     posts.into_iter().map(|(post, _)| post).collect()
+}
+
+/// Removes the revisions of a deleted post.
+pub(super) fn forget_revisions(post: PostId, row: &Post, cx: &mut Context<'_, Author>) {
+    if row.edits() == 0 {
+        return;
+    }
+    for (revision, _) in revisions(post, cx) {
+        cx.remove::<Revisions>(&revision);
+    }
+    if !row.is_public() {
+        cx.remove::<Newcomers>(&post);
+    }
+}
+
+/// The texts that a post had before, oldest first.
+pub(super) fn revisions(post: PostId, cx: &Context<'_, Author>) -> Vec<((PostId, u32), Revision)> {
+    let mut rows = cx.scan::<Revisions>(&(post, 0), EDITS_MAX as usize);
+    rows.retain(|((it, _), _)| *it == post);
+    rows
+}
+
+/// Moves a post from the tags of its text before to those of its text now.
+pub(super) fn retag(of: PostRef, before: &str, now: &str, cx: &mut Context<'_, Author>) {
+    let (before, now) = (tags(before), tags(now));
+    let gone = before.iter().filter(|it| !now.contains(it)).cloned();
+    cx.send_many(gone, &RemoveFromTag { post: of.post });
+    let new = now.iter().filter(|it| !before.contains(it)).cloned();
+    cx.send_many(new, &AddToTag { of });
+}
+
+/// Updates the index.
+pub(super) fn note_author(post: PostId, author: Option<UserId>, cx: &mut Context<'_, Author>) {
+    cx.send(&BucketId::of(post), &NoteAuthor { post, author });
+}
+
+// Notices: authors hear of comments, one line per post, and accounts of posts that mention them. The notices follow
+// edits, deletions and take-downs.
+
+/// Publishes which accounts a post mentions, if there are any.
+pub(super) fn notify_mentioned(
+    of: PostRef,
+    mut users: Vec<UserId>,
+    row: &Post,
+    cx: &mut Context<'_, Author>,
+) {
+    let PostRef { author, post } = of;
+    // The answered author hears of it as a comment.
+    users.retain(|it| Some(*it) != row.answered_in_private());
+    if !users.is_empty() {
+        cx.publish(&PostMentioned { author, post, users, excerpt: row.excerpt() });
+    }
+}
+
+pub(super) fn comment_notices(it: &PostCommented) -> Vec<(InboxId, Notify)> {
+    if it.excerpt.is_empty() {
+        return Vec::new();
+    }
+    let answered = PostRef { author: it.author, post: it.post };
+    let notice = Notice::of_comment(PostRef { author: it.actor, post: it.comment }, answered);
+    vec![(InboxId(it.author), Notify { notice: Notice { excerpt: it.excerpt.clone(), ..notice } })]
+}
+
+pub(super) fn mention_notices(it: &PostMentioned) -> Vec<(InboxId, Notify)> {
+    let notice = Notice { excerpt: it.excerpt.clone(), ..mention(it.author, it.post) };
+    it.users.iter().map(|user| (InboxId(*user), Notify { notice: notice.clone() })).collect()
+}
+
+/// Withdraws the notices of a post that is deleted or taken down.
+fn withdraw_notices(post: PostId, row: &Post, cx: &mut Context<'_, Author>) {
+    let author = cx.key().0;
+    cx.send_many(row.mentioned().into_iter().map(InboxId), &mention(author, post).withdrawn());
+    if let Some(answered) = row.reply_to() {
+        let notice = Notice::of_comment(PostRef { author, post }, answered);
+        cx.send(&InboxId(answered.author), &notice.withdrawn());
+    }
+}
+
+pub(super) fn is_reader(user: UserId, row: &Post, cx: &Context<'_, Author>) -> bool {
+    row.visibility().admits(user, row.mentions(), cx.get::<Followers>(&user).is_some())
+}
+
+pub(super) fn mention(author: UserId, post: PostId) -> Notice {
+    let (actor, subject) = (Some(author), Some(Subject { author, post }));
+    Notice { actor, subject, ..Notice::new(MENTION, post.to_string()) }
 }

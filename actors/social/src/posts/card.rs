@@ -5,11 +5,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use base::accounts::api::{AccountProfile, HandleName, Profile, UserId};
 use base::custom::Custom;
 use entity::builtin::prelude::*;
-use entity::operation::Answers;
 
-use crate::posts::access::{Reader, look_up};
-use crate::posts::attachment::{Attachment, Visibility};
-use crate::posts::types::{AuthorId, Lookup, Mention, PostId, PostRef, PostView};
+use crate::blocks::api::{BlockerId, FindHidden};
+use crate::posts::access::{across_block, current_posts, look_up};
+use crate::posts::types::{Attachment, Mention, PostId, PostRef, PostView, Visibility};
 use crate::reactions::api::{Engagement, engagement};
 
 /// A post with what is needed to show it.
@@ -69,15 +68,6 @@ pub async fn current_cards(
     make_cards(posts, current_posts(posts, cx).await?, cx).await
 }
 
-/// As [`look_up`], but past the read cache.
-pub(crate) async fn current_posts(
-    posts: &[PostRef],
-    cx: &RequestContext,
-) -> Result<BTreeMap<PostId, PostView>, Problem> {
-    let found = by_id(cx.ask_many(lookups(posts)).await?);
-    Reader::of(cx).await.permitted(posts, found, cx).await
-}
-
 pub(super) async fn make_cards(
     posts: &[PostRef],
     mut found: BTreeMap<PostId, PostView>,
@@ -134,46 +124,25 @@ impl PostCard {
     }
 }
 
-/// Reads the posts of a feed that are for the caller, and the profiles of some users in the same step. Feeds know the
-/// blocks of their owners, so those are not asked for.
-pub(crate) async fn look_up_for_feed(
-    posts: &[PostRef],
-    users: impl IntoIterator<Item = UserId>,
+/// The comments with a block between their writer and the author whom they answer, as it was a second ago at most.
+/// Threads show them to nobody.
+pub(crate) async fn blocked_answers(
+    cards: &BTreeMap<PostId, PostCard>,
     cx: &RequestContext,
-) -> Result<(BTreeMap<PostId, PostView>, Vec<AccountProfile>), Problem> {
-    let (found, profiles) = look_up_unchecked(posts, users, cx).await?;
-    if found.values().all(|it| it.visibility == Visibility::Public) || probe::mutant!(FeedUnchecked)
-    {
-        return Ok((found, profiles));
+) -> Result<BTreeSet<PostId>, Problem> {
+    let answers = cards.values().filter_map(|it| Some((it.reply_to?.author, it)));
+    let answers: Vec<_> = answers.filter(|(answered, it)| *answered != it.author).collect();
+    let mut writers = BTreeMap::<UserId, Vec<UserId>>::new();
+    for (answered, card) in &answers {
+        writers.entry(*answered).or_default().push(card.author);
     }
-    Ok((Reader::of(cx).await.select(posts, found, cx).await?, profiles))
-}
-
-/// Reads posts without the access rule, mostly with one question to each author, and profiles in the same step.
-pub(super) async fn look_up_unchecked(
-    posts: &[PostRef],
-    users: impl IntoIterator<Item = UserId>,
-    cx: &RequestContext,
-) -> Result<(BTreeMap<PostId, PostView>, Vec<AccountProfile>), Problem> {
-    let profiles = users.into_iter().map(|it| (it, Profile {}));
-    let (answers, profiles) =
-        join(cx.ask_many_recent(lookups(posts)), cx.ask_many_recent(profiles)).await?;
-    Ok((by_id(answers), profiles.into_iter().flatten().collect()))
-}
-
-fn lookups(posts: &[PostRef]) -> impl Iterator<Item = (AuthorId, Lookup)> {
-    let mut wanted = BTreeMap::<UserId, BTreeSet<PostId>>::new();
-    for PostRef { author, post } in posts {
-        wanted.entry(*author).or_default().insert(*post);
-    }
-    wanted.into_iter().flat_map(|(author, posts)| Lookup::all(author, posts))
-}
-
-fn by_id(answers: Answers<Lookup>) -> BTreeMap<PostId, PostView> {
-    let mut found = BTreeMap::new();
-    for answer in answers {
-        let answer = answer.expect("each question has as many posts as a lookup may have");
-        found.extend(answer.posts.into_iter().flatten().map(|it| (it.post, it)));
-    }
-    found
+    let asked = writers.iter().map(|(it, all)| (BlockerId(*it), FindHidden { users: all.clone() }));
+    let found = cx.ask_many_recent(asked).await?.into_iter().flatten();
+    let pairs = writers.into_keys().zip(found).flat_map(|(answered, hidden)| {
+        across_block(hidden.users.into_iter()).map(move |writer| (answered, writer))
+    });
+    let pairs: BTreeSet<_> = pairs.collect();
+    let blocked =
+        answers.into_iter().filter(|(answered, it)| pairs.contains(&(*answered, it.author)));
+    Ok(blocked.map(|(_, it)| it.post).collect())
 }

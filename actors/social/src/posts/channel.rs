@@ -1,5 +1,6 @@
 //! Live channel of an author's posts.
 
+use entity::Kind;
 use entity::builtin::prelude::*;
 
 use crate::posts::access::{Reader, differing_readers, look_up};
@@ -53,7 +54,7 @@ impl Channel for PostsChannel {
 
     async fn authorizes(author: &AuthorId, cx: &RequestContext) -> Result<bool, Problem> {
         Ok(probe::mutant!(SubscriberUnchecked)
-            || Reader::cached(cx).await.blocked([author.0].into(), cx).await?.is_empty())
+            || Reader::cached(cx).blocked([author.0].into(), cx).await?.is_empty())
     }
 
     async fn differing(

@@ -3,68 +3,22 @@
 use std::collections::BTreeSet;
 
 use base::accounts::api::UserId;
-use base::custom::Custom;
 use base::version::{field, is_outdated};
 use entity::builtin::prelude::*;
-use entity::route::present;
 
 use crate::feeds::api::{DeliverEdit, Withdraw};
-use crate::posts::attachment::Visibility;
+use crate::notifications::api::{InboxId, Notice};
 use crate::posts::author::{
-    Archive, Author, CommentArchive, Details, Followers, Post, PostChange, Posted, public_feed,
+    AddedReader, Archive, Author, CommentArchive, Followers, Newcomers, Pins, PostChange, Posted,
+    Revisions, is_locked, is_reader, mention, notify_mentioned, public_feed, retag, revisions,
+    stored,
 };
-use crate::posts::markup::marks::{MENTIONS_MAX, mentions, tags};
-use crate::posts::notices::reword_notices;
-use crate::posts::old_layouts::ChangePostV1;
-use crate::posts::pins::Pins;
-use crate::posts::tag::{AddToTag, RemoveFromTag};
+use crate::posts::markup::{MENTIONS_MAX, mentions};
 use crate::posts::types::{
-    EDITS_MAX, Mention, PostEdited, PostHistory, PostId, PostMentioned, PostNarrowed, PostRef,
-    PostView, PublishError, PublishPost, Revision, UnknownPostError, WARNING_CHARS_MAX,
+    ChangePost, Details, EDITS_MAX, Mention, Post, PostEdited, PostHistory, PostId, PostNarrowed,
+    PostRef, PostView, PublishError, PublishPost, Revision, UnknownPostError, Visibility,
+    WARNING_CHARS_MAX,
 };
-use crate::posts::visibility::{is_locked, stored};
-
-tables! {
-    /// What posts were before their edits, by post and number of the edit.
-    6: pub Revisions "revisions": (PostId, u32) => Revision;
-    /// The readers whom edits have added to posts that are not public.
-    42: pub Newcomers "newcomers": PostId => AddedReaders;
-}
-
-/// The readers whom edits have added to one post.
-#[data]
-#[derive(Default)]
-pub struct AddedReaders {
-    /// At most [`MENTIONS_MAX`].
-    readers: Vec<AddedReader>,
-}
-
-#[data]
-struct AddedReader {
-    user: UserId,
-    /// The number of the edit, counted from 1.
-    since_edit: u32,
-}
-
-/// Changes what it names of a post. A change of custom fields alone leaves no revision. A repeat changes nothing.
-#[data(json, version = 2, release = 5, previous = ChangePostV1)]
-pub struct ChangePost {
-    /// Which post.
-    pub post: PostId,
-    /// The new text.
-    pub body: Option<String>,
-    /// Accounts that the new text names.
-    pub mentions: Vec<Mention>,
-    /// The new content warning; `null` removes it.
-    #[serde(default, deserialize_with = "present", skip_serializing_if = "Option::is_none")]
-    pub warning: Option<Option<String>>,
-    /// Replaces all of the application's own fields; `null` removes them.
-    #[serde(default, deserialize_with = "present", skip_serializing_if = "Option::is_none")]
-    pub custom: Option<Option<Custom>>,
-    /// The `ETag` that it has to have.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub if_match: Option<String>,
-}
 
 #[handlers(edit)]
 impl Author {
@@ -83,8 +37,8 @@ impl Author {
         mentions: Vec<Mention>,
     ) -> Result<(), PublishError> {
         let (body, warning) = (Some(body), Some(warning));
-        self.handle(ChangePost { post, body, mentions, warning, custom: None, if_match: None }, cx)
-            .map(drop)
+        let change = ChangePost { post, body, mentions, warning, custom: None, if_match: None };
+        self.change_post(change, cx).map(drop)
     }
 
     #[command(13)]
@@ -221,19 +175,19 @@ impl Author {
 }
 
 /// How many of the oldest texts of a post the caller may not read: those from before the edit that made them a reader.
-fn hidden_revisions(post: PostId, row: &Post, view: &Context<'_, Author>) -> usize {
-    let Caller::Account(reader) = *view.caller() else { return 0 };
+fn hidden_revisions(post: PostId, row: &Post, cx: &Context<'_, Author>) -> usize {
+    let Caller::Account(reader) = *cx.caller() else { return 0 };
     let reader = UserId(reader);
-    let is_follower = view.get::<Followers>(&reader).is_some();
-    let visibility = row.visibility().at_most(Visibility::widest(is_locked(view)));
-    let needs_no_mention = reader == view.key().0 || visibility.admits(reader, &[], is_follower);
+    let is_follower = cx.get::<Followers>(&reader).is_some();
+    let visibility = row.visibility().at_most(Visibility::widest(is_locked(cx)));
+    let needs_no_mention = reader == cx.key().0 || visibility.admits(reader, &[], is_follower);
     if needs_no_mention || probe::mutant!(RevisionsUnchecked) {
         return 0;
     }
     if row.is_public() {
         return row.edits() as usize;
     }
-    let added = view.get::<Newcomers>(&post).unwrap_or_default().readers;
+    let added = cx.get::<Newcomers>(&post).unwrap_or_default().readers;
     added.iter().find(|it| it.user == reader).map_or(0, |it| it.since_edit as usize)
 }
 
@@ -248,56 +202,26 @@ fn note_newcomers(post: PostId, users: &[UserId], row: &Post, cx: &mut Context<'
     cx.put::<Newcomers>(&post, &added);
 }
 
-/// Removes what a deleted post was before its edits.
-pub(super) fn forget_revisions(post: PostId, row: &Post, cx: &mut Context<'_, Author>) {
-    if row.edits() == 0 {
-        return;
-    }
-    for (revision, _) in revisions(post, cx) {
-        cx.remove::<Revisions>(&revision);
-    }
-    if !row.is_public() {
-        cx.remove::<Newcomers>(&post);
-    }
-}
+/// Changes the notices of an edited post. An account that it no longer mentions loses its notice.
+fn reword_notices(post: PostId, before: &Post, row: &Post, cx: &mut Context<'_, Author>) {
+    let (author, mentioned) = (cx.key().0, row.mentioned());
+    let (kept, removed): (Vec<UserId>, Vec<UserId>) =
+        before.mentioned().into_iter().partition(|it| mentioned.contains(it));
+    let reworded = |notice| Notice { excerpt: row.excerpt(), ..notice }.reworded();
+    cx.send_many(removed.into_iter().map(InboxId), &mention(author, post).withdrawn());
+    cx.send_many(kept.into_iter().map(InboxId), &reworded(mention(author, post)));
 
-/// The texts that a post had before, oldest first.
-fn revisions(post: PostId, cx: &Context<'_, Author>) -> Vec<((PostId, u32), Revision)> {
-    let mut rows = cx.scan::<Revisions>(&(post, 0), EDITS_MAX as usize);
-    rows.retain(|((it, _), _)| *it == post);
-    rows
-}
-
-/// Publishes which accounts a post mentions, if there are any.
-pub(super) fn notify_mentioned(
-    of: PostRef,
-    mut users: Vec<UserId>,
-    row: &Post,
-    cx: &mut Context<'_, Author>,
-) {
-    let PostRef { author, post } = of;
-    // The answered author hears of it as a comment.
-    users.retain(|it| Some(*it) != row.answered_in_private());
-    if !users.is_empty() {
-        cx.publish(&PostMentioned { author, post, users, excerpt: row.excerpt() });
+    let Some(answered) = row.reply_to() else { return };
+    let (inbox, notice) =
+        (InboxId(answered.author), Notice::of_comment(PostRef { author, post }, answered));
+    if is_reader(answered.author, row, cx) {
+        cx.send(&inbox, &reworded(notice));
+    } else {
+        cx.send(&inbox, &notice.withdrawn());
     }
-}
-
-/// Moves a post from the tags of its text before to those of its text now.
-pub(super) fn retag(of: PostRef, before: &str, now: &str, cx: &mut Context<'_, Author>) {
-    let (before, now) = (tags(before), tags(now));
-    let gone = before.iter().filter(|it| !now.contains(it)).cloned();
-    cx.send_many(gone, &RemoveFromTag { post: of.post });
-    let new = now.iter().filter(|it| !before.contains(it)).cloned();
-    cx.send_many(new, &AddToTag { of });
 }
 
 impl Post {
-    /// The author whom it answers, if it is not public.
-    fn answered_in_private(&self) -> Option<UserId> {
-        self.reply_to().filter(|_| !self.is_public()).map(|it| it.author)
-    }
-
     /// Its mentions with a new text. A handle that stays in the text keeps its account, whoever has the handle today.
     fn mentions_after_edit(&self, body: &str, resolved: Vec<Mention>) -> Vec<Mention> {
         let named = mentions(body);
@@ -312,11 +236,6 @@ impl Post {
             }
         }
         all
-    }
-
-    /// How often its text was changed.
-    fn edits(&self) -> u32 {
-        self.details.as_ref().map_or(0, |it| it.edits)
     }
 
     /// The post after a change of its texts or custom fields.

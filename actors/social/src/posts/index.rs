@@ -1,12 +1,8 @@
 //! Index from the id of a post to its author, who stores the post. Authors keep it up to date with messages.
 
 use base::accounts::api::UserId;
-use base::outcome::await_delivery;
 use entity::builtin::prelude::*;
 
-use crate::posts::access::Reader;
-use crate::posts::author::Author;
-use crate::posts::migration::IndexedSlots;
 use crate::posts::types::{FindAuthorError, PostId, PostRef};
 
 /// Number of buckets, which never changes. It is a prime, so that coarse clocks use all of them.
@@ -27,14 +23,6 @@ impl BucketId {
     }
 }
 
-/// Adds a post to the index, or removes it. A repeat changes nothing.
-#[data]
-pub struct NoteAuthor {
-    pub post: PostId,
-    /// Its author; none if it was deleted.
-    pub author: Option<UserId>,
-}
-
 /// One bucket of the index.
 #[data(json)]
 #[derive(Default)]
@@ -43,15 +31,25 @@ pub struct Bucket {}
 tables! {
     /// The author of each post that is not deleted.
     1: pub(super) PostAuthors "authors": PostId => UserId;
+    /// The answers to [`ReadIndexedSlots`]. Nothing writes them any more.
+    2: pub(super) IndexedSlots "indexed_slots": u32 => u32;
 }
 
-#[actor("posts.index", key = BucketId, tables(PostAuthors, IndexedSlots), handlers(migration))]
+// Command 2 is retired.
+#[actor("posts.index", key = BucketId, tables(PostAuthors, IndexedSlots))]
 impl Bucket {
+    /// Adds a post to the index, or removes it. A repeat changes nothing.
     #[command(1, frees_space)]
-    fn note_author(&mut self, note: NoteAuthor, cx: &mut Context) {
-        match note.author {
-            Some(author) => cx.put::<PostAuthors>(&note.post, &author),
-            None => cx.remove::<PostAuthors>(&note.post),
+    fn note_author(
+        &mut self,
+        cx: &mut Context,
+        post: PostId,
+        /// Its author; none if it was deleted.
+        author: Option<UserId>,
+    ) {
+        match author {
+            Some(author) => cx.put::<PostAuthors>(&post, &author),
+            None => cx.remove::<PostAuthors>(&post),
         }
     }
 
@@ -61,26 +59,15 @@ impl Bucket {
         let author = cx.get::<PostAuthors>(&post).ok_or(FindAuthorError::Unknown)?;
         Ok(PostRef { author, post })
     }
-}
 
-/// Updates the index.
-pub(super) fn note_author(post: PostId, author: Option<UserId>, cx: &mut Context<'_, Author>) {
-    cx.send(&BucketId::of(post), &NoteAuthor { post, author });
-}
-
-/// Finds the author of a post. It is unknown only if no entry is on its way. Callers find their own posts however far the
-/// index lags.
-pub(super) async fn locate(post: PostId, cx: &RequestContext) -> Result<PostRef, Problem> {
-    let (bucket, find) = (BucketId::of(post), FindAuthor { post });
-    if let Ok(found) = cx.try_ask(&bucket, &find).await? {
-        return Ok(found);
+    /// Asks the first bucket below which slot the previous release has indexed the posts of a shard.
+    #[query(2)]
+    fn read_indexed_slots(
+        &self,
+        cx: &Context,
+        /// Number of the shard.
+        shard: u32,
+    ) -> u32 {
+        cx.get::<IndexedSlots>(&shard).unwrap_or(0)
     }
-    let reader = Reader::of(cx).await;
-    if let Some(author) = reader.user()
-        && !reader.is_gone(PostRef { author, post }, cx).await?
-    {
-        return Ok(PostRef { author, post });
-    }
-    await_delivery(post.0, &bucket, cx).await?;
-    cx.ask(&bucket, &find).await
 }

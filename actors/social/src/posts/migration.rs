@@ -1,15 +1,13 @@
 //! Migration of older posts, page by page: their visibility, files and polls, and their entries in the index. No route leads here.
 
-use base::page::page;
 use base::suspension::is_suspended;
 use entity::builtin::prelude::*;
 use files::media::api::FileId;
 
 use crate::polls::api::PollId;
-use crate::posts::author::{Archive, Author, CommentArchive, Post, files};
-use crate::posts::index::{Bucket, note_author};
-use crate::posts::types::PostId;
-use crate::posts::visibility::{TakenDown, begin_sweeps};
+use crate::posts::author::{Archive, Author, CommentArchive, TakenDown, note_author};
+use crate::posts::types::{Post, PostId, files};
+use crate::posts::visibility::begin_sweeps;
 
 /// Most posts examined for one page.
 const PAGE: usize = 100;
@@ -19,14 +17,13 @@ const PAGE: usize = 100;
 pub struct AttachmentsPage {
     /// At most 100. There may be none although more follow.
     pub posts: Vec<PostAttachments>,
-    /// Where to go on, when there are more.
+    /// The cursor of the next page.
     pub next: Option<PostId>,
 }
 
-/// What one post has attached.
+/// The attachments of one post.
 #[data]
 pub struct PostAttachments {
-    /// Which post.
     pub post: PostId,
     /// Whether it is for everyone.
     pub is_public: bool,
@@ -39,27 +36,8 @@ pub struct PostAttachments {
 /// The end of a page that was added to the index.
 #[data]
 pub struct IndexedPage {
-    /// Where to go on, when there are more.
+    /// The cursor of the next page.
     pub next: Option<PostId>,
-}
-
-tables! {
-    /// The answers to [`ReadIndexedSlots`]. Nothing writes them any more.
-    2: pub(super) IndexedSlots "indexed_slots": u32 => u32;
-}
-
-#[handlers(migration)]
-impl Bucket {
-    /// Asks the first bucket below which slot the previous release has indexed the posts of a shard.
-    #[query(2)]
-    fn read_indexed_slots(
-        &self,
-        cx: &Context,
-        /// Number of the shard.
-        shard: u32,
-    ) -> u32 {
-        cx.get::<IndexedSlots>(&shard).unwrap_or(0)
-    }
 }
 
 #[handlers(migration)]
@@ -76,7 +54,7 @@ impl Author {
         if after.is_none() && is_suspended(cx) {
             begin_sweeps(cx);
         }
-        let (rows, next) = stored_page(after, cx);
+        let Page { items: rows, next } = stored_page(after, cx);
         for (post, _) in rows {
             note_author(post, Some(cx.key().0), cx);
         }
@@ -91,7 +69,7 @@ impl Author {
         /// The `next` of the page before.
         after: Option<PostId>,
     ) -> AttachmentsPage {
-        let (rows, next) = stored_page(after, cx);
+        let Page { items: rows, next } = stored_page(after, cx);
         let posts = rows.into_iter().map(|(post, row)| PostAttachments {
             post,
             is_public: row.is_public(),
@@ -105,14 +83,11 @@ impl Author {
 }
 
 /// A page of all posts, oldest first. It spans all tables, so that it misses no post that a moderator moves between them.
-fn stored_page(
-    after: Option<PostId>,
-    view: &Context<'_, Author>,
-) -> (Vec<(PostId, Post)>, Option<PostId>) {
+fn stored_page(after: Option<PostId>, cx: &Context<'_, Author>) -> Page<(PostId, Post), PostId> {
     let from = after.map_or(PostId::MIN, PostId::next);
-    let mut rows = view.scan::<Archive>(&from, PAGE + 1);
-    rows.extend(view.scan::<CommentArchive>(&from, PAGE + 1));
-    rows.extend(view.scan::<TakenDown>(&from, PAGE + 1));
+    let mut rows = cx.scan::<Archive>(&from, PAGE + 1);
+    rows.extend(cx.scan::<CommentArchive>(&from, PAGE + 1));
+    rows.extend(cx.scan::<TakenDown>(&from, PAGE + 1));
     rows.sort_unstable_by_key(|(post, _)| *post);
-    page(rows, PAGE)
+    Page::of_rows(rows, PAGE)
 }

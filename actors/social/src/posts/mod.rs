@@ -5,7 +5,6 @@
 //! many; then the followers pull it when they look.
 
 mod access;
-mod attachment;
 #[cfg(feature = "simulated")]
 mod audience_workload;
 mod author;
@@ -15,13 +14,10 @@ mod edit;
 mod index;
 pub mod markup;
 mod migration;
-pub mod new_post;
-mod notices;
-mod old_layouts;
-pub mod operations;
-mod pins;
+mod new_post;
+mod operations;
 mod searchable;
-pub mod tag;
+mod tag;
 mod types;
 mod visibility;
 #[cfg(feature = "simulated")]
@@ -32,41 +28,36 @@ use base::version::versioned;
 use entity::builtin::prelude::*;
 
 use crate::follows::api::{UserFollowed, UserUnfollowed};
-use crate::posts::author::{AddFollower, AddShare, Delete, RemoveFollower, RemoveShare};
-use crate::posts::index::Bucket;
-use crate::posts::new_post::{PublicFeed, PullAboveFollowers};
-use crate::posts::notices::{commented, mentioned};
-use crate::posts::operations::{
-    CreatePost, GetPost, ListPosts, UpdatePost, UserCounts, UserPostHistory,
+use crate::posts::author::{
+    AddFollower, AddShare, Archive, Author, CommentArchive, Delete, Pin, PublicFeed,
+    PullAboveFollowers, RemoveAll, RemoveFollower, RemoveShare, Unpin, comment_notices,
+    mention_notices,
 };
-use crate::posts::pins::{Pin, Unpin};
-use crate::posts::tag::TagPosts;
+use crate::posts::channel::PostsChannel;
+use crate::posts::index::Bucket;
+use crate::posts::operations::{
+    CreatePost, GetPost, ListPosts, TagPosts, UpdatePost, UserCounts, UserPostHistory,
+};
+use crate::posts::tag::Tag;
 use crate::posts::types::{
     AuthorId, PostCommented, PostDeleted, PostEdited, PostMentioned, PostNarrowed, PostPublished,
-    PostRef, PostRestored, PostTakenDown, RemoveAll,
+    PostRef, PostRestored, PostTakenDown,
 };
 use crate::posts::visibility::{SetLocked, SetSuspended};
 use crate::reactions::api::{PostShared, PostUnshared};
 
-pub use author::{Archive, Author, CommentArchive, Followers, Post, PostChange, Posted, Shares};
-pub use channel::{PostEvent, PostsChannel};
-pub use edit::Newcomers;
-pub use pins::Pins;
-pub use tag::Tag;
-pub use visibility::{Locked, TakenDown};
-
-/// What other services and plugins may use.
+/// The interface for other services and plugins.
 pub mod api {
     pub use super::access::*;
-    pub use super::attachment::*;
     pub use super::author::*;
     pub use super::card::*;
+    pub use super::channel::*;
     pub use super::edit::*;
     pub use super::index::*;
     pub use super::markup::*;
     pub use super::migration::*;
     pub use super::new_post::*;
-    pub use super::pins::*;
+    pub use super::operations::*;
     pub use super::tag::*;
     pub use super::types::*;
     pub use super::visibility::*;
@@ -99,8 +90,8 @@ pub fn service() -> Service {
             vec![(AuthorId(it.actor), AddShare { of })]
         })
         .on(|it: &PostUnshared| vec![(AuthorId(it.actor), RemoveShare { post: it.post })])
-        .on(commented)
-        .on(mentioned)
+        .on(comment_notices)
+        .on(mention_notices)
         .on(|it: &StandingChanged| {
             vec![(
                 AuthorId(it.user),

@@ -1,7 +1,5 @@
 //! Publishing a post: its checks, mentions and attachments.
 
-use std::collections::BTreeSet;
-
 use base::accounts::api::{FindOwner, HandleOwner, Profile, UserId};
 use base::custom::Custom;
 use base::write_check::{CHECK_PROBLEMS, WriteKind, check_write};
@@ -13,11 +11,11 @@ use files::videos::api::{ReadVideo, VideoId, VideoState, VideoView};
 use crate::blocks::api::BlockedError;
 use crate::polls::api::{PollId, PollView, Results, UnknownPollError, check_attachable};
 use crate::posts::access::{Reader, read_post};
-use crate::posts::attachment::{AttachedPicture, Attachment, Visibility};
-use crate::posts::markup::marks::{MENTIONS_MAX, mentions};
+use crate::posts::author::PublishWithCustom;
+use crate::posts::markup::{MENTIONS_MAX, mentions};
 use crate::posts::types::{
-    ATTACHMENTS_MAX, AuthorId, BODY_CHARS_MAX, FOLLOWERS_INLINE_MAX, Mention, PICTURES_MAX,
-    PostRef, PostView, PublishError, PublishPost, WARNING_CHARS_MAX,
+    ATTACHMENTS_MAX, AttachedPicture, Attachment, AuthorId, BODY_CHARS_MAX, Mention, PICTURES_MAX,
+    PostRef, PostView, PublishError, PublishPost, Visibility, WARNING_CHARS_MAX,
 };
 use crate::reactions::api::check_root;
 
@@ -48,15 +46,6 @@ pub struct NewPost {
     pub custom: Option<Custom>,
 }
 
-/// Publishes a post with custom fields.
-#[data(json)]
-pub struct PublishWithCustom {
-    /// The post.
-    pub post: PublishPost,
-    /// The application's own fields.
-    pub custom: Custom,
-}
-
 /// A new post as its check sees it. Readers see the texts of a poll as a part of the post.
 #[derive(Serialize)]
 #[serde(crate = "entity::export::serde")]
@@ -77,7 +66,10 @@ impl NewPost {
         let author = AuthorId(UserId(cx.account()?));
         let Self { body, reply_to, warning, visibility, quote, attachments, custom } = self.clone();
         let attachments = attach(&attachments, author.0, cx).await?;
-        let answered = reply_to.map(|of| read_post(of, cx).await).transpose()?;
+        let answered = match reply_to {
+            Some(of) => Some(read_post(of, cx).await?),
+            None => None,
+        };
         if let Some(above) = answered.as_ref().and_then(|it| it.reply_to) {
             check_root(above, cx).await?;
         }
@@ -133,10 +125,7 @@ impl PublishPost {
 pub async fn mentioned(text: &str, cx: &RequestContext) -> Result<Vec<Mention>, Problem> {
     let owners = cx.ask_many(mentions(text).into_iter().map(|it| (it, FindOwner {}))).await?;
     let owners: Vec<HandleOwner> = owners.into_iter().flatten().collect();
-    let blocked = Reader::of(cx)
-        .await
-        .blocked(owners.iter().map(|it| it.user).collect::<BTreeSet<_>>(), cx)
-        .await?;
+    let blocked = Reader::of(cx).blocked(owners.iter().map(|it| it.user).collect(), cx).await?;
     let reached = owners.into_iter().filter(|it| !blocked.contains(&it.user));
     Ok(reached.map(|HandleOwner { user, handle }| Mention { user, handle }).collect())
 }
@@ -156,18 +145,16 @@ pub enum NewAttachment {
 }
 
 /// Checks what an author attaches, and copies what feeds show of it.
-pub(super) async fn attach(
+async fn attach(
     wanted: &[NewAttachment],
     author: UserId,
     cx: &RequestContext,
 ) -> Result<Vec<Attachment>, Problem> {
     check(wanted)?;
-    let polls = wanted.iter().filter_map(|it| match it {
-        NewAttachment::Poll(poll) => Some(*poll),
-        NewAttachment::Files(_) => None,
-    });
-    for poll in polls {
-        check_attachable(poll, cx).await?;
+    for attachment in wanted {
+        if let NewAttachment::Poll(poll) = attachment {
+            check_attachable(*poll, cx).await?;
+        }
     }
     let files = wanted.iter().flat_map(|it| match it {
         NewAttachment::Poll(_) => &[],
@@ -241,28 +228,4 @@ pub fn video(file: FileView, video: Option<VideoView>) -> Result<AttachedPicture
         description: file.description,
         duration_ms: Some(source.duration_ms),
     })
-}
-
-// Settings of posts.
-
-/// Whether posts come into the public feed, which is shown to everyone: 1 for yes, 0 for no.
-#[derive(Debug)]
-pub enum PublicFeed {}
-
-/// Above this many followers, posts are not pushed into their feeds but pulled when they look.
-#[derive(Debug)]
-pub enum PullAboveFollowers {}
-
-impl Setting for PublicFeed {
-    const NAME: &'static str = "posts.public_feed";
-    const DEFAULT: u64 = 0;
-    const MIN: u64 = 0;
-    const MAX: u64 = 1;
-}
-
-impl Setting for PullAboveFollowers {
-    const NAME: &'static str = "posts.pull_above_followers";
-    const DEFAULT: u64 = 10_000;
-    const MIN: u64 = FOLLOWERS_INLINE_MAX as u64;
-    const MAX: u64 = 10_000_000;
 }

@@ -1,29 +1,33 @@
-//! Operations of `/v2/posts`, which return posts as cards, and the history of a post.
+//! Operations of posts: publish, read, edit and list them as cards, their history, and the counts of a user.
 
 use base::accounts::api::{AccountProfile, Profile, ProfileError, UserId};
 use base::custom::Custom;
-use base::outcome::UNDELIVERED;
+use base::outcome::{UNDELIVERED, await_delivery};
 use base::page::PageLimit;
 use base::write_check::{CHECK_PROBLEMS, WriteKind, check_write};
-use entity::Query;
 use entity::builtin::prelude::*;
 use entity::route::present;
+use entity::{Kind, Query};
 
-use crate::blocks::api::BlockedError;
+use crate::blocks::api::{BlockedError, hidden};
 use crate::follows::api::{Counts as FollowerCounts, FollowerId};
 use crate::posts::access::{Reader, read_post};
-use crate::posts::attachment::{Attachment, Visibility};
-use crate::posts::author::{Author, Comments, Counts, Posts};
-use crate::posts::card::{PostCard, make_cards};
-use crate::posts::edit::{ChangePost, History, NarrowPost};
-use crate::posts::index::locate;
+use crate::posts::author::{Author, Comments, Counts, Pinned, Posts};
+use crate::posts::card::{PostCard, cards, make_cards};
+use crate::posts::edit::{History, NarrowPost};
+use crate::posts::index::{BucketId, FindAuthor};
+use crate::posts::markup::TagName;
 use crate::posts::new_post::{NewPost, mentioned};
-use crate::posts::pins::Pinned;
+use crate::posts::tag::TaggedPosts;
 use crate::posts::types::{
-    AuthorCounts, AuthorId, BODY_CHARS_MAX, FindAuthorError, Mention, PostHistory, PostId, PostRef,
-    PostView, PostsPage, PublishError, UnknownPostError, WARNING_CHARS_MAX,
+    Attachment, AuthorCounts, AuthorId, BODY_CHARS_MAX, ChangePost, FindAuthorError, Mention,
+    PostHistory, PostId, PostRef, PostView, PostsPage, PublishError, UnknownPostError, Visibility,
+    WARNING_CHARS_MAX,
 };
 use crate::reactions::api::{Engagement, check_root, engagement_of};
+
+/// Most pages read to fill one for a reader who may not see all. Behind them the answer has fewer posts than wanted.
+const PAGES_READ_MAX: usize = 10;
 
 /// Publishes a post or a comment, and returns it. A post comes into the feeds of its author and of all followers. An answer
 /// to another user's post is a comment: it is shown below that post, and comes into no feed.
@@ -95,8 +99,10 @@ async fn get_post(
     /// Its author, if that is known. The post is then read without the index, which a node that is down can delay.
     author: Option<UserId>,
 ) -> Result<PostCard, Problem> {
-    let of =
-        author.map_or_else(|| locate(post, cx).await, |author| Ok(PostRef { author, post }))?;
+    let of = match author {
+        Some(author) => PostRef { author, post },
+        None => locate(post, cx).await?,
+    };
     Ok(PostCard::new(
         read_post(of, cx).await?,
         profile(of.author, cx).await?,
@@ -171,13 +177,29 @@ async fn user_post_history(
     /// Which post.
     post: PostId,
 ) -> Result<PostHistory, Problem> {
-    let author = user;
-    read_post(PostRef { author, post }, cx).await?;
-    cx.ask(&AuthorId(author), &History { post }).await
+    read_post(PostRef { author: user, post }, cx).await?;
+    cx.ask(&AuthorId(user), &History { post }).await
+}
+
+/// Finds the author of a post. It is unknown only if no entry is on its way. Callers find their own posts however far the
+/// index lags.
+async fn locate(post: PostId, cx: &RequestContext) -> Result<PostRef, Problem> {
+    let (bucket, find) = (BucketId::of(post), FindAuthor { post });
+    if let Ok(found) = cx.try_ask(&bucket, &find).await? {
+        return Ok(found);
+    }
+    let reader = Reader::of(cx);
+    if let Some(author) = reader.user()
+        && !reader.is_gone(PostRef { author, post }, cx).await?
+    {
+        return Ok(PostRef { author, post });
+    }
+    await_delivery(post.0, &bucket, cx).await?;
+    cx.ask(&bucket, &find).await
 }
 
 async fn pinned(author: UserId, cx: &RequestContext) -> Result<PostsPage, Problem> {
-    let mut reader = Reader::of(cx).await;
+    let mut reader = Reader::of(cx);
     reader.check_blocked(author, cx).await?;
     let PostsPage { posts, next } = cx.ask(&AuthorId(author), &Pinned {}).await?;
     Ok(PostsPage { posts: reader.readable(author, posts, cx).await?, next })
@@ -187,7 +209,7 @@ async fn pinned(author: UserId, cx: &RequestContext) -> Result<PostsPage, Proble
 async fn check_editable(own: PostRef, cx: &RequestContext) -> Result<PostView, Problem> {
     let own = read_post(own, cx).await?;
     for of in own.reply_to.into_iter().chain(own.quote) {
-        let mut reader = Reader::of(cx).await;
+        let mut reader = Reader::of(cx);
         if reader.is_gone(of, cx).await? {
             reader.check_blocked(of.author, cx).await?;
         } else {
@@ -205,21 +227,16 @@ async fn profile(author: UserId, cx: &RequestContext) -> Result<AccountProfile, 
     Ok(cx.try_ask(&author, &Profile {}).await?.or(Err(UnknownPostError::Unknown))?)
 }
 
-// Pages of an author's posts, as far as the caller may read them.
-
-/// Most pages read to fill one for a reader who may not see all. Behind them the answer has fewer posts than wanted.
-pub(super) const PAGES_READ_MAX: usize = 10;
-
 /// Request for a page of an author's posts.
-pub(super) struct PostPageRequest {
-    pub(super) author: UserId,
-    pub(super) before: Option<PostId>,
-    pub(super) limit: PageLimit,
+struct PostPageRequest {
+    author: UserId,
+    before: Option<PostId>,
+    limit: PageLimit,
 }
 
 impl PostPageRequest {
     /// Reads the page. What the caller may not read is left out, and made up for by older posts.
-    pub(super) async fn read<Q>(
+    async fn read<Q>(
         self,
         question: fn(Option<PostId>, PageLimit) -> Q,
         cx: &RequestContext,
@@ -228,7 +245,7 @@ impl PostPageRequest {
         Q: Query<Kind = Author, Reply = PostsPage, Error = Never>,
     {
         let Self { author, before, limit } = self;
-        let mut reader = Reader::of(cx).await;
+        let mut reader = Reader::of(cx);
         reader.check_blocked(author, cx).await?;
         let mut page = PostsPage { posts: Vec::new(), next: before };
         for _ in 0..PAGES_READ_MAX {
@@ -249,7 +266,7 @@ impl PostPageRequest {
     /// Reads the posts with pictures or videos. They may be rare, so it scans full pages, and may return more than wanted.
     async fn read_media(self, cx: &RequestContext) -> Result<PostsPage, Problem> {
         let Self { author, before, limit } = self;
-        let mut reader = Reader::of(cx).await;
+        let mut reader = Reader::of(cx);
         reader.check_blocked(author, cx).await?;
         let mut page = PostsPage { posts: Vec::new(), next: before };
         for _ in 0..PAGES_READ_MAX {
@@ -265,8 +282,6 @@ impl PostPageRequest {
         Ok(page)
     }
 }
-
-// Counts of a user: posts, followers, and followed users.
 
 /// The counts of a user.
 #[json]
@@ -289,8 +304,44 @@ async fn user_counts(
     user: UserId,
 ) -> Result<CountsOfUser, Problem> {
     cx.ask(&user, &Profile {}).await?;
-    Reader::of(cx).await.check_blocked(user, cx).await?;
+    Reader::of(cx).check_blocked(user, cx).await?;
     let AuthorCounts { followers, posts } = cx.ask(&AuthorId(user), &Counts {}).await?;
     let following = cx.ask(&FollowerId(user), &FollowerCounts {}).await?.following;
     Ok(CountsOfUser { followers, following, posts })
+}
+
+/// Some of the posts with a hashtag.
+#[json]
+pub struct TagPostsPage {
+    /// Newest first, at most as many as wanted. There may be fewer although more follow.
+    pub items: Vec<PostCard>,
+    /// Where to go on (`cursor`), when there are more.
+    pub next: Option<PostId>,
+}
+
+/// Asks for the posts with a hashtag, newest first. Those of blocked and muted users are left out.
+#[operation]
+async fn tag_posts(
+    cx: &RequestContext,
+    /// The tag, without `#`.
+    tag: TagName,
+    /// The `next` of the page before; begins with the newest when not given.
+    cursor: Option<PostId>,
+    /// Most posts wanted: 1 to 100, 20 when not given.
+    #[serde(default)]
+    limit: PageLimit,
+) -> Result<TagPostsPage, Problem> {
+    let (mut posts, mut next) = (Vec::new(), cursor);
+    // A round replaces the posts of hidden users in the one before.
+    for _ in 0..PAGES_READ_MAX {
+        let Some(left) = limit.left(posts.len()) else { break };
+        let page = cx.ask(&tag, &TaggedPosts { before: next, limit: left }).await?;
+        let hidden = hidden(&page.posts.iter().map(|it| it.author).collect(), cx).await?;
+        posts.extend(page.posts.into_iter().filter(|it| !hidden.contains(&it.author)));
+        next = page.next;
+        if next.is_none() {
+            break;
+        }
+    }
+    Ok(TagPostsPage { items: cards(&posts, cx).await?, next })
 }

@@ -1,16 +1,13 @@
 //! Posts and hashtags in the search index.
 
 use base::suspension::Suspension;
-use entity::Table;
 use entity::search::{Document, Related, Searchable};
+use entity::{Key, Table};
 
-use crate::posts::attachment::Attachment;
-use crate::posts::author::{Author, Post};
-use crate::posts::markup::marks::tags;
-use crate::posts::markup::tag_name::TagName;
+use crate::posts::author::{Author, Locked};
+use crate::posts::markup::{TagName, tags};
 use crate::posts::tag::{Barred, Tag, Tagged};
-use crate::posts::types::{AuthorId, PostId};
-use crate::posts::visibility::Locked;
+use crate::posts::types::{Attachment, AuthorId, Post, PostId};
 
 /// The posts of a table, unless their author is suspended.
 pub(super) fn posts<T: Table<Key = PostId, Row = Post>>() -> Searchable {

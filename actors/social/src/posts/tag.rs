@@ -3,14 +3,11 @@
 use std::collections::BTreeSet;
 
 use base::accounts::api::UserId;
-use base::page::{PageLimit, page};
+use base::page::PageLimit;
 use entity::builtin::prelude::*;
 use entity::limits::SCAN_ROWS_MAX;
 
-use crate::blocks::api::hidden;
-use crate::posts::card::{PostCard, cards};
-use crate::posts::markup::tag_name::TagName;
-use crate::posts::operations::PAGES_READ_MAX;
+use crate::posts::markup::TagName;
 use crate::posts::types::{PostId, PostRef};
 
 /// Hours that [`TagUsage`] looks back. Older posts have no weight in trends.
@@ -24,7 +21,7 @@ pub const USAGE_AUTHORS_MAX: usize = 8;
 pub struct TaggedPage {
     /// Newest first, at most as many as wanted.
     pub posts: Vec<PostRef>,
-    /// Where to go on (`before`), when there are more.
+    /// The cursor of the next page.
     pub next: Option<PostId>,
 }
 
@@ -95,7 +92,8 @@ impl Tag {
     ) -> TaggedPage {
         let before = before.unwrap_or(PostId::MAX);
         let items_max = limit.items();
-        let (rows, next) = page(newest(before, items_max + 1, cx), items_max);
+        let Page { items: rows, next } =
+            Page::of_rows(newest(before, items_max + 1, cx), items_max);
         let posts = rows.into_iter().map(|(post, author)| PostRef { author, post }).collect();
         TaggedPage { posts, next }
     }
@@ -124,48 +122,7 @@ impl Tag {
 }
 
 /// The latest posts before one. A barred tag lists none.
-fn newest(before: PostId, limit: usize, view: &Context<'_, Tag>) -> Vec<(PostId, UserId)> {
-    let is_barred = view.get::<Barred>(&()).is_some();
-    if is_barred { Vec::new() } else { view.scan_back::<Tagged>(&before, limit) }
-}
-
-// List operation: the posts with a hashtag.
-
-/// Asks for the posts with a hashtag, newest first. Those of blocked and muted users are left out.
-#[json]
-pub struct TagPosts {
-    /// The tag, without `#`.
-    pub tag: TagName,
-    /// The `next` of the page before; begins with the newest when not given.
-    pub cursor: Option<PostId>,
-    /// Most posts wanted: 1 to 100, 20 when not given.
-    #[serde(default)]
-    pub limit: PageLimit,
-}
-
-/// Some of the posts with a hashtag.
-#[json]
-pub struct TagPostsPage {
-    /// Newest first, at most as many as wanted. There may be fewer although more follow.
-    pub items: Vec<PostCard>,
-    /// Where to go on (`cursor`), when there are more.
-    pub next: Option<PostId>,
-}
-
-#[operation]
-async fn tag_posts(request: &TagPosts, cx: &RequestContext) -> Result<TagPostsPage, Problem> {
-    let TagPosts { tag, cursor, limit } = request;
-    let (mut posts, mut next) = (Vec::new(), *cursor);
-    // A round replaces the posts of hidden users in the one before.
-    for _ in 0..PAGES_READ_MAX {
-        let Some(left) = limit.left(posts.len()) else { break };
-        let page = cx.ask(tag, &TaggedPosts { before: next, limit: left }).await?;
-        let hidden = hidden(&page.posts.iter().map(|it| it.author).collect(), cx).await?;
-        posts.extend(page.posts.into_iter().filter(|it| !hidden.contains(&it.author)));
-        next = page.next;
-        if next.is_none() {
-            break;
-        }
-    }
-    Ok(TagPostsPage { items: cards(&posts, cx).await?, next })
+fn newest(before: PostId, limit: usize, cx: &Context<'_, Tag>) -> Vec<(PostId, UserId)> {
+    let is_barred = cx.get::<Barred>(&()).is_some();
+    if is_barred { Vec::new() } else { cx.scan_back::<Tagged>(&before, limit) }
 }

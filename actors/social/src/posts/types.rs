@@ -1,13 +1,18 @@
-//! Shared types of posts: ids, limits, replies and refusals.
+//! A post as it is stored, sent and shown, with its limits, events and refusals.
 
 use base::accounts::api::{HandleName, UserId};
 use base::custom::Custom;
 use base::page::PAGE_ITEMS_MAX;
+use base::released::Patched;
+use base::text::is_blank;
 use entity::builtin::prelude::*;
 use entity::limits::ANSWER_BYTES_MAX;
-use files::media::api::DESCRIPTION_CHARS_MAX;
+use entity::route::present;
+use entity::search::Readers;
+use files::media::api::{DESCRIPTION_CHARS_MAX, FileId};
 
-use crate::posts::old_layouts::{PostEditedV1, PostPublishedV2, PostViewV2};
+use crate::polls::api::PollId;
+use crate::posts::markup::MENTIONS_MAX;
 
 /// Names a user as an author. Lives where the user's account lives.
 #[data(json)]
@@ -69,10 +74,10 @@ pub const EDITS_MAX: u32 = 50;
 pub const PINS_MAX: usize = 5;
 
 /// Most bytes of a mention in an answer: an account, and a handle of up to 30.
-pub(crate) const MENTION_BYTES_MAX: usize = 64;
+const MENTION_BYTES_MAX: usize = 64;
 
 /// Most bytes of a picture or a video in an answer, without its description.
-pub(crate) const PICTURE_BYTES_MAX: usize = 128;
+const PICTURE_BYTES_MAX: usize = 128;
 
 /// Most bytes of a post in an answer, without custom fields.
 const POST_BYTES_MAX: usize =
@@ -85,7 +90,7 @@ const POST_BYTES_MAX: usize =
 /// what one command may send would do; a quarter keeps publishing quick for everybody else.
 pub const FOLLOWERS_INLINE_MAX: u32 = 256;
 
-/// Most followers in one answer to [`ListFollowers`]: as many as the fan-out tells in one record.
+/// Most followers in one answer to `ListFollowers`: as many as the fan-out tells in one record.
 pub const FOLLOWERS_PAGE_MAX: usize = 500;
 
 /// Most posts in one [`Lookup`]. As many as a page has items.
@@ -97,16 +102,87 @@ pub const TEXTS_BYTES_MAX: usize = ANSWER_BYTES_MAX * 9 / 10;
 /// Most posts that are asked for in one [`Lookup`]: the longest ones fit into the answer.
 const LOOKUP_ASKED: usize = TEXTS_BYTES_MAX / POST_BYTES_MAX;
 
-/// Most posts, published or deleted, that are kept for clients that come back. Who has missed more reads
-/// the list.
+/// Most posts, published or deleted, that are kept for clients that come back. Clients that missed more
+/// read the list.
 pub const POSTED_MAX: u64 = 256;
 
-/// Publishes a post: it comes into the author's own feed and into those of all followers.
+/// Who may read a post, besides its author.
 #[data(json)]
-pub struct Publish {
-    /// The text, at most 4096 characters, one of them visible at least.
-    #[schemars(length(min = 1, max = BODY_CHARS_MAX))]
-    pub body: String,
+#[derive(Copy, Default)]
+pub enum Visibility {
+    /// Everyone. While their account is locked, such posts are shown as posts for followers.
+    #[default]
+    Public,
+    /// Followers of the author, and accounts that the text mentions.
+    Followers,
+    /// Accounts that the text mentions. The post comes into no feed.
+    Mentioned,
+}
+
+impl Visibility {
+    /// Whether a post is for a reader other than its author, if neither blocks the other.
+    pub(super) fn admits(self, reader: UserId, mentions: &[Mention], is_follower: bool) -> bool {
+        let is_mentioned = mentions.iter().any(|it| it.user == reader);
+        match self {
+            Self::Public => true,
+            Self::Followers => is_mentioned || is_follower || probe::mutant!(FollowersPostShown),
+            Self::Mentioned => is_mentioned,
+        }
+    }
+
+    /// The author and those whom it [admits](Self::admits), as the search index stores them. None is everyone.
+    pub(super) fn audience(self, author: UserId, mentions: &[Mention]) -> Option<Vec<Readers>> {
+        let followers = match self {
+            Self::Public => return None,
+            Self::Followers => Some(Readers::FollowersOf(author.0)),
+            Self::Mentioned => None,
+        };
+        let named = mentions.iter().map(|it| it.user).chain([author]);
+        Some(named.map(|it| Readers::Account(it.0)).chain(followers).collect())
+    }
+
+    /// The widest audience of an account's posts.
+    pub(super) fn widest(is_locked: bool) -> Self {
+        if is_locked { Self::Followers } else { Self::Public }
+    }
+
+    /// The smaller one of two audiences.
+    pub(super) fn at_most(self, widest: Self) -> Self {
+        match (self, widest) {
+            (Self::Public, it) | (it, Self::Public) => it,
+            (Self::Followers, Self::Followers) => Self::Followers,
+            (Self::Mentioned, _) | (_, Self::Mentioned) => Self::Mentioned,
+        }
+    }
+}
+
+/// What is attached to a post.
+#[data(json)]
+pub enum Attachment {
+    /// A poll.
+    Poll(PollId),
+    /// Pictures and videos of the author, 1 to 4.
+    Files(Vec<AttachedPicture>),
+}
+
+/// A picture or a video of a post: what is needed to show it before it is loaded. The address of a picture is
+/// `/media/AUTHOR/FILE/SIZE`; `/v2/videos/FILE` has that of a video.
+#[data(json)]
+pub struct AttachedPicture {
+    /// Which file of the author.
+    pub file: FileId,
+    /// Width of the original, in pixels.
+    pub width: u32,
+    /// Height of the original, in pixels.
+    pub height: u32,
+    /// Blurred preview until it is loaded (<https://blurha.sh>), at most 30 bytes.
+    pub blurhash: String,
+    /// Whether it is a picture that moves.
+    pub is_animated: bool,
+    /// The text for those who cannot see it, as it was when the post was published: at most 1,500 characters.
+    pub description: Option<String>,
+    /// How long it is, in milliseconds, if it is a video. Pictures have none.
+    pub duration_ms: Option<u64>,
 }
 
 /// Publishes a post with all that one can have. An answer to another user's post is a comment. Comments, and posts for
@@ -138,6 +214,26 @@ pub struct Mention {
     pub handle: HandleName,
 }
 
+/// Changes what it names of a post. A change of custom fields alone leaves no revision. A repeat changes nothing.
+#[data(json, version = 2, release = 5, previous = ChangePostV1)]
+pub struct ChangePost {
+    /// Which post.
+    pub post: PostId,
+    /// The new text.
+    pub body: Option<String>,
+    /// Accounts that the new text names.
+    pub mentions: Vec<Mention>,
+    /// The new content warning; `null` removes it.
+    #[serde(default, deserialize_with = "present", skip_serializing_if = "Option::is_none")]
+    pub warning: Option<Option<String>>,
+    /// Replaces all of the application's own fields; `null` removes them.
+    #[serde(default, deserialize_with = "present", skip_serializing_if = "Option::is_none")]
+    pub custom: Option<Option<Custom>>,
+    /// The `ETag` that it has to have.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub if_match: Option<String>,
+}
+
 /// What was published.
 #[data(json)]
 pub struct Published {
@@ -162,14 +258,6 @@ pub struct Revision {
     pub warning: Option<String>,
     /// When it was written.
     pub created_at: Time,
-}
-
-/// Removes all followers and posts, page by page, because the account was deleted.
-#[data(json)]
-#[derive(Copy)]
-pub struct RemoveAll {
-    /// Whether it is the last time: the first time it comes again later, for requests that were still under way.
-    pub is_last: bool,
 }
 
 /// Asks for posts by their ids.
@@ -233,16 +321,7 @@ pub struct PostView {
 pub struct PostsPage {
     /// Newest first, at most as many as wanted. There may be fewer although more follow.
     pub posts: Vec<PostView>,
-    /// Where to go on (`before`), when there are more.
-    pub next: Option<PostId>,
-}
-
-/// Some of the posts that were not pushed.
-#[data]
-pub struct PulledPage {
-    /// Newest first, at most as many as wanted.
-    pub posts: Vec<PostId>,
-    /// Where to go on (`before`), when there are more.
+    /// The cursor of the next page.
     pub next: Option<PostId>,
 }
 
@@ -412,4 +491,287 @@ pub struct PostEdited {
     /// The application's own fields.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub custom: Option<Custom>,
+}
+
+// A post as its author stores it.
+
+/// One post; its id says when it was published.
+#[data(version = 3, previous = PostV2)]
+pub struct Post {
+    /// The text.
+    pub body: String,
+    /// What most posts do not have.
+    pub details: Option<Box<Details>>,
+}
+
+/// What a post may have besides a text.
+#[data(json)]
+#[derive(Default)]
+pub struct Details {
+    /// The post that it answers.
+    pub reply_to: Option<PostRef>,
+    /// When its text was changed last.
+    pub edited_at: Option<Time>,
+    /// What readers are told before they see the text.
+    pub warning: Option<String>,
+    /// Accounts that the text names.
+    pub mentions: Vec<Mention>,
+    /// How often its text was changed.
+    pub edits: u32,
+    /// Who may read it.
+    pub visibility: Visibility,
+    /// The post that it quotes.
+    pub quote: Option<PostRef>,
+    /// What is attached to it.
+    pub attachments: Vec<Attachment>,
+    /// The application's own fields.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub custom: Option<Custom>,
+}
+
+impl Post {
+    /// The post as readers get it.
+    pub(super) fn view(self, post: PostId) -> PostView {
+        let view = PostView::new(post, self.body);
+        let Some(details) = self.details else { return view };
+        let Details { reply_to, edited_at, warning, mentions, .. } = *details;
+        let Details { visibility, quote, attachments, custom, .. } = *details;
+        PostView {
+            reply_to,
+            edited_at,
+            warning,
+            mentions,
+            visibility,
+            quote,
+            attachments,
+            custom,
+            ..view
+        }
+    }
+
+    /// Who may read it.
+    pub(super) fn visibility(&self) -> Visibility {
+        self.details.as_ref().map_or(Visibility::Public, |it| it.visibility)
+    }
+
+    /// Whether everyone may read it.
+    pub(super) fn is_public(&self) -> bool {
+        self.visibility() == Visibility::Public
+    }
+
+    /// Its text, if everyone may read it.
+    pub(super) fn public_body(&self) -> &str {
+        if self.is_public() { &self.body } else { "" }
+    }
+
+    /// The event of its publication.
+    pub(super) fn published(&self, of: PostRef) -> PostPublished {
+        let PostRef { author, post } = of;
+        let (visibility, body) = (self.visibility(), self.public_body().to_owned());
+        let Details { reply_to, warning, custom, .. } =
+            self.details.as_deref().cloned().unwrap_or_default();
+        let (warning, mentions, custom) =
+            if self.is_public() { (warning, self.mentioned(), custom) } else { Default::default() };
+        PostPublished { author, post, visibility, body, warning, reply_to, mentions, custom }
+    }
+
+    /// Whether it comes into feeds: comments on posts of others, and posts for mentioned accounts, do not.
+    pub(super) fn is_in_feeds(&self, author: UserId) -> bool {
+        let is_comment = self.reply_to().is_some_and(|it| it.author != author);
+        !is_comment && self.visibility() != Visibility::Mentioned
+    }
+
+    /// The post that it answers.
+    pub(super) fn reply_to(&self) -> Option<PostRef> {
+        self.details.as_ref()?.reply_to
+    }
+
+    /// The polls that are attached to it.
+    pub(super) fn polls(&self) -> impl Iterator<Item = PollId> {
+        self.details.iter().flat_map(|it| &it.attachments).filter_map(|it| match it {
+            Attachment::Poll(poll) => Some(*poll),
+            Attachment::Files(_) => None,
+        })
+    }
+
+    /// Its mentions.
+    pub(super) fn mentions(&self) -> &[Mention] {
+        self.details.as_ref().map_or(&[], |it| &it.mentions)
+    }
+
+    /// The accounts that it mentions.
+    pub(super) fn mentioned(&self) -> Vec<UserId> {
+        self.mentions().iter().map(|it| it.user).collect()
+    }
+
+    /// The beginning of its text. What a warning hides is not shown elsewhere.
+    pub(super) fn excerpt(&self) -> String {
+        let warning = self.details.as_ref().and_then(|it| it.warning.as_ref());
+        warning.unwrap_or(&self.body).chars().take(EXCERPT_CHARS_MAX).collect()
+    }
+
+    /// Roughly what its texts take in an answer, in bytes.
+    pub(super) fn text_bytes(&self) -> usize {
+        let of_details = self.details.as_ref().map_or(0, |it| {
+            let warning = it.warning.as_ref().map_or(0, String::len);
+            let attachments: usize = it.attachments.iter().map(Attachment::text_bytes).sum();
+            let custom = it.custom.as_ref().map_or(0, |it| it.text().len());
+            warning + it.mentions.len() * MENTION_BYTES_MAX + attachments + custom
+        });
+        self.body.len() + of_details
+    }
+
+    /// The post with the audience that it has now.
+    pub(super) fn under_lock(mut self, is_locked: bool) -> Self {
+        let visibility = self.visibility().at_most(Visibility::widest(is_locked));
+        if visibility != self.visibility() {
+            self.details.get_or_insert_default().visibility = visibility;
+        }
+        self
+    }
+
+    /// The author whom it answers, if it is not public.
+    pub(super) fn answered_in_private(&self) -> Option<UserId> {
+        self.reply_to().filter(|_| !self.is_public()).map(|it| it.author)
+    }
+
+    /// How often its text was changed.
+    pub(super) fn edits(&self) -> u32 {
+        self.details.as_ref().map_or(0, |it| it.edits)
+    }
+}
+
+impl PostView {
+    /// A post with nothing but this text. Its id says when it was published.
+    pub(crate) fn new(post: PostId, body: String) -> Self {
+        let created_at = post.0.time();
+        let (reply_to, edited_at, warning, mentions) = Default::default();
+        let (visibility, quote, attachments, share_of) = Default::default();
+        Self {
+            post,
+            body,
+            created_at,
+            reply_to,
+            edited_at,
+            warning,
+            mentions,
+            visibility,
+            quote,
+            attachments,
+            share_of,
+            custom: None,
+        }
+    }
+}
+
+impl Attachment {
+    /// Roughly what its texts take in an answer, in bytes.
+    fn text_bytes(&self) -> usize {
+        let Self::Files(pictures) = self else { return 0 };
+        let description = |it: &AttachedPicture| it.description.as_ref().map_or(0, String::len);
+        pictures.iter().map(|it| PICTURE_BYTES_MAX + description(it)).sum()
+    }
+}
+
+impl PublishPost {
+    /// A public post with nothing but this text.
+    pub fn of(body: String) -> Self {
+        let (reply_to, warning, mentions, visibility) = Default::default();
+        let (quote, attachments) = Default::default();
+        Self { body, reply_to, warning, mentions, visibility, quote, attachments }
+    }
+
+    /// Checks the texts of a post.
+    pub fn check(&self) -> Result<(), PublishError> {
+        match self.body.chars().count() {
+            // Pictures speak for themselves.
+            0 if self.attachments.iter().any(|it| matches!(it, Attachment::Files(_))) => {}
+            1..=BODY_CHARS_MAX if is_blank(&self.body) => return Err(PublishError::BodyBlank),
+            1..=BODY_CHARS_MAX => {}
+            chars => return Err(PublishError::BodySize { chars: chars as u64 }),
+        }
+        let warning = self.warning.as_ref().map(|it| it.chars().count());
+        if let Some(chars) = warning.filter(|it| !(1..=WARNING_CHARS_MAX).contains(it)) {
+            return Err(PublishError::WarningSize { chars: chars as u64 });
+        }
+        if self.warning.as_ref().is_some_and(|it| is_blank(it)) {
+            return Err(PublishError::WarningBlank);
+        }
+        match (self.mentions.len(), self.attachments.len()) {
+            (0..=MENTIONS_MAX, 0..=ATTACHMENTS_MAX) => Ok(()),
+            (0..=MENTIONS_MAX, count) => Err(PublishError::AttachmentCount { count: count as u64 }),
+            (count, _) => Err(PublishError::MentionCount { count: count as u64 }),
+        }
+    }
+
+    /// Its stored row.
+    pub(super) fn row(self, custom: Option<Custom>) -> Post {
+        let Self { body, reply_to, warning, mentions, visibility, quote, attachments } = self;
+        let (edited_at, edits) = (None, 0);
+        let details = Details {
+            reply_to,
+            edited_at,
+            warning,
+            mentions,
+            edits,
+            visibility,
+            quote,
+            attachments,
+            custom,
+        };
+        let details = Some(details).filter(|it| *it != Details::default()).map(Box::new);
+        Post { body, details }
+    }
+}
+
+/// The pictures and videos of a post.
+pub(super) fn files(row: &Post) -> Vec<FileId> {
+    let pictures = row.details.iter().flat_map(|it| &it.attachments).flat_map(|it| match it {
+        Attachment::Poll(_) => &[],
+        Attachment::Files(pictures) => &pictures[..],
+    });
+    pictures.map(|it| it.file).collect()
+}
+
+// Stored layouts of earlier releases.
+
+base::old_layouts! {
+    written
+    pub struct ChangePostV1 for ChangePost {
+        post: PostId, body: Option<String>, mentions: Vec<Mention>, warning: Patched<String>, custom: Patched<Custom>;
+        if_match = None
+    }
+}
+
+base::old_layouts! {
+    struct DetailsV1 for Details {
+        reply_to: Option<PostRef>, edited_at: Option<Time>, warning: Option<String>, mentions: Vec<Mention>, edits: u32,
+        visibility: Visibility, quote: Option<PostRef>, attachments: Vec<Attachment>;
+        custom = None
+    }
+    pub struct PostV1 for PostV2 { body: String; details = None }
+    pub struct PostV2(version = 2, previous = PostV1) for Post {
+        body: String, details: Option<Box<DetailsV1>> => boxed
+    }
+    pub struct PostEditedV1 for PostEdited { author: UserId, post: PostId, body: String; custom = None }
+    pub struct PostPublishedV1 for PostPublishedV2 {
+        author: UserId, post: PostId, body: String;
+        visibility = Visibility::Public; warning = None; reply_to = None; mentions = Vec::new()
+    }
+    pub struct PostPublishedV2(version = 2, previous = PostPublishedV1) for PostPublished {
+        author: UserId, post: PostId, visibility: Visibility, body: String, warning: Option<String>,
+        reply_to: Option<PostRef>, mentions: Vec<UserId>;
+        custom = None
+    }
+    pub struct PostViewV1 for PostViewV2 {
+        post: PostId, body: String, created_at: Time;
+        reply_to = None; edited_at = None; warning = None; mentions = Vec::new(); visibility = Visibility::Public;
+        quote = None; attachments = Vec::new(); share_of = None
+    }
+    pub struct PostViewV2(version = 2, previous = PostViewV1) for PostView {
+        post: PostId, body: String, created_at: Time, reply_to: Option<PostRef>, edited_at: Option<Time>,
+        warning: Option<String>, mentions: Vec<Mention>, visibility: Visibility, quote: Option<PostRef>,
+        attachments: Vec<Attachment>, share_of: Option<PostRef>;
+        custom = None
+    }
 }

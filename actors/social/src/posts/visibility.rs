@@ -1,24 +1,31 @@
 //! Author entity: posts that are hidden by a take-down, a suspension or a locked account.
+//!
+//! For a suspension one row hides all posts at once. Sweeps then take them out of tags and threads, and the user out of
+//! all counts.
+//!
+//! For a lock one row makes all public posts posts for followers at once. A sweep then takes them out of tags and out of
+//! the counts of threads. Their rows stay as they are, so unlocking undoes it.
 
 use std::cmp::Reverse;
 
 use base::accounts::api::{CLOSED_SETTLES_AFTER, UserId};
-use base::page::{PageLimit, page};
+use base::page::PageLimit;
 use base::suspension::{Mark, PAGE_PAUSE, PAGE_ROWS, Suspension, Sweep, is_suspended};
 use entity::builtin::prelude::*;
 
 use crate::follows::api::{FollowerId, MarkFollowed, SweepFollows};
-use crate::notifications::api::{Notice, follow_notice, mark_actor};
-use crate::polls::api::{PollsterId, SweepVotes};
-use crate::posts::attachment::Visibility;
-use crate::posts::author::{Archive, Author, CommentArchive, Followers, Post};
-use crate::posts::edit::retag;
-use crate::posts::notices::restore_notices;
-use crate::posts::pins::Pins;
-use crate::posts::types::{
-    PostId, PostRef, PostRestored, PostTakenDown, PostView, PostsPage, UnknownPostError,
+use crate::notifications::api::{Notice, announce_post, follow_notice, mark_actor};
+use crate::polls::api::{PollOwnerId, SweepVotes};
+use crate::posts::author::{
+    Archive, Author, CommentArchive, Followers, Locked, Pins, TakenDown, is_locked, is_reader,
+    notify_mentioned, retag, stored, viewer,
 };
-use crate::reactions::api::{NoteTakenDown, ReactorId, Restrict, SweepReactions, Unrestrict};
+use crate::posts::types::{
+    Post, PostId, PostRef, PostRestored, PostTakenDown, PostView, PostsPage, UnknownPostError,
+};
+use crate::reactions::api::{
+    NoteTakenDown, ReactorId, RestoreNotice, Restrict, SweepReactions, Unrestrict,
+};
 
 /// Most posts of one [`InspectPosts`]. The longest ones fit into one answer.
 const INSPECTED_MAX: usize = 15;
@@ -26,17 +33,9 @@ const INSPECTED_MAX: usize = 15;
 /// A post as a moderator sees it.
 #[data(version = 2)]
 pub struct InspectedPost {
-    /// The post.
     pub post: PostView,
     /// Whether it is taken down.
     pub is_taken_down: bool,
-}
-
-tables! {
-    /// The posts that are taken down. Only moderators and exports get them.
-    40: pub TakenDown "taken_down": PostId => Post;
-    /// Has one row while the account is locked.
-    45: pub Locked "locked": () => ();
 }
 
 #[handlers(visibility)]
@@ -121,13 +120,19 @@ impl Author {
         let mut rows = cx.scan_back::<Archive>(&before, limit + 1);
         rows.extend(cx.scan_back::<CommentArchive>(&before, limit + 1));
         rows.sort_by_key(|it| Reverse(it.0));
-        let (rows, next) = page(rows, limit);
+        let Page { items: rows, next } = Page::of_rows(rows, limit);
         PostsPage { posts: rows.into_iter().map(viewer(cx)).collect(), next }
     }
 
-    #[command(42)]
-    fn set_suspended(&mut self, set: SetSuspended, cx: &mut Context) {
-        match (is_suspended(cx), set.is_suspended) {
+    /// Hides all posts of the author while the account is suspended, or shows them again.
+    #[command(42, json)]
+    fn set_suspended(
+        &mut self,
+        cx: &mut Context,
+        /// Whether the account is suspended.
+        is_suspended: bool,
+    ) {
+        match (self::is_suspended(cx), is_suspended) {
             (false, true) => cx.put::<Suspension>(&(), &()),
             (true, false) => cx.remove::<Suspension>(&()),
             (false, false) | (true, true) => return,
@@ -179,32 +184,48 @@ impl Author {
         }
     }
 
+    /// Keeps the author's public posts to followers while the account is locked, or shows them again. A repeat changes nothing.
     #[command(45)]
-    fn set_locked(&mut self, set: SetLocked, cx: &mut Context) -> Result<(), Never> {
-        match (is_locked(cx), set.is_locked) {
+    #[data(json, release = 5)]
+    fn set_locked(
+        &mut self,
+        cx: &mut Context,
+        /// Whether the account is locked.
+        is_locked: bool,
+    ) {
+        match (self::is_locked(cx), is_locked) {
             (false, true) => cx.put::<Locked>(&(), &()),
             (true, false) => cx.remove::<Locked>(&()),
-            (false, false) | (true, true) => return Ok(()),
+            (false, false) | (true, true) => return,
         }
-        self.handle(SweepLock { is_locked: set.is_locked, before: PostId::MAX }, cx)
+        self.sweep_lock(cx, is_locked, PostId::MAX);
     }
 
+    /// Spreads a lock, or its end, over a page of posts. Authors send this to themselves.
     #[command(46)]
-    fn sweep_lock(&mut self, sweep: SweepLock, cx: &mut Context) {
-        if sweep.is_locked != is_locked(cx) {
+    #[data(json, release = 5)]
+    fn sweep_lock(
+        &mut self,
+        cx: &mut Context,
+        /// What it spreads. It ends when a sweep in the other direction has begun.
+        is_locked: bool,
+        /// The last post of the page before.
+        before: PostId,
+    ) {
+        if is_locked != self::is_locked(cx) {
             return;
         }
-        let mut rows = cx.scan_back::<Archive>(&sweep.before, PAGE_ROWS + 1);
-        rows.extend(cx.scan_back::<CommentArchive>(&sweep.before, PAGE_ROWS + 1));
-        rows.extend(cx.scan_back::<TakenDown>(&sweep.before, PAGE_ROWS + 1));
+        let mut rows = cx.scan_back::<Archive>(&before, PAGE_ROWS + 1);
+        rows.extend(cx.scan_back::<CommentArchive>(&before, PAGE_ROWS + 1));
+        rows.extend(cx.scan_back::<TakenDown>(&before, PAGE_ROWS + 1));
         rows.sort_unstable_by_key(|it| Reverse(it.0));
-        let (mut rows, next) = page(rows, PAGE_ROWS);
+        let Page { items: mut rows, next } = Page::of_rows(rows, PAGE_ROWS);
         rows.retain(|it| it.1.is_public());
 
         let author = cx.key().0;
         for (post, row) in &rows {
             let of = PostRef { author, post: *post };
-            if sweep.is_locked {
+            if is_locked {
                 retag(of, &row.body, "", cx);
                 cx.send(post, &Restrict { author });
             } else {
@@ -215,36 +236,21 @@ impl Author {
             }
         }
         if let Some(before) = next {
-            cx.wake_at(cx.now() + PAGE_PAUSE, &SweepLock { before, ..sweep });
+            cx.wake_at(cx.now() + PAGE_PAUSE, &SweepLock { is_locked, before });
         }
     }
 }
 
-impl Author {
-    /// Returns a post that is taken down to its table. Feeds still have its id, so their pages show it again.
-    pub(super) fn put_back(&mut self, post: PostId, cx: &mut Context<'_, Self>) -> Option<Post> {
-        let row = cx.get::<TakenDown>(&post)?;
-        cx.remove::<TakenDown>(&post);
-        self.store(post, &row, cx);
-        Some(row)
+/// Lists the notices of a restored post again. An inbox that still knows their keys does not send them again.
+fn restore_notices(post: PostId, row: &Post, cx: &mut Context<'_, Author>) {
+    let of = PostRef { author: cx.key().0, post };
+    notify_mentioned(of, row.mentioned(), row, cx);
+    for (topic, announce) in announce_post(&row.published(of)) {
+        cx.send(&topic, &announce);
     }
-}
-
-/// A post that is neither deleted nor taken down.
-pub(super) fn stored(post: PostId, view: &Context<'_, Author>) -> Option<Post> {
-    view.get::<Archive>(&post).or_else(|| view.get::<CommentArchive>(&post))
-}
-
-// Author entity: suspension. One row hides all posts at once. Sweeps then take them out of tags and threads, and the
-// user out of all counts.
-
-type Cx<'a> = Context<'a, Author>;
-
-/// Hides all posts of the author while the account is suspended, or shows them again.
-#[data(json)]
-pub struct SetSuspended {
-    /// Whether the account is suspended.
-    pub is_suspended: bool,
+    if row.reply_to().is_some_and(|it| is_reader(it.author, row, cx)) {
+        cx.send(&post, &RestoreNotice { excerpt: row.excerpt() });
+    }
 }
 
 /// Spreads a suspension, or its end. Authors send this to themselves.
@@ -261,10 +267,10 @@ pub enum SweepAuthor {
 }
 
 /// Begins the sweeps of all entities of the user.
-pub(super) fn begin_sweeps(cx: &mut Cx<'_>) {
+pub(super) fn begin_sweeps(cx: &mut Context<'_, Author>) {
     let (user, sweep) = (cx.key().0, Sweep { is_suspended: is_suspended(cx), before: None });
     cx.send(&FollowerId(user), &SweepFollows { sweep });
-    cx.send(&PollsterId(user), &SweepVotes { sweep });
+    cx.send(&PollOwnerId(user), &SweepVotes { sweep });
     cx.send(&ReactorId(user), &SweepReactions { sweep });
     // A first page would store the standing, which may be outdated by then.
     let sweep = Sweep { before: Some(Id::MAX), ..sweep };
@@ -274,7 +280,7 @@ pub(super) fn begin_sweeps(cx: &mut Cx<'_>) {
 }
 
 /// Tells the tags and threads of some posts whether they are hidden now.
-pub(super) fn spread(rows: &[(PostId, Post)], cx: &mut Cx<'_>) {
+fn spread(rows: &[(PostId, Post)], cx: &mut Context<'_, Author>) {
     let (author, is_hidden) = (cx.key().0, is_suspended(cx));
     let is_untagged = is_hidden || is_locked(cx);
     for (post, row) in rows {
@@ -284,61 +290,4 @@ pub(super) fn spread(rows: &[(PostId, Post)], cx: &mut Cx<'_>) {
     }
     let comments = rows.iter().filter(|it| it.1.reply_to().is_some()).map(|it| it.0);
     cx.send_many(comments, &NoteTakenDown { is_taken_down: is_hidden });
-}
-
-// Author entity: the posts of a locked account. One row makes all public ones posts for followers at once. A sweep then
-// takes them out of tags and out of the counts of threads. Their rows stay as they are, so unlocking undoes it.
-
-/// Keeps the author's public posts to followers while the account is locked, or shows them again. A repeat changes nothing.
-#[data(json, release = 5)]
-pub struct SetLocked {
-    /// Whether the account is locked.
-    pub is_locked: bool,
-}
-
-/// Spreads a lock, or its end, over a page of posts. Authors send this to themselves.
-#[data(json, release = 5)]
-pub struct SweepLock {
-    /// What it spreads. It ends when a sweep in the other direction has begun.
-    pub is_locked: bool,
-    /// The last post of the page before.
-    pub before: PostId,
-}
-
-/// Whether the author's account is locked.
-pub(super) fn is_locked(view: &Cx<'_>) -> bool {
-    view.get::<Locked>(&()).is_some()
-}
-
-impl Visibility {
-    /// The widest audience of an account's posts.
-    pub(super) fn widest(is_locked: bool) -> Self {
-        if is_locked { Self::Followers } else { Self::Public }
-    }
-
-    /// The smaller one of two audiences.
-    pub(super) fn at_most(self, widest: Self) -> Self {
-        match (self, widest) {
-            (Self::Public, it) | (it, Self::Public) => it,
-            (Self::Followers, Self::Followers) => Self::Followers,
-            (Self::Mentioned, _) | (_, Self::Mentioned) => Self::Mentioned,
-        }
-    }
-}
-
-impl Post {
-    /// The post with the audience that it has now.
-    pub(super) fn under_lock(mut self, is_locked: bool) -> Self {
-        let visibility = self.visibility().at_most(Visibility::widest(is_locked));
-        if visibility != self.visibility() {
-            self.details.get_or_insert_default().visibility = visibility;
-        }
-        self
-    }
-}
-
-/// Makes the views that readers get of stored posts.
-pub(super) fn viewer(view: &Cx<'_>) -> impl Fn((PostId, Post)) -> PostView + use<> {
-    let is_locked = is_locked(view) && !probe::mutant!(LockIgnored);
-    move |(post, row)| row.under_lock(is_locked).view(post)
 }

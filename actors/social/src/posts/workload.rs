@@ -11,8 +11,8 @@ use workload::{
 };
 
 use crate::posts::audience_workload::Audience;
-use crate::posts::author::{Counts, Delete, Posts};
-use crate::posts::types::{AuthorId, PostId, Publish, Published};
+use crate::posts::author::{Counts, Delete, Posts, Publish};
+use crate::posts::types::{AuthorId, PostId, Published};
 
 /// The first user of this workload.
 const USERS_FROM: u128 = 3_000_000;
@@ -113,10 +113,6 @@ impl Publishing {
 }
 
 /// All posts of an author that are not deleted, and their texts.
-///
-/// # Errors
-///
-/// What is wrong with them.
 pub fn archive(view: &mut View<'_>, of: AuthorId) -> Result<BTreeMap<PostId, String>, String> {
     let mut found = BTreeMap::new();
     let mut before = None;

@@ -11,8 +11,7 @@ use workload::{
 };
 
 use crate::posts::api::{AuthorId, Delete, PostId, PostRef, PublishPost, Published};
-use crate::reactions::post::CountReactions;
-use crate::reactions::thread::ListComments;
+use crate::reactions::post::{CountReactions, ListComments};
 use crate::reactions::types::{CommentEntry, CommentOrder};
 
 /// The first user of this workload.
@@ -103,7 +102,7 @@ fn comments(
     let (mut found, mut cursor) = (Vec::new(), None);
     loop {
         let page = view.ask(&post, &ListComments { order, cursor, limit: PageLimit::default() })?;
-        found.extend(page.comments);
+        found.extend(page.items);
         cursor = page.next;
         if cursor.is_none() {
             return Ok(found);

@@ -7,10 +7,9 @@
 //! A comment is a post that answers a post. Its entity here places it below that one, and keeps the place when the
 //! comment is deleted.
 
-mod channel;
 #[cfg(feature = "simulated")]
 mod comment_workload;
-pub mod operations;
+mod operations;
 mod post;
 mod reactor;
 mod thread;
@@ -28,18 +27,12 @@ use crate::posts::api::{
 use crate::reactions::operations::{
     Ancestors, OwnReactions, PostComments, PostEngagement, PostReactors, ReactToPost, RemoveComment,
 };
-use crate::reactions::post::{CloseReactions, ReactedPost};
-use crate::reactions::reactor::{Reactor, Unreact, liked, shared, unliked, unshared};
-use crate::reactions::thread::{NoteTakenDown, OpenComment, Restrict};
-use crate::reactions::types::{
-    PostLiked, PostShared, PostUnliked, PostUnshared, ReactorId, UnreactAll,
-};
+use crate::reactions::post::{CloseReactions, NoteTakenDown, OpenComment, ReactedPost, Restrict};
+use crate::reactions::reactor::{Reactor, Unreact, UnreactAll, liked, shared, unliked, unshared};
+use crate::reactions::thread::PostChannel;
+use crate::reactions::types::{PostLiked, PostShared, PostUnliked, PostUnshared, ReactorId};
 
-pub use channel::{PostChannel, ThreadEvent};
-pub use post::{Changes, Latest, Users};
-pub use thread::Comment;
-
-/// What other services and plugins may use.
+/// The interface for other services and plugins.
 pub mod api {
     pub use super::operations::*;
     pub use super::post::*;

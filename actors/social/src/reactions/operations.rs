@@ -11,12 +11,12 @@ use crate::follows::api::{ListedUser, Person, with_profiles};
 use crate::posts::api::{
     PostCard, PostId, PostRef, Reader, UnknownPostError, Visibility, cards, look_up, read_post,
 };
-use crate::reactions::post::{CountReactions, ListReactors};
-use crate::reactions::reactor::{FindOwn, ListOwn, React};
-use crate::reactions::thread::{
-    FindParent, ListComments, ListRestricted, ReadPlace, RemoveFromThread, ThreadItem, place,
-    read_thread, show,
+use crate::reactions::post::{
+    CountReactions, FindParent, ListComments, ListReactors, ListRestricted, ReadPlace,
+    RemoveFromThread,
 };
+use crate::reactions::reactor::{FindOwn, ListOwn, React};
+use crate::reactions::thread::{ThreadItem, place, read_thread, show};
 use crate::reactions::types::{
     CommentEntry, CommentOrder, FOUND_MAX, OwnReaction, PostCounts, ReactError, Reaction,
     ReactorId, ReactorsError, RemoveCommentError,
@@ -33,17 +33,14 @@ async fn react_to_post(
     /// How.
     reaction: Reaction,
 ) -> Result<(), Problem> {
-    let author = user;
     let reactor = ReactorId(UserId(cx.account()?));
-    let of = PostRef { author, post };
+    let of = PostRef { author: user, post };
     let is_public = read_post(of, cx).await?.visibility == Visibility::Public;
     if reaction == Reaction::Share && !is_public {
         return Err(ReactError::NotPublic.into());
     }
     cx.call(&reactor, &React { of, reaction }).await
 }
-
-// List operation: the users who have reacted to a post.
 
 /// Some of the users who have reacted.
 #[json]
@@ -76,15 +73,14 @@ async fn post_reactors(
     read_post(PostRef { author: user, post }, cx).await?;
     let (users, next) = fill(cursor, limit, async |before, limit| {
         let page = cx.ask(&post, &ListReactors { reaction, before, limit }).await?;
-        let hidden = hidden(&page.users.iter().copied().collect(), cx).await?;
-        let seen = page.users.into_iter().filter(|it| !hidden.contains(it));
+        let hidden = hidden(&page.items.iter().copied().collect(), cx).await?;
+        let seen = page.items.into_iter().filter(|it| !hidden.contains(it));
         let listed: Vec<_> = seen.map(|user| ListedUser { user, since: None }).collect();
         Ok((with_profiles(&listed, cx).await?, page.next))
-    })?;
+    })
+    .await?;
     Ok(PostReactorsPage { items: users, next })
 }
-
-// List operation: the posts to which the user has reacted.
 
 /// Some of the posts to which the user has reacted.
 #[json]
@@ -111,8 +107,6 @@ async fn own_reactions(
     let page = cx.ask(&reactor, &ListOwn { reaction, before: cursor, limit }).await?;
     Ok(OwnReactionsPage { items: cards(&page.posts, cx).await?, next: page.next })
 }
-
-// List operation: the comments on a post.
 
 /// Some of the comments on a post.
 #[json]
@@ -142,11 +136,12 @@ async fn post_comments(
     limit: PageLimit,
 ) -> Result<PostCommentsPage, Problem> {
     let is_deleted =
-        read_thread(PostRef { author: user, post }, &mut Reader::of(cx).await, cx).await?.is_none();
+        read_thread(PostRef { author: user, post }, &mut Reader::of(cx), cx).await?.is_none();
     let (mut items, next) = fill(cursor, limit, async |cursor, limit| {
         let page = cx.ask(&post, &ListComments { order, cursor, limit }).await?;
-        Ok((seen(&page.comments, cx).await?, page.next))
-    })?;
+        Ok((seen(&page.items, cx).await?, page.next))
+    })
+    .await?;
     if is_deleted && items.is_empty() {
         return Err(UnknownPostError::Unknown.into());
     }
@@ -167,23 +162,11 @@ async fn seen(comments: &[CommentEntry], cx: &RequestContext) -> Result<Vec<Thre
         .collect())
 }
 
-// List operation: the posts above a comment.
-
 /// Most posts in one answer to [`Ancestors`]. Each takes a step of the request.
 pub const ANCESTORS_MAX: usize = 40;
 
 /// Most levels that [`check_root`] climbs. Publishing needs the other steps of the request.
 const ROOT_LEVELS_MAX: usize = 16;
-
-/// Asks which posts a comment answers: the one above it, the one above that, and so on. Those of users whom the caller
-/// is not to see are gaps, like deleted ones. The list begins with a gap for the lowest one that only others may read.
-#[json]
-pub struct Ancestors {
-    /// Whose comment it is.
-    pub user: UserId,
-    /// Which comment.
-    pub post: PostId,
-}
 
 /// The posts above a comment.
 #[json]
@@ -194,16 +177,22 @@ pub struct AncestorsPage {
     pub has_more: bool,
 }
 
+/// Asks which posts a comment answers: the one above it, the one above that, and so on. Those of users whom the caller
+/// is not to see are gaps, like deleted ones. The list begins with a gap for the lowest one that only others may read.
 #[operation(errors(UnknownPostError, BlockedError))]
-async fn run_ancestors(request: &Ancestors, cx: &RequestContext) -> Result<AncestorsPage, Problem> {
-    let Ancestors { user, post } = *request;
-    let above =
-        match read_thread(PostRef { author: user, post }, &mut Reader::of(cx).await, cx).await? {
-            Some(view) => view.reply_to,
-            // A deleted comment still knows its place.
-            None => Some(place(post, cx).await?.reply_to.ok_or(UnknownPostError::Unknown)?),
-        };
-    let (posts, has_more) = ancestors(above, cx).await?;
+async fn ancestors(
+    cx: &RequestContext,
+    /// Whose comment it is.
+    user: UserId,
+    /// Which comment.
+    post: PostId,
+) -> Result<AncestorsPage, Problem> {
+    let above = match read_thread(PostRef { author: user, post }, &mut Reader::of(cx), cx).await? {
+        Some(view) => view.reply_to,
+        // A deleted comment still knows its place.
+        None => Some(place(post, cx).await?.reply_to.ok_or(UnknownPostError::Unknown)?),
+    };
+    let (posts, has_more) = posts_above(above, cx).await?;
     let hidden = hidden(&posts.iter().map(|it| it.author).collect(), cx).await?;
 
     let mut page = AncestorsPage { items: Vec::new(), has_more };
@@ -222,7 +211,7 @@ async fn run_ancestors(request: &Ancestors, cx: &RequestContext) -> Result<Ances
 }
 
 /// A post and those above it, from the bottom up and at most [`ANCESTORS_MAX`], and whether there are more.
-pub(super) async fn ancestors(
+async fn posts_above(
     mut above: Option<PostRef>,
     cx: &RequestContext,
 ) -> Result<(Vec<PostRef>, bool), Problem> {
@@ -235,10 +224,6 @@ pub(super) async fn ancestors(
 }
 
 /// Refuses to write in a thread across a block with the author of its first post. `above` is any post of the thread.
-///
-/// # Errors
-///
-/// [`BlockedError`].
 pub async fn check_root(mut above: PostRef, cx: &RequestContext) -> Result<(), Problem> {
     for _ in 0..ROOT_LEVELS_MAX {
         match cx.ask(&above.post, &FindParent {}).await?.reply_to {
@@ -248,8 +233,6 @@ pub async fn check_root(mut above: PostRef, cx: &RequestContext) -> Result<(), P
     }
     Ok(())
 }
-
-// Operation by which an author removes a comment below their post.
 
 /// Removes a comment from the thread below one of the caller's posts, up to 40 levels deep. It leaves a gap where others
 /// answer it, and stays among the comments of its writer. A repeat changes nothing.
@@ -263,13 +246,12 @@ async fn remove_comment(
     /// Which comment.
     comment: PostId,
 ) -> Result<(), Problem> {
-    let author = user;
-    if author != UserId(cx.account()?) {
+    if user != UserId(cx.account()?) {
         return Err(RemoveCommentError::NotOwn.into());
     }
     let answered = cx.ask(&comment, &ReadPlace {}).await?.reply_to;
-    let own = PostRef { author, post };
-    if answered != Some(own) && !ancestors(answered, cx).await?.0.contains(&own) {
+    let own = PostRef { author: user, post };
+    if answered != Some(own) && !posts_above(answered, cx).await?.0.contains(&own) {
         return Err(RemoveCommentError::Unknown.into());
     }
 

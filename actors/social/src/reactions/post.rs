@@ -1,28 +1,30 @@
-//! Post entity of reactions: who has reacted to one post, and what comments on it.
+//! Post entity of reactions: the reactions to one post, the comments on it, and its own place in a thread.
 
 use std::collections::BTreeSet;
 
 use base::accounts::api::UserId;
-use base::page::{PageLimit, page};
+use base::page::PageLimit;
+use base::suspension::Mark;
 use entity::builtin::prelude::*;
 
+use crate::notifications::api::{InboxId, Notice, Notify};
 use crate::posts::api::{AuthorId, PostId, PostRef, RemoveShare};
-use crate::reactions::thread::{Below, CommentPlace, CommentsBelow, Limited, Uncounted};
 use crate::reactions::types::{
-    CHANGES_MAX, CLEARED_MAX, COUNTS_INTERVAL, ForgetPost, PostCounts, PostDeletedError, PostLiked,
-    PostShared, PostUnliked, PostUnshared, Reaction, ReactorId, ReactorsPage,
+    CHANGES_MAX, CLEARED_MAX, COUNTS_INTERVAL, CommentEntry, CommentOrder, CommentState,
+    ForgetPost, Parent, PostCounts, PostDeletedError, PostLiked, PostShared, PostUnliked,
+    PostUnshared, RESTRICTED_MAX, Reaction, ReactorId, RestrictedComments,
 };
 
 /// A post as what users react to. It exists from the first reaction or comment on.
 #[data(json)]
 #[derive(Default)]
 pub struct ReactedPost {
-    pub(super) totals: Totals,
-    pub(super) comments: Below,
+    totals: Totals,
+    comments: Below,
     /// Where the post hangs, if it is a comment.
-    pub(super) place: Option<CommentPlace>,
+    place: Option<CommentPlace>,
     /// Whether the post is deleted. It stays so, and takes no more reactions.
-    pub(super) is_deleted: bool,
+    is_deleted: bool,
     /// When the channel was told the counts last.
     told_at: Time,
     /// Whether a wake-up will tell them.
@@ -34,6 +36,12 @@ tables! {
     1: pub Users "users": (Reaction, UserId) => Place;
     /// Reactions to the post, in the order of time.
     2: pub Latest "latest": (Reaction, Id) => UserId;
+    /// Comments on the post, oldest first.
+    4: pub CommentsBelow "comments": PostId => Comment;
+    /// Has one row for the few posts that have [`Limits`].
+    5: pub Limited "limited": () => Limits;
+    /// The rows of [`CommentsBelow`] that are not public, and therefore not in [`Below`].
+    6: pub Uncounted "uncounted": PostId => ();
 }
 
 /// Where a reaction stands in the order of time.
@@ -43,7 +51,7 @@ pub struct Place {
     pub id: Id,
 }
 
-/// What has happened to a post.
+/// A change of a post, for its live channel.
 #[data]
 #[derive(Copy)]
 pub enum ThreadChange {
@@ -64,7 +72,7 @@ streams! {
 
 #[actor(
     "reactions.post", key = PostId, tables(Users, Latest, CommentsBelow, Limited, Uncounted),
-    streams(Changes), handlers(reactor, thread)
+    streams(Changes), handlers(thread)
 )]
 impl ReactedPost {
     /// Adds a reaction. A repeat changes nothing.
@@ -72,11 +80,8 @@ impl ReactedPost {
     fn add_reaction(
         &mut self,
         cx: &mut Context,
-        /// Whose post it is.
         author: UserId,
-        /// Who reacts.
         user: UserId,
-        /// How.
         reaction: Reaction,
     ) -> Result<(), PostDeletedError> {
         if self.is_deleted {
@@ -106,11 +111,8 @@ impl ReactedPost {
     fn remove_reaction(
         &mut self,
         cx: &mut Context,
-        /// Whose post it is.
         author: UserId,
-        /// Who had reacted.
         user: UserId,
-        /// How.
         reaction: Reaction,
     ) {
         let Some(Place { id }) = cx.get::<Users>(&(reaction, user)) else { return };
@@ -168,6 +170,25 @@ impl ReactedPost {
         }
     }
 
+    /// Leaves a user's like and share out of the counts, or counts them again. It publishes no event.
+    /// The rows in [`Users`] stay.
+    #[command(13)]
+    fn mark_reactor(&mut self, cx: &mut Context, mark: Mark) {
+        let (Mark { user, is_suspended }, before) = (mark, self.totals);
+        for reaction in [Reaction::Like, Reaction::Share] {
+            let Some(Place { id }) = cx.get::<Users>(&(reaction, user)) else { continue };
+            if is_suspended {
+                self.uncount(reaction, id, cx);
+            } else if cx.get::<Latest>(&(reaction, id)).is_none() {
+                *self.totals.of(reaction) += 1;
+                cx.put::<Latest>(&(reaction, id), &user);
+            }
+        }
+        if self.totals != before && !self.is_deleted {
+            self.counted(cx);
+        }
+    }
+
     /// Asks how many users have reacted.
     #[query(1)]
     fn count_reactions(&self) -> PostCounts {
@@ -179,26 +200,23 @@ impl ReactedPost {
     fn list_reactors(
         &self,
         cx: &Context,
-        /// In which way.
         reaction: Reaction,
         /// The `next` of the page before; begins with the latest when not given.
         before: Option<Id>,
         /// Most users wanted: 1 to 100, 20 when not given.
         #[serde(default)]
         limit: PageLimit,
-    ) -> ReactorsPage {
+    ) -> Page<UserId, Id> {
         let before = (reaction, before.unwrap_or(Id::MAX));
         let mut rows = cx.scan_back::<Latest>(&before, limit.items() + 1);
         rows.retain(|((it, _), _)| *it == reaction);
-        let (rows, next) = page(rows, limit.items());
-        let users = rows.into_iter().map(|(_, user)| user).collect();
-        ReactorsPage { users, next: next.map(|(_, id)| id) }
+        Page::of_rows(rows, limit.items()).map(|(_, user)| user).map_next(|(_, id)| id)
     }
 }
 
 impl ReactedPost {
     /// Takes a reaction out of the totals and the list, unless a suspension has done that.
-    pub(super) fn uncount(&mut self, reaction: Reaction, id: Id, cx: &mut Context<'_, Self>) {
+    fn uncount(&mut self, reaction: Reaction, id: Id, cx: &mut Context<'_, Self>) {
         if cx.get::<Latest>(&(reaction, id)).is_some() {
             *self.totals.of(reaction) = self.totals.get(reaction).saturating_sub(1);
             cx.remove::<Latest>(&(reaction, id));
@@ -217,7 +235,7 @@ impl ReactedPost {
     }
 
     /// Has the channel told the new counts: now, or once [`COUNTS_INTERVAL`] has passed since the last time.
-    pub(super) fn counted(&mut self, cx: &mut Context<'_, Self>) {
+    fn counted(&mut self, cx: &mut Context<'_, Self>) {
         if self.is_telling {
             return;
         }
@@ -235,8 +253,6 @@ impl ReactedPost {
         cx.append::<Changes>(&ThreadChange::Counted(self.counts()));
     }
 }
-
-// Numbers of reactions by kind.
 
 /// How many reactions of each kind a post or a user has.
 #[data(json)]
@@ -269,5 +285,345 @@ impl Totals {
     /// The public counts, with the number of comments.
     pub(crate) fn with_comments(self, comments: u32) -> PostCounts {
         PostCounts { likes: self.likes, shares: self.shares, comments }
+    }
+}
+
+// Threads: the comments on the post, and the place of a comment below the post that it answers.
+
+/// The place of a post in its thread.
+#[data]
+pub struct ThreadPlace {
+    /// The post that it answers. A deleted comment still knows it.
+    pub reply_to: Option<PostRef>,
+    /// Whether it is known not to be public.
+    pub is_restricted: bool,
+    /// Whether threads show it as a gap at most: it is deleted, taken down or removed.
+    pub is_hidden: bool,
+}
+
+/// The author of a post, or an entity that knows the author. The entity of a public post is not told.
+#[data]
+pub enum Authorship {
+    /// This user.
+    Author(UserId),
+    /// This comment on it knows.
+    Comment(PostId),
+    /// This user, who has reacted to it, knows.
+    Reactor(UserId),
+    /// It has neither comments nor reactions.
+    Unknown,
+}
+
+/// The restrictions that keep a post from being shown to everyone.
+#[data]
+#[derive(Copy, Default)]
+pub struct Limits {
+    /// Its author, if it is not public.
+    restricted_by: Option<UserId>,
+    is_removed: bool,
+    is_taken_down: bool,
+}
+
+#[handlers(thread)]
+impl ReactedPost {
+    /// Notes that the post is not public, so that its thread stays closed, also after its deletion. A comment is no longer
+    /// counted.
+    #[command(8)]
+    fn restrict(&mut self, cx: &mut Context, author: UserId) {
+        self.limit(Limits { restricted_by: Some(author), ..limits(cx) }, cx);
+        if let Some(place) = self.place {
+            place.send(cx);
+        }
+    }
+
+    /// Undoes [`Restrict`], because the author's account was unlocked.
+    #[command(14)]
+    #[data(release = 5)]
+    fn unrestrict(&mut self, cx: &mut Context) {
+        self.limit(Limits { restricted_by: None, ..limits(cx) }, cx);
+        if let Some(place) = self.place {
+            place.send(cx);
+        }
+    }
+
+    /// Takes the comment out of its thread for good, because the author of a post above it wants that.
+    #[command(9, frees_space)]
+    fn remove_from_thread(&mut self, cx: &mut Context) {
+        self.limit(Limits { is_removed: true, ..limits(cx) }, cx);
+        if let Some(place) = self.place {
+            let comment = PostRef { author: place.author, post: cx.key() };
+            let notice = Notice::of_comment(comment, place.reply_to);
+            cx.send(&InboxId(place.reply_to.author), &notice.withdrawn());
+        }
+    }
+
+    /// Lists the notification of a restored comment again, unless the comment was removed from its thread.
+    #[command(11)]
+    fn restore_notice(
+        &mut self,
+        cx: &mut Context,
+        /// The beginning of its text: at most 200 characters.
+        excerpt: String,
+    ) {
+        if let Some(place) = self.place.filter(|_| !limits(cx).is_removed) {
+            let comment = PostRef { author: place.author, post: cx.key() };
+            let notice = Notice { excerpt, ..Notice::of_comment(comment, place.reply_to) };
+            cx.send(&InboxId(place.reply_to.author), &Notify { notice });
+        }
+    }
+
+    /// Notes that a moderator has taken the post down or suspended its author, or has undone that.
+    #[command(10)]
+    fn note_taken_down(
+        &mut self,
+        cx: &mut Context,
+        /// Whether it is taken down now.
+        is_taken_down: bool,
+    ) {
+        self.limit(Limits { is_taken_down, ..limits(cx) }, cx);
+    }
+
+    /// Asks for the place of the post in its thread.
+    #[query(5)]
+    fn read_place(&self, cx: &Context) -> ThreadPlace {
+        ThreadPlace {
+            reply_to: self.place.map(|it| it.reply_to),
+            is_restricted: is_restricted(cx),
+            is_hidden: self.is_hidden(cx),
+        }
+    }
+
+    /// Asks who has published the post.
+    #[query(6)]
+    fn find_author(&self, cx: &Context) -> Authorship {
+        let author = limits(cx).restricted_by.or(self.place.map(|it| it.author));
+        let comment =
+            || cx.scan_all::<CommentsBelow>(1).pop().map(|(it, _)| Authorship::Comment(it));
+        let reactor = || cx.scan_all::<Users>(1).pop().map(|((_, it), _)| Authorship::Reactor(it));
+        author
+            .map(Authorship::Author)
+            .or_else(comment)
+            .or_else(reactor)
+            .unwrap_or(Authorship::Unknown)
+    }
+
+    /// Tells that the post is a comment: it is placed below the post that it answers. A repeat changes nothing.
+    #[command(6)]
+    fn open_comment(
+        &mut self,
+        cx: &mut Context,
+        author: UserId,
+        /// The post that it answers.
+        reply_to: PostRef,
+    ) {
+        if self.place.is_none() {
+            self.place = Some(CommentPlace { author, reply_to, told: CommentState::Gone });
+            self.report_to_parent(cx);
+        }
+    }
+
+    /// Tells a post how one of its comments is shown. Comments send this, each in the order of its own changes.
+    #[command(7, frees_space)]
+    fn place_comment(&mut self, cx: &mut Context, comment: PostRef, state: CommentState) {
+        let before = self.comments;
+        if let Some(row) = self.list(comment, state, cx) {
+            *self.comments.of(row.is_deleted) += 1;
+        }
+        self.report_comments(before, cx);
+    }
+
+    /// As [`PlaceComment`], for a comment that is not public: it is listed, and not counted.
+    #[command(12, frees_space)]
+    fn place_restricted(
+        &mut self,
+        cx: &mut Context,
+        comment: PostRef,
+        /// How it is shown to its readers.
+        state: CommentState,
+    ) {
+        let before = self.comments;
+        if self.list(comment, state, cx).is_some() {
+            cx.put::<Uncounted>(&comment.post, &());
+        }
+        self.report_comments(before, cx);
+    }
+
+    /// Asks for the comments on the post.
+    #[query(3)]
+    fn list_comments(
+        &self,
+        cx: &Context,
+        order: CommentOrder,
+        /// The `next` of the page before; begins with the first when not given.
+        cursor: Option<PostId>,
+        /// Most comments wanted: 1 to 100, 20 when not given.
+        #[serde(default)]
+        limit: PageLimit,
+    ) -> Page<CommentEntry, PostId> {
+        let wanted = limit.items() + 1;
+        let rows = match order {
+            CommentOrder::Oldest => {
+                let from = cursor.map_or(PostId::MIN, PostId::next);
+                cx.scan::<CommentsBelow>(&from, wanted)
+            }
+            CommentOrder::Newest => {
+                cx.scan_back::<CommentsBelow>(&cursor.unwrap_or(PostId::MAX), wanted)
+            }
+        };
+
+        let entry = |(post, Comment { author, is_deleted })| CommentEntry {
+            comment: PostRef { author, post },
+            is_deleted,
+        };
+        Page::of_rows(rows, limit.items()).map(entry)
+    }
+
+    /// Asks for the newest comments on the post that are not public.
+    #[query(7)]
+    fn list_restricted(&self, cx: &Context) -> RestrictedComments {
+        let newest = cx.scan_back::<Uncounted>(&PostId::MAX, RESTRICTED_MAX);
+        let comments = newest.into_iter().filter_map(|(post, ())| {
+            let row = cx.get::<CommentsBelow>(&post).filter(|it| !it.is_deleted)?;
+            Some(PostRef { author: row.author, post })
+        });
+        RestrictedComments { comments: comments.collect() }
+    }
+
+    /// Asks which post this one answers.
+    #[query(4)]
+    fn find_parent(&self) -> Parent {
+        Parent { reply_to: self.place.map(|it| it.reply_to) }
+    }
+}
+
+impl ReactedPost {
+    /// Whether threads show it as a gap at most.
+    fn is_hidden(&self, cx: &Context<'_, Self>) -> bool {
+        let Limits { is_removed, is_taken_down, .. } = limits(cx);
+        self.is_deleted || is_removed || is_taken_down
+    }
+
+    fn limit(&mut self, limits: Limits, cx: &mut Context<'_, Self>) {
+        cx.put::<Limited>(&(), &limits);
+        self.report_to_parent(cx);
+    }
+}
+
+/// Whether the post is known not to be public.
+fn is_restricted(cx: &Context<'_, ReactedPost>) -> bool {
+    limits(cx).restricted_by.is_some()
+}
+
+fn limits(cx: &Context<'_, ReactedPost>) -> Limits {
+    cx.get::<Limited>(&()).unwrap_or_default()
+}
+
+/// How many public comments hang on a post. A count or a gap would tell strangers of the others.
+#[data(json)]
+#[derive(Copy, Default)]
+pub struct Below {
+    /// Comments that are not deleted.
+    shown: u32,
+    /// Gaps: deleted comments that have comments of their own.
+    gaps: u32,
+}
+
+/// Where a comment hangs.
+#[data(json)]
+#[derive(Copy)]
+pub struct CommentPlace {
+    /// Who published the comment.
+    pub author: UserId,
+    /// The post that it answers.
+    pub reply_to: PostRef,
+    /// What that post was told last.
+    pub told: CommentState,
+}
+
+/// A comment, or the gap that it left.
+#[data]
+#[derive(Copy)]
+pub struct Comment {
+    pub author: UserId,
+    /// Whether it is deleted.
+    pub is_deleted: bool,
+}
+
+impl Below {
+    /// The comments of one kind, to be changed together with the rows that are counted.
+    fn of(&mut self, is_deleted: bool) -> &mut u32 {
+        if is_deleted { &mut self.gaps } else { &mut self.shown }
+    }
+}
+
+impl ReactedPost {
+    /// Tells the post that this one answers how it is shown there, if that has changed.
+    fn report_to_parent(&mut self, cx: &mut Context<'_, Self>) {
+        let state = match (self.is_hidden(cx), self.comments == Below::default()) {
+            (false, _) => CommentState::Shown,
+            (true, false) => CommentState::Gap,
+            (true, true) => CommentState::Gone,
+        };
+        let Some(place) = self.place.as_mut().filter(|it| it.told != state) else { return };
+
+        place.told = state;
+        place.send(cx);
+    }
+
+    /// Replaces the row of a comment, and takes the former one out of the counts. Returns the new row, not yet counted.
+    fn list(
+        &mut self,
+        comment: PostRef,
+        state: CommentState,
+        cx: &mut Context<'_, Self>,
+    ) -> Option<Comment> {
+        let PostRef { author, post } = comment;
+        let before = cx.get::<CommentsBelow>(&post);
+        if let Some(before) = before {
+            match cx.get::<Uncounted>(&post) {
+                Some(()) => cx.remove::<Uncounted>(&post),
+                None => *self.comments.of(before.is_deleted) -= 1,
+            }
+        }
+        let row = match state {
+            CommentState::Shown => Some(Comment { author, is_deleted: false }),
+            CommentState::Gap => Some(Comment { author, is_deleted: true }),
+            CommentState::Gone => None,
+        };
+        match &row {
+            Some(row) => cx.put::<CommentsBelow>(&post, row),
+            None => cx.remove::<CommentsBelow>(&post),
+        }
+
+        let is_shown = |row: Option<Comment>| row.is_some_and(|it| !it.is_deleted);
+        let change = match (is_shown(before), is_shown(row)) {
+            (false, true) => Some(ThreadChange::Commented(comment)),
+            (true, false) => Some(ThreadChange::CommentDeleted(comment)),
+            (false, false) | (true, true) => None,
+        };
+        if let Some(change) = change {
+            cx.append::<Changes>(&change);
+        }
+        row
+    }
+
+    /// Tells the channel and the post above of a change of the counts.
+    fn report_comments(&mut self, before: Below, cx: &mut Context<'_, Self>) {
+        if self.comments.shown != before.shown {
+            self.counted(cx);
+        }
+        self.report_to_parent(cx);
+    }
+}
+
+impl CommentPlace {
+    /// Tells the post that is answered how the comment is shown, and whether it counts.
+    fn send(self, cx: &mut Context<'_, ReactedPost>) {
+        let (comment, state) = (PostRef { author: self.author, post: cx.key() }, self.told);
+        if is_restricted(cx) && !probe::mutant!(PrivateCommentCounted) {
+            cx.send(&self.reply_to.post, &PlaceRestricted { comment, state });
+        } else {
+            cx.send(&self.reply_to.post, &PlaceComment { comment, state });
+        }
     }
 }

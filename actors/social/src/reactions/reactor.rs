@@ -4,24 +4,24 @@ use std::collections::BTreeSet;
 
 use base::accounts::api::UserId;
 use base::closing::go_on;
-use base::page::{PageLimit, page};
-use base::suspension::{Mark, Suspension, Sweep, forget_suspension};
+use base::page::PageLimit;
+use base::suspension::{Suspension, Sweep, forget_suspension};
 use entity::builtin::prelude::*;
 
 use crate::notifications::api::{InboxId, Notice, Notify, Subject, Withdraw, mark_actor};
 use crate::posts::api::{PostId, PostRef};
-use crate::reactions::post::{
-    AddReaction, Latest, Place, ReactedPost, RemoveReaction, Totals, Users,
-};
-use crate::reactions::thread::{FindReacted, Reacted};
+use crate::reactions::post::{AddReaction, MarkReactor, Place, RemoveReaction, Totals};
 use crate::reactions::types::{
     FOUND_MAX, ForgetPost, OwnError, OwnFound, OwnPage, OwnReaction, PostLiked, PostShared,
-    PostUnliked, PostUnshared, REACTIONS_MAX, ReactError, Reaction, ReactorId, UnreactAll,
+    PostUnliked, PostUnshared, REACTIONS_MAX, ReactError, Reaction, ReactorId,
 };
 
 /// Rows read at once to find reactions to the posts of a page. These are neighbours in time, so mostly it takes one
 /// read.
 const READ_ROWS: usize = 200;
+
+/// Most reactions taken back by one command: each is told to its post.
+const PAGE: usize = 100;
 
 /// A user as one who reacts to posts.
 #[data]
@@ -37,6 +37,13 @@ tables! {
     2: pub GivenLatest "given_latest": (Reaction, Id) => PostRef;
 }
 
+/// A post to which a user has reacted.
+#[data]
+pub struct Reacted {
+    /// Nothing if the user has no reaction to it.
+    pub of: Option<PostRef>,
+}
+
 #[actor("reactions.user", key = ReactorId, tables(Given, GivenLatest, Suspension))]
 impl Reactor {
     /// Reacts to a post. A repeat changes nothing. Whether there is such a post is not asked here.
@@ -45,7 +52,6 @@ impl Reactor {
         &mut self,
         cx: &mut Context,
         of: PostRef,
-        /// How.
         reaction: Reaction,
     ) -> Result<(), ReactError> {
         if cx.get::<Given>(&(of.post, reaction)).is_some() {
@@ -78,15 +84,14 @@ impl Reactor {
         /// Which reaction.
         reaction: Reaction,
     ) {
-        let author = user;
-        let of = PostRef { author, post };
+        let of = PostRef { author: user, post };
         let Some(id) = find(post, reaction, cx) else { return };
         if cx.get::<GivenLatest>(&(reaction, id)) != Some(of) {
             return;
         }
 
         self.remove(post, reaction, id, cx);
-        cx.send(&post, &RemoveReaction { author, user: cx.key().0, reaction });
+        cx.send(&post, &RemoveReaction { author: user, user: cx.key().0, reaction });
     }
 
     #[command(3, frees_space)]
@@ -130,7 +135,6 @@ impl Reactor {
     fn list_own(
         &self,
         cx: &Context,
-        /// In which way.
         reaction: Reaction,
         /// The `next` of the page before; begins with the latest when not given.
         before: Option<Id>,
@@ -141,35 +145,45 @@ impl Reactor {
         let before = (reaction, before.unwrap_or(Id::MAX));
         let mut rows = cx.scan_back::<GivenLatest>(&before, limit.items() + 1);
         rows.retain(|((it, _), _)| *it == reaction);
-        let (rows, next) = page(rows, limit.items());
-        let posts = rows.into_iter().map(|(_, of)| of).collect();
-        OwnPage { posts, next: next.map(|(_, id)| id) }
+        let Page { items, next } = Page::of_rows(rows, limit.items()).map(|(_, of)| of);
+        OwnPage { posts: items, next: next.map(|(_, id)| id) }
     }
 
+    /// Asks for a post to which the user has reacted.
     #[query(3)]
-    fn find_reacted(&self, wanted: FindReacted, cx: &Context) -> Reacted {
-        let of = |it| cx.get::<GivenLatest>(&(it, find(wanted.post, it, cx)?));
+    fn find_reacted(&self, cx: &Context, post: PostId) -> Reacted {
+        let of = |it| cx.get::<GivenLatest>(&(it, find(post, it, cx)?));
         Reacted { of: Reaction::ALL.into_iter().find_map(of) }
     }
 
+    /// Takes back all reactions, page by page, because the account was deleted.
     #[command(4, frees_space)]
-    fn unreact_all(&mut self, all: UnreactAll, cx: &mut Context) -> Result<(), Never> {
+    fn unreact_all(
+        &mut self,
+        cx: &mut Context,
+        /// Whether it is the last time: the first time it comes again later, for requests that were still under way.
+        is_last: bool,
+    ) {
         let given = cx.scan_all::<GivenLatest>(PAGE);
         for ((reaction, _), of) in &given {
-            let unreact = Unreact { user: of.author, post: of.post, reaction: *reaction };
-            self.handle(unreact, cx)?;
+            self.unreact(cx, of.author, of.post, *reaction);
         }
 
         forget_suspension(cx);
-        go_on(!given.is_empty(), all.is_last, |is_last| UnreactAll { is_last }, cx);
-        Ok(())
+        go_on(!given.is_empty(), is_last, |is_last| UnreactAll { is_last }, cx);
     }
 
+    /// Tells the posts to which the user has reacted of a suspension, or of its end.
     #[command(5)]
-    fn sweep_reactions(&mut self, all: SweepReactions, cx: &mut Context) {
+    fn sweep_reactions(
+        &mut self,
+        cx: &mut Context,
+        /// How far it has come.
+        sweep: Sweep,
+    ) {
         let (key, next) = (|id| (PostId(id), Reaction::Like), |sweep| SweepReactions { sweep });
-        let mut rows = all.sweep.page::<Given, _, _>(key, |(post, _)| post.0, next, cx);
-        let mark = all.sweep.mark(cx.key().0);
+        let mut rows = sweep.page::<Given, _, _>(key, |(post, _)| post.0, next, cx);
+        let mark = sweep.mark(cx.key().0);
         for &((_, reaction), Place { id }) in &rows {
             let Some(of) = cx.get::<GivenLatest>(&(reaction, id)) else { continue };
             let category = match reaction {
@@ -198,46 +212,6 @@ fn find(post: PostId, reaction: Reaction, cx: &Context<'_, Reactor>) -> Option<I
     cx.get::<Given>(&(post, reaction)).map(|Place { id }| id)
 }
 
-// Reactor entity: removal of all reactions of a deleted account.
-
-/// Most reactions taken back by one command: each is told to its post.
-const PAGE: usize = 100;
-
-// The likes and shares of a suspended account keep their rows in `Users`, but leave `Latest` and the totals.
-
-/// Tells the posts to which the user has reacted of a suspension, or of its end.
-#[data]
-pub struct SweepReactions {
-    /// How far it has come.
-    pub sweep: Sweep,
-}
-
-#[handlers(reactor)]
-impl ReactedPost {
-    /// Leaves a user's like and share out of the counts, or counts them again. It publishes no event.
-    #[command(13)]
-    fn mark_reactor(
-        &mut self,
-        cx: &mut Context,
-        /// Whom it concerns.
-        mark: Mark,
-    ) {
-        let (Mark { user, is_suspended }, before) = (mark, self.totals);
-        for reaction in [Reaction::Like, Reaction::Share] {
-            let Some(Place { id }) = cx.get::<Users>(&(reaction, user)) else { continue };
-            if is_suspended {
-                self.uncount(reaction, id, cx);
-            } else if cx.get::<Latest>(&(reaction, id)).is_none() {
-                *self.totals.of(reaction) += 1;
-                cx.put::<Latest>(&(reaction, id), &user);
-            }
-        }
-        if self.totals != before && !self.is_deleted {
-            self.counted(cx);
-        }
-    }
-}
-
 // Notices of reactions: authors hear of likes and shares of their posts, one line per post.
 
 pub(super) fn liked(it: &PostLiked) -> Vec<(InboxId, Notify)> {
@@ -257,12 +231,7 @@ pub(super) fn unshared(it: &PostUnshared) -> Vec<(InboxId, Withdraw)> {
 }
 
 /// A fan who changes their mind again and again is told of once: that is what the key is for.
-pub(super) fn notice(
-    category: &'static str,
-    author: UserId,
-    post: PostId,
-    actor: UserId,
-) -> Notice {
+fn notice(category: &'static str, author: UserId, post: PostId, actor: UserId) -> Notice {
     let subject = Some(Subject { author, post });
     let key = format!("{post} {actor}");
     Notice { group: post.to_string(), actor: Some(actor), subject, ..Notice::new(category, key) }

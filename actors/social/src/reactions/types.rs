@@ -1,4 +1,4 @@
-//! Shared types of reactions: ids, limits, replies and refusals.
+//! Events, limits, replies and refusals of reactions.
 
 use std::time::Duration;
 
@@ -107,7 +107,7 @@ impl Key for Reaction {
 /// Most reactions of one kind that a user has at a time: a hundred a day for 27 years.
 pub const REACTIONS_MAX: u32 = 1_000_000;
 
-/// Most posts in one [`FindOwn`]. As many as a page has items.
+/// Most posts in one `FindOwn`. As many as a page has items.
 pub const FOUND_MAX: usize = PAGE_ITEMS_MAX as usize;
 
 /// Reactions to a deleted post that are removed by one record. Each takes two rows and a message.
@@ -132,14 +132,6 @@ pub enum CommentState {
     Gone,
 }
 
-/// Takes back all reactions, page by page, because the account was deleted.
-#[data]
-#[derive(Copy)]
-pub struct UnreactAll {
-    /// Whether it is the last time: the first time it comes again later, for requests that were still under way.
-    pub is_last: bool,
-}
-
 /// How many users have reacted to a post in public, and how many comments it has.
 #[data(json)]
 #[derive(Copy, Default)]
@@ -152,16 +144,7 @@ pub struct PostCounts {
     pub comments: u32,
 }
 
-/// Some of the users who have reacted to a post.
-#[data]
-pub struct ReactorsPage {
-    /// The latest first, at most as many as wanted.
-    pub users: Vec<UserId>,
-    /// Where to go on (`before`), when there are more.
-    pub next: Option<Id>,
-}
-
-/// Most comments in one answer to [`ListRestricted`]. Those of all items of a page are read in one step.
+/// Most comments in one answer to `ListRestricted`. Those of all items of a page are read in one step.
 pub const RESTRICTED_MAX: usize = 10;
 
 /// Comments that are not public, and not deleted.
@@ -182,15 +165,6 @@ pub enum CommentOrder {
     Newest,
 }
 
-/// Some of the comments on a post.
-#[data]
-pub struct CommentsPage {
-    /// In the order wanted, at most as many as wanted.
-    pub comments: Vec<CommentEntry>,
-    /// Where to go on (`cursor`), when there are more.
-    pub next: Option<PostId>,
-}
-
 /// A comment, or the gap that it left.
 #[data]
 #[derive(Copy)]
@@ -200,7 +174,7 @@ pub struct CommentEntry {
     pub is_deleted: bool,
 }
 
-/// What a post answers.
+/// The parent of a post in its thread.
 #[data]
 pub struct Parent {
     /// Nothing if the post is no comment.
@@ -213,7 +187,7 @@ pub struct ForgetPost {
     pub post: PostId,
 }
 
-/// How a user has reacted.
+/// A user's reactions to some posts.
 #[data]
 pub struct OwnFound {
     /// In the order of posts; at most three for each that was asked for.
@@ -224,9 +198,7 @@ pub struct OwnFound {
 #[data]
 #[derive(Copy)]
 pub struct OwnReaction {
-    /// To which post.
     pub post: PostId,
-    /// How.
     pub reaction: Reaction,
 }
 
@@ -235,7 +207,7 @@ pub struct OwnReaction {
 pub struct OwnPage {
     /// The latest reaction first, at most as many as wanted.
     pub posts: Vec<PostRef>,
-    /// Where to go on (`before`), when there are more.
+    /// The cursor of the next page.
     pub next: Option<Id>,
 }
 

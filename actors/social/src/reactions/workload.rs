@@ -151,7 +151,7 @@ fn reactors(
     loop {
         let list = ListReactors { reaction, before, limit: PageLimit::default() };
         let page = view.ask(&post, &list)?;
-        for user in page.users {
+        for user in page.items {
             holds(found.insert(user), || format!("{user} is there twice"))?;
         }
         before = page.next;
