@@ -14,7 +14,7 @@ pub const PAUSE: Duration = Duration::from_secs(1);
 /// [`CLOSED_SETTLES_AFTER`].
 ///
 /// `next` makes the command that removes a page. Its argument says whether this is the final pass.
-pub fn go_on<E: Entity, C: Command<Kind = E::Kind>>(
+pub fn go_on<E: Entity, C: Command<Kind = E>>(
     had_some: bool,
     is_last: bool,
     next: fn(bool) -> C,

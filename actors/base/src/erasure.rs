@@ -33,7 +33,6 @@ pub enum TextSource {
 /// Selects the events of deleted accounts.
 #[data]
 pub struct Erasure {
-    /// The accounts.
     pub users: Vec<UserId>,
     /// The names of the events that are erased.
     pub events: Vec<String>,

@@ -15,15 +15,8 @@ pub const PARTLY_DONE: ProblemClass = ProblemClass { status: 409, code: "partly_
 pub const UNFINISHED: ProblemClass = ProblemClass { status: 503, code: "outcome_unknown" };
 
 /// Turns a refusal that follows a change into [`PARTLY_DONE`], which names it.
-pub fn partly_done(stop: impl Into<Problem>) -> Problem {
-    match stop.into() {
-        problem => after_change(problem),
-        Problem::Suspended => Problem::Suspended,
-    }
-}
-
-/// As [`partly_done`], outside of an operation.
-pub fn after_change(problem: Problem) -> Problem {
+pub fn partly_done(refusal: impl Into<Problem>) -> Problem {
+    let problem: Problem = refusal.into();
     if problem.class == PARTLY_DONE {
         return problem;
     }
@@ -33,21 +26,15 @@ pub fn after_change(problem: Problem) -> Problem {
     ))
 }
 
-/// Asks until the messages of an accepted command have had their effect.
-///
-/// # Errors
-///
-/// Those of `ask`, or [`UNFINISHED`] if it takes too long.
-pub async fn await_messages<T>(
+/// Asks until the messages of an accepted command have had their effect. Fails with [`UNFINISHED`] if that takes too long.
+pub async fn await_messages<T, F: Future<Output = Result<Option<T>, Problem>>>(
     cx: &RequestContext,
-    ask: impl Fn(&RequestContext) -> Result<Option<T>, Problem>,
+    ask: impl Fn() -> F,
 ) -> Result<T, Problem> {
     let detail =
         "The request is accepted, and has not ended yet. Repeat it with the same Idempotency-Key.";
     poll(cx, ask).await?.ok_or_else(|| UNFINISHED.because(detail))
 }
-
-// Polling: operations that wait ask again until messages between entities have had their effect.
 
 /// Most questions: 1.6 seconds with the pauses between them.
 pub const ASKS_MAX: u32 = 20;
@@ -75,27 +62,24 @@ pub struct Delivery {
 
 /// Waits until the entities of a key have handled all that was sent to them by the command that made an id with `cx.id()`.
 /// It commits nothing, and does not wait for an id that no shard has made.
-///
-/// # Errors
-///
-/// [`UNDELIVERED`] if that is not known within two seconds.
+/// Fails with [`UNDELIVERED`] if that is not known within two seconds.
 pub async fn await_delivery(id: Id, to: &impl Key, cx: &RequestContext) -> Result<(), Problem> {
-    let question = || Delivery { shard: id.shard(), key: to.to_bytes() };
+    let question = Delivery { shard: id.shard(), key: to.to_bytes() };
     let detail = "Messages between shards are delayed, so this cannot be answered now. Try again.";
-    let answer = cx.ask_view::<_, bool>(DELIVERY_VIEW, question).await?;
+    let answer = cx.ask_view::<_, bool>(DELIVERY_VIEW, &question).await?;
     answer.map(drop).ok_or_else(|| UNDELIVERED.because(detail))
 }
 
 /// Asks until there is an answer; none when it takes too long.
-pub async fn poll<T>(
+pub async fn poll<T, F: Future<Output = Result<Option<T>, Problem>>>(
     cx: &RequestContext,
-    ask: impl Fn(&RequestContext) -> Result<Option<T>, Problem>,
+    ask: impl Fn() -> F,
 ) -> Result<Option<T>, Problem> {
     for retries in 0..ASKS_MAX - 1 {
-        if let Some(answer) = ask(cx).await? {
+        if let Some(answer) = ask().await? {
             return Ok(Some(answer));
         }
         cx.pause(Backoff::new(PAUSE_MIN, PAUSE_MAX).delay(retries)).await?;
     }
-    ask(cx).await
+    ask().await
 }

@@ -65,15 +65,6 @@ impl From<PageLimit> for u32 {
     }
 }
 
-/// Makes a page of `rows`, which were read with a limit of `items_max + 1`: at most `items_max` of
-/// them, and the key of the last one when more follow.
-pub fn page<K: Clone, R>(mut rows: Vec<(K, R)>, items_max: usize) -> (Vec<(K, R)>, Option<K>) {
-    let is_cut = rows.len() > items_max;
-    rows.truncate(items_max);
-    let next = rows.last().filter(|_| is_cut).map(|(key, _)| key.clone());
-    (rows, next)
-}
-
 /// Most reads for one page of a list that leaves out some of its items. Bounds the steps of an operation.
 pub const READS_MAX: usize = 5;
 
@@ -81,15 +72,15 @@ pub const READS_MAX: usize = 5;
 /// full. It may still have fewer items than wanted after [`READS_MAX`] reads; `next` tells whether more follow.
 ///
 /// `read` gets the cursor and how many items are still wanted, and yields what is left of them with the next cursor.
-pub fn fill<K, T>(
+pub async fn fill<K, T, F: Future<Output = Result<(Vec<T>, Option<K>), Problem>>>(
     mut cursor: Option<K>,
     limit: PageLimit,
-    mut read: impl FnMut(Option<K>, PageLimit) -> Result<(Vec<T>, Option<K>), Problem>,
+    read: impl Fn(Option<K>, PageLimit) -> F,
 ) -> Result<(Vec<T>, Option<K>), Problem> {
     let mut items = Vec::new();
     for _ in 0..READS_MAX {
         let Some(left) = limit.left(items.len()) else { break };
-        let (found, next) = read(cursor.take(), left)?;
+        let (found, next) = read(cursor.take(), left).await?;
         items.extend(found);
         cursor = next;
         if cursor.is_none() {

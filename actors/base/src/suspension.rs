@@ -49,7 +49,7 @@ impl Sweep {
     /// Reads a page and schedules the `next` one. A sweep ends when one in the other direction has begun.
     ///
     /// `key` and `id` convert between the keys of the table and positions.
-    pub fn page<T: Table, E: Entity, C: Command<Kind = E::Kind>>(
+    pub fn page<T: Table, E: Entity, C: Command<Kind = E>>(
         self,
         key: impl FnOnce(Id) -> T::Key,
         id: impl FnOnce(&T::Key) -> Id,
@@ -103,13 +103,13 @@ pub fn unmark<E: Entity>(user: UserId, cx: &mut Context<'_, E>) -> bool {
 }
 
 /// How many users the entity leaves out of its count.
-pub fn marked_count<E: Entity>(view: &Context<'_, E>) -> u32 {
-    view.get::<MarkedCount>(&()).unwrap_or(0)
+pub fn marked_count<E: Entity>(cx: &Context<'_, E>) -> u32 {
+    cx.get::<MarkedCount>(&()).unwrap_or(0)
 }
 
 /// Whether the account of the entity's user is suspended.
-pub fn is_suspended<E: Entity>(view: &Context<'_, E>) -> bool {
-    view.get::<Suspension>(&()).is_some()
+pub fn is_suspended<E: Entity>(cx: &Context<'_, E>) -> bool {
+    cx.get::<Suspension>(&()).is_some()
 }
 
 /// Forgets that a deleted account was suspended.

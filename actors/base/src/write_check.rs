@@ -46,23 +46,18 @@ pub struct WriteDraft {
 }
 
 /// Has a draft checked, if the operator has set a check. Call it before the first command of the operation.
-///
-/// # Errors
-///
-/// [`Stop`], with one of [`CHECK_PROBLEMS`].
+/// Fails with one of [`CHECK_PROBLEMS`].
 pub async fn check_write(
     kind: WriteKind,
     draft: &impl Serialize,
     cx: &RequestContext,
 ) -> Result<(), Problem> {
     let author = cx.account()?;
-    if cx.ask_view::<(), bool>(NEEDED_VIEW, || ()).await? != Some(true) {
+    if cx.ask_view::<(), bool>(NEEDED_VIEW, &()).await? != Some(true) {
         return Ok(());
     }
-    let question = || {
-        let [name, data] = [serde_json::to_string(&kind), serde_json::to_string(draft)]
-            .map(|it| it.expect("plain data has a JSON form"));
-        WriteDraft { kind, json: format!(r#"{{"type":{name},"author":"{author}","data":{data}}}"#) }
-    };
-    cx.ask_view::<_, ()>(VIEW, question).await.map(drop)
+    let [name, data] = [serde_json::to_string(&kind), serde_json::to_string(draft)]
+        .map(|it| it.expect("plain data has a JSON form"));
+    let json = format!(r#"{{"type":{name},"author":"{author}","data":{data}}}"#);
+    cx.ask_view::<_, ()>(VIEW, &WriteDraft { kind, json }).await.map(drop)
 }

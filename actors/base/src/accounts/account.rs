@@ -1,25 +1,30 @@
-//! Account entity: password, sessions, status and deletion.
+//! Account entity: password, sessions, profile, second factor, standing and deletion. Handle entity: the owner of a name.
 
 use std::time::Duration;
 
 use entity::builtin::prelude::*;
+use entity::search::{Document, Related, Searchable};
+use entity::{Command, Kind};
 
-use crate::accounts::external::{ExternalIdRows, release_external_id};
-use crate::accounts::handle::{Confirm, HandleChanges, ReleaseHandle, Reserve, changes};
 use crate::accounts::handle_name::HandleName;
-use crate::accounts::profile::{Abouts, AccountCustomChanged, Names, UserProfile, remove_profile};
+use crate::accounts::profile::{
+    AboutRow, Abouts, NameRow, Names, PatchProfile, ProfileLink, PutProfile, UserProfile, written,
+};
 use crate::accounts::second_factor::{
-    CodeDigest, SecondFactors, cancel_set_up, has_second_factor, remove_second_factor, use_code,
+    CodeDigest, CodeOutcome, SecondFactor, SecondFactorView, SecondFactors, TotpKey,
 };
 use crate::accounts::token::{Digest, Secret, Token};
 use crate::accounts::types::{
-    AccountClosed, AccountOpened, AccountStatus, AdmissionError, ChangePassword, Close,
-    CredentialsError, EndSessionError, FactorCodeError, HANDLE_KEPT, HandleReserved, HandleTaken,
-    LABEL_CHARS_MAX, Open, OpenError, Opened, OwnSessionError, PASSWORD_HASH_BYTES_MAX,
-    PasswordHash, ProfileError, RESET_ATTEMPTS_MAX, RESET_TTL, ResetOutcome, SESSION_TTL,
-    SESSIONS_MAX, SessionId, SessionList, SessionView, StartSession, StartSessionError, UserId,
-    VerifySessionError,
+    AccountClosed, AccountCustomChanged, AccountNameChanged, AccountOpened, AccountProfile,
+    AccountStatus, AdmissionError, ChangePassword, Close, CredentialsError, EndSessionError,
+    FactorCodeError, FindOwnerError, HANDLE_CHANGES_MAX, HANDLE_KEPT, LABEL_CHARS_MAX, Open,
+    OpenError, Opened, OwnSessionError, PASSWORD_HASH_BYTES_MAX, PasswordHash, ProfileError,
+    PutProfileError, RESERVATION_TTL, RESET_ATTEMPTS_MAX, RESET_TTL, ReleaseExternalId,
+    ResetOutcome, SESSION_TTL, SESSIONS_MAX, SecondFactorError, SessionId, SessionList,
+    SessionView, StartSessionError, TakenError, UserExternalId, UserId, VerifySessionError,
 };
+use crate::sagas::api::SagaId;
+use crate::version::{field, is_outdated};
 
 /// An account, from its reservation to its deletion.
 #[data(json)]
@@ -59,27 +64,41 @@ tables! {
     6: pub Standings "standings": () => Standing;
 }
 
-/// One session.
+event! {
+    PasswordChanged "accounts.password_changed"
+    SessionsEnded "accounts.sessions_ended"
+    LockChanged "accounts.lock_changed"
+    StandingChanged "accounts.standing_changed"
+}
+
 #[data]
 pub struct Session {
     /// The digest of its token's secret.
     pub digest: Digest,
     /// The name that its owner sees.
     pub label: String,
-    /// When it started.
     pub created_at: Time,
     /// When it ends by itself.
     pub expires_at: Time,
 }
 
+/// Starts a session. Beyond [`SESSIONS_MAX`] of them the oldest ends. Refused if the password alone is not enough: see
+/// [`AdmitSession`].
+#[data]
+pub struct StartSession {
+    /// The digest of its token's secret.
+    pub digest: Digest,
+    /// The name that its owner sees, at most [`LABEL_CHARS_MAX`] characters.
+    pub label: String,
+}
+
 #[actor(
     "accounts.account", key = UserId, id = 1, tables(Sessions, HandleChanges, ResetCodes, Names,
-    Abouts, Standings, SecondFactors, ExternalIdRows), handlers(external, handle, migration,
-    profile, second_factor)
+    Abouts, Standings, SecondFactors, ExternalIdRows), handlers(external, handle)
 )]
 impl Account {
     #[command(1)]
-    fn open(&mut self, open: Open, cx: &mut Context) -> Result<Opened, OpenError> {
+    pub(super) fn open(&mut self, open: Open, cx: &mut Context) -> Result<Opened, OpenError> {
         match self.handle_name() {
             Some(handle) if *handle == open.handle => return Ok(Opened::Before),
             Some(_) => return Err(OpenError::OtherHandle),
@@ -93,8 +112,9 @@ impl Account {
         Ok(Opened::Now)
     }
 
+    /// Tells an account that its handle is reserved: it confirms. A repeat changes nothing.
     #[command(2)]
-    fn handle_reserved(&mut self, _: HandleReserved, cx: &mut Context) {
+    fn handle_reserved(&mut self, cx: &mut Context) {
         if let Self::Opening { handle, .. } = self {
             cx.send_or(handle, &Confirm { account: cx.key() }, &HandleTaken {});
         }
@@ -115,8 +135,9 @@ impl Account {
         }
     }
 
+    /// Tells an account that its [`Reserve`] or [`Confirm`] was refused: it is refused for ever.
     #[command(4)]
-    fn handle_taken(&mut self, _: HandleTaken, cx: &mut Context) {
+    fn handle_taken(&mut self, cx: &mut Context) {
         if let Self::Opening { handle, .. } = self.clone() {
             *self = Self::Refused { handle };
             if cx.get::<Names>(&()).is_some() {
@@ -154,7 +175,7 @@ impl Account {
         Ok(())
     }
 
-    /// Asks how far an account is.
+    /// Asks for the status of an account.
     #[query(1)]
     fn status(&self) -> AccountStatus {
         match self {
@@ -165,7 +186,7 @@ impl Account {
         }
     }
 
-    /// Asks for what a password is checked against. Never leaves the cluster.
+    /// Asks for the password hash. Never leaves the cluster.
     #[query(2)]
     fn credentials(&self) -> Result<PasswordHash, ProfileError> {
         match self {
@@ -242,10 +263,10 @@ impl Account {
         if self.password_hash().is_some_and(|it| *it != password_hash) {
             return Ok(None);
         }
-        self.handle(admit, cx).map(Some)
+        self.admit_session(cx, admit.start, admit.proof).map(Some)
     }
 
-    /// Replaces what the password is checked against by another hash of the same password. Changes nothing if that is
+    /// Replaces the password hash by another one of the same password. Changes nothing if that is
     /// no longer `from`.
     #[command(7, frees_space)]
     fn replace_password_hash(
@@ -270,9 +291,7 @@ impl Account {
         change: ChangePassword,
         cx: &mut Context,
     ) -> Result<(), CredentialsError> {
-        let keeping =
-            ChangePasswordKeeping { change, keep_sessions: false, keep_access_keys: false };
-        self.handle(keeping, cx)
+        self.change_password_keeping(cx, change, false, false)
     }
 
     /// As [`ChangePassword`], but sessions or access keys may stay.
@@ -315,7 +334,8 @@ impl Account {
         if let Err(denial) = check_standing(cx) {
             return Ok(Admission::Denied(denial));
         }
-        self.handle(keeping, cx)?;
+        let ChangePasswordKeeping { change, keep_sessions, keep_access_keys } = keeping;
+        self.change_password_keeping(cx, change, keep_sessions, keep_access_keys)?;
         let start = StartSession { digest, label: String::new() };
         Ok(Admission::Started(add_session(start, cx)))
     }
@@ -397,7 +417,7 @@ impl Account {
     #[data(release = 5)]
     fn force_close(&mut self, cx: &mut Context) {
         if let Some(password_hash) = self.password_hash().cloned() {
-            self.handle(Close { password_hash }, cx).expect("it is the account's own hash");
+            self.close(Close { password_hash }, cx).expect("it is the account's own hash");
         }
     }
 
@@ -466,7 +486,7 @@ impl Account {
         /// The standing that the account is to have.
         standing: Standing,
     ) -> Result<(), ProfileError> {
-        if self.answer(ReadStanding {}, cx)? == standing {
+        if self.read_standing(cx)? == standing {
             return Ok(());
         }
 
@@ -490,7 +510,7 @@ impl Account {
         /// Handle and password hash.
         open: Open,
     ) -> Result<Opened, OpenError> {
-        let opened = self.handle(open, cx)?;
+        let opened = self.open(open, cx)?;
         if opened == Opened::Now {
             cx.put::<Standings>(&(), &Standing::Pending);
         }
@@ -517,6 +537,149 @@ impl Account {
             self.close_and_free_handle(cx);
         }
     }
+
+    #[command(15)]
+    fn put_profile(&mut self, put: PutProfile, cx: &mut Context) -> Result<(), PutProfileError> {
+        let Self::Active { .. } = self else { return Err(PutProfileError::NotActive) };
+        put.check()?;
+
+        let PutProfile { display_name, about, avatar, links, is_locked } = put;
+        let display_name = written(display_name);
+        announce_name(display_name.as_deref(), avatar, cx);
+        let NameRow { is_locked: was_locked, banner, custom, .. } =
+            cx.get::<Names>(&()).unwrap_or_default();
+        if was_locked != is_locked {
+            lock_changed(is_locked, cx);
+        }
+        cx.put::<Names>(&(), &NameRow { display_name, avatar, banner, is_locked, custom });
+        let trim = |ProfileLink { label, url }| ProfileLink {
+            label: label.trim().to_owned(),
+            url: url.trim().to_owned(),
+        };
+        let links = links.into_iter().map(trim).collect();
+        cx.put::<Abouts>(&(), &AboutRow { about: written(about), links });
+        Ok(())
+    }
+
+    #[command(31)]
+    fn patch_profile(
+        &mut self,
+        patch: PatchProfile,
+        cx: &mut Context,
+    ) -> Result<UserProfile, PutProfileError> {
+        let old = self.whole_profile(cx).or(Err(PutProfileError::NotActive))?;
+        let current = || {
+            vec![
+                field("display_name", &old.display_name),
+                field("about", &old.about),
+                field("avatar", &old.avatar),
+                field("banner", &old.banner),
+                field("links", &old.links),
+                field("is_locked", &old.is_locked),
+                field("custom", &old.custom),
+            ]
+        };
+        if is_outdated(patch.if_match.as_deref(), current) {
+            return Err(PutProfileError::Outdated);
+        }
+
+        let put = PutProfile {
+            display_name: patch.display_name.unwrap_or(old.display_name),
+            about: patch.about.unwrap_or(old.about),
+            avatar: patch.avatar.unwrap_or(old.avatar),
+            links: patch.links.map_or(old.links, Option::unwrap_or_default),
+            is_locked: patch.is_locked.map_or(old.is_locked, Option::unwrap_or_default),
+        };
+        self.put_profile(put, cx)?;
+        if patch.banner.is_some() || patch.custom.is_some() {
+            let banner = patch.banner.unwrap_or(old.banner);
+            let custom = patch.custom.unwrap_or(old.custom);
+            let names = cx.get::<Names>(&()).expect("it was just written");
+            if custom != names.custom {
+                cx.publish(&AccountCustomChanged { user: cx.key(), custom: custom.clone() });
+            }
+            cx.put::<Names>(&(), &NameRow { banner, custom, ..names });
+        }
+        Ok(self.whole_profile(cx).expect("the account is active"))
+    }
+
+    /// Asks what everybody may know of an account. A pending or suspended account is unknown.
+    #[query(4)]
+    fn profile(&self, cx: &Context) -> Result<AccountProfile, ProfileError> {
+        check_shown(cx)?;
+        self.short_profile(cx)
+    }
+
+    /// Asks for the whole profile.
+    #[query(6, json)]
+    fn read_profile(&self, cx: &Context) -> Result<UserProfile, ProfileError> {
+        check_shown(cx)?;
+        self.whole_profile(cx)
+    }
+
+    /// Publishes the lock of the account, if it has one.
+    #[command(50)]
+    #[data(release = 5)]
+    fn announce_lock(&mut self, cx: &mut Context) {
+        if cx.get::<Names>(&()).is_some_and(|it| it.is_locked) {
+            lock_changed(true, cx);
+        }
+    }
+
+    /// Stores the key of a second factor, which is off until it is confirmed. Replaces a key that was never confirmed.
+    #[command(20)]
+    fn begin_second_factor(
+        &mut self,
+        cx: &mut Context,
+        key: TotpKey,
+    ) -> Result<(), SecondFactorError> {
+        let Self::Active { .. } = self else { return Err(SecondFactorError::NotActive) };
+        if has_second_factor(cx) {
+            return Err(SecondFactorError::On);
+        }
+
+        cx.put::<SecondFactors>(&(), &SecondFactor::new(&key));
+        Ok(())
+    }
+
+    /// Replaces the recovery codes and turns the second factor on, if the code is right.
+    #[command(21)]
+    fn issue_recovery_codes(
+        &mut self,
+        cx: &mut Context,
+        /// A code of the second factor.
+        code: CodeDigest,
+        /// Digests of the new codes, `RECOVERY_CODES_MAX` of them.
+        digests: Vec<Digest>,
+        /// Whether the second factor has to be on already; otherwise it has to be unconfirmed.
+        is_renewal: bool,
+    ) -> Result<CodeOutcome, SecondFactorError> {
+        let mut factor = cx.get::<SecondFactors>(&()).ok_or(SecondFactorError::Off)?;
+        if factor.is_on != is_renewal {
+            return Err(if factor.is_on { SecondFactorError::On } else { SecondFactorError::Off });
+        }
+
+        let used = factor.use_code(&code, cx.now());
+        if used.is_ok() {
+            (factor.is_on, factor.recovery_codes) = (true, digests);
+        }
+        cx.put::<SecondFactors>(&(), &factor);
+        Ok(used.map_or_else(CodeOutcome::Refused, |()| CodeOutcome::Accepted))
+    }
+
+    /// Removes the second factor with its recovery codes. A repeat changes nothing.
+    #[command(22, frees_space)]
+    fn remove_second_factor(&mut self, cx: &mut Context) {
+        remove_second_factor(cx);
+    }
+
+    /// Asks whether the account has a second factor.
+    #[query(9, json)]
+    fn read_second_factor(&self, cx: &Context) -> SecondFactorView {
+        let factor = cx.get::<SecondFactors>(&());
+        let (is_on, left) = factor.map_or((false, 0), |it| (it.is_on, it.recovery_codes.len()));
+        SecondFactorView { is_on, recovery_codes_left: left as u64 }
+    }
 }
 
 impl Account {
@@ -530,7 +693,7 @@ impl Account {
         }
     }
 
-    pub(super) fn check(&self, start: &StartSession) -> Result<(), StartSessionError> {
+    fn check(&self, start: &StartSession) -> Result<(), StartSessionError> {
         let Self::Active { .. } = self else { return Err(StartSessionError::NotActive) };
         check_label(&start.label)
     }
@@ -595,7 +758,7 @@ fn surplus(sessions: Vec<(SessionId, Session)>, now: Time) -> Vec<SessionId> {
     expired.iter().chain(oldest).map(|(session, _)| *session).collect()
 }
 
-// Account entity: sessions of accounts that a password alone does not open.
+// Sessions of accounts that a password alone does not open.
 //
 // `StartSession` refuses an account that is pending, suspended, or has a second factor. Operations then send
 // `AdmitSession`, which takes a proof and names the reason.
@@ -603,7 +766,6 @@ fn surplus(sessions: Vec<(SessionId, Session)>, now: Time) -> Vec<SessionId> {
 /// A client's credentials besides the password.
 #[data]
 pub enum Proof {
-    /// Nothing.
     None,
     /// A session of the account, which the new one replaces.
     Session,
@@ -665,7 +827,7 @@ pub(super) async fn admit(
     Ok(Token { user, session, secret })
 }
 
-// Account entity: change of the password, reset codes, and deletion.
+// Change of the password, reset codes, and deletion.
 
 /// An account has another password, by a change or a reset.
 #[data(json)]
@@ -676,7 +838,6 @@ pub struct PasswordChanged {
     pub keep_access_keys: bool,
 }
 
-/// A reset code.
 #[data]
 pub struct ResetCodeRow {
     /// The digest of the code.
@@ -689,7 +850,7 @@ pub struct ResetCodeRow {
 
 impl Account {
     /// The password hash of an active account.
-    pub(super) fn password_hash(&mut self) -> Option<&mut PasswordHash> {
+    fn password_hash(&mut self) -> Option<&mut PasswordHash> {
         match self {
             Self::Active { password_hash, .. } => Some(password_hash),
             Self::Nobody | Self::Opening { .. } | Self::Refused { .. } => None,
@@ -725,7 +886,7 @@ fn cancel_pending(cx: &mut Context<'_, Account>) {
     cancel_set_up(cx);
 }
 
-// Account entity: short sessions, and the rotation of a session's token.
+// Short sessions, and the rotation of a session's token.
 //
 // A rotation stores a second row with the same `created_at`, and lets the first one expire early.
 
@@ -774,7 +935,7 @@ fn is_replaced(session: SessionId, row: &Session) -> bool {
     row.expires_at < session.expires_at()
 }
 
-// Account entity: the standing, which decides whether an account may be used.
+// The standing, which decides whether an account may be used.
 //
 // An account that is not `Standing::Active` has no sessions, starts none, and has no profile for others. The
 // gateway accepts access keys only of accounts with a profile.
@@ -808,7 +969,7 @@ pub struct StandingChanged {
 }
 
 /// The standing of the account.
-pub(super) fn standing(cx: &Context<'_, Account>) -> Standing {
+fn standing(cx: &Context<'_, Account>) -> Standing {
     cx.get::<Standings>(&()).unwrap_or(Standing::Active)
 }
 
@@ -819,28 +980,40 @@ fn remove_standing(cx: &mut Context<'_, Account>) {
     }
 }
 
-// Account entity: the rejection of a pending account.
-
 impl Account {
     /// Deletes the account if it is active, without keeping its handle.
     pub(super) fn close_and_free_handle(&mut self, cx: &mut Context<'_, Self>) {
         if let Self::Active { handle, password_hash, .. } = self.clone() {
             // It comes before the message of `Close`, which would keep the handle for the account.
             cx.send(&handle, &ReleaseHandle { account: cx.key(), until: cx.now() });
-            self.handle(Close { password_hash }, cx).expect("it is the account's own hash");
+            self.close(Close { password_hash }, cx).expect("it is the account's own hash");
         }
     }
 }
 
-// Account entity: the event of a lock, and the message to follows when an account is unlocked.
-//
-// Follows depend on accounts, so their contract cannot be imported here, and its one command that accounts send is
-// declared again. The event cannot stand in for it before release 5 is finalized. `golden/profile.txt` decodes the
-// message by the real contract, so the two cannot drift apart.
+/// The kind `follows.follower`, as far as accounts use it.
+///
+/// Follows depend on accounts, so the one command that accounts send to it is declared again. [`LockChanged`] cannot stand
+/// in for it before release 5 is finalized. `golden/profile.txt` decodes the message with the real kind, so the two cannot
+/// drift apart.
+enum Followers {}
+
+impl Kind for Followers {
+    const NAME: &'static str = "follows.follower";
+    const TAG: u16 = 10;
+    type Key = UserId;
+}
 
 /// Accepts all pending follow requests.
-#[data(json)]
+#[data]
 struct AcceptAll {}
+
+impl Command for AcceptAll {
+    type Kind = Followers;
+    const TAG: u16 = 10;
+    type Reply = ();
+    type Error = Never;
+}
 
 /// An account was locked or unlocked.
 #[data(json, release = 5)]
@@ -852,9 +1025,291 @@ pub struct LockChanged {
 }
 
 /// Publishes a lock or its end, which also accepts the pending follow requests.
-pub(super) fn lock_changed(is_locked: bool, cx: &mut Context<'_, Account>) {
+fn lock_changed(is_locked: bool, cx: &mut Context<'_, Account>) {
     if !is_locked {
         cx.send(&cx.key(), &AcceptAll {});
     }
     cx.publish(&LockChanged { user: cx.key(), is_locked });
+}
+
+// Profiles.
+
+impl Account {
+    /// The whole profile, whatever the standing is.
+    fn whole_profile(&self, cx: &Context<'_, Self>) -> Result<UserProfile, ProfileError> {
+        let AccountProfile { user, handle, created_at, display_name, avatar, is_locked, custom } =
+            self.short_profile(cx)?;
+        let AboutRow { about, links } = cx.get::<Abouts>(&()).unwrap_or_default();
+        Ok(UserProfile {
+            user,
+            handle,
+            created_at,
+            display_name,
+            about,
+            avatar,
+            banner: cx.get::<Names>(&()).and_then(|it| it.banner),
+            links,
+            is_locked,
+            custom,
+        })
+    }
+
+    fn short_profile(&self, cx: &Context<'_, Self>) -> Result<AccountProfile, ProfileError> {
+        let Self::Active { handle, created_at, .. } = self else {
+            return Err(ProfileError::Unknown);
+        };
+        let NameRow { display_name, avatar, is_locked, custom, .. } =
+            cx.get::<Names>(&()).unwrap_or_default();
+        let (user, handle, created_at) = (cx.key(), handle.clone(), *created_at);
+        Ok(AccountProfile { user, handle, created_at, display_name, avatar, is_locked, custom })
+    }
+}
+
+/// Publishes a display name or picture that differs from the stored one.
+fn announce_name(display_name: Option<&str>, avatar: Option<Id>, cx: &mut Context<'_, Account>) {
+    let old = cx.get::<Names>(&()).unwrap_or_default();
+    if (display_name, avatar) != (old.display_name.as_deref(), old.avatar) {
+        cx.publish(&AccountNameChanged { user: cx.key() });
+    }
+}
+
+/// Others see a pending or suspended account as they see a deleted one.
+fn check_shown(cx: &Context<'_, Account>) -> Result<(), ProfileError> {
+    (standing(cx) == Standing::Active).then_some(()).ok_or(ProfileError::Unknown)
+}
+
+/// Removes the profile, because the account is deleted.
+fn remove_profile(cx: &mut Context<'_, Account>) {
+    cx.remove::<Names>(&());
+    cx.remove::<Abouts>(&());
+}
+
+// The second factor.
+
+/// Whether a log-in needs a code.
+fn has_second_factor(cx: &Context<'_, Account>) -> bool {
+    cx.get::<SecondFactors>(&()).is_some_and(|it| it.is_on)
+}
+
+/// Uses up a right code, or counts a wrong one.
+fn use_code(code: &CodeDigest, cx: &mut Context<'_, Account>) -> Result<(), FactorCodeError> {
+    let mut factor = cx.get::<SecondFactors>(&()).ok_or(FactorCodeError::Wrong)?;
+    let used = factor.use_code(code, cx.now());
+    cx.put::<SecondFactors>(&(), &factor);
+    used
+}
+
+/// Removes the second factor, if there is one.
+fn remove_second_factor(cx: &mut Context<'_, Account>) {
+    if cx.get::<SecondFactors>(&()).is_some() {
+        cx.remove::<SecondFactors>(&());
+    }
+}
+
+/// Removes a key that was never confirmed.
+fn cancel_set_up(cx: &mut Context<'_, Account>) {
+    if !has_second_factor(cx) {
+        remove_second_factor(cx);
+    }
+}
+
+// Changes of its handle.
+
+tables! {
+    /// The changes of the handle, by their sagas, as long as they count.
+    2: pub HandleChanges "handle_changes": SagaId => HandleChangeRow;
+}
+
+/// One change of the handle.
+#[data]
+pub struct HandleChangeRow {
+    /// The handle that the account gives up.
+    pub from: HandleName,
+    /// The handle that it is to have.
+    pub to: HandleName,
+    /// Until when `from` is kept for the account, and the change counts.
+    pub kept_until: Time,
+    pub stage: Stage,
+}
+
+/// The stage of a change of the handle.
+#[data]
+#[derive(Copy)]
+pub enum Stage {
+    /// The account has the old handle, and may own the new one as well.
+    Claiming,
+    /// The account has the new handle, and may own the old one as well.
+    Releasing,
+    /// It is over.
+    Over,
+}
+
+/// All changes that are known, oldest first.
+pub(super) fn changes(cx: &Context<'_, Account>) -> Vec<(SagaId, HandleChangeRow)> {
+    cx.scan_all::<HandleChanges>(HANDLE_CHANGES_MAX + 1)
+}
+
+tables! {
+    /// The external id of an account; one row at most.
+    8: pub ExternalIdRows "external_ids": () => UserExternalId;
+}
+
+/// Frees the external id, because the account is deleted or was refused.
+fn release_external_id(cx: &mut Context<'_, Account>) {
+    if let Some(row) = cx.get::<ExternalIdRows>(&()) {
+        cx.remove::<ExternalIdRows>(&());
+        cx.send(&row.external_id, &ReleaseExternalId(cx.key()));
+    }
+}
+
+// Handle entity: reserves a name for one account.
+
+/// The owner of a handle.
+#[data(json)]
+pub struct HandleOwner {
+    /// The account.
+    pub user: UserId,
+    /// Its handle.
+    pub handle: HandleName,
+}
+
+/// The holder of a handle.
+#[data]
+#[derive(Copy, Default)]
+pub enum Holder {
+    /// It is free.
+    #[default]
+    Nobody,
+    /// An account is about to own it, or has given it up and may take it back.
+    Reserved {
+        account: UserId,
+        /// From then on it is free.
+        until: Time,
+    },
+    /// An account owns it.
+    Owned { account: UserId },
+}
+
+#[actor("accounts.handle", key = HandleName, id = 2)]
+impl Holder {
+    /// Reserves the handle for [`RESERVATION_TTL`] and tells the account [`HandleReserved`]. A repeat
+    /// by the same account begins that time anew.
+    #[command(1)]
+    fn reserve(&mut self, cx: &mut Context, account: UserId) -> Result<(), TakenError> {
+        self.check(account, cx.now())?;
+
+        let until = cx.now() + RESERVATION_TTL;
+        // An owner who asks again keeps what it owns.
+        if !matches!(self, Self::Owned { .. }) {
+            *self = Self::Reserved { account, until };
+            cx.wake_at(until, &Lapse {});
+        }
+
+        cx.send(&account, &HandleReserved {});
+        Ok(())
+    }
+
+    /// Makes the handle the account's own and tells it [`HandleOwned`]. Succeeds after the reservation
+    /// has lapsed too, unless another account came meanwhile; a repeat changes nothing.
+    #[command(2)]
+    fn confirm(
+        &mut self,
+        cx: &mut Context,
+        /// The account that reserved it.
+        account: UserId,
+    ) -> Result<(), TakenError> {
+        self.check(account, cx.now())?;
+
+        *self = Self::Owned { account };
+
+        cx.send(&account, &HandleOwned {});
+        Ok(())
+    }
+
+    /// Gives a handle up: it is kept for the account until a time, and free then. Changes nothing if the account does not
+    /// own it.
+    #[command(4, frees_space)]
+    fn release_handle(
+        &mut self,
+        cx: &mut Context,
+        /// The account that owns it.
+        account: UserId,
+        /// Until when others cannot have it. A time that has passed frees it at once.
+        until: Time,
+    ) {
+        if *self == (Self::Owned { account }) {
+            // It needs no wake-up: the next account that wants it looks at the time.
+            let is_kept = cx.now() < until;
+            *self = if is_kept { Self::Reserved { account, until } } else { Self::Nobody };
+        }
+    }
+
+    /// Frees a handle whose reservation is over. The handle sends this to itself.
+    #[command(3)]
+    fn lapse(&mut self, cx: &mut Context) {
+        // A later `Reserve` may have moved the end, a `Confirm` made it void.
+        if let Self::Reserved { until, .. } = self
+            && *until <= cx.now()
+        {
+            *self = Self::Nobody;
+        }
+    }
+
+    /// Asks whose the handle is.
+    #[query(1, json)]
+    fn find_owner(&self, cx: &Context) -> Result<HandleOwner, FindOwnerError> {
+        match self {
+            Self::Owned { account } => Ok(HandleOwner { user: *account, handle: cx.key() }),
+            Self::Nobody | Self::Reserved { .. } => Err(FindOwnerError::Unknown),
+        }
+    }
+
+    /// Asks for the account that has the handle, or had it last. Links that were shared under a former handle need it.
+    #[query(10)]
+    fn find_holder(&self, cx: &Context) -> Result<HandleOwner, FindOwnerError> {
+        let (Self::Owned { account } | Self::Reserved { account, .. }) = *self else {
+            return Err(FindOwnerError::Unknown);
+        };
+        Ok(HandleOwner { user: account, handle: cx.key() })
+    }
+}
+
+impl Holder {
+    /// Refuses everybody but `account` while the handle is held.
+    fn check(&self, account: UserId, now: Time) -> Result<(), TakenError> {
+        let is_free = match self {
+            Self::Nobody => true,
+            Self::Reserved { account: holder, until } => *holder == account || *until <= now,
+            Self::Owned { account: holder } => *holder == account,
+        };
+        is_free.then_some(()).ok_or(TakenError::Taken)
+    }
+}
+
+// Search index: the handle, the name and the biography of each account.
+
+/// The accounts that others see.
+pub(super) fn people() -> Searchable {
+    Searchable::entities(document).reads::<Names>().reads::<Abouts>().reads::<Standings>()
+}
+
+fn document(user: UserId, account: Account, related: &Related) -> Option<Document> {
+    let Account::Active { handle, created_at, .. } = account else { return None };
+    if related.last::<Standings>().is_some() {
+        return None;
+    }
+    let name = related.last::<Names>().and_then(|it| it.1.display_name).unwrap_or_default();
+    let about = related.last::<Abouts>().and_then(|it| it.1.about).unwrap_or_default();
+    let handle = handle.to_string();
+    // A Korean name is one word, whose first syllable is the family name.
+    let given = name.strip_prefix(|it| ('가'..='힣').contains(&it));
+    let parts = handle.split('_').chain(name.split([' ', '-', '_', '.', '('])).chain(given);
+    Some(Document {
+        kind: "person",
+        at: created_at,
+        author: Some(user.0),
+        text: format!("{name}\n{handle}\n{about}"),
+        names: [&*handle, &*name].into_iter().chain(parts).map(str::to_owned).collect(),
+        ..Document::default()
+    })
 }

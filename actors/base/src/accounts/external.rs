@@ -3,8 +3,6 @@
 //!
 //! The entity opens the account by a message, so concurrent or interrupted requests leave exactly one.
 
-use std::fmt;
-use std::str::FromStr;
 use std::time::Duration;
 
 use entity::builtin::prelude::*;
@@ -13,33 +11,22 @@ use entity::route::present;
 use entity::{Command, Key};
 
 use crate::accounts::account::{
-    Account, EndAllSessions, InspectAccount, InspectedAccount, SHORT_TTL_MAX, Standing,
-    StartShortSession, Status,
+    Account, EndAllSessions, ExternalIdRows, InspectAccount, InspectedAccount, SHORT_TTL_MAX,
+    Standing, StartSession, StartShortSession, Status,
 };
 use crate::accounts::handle_name::HandleName;
-use crate::accounts::log_in::LoggedIn;
 use crate::accounts::profile::{NameRow, Names, PatchProfile, PutProfile, UserProfile, written};
-use crate::accounts::token::{Secret, Token};
+use crate::accounts::token::{LoggedIn, Secret, Token};
 use crate::accounts::types::{
-    AccountStatus, AdmissionError, ExternalUserError, LABEL_CHARS_MAX, Open, Opened, PasswordHash,
-    ProfileError, PutProfileError, RegisterError, StartSession, StartSessionError, UserId,
+    AccountStatus, AdmissionError, ExternalId, ExternalUserError, LABEL_CHARS_MAX, Open, Opened,
+    PasswordHash, ProfileError, PutProfileError, RegisterError, ReleaseExternalId,
+    StartSessionError, UserExternalId, UserId,
 };
 use crate::custom::Custom;
 use crate::outcome::{PARTLY_DONE, partly_done, poll};
-use crate::text::text;
-
-/// Longest external id, in bytes. It has to fit the key of an entity.
-const EXTERNAL_ID_BYTES_MAX: usize = 200;
 
 /// Bytes of the digest in a generated handle. Among a million of them, one new user in 280 million has to try again.
 const HANDLE_DIGEST_BYTES: usize = 6;
-
-/// An application's own id of a user: 1 to 200 visible ASCII characters. Case matters.
-#[data(json)]
-#[derive(Ord, PartialOrd)]
-#[serde(try_from = "String", into = "String")]
-#[schemars(inline, extend("pattern" = "^[!-~]{1,200}$", "examples" = ["customer-42"]))]
-pub struct ExternalId(String);
 
 /// Yields the account of the id, and begins to open one if there is none.
 #[data]
@@ -62,21 +49,9 @@ pub struct InitialProfile {
 #[data]
 #[derive(Copy)]
 pub struct Claimed {
-    /// The account.
     pub user: UserId,
     /// Whether it begins with this command.
     pub opened: Opened,
-}
-
-/// Frees the id, if it leads to this account.
-#[data]
-pub struct ReleaseExternalId(pub UserId);
-
-/// The application's own id of an account.
-#[data(json)]
-pub struct UserExternalId {
-    /// The id.
-    pub external_id: ExternalId,
 }
 
 /// The account of an external id.
@@ -84,11 +59,6 @@ pub struct UserExternalId {
 #[derive(Default)]
 pub struct ExternalLink {
     user: Option<UserId>,
-}
-
-tables! {
-    /// The external id of an account; one row at most.
-    8: pub ExternalIdRows "external_ids": () => UserExternalId;
 }
 
 #[actor("accounts.external_id", key = ExternalId)]
@@ -99,12 +69,13 @@ impl ExternalLink {
         claim: ClaimExternalId,
         cx: &mut Context,
     ) -> Result<Claimed, ExternalUserError> {
-        self.handle(ClaimWithProfile { claim, profile: InitialProfile::default() }, cx)
+        self.claim_with_profile(cx, claim, InitialProfile::default())
     }
 
     /// As [`ClaimExternalId`]. A new account begins with a profile.
     #[command(3)]
     #[data(release = 5)]
+    #[expect(clippy::unnecessary_wraps, reason = "both claims have the same type of refusal")]
     fn claim_with_profile(
         &mut self,
         cx: &mut Context,
@@ -148,12 +119,11 @@ impl Account {
     fn open_external(
         &mut self,
         cx: &mut Context,
-        /// Its external id.
         external_id: ExternalId,
         /// The handle it is to have.
         handle: HandleName,
     ) {
-        if self.handle(Open { handle, password_hash: PasswordHash::NONE }, cx) == Ok(Opened::Now) {
+        if self.open(Open { handle, password_hash: PasswordHash::NONE }, cx) == Ok(Opened::Now) {
             cx.put::<ExternalIdRows>(&(), &UserExternalId { external_id });
         }
     }
@@ -167,14 +137,14 @@ impl Account {
         /// External id and handle.
         open: OpenExternal,
         profile: InitialProfile,
-    ) -> Result<(), Never> {
+    ) {
         if *self == Self::Nobody {
             let InitialProfile { display_name, custom } = profile;
             let names =
                 NameRow { display_name: written(display_name), custom, ..NameRow::default() };
             cx.put::<Names>(&(), &names);
         }
-        self.handle(open, cx)
+        self.open_external(cx, open.external_id, open.handle);
     }
 
     /// Deletes the account, and frees its handle at once. Yields whether it was active.
@@ -192,50 +162,10 @@ impl Account {
     }
 }
 
-/// Frees the external id, because the account is deleted or was refused.
-pub(super) fn release_external_id(cx: &mut Context<'_, Account>) {
-    if let Some(row) = cx.get::<ExternalIdRows>(&()) {
-        cx.remove::<ExternalIdRows>(&());
-        cx.send(&row.external_id, &ReleaseExternalId(cx.key()));
-    }
-}
-
 /// It reveals nothing of the external id, which may be private.
 fn generated_handle(user: UserId) -> HandleName {
     let digits = hex(&sha256(&user.to_bytes())[..HANDLE_DIGEST_BYTES]);
     format!("user_{digits}").parse().expect("it is short and plain")
-}
-
-impl FromStr for ExternalId {
-    type Err = String;
-
-    fn from_str(text: &str) -> Result<Self, String> {
-        let is_valid = (1..=EXTERNAL_ID_BYTES_MAX).contains(&text.len())
-            && text.bytes().all(|it| it.is_ascii_graphic());
-        is_valid.then(|| Self(text.to_owned())).ok_or_else(|| {
-            format!(
-                "expected an external id: 1 to {EXTERNAL_ID_BYTES_MAX} visible ASCII characters"
-            )
-        })
-    }
-}
-
-impl fmt::Display for ExternalId {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.pad(&self.0)
-    }
-}
-
-text!(ExternalId);
-
-impl Key for ExternalId {
-    fn encode(&self, to: &mut Vec<u8>) {
-        self.0.encode(to);
-    }
-
-    fn decode(from: &mut &[u8]) -> Option<Self> {
-        String::decode(from)?.parse().ok()
-    }
 }
 
 // Operations of an application's server on its own users.
@@ -268,42 +198,9 @@ pub struct ExternalUser {
     standing: Standing,
 }
 
-/// Reads the account of an external id.
-#[json]
-pub(super) struct ReadExternalUser {
-    /// The application's own id of the user.
-    external_id: ExternalId,
-}
-
-/// Deletes the account of an external id with all its data. A repeat changes nothing.
-#[json]
-pub(super) struct DeleteExternalUser {
-    /// The application's own id of the user.
-    external_id: ExternalId,
-}
-
-/// Issues a short-lived token for a user of the application.
-#[json]
-pub(super) struct IssueUserToken {
-    /// The application's own id of the user.
-    external_id: ExternalId,
-    /// How long it lasts. The default is an hour.
-    #[schemars(range(min = 1, max = 86_400))]
-    ttl_seconds: Option<u32>,
-    /// What the list of sessions calls it, at most 100 characters.
-    #[schemars(length(max = LABEL_CHARS_MAX))]
-    label: Option<String>,
-}
-
-/// Revokes all tokens that were issued for a user of the application.
-#[json]
-pub(super) struct RevokeUserTokens {
-    /// The application's own id of the user.
-    external_id: ExternalId,
-}
-
 /// Creates an account without a password under the application's own id, or changes the named fields of that account.
 #[operation(errors(ReadExternalUser::problems(), RegisterError, PutProfileError, PARTLY_DONE))]
+#[expect(clippy::option_option, reason = "a field is left out, cleared, or set")]
 async fn put_external_user(
     cx: &RequestContext,
     /// The application's own id of the user.
@@ -348,55 +245,68 @@ async fn put_external_user(
     Ok(ExternalUser::new(external_id, account))
 }
 
+/// Reads the account of an external id.
 #[operation(errors(ExternalUserError, ProfileError))]
 async fn read_external_user(
-    request: &ReadExternalUser,
     cx: &RequestContext,
+    /// The application's own id of the user.
+    external_id: ExternalId,
 ) -> Result<ExternalUser, Problem> {
-    let account = request.external_id.find(cx).await?.ok_or(ProfileError::Unknown)?;
-    Ok(ExternalUser::new(request.external_id.clone(), account))
+    let account = external_id.find(cx).await?.ok_or(ProfileError::Unknown)?;
+    Ok(ExternalUser::new(external_id, account))
 }
 
+/// Deletes the account of an external id with all its data. A repeat changes nothing.
 #[operation]
 async fn delete_external_user(
-    request: &DeleteExternalUser,
     cx: &RequestContext,
+    /// The application's own id of the user.
+    external_id: ExternalId,
 ) -> Result<(), Problem> {
-    if let Some(user) = request.external_id.find(cx).await?.map(|it| it.profile.user)
+    if let Some(user) = external_id.find(cx).await?.map(|it| it.profile.user)
         && cx.call(&user, &CloseExternal {}).await?
     {
         // The account sends this too, but the next request may come sooner.
-        cx.call(&request.external_id, &ReleaseExternalId(user)).await?;
+        cx.call(&external_id, &ReleaseExternalId(user)).await?;
     }
     Ok(())
 }
 
+/// Issues a short-lived token for a user of the application.
 #[operation(errors(ReadExternalUser::problems(), AdmissionError, StartSessionError))]
 async fn issue_user_token(
-    request: &IssueUserToken,
     cx: &RequestContext,
+    /// The application's own id of the user.
+    external_id: ExternalId,
+    /// How long it lasts. The default is an hour.
+    #[schemars(range(min = 1, max = 86_400))]
+    ttl_seconds: Option<u32>,
+    /// What the list of sessions calls it, at most 100 characters.
+    #[schemars(length(max = LABEL_CHARS_MAX))]
+    label: Option<String>,
 ) -> Result<LoggedIn, Problem> {
     let (ttl_seconds, seconds_max) =
-        (request.ttl_seconds.unwrap_or(TOKEN_TTL_SECONDS), SHORT_TTL_MAX.as_secs());
+        (ttl_seconds.unwrap_or(TOKEN_TTL_SECONDS), SHORT_TTL_MAX.as_secs());
     if !(1..=seconds_max).contains(&u64::from(ttl_seconds)) {
         return Err(ExternalUserError::Ttl { seconds_max }.into());
     }
     let secret = Secret(cx.secret().await?);
-    let UserProfile { user, handle, .. } = request.external_id.admitted(cx).await?;
+    let UserProfile { user, handle, .. } = external_id.admitted(cx).await?;
 
-    let start =
-        StartSession { digest: secret.digest(), label: request.label.clone().unwrap_or_default() };
+    let start = StartSession { digest: secret.digest(), label: label.unwrap_or_default() };
     let session = cx.call(&user, &StartShortSession { start, ttl_seconds }).await?;
     let created_at = session.expires_at() - Duration::from_secs(ttl_seconds.into());
     Ok(LoggedIn { created_at, ..LoggedIn::new(handle, Token { user, session, secret }) })
 }
 
+/// Revokes all tokens that were issued for a user of the application.
 #[operation(errors(ProfileError))]
 async fn revoke_user_tokens(
-    request: &RevokeUserTokens,
     cx: &RequestContext,
+    /// The application's own id of the user.
+    external_id: ExternalId,
 ) -> Result<(), Problem> {
-    let account = request.external_id.find(cx).await?.ok_or(ProfileError::Unknown)?;
+    let account = external_id.find(cx).await?.ok_or(ProfileError::Unknown)?;
     cx.call(&account.profile.user, &EndAllSessions {}).await
 }
 

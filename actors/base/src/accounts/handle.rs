@@ -1,170 +1,17 @@
-//! Handle entity, which reserves a name for one account, and the change of an account's handle.
+//! Change of an account's handle, by a saga.
 
 use entity::builtin::prelude::*;
 
-use crate::accounts::account::{Account, HandleOwned};
+use crate::accounts::account::{
+    Account, Confirm, HandleChangeRow, HandleChanges, Profile, ReleaseHandle, Stage, changes,
+};
 use crate::accounts::handle_name::HandleName;
-use crate::accounts::profile::Profile;
 use crate::accounts::types::{
-    AccountProfile, ChangeHandleError, FindOwnerError, HANDLE_CHANGES_MAX, HANDLE_KEPT,
-    HandleChange, HandleChanged, HandleReserved, ProfileError, RESERVATION_TTL, TakenError, UserId,
+    AccountProfile, ChangeHandleError, HANDLE_CHANGES_MAX, HANDLE_KEPT, HandleChange,
+    HandleChanged, ProfileError, UserId,
 };
 use crate::outcome::{PARTLY_DONE, partly_done};
 use crate::sagas::api::{Saga, SagaId, SagaState, await_end};
-
-/// The owner of a handle.
-#[data(json)]
-pub struct HandleOwner {
-    /// The account.
-    pub user: UserId,
-    /// Its handle.
-    pub handle: HandleName,
-}
-
-/// The holder of a handle.
-#[data]
-#[derive(Copy, Default)]
-pub enum Holder {
-    /// It is free.
-    #[default]
-    Nobody,
-    /// An account is about to own it, or has given it up and may take it back.
-    Reserved {
-        account: UserId,
-        /// From then on it is free.
-        until: Time,
-    },
-    /// An account owns it.
-    Owned { account: UserId },
-}
-
-#[actor("accounts.handle", key = HandleName, id = 2)]
-impl Holder {
-    /// Reserves the handle for [`RESERVATION_TTL`] and tells the account [`HandleReserved`]. A repeat
-    /// by the same account begins that time anew.
-    #[command(1)]
-    fn reserve(&mut self, cx: &mut Context, account: UserId) -> Result<(), TakenError> {
-        self.check(account, cx.now())?;
-
-        let until = cx.now() + RESERVATION_TTL;
-        // An owner who asks again keeps what it owns.
-        if !matches!(self, Self::Owned { .. }) {
-            *self = Self::Reserved { account, until };
-            cx.wake_at(until, &Lapse {});
-        }
-
-        cx.send(&account, &HandleReserved {});
-        Ok(())
-    }
-
-    /// Makes the handle the account's own and tells it [`HandleOwned`]. Succeeds after the reservation
-    /// has lapsed too, unless another account came meanwhile; a repeat changes nothing.
-    #[command(2)]
-    fn confirm(
-        &mut self,
-        cx: &mut Context,
-        /// The account that reserved it.
-        account: UserId,
-    ) -> Result<(), TakenError> {
-        self.check(account, cx.now())?;
-
-        *self = Self::Owned { account };
-
-        cx.send(&account, &HandleOwned {});
-        Ok(())
-    }
-
-    /// Gives a handle up: it is kept for the account until a time, and free then. Changes nothing if the account does not
-    /// own it.
-    #[command(4, frees_space)]
-    fn release_handle(
-        &mut self,
-        cx: &mut Context,
-        /// The account that owns it.
-        account: UserId,
-        /// Until when others cannot have it. A time that has passed frees it at once.
-        until: Time,
-    ) {
-        if *self == (Self::Owned { account }) {
-            // It needs no wake-up: the next account that wants it looks at the time.
-            let is_kept = cx.now() < until;
-            *self = if is_kept { Self::Reserved { account, until } } else { Self::Nobody };
-        }
-    }
-
-    /// Frees a handle whose reservation is over. The handle sends this to itself.
-    #[command(3)]
-    fn lapse(&mut self, cx: &mut Context) {
-        // A later `Reserve` may have moved the end, a `Confirm` made it void.
-        if let Self::Reserved { until, .. } = self
-            && *until <= cx.now()
-        {
-            *self = Self::Nobody;
-        }
-    }
-
-    /// Asks whose the handle is.
-    #[query(1, json)]
-    fn find_owner(&self, cx: &Context) -> Result<HandleOwner, FindOwnerError> {
-        match self {
-            Self::Owned { account } => Ok(HandleOwner { user: *account, handle: cx.key() }),
-            Self::Nobody | Self::Reserved { .. } => Err(FindOwnerError::Unknown),
-        }
-    }
-
-    /// Asks for the account that has the handle, or had it last. Links that were shared under a former handle need it.
-    #[query(10)]
-    fn find_holder(&self, cx: &Context) -> Result<HandleOwner, FindOwnerError> {
-        let (Self::Owned { account } | Self::Reserved { account, .. }) = *self else {
-            return Err(FindOwnerError::Unknown);
-        };
-        Ok(HandleOwner { user: account, handle: cx.key() })
-    }
-}
-
-impl Holder {
-    /// Refuses everybody but `account` while the handle is held.
-    fn check(&self, account: UserId, now: Time) -> Result<(), TakenError> {
-        let is_free = match self {
-            Self::Nobody => true,
-            Self::Reserved { account: holder, until } => *holder == account || *until <= now,
-            Self::Owned { account: holder } => *holder == account,
-        };
-        is_free.then_some(()).ok_or(TakenError::Taken)
-    }
-}
-
-// Account entity: changes of its handle.
-
-tables! {
-    /// The changes of the handle, by their sagas, as long as they count.
-    2: pub HandleChanges "handle_changes": SagaId => HandleChangeRow;
-}
-
-/// One change of the handle.
-#[data]
-pub struct HandleChangeRow {
-    /// The handle that the account gives up.
-    pub from: HandleName,
-    /// The handle that it is to have.
-    pub to: HandleName,
-    /// Until when `from` is kept for the account, and the change counts.
-    pub kept_until: Time,
-    /// How far it is.
-    pub stage: Stage,
-}
-
-/// How far a change of the handle is.
-#[data]
-#[derive(Copy)]
-pub enum Stage {
-    /// The account has the old handle, and may own the new one as well.
-    Claiming,
-    /// The account has the new handle, and may own the old one as well.
-    Releasing,
-    /// It is over.
-    Over,
-}
 
 #[handlers(handle)]
 impl Account {
@@ -236,11 +83,6 @@ impl Account {
     }
 }
 
-/// All changes that are known, oldest first.
-pub(super) fn changes(cx: &Context<'_, Account>) -> Vec<(SagaId, HandleChangeRow)> {
-    cx.scan_all::<HandleChanges>(HANDLE_CHANGES_MAX + 1)
-}
-
 /// The change that is not over. There is one at most.
 fn running(cx: &Context<'_, Account>) -> Option<(SagaId, HandleChangeRow)> {
     changes(cx).into_iter().find(|(_, it)| it.stage != Stage::Over)
@@ -252,8 +94,6 @@ fn check(changes: &[(SagaId, HandleChangeRow)]) -> Result<(), ChangeHandleError>
     }
     (changes.len() < HANDLE_CHANGES_MAX).then_some(()).ok_or(ChangeHandleError::Limit)
 }
-
-// Change of the caller's handle.
 
 /// Gives the account another handle. The old one is kept for the account for 30 days, then it is free.
 ///

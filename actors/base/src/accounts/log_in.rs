@@ -4,18 +4,16 @@ use entity::Gather;
 use entity::builtin::prelude::*;
 
 use crate::accounts::account::{
-    AdmitSession, AdmitWithPassword, Credentials, EndSession, ListSessions, Proof,
-    ReplacePasswordHash, RotateSession, admit,
+    AdmitSession, AdmitWithPassword, Credentials, EndSession, FindOwner, ListSessions, Profile,
+    Proof, ReplacePasswordHash, RotateSession, StartSession, admit,
 };
-use crate::accounts::handle::FindOwner;
 use crate::accounts::handle_name::HandleName;
 use crate::accounts::password::{Password, PasswordMatch};
-use crate::accounts::profile::Profile;
 use crate::accounts::second_factor::FactorCode;
-use crate::accounts::token::{Secret, Token};
+use crate::accounts::token::{LoggedIn, Secret, Token};
 use crate::accounts::types::{
     AdmissionError, FactorCodeError, LABEL_CHARS_MAX, LogInError, OwnSessionError, PasswordHash,
-    ProfileError, SessionId, SessionView, StartSession, StartSessionError, UserId,
+    ProfileError, SessionId, SessionView, StartSessionError, UserId,
 };
 use crate::outcome::{PARTLY_DONE, partly_done};
 
@@ -33,21 +31,6 @@ pub struct LogIn {
     pub label: Option<String>,
     /// For an account with a second factor: the code that the authenticator app shows, or a recovery code.
     pub code: Option<FactorCode>,
-}
-
-/// A session has started.
-#[json]
-pub struct LoggedIn {
-    /// The account.
-    pub user: UserId,
-    /// Its handle.
-    pub handle: HandleName,
-    /// The token of the session. It is returned only once.
-    pub token: Token,
-    /// When the token was issued.
-    pub created_at: Time,
-    /// When the session ends by itself.
-    pub expires_at: Time,
 }
 
 #[operation(errors(LogInError, StartSessionError, AdmissionError, FactorCodeError, PARTLY_DONE))]
@@ -121,7 +104,7 @@ impl LogIn {
 /// An account whose password was given.
 struct AuthenticatedAccount {
     user: UserId,
-    /// What the password was checked against.
+    /// The hash that the password was verified against.
     hash: PasswordHash,
     /// Gives the account the hash of the normalized password.
     replace: Option<ReplacePasswordHash>,
@@ -130,14 +113,6 @@ struct AuthenticatedAccount {
 impl Gather for ReplacePasswordHash {
     /// Two log-ins at the same time replace the same hash: either of the new ones will do.
     fn gather(&mut self, _: Self) {}
-}
-
-impl LoggedIn {
-    /// The reply for a token of the usual lifetime.
-    pub fn new(handle: HandleName, token: Token) -> Self {
-        let (created_at, expires_at) = (token.session.0.time(), token.session.expires_at());
-        Self { user: token.user, handle, token, created_at, expires_at }
-    }
 }
 
 /// Starts a session. `secret` was asked for first of all: a repeat, which may take other steps on its

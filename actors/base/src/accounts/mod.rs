@@ -9,13 +9,11 @@ pub mod external;
 pub mod handle;
 pub mod handle_name;
 pub mod log_in;
-mod migration;
 pub mod old_layouts;
 pub mod password;
 pub mod profile;
 pub mod register;
 mod reserved;
-mod searchable;
 pub mod second_factor;
 pub mod token;
 mod types;
@@ -26,29 +24,29 @@ pub mod workload;
 use entity::builtin::prelude::*;
 
 use crate::accounts::account::{
-    EndSession, LockChanged, PasswordChanged, SessionsEnded, StandingChanged,
+    EndSession, FindOwner, LockChanged, PasswordChanged, ReadProfile, ReadSecondFactor,
+    SessionsEnded, StandingChanged, people,
 };
 use crate::accounts::external::{
     DeleteExternalUser, ExternalLink, IssueUserToken, PutExternalUser, ReadExternalId,
     ReadExternalUser, RevokeUserTokens, USERS_SCOPE,
 };
-use crate::accounts::handle::{FindOwner, PutHandle};
+use crate::accounts::handle::PutHandle;
 use crate::accounts::log_in::{ListOwnSessions, LogIn, LogOut, RefreshSession, SESSION_PATHS};
-use crate::accounts::password::{DeleteAccount, MakeResetCode, PutPassword, ResetPassword};
-use crate::accounts::profile::{AccountCustomChanged, AccountNameChanged, Me, ReadProfile};
+use crate::accounts::password::{
+    ClearSecondFactor, ConfirmSecondFactor, DeleteAccount, MakeResetCode, PutPassword,
+    RenewRecoveryCodes, ResetPassword, SetUpSecondFactor, TurnOffSecondFactor,
+};
 use crate::accounts::register::Register;
 use crate::accounts::reserved::{
     AddReservedHandle, ListReservedHandles, RemoveReservedHandle, ReservedList,
 };
-use crate::accounts::second_factor::{
-    ClearSecondFactor, ConfirmSecondFactor, ReadSecondFactor, RenewRecoveryCodes,
-    SetUpSecondFactor, TurnOffSecondFactor,
+use crate::accounts::types::{
+    AccountClosed, AccountCustomChanged, AccountNameChanged, AccountOpened, HandleChanged,
 };
-use crate::accounts::types::{AccountClosed, AccountOpened, HandleChanged};
-use crate::accounts::users::Users;
+use crate::accounts::users::{Me, Users};
 
-pub use account::{Account, Sessions};
-pub use handle::Holder;
+pub use account::{Account, Holder, Sessions};
 pub use profile::{NameRow, Names};
 
 /// What other services and plugins may use.
@@ -58,7 +56,6 @@ pub mod api {
     pub use super::handle::*;
     pub use super::handle_name::*;
     pub use super::log_in::*;
-    pub use super::migration::*;
     pub use super::password::*;
     pub use super::profile::*;
     pub use super::register::*;
@@ -84,7 +81,7 @@ pub fn service() -> Service {
         .entity::<Holder>()
         .entity::<ReservedList>()
         .entity::<ExternalLink>()
-        .searchable(searchable::people())
+        .searchable(people())
         .publishes::<AccountOpened>()
         .publishes::<HandleChanged>()
         .publishes::<AccountClosed>()

@@ -1,28 +1,28 @@
-//! Passwords: validation and normalization, and the operations that change, reset or confirm one.
+//! Passwords: validation and normalization, and the operations that change or reset one, manage the second factor, or
+//! delete the account.
 
+use data_encoding::BASE32_NOPAD;
 use entity::builtin::prelude::*;
 use entity::digest::sha256;
 use unicode_normalization::UnicodeNormalization;
 
 use crate::accounts::account::{
-    ChangePasswordAndLogIn, ChangePasswordKeeping, Credentials, OpenReset, Proof, Reset, admit,
+    BeginSecondFactor, ChangePasswordAndLogIn, ChangePasswordKeeping, Credentials, FindOwner,
+    IssueRecoveryCodes, OpenReset, Profile, Proof, RemoveSecondFactor, Reset, admit,
 };
-use crate::accounts::handle::FindOwner;
 use crate::accounts::handle_name::HandleName;
-use crate::accounts::log_in::LoggedIn;
-use crate::accounts::profile::Profile;
-use crate::accounts::token::{Digest, Secret, Token};
+use crate::accounts::second_factor::{
+    CodeOutcome, FactorCode, RECOVERY_CODES_MAX, TotpKey, digest_of,
+};
+use crate::accounts::token::{Digest, LoggedIn, Secret, Token};
 use crate::accounts::types::{
-    AdmissionError, ChangePassword, Close, CredentialsError, FindOwnerError, PasswordError,
-    PasswordHash, PasswordWrongError, ProfileError, ResetError, ResetOutcome, UserId,
+    AdmissionError, ChangePassword, Close, CredentialsError, FactorCodeError, FindOwnerError,
+    ISSUER_CHARS_MAX, IssuerError, PASSWORD_CHARS_MAX, PASSWORD_CHARS_MIN, PasswordError,
+    PasswordHash, PasswordWrongError, ProfileError, ResetError, ResetOutcome, SecondFactorError,
+    UserId,
 };
 use crate::outcome::{PARTLY_DONE, partly_done};
-
-/// Shortest password, in characters of its normal form. Source: NIST SP 800-63B, 3.1.1.2.
-pub const PASSWORD_CHARS_MIN: usize = 8;
-
-/// Longest password, in characters as typed: hashing must not become work for free.
-pub const PASSWORD_CHARS_MAX: usize = 128;
+use crate::qr;
 
 /// A password: at least [`PASSWORD_CHARS_MIN`], at most [`PASSWORD_CHARS_MAX`] characters. `Debug` does
 /// not show it.
@@ -41,13 +41,8 @@ pub(crate) enum PasswordMatch {
     AsTyped,
 }
 
-impl PasswordHash {
-    /// The hash of an account that an application has created. No password matches it.
-    pub const NONE: Self = Self(String::new());
-}
-
 impl Password {
-    /// What is hashed: the same from every keyboard. This is the profile `OpaqueString` of RFC 8265, 4.2.2: other
+    /// The text that is hashed, which is the same from every keyboard. This is the profile `OpaqueString` of RFC 8265, 4.2.2: other
     /// spaces become a space, and accents are composed (NFC).
     pub(crate) fn normalized(&self) -> String {
         self.0.chars().map(|it| if is_space(it) { ' ' } else { it }).nfc().collect()
@@ -73,10 +68,6 @@ impl Password {
     }
 
     /// Yields the hash that an account has, if this is its password.
-    ///
-    /// # Errors
-    ///
-    /// [`PasswordWrongError`], or [`ProfileError`] if there is no such account.
     pub async fn prove(&self, user: UserId, cx: &RequestContext) -> Result<PasswordHash, Problem> {
         let hash = cx.ask(&user, &Credentials {}).await?;
         match self.verify(Some(&hash), cx).await? {
@@ -104,7 +95,8 @@ impl Password {
         let decomposed: String = self.0.nfd().collect();
         let mut others = vec![&self.0, &decomposed];
         others.dedup();
-        for other in others.into_iter().filter(|it| **it != normalized) {
+        others.retain(|it| **it != normalized);
+        for other in others {
             if cx.verify_password(other, hash).await? {
                 return Ok(PasswordMatch::AsTyped);
             }
@@ -251,4 +243,133 @@ async fn delete_account(
     let user = UserId(cx.account()?);
     let password_hash = password.prove(user, cx).await?;
     cx.call(&user, &Close { password_hash }).await
+}
+
+// Operations that set up, confirm and remove the second factor, and renew its recovery codes.
+
+/// Random bytes in a recovery code: 80 bits cannot be guessed, even from their digest.
+const RECOVERY_CODE_BYTES: usize = 10;
+
+/// The key for an authenticator app, in three forms. It is told only once.
+#[json(secret)]
+pub struct SecondFactorKey {
+    /// In base32, for typing.
+    pub secret: String,
+    /// As an `otpauth` URI.
+    pub uri: String,
+    /// The URI as a QR code, in SVG.
+    pub qr_code: String,
+}
+
+/// Codes for a log-in without the authenticator app. They are told only once.
+#[json(secret)]
+pub struct RecoveryCodes {
+    /// Ten codes, each valid once.
+    pub recovery_codes: Vec<String>,
+}
+
+impl RecoveryCodes {
+    /// Derives the codes from a secret: each has four groups of four characters.
+    fn new(secret: &[u8]) -> Self {
+        let code = |number: u8| {
+            let random = sha256(&[secret, &[number]].concat());
+            let text = BASE32_NOPAD.encode(&random[..RECOVERY_CODE_BYTES]).to_ascii_lowercase();
+            [&text[..4], &text[4..8], &text[8..12], &text[12..]].join("-")
+        };
+        Self { recovery_codes: (0..RECOVERY_CODES_MAX).map(code).collect() }
+    }
+
+    /// The command that makes them the first codes of an account.
+    fn command(&self, code: &FactorCode) -> IssueRecoveryCodes {
+        let digests = self.recovery_codes.iter().map(|it| digest_of(it)).collect();
+        IssueRecoveryCodes { code: code.digest(), digests, is_renewal: false }
+    }
+}
+
+/// Makes the key for an authenticator app. The second factor is off until a code confirms it.
+#[operation(errors(of_password(), IssuerError, SecondFactorError))]
+async fn set_up_second_factor(
+    cx: &RequestContext,
+    /// The password of the account.
+    password: Password,
+    /// The name of this site in the app, 1 to 64 characters; `roost` when not given.
+    #[schemars(length(min = 1, max = ISSUER_CHARS_MAX))]
+    issuer: Option<String>,
+) -> Result<SecondFactorKey, Problem> {
+    let issuer = issuer.as_deref().unwrap_or("roost");
+    let chars = issuer.chars().count();
+    if !(1..=ISSUER_CHARS_MAX).contains(&chars) {
+        return Err(IssuerError::Size { chars: chars as u64 }.into());
+    }
+    let user = UserId(cx.account()?);
+    let key = TotpKey(*cx.secret().await?.first_chunk().expect("32 bytes"));
+    password.prove(user, cx).await?;
+    let handle = cx.ask(&user, &Profile {}).await?.handle;
+    cx.call(&user, &BeginSecondFactor { key: key.clone() }).await?;
+
+    // Apps split the label at a colon, encoded or not.
+    let uri = key.uri(&issuer.replace(':', " "), &handle.to_string());
+    let qr_code = qr::svg(&uri).expect("the longest issuer fits");
+    Ok(SecondFactorKey { secret: key.base32(), uri, qr_code })
+}
+
+/// Turns the second factor on, and yields its recovery codes.
+#[operation(errors(SecondFactorError, FactorCodeError))]
+async fn confirm_second_factor(
+    cx: &RequestContext,
+    /// The code that the authenticator app shows.
+    code: FactorCode,
+) -> Result<RecoveryCodes, Problem> {
+    let codes = RecoveryCodes::new(&cx.secret().await?);
+    issue(&codes.command(&code), cx).await?;
+    Ok(codes)
+}
+
+/// Replaces all recovery codes.
+#[operation(errors(of_password(), ConfirmSecondFactor::problems()))]
+async fn renew_recovery_codes(
+    cx: &RequestContext,
+    /// The password of the account.
+    password: Password,
+    /// The code that the authenticator app shows, or a recovery code.
+    code: FactorCode,
+) -> Result<RecoveryCodes, Problem> {
+    let codes = RecoveryCodes::new(&cx.secret().await?);
+    password.prove(UserId(cx.account()?), cx).await?;
+    issue(&IssueRecoveryCodes { is_renewal: true, ..codes.command(&code) }, cx).await?;
+    Ok(codes)
+}
+
+/// Turns the caller's second factor off.
+#[operation(errors(of_password()))]
+async fn turn_off_second_factor(
+    cx: &RequestContext,
+    /// The password of the account.
+    password: Password,
+) -> Result<(), Problem> {
+    let user = UserId(cx.account()?);
+    password.prove(user, cx).await?;
+    cx.call(&user, &RemoveSecondFactor {}).await
+}
+
+/// Removes the second factor of a user who has lost both the app and the recovery codes.
+#[operation(errors(FindOwnerError))]
+async fn clear_second_factor(
+    cx: &RequestContext,
+    /// The handle of the account.
+    handle: HandleName,
+) -> Result<(), Problem> {
+    let owner = cx.ask(&handle, &FindOwner {}).await?;
+    cx.call(&owner.user, &RemoveSecondFactor {}).await
+}
+
+async fn issue(command: &IssueRecoveryCodes, cx: &RequestContext) -> Result<(), Problem> {
+    match cx.call(&UserId(cx.account()?), command).await? {
+        CodeOutcome::Accepted => Ok(()),
+        CodeOutcome::Refused(refusal) => Err(refusal.into()),
+    }
+}
+
+fn of_password() -> Vec<ProblemClass> {
+    [PasswordWrongError::PROBLEMS, ProfileError::PROBLEMS].concat()
 }

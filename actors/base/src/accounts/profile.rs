@@ -1,31 +1,17 @@
-//! Profiles: their tables in the account entity, their validation, and the operation that reads the caller's own.
+//! Profiles: their types, their tables in the account entity, and their validation.
 
 use entity::builtin::prelude::*;
 use entity::route::present;
 
-use crate::accounts::account::{Account, Standing, lock_changed, standing};
 use crate::accounts::handle_name::HandleName;
 use crate::accounts::old_layouts::{NameRowV1, PatchProfileV1, UserProfileV1};
-use crate::accounts::types::{AccountProfile, ProfileError, PutProfileError, UserId};
+use crate::accounts::types::{
+    ABOUT_CHARS_MAX, DISPLAY_NAME_CHARS_MAX, LINK_LABEL_CHARS_MAX, LINK_URL_CHARS_MAX,
+    PROFILE_LINKS_MAX, PutProfileError, UserId,
+};
 use crate::custom::Custom;
 use crate::text::is_blank;
 use crate::url::normalize;
-use crate::version::{field, is_outdated};
-
-/// Longest name that is shown beside the handle, in characters.
-pub const DISPLAY_NAME_CHARS_MAX: usize = 50;
-
-/// Longest text of users about themselves, in characters.
-pub const ABOUT_CHARS_MAX: usize = 500;
-
-/// Most links of a profile.
-pub const PROFILE_LINKS_MAX: usize = 4;
-
-/// Longest label of a link, in characters.
-pub const LINK_LABEL_CHARS_MAX: usize = 40;
-
-/// Longest address of a link, in characters.
-pub const LINK_URL_CHARS_MAX: usize = 2_048;
 
 /// Replaces the profile. What is not given is removed, except `banner` and `custom`. A repeat changes nothing.
 #[data]
@@ -75,23 +61,6 @@ pub struct PatchProfile {
     /// The `ETag` that it has to have.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub if_match: Option<String>,
-}
-
-/// The custom fields of an account were set, changed or removed.
-#[data(json)]
-pub struct AccountCustomChanged {
-    /// The account.
-    pub user: UserId,
-    /// The application's own fields from now on.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub custom: Option<Custom>,
-}
-
-/// An account has another display name or picture.
-#[data(json, release = 5)]
-pub struct AccountNameChanged {
-    /// The account.
-    pub user: UserId,
 }
 
 /// A link of a profile.
@@ -161,145 +130,8 @@ pub struct NameRow {
 #[data]
 #[derive(Default)]
 pub struct AboutRow {
-    /// [`UserProfile::about`]
     pub about: Option<String>,
-    /// [`UserProfile::links`]
     pub links: Vec<ProfileLink>,
-}
-
-#[handlers(profile)]
-impl Account {
-    #[command(15)]
-    fn put_profile(&mut self, put: PutProfile, cx: &mut Context) -> Result<(), PutProfileError> {
-        let Self::Active { .. } = self else { return Err(PutProfileError::NotActive) };
-        put.check()?;
-
-        let PutProfile { display_name, about, avatar, links, is_locked } = put;
-        let display_name = written(display_name);
-        announce_name(display_name.as_deref(), avatar, cx);
-        let NameRow { is_locked: was_locked, banner, custom, .. } =
-            cx.get::<Names>(&()).unwrap_or_default();
-        if was_locked != is_locked {
-            lock_changed(is_locked, cx);
-        }
-        cx.put::<Names>(&(), &NameRow { display_name, avatar, banner, is_locked, custom });
-        let trim = |ProfileLink { label, url }| ProfileLink {
-            label: label.trim().to_owned(),
-            url: url.trim().to_owned(),
-        };
-        let links = links.into_iter().map(trim).collect();
-        cx.put::<Abouts>(&(), &AboutRow { about: written(about), links });
-        Ok(())
-    }
-
-    #[command(31)]
-    fn patch_profile(
-        &mut self,
-        patch: PatchProfile,
-        cx: &mut Context,
-    ) -> Result<UserProfile, PutProfileError> {
-        let old = self.whole_profile(cx).or(Err(PutProfileError::NotActive))?;
-        let current = || {
-            vec![
-                field("display_name", &old.display_name),
-                field("about", &old.about),
-                field("avatar", &old.avatar),
-                field("banner", &old.banner),
-                field("links", &old.links),
-                field("is_locked", &old.is_locked),
-                field("custom", &old.custom),
-            ]
-        };
-        if is_outdated(patch.if_match.as_deref(), current) {
-            return Err(PutProfileError::Outdated);
-        }
-
-        let put = PutProfile {
-            display_name: patch.display_name.unwrap_or(old.display_name),
-            about: patch.about.unwrap_or(old.about),
-            avatar: patch.avatar.unwrap_or(old.avatar),
-            links: patch.links.map_or(old.links, Option::unwrap_or_default),
-            is_locked: patch.is_locked.map_or(old.is_locked, Option::unwrap_or_default),
-        };
-        self.handle(put, cx)?;
-        if patch.banner.is_some() || patch.custom.is_some() {
-            let banner = patch.banner.unwrap_or(old.banner);
-            let custom = patch.custom.unwrap_or(old.custom);
-            let names = cx.get::<Names>(&()).expect("it was just written");
-            if custom != names.custom {
-                cx.publish(&AccountCustomChanged { user: cx.key(), custom: custom.clone() });
-            }
-            cx.put::<Names>(&(), &NameRow { banner, custom, ..names });
-        }
-        Ok(self.whole_profile(cx).expect("the account is active"))
-    }
-
-    /// Asks what everybody may know of an account. A pending or suspended account is unknown.
-    #[query(4)]
-    fn profile(&self, cx: &Context) -> Result<AccountProfile, ProfileError> {
-        check_shown(cx)?;
-        self.short_profile(cx)
-    }
-
-    /// Asks for the whole profile.
-    #[query(6, json)]
-    fn read_profile(&self, cx: &Context) -> Result<UserProfile, ProfileError> {
-        check_shown(cx)?;
-        self.whole_profile(cx)
-    }
-}
-
-impl Account {
-    /// The whole profile, whatever the standing is.
-    pub(super) fn whole_profile(
-        &self,
-        view: &Context<'_, Self>,
-    ) -> Result<UserProfile, ProfileError> {
-        let AccountProfile { user, handle, created_at, display_name, avatar, is_locked, custom } =
-            self.short_profile(view)?;
-        let AboutRow { about, links } = view.get::<Abouts>(&()).unwrap_or_default();
-        Ok(UserProfile {
-            user,
-            handle,
-            created_at,
-            display_name,
-            about,
-            avatar,
-            banner: view.get::<Names>(&()).and_then(|it| it.banner),
-            links,
-            is_locked,
-            custom,
-        })
-    }
-
-    fn short_profile(&self, view: &Context<'_, Self>) -> Result<AccountProfile, ProfileError> {
-        let Self::Active { handle, created_at, .. } = self else {
-            return Err(ProfileError::Unknown);
-        };
-        let NameRow { display_name, avatar, is_locked, custom, .. } =
-            view.get::<Names>(&()).unwrap_or_default();
-        let (user, handle, created_at) = (view.key(), handle.clone(), *created_at);
-        Ok(AccountProfile { user, handle, created_at, display_name, avatar, is_locked, custom })
-    }
-}
-
-/// Publishes a display name or picture that differs from the stored one.
-fn announce_name(display_name: Option<&str>, avatar: Option<Id>, cx: &mut Context<'_, Account>) {
-    let old = cx.get::<Names>(&()).unwrap_or_default();
-    if (display_name, avatar) != (old.display_name.as_deref(), old.avatar) {
-        cx.publish(&AccountNameChanged { user: cx.key() });
-    }
-}
-
-/// Others see a pending or suspended account as they see a deleted one.
-fn check_shown(view: &Context<'_, Account>) -> Result<(), ProfileError> {
-    (standing(view) == Standing::Active).then_some(()).ok_or(ProfileError::Unknown)
-}
-
-/// Removes the profile, because the account is deleted.
-pub(super) fn remove_profile(cx: &mut Context<'_, Account>) {
-    cx.remove::<Names>(&());
-    cx.remove::<Abouts>(&());
 }
 
 impl PutProfile {
@@ -377,13 +209,4 @@ fn check(
 /// Whether a character ends a line: also those that only Unicode knows.
 fn is_line_end(it: char) -> bool {
     matches!(it, '\n' | '\r' | '\u{B}' | '\u{C}' | '\u{85}' | '\u{2028}' | '\u{2029}')
-}
-
-// Profile of the calling user.
-
-/// Asks who the token's account is.
-#[operation(errors(ProfileError))]
-async fn me(cx: &RequestContext) -> Result<AccountProfile, Problem> {
-    let user = UserId(cx.account()?);
-    cx.ask(&user, &Profile {}).await
 }

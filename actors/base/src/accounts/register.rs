@@ -3,12 +3,11 @@
 use entity::builtin::prelude::*;
 use entity::{Command, Release};
 
-use crate::accounts::account::{Account, Credentials, OpenPending, Status, check_label};
-use crate::accounts::handle::Confirm;
+use crate::accounts::account::{Account, Confirm, Credentials, OpenPending, Status, check_label};
 use crate::accounts::handle_name::HandleName;
-use crate::accounts::log_in::{LoggedIn, start_session};
+use crate::accounts::log_in::start_session;
 use crate::accounts::password::{Password, PasswordMatch};
-use crate::accounts::token::Secret;
+use crate::accounts::token::{LoggedIn, Secret};
 use crate::accounts::types::{
     AccountStatus, LABEL_CHARS_MAX, Open, OpenError, Opened, PasswordError, PasswordHash,
     RegisterError, StartSessionError, UserId,
@@ -45,16 +44,16 @@ pub struct ValidatedRegistration {
 }
 
 /// Adds to a saga what has to be done for an account before it opens. It is undone if the account does not open.
-pub type FirstSteps<'a> = &'a dyn Fn(&ValidatedRegistration, Saga) -> Saga;
+pub type FirstSteps<'a> = &'a (dyn Fn(&ValidatedRegistration, Saga) -> Saga + Sync);
 
 /// The operation that registers users on a site.
 pub trait RegistrationMode: Operation + From<Register> {
-    /// As [`Operation::run`]. Steps need a finalized cluster.
-    ///
-    /// # Errors
-    ///
-    /// Those of the operation. A refused step counts as [`RegisterError::HandleTaken`].
-    fn run_with(&self, first: FirstSteps<'_>, cx: &RequestContext) -> Result<Self::Reply, Problem>;
+    /// As [`Operation::run`]. Steps need a finalized cluster. A refused step counts as [`RegisterError::HandleTaken`].
+    fn run_with(
+        &self,
+        first: FirstSteps<'_>,
+        cx: &RequestContext,
+    ) -> impl Future<Output = Result<Self::Reply, Problem>> + Send;
 }
 
 #[operation(errors(PasswordError, RegisterError, OpenError, StartSessionError, PARTLY_DONE))]
@@ -104,10 +103,6 @@ fn new_saga() -> Saga {
 /// The steps of a registration, for sites that restrict it.
 impl Register {
     /// Checks the fields and hashes the password. Changes nothing.
-    ///
-    /// # Errors
-    ///
-    /// A field is invalid, or the handle is reserved.
     pub async fn prepare(
         &self,
         first: FirstSteps<'_>,
@@ -147,10 +142,7 @@ impl Register {
     }
 
     /// Starts the first session.
-    ///
-    /// # Errors
-    ///
-    /// [`PARTLY_DONE`], if the account was suspended or deleted as soon as it was open.
+    /// Fails with [`PARTLY_DONE`] if the account was suspended or deleted as soon as it was open.
     pub async fn log_in(
         &self,
         applicant: ValidatedRegistration,

@@ -3,7 +3,7 @@
 use entity::builtin::prelude::*;
 
 use crate::accounts::handle_name::HandleName;
-use crate::page::{PageLimit, page};
+use crate::page::PageLimit;
 
 /// Names of those who run a site and of what it does by itself: a message from them would be believed.
 const OPERATORS: [&str; 24] = [
@@ -130,11 +130,9 @@ pub struct ReservedHandlesPage {
 #[derive(Default)]
 pub struct ReservedList {}
 
-type Cx<'a> = Context<'a, ReservedList>;
-
 tables! {
     /// The handles as operators wrote them, by their form without underscores.
-    1: pub(super) Reserved "reserved": String => HandleName;
+    1: pub Reserved "reserved": String => HandleName;
 }
 
 #[actor("accounts.reserved", key = ReservedListId, tables(Reserved))]
@@ -182,7 +180,7 @@ impl ReservedList {
         let from = cursor.map_or_else(String::new, |it| it.without_underscores() + " ");
         let rows = cx.scan::<Reserved>(&from, limit.items() + 1);
         let rows = rows.into_iter().map(|(_, handle)| (handle, ())).collect();
-        let (rows, next) = page(rows, limit.items());
-        ReservedHandlesPage { items: rows.into_iter().map(|it| it.0).collect(), next }
+        let Page { items, next } = Page::of_rows(rows, limit.items()).map(|it| it.0);
+        ReservedHandlesPage { items, next }
     }
 }

@@ -3,14 +3,15 @@
 use std::fmt;
 use std::str::FromStr;
 
+use entity::builtin::prelude::*;
 use entity::digest::{DIGEST_BYTES, same, sha256};
 use entity::id::ID_TEXT_CHARS;
-use entity::{Id, data, json};
 
+use crate::accounts::handle_name::HandleName;
 use crate::accounts::types::{SessionId, UserId};
 use crate::text::{read_hex, text, write_hex};
 
-/// How every token begins, so that scanners of leaked secrets find it.
+/// Prefix of every token, so that scanners of leaked secrets find it.
 pub const TOKEN_PREFIX: &str = "roost_";
 
 /// Length of a session's secret, in bytes: 256 bits cannot be guessed.
@@ -63,6 +64,29 @@ impl Digest {
     /// Whether both are equal, in a time that does not tell where they differ.
     pub fn is(&self, other: &Self) -> bool {
         same(&self.0, &other.0)
+    }
+}
+
+/// A session has started.
+#[json]
+pub struct LoggedIn {
+    /// The account.
+    pub user: UserId,
+    /// Its handle.
+    pub handle: HandleName,
+    /// The token of the session. It is returned only once.
+    pub token: Token,
+    /// When the token was issued.
+    pub created_at: Time,
+    /// When the session ends by itself.
+    pub expires_at: Time,
+}
+
+impl LoggedIn {
+    /// The reply for a token of the usual lifetime.
+    pub fn new(handle: HandleName, token: Token) -> Self {
+        let (created_at, expires_at) = (token.session.0.time(), token.session.expires_at());
+        Self { user: token.user, handle, token, created_at, expires_at }
     }
 }
 

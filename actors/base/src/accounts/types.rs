@@ -1,21 +1,21 @@
-//! Shared types of accounts: ids, limits, replies and refusals.
+//! Ids, limits, events, profiles, replies and refusals of accounts.
 
+use std::fmt;
+use std::str::FromStr;
 use std::time::Duration;
 
+use entity::Key;
 use entity::builtin::prelude::*;
 
-use crate::accounts::second_factor::ISSUER_CHARS_MAX;
+use crate::accounts::handle_name::HandleName;
 use crate::custom::Custom;
 use crate::sagas::api::SagaId;
+use crate::text::text;
 
 event! {
     AccountOpened "accounts.opened"
     HandleChanged "accounts.handle_changed"
     AccountClosed "accounts.closed"
-    PasswordChanged "accounts.password_changed"
-    SessionsEnded "accounts.sessions_ended"
-    LockChanged "accounts.lock_changed"
-    StandingChanged "accounts.standing_changed"
     AccountCustomChanged "accounts.custom_changed"
     AccountNameChanged "accounts.name_changed"
 }
@@ -47,6 +47,23 @@ pub struct AccountClosed {
     pub user: UserId,
     /// The handle that it had.
     pub handle: HandleName,
+}
+
+/// The custom fields of an account were set, changed or removed.
+#[data(json)]
+pub struct AccountCustomChanged {
+    /// The account.
+    pub user: UserId,
+    /// The application's own fields from now on.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub custom: Option<Custom>,
+}
+
+/// An account has another display name or picture.
+#[data(json, release = 5)]
+pub struct AccountNameChanged {
+    /// The account.
+    pub user: UserId,
 }
 
 /// Names an account.
@@ -114,9 +131,38 @@ pub const LABEL_CHARS_MAX: usize = 100;
 /// Longest password hash, in bytes. Those of argon2id with our parameters take about 100.
 pub const PASSWORD_HASH_BYTES_MAX: usize = 256;
 
+/// Longest name that is shown beside the handle, in characters.
+pub const DISPLAY_NAME_CHARS_MAX: usize = 50;
+
+/// Longest text of users about themselves, in characters.
+pub const ABOUT_CHARS_MAX: usize = 500;
+
+/// Most links of a profile.
+pub const PROFILE_LINKS_MAX: usize = 4;
+
+/// Longest label of a link, in characters.
+pub const LINK_LABEL_CHARS_MAX: usize = 40;
+
+/// Longest address of a link, in characters.
+pub const LINK_URL_CHARS_MAX: usize = 2_048;
+
+/// Shortest password, in characters of its normal form. Source: NIST SP 800-63B, 3.1.1.2.
+pub const PASSWORD_CHARS_MIN: usize = 8;
+
+/// Longest password, in characters as typed: hashing must not become work for free.
+pub const PASSWORD_CHARS_MAX: usize = 128;
+
+/// Longest name of the site in an authenticator app, in characters. The QR code stays easy to scan.
+pub const ISSUER_CHARS_MAX: usize = 64;
+
 /// A salted argon2id hash, at most [`PASSWORD_HASH_BYTES_MAX`] bytes. `Debug` does not show it.
 #[data(json, secret)]
 pub struct PasswordHash(pub String);
+
+impl PasswordHash {
+    /// The hash of an account that an application has created. No password matches it.
+    pub const NONE: Self = Self(String::new());
+}
 
 /// Opens the account and begins to acquire its handle. Opening it again with the same handle changes
 /// nothing, whatever the hash: hashes of one password differ by their salt.
@@ -138,25 +184,7 @@ pub enum Opened {
     Before,
 }
 
-/// Tells an account that its handle is reserved: it confirms. A repeat changes nothing.
-#[data]
-pub struct HandleReserved {}
-
-/// Tells an account that its [`Reserve`] or [`Confirm`] was refused: it is refused for ever.
-#[data]
-pub struct HandleTaken {}
-
-/// Starts a session. Beyond [`SESSIONS_MAX`] of them the oldest ends. Refused if the password alone is not enough: see
-/// [`AdmitSession`].
-#[data]
-pub struct StartSession {
-    /// The digest of its token's secret.
-    pub digest: Digest,
-    /// The name that its owner sees, at most [`LABEL_CHARS_MAX`] characters.
-    pub label: String,
-}
-
-/// The result of a [`ChangeHandle`].
+/// The result of a `ChangeHandle`.
 #[data]
 #[derive(Copy)]
 pub enum HandleChange {
@@ -175,7 +203,7 @@ pub struct ChangePassword {
     pub to: PasswordHash,
 }
 
-/// The result of a [`Reset`]. A wrong code is no refusal, because it counts.
+/// The result of a `Reset`. A wrong code is no refusal, because it counts.
 #[data]
 #[derive(Copy)]
 pub enum ResetOutcome {
@@ -192,7 +220,7 @@ pub struct Close {
     pub password_hash: PasswordHash,
 }
 
-/// How far an account is.
+/// The stage of an account, from its opening on.
 #[data]
 #[derive(Copy)]
 pub enum AccountStatus {
@@ -239,10 +267,64 @@ pub struct SessionView {
     pub session: SessionId,
     /// The name that its owner sees, at most 100 characters.
     pub label: String,
-    /// When it started.
     pub created_at: Time,
     /// When it ends by itself.
     pub expires_at: Time,
+}
+
+// External ids.
+
+/// Longest external id, in bytes. It has to fit the key of an entity.
+const EXTERNAL_ID_BYTES_MAX: usize = 200;
+
+/// An application's own id of a user: 1 to 200 visible ASCII characters. Case matters.
+#[data(json)]
+#[derive(Ord, PartialOrd)]
+#[serde(try_from = "String", into = "String")]
+#[schemars(inline, extend("pattern" = "^[!-~]{1,200}$", "examples" = ["customer-42"]))]
+pub struct ExternalId(String);
+
+impl FromStr for ExternalId {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        let is_valid = (1..=EXTERNAL_ID_BYTES_MAX).contains(&text.len())
+            && text.bytes().all(|it| it.is_ascii_graphic());
+        is_valid.then(|| Self(text.to_owned())).ok_or_else(|| {
+            format!(
+                "expected an external id: 1 to {EXTERNAL_ID_BYTES_MAX} visible ASCII characters"
+            )
+        })
+    }
+}
+
+impl fmt::Display for ExternalId {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.pad(&self.0)
+    }
+}
+
+text!(ExternalId);
+
+impl Key for ExternalId {
+    fn encode(&self, to: &mut Vec<u8>) {
+        self.0.encode(to);
+    }
+
+    fn decode(from: &mut &[u8]) -> Option<Self> {
+        String::decode(from)?.parse().ok()
+    }
+}
+
+/// Frees the id, if it leads to this account.
+#[data]
+pub struct ReleaseExternalId(pub UserId);
+
+/// The application's own id of an account.
+#[data(json)]
+pub struct UserExternalId {
+    /// The id.
+    pub external_id: ExternalId,
 }
 
 refusals! {

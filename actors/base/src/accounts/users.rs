@@ -1,4 +1,4 @@
-//! List operation: many accounts at once.
+//! Operations that read profiles: the caller's own, and many at once.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -7,8 +7,8 @@ use std::str::FromStr;
 use entity::builtin::prelude::*;
 use entity::limits::SCAN_ROWS_MAX;
 
-use crate::accounts::profile::Profile;
-use crate::accounts::types::{AccountProfile, UserId};
+use crate::accounts::account::Profile;
+use crate::accounts::types::{AccountProfile, ProfileError, UserId};
 use crate::page::PAGE_ITEMS_MAX;
 use crate::text::text;
 
@@ -33,12 +33,12 @@ impl AllUsers {
     /// The keys of a table, or the first `count_max` of them and the rest of that page.
     pub fn in_table<T: Table<Key = UserId>, E: Entity>(
         count_max: u32,
-        view: &Context<'_, E>,
+        cx: &Context<'_, E>,
     ) -> Self {
         let mut users = Vec::new();
         while users.len() < count_max as usize {
             let from = users.last().copied().map_or(UserId::MIN, UserId::next);
-            let rows = view.scan::<T>(&from, SCAN_ROWS_MAX);
+            let rows = cx.scan::<T>(&from, SCAN_ROWS_MAX);
             users.extend(rows.iter().map(|it| it.0));
             if rows.len() < SCAN_ROWS_MAX {
                 break;
@@ -105,4 +105,11 @@ async fn users(
 ) -> Result<UserList, Problem> {
     let found = cx.ask_many_recent(ids.distinct().into_iter().map(|it| (it, Profile {}))).await?;
     Ok(UserList { items: found.into_iter().flatten().collect() })
+}
+
+/// Asks who the token's account is.
+#[operation(errors(ProfileError))]
+async fn me(cx: &RequestContext) -> Result<AccountProfile, Problem> {
+    let user = UserId(cx.account()?);
+    cx.ask(&user, &Profile {}).await
 }

@@ -10,11 +10,10 @@ use workload::{
     Call, Done, Fate, Odds, PendingOperations, Rng, Under, View, Workload, Wrong, holds,
 };
 
-use crate::accounts::account::{EndSession, Status, VerifySession};
-use crate::accounts::handle::FindOwner;
+use crate::accounts::account::{EndSession, FindOwner, StartSession, Status, VerifySession};
 use crate::accounts::handle_name::HandleName;
 use crate::accounts::token::Digest;
-use crate::accounts::types::{AccountStatus, Open, PasswordHash, SessionId, StartSession, UserId};
+use crate::accounts::types::{AccountStatus, Open, PasswordHash, SessionId, UserId};
 
 pub(crate) use changes::Changes;
 

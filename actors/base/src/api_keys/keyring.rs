@@ -1,22 +1,23 @@
 //! Keyring entity: all keys, by id and by the digest of their secret.
 
 use entity::builtin::prelude::*;
+use entity::digest::{hex, sha256};
 use entity::permission::ALL;
 use entity::sealing::{Credentials, is_sealed};
 
 use crate::accounts::api::Digest;
-use crate::api_keys::migration::{Complete, Owners, Revoked};
 use crate::api_keys::types::{
-    AddApiKey, AddScopedKey, ApiKey, ApiKeyError, ApiKeyPage, ClientKey, ClientKeyPage, FindApiKey,
-    ForgetKeyUse, KeyringChanges, KeyringError, KeyringId, ListApiKeys, ListClientKeys, NAME,
-    ReadSigningSecret, SCOPED_KEYS_MAX, SCOPED_KEYS_SHARED, SCOPES, SCOPES_BYTES_MAX, ScopedKey,
-    ScopedKeys, SigningSecret, SweepKeys, are_scopes, is_name,
+    API_KEY_PREFIX, AddApiKey, AddScopedKey, ApiKey, ApiKeyError, ApiKeyPage, CLIENT_SEPARATOR,
+    ClientKey, ClientKeyPage, FindApiKey, ForgetKeyUse, KeyringChanges, KeyringError, KeyringId,
+    ListApiKeys, ListClientKeys, NAME, ReadSigningSecret, SCOPED_KEYS_MAX, SCOPED_KEYS_SHARED,
+    SCOPED_SEPARATOR, SCOPES, SCOPES_BYTES_MAX, ScopedKey, ScopedKeys, SigningSecret, SweepKeys,
+    are_scopes, is_name,
 };
 
 /// The client keys that one [`SweepKeys`] reads.
 const SWEPT_KEYS_MAX: usize = 200;
 
-pub(super) type Cx<'a> = Context<'a, Keyring>;
+type Cx<'a> = Context<'a, Keyring>;
 
 /// All keys; they are in tables.
 #[data]
@@ -25,19 +26,19 @@ pub struct Keyring {}
 
 tables! {
     /// The plain API keys by id.
-    1: pub(super) Keys "keys": Id => AddApiKey;
+    1: pub Keys "keys": Id => AddApiKey;
     /// The plain API keys and the client keys by digest.
-    2: pub(super) Digests "digests": String => ApiKey;
+    2: pub Digests "digests": String => ApiKey;
     /// The scoped keys.
-    3: pub(super) Scoped "scoped": Id => ScopedKey;
+    3: pub Scoped "scoped": Id => ScopedKey;
     /// The creator of each scoped key that another one has created.
-    6: pub(super) Creators "creators": Id => Id;
+    6: pub Creators "creators": Id => Id;
     /// The client keys by id.
-    7: pub(super) ClientKeys "client_keys": Id => ClientKey;
+    7: pub ClientKeys "client_keys": Id => ClientKey;
 }
 
 /// The secrets of the keys that sign requests.
-pub(super) enum Secrets {}
+pub enum Secrets {}
 
 impl Table for Secrets {
     const NAME: &'static str = "secrets";
@@ -50,7 +51,7 @@ impl Table for Secrets {
 
 #[actor(
     "api_keys.keyring", key = KeyringId, tables(Keys, Digests, Scoped, Secrets, Creators,
-    ClientKeys, Revoked, Owners, Complete), streams(KeyringChanges), handlers(migration)
+    ClientKeys, Revoked, Owners, Complete), streams(KeyringChanges)
 )]
 impl Keyring {
     #[command(1)]
@@ -91,7 +92,6 @@ impl Keyring {
     fn add_key(
         &mut self,
         cx: &mut Context,
-        /// The new key.
         add: AddScopedKey,
         /// The digest of the secret that it has as a client key.
         client_digest: Digest,
@@ -113,7 +113,7 @@ impl Keyring {
             put_client_key(&ClientKey { key, digest, creator, is_adopted: false }, cx);
             return Ok(false);
         }
-        self.handle(add, cx)?;
+        self.add_scoped_key(add, cx)?;
         if let Some(creator) = creator {
             cx.put::<Creators>(&key.id, &creator);
         }
@@ -122,12 +122,7 @@ impl Keyring {
 
     /// Deletes a key, and the keys that it has created: all nodes refuse them within a second. A repeat changes nothing.
     #[command(2, frees_space)]
-    fn delete_api_key(
-        &mut self,
-        cx: &mut Context,
-        /// Which key.
-        id: Id,
-    ) {
+    fn delete_api_key(&mut self, cx: &mut Context, id: Id) {
         if let Some(row) = cx.get::<Keys>(&id) {
             cx.remove::<Keys>(&id);
             if !probe::mutant!(DeletedApiKeyWorks) {
@@ -209,9 +204,51 @@ impl Keyring {
         let keys = rows.into_iter().map(|it| it.1).collect();
         ClientKeyPage { keys, creators: cx.scan_all::<Creators>(SCOPED_KEYS_MAX) }
     }
+
+    /// Adds keys, at most 50, but none that was deleted. A repeat changes nothing.
+    #[command(7)]
+    #[data(release = 5)]
+    fn adopt_keys(
+        &mut self,
+        cx: &mut Context,
+        /// The store or warehouse that has held them.
+        owner: Id,
+        /// At most 50.
+        keys: Vec<ClientKey>,
+        /// Whether no owner holds any other.
+        is_last: bool,
+    ) {
+        let mut ids = cx.get::<Owners>(&owner).unwrap_or_default();
+        for row in keys {
+            if cx.get::<Revoked>(&row.key.id).is_none() && !ids.0.contains(&row.key.id) {
+                put_client_key(&row, cx);
+                ids.0.push(row.key.id);
+            }
+        }
+        if !ids.0.is_empty() {
+            cx.put::<Owners>(&owner, &ids);
+        }
+        if is_last {
+            cx.put::<Complete>(&(), &());
+        } else {
+            cx.remove::<Complete>(&());
+        }
+    }
+
+    #[query(7)]
+    fn read_adopted(&self, read: ReadAdopted, cx: &Context) -> Adopted {
+        let ids = cx.get::<Owners>(&read.0).unwrap_or_default();
+        let keys = ids.0.iter().filter_map(|it| cx.get::<ClientKeys>(it)).collect();
+        Adopted { keys, is_complete: cx.get::<Complete>(&()).is_some() }
+    }
+
+    #[query(8)]
+    fn is_revoked(&self, key: IsRevoked, cx: &Context) -> bool {
+        cx.get::<Revoked>(&key.0).is_some()
+    }
 }
 
-pub(super) fn put_client_key(row: &ClientKey, cx: &mut Cx<'_>) {
+fn put_client_key(row: &ClientKey, cx: &mut Cx<'_>) {
     cx.put::<ClientKeys>(&row.key.id, row);
     cx.put::<Digests>(&row.digest.to_string(), &row.key);
 }
@@ -273,4 +310,134 @@ fn exists(id: Id, cx: &Cx<'_>) -> bool {
 
 fn find(digest: Digest, cx: &Cx<'_>) -> Option<ApiKey> {
     cx.get::<Digests>(&digest.to_string())
+}
+
+// Adoption of the keys that stores and the warehouse have held themselves.
+
+/// Asks for the keys that an owner has held. One cached answer serves for all secrets.
+#[data(release = 5)]
+pub struct ReadAdopted(pub Id);
+
+/// The keys of one owner.
+#[data]
+#[derive(Default)]
+pub struct Adopted {
+    /// At most 50.
+    pub keys: Vec<ClientKey>,
+    /// Whether the latest [`AdoptKeys`] was the last.
+    pub is_complete: bool,
+}
+
+/// Asks whether a key was deleted that its owner may still hold.
+#[data(release = 5)]
+pub struct IsRevoked(pub Id);
+
+/// The ids of the keys that one owner has held, at most 50.
+#[data]
+#[derive(Default)]
+pub struct KeyIds(Vec<Id>);
+
+tables! {
+    /// The adopted keys by their owner.
+    9: pub Owners "owners": Id => KeyIds;
+    /// Has a row after the last [`AdoptKeys`].
+    10: pub Complete "adoption_complete": () => ();
+    /// The deleted keys that an [`AdoptKeys`] may still bring, because it has read them earlier or from a restored backup.
+    8: pub Revoked "revoked": Id => ();
+}
+
+// Usage entity: the last use of each key. In the keyring, each report would end the answers that nodes have cached.
+
+/// The uses of all keys; they are in a table.
+#[data]
+#[derive(Default)]
+pub struct KeyUsage {}
+
+tables! {
+    /// The last use of each key.
+    1: pub Uses "uses": Id => Time;
+}
+
+#[actor("api_keys.usage", key = KeyringId, tables(Uses))]
+impl KeyUsage {
+    /// Records when keys were used. A later time stays.
+    #[command(1)]
+    fn note_key_uses(
+        &mut self,
+        cx: &mut Context,
+        /// At most `USES_MAX`.
+        uses: Vec<(Id, Time)>,
+    ) {
+        cx.prefetch::<Uses>(uses.iter().map(|it| it.0));
+        for (id, at) in uses {
+            if cx.get::<Uses>(&id) < Some(at) {
+                cx.put::<Uses>(&id, &at);
+            }
+        }
+    }
+
+    #[command(2, frees_space)]
+    fn forget_key_use(&mut self, forget: ForgetKeyUse, cx: &mut Context) {
+        cx.remove::<Uses>(&forget.0);
+    }
+
+    /// Asks when keys were last used.
+    #[query(1)]
+    fn read_key_uses(
+        &self,
+        cx: &Context,
+        /// At most `USES_MAX`.
+        ids: Vec<Id>,
+    ) -> NoteKeyUses {
+        cx.prefetch::<Uses>(ids.iter().copied());
+        let uses = ids.into_iter().filter_map(|id| Some((id, cx.get::<Uses>(&id)?)));
+        NoteKeyUses { uses: uses.collect() }
+    }
+}
+
+// Creation of keys.
+
+/// Random bytes in a secret.
+const RANDOM_BYTES: usize = 24;
+
+/// Creates a key. Its secret is shown only in this reply.
+#[data]
+pub struct CreateKey {
+    /// Names its holder: 1 to 63 characters of a-z, 0-9, `_` and `-`. Keys may share a name, as during a rotation.
+    pub name: String,
+    /// Its permissions: 1 to 50 scopes, of at most 400 bytes together.
+    pub scopes: Vec<String>,
+    /// When it expires; never when not given.
+    pub expires_at: Option<Time>,
+}
+
+impl CreateKey {
+    /// Adds the key, and yields it with its secret, and with the `creator` if the keyring has recorded that.
+    /// The keyring keeps the secret if a scope `signs` requests.
+    pub async fn run(
+        &self,
+        creator: Option<Id>,
+        signs: impl Fn(&str) -> bool,
+        cx: &RequestContext,
+    ) -> Result<(ApiKey, String, Option<Id>), Problem> {
+        let Self { name, scopes, expires_at } = self.clone();
+        let key = ApiKey { id: cx.request().await?, name, scopes, expires_at };
+        let random = hex(&cx.secret().await?[..RANDOM_BYTES]);
+        let [secret, client_secret] = [SCOPED_SEPARATOR, CLIENT_SEPARATOR]
+            .map(|separator| format!("{API_KEY_PREFIX}{}{separator}{random}", key.id));
+        let add = AddScopedKey {
+            scoped: ScopedKey { key: key.clone(), digest: digest(&secret) },
+            secret: key.scopes.iter().any(|it| signs(it)).then(|| SigningSecret(secret.clone())),
+        };
+        let new = AddKey { add, client_digest: digest(&client_secret), creator };
+        let Some(is_scoped) = cx.if_supported(cx.try_call(&KeyringId::ONLY, &new)).await? else {
+            cx.call(&KeyringId::ONLY, &new.add).await?;
+            return Ok((key, secret, None));
+        };
+        Ok((key, if is_scoped? { secret } else { client_secret }, creator))
+    }
+}
+
+fn digest(secret: &str) -> Digest {
+    Digest(sha256(secret.as_bytes()))
 }

@@ -1,4 +1,4 @@
-//! Shared types of the keyring: ids, limits, replies and refusals.
+//! Keys, their syntax, limits and refusals.
 //!
 //! Every node has a copy of the *scoped keys*. There may be any number of *client keys*, which give no rights of an operator,
 //! so nodes look those up by digest and cache the ones in use. A plain *API key* is looked up too, and has its scopes
@@ -9,8 +9,11 @@ use entity::builtin::prelude::*;
 use crate::accounts::api::Digest;
 use crate::page::PageLimit;
 
-/// How every secret begins, so that scanners of leaked secrets find it.
+/// Prefix of every secret, so that scanners of leaked secrets find it.
 pub const API_KEY_PREFIX: &str = "roost_key_";
+
+/// Prefix of the secret of a store's own key. The name of the store, `_` and hexadecimal digits follow.
+pub const STORE_SECRET_PREFIX: &str = "roostkey_";
 
 /// The header with a secret.
 pub const API_KEY_HEADER: &str = "x-api-key";
@@ -182,10 +185,10 @@ refusals! {
 
 // Syntax of the names, scopes and secrets of keys.
 
-/// What follows the id in the secret of a scoped key. A node needs no other one to refuse such a secret.
+/// The separator after the id in the secret of a scoped key. A node needs no other one to refuse such a secret.
 pub(super) const SCOPED_SEPARATOR: char = '_';
 
-/// What follows the id in the secret of a client key.
+/// The separator after the id in the secret of a client key.
 pub(super) const CLIENT_SEPARATOR: char = '-';
 
 /// Longest name, in characters.
@@ -218,7 +221,7 @@ pub fn are_scopes(scopes: &[String]) -> bool {
     scopes.len() <= SCOPES_MAX && scopes.iter().all(is_scope)
 }
 
-/// The id in a secret that [`CreateKey`] has made. No other secret has one.
+/// The id in a secret that `CreateKey` has made. No other secret has one.
 pub fn key_id(secret: &str) -> Option<Id> {
     let rest = secret.strip_prefix(API_KEY_PREFIX)?;
     rest.split_once([SCOPED_SEPARATOR, CLIENT_SEPARATOR])?.0.parse().ok()

@@ -1,19 +1,16 @@
 //! The audit log: the changes that operators have made. The gateway writes it.
 
 mod log;
-mod types;
 #[cfg(feature = "simulated")]
 pub mod workload;
 
 use entity::builtin::prelude::*;
 
-use crate::audit::log::AuditLog;
-use crate::audit::types::{EntriesKept, SearchAuditLog};
+use crate::audit::log::{AuditLog, EntriesKept, SearchAuditLog};
 
 /// What other services and plugins may use.
 pub mod api {
     pub use super::log::*;
-    pub use super::types::*;
 }
 
 /// Entity, route and setting of the audit log.

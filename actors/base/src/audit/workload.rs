@@ -10,8 +10,7 @@ use workload::model::{Model, Step, workload_of};
 use workload::{Rng, Workload};
 
 use crate::api_keys::api::KeyringId;
-use crate::audit::log::AddAuditEntries;
-use crate::audit::types::{AuditEntry, AuditPage, SearchAuditLog, UNKNOWN};
+use crate::audit::log::{AddAuditEntries, AuditEntry, AuditPage, SearchAuditLog, UNKNOWN};
 
 /// The number of changes. Every log keeps as many.
 const CHANGES: u64 = 8;

@@ -6,20 +6,16 @@
 //! [`AHEAD_MILLIS_MAX`](api::AHEAD_MILLIS_MAX) ahead of it. Everything else is arithmetic.
 
 mod generator;
-pub mod operations;
-mod types;
 #[cfg(feature = "simulated")]
 pub mod workload;
 
 use entity::builtin::prelude::*;
 
-use crate::ids::generator::Generator;
-use crate::ids::operations::{DecodeId, MakeIds};
+use crate::ids::generator::{DecodeId, Generator, MakeIds};
 
 /// What other services and plugins may use.
 pub mod api {
     pub use super::generator::*;
-    pub use super::types::*;
 }
 
 /// The entity and the routes of ids.

@@ -6,8 +6,7 @@ use std::collections::BTreeMap;
 use entity::setting::Settings;
 use workload::{Call, Done, Fate, PendingOperations, Rng, View, Workload, Wrong, holds};
 
-use crate::ids::generator::Take;
-use crate::ids::types::{GeneratorId, IDS_MAX, Place, Taken};
+use crate::ids::generator::{GeneratorId, IDS_MAX, Place, Take, Taken};
 
 /// The workload of ids.
 pub fn workload(chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {

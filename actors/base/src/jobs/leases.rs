@@ -1,19 +1,21 @@
-//! Leases: jobs are handed out for a time, which their workers extend.
+//! Partition entity: leases, under which jobs are handed out, and the ways in which attempts end.
 
 use std::time::Duration;
 
-use entity::{Context, handlers};
+use entity::builtin::prelude::*;
 
-use crate::jobs::endings::JobState;
 use crate::jobs::partition::{
-    Attempts, Blocked, Cx, Due, Groups, Job, Jobs, PRIORITIES, Partition, Queued, Ready, Running,
-    RunningJob, Waiting, WaitingJob, after,
+    Attempts, Blocked, Cx, Dead, DeadJob, Due, Events, GATHERED, Groups, Job, JobState, Jobs,
+    PRIORITIES, Partition, Queued, Ready, RememberedTake, Running, RunningJob, TAKE_PREFIX, Takes,
+    UniquesDue, Waiting, WaitingJob, after, long_payload, release_pieces,
 };
-use crate::jobs::pieces::long_payload;
+use crate::jobs::queue::QueueId;
 use crate::jobs::types::{
-    CHECKPOINT_BYTES_MAX, Extend, Extended, Extension, JobId, LEASE_SECONDS_MAX, LEASES_MAX, Lease,
-    LeaseError, LeaseState, PAYLOAD_BYTES_MAX, QueueError, Release, Renew, TAKEN_MAX, Take, Taken,
-    TakenJob, WorkerId,
+    CHECKPOINT_BYTES_MAX, ERROR_BYTES_MAX, Ending, Enqueue, EnqueueError, Enqueued, Extend,
+    Extended, Extension, FailedAttempt, Finish, Finished, FinishedJob, JobError, JobId,
+    LEASE_SECONDS_MAX, LEASES_MAX, Lease, LeaseError, LeaseState, NewJob, PAYLOAD_BYTES_MAX,
+    QueueError, QueueEvent, Release, Renew, Start, TAKEN_MAX, Take, Taken, TakenJob,
+    UNIQUE_BYTES_MAX, WorkerId,
 };
 
 /// Most bytes of jobs in a [`Taken`]: a reply has 64,000. The longest job fits.
@@ -25,7 +27,7 @@ const TAKEN_JOB_BYTES: usize = 200;
 #[handlers(leases)]
 impl Partition {
     #[command(2, frees_space)]
-    fn handle_take(&mut self, take: Take, cx: &mut Context) -> Result<Taken, QueueError> {
+    fn take(&mut self, take: Take, cx: &mut Context) -> Result<Taken, QueueError> {
         if !self.is_open(cx) {
             return Err(QueueError::Unknown);
         }
@@ -38,7 +40,7 @@ impl Partition {
             let limit = lane.count.min((wanted - taking.jobs.len()) as u64);
             let limit = usize::try_from(limit).expect("a hundred");
             for ((_, sequence), queued) in cx.scan::<Ready>(&(priority as u8, lane.from), limit) {
-                if !self.take(sequence, queued, &mut taking, cx) {
+                if !self.take_ready(sequence, queued, &mut taking, cx) {
                     break;
                 }
             }
@@ -48,21 +50,21 @@ impl Partition {
     }
 
     #[command(3, frees_space)]
-    fn handle_extend(&mut self, extend: Extend, cx: &mut Context) -> Result<Extended, LeaseError> {
+    fn extend(&mut self, extend: Extend, cx: &mut Context) -> Result<Extended, LeaseError> {
         check_extensions(&extend.leases)?;
 
         let was = self.takeable(cx);
-        let leases = extend.leases.into_iter().map(|it| self.extend(it, cx)).collect();
+        let leases = extend.leases.into_iter().map(|it| self.extend_lease(it, cx)).collect();
         self.announce(was, cx);
         Ok(Extended { leases })
     }
 
     #[command(14, frees_space)]
-    fn handle_renew(&mut self, renew: Renew, cx: &mut Context) -> Result<Extended, LeaseError> {
+    fn renew(&mut self, renew: Renew, cx: &mut Context) -> Result<Extended, LeaseError> {
         check_extensions(&renew.leases)?;
 
         let was = self.takeable(cx);
-        let leases = renew.leases.into_iter().map(|it| self.renew(it, cx)).collect();
+        let leases = renew.leases.into_iter().map(|it| self.renew_lease(it, cx)).collect();
         self.announce(was, cx);
         Ok(Extended { leases })
     }
@@ -112,7 +114,7 @@ impl PendingTake {
 
 impl Partition {
     /// Hands out a ready job, and those of its group that may come with it. Yields whether there was room.
-    fn take(
+    fn take_ready(
         &mut self,
         sequence: u64,
         queued: Queued,
@@ -200,12 +202,12 @@ impl Partition {
     }
 
     /// How long the leases of a take last.
-    pub(super) fn lease_seconds(&self, take: &Take) -> u32 {
+    fn lease_seconds(&self, take: &Take) -> u32 {
         take.lease_seconds.unwrap_or(self.settings.lease_seconds).min(LEASE_SECONDS_MAX)
     }
 
     /// A running job as its worker gets it.
-    pub(super) fn taken_job(&self, id: JobId, job: &Job, past: &Attempts) -> TakenJob {
+    fn taken_job(&self, id: JobId, job: &Job, past: &Attempts) -> TakenJob {
         TakenJob {
             lease: Lease { job: id, fence: past.fence },
             attempt: past.count,
@@ -222,12 +224,12 @@ impl Partition {
     }
 
     /// Whether a job that was tried so often is not tried again.
-    pub(super) fn is_last(&self, attempts: u32) -> bool {
+    fn is_last(&self, attempts: u32) -> bool {
         self.settings.attempts_max.is_some_and(|it| attempts >= it)
     }
 
     /// The job that runs under a lease.
-    pub(super) fn running(lease: Lease, cx: &Cx<'_>) -> Option<RunningJob> {
+    fn running(lease: Lease, cx: &Cx<'_>) -> Option<RunningJob> {
         let running = cx.get::<Running>(&lease.job)?;
         (running.past.fence == lease.fence || probe::mutant!(LeaseUnchecked)).then_some(running)
     }
@@ -239,8 +241,8 @@ fn check_extensions(leases: &[Extension]) -> Result<(), LeaseError> {
     long.map_or(Ok(()), |it| Err(LeaseError::Lasting { seconds: it.seconds }))
 }
 
-/// Checks what [`Extend`] and [`Finish`](crate::jobs::api::Finish) have in common.
-pub(super) fn check_leases<'a>(
+/// Checks what [`Extend`] and [`Finish`] have in common.
+fn check_leases<'a>(
     count: usize,
     checkpoints: impl Iterator<Item = &'a Option<String>>,
 ) -> Result<(), LeaseError> {
@@ -254,10 +256,10 @@ pub(super) fn check_leases<'a>(
 }
 
 impl Partition {
-    fn renew(&mut self, it: Extension, cx: &mut Cx<'_>) -> LeaseState {
+    fn renew_lease(&mut self, it: Extension, cx: &mut Cx<'_>) -> LeaseState {
         let Lease { job: id, fence } = it.lease;
         let Some(job) = cx.get::<Jobs>(&id) else { return LeaseState::Lost };
-        let JobState::Queued(past) = self.find(id, cx) else { return self.extend(it, cx) };
+        let JobState::Queued(past) = self.find(id, cx) else { return self.extend_lease(it, cx) };
         let is_last = fence > 0 && past.fence == fence && past.count > 0;
         let is_ready = cx.get::<Ready>(&(job.priority as u8, job.sequence)).is_some();
         if !is_last || !is_ready || self.room(cx) == 0 {
@@ -277,10 +279,10 @@ impl Partition {
         let running = RunningJob { past, worker, since, until, due_at: until, is_cancelled };
         cx.put::<Running>(&id, &running);
         self.set_due(id, until, cx);
-        self.extend(it, cx)
+        self.extend_lease(it, cx)
     }
 
-    pub(super) fn extend(&mut self, it: Extension, cx: &mut Cx<'_>) -> LeaseState {
+    fn extend_lease(&mut self, it: Extension, cx: &mut Cx<'_>) -> LeaseState {
         let Some(mut running) = Self::running(it.lease, cx) else { return LeaseState::Lost };
         if running.is_cancelled {
             return LeaseState::Cancelled;
@@ -300,5 +302,413 @@ impl Partition {
         }
         cx.put::<Running>(&id, &running);
         LeaseState::Held
+    }
+}
+
+// Repeatable takes: a caller that has lost a reply gets the same jobs and leases again.
+
+/// How long a take can be repeated. Source: `ReceiveRequestAttemptId` of SQS.
+const WINDOW: Duration = Duration::from_mins(5);
+
+#[handlers(repeats)]
+impl Partition {
+    /// Takes jobs. A repeat within five minutes gets the same jobs and restarts their leases, unless one of those has
+    /// ended or was extended: then it is a new take.
+    #[command(18, frees_space)]
+    fn take_once(
+        &mut self,
+        cx: &mut Context,
+        take: Take,
+        /// Names the take. Only a key of 1 to [`UNIQUE_BYTES_MAX`] bytes is remembered.
+        key: String,
+    ) -> Result<Taken, QueueError> {
+        let is_key = (1..=UNIQUE_BYTES_MAX).contains(&key.len());
+        if !is_key || !self.is_open(cx) {
+            return self.take(take, cx);
+        }
+        let (key, seconds) = (format!("{TAKE_PREFIX}{key}"), self.lease_seconds(&take));
+        let leased_until = cx.now() + Duration::from_secs(seconds.into());
+
+        if let Some(first) = cx.get::<Takes>(&key) {
+            if let Some(jobs) = self.unchanged_jobs(&first, cx) {
+                let was = self.takeable(cx);
+                for &lease in &first.leases {
+                    self.extend_lease(
+                        Extension { lease, seconds, checkpoint: None, progress: None },
+                        cx,
+                    );
+                }
+                cx.put::<Takes>(&key, &RememberedTake { leased_until, ..first });
+                self.announce(was, cx);
+                return Ok(Taken { jobs, left: self.takeable(cx) });
+            }
+            cx.remove::<Takes>(&key);
+            cx.remove::<UniquesDue>(&(first.until, key.clone()));
+        }
+        let taken = self.take(take, cx)?;
+        if !taken.jobs.is_empty() {
+            let (leases, until) =
+                (taken.jobs.iter().map(|it| it.lease).collect(), cx.now() + WINDOW);
+            cx.put::<Takes>(&key, &RememberedTake { leases, leased_until, until });
+            self.forget_key_at(key, until, cx);
+        }
+        Ok(taken)
+    }
+}
+
+impl Partition {
+    /// The jobs of a take within its window, if all their leases are as it has left them.
+    fn unchanged_jobs(&self, take: &RememberedTake, cx: &Cx<'_>) -> Option<Vec<TakenJob>> {
+        if take.until.min(take.leased_until) <= cx.now() {
+            return None;
+        }
+        let unchanged = |lease: &Lease| {
+            let running = Self::running(*lease, cx)
+                .filter(|it| it.until == take.leased_until && !it.is_cancelled)?;
+            Some(self.taken_job(lease.job, &cx.get::<Jobs>(&lease.job)?, &running.past))
+        };
+        take.leases.iter().map(unchanged).collect()
+    }
+}
+
+// Endings of jobs: completion, retry, cancellation, dead letters, and handover to other queues.
+
+/// Error text of a job whose lease has expired.
+const LEASE_ENDED: &str = "the lease ended: the worker is gone, or did not extend it in time";
+
+/// Most jobs of which one command moves all that is known: its effects have to fit into half a record.
+const MOVED_MAX: usize = 40;
+
+/// Most jobs per command when their payloads move too, each with a copy that may come back.
+const SENT_MAX: usize = 4;
+
+#[handlers(endings)]
+impl Partition {
+    #[command(4, frees_space)]
+    fn finish(&mut self, finish: Finish, cx: &mut Context) -> Result<Finished, LeaseError> {
+        check_leases(finish.jobs.len(), finish.jobs.iter().map(|it| &it.checkpoint))?;
+
+        let was = self.takeable(cx);
+        let counted = finish.jobs.into_iter().map(|it| self.finish_job(it, cx)).collect();
+        self.announce(was, cx);
+        Ok(Finished { counted })
+    }
+
+    /// Cancels a job. One that runs ends when its worker says so, or its lease does; a dead letter is discarded.
+    #[command(6, frees_space)]
+    fn cancel_job(&mut self, cx: &mut Context, job: JobId) -> Result<(), JobError> {
+        let id = job;
+        let job = cx.get::<Jobs>(&id).ok_or(JobError::Unknown)?;
+        if let Some(running) = cx.get::<Running>(&id) {
+            cx.put::<Running>(&id, &RunningJob { is_cancelled: true, ..running });
+            cx.append::<Events>(&QueueEvent::Cancelled(id));
+            return Ok(());
+        }
+        let was = self.takeable(cx);
+        self.delete(id, &job, cx);
+        self.announce(was, cx);
+        Ok(())
+    }
+
+    /// Makes a dead letter a job again, with all its attempts.
+    #[command(7)]
+    fn retry_job(&mut self, cx: &mut Context, job: JobId) -> Result<(), JobError> {
+        let id = job;
+        let job = cx.get::<Jobs>(&id).ok_or(JobError::Unknown)?;
+        let dead = cx.get::<Dead>(&id).ok_or(JobError::Alive)?;
+
+        let was = self.takeable(cx);
+        self.revive(id, &job, dead, cx);
+        self.announce(was, cx);
+        Ok(())
+    }
+
+    /// Enqueues a dead letter of another queue, ready at once. Its attempts go on counting.
+    #[command(13)]
+    fn take_over(
+        &mut self,
+        cx: &mut Context,
+        /// The job, with its source.
+        job: NewJob,
+        /// Its attempts so far.
+        attempts: u32,
+    ) -> Result<Enqueued, EnqueueError> {
+        let (id, has_source) = (job.id, job.source.is_some());
+        let jobs = vec![NewJob { start: Start::After(0), ..job }];
+        let enqueued = self.enqueue(Enqueue { jobs }, cx)?;
+        if has_source && !enqueued.jobs[0].is_duplicate {
+            let past = Attempts { count: attempts, ..Attempts::default() };
+            cx.put::<Waiting>(&id, &WaitingJob { past, until: None });
+        }
+        Ok(enqueued)
+    }
+
+    /// Takes back a job that was handed over to a queue that does not exist any more. A partition tells itself so.
+    #[command(12, frees_space)]
+    fn take_back(
+        &mut self,
+        cx: &mut Context,
+        id: JobId,
+        /// The job as it was.
+        job: Job,
+        /// The history of its attempts, if it is a dead letter. Otherwise it waits again.
+        past: Option<Attempts>,
+    ) {
+        // This queue was deleted with all its jobs.
+        if !self.is_open(cx) {
+            release_pieces(id, &job.payload, cx);
+            return;
+        }
+        // The sender has enqueued the job again.
+        if cx.get::<Jobs>(&id).is_some() {
+            return;
+        }
+        let was = self.takeable(cx);
+        self.jobs_from = self.jobs_from.min(id);
+        cx.put::<Jobs>(&id, &job);
+        match past {
+            Some(past) => {
+                let error = past.error.as_deref().unwrap_or_default();
+                let error = format!("there is no queue for dead letters any more; {error}");
+                self.bury(id, failed(past, error), cx);
+            }
+            None => self.offer(id, &job, cx),
+        }
+        if let Some(seconds) = self.settings.retention_seconds {
+            self.schedule_wake_up(
+                job.enqueued_at + Duration::from_secs(seconds.into()) + GATHERED,
+                cx,
+            );
+        }
+        self.announce(was, cx);
+    }
+}
+
+impl Partition {
+    /// Yields whether the report counted.
+    fn finish_job(&mut self, it: FinishedJob, cx: &mut Cx<'_>) -> bool {
+        let id = it.lease.job;
+        let Some(job) = cx.get::<Jobs>(&id) else { return false };
+        let Some(mut running) = Self::running(it.lease, cx) else {
+            return it.ending == Ending::Done && self.finish_late(it.lease.fence, id, &job, cx);
+        };
+        running.past.checkpoint = it.checkpoint.or(running.past.checkpoint);
+        if it.ending == Ending::Done || running.is_cancelled {
+            self.counts.done += u64::from(it.ending == Ending::Done);
+            self.delete(id, &job, cx);
+            return true;
+        }
+        let mut past = self.stop(id, running, cx);
+        match it.ending {
+            Ending::Done => unreachable!("see above"),
+            Ending::Returned => {
+                past.count -= 1;
+                self.requeue(id, &job, past, cx);
+            }
+            Ending::Permanent(error) => self.give_up(id, &job, failed(past, error), cx),
+            Ending::Failed(FailedAttempt { error, retry_seconds }) => {
+                self.counts.failed += 1;
+                let past = failed(past, error);
+                if self.is_last(past.count) {
+                    self.give_up(id, &job, past, cx);
+                    return true;
+                }
+                let pause = match retry_seconds {
+                    Some(seconds) => Duration::from_secs(seconds.into()),
+                    None => self.settings.backoff.after(past.count, cx.entropy()),
+                };
+                // Its group goes on waiting for it: the order of the group is a promise.
+                self.delay(id, past, cx.now() + pause, cx);
+            }
+        }
+        true
+    }
+
+    /// The lease had ended, but no other was given since: what is done need not be done again.
+    fn finish_late(&mut self, fence: u64, id: JobId, job: &Job, cx: &mut Cx<'_>) -> bool {
+        let past = match self.find(id, cx) {
+            JobState::Queued(past) => past,
+            JobState::Delayed(waiting) => waiting.past,
+            JobState::Dead(dead) => dead.past,
+            JobState::Running(_) => return false,
+        };
+        if past.fence != fence {
+            return false;
+        }
+        self.counts.done += 1;
+        self.delete(id, job, cx);
+        true
+    }
+
+    /// How many jobs one command may end or offer again.
+    pub(super) fn moved_max(&self) -> usize {
+        if self.settings.dead_letters.is_some() { SENT_MAX } else { MOVED_MAX }
+    }
+
+    /// A lease has ended without a report.
+    pub(super) fn expire(&mut self, id: JobId, running: RunningJob, cx: &mut Cx<'_>) {
+        let job = cx.get::<Jobs>(&id).expect("a running job is there");
+        if running.is_cancelled {
+            self.delete(id, &job, cx);
+            return;
+        }
+        self.counts.failed += 1;
+        let mut past = failed(self.stop(id, running, cx), LEASE_ENDED.to_owned());
+        if probe::mutant!(CrashUncounted) {
+            past.count -= 1;
+        }
+        if self.is_last(past.count) {
+            self.give_up(id, &job, past, cx);
+        } else {
+            self.requeue(id, &job, past, cx);
+        }
+    }
+
+    /// Ends a lease. The job is nowhere then, and still has its place in its group.
+    fn stop(&mut self, id: JobId, running: RunningJob, cx: &mut Cx<'_>) -> Attempts {
+        self.counts.running -= 1;
+        cx.remove::<Running>(&id);
+        cx.remove::<Due>(&(running.due_at, id));
+        running.past
+    }
+
+    /// Offers a job again that had a place in its group.
+    pub(super) fn requeue(&mut self, id: JobId, job: &Job, past: Attempts, cx: &mut Cx<'_>) {
+        Self::count_in_group(job, cx, |it| it.running -= 1);
+        cx.put::<Waiting>(&id, &WaitingJob { past, until: None });
+        self.offer(id, job, cx);
+    }
+
+    /// Makes a job that had a place in its group a dead letter, here or in another queue.
+    fn give_up(&mut self, id: JobId, job: &Job, past: Attempts, cx: &mut Cx<'_>) {
+        Self::count_in_group(job, cx, |it| it.running -= 1);
+        self.follow(job, cx);
+        match self.settings.dead_letters.clone() {
+            Some(queue) => Self::send_to(&queue, id, job, Some(past), cx),
+            None => self.bury(id, past, cx),
+        }
+    }
+
+    /// Keeps a job as a dead letter of this queue.
+    fn bury(&mut self, id: JobId, past: Attempts, cx: &mut Cx<'_>) {
+        self.counts.dead += 1;
+        cx.put::<Dead>(&id, &DeadJob { past, since: cx.now() });
+    }
+
+    /// Makes a dead letter a job again.
+    pub(super) fn revive(&mut self, id: JobId, job: &Job, dead: DeadJob, cx: &mut Cx<'_>) {
+        self.counts.dead -= 1;
+        cx.remove::<Dead>(&id);
+        let past = Attempts { count: 0, ..dead.past };
+        cx.put::<Waiting>(&id, &WaitingJob { past, until: None });
+        self.offer(id, job, cx);
+    }
+
+    /// Finds a job that is there. Tables that the counts know to be empty are not read.
+    pub(super) fn find(&self, id: JobId, cx: &Cx<'_>) -> JobState {
+        if self.counts.running > 0
+            && let Some(running) = cx.get::<Running>(&id)
+        {
+            return JobState::Running(running);
+        }
+        if self.counts.dead > 0
+            && let Some(dead) = cx.get::<Dead>(&id)
+        {
+            return JobState::Dead(dead);
+        }
+        match cx.get::<Waiting>(&id) {
+            None => JobState::Queued(Attempts::default()),
+            Some(WaitingJob { past, until: None }) => JobState::Queued(past),
+            Some(waiting) => JobState::Delayed(waiting),
+        }
+    }
+
+    /// Deletes a job for good, wherever it is.
+    pub(super) fn delete(&mut self, id: JobId, job: &Job, cx: &mut Cx<'_>) {
+        self.withdraw(id, job, cx);
+        cx.remove::<Jobs>(&id);
+        release_pieces(id, &job.payload, cx);
+    }
+
+    /// Takes a job away from wherever it is. Only its row in [`Jobs`] is left.
+    pub(super) fn withdraw(&mut self, id: JobId, job: &Job, cx: &mut Cx<'_>) {
+        match self.find(id, cx) {
+            JobState::Running(running) => {
+                self.stop(id, running, cx);
+                Self::count_in_group(job, cx, |it| it.running -= 1);
+            }
+            JobState::Dead(_) => {
+                self.counts.dead -= 1;
+                return cx.remove::<Dead>(&id);
+            }
+            JobState::Delayed(waiting) => {
+                self.undelay(id, &waiting, cx);
+                if waiting.past.count > 0 {
+                    Self::count_in_group(job, cx, |it| it.running -= 1);
+                }
+            }
+            JobState::Queued(past) => {
+                if past != Attempts::default() {
+                    cx.remove::<Waiting>(&id);
+                }
+                self.dequeue(job, cx);
+            }
+        }
+        self.follow(job, cx);
+    }
+
+    /// Removes a job from those that wait for their time.
+    pub(super) fn undelay(&mut self, id: JobId, waiting: &WaitingJob, cx: &mut Cx<'_>) {
+        self.counts.delayed -= 1;
+        cx.remove::<Waiting>(&id);
+        if let Some(until) = waiting.until {
+            cx.remove::<Due>(&(until, id));
+        }
+    }
+
+    /// Removes a job from those that are ready or blocked.
+    fn dequeue(&mut self, job: &Job, cx: &mut Cx<'_>) {
+        if let Some(name) = &job.group {
+            let place = (name.clone(), job.sequence);
+            if cx.get::<Blocked>(&place).is_some() {
+                let mut group = cx.get::<Groups>(name).expect("it has a job");
+                self.unblock(name, job.sequence, &mut group, cx);
+                return cx.put::<Groups>(name, &group);
+            }
+        }
+        Self::count_in_group(job, cx, |it| it.ready -= 1);
+        self.remove_ready(job.priority, job.sequence, cx);
+    }
+}
+
+/// The attempts at a job, after the last one has failed.
+fn failed(past: Attempts, mut error: String) -> Attempts {
+    error.truncate(error.floor_char_boundary(ERROR_BYTES_MAX));
+    Attempts { error: Some(error), ..past }
+}
+
+// Handover of jobs to other queues: dead letters, and jobs that are moved. A job comes back if the other queue was
+// deleted.
+
+impl Partition {
+    /// Hands a job over to another queue. With a `past` it is a dead letter, and stays one if it comes back.
+    pub(super) fn send_to(
+        queue: &QueueId,
+        id: JobId,
+        job: &Job,
+        past: Option<Attempts>,
+        cx: &mut Cx<'_>,
+    ) {
+        cx.remove::<Jobs>(&id);
+        let Job { payload, priority, group, .. } = job.clone();
+        let (start, source) = (Start::After(0), Some(cx.key().queue().clone()));
+        let new = NewJob { id, payload, priority, start, group, unique: None, source };
+        let (to, attempts) = (new.partition(queue), past.as_ref().map(|it| it.count));
+        let back = TakeBack { id, job: job.clone(), past };
+        // The worker of a queue of the system gets all the attempts of its own queue.
+        match attempts.filter(|_| queue.account().is_some()) {
+            Some(attempts) => cx.send_or(&to, &TakeOver { job: new, attempts }, &back),
+            None => cx.send_or(&to, &Enqueue { jobs: vec![new] }, &back),
+        }
     }
 }

@@ -3,19 +3,13 @@
 //! A queue has partitions, each an entity with its jobs in tables. A job is handed out under a lease, its attempts count
 //! before they begin, and it ends done or as a dead letter.
 
-mod endings;
 mod leases;
-pub mod new_job;
 pub mod operate;
 pub mod own_queues;
 pub mod owner;
 pub mod partition;
-pub mod permits;
-pub mod pieces;
 pub mod queue;
-pub mod repeats;
 mod types;
-pub mod views;
 #[cfg(feature = "simulated")]
 pub mod workload;
 
@@ -34,16 +28,11 @@ pub use owner::{QueueOwner, Queues};
 
 /// What other services and plugins may use.
 pub mod api {
-    pub use super::endings::*;
-    pub use super::new_job::*;
+    pub use super::leases::*;
     pub use super::owner::*;
     pub use super::partition::*;
-    pub use super::permits::*;
-    pub use super::pieces::*;
     pub use super::queue::*;
-    pub use super::repeats::*;
     pub use super::types::*;
-    pub use super::views::*;
 }
 
 /// Entities, subscriptions, routes of job queues.

@@ -5,19 +5,18 @@ use std::collections::BTreeMap;
 use entity::builtin::prelude::*;
 
 use crate::dated::Dated;
-use crate::jobs::endings::{CancelJob, RetryJob};
-use crate::jobs::new_job::{NewJob, Priority, Start};
+use crate::jobs::leases::{CancelJob, RetryJob};
 use crate::jobs::owner::ListQueues;
 use crate::jobs::partition::{
-    ControlQueue, IsControlApplied, ListJobs, Pause, ReadPartition, StartSweep,
+    ControlQueue, IsControlApplied, ListJobs, Pause, ReadJob, ReadPartition, StartSweep,
 };
 use crate::jobs::queue::{PartitionId, QueueId};
 use crate::jobs::types::{
-    Enqueue, EnqueueError, EnqueuedJob, JobError, JobId, QueueOwnerId, Sweep, SweepError,
+    Counts, Enqueue, EnqueueError, EnqueuedJob, JobError, JobId, JobView, ListedJobs, NewJob,
+    PartitionView, Priority, QueueOwnerId, Start, Sweep, SweepError, SweepView,
 };
-use crate::jobs::views::{Counts, JobView, ListedJobs, PartitionView, ReadJob, SweepView};
 use crate::outcome::{PARTLY_DONE, UNFINISHED, await_messages, partly_done};
-use crate::page::{PageLimit, page};
+use crate::page::PageLimit;
 
 /// Queues for operators.
 #[json]
@@ -61,11 +60,11 @@ async fn inspect_queues(
     limit: PageLimit,
 ) -> Result<QueueStatusPage, Problem> {
     let owner = account.unwrap_or(QueueOwnerId::SYSTEM);
-    let list = ListQueues { prefix: String::new(), cursor: cursor.clone(), limit };
-    let list = cx.try_ask(&owner, &list).await?.unwrap_or_else(|never| match never {});
+    let list = ListQueues { prefix: String::new(), cursor, limit };
+    let list = cx.ask(&owner, &list).await?;
     let partitions: Vec<_> = list.queues.iter().flat_map(QueueId::partitions).collect();
-    let asked = partitions.iter().map(|it| (it.clone(), ReadPartition {}));
-    let answers = cx.ask_reachable(asked).await?;
+    let answers =
+        cx.ask_reachable(partitions.iter().map(|it| (it.clone(), ReadPartition {}))).await?;
     let mut queues: BTreeMap<QueueId, QueueStatus> = BTreeMap::new();
     for (partition, answer) in partitions.iter().zip(answers) {
         // One that was deleted a moment ago is not there any more.
@@ -126,9 +125,9 @@ async fn inspect_jobs(
     let jobs = lists.into_iter().flatten().flatten().flat_map(|it| it.jobs);
     let by_age: BTreeMap<JobId, JobView> = jobs.map(|it| (it.job, it)).collect();
     // A partition tells as many as are wanted: more of them than that are a sign of another page.
-    let (jobs, next) = page(by_age.into_iter().collect(), limit.items());
-    let jobs = jobs.into_iter().map(|(_, it)| it).collect();
-    Ok(JobPage { items: jobs, next, silent_partitions })
+    let Page { items, next } =
+        Page::of_rows(by_age.into_iter().collect(), limit.items()).map(|it| it.1);
+    Ok(JobPage { items, next, silent_partitions })
 }
 
 /// Enqueues a job by hand.
@@ -175,7 +174,7 @@ async fn pause_queue(
     }
     let pause = Pause { is_paused };
     for partition in queue.partitions() {
-        cx.try_call(&partition, &pause).await?.unwrap_or_else(|never| match never {});
+        cx.call(&partition, &pause).await?;
     }
     Ok(())
 }
@@ -216,8 +215,9 @@ async fn control(
         return Ok(false);
     };
     await_messages(cx, async || {
-        let others = queue.partitions().skip(1).map(|it| (it, IsControlApplied(number)));
-        Ok(cx.ask_many(others).await?.into_iter().all(|Ok(is_applied)| is_applied).then_some(true))
+        let others =
+            cx.ask_many(queue.partitions().skip(1).map(|it| (it, IsControlApplied(number))));
+        Ok(others.await?.into_iter().all(|Ok(is_applied)| is_applied).then_some(true))
     })
     .await
 }

@@ -5,51 +5,43 @@
 use entity::builtin::prelude::*;
 
 use crate::accounts::api::UserId;
-use crate::jobs::owner::{
-    ChangeQueue, CloseQueue, OpenQueue, QueueClosed, QueueSettings, QueueView,
-};
+use crate::jobs::owner::{ChangeQueue, CloseQueue, OpenQueue, QueueClosed, QueueView};
 use crate::jobs::partition::Configure;
 use crate::jobs::queue::QueueId;
-use crate::jobs::types::{QueueError, QueueOwnerId, SettingsError};
+use crate::jobs::types::{QueueError, QueueOwnerId, QueueSettings, SettingsError};
 
 /// The text is no name of a queue.
 const NO_NAME: ProblemClass = ProblemClass { status: 422, code: "queue_name" };
 
 /// Creates a queue. A repeat with the same settings and labels changes nothing.
-#[json]
-pub struct CreateQueue {
-    /// Its name: 1 to 80 characters of A-Z, a-z, 0-9, `-` and `_`, which may end in `.fifo`.
-    pub name: String,
-    /// How it hands out jobs.
-    pub settings: QueueSettings,
-    /// Names and values that are kept with it: at most 16,000 bytes.
-    pub labels: Vec<(String, String)>,
-}
-
-/// Replaces settings and labels of a queue.
-#[json]
-pub struct ReplaceQueue {
-    /// Its name.
-    pub name: String,
-    /// The new settings.
-    pub settings: QueueSettings,
-    /// The new labels: at most 16,000 bytes.
-    pub labels: Vec<(String, String)>,
-}
-
 #[operation(errors(SettingsError, NO_NAME))]
-async fn create_queue(request: &CreateQueue, cx: &RequestContext) -> Result<QueueView, Problem> {
-    let (owner, queue) = find(&request.name, cx).await?;
-    let CreateQueue { settings, labels, .. } = request.clone();
+async fn create_queue(
+    cx: &RequestContext,
+    /// Its name: 1 to 80 characters of A-Z, a-z, 0-9, `-` and `_`, which may end in `.fifo`.
+    name: String,
+    /// How it hands out jobs.
+    settings: QueueSettings,
+    /// Names and values that are kept with it: at most 16,000 bytes.
+    labels: Vec<(String, String)>,
+) -> Result<QueueView, Problem> {
+    let (owner, queue) = find(&name, cx)?;
     let view = cx.call(&owner, &OpenQueue { queue, settings, labels }).await?;
     configure(&view, cx).await?;
     Ok(view)
 }
 
+/// Replaces settings and labels of a queue.
 #[operation(errors(CreateQueue::problems()))]
-async fn replace_queue(request: &ReplaceQueue, cx: &RequestContext) -> Result<QueueView, Problem> {
-    let (owner, queue) = find(&request.name, cx).await?;
-    let ReplaceQueue { settings, labels, .. } = request.clone();
+async fn replace_queue(
+    cx: &RequestContext,
+    /// Its name.
+    name: String,
+    /// The new settings.
+    settings: QueueSettings,
+    /// The new labels: at most 16,000 bytes.
+    labels: Vec<(String, String)>,
+) -> Result<QueueView, Problem> {
+    let (owner, queue) = find(&name, cx)?;
     let view = cx.call(&owner, &ChangeQueue { queue, settings, labels }).await?;
     configure(&view, cx).await?;
     Ok(view)
@@ -62,11 +54,11 @@ async fn delete_queue(
     /// Its name.
     name: String,
 ) -> Result<QueueClosed, Problem> {
-    let (owner, queue) = find(&name, cx).await?;
+    let (owner, queue) = find(&name, cx)?;
     let closed = cx.call(&owner, &CloseQueue { queue: queue.clone() }).await?;
     let configure = Configure { settings: None, changed_at: closed.changed_at };
     for partition in queue.partitions() {
-        cx.try_call(&partition, &configure).await?.unwrap_or_else(|never| match never {});
+        cx.call(&partition, &configure).await?;
     }
     Ok(closed)
 }
@@ -82,7 +74,7 @@ async fn configure(view: &QueueView, cx: &RequestContext) -> Result<(), Problem>
     let (settings, changed_at) = (Some(view.settings.clone()), view.changed_at);
     let configure = Configure { settings, changed_at };
     for partition in view.queue.partitions() {
-        cx.try_call(&partition, &configure).await?.unwrap_or_else(|never| match never {});
+        cx.call(&partition, &configure).await?;
     }
     Ok(())
 }

@@ -1,7 +1,5 @@
 //! Owner entity: the queues of an account, or of the system, with their settings.
 
-use std::time::Duration;
-
 use entity::builtin::prelude::*;
 
 use crate::accounts::api::UserId;
@@ -9,7 +7,7 @@ use crate::closing::go_on;
 use crate::jobs::partition::Configure;
 use crate::jobs::queue::{QueueId, first_of};
 use crate::jobs::types::{
-    LABELS_BYTES_MAX, LEASE_SECONDS_MAX, QUEUES_MAX, QueueError, QueueOwnerId, SettingsError,
+    LABELS_BYTES_MAX, NoteQueue, QUEUES_MAX, QueueError, QueueOwnerId, QueueSettings, SettingsError,
 };
 use crate::page::PageLimit;
 
@@ -27,7 +25,6 @@ pub struct QueueOwner {
 }
 
 tables! {
-    /// Its queues.
     1: pub Queues "queues": QueueId => OwnedQueue;
 }
 
@@ -38,14 +35,6 @@ pub struct OwnedQueue {
     labels: Vec<(String, String)>,
     created_at: Time,
     changed_at: Time,
-}
-
-/// Deletes all queues with their jobs, page by page, because the account was deleted.
-#[data]
-#[derive(Copy)]
-pub struct CloseAllQueues {
-    /// Whether it is the last time: the first time it comes again later, for requests that were still under way.
-    pub is_last: bool,
 }
 
 impl OwnedQueue {
@@ -59,12 +48,11 @@ impl OwnedQueue {
 impl QueueOwner {
     /// Creates a queue of an account. A repeat with the same settings changes nothing.
     ///
-    /// The partition learns of it by a message. [`CreateQueue`](crate::jobs::own_queues::CreateQueue) waits for that.
+    /// The partition learns of it by a message. `CreateQueue` waits for that.
     #[command(1)]
     fn open_queue(
         &mut self,
         cx: &mut Context,
-        /// Its name.
         queue: QueueId,
         /// How it hands out jobs.
         settings: QueueSettings,
@@ -91,7 +79,6 @@ impl QueueOwner {
         &mut self,
         cx: &mut Context,
         queue: QueueId,
-        /// The new settings.
         settings: QueueSettings,
         /// The new labels: at most 16,000 bytes together.
         labels: Vec<(String, String)>,
@@ -114,19 +101,25 @@ impl QueueOwner {
         Ok(QueueClosed { changed_at })
     }
 
+    /// Deletes all queues with their jobs, page by page, because the account was deleted.
     #[command(5, frees_space)]
-    fn close_all_queues(&mut self, all: CloseAllQueues, cx: &mut Context) {
+    #[derive(Copy)]
+    fn close_all_queues(
+        &mut self,
+        cx: &mut Context,
+        /// Whether it is the last time: the first time it comes again later, for requests that were still under way.
+        is_last: bool,
+    ) {
         let queues = cx.scan_all::<Queues>(PAGE);
         for (queue, _) in &queues {
-            self.handle(CloseQueue { queue: queue.clone() }, cx).expect("it was just read");
+            self.close_queue(cx, queue.clone()).expect("it was just read");
         }
 
-        go_on(!queues.is_empty(), all.is_last, |is_last| CloseAllQueues { is_last }, cx);
+        go_on(!queues.is_empty(), is_last, |is_last| CloseAllQueues { is_last }, cx);
     }
 
-    /// Notes that the system has a queue: its first job has come. A repeat changes nothing.
     #[command(4)]
-    fn note_queue(&mut self, cx: &mut Context, queue: QueueId) {
+    fn note_queue(&mut self, NoteQueue { queue }: NoteQueue, cx: &mut Context) {
         if queue.is_valid() && cx.get::<Queues>(&queue).is_none() {
             self.count += 1;
             let (settings, created_at) = (QueueSettings::default(), cx.now());
@@ -188,8 +181,6 @@ fn set(queue: QueueId, row: OwnedQueue, cx: &mut Cx<'_>) -> QueueView {
     row.view(queue)
 }
 
-// Commands and queries of the owners of queues.
-
 /// A queue that was deleted.
 #[data(json)]
 #[derive(Copy)]
@@ -233,79 +224,4 @@ pub struct QueueView {
     pub created_at: Time,
     /// When it was changed last.
     pub changed_at: Time,
-}
-
-// Settings of a queue: attempts, back-off, leases, limits, retention.
-
-/// Settings of a queue. The default is that of the queues of the system.
-#[data(json)]
-pub struct QueueSettings {
-    /// Attempts before a job is a dead letter; without a limit when not given.
-    pub attempts_max: Option<u32>,
-    /// How long a failed job waits.
-    pub backoff: Backoff,
-    /// How long a lease lasts that is given without a time, in seconds.
-    pub lease_seconds: u32,
-    /// How long a job waits that is enqueued without a time, in seconds.
-    pub delay_seconds: u32,
-    /// How many jobs of the whole queue may run at once; without a limit when not given.
-    pub running_max: Option<u32>,
-    /// How many jobs of a group may run at once. With 1 they run in their order.
-    pub running_per_group_max: u32,
-    /// After how many seconds a job is deleted that is not done; never when not given.
-    pub retention_seconds: Option<u32>,
-    /// Which queue gets dead letters; they stay in this one when not given.
-    pub dead_letters: Option<QueueId>,
-}
-
-/// Exponential back-off with full jitter: attempt `n` fails, and the next one begins after a random time of at most
-/// `first_seconds` * 2^(n-1), and of at most `max_seconds`.
-#[data(json)]
-#[derive(Copy)]
-pub struct Backoff {
-    /// Longest time after the first failure, in seconds.
-    pub first_seconds: u32,
-    /// Longest time after any, in seconds.
-    pub max_seconds: u32,
-}
-
-impl Default for QueueSettings {
-    fn default() -> Self {
-        Self {
-            attempts_max: Some(10),
-            backoff: Backoff { first_seconds: 2, max_seconds: 600 },
-            lease_seconds: 30,
-            delay_seconds: 0,
-            running_max: None,
-            running_per_group_max: 1,
-            retention_seconds: None,
-            dead_letters: None,
-        }
-    }
-}
-
-impl QueueSettings {
-    /// Checks the limits.
-    pub fn check(&self) -> Result<(), SettingsError> {
-        let seconds = self.lease_seconds;
-        if seconds > LEASE_SECONDS_MAX {
-            return Err(SettingsError::Lease { seconds });
-        }
-        let limits = [
-            self.attempts_max,
-            self.running_max,
-            self.retention_seconds,
-            Some(self.running_per_group_max),
-        ];
-        if limits.contains(&Some(0)) { Err(SettingsError::Zero) } else { Ok(()) }
-    }
-}
-
-impl Backoff {
-    /// How long a job waits whose attempts have failed so many times, by 64 random bits.
-    pub fn after(self, failures: u32, bits: u64) -> Duration {
-        let [min, max] =
-            [self.first_seconds, self.max_seconds].map(|it| Duration::from_secs(it.into()));
-        entity::Backoff::new(min, max).fully_jittered(failures.saturating_sub(1), bits)
-    }
 }

@@ -7,21 +7,14 @@ use std::time::Duration;
 
 use entity::builtin::prelude::*;
 
-use crate::jobs::endings::JobState;
-use crate::jobs::new_job::{NewJob, Priority, Start, Unique};
-use crate::jobs::owner::{NoteQueue, QueueSettings};
-use crate::jobs::permits::Permits;
-use crate::jobs::pieces::{Pieces, Unclaimed, claim_pieces};
 use crate::jobs::queue::{PartitionId, QueueId};
-use crate::jobs::repeats::{TAKE_PREFIX, Takes};
 use crate::jobs::types::{
-    ENQUEUED_MAX, Enqueue, EnqueueError, Enqueued, EnqueuedJob, JobError, JobId, PREVIEW_BYTES_MAX,
-    Progress, QueueError, QueueEvent, QueueOwnerId, Sweep, SweepError, WorkerId,
+    Counts, ENQUEUED_MAX, Enqueue, EnqueueError, Enqueued, EnqueuedJob, JobError, JobId, JobList,
+    JobStage, JobView, Lease, LeaseView, ListedJobs, NewJob, NoteQueue, PIECE_BYTES_MAX,
+    PIECES_MAX, PREVIEW_BYTES_MAX, PartitionView, PieceError, Priority, Progress, QueueError,
+    QueueEvent, QueueOwnerId, QueueSettings, Start, Sweep, SweepError, SweepView, Unique, WorkerId,
 };
-use crate::jobs::views::{
-    Counts, JobList, JobStage, JobView, LeaseView, ListedJobs, PartitionView, ReadJob, SweepView,
-};
-use crate::page::{PageLimit, page};
+use crate::page::PageLimit;
 
 /// The context of its handlers.
 pub(super) type Cx<'a> = Context<'a, Partition>;
@@ -178,6 +171,33 @@ pub struct UniqueJob {
     pub(super) until: Time,
 }
 
+/// State of a job in its partition.
+pub(super) enum JobState {
+    /// Ready or blocked, with its attempts so far.
+    Queued(Attempts),
+    /// It waits for its time.
+    Delayed(WaitingJob),
+    Running(RunningJob),
+    Dead(DeadJob),
+}
+
+/// Marks the keys of takes in [`UniquesDue`]. The deduplication ids of SQS have no spaces.
+pub(super) const TAKE_PREFIX: &str = "take ";
+
+tables! {
+    /// Takes that can be repeated, by their keys with the prefix.
+    15: pub Takes "takes": String => RememberedTake;
+}
+
+/// The leases that a take has handed out.
+#[data]
+pub struct RememberedTake {
+    pub(super) leases: Vec<Lease>,
+    pub(super) leased_until: Time,
+    /// When its window ends.
+    pub(super) until: Time,
+}
+
 /// The stream that notifies waiting workers.
 pub enum Events {}
 
@@ -271,7 +291,7 @@ impl Partition {
 )]
 impl Partition {
     #[command(1)]
-    fn handle_enqueue(
+    pub(super) fn enqueue(
         &mut self,
         enqueue: Enqueue,
         cx: &mut Context,
@@ -290,7 +310,7 @@ impl Partition {
             let queue = cx.key().queue().clone();
             cx.send(&QueueOwnerId::SYSTEM, &NoteQueue { queue });
         }
-        let jobs = enqueue.jobs.into_iter().map(|it| self.enqueue(it, cx)).collect();
+        let jobs = enqueue.jobs.into_iter().map(|it| self.add_job(it, cx)).collect();
         self.announce(was, cx);
         Ok(Enqueued { jobs })
     }
@@ -300,7 +320,7 @@ impl Partition {
     fn look(&mut self, cx: &mut Context) {
         let was = self.takeable(cx);
         self.looks_at = self.looks_at.filter(|it| *it > cx.now());
-        self.handle_due(cx);
+        self.run_due(cx);
         self.forget_uniques(cx);
         self.delete_aged(cx);
         self.sweep_on(cx);
@@ -310,7 +330,7 @@ impl Partition {
         }
     }
 
-    /// Asks how a partition is doing.
+    /// Asks for the status of a partition.
     #[query(1)]
     fn read_partition(&self, cx: &Context) -> Result<PartitionView, QueueError> {
         if !self.is_open(cx) {
@@ -326,10 +346,11 @@ impl Partition {
         })
     }
 
+    /// Asks for a job.
     #[query(2)]
-    fn read_job(&self, read: ReadJob, cx: &Context) -> Result<JobView, JobError> {
-        let job = cx.get::<Jobs>(&read.job).ok_or(JobError::Unknown)?;
-        Ok(self.show(read.job, job, cx))
+    fn read_job(&self, cx: &Context, job: JobId) -> Result<JobView, JobError> {
+        let row = cx.get::<Jobs>(&job).ok_or(JobError::Unknown)?;
+        Ok(self.show(job, row, cx))
     }
 
     /// Asks for jobs of a partition, the oldest first.
@@ -340,9 +361,7 @@ impl Partition {
         of: ListedJobs,
         /// Begins behind this one, with the first when not given.
         cursor: Option<JobId>,
-        /// Most jobs wanted.
-        #[serde(default)]
-        limit: PageLimit,
+        #[serde(default)] limit: PageLimit,
     ) -> JobList {
         let (from, limit) = (cursor.map_or(JobId::MIN, after), limit.items());
         // Behind the last row may be many that were removed.
@@ -351,8 +370,8 @@ impl Partition {
             ListedJobs::Running => ids(cx.scan::<Running>(&from, rows(self.counts.running))),
             ListedJobs::Dead => ids(cx.scan::<Dead>(&from, rows(self.counts.dead))),
         };
-        let (ids, next) = page(ids, limit);
-        let jobs = ids.into_iter().map(|(id, ())| {
+        let Page { items, next } = Page::of_rows(ids, limit);
+        let jobs = items.into_iter().map(|(id, ())| {
             let job = cx.get::<Jobs>(&id).expect("it is in a list");
             self.show(id, job, cx).in_list()
         });
@@ -370,9 +389,9 @@ impl Partition {
         }
 
         let number = cx.get::<AppliedControls>(&()).unwrap_or(0) + 1;
-        let (apply, own) = (ApplyControl { number, control }, cx.key());
-        let Ok(()) = self.handle(apply.clone(), cx);
+        self.apply_control(cx, number, control.clone());
 
+        let (apply, own) = (ApplyControl { number, control }, cx.key());
         cx.send_many(own.queue().partitions().filter(|it| *it != own), &apply);
         Ok(number)
     }
@@ -386,13 +405,13 @@ impl Partition {
         /// Its number among those of the queue, from 1.
         number: u64,
         control: ControlQueue,
-    ) -> Result<(), Never> {
+    ) {
         cx.put::<AppliedControls>(&(), &number);
         match control {
-            ControlQueue::Pause(is_paused) => self.handle(Pause { is_paused }, cx),
+            ControlQueue::Pause(is_paused) => self.pause(cx, is_paused),
             ControlQueue::Sweep(sweep) => {
                 let sweep = self.new_sweep(sweep, cx);
-                self.handle(sweep, cx)
+                self.running_sweep(sweep, cx);
             }
         }
     }
@@ -404,15 +423,10 @@ impl Partition {
 
     /// Does something with all jobs of a partition that are there now, in the background, one such thing after the other.
     #[command(10, frees_space)]
-    fn start_sweep(
-        &mut self,
-        cx: &mut Context,
-        /// The bulk action.
-        sweep: Sweep,
-    ) -> Result<(), SweepError> {
+    fn start_sweep(&mut self, cx: &mut Context, sweep: Sweep) -> Result<(), SweepError> {
         self.check_sweep(&sweep, cx)?;
         let sweep = self.new_sweep(sweep, cx);
-        let Ok(()) = self.handle(sweep, cx);
+        self.running_sweep(sweep, cx);
         Ok(())
     }
 
@@ -467,7 +481,7 @@ impl Partition {
 }
 
 impl Partition {
-    fn enqueue(&mut self, new: NewJob, cx: &mut Cx<'_>) -> EnqueuedJob {
+    fn add_job(&mut self, new: NewJob, cx: &mut Cx<'_>) -> EnqueuedJob {
         if let Some(first) = first_of(&new, cx) {
             return first;
         }
@@ -582,7 +596,7 @@ impl Partition {
         self.schedule_wake_up(at, cx);
     }
 
-    fn handle_due(&mut self, cx: &mut Cx<'_>) {
+    fn run_due(&mut self, cx: &mut Cx<'_>) {
         let limit = self.moved_max();
         let rows = cx.scan::<Due>(&(self.due_from, JobId::MIN), limit);
         self.due_from = behind(&rows, limit, Time::MAX, |it| it.0);
@@ -776,11 +790,11 @@ fn ids<R>(rows: Vec<(JobId, R)>) -> Vec<(JobId, ())> {
 }
 
 impl Partition {
-    fn show(&self, id: JobId, job: Job, view: &Cx<'_>) -> JobView {
-        let (stage, past) = match self.find(id, view) {
+    fn show(&self, id: JobId, job: Job, cx: &Cx<'_>) -> JobView {
+        let (stage, past) = match self.find(id, cx) {
             JobState::Queued(past) => {
                 let place = job.group.clone().map(|it| (it, job.sequence));
-                let is_blocked = place.is_some_and(|it| view.get::<Blocked>(&it).is_some());
+                let is_blocked = place.is_some_and(|it| cx.get::<Blocked>(&it).is_some());
                 (if is_blocked { JobStage::Blocked } else { JobStage::Ready }, past)
             }
             JobState::Delayed(it) => (JobStage::Delayed(it.until.unwrap_or_default()), it.past),
@@ -819,7 +833,6 @@ impl JobView {
 pub enum ControlQueue {
     /// Whether they hand out nothing.
     Pause(bool),
-    /// The bulk action.
     Sweep(Sweep),
 }
 
@@ -939,4 +952,341 @@ impl Partition {
 /// The first id behind another one.
 pub(super) fn after(job: JobId) -> JobId {
     JobId(Id(job.0.0.saturating_add(1)))
+}
+
+// Permits: they make `running_max` hold for all partitions of a queue together.
+//
+// The first partition has as many permits as the limit. A partition asks it for one for each ready job, spends one when
+// it hands out a job, and returns it when the lease ends. So the partitions take turns, also under a backlog.
+//
+// Rows and messages name the settings that they belong to, by the time of those. New settings void all permits, and none
+// is granted until every partition has reported the jobs that still run.
+
+/// Returns permits to the first partition, and asks it for more.
+#[data(release = 5)]
+pub struct ReportPermits {
+    /// When the settings were made.
+    pub changed_at: Time,
+    /// How many more permits the sender has than the first partition knows; negative for those that it returns.
+    pub change: i64,
+    /// How many it wants from now on.
+    pub demand: PermitDemand,
+}
+
+/// The permits that a partition waits for.
+#[data]
+pub struct PermitDemand {
+    pub partition: PartitionId,
+    pub count: u64,
+}
+
+/// Gives a partition permits. With none it asks for the first report.
+#[data(release = 5)]
+pub struct GrantPermits {
+    /// When the settings were made.
+    pub changed_at: Time,
+    pub count: u64,
+}
+
+tables! {
+    /// The permits of a partition of a limited queue; one row at most.
+    16: pub Permits "permits": () => PermitState;
+}
+
+/// The permits of a partition.
+#[data]
+#[derive(Default)]
+pub struct PermitState {
+    held: HeldPermits,
+    /// Only the first partition uses it.
+    pool: PermitPool,
+}
+
+/// The permits that a partition was granted.
+#[data]
+#[derive(Copy, Default)]
+pub struct HeldPermits {
+    changed_at: Time,
+    is_reported: bool,
+    /// Granted, and not spent.
+    spare: u64,
+    /// As the first partition counts them once all messages have arrived: spare ones, and those of running jobs.
+    counted: u64,
+    /// The first partition owes at least so many.
+    wanted: u64,
+}
+
+/// The permits of a whole queue.
+#[data]
+#[derive(Default)]
+pub struct PermitPool {
+    changed_at: Time,
+    /// One bit for each partition that has reported.
+    reporters: u32,
+    granted: u64,
+    /// In the order of their turns, at most one for each partition.
+    demands: Vec<PermitDemand>,
+}
+
+#[handlers(permits)]
+impl Partition {
+    #[command(19, frees_space)]
+    fn receive_report(&mut self, report: ReportPermits, cx: &mut Context) {
+        let ReportPermits { changed_at, change, demand } = report;
+        let mut state = cx.get::<Permits>(&()).unwrap_or_default();
+        let pool = &mut state.pool;
+        if changed_at < pool.changed_at {
+            return;
+        }
+        // The sender may know new settings before this partition does.
+        if changed_at > pool.changed_at {
+            *pool = PermitPool { changed_at, ..PermitPool::default() };
+            // A partition without ready jobs would not notice that the cluster was finalized.
+            cx.send_many(
+                demand.partition.queue().partitions(),
+                &GrantPermits { changed_at, count: 0 },
+            );
+        }
+
+        pool.reporters |= 1 << demand.partition.number();
+        pool.granted = pool.granted.saturating_add_signed(change);
+        match pool.demands.iter_mut().find(|it| it.partition == demand.partition) {
+            Some(earlier) => *earlier = demand,
+            None => pool.demands.push(demand),
+        }
+        pool.demands.retain(|it| it.count > 0);
+        cx.put::<Permits>(&(), &state);
+
+        self.grant_permits(cx);
+    }
+
+    #[command(20, frees_space)]
+    fn receive_grant(&mut self, grant: GrantPermits, cx: &mut Context) {
+        if grant.changed_at != self.changed_at {
+            return;
+        }
+
+        let (was, mut state) = (self.takeable(cx), self.permits(cx));
+        state.held.spare += grant.count;
+        state.held.counted += grant.count;
+        state.held.wanted = state.held.wanted.saturating_sub(grant.count);
+        cx.put::<Permits>(&(), &state);
+
+        self.announce(was, cx);
+    }
+}
+
+impl Partition {
+    /// How many jobs its permits allow it to hand out; none if it needs no permits.
+    fn spare_permits(&self, cx: &Cx<'_>) -> Option<u64> {
+        self.shared_limit(cx).map(|_| self.permits(cx).held.spare)
+    }
+
+    /// Spends a permit on a job that begins to run.
+    pub(super) fn spend_permit(&self, cx: &mut Cx<'_>) {
+        if self.shared_limit(cx).is_some() {
+            let mut state = self.permits(cx);
+            state.held.spare = state.held.spare.checked_sub(1).expect("there was room for the job");
+            cx.put::<Permits>(&(), &state);
+        }
+    }
+
+    /// Returns the permits that neither a running nor a ready job needs, and asks for those that are missing.
+    pub(super) fn report_permits(&self, cx: &mut Cx<'_>) {
+        let Some(limit) = self.shared_limit(cx) else { return };
+        let state = self.permits(cx);
+        let ready = if self.is_paused { 0 } else { self.ready().min(limit) };
+        let spare = state.held.spare.min(ready);
+        let (counted, wanted) = (self.counts.running + spare, ready - spare);
+        // A demand that has shrunk needs no message: a needless permit is returned when it comes.
+        let is_known = state.held.is_reported && counted == state.held.counted;
+        if is_known && spare == state.held.spare && wanted <= state.held.wanted {
+            return;
+        }
+
+        let (changed_at, partition) = (self.changed_at, cx.key());
+        let change = counted.cast_signed() - state.held.counted.cast_signed();
+        let held = HeldPermits { changed_at, is_reported: true, spare, counted, wanted };
+        cx.put::<Permits>(&(), &PermitState { held, ..state });
+
+        let first = partition.queue().first_partition();
+        let demand = PermitDemand { partition, count: wanted };
+        cx.send(&first, &ReportPermits { changed_at, change, demand });
+    }
+
+    /// Grants the free permits of the queue to the partitions whose turn it is.
+    fn grant_permits(&self, cx: &mut Cx<'_>) {
+        let Some(limit) = self.shared_limit(cx) else { return };
+        let (mut state, changed_at) = (self.permits(cx), self.changed_at);
+        let pool = &mut state.pool;
+        let has_all_reports =
+            pool.reporters.count_ones() == u32::from(cx.key().queue().partition_count());
+        if pool.changed_at != changed_at || !has_all_reports {
+            return;
+        }
+        while pool.granted < limit && !pool.demands.is_empty() {
+            let mut demand = pool.demands.remove(0);
+            let count = demand.count.min(limit - pool.granted);
+            cx.send(&demand.partition, &GrantPermits { changed_at, count });
+            pool.granted += count;
+            demand.count -= count;
+            if demand.count > 0 {
+                pool.demands.push(demand);
+            }
+        }
+        cx.put::<Permits>(&(), &state);
+    }
+
+    /// The limit, if it is shared with other partitions. Release 4 applies it to each of them.
+    fn shared_limit(&self, cx: &Cx<'_>) -> Option<u64> {
+        let limit = self.settings.running_max?;
+        let is_shared = cx.release().is_finalized() && cx.key().queue().partition_count() > 1;
+        is_shared.then_some(limit.into())
+    }
+
+    /// Its row, without the permits of earlier settings.
+    fn permits(&self, cx: &Cx<'_>) -> PermitState {
+        let mut state = cx.get::<Permits>(&()).unwrap_or_default();
+        if state.held.changed_at != self.changed_at {
+            state.held = HeldPermits { changed_at: self.changed_at, ..HeldPermits::default() };
+        }
+        state
+    }
+}
+
+// Long payloads of the queues of accounts, in pieces.
+//
+// The sender stores the pieces in a partition, then enqueues a job there whose payload refers to them. They stay in that
+// partition when the job moves to another queue, and are removed when the job ends, or if it is never enqueued.
+
+/// For how long pieces wait for their job: much longer than the request that sends both may take.
+const UNCLAIMED_TTL: Duration = Duration::from_hours(1);
+
+/// Begins a payload that is a reference: ASCII's end of text.
+const REFERENCE: char = '\u{3}';
+
+/// Reference to the pieces of a job's payload.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub struct LongPayload {
+    /// The partition that has them.
+    pub partition: PartitionId,
+    /// How many there are: at most [`PIECES_MAX`].
+    pub count: u32,
+}
+
+impl LongPayload {
+    /// The payload that `job` is enqueued with.
+    pub fn reference(&self, job: JobId) -> String {
+        format!("{REFERENCE}{job} {} {}", self.count, self.partition)
+    }
+
+    /// Reads the payload of a job of `queue`; none if it is no reference. One that names another job or another
+    /// account is none: schedules let accounts enqueue any text.
+    pub fn read(payload: &str, job: JobId, queue: &QueueId) -> Option<Self> {
+        let rest = payload.strip_prefix(REFERENCE)?.strip_prefix(&format!("{job} "))?;
+        let (count, partition) = rest.split_once(' ')?;
+        let it = Self { partition: partition.parse().ok()?, count: count.parse().ok()? };
+        let is_own = it.partition.queue().account()? == queue.account()?;
+        (is_own && it.count <= PIECES_MAX).then_some(it)
+    }
+}
+
+tables! {
+    /// Pieces, by job and number.
+    13: pub Pieces "pieces": (JobId, u32) => String;
+    /// Jobs that have pieces and are not enqueued yet, with the count of their pieces.
+    14: pub Unclaimed "unclaimed": JobId => u32;
+}
+
+#[handlers(pieces)]
+impl Partition {
+    /// Stores a piece of the payload of a job that is about to be enqueued. A repeat replaces it.
+    #[command(15)]
+    fn store_piece(
+        &mut self,
+        cx: &mut Context,
+        job: JobId,
+        /// Counted from 0: below [`PIECES_MAX`].
+        number: u32,
+        /// At most [`PIECE_BYTES_MAX`].
+        text: String,
+    ) -> Result<(), PieceError> {
+        if !self.is_created {
+            return Err(PieceError::Unknown);
+        }
+        if number >= PIECES_MAX || text.len() > PIECE_BYTES_MAX {
+            return Err(PieceError::Size);
+        }
+        let before = cx.get::<Unclaimed>(&job);
+        if before.is_none() && cx.get::<Jobs>(&job).is_some() {
+            return Err(PieceError::Enqueued);
+        }
+
+        cx.put::<Pieces>(&(job, number), &text);
+        cx.put::<Unclaimed>(&job, &before.unwrap_or(0).max(number + 1));
+        if before.is_none() {
+            cx.wake_at(cx.now() + UNCLAIMED_TTL, &ExpirePieces { job });
+        }
+        Ok(())
+    }
+
+    /// Removes the pieces of a job that has ended. The partition in which it ended sends this.
+    #[command(16, frees_space)]
+    #[derive(Copy)]
+    fn remove_pieces(
+        &mut self,
+        cx: &mut Context,
+        job: JobId,
+        /// How many it has.
+        count: u32,
+    ) {
+        for number in 0..count.min(PIECES_MAX) {
+            cx.remove::<Pieces>(&(job, number));
+        }
+    }
+
+    /// Removes the pieces of a job unless it was enqueued. A partition tells itself so.
+    #[command(17, frees_space)]
+    #[derive(Copy)]
+    fn expire_pieces(&mut self, cx: &mut Context, job: JobId) {
+        let Some(count) = cx.get::<Unclaimed>(&job) else { return };
+        cx.remove::<Unclaimed>(&job);
+        self.remove_pieces(cx, job, count);
+    }
+
+    /// Asks for a piece. It is unknown once its job has ended.
+    #[query(4)]
+    #[derive(Copy)]
+    fn read_piece(
+        &self,
+        cx: &Context,
+        job: JobId,
+        /// Counted from 0.
+        number: u32,
+    ) -> Result<String, JobError> {
+        cx.get::<Pieces>(&(job, number)).ok_or(JobError::Unknown)
+    }
+}
+
+/// The reference that the payload of a job of this partition is, if it is one.
+pub(super) fn long_payload(id: JobId, payload: &str, cx: &Cx<'_>) -> Option<LongPayload> {
+    // Decoding the key costs more than this test, which nearly every job fails.
+    if !payload.starts_with(REFERENCE) {
+        return None;
+    }
+    LongPayload::read(payload, id, cx.key().queue())
+}
+
+/// Keeps the pieces of a job that is being enqueued.
+fn claim_pieces(id: JobId, payload: &str, cx: &mut Cx<'_>) {
+    if long_payload(id, payload, cx).is_some_and(|it| it.partition == cx.key()) {
+        cx.remove::<Unclaimed>(&id);
+    }
+}
+
+/// Has the pieces of a job removed that has ended.
+pub(super) fn release_pieces(id: JobId, payload: &str, cx: &mut Cx<'_>) {
+    if let Some(LongPayload { partition, count }) = long_payload(id, payload, cx) {
+        cx.send(&partition, &RemovePieces { job: id, count });
+    }
 }

@@ -60,10 +60,6 @@ impl QueueId {
     }
 
     /// A queue of an account.
-    ///
-    /// # Errors
-    ///
-    /// [`NoQueue`] when `name` is none.
     pub fn of_account(account: UserId, name: &str) -> Result<Self, NoQueue> {
         is_own(name).then(|| Self(format!("{account}{SEPARATOR}{name}"))).ok_or(NoQueue)
     }
@@ -111,7 +107,6 @@ impl QueueId {
 }
 
 impl PartitionId {
-    /// Its queue.
     pub fn queue(&self) -> &QueueId {
         &self.queue
     }

@@ -1,9 +1,17 @@
-//! Shared types of job queues: ids, limits, replies and refusals.
+//! Jobs, leases, settings, views, limits and refusals of job queues.
 //!
 //! A queue has partitions, each an entity. [`NewJob::enqueue`] sends a job to its partition from any handler; the
 //! worker pool of each node takes it, and adapters for protocols do the same with the commands below.
 
+use std::panic::resume_unwind;
+use std::time::Duration;
+
+use entity::Key;
 use entity::builtin::prelude::*;
+use entity::kind::JsonType;
+use entity::transaction::{Limit, UnwindReason};
+
+use crate::jobs::queue::{PartitionId, QueueId};
 
 /// Names a job. Its sender chooses the id, and may keep it to ask for the job. Outside effects carry it as their
 /// idempotency key.
@@ -50,7 +58,7 @@ pub const LEASE_SECONDS_MAX: u32 = 43_200;
 /// Longest description of a failure that is kept, in bytes. The rest is cut off.
 pub const ERROR_BYTES_MAX: usize = 1_000;
 
-/// Bytes of a payload that [`ListJobs`] shows.
+/// Bytes of a payload that `ListJobs` shows.
 pub const PREVIEW_BYTES_MAX: usize = 500;
 
 /// Most queues of one owner.
@@ -58,6 +66,12 @@ pub const QUEUES_MAX: u32 = 1_000;
 
 /// Most bytes of the labels of a queue.
 pub const LABELS_BYTES_MAX: usize = 16_000;
+
+/// Longest piece, in bytes of UTF-8. It fits into a command.
+pub const PIECE_BYTES_MAX: usize = 60_000;
+
+/// Most pieces of a payload: enough for 1 MiB of text in which JSON doubles every character.
+pub const PIECES_MAX: u32 = 36;
 
 /// Enqueues jobs, all or none. A job whose id the partition knows, or whose deduplication key was used within its
 /// window, is not enqueued again: the reply names the first one.
@@ -135,7 +149,6 @@ pub struct Taken {
 #[data]
 #[derive(Copy, Ord, PartialOrd)]
 pub struct Lease {
-    /// On which job.
     pub job: JobId,
     /// Tells the lease from all others of the partition. Later ones are larger.
     pub fence: u64,
@@ -144,15 +157,14 @@ pub struct Lease {
 /// A job for the one who has its lease.
 #[data]
 pub struct TakenJob {
-    /// The lease.
     pub lease: Lease,
-    /// Which attempt this is, from 1.
+    /// The number of this attempt, from 1.
     pub attempt: u32,
     /// Whether no other one follows.
     pub is_last: bool,
     /// The input of the job: at most [`PAYLOAD_BYTES_MAX`].
     pub payload: String,
-    /// How far the attempts before have come: at most [`CHECKPOINT_BYTES_MAX`].
+    /// The checkpoint of earlier attempts: at most [`CHECKPOINT_BYTES_MAX`].
     pub checkpoint: Option<String>,
     /// Its group: at most [`GROUP_BYTES_MAX`].
     pub group: Option<String>,
@@ -200,7 +212,7 @@ pub struct Extension {
     pub seconds: u32,
     /// Where the next attempt can go on, if that is new: at most [`CHECKPOINT_BYTES_MAX`].
     pub checkpoint: Option<String>,
-    /// How far it is, if that is new.
+    /// The progress, if it has changed.
     pub progress: Option<Progress>,
 }
 
@@ -211,7 +223,7 @@ pub struct Extended {
     pub leases: Vec<LeaseState>,
 }
 
-/// How a lease stands.
+/// The state of a lease after an extension.
 #[data]
 #[derive(Copy)]
 pub enum LeaseState {
@@ -230,10 +242,9 @@ pub struct Finish {
     pub jobs: Vec<FinishedJob>,
 }
 
-/// How a job ended.
+/// The report on one job in a [`Finish`].
 #[data]
 pub struct FinishedJob {
-    /// Under which lease.
     pub lease: Lease,
     /// The outcome of the attempt.
     pub ending: Ending,
@@ -241,7 +252,7 @@ pub struct FinishedJob {
     pub checkpoint: Option<String>,
 }
 
-/// How an attempt ended.
+/// The outcome of an attempt.
 #[data]
 pub enum Ending {
     /// The job is done, and forgotten.
@@ -264,7 +275,7 @@ pub struct FailedAttempt {
     pub retry_seconds: Option<u32>,
 }
 
-/// Which reports of a [`Finish`] counted.
+/// The result of a [`Finish`] for each report.
 #[data]
 pub struct Finished {
     /// One for each, in order: at most [`LEASES_MAX`]. A lease that had ended is not counted.
@@ -293,6 +304,12 @@ pub enum Sweep {
     RetryDead,
     /// Dead letters are discarded.
     DiscardDead,
+}
+
+/// Notes that the system has a queue: its first job has come. A repeat changes nothing.
+#[data]
+pub struct NoteQueue {
+    pub queue: QueueId,
 }
 
 /// An event of a partition, for worker pools and adapters that wait for jobs. A stream has them.
@@ -358,5 +375,353 @@ refusals! {
         Labels { bytes: u64 } => 422 "queue_labels_size" "The labels have {bytes} bytes; use at most {LABELS_BYTES_MAX}.",
         Lease { seconds: u32 } => 422 "queue_lease" "The lease has {seconds} seconds; use at most {LEASE_SECONDS_MAX}.",
         Zero => 422 "queue_limit_zero" "A limit is 0; allow at least 1, or leave it out.",
+    }
+}
+
+// New jobs: payload, priority, earliest time, group, and deduplication key.
+
+/// A job that is to be enqueued.
+#[data]
+pub struct NewJob {
+    /// Names it. Choose an id that nothing else has, such as `cx.id()`.
+    pub id: JobId,
+    /// The input of the job, mostly as JSON: at most 50,000 bytes of UTF-8.
+    pub payload: String,
+    /// How urgent it is.
+    #[serde(default)]
+    pub priority: Priority,
+    /// When it may begin.
+    #[serde(default)]
+    pub start: Start,
+    /// Jobs of one group run one after the other, in their order, unless the queue allows more at once: at most 128
+    /// bytes.
+    pub group: Option<String>,
+    /// Its deduplication key.
+    pub unique: Option<Unique>,
+    /// The queue that gave it up, if it is a dead letter.
+    pub source: Option<QueueId>,
+}
+
+/// How urgent a job is. Less urgent ones wait while there are more urgent ones.
+#[data(json)]
+#[derive(Copy, Default, Ord, PartialOrd)]
+pub enum Priority {
+    /// People wait for it.
+    Urgent,
+    /// Before most.
+    High,
+    /// As most.
+    #[default]
+    Normal,
+    /// When there is nothing else to do.
+    Low,
+}
+
+/// When a job may begin.
+#[data(json)]
+#[derive(Copy, Default)]
+pub enum Start {
+    /// After the usual delay of its queue, which is none for those of the system.
+    #[default]
+    Usual,
+    /// So many seconds after it was enqueued.
+    After(u32),
+    /// At a time, or at once if it has passed.
+    At(Time),
+}
+
+/// Another job with the same key is not enqueued within a time.
+#[data]
+pub struct Unique {
+    /// The key: 1 to 128 bytes.
+    pub key: String,
+    /// The time from the first one on, in seconds: at most a week.
+    pub seconds: u32,
+}
+
+/// Where a job is found.
+#[data(json)]
+pub struct Place {
+    /// Its partition.
+    pub partition: PartitionId,
+    /// Its id there.
+    pub job: JobId,
+}
+
+impl NewJob {
+    /// A job that may begin at once, with the JSON of `payload`.
+    pub fn new(id: JobId, payload: &impl JsonType) -> Self {
+        let payload = serde_json::to_string(payload).expect("plain data has a JSON form");
+        Self::of_text(id, payload)
+    }
+
+    /// A job that may begin at once, with a payload of any text.
+    pub fn of_text(id: JobId, payload: String) -> Self {
+        let (priority, start) = Default::default();
+        Self { id, payload, priority, start, group: None, unique: None, source: None }
+    }
+
+    /// The partition of the queue that the job belongs to. Jobs that have to know of each other share it: those of one
+    /// group, otherwise those with one deduplication key.
+    pub fn partition(&self, queue: &QueueId) -> PartitionId {
+        let key = self.group.as_deref().or(self.unique.as_ref().map(|it| it.key.as_str()));
+        match key {
+            Some(key) => queue.partition_of(key.as_bytes()),
+            None => queue.partition_of(&self.id.to_bytes()),
+        }
+    }
+
+    /// Enqueues the job if and once the transaction of `cx` commits. A job that breaks a limit refuses the command with
+    /// `message_too_large`; [`NewJob::check`] tells which limit.
+    pub fn enqueue<E: Entity>(self, cx: &mut Context<'_, E>, queue: &QueueId) -> Place {
+        let partition = self.partition(queue);
+        self.send(cx, partition)
+    }
+
+    /// Enqueues a job without group and deduplication key, in one partition with all that have the same `key`:
+    /// priority and order hold among them.
+    pub fn enqueue_with<E: Entity>(
+        self,
+        key: Id,
+        cx: &mut Context<'_, E>,
+        queue: &QueueId,
+    ) -> Place {
+        assert!(self.group.is_none() && self.unique.is_none(), "these decide the partition");
+        self.send(cx, queue.partition_of(&key.to_bytes()))
+    }
+
+    fn send<E: Entity>(self, cx: &mut Context<'_, E>, partition: PartitionId) -> Place {
+        // The partition would refuse it when the command has long been acknowledged.
+        if self.check().is_err() {
+            resume_unwind(Box::new(UnwindReason::Limit(Limit::BodyBytes)));
+        }
+        let place = Place { partition, job: self.id };
+        cx.send(&place.partition, &Enqueue { jobs: vec![self] });
+        place
+    }
+
+    /// Checks the limits.
+    pub fn check(&self) -> Result<(), EnqueueError> {
+        let bytes = self.payload.len();
+        if bytes > PAYLOAD_BYTES_MAX {
+            return Err(EnqueueError::Payload { bytes: bytes as u64 });
+        }
+        let group = self.group.as_ref().map(String::len);
+        if let Some(bytes) = group.filter(|it| !(1..=GROUP_BYTES_MAX).contains(it)) {
+            return Err(EnqueueError::Group { bytes: bytes as u64 });
+        }
+        let Some(Unique { key, seconds }) = &self.unique else { return Ok(()) };
+        if !(1..=UNIQUE_BYTES_MAX).contains(&key.len()) {
+            return Err(EnqueueError::Unique { bytes: key.len() as u64 });
+        }
+        let is_allowed = (1..=UNIQUE_SECONDS_MAX).contains(seconds);
+        is_allowed.then_some(()).ok_or(EnqueueError::Window { seconds: *seconds })
+    }
+}
+
+// Views of partitions and jobs, for operators and adapters.
+
+/// The status of a partition.
+#[data]
+pub struct PartitionView {
+    pub settings: QueueSettings,
+    /// Whether it hands out nothing.
+    pub is_paused: bool,
+    pub counts: Counts,
+    /// Since when the job waits that has been ready for longest.
+    pub oldest_ready_at: Option<Time>,
+    /// The bulk action that is running.
+    pub sweep: Option<SweepView>,
+}
+
+/// Jobs of a partition by what they are doing, and how many have ended.
+#[data(json)]
+#[derive(Copy, Default)]
+pub struct Counts {
+    /// Can be taken.
+    pub ready: u64,
+    /// Wait for others of their group.
+    pub blocked: u64,
+    /// Wait for their time.
+    pub delayed: u64,
+    /// Run.
+    pub running: u64,
+    /// Are dead letters.
+    pub dead: u64,
+    /// Were done, ever.
+    pub done: u64,
+    /// Failed attempts, ever.
+    pub failed: u64,
+}
+
+impl Counts {
+    /// Those of two partitions together.
+    #[must_use]
+    pub fn plus(self, other: Self) -> Self {
+        Self {
+            ready: self.ready + other.ready,
+            blocked: self.blocked + other.blocked,
+            delayed: self.delayed + other.delayed,
+            running: self.running + other.running,
+            dead: self.dead + other.dead,
+            done: self.done + other.done,
+            failed: self.failed + other.failed,
+        }
+    }
+}
+
+/// A sweep that is under way.
+#[data(json)]
+pub struct SweepView {
+    /// The bulk action.
+    pub sweep: Sweep,
+    /// With how many jobs it was done so far.
+    pub handled: u64,
+}
+
+/// The state of a job.
+#[data(json)]
+#[derive(Copy)]
+pub enum JobStage {
+    /// It can be taken.
+    Ready,
+    /// It waits for others of its group.
+    Blocked,
+    /// It waits until then.
+    Delayed(Time),
+    /// It runs.
+    Running(LeaseView),
+    /// It is a dead letter since then.
+    Dead(Time),
+}
+
+/// A lease, for people.
+#[data(json)]
+#[derive(Copy)]
+pub struct LeaseView {
+    /// Since when the job runs.
+    pub since: Time,
+    /// When the lease ends, unless it is extended.
+    pub until: Time,
+    /// In which worker pool the job runs; none if a client of a protocol has it.
+    pub worker: Option<WorkerId>,
+    /// Whether the job should stop.
+    pub is_cancelled: bool,
+}
+
+/// A job, for people.
+#[data(json)]
+pub struct JobView {
+    /// Which one.
+    pub job: JobId,
+    /// Its state.
+    pub stage: JobStage,
+    /// Attempts so far, the present one included.
+    pub attempts: u32,
+    /// The input of the job: at most 50,000 bytes; in a list the first 500.
+    pub payload: String,
+    /// How urgent it is.
+    pub priority: Priority,
+    /// Its group, at most 128 bytes.
+    pub group: Option<String>,
+    /// How far it is.
+    pub progress: Progress,
+    /// How far the next attempt need not begin anew: at most 8,000 bytes; none in a list.
+    pub checkpoint: Option<String>,
+    /// Why the last attempt failed, at most 1,000 bytes.
+    pub error: Option<String>,
+}
+
+/// Which jobs are listed.
+#[data(json)]
+#[derive(Copy)]
+pub enum ListedJobs {
+    /// Those that run.
+    Running,
+    /// Dead letters.
+    Dead,
+}
+
+/// Jobs of a partition.
+#[data]
+pub struct JobList {
+    /// At most as many as were wanted.
+    pub jobs: Vec<JobView>,
+    /// The cursor of the next page, if there is one.
+    pub next: Option<JobId>,
+}
+
+// Settings of a queue: attempts, back-off, leases, limits, retention.
+
+/// Settings of a queue. The default is that of the queues of the system.
+#[data(json)]
+pub struct QueueSettings {
+    /// Attempts before a job is a dead letter; without a limit when not given.
+    pub attempts_max: Option<u32>,
+    /// How long a failed job waits.
+    pub backoff: Backoff,
+    /// How long a lease lasts that is given without a time, in seconds.
+    pub lease_seconds: u32,
+    /// How long a job waits that is enqueued without a time, in seconds.
+    pub delay_seconds: u32,
+    /// How many jobs of the whole queue may run at once; without a limit when not given.
+    pub running_max: Option<u32>,
+    /// How many jobs of a group may run at once. With 1 they run in their order.
+    pub running_per_group_max: u32,
+    /// After how many seconds a job is deleted that is not done; never when not given.
+    pub retention_seconds: Option<u32>,
+    /// Which queue gets dead letters; they stay in this one when not given.
+    pub dead_letters: Option<QueueId>,
+}
+
+impl Default for QueueSettings {
+    fn default() -> Self {
+        Self {
+            attempts_max: Some(10),
+            backoff: Backoff { first_seconds: 2, max_seconds: 600 },
+            lease_seconds: 30,
+            delay_seconds: 0,
+            running_max: None,
+            running_per_group_max: 1,
+            retention_seconds: None,
+            dead_letters: None,
+        }
+    }
+}
+
+impl QueueSettings {
+    /// Checks the limits.
+    pub fn check(&self) -> Result<(), SettingsError> {
+        let seconds = self.lease_seconds;
+        if seconds > LEASE_SECONDS_MAX {
+            return Err(SettingsError::Lease { seconds });
+        }
+        let limits = [
+            self.attempts_max,
+            self.running_max,
+            self.retention_seconds,
+            Some(self.running_per_group_max),
+        ];
+        if limits.contains(&Some(0)) { Err(SettingsError::Zero) } else { Ok(()) }
+    }
+}
+
+/// Exponential back-off with full jitter: attempt `n` fails, and the next one begins after a random time of at most
+/// `first_seconds` * 2^(n-1), and of at most `max_seconds`.
+#[data(json)]
+#[derive(Copy)]
+pub struct Backoff {
+    /// Longest time after the first failure, in seconds.
+    pub first_seconds: u32,
+    /// Longest time after any, in seconds.
+    pub max_seconds: u32,
+}
+
+impl Backoff {
+    /// How long a job waits whose attempts have failed so many times, by 64 random bits.
+    pub fn after(self, failures: u32, bits: u64) -> Duration {
+        let [min, max] =
+            [self.first_seconds, self.max_seconds].map(|it| Duration::from_secs(it.into()));
+        entity::Backoff::new(min, max).fully_jittered(failures.saturating_sub(1), bits)
     }
 }

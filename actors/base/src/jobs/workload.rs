@@ -9,16 +9,14 @@ use workload::{
     Call, Done, Fate, Odds, PendingOperations, Rng, Under, View, Workload, Wrong, holds,
 };
 
-use crate::jobs::endings::CancelJob;
-use crate::jobs::new_job::{NewJob, Start};
-use crate::jobs::owner::{Backoff, QueueSettings};
-use crate::jobs::partition::Configure;
+use crate::jobs::leases::CancelJob;
+use crate::jobs::partition::{Configure, ReadJob};
 use crate::jobs::queue::{PartitionId, QueueId};
 use crate::jobs::types::{
-    Ending, Enqueue, Enqueued, Extend, Extended, Extension, FailedAttempt, Finish, Finished,
-    FinishedJob, JobId, Lease, LeaseState, Take, Taken, TakenJob,
+    Backoff, Ending, Enqueue, Enqueued, Extend, Extended, Extension, FailedAttempt, Finish,
+    Finished, FinishedJob, JobId, JobStage, Lease, LeaseState, NewJob, QueueSettings, Start, Take,
+    Taken, TakenJob,
 };
-use crate::jobs::views::{JobStage, ReadJob};
 
 /// The first job of this workload.
 const IDS_FROM: u128 = 7_000_000;
@@ -74,7 +72,7 @@ struct Working {
     groups: u64,
     partitions: Vec<PartitionId>,
     pending: PendingOperations<Operation>,
-    /// What each client works on.
+    /// The job that each client works on.
     held: BTreeMap<usize, (PartitionId, TakenJob)>,
     jobs: BTreeMap<JobId, JobModel>,
 }

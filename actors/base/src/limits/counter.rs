@@ -5,9 +5,55 @@ use std::time::Duration;
 
 use entity::builtin::prelude::*;
 
-use crate::limits::meter::{Meter, Quota, RateLimitVerdict};
-use crate::limits::rule::Algorithm;
-use crate::limits::types::{CounterId, PARTS, Settle, Settled};
+use crate::limits::meter::{Algorithm, Meter, Quota, RateLimitVerdict};
+
+/// Names a counter: a digest of the rule's name and of the subject.
+#[data]
+#[derive(Copy, Ord, PartialOrd)]
+pub struct CounterId(pub Id);
+
+entity::key! { CounterId(Id) }
+
+/// The whole demand for a counter, of which [`Settled::part`] is a node's part.
+pub const PARTS: u32 = 1 << 16;
+
+/// Tells what a node has let through since it did so last. That has happened: it counts whatever is left, and more
+/// than there was is paid back by later requests.
+#[data]
+pub struct Settle {
+    pub node: u32,
+    /// The quota of the rule.
+    pub quota: Quota,
+    /// The counter as the node was told last. One that has forgotten everything goes on from there.
+    pub known: Meter,
+    /// Units that it has let through.
+    pub spent: u64,
+    /// When it has done so, in the middle. By the time of the counter, as the node knows it.
+    pub spent_at: Time,
+    /// Units that it was asked for.
+    pub wanted: u64,
+    /// In how many microseconds.
+    pub over_micros: u64,
+    /// When it tells this, by the same time.
+    pub told_at: Time,
+    /// Requests that it serves now.
+    pub running: u32,
+}
+
+/// The remaining quota, and for whom.
+#[data]
+pub struct Settled {
+    /// The time of the counter.
+    pub time: Time,
+    /// Since when it has counted: it may have been forgotten before.
+    pub since: Time,
+    /// The counter. Of parallel requests those of other nodes.
+    pub meter: Meter,
+    /// The node's part of the demand, of [`PARTS`].
+    pub part: u32,
+    /// Units that other nodes have probably let through and not told yet.
+    pub others: u64,
+}
 
 /// Most nodes whose demand is compared. More have no part of their own, and are treated as one that is new.
 const NODES_MAX: usize = 100;
@@ -45,7 +91,7 @@ pub struct Demand {
 #[actor("limits.counter", key = CounterId, ephemeral)]
 impl Counter {
     #[command(1, frees_space)]
-    fn handle_settle(&mut self, settle: Settle, cx: &mut Context) -> Settled {
+    fn receive_report(&mut self, settle: Settle, cx: &mut Context) -> Settled {
         self.settle(cx.key(), cx.now(), settle)
     }
 }

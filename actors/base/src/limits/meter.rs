@@ -15,7 +15,8 @@ use std::time::Duration;
 
 use entity::{Time, data};
 
-use crate::limits::rule::{Algorithm, WINDOW_SECONDS_MAX};
+/// Longest window, in seconds: a month.
+pub const WINDOW_SECONDS_MAX: u32 = 31 * 24 * 60 * 60;
 
 /// Parts of a window that a sliding log tells apart. Bounds its size.
 const SLOTS: u64 = 128;
@@ -25,6 +26,25 @@ const NANOS_PER_MICRO: u64 = 1_000;
 
 /// When to ask again for one of several parallel requests: how long the others take is not known.
 const PARALLEL_PAUSE: Duration = Duration::from_secs(1);
+
+/// How requests are counted.
+#[data(json)]
+#[derive(Copy, Default)]
+pub enum Algorithm {
+    /// A bucket of `burst` tokens that fills up at an even rate. Each unit takes one.
+    #[default]
+    TokenBucket,
+    /// Requests are held back until they come at an even rate. `burst` of them wait, others are refused.
+    LeakyBucket,
+    /// Units of each window, which begins anew.
+    FixedWindow,
+    /// Units of the window that ends now, to 1/128 of it.
+    SlidingLog,
+    /// Units of the window that ends now, estimated from two fixed windows.
+    SlidingCounter,
+    /// Requests that are served at the same time.
+    Parallel,
+}
 
 /// The quota of a rule.
 #[data(json)]

@@ -7,25 +7,21 @@ pub mod counter;
 pub mod meter;
 pub mod network;
 pub mod rule;
-pub mod rules;
-mod types;
 #[cfg(feature = "simulated")]
 pub mod workload;
 
 use entity::builtin::prelude::*;
 
-use crate::limits::rule::SetLimit;
-use crate::limits::rules::{DeleteLimit, ListLimits, RuleBook, Tally};
+use crate::limits::rule::{DeleteLimit, ListLimits, RuleBook, SetLimit, Tally};
 
 pub use counter::{Allowance, Counter};
-pub use rules::{Applied, Kept};
+pub use rule::{Applied, Kept};
 
 /// What other services and plugins may use.
 pub mod api {
     pub use super::counter::*;
+    pub use super::meter::*;
     pub use super::rule::*;
-    pub use super::rules::*;
-    pub use super::types::*;
 }
 
 /// Entities and routes of rate limits.

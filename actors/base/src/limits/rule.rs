@@ -1,13 +1,14 @@
 //! Rules of rate limits: fields, validation, route patterns, and the default rules.
 
+use std::collections::BTreeMap;
 use std::fmt;
 use std::str::FromStr;
 
-use entity::{Key, data};
+use entity::Key;
+use entity::builtin::prelude::*;
 
-use crate::limits::meter::Quota;
+use crate::limits::meter::{Algorithm, Quota, WINDOW_SECONDS_MAX};
 use crate::limits::network::Network;
-use crate::limits::types::SetLimitError;
 use crate::text::text;
 
 /// Longest name of a rule, in characters: clients see it in headers.
@@ -15,9 +16,6 @@ pub const NAME_CHARS_MAX: usize = 63;
 
 /// Most units for each second of a window. A counter tells nanoseconds apart.
 pub const RATE_MAX: u32 = 1_000_000;
-
-/// Longest window, in seconds: a month.
-pub const WINDOW_SECONDS_MAX: u32 = 31 * 24 * 60 * 60;
 
 /// Longest time that a leaky bucket holds a request back, in seconds: shorter than clients wait.
 pub const QUEUE_SECONDS_MAX: u32 = 5;
@@ -62,25 +60,6 @@ pub struct SetLimit {
 
 fn minute() -> u32 {
     60
-}
-
-/// How requests are counted.
-#[data(json)]
-#[derive(Copy, Default)]
-pub enum Algorithm {
-    /// A bucket of `burst` tokens that fills up at an even rate. Each unit takes one.
-    #[default]
-    TokenBucket,
-    /// Requests are held back until they come at an even rate. `burst` of them wait, others are refused.
-    LeakyBucket,
-    /// Units of each window, which begins anew.
-    FixedWindow,
-    /// Units of the window that ends now, to 1/128 of it.
-    SlidingLog,
-    /// Units of the window that ends now, estimated from two fixed windows.
-    SlidingCounter,
-    /// Requests that are served at the same time.
-    Parallel,
 }
 
 /// An attribute by which requests are grouped.
@@ -428,4 +407,226 @@ fn rule(name: &str, limit: u32, window_seconds: u32, by: &[Part]) -> SetLimit {
         exempt,
         mode: Mode::Enforce,
     }
+}
+
+// Rule book entity with the rules that operators set at run time, and the counts of how often each rule was applied.
+
+/// Names an entity of which there is one.
+#[data]
+#[derive(Copy, Ord, PartialOrd)]
+pub struct BookId(pub u8);
+
+entity::key! { BookId(u8) }
+
+impl BookId {
+    /// The only one.
+    pub const ONLY: Self = Self(0);
+}
+
+/// Most rules of operators.
+pub const RULES_MAX: usize = 64;
+
+/// Most reports in the answer to [`ListReports`]: of all rules on ten nodes.
+pub const REPORTS_MAX: usize = 1_000;
+
+/// The rules of operators.
+#[data]
+pub struct RuleList {
+    /// By name, at most [`RULES_MAX`].
+    pub rules: Vec<SetLimit>,
+}
+
+/// Tells how often a node has applied a rule since it started.
+#[data(json)]
+pub struct Report {
+    pub node: u32,
+    /// The rule as the node applies it.
+    pub rule: SetLimit,
+    /// Where the node has it from.
+    pub source: Source,
+    /// How often.
+    pub counts: Counts,
+}
+
+/// Where a rule comes from.
+#[data(json)]
+#[derive(Copy)]
+pub enum Source {
+    /// The configuration of the nodes, or the defaults.
+    Settings,
+    /// An operator has set it while the cluster ran.
+    Operator,
+}
+
+/// How often a rule was applied, by outcome.
+#[data(json)]
+#[derive(Copy, Default)]
+#[schemars(rename = "LimitCounts")]
+pub struct Counts {
+    /// Requests within the limit.
+    pub passed: u64,
+    /// Requests above it, which were refused.
+    pub refused: u64,
+    /// Requests above it that passed, since the rule only tries out.
+    pub would_refuse: u64,
+}
+
+/// How often rules were applied.
+#[data]
+pub struct ReportList {
+    /// By rule and node, at most [`REPORTS_MAX`].
+    pub reports: Vec<Report>,
+}
+
+impl Counts {
+    /// Both together.
+    #[must_use]
+    pub fn and(self, other: Self) -> Self {
+        Self {
+            passed: self.passed + other.passed,
+            refused: self.refused + other.refused,
+            would_refuse: self.would_refuse + other.would_refuse,
+        }
+    }
+}
+
+refusals! {
+    /// Why a rule is not set.
+    pub SetLimitError {
+        Amount { limit: u32 } => 422 "limit_amount"
+            "The limit is {limit}; use 1 to {RATE_MAX} for each second of the window.",
+        Window { seconds: u32 } => 422 "limit_window"
+            "The window has {seconds} seconds; use 1 to {WINDOW_SECONDS_MAX}.",
+        Burst { burst: u32 } => 422 "limit_burst"
+            "The burst is {burst}; only buckets have one, and that of a token bucket is at least 1.",
+        Queue { seconds: u32 } => 422 "limit_queue"
+            "The last request of a burst would wait for {seconds} seconds; let it be at most {QUEUE_SECONDS_MAX}.",
+        Cost { units: u32 } => 422 "limit_cost"
+            "A request would cost {units} units; use 1 to as many as can be there at once.",
+        Items { count: u64 } => 422 "limit_items"
+            "A list has {count} items; each has at most {LIST_ITEMS_MAX}.",
+        TooMany => 409 "limit_too_many" "There are {RULES_MAX} rules already; delete one.",
+    }
+
+    /// Why no rule is deleted.
+    pub DeleteLimitError {
+        Unknown => 404 "limit_unknown" "No operator has set a rule of this name; rules of the settings are changed there.",
+    }
+}
+
+/// The rules of operators; all of them are in a table.
+#[data]
+#[derive(Default)]
+pub struct RuleBook {}
+
+tables! {
+    /// Rules by name.
+    1: pub Kept "rules": LimitName => SetLimit;
+    /// The last report about a rule of each node.
+    1: pub Applied "applied": (LimitName, u32) => Report;
+}
+
+#[actor("limits.rules", key = BookId, tables(Kept))]
+impl RuleBook {
+    #[command(1, frees_space)]
+    fn set_limit(&mut self, rule: SetLimit, cx: &mut Context) -> Result<(), SetLimitError> {
+        rule.check()?;
+        let is_new = cx.get::<Kept>(&rule.name).is_none();
+        if is_new && cx.scan_all::<Kept>(RULES_MAX).len() == RULES_MAX {
+            return Err(SetLimitError::TooMany);
+        }
+
+        cx.put::<Kept>(&rule.name, &rule);
+        Ok(())
+    }
+
+    /// Removes a rule. One of the settings with the same name holds again.
+    #[command(2, frees_space, json)]
+    fn delete_limit(
+        &mut self,
+        cx: &mut Context,
+        /// Which one.
+        name: LimitName,
+    ) -> Result<(), DeleteLimitError> {
+        if cx.get::<Kept>(&name).is_none() {
+            return Err(DeleteLimitError::Unknown);
+        }
+
+        cx.remove::<Kept>(&name);
+        Ok(())
+    }
+
+    /// Asks for the rules of operators.
+    #[query(1)]
+    fn list_rules(&self, cx: &Context) -> RuleList {
+        let rules = cx.scan_all::<Kept>(RULES_MAX);
+        RuleList { rules: rules.into_iter().map(|(_, rule)| rule).collect() }
+    }
+}
+
+// Tally entity: how often each node has applied each rule since it started.
+
+/// Reports of nodes. It is forgotten with its shard's leader; then the nodes report again.
+#[data(json)]
+#[derive(Default)]
+pub struct Tally {}
+
+#[actor("limits.tally", key = BookId, ephemeral, tables(Applied))]
+impl Tally {
+    #[command(1, frees_space)]
+    fn report(&mut self, report: Report, cx: &mut Context) {
+        cx.put::<Applied>(&(report.rule.name.clone(), report.node), &report);
+    }
+
+    /// Asks how often rules were applied.
+    #[query(1)]
+    fn list_reports(&self, cx: &Context) -> ReportList {
+        let reports = cx.scan_all::<Applied>(REPORTS_MAX);
+        ReportList { reports: reports.into_iter().map(|(_, report)| report).collect() }
+    }
+}
+
+// Operation that lists the rules of a cluster, and how often each was applied.
+
+/// The rules of a cluster.
+#[json]
+pub struct LimitList {
+    /// By name, at most 64 of operators and 64 of settings.
+    pub items: Vec<Limit>,
+}
+
+/// A rule, and how often it was applied.
+#[data(json)]
+pub struct Limit {
+    /// The rule.
+    pub rule: SetLimit,
+    /// Where it comes from.
+    pub source: Source,
+    /// Requests since the nodes started, of all nodes together. They report every few seconds.
+    pub counts: Counts,
+}
+
+/// Lists the rules of rate limits: those of operators, and those of the settings that none of them replaces.
+#[operation]
+async fn list_limits(cx: &RequestContext) -> Result<LimitList, Problem> {
+    let book = cx.ask(&BookId::ONLY, &ListRules {}).await?;
+    let tally = cx.ask(&BookId::ONLY, &ListReports {}).await?;
+    let of_operators = book.rules.into_iter().map(|rule| {
+        let (source, counts) = (Source::Operator, Counts::default());
+        (rule.name.clone(), Limit { rule, source, counts })
+    });
+    let mut limits: BTreeMap<_, Limit> = of_operators.collect();
+    for report in tally.reports {
+        match limits.get_mut(&report.rule.name) {
+            Some(limit) => limit.counts = limit.counts.and(report.counts),
+            // The node has not noticed yet that an operator has deleted it.
+            None if report.source == Source::Operator => {}
+            None => {
+                let (name, source) = (report.rule.name.clone(), report.source);
+                let limit = Limit { rule: report.rule, source, counts: report.counts };
+                limits.insert(name, limit);
+            }
+        }
+    }
+    Ok(LimitList { items: limits.into_values().collect() })
 }

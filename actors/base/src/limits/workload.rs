@@ -7,10 +7,8 @@ use entity::setting::Settings;
 use entity::{Id, Time};
 use workload::{Call, Done, PendingOperations, Rng, View, Workload, Wrong, holds};
 
-use crate::limits::counter::Allowance;
-use crate::limits::meter::Quota;
-use crate::limits::rule::Algorithm;
-use crate::limits::types::{CounterId, Settled};
+use crate::limits::counter::{Allowance, CounterId, Settled};
+use crate::limits::meter::{Algorithm, Quota};
 
 /// The first counter of this workload.
 const IDS_FROM: u128 = 7_000_000;
@@ -35,7 +33,7 @@ struct Limited {
     counters: u64,
     quota: Quota,
     pending: PendingOperations<CounterId>,
-    /// What each node knows of a counter, and when it was told so.
+    /// Each node's copy of a counter, with the time of its last update.
     allowances: BTreeMap<(usize, CounterId), (Allowance, Time)>,
     passed: BTreeMap<CounterId, CounterModel>,
 }

@@ -65,7 +65,7 @@ impl ChannelLog {
             return;
         }
 
-        let HistoryRange { first, last } = self.history(cx);
+        let HistoryRange { first, last } = self.find_history(cx);
         let oldest = cx.read::<Publications>(Offset(0), SWEPT_MAX);
         let count = oldest.iter().filter(|(at, _)| *at < first && *at <= self.delivered).count();
         if count > 0 {
@@ -87,18 +87,14 @@ impl ChannelLog {
     /// Asks which publications are history.
     #[query(1)]
     fn find_history(&self, cx: &Context) -> HistoryRange {
-        self.history(cx)
+        let last = cx.last::<Publications>();
+        HistoryRange { first: Offset(last.0 + 1 - u64::from(self.items_at(cx.now()))), last }
     }
 }
 
 impl ChannelLog {
     fn items_at(&self, now: Time) -> u32 {
         if now < self.history_until { self.history_items } else { 0 }
-    }
-
-    fn history(&self, view: &Context<'_, Self>) -> HistoryRange {
-        let last = view.last::<Publications>();
-        HistoryRange { first: Offset(last.0 + 1 - u64::from(self.items_at(view.now()))), last }
     }
 
     fn sweep_by(&mut self, at: Time, cx: &mut Context<'_, Self>) {

@@ -57,7 +57,6 @@ impl PresenceSet {
     fn update_presence(
         &mut self,
         cx: &mut Context,
-        /// Names the lease.
         lease: Id,
         /// Counts the updates of the lease from 1, without gaps.
         sequence: u64,

@@ -1,4 +1,4 @@
-//! Shared types of realtime: ids, limits, replies and refusals.
+//! Publications, presence entries, limits and refusals of channels.
 
 use std::time::Duration;
 
@@ -38,7 +38,6 @@ pub const PAGE_ENTRIES_MAX: usize = 250;
 /// How long publications, joins and leaves stay stored without being history: a node that has missed one reads it.
 pub const REDELIVERY: Duration = Duration::from_mins(1);
 
-/// A publication.
 #[data]
 pub struct ChannelPublication {
     /// One line of JSON, at most [`PUBLICATION_BYTES_MAX`].
@@ -80,7 +79,6 @@ pub struct HistoryRange {
     pub last: Offset,
 }
 
-/// A subscriber.
 #[data]
 pub struct PresenceEntry {
     /// Unique within its lease.

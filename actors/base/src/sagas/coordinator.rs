@@ -2,12 +2,12 @@
 
 use entity::builtin::prelude::*;
 
-use crate::page::{PageLimit, page};
+use crate::page::PageLimit;
 use crate::sagas::progress::{NextSagaAction, Progress};
-use crate::sagas::saga::{Step, StepCommand};
-use crate::sagas::types::{
+use crate::sagas::saga::{
     Begin, BeginError, CoordinatorId, ENDED_MAX, NAME_BYTES_MAX, RUNNING_MAX, ReadSaga, ReceiptId,
-    RunningSagas, STEPS_MAX, STUCK_REFUSALS, SagaId, SagaState, SagaView, Sign, UnknownSagaError,
+    RunningSagas, STEPS_MAX, STUCK_REFUSALS, SagaId, SagaState, SagaView, Sign, Step, StepCommand,
+    UnknownSagaError,
 };
 
 /// A coordinator. Its sagas are in its tables.
@@ -21,7 +21,7 @@ pub struct Coordinator {
 tables! {
     /// The steps of the running sagas. Written once.
     1: pub Plans "plans": SagaId => Plan;
-    /// How far the sagas are that run.
+    /// The progress of the running sagas.
     2: pub Positions "positions": SagaId => Progress;
     /// The last sagas that have ended.
     3: pub Ended "ended": SagaId => Outcome;
@@ -32,7 +32,6 @@ tables! {
 pub struct Plan {
     /// Its kind, `service.saga`.
     pub name: String,
-    /// When it began.
     pub begun_at: Time,
     /// Its steps in order.
     pub steps: Vec<Step>,
@@ -104,7 +103,6 @@ impl Coordinator {
         cx: &Context,
         /// Begins behind this saga, with the first one when not given.
         after: Option<SagaId>,
-        /// Most sagas wanted.
         limit: PageLimit,
     ) -> RunningSagas {
         let from = after.map_or(SagaId::MIN, SagaId::next);
@@ -165,9 +163,9 @@ struct RunningSaga {
 }
 
 impl RunningSaga {
-    fn read(saga: SagaId, view: &Context<'_, Coordinator>) -> Option<Self> {
-        let progress = view.get::<Positions>(&saga)?;
-        let plan = view.get::<Plans>(&saga).expect("written and removed with its position");
+    fn read(saga: SagaId, cx: &Context<'_, Coordinator>) -> Option<Self> {
+        let progress = cx.get::<Positions>(&saga)?;
+        let plan = cx.get::<Plans>(&saga).expect("written and removed with its position");
         Some(Self { saga, plan, progress })
     }
 
@@ -265,8 +263,8 @@ async fn list_sagas(
     let found = cx.ask_many(all).await?.into_iter().flatten();
     let mut found: Vec<_> = found.flat_map(|it| it.sagas).map(|it| (it.saga, it)).collect();
     found.sort_by_key(|(saga, _)| *saga);
-    let (sagas, next) = page(found, limit.items());
-    Ok(SagasPage { items: sagas.into_iter().map(|(_, it)| it).collect(), next })
+    let Page { items, next } = Page::of_rows(found, limit.items()).map(|it| it.1);
+    Ok(SagasPage { items, next })
 }
 
 /// Asks for one saga. The outcome of a saga is kept until a thousand others have ended on its coordinator.

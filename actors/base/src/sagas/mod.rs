@@ -6,7 +6,6 @@
 pub mod coordinator;
 mod progress;
 mod saga;
-mod types;
 #[cfg(feature = "simulated")]
 pub mod workload;
 
@@ -21,7 +20,6 @@ pub use progress::{Phase, Progress};
 pub mod api {
     pub use super::coordinator::*;
     pub use super::saga::*;
-    pub use super::types::*;
 }
 
 /// Entities and routes of sagas.

@@ -4,8 +4,7 @@ use std::time::Duration;
 
 use entity::data;
 
-use crate::sagas::saga::{Step, StepCommand};
-use crate::sagas::types::{CONFIRM_AGAIN, RETRY_MAX, RETRY_MIN, SagaState, Sign};
+use crate::sagas::saga::{CONFIRM_AGAIN, RETRY_MAX, RETRY_MIN, SagaState, Sign, Step, StepCommand};
 
 /// How far a saga is.
 #[data(json)]
@@ -95,7 +94,7 @@ impl Progress {
         command.expect("steps without one are passed over")
     }
 
-    /// How far the saga is, as long as it runs.
+    /// The state of a running saga.
     pub(crate) fn state(self, steps: &[Step]) -> SagaState {
         match (self.phase, &steps[usize::from(self.step)]) {
             (Phase::Back { .. }, _) => SagaState::Compensating,

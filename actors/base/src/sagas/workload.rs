@@ -8,8 +8,7 @@ use workload::{Call, Done, Fate, PendingOperations, Rng, Under, View, Workload, 
 
 use crate::accounts::api::{Confirm, FindOwner, HandleName, ReleaseHandle, UserId};
 use crate::accounts::workload::Changes;
-use crate::sagas::saga::Saga;
-use crate::sagas::types::{ReadSaga, SagaId, SagaState};
+use crate::sagas::saga::{ReadSaga, Saga, SagaId, SagaState};
 
 /// The first saga of this workload, and the account that it claims handles for.
 const SAGAS_FROM: u128 = 9_000_000;

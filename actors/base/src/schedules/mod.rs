@@ -3,7 +3,6 @@
 pub mod calendar_time;
 mod owner;
 pub mod rule;
-pub mod schedule_name;
 pub mod timing;
 mod types;
 #[cfg(feature = "simulated")]
@@ -14,15 +13,15 @@ use entity::builtin::prelude::*;
 use crate::accounts::api::AccountClosed;
 use crate::jobs::api::QueueOwnerId;
 use crate::schedules::owner::{
-    DeleteSchedule, ListSchedules, PauseSchedule, PreviewSchedule, ReadSchedule, ScheduleOwner,
+    DeleteAllSchedules, DeleteSchedule, ListSchedules, PauseSchedule, PreviewSchedule,
+    ReadSchedule, ScheduleOwner,
 };
-use crate::schedules::types::{DeleteAllSchedules, SetSchedule};
+use crate::schedules::types::SetSchedule;
 
 /// What other services and plugins may use.
 pub mod api {
     pub use super::calendar_time::*;
     pub use super::owner::*;
-    pub use super::schedule_name::*;
     pub use super::types::*;
 }
 

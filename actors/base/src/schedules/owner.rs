@@ -13,13 +13,12 @@ use crate::jobs::api::{
     Enqueue, JobId, NewJob, PAYLOAD_BYTES_MAX, PREVIEW_BYTES_MAX, QueueError, QueueId,
     QueueOwnerId, ReadQueue, Unique,
 };
-use crate::page::{PageLimit, page};
+use crate::page::PageLimit;
 use crate::schedules::calendar_time::{CalendarTime, LocalTime};
-use crate::schedules::schedule_name::ScheduleName;
 use crate::schedules::timing::Timing;
 use crate::schedules::types::{
-    DeleteAllSchedules, FailedRun, MADE_UP_MAX, MISSED_SECONDS, Missed, NEXT_RUNS, SCHEDULES_MAX,
-    ScheduleError, ScheduleList, SchedulePreview, ScheduleView, SetSchedule, UnknownScheduleError,
+    FailedRun, MADE_UP_MAX, MISSED_SECONDS, Missed, NEXT_RUNS, SCHEDULES_MAX, ScheduleError,
+    ScheduleList, ScheduleName, SchedulePreview, ScheduleView, SetSchedule, UnknownScheduleError,
 };
 use crate::zone::Zone;
 
@@ -61,7 +60,6 @@ pub struct ScheduleOwner {
 }
 
 tables! {
-    /// Its schedules.
     1: pub Schedules "schedules": ScheduleName => Schedule;
     /// Times at which something is to be done with a schedule.
     2: pub Due "due": (Time, ScheduleName) => ();
@@ -69,12 +67,11 @@ tables! {
     3: pub Ended "ended": (Time, ScheduleName) => ();
 }
 
-/// A schedule.
 #[data]
 pub struct Schedule {
     set: SetSchedule,
     is_paused: bool,
-    /// What clocks show at the next run, those of its [`Timing`].
+    /// Local time of the next run, in the zone of its [`Timing`].
     next: Option<LocalTime>,
     /// Its place in [`Due`].
     due_at: Option<Time>,
@@ -101,7 +98,7 @@ impl SetSchedule {
     }
 
     /// Checks all but whether the queue is there and a run is ahead.
-    pub(super) fn check(&self, owner: QueueOwnerId) -> Result<Timing, ScheduleError> {
+    fn check(&self, owner: QueueOwnerId) -> Result<Timing, ScheduleError> {
         self.queue_of(owner)?;
         let bytes = self.payload.len();
         if bytes > PAYLOAD_BYTES_MAX {
@@ -224,14 +221,21 @@ impl ScheduleOwner {
         Ok(())
     }
 
+    /// Deletes all schedules, page by page, because the account was deleted.
     #[command(6, frees_space)]
-    fn delete_all_schedules(&mut self, all: DeleteAllSchedules, cx: &mut Context) {
+    #[derive(Copy)]
+    fn delete_all_schedules(
+        &mut self,
+        cx: &mut Context,
+        /// Whether it is the last time: the first time it comes again later, for requests that were still under way.
+        is_last: bool,
+    ) {
         let schedules = cx.scan_all::<Schedules>(DELETED_MAX);
         for (_, schedule) in &schedules {
             self.remove(schedule, cx);
         }
 
-        go_on(!schedules.is_empty(), all.is_last, |is_last| DeleteAllSchedules { is_last }, cx);
+        go_on(!schedules.is_empty(), is_last, |is_last| DeleteAllSchedules { is_last }, cx);
     }
 
     /// Notes that a queue has refused the job of a run.
@@ -278,8 +282,9 @@ impl ScheduleOwner {
     ) -> ScheduleList {
         let from = cursor.map_or(ScheduleName::MIN, |it| it.behind());
         let items_max = limit.items();
-        let (rows, next) = page(cx.scan::<Schedules>(&from, items_max + 1), items_max);
-        let schedules = rows.into_iter().map(|(_, mut it)| {
+        let Page { items, next } =
+            Page::of_rows(cx.scan::<Schedules>(&from, items_max + 1), items_max);
+        let schedules = items.into_iter().map(|(_, mut it)| {
             let preview = it.set.payload.floor_char_boundary(PREVIEW_BYTES_MAX);
             it.set.payload.truncate(preview);
             it.view(1)
@@ -400,10 +405,8 @@ fn find(name: &ScheduleName, cx: &Cx<'_>) -> Result<Schedule, UnknownScheduleErr
     cx.get::<Schedules>(name).ok_or(UnknownScheduleError::Unknown)
 }
 
-// Operation that sets a schedule: its queue has to be there.
-
 #[operation(errors(ScheduleError, QueueError))]
-async fn run_set_schedule(
+async fn check_and_set_schedule(
     request: &SetSchedule,
     cx: &RequestContext,
 ) -> Result<ScheduleView, Problem> {

@@ -59,7 +59,7 @@ pub enum Frequency {
 /// A weekday, or one of those of a month or year.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct NthWeekday {
-    /// Which one: from the end when negative, each when 0.
+    /// The ordinal: counted from the end when negative, and 0 for all.
     pub(super) nth: i16,
     /// Counted from Monday.
     pub(super) weekday: i8,
@@ -274,6 +274,7 @@ const HOUR: CronField = CronField { first: 0, last: 23, names: "" };
 const DAY: CronField = CronField { first: 1, last: 31, names: "" };
 const MONTH: CronField =
     CronField { first: 1, last: 12, names: "JAN FEB MAR APR MAY JUN JUL AUG SEP OCT NOV DEC" };
+
 /// Both 0 and 7 are Sunday.
 const WEEKDAY: CronField =
     CronField { first: 0, last: 7, names: "SUN MON TUE WED THU FRI SAT SUN" };

@@ -22,7 +22,7 @@ const SKIPPED: SignedDuration = SignedDuration::from_hours(3);
 /// When a schedule runs.
 #[derive(Clone, Debug)]
 pub struct Timing {
-    /// Whose clocks it goes by.
+    /// The time zone of its local times.
     zone: Zone,
     start: DateTime,
     pattern: Pattern,
@@ -103,10 +103,6 @@ impl Timing {
     }
 
     /// The first run after an instant, of a schedule that is new.
-    ///
-    /// # Errors
-    ///
-    /// [`ScheduleError`] when there is none.
     pub fn first_after(&self, now: Time) -> Result<DateTime, ScheduleError> {
         let has_passed = || self.next(DateTime::MIN).is_some();
         let none = || if has_passed() { ScheduleError::Past } else { ScheduleError::Never };

@@ -7,10 +7,9 @@ use workload::{
     Call, Done, Fate, Odds, PendingOperations, Rng, Under, View, Workload, Wrong, holds,
 };
 
-use crate::accounts::account::Status;
-use crate::accounts::handle::{ChangeHandle, FindOwner};
+use crate::accounts::account::{FindOwner, Profile, Status};
+use crate::accounts::handle::ChangeHandle;
 use crate::accounts::handle_name::HandleName;
-use crate::accounts::profile::Profile;
 use crate::accounts::types::{AccountStatus, Close, HandleChange, Open, PasswordHash, UserId};
 use crate::sagas::api::{ReadSaga, SagaId, SagaState};
 
