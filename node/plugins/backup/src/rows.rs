@@ -38,13 +38,13 @@ fn of_kind(kind: u16, key: &[u8]) -> Option<&[u8]> {
 #[cfg(test)]
 mod tests {
     use entity::{Kind, Table};
-    use files::objects::api::{BlobStores, Storages};
-    use files::objects::storage::Blobs;
+    use files::objects::api::Blobs;
+    use files::objects::api::{BlobStore, Storage};
 
     use super::*;
 
     #[test]
     fn tags_are_those_of_the_service() {
-        assert_eq!((STORAGES, BLOB_STORES, BLOBS), (Storages::TAG, BlobStores::TAG, Blobs::TAG));
+        assert_eq!((STORAGES, BLOB_STORES, BLOBS), (Storage::TAG, BlobStore::TAG, Blobs::TAG));
     }
 }

@@ -3,8 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
 
-use base::jobs::api::{Partition, PartitionId};
-use base::jobs::partition::Events;
+use base::jobs::api::{Events, Partition, PartitionId};
 use cluster::request::Failure;
 use cluster::stream::StreamId;
 use entity::{Offset, Stream};

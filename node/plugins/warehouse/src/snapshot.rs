@@ -9,10 +9,8 @@ use cluster::slots::ShardId;
 use entity::{Data, Key, Kind, Problem, Table as _};
 use files::objects::api::Condition;
 use runtime::led::{self, Scan};
-use social::follows::api::Follower;
-use social::follows::{Follows, Since};
-use social::posts::api::Author;
-use social::posts::{Archive, CommentArchive, Post};
+use social::follows::api::{Follower, Follows, Since};
+use social::posts::api::{Archive, Author, CommentArchive, Post};
 use warehouse::warehouse::api::{Day, NoteSnapshot, WarehouseId, WarehouseSettings, WarehouseView};
 
 use crate::bucket::{FULL_BYTES, bytes_of, stem};

@@ -7,8 +7,7 @@ use boot::secret::Secret;
 use cluster::record::{Fence, Write};
 use entity::transaction::Part;
 use entity::{Id, Kind, Table};
-use files::objects::api::Storage;
-use files::objects::storage::Blobs;
+use files::objects::api::{Blobs, Storage};
 
 use super::*;
 use crate::chain::{Chain, collect_garbage, expire};

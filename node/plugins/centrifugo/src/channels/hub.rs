@@ -4,8 +4,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use base::realtime::api::{ChannelLog, ChannelName, FindHistory, JoinOrLeave, PresenceSet};
-use base::realtime::{PresenceChanges, Publications};
+use base::realtime::api::{
+    ChannelLog, ChannelName, FindHistory, JoinOrLeave, PresenceChanges, PresenceSet, Publications,
+};
 use cluster::request::Trace;
 use cluster::stream::{PAGE_ITEMS_MAX, StreamId};
 use cluster::trace::{Span, SpanKind};

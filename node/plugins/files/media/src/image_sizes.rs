@@ -6,9 +6,8 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use files::media::api::{
-    AnySize, CustomSize, FileObject, Picture as PictureView, PictureShape, Size,
+    AVATAR_SIDE, AnySize, CustomSize, FileObject, Picture as PictureView, PictureShape, Size,
 };
-use files::media::size::AVATAR_SIDE;
 use futures::future::BoxFuture;
 use images::{DecodedImage, Picture, ResizeSpec};
 pub use images::{ImageError, PictureOutputFormat, Pixels, decoding_bytes};

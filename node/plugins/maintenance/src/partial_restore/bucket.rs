@@ -7,12 +7,9 @@ use base::accounts::api::{FindOwner, HandleName};
 use blobs::{BlobName, ObjectClient};
 use entity::{Address, Data, Id, Key, Problem, Release, RequestContext};
 use files::objects::api::{
-    AreKnown, BlobId, BucketImportStep, Content, ImportBucket, ImportedItem, ImportedVersion,
-    KnownBlob, NewBody, Storage, StorageId, StoredBlob, UploadId, Versioning,
-};
-use files::objects::buckets::Options;
-use files::objects::storage::{
-    Blobs, Bucket, Buckets, Inline, Objects, PartKey, Parts, Version, Versions,
+    AreKnown, BlobId, Blobs, Bucket, BucketImportStep, Buckets, Content, ImportBucket,
+    ImportedItem, ImportedVersion, Inline, KnownBlob, NewBody, Objects, Options, PartKey, Parts,
+    Storage, StorageId, StoredBlob, UploadId, Version, Versioning, Versions,
 };
 use futures::{StreamExt, TryStreamExt, stream};
 use runtime::client::address;

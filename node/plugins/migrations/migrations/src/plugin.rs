@@ -3,8 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use base::accounts::api::{Account, AnnounceLock, UserId};
-use base::accounts::{NameRow, Names};
+use base::accounts::api::{Account, AnnounceLock, NameRow, Names, UserId};
 use base::page::PageLimit;
 use chat::chat::api::{Conversation, ConversationId, MessageFiles, PageMessageFiles};
 use cluster::slots::SLOTS;

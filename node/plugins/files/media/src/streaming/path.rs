@@ -4,8 +4,7 @@ use std::fmt::Display;
 use std::str::FromStr;
 
 use entity::Time;
-use files::videos::api::{Part, VideoId};
-use files::videos::watcher::signed_text;
+use files::videos::api::{Part, VideoId, signed_text};
 use gateway::signer::Signer;
 
 /// A path as players ask for it: `/video/{video}/{until}-{signature}/{rest}`.
@@ -125,7 +124,8 @@ fn number<T: FromStr + Display>(text: &str) -> Option<T> {
 mod tests {
     use std::time::Duration;
 
-    use files::videos::watcher::{address, address_until};
+    use files::media::api::address_until;
+    use files::videos::api::address;
 
     use super::*;
     use boot::secret::Secret;

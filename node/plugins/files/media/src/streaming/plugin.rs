@@ -17,10 +17,8 @@ use entity::{Method, Problem, ProblemClass, RequestContext};
 use files::media::api::cache_tag;
 use files::videos::api::{
     LocatePart, Part, Previews, ReadTracks, ReadVideo, SegmentedTrack, TrackList, VideoId,
-    VideoState, VideoTrack, VideoView,
+    VideoState, VideoTrack, VideoView, key_subject, without_coordinates,
 };
-use files::videos::plan::without_coordinates;
-use files::videos::watcher::key_subject;
 use gateway::Plugin;
 use gateway::adapter::{Adapter, AdapterRequest};
 use gateway::admission::Pass;

@@ -13,10 +13,9 @@ use blobs::FileStorage;
 use entity::digest::{hex, sha256};
 use entity::{Caller, Operation, Problem, RequestContext};
 use files::media::api::{
-    AnySize, FileAudience, FileId, FileObject, FileState, FindFileError, LibraryId, Located,
-    ReadFile, Size, cache_tag,
+    AnySize, FileAudience, FileId, FileObject, FileState, FindFile, FindFileError, LibraryId,
+    Located, ReadFile, Size, cache_tag,
 };
-use files::media::size::FindFile;
 use gateway::adapter::{Adapter, AdapterRequest};
 use gateway::admission::Pass;
 use gateway::authentication::NOTHING;
