@@ -1,7 +1,6 @@
 //! Certificates: TLS certificates that the cluster orders by ACME, and renews.
 
 mod catalog;
-mod types;
 #[cfg(feature = "simulated")]
 pub mod workload;
 
@@ -14,7 +13,6 @@ use crate::certificates::catalog::{
 /// What other services and plugins may use.
 pub mod api {
     pub use super::catalog::*;
-    pub use super::types::*;
 }
 
 /// Entity and routes of certificates.

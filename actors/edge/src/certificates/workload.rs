@@ -11,13 +11,10 @@ use workload::model::{Model, Step, Transition, workload_of};
 use workload::{Rng, Workload};
 
 use crate::certificates::catalog::{
-    DeleteCertificate, GRACE, OrderCertificate, OrderRouteCertificate, RETRY_MIN,
-    ReadCertificateKeys, ReadOrderDetails, ScheduleRenewal,
-};
-use crate::certificates::types::{
     AcmeAccount, AdoptAcmeDirectory, CertificateKeys, CertificateOwner, CertificateView,
-    CertifiedChain, ForgetAcmeAccount, HostKeys, KeepAcmeAccount, OrderAttempt, OrderDetails,
-    OrderProgress, ReportAttempt, ReportOrder,
+    CertifiedChain, DeleteCertificate, ForgetAcmeAccount, GRACE, HostKeys, KeepAcmeAccount,
+    OrderAttempt, OrderCertificate, OrderDetails, OrderProgress, OrderRouteCertificate, RETRY_MIN,
+    ReadCertificateKeys, ReadOrderDetails, ReportAttempt, ReportOrder, ScheduleRenewal,
 };
 use crate::upstreams::api::CatalogId;
 

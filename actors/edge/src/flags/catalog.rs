@@ -1,11 +1,12 @@
 //! Catalog entity: all flags, and their validation.
 
+use base::api_keys::api::ApiKey;
 use entity::builtin::prelude::*;
 use entity::{Data, Release};
 
 use crate::flags::targeting;
 use crate::flags::types::{
-    FLAG_BYTES_MAX, FLAGS_BYTES_MAX, FLAGS_MAX, FlagError, FlagList, SetFlag,
+    FLAG_BYTES_MAX, FLAGS_BYTES_MAX, FLAGS_MAX, FLAGS_SCOPE, FlagError, FlagList, SetFlag,
 };
 use crate::syntax::{Checked, NAME, from_invalid, is_name, need, within};
 use crate::upstreams::api::CatalogId;
@@ -28,7 +29,7 @@ pub struct FlagCatalog {
 
 tables! {
     /// The flags by key.
-    1: pub(super) Flags "flags": String => SetFlag;
+    1: pub Flags "flags": String => SetFlag;
 }
 
 from_invalid!(FlagError);
@@ -128,4 +129,26 @@ fn is_key(text: &str) -> bool {
 
 fn find(key: &String, cx: &Cx<'_>) -> Option<SetFlag> {
     is_key(key).then(|| cx.get::<Flags>(key)).flatten()
+}
+
+// Access rule of flags: the operator and API keys with the scope evaluate all, others the public ones.
+
+/// The flag with a key, or all of them, as far as the caller may evaluate them. They come from the cache of the node.
+pub async fn visible_flags(
+    key: Option<&str>,
+    api_key: Option<&ApiKey>,
+    cx: &RequestContext,
+) -> Result<Vec<SetFlag>, Problem> {
+    let sees_all = match api_key {
+        Some(it) => it.has_scope(FLAGS_SCOPE) || it.api_scopes().any(|it| it == FLAGS_SCOPE),
+        None => *cx.caller() == Caller::Operator,
+    };
+    let mut flags = match key.map(|it| ReadFlag { key: it.to_owned() }) {
+        Some(read) => {
+            cx.ask_many_recent([(CatalogId::ONLY, read)]).await?.into_iter().flatten().collect()
+        }
+        None => cx.ask_many_recent([(CatalogId::ONLY, ListFlags {})]).await?.remove(0)?.flags,
+    };
+    flags.retain(|it| sees_all || it.is_public);
+    Ok(flags)
 }

@@ -1,6 +1,5 @@
 //! Feature flags: values that depend on who asks.
 
-mod access;
 mod catalog;
 pub mod old_layouts;
 pub mod targeting;
@@ -15,7 +14,6 @@ use crate::flags::types::{FLAGS_SCOPE, SetFlag};
 
 /// What other services and plugins may use.
 pub mod api {
-    pub use super::access::*;
     pub use super::catalog::*;
     pub use super::targeting::*;
     pub use super::types::*;

@@ -258,7 +258,7 @@ pub struct EvaluationContext {
 /// The result of an evaluation.
 #[derive(Clone, Copy, Debug)]
 pub struct Evaluation<'a> {
-    /// Which variant. Without one the program uses its own default.
+    /// Without a variant the program uses its own default.
     pub variant: Option<&'a FlagVariant>,
     pub reason: Reason,
 }
@@ -435,13 +435,9 @@ pub enum Operand {
     /// Also stands for what is missing.
     #[default]
     Null,
-    /// True or false.
     Bool(bool),
-    /// A number.
     Number(f64),
-    /// A string.
     Text(String),
-    /// An array.
     List(Vec<Operand>),
     /// An object. In an expression it is one operator with its arguments.
     Object(BTreeMap<String, Operand>),
@@ -453,12 +449,12 @@ impl Operand {
     }
 
     /// Returns the items of a list, or else the value alone.
-    pub(super) fn items(&self) -> &[Self] {
+    fn items(&self) -> &[Self] {
         if let Self::List(items) = self { items } else { std::slice::from_ref(self) }
     }
 
     /// Follows a path of keys and indexes, such as `user.groups.0`.
-    pub(super) fn at(&self, path: &str) -> Option<&Self> {
+    fn at(&self, path: &str) -> Option<&Self> {
         path.split_terminator('.').try_fold(self, |value, step| match value {
             Self::List(items) => items.get(step.parse::<usize>().ok()?),
             Self::Object(fields) => fields.get(step),
@@ -521,7 +517,7 @@ impl Operand {
     }
 
     /// Estimates its memory, in bytes.
-    pub(super) fn bytes(&self) -> usize {
+    fn bytes(&self) -> usize {
         /// Base size of every value, in bytes. It is fixed so that all platforms agree.
         const OWN_BYTES: usize = 32;
 

@@ -1,9 +1,10 @@
-//! Shared types of feature flags: ids, limits, replies and refusals.
+//! Feature flags, their rules, limits and refusals.
 
 use entity::{data, refusals};
 
 use crate::flags::old_layouts::SetFlagV1;
 use crate::json::AnyJson;
+use crate::syntax::number;
 
 /// Most flags.
 pub const FLAGS_MAX: usize = 1_000;

@@ -1,7 +1,6 @@
 //! Functions: JavaScript of the operator, with its versions and secrets. Nodes run it.
 
 mod catalog;
-mod types;
 #[cfg(feature = "simulated")]
 pub mod workload;
 
@@ -9,14 +8,12 @@ use entity::builtin::prelude::*;
 
 use crate::functions::catalog::{
     ActivateFunction, DeleteFunction, DeleteFunctionSecret, FunctionCatalog, ListFunctionVersions,
-    ListFunctions,
+    ListFunctions, SetFunctionSecret,
 };
-use crate::functions::types::SetFunctionSecret;
 
 /// What other services and plugins may use.
 pub mod api {
     pub use super::catalog::*;
-    pub use super::types::*;
 }
 
 /// Entity and routes of functions.

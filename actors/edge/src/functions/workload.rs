@@ -11,12 +11,9 @@ use workload::model::{Model, Step, Transition, workload_of};
 use workload::{Rng, Workload};
 
 use crate::functions::catalog::{
-    ActivateFunction, DeleteFunction, ListFunctionVersions, ListFunctions, ReadSourceChunk,
-    StoreSourceChunk, UPLOAD_TTL,
-};
-use crate::functions::types::{
-    AddFunctionVersion, FunctionList, FunctionSettings, FunctionVersions, FunctionView,
-    VERSIONS_MAX,
+    ActivateFunction, AddFunctionVersion, DeleteFunction, FunctionList, FunctionSettings,
+    FunctionVersions, FunctionView, ListFunctionVersions, ListFunctions, ReadSourceChunk,
+    StoreSourceChunk, UPLOAD_TTL, VERSIONS_MAX,
 };
 use crate::upstreams::api::CatalogId;
 

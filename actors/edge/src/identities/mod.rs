@@ -2,27 +2,23 @@
 
 mod identity;
 mod operations;
-mod owner;
-mod types;
 #[cfg(feature = "simulated")]
 pub mod workload;
 
 use base::accounts::api::{AccountClosed, PasswordChanged};
 use entity::builtin::prelude::*;
 
-use crate::identities::identity::Identity;
+use crate::identities::identity::{
+    Identity, IdentityList, IdentityOwnerId, ListIdentities, UnlinkAllIdentities,
+};
 use crate::identities::operations::{
     IssueTemporaryPassword, LinkIdentity, LogInByIdentity, ReadPasswordStatus, Unlink,
 };
-use crate::identities::owner::{ListIdentities, UnlinkAllIdentities};
-use crate::identities::types::{IdentityList, IdentityOwnerId};
 
 /// What other services and plugins may use.
 pub mod api {
     pub use super::identity::*;
     pub use super::operations::*;
-    pub use super::owner::*;
-    pub use super::types::*;
 }
 
 /// Entities, subscriptions and routes of identities.

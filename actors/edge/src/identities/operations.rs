@@ -18,41 +18,14 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::identities::identity::{
-    ReadIdentityUser, ReadRegistration, RestoreTicket, SpendNonce, TradeTicket,
-};
-use crate::identities::owner::{ListIdentities, ReadGeneratedPasswords, UnlinkAllIdentities};
-use crate::identities::types::{
     AddIdentity, IDENTITIES_MAX, IdentityError, IdentityId, IdentityOwnerId, IssueTicket,
-    LinkTicket, LinkedIdentity, NoteGeneratedPassword, NoteRegistration, PasswordlessError,
-    ReadTicket, SetTemporaryPassword, TICKET_COOKIE, Ticket, UnlinkIdentity, UnlinkSpareIdentity,
-    UseTicket,
+    LinkTicket, LinkedIdentity, ListIdentities, NoteGeneratedPassword, NoteRegistration,
+    PasswordlessError, ReadGeneratedPasswords, ReadIdentityUser, ReadRegistration, ReadTicket,
+    RestoreTicket, SetTemporaryPassword, SpendNonce, TICKET_COOKIE, Ticket, TradeTicket,
+    UnlinkAllIdentities, UnlinkIdentity, UnlinkSpareIdentity, UseTicket,
 };
-
-/// Starts a session for a browser that has returned from a provider with a linked identity.
-#[json(secret)]
-pub(super) struct LogInByIdentity {
-    /// The cookies of the browser, at most as long as a header.
-    cookie: Option<String>,
-    /// What the list of sessions calls the new one, at most 100 characters. Empty when not given.
-    label: Option<String>,
-    /// For an account with a second factor: the code that the authenticator app shows, or a recovery code.
-    code: Option<FactorCode>,
-}
-
-/// Links the identity with which the browser has returned from a provider to the caller's account.
-#[json(secret)]
-pub(super) struct LinkIdentity {
-    /// The cookies of the browser, at most as long as a header.
-    cookie: Option<String>,
-    /// The password of the account.
-    password: Password,
-}
 
 /// Issues a ticket for an issuer and subject that a provider has vouched for, and yields the value of its cookie.
-///
-/// # Errors
-///
-/// The identity does not answer.
 pub async fn issue_ticket(
     provider: &str,
     subject: [&str; 2],
@@ -83,6 +56,7 @@ fn digest_id(words: &[&str]) -> Id {
     Id(u128::from_be_bytes(digest.as_chunks().0[0]))
 }
 
+/// Starts a session for a browser that has returned from a provider with a linked identity.
 #[operation(errors(
     IdentityError,
     AdmissionError,
@@ -91,37 +65,49 @@ fn digest_id(words: &[&str]) -> Id {
     ProfileError,
     PARTLY_DONE
 ))]
+#[json(secret)]
 async fn log_in_by_identity(
-    request: &LogInByIdentity,
     cx: &RequestContext,
+    /// The cookies of the browser, at most as long as a header.
+    cookie: Option<String>,
+    /// What the list of sessions calls the new one, at most 100 characters. Empty when not given.
+    label: Option<String>,
+    /// For an account with a second factor: the code that the authenticator app shows, or a recovery code.
+    code: Option<FactorCode>,
 ) -> Result<LoggedIn, Problem> {
     let secret = Secret(cx.secret().await?);
-    let ticket = read_ticket(request.cookie.as_deref(), cx).await?;
-    let user =
-        owner(&ticket, cx).await?.map_or_else(|| complete_registration(&ticket, cx).await, Ok)?;
-    let label = request.label.clone().unwrap_or_default();
-    let start = StartSession { digest: secret.digest(), label };
-    let proof = request.code.as_ref().map_or(Proof::None, |it| Proof::Code(it.digest()));
+    let ticket = read_ticket(cookie.as_deref(), cx).await?;
+    let user = match owner(&ticket, cx).await? {
+        Some(user) => user,
+        None => complete_registration(&ticket, cx).await?,
+    };
+    let start = StartSession { digest: secret.digest(), label: label.unwrap_or_default() };
+    let proof = code.as_ref().map_or(Proof::None, |it| Proof::Code(it.digest()));
     let session = cx.call(&user, &AdmitSession { start, proof }).await?.session()?;
     // Only now, because a second factor takes two requests.
     let IssueTicket { digest, shown } = ticket.issued;
     if let Err(used) = cx.try_call(&shown.identity, &UseTicket { digest, user }).await? {
         cx.try_call(&user, &EndSession { session }).await?.ok();
         // A code stays spent.
-        return Err(if request.code.is_some() { partly_done(used) } else { used.into() });
+        return Err(if code.is_some() { partly_done(used) } else { used.into() });
     }
     let handle = cx.try_ask(&user, &Profile {}).await?.map_err(partly_done)?.handle;
     Ok(LoggedIn::new(handle, Token { user, session, secret }))
 }
 
+/// Links the identity with which the browser has returned from a provider to the caller's account.
 #[operation(errors(IdentityError, PasswordWrongError, ProfileError, PARTLY_DONE, UNFINISHED))]
+#[json(secret)]
 async fn link_identity(
-    request: &LinkIdentity,
     cx: &RequestContext,
+    /// The cookies of the browser, at most as long as a header.
+    cookie: Option<String>,
+    /// The password of the account.
+    password: Password,
 ) -> Result<LinkedIdentity, Problem> {
     let user = UserId(cx.account()?);
-    let ticket = read_ticket(request.cookie.as_deref(), cx).await?;
-    request.password.prove(user, cx).await?;
+    let ticket = read_ticket(cookie.as_deref(), cx).await?;
+    password.prove(user, cx).await?;
     if owner(&ticket, cx).await?.is_some_and(|it| it != user) {
         return Err(IdentityError::Taken.into());
     }
@@ -168,17 +154,14 @@ fn ticket_cookie(cookies: Option<&str>) -> Option<(&str, &str)> {
     pairs.find(|it| it.0.trim() == TICKET_COOKIE)?.1.split_once('.')
 }
 
-pub(super) async fn read_ticket(
-    cookies: Option<&str>,
-    cx: &RequestContext,
-) -> Result<Ticket, Problem> {
+async fn read_ticket(cookies: Option<&str>, cx: &RequestContext) -> Result<Ticket, Problem> {
     let (identity, secret) = ticket_cookie(cookies).ok_or(IdentityError::Ticket)?;
     let identity = IdentityId(identity.parse().or(Err(IdentityError::Ticket))?);
     cx.ask(&identity, &ReadTicket(Digest(sha256(secret.as_bytes())))).await
 }
 
 /// The account that lists the identity of a ticket.
-pub(super) async fn owner(ticket: &Ticket, cx: &RequestContext) -> Result<Option<UserId>, Problem> {
+async fn owner(ticket: &Ticket, cx: &RequestContext) -> Result<Option<UserId>, Problem> {
     let Some(user) = ticket.user else { return Ok(None) };
     let listed = cx.ask(&IdentityOwnerId(user), &ListIdentities {}).await?.identities;
     Ok(listed.iter().any(|it| it.identity == ticket.issued.shown.identity).then_some(user))
@@ -355,30 +338,16 @@ impl NoteRegistration {
 
 /// Whether an account has a password.
 #[json]
-pub(super) struct PasswordStatus {
+pub struct PasswordStatus {
     /// False if the account began with a provider or an external id, and its user has not set a password since.
     has_password: bool,
 }
 
-/// Gives an account without a password one for 10 minutes, after a visit to the provider of a linked identity.
-#[json(secret)]
-pub(super) struct IssueTemporaryPassword {
-    /// The cookies of the browser, at most as long as a header.
-    cookie: Option<String>,
-}
-
 /// A temporary password. An earlier one is void.
 #[json]
-pub(super) struct TemporaryPassword {
+pub struct TemporaryPassword {
     /// Every route that asks for the password of the account takes it.
     password: Password,
-}
-
-/// Unlinks an identity: it no longer logs in. Sessions stay. An account without a password keeps its last identity.
-#[json]
-pub(super) struct Unlink {
-    /// Which one.
-    identity: IdentityId,
 }
 
 /// Asks whether the caller's account has a password.
@@ -387,13 +356,16 @@ async fn read_password_status(cx: &RequestContext) -> Result<PasswordStatus, Pro
     Ok(PasswordStatus { has_password: generated_hash(UserId(cx.account()?), cx).await?.is_none() })
 }
 
+/// Gives an account without a password one for 10 minutes, after a visit to the provider of a linked identity.
 #[operation(errors(IdentityError, Unlink::problems(), PARTLY_DONE, UNFINISHED))]
+#[json(secret)]
 async fn issue_temporary_password(
-    request: &IssueTemporaryPassword,
     cx: &RequestContext,
+    /// The cookies of the browser, at most as long as a header.
+    cookie: Option<String>,
 ) -> Result<TemporaryPassword, Problem> {
     let user = UserId(cx.account()?);
-    let ticket = read_ticket(request.cookie.as_deref(), cx).await?;
+    let ticket = read_ticket(cookie.as_deref(), cx).await?;
     if owner(&ticket, cx).await? != Some(user) {
         return Err(PasswordlessError::Foreign.into());
     }
@@ -424,9 +396,14 @@ async fn issue_temporary_password(
     Ok(TemporaryPassword { password })
 }
 
+/// Unlinks an identity: it no longer logs in. Sessions stay. An account without a password keeps its last identity.
 #[operation(errors(PasswordlessError, ProfileError))]
-async fn unlink(request: &Unlink, cx: &RequestContext) -> Result<(), Problem> {
-    let (user, unlink) = (UserId(cx.account()?), UnlinkIdentity { identity: request.identity });
+async fn unlink(
+    cx: &RequestContext,
+    /// Which one.
+    identity: IdentityId,
+) -> Result<(), Problem> {
+    let (user, unlink) = (UserId(cx.account()?), UnlinkIdentity { identity });
     if generated_hash(user, cx).await?.is_some() {
         return cx.call(&IdentityOwnerId(user), &UnlinkSpareIdentity(unlink)).await;
     }

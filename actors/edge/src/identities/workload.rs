@@ -12,11 +12,11 @@ use entity::setting::Settings;
 use workload::model::{Model, Step, Transition, workload_of};
 use workload::{Rng, Workload};
 
-use crate::identities::owner::{ListIdentities, ReadGeneratedPasswords};
-use crate::identities::types::{
+use crate::identities::identity::{
     AddIdentity, GENERATED_PASSWORDS_MAX, GeneratedPasswords, IDENTITIES_MAX, IdentityId,
-    IdentityList, IdentityOwnerId, IssueTicket, LinkedIdentity, NoteGeneratedPassword, ReadTicket,
-    TICKET_TTL, Ticket, UnlinkIdentity, UnlinkSpareIdentity, UseTicket,
+    IdentityList, IdentityOwnerId, IssueTicket, LinkedIdentity, ListIdentities,
+    NoteGeneratedPassword, ReadGeneratedPasswords, ReadTicket, TICKET_TTL, Ticket, UnlinkIdentity,
+    UnlinkSpareIdentity, UseTicket,
 };
 
 const OWNER: IdentityOwnerId = IdentityOwnerId(UserId(Id(60_000_000)));

@@ -4,11 +4,13 @@ use entity::builtin::prelude::*;
 use entity::sealing::Credentials;
 
 use crate::syntax::is_name;
-use crate::upstreams::definition::{Canary, Mirror, SetUpstream, UpstreamRelease};
+use crate::upstreams::definition::{
+    Canary, Mirror, SetUpstream, StoredUpstream, UpstreamList, UpstreamRelease,
+};
 use crate::upstreams::old_layouts::PreviousUpstreamV1;
 use crate::upstreams::types::{
-    AbortCanary, CatalogId, ProxyRoute, StoredUpstream, UPSTREAMS_MAX, UpstreamChange,
-    UpstreamChanges, UpstreamError, UpstreamList,
+    AbortCanary, CatalogId, ProxyRoute, UPSTREAMS_MAX, UpstreamChange, UpstreamChanges,
+    UpstreamError,
 };
 
 type Cx<'a> = Context<'a, Catalog>;
@@ -19,7 +21,7 @@ type Cx<'a> = Context<'a, Catalog>;
 pub struct Catalog {}
 
 /// The upstreams by name.
-pub(super) enum Current {}
+pub enum Current {}
 
 impl Table for Current {
     const NAME: &'static str = "current";
@@ -34,7 +36,7 @@ impl Table for Current {
 }
 
 /// Each upstream as it was before its last change.
-pub(super) enum Previous {}
+pub enum Previous {}
 
 impl Table for Previous {
     const NAME: &'static str = "previous";
@@ -120,7 +122,7 @@ impl Catalog {
         mirror: Option<Mirror>,
     ) -> Result<StoredUpstream, UpstreamError> {
         let release = UpstreamRelease { version, canary, mirror };
-        self.handle(SetUpstream { release, ..find(&name, cx)?.upstream }, cx)
+        self.set_upstream(SetUpstream { release, ..find(&name, cx)?.upstream }, cx)
     }
 
     /// Takes back the last change of an upstream, also its creation or deletion. That is a change too.
@@ -133,9 +135,9 @@ impl Catalog {
     ) -> Result<(), UpstreamError> {
         let previous = is_name(&name).then(|| cx.get::<Previous>(&name)).flatten();
         if let Some(upstream) = previous.ok_or(UpstreamError::Unknown)?.upstream {
-            return self.handle(upstream, cx).map(|_stored| ());
+            return self.set_upstream(upstream, cx).map(|_stored| ());
         }
-        let Ok(()) = self.handle(DeleteUpstream { name }, cx);
+        self.delete_upstream(cx, name);
         Ok(())
     }
 
@@ -177,7 +179,7 @@ fn find(name: &String, cx: &Cx<'_>) -> Result<StoredUpstream, UpstreamError> {
 }
 
 /// Keeps what a name stands for, tells the nodes, and yields the new revision.
-fn note_change(name: &String, cx: &mut Cx<'_>) -> entity::Offset {
+fn note_change(name: &String, cx: &mut Cx<'_>) -> Offset {
     let upstream = cx.get::<Current>(name).map(|it| it.upstream);
     if upstream.iter().flat_map(|it| &it.routes).any(ProxyRoute::is_locked) {
         // It could serve nothing, and would stay in the list of what has to be issued anew.

@@ -1,9 +1,10 @@
 //! Fields of an upstream, and their defaults.
 
-use entity::data;
+use entity::builtin::prelude::*;
 
-use crate::upstreams::old_layouts::SetUpstreamV1;
-use crate::upstreams::types::{HeaderMatch, ProxyRoute};
+use crate::syntax::number;
+use crate::upstreams::old_layouts::{SetUpstreamV1, StoredUpstreamV1};
+use crate::upstreams::types::{AbortReason, HeaderMatch, ProxyRoute, UPSTREAMS_MAX};
 
 /// Creates or replaces an upstream: it holds on all nodes within two seconds. It has at most 9,000 bytes.
 #[data(json, version = 2, previous = SetUpstreamV1)]
@@ -202,4 +203,25 @@ impl SetUpstream {
             is_logged: false,
         }
     }
+}
+
+/// An upstream as it holds now.
+#[data(json, version = 2, previous = StoredUpstreamV1)]
+pub struct StoredUpstream {
+    /// Grows with each change.
+    pub revision: Offset,
+    /// When it was changed.
+    pub changed_at: Time,
+    /// What was set.
+    pub upstream: SetUpstream,
+    /// Why a node has taken its canary away, if that was the last change.
+    pub aborted: Option<AbortReason>,
+}
+
+/// Upstreams.
+#[data(json, version = 2)]
+pub struct UpstreamList {
+    /// At most [`UPSTREAMS_MAX`], by name.
+    #[serde(rename = "items")]
+    pub upstreams: Vec<StoredUpstream>,
 }

@@ -4,12 +4,11 @@ use entity::{Offset, Time};
 
 use crate::upstreams::catalog::PreviousUpstream;
 use crate::upstreams::definition::{
-    Balancing, CircuitBreaker, HealthCheck, SetUpstream, UpstreamProtocol, UpstreamRelease,
-    UpstreamServer,
+    Balancing, CircuitBreaker, HealthCheck, SetUpstream, StoredUpstream, UpstreamProtocol,
+    UpstreamRelease, UpstreamServer,
 };
 use crate::upstreams::types::{
-    AbortReason, ApiKeyRule, FieldRule, HeaderMatch, HeaderRule, JwtRule, ProxyRoute,
-    StoredUpstream, WafRule,
+    AbortReason, ApiKeyRule, FieldRule, HeaderMatch, HeaderRule, JwtRule, ProxyRoute, WafRule,
 };
 
 base::old_layouts! {

@@ -1,10 +1,10 @@
-//! Shared types of upstreams: ids, limits, replies and refusals.
+//! Routes of upstreams, limits and refusals.
 
 use entity::builtin::prelude::*;
 use entity::sealing::{Field, is_sealed};
 
 use crate::json::AnyJson;
-use crate::upstreams::old_layouts::StoredUpstreamV1;
+use crate::syntax::number;
 
 /// Names the entity, of which there is one.
 #[data]
@@ -29,10 +29,10 @@ pub const UPSTREAM_BYTES_MAX: usize = 9_000;
 pub const IDENTITY_HEADERS: [&str; 5] =
     ["roost-user", "roost-api-key", "roost-subject", "roost-issuer", "roost-scopes"];
 
-/// How the URL of a server begins that is a function: `function://NAME`, or with a version `function://NAME:7`.
+/// URL prefix of a server that is a function: `function://NAME`, or with a version `function://NAME:7`.
 pub const FUNCTION_SCHEME: &str = "function://";
 
-/// How the URL of a server on a Unix socket begins: `unix:/run/shop.sock`.
+/// URL prefix of a server on a Unix socket: `unix:/run/shop.sock`.
 pub const UNIX_SCHEME: &str = "unix:";
 
 streams! {
@@ -45,19 +45,6 @@ streams! {
 pub struct UpstreamChange {
     /// Its name, at most 63 characters.
     pub name: String,
-}
-
-/// An upstream as it holds now.
-#[data(json, version = 2, previous = StoredUpstreamV1)]
-pub struct StoredUpstream {
-    /// Grows with each change.
-    pub revision: Offset,
-    /// When it was changed.
-    pub changed_at: Time,
-    /// What was set.
-    pub upstream: SetUpstream,
-    /// Why a node has taken its canary away, if that was the last change.
-    pub aborted: Option<AbortReason>,
 }
 
 /// Removes a canary that a node has found worse than the version beside it.
@@ -78,14 +65,6 @@ pub enum AbortReason {
     Errors,
     /// Too many were slow.
     Latency,
-}
-
-/// Upstreams.
-#[data(json, version = 2)]
-pub struct UpstreamList {
-    /// At most [`UPSTREAMS_MAX`], by name.
-    #[serde(rename = "items")]
-    pub upstreams: Vec<StoredUpstream>,
 }
 
 refusals! {

@@ -9,8 +9,8 @@ use workload::model::{Model, Step, workload_of};
 use workload::{Rng, Workload};
 
 use crate::upstreams::catalog::{DeleteUpstream, ListUpstreams, RollBackUpstream};
-use crate::upstreams::definition::SetUpstream;
-use crate::upstreams::types::{CatalogId, StoredUpstream, UpstreamList};
+use crate::upstreams::definition::{SetUpstream, StoredUpstream, UpstreamList};
+use crate::upstreams::types::CatalogId;
 
 /// The workload of upstreams.
 pub fn workload(_chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {

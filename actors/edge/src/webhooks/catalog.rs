@@ -36,7 +36,7 @@ pub struct WebhookCatalog {
 }
 
 /// The webhooks by name.
-pub(super) enum Webhooks {}
+pub enum Webhooks {}
 
 impl Table for Webhooks {
     const NAME: &'static str = "webhooks";

@@ -7,20 +7,19 @@ use std::time::Duration;
 
 use base::erasure::{Erasure, TextSource, sources_of};
 use base::jobs::api::{Enqueue, JobId, NewJob, Start};
-use base::page::page;
 use entity::builtin::prelude::*;
 use entity::transaction::Order;
 
 use crate::json::AnyJson;
 use crate::syntax::need;
-use crate::webhooks::api::WebhookDeliveryState::{Delivered, Failed, Pending};
+use crate::webhooks::types::WebhookDeliveryState::{Delivered, Failed, Pending};
 use crate::webhooks::types::{
     ATTEMPTS_MAX, AttemptReport, BATCH_MAX, ExpirePayloads, ListPayloads, ReadPayload,
     ReplayPayloads, WebhookCounts, WebhookDelivery, WebhookDeliveryList, WebhookDeliveryState,
     WebhookError, WebhookJob, WebhookPayload, attempts_queue,
 };
 
-pub(super) type Cx<'a> = Context<'a, WebhookLog>;
+type Cx<'a> = Context<'a, WebhookLog>;
 
 /// The age at which a delivery is removed, in hours. It is the setting of the event logs, which the cluster declares, so
 /// that a deleted text expires in both places together.
@@ -55,11 +54,11 @@ pub struct WebhookLog {
 
 tables! {
     /// The deliveries without their payloads, oldest first.
-    1: pub(super) Deliveries "deliveries": Id => WebhookDelivery;
+    1: pub Deliveries "deliveries": Id => WebhookDelivery;
     /// The payloads, which are written once.
-    2: pub(super) Payloads "payloads": Id => AnyJson;
+    2: pub Payloads "payloads": Id => AnyJson;
     /// Index of the deliveries by state.
-    3: pub(super) States "states": (u8, Id) => ();
+    3: pub States "states": (u8, Id) => ();
 }
 
 #[actor("webhooks.log", key = Id, tables(Deliveries, Payloads, States))]
@@ -165,8 +164,7 @@ impl WebhookLog {
             Some(state) => in_state(state, (Id::MIN, before), Order::Down, limit + 1, cx),
             None => cx.scan_back::<Deliveries>(&before, limit + 1),
         };
-        let (rows, next) = page(rows, limit);
-        let items = rows.into_iter().map(|it| it.1).collect();
+        let Page { items, next } = Page::of_rows(rows, limit).map(|it| it.1);
         WebhookDeliveryList { items, next, counts: self.counts }
     }
 
@@ -302,7 +300,7 @@ impl WebhookLog {
         cx.remove::<States>(&(state as u8, id));
     }
 
-    pub(super) fn remove(&mut self, id: Id, state: WebhookDeliveryState, cx: &mut Cx<'_>) {
+    fn remove(&mut self, id: Id, state: WebhookDeliveryState, cx: &mut Cx<'_>) {
         self.unindex(id, state, cx);
         cx.remove::<Deliveries>(&id);
         cx.remove::<Payloads>(&id);

@@ -25,6 +25,7 @@ use crate::webhooks::types::SetWriteCheck;
 pub mod api {
     pub use super::catalog::*;
     pub use super::log::*;
+    pub use super::operations::*;
     pub use super::types::*;
 }
 

@@ -5,6 +5,7 @@ use base::page::PageLimit;
 use entity::builtin::prelude::*;
 
 use crate::functions::api::{FunctionError, LoadFunction};
+use crate::syntax::number;
 use crate::upstreams::api::CatalogId;
 use crate::webhooks::catalog::ReadWebhook;
 use crate::webhooks::log::{AddPayloads, ReplayPayload};
@@ -15,8 +16,9 @@ use crate::webhooks::types::{
 };
 
 /// Lists the deliveries of a webhook, newest first.
-#[json]
-pub(super) struct ListWebhookDeliveries {
+#[operation(errors(WebhookError))]
+async fn list_webhook_deliveries(
+    cx: &RequestContext,
     /// The name of the webhook.
     name: String,
     /// Their state; any when not given.
@@ -26,57 +28,41 @@ pub(super) struct ListWebhookDeliveries {
     /// Most deliveries wanted.
     #[serde(default)]
     limit: PageLimit,
-}
-
-#[operation(errors(WebhookError))]
-async fn list_webhook_deliveries(
-    request: &ListWebhookDeliveries,
-    cx: &RequestContext,
 ) -> Result<WebhookDeliveryList, Problem> {
-    let log = find(&request.name, cx).await?.id;
-    let ListWebhookDeliveries { state, cursor, limit, .. } = *request;
+    let log = find(&name, cx).await?.id;
     cx.ask(&log, &ListPayloads { state, cursor, limit }).await
 }
 
 /// Reads a delivery with its payload and attempts.
-#[json]
-pub(super) struct ReadWebhookDelivery {
+#[operation(errors(WebhookError))]
+async fn read_webhook_delivery(
+    cx: &RequestContext,
     /// The name of the webhook.
     name: String,
     /// The id of the delivery.
     delivery: Id,
-}
-
-#[operation(errors(WebhookError))]
-async fn read_webhook_delivery(
-    request: &ReadWebhookDelivery,
-    cx: &RequestContext,
 ) -> Result<WebhookDelivery, Problem> {
-    let log = find(&request.name, cx).await?.id;
-    cx.ask(&log, &ReadPayload { delivery: request.delivery }).await
+    let log = find(&name, cx).await?.id;
+    cx.ask(&log, &ReadPayload { delivery }).await
 }
 
 /// Sends a delivery again now, under its id and with all its retries.
-#[json]
-pub(super) struct ReplayWebhookDelivery {
+#[operation(errors(WebhookError))]
+async fn replay_webhook_delivery(
+    cx: &RequestContext,
     /// The name of the webhook.
     name: String,
     /// The id of the delivery.
     delivery: Id,
-}
-
-#[operation(errors(WebhookError))]
-async fn replay_webhook_delivery(
-    request: &ReplayWebhookDelivery,
-    cx: &RequestContext,
 ) -> Result<(), Problem> {
-    let log = enabled(&request.name, cx).await?;
-    cx.call(&log, &ReplayPayload { delivery: request.delivery }).await
+    let log = enabled(&name, cx).await?;
+    cx.call(&log, &ReplayPayload { delivery }).await
 }
 
 /// Sends many deliveries again, in the background.
-#[json]
-pub(super) struct ReplayWebhook {
+#[operation(errors(WebhookError))]
+async fn replay_webhook(
+    cx: &RequestContext,
     /// The name of the webhook.
     name: String,
     /// Their state; `failed` when not given.
@@ -85,37 +71,31 @@ pub(super) struct ReplayWebhook {
     since: Option<Time>,
     /// Leaves out the events from this time on.
     until: Option<Time>,
-}
-
-#[operation(errors(WebhookError))]
-async fn replay_webhook(request: &ReplayWebhook, cx: &RequestContext) -> Result<(), Problem> {
-    let log = enabled(&request.name, cx).await?;
-    let state = request.state.unwrap_or(WebhookDeliveryState::Failed);
-    let from = request.since.map_or(Id::MIN, |it| Id::random(it, 0));
-    cx.call(&log, &ReplayPayloads { state, from, until: request.until }).await
+) -> Result<(), Problem> {
+    let log = enabled(&name, cx).await?;
+    let state = state.unwrap_or(WebhookDeliveryState::Failed);
+    let from = since.map_or(Id::MIN, |it| Id::random(it, 0));
+    cx.call(&log, &ReplayPayloads { state, from, until }).await
 }
 
 /// Sends the event `webhooks.test` to a webhook.
-#[json]
-pub(super) struct TestWebhook {
-    /// The name of the webhook.
-    name: String,
-}
-
 #[operation(errors(WebhookError, PARTLY_DONE))]
 async fn test_webhook(
-    request: &TestWebhook,
     cx: &RequestContext,
+    /// The name of the webhook.
+    name: String,
 ) -> Result<WebhookDelivery, Problem> {
-    let (log, delivery) = (enabled(&request.name, cx).await?, cx.request().await?);
+    let (log, delivery) = (enabled(&name, cx).await?, cx.request().await?);
     let payloads = vec![WebhookPayload::new(delivery, "webhooks.test", "{}")];
     cx.call(&log, &AddPayloads { payloads }).await?;
     cx.try_ask(&log, &ReadPayload { delivery }).await?.map_err(partly_done)
 }
 
 /// Replaces the secret of a webhook.
+#[operation(errors(WebhookError))]
 #[json(secret)]
-pub(super) struct RotateWebhookSecret {
+async fn rotate_webhook_secret(
+    cx: &RequestContext,
     /// The name of the webhook.
     name: String,
     /// `whsec_` and 24 to 64 bytes as base64; a random one when not given.
@@ -123,14 +103,7 @@ pub(super) struct RotateWebhookSecret {
     /// For how long the previous secret signs too: at most a week.
     #[serde(default = "number::<86_400>")]
     overlap_seconds: u32,
-}
-
-#[operation(errors(WebhookError))]
-async fn rotate_webhook_secret(
-    request: &RotateWebhookSecret,
-    cx: &RequestContext,
 ) -> Result<WebhookSecret, Problem> {
-    let RotateWebhookSecret { name, secret, overlap_seconds } = request.clone();
     let secret = match secret {
         Some(secret) => WebhookSecret { secret },
         None => WebhookSecret::of(&cx.secret().await?),

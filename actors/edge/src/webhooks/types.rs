@@ -1,4 +1,4 @@
-//! Shared types of webhooks: ids, limits, replies and refusals.
+//! Webhooks, deliveries, write checks, limits and refusals.
 
 use std::ops::RangeInclusive;
 
@@ -8,7 +8,7 @@ use data_encoding::BASE64;
 use entity::builtin::prelude::*;
 
 use crate::json::AnyJson;
-use crate::syntax::{Checked, from_invalid, need};
+use crate::syntax::{Checked, from_invalid, need, number};
 
 /// Most webhooks. A node has room for the running jobs of all of them.
 pub const WEBHOOKS_MAX: u32 = 50;
@@ -81,7 +81,6 @@ pub struct Webhook {
 pub struct StoreWebhookSecret {
     /// Its name, at most 63 characters.
     pub name: String,
-    /// The new secret.
     pub secret: WebhookSecret,
     /// For how long the previous secret signs too.
     pub overlap_seconds: u32,
@@ -276,7 +275,6 @@ pub struct ListPayloads {
     pub state: Option<WebhookDeliveryState>,
     /// Begins before this one.
     pub cursor: Option<Id>,
-    /// Most deliveries wanted.
     #[serde(default)]
     pub limit: PageLimit,
 }

@@ -11,8 +11,8 @@ use entity::{Id, Time};
 use workload::model::{Model, Step, Transition, workload_of};
 use workload::{Rng, Workload};
 
-use crate::webhooks::api::WebhookDeliveryState::{Delivered, Failed, Pending};
 use crate::webhooks::log::{AddPayloads, EXPIRY_PERIOD, RecordAttempts, ReplayPayload};
+use crate::webhooks::types::WebhookDeliveryState::{Delivered, Failed, Pending};
 use crate::webhooks::types::{
     AttemptReport, ListPayloads, WebhookAttempt, WebhookDeliveryList, WebhookDeliveryState,
     WebhookJob, WebhookPayload,

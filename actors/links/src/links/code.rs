@@ -1,9 +1,10 @@
-//! Short codes of links.
+//! Short codes and targets of links.
 
 use std::fmt;
 use std::str::FromStr;
 
 use base::text::text;
+use base::url::URL_CHARS_MAX;
 use entity::{Key, data};
 
 /// Longest custom code, in characters.
@@ -73,3 +74,11 @@ impl Key for LinkCode {
 }
 
 text! { LinkCode }
+
+/// Longest address of a link, in characters.
+pub const TARGET_CHARS_MAX: usize = URL_CHARS_MAX;
+
+/// An absolute `http` or `https` address, in ASCII as it is sent.
+#[data(json)]
+#[derive(Ord, PartialOrd)]
+pub struct Target(pub String);

@@ -1,18 +1,19 @@
 //! Link entity: target, expiry, and counts of visits.
 
-use base::accounts::api::UserId;
+use base::accounts::api::{ReadStanding, Standing, UserId};
+use base::qr;
+use entity::Gather;
 use entity::builtin::prelude::*;
+use entity::reply::{Content, Redirect};
 
-use crate::links::code::LinkCode;
-use crate::links::redirect::path;
+use crate::links::code::{LinkCode, Target};
 use crate::links::types::{
     ClaimError, CountVisits, DayVisits, Forget, LinkError, LinkOwnerId, LinkView, LinkVisited,
     Note, REFERRERS_MAX, REFERRERS_TOLD_MAX, ReadStatistics, ReferrerVisits, Resolve, Resolved,
-    Statistics, StatisticsError, Terms, VISITS_DAYS_MAX, Visit, VisitError,
+    Statistics, StatisticsError, TargetError, Terms, VISITS_DAYS_MAX, Visit, VisitError,
 };
-use crate::links::visit::Tally;
+use crate::links::visit::{Tally, Visitor};
 
-/// A link.
 #[data]
 #[derive(Default)]
 pub enum Link {
@@ -104,9 +105,7 @@ impl Link {
     fn claim(
         &mut self,
         cx: &mut Context,
-        /// Whose link it is.
         owner: UserId,
-        /// How it redirects.
         terms: Terms,
     ) -> Result<LinkView, ClaimError> {
         if *self != Self::Free {
@@ -160,7 +159,8 @@ impl Link {
     #[command(3, frees_space, json)]
     fn delete_link(&mut self, cx: &mut Context) -> Result<(), LinkError> {
         self.own(cx.caller()).ok_or(LinkError::Unknown)?;
-        self.handle(Abandon {}, cx).map_err(|never| match never {})
+        self.abandon(cx);
+        Ok(())
     }
 
     /// Deletes the link as [`DeleteLink`] does, because the account of its owner was deleted.
@@ -265,7 +265,7 @@ fn day_of(time: Time) -> u32 {
 }
 
 /// Adds visits to the rows of a link that has visits of so many hosts. Yields how many it has then.
-pub(super) fn count(tally: &Tally, hosts: u32, cx: &mut Context<'_, Link>) -> u32 {
+fn count(tally: &Tally, hosts: u32, cx: &mut Context<'_, Link>) -> u32 {
     let day = day_of(cx.now());
     let before = cx.get::<Days>(&day);
     if before.is_none() {
@@ -296,7 +296,7 @@ fn add(host: &str, visits: u64, hosts: u32, cx: &mut Context<'_, Link>) -> u32 {
 }
 
 /// The latest days with visits.
-pub(super) fn days(count: u32, cx: &Context<'_, Link>) -> Result<Vec<DayVisits>, StatisticsError> {
+fn days(count: u32, cx: &Context<'_, Link>) -> Result<Vec<DayVisits>, StatisticsError> {
     if !(1..=VISITS_DAYS_MAX).contains(&count) {
         return Err(StatisticsError::Days { days: count });
     }
@@ -314,7 +314,7 @@ pub(super) fn days(count: u32, cx: &Context<'_, Link>) -> Result<Vec<DayVisits>,
 }
 
 /// Where most visits came from.
-pub(super) fn referrers(cx: &Context<'_, Link>) -> Vec<ReferrerVisits> {
+fn referrers(cx: &Context<'_, Link>) -> Vec<ReferrerVisits> {
     let mut rows = cx.scan_all::<Referrers>(REFERRERS_MAX as usize + 1);
     rows.sort_by(|one, other| other.1.cmp(&one.1).then(one.0.cmp(&other.0)));
     rows.truncate(REFERRERS_TOLD_MAX);
@@ -322,11 +322,82 @@ pub(super) fn referrers(cx: &Context<'_, Link>) -> Vec<ReferrerVisits> {
 }
 
 /// Removes all of it.
-pub(super) fn remove(cx: &mut Context<'_, Link>) {
+fn remove(cx: &mut Context<'_, Link>) {
     for (day, _) in cx.scan_all::<Days>(DAYS_KEPT as usize + DAYS_REMOVED_MAX) {
         cx.remove::<Days>(&day);
     }
     for (host, _) in cx.scan_all::<Referrers>(REFERRERS_MAX as usize + 1) {
         cx.remove::<Referrers>(&host);
     }
+}
+
+impl Gather for CountVisits {
+    fn gather(&mut self, other: Self) {
+        self.tally.add(other.tally);
+    }
+}
+
+// Operations that lead visitors to a short link: the redirect, which counts the visit, and the QR code.
+
+/// Where links are found.
+pub const PATH: &str = "/l/{code}";
+
+/// Where a link is found.
+pub fn path(code: &LinkCode) -> String {
+    PATH.replace("{code}", &code.to_string())
+}
+
+/// Follows a short link. Nodes know where it leads for at most a second after it was changed.
+#[operation(errors(VisitError))]
+async fn follow_link(
+    cx: &RequestContext,
+    /// Its code.
+    code: LinkCode,
+    /// The header `User-Agent`.
+    #[serde(default)]
+    agent: Option<String>,
+    /// The header `Referer`.
+    #[serde(default)]
+    referrer: Option<String>,
+) -> Result<Redirect, Problem> {
+    let mut answers = cx.ask_many_recent([(code.clone(), Resolve {})]).await?;
+    let answer = answers.pop().expect("one answer for each question");
+    let Resolved { owner, target, status, is_limited } = answer?;
+    check_owner(owner, cx).await?;
+    let visitor = || Visitor::of(agent.as_deref(), referrer.as_deref());
+    if is_limited {
+        cx.call(&code, &Visit { visitor: visitor() }).await?;
+    } else if !status.is_permanent() {
+        cx.gather(&code, CountVisits { tally: Tally::of(&visitor()) });
+    }
+    Ok(Redirect { status, location: target.0 })
+}
+
+/// Refuses the link of an account that is pending or suspended.
+async fn check_owner(owner: Option<UserId>, cx: &RequestContext) -> Result<(), Problem> {
+    let standings = cx.ask_many_recent(owner.map(|it| (it, ReadStanding {}))).await?;
+    let is_active = standings.into_iter().flatten().all(|it| it == Standing::Active);
+    if is_active { Ok(()) } else { Err(VisitError::Unknown.into()) }
+}
+
+/// Draws a link as a QR code, in SVG.
+#[operation(errors(VisitError, TargetError))]
+async fn draw_link(
+    cx: &RequestContext,
+    /// Its code.
+    code: LinkCode,
+    /// Where visitors find roost, such as `https://example.org`; the host of the request over `http` when not given.
+    #[serde(default)]
+    origin: Option<String>,
+    /// The header `Host`.
+    #[serde(default)]
+    host: Option<String>,
+) -> Result<Content, Problem> {
+    check_owner(cx.ask(&code, &Resolve {}).await?.owner, cx).await?;
+    let host = || format!("http://{}", host.as_deref().unwrap_or_default());
+    let origin = origin.unwrap_or_else(host);
+    let address = Target::read(&format!("{}{}", origin.trim_end_matches('/'), path(&code)))?;
+    // The code has the escapes of the address in it.
+    let svg = qr::svg(&address.0).ok_or(TargetError::Size { chars: address.0.len() as u64 })?;
+    Ok(Content { bytes: svg.into_bytes() })
 }

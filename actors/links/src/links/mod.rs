@@ -6,9 +6,6 @@
 pub mod code;
 mod link;
 pub mod owner;
-pub mod redirect;
-pub mod shorten;
-pub mod target;
 mod types;
 pub mod visit;
 #[cfg(feature = "simulated")]
@@ -17,20 +14,19 @@ pub mod workload;
 use base::accounts::api::AccountClosed;
 use entity::builtin::prelude::*;
 
-use crate::links::link::{DeleteLink, ReadLink};
-use crate::links::owner::{ChangeLink, MyLinks, Owner};
-use crate::links::redirect::{DrawLink, FollowLink, PATH};
-use crate::links::shorten::{Shorten, ShortenMany};
+use crate::links::link::{DeleteLink, DrawLink, FollowLink, PATH, ReadLink};
+use crate::links::owner::{ChangeLink, MyLinks, Owner, Shorten, ShortenMany};
 use crate::links::types::{AbandonAll, LinkOwnerId, LinkVisited, ReadStatistics};
 
 pub use link::Link;
 
 /// What other services and plugins may use.
 pub mod api {
+    pub use super::code::*;
     pub use super::link::*;
     pub use super::owner::*;
-    pub use super::target::*;
     pub use super::types::*;
+    pub use super::visit::*;
 }
 
 /// Entities, subscriptions, routes of links.

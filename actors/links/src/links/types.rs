@@ -1,11 +1,11 @@
-//! Shared types of short links: ids, limits, replies and refusals.
+//! Targets, terms, views, limits and refusals of short links.
 
 use base::accounts::api::UserId;
+use base::url::{self, UrlError};
 use entity::builtin::prelude::*;
 use entity::reply::RedirectStatus;
 
-use crate::links::code::LinkCode;
-use crate::links::target::TARGET_CHARS_MAX;
+use crate::links::code::{LinkCode, TARGET_CHARS_MAX, Target};
 use crate::links::visit::{Tally, Visitor};
 
 /// Names a user as the owner of links. Lives where the user's account lives.
@@ -56,7 +56,6 @@ pub struct LinkVisited {
 /// Visits a link whose visits are limited: each counts before it is redirected.
 #[data]
 pub struct Visit {
-    /// Who visits.
     pub visitor: Visitor,
 }
 
@@ -74,7 +73,7 @@ pub struct Resolve {}
 /// Where a link leads, and how its visits are counted.
 #[data(version = 2)]
 pub struct Resolved {
-    /// Whose link it is. It is always set.
+    /// Always set.
     pub owner: Option<UserId>,
     pub target: Target,
     /// For how long a redirect holds.
@@ -161,7 +160,6 @@ pub struct Note {
     /// Names the link among those of its owner. Later ones are larger.
     pub link: Id,
     pub code: LinkCode,
-    /// Where it leads.
     pub target: Target,
 }
 
@@ -240,5 +238,16 @@ refusals! {
     pub StatisticsError {
         Unknown => 404 "link_unknown" "You have no such link; it may have been deleted.",
         Days { days: u32 } => 422 "link_days" "{days} days were asked for; ask for 1 to {VISITS_DAYS_MAX}.",
+    }
+}
+
+impl Target {
+    /// Reads an address as people paste it. What is not ASCII behind the host is escaped.
+    pub fn read(text: &str) -> Result<Self, TargetError> {
+        url::normalize(text).map(Self).map_err(|error| match error {
+            UrlError::Scheme => TargetError::Scheme,
+            UrlError::Host => TargetError::Host,
+            UrlError::Size { chars } => TargetError::Size { chars },
+        })
     }
 }

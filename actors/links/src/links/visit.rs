@@ -2,9 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use entity::{Gather, data};
-
-use crate::links::types::CountVisits;
+use entity::data;
 
 /// Most hosts that one [`Tally`] tells apart. Bounds what a second of visits brings along.
 pub const HOSTS_MAX: usize = 100;
@@ -142,11 +140,5 @@ impl Tally {
             *known.entry(if has_room { host } else { String::new() }).or_default() += count;
         }
         self.referrers = known.into_iter().collect();
-    }
-}
-
-impl Gather for CountVisits {
-    fn gather(&mut self, other: Self) {
-        self.tally.add(other.tally);
     }
 }

@@ -12,10 +12,9 @@ use workload::{
     Call, Done, Fate, Odds, PendingOperations, Rng, Under, View, Workload, Wrong, holds,
 };
 
-use crate::links::code::LinkCode;
+use crate::links::code::{LinkCode, Target};
 use crate::links::link::{Claim, DeleteLink, ReadLink};
 use crate::links::owner::ListLinks;
-use crate::links::target::Target;
 use crate::links::types::{CountVisits, LinkOwnerId, Terms};
 use crate::links::visit::{Device, Tally, Visitor};
 
@@ -43,7 +42,7 @@ enum Operation {
 /// Expected state of a short code.
 #[derive(Debug, Default)]
 struct LinkModel {
-    /// Who may have claimed it, and who has.
+    /// The users who have tried to claim it, with the outcomes.
     claims: Vec<(UserId, Fate)>,
     /// Visits that were counted, and those that may have been.
     visits: (u64, u64),

@@ -1,8 +1,5 @@
 //! Warehouse: events as Parquet files in a bucket, and reports on them. The files are objects; one entity has the rest.
 
-mod layout;
-mod migration;
-mod operations;
 mod state;
 mod types;
 #[cfg(feature = "simulated")]
@@ -12,17 +9,14 @@ use base::accounts::api::AccountClosed;
 use entity::Method::{Delete, Post, Put};
 use entity::builtin::prelude::*;
 
-use crate::warehouse::operations::SetWarehouse;
 use crate::warehouse::state::{
     CloseWarehouse, DeleteSqlReport, ListSqlReports, ReadReportZone, ReadSqlReport, ReadWarehouse,
-    RequestUpkeep, RunSqlReport, Warehouse,
+    RequestUpkeep, RunSqlReport, SetWarehouse, Warehouse,
 };
 use crate::warehouse::types::{NoteClosed, ReportZone, SetSqlReport, WarehouseId};
 
 /// What other services and plugins may use.
 pub mod api {
-    pub use super::layout::*;
-    pub use super::migration::*;
     pub use super::state::*;
     pub use super::types::*;
 }

@@ -1,49 +1,57 @@
 //! Warehouse entity: settings, the progress of loads and maintenance, reports, and deleted accounts.
 
-use base::accounts::api::UserId;
+use base::accounts::api::{Credentials, Open, OpenError, PasswordHash, Profile, UserId};
 use base::jobs::api::{JobId, NewJob, QueueOwnerId};
-use base::schedules::api::{CalendarTime, DeleteSchedule, ScheduleName, SetSchedule};
+use base::outcome::{PARTLY_DONE, UNFINISHED, await_messages, partly_done};
+use base::schedules::api::{
+    CalendarTime, DeleteSchedule, PreviewSchedule, ScheduleError, ScheduleName, SetSchedule,
+};
 use entity::builtin::prelude::*;
+use entity::digest::{hex, sha256};
+use entity::operation::NOT_FINALIZED;
+use files::objects::api::{
+    CreateBucket, CreateBucketError, ReadBucket, StorageId, Versioning, is_service_bucket,
+};
 
-use crate::warehouse::migration::KeysMoved;
 use crate::warehouse::types::{
     DAYS_MAX, ERASED_MAX, ERROR_BYTES_MAX, ErasedAccounts, HOURLY, LOAD_SECONDS_MAX,
     NAME_CHARS_MAX, NoteClosed, NoteOwner, REPORTS_MAX, REPORTS_QUEUE, ReportError, ReportZone,
     SQL_BYTES_MAX, SetSqlReport, SqlReport, SqlReportList, Upkeep, WarehouseError, WarehouseId,
-    WarehouseSettings, WarehouseView, reports_queue,
+    WarehouseSettings, WarehouseView, number, reports_queue,
 };
 
 /// Most shards of a cluster, as the meta group allows them.
 const SHARDS_MAX: u32 = 1_024;
 
-/// The warehouse.
 #[data]
 #[derive(Default)]
 pub struct Warehouse {
-    pub(super) view: WarehouseView,
+    view: WarehouseView,
     /// Whether the built-in reports were added. Those that were deleted do not come back.
     is_seeded: bool,
 }
 
-pub(super) type Cx<'a> = Context<'a, Warehouse>;
+type Cx<'a> = Context<'a, Warehouse>;
 
 tables! {
     /// Deleted accounts, numbered from 0. They stay, since events that name them may come at any time.
-    1: pub(super) Erased "erased": u64 => UserId;
+    1: pub Erased "erased": u64 => UserId;
     /// The accounts of all [`NoteClosed`].
-    5: pub(super) Noted "noted": UserId => ();
+    5: pub Noted "noted": UserId => ();
     /// The account of the last [`NoteOwner`].
-    6: pub(super) LastOwner "last_owner": () => UserId;
+    6: pub LastOwner "last_owner": () => UserId;
     /// All reports.
-    2: pub(super) Reports "reports": ScheduleName => SqlReport;
+    2: pub Reports "reports": ScheduleName => SqlReport;
     /// The time zone of all reports, once it was set.
-    3: pub(super) Zones "zone": () => ReportZone;
+    3: pub Zones "zone": () => ReportZone;
     /// Has a row once the product reports were added, so that deleted ones do not come back.
-    4: pub(super) Upgraded "upgraded": () => ();
+    4: pub Upgraded "upgraded": () => ();
+    /// Has a row after [`ForgetCaptureKeys`].
+    7: pub KeysMoved "keys_moved": () => ();
 }
 
 impl WarehouseSettings {
-    pub(super) fn check(&self) -> Result<(), WarehouseError> {
+    fn check(&self) -> Result<(), WarehouseError> {
         let numbers = [
             ("kept_days", self.kept_days, DAYS_MAX),
             ("snapshot_days", self.snapshot_days, DAYS_MAX),
@@ -54,13 +62,13 @@ impl WarehouseSettings {
     }
 
     /// Refuses to follow settings with another bucket, where batches would be left behind.
-    pub(super) fn check_after(&self, before: Option<&Self>) -> Result<(), WarehouseError> {
+    fn check_after(&self, before: Option<&Self>) -> Result<(), WarehouseError> {
         let is_moved = before.is_some_and(|it| it.owner != self.owner || it.bucket != self.bucket);
         if is_moved { Err(WarehouseError::Moved) } else { Ok(()) }
     }
 }
 
-pub(super) fn invalid(field: &str, expected: &str) -> WarehouseError {
+fn invalid(field: &str, expected: &str) -> WarehouseError {
     WarehouseError::Invalid { field: field.to_owned(), expected: expected.to_owned() }
 }
 
@@ -71,7 +79,7 @@ fn shortened(mut error: String) -> String {
 
 #[actor(
     "warehouse.warehouse", key = WarehouseId, tables(Erased, Reports, Zones, Upgraded, Noted,
-    LastOwner, KeysMoved), handlers(migration)
+    LastOwner, KeysMoved)
 )]
 impl Warehouse {
     #[command(1)]
@@ -113,10 +121,9 @@ impl Warehouse {
     }
 
     #[command(13, frees_space)]
-    fn note_closed(&mut self, NoteClosed(user): NoteClosed, cx: &mut Context) -> Result<(), Never> {
-        self.handle(NoteErased { users: vec![user] }, cx)?;
+    fn note_closed(&mut self, NoteClosed(user): NoteClosed, cx: &mut Context) {
+        self.note_erased(cx, vec![user]);
         cx.put::<Noted>(&user, &());
-        Ok(())
     }
 
     /// Notes deleted accounts, whose rows have to go. If the owner is among them, the warehouse is turned off.
@@ -126,7 +133,7 @@ impl Warehouse {
         cx: &mut Context,
         /// At most [`ERASED_MAX`].
         users: Vec<UserId>,
-    ) -> Result<(), Never> {
+    ) {
         cx.prefetch::<Noted>(users.iter().copied());
         for user in users {
             if cx.get::<Noted>(&user).is_some() {
@@ -135,10 +142,9 @@ impl Warehouse {
             cx.put::<Erased>(&self.view.erasures.wanted, &user);
             self.view.erasures.wanted += 1;
             if self.view.settings.as_ref().is_some_and(|it| it.owner == user) {
-                self.handle(CloseWarehouse {}, cx)?;
+                self.close_warehouse(cx);
             }
         }
-        Ok(())
     }
 
     /// Notes how a load has ended.
@@ -235,7 +241,7 @@ impl Warehouse {
 
         let name = set.name.clone();
         store(set, cx);
-        self.handle(RunSqlReport { name }, cx)
+        self.run_sql_report(cx, name)
     }
 
     /// Deletes a report with its schedule. The next upkeep removes its results.
@@ -270,7 +276,6 @@ impl Warehouse {
     fn note_run(
         &mut self,
         cx: &mut Context,
-        /// Of which report.
         name: ScheduleName,
         /// Why it has failed, at most [`ERROR_BYTES_MAX`].
         error: Option<String>,
@@ -315,9 +320,19 @@ impl Warehouse {
     fn read_report_zone(&self, cx: &Context) -> ReportZone {
         cx.get::<Zones>(&()).unwrap_or_default()
     }
+
+    /// Removes the capture keys from the settings for good, once the keyring has them.
+    #[command(15)]
+    #[data(release = 5)]
+    fn forget_capture_keys(&mut self, cx: &mut Context) {
+        if let Some(settings) = &mut self.view.settings {
+            settings.capture_keys.clear();
+        }
+        cx.put::<KeysMoved>(&(), &());
+    }
 }
 
-// Warehouse entity: reports. Each one that runs by itself has a schedule of the system.
+// Reports. Each one that runs by itself has a schedule of the system.
 
 /// Name, days and SQL of the built-in reports. `DuckDB` and Spark read this SQL alike.
 const BUILT_IN: [(&str, u32, &str); 8] = [
@@ -380,7 +395,7 @@ fn unschedule(report: &SetSqlReport, cx: &mut Cx<'_>) {
 }
 
 impl SetSqlReport {
-    pub(super) fn check(&self) -> Result<(), ReportError> {
+    fn check(&self) -> Result<(), ReportError> {
         let sizes = [
             ("name", self.name.to_string().len(), NAME_CHARS_MAX, "characters"),
             ("sql", self.sql.len(), SQL_BYTES_MAX, "bytes"),
@@ -396,7 +411,7 @@ impl SetSqlReport {
     }
 
     /// Its schedule, if it has one.
-    pub(super) fn to_schedule(&self) -> Option<SetSchedule> {
+    fn to_schedule(&self) -> Option<SetSchedule> {
         let (priority, zone, except, missed) = Default::default();
         Some(SetSchedule {
             name: format!("report-{}", self.name).parse().ok()?,
@@ -410,4 +425,93 @@ impl SetSqlReport {
             missed,
         })
     }
+}
+
+// Operations that set up the warehouse, and set a report. They check with other services first.
+
+/// Turns the warehouse on, or changes it. The first time this adds the built-in reports.
+#[operation(errors(
+    WarehouseError,
+    CreateBucketError,
+    OpenError,
+    NOT_FINALIZED,
+    PARTLY_DONE,
+    UNFINISHED
+))]
+async fn set_warehouse(
+    cx: &RequestContext,
+    /// The account that has the files, and in whose quota they count. When not given, a warehouse that is on keeps its owner,
+    /// and any other gets one that cannot log in.
+    owner: Option<UserId>,
+    /// Its bucket, which is created if it is missing: at most 63 characters.
+    bucket: String,
+    /// For how many days events and results are kept: 1 to 3,660, 400 when not given.
+    #[serde(default = "number::<400>")]
+    kept_days: u32,
+    /// For how many days snapshots are kept: 1 to 3,660, 7 when not given.
+    #[serde(default = "number::<7>")]
+    snapshot_days: u32,
+    /// Pause between two loads of new events into the files, in seconds: 1 to 3,600, 60 when not given.
+    #[serde(default = "number::<60>")]
+    load_seconds: u32,
+) -> Result<(), Problem> {
+    let before = cx.ask(&WarehouseId::ONLY, &ReadWarehouse {}).await?.settings;
+    let known = match owner.or(before.as_ref().map(|it| it.owner)) {
+        None => last_owner(cx).await?,
+        given => given,
+    };
+    let owner = if let Some(owner) = known { owner } else { UserId(cx.request().await?) };
+    let settings = WarehouseSettings {
+        owner,
+        bucket,
+        capture_keys: before.iter().flat_map(|it| it.capture_keys.clone()).collect(),
+        kept_days,
+        snapshot_days,
+        load_seconds,
+    };
+    settings.check()?;
+    settings.check_after(before.as_ref())?;
+    if known.is_some() && cx.try_ask(&owner, &Profile {}).await?.is_err() {
+        return Err(invalid("owner", "the id of an account").into());
+    }
+
+    let (storage, bucket) = (StorageId(owner), settings.bucket.clone());
+    match cx.try_ask(&storage, &ReadBucket { bucket: bucket.clone() }).await? {
+        // Earlier versions would keep the rows of deleted accounts.
+        Ok(found) if found.rules.versioning != Versioning::Off || is_service_bucket(&bucket) => {
+            return Err(invalid("bucket", "an ordinary bucket without versions").into());
+        }
+        Ok(_) if known.is_some() => return cx.call(&WarehouseId::ONLY, &settings).await,
+        Ok(_) => {}
+        // The bucket comes first, so that a wrong name opens no account.
+        Err(_missing) => cx.call(&storage, &CreateBucket { bucket }).await?,
+    }
+    if known.is_none() {
+        open_owner(owner, cx).await?;
+    }
+    cx.try_call(&WarehouseId::ONLY, &settings).await?.map_err(partly_done)
+}
+
+/// The owner of a warehouse that is off, if it has no password.
+async fn last_owner(cx: &RequestContext) -> Result<Option<UserId>, Problem> {
+    let Some(owner) = cx.ask(&WarehouseId::ONLY, &ReadLastOwner {}).await? else { return Ok(None) };
+    Ok((cx.try_ask(&owner, &Credentials {}).await? == Ok(PasswordHash::NONE)).then_some(owner))
+}
+
+/// Opens an account that no password matches.
+async fn open_owner(owner: UserId, cx: &RequestContext) -> Result<(), Problem> {
+    let suffix = hex(&sha256(owner.to_string().as_bytes())[..6]);
+    let handle = format!("warehouse_{suffix}").parse().expect("it has the form of a handle");
+    cx.call(&owner, &Open { handle, password_hash: PasswordHash::NONE }).await?;
+    await_messages(cx, async || Ok(cx.try_ask(&owner, &Profile {}).await?.ok().map(drop))).await
+}
+
+#[operation(errors(ReportError, ScheduleError, WarehouseError))]
+async fn set_sql_report(request: &SetSqlReport, cx: &RequestContext) -> Result<(), Problem> {
+    request.check()?;
+    cx.ask(&WarehouseId::ONLY, &ReadWarehouse {}).await?.settings.ok_or(WarehouseError::Off)?;
+    if let Some(SetSchedule { start, zone, rule, .. }) = request.to_schedule() {
+        cx.ask(&QueueOwnerId::SYSTEM, &PreviewSchedule { start, zone, rule }).await?;
+    }
+    cx.call(&WarehouseId::ONLY, request).await
 }

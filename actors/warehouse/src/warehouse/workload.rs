@@ -15,7 +15,7 @@ use files::objects::api::{
 };
 use workload::{Call, Done, Odds, Rng, View, Workload, Wrong, holds};
 
-use crate::warehouse::layout::{BATCH_BUCKET, LastFile, next_file};
+use crate::warehouse::types::{BATCH_BUCKET, LastFile, next_file};
 
 const OWNER: StorageId = StorageId(UserId(Id(63_000_000)));
 
