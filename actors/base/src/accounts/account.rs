@@ -649,7 +649,7 @@ impl Account {
         cx: &mut Context,
         /// A code of the second factor.
         code: CodeDigest,
-        /// Digests of the new codes, `RECOVERY_CODES_MAX` of them.
+        /// Digests of the new codes, at most `RECOVERY_CODES_MAX`.
         digests: Vec<Digest>,
         /// Whether the second factor has to be on already; otherwise it has to be unconfirmed.
         is_renewal: bool,

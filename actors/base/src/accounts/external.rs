@@ -14,13 +14,13 @@ use crate::accounts::account::{
     Account, EndAllSessions, ExternalIdRows, InspectAccount, InspectedAccount, SHORT_TTL_MAX,
     Standing, StartSession, StartShortSession, Status,
 };
-use crate::accounts::handle_name::HandleName;
+use crate::accounts::handle_name::{ExternalId, HandleName};
 use crate::accounts::profile::{NameRow, Names, PatchProfile, PutProfile, UserProfile, written};
 use crate::accounts::token::{LoggedIn, Secret, Token};
 use crate::accounts::types::{
-    AccountStatus, AdmissionError, ExternalId, ExternalUserError, LABEL_CHARS_MAX, Open, Opened,
-    PasswordHash, ProfileError, PutProfileError, RegisterError, ReleaseExternalId,
-    StartSessionError, UserExternalId, UserId,
+    AccountStatus, AdmissionError, ExternalUserError, LABEL_CHARS_MAX, Open, Opened, PasswordHash,
+    ProfileError, PutProfileError, RegisterError, ReleaseExternalId, StartSessionError,
+    UserExternalId, UserId,
 };
 use crate::custom::Custom;
 use crate::outcome::{PARTLY_DONE, partly_done, poll};

@@ -1,4 +1,4 @@
-//! Handle names: syntax and normal form.
+//! Names of accounts: the syntax and normal form of handles, and the external ids that applications give.
 
 use std::fmt;
 use std::str::FromStr;
@@ -68,5 +68,47 @@ impl HandleName {
         let is_allowed = |it: u8| matches!(it, b'a'..=b'z' | b'0'..=b'9' | b'_');
         (HANDLE_CHARS_MIN..=HANDLE_CHARS_MAX).contains(&self.0.len())
             && self.0.bytes().all(is_allowed)
+    }
+}
+
+/// Longest external id, in bytes. It has to fit the key of an entity.
+const EXTERNAL_ID_BYTES_MAX: usize = 200;
+
+/// An application's own id of a user: 1 to 200 visible ASCII characters. Case matters.
+#[data(json)]
+#[derive(Ord, PartialOrd)]
+#[serde(try_from = "String", into = "String")]
+#[schemars(inline, extend("pattern" = "^[!-~]{1,200}$", "examples" = ["customer-42"]))]
+pub struct ExternalId(String);
+
+impl FromStr for ExternalId {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        let is_valid = (1..=EXTERNAL_ID_BYTES_MAX).contains(&text.len())
+            && text.bytes().all(|it| it.is_ascii_graphic());
+        is_valid.then(|| Self(text.to_owned())).ok_or_else(|| {
+            format!(
+                "expected an external id: 1 to {EXTERNAL_ID_BYTES_MAX} visible ASCII characters"
+            )
+        })
+    }
+}
+
+impl fmt::Display for ExternalId {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.pad(&self.0)
+    }
+}
+
+text!(ExternalId);
+
+impl Key for ExternalId {
+    fn encode(&self, to: &mut Vec<u8>) {
+        self.0.encode(to);
+    }
+
+    fn decode(from: &mut &[u8]) -> Option<Self> {
+        String::decode(from)?.parse().ok()
     }
 }

@@ -1,16 +1,12 @@
 //! Ids, limits, events, profiles, replies and refusals of accounts.
 
-use std::fmt;
-use std::str::FromStr;
 use std::time::Duration;
 
-use entity::Key;
 use entity::builtin::prelude::*;
 
-use crate::accounts::handle_name::HandleName;
+use crate::accounts::handle_name::{ExternalId, HandleName};
 use crate::custom::Custom;
 use crate::sagas::api::SagaId;
-use crate::text::text;
 
 event! {
     AccountOpened "accounts.opened"
@@ -270,50 +266,6 @@ pub struct SessionView {
     pub created_at: Time,
     /// When it ends by itself.
     pub expires_at: Time,
-}
-
-// External ids.
-
-/// Longest external id, in bytes. It has to fit the key of an entity.
-const EXTERNAL_ID_BYTES_MAX: usize = 200;
-
-/// An application's own id of a user: 1 to 200 visible ASCII characters. Case matters.
-#[data(json)]
-#[derive(Ord, PartialOrd)]
-#[serde(try_from = "String", into = "String")]
-#[schemars(inline, extend("pattern" = "^[!-~]{1,200}$", "examples" = ["customer-42"]))]
-pub struct ExternalId(String);
-
-impl FromStr for ExternalId {
-    type Err = String;
-
-    fn from_str(text: &str) -> Result<Self, String> {
-        let is_valid = (1..=EXTERNAL_ID_BYTES_MAX).contains(&text.len())
-            && text.bytes().all(|it| it.is_ascii_graphic());
-        is_valid.then(|| Self(text.to_owned())).ok_or_else(|| {
-            format!(
-                "expected an external id: 1 to {EXTERNAL_ID_BYTES_MAX} visible ASCII characters"
-            )
-        })
-    }
-}
-
-impl fmt::Display for ExternalId {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.pad(&self.0)
-    }
-}
-
-text!(ExternalId);
-
-impl Key for ExternalId {
-    fn encode(&self, to: &mut Vec<u8>) {
-        self.0.encode(to);
-    }
-
-    fn decode(from: &mut &[u8]) -> Option<Self> {
-        String::decode(from)?.parse().ok()
-    }
 }
 
 /// Frees the id, if it leads to this account.

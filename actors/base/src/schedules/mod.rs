@@ -3,6 +3,7 @@
 pub mod calendar_time;
 mod owner;
 pub mod rule;
+pub mod schedule_name;
 pub mod timing;
 mod types;
 #[cfg(feature = "simulated")]
@@ -22,6 +23,7 @@ use crate::schedules::types::SetSchedule;
 pub mod api {
     pub use super::calendar_time::*;
     pub use super::owner::*;
+    pub use super::schedule_name::*;
     pub use super::types::*;
 }
 

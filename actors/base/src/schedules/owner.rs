@@ -15,10 +15,11 @@ use crate::jobs::api::{
 };
 use crate::page::PageLimit;
 use crate::schedules::calendar_time::{CalendarTime, LocalTime};
+use crate::schedules::schedule_name::ScheduleName;
 use crate::schedules::timing::Timing;
 use crate::schedules::types::{
     FailedRun, MADE_UP_MAX, MISSED_SECONDS, Missed, NEXT_RUNS, SCHEDULES_MAX, ScheduleError,
-    ScheduleList, ScheduleName, SchedulePreview, ScheduleView, SetSchedule, UnknownScheduleError,
+    ScheduleList, SchedulePreview, ScheduleView, SetSchedule, UnknownScheduleError,
 };
 use crate::zone::Zone;
 

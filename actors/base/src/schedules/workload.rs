@@ -15,7 +15,8 @@ use crate::jobs::api::{
 };
 use crate::schedules::calendar_time::CalendarTime;
 use crate::schedules::owner::{PauseSchedule, PreviewSchedule, ReadSchedule};
-use crate::schedules::types::{Missed, ScheduleName, SchedulePreview, ScheduleView, SetSchedule};
+use crate::schedules::schedule_name::ScheduleName;
+use crate::schedules::types::{Missed, SchedulePreview, ScheduleView, SetSchedule};
 use crate::zone::Zone;
 
 /// The account that has the schedules.
