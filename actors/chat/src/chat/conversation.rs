@@ -44,7 +44,7 @@ pub(super) type Cx<'a> = Context<'a, Conversation>;
 
 /// A member of a conversation.
 #[data(json, version = 2, release = 5, previous = MemberV1)]
-pub(super) struct Member {
+pub struct Member {
     pub(super) role: ChatRole,
     pub(super) since: Time,
     pub(super) read: Seq,
@@ -61,7 +61,7 @@ pub(super) struct Member {
 
 base::old_layouts! {
     written
-    pub(super) struct MemberV1 for Member {
+    pub struct MemberV1 for Member {
         role: ChatRole, since: Time, read: Seq, mentions: Vec<Seq>, notified: Seq, typed_at: Time, is_muted: bool;
         answers = Vec::new()
     }
@@ -77,12 +77,12 @@ impl Member {
 /// The reactions of one user to one message.
 #[data]
 #[derive(Default)]
-pub(super) struct Emojis(pub(super) Vec<String>);
+pub struct Emojis(pub(super) Vec<String>);
 
 /// Users who were notified of a message.
 #[data]
 #[derive(Default)]
-pub(super) struct NotifiedUsers(pub(super) Vec<UserId>);
+pub struct NotifiedUsers(pub(super) Vec<UserId>);
 
 /// The details of a conversation. They are a row with a query of its own, because every message rewrites the state, and every
 /// list reads all summaries.
@@ -101,59 +101,59 @@ pub struct ConversationDetails {
     pub custom: Option<Custom>,
 }
 
-/// What a conversation gives back to a user at the end of a suspension.
+/// The state that is restored at the end of a user's suspension.
 #[data]
 #[derive(Default)]
-pub(super) struct Suspension {
+pub struct Suspension {
     /// The member who owns it in the user's place.
     pub(super) heir: Option<UserId>,
     pub(super) was_heir_admin: bool,
     pub(super) was_listed: bool,
-    /// How far the receiver of the user's request had read.
+    /// The read position of the receiver of the user's request.
     pub(super) request: Option<Seq>,
 }
 
 tables! {
     /// Members, admins and the owner, and the receiver of a request.
-    1: pub(super) Members "members": UserId => Member;
+    1: pub Members "members": UserId => Member;
     /// Invited users, and since when.
-    2: pub(super) Invitations "invitations": UserId => Time;
+    2: pub Invitations "invitations": UserId => Time;
     /// Banned users, and since when.
-    3: pub(super) Bans "bans": UserId => Time;
+    3: pub Bans "bans": UserId => Time;
     /// All messages, deleted ones included.
-    4: pub(super) Messages "messages": Seq => ChatMessage;
+    4: pub Messages "messages": Seq => ChatMessage;
     /// Messages by author and the id that the author's client gave them.
-    5: pub(super) ClientIds "client_ids": (UserId, String) => Seq;
+    5: pub ClientIds "client_ids": (UserId, String) => Seq;
     /// Messages by the first one of their thread.
-    6: pub(super) Threads "threads": (Seq, Seq) => ();
+    6: pub Threads "threads": (Seq, Seq) => ();
     /// Reactions by user and message.
-    7: pub(super) Reactions "reactions": (UserId, Seq) => Emojis;
+    7: pub Reactions "reactions": (UserId, Seq) => Emojis;
     /// Nodes of a Fenwick tree that counts deleted messages; see `unread`.
-    8: pub(super) Deletions "deletions": u64 => u64;
-    /// Whose notifications to withdraw when a message is deleted.
-    9: pub(super) Notified "notified": Seq => NotifiedUsers;
+    8: pub Deletions "deletions": u64 => u64;
+    /// The users who were notified of each message, so that its deletion can withdraw that.
+    9: pub Notified "notified": Seq => NotifiedUsers;
     /// Members who are admins: the first one succeeds an owner who leaves.
-    10: pub(super) Admins "admins": UserId => ();
+    10: pub Admins "admins": UserId => ();
     /// The content of messages that are taken down.
-    13: pub(super) TakenDown "taken_down": Seq => ChatMessage;
+    13: pub TakenDown "taken_down": Seq => ChatMessage;
     /// The inviter of each invited user. Older invitations have no row.
-    14: pub(super) Inviters "inviters": UserId => UserId;
+    14: pub Inviters "inviters": UserId => UserId;
     /// Pinned messages.
-    15: pub(super) Pins "pins": Seq => ();
+    15: pub Pins "pins": Seq => ();
     /// One row if the conversation is in the directory of public channels.
-    16: pub(super) Listing "listing": () => ();
+    16: pub Listing "listing": () => ();
     /// One row if the conversation has been given details, or is a direct one. Older direct ones lack it.
-    18: pub(super) Details "details": () => ConversationDetails;
+    18: pub Details "details": () => ConversationDetails;
     /// Suspended users who have or had a role.
-    19: pub(super) Suspensions "suspensions": UserId => Suspension;
+    19: pub Suspensions "suspensions": UserId => Suspension;
     /// Messages that [`Deletions`] counts because their authors are suspended.
-    20: pub(super) Uncounted "uncounted": Seq => ();
+    20: pub Uncounted "uncounted": Seq => ();
     /// Invited users and their inviters, while those are suspended.
-    21: pub(super) HeldInvitations "held_invitations": UserId => UserId;
-    /// How many users are in both [`Members`] and [`Suspensions`]. There is no row for zero.
-    22: pub(super) SuspendedCount "suspended_count": () => u32;
+    21: pub HeldInvitations "held_invitations": UserId => UserId;
+    /// The number of users in both [`Members`] and [`Suspensions`]. There is no row for zero.
+    22: pub SuspendedCount "suspended_count": () => u32;
     /// Users who have left a group or channel or were removed from it, with the last message that they could read.
-    30: pub(super) FormerMembers "former_members": UserId => Seq;
+    30: pub FormerMembers "former_members": UserId => Seq;
 }
 
 streams! {
@@ -162,10 +162,10 @@ streams! {
     /// Typing notices and read receipts of a small conversation. Few are kept: they are outdated within seconds.
     12: pub Activities "activities": [ChatActivity; 16];
     /// The users who last left a large conversation, or were removed from it.
-    17: pub(super) Departures "departures": [UserId; DEPARTURES_MAX as u64];
+    17: pub Departures "departures": [UserId; DEPARTURES_MAX as u64];
 }
 
-/// What a user may do in a conversation. Each level includes the ones before it.
+/// A user's level of access to a conversation. Each level includes the ones before it.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
 pub(super) enum ConversationAccess {
     /// The user does not learn whether it exists.
@@ -213,7 +213,7 @@ impl Conversation {
         Ok(())
     }
 
-    /// Asks how a conversation stands for the caller: a member, an invited user, or any user if it is a channel.
+    /// Asks for the summary of a conversation for the caller: a member, an invited user, or any user if it is a channel.
     #[query(1)]
     fn summarize(&self, cx: &Context) -> Result<Summary, NoMemberError> {
         let user = caller(cx)?;
@@ -244,7 +244,7 @@ impl Conversation {
 }
 
 impl Conversation {
-    /// How it stands for a user who may see it.
+    /// The summary for a user who may see the conversation.
     pub(super) fn summary(&self, user: UserId, cx: &Cx<'_>) -> Summary {
         let (role, member) = (role_of(user, cx), self.reader(user, cx));
         let unchecked = || Member::new(ChatRole::Member, self.last, self.last_at);
@@ -281,7 +281,7 @@ impl Conversation {
         self.pair.iter().copied().find(|it| *it != user)
     }
 
-    /// What a user may do now.
+    /// A user's level of access now.
     pub(super) fn access(&self, user: UserId, cx: &Cx<'_>) -> ConversationAccess {
         if !self.exists() {
             return ConversationAccess::None;

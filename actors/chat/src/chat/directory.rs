@@ -10,14 +10,13 @@ use crate::chat::types::{
     ChannelDirectoryId, ConversationId, ConversationKind, ListingError, NoMemberError,
 };
 
-/// The directory.
 #[data]
 #[derive(Default)]
 pub struct ChannelDirectory {}
 
 tables! {
     /// Listed channels.
-    1: pub(super) Channels "channels": ConversationId => ();
+    1: pub Channels "channels": ConversationId => ();
 }
 
 #[actor("chat.directory", key = ChannelDirectoryId, tables(Channels))]

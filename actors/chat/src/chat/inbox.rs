@@ -37,25 +37,25 @@ type Cx<'a> = Context<'a, ChatInbox>;
 
 tables! {
     /// Conversations that the user is in, or is invited to.
-    1: pub(super) Listed "listed": ConversationId => ChatRole;
+    1: pub Listed "listed": ConversationId => ChatRole;
     /// Conversations in which the user has ever had a role: they are told when the account is deleted.
-    2: pub(super) Known "known": ConversationId => ();
+    2: pub Known "known": ConversationId => ();
     /// The user's messages, in the order in which they were written.
-    3: pub(super) Written "written": Id => NoteWritten;
+    3: pub Written "written": Id => NoteWritten;
     /// One row while the account is suspended.
-    7: pub(super) Suspended "suspended": () => ();
+    7: pub Suspended "suspended": () => ();
     /// The conversations of an indexed list that have no position.
-    8: pub(super) Polled "polled": ConversationId => ();
+    8: pub Polled "polled": ConversationId => ();
     /// The other conversations of an indexed list.
-    9: pub(super) Positions "positions": ConversationId => ListPosition;
+    9: pub Positions "positions": ConversationId => ListPosition;
     /// [`Positions`] by [`sort_key`], behind 1 for a request and 0 for any other.
-    10: pub(super) ByActivity "by_activity": (u8, (Id, ConversationId)) => ();
+    10: pub ByActivity "by_activity": (u8, (Id, ConversationId)) => ();
     /// The sum of [`Positions`]. There is no row for zero.
-    11: pub(super) Totals "totals": () => UnreadTotals;
+    11: pub Totals "totals": () => UnreadTotals;
     /// Invitations and requests among the listed conversations. Older invitations have no row.
-    5: pub(super) Waiting "waiting": ConversationId => WaitingEntry;
+    5: pub Waiting "waiting": ConversationId => WaitingEntry;
     /// Blocks by and of the user, as blocker and blocked. They stop invitations that were under way when the block came.
-    6: pub(super) Blocks "blocks": (UserId, UserId) => ();
+    6: pub Blocks "blocks": (UserId, UserId) => ();
 }
 
 streams! {
@@ -147,7 +147,7 @@ impl ChatInbox {
         Page::of_rows(rows, items_max).map(|it| it.1)
     }
 
-    /// Asks what the devices of a user were handed.
+    /// Asks for the changes that were delivered to a user's devices.
     #[query(5)]
     fn read_deliveries(
         &self,
@@ -230,7 +230,6 @@ impl ChatInbox {
     fn note_chat_block(
         &mut self,
         cx: &mut Context,
-        /// Who blocks.
         blocker: UserId,
         blocked: UserId,
         /// Whether the block begins.
@@ -501,7 +500,7 @@ fn first_keys<T: Table<Key = ConversationId>>(cx: &Cx<'_>) -> Vec<ConversationId
 /// An invitation or a request.
 #[data]
 #[derive(Copy)]
-pub(super) struct WaitingEntry {
+pub struct WaitingEntry {
     sender: UserId,
     is_followed: bool,
     since: Time,

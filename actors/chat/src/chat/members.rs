@@ -23,7 +23,7 @@ use crate::chat::types::{
 pub struct RosterEntry {
     pub user: UserId,
     pub role: ChatRole,
-    /// How far a member of a small conversation has read.
+    /// The read position of a member of a small conversation.
     pub read: Option<Seq>,
 }
 
@@ -185,7 +185,7 @@ impl Conversation {
     pub(super) fn admit_followers(
         &mut self,
         cx: &mut Context,
-        /// Who, at most 100.
+        /// At most 100.
         users: Vec<UserId>,
     ) -> Result<(), NoMemberError> {
         let (sender, _) = self.calling_reader(cx)?;

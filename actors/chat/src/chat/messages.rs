@@ -9,6 +9,7 @@ use base::version::{field, is_outdated};
 use entity::Data;
 use entity::builtin::prelude::*;
 use entity::limits::ANSWER_BYTES_MAX;
+use entity::route::present;
 use files::media::api::{FileId, FileUse, attach_files, detach_files};
 use social::posts::api::Mention;
 
@@ -709,7 +710,7 @@ pub struct MessageFilesPage {
 #[data]
 pub struct MessageFiles {
     pub seq: Seq,
-    /// Who wrote it, and owns the files.
+    /// The author, who owns the files.
     pub author: UserId,
     pub files: Vec<FileId>,
 }

@@ -88,7 +88,7 @@ impl Conversation {
 }
 
 impl Conversation {
-    /// Sees to it that members hear of a new message if they do not read it.
+    /// Sets the timers that notify members who do not read a new message.
     pub(super) fn remind_later(&mut self, message: &ChatMessage, cx: &mut Cx<'_>) {
         let (at, seq) = (cx.now() + NOTIFY_AFTER, message.seq);
         if !message.mentions.is_empty() {

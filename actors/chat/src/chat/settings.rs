@@ -9,6 +9,7 @@ use base::text::is_blank;
 use base::version::{field, is_outdated};
 use entity::builtin::prelude::*;
 use entity::limits::SCAN_ROWS_MAX;
+use entity::route::present;
 use files::media::api::{FileId, FileUse, attach_files, detach_files};
 
 use crate::chat::conversation::{
@@ -27,10 +28,9 @@ use crate::chat::types::{
 /// Creates a group or a channel without custom fields.
 #[data]
 pub struct CreateConversation {
-    /// `group` or `channel`; a group when not given.
     #[serde(default)]
     pub kind: ConversationKind,
-    /// What it is called, at most 100 characters.
+    /// At most 100 characters.
     #[schemars(length(min = 1, max = NAME_CHARS_MAX))]
     pub name: String,
     /// Whether only admins write.
@@ -143,7 +143,7 @@ impl Conversation {
     fn edit_conversation(
         &mut self,
         cx: &mut Context,
-        /// What it is called, at most 100 characters.
+        /// At most 100 characters.
         #[schemars(length(min = 1, max = NAME_CHARS_MAX))]
         name: Option<String>,
         /// Whether only admins write.

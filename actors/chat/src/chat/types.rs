@@ -293,7 +293,7 @@ impl ChatChange {
     }
 }
 
-/// What a member does at the moment.
+/// A typing notice or a read receipt.
 #[data]
 #[derive(Copy)]
 pub enum ChatActivity {
@@ -351,7 +351,7 @@ impl ConversationPicture {
     pub const SEQ: u64 = 0;
 }
 
-/// A conversation as it stands for one user.
+/// A conversation from the view of one user.
 #[data]
 pub struct Summary {
     pub kind: ConversationKind,
@@ -364,11 +364,11 @@ pub struct Summary {
     pub is_large: bool,
     /// Whether only admins write.
     pub is_read_only: bool,
-    /// What the user is in it. `Invited` in a direct conversation: it is a request to the user.
+    /// The user's role. `Invited` in a direct conversation: it is a request to the user.
     pub role: Option<ChatRole>,
     /// Whether the user has muted it.
     pub is_muted: bool,
-    /// How far the user has read, if a member.
+    /// The counts of a member.
     pub counts: Option<UnreadCounts>,
     /// Time of its latest message, or when the user came if that is later.
     pub active_at: Time,
@@ -382,7 +382,7 @@ impl Summary {
 
 // Commands that a conversation sends to inboxes.
 
-/// Hands a change to the devices of a user. It is also the item of the streams that clients follow.
+/// Delivers a change to the devices of a user. It is also the item of the streams that clients follow.
 #[data(version = 2, previous = DeliverChangeV1)]
 pub struct DeliverChange {
     pub conversation: ConversationId,
@@ -414,7 +414,6 @@ pub struct NoteWritten {
 #[data]
 pub struct NoteSender {
     pub conversation: ConversationId,
-    /// Who has invited or written.
     pub sender: UserId,
 }
 

@@ -62,7 +62,7 @@ impl Conversation {
 }
 
 impl Conversation {
-    /// How far a member has read. No own message is unread: it has moved the read position, or is among the answers.
+    /// The counts of a member. No own message is unread: it has moved the read position, or is among the answers.
     pub(super) fn counts(&self, member: &Member, cx: &Cx<'_>) -> UnreadCounts {
         let nodes = nodes_behind(member.read, self.last_deleted);
         let deleted: u64 = nodes.filter_map(|it| cx.get::<Deletions>(&it)).sum();

@@ -5,10 +5,11 @@ use std::collections::BTreeSet;
 
 use base::accounts::api::{Profile, ProfileError, ReadStanding, UserId};
 use base::custom::Custom;
-use base::outcome::PARTLY_DONE;
+use base::outcome::{PARTLY_DONE, partly_done};
 use base::page::PageLimit;
 use base::write_check::{CHECK_PROBLEMS, WriteKind, check_write};
 use entity::builtin::prelude::*;
+use entity::route::present;
 use files::media::api::{FileId, FileView, LibraryId, ReadFile, UnknownFileError};
 use social::blocks::api::{BlockedError, BlockerId, FindHidden, check_blocked};
 use social::follows::api::{FindRelation, FollowerId};

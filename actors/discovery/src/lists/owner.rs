@@ -103,7 +103,6 @@ refusals! {
 pub struct ListOwner {}
 
 tables! {
-    /// The lists.
     1: pub Lists "lists": ListId => UserList;
     /// The members of each list, with the time at which they were added.
     2: pub Members "members": (ListId, UserId) => Time;

@@ -7,7 +7,6 @@ use crate::recommendations::types::{
     CHART_AUTHOR_MAX, CHART_MAX, ChartId, Heat, HotPost, HotPosts, LeaveChart,
 };
 
-/// A chart.
 #[data]
 #[derive(Default)]
 pub struct Chart {
@@ -16,9 +15,9 @@ pub struct Chart {
 
 streams! {
     /// The posts of a chart of new posts. Deleted ones stay until they are pushed out, and requests skip them.
-    2: pub(super) Latest "latest": [HotPost; CHART_MAX as u64];
+    2: pub Latest "latest": [HotPost; CHART_MAX as u64];
     /// The posts that have left lately because they were hidden, with their heat.
-    3: pub(super) Removed "removed": [HotPost; CHART_MAX as u64];
+    3: pub Removed "removed": [HotPost; CHART_MAX as u64];
 }
 
 #[actor("recommendations.chart", key = ChartId, tables(Hottest), streams(Latest, Removed))]
@@ -103,7 +102,7 @@ impl Chart {
 
 tables! {
     /// The posts that are kept.
-    1: pub(super) Hottest "hottest": PostId => HotPost;
+    1: pub Hottest "hottest": PostId => HotPost;
 }
 
 /// The part of a state that goes with [`Hottest`].

@@ -135,7 +135,6 @@ pub struct Discoverability {
 /// A viewer at a moment.
 #[data]
 pub struct ViewerState {
-    /// What the user has seen and dismissed.
     pub history: ViewHistory,
     pub now: Time,
 }
@@ -167,7 +166,7 @@ pub struct SeenPost {
 #[derive(Copy)]
 pub struct LeaveChart {
     pub author: UserId,
-    /// Which one; all when not given.
+    /// All posts of the author when not given.
     pub post: Option<PostId>,
 }
 

@@ -27,7 +27,7 @@ pub struct ViewedPost {
 
 tables! {
     /// The audience, in one row of at most 4 KiB.
-    2: pub(super) Tastes "tastes": () => Audience;
+    2: pub Tastes "tastes": () => Audience;
 }
 
 #[actor("recommendations.post", key = ViewedPostId, tables(Hottest, Tastes))]
@@ -104,7 +104,7 @@ impl ViewedPost {
     fn count_taste(
         &mut self,
         cx: &mut Context,
-        /// What the viewer had seen before.
+        /// The viewer's earlier history.
         taste: Taste,
     ) {
         if self.viewers <= AUDIENCE_VIEWERS_MAX {

@@ -30,16 +30,16 @@ pub struct Viewer {
 
 streams! {
     /// Recommendable posts that the user has seen, each once.
-    1: pub(super) Seen "seen": [SeenPost; HISTORY_MAX as u64];
+    1: pub Seen "seen": [SeenPost; HISTORY_MAX as u64];
     /// The latest views of the user that videos have counted.
-    4: pub(super) VideoViews "video_views": [NoteVideoView; HISTORY_MAX as u64];
+    4: pub VideoViews "video_views": [NoteVideoView; HISTORY_MAX as u64];
 }
 
 tables! {
     /// Posts and users in which the user is not interested.
-    2: pub(super) Dismissed "dismissed": Id => ();
+    2: pub Dismissed "dismissed": Id => ();
     /// Has a row if the user has asked not to be recommended.
-    3: pub(super) OptOut "opt_out": () => ();
+    3: pub OptOut "opt_out": () => ();
 }
 
 /// Notes that a video has counted a view of the user.

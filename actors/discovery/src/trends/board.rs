@@ -203,7 +203,6 @@ fn hour(time: Time) -> u32 {
         .expect("a text of a time has four digits for the year")
 }
 
-/// A board.
 #[data]
 #[derive(Default)]
 pub struct Board {

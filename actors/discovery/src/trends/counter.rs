@@ -39,7 +39,7 @@ impl Counter {
     fn use_tag(
         &mut self,
         cx: &mut Context,
-        /// Who has published the post.
+        /// The author.
         user: UserId,
     ) {
         let today = day(cx.now());
@@ -87,7 +87,7 @@ impl Counter {
         self.report(cx);
     }
 
-    /// Asks how a counter stands.
+    /// Asks for the score and the number of posts.
     #[query(1)]
     fn read_standing(&self) -> Standing {
         self.standing()

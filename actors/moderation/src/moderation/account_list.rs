@@ -11,7 +11,7 @@ use crate::moderation::types::AccountListId;
 pub struct ListedAccount {
     pub user: UserId,
     pub standing: Standing,
-    /// What it wrote at registration while it is pending, at most 500 characters.
+    /// The application of a pending account, at most 500 characters.
     pub reason: Option<String>,
 }
 
@@ -24,7 +24,7 @@ type Cx<'a> = Context<'a, AccountList>;
 
 tables! {
     /// Every account twice: in the section of all accounts, and in that of its standing.
-    1: pub(super) Listed "listed": (u8, UserId) => ListedAccount;
+    1: pub Listed "listed": (u8, UserId) => ListedAccount;
 }
 
 // Command 5, query 2 and table 2 are retired.

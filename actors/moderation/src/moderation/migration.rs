@@ -34,7 +34,7 @@ pub struct Migration {
 
 tables! {
     /// The progress of each shard whose scan has begun.
-    1: pub(super) Scans "scans": u32 => ScanProgress;
+    1: pub Scans "scans": u32 => ScanProgress;
 }
 
 #[actor("moderation.attachment_backfill", key = MigrationId, tables(Scans))]

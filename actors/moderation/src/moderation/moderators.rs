@@ -25,36 +25,36 @@ pub(super) type Cx<'a> = Context<'a, Moderation>;
 
 tables! {
     /// The accounts with the role of a moderator.
-    1: pub(super) Moderators "moderators": UserId => ();
+    1: pub Moderators "moderators": UserId => ();
     /// The log, oldest first. Entries are never removed.
-    2: pub(super) Log "log": Id => ModerationEntry;
+    2: pub Log "log": Id => ModerationEntry;
     /// The cases by state, and by the time when they got it.
-    3: pub(super) Cases "cases": (u8, Id) => ReportCase;
+    3: pub Cases "cases": (u8, Id) => ReportCase;
     /// The open case of each subject that has one.
-    4: pub(super) OpenCases "open_cases": SubjectKey => OpenCaseRow;
+    4: pub OpenCases "open_cases": SubjectKey => OpenCaseRow;
     /// The number of open reports of each reporter that has some.
-    5: pub(super) ReportCounts "report_counts": UserId => u32;
+    5: pub ReportCounts "report_counts": UserId => u32;
     /// The subjects that are taken down, and the accounts and conversations whose closed case still has evidence.
-    6: pub(super) TakeDowns "take_downs": SubjectKey => TakeDownRow;
+    6: pub TakeDowns "take_downs": SubjectKey => TakeDownRow;
     /// For each file, the take-downs that include it. A file of two posts comes back only with the second.
-    7: pub(super) FileHolds "file_holds": (FileId, SubjectKey) => ();
+    7: pub FileHolds "file_holds": (FileId, SubjectKey) => ();
     /// The invitations, oldest first. Those that are used up stay until they expire.
-    8: pub(super) Invitations "invitations": InvitationCode => SiteInvitation;
+    8: pub Invitations "invitations": InvitationCode => SiteInvitation;
     /// For each file, the subjects whose open case or evidence includes it.
-    9: pub(super) ReportedFiles "reported_files": (FileId, SubjectKey) => ();
+    9: pub ReportedFiles "reported_files": (FileId, SubjectKey) => ();
     /// The invitations of each moderator.
-    10: pub(super) InvitationsByModerator "invitations_by_moderator": (UserId, InvitationCode) => ();
+    10: pub InvitationsByModerator "invitations_by_moderator": (UserId, InvitationCode) => ();
     /// The copies of each subject.
-    11: pub(super) Copies "copies": (SubjectKey, Id) => CaseEvidence;
+    11: pub Copies "copies": (SubjectKey, Id) => CaseEvidence;
     /// The copies of each account's content, with their subjects.
-    12: pub(super) CopiesByOwner "copies_by_owner": (UserId, Id) => ReportSubject;
+    12: pub CopiesByOwner "copies_by_owner": (UserId, Id) => ReportSubject;
     /// The barred hashtags with the reasons.
-    13: pub(super) Bars "bars": TagName => BarredHashtag;
+    13: pub Bars "bars": TagName => BarredHashtag;
 }
 
 /// Index entry of an open case.
 #[data]
-pub(super) struct OpenCaseRow {
+pub struct OpenCaseRow {
     /// Its place in the queue.
     pub(super) id: Id,
     /// The files that its subject had at any of the reports.
@@ -63,7 +63,7 @@ pub(super) struct OpenCaseRow {
 
 /// A take-down, as a restoration has to undo it.
 #[data]
-pub(super) struct TakeDownRow {
+pub struct TakeDownRow {
     /// The files that went with the subject.
     pub(super) files: Vec<FileRef>,
     /// Its case among those that are taken down, if it was reported.

@@ -6,7 +6,7 @@ use base::accounts::api::{
     Close, Credentials, FindHolder, FindOwner, FindOwnerError, ForceClose, HandleName,
     InspectAccount, ProfileError, ReadStanding, Standing, UserId,
 };
-use base::outcome::{PARTLY_DONE, poll};
+use base::outcome::{PARTLY_DONE, partly_done, poll};
 use base::page::PageLimit;
 use entity::builtin::prelude::*;
 use social::posts::api::{AuthorId, InspectPosts, PostId, Visibility};

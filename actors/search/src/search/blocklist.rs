@@ -16,7 +16,7 @@ pub struct Blocklist {}
 
 tables! {
     /// Blocked texts in their normal form.
-    1: pub(super) Texts "texts": String => ();
+    1: pub Texts "texts": String => ();
 }
 
 #[actor("search.blocklist", key = BlocklistId, tables(Texts))]

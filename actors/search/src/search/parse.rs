@@ -396,7 +396,7 @@ pub(super) struct Word {
     /// One at least.
     pub runs: Vec<ScriptRun>,
     pub is_prefix: bool,
-    /// What may stand in its place: other spellings and synonyms, also of it and its neighbours together.
+    /// Its alternatives: other spellings and synonyms, also of it and its neighbours together.
     pub alternatives: Vec<Matcher>,
 }
 

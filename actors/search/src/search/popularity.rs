@@ -55,7 +55,6 @@ impl Setting for SampleOneIn {
     const MAX: u64 = 10_000;
 }
 
-/// A search.
 #[data]
 pub struct Searched {
     /// The query in its normal form, at most [`REMEMBERED_CHARS_MAX`] characters.
@@ -150,20 +149,20 @@ pub struct QueryCounter {
 
 tables! {
     /// Queries in their normal form.
-    1: pub(super) Queries "queries": String => Popularity;
+    1: pub Queries "queries": String => Popularity;
     /// The searchers of a suggested query, up to [`SPARE_SEARCHERS_MAX`] more than it needs.
-    2: pub(super) Supporters "supporters": String => SupporterList;
+    2: pub Supporters "supporters": String => SupporterList;
     /// The searchers of a query whom [`MarkSearcher`] has withdrawn.
-    3: pub(super) Withdrawn "withdrawn": String => SupporterList;
+    3: pub Withdrawn "withdrawn": String => SupporterList;
 }
 
 #[data]
-pub(super) struct SupporterList {
+pub struct SupporterList {
     searchers: Vec<u32>,
 }
 
 #[data]
-pub(super) struct Popularity {
+pub struct Popularity {
     score: Time,
     /// Its searchers, until they are enough.
     searchers: Option<Vec<u32>>,

@@ -17,7 +17,7 @@ pub struct Thesaurus {}
 
 tables! {
     /// The sets by their names.
-    1: pub(super) Sets "sets": String => SynonymSet;
+    1: pub Sets "sets": String => SynonymSet;
 }
 
 #[actor("search.thesaurus", key = ThesaurusId, tables(Sets))]

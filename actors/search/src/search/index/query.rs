@@ -105,7 +105,7 @@ pub struct IndexQuery {
     pub after: Option<Place>,
     /// The time from which ages count, if it is fixed by an earlier page.
     pub now: Option<Time>,
-    /// What scores are computed with; those of the index when not given.
+    /// The statistics for scores; those of the index when not given.
     pub statistics: Option<Statistics>,
     /// Most hits.
     pub limit: u32,

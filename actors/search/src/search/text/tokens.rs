@@ -15,7 +15,7 @@ use crate::search::text::hangul::{is_letter, is_syllable, keystrokes};
 /// Longer words and names count by their beginning, in characters.
 const WORD_CHARS_MAX: usize = 64;
 
-/// What the token of an unstemmed word begins with.
+/// The prefix of the token of an unstemmed word.
 pub(in crate::search) const LITERAL_MARK: char = '=';
 
 /// A token that no query has, so that no phrase reaches across it.
@@ -230,7 +230,7 @@ const KANA_MIN: usize = 3;
 /// Digits of a number that may have thousands separators. With four, a year would match a decimal fraction.
 const GROUPED_DIGITS: Range<usize> = 5..16;
 
-/// What a text has besides its own runs: wifi for `Wi-Fi`, tax and return for `TaxReturn`, كتاب for الكتاب. Each comes with
+/// The variants of a text's runs: wifi for `Wi-Fi`, tax and return for `TaxReturn`, كتاب for الكتاب. Each comes with
 /// the numbers of the runs that it stands for.
 pub(in crate::search) fn variants(
     text: &str,
