@@ -305,6 +305,10 @@ impl Warehouse {
     }
 
     #[command(12)]
+    #[expect(
+        clippy::unnecessary_wraps,
+        reason = "the description of its route lists these refusals"
+    )]
     fn report_zone(&mut self, set: ReportZone, cx: &mut Context) -> Result<(), WarehouseError> {
         if cx.get::<Zones>(&()).unwrap_or_default() != set {
             cx.put::<Zones>(&(), &set);

@@ -254,7 +254,7 @@ impl FromStr for Day {
 pub struct LastFile {
     /// Its number, from 1.
     pub number: u32,
-    /// Its `ETag` when it was read: a digest of at most 100 bytes.
+    /// Its `ETag` when it was read, at most 40 characters.
     pub etag: String,
     /// Whether it has ever been full.
     pub is_full: bool,
