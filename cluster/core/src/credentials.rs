@@ -1,14 +1,9 @@
 //! Sealed credentials of the shards: resealing under the current key, and listing those that no key opens.
 
 use data_encoding::HEXLOWER;
-use entity::builtin::prelude::*;
-use entity::route::INVALID_INPUT;
-use entity::{Command, Key, Query};
+use entity::{Command, Key, Never, Query, data};
 
-use crate::meta::MetaKey;
-use crate::meta::api::Describe;
-use crate::operator::Shards;
-use crate::slots::ShardId;
+use crate::slots::{ShardId, Shards};
 
 /// Seals the next rows of a shard under the current key. Replies whether rows are left.
 #[data]
@@ -34,14 +29,6 @@ impl Query for FindLocked {
     const TAG: u16 = 20;
     type Reply = LockedCredentials;
     type Error = Never;
-}
-
-/// Lists the credentials that no sealing key opens. They have to be issued anew, unless the old secret is found.
-#[data(json)]
-pub struct ListLockedCredentials {
-    /// The `next` of the page before.
-    #[schemars(extend("pattern" = "^([0-9a-f]{2}){4,}$"))]
-    pub cursor: Option<String>,
 }
 
 /// Some credentials that no sealing key opens.
@@ -72,31 +59,8 @@ pub struct LockedCredential {
     pub name: String,
 }
 
-#[operation(errors(INVALID_INPUT))]
-async fn list_locked_credentials(
-    request: &ListLockedCredentials,
-    cx: &RequestContext,
-) -> Result<LockedCredentials, Problem> {
-    let start = request.cursor.as_deref().map_or(Some((ShardId(0), Vec::new())), read_cursor);
-    let invalid = || INVALID_INPUT.because("The field \"cursor\" is not the `next` of a page.");
-    let (first, mut from) = start.ok_or_else(invalid)?;
-    let cluster = cx.ask(&MetaKey, &Describe {}).await?.cluster;
-    let shards = (first.0..cluster.shards).map(ShardId);
-    let asked = shards.clone().map(|it| (it, FindLocked { from: std::mem::take(&mut from) }));
-
-    let mut all = LockedCredentials::default();
-    for (shard, Ok(page)) in shards.zip(cx.ask_many(asked).await?) {
-        all.pending_shards.extend(page.pending_shards);
-        if all.credentials.is_empty() && all.next.is_none() {
-            (all.credentials, all.next) = (page.credentials, page.next);
-        } else if !page.credentials.is_empty() || page.next.is_some() {
-            all.next.get_or_insert_with(|| cursor(shard, &[]));
-        }
-    }
-    Ok(all)
-}
-
-pub(crate) fn cursor(shard: ShardId, from: &[u8]) -> String {
+/// The cursor that resumes a listing at a key of a shard.
+pub fn cursor(shard: ShardId, from: &[u8]) -> String {
     HEXLOWER.encode(&[&shard.to_bytes()[..], from].concat())
 }
 

@@ -9,8 +9,7 @@
 use entity::kind::Offset;
 use entity::{Address, Command, Key, Kind, Never, Query, Setting, Time, data, refusals};
 
-use crate::operator::Shards;
-use crate::slots::ShardId;
+use crate::slots::{ShardId, Shards};
 use crate::stream::StreamId;
 
 /// Stream tag of a shard's event log.

@@ -4,7 +4,7 @@
 use entity::{Address, Id, Never, Query, Time, data};
 
 use crate::envelope::DeadLetter;
-use crate::operator::Shards;
+use crate::slots::Shards;
 
 /// Most rows of one table, timers or dead letters in a view.
 pub const PAGE_MAX: usize = 100;

@@ -5,24 +5,12 @@
 //! routes of entities. It accepts only operators.
 #![expect(missing_docs, reason = "rkyv does not document the fields that it generates for an enum")]
 
-use entity::kind::Kind;
 use entity::route::{Method, Of, Route};
 use entity::{Command, Id, Never, Permission, ProblemClass, Query, Time, data, refusals};
 
-use crate::credentials::ListLockedCredentials;
 use crate::events::{ForgetConsumer, ListConsumers, ReadEvents, StorePosition};
 use crate::executor::HandlerFault;
-use crate::slots::ShardId;
-
-/// The kind under which shards are addressed.
-#[derive(Debug)]
-pub enum Shards {}
-
-impl Kind for Shards {
-    const NAME: &'static str = "cluster.shard";
-    const TAG: u16 = 0;
-    type Key = ShardId;
-}
+use crate::slots::{ShardId, Shards};
 
 /// Most dead letters in one answer.
 pub const DEAD_LETTERS_PAGE: usize = 100;
@@ -57,9 +45,6 @@ pub fn routes() -> Vec<Route> {
             .scope(Permission::ALL.auditing_access()),
         Route::command::<Discard>(Method::Delete, letter, shard).scope(cluster),
         Route::command::<Redrive>(Method::Post, redrive, shard).scope(cluster),
-        Route::operation::<ListLockedCredentials>(Method::Get, "/v2/operator/credentials")
-            .item_cursor("id")
-            .scope(cluster.read_only()),
         Route::query::<ListQuarantined>(quarantined, shard).scope(cluster),
         Route::command::<Release>(Method::Delete, entity, shard).scope(cluster.essential()),
         Route::command::<QuarantineEntity>(Method::Put, entity, shard).scope(cluster.essential()),

@@ -16,9 +16,8 @@ use entity::{Data, Key, Kind, Release, Time};
 
 use crate::envelope::{Envelope, Parcel};
 use crate::executor::{Control, LinkIn, Routing};
-use crate::operator::Shards;
 use crate::record::{Record, Write};
-use crate::slots::{Directory, SLOTS, ShardId};
+use crate::slots::{Directory, SLOTS, ShardId, Shards};
 use crate::storage::{self, Class};
 
 /// The end of every message about a lost quorum.

@@ -4,9 +4,6 @@ use std::ops::Range;
 
 use entity::{Address, Key, Kind, data};
 
-use crate::meta::entity::Meta;
-use crate::operator::Shards;
-
 /// A hash partition of the key space. A key's slot never changes, but a slot may move to another shard.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
 pub struct Slot(pub u16);
@@ -125,7 +122,7 @@ impl Directory {
                 let shard = ShardId::from_bytes(&address.key)?;
                 (shard == META || shard.0 < self.count()).then_some(shard)
             }
-            Meta::TAG => Some(META),
+            META_KIND => Some(META),
             _ => Some(self.shard_of(&address.key)),
         }
     }
@@ -134,6 +131,19 @@ impl Directory {
     pub fn range(&self, of: ShardId) -> Range<u16> {
         self.ranges.get(of.0 as usize).cloned().unwrap_or_default()
     }
+}
+
+/// The tag of the [meta entity](crate::meta::Meta), the only entity of the shard [`META`].
+pub(crate) const META_KIND: u16 = 65_535;
+
+/// The kind under which shards are addressed; see [`crate::operator`].
+#[derive(Debug)]
+pub enum Shards {}
+
+impl Kind for Shards {
+    const NAME: &'static str = "cluster.shard";
+    const TAG: u16 = 0;
+    type Key = ShardId;
 }
 
 #[cfg(test)]

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use entity::kind::Offset;
 use entity::{Address, Key, Never, Query, data};
 
-use crate::operator::Shards;
+use crate::slots::Shards;
 
 /// Names a stream.
 #[data(json)]

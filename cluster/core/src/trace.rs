@@ -7,8 +7,7 @@ use std::fmt;
 use entity::kind::Offset;
 use entity::{Address, Key, Kind, Time, data};
 
-use crate::operator::Shards;
-use crate::slots::ShardId;
+use crate::slots::{ShardId, Shards};
 use crate::stream::StreamId;
 
 /// Most spans between the root of a trace and its last one. Ends the traces of entities that wake themselves, and of

@@ -22,22 +22,11 @@ use rustix::process::{getpriority_process, setpriority_process};
 use crate::buffer::{Memtable, newest};
 use crate::fault::{failed, guarded};
 use crate::options::{RUNS_HURRIED, RUNS_MAX, SWEEP_ROWS};
-use crate::shared::{EngineGroup, FjallState, IntactGroup, ShortLivedRows};
+use crate::shared::{EngineGroup, EngineJob, FjallState, IntactGroup, ShortLivedRows};
 use crate::store::{PAUSE, StoredMark, TableWrite, key_of, mark_of_group, mark_of_rows, write};
 
 /// How long the sweep rests while the engine is busy.
 const REST: Duration = Duration::from_millis(20);
-
-/// A background job.
-#[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(crate) enum EngineJob {
-    /// Makes durable what is in memory.
-    Flush,
-    /// Removes all rows of a generation.
-    Sweep(u32),
-    /// Ends the keeper.
-    Stop,
-}
 
 /// A generation that is being removed.
 struct GenerationSweep {

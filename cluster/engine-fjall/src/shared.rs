@@ -1,7 +1,8 @@
 //! Shared state of the engine: read views, short-lived rows, and the applying of changes to them.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::PathBuf;
+use std::fs::File;
+use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
 use std::sync::mpsc::Sender;
 use std::sync::{Arc, MutexGuard, OnceLock, PoisonError, RwLockReadGuard, RwLockWriteGuard};
@@ -13,8 +14,6 @@ use fjall::{Keyspace, Snapshot, UserKey};
 
 use crate::fault::{guarded, unreadable_rows};
 use crate::gaps::EmptyIntervals;
-use crate::keeper::EngineJob;
-use crate::open::suspect;
 use crate::options::{
     Options, RUNS_MAX, RUNS_RISING, SPACE_CHECKED_BYTES, WAITING_HURRIED, WAITING_MAX,
     WAITING_RISING,
@@ -403,4 +402,24 @@ impl FjallState {
             EngineGroup::Damaged { .. } => unreachable!("group {group} was looked at a moment ago"),
         }
     }
+}
+
+/// A background job.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub(crate) enum EngineJob {
+    /// Makes durable what is in memory.
+    Flush,
+    /// Removes all rows of a generation.
+    Sweep(u32),
+    /// Ends the keeper.
+    Stop,
+}
+
+/// A file that is there when fjall gave up.
+pub(crate) const SUSPECT: &str = "suspect";
+
+/// Notes that fjall gave up on a folder, whose tables the next open reads to the end.
+pub(crate) fn suspect(folder: &Path) {
+    // If it cannot be noted, the next open takes the folder as it is, and gives up later again.
+    drop(File::create(folder.join(SUSPECT)));
 }

@@ -2,7 +2,7 @@
 //!
 //! Of fjall only the tables are used: their files, how they are read and how they are merged. Rows come to them in the
 //! order of their keys and durable at once, all of a keyspace or none. fjall's own way leads through a journal, which
-//! is of no use here (see [`crate::open`]), and through memtables, in which every row is searched for its place.
+//! is of no use here (see [`crate::engine`]), and through memtables, in which every row is searched for its place.
 
 use std::ops::Bound;
 use std::ops::Bound::{Excluded, Included, Unbounded};

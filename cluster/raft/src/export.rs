@@ -1,6 +1,5 @@
 //! Export of a shard from any replica, for backups, views and migrations: its rows, and the records behind a position.
 
-use std::collections::VecDeque;
 use std::io;
 use std::sync::Arc;
 
@@ -10,9 +9,8 @@ use cluster::sharing::{self, Residence, ResidenceStage, epoch_and_index, is_shar
 use cluster::slots::ShardId;
 use engine::{EngineError, State};
 use entity::Time;
-use tasks::Shared;
 
-use crate::group::Group;
+use crate::group::{Group, LogSpan};
 use crate::machine::AppliedState;
 use crate::rows::ShardRows;
 use crate::type_config::ApplyVerdict;
@@ -28,17 +26,6 @@ pub struct ShardReplica {
     pub shard: ShardId,
     /// How often the shard had migrated when it came to the group.
     pub epoch: u32,
-}
-
-/// The parts of a shared log that were read last. The readers of all its shards need the same ones.
-#[derive(Default)]
-pub(crate) struct LogSpanCache(Shared<VecDeque<Arc<LogSpan>>>);
-
-/// The records that consecutive entries hold, each with its index.
-struct LogSpan {
-    after: u64,
-    records: Vec<(u64, ShardId, Record)>,
-    end: Position,
 }
 
 impl ShardReplica {

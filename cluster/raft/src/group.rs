@@ -1,15 +1,18 @@
 //! Member of a Raft group: replication, log compaction, leadership, membership changes, read index, quiescence and status.
 
 use std::cmp::Ordering;
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 use std::{fmt, io};
 
 use bytes::Bytes;
+use cluster::backup::Position;
+use cluster::record::Record;
+use cluster::slots::ShardId;
 use cluster::transport::NodeId;
 use engine::{Engine, EngineError, GroupId, State};
-use entity::{Release, Time};
+use entity::Time;
 use futures::FutureExt;
 use openraft::alias::WatchReceiverOf;
 use openraft::async_runtime::WatchReceiver;
@@ -21,23 +24,20 @@ use openraft::metrics::RaftServerMetrics;
 use openraft::raft::linearizable_read::Linearizer;
 use openraft::raft::{AppendEntriesRequest, ClientWriteResult, ReadPolicy};
 use openraft::{ChangeMembers, RaftMetrics, ServerState};
-use tasks::{Moment, NodeContext, Offload};
+use tasks::{Moment, NodeContext, Offload, Shared};
 use tokio::sync::watch;
 use tokio::time::timeout;
 
 use crate::acks::Acks;
 use crate::codec::Malformed;
 use crate::commits::AwaitedCommits;
-use crate::export::LogSpanCache;
 use crate::machine::{AppliedState, ApplyCallback, GroupStateMachine};
-use crate::network::{MemberClient, MemberClients};
+use crate::network::{MemberClient, MemberClients, SnapshotReceiver};
 use crate::peers::Peers;
-use crate::returning::VoteGate;
-use crate::snapshot::SnapshotReceiver;
 use crate::storage::GroupLogStorage;
 use crate::timing::Timing;
 use crate::type_config::{
-    ApplyVerdict, LogId, Member, OpenraftTypes, Proposal, ProposalCallback, Raft, Vote,
+    ApplyVerdict, ClusterRelease, LogId, Member, OpenraftTypes, Proposal, ProposalCallback, Vote,
 };
 use crate::wire::{AppendOutcome, RaftRequest, RaftResponse};
 
@@ -59,8 +59,8 @@ pub struct GroupSetup {
     pub release: ClusterRelease,
 }
 
-/// Returns the release that all nodes of the cluster understand at this moment.
-pub type ClusterRelease = Arc<dyn Fn() -> Release + Send + Sync>;
+/// A handle on one group's replication.
+type Raft = openraft::Raft<OpenraftTypes, GroupStateMachine>;
 
 /// Why a member cannot take part in its group.
 #[derive(Debug)]
@@ -864,4 +864,59 @@ impl Status {
 
 fn ballot(vote: &Vote) -> Ballot {
     (vote.leader_id.term, vote.leader_id.node_id, vote.committed)
+}
+
+/// Restricts the candidates that a member may vote for.
+#[derive(Default)]
+pub(crate) struct VoteGate(pub(crate) Shared<VoteRestriction>);
+
+#[derive(Clone, Copy, Default, PartialEq)]
+pub(crate) enum VoteRestriction {
+    #[default]
+    ForAll,
+    ForNobody,
+    /// Only for candidates whose log reaches at least this entry.
+    From(LogId),
+    /// The member has stopped. Its log may be another member's by now.
+    Stopped,
+}
+
+impl VoteGate {
+    /// Whether the member may vote for one whose log ends there.
+    pub(crate) fn lets(&self, last: Option<LogId>) -> bool {
+        match self.0.with(|it| *it) {
+            VoteRestriction::ForAll => true,
+            VoteRestriction::ForNobody | VoteRestriction::Stopped => false,
+            VoteRestriction::From(shortest) => last >= Some(shortest),
+        }
+    }
+
+    /// Whether the member may stand for election.
+    pub(crate) fn is_open(&self) -> bool {
+        self.0.with(|it| *it == VoteRestriction::ForAll)
+    }
+
+    /// Closes the gate permanently.
+    pub(crate) fn stop(&self) {
+        self.0.with(|it| *it = VoteRestriction::Stopped);
+    }
+
+    /// Runs `change`, unless the member has stopped. It does not stop meanwhile.
+    pub(crate) fn unless_stopped<T>(
+        &self,
+        change: impl FnOnce(&mut VoteRestriction) -> T,
+    ) -> Option<T> {
+        self.0.with(|it| (*it != VoteRestriction::Stopped).then(|| change(it)))
+    }
+}
+
+/// The parts of a shared log that were read last. The readers of all its shards need the same ones.
+#[derive(Default)]
+pub(crate) struct LogSpanCache(pub(crate) Shared<VecDeque<Arc<LogSpan>>>);
+
+/// The records that consecutive entries hold, each with its index.
+pub(crate) struct LogSpan {
+    pub(crate) after: u64,
+    pub(crate) records: Vec<(u64, ShardId, Record)>,
+    pub(crate) end: Position,
 }

@@ -24,7 +24,6 @@ mod returning;
 pub mod rows;
 pub mod scheduler;
 pub mod shared_log;
-pub mod snapshot;
 pub mod stopped;
 pub mod storage;
 pub mod timing;

@@ -19,9 +19,9 @@ use crate::codec::{
     Malformed, finish, get_log_id, get_membership, get_option, number, put_log_id, put_membership,
     put_option,
 };
-use crate::snapshot::SnapshotRows;
 use crate::type_config::{
-    ApplyVerdict, Entry, LogId, Member, Membership, OpenraftTypes, Proposal, Snapshot, SnapshotMeta,
+    ApplyVerdict, Entry, LogId, Member, Membership, OpenraftTypes, Proposal, Snapshot,
+    SnapshotMeta, SnapshotRows,
 };
 use tasks::{NodeContext, Offload};
 

@@ -19,11 +19,11 @@ use std::time::Duration;
 
 use futures::future::join_all;
 use openraft::async_runtime::WatchReceiver;
-use tasks::Shared;
 
-use crate::group::Group;
+use crate::group::{Group, VoteRestriction};
 use crate::network::REPORT_TIMEOUT;
 use crate::type_config::{LeaderId, LogId, Member, Members};
+use crate::wire::RejoinReport;
 
 /// How long a member waits for others before it votes without having heard enough of them. Longer than a node takes to
 /// start again.
@@ -32,34 +32,6 @@ const TIMEOUT: Duration = Duration::from_secs(5);
 /// Poll interval for the reports of other members: before this member may vote, and after.
 const PERIOD: Duration = Duration::from_millis(100);
 const PERIOD_OPEN: Duration = Duration::from_secs(1);
-
-/// Restricts the candidates that a member may vote for.
-#[derive(Default)]
-pub(crate) struct VoteGate(Shared<VoteRestriction>);
-
-#[derive(Clone, Copy, Default, PartialEq)]
-enum VoteRestriction {
-    #[default]
-    ForAll,
-    ForNobody,
-    /// Only for candidates whose log reaches at least this entry.
-    From(LogId),
-    /// The member has stopped. Its log may be another member's by now.
-    Stopped,
-}
-
-/// Another member's report to a restarting member.
-#[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
-pub(crate) struct RejoinReport {
-    /// Whether it leads.
-    pub(crate) leads: bool,
-    /// Whether the group can spare the restarting member, which then has to stop if it has lost any entry.
-    pub(crate) can_miss: bool,
-    /// The last entry that the restarting member had acknowledged, as a leader knows.
-    pub(crate) had: Option<LogId>,
-    /// The end of its own log. If it neither leads nor can be elected, the last entry that it knows to be committed.
-    pub(crate) last: Option<LogId>,
-}
 
 /// Conclusion from all reports about a member.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -72,32 +44,6 @@ enum RejoinVerdict {
     Behind(LogId),
     /// Too few have answered.
     Unknown,
-}
-
-impl VoteGate {
-    /// Whether the member may vote for one whose log ends there.
-    pub(crate) fn lets(&self, last: Option<LogId>) -> bool {
-        match self.0.with(|it| *it) {
-            VoteRestriction::ForAll => true,
-            VoteRestriction::ForNobody | VoteRestriction::Stopped => false,
-            VoteRestriction::From(shortest) => last >= Some(shortest),
-        }
-    }
-
-    /// Whether the member may stand for election.
-    pub(crate) fn is_open(&self) -> bool {
-        self.0.with(|it| *it == VoteRestriction::ForAll)
-    }
-
-    /// Closes the gate permanently.
-    pub(crate) fn stop(&self) {
-        self.0.with(|it| *it = VoteRestriction::Stopped);
-    }
-
-    /// Runs `change`, unless the member has stopped. It does not stop meanwhile.
-    fn unless_stopped<T>(&self, change: impl FnOnce(&mut VoteRestriction) -> T) -> Option<T> {
-        self.0.with(|it| (*it != VoteRestriction::Stopped).then(|| change(it)))
-    }
 }
 
 impl Group {
@@ -299,6 +245,7 @@ mod tests {
     use openraft::LogId as RaftLogId;
 
     use super::*;
+    use crate::group::VoteGate;
 
     fn at(index: u64) -> LogId {
         RaftLogId::new(LeaderId { term: 1, node_id: 1 }, index)

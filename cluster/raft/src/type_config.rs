@@ -1,15 +1,16 @@
 //! Type configuration for openraft: proposals and their results.
 
 use std::fmt;
+use std::sync::Arc;
 
 use bytes::Bytes;
 pub use cluster::meta::Member;
+use entity::Release;
 use openraft::impls::{BoxedErrorSource, EmptyNode, InlineBatch, leader_id_adv};
 use openraft::raft::responder::Responder;
 use openraft::type_config::alias;
 use openraft::{ChangeMembers, EntryPayload, RaftTypeConfig};
 
-use crate::machine::GroupStateMachine;
 use crate::scheduler::RaftAsyncRuntime;
 
 /// Type configuration for openraft.
@@ -37,6 +38,22 @@ pub enum ApplyVerdict {
     /// The fence refused the record: it has no effect.
     Refused,
 }
+
+/// The rows of a snapshot.
+pub enum SnapshotRows {
+    /// In our engine, at one moment.
+    Here(Box<dyn engine::Snapshot>),
+    /// In a generation of our engine that readers do not see yet.
+    Received {
+        /// The generation.
+        install: Box<dyn engine::Install>,
+        /// The detail for its mark.
+        detail: Bytes,
+    },
+}
+
+/// Returns the release that all nodes of the cluster understand at this moment.
+pub type ClusterRelease = Arc<dyn Fn() -> Release + Send + Sync>;
 
 /// Calls back with the outcome of a proposal.
 pub struct ProposalCallback<T>(pub(crate) Box<dyn FnOnce(T) + Send>);
@@ -80,8 +97,6 @@ impl fmt::Display for Proposal {
     }
 }
 
-/// A handle on one group's replication.
-pub(crate) type Raft = openraft::Raft<OpenraftTypes, GroupStateMachine>;
 pub(crate) type LeaderId = leader_id_adv::LeaderId<u64, u64>;
 pub(crate) type Vote = alias::VoteOf<OpenraftTypes>;
 pub(crate) type LogId = alias::LogIdOf<OpenraftTypes>;
@@ -89,4 +104,4 @@ pub(crate) type Entry = alias::EntryOf<OpenraftTypes>;
 pub(crate) type Members = openraft::Membership<u64, EmptyNode>;
 pub(crate) type Membership = alias::StoredMembershipOf<OpenraftTypes>;
 pub(crate) type SnapshotMeta = alias::SnapshotMetaOf<OpenraftTypes>;
-pub(crate) type Snapshot = alias::SnapshotOf<OpenraftTypes, crate::snapshot::SnapshotRows>;
+pub(crate) type Snapshot = alias::SnapshotOf<OpenraftTypes, SnapshotRows>;

@@ -7,7 +7,6 @@ use crate::codec::{
     Malformed, byte, entry, entry_bytes_most, finish, get_bytes, get_flag, get_log_id, get_option,
     get_vote, number, put_bytes, put_entry, put_log_id, put_option, put_sized, put_vote,
 };
-use crate::returning::RejoinReport;
 use crate::type_config::{Entry, LogId, OpenraftTypes, Vote};
 
 type Result<T> = std::result::Result<T, Malformed>;
@@ -74,6 +73,19 @@ const ENTRIES_MAX: u64 = 1 << 16;
 
 /// Most rows of one part of a snapshot that the decoder accepts.
 const ROWS_MAX: u64 = 1 << 20;
+
+/// Another member's report to a restarting member.
+#[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
+pub(crate) struct RejoinReport {
+    /// Whether it leads.
+    pub(crate) leads: bool,
+    /// Whether the group can spare the restarting member, which then has to stop if it has lost any entry.
+    pub(crate) can_miss: bool,
+    /// The last entry that the restarting member had acknowledged, as a leader knows.
+    pub(crate) had: Option<LogId>,
+    /// The end of its own log. If it neither leads nor can be elected, the last entry that it knows to be committed.
+    pub(crate) last: Option<LogId>,
+}
 
 impl RaftRequest {
     /// Appends the encoded request.

@@ -11,9 +11,8 @@ use cluster::executor::{
 };
 use cluster::ledger::Ledger;
 use cluster::meta::ClusterMetadata;
-use cluster::operator::Shards;
 use cluster::request::{Answer, Failure, Request, Trace, Verb};
-use cluster::slots::ShardId;
+use cluster::slots::{ShardId, Shards};
 use cluster::stream::{Lengths, Positions, StreamId};
 use cluster::transport::NodeId;
 use engine::Pressure;

@@ -12,16 +12,11 @@
 //!     count: u64,
 //! }
 //!
-//! #[data]
-//! pub struct Add {
-//!     pub amount: u32,
-//! }
-//!
 //! #[actor("counter", key = String)]
 //! impl Counter {
 //!     #[command(1)]
-//!     fn add(&mut self, add: Add) -> u64 {
-//!         self.count += u64::from(add.amount);
+//!     fn add(&mut self, _: &mut Context, amount: u32) -> u64 {
+//!         self.count += u64::from(amount);
 //!         self.count
 //!     }
 //! }

@@ -27,7 +27,6 @@ mod shard;
 mod spans;
 mod split;
 mod stored;
-mod tracking;
 mod view;
 mod volatile;
 

@@ -33,10 +33,10 @@ use crate::operator::{
     DiscardPendingWork, ListDeadLetters, ListPendingWork, ListQuarantined, ManageEntityError,
     MeasureSlot, Measured, PENDING_PAGE, PendingPage, PendingView, QUARANTINED_PAGE,
     QuarantineEntity, QuarantinedPage, QuarantinedView, ReadState, Redrive, Release, ReleaseError,
-    ReportFault, ShardState, Shards, Tick, TrackMessages,
+    ReportFault, ShardState, Tick, TrackMessages,
 };
 use crate::request::{Failure, Request, Verb};
-use crate::slots::{SLOTS, ShardId};
+use crate::slots::{SLOTS, ShardId, Shards};
 use crate::storage;
 use crate::stream::{
     Lengths, PAGE_BYTES_MAX, PAGE_ITEMS_MAX, POSITIONS_MAX, Positions, ReadStream, StreamId,

@@ -30,9 +30,8 @@ use crate::limits::{
     HANDOVER_BYTES_MAX, SPLIT_BACKLOG_BYTES_MAX, SPLIT_BYTES_PER_SECOND, SPLIT_CLOSING_MAX,
     SPLIT_PAGE_ROWS, SPLIT_STEP_BYTES, SPLIT_WINDOW, SUSPENSION_TTL,
 };
-use crate::operator::Shards;
 use crate::record::Write;
-use crate::slots::{Directory, META, SLOTS, ShardId, Slot};
+use crate::slots::{Directory, META, SLOTS, ShardId, Shards, Slot};
 use crate::storage;
 
 /// Longest pause after a page.

@@ -4,11 +4,10 @@
 use std::collections::BTreeMap;
 
 use entity::application::{BUILTIN, Catalog};
-use entity::{Context, Release, data, handlers, refusals, tables};
+use entity::{Context, data, handlers, refusals, tables};
 
 use super::api::NODES_MAX;
-use super::entity::{Meta, Nodes, is_node};
-use super::roster::ClusterMetadata;
+use super::state::{Meta, Nodes, is_node};
 use crate::transport::NodeId;
 
 type Cx<'a> = Context<'a, Meta>;
@@ -159,22 +158,4 @@ fn common_program(release: u16, cx: &Cx<'_>) -> Result<Catalog, CatalogError> {
         previous = Some((node.name, program));
     }
     previous.map(|it| it.1).ok_or(CatalogError::Builtin)
-}
-
-impl ClusterMetadata {
-    /// The releases of roost and of the application whose layouts are written.
-    pub fn releases(&self) -> Release {
-        self.catalog
-            .as_ref()
-            .map_or(self.release(), |it| self.release().with_application(it.release))
-    }
-
-    /// Checks that a program can serve the data of the cluster, as far as this node knows. The error has the code and
-    /// the reason.
-    pub fn check_program(&self, program: Option<&Catalog>) -> Result<(), String> {
-        if self.cluster.incarnation == 0 && self.catalog.is_none() {
-            return Ok(());
-        }
-        Catalog::check(program, self.catalog.as_ref()).map_err(|it| it.to_string())
-    }
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 use entity::{Context, Id, Time, data, handlers, tables};
 
 use super::api::{BackupError, MetaError};
-use super::entity::{Meta, is_node};
+use super::state::{Meta, is_node};
 use crate::transport::NodeId;
 
 /// Duration of the lease for making a backup, unless it is renewed.

@@ -2,53 +2,35 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use entity::Kind;
 use entity::builtin::prelude::*;
-use entity::limits::SCAN_ROWS_MAX;
 
 use super::api::{
     ADDRESS_BYTES_MAX, Assign, AssignError, Assignment, BeginLife, BlobStores, COPIES_MAX, Cluster,
-    CountLives, Describe, Description, Drain, FOUNDERS_MAX, Finalize, FinalizeError, Found,
-    FoundError, INCARNATIONS_MAX, Join, JoinError, LifeError, Member, MetaError, MetaKey,
-    MoveError, NAME_BYTES_MAX, NODES_MAX, NodeRecord, PinShard, RemoveNode, Resume, ResumeError,
-    Retire, RetireError, SHARDS_MAX, SetBlobStores, SetDrain, SetWeight, TakeIncarnations,
-    WEIGHT_MAX,
+    CountLives, Describe, Description, FOUNDERS_MAX, Finalize, FinalizeError, Found, FoundError,
+    INCARNATIONS_MAX, Join, JoinError, LifeError, Member, MetaError, MetaKey, MoveError,
+    NAME_BYTES_MAX, NODES_MAX, NodeRecord, PinShard, RemoveNode, Resume, ResumeError, Retire,
+    RetireError, SHARDS_MAX, STARTS_KEPT, SetBlobStores, SetDrain, SetWeight, Start,
+    TakeIncarnations, WEIGHT_MAX,
 };
-use super::application::{Catalogs, Programs};
+use super::application::{Catalogs, DescribeApplication, FinalizeApplication, Programs};
 use super::backups::{Backups, Restores};
 use super::groups::{
     GroupCount, GroupsNeeded, Homes, Leaders, Regions, ShardGroupPlacement, groups_for, home,
 };
-use super::roster::ClusterMetadata;
 use super::splits::Splits;
-use super::starts::{STARTS_KEPT, Start};
+use super::state::{Assignments, Drains, Meta, Nodes, all, check_move, is_node};
 use crate::placement::{PlacementCandidate, spread};
 use crate::sharing::{GroupId, is_shared};
-use crate::slots::{META, ShardId};
+use crate::slots::{META, META_KIND, ShardId};
 use crate::transport::NodeId;
 
-/// State of the meta entity. Nodes and assignments are in its tables.
-#[data]
-#[derive(Default)]
-pub struct Meta {
-    /// The cluster-wide state.
-    pub cluster: Cluster,
-    last_node: u32,
-    pub(super) last_life: u32,
-    last_incarnation: u64,
-}
-
 tables! {
-    /// The nodes, by number.
-    1: pub Nodes "nodes": u32 => NodeRecord;
-    /// The assignment of each Raft group, by its number.
-    2: pub Assignments "assignments": u32 => Assignment;
     /// The generation of each node's replica of the meta group, voter or learner, unless it is [`FIRST_LIFE`]. A replica
     /// that gains or loses its vote keeps its member id.
     3: pub Followers "followers": u32 => Member;
     /// The last start of each node, by its number.
     4: pub LastStarts "starts": u32 => Start;
-    /// The nodes that are drained, by number.
-    5: pub Drains "drains": u32 => Drain;
     /// The node of each pinned shard.
     6: pub Pins "pins": u32 => NodeId;
     /// The blob stores, in the row 0.
@@ -60,20 +42,16 @@ tables! {
 /// The generation of the replicas that a cluster is founded with.
 pub const FIRST_LIFE: u32 = 1;
 
-/// Whether the caller is a node. Nodes call as the operator, and no other caller reaches the meta group.
-pub(super) fn is_node(cx: &Context<'_, Meta>) -> bool {
-    *cx.caller() == Caller::Operator
-}
-
-/// All rows of a table, which may be more than one scan reads.
-pub(super) fn all<T: Table<Key = u32>>(cx: &Context<'_, Meta>) -> Vec<(u32, T::Row)> {
-    let (mut rows, mut from) = (Vec::new(), Some(0));
-    while let Some(first) = from {
-        let page = cx.scan::<T>(&first, SCAN_ROWS_MAX);
-        from = page.get(SCAN_ROWS_MAX - 1).and_then(|it| it.0.checked_add(1));
-        rows.extend(page);
-    }
-    rows
+/// The operator's routes for this entity.
+pub fn routes() -> Vec<Route> {
+    let (path, meta) = ("/v2/operator/application", Of::Only("meta"));
+    let finalize = Permission::of("cluster").essential().naming(&["release"]);
+    vec![
+        Route::command::<Finalize>(Method::Put, "/v2/operator/release", meta).scope(finalize),
+        Route::command::<FinalizeApplication>(Method::Put, path, meta).scope(finalize),
+        Route::query::<DescribeApplication>(path, meta)
+            .scope(Permission::of("cluster").read_only()),
+    ]
 }
 
 fn is_sound(node: &NodeRecord) -> bool {
@@ -410,6 +388,8 @@ impl Meta {
     }
 }
 
+const _: () = assert!(Meta::TAG == META_KIND);
+
 impl Meta {
     fn place_all(&mut self, nodes: &[NodeRecord], cx: &mut Context<'_, Self>) {
         let number = |index: usize| u32::try_from(index + 1).expect("a few nodes");
@@ -442,11 +422,6 @@ impl Meta {
         }
         groups
     }
-
-    pub(super) fn life(&mut self) -> u32 {
-        self.last_life += 1;
-        self.last_life
-    }
 }
 
 /// The member id under which a node follows the meta group.
@@ -458,10 +433,6 @@ fn follower(cx: &Context<'_, Meta>, node: u32) -> Option<Member> {
 // Operator commands that move data: weights, drains, removals, pinned shards, and the blob store.
 
 type Cx<'a> = Context<'a, Meta>;
-
-pub(super) fn check_move(cx: &Cx<'_>) -> Result<(), MoveError> {
-    if is_node(cx) { Ok(()) } else { Err(MoveError::Forbidden) }
-}
 
 fn takes_shards(node: u32, record: &NodeRecord, cx: &Cx<'_>) -> bool {
     record.weight > 0 && cx.get::<Drains>(&node).is_none()
@@ -492,22 +463,11 @@ pub(super) fn forget(node: u32, cx: &mut Cx<'_>) {
     }
 }
 
-// Pause of the cluster, for drills: it answers requests, but runs no wake-up, job or function, and sends no alert.
-
-const PAUSED: ProblemClass = ProblemClass { status: 503, code: "cluster_paused" };
-
-/// Pauses or resumes the cluster.
+/// Pauses or resumes the cluster, for drills: it answers requests, but runs no wake-up, job or function, and sends no
+/// alert.
 #[data]
 #[derive(Copy)]
 pub struct SetPause {
     /// Whether schedules and other timers, queues, functions, crawls and the notifications of alerts wait.
     pub is_paused: bool,
-}
-
-impl ClusterMetadata {
-    /// Fails if the cluster is paused. Call it before work that acts on external systems.
-    pub fn check_not_paused(&self) -> Result<(), Problem> {
-        let why = "The cluster is paused. An operator ends that with `roost resume`.";
-        if self.is_paused { Err(PAUSED.because(why)) } else { Ok(()) }
-    }
 }

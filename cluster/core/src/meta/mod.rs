@@ -7,9 +7,9 @@ pub mod entity;
 pub mod groups;
 pub mod roster;
 pub mod splits;
-pub mod starts;
+pub mod state;
 
-pub use api::{Assignment, Cluster, Member, MetaKey, NodeRecord};
-pub use entity::Meta;
+pub use api::{Assignment, Cluster, Member, MetaKey, NodeRecord, Start, Starts};
+pub use entity::routes;
 pub use roster::ClusterMetadata;
-pub use starts::{Start, Starts};
+pub use state::Meta;

@@ -4,8 +4,8 @@ use entity::{Context, Setting, data, handlers, refusals, tables};
 
 use super::api::{Assignment, Member, MetaError, SHARDS_MAX};
 use super::backups::Backups;
-use super::entity::{Assignments, Meta, all, is_node};
 use super::groups::home;
+use super::state::{Assignments, Meta, all, is_node};
 use crate::slots::{Directory, ShardId};
 
 /// Size above which a shard is split, in MiB of rows. 0 splits none for its size.

@@ -208,7 +208,7 @@ fn a_dead_letter_can_be_sent_again_or_thrown_away() {
 fn a_shard_obeys_operators_only() {
     let mut world = World::new(1);
     let id = world.next_id();
-    let mut request = request::<cluster::operator::Shards, _>(
+    let mut request = request::<cluster::slots::Shards, _>(
         &ShardId(0),
         Discard::TAG,
         &Discard { id: Id::MIN },

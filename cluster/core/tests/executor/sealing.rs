@@ -13,6 +13,10 @@ const PASSWORD: &str = "a password that nobody may find";
 /// More than one step takes.
 const SAFES: u64 = 120;
 
+/// Writes the password that the safe has, or else [`PASSWORD`], and replies with it.
+#[data]
+struct Keep {}
+
 #[data]
 #[derive(Default)]
 struct Safe {}
@@ -39,9 +43,8 @@ impl<const TAG: u8> Table for Papers<TAG> {
 
 #[actor("test.safe", key = u64, tables(Papers<1>, Passwords, Papers<3>))]
 impl Safe {
-    /// Writes the password that the safe has, or else [`PASSWORD`], and replies with it.
     #[command(1)]
-    fn keep(&mut self, cx: &mut Context) -> String {
+    fn keep(&mut self, _: Keep, cx: &mut Context) -> String {
         let password = cx.get::<Passwords>(&()).unwrap_or_else(|| PASSWORD.to_owned());
         cx.put::<Passwords>(&(), &password);
         for paper in 0..cx.key() % 40 {

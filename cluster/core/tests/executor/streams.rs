@@ -1,6 +1,6 @@
 //! Streams are read whole and pushed after commit, and changes are reported.
 
-use cluster::operator::Shards;
+use cluster::slots::Shards;
 use cluster::stream::{ChangeMark, Lengths, POSITIONS_MAX, Positions, ReadStream, StreamPage};
 use entity::{Offset, Query};
 

@@ -5,7 +5,7 @@
 //! driver for anything real. In reading order:
 //!
 //! - `identities`: certificates of the nodes
-//! - `network`, `socket`: UDP, and what datagrams suffer
+//! - `network`: UDP, and what datagrams suffer
 //! - `trace`, `word`, `world`: what happens, what nodes say, the nodes themselves
 //! - `stranger`: a QUIC peer that is not a node
 //! - `repeat`: a seed is all that counts
@@ -35,7 +35,6 @@ mod network;
 mod real;
 mod repeat;
 mod silence;
-mod socket;
 mod storm;
 mod stranger;
 mod strangers;

@@ -16,8 +16,7 @@ use tokio::runtime::{Builder, RngSeed};
 use tokio::time::{Instant, sleep};
 
 use super::identities::identity;
-use super::network::{Datagram, Network, Weather};
-use super::socket::Socket;
+use super::network::{Datagram, Network, Socket, Weather};
 use super::trace::Trace;
 use super::word::{Heard, Word};
 use crate::endpoint::{IsMember, Quic, QuicSetup};

@@ -4,9 +4,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use cluster::operator::Shards;
 use cluster::request::{Answer, Failure, Request, Trace, Verb};
-use cluster::slots::ShardId;
+use cluster::slots::{ShardId, Shards};
 use cluster::stream::{ChangeMark, PAGE_ITEMS_MAX, ReadStream, StreamId, StreamPage};
 use cluster::trace::{Cause, is_causes};
 use entity::registry::Outcome;

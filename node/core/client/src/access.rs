@@ -13,8 +13,7 @@ use entity::id::ID_TEXT_CHARS;
 use reqwest::Certificate;
 use serde::{Deserialize, Serialize};
 
-use crate::api::ApiError;
-use crate::transport::{Transport, origin};
+use crate::transport::{ApiError, Transport, origin};
 
 /// The node of a command that has a credential and no address.
 const LOCAL_NODE: &str = "http://127.0.0.1:8080";

@@ -10,7 +10,7 @@ use reqwest::header::CONTENT_TYPE;
 use serde_json::Value;
 use tokio::time::sleep;
 
-use crate::operate::table::escaped;
+pub use crate::transport::ApiError;
 use crate::transport::{self, Transport};
 
 /// Most attempts of one request. With the pauses between them, about half a minute.
@@ -21,9 +21,6 @@ const BACKOFF: Backoff = Backoff::new(Duration::from_millis(50), Duration::from_
 
 /// Longest wait for an answer: above what roost itself allows for a request.
 const ANSWER_MAX: Duration = Duration::from_mins(1);
-
-/// Most characters that an error shows of an answer which is not roost's, such as the page of a proxy.
-const SHOWN_CHARS_MAX: usize = 300;
 
 /// A request that may be sent several times.
 #[derive(Clone, Debug)]
@@ -47,55 +44,8 @@ pub struct Api {
     is_bulk: bool,
 }
 
-/// Why a request failed.
-#[derive(Debug, thiserror::Error)]
-pub enum ApiError {
-    /// The address is invalid.
-    #[error("address_invalid: {to:?} is no address such as https://example.org:8080")]
-    Address {
-        /// The address as given.
-        to: String,
-    },
-    /// The connection fails in a way that no retry can fix, such as an unknown certificate authority.
-    #[error("{code}: {}", escaped(.detail))]
-    Permanent {
-        /// The stable code.
-        code: &'static str,
-        /// The cause, and what to do.
-        detail: String,
-    },
-    /// roost is unreachable or not ready, even after retries.
-    #[error("{what}: {last}.{} Try again to go on", if .last.starts_with("status ") { "" } else { " Is roost running?" })]
-    Unavailable {
-        what: String,
-        /// The failure of the last attempt.
-        last: String,
-    },
-    /// roost refused a request permanently.
-    #[error("{what}: refused with status {status}: {}", shown(.answer))]
-    Refused {
-        what: String,
-        status: u16,
-        /// The body of the answer.
-        answer: String,
-    },
-}
-
 /// The body of a request, with its media type.
 type TypedBody = (&'static str, Bytes);
-
-impl ApiError {
-    /// The error for an unsuccessful response.
-    pub(crate) fn of_answer(what: String, status: u16, body: &[u8]) -> Self {
-        let answer = String::from_utf8_lossy(body).into_owned();
-        // A proxy answers 502, in a form of its own, while its node restarts.
-        if matches!(status, 429 | 503 | 504) || status == 502 && problem(&answer).is_none() {
-            let last = format!("status {status}: {}", shown(&answer).trim_end_matches('.'));
-            return Self::Unavailable { what, last };
-        }
-        Self::Refused { what, status, answer }
-    }
-}
 
 impl From<Transport> for Api {
     fn from(transport: Transport) -> Self {
@@ -184,16 +134,4 @@ pub fn judge(what: String, status: u16, body: &[u8]) -> Result<Value, ApiError> 
     let reply = if body.is_empty() { Some(Value::Null) } else { serde_json::from_slice(body).ok() };
     let reply = reply.filter(|_| (200..300).contains(&status));
     reply.ok_or_else(|| ApiError::of_answer(what, status, body))
-}
-
-/// Code and message of a refusal by roost, escaped for a terminal.
-pub(crate) fn problem(answer: &str) -> Option<String> {
-    let problem: Value = serde_json::from_str(answer).ok()?;
-    let text = format!("{}: {}", problem["code"].as_str()?, problem["detail"].as_str()?);
-    // Errors of SQL and of scripts have several lines.
-    Some(text.lines().map(escaped).collect::<Vec<_>>().join("\n"))
-}
-
-fn shown(answer: &str) -> String {
-    problem(answer).unwrap_or_else(|| escaped(&format!("{answer:.SHOWN_CHARS_MAX$}")))
 }

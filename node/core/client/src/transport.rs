@@ -17,9 +17,10 @@ use reqwest::header::{CONTENT_TYPE, LOCATION};
 use reqwest::redirect::Policy;
 use reqwest::{Certificate, Client, Method, RequestBuilder, Response, StatusCode, Url};
 use rustls::CertificateError;
+use serde_json::Value;
 use tokio::time::timeout;
 
-use crate::api::ApiError;
+use crate::operate::table::escaped;
 
 /// Longest time to connect, with the TLS handshake.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
@@ -234,4 +235,66 @@ fn tls_cause<'a>(error: &'a (dyn Error + 'static)) -> Option<&'a rustls::Error> 
 pub fn causes(error: &dyn Error) -> String {
     let causes = std::iter::successors(Some(error), |it| (*it).source());
     causes.map(ToString::to_string).collect::<Vec<_>>().join(": ")
+}
+
+/// Most characters that an error shows of an answer which is not roost's, such as the page of a proxy.
+const SHOWN_CHARS_MAX: usize = 300;
+
+/// Why a request failed.
+#[derive(Debug, thiserror::Error)]
+pub enum ApiError {
+    /// The address is invalid.
+    #[error("address_invalid: {to:?} is no address such as https://example.org:8080")]
+    Address {
+        /// The address as given.
+        to: String,
+    },
+    /// The connection fails in a way that no retry can fix, such as an unknown certificate authority.
+    #[error("{code}: {}", escaped(.detail))]
+    Permanent {
+        /// The stable code.
+        code: &'static str,
+        /// The cause, and what to do.
+        detail: String,
+    },
+    /// roost is unreachable or not ready, even after retries.
+    #[error("{what}: {last}.{} Try again to go on", if .last.starts_with("status ") { "" } else { " Is roost running?" })]
+    Unavailable {
+        what: String,
+        /// The failure of the last attempt.
+        last: String,
+    },
+    /// roost refused a request permanently.
+    #[error("{what}: refused with status {status}: {}", shown(.answer))]
+    Refused {
+        what: String,
+        status: u16,
+        /// The body of the answer.
+        answer: String,
+    },
+}
+
+impl ApiError {
+    /// The error for an unsuccessful response.
+    pub(crate) fn of_answer(what: String, status: u16, body: &[u8]) -> Self {
+        let answer = String::from_utf8_lossy(body).into_owned();
+        // A proxy answers 502, in a form of its own, while its node restarts.
+        if matches!(status, 429 | 503 | 504) || status == 502 && problem(&answer).is_none() {
+            let last = format!("status {status}: {}", shown(&answer).trim_end_matches('.'));
+            return Self::Unavailable { what, last };
+        }
+        Self::Refused { what, status, answer }
+    }
+}
+
+fn shown(answer: &str) -> String {
+    problem(answer).unwrap_or_else(|| escaped(&format!("{answer:.SHOWN_CHARS_MAX$}")))
+}
+
+/// Code and message of a refusal by roost, escaped for a terminal.
+pub(crate) fn problem(answer: &str) -> Option<String> {
+    let problem: Value = serde_json::from_str(answer).ok()?;
+    let text = format!("{}: {}", problem["code"].as_str()?, problem["detail"].as_str()?);
+    // Errors of SQL and of scripts have several lines.
+    Some(text.lines().map(escaped).collect::<Vec<_>>().join("\n"))
 }

@@ -11,7 +11,7 @@ use bytes::Bytes;
 use cluster::meta::{ClusterMetadata, Meta, MetaKey};
 use cluster::slots::META;
 use entity::route::{Access, Input};
-use entity::{Command, Method, Permission, Problem, ProblemClass, Refusal};
+use entity::{Command, Method, Permission, Problem, ProblemClass};
 use futures::future::BoxFuture;
 use runtime::client::Client;
 use schemars::JsonSchema;

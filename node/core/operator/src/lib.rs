@@ -19,5 +19,6 @@ mod waiting;
 pub use blob_store::BlobReadiness;
 pub use overview::is_serving;
 pub use part::Operator;
+pub use resealing::credentials_route;
 pub use scrape::{disk_metrics, metrics};
 pub use waiting::waiting;

@@ -1,13 +1,18 @@
-//! Resealing: makes each shard that this node leads seal its credentials under the current key, and logs those that no
-//! key opens.
+//! Resealing: makes each shard that this node leads seal its credentials under the current key, and logs and lists those that
+//! no key opens.
 
 use std::future::ready;
 use std::time::Duration;
 
 use bytes::Bytes;
-use cluster::credentials::{FindLocked, LockedCredential, Reseal, read_cursor};
+use cluster::credentials::{
+    FindLocked, LockedCredential, LockedCredentials, Reseal, cursor, read_cursor,
+};
+use cluster::meta::MetaKey;
+use cluster::meta::api::Describe;
 use cluster::slots::ShardId;
-use entity::Problem;
+use entity::builtin::prelude::*;
+use entity::route::INVALID_INPUT;
 use futures::future::join;
 use gateway::part::Mount;
 use runtime::client::Client;
@@ -78,4 +83,43 @@ async fn reseal(client: &Client, shard: ShardId) -> Result<bool, Problem> {
         next = page.next.as_deref().and_then(read_cursor).map(|(_, from)| from);
     }
     Ok(true)
+}
+
+/// The route that lists locked credentials.
+pub fn credentials_route() -> Route {
+    Route::operation::<ListLockedCredentials>(Method::Get, "/v2/operator/credentials")
+        .item_cursor("id")
+        .scope(Permission::of("cluster").read_only())
+}
+
+/// Lists the credentials that no sealing key opens. They have to be issued anew, unless the old secret is found.
+#[json]
+struct ListLockedCredentials {
+    /// The `next` of the page before.
+    #[schemars(extend("pattern" = "^([0-9a-f]{2}){4,}$"))]
+    cursor: Option<String>,
+}
+
+#[operation(errors(INVALID_INPUT))]
+async fn list_locked_credentials(
+    request: &ListLockedCredentials,
+    cx: &RequestContext,
+) -> Result<LockedCredentials, Problem> {
+    let start = request.cursor.as_deref().map_or(Some((ShardId(0), Vec::new())), read_cursor);
+    let invalid = || INVALID_INPUT.because("The field \"cursor\" is not the `next` of a page.");
+    let (first, mut from) = start.ok_or_else(invalid)?;
+    let cluster = cx.ask(&MetaKey, &Describe {}).await?.cluster;
+    let shards = (first.0..cluster.shards).map(ShardId);
+    let asked = shards.clone().map(|it| (it, FindLocked { from: std::mem::take(&mut from) }));
+
+    let mut all = LockedCredentials::default();
+    for (shard, Ok(page)) in shards.zip(cx.ask_many(asked).await?) {
+        all.pending_shards.extend(page.pending_shards);
+        if all.credentials.is_empty() && all.next.is_none() {
+            (all.credentials, all.next) = (page.credentials, page.next);
+        } else if !page.credentials.is_empty() || page.next.is_some() {
+            all.next.get_or_insert_with(|| cursor(shard, &[]));
+        }
+    }
+    Ok(all)
 }

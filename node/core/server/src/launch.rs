@@ -39,21 +39,23 @@ use entity::sealing::Sealer;
 use entity::service::try_registry;
 use entity::setting::{SettingType, Settings};
 use entity::{Release, Service};
+use fdb::port::Database;
+use fdb::{Fdb, RegisterError};
 use futures::future::join;
 use gateway::certificates::HostCertificates;
 use gateway::job_runner::Pool;
+use gateway::limiter::SAFE_RULES;
 use gateway::part::{Configured, OpenError};
 use gateway::plugin::{CompositionError, Contents, check_unique};
-use gateway::safety::{SAFETY, Safety};
+use gateway::safety::{SAFETY, Safety, is_local};
 use gateway::site::{SITE, Site};
 use gateway::{CommandBatcher, ConnectionTracker, Gateway, Opened, Ports, Setup};
 use quic::identity::IdentityError;
 use raft::timing::Timing;
 use runtime::client::Client;
+use tokio::runtime::Builder;
 use tokio::time::sleep;
 use wal::disk::{DiskFolder, RESERVE_BYTES};
-
-use crate::{defaults, ledger};
 
 /// Poll interval for readiness.
 const READY_PERIOD: Duration = Duration::from_millis(50);
@@ -143,7 +145,7 @@ impl ServingNode {
         let JoinedNode { running, number, founding, is_founded_safe, lock } =
             join_cluster(config, secret, registry, begin, &restorer)?;
         // A node that joins learns only from its cluster which defaults apply.
-        let safe = defaults::safe(config, &program, is_founded_safe)?;
+        let safe = safe_defaults(config, &program, is_founded_safe)?;
         if let Some(safe) = &safe {
             (_, parts) = program.configure(safe)?;
         }
@@ -271,7 +273,7 @@ fn join_cluster(
     begin: StartMode<'_>,
     restorer: &Restorer<'_>,
 ) -> Result<JoinedNode, LaunchError> {
-    let database = ledger::database(config)?;
+    let database = ledger_database(config)?;
     let authority = Arc::new(secret.authority(&config.cluster)?);
     let (socket, name) = (bind(config)?, name(config)?);
     let mut stamp = DataDirIdentity::check(&config.data, &config.cluster, &name, world::disk())?;
@@ -297,7 +299,7 @@ fn join_cluster(
     let (founding, is_founded_safe) = (stamp.founding.clone(), stamp.is_founded_safe);
     restorer.check(founding.as_ref()).map_err(MeetingError::Restore)?;
     registry.settings.sealer = sealer(config, secret)?;
-    let fdb = database.map(|it| ledger::register(it, config, &stamp)).transpose()?;
+    let fdb = database.map(|it| register_ledger(it, config, &stamp)).transpose()?;
     let me = PeerStatus { foundationdb: stamp.foundationdb.clone(), is_founded_safe, ..me };
     let reception = JoinHandler::new(me.clone(), founding.clone());
     let (addresses, answer) = (reception.addresses(), reception.answer());
@@ -566,7 +568,10 @@ impl Program {
 
 /// The service that operators have on every node.
 fn operators() -> Service {
-    let routes = cluster::operator::routes().into_iter().chain(cluster::meta::api::routes());
+    let routes = cluster::operator::routes()
+        .into_iter()
+        .chain([operator::credentials_route()])
+        .chain(cluster::meta::routes());
     let service = Service::new("operator").entity::<Meta>().entity::<Probe>();
     let service = service.setting::<EventsKeptHours>().setting::<EventsKeptMib>();
     let service =
@@ -599,4 +604,98 @@ pub(crate) fn apply(
         (setting.set)(settings, *value).map_err(range)?;
     }
     Ok(())
+}
+
+// Safe defaults: the settings that a cluster has unless they are overridden, or it was founded before they existed.
+
+/// The configuration with the safe defaults, if they apply. `is_founded_safe` is what the data folder says.
+pub(crate) fn safe_defaults(
+    config: &Config,
+    program: &Program,
+    is_founded_safe: bool,
+) -> Result<Option<Config>, SettingError> {
+    if !Safety::read(config)?.defaults.unwrap_or(is_founded_safe && program.is_production) {
+        return Ok(None);
+    }
+
+    let mut defaults =
+        vec![(SAFETY.name, "plain_networks", ""), ("backup", "target", backup::LOCAL)];
+    defaults.extend(backup::HAS_ENCRYPTION.then_some(("backup", "encrypt_with_secret", "true")));
+    let mut safe = config.clone();
+    // Other applications have no invitations, and may have routes of their own at the paths of these rules.
+    if program.application.is_none() {
+        defaults.extend((!is_local(config)).then_some((SITE.name, "registration", "invitation")));
+        for name in SAFE_RULES {
+            safe = safe.with_table(gateway::LIMITS.name, &format!("name = {name:?}"));
+        }
+    }
+    for (section, name, value) in defaults {
+        safe.tables.entry(section.to_owned()).or_default().entry(name).or_insert(value.into());
+    }
+    Ok(Some(safe))
+}
+
+// `FoundationDB` as the ledger of a node, by its settings.
+
+#[cfg(feature = "foundationdb")]
+fn open_database(cluster_file: &Path) -> Result<Arc<dyn Database>, String> {
+    fdb_client::open(cluster_file)
+}
+
+#[cfg(not(feature = "foundationdb"))]
+fn open_database(_: &Path) -> Result<Arc<dyn Database>, String> {
+    Err("ledger_not_built: this program was built without FoundationDB. Install libclang, and build it with \
+         `cargo build --release --features foundationdb`."
+        .to_owned())
+}
+
+/// Loads the client library and reads the cluster file, if the settings name one.
+pub(crate) fn ledger_database(config: &Config) -> Result<Option<Arc<dyn Database>>, LaunchError> {
+    config.foundationdb.as_deref().map(open_database).transpose().map_err(LaunchError::Ledger)
+}
+
+/// Checks that the prefix is that of the stamp's cluster. A node that has served before starts even while the database
+/// is unreachable: each claim checks it again.
+pub(crate) fn register_ledger(
+    database: Arc<dyn Database>,
+    config: &Config,
+    stamp: &DataDirIdentity,
+) -> Result<Fdb, LaunchError> {
+    let cluster = (stamp.foundationdb.as_deref().unwrap_or_default(), config.cluster.as_str());
+    let cache_bytes = usize::try_from(config.memory_shares().rows_mib << 20).unwrap_or(usize::MAX);
+    let fdb = Fdb::new(database, &config.ledger_prefix, cluster, cache_bytes);
+    let runtime = Builder::new_current_thread().enable_time().build();
+    let runtime = runtime.map_err(|error| LaunchError::Io("a runtime".to_owned(), error))?;
+    let has_served = stamp.starts.heard > 0;
+    match runtime.block_on(fdb.register(stamp.founding.is_some() && !has_served)) {
+        Ok(()) => Ok(fdb),
+        Err(RegisterError::Unavailable(_)) if has_served => Ok(fdb),
+        Err(error) => Err(LaunchError::Ledger(error.to_string())),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn older_clusters_and_those_of_developers_keep_their_settings_unless_told() {
+        // Founded with safe defaults, started by an operator, the setting.
+        for (is_founded_safe, is_production, setting, expected) in [
+            (true, true, "", true),
+            (false, true, "", false),
+            (true, false, "", false),
+            (false, true, "true", true),
+            (true, true, "false", false),
+        ] {
+            let program = Program::new(None, Vec::new(), Contents::default()).unwrap();
+            let program = Program { is_production, ..program };
+            let config = Config::default().with("safety", "defaults", setting);
+            let safe =
+                safe_defaults(&config.with("backup", "target", ""), &program, is_founded_safe)
+                    .unwrap();
+            assert_eq!(safe.is_some(), expected, "{is_founded_safe} {is_production} {setting}");
+            assert!(safe.is_none_or(|it| it.tables["backup"]["target"] == "".into()));
+        }
+    }
 }

@@ -2,5 +2,6 @@
 
 mod bench;
 mod client;
+mod outbound;
 mod proxy;
 mod s3;

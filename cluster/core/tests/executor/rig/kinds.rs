@@ -1,41 +1,46 @@
 //! Entities that misbehave in every way a handler can.
+#![allow(
+    unreachable_pub,
+    unnameable_types,
+    reason = "requests are public, so their actors are too"
+)]
 
 use entity::builtin::prelude::*;
 
 #[data]
 #[derive(Ord, PartialOrd)]
-pub(crate) struct Name(pub(crate) String);
+pub struct Name(pub String);
 entity::key! { Name(String) }
 
 /// A sum, with counters of its history.
 #[data]
 #[derive(Default)]
-pub(crate) struct Tally {
+pub struct Tally {
     /// The sum of all that was added.
-    pub(crate) count: u64,
+    pub count: u64,
     /// Refusals that came back.
-    pub(crate) refusals: u64,
+    pub refusals: u64,
     /// Padding that makes the head large.
-    pub(crate) ballast: Vec<u8>,
+    pub ballast: Vec<u8>,
 }
 
 tables! {
     /// What was added, by how much.
-    1: pub(crate) Added "added": u64 => u64;
+    1: pub Added "added": u64 => u64;
     /// Rows of any size.
-    3: pub(crate) Texts "texts": String => String;
+    3: pub Texts "texts": String => String;
     /// Rows whose keys are validated.
-    4: pub(crate) Words "words": Word => ();
+    4: pub Words "words": Word => ();
 }
 
 streams! {
     /// The last ten additions, as a stream.
-    2: pub(crate) Log "log": [u64; 10];
+    2: pub Log "log": [u64; 10];
 }
 
 refusals! {
     /// Why a number is refused.
-    pub(crate) AddError {
+    pub AddError {
         Odd { n: u64 } => 422 "odd" "{n} is odd; take an even number.",
     }
 }
@@ -99,7 +104,9 @@ impl Tally {
     ) {
         let add = Add { n };
         if wants_refusal {
-            others.iter().for_each(|other| cx.send_or(other, &add, &Refused));
+            for other in &others {
+                cx.send_or(other, &add, &Refused);
+            }
         } else {
             cx.send_many(others, &add);
         }
@@ -193,7 +200,7 @@ impl Tally {
 
 /// Does what a handler must not.
 #[data]
-pub(crate) enum Misbehave {
+pub enum Misbehave {
     /// Writes, then panics.
     Panic,
     /// Writes a row above the limit.
@@ -222,7 +229,7 @@ pub(crate) enum Misbehave {
 
 /// A text that is not empty.
 #[derive(Clone, Debug, Eq, Ord, PartialEq, PartialOrd)]
-pub(crate) struct Word(String);
+pub struct Word(String);
 
 impl entity::Key for Word {
     fn encode(&self, to: &mut Vec<u8>) {
@@ -236,58 +243,58 @@ impl entity::Key for Word {
 
 /// Tells a note (an ephemeral entity) of the count.
 #[data]
-pub(crate) struct Note;
+pub struct Note;
 
 /// A message was refused.
 #[data]
-pub(crate) struct Refused;
+pub struct Refused;
 
 event! { Announced "test.announced" }
 
 /// A tally has announced something.
 #[data]
-pub(crate) struct Announced {
+pub struct Announced {
     /// The publisher.
-    pub(crate) by: Name,
+    pub by: Name,
     /// Counts the events of one command from 0.
-    pub(crate) n: u64,
+    pub n: u64,
 }
 
 /// The tally that adds 2 for the first event of each command.
-pub(crate) fn listener(event: &Announced) -> Vec<(Name, Add)> {
+pub fn listener(event: &Announced) -> Vec<(Name, Add)> {
     let is_first = event.n == 0;
     is_first.then(|| (Name("listener".into()), Add { n: 2 })).into_iter().collect()
 }
 
 /// Asks for the count, how many rows there are, and how often something came back.
 #[data]
-pub(crate) struct Look;
+pub struct Look;
 
 /// The reply to [`Look`].
 #[data]
 #[derive(Default)]
-pub(crate) struct Looks {
+pub struct Looks {
     /// The sum.
-    pub(crate) count: u64,
+    pub count: u64,
     /// Rows of [`Added`].
-    pub(crate) rows: u64,
+    pub rows: u64,
     /// Refusals that came back.
-    pub(crate) refusals: u64,
+    pub refusals: u64,
 }
 
 /// Asks for the log.
 #[data]
-pub(crate) struct LogOf;
+pub struct LogOf;
 
 /// Offsets and items, oldest first.
 #[data]
-pub(crate) struct Logged(pub(crate) Vec<(u64, u64)>);
+pub struct Logged(pub Vec<(u64, u64)>);
 
 /// An ephemeral note of the last number that it was told.
 #[data]
 #[derive(Default)]
-pub(crate) struct Sheet {
-    pub(crate) n: u64,
+pub struct Sheet {
+    pub n: u64,
 }
 
 #[actor("test.note", key = Name, id = 2, ephemeral, tables(Added))]
@@ -310,12 +317,12 @@ impl Sheet {
 
 /// Asks for the number, and how many were remembered.
 #[data]
-pub(crate) struct Recall;
+pub struct Recall;
 
 /// The reply to [`Recall`].
 #[data]
-pub(crate) struct Recalled(pub(crate) u64, pub(crate) u64);
+pub struct Recalled(pub u64, pub u64);
 
 /// Looks up the rows of all numbers below this one, one by one, and counts them.
 #[data]
-pub(crate) struct CountRows(pub(crate) u64);
+pub struct CountRows(pub u64);

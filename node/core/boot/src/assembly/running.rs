@@ -88,7 +88,9 @@ impl AssembledNode {
     /// Opens a node's storage, and starts it. Call it outside any runtime. After an error nothing is left running.
     pub fn start(plan: AssemblyConfig) -> Result<Self, StartError> {
         DataDirIdentity::check(&plan.folder, &plan.cluster, &plan.name, world::disk())?;
-        let watchdog = Arc::new(Watchdog::start(&plan)?);
+        let (registry, on_failure) = (Arc::clone(&plan.registry), Arc::clone(&plan.on_failure));
+        let watchdog =
+            Arc::new(Watchdog::start(&plan.folder, registry, move |why| on_failure(why))?);
         let engine = engine_fjall::Options { turn: plan.node.0, ..plan.engine };
         let engine: Arc<dyn Engine> = Arc::new(open_rows(&plan.folder.join("rows"), engine)?);
         let log = (plan.log)(&plan.folder.join("log"))?;

@@ -16,8 +16,9 @@ use runtime::meta::{self, MetaError};
 use runtime::router::Router;
 
 use super::join_handler::{JoinHandler, locate};
-use super::old_peers;
-use super::presence::{DiscoveryResponse, ReturnError, join_through, record, refusal_by_peers};
+use super::presence::{
+    DiscoveryResponse, ReturnError, join_through, record, refusal_by_peers, watch_old_peers,
+};
 use crate::assembly::{DataDirIdentity, Founder};
 
 /// Retry interval for requests to the meta group.
@@ -54,7 +55,7 @@ pub async fn announce(router: Router, mut said: NodeRegistration) -> String {
     tokio::select! {
         biased;
         why = incompatible(&router, catalog.as_ref()) => why,
-        error = old_peers::watch(&router, &quic, addresses) => error.to_string(),
+        error = watch_old_peers(&router, &quic, addresses) => error.to_string(),
         why = register_program(&router, number, catalog.as_ref()) => why,
         refusal = keep_record(&router, &mut said) => refusal,
         Some(refusal) = check_start(&router, &quic, &reception, &stamp, number) => refused(&mut said, refusal).to_string(),

@@ -19,10 +19,9 @@ use tasks::{ClockDrift, NodeContext};
 use tokio::runtime::Builder;
 use tokio::time::timeout;
 
-use super::old_peers;
 use super::presence::{
-    BootstrapStage, DiscoveryRequest, DiscoveryResponse, PeerStatus, ReturnError, come_back,
-    decode, disk_id, encode,
+    BootstrapStage, DiscoveryRequest, DiscoveryResponse, PeerStatus, ReturnError, check_old_peers,
+    come_back, decode, disk_id, encode,
 };
 use crate::assembly::{
     DataDirIdentity, Founder, FoundingParameters, StampError, renew_certificates,
@@ -263,7 +262,7 @@ async fn ask_until_clear(
     let (mut reported, mut at) = (String::new(), context.now());
     loop {
         let said = join_all(me.peers.iter().map(|peer| who(quic, peer))).await;
-        old_peers::check(said.iter().flat_map(|it| &it.1), Release::OLDEST)?;
+        check_old_peers(said.iter().flat_map(|it| &it.1), Release::OLDEST)?;
         let why = match decide(me, &said) {
             BootstrapDecision::Begin { number, founding } => {
                 // The first founder's disk id is random, so no other cluster has it.

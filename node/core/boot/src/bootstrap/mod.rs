@@ -3,7 +3,6 @@
 mod announce;
 mod discovery;
 mod join_handler;
-mod old_peers;
 mod presence;
 
 pub use announce::{NodeRegistration, announce};

@@ -15,6 +15,7 @@ use std::time::Duration;
 use cluster::executor::{FaultCause, HandlerFault, HandlerRun, Monitor};
 use cluster::operator::ReportFault;
 use entity::kind::APPLICATION_TAGS;
+use entity::registry::Registry;
 use entity::{Data, Release};
 use runtime::client::Client;
 use tasks::Shared;
@@ -23,7 +24,6 @@ use super::note::{
     self, FaultProgress, FaultRecord, FaultSlot, PROGRESS_OFFSET, RECORD_BYTES, ThreadNote,
 };
 use super::signals;
-use crate::assembly::AssemblyConfig;
 
 /// The service that receives the [`HandlerFault`] of another node.
 const SERVICE: &str = "handler-fault";
@@ -47,10 +47,13 @@ pub(crate) struct Watchdog {
 }
 
 impl Watchdog {
-    /// Reads and logs the faults of earlier processes, and begins to watch. A hang goes to [`AssemblyConfig::on_failure`].
-    pub(crate) fn start(plan: &AssemblyConfig) -> io::Result<Self> {
-        let (registry, on_failure) = (Arc::clone(&plan.registry), Arc::clone(&plan.on_failure));
-        let FaultFile { file, unreported, disabling, free } = FaultFile::open(&plan.folder)?;
+    /// Reads and logs the faults of earlier processes, and begins to watch. A hang goes to `on_failure`.
+    pub(crate) fn start(
+        folder: &Path,
+        registry: Arc<Registry>,
+        on_failure: impl FnOnce(&str) + Send + 'static,
+    ) -> io::Result<Self> {
+        let FaultFile { file, unreported, disabling, free } = FaultFile::open(folder)?;
         for fault in unreported.values() {
             let Some((kind, key, command)) = fault.names(&registry) else { continue };
             let cause = fault.cause.to_string();

@@ -1,23 +1,28 @@
 //! The test entity: a sum, with any amount of filler bytes.
+#![allow(
+    unreachable_pub,
+    unnameable_types,
+    reason = "requests are public, so their actors are too"
+)]
 
 use entity::builtin::prelude::*;
 
 /// A sum.
 #[data]
 #[derive(Default)]
-pub(crate) struct Tally {
+pub struct Tally {
     sum: u64,
     rows: u64,
 }
 
 tables! {
     /// The filler bytes of additions, by their number.
-    1: pub(crate) Fillers "fillers": u64 => Filler;
+    1: pub Fillers "fillers": u64 => Filler;
 }
 
 /// What came with an addition.
 #[data]
-pub(crate) struct Filler {
+pub struct Filler {
     bytes: Vec<u8>,
 }
 

@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 
 use super::options::{ClientOptions, OperateError, print};
 use super::table::{Table, escaped, or_dash};
-use crate::api::ApiError;
+use crate::transport::ApiError;
 
 /// The verbs of `roost entities` that take any kind.
 #[derive(Clone, Debug, Subcommand)]

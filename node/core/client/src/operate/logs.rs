@@ -13,7 +13,7 @@ use tokio::time::sleep;
 
 use super::options::{ClientOptions, OperateError, read};
 use super::table::escaped;
-use crate::api::ApiError;
+use crate::transport::ApiError;
 
 /// Poll interval while following, when no new lines have arrived.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);

@@ -19,7 +19,8 @@ use tokio::time::sleep;
 use crate::access::{
     AccessError, ClusterAccess, LoginRole, account_token_file, may_exist, read_token,
 };
-use crate::api::{Api, ApiError, Call, problem};
+use crate::api::{Api, Call};
+use crate::transport::{ApiError, problem};
 
 /// The page that every message about a lost quorum names.
 const DISASTERS: &str = "docs/disasters.md";

@@ -1,16 +1,18 @@
 //! Workers: each runs the jobs of one queue, as an async function of a job and its handle.
 
-use std::fmt;
 use std::future::Future;
 use std::pin::Pin;
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 use std::time::Duration;
+use std::{fmt, io};
 
 use base::jobs::api::{
     CHECKPOINT_BYTES_MAX, JobId, Lease, Progress, QueueId, QueueSettings, TakenJob,
 };
 use runtime::client::Client;
+use runtime::costs::Class;
 use serde_json::Error;
+use tasks::{Offload, Priority};
 
 use crate::job_runner::partition::PartitionState;
 
@@ -156,4 +158,31 @@ impl fmt::Debug for JobHandle {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("JobHandle").field("lease", &self.lease).finish_non_exhaustive()
     }
+}
+
+// Low-priority threads for the computations of bulk jobs.
+//
+// The rest of such a job keeps the normal priority: it starts disk threads and connections that requests share, and
+// those would inherit the lower one.
+
+/// Most computations of a process at once. Bounds their memory.
+const THREADS_MAX: usize = 4;
+
+static THREADS: LazyLock<Offload> =
+    LazyLock::new(|| Offload::pool("bulk", THREADS_MAX, Priority::Bulk));
+
+/// Runs a computation at [`Priority::Bulk`], and records its wait for a thread. Processes that it starts inherit the
+/// priority. Fails if the work panics.
+pub async fn run_bulk<T: Send + 'static>(
+    client: &Client,
+    work: impl FnOnce() -> T + Send + 'static,
+) -> io::Result<T> {
+    let context = client.router().peers().context().clone();
+    let (costs, queued_at) = (Arc::clone(client.node().costs()), context.now());
+    let timed = move || {
+        let now = context.now();
+        costs.note_wait(now, Class::Bulk, now - queued_at);
+        work()
+    };
+    THREADS.run(timed).await
 }

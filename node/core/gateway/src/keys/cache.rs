@@ -2,6 +2,7 @@
 //! locally; others go through the read cache.
 
 use std::collections::BTreeMap;
+use std::fmt::Debug;
 use std::fs::{self, File};
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
@@ -17,12 +18,12 @@ use base::api_keys::api::{
 use cluster::stream::StreamId;
 use entity::digest::sha256;
 use entity::{Data, Id, Problem, Refusal, Release, Stream, Time};
+use futures::future::BoxFuture;
 use runtime::client::{Client, address};
 use tasks::{Offload, Shared};
 use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 
-use super::OldKeys;
 use crate::changes::{Loaded, on_change};
 use crate::problem::{NOT_READY, TOKEN_EXPIRED, TOKEN_INVALID};
 
@@ -282,4 +283,18 @@ fn replace(path: &Path, all: &ScopedKeys) -> io::Result<()> {
         return boot::file::replace(path, &bytes);
     }
     File::open(path.parent().expect("it is in the data folder"))?.sync_all()
+}
+
+// The keys that stores and the warehouse have made. Those services hold them until a migration moves them into the keyring.
+
+/// Access to those keys, for a gateway that knows neither service.
+pub trait OldKeys: Debug + Send + Sync {
+    /// The key of a secret, whether it was moved or not.
+    fn find<'a>(&'a self, secret: &'a str) -> BoxFuture<'a, Result<Option<ApiKey>, Problem>>;
+
+    /// The first keys from an id on that the services still hold.
+    fn list(&self, from: Id, count: usize) -> BoxFuture<'_, Result<Vec<ApiKey>, Problem>>;
+
+    /// Removes a key from the service that holds it, and yields it.
+    fn remove(&self, id: Id) -> BoxFuture<'_, Result<Option<ApiKey>, Problem>>;
 }

@@ -1,8 +1,6 @@
 //! The node's side of scoped API keys: verification, scopes and routes. The keyring itself is an entity.
 
-mod account_keys;
 mod cache;
-mod migration;
 mod routes;
 mod scopes;
 
@@ -10,8 +8,7 @@ pub use base::api_keys::api::{
     API_KEY_HEADER, API_SCOPE, ApiKey, ApiKeyError, CAPTURE_SCOPE, find_api_key, is_copied, is_key,
     key_id,
 };
-pub use cache::KeyCache;
-pub use migration::OldKeys;
+pub use cache::{KeyCache, OldKeys};
 pub use routes::Keys;
 pub(crate) use scopes::{ScopeDeclarations, check_key};
 pub use scopes::{ScopeForm, scope_missing};

@@ -1,19 +1,23 @@
 //! Permissions that services and parts declare for their routes, and the known scopes.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
 use std::sync::Arc;
 
+use axum::http::HeaderMap;
 use entity::permission::ALL;
-use entity::{Permission, Problem};
+use entity::{Caller, Permission, Problem};
+use futures::future::BoxFuture;
 use serde_json::{Value, json};
+use tokio::time::timeout_at;
 
 use super::ApiKey;
-use super::account_keys::AccountKeys;
-use crate::admission::Target;
+use crate::Gateway;
+use crate::admission::{Credentials, Entry, Target};
 use crate::endpoint::Endpoint;
 use crate::openapi::{Description, add_problems};
 use crate::part::Mount;
-use crate::problem::{SCOPE_MISSING, TOKEN_EXPIRED, TOKEN_INVALID};
+use crate::problem::{SCOPE_MISSING, TOKEN_EXPIRED, TOKEN_INVALID, late};
 
 /// Scopes with parameters, which a part interprets.
 #[derive(Clone, Copy, Debug)]
@@ -142,4 +146,56 @@ pub fn scope_missing(permission: &Permission) -> Problem {
     let readers = permission.readers.iter().map(|it| format!(", or `{it}` to read"));
     let or: String = or.into_iter().chain(readers.take(1)).collect();
     SCOPE_MISSING.because(format!("This request needs a key with the scope `{scope}`{or}."))
+}
+
+// Keys that a part verifies, and that stand for an account on some routes of services.
+//
+// Only requests to routes come here. The client chooses the path of a request to a claim, so admission cannot go by paths.
+
+type KeyVerifyFuture = BoxFuture<'static, Result<Caller, Problem>>;
+
+type KeyVerifyFn = dyn Fn(&str, Target<'_>) -> Option<KeyVerifyFuture> + Send + Sync;
+
+/// The verifier of one part.
+pub(crate) struct AccountKeys(Box<KeyVerifyFn>);
+
+impl Mount<'_> {
+    /// Accepts the part's own keys as bearer tokens. `verify` returns `None` for other tokens, and for routes that the
+    /// key does not allow.
+    pub fn account_keys(
+        &mut self,
+        verify: impl Fn(&str, Target<'_>) -> Option<KeyVerifyFuture> + Send + Sync + 'static,
+    ) {
+        self.declarations.account_keys.push(AccountKeys(Box::new(verify)));
+    }
+}
+
+impl Gateway {
+    /// Finds the caller of a request to a route, and checks its access.
+    pub(crate) async fn authorize_route(
+        &self,
+        entry: Entry<'_>,
+        headers: &HeaderMap,
+    ) -> Result<Caller, Problem> {
+        if let Some(user) = &entry.visitor.acts_for {
+            return Box::pin(self.delegator(entry, user)).await;
+        }
+        let token = entry.visitor.token.as_deref().unwrap_or_default();
+        let verifying =
+            self.declarations().account_keys.iter().find_map(|it| it.0(token, entry.target));
+        let credentials = match verifying {
+            Some(verifying) => {
+                let caller = timeout_at(entry.arrival.deadline, verifying).await;
+                Credentials::Key(token, caller.unwrap_or_else(|_| Err(late()))?)
+            }
+            None => Credentials::Headers(headers),
+        };
+        Ok(self.authorize(entry, credentials).await?.0)
+    }
+}
+
+impl fmt::Debug for AccountKeys {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("AccountKeys(..)")
+    }
 }

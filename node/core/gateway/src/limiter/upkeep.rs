@@ -5,13 +5,11 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use base::limits::api::{
-    BookId, Counter, ListRules, Report, RuleBook, RuleList, Settle, Settled, Tally,
-};
+use base::limits::api::{BookId, Counter, ListRules, Report, RuleList, Settle, Settled, Tally};
 use cluster::request::Answer;
 use entity::operation::Request;
 use entity::registry::Outcome;
-use entity::{Address, Caller, Command, Data, Key, Kind, Query, Release, Time};
+use entity::{Address, Caller, Command, Data, Key, Kind, Release, Time};
 use futures::stream::iter;
 use futures::{FutureExt, StreamExt};
 use tokio::time::timeout;
@@ -101,13 +99,11 @@ pub(super) async fn learn_rules(limiter: Limiter) {
 
 /// Reloads the rules of operators. On failure it returns `None`, and the previous rules stay in effect.
 async fn follow_rules(limiter: Limiter) -> Option<()> {
-    let to = Address { kind: RuleBook::TAG, key: BookId::ONLY.to_bytes() };
-    let body = ListRules {}.encoded(Release::NEWEST);
-    let request = Request { to, tag: ListRules::TAG, body };
-    let asking = limiter.0.client.ask_recent(Caller::Operator, vec![request]);
-    let mut answers = timeout(answer_timeout(&limiter), asking).await.ok()?;
-    let Answer::Outcome(Outcome::Reply(bytes)) = answers.pop()? else { return None };
-    let RuleList { rules } = RuleList::decode(&bytes).ok()?;
+    let cx = limiter.0.client.context();
+    let asking = cx.ask_recent_as_caller(BookId::ONLY, ListRules {});
+    let Ok(Ok(Ok(RuleList { rules }))) = timeout(answer_timeout(&limiter), asking).await else {
+        return None;
+    };
     let known = limiter.0.rules.with(|it| Arc::clone(it));
     if known.is_outdated(&rules) {
         let changed = ActiveRules::new(

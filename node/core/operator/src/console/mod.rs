@@ -5,7 +5,6 @@
 //! snapshot, so there is nothing to recover: in terms of the protocol the channel is neither positioned nor
 //! recoverable.
 
-mod health;
 mod poller;
 mod status;
 

@@ -13,8 +13,7 @@ use runtime::readiness::Unready;
 use serde_json::Value;
 use tokio::time::{Instant, sleep_until};
 
-use super::health::health;
-use super::status::{ClusterStatus, CopyLine, DataCopies, NodeLine, ShardLine, Totals};
+use super::status::{ClusterStatus, CopyLine, DataCopies, NodeLine, ShardLine, Totals, health};
 use crate::overview::{self, ClusterSnapshot};
 
 /// The name of the operators' status channel.

@@ -21,8 +21,7 @@ use tokio::time::Instant;
 
 use super::node::Node;
 use super::progress::RecoveryProgressBar;
-use crate::launch::Program;
-use crate::{defaults, launch, ledger};
+use crate::launch::{self, Program, ledger_database, safe_defaults};
 
 /// Interval of progress lines, where there is no terminal for a bar.
 const LINE_PERIOD: Duration = Duration::from_secs(2);
@@ -80,7 +79,7 @@ impl Recover {
         sources.ledger = open_ledger(&config, &sources).await?;
         // The backup is encrypted like those of the old cluster.
         program.is_production = true;
-        let safe = defaults::safe(&config, &program, sources.is_founded_safe())?;
+        let safe = safe_defaults(&config, &program, sources.is_founded_safe())?;
         self.back_up(safe.as_ref().unwrap_or(&config), &sources).await?;
         drop(sources);
         if let Some(node) = node {
@@ -182,7 +181,7 @@ async fn open_ledger(
     config: &Config,
     sources: &RecoverySources,
 ) -> Result<Option<Fdb>, Box<dyn Error>> {
-    match (sources.ledger_id(), ledger::database(config)?) {
+    match (sources.ledger_id(), ledger_database(config)?) {
         (None, None) => Ok(None),
         (Some(id), Some(database)) => {
             let fdb = Fdb::new(database, &config.ledger_prefix, (id, &sources.cluster), 0);

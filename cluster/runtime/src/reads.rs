@@ -1,4 +1,8 @@
-//! Chooses between the nearest replica of a shard and its leader, and serves the replicas of this node.
+//! Reads from replicas.
+//!
+//! For less than strong consistency, a node asks the leader of a shard for the time of its last record, four times a second. A replica that
+//! has that record has all that had committed before the node asked. So freshness is measured by the monotonic clock of one
+//! node, and no two clocks are compared.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -18,10 +22,117 @@ use raft::group::Group;
 use tasks::{Moment, Shared, Stopwatch};
 use tokio::time::timeout;
 
-use super::consistency::{Consistency, Reads};
 use crate::host::HostParts;
+use crate::node::Node;
 use crate::router::Router;
 use crate::wire::{Message, Reply};
+
+// The consistency of one request: its level, and what its session has seen.
+
+tokio::task_local! {
+    static READS: Option<Reads>;
+}
+
+/// A weaker consistency level for the reads of a request. Without one they are linearizable.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub enum Consistency {
+    /// Reads reflect all commits up to the moment of the token, and so all that the session has written or seen.
+    Session(Option<SessionStamp>),
+    /// Reads may be stale, optionally by at most this long.
+    Eventual(Option<Duration>),
+}
+
+/// Session token: a moment in one run of a node, by which everything that the session has seen had committed.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub struct SessionStamp {
+    /// Random id of that run.
+    pub life: u64,
+    /// Time since the node started.
+    pub micros: u64,
+}
+
+/// The reads of one request, whichever code makes them. Clones share state.
+#[derive(Clone)]
+pub struct Reads(Arc<ReadsInner>);
+
+struct ReadsInner {
+    consistency: Consistency,
+    life: u64,
+    begun: Moment,
+    seen: Shared<ObservedReads>,
+}
+
+#[derive(Clone, Copy)]
+struct ObservedReads {
+    /// All that the session has seen had committed by then.
+    until: Moment,
+    /// The age of the oldest answer.
+    age: Duration,
+    uses_replicas: bool,
+}
+
+impl Reads {
+    /// A request that has read nothing yet. It asks leaders, and no cache, until it [allows replicas](Self::allow_replicas).
+    pub fn new(node: &Node, consistency: Consistency) -> Self {
+        let (life, begun) = node.life();
+        let until = match consistency {
+            Consistency::Session(Some(it)) if it.life == life => {
+                begun + Duration::from_micros(it.micros)
+            }
+            // Another node's moment cannot be compared with ours, so the current one is used.
+            Consistency::Session(Some(_)) => node.router().peers().context().now(),
+            Consistency::Session(None) | Consistency::Eventual(_) => begun,
+        };
+        let seen = Shared::new(ObservedReads { until, age: Duration::ZERO, uses_replicas: false });
+        Self(Arc::new(ReadsInner { consistency, life, begun, seen }))
+    }
+
+    /// Runs `work` with this request's consistency.
+    pub fn scope<F: Future>(&self, work: F) -> impl Future<Output = F::Output> + use<F> {
+        READS.scope(Some(self.clone()), work)
+    }
+
+    /// Runs `work` outside of any request's consistency, for reads whose answers no client sees.
+    fn outside<F: Future>(work: F) -> impl Future<Output = F::Output> {
+        READS.scope(None, work)
+    }
+
+    /// Lets replicas answer the current request, if it asks for less than strong consistency. Only for requests that
+    /// change nothing, and whose answer is not stored.
+    pub fn allow_replicas() {
+        Self::current().inspect(|it| it.0.seen.with(|seen| seen.uses_replicas = true));
+    }
+
+    /// The token for the next request of the session.
+    pub fn stamp(&self) -> SessionStamp {
+        let micros = (self.seen().until - self.0.begun).as_nanos().div_ceil(1_000);
+        SessionStamp { life: self.0.life, micros: micros.try_into().unwrap_or(u64::MAX) }
+    }
+
+    /// Staleness of the oldest answer.
+    pub fn age(&self) -> Duration {
+        self.seen().age
+    }
+
+    pub(crate) fn current() -> Option<Self> {
+        READS.try_with(Clone::clone).ok().flatten()
+    }
+
+    /// Notes an answer of some age, all of which had committed `until` a moment.
+    pub(crate) fn saw(&self, until: Moment, age: Duration) {
+        self.0.seen.with(|it| (it.until, it.age) = (it.until.max(until), it.age.max(age)));
+    }
+
+    fn consistency(&self) -> Consistency {
+        self.0.consistency
+    }
+
+    fn seen(&self) -> ObservedReads {
+        self.0.seen.with(|it| *it)
+    }
+}
+
+// Chooses between the nearest replica of a shard and its leader, and serves the replicas of this node.
 
 const SERVICE: &str = "replicas.read";
 
@@ -37,11 +148,11 @@ const LEADER_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Serves the reads of this node from replicas where it can.
 #[derive(Default)]
-pub(crate) struct ReplicaReader(Freshness, pub(super) LaggingMembers, pub(super) SlowQueries);
+pub(crate) struct ReplicaReader(Freshness, LaggingMembers, SlowQueries);
 
 /// What a replica has answered.
-pub(super) struct ReplicaReadResult {
-    pub(super) answers: Vec<Answer>,
+struct ReplicaReadResult {
+    answers: Vec<Answer>,
     /// Time of its last record.
     time: Time,
 }
@@ -337,13 +448,13 @@ const ANSWERS_MAX: usize = 64;
 
 /// Polls leaders for the time of their last record, to bound the staleness of replicas. Clones share state.
 #[derive(Clone, Default)]
-pub(super) struct Freshness(Arc<Shared<BTreeMap<ShardId, ShardFreshness>>>);
+struct Freshness(Arc<Shared<BTreeMap<ShardId, ShardFreshness>>>);
 
-pub(super) struct ShardFreshness {
+struct ShardFreshness {
     /// Oldest first, each of another record.
     answers: VecDeque<FreshnessSample>,
     /// Whether the last poll was unanswered.
-    pub(super) is_leaderless: bool,
+    is_leaderless: bool,
     read_at: Moment,
 }
 
@@ -359,12 +470,7 @@ struct FreshnessSample {
 
 impl Freshness {
     /// Calls a closure with the state of a shard, and starts polling its leader.
-    pub(super) fn of<R>(
-        &self,
-        router: &Router,
-        shard: ShardId,
-        look: impl FnOnce(&ShardFreshness) -> R,
-    ) -> R {
+    fn of<R>(&self, router: &Router, shard: ShardId, look: impl FnOnce(&ShardFreshness) -> R) -> R {
         let context = router.peers().context();
         let read_at = context.now();
         let (found, is_new) = self.0.with(|all| {

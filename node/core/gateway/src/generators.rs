@@ -1,4 +1,4 @@
-//! Rewrites the document's operations, names, examples and schemas for code generators.
+//! The `OpenAPI` document in the form that code generators understand. Nothing here changes a request or a reply.
 
 use std::collections::BTreeSet;
 
@@ -123,7 +123,7 @@ const SPELLINGS: [&str; 9] =
 
 /// Each alias, with the method and the path of its route.
 fn renames() -> impl Iterator<Item = (&'static str, &'static str, &'static str)> {
-    include_str!("names.txt").lines().filter_map(|line| {
+    include_str!("generators/names.txt").lines().filter_map(|line| {
         let mut words = line.split_whitespace();
         Some((words.next()?, words.next()?, words.next()?))
     })
@@ -135,7 +135,7 @@ pub(crate) fn renamed_route(name: &str) -> Option<(&'static str, &'static str)> 
 }
 
 /// Spells `ListApiKeys` as "List API keys".
-pub(super) fn summary(name: &str) -> String {
+fn summary(name: &str) -> String {
     let mut text = String::new();
     for letter in name.chars().take_while(|it| *it != '_') {
         if letter.is_ascii_uppercase() && !text.is_empty() {
@@ -162,19 +162,20 @@ fn pascal_case(name: &str) -> String {
 /// Nesting at which an example ends: a schema may contain itself.
 const DEPTH_MAX: usize = 12;
 
-pub(super) struct BodyExamples<'a> {
+struct BodyExamples<'a> {
     schemas: &'a Value,
     by_name: Value,
 }
 
 impl<'a> BodyExamples<'a> {
-    pub(super) fn new(schemas: &'a Value) -> Self {
-        let by_name = serde_json::from_str(include_str!("samples.json")).expect("it is JSON");
+    fn new(schemas: &'a Value) -> Self {
+        let by_name =
+            serde_json::from_str(include_str!("generators/samples.json")).expect("it is JSON");
         Self { schemas, by_name }
     }
 
     /// An example for the operation or the field `name`.
-    pub(super) fn of(&self, name: &str, schema: &Value, depth: usize) -> Value {
+    fn of(&self, name: &str, schema: &Value, depth: usize) -> Value {
         let stated = [&schema["examples"][0], &schema["const"], &schema["enum"][0]];
         let known = stated.into_iter().find(|it| !it.is_null());
         let known = known.or(self.by_name.get(name).filter(|it| fits(it, schema)));
@@ -313,11 +314,11 @@ fn define(schemas: &mut Value, mut name: String, schema: &mut Value) {
     schemas[&name] = std::mem::replace(schema, reference(&name));
 }
 
-pub(super) fn reference(name: &str) -> Value {
+fn reference(name: &str) -> Value {
     json!({ "$ref": format!("#/components/schemas/{name}") })
 }
 
-pub(super) fn fields(object: &Value) -> impl Iterator<Item = (&String, &Value)> {
+fn fields(object: &Value) -> impl Iterator<Item = (&String, &Value)> {
     object.as_object().into_iter().flatten()
 }
 

@@ -1,20 +1,26 @@
-//! Supervisor: restarts failed tasks with a growing backoff, and fails itself when restarts do not help.
-//!
-//! ractor starts and links the actors and reports how they end. What to do about that is ours: it has
-//! no restarts, and its default stops the parent with the child.
+//! Supervision: failed tasks are restarted with a growing backoff, and counted.
 
-use std::collections::BTreeMap;
+use std::any::Any;
+use std::collections::{BTreeMap, VecDeque};
 use std::future::Future;
+use std::mem::take;
+use std::panic::AssertUnwindSafe;
 use std::pin::Pin;
 use std::sync::Arc;
+use std::time::Duration;
 
+use entity::Backoff;
+use futures::future::BoxFuture;
+use futures::{FutureExt, TryFutureExt};
 use ractor::{Actor, ActorId, ActorProcessingErr, ActorRef, SupervisionEvent};
-use tasks::{ExternalTaskGuard, NodeContext, Shared};
-use tokio::sync::oneshot;
+use tasks::{ExternalTaskGuard, Moment, NodeContext, Shared};
+use tokio::sync::{Notify, oneshot};
 use tokio::task::AbortHandle;
 
-use super::failures::{FailureRecord, Failures, caught};
-use super::group::Group;
+// Supervisor: restarts failed tasks with a growing backoff, and fails itself when restarts do not help.
+//
+// ractor starts and links the actors and reports how they end. What to do about that is ours: it has
+// no restarts, and its default stops the parent with the child.
 
 /// Creates the future of a child. An error is a failure, and so is a panic.
 pub type ChildWork =
@@ -382,10 +388,226 @@ impl Actor for ChildActor {
     }
 }
 
+// Task group: one child of a supervisor that owns many tasks of one kind.
+//
+// An actor for each task would cost every idle socket four channels. So the actor of the group stands for all: it
+// receives their panics, restarts those that are to be restarted, and ends them when it ends.
+
+/// Creates the future of a restartable task.
+type RestartableTask = Arc<dyn Fn() -> BoxFuture<'static, ()> + Send + Sync>;
+
+/// Tasks of one kind.
+struct Group {
+    name: &'static str,
+    context: NodeContext,
+    record: FailureRecord,
+    tasks: Shared<TaskGroupState>,
+    panicked: Notify,
+}
+
+#[derive(Default)]
+struct TaskGroupState {
+    numbers: u64,
+    /// A task has no handle while it is being spawned.
+    running: BTreeMap<u64, Option<AbortHandle>>,
+    /// Panics that the actor has not seen yet, at most one for each task.
+    panics: Vec<(String, Option<TaskRestart>)>,
+}
+
+struct TaskRestart {
+    work: RestartableTask,
+    failures: Failures,
+}
+
+/// A task belongs to its group until this is dropped.
+struct TaskGroupMember {
+    group: Arc<Group>,
+    number: u64,
+}
+
+/// Ends the tasks of a group when its actor ends.
+struct TaskGroupGuard(Arc<Group>);
+
+impl Group {
+    fn new(name: &'static str, context: NodeContext, record: FailureRecord) -> Self {
+        Self { name, context, record, tasks: Shared::default(), panicked: Notify::new() }
+    }
+
+    /// Starts a task that is not restarted.
+    fn spawn<F>(self: Arc<Self>, task: F) -> AbortHandle
+    where
+        F: Future<Output = ()> + Send + 'static,
+    {
+        self.start(task, None)
+    }
+
+    /// Starts a task that is restarted after a panic.
+    fn keep(self: Arc<Self>, work: RestartableTask) {
+        self.start(work(), Some(TaskRestart { work, failures: Failures::default() }));
+    }
+
+    /// The work of the group's actor. It never ends.
+    async fn watch(self: Arc<Self>) -> Result<(), String> {
+        let _owner = TaskGroupGuard(Arc::clone(&self));
+        loop {
+            self.panicked.notified().await;
+            for (failure, restart) in self.tasks.with(|it| take(&mut it.panics)) {
+                tracing::error!(child = self.name, failure, "supervised task panicked");
+                let Some(mut restart) = restart else {
+                    self.record.count(self.name);
+                    continue;
+                };
+                let pause = self.record.fail(self.name, &mut restart.failures, self.context.now());
+                Arc::clone(&self).restart(restart, pause);
+            }
+        }
+    }
+
+    fn restart(self: Arc<Self>, restart: TaskRestart, pause: Duration) {
+        let (pause, work) = (self.context.sleep(pause), Arc::clone(&restart.work));
+        self.start(pause.then(move |()| work()), Some(restart));
+    }
+
+    fn start<F>(self: Arc<Self>, task: F, restart: Option<TaskRestart>) -> AbortHandle
+    where
+        F: Future<Output = ()> + Send + 'static,
+    {
+        let number = self.tasks.with(|tasks| {
+            tasks.numbers += 1;
+            tasks.running.insert(tasks.numbers, None);
+            tasks.numbers
+        });
+        let member = TaskGroupMember { group: Arc::clone(&self), number };
+        let task = caught(task).map(move |ended| member.end(ended, restart));
+        let handle = self.context.spawn(task).abort_handle();
+        self.tasks.with(|tasks| {
+            if let Some(running) = tasks.running.get_mut(&number) {
+                *running = Some(handle.clone());
+            }
+        });
+        handle
+    }
+}
+
+impl TaskGroupMember {
+    fn end(self, ended: Result<(), String>, restart: Option<TaskRestart>) {
+        if let Err(failure) = ended {
+            self.group.tasks.with(|it| it.panics.push((failure, restart)));
+            self.group.panicked.notify_one();
+        }
+    }
+}
+
+impl Drop for TaskGroupMember {
+    fn drop(&mut self) {
+        self.group.tasks.with(|it| it.running.remove(&self.number));
+    }
+}
+
+impl Drop for TaskGroupGuard {
+    fn drop(&mut self) {
+        let running = self.0.tasks.with(|it| take(&mut it.running));
+        running.values().flatten().for_each(AbortHandle::abort);
+    }
+}
+
+// Failures of supervised tasks: the backoff of each, and the record that metrics and readiness read.
+
+/// How long a failure counts. A branch that fails as quickly as it can fails more than
+/// [`FAILURES_MAX`](super::FAILURES_MAX) times within it.
+pub const WINDOW: Duration = Duration::from_mins(1);
+
+/// Pause before the first restart. Each further one within [`WINDOW`] doubles it.
+pub const BACK_OFF_MIN: Duration = Duration::from_millis(20);
+
+/// Longest pause before a restart.
+pub const BACK_OFF_MAX: Duration = Duration::from_secs(1);
+
+/// A task with so many failures within [`WINDOW`] keeps failing, until [`RECOVERED_AFTER`] has passed since the last one.
+pub const FAILING_MIN: usize = 5;
+
+/// See [`FAILING_MIN`]. Longer than the backoff and the period of a loop together.
+pub const RECOVERED_AFTER: Duration = Duration::from_secs(10);
+
+/// When one task has failed, within [`WINDOW`].
+#[derive(Default)]
+struct Failures(VecDeque<Moment>);
+
+/// Failures of the children of a supervisor. Clones share state.
+#[derive(Clone, Default)]
+struct FailureRecord {
+    /// Of the whole tree, by the first word of a name.
+    restarts: Arc<Shared<BTreeMap<String, u64>>>,
+    /// The last failure of each child that keeps failing.
+    failing: Arc<Shared<BTreeMap<String, Moment>>>,
+}
+
+impl Failures {
+    fn count(&self) -> usize {
+        self.0.len()
+    }
+}
+
+impl FailureRecord {
+    /// The record of a supervisor below this one.
+    fn of_branch(&self) -> Self {
+        Self { restarts: Arc::clone(&self.restarts), failing: Arc::default() }
+    }
+
+    /// Creates the restart counter of a child before its first failure: a rate needs the initial 0.
+    fn register(&self, name: &str) {
+        self.add(name, 0);
+    }
+
+    /// Counts a failure.
+    fn count(&self, name: &str) {
+        self.add(name, 1);
+    }
+
+    /// Counts the failure of a task, and returns the backoff before its restart.
+    fn fail(&self, name: &str, failures: &mut Failures, now: Moment) -> Duration {
+        self.count(name);
+        failures.0.retain(|at| now - *at < WINDOW);
+        let before = u32::try_from(failures.count()).expect("a few");
+        failures.0.push_back(now);
+        if failures.count() >= FAILING_MIN {
+            self.failing.with(|it| it.insert(name.to_owned(), now));
+        }
+        Backoff::new(probe::knob!(BackOff, BACK_OFF_MIN), BACK_OFF_MAX).delay(before)
+    }
+
+    fn restarts(&self) -> BTreeMap<String, u64> {
+        self.restarts.with(|it| it.clone())
+    }
+
+    fn failing(&self, now: Moment) -> Vec<String> {
+        self.failing.with(|failing| {
+            failing.retain(|_, at| now - *at < RECOVERED_AFTER);
+            failing.keys().cloned().collect()
+        })
+    }
+
+    fn add(&self, name: &str, failures: u64) {
+        let kind = name.split(' ').next().unwrap_or(name);
+        self.restarts.with(|it| *it.entry(kind.to_owned()).or_default() += failures);
+    }
+}
+
+/// Yields what `future` does, or the text of its panic. No `async` block: it would hold `future` twice.
+fn caught<F: Future>(future: F) -> impl Future<Output = Result<F::Output, String>> {
+    AssertUnwindSafe(future).catch_unwind().map_err(|panic| panic_text(&*panic))
+}
+
+/// What a caught panic says, for logs and errors.
+pub fn panic_text(panic: &(dyn Any + Send)) -> String {
+    let text = panic.downcast_ref::<String>().map(String::as_str);
+    let text = text.or(panic.downcast_ref::<&str>().copied()).unwrap_or("without a text");
+    format!("panic: {text}")
+}
+
 #[cfg(test)]
 mod tests {
     use std::sync::atomic::{AtomicUsize, Ordering};
-    use std::time::Duration;
 
     use tasks::ClockDrift;
 

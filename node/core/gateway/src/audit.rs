@@ -1,4 +1,4 @@
-//! Audit recorder: stores each entry in the replicated log, falling back to a spool file and then to memory.
+//! Writer of the audit log. An entry is stored before its change begins, and again with the result.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
@@ -407,11 +407,11 @@ impl Drop for PendingAuditEntry<'_> {
 /// Largest spool, in bytes: about 100,000 changes.
 const SPOOL_BYTES_MAX: u64 = 64 << 20;
 
-pub(super) struct AuditSpool(pub(super) PathBuf);
+struct AuditSpool(PathBuf);
 
 impl AuditSpool {
     /// Appends an entry, and syncs it.
-    pub(super) fn append(&self, entry: &AuditEntry) -> io::Result<()> {
+    fn append(&self, entry: &AuditEntry) -> io::Result<()> {
         let mut file = File::options().append(true).create(true).open(&self.0)?;
         if file.metadata()?.len() >= SPOOL_BYTES_MAX {
             return Err(ErrorKind::FileTooLarge.into());
@@ -424,7 +424,7 @@ impl AuditSpool {
         File::open(self.0.parent().expect("it is in the data folder"))?.sync_all()
     }
 
-    pub(super) fn size(&self) -> io::Result<u64> {
+    fn size(&self) -> io::Result<u64> {
         match fs::metadata(&self.0) {
             Err(error) if error.kind() == ErrorKind::NotFound => Ok(0),
             found => Ok(found?.len()),
@@ -432,7 +432,7 @@ impl AuditSpool {
     }
 
     /// Reads all whole entries.
-    pub(super) fn read(&self) -> io::Result<Vec<AuditEntry>> {
+    fn read(&self) -> io::Result<Vec<AuditEntry>> {
         let damaged = |error: &serde_json::Error| tracing::warn!(%error, path = ?self.0, "damaged audit entry skipped");
         let bytes = fs::read(&self.0)?;
         let lines = bytes.split(|it| *it == b'\n').filter(|it| !it.is_empty());
@@ -440,7 +440,7 @@ impl AuditSpool {
     }
 
     /// Removes the file, unless it has grown beyond the size that was forwarded.
-    pub(super) fn remove(&self, size: u64) -> io::Result<()> {
+    fn remove(&self, size: u64) -> io::Result<()> {
         if self.size()? == size { fs::remove_file(&self.0) } else { Ok(()) }
     }
 }
@@ -454,7 +454,7 @@ const VALUE_BYTES_MAX: usize = 600;
 const SECRET_DIGITS_MIN: usize = 40;
 
 /// Writes a prefix, then `name=value` for each part of the route's path and each named field.
-pub(super) fn target(
+fn target(
     prefix: &str,
     permission: &Permission,
     path: &str,

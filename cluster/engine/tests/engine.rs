@@ -1,10 +1,12 @@
-//! The in-memory engine passes the conformance suite, and fails on request.
+//! The in-memory engine passes the conformance suite, and fails on request. Rows are assigned to their keyspaces.
 
 use bytes::Bytes;
 use engine::conformance::{self, EngineFixture};
+use engine::keyspace::{Keyspace, Span, keyspace_of, span_of};
 use engine::{
     Applied, Change, Engine, EngineError, GroupId, MemoryDisk, MemoryEngine, Pressure, State,
 };
+use entity::transaction::{Order, Range};
 
 struct Memory {
     disk: MemoryDisk,
@@ -158,4 +160,68 @@ fn a_mark_that_falls_is_a_mistake() {
     let engine = MemoryDisk::new().open();
     engine.apply(vec![(1, put("a", 5))]).unwrap();
     drop(engine.apply(vec![(1, put("a", 4))]));
+}
+
+#[test]
+fn rows_are_distinguished() {
+    let cases: [(&[u8], Keyspace); 14] = [
+        (&[128, 5, 0, 1, 0, 7, 0, 3, 1], Keyspace::Streams),
+        (&[128, 5, 0, 1, 0, 3, 0, 0], Keyspace::State),
+        (&[], Keyspace::State),
+        (b"abc", Keyspace::State),
+        (&[0, 1, 0, 7, 2], Keyspace::State),
+        (&[0, 1, 0, 7, 2, 9, 9], Keyspace::State),
+        (&[0, 1, 0, 7, 2, 9, 9, 0], Keyspace::State),
+        (&[0, 1, 0, 7, 2, 9, 9, 1, 3, 3], Keyspace::State),
+        (&[0, 1, 0, 7, 2, 9, 9, 2, 3], Keyspace::State),
+        (&[0, 1, 0, 7, 2, 9, 9, 3], Keyspace::Streams),
+        (&[0, 1, 0, 7, 2, 9, 9, 3, 1, 0], Keyspace::Streams),
+        (&[0, 1, 0, 7, 0, 3, 1], Keyspace::Streams),
+        (&[0, 1, 0, 0, 2, 9, 9, 3, 1], Keyspace::State),
+        (&[255, 255, 0, 0, 0, 3, 1], Keyspace::State),
+    ];
+    for (key, expected) in cases {
+        assert_eq!(keyspace_of(key), expected, "{key:?}");
+    }
+}
+
+#[test]
+fn ranges_are_distinguished() {
+    let state = Span::One(Keyspace::State);
+    let streams = Span::One(Keyspace::Streams);
+    let cases: [(&[u8], &[u8], Span); 12] = [
+        (&[], &[255], Span::Both),
+        (&[0, 1], &[0, 2], Span::Both),
+        (&[0, 1, 0, 0, 1], &[0, 1, 0, 0, 4], state),
+        (&[0, 1, 0, 0, 1], &[0, 2, 0, 0, 1], Span::Both),
+        (&[0, 1, 0, 7, 1, 9, 0], &[0, 1, 0, 7, 1, 9, 2], state),
+        (&[0, 1, 0, 7, 1, 9, 1, 5], &[0, 1, 0, 7, 1, 9, 3], state),
+        (&[0, 1, 0, 7, 1, 9, 1, 5], &[0, 1, 0, 7, 1, 9, 3, 0], Span::Both),
+        (&[0, 1, 0, 7, 1, 9, 3, 5], &[0, 1, 0, 7, 1, 9, 3, 6], streams),
+        (&[0, 1, 0, 7, 1, 9, 3, 5], &[0, 1, 0, 7, 1, 9, 4], streams),
+        (&[0, 1, 0, 7, 1, 9, 3, 5], &[0, 1, 0, 7, 1, 9, 4, 0], Span::Both),
+        (&[0, 1, 0, 7, 1, 9], &[0, 1, 0, 7, 1, 9, 2], state),
+        (&[0, 1, 0, 7, 1, 9, 3], &[0, 1, 0, 7, 1, 8, 4], Span::Both),
+    ];
+    for (from, to, expected) in cases {
+        let range = Range { from: from.into(), to: to.into(), order: Order::Up, limit: 1 };
+        assert_eq!(span_of(&range), expected, "{from:?}..{to:?}");
+    }
+}
+
+#[test]
+fn rows_of_a_range_are_where_it_says() {
+    let parts = [&[0, 1, 0, 7, 1, 9][..], &[0, 1, 0, 7, 1, 8], &[0, 1, 0, 0, 1, 9]];
+    let ends: [&[u8]; 7] = [&[], &[0], &[1, 5], &[2], &[3], &[3, 7], &[4]];
+    let all = parts.iter().flat_map(|part| ends.iter().map(|end| [*part, end].concat()));
+    let keys: Vec<Vec<u8>> = all.collect();
+    for from in &keys {
+        for to in &keys {
+            let range = Range { from: from.clone(), to: to.clone(), order: Order::Up, limit: 1 };
+            let Span::One(span) = span_of(&range) else { continue };
+            for key in keys.iter().filter(|key| *key >= from && *key < to) {
+                assert_eq!(keyspace_of(key), span, "{key:?} in {from:?}..{to:?}");
+            }
+        }
+    }
 }
