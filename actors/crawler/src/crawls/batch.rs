@@ -18,7 +18,7 @@ pub const TEXT_PART_BYTES_MAX: usize = 48_000;
 pub const NOTE_BYTES_MAX: usize = 1_500;
 
 /// Work of a crawl.
-#[data]
+#[data(json)]
 pub enum CrawlJob {
     /// Queues the seeds.
     Seeds(CrawlId),
@@ -56,12 +56,9 @@ pub struct Link {
     pub is_sitemap: bool,
 }
 
-/// A batch.
 #[data]
 pub struct BatchView {
-    /// Names it.
     pub batch: Id,
-    /// For which crawl.
     pub crawl: CrawlId,
     /// The pause that the batch before has asked for, in milliseconds.
     pub first_pause_ms: u32,
@@ -76,7 +73,6 @@ pub struct BatchView {
 /// A page to fetch.
 #[data]
 pub struct BatchPage {
-    /// Its address.
     pub link: Link,
     /// Those of its last response.
     pub validators: Validators,
@@ -94,7 +90,7 @@ pub struct Validators {
     pub last_modified: Option<String>,
 }
 
-/// What is left out of a page, and why.
+/// A note on content of a page that is left out, with the reason.
 #[data]
 pub struct PageNote {
     /// The fingerprint of its URL.
@@ -112,7 +108,6 @@ pub struct PageText {
     pub title: String,
     /// At most [`TEXT_PART_BYTES_MAX`] bytes in a command or a row.
     pub text: String,
-    /// When it was fetched.
     pub at: entity::Time,
 }
 

@@ -24,7 +24,6 @@ const REASON_CHARS_MAX: usize = 500;
 /// Most hosts whose errors a reason has.
 const REASON_HOSTS_MAX: usize = 3;
 
-/// A crawl.
 #[data]
 #[derive(Default)]
 pub struct Crawl {
@@ -50,17 +49,17 @@ pub struct Crawl {
 
 tables! {
     /// The settings; one row.
-    1: pub(super) Settings "settings": () => CrawlSettings;
+    1: pub Settings "settings": () => CrawlSettings;
     /// All hosts that have rows of the crawl.
-    2: pub(super) Hosts "hosts": HostName => KnownHost;
+    2: pub Hosts "hosts": HostName => KnownHost;
     /// The hosts that wait for a turn, in their order.
-    3: pub(super) Waiting "waiting": u64 => HostName;
+    3: pub Waiting "waiting": u64 => HostName;
     /// The errors with which hosts have ended their last turn.
-    4: pub(super) HostErrors "host_errors": HostName => HostError;
+    4: pub HostErrors "host_errors": HostName => HostError;
 }
 
 #[data]
-pub(super) struct KnownHost {
+pub struct KnownHost {
     view: CrawlHost,
     phase: HostPhase,
 }
@@ -78,7 +77,7 @@ enum HostPhase {
 }
 
 #[data]
-pub(super) struct HostError(String);
+pub struct HostError(String);
 
 /// Begins a crawl. A repeat changes nothing.
 #[data]
@@ -229,7 +228,6 @@ impl Crawl {
         host: HostName,
         /// The pages of the budget that the turn had.
         granted: u32,
-        /// What came of it.
         counts: PageCounts,
         /// Addresses that the host has yet to fetch.
         queued: u64,

@@ -14,7 +14,7 @@ use entity::transaction::Order;
 
 use crate::crawls::batch::{
     BATCH_PAGES_MAX, BatchPage, BatchView, Canonicity, Content, CrawlJob, Fetched, HostFailure,
-    Link, PageName, PageNote, PageOutcome, PageText, ROBOTS_BYTES_MAX, Turn, Validators,
+    Link, PageName, PageNote, PageOutcome, PageText, Turn, Validators,
 };
 use crate::crawls::crawl::{CountAlias, TurnEnded, WantTurns};
 use crate::crawls::types::{
@@ -123,7 +123,6 @@ impl Site {
     fn add_links(
         &mut self,
         cx: &mut Context,
-        /// For which crawl.
         crawl: CrawlId,
         /// As in the settings.
         host_pages_max: u32,
@@ -434,9 +433,9 @@ impl Site {
         &mut self,
         cx: &mut Context,
         batch: Id,
-        /// Which part, from 0.
+        /// From 0.
         index: u8,
-        /// How many parts the text has.
+        /// The number of parts of the text.
         count: u8,
         /// The page, with this part as its text.
         part: PageText,
@@ -550,33 +549,33 @@ fn origin(url: &str) -> String {
 
 tables! {
     /// Every address that was seen, by its fingerprint.
-    1: pub(super) Pages "pages": (CrawlId, Id) => KnownPage;
+    1: pub Pages "pages": (CrawlId, Id) => KnownPage;
     /// The addresses that wait, by depth and number.
-    2: pub(super) Queue "queue": (CrawlId, Id) => Id;
+    2: pub Queue "queue": (CrawlId, Id) => Id;
     /// The pages that are fetched again, by time and number.
-    3: pub(super) Due "due": (CrawlId, Id) => Id;
+    3: pub Due "due": (CrawlId, Id) => Id;
     /// The texts for search, or their first parts, by the fingerprint of their address.
-    4: pub(super) Texts "texts": (CrawlId, Id) => PageText;
+    4: pub Texts "texts": (CrawlId, Id) => PageText;
     /// The first page with each content, by the fingerprint of that.
-    5: pub(super) Bodies "bodies": (CrawlId, Id) => Id;
+    5: pub Bodies "bodies": (CrawlId, Id) => Id;
     /// The first page with each vocabulary, by its pattern and the hash of that.
-    6: pub(super) Simhashes "simhashes": (CrawlId, Id) => Id;
+    6: pub Simhashes "simhashes": (CrawlId, Id) => Id;
     /// How the pages of each pattern have turned out.
-    7: pub(super) Patterns "patterns": (CrawlId, Id) => PatternCounts;
+    7: pub Patterns "patterns": (CrawlId, Id) => PatternCounts;
     /// One row, with the number 0.
-    8: pub(super) Totals "totals": (CrawlId, Id) => SiteTotals;
+    8: pub Totals "totals": (CrawlId, Id) => SiteTotals;
     /// The pages that wait for their canonical address, by half of its fingerprint and half of their own.
-    10: pub(super) Aliases "aliases": (CrawlId, Id) => PageName;
-    /// What is left out of a page, by its fingerprint.
-    12: pub(super) Notes "notes": (CrawlId, Id) => StoredNote;
+    10: pub Aliases "aliases": (CrawlId, Id) => PageName;
+    /// The note on each page, by its fingerprint.
+    12: pub Notes "notes": (CrawlId, Id) => StoredNote;
     /// The further parts of long [`Texts`], from 1 on.
-    11: pub(super) TextParts "text_parts": ((CrawlId, Id), u8) => String;
+    11: pub TextParts "text_parts": ((CrawlId, Id), u8) => String;
     /// The robots.txt of each origin.
-    9: pub(super) RobotsFiles "robots": String => StoredRobots;
+    9: pub RobotsFiles "robots": String => StoredRobots;
 }
 
 #[data]
-pub(super) struct KnownPage {
+pub struct KnownPage {
     link: Link,
     /// With its time.
     outcome: Option<(PageOutcome, Time)>,
@@ -593,14 +592,14 @@ pub(super) struct KnownPage {
 
 #[data]
 #[derive(Default)]
-pub(super) struct PatternCounts {
+pub struct PatternCounts {
     distinct: u32,
     duplicates: u32,
 }
 
 #[data]
 #[derive(Default)]
-pub(super) struct SiteTotals {
+pub struct SiteTotals {
     seen: u64,
     queued: u64,
     /// The time of the latest wake-up for a revisit.
@@ -617,13 +616,13 @@ struct SeedError {
 }
 
 #[data]
-pub(super) struct StoredNote {
+pub struct StoredNote {
     batch: Id,
     text: String,
 }
 
 #[data]
-pub(super) struct StoredRobots {
+pub struct StoredRobots {
     rules: String,
     at: Time,
 }

@@ -37,7 +37,7 @@ impl Setting for PreviewsEnabled {
 }
 
 /// Fetches a preview.
-#[data]
+#[data(json)]
 pub struct PreviewJob {
     pub preview: PreviewId,
     /// At most 2,048 characters.
@@ -106,7 +106,7 @@ pub struct Preview(Option<(LinkPreview, Time)>);
 
 tables! {
     /// The picture; one row at most.
-    1: pub(super) Pictures "pictures": () => PreviewPicture;
+    1: pub Pictures "pictures": () => PreviewPicture;
 }
 
 type Cx<'a> = Context<'a, Preview>;

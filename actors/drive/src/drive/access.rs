@@ -30,7 +30,7 @@ pub async fn open_drive(share: Option<ShareKey>, cx: &RequestContext) -> Result<
 pub(super) struct DriveScope {
     /// For a pinned link or member, a file with the pinned revision. They cannot write, so it is never saved.
     pub(super) root: DriveNode,
-    /// Where `root` is in the drive.
+    /// The path of `root` in the drive.
     pub(super) base: DrivePath,
     pub(super) role: Role,
     /// The last change before the caller got access.

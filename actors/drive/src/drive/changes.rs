@@ -20,7 +20,7 @@ use crate::drive::types::{
 };
 
 /// Some changes.
-#[data(version = 2)]
+#[data(json, version = 2)]
 pub struct DriveChanges {
     /// At most as many as wanted.
     #[serde(rename = "items")]
@@ -34,7 +34,7 @@ pub struct DriveChanges {
 }
 
 /// A path that has changed.
-#[data]
+#[data(json)]
 pub struct DriveChange {
     pub path: DrivePath,
     /// What is there now; none if it is gone with all that was below it.

@@ -20,7 +20,7 @@ base::old_layouts! {
         entry: EntryId, path: DrivePath, name: String, file: Option<Revision>, created_at: Time, is_shared: bool;
         mode = None
     }
-    pub(super) struct EntryV1 for Entry {
+    pub struct EntryV1 for Entry {
         parent: Option<EntryId>, name: String, file: Option<Revision>, placed: Offset, below_names: u64,
         below_bytes: u64, is_shared: bool, has_properties: bool, renamed: Option<Renamed>;
         mode = None; shares = Vec::new()

@@ -192,12 +192,7 @@ impl Drive {
     /// Removes the revisions of a file that are not kept any more. It comes daily while the file has earlier ones.
     #[command(14, frees_space)]
     #[derive(Copy)]
-    fn thin_revisions(
-        &mut self,
-        cx: &mut Context,
-        /// The file.
-        entry: EntryId,
-    ) {
+    fn thin_revisions(&mut self, cx: &mut Context, entry: EntryId) {
         if self.thin(entry, cx) {
             cx.wake_at(cx.now() + DAY, &ThinRevisions { entry });
         }
@@ -246,10 +241,8 @@ impl Drive {
         cx: &Context,
         /// A shared folder or link, if it is not about one's own drive.
         share: Option<ShareKey>,
-        /// The file.
-        #[serde(default)]
-        path: DrivePath,
-        /// Which revision; the current one when not given.
+        #[serde(default)] path: DrivePath,
+        /// The current revision when not given.
         revision: Option<RevisionId>,
     ) -> Result<DriveEntry, DriveError> {
         let scope = DriveScope::open(share, Role::Visitor, cx)?;

@@ -23,7 +23,7 @@ pub struct FoundEntry {
     pub share: Option<ShareKey>,
 }
 
-/// What others share with an account.
+/// The entries that others share with an account.
 #[data]
 #[derive(Default)]
 pub struct ShareIds {

@@ -179,7 +179,6 @@ impl Drive {
         cx: &mut Context,
         /// The folder or file.
         entry: EntryId,
-        /// The member.
         user: UserId,
     ) {
         if cx.get::<Members>(&(entry, user.0)).is_some() {
@@ -256,7 +255,6 @@ impl Drive {
         path: DrivePath,
         /// Its secret.
         link: Id,
-        /// What guards it.
         secrets: LinkSecrets,
     ) -> Result<DriveLink, DriveError> {
         let entry = DriveScope::open(None, Role::Owner, cx)?.find_below(&path, cx)?.id;
@@ -317,12 +315,7 @@ impl Drive {
     /// Asks what guards a link that has not expired.
     #[query(14)]
     #[derive(Copy)]
-    fn read_link_secrets(
-        &self,
-        cx: &Context,
-        /// The link.
-        share: ShareKey,
-    ) -> Result<LinkSecrets, DriveError> {
+    fn read_link_secrets(&self, cx: &Context, share: ShareKey) -> Result<LinkSecrets, DriveError> {
         find_link(share, cx)
     }
 
@@ -628,7 +621,7 @@ fn pin(node: &DriveNode, cx: &mut Cx<'_>) -> Result<(), DriveError> {
     Ok(())
 }
 
-/// What the owner is told, without name and link.
+/// The notice for the owner, without name and link.
 fn pinned_notice(entry: EntryId, revision: RevisionId) -> Notice {
     Notice::new("drive_pin", format!("{entry}.{revision}"))
 }

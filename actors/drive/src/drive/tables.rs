@@ -27,7 +27,6 @@ pub struct Drive {
     pub(super) locked_until: Time,
 }
 
-/// What handlers of a drive get.
 pub(super) type Cx<'a> = Context<'a, Drive>;
 
 /// The root folder. It has no row.
@@ -35,35 +34,35 @@ pub(super) const ROOT: EntryId = EntryId(Id::MIN);
 
 tables! {
     /// Files and folders, also those in the trash.
-    1: pub(super) Entries "entries": EntryId => Entry;
+    1: pub Entries "entries": EntryId => Entry;
     /// The entries of each folder, by their folded names. A move changes one row of it.
-    2: pub(super) Names "names": (EntryId, String) => EntryId;
+    2: pub Names "names": (EntryId, String) => EntryId;
     /// The revisions of each file, with the current one.
-    3: pub(super) Revisions "revisions": (EntryId, Id) => StoredRevision;
+    3: pub Revisions "revisions": (EntryId, Id) => StoredRevision;
     /// Blocks and lists by their hash.
-    4: pub(super) Blocks "blocks": BlockHash => Block;
+    4: pub Blocks "blocks": BlockHash => Block;
     /// Blocks without references, by the time at which they go.
-    5: pub(super) Unused "unused": (Time, BlockHash) => ();
+    5: pub Unused "unused": (Time, BlockHash) => ();
     /// How many blocks each blob has left. The drive has one reference to it in the storage.
-    6: pub(super) Packs "packs": BlobId => u64;
+    6: pub Packs "packs": BlobId => u64;
     /// Deleted entries, oldest first.
-    7: pub(super) Trash "trash": Id => TrashItem;
+    7: pub Trash "trash": Id => TrashItem;
     /// The members of each shared folder.
-    8: pub(super) Members "members": (EntryId, Id) => Member;
+    8: pub Members "members": (EntryId, Id) => Member;
     /// The folders of others that the owner of this drive is a member of, each with its owner.
-    9: pub(super) Shares "shares": EntryId => UserId;
+    9: pub Shares "shares": EntryId => UserId;
     /// Locks by their token, with paths from the root of the drive.
-    11: pub(super) Locks "locks": Id => Lock;
+    11: pub Locks "locks": Id => Lock;
     /// The properties of the entries that have any.
-    12: pub(super) Properties "properties": EntryId => EntryProperties;
+    12: pub Properties "properties": EntryId => EntryProperties;
     /// The marks of changes that have left the log, by the offset before the first of them.
-    14: pub(super) Marks "marks": u64 => ChangeMarks;
+    14: pub Marks "marks": u64 => ChangeMarks;
     /// Has a row once [`LabelShares`] has run.
-    15: pub(super) Labelled "labelled": () => ();
+    15: pub Labelled "labelled": () => ();
     /// The pinned revisions of each file, by the id of a member or the digest of a link. Each has a reference to its content.
-    16: pub(super) Pins "pins": (EntryId, Id) => Revision;
+    16: pub Pins "pins": (EntryId, Id) => Revision;
     /// The files whose next content may be another document.
-    17: pub(super) Replaced "replaced": EntryId => ();
+    17: pub Replaced "replaced": EntryId => ();
 }
 
 streams! {
@@ -81,7 +80,7 @@ impl Drive {}
 /// A file or folder.
 #[data(json, version = 2, previous = EntryV1)]
 #[derive(Default)]
-pub(super) struct Entry {
+pub struct Entry {
     /// None for the root, and for an item of the trash.
     pub(super) parent: Option<EntryId>,
     pub(super) name: String,
@@ -112,7 +111,7 @@ pub(super) struct Renamed {
 /// A revision, and for how long it was the current one.
 #[data(version = 2, release = 5, previous = Revision)]
 #[derive(Copy)]
-pub(super) struct StoredRevision {
+pub struct StoredRevision {
     pub(super) file: Revision,
     /// The change that replaced it. None for the current one, and if that was before release 5.
     pub(super) replaced: Option<Offset>,
@@ -130,7 +129,7 @@ impl Upgrade<Revision> for StoredRevision {
 
 /// A block or a list.
 #[data(json)]
-pub(super) struct Block {
+pub struct Block {
     pub(super) size: u64,
     pub(super) body: Body,
     /// Revisions and lists that name it.
@@ -148,14 +147,14 @@ pub(super) enum Body {
 
 #[data(json)]
 #[derive(Copy)]
-pub(super) struct Member {
+pub struct Member {
     pub(super) role: Role,
     /// The last change before they joined.
     pub(super) since: Offset,
 }
 
 /// The links of each entry, by the digest of their secret.
-pub(super) enum Links {}
+pub enum Links {}
 
 impl Table for Links {
     const NAME: &'static str = "links";
@@ -180,7 +179,7 @@ impl Table for Links {
 
 /// A link with its [`LinkSecrets`]. Its ids are texts, which do not parse while they are locked.
 #[data(secret, version = 2, previous = LinkSecrets)]
-pub(super) struct StoredLink {
+pub struct StoredLink {
     /// Its secret. Older rows lack it: there it is in the key.
     pub(super) link: Option<String>,
     pub(super) password: Option<PasswordHash>,
@@ -188,12 +187,12 @@ pub(super) struct StoredLink {
     pub(super) expires_at: Option<Time>,
 }
 
-/// What guards a link.
+/// The password and expiry of a link.
 #[data(secret)]
 pub struct LinkSecrets {
     /// The hash of its password, if it has one.
     pub password: Option<PasswordHash>,
-    /// What the password yields.
+    /// The secret that a visitor gets for the password.
     pub proof: Id,
     /// When it stops working, if ever.
     pub expires_at: Option<Time>,
@@ -245,7 +244,7 @@ pub(super) const ROW_MARKS: u16 = 500;
 const MARK_BITS: u32 = 53;
 
 #[data]
-pub(super) struct ChangeMarks(pub(super) Vec<u64>);
+pub struct ChangeMarks(pub(super) Vec<u64>);
 
 /// Appends a change to the log, and saves the marks of those that will leave it next.
 pub(super) fn record(folder: EntryId, name: String, is_tree: bool, cx: &mut Cx<'_>) -> Offset {
@@ -431,7 +430,7 @@ pub(super) fn rows_of<T: Table<Key = (EntryId, Id)>>(
     rows.into_iter().map(|((_, key), row)| (key, row)).collect()
 }
 
-/// Where an entry is below `root`; none if it is elsewhere, or in the trash.
+/// The location of an entry below `root`; none if it is elsewhere, or in the trash.
 pub(super) fn locate(mut id: EntryId, root: EntryId, cx: &Cx<'_>) -> Option<Location> {
     let (mut names, mut placed) = (Vec::new(), Offset(0));
     while id != root {

@@ -43,12 +43,12 @@ pub struct DriveEntries {
     pub changes: Option<ChangeCursor>,
 }
 
-/// Some entries.
+/// A page of entries.
 #[data(version = 2)]
 pub struct EntryPage {
     /// At most as many as wanted.
     pub entries: Vec<DriveEntry>,
-    /// Where to go on, when there are more.
+    /// The cursor of the next page, if there is one.
     pub next: Option<EntryId>,
 }
 

@@ -184,32 +184,29 @@ pub struct EntryProperties {
     pub properties: Vec<Property>,
 }
 
-/// What a client notes with an entry.
+/// A dead property of `WebDAV`.
 #[data(json)]
 pub struct Property {
-    /// The XML namespace of its name.
+    /// The XML namespace of its name. Counts towards [`PROPERTIES_BYTES_MAX`].
     pub namespace: String,
+    /// Counts towards [`PROPERTIES_BYTES_MAX`].
     pub name: String,
-    /// Its whole element; none to remove it.
+    /// Its whole element; none to remove it. Counts towards [`PROPERTIES_BYTES_MAX`].
     pub xml: Option<String>,
 }
 
-/// A lock.
 #[data]
 pub struct Lock {
-    /// What its holder sends with each change. It counts only from the account that took the lock.
+    /// Its holder sends this with each change. It counts only from the account that took the lock.
     pub token: Id,
-    /// Who took it.
     pub user: UserId,
-    /// What is locked.
     pub path: DrivePath,
     /// Whether all that is below is locked too.
     pub is_deep: bool,
     /// Whether others may take shared locks beside it.
     pub is_shared: bool,
-    /// What its client says of itself, as XML: at most 1,024 bytes.
+    /// The client's description of itself, as XML: at most 1,024 bytes.
     pub owner: String,
-    /// When it ends.
     pub until: Time,
 }
 

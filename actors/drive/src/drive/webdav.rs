@@ -27,10 +27,9 @@ use crate::drive::types::{
 /// Most entries whose properties fit into one answer.
 pub const DESCRIBED_MAX: usize = 150;
 
-/// What is at a path.
+/// The entry at a path, with the caller's role and the locks.
 #[data(version = 2)]
 pub struct Inspected {
-    /// What the caller may do.
     pub role: Role,
     /// The file or folder, if there is one in that letter case.
     pub entry: Option<DriveEntry>,
@@ -38,14 +37,13 @@ pub struct Inspected {
     pub locks: Vec<Lock>,
 }
 
-/// Properties.
 #[data]
 pub struct FoundProperties {
     /// Of the entries that have any.
     pub found: Vec<EntryProperties>,
 }
 
-/// What has to be at a path.
+/// A precondition on a path.
 #[data]
 pub struct Expected {
     pub path: DrivePath,
@@ -81,7 +79,7 @@ pub enum Change {
     },
 }
 
-/// What a change has done.
+/// The result of a change.
 #[data]
 #[derive(Copy)]
 pub struct Changed {
@@ -92,7 +90,7 @@ pub struct Changed {
 }
 
 impl Expected {
-    /// What was seen at a path.
+    /// The precondition that a path still has this entry.
     pub fn of(path: &DrivePath, seen: Option<&DriveEntry>) -> Self {
         let revision = seen.and_then(|it| it.file).map(|it| it.revision);
         Self { path: path.clone(), entry: seen.map(|it| it.entry), revision }
@@ -110,9 +108,9 @@ impl Drive {
         /// A shared folder, if it is not about one's own drive.
         share: Option<ShareKey>,
         path: DrivePath,
-        /// What the conditions of the request have seen.
+        /// The preconditions, at most as many as fit into a command.
         expected: Vec<Expected>,
-        /// The tokens of locks that the client holds.
+        /// The client's lock tokens, at most as many as fit into a command.
         tokens: Vec<Id>,
     ) -> Result<Changed, DriveError> {
         self.change_guarded(cx, share, path, expected, tokens, Change::Delete)
@@ -126,9 +124,9 @@ impl Drive {
         /// A shared folder, if it is not about one's own drive.
         share: Option<ShareKey>,
         path: DrivePath,
-        /// What the conditions of the request have seen.
+        /// The preconditions, at most as many as fit into a command.
         expected: Vec<Expected>,
-        /// The tokens of locks that the client holds.
+        /// The client's lock tokens, at most as many as fit into a command.
         tokens: Vec<Id>,
         change: Change,
     ) -> Result<Changed, DriveError> {
@@ -179,12 +177,7 @@ impl Drive {
             Change::Describe { changes, modified_at } => {
                 let mut node = scope.find_editable(&path, cx)?;
                 node.set_attributes(None, node.entry.file.and(modified_at), cx)?;
-                let mut all = properties(&node, cx);
-                for change in changes {
-                    all.retain(|it| (&it.namespace, &it.name) != (&change.namespace, &change.name));
-                    all.extend(change.xml.is_some().then_some(change));
-                }
-                describe(node, all, cx)?;
+                patch_properties(node, changes, cx)?;
             }
         }
         let revision =
@@ -217,7 +210,7 @@ impl Drive {
         cx: &Context,
         /// A shared folder or link, if it is not about one's own drive.
         share: Option<ShareKey>,
-        /// Whose; at most 150.
+        /// At most 150.
         entries: Vec<EntryId>,
     ) -> Result<FoundProperties, DriveError> {
         check_batch(entries.len(), DESCRIBED_MAX)?;
@@ -236,17 +229,16 @@ impl Drive {
         cx: &mut Context,
         /// A shared folder, if it is not about one's own drive.
         share: Option<ShareKey>,
-        /// What is locked.
         path: DrivePath,
         /// [`Lock::is_deep`]
         is_deep: bool,
         /// [`Lock::is_shared`]
         is_shared: bool,
-        /// [`Lock::owner`]
+        /// [`Lock::owner`], at most 1,024 bytes.
         owner: String,
         /// For how long, in seconds; more than an hour means an hour.
         seconds: u32,
-        /// The tokens of locks that the client holds.
+        /// The client's lock tokens, at most as many as fit into a command.
         tokens: Vec<Id>,
     ) -> Result<Lock, DriveError> {
         let scope = DriveScope::open(share, Role::Editor, cx)?;
@@ -422,6 +414,19 @@ fn find(scope: &DriveScope, path: &DrivePath, cx: &Cx<'_>) -> Option<DriveNode> 
 fn properties(node: &DriveNode, cx: &Cx<'_>) -> Vec<Property> {
     let found = node.entry.has_properties.then(|| cx.get::<Properties>(&node.id)).flatten();
     found.map_or_default(|it| it.properties)
+}
+
+fn patch_properties(
+    node: DriveNode,
+    changes: Vec<Property>,
+    cx: &mut Cx<'_>,
+) -> Result<(), DriveError> {
+    let mut all = properties(&node, cx);
+    for change in changes {
+        all.retain(|it| (&it.namespace, &it.name) != (&change.namespace, &change.name));
+        all.extend(change.xml.is_some().then_some(change));
+    }
+    describe(node, all, cx)
 }
 
 fn describe(

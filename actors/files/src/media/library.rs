@@ -38,7 +38,6 @@ pub struct Library {
 }
 
 tables! {
-    /// The files.
     1: pub Files "files": FileId => StoredFile;
     /// When each retention of a file ends.
     3: pub Retentions "retentions": (FileId, Id) => Time;
@@ -48,7 +47,6 @@ tables! {
     2: pub Uses "uses": FileId => FileUses;
 }
 
-/// A file.
 #[data]
 pub struct StoredFile {
     name: String,
@@ -77,11 +75,10 @@ impl Library {
         cx: &mut Context,
         /// Its id, which nothing else has.
         file: FileId,
-        /// What it is called: at most 255 characters, one of them visible at least.
+        /// At most 255 characters, one of them visible at least.
         name: String,
         /// Its media type, as the client says it: at most 100 bytes.
         content_type: String,
-        /// Its size.
         bytes: u64,
     ) -> Result<FileView, AddFileError> {
         if let Some(stored) = listed_or_retained(file, cx) {
@@ -118,13 +115,7 @@ impl Library {
 
     /// Reports what became of a file. Only the first report of a file that waits counts.
     #[command(2)]
-    fn note_processed(
-        &mut self,
-        cx: &mut Context,
-        file: FileId,
-        /// What became of it.
-        outcome: Outcome,
-    ) {
+    fn note_processed(&mut self, cx: &mut Context, file: FileId, outcome: Outcome) {
         let Some(mut stored) = cx.get::<Files>(&file) else { return };
         if stored.state != FileState::Waiting {
             return;
@@ -215,7 +206,7 @@ impl Library {
     fn check_upload(
         &self,
         _: &Context,
-        /// What it is called: at most 255 characters, one of them visible at least.
+        /// At most 255 characters, one of them visible at least.
         name: String,
         /// Its size, if the client says it.
         bytes: Option<u64>,
@@ -261,7 +252,7 @@ impl Library {
         &self,
         cx: &Context,
         file: FileId,
-        /// Which size. Files that are no pictures have their original only.
+        /// Files that are no pictures have their original only.
         size: AnySize,
         /// Whether the client takes WebP.
         takes_webp: bool,
@@ -303,7 +294,7 @@ impl Library {
         mut files: Vec<FileId>,
         /// Names the retention. A file may have several.
         retention: Id,
-        /// How long it lasts from now on. Zero ends it.
+        /// Its duration from now on. Zero ends it.
         seconds: u64,
     ) -> RetainedFiles {
         files.retain(|file| {
@@ -322,13 +313,7 @@ impl Library {
 
     /// Ends a retention whose time is over. The library sends this to itself.
     #[command(12, frees_space)]
-    fn expire_retention(
-        &mut self,
-        cx: &mut Context,
-        file: FileId,
-        /// Which of its retentions.
-        retention: Id,
-    ) {
+    fn expire_retention(&mut self, cx: &mut Context, file: FileId, retention: Id) {
         if cx.get::<Retentions>(&(file, retention)).is_none_or(|until| until > cx.now()) {
             return;
         }
@@ -382,9 +367,8 @@ impl Library {
     fn attach_files(
         &mut self,
         cx: &mut Context,
-        /// The files of one post or message.
+        /// At most as many as a post or message has.
         files: Vec<FileId>,
-        /// What shows them.
         by: FileUse,
     ) {
         let add = |uses: &mut Vec<FileUse>| {
@@ -400,9 +384,8 @@ impl Library {
     fn detach_files(
         &mut self,
         cx: &mut Context,
-        /// The files of one post or message.
+        /// At most as many as a post or message has.
         files: Vec<FileId>,
-        /// What showed them.
         by: FileUse,
     ) {
         update(&files, |uses| uses.retain(|it| *it != by), cx);

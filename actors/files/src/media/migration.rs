@@ -13,9 +13,8 @@ impl Library {
     fn backfill_use(
         &mut self,
         cx: &mut Context,
-        /// The files of one post or message.
+        /// At most as many as a post or message has.
         files: Vec<FileId>,
-        /// What shows them.
         by: FileUse,
         /// Whether that is a public post. Of more than `USES_MAX` uses, the others are forgotten first.
         is_public: bool,

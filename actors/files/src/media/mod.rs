@@ -17,7 +17,7 @@ use entity::builtin::prelude::*;
 use entity::search::Searchable;
 
 use crate::media::library::{
-    DeleteAllFiles, DeleteFile, DescribeFile, Files, Library, ListFiles, ReadFile, document,
+    DeleteAllFiles, DeleteFile, DescribeFile, ListFiles, ReadFile, document,
 };
 use crate::media::types::{
     FileAdded, FileDeleted, FileReady, FileRefused, LibraryId, VideoUploaded,

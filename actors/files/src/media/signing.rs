@@ -9,7 +9,7 @@ use crate::media::library::{FileAudience, LocateFile};
 use crate::media::size::{AnySize, CustomSize, PictureShape, Size, WIDTH_MAX, WIDTH_MIN};
 use crate::media::types::{FileId, FindFileError, LibraryId};
 
-/// How long a signed address is valid, in seconds: a day, so that a player that was paused goes on.
+/// The lifetime of a signed address, in seconds: a day, so that a paused player can resume.
 const ADDRESS_SECONDS: u64 = 24 * 60 * 60;
 
 /// Addresses end at full hours, in seconds: within an hour everybody gets the same.

@@ -115,7 +115,7 @@ pub fn queue() -> QueueId {
 }
 
 /// Something to be done with the bytes of a file.
-#[data]
+#[data(json)]
 #[derive(Copy)]
 pub struct MediaJob {
     /// Whose file it is.
@@ -126,7 +126,7 @@ pub struct MediaJob {
 }
 
 /// What is to be done with the bytes of a file.
-#[data]
+#[data(json)]
 #[derive(Copy)]
 pub enum Task {
     /// Scan it, make its sizes, and report with [`NoteProcessed`].

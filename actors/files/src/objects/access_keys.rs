@@ -101,9 +101,9 @@ impl Storage {
     fn add_key(
         &mut self,
         cx: &mut Context,
-        /// What signs requests: 64 hexadecimal digits.
+        /// The key that signs requests: 64 bytes of hexadecimal digits.
         secret: String,
-        /// What it is for, at most 100 characters.
+        /// Its purpose, at most 100 characters.
         label: String,
         /// Whether it can only read.
         is_read_only: bool,

@@ -84,7 +84,7 @@ tables! {
 }
 
 /// The key of the only row.
-pub(super) const ONLY: u8 = 0;
+const ONLY: u8 = 0;
 
 #[actor("objects.blob_store", key = BlobStoreId, tables(Spaces))]
 impl BlobStore {
@@ -94,7 +94,7 @@ impl BlobStore {
     fn register_store(
         &mut self,
         _: &mut Context,
-        /// What the store itself says that it is.
+        /// The id that the store itself has.
         store: Id,
     ) -> RegisteredStore {
         let store = *self.store.get_or_insert(store);
@@ -103,12 +103,7 @@ impl BlobStore {
 
     /// Notes how a check of the store went.
     #[command(2)]
-    fn note_check(
-        &mut self,
-        _: &mut Context,
-        /// What was found.
-        mut report: CheckReport,
-    ) {
+    fn note_check(&mut self, _: &mut Context, mut report: CheckReport) {
         report.damaged_blobs.truncate(DAMAGED_MAX);
         self.last_check = Some(report);
     }
@@ -123,12 +118,7 @@ impl BlobStore {
     /// Notes how much space a check has found.
     #[command(3)]
     #[derive(Copy)]
-    fn note_space(
-        &mut self,
-        cx: &mut Context,
-        /// How much.
-        space: StoreSpace,
-    ) {
+    fn note_space(&mut self, cx: &mut Context, space: StoreSpace) {
         cx.put::<Spaces>(&ONLY, &space);
     }
 

@@ -40,6 +40,13 @@ impl Storage {
     }
 }
 
+/// Creates a bucket.
+#[data(json)]
+pub struct CreateBucket {
+    /// Its name, 3 to 63 characters. Other accounts may have one of the same name.
+    pub bucket: String,
+}
+
 /// Deletes a bucket that is empty.
 #[data(json)]
 pub struct DeleteBucket {
@@ -98,13 +105,11 @@ fn check_new_bucket(name: &str, cx: &Cx<'_>) -> Result<(), CreateBucketError> {
 
 #[handlers(buckets)]
 impl Storage {
-    /// Creates a bucket.
-    #[command(1, json)]
+    #[command(1)]
     fn create_bucket(
         &mut self,
+        CreateBucket { bucket }: CreateBucket,
         cx: &mut Context,
-        /// Its name, 3 to 63 characters. Other accounts may have one of the same name.
-        bucket: String,
     ) -> Result<(), CreateBucketError> {
         check_new_bucket(&bucket, cx)?;
 
@@ -319,7 +324,6 @@ impl Storage {
         id: Id,
         /// The name that the bucket is to get, at most 63 characters.
         bucket: String,
-        /// What is done.
         step: BucketImportStep,
     ) -> Result<(), ImportBucketError> {
         let expire = |from| ImportBucket {
@@ -382,7 +386,7 @@ impl Bucket {
 pub enum BucketOption {
     /// Whether replaced and deleted objects are kept.
     Versioning(Versioning),
-    /// Which pages of other sites may use it, at most 100 rules.
+    /// At most 100 rules.
     Cors(Vec<NamedCorsRule>),
     /// [`BucketOptions::lifecycle`], at most 100 rules.
     Lifecycle(Vec<LifecycleRule>),
@@ -432,7 +436,7 @@ impl LifecycleRule {
 
 // Deletion of objects, versions and uploads by age.
 
-/// How often expired objects are looked for where there are rules.
+/// The interval between scans for expired objects, where there are rules.
 const PERIOD: Duration = Duration::from_hours(1);
 
 /// Most objects or versions looked at by one command.
@@ -609,7 +613,7 @@ pub struct ImportedVersion {
     pub key: String,
     /// Its id, unless it is the present object.
     pub earlier: Option<Id>,
-    /// What the backup has. Content in parts names a new upload.
+    /// The version as the backup has it. Content in parts names a new upload.
     pub version: Version,
     /// Its content, unless that is in parts.
     pub body: Option<NewBody>,

@@ -16,17 +16,14 @@ use base::accounts::api::{AccountClosed, PasswordChanged};
 use entity::builtin::prelude::*;
 
 use crate::objects::access_keys::{CreateAccessKey, DeleteAllKeys, DeleteKey, ListKeys};
-use crate::objects::blob_store::{BlobStore, ReadSpace, ReadStore};
+use crate::objects::blob_store::{ReadSpace, ReadStore};
 use crate::objects::buckets::{
     CreateAccountBucket, CreateBucket, DeleteAccountBucket, DeleteBucket, ListAccountBuckets,
     ListBuckets,
 };
 use crate::objects::reads::ReadRecord;
-use crate::objects::storage::{
-    BlobsHeld, CloseStorage, QuotaMib, ReadUsage, Storage, UploadMinutes,
-};
+use crate::objects::storage::{BlobsHeld, CloseStorage, QuotaMib, ReadUsage};
 use crate::objects::types::StorageId;
-use crate::objects::versions::BUCKET;
 
 pub use blob_store::BlobStore;
 pub use storage::{Storage, UploadMinutes};

@@ -14,7 +14,7 @@ tables! {
     1: pub Reads "reads": BlobId => Time;
 }
 
-/// When blobs were read.
+/// The times at which blobs were last read.
 #[data]
 pub struct FoundReads {
     /// In the order of the question; `None`: not since reads are noted.
@@ -28,7 +28,7 @@ impl ReadRecord {
     fn note_reads(
         &mut self,
         cx: &mut Context,
-        /// Which ones, at most 1,000.
+        /// At most 1,000.
         blobs: Vec<BlobId>,
     ) {
         for blob in blobs {
@@ -41,7 +41,7 @@ impl ReadRecord {
     fn forget_reads(
         &mut self,
         cx: &mut Context,
-        /// Which ones, at most 1,000.
+        /// At most 1,000.
         blobs: Vec<BlobId>,
     ) {
         for blob in blobs {
@@ -56,7 +56,7 @@ impl ReadRecord {
     fn find_reads(
         &self,
         cx: &Context,
-        /// Which ones, at most 1,000.
+        /// At most 1,000.
         blobs: Vec<BlobId>,
     ) -> FoundReads {
         let read_at = blobs.iter().map(|it| cx.get::<Reads>(it)).collect();

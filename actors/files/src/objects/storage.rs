@@ -17,7 +17,6 @@ use crate::objects::types::{
     StoreError, StoredBlob, TextPair, UploadId, Usage,
 };
 
-/// What handlers of a storage get.
 pub(super) type Cx<'a> = Context<'a, Storage>;
 
 /// An object storage.
@@ -42,7 +41,7 @@ pub struct Storage {
     pub(super) expires_at: Option<Time>,
 }
 
-/// How much each account may store, in MiB.
+/// The storage quota of each account, in MiB.
 #[derive(Debug)]
 pub enum QuotaMib {}
 
@@ -134,7 +133,7 @@ impl Storage {
     fn removed_blobs(
         &mut self,
         cx: &mut Context,
-        /// Which ones, at most 1,000.
+        /// At most 1,000.
         blobs: Vec<BlobId>,
     ) {
         for blob in blobs {
@@ -177,7 +176,7 @@ impl Storage {
     fn read_kinds(
         &self,
         cx: &Context,
-        /// Which ones, at most 1,000.
+        /// At most 1,000.
         blobs: Vec<BlobId>,
     ) -> BlobKinds {
         let kind = |it: &BlobId| cx.get::<Kinds>(it).unwrap_or_default();
@@ -344,7 +343,6 @@ pub struct BucketImport {
     pub(super) until: Time,
 }
 
-/// Finds a bucket.
 pub(super) fn find_bucket(name: &str, cx: &Cx<'_>) -> Option<Bucket> {
     cx.get::<Buckets>(&name.to_owned())
 }
@@ -403,7 +401,6 @@ impl VersionKey {
         Self { object, complement: (!version.0).saturating_add(1) }
     }
 
-    /// The version.
     pub fn version(&self) -> Id {
         Id(!self.complement)
     }
@@ -489,10 +486,8 @@ impl Key for PartKey {
     }
 }
 
-/// A part.
 #[data]
 pub struct PartRow {
-    /// Its bytes.
     pub blob: BlobId,
     pub(super) size: u64,
     pub(super) md5: [u8; 16],
@@ -503,15 +498,14 @@ pub struct PartRow {
 /// An access key with its secret.
 #[data(secret)]
 pub struct AccessKey {
-    /// What signs requests: 64 hexadecimal digits.
+    /// The key that signs requests: 64 bytes of hexadecimal digits.
     pub secret: String,
-    /// What it is for, at most 100 characters.
+    /// Its purpose, at most 100 characters.
     pub label: String,
     /// Whether it can only read.
     pub is_read_only: bool,
     /// The only bucket that it can use, if there is one: at most 63 characters.
     pub bucket: Option<String>,
-    /// When it was added.
     pub created_at: Time,
 }
 
@@ -553,7 +547,7 @@ pub const GRACE: Duration = Duration::from_hours(1);
 pub const COLLECT_QUEUE: &str = "objects.collect";
 
 /// What a job of [`COLLECT_QUEUE`] is about.
-#[data]
+#[data(json)]
 #[derive(Copy)]
 pub struct CollectJob {
     /// Whose blobs.
@@ -567,18 +561,17 @@ pub struct Garbage {
     pub blobs: Vec<BlobId>,
 }
 
-/// What is known of blobs.
+/// The states of blobs.
 #[data]
 pub struct KnownBlobs {
     /// In the order of the question.
     pub blobs: Vec<KnownBlob>,
 }
 
-/// What is known of a blob.
+/// The state of a blob in a storage.
 #[data]
 #[derive(Copy)]
 pub enum KnownBlob {
-    /// Nothing.
     Unknown,
     /// Nothing refers to it any more.
     Unreferenced,
@@ -702,7 +695,7 @@ pub(super) fn find_blob(id: BlobId, cx: &Cx<'_>) -> Blob {
 
 // The purposes of blobs.
 
-/// What a blob is for. That of equal contents is for what came first.
+/// The purpose of a blob. A deduplicated blob keeps that of its first use.
 #[data]
 #[derive(Copy, Default)]
 pub enum BlobKind {
@@ -715,7 +708,7 @@ pub enum BlobKind {
     File,
 }
 
-/// What blobs are for.
+/// The purposes of blobs.
 #[data]
 pub struct BlobKinds {
     /// In the order of the question.
@@ -723,7 +716,7 @@ pub struct BlobKinds {
 }
 
 impl BlobKind {
-    /// What is stored at a place.
+    /// The kind of the blobs that are stored at a place.
     pub(super) fn of(place: &ObjectPlace) -> Self {
         match &*place.bucket {
             BUCKET if is_picture_key(&place.key) => Self::Picture,

@@ -4,10 +4,8 @@ use base::accounts::api::UserId;
 use entity::Key;
 use entity::builtin::prelude::*;
 
-use crate::objects::blob_store::ONLY;
-
 /// Names the object storage of an account. Lives where the account lives.
-#[data]
+#[data(json)]
 #[derive(Copy, Ord, PartialOrd)]
 pub struct StorageId(pub UserId);
 
@@ -201,7 +199,7 @@ refusals! {
 
 // Objects and their content.
 
-/// Where an object is.
+/// The bucket and key of an object.
 #[data]
 #[derive(Ord, PartialOrd)]
 pub struct ObjectPlace {
@@ -237,13 +235,13 @@ pub struct Object {
     pub checksum: Option<Checksum>,
 }
 
-/// How clients name a version.
+/// The id of a version for clients.
 #[data]
 #[derive(Copy)]
 pub enum VersionName {
     /// The one that was stored while the bucket kept no versions.
     Null,
-    /// Another one.
+    /// A version that was stored with versioning on.
     Id(Id),
 }
 
@@ -281,21 +279,21 @@ pub enum BlobForm {
     Compressed,
 }
 
-/// Headers of HTTP that an object is served with. Each has at most 1,000 bytes.
+/// Headers of HTTP that an object is served with.
 #[data(json)]
 #[derive(Default)]
 pub struct ObjectHeaders {
-    /// `Content-Type`
+    /// `Content-Type`, at most 1,000 bytes.
     pub content_type: Option<String>,
-    /// `Content-Disposition`
+    /// `Content-Disposition`, at most 1,000 bytes.
     pub content_disposition: Option<String>,
-    /// `Content-Encoding`
+    /// `Content-Encoding`, at most 1,000 bytes.
     pub content_encoding: Option<String>,
-    /// `Content-Language`
+    /// `Content-Language`, at most 1,000 bytes.
     pub content_language: Option<String>,
-    /// `Cache-Control`
+    /// `Cache-Control`, at most 1,000 bytes.
     pub cache_control: Option<String>,
-    /// `Expires`
+    /// `Expires`, at most 1,000 bytes.
     pub expires: Option<String>,
 }
 
@@ -372,16 +370,16 @@ pub enum NewBody {
     Stored(StoredBlob),
 }
 
-/// How an object has to be for a change.
+/// A precondition of a change to an object.
 #[data]
 #[derive(Default)]
 pub enum Condition {
-    /// As it is.
+    /// No precondition.
     #[default]
     Any,
-    /// There is none.
+    /// The object does not exist.
     Absent,
-    /// There is one.
+    /// The object exists.
     Present,
     /// Its `ETag` is this one, at most 40 characters.
     Matches(String),
@@ -394,16 +392,14 @@ pub enum Condition {
 pub struct ObjectPut {
     /// Names its content. `None`: the bucket keeps no versions.
     pub version: Option<Id>,
-    /// When it was stored.
     pub modified_at: Time,
 }
 
-/// What is noted with the content of an object.
+/// The headers and user metadata of an object.
 #[data]
 pub struct ObjectNotes {
-    /// How it is served.
     pub headers: ObjectHeaders,
-    /// What its client notes with it, at most 2,048 bytes.
+    /// User metadata, at most 2,048 bytes.
     pub metadata: Vec<TextPair>,
 }
 
@@ -421,7 +417,7 @@ impl Condition {
 }
 
 impl NewBody {
-    /// How many bytes it has.
+    /// Its size in bytes.
     pub fn size(&self) -> u64 {
         match self {
             Self::Inline(bytes) => bytes.len() as u64,
@@ -506,7 +502,7 @@ pub struct BucketOptions {
     pub cors_names: Vec<Option<String>>,
     /// At most 100 rules.
     pub lifecycle: Vec<LifecycleRule>,
-    /// What everybody may read, as a bucket policy of S3: at most 20 KiB.
+    /// The S3 bucket policy that grants public reads: at most 20 KiB.
     pub policy: Option<String>,
     /// At most 50, each with a name of its own.
     pub tags: Vec<TextPair>,
@@ -520,7 +516,6 @@ pub struct LifecycleRule {
     pub name: String,
     /// Whether it is applied.
     pub is_enabled: bool,
-    /// What it is applied to.
     pub filter: LifecycleFilter,
     /// When present objects are deleted.
     pub expiration: Option<Expiration>,

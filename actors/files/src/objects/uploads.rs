@@ -37,7 +37,7 @@ pub struct Part {
 #[data]
 #[derive(Copy)]
 pub struct AppendedPart {
-    /// Where the next one begins.
+    /// The offset of the next part.
     pub offset: u64,
 }
 
@@ -60,46 +60,40 @@ pub struct UploadList {
 #[data]
 pub struct UploadView {
     pub upload: UploadId,
-    /// Where the object will be.
     pub place: ObjectPlace,
-    /// When it began.
     pub begun_at: Time,
     /// When it is aborted unless parts come.
     pub expires_at: Time,
-    /// How many bytes its parts have.
+    /// The size of its parts so far, in bytes.
     pub offset: u64,
-    /// How many bytes it will have, if its client knows.
+    /// Its final size in bytes, if the client knows it.
     pub length: Option<u64>,
     /// Counts how often it was taken over.
     pub turn: u32,
     /// Counts its changes.
     pub changes: u32,
-    /// What its client notes with it, at most 2,048 bytes.
+    /// User metadata, at most 2,048 bytes.
     pub metadata: Vec<TextPair>,
-    /// How its parts are checked.
+    /// The checksum algorithm of its parts.
     pub checksum: Option<ChecksumKind>,
 }
 
-/// Some parts.
+/// A page of parts.
 #[data]
 pub struct PartList {
     /// In order, at most 1,000.
     pub parts: Vec<PartView>,
-    /// Whether others follow.
     pub has_more: bool,
 }
 
-/// A part.
 #[data]
 pub struct PartView {
     /// From 1 to [`PARTS_MAX`].
     pub number: u16,
-    /// Its bytes.
     pub blob: Blob,
     pub md5: [u8; 16],
     /// A checksum that the client has sent.
     pub checksum: Option<Checksum>,
-    /// When it came.
     pub at: Time,
 }
 
@@ -110,19 +104,16 @@ impl Storage {
     fn begin_upload(
         &mut self,
         cx: &mut Context,
-        /// Names it.
         upload: UploadId,
-        /// Where the object will be.
         place: ObjectPlace,
-        /// How it will be served.
         headers: ObjectHeaders,
-        /// What its client notes with it, at most 2,048 bytes.
+        /// User metadata, at most 2,048 bytes.
         metadata: Vec<TextPair>,
         /// At most 10, each with a name of its own.
         tags: Vec<TextPair>,
-        /// How its parts are checked.
+        /// The checksum algorithm of its parts.
         checksum: Option<ChecksumKind>,
-        /// How many bytes it will have, if its client knows.
+        /// Its final size in bytes, if the client knows it.
         length: Option<u64>,
     ) -> Result<(), UploadError> {
         if cx.get::<Uploads>(&upload).is_some() {
@@ -218,7 +209,7 @@ impl Storage {
         etag: String,
         /// The checksum of the object.
         checksum: Option<Checksum>,
-        /// How the object has to be before.
+        /// The precondition on the existing object.
         condition: Condition,
     ) -> Result<ObjectPut, CompleteUploadError> {
         let row = cx.get::<Uploads>(&upload).ok_or(CompleteUploadError::Unknown)?;
@@ -274,7 +265,7 @@ impl Storage {
         cx: &Context,
         /// The bucket, at most 63 characters.
         bucket: String,
-        /// How the keys of their objects begin, at most 1,024 bytes.
+        /// The prefix of their keys, at most 1,024 bytes.
         prefix: String,
     ) -> Result<UploadList, BucketError> {
         find_bucket(&bucket, cx).ok_or(BucketError::Unknown)?;
@@ -289,11 +280,9 @@ impl Storage {
     fn put_part(
         &mut self,
         cx: &mut Context,
-        /// To which upload.
         upload: UploadId,
         /// From 1 to [`PARTS_MAX`].
         number: u16,
-        /// Its content.
         part: Part,
     ) -> Result<(), PartError> {
         let mut row = cx.get::<Uploads>(&upload).ok_or(PartError::Unknown)?;
@@ -308,13 +297,11 @@ impl Storage {
     fn append_part(
         &mut self,
         cx: &mut Context,
-        /// To which upload.
         upload: UploadId,
         /// [`UploadView::turn`] of the request that has taken the upload over.
         turn: u32,
-        /// Where it begins.
+        /// Its offset in the upload.
         offset: u64,
-        /// Its content.
         part: Part,
     ) -> Result<AppendedPart, PartError> {
         let mut row = cx.get::<Uploads>(&upload).ok_or(PartError::Unknown)?;
@@ -346,7 +333,6 @@ impl Storage {
         changes: u32,
         /// The number of the first one. At most 250 parts are merged.
         first: u16,
-        /// Their content.
         part: Part,
     ) -> Result<(), PartError> {
         let mut row = cx.get::<Uploads>(&upload).ok_or(PartError::Unknown)?;
@@ -380,9 +366,9 @@ impl Storage {
     fn join_upload(
         &mut self,
         cx: &mut Context,
-        /// Which one gets the parts.
+        /// The upload that gets the parts.
         upload: UploadId,
-        /// Which one has them: at most [`JOINED_MAX`].
+        /// The upload that has them: at most [`JOINED_MAX`].
         from: UploadId,
     ) -> Result<(), JoinUploadError> {
         let mut row = cx.get::<Uploads>(&upload).ok_or(JoinUploadError::Unknown)?;

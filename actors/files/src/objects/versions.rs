@@ -27,15 +27,14 @@ pub struct PutObject {
     pub body: NewBody,
     /// [`Object::etag`], at most 40 characters.
     pub etag: String,
-    /// How it is served.
     pub headers: ObjectHeaders,
-    /// What its client notes with it, at most 2,048 bytes.
+    /// User metadata, at most 2,048 bytes.
     pub metadata: Vec<TextPair>,
     /// At most 10, each with a name of its own.
     pub tags: Vec<TextPair>,
     /// A checksum that its client has sent.
     pub checksum: Option<Checksum>,
-    /// How the object has to be before.
+    /// The precondition on the existing object.
     pub condition: Condition,
 }
 
@@ -48,7 +47,7 @@ pub struct DeletedKey {
     pub version: Option<VersionName>,
 }
 
-/// What became of objects that were to be deleted.
+/// The results of a deletion.
 #[data]
 pub struct DeletedObjects {
     /// In the order of the command.
@@ -76,9 +75,9 @@ pub struct FoundObject {
 pub struct ListObjects {
     /// The bucket, at most 63 characters.
     pub bucket: String,
-    /// How their keys begin, at most 1,024 bytes.
+    /// The prefix of their keys, at most 1,024 bytes.
     pub prefix: String,
-    /// What ends a folder, at most 1,024 bytes: objects behind it are listed as one entry.
+    /// The end of a folder's name, at most 1,024 bytes: objects behind it are listed as one entry.
     pub delimiter: Option<String>,
     /// Lists what comes behind this key or folder, at most 1,024 bytes.
     pub after: Option<String>,
@@ -93,7 +92,7 @@ pub struct ObjectList {
     pub objects: Vec<ListedObject>,
     /// Common beginnings of keys, up to the delimiter, at most 1,000.
     pub folders: Vec<String>,
-    /// Where to go on, when there is more: at most 1,024 bytes.
+    /// The cursor of the next page, if there is one: at most 1,024 bytes.
     pub next: Option<String>,
 }
 
@@ -115,7 +114,7 @@ pub struct ListedObject {
 pub struct ListVersions {
     /// The bucket, at most 63 characters.
     pub bucket: String,
-    /// How their keys begin, at most 1,024 bytes.
+    /// The prefix of their keys, at most 1,024 bytes.
     pub prefix: String,
     /// Lists what comes behind this key, at most 1,024 bytes.
     pub after: Option<String>,
@@ -128,7 +127,7 @@ pub struct ListVersions {
 pub struct VersionList {
     /// By key, the latest first, at most 1,000 and those of the last key.
     pub versions: Vec<ListedVersion>,
-    /// Where to go on, when there is more: at most 1,024 bytes.
+    /// The cursor of the next page, if there is one: at most 1,024 bytes.
     pub next: Option<String>,
 }
 
@@ -136,7 +135,6 @@ pub struct VersionList {
 #[data]
 pub struct ListedVersion {
     pub object: ListedObject,
-    /// Names the version.
     pub version: VersionName,
     /// Whether it is what a client gets that names no version.
     pub is_latest: bool,
@@ -174,7 +172,6 @@ impl Version {
         }
     }
 
-    /// When it was stored.
     pub(super) fn modified_at(&self) -> Time {
         match self {
             Self::Object(object) => object.modified_at,
@@ -333,7 +330,7 @@ impl Storage {
         cx: &mut Context,
         /// The bucket, at most 63 characters.
         bucket: String,
-        /// Which ones, at most [`crate::objects::api::DELETED_MAX`].
+        /// At most [`DELETED_MAX`].
         objects: Vec<DeletedKey>,
     ) -> Result<DeletedObjects, BucketError> {
         let bucket = find_bucket(&bucket, cx).ok_or(BucketError::Unknown)?;
@@ -373,11 +370,9 @@ impl Storage {
     fn copy_object(
         &mut self,
         cx: &mut Context,
-        /// What is copied.
         from: ObjectPlace,
-        /// Which version of it; the present one when not given.
+        /// The present version when not given.
         version: Option<VersionName>,
-        /// Where to.
         to: ObjectPlace,
         /// Headers and metadata in the place of those that it has.
         replaced: Option<ObjectNotes>,
@@ -422,9 +417,8 @@ impl Storage {
     fn tag_object(
         &mut self,
         cx: &mut Context,
-        /// Where it is.
         place: ObjectPlace,
-        /// Which version; the present one when not given.
+        /// The present version when not given.
         version: Option<VersionName>,
         /// At most 10, each with a name of its own.
         tags: Vec<TextPair>,
@@ -451,9 +445,8 @@ impl Storage {
     fn find_object(
         &self,
         cx: &Context,
-        /// Where it is.
         place: ObjectPlace,
-        /// Which version; the present one when not given.
+        /// The present version when not given.
         version: Option<VersionName>,
     ) -> Result<FoundObject, ReadObjectError> {
         let bucket = find_bucket(&place.bucket, cx).ok_or(ReadObjectError::UnknownBucket)?;
@@ -498,7 +491,7 @@ impl Storage {
         &mut self,
         cx: &mut Context,
         copy: CopyObject,
-        /// How the destination has to be before.
+        /// The precondition on the destination.
         condition: Condition,
     ) -> Result<ObjectPut, CopyObjectError> {
         let bucket = find_bucket(&copy.to.bucket, cx).ok_or(CopyObjectError::UnknownBucket)?;
@@ -675,7 +668,7 @@ impl Storage {
 // Engines list a folder and read its files later. Every listing has one of the two objects, and each key keeps its bytes.
 
 /// The bucket in which superseded objects wait for their deletion.
-pub(super) const BUCKET: &str = ".superseded";
+const BUCKET: &str = ".superseded";
 
 /// A superseded object is kept only if the quota has room for so many more of its size.
 const SPARE_OBJECTS: u64 = 4;
@@ -809,7 +802,7 @@ const PAGE_MAX: u32 = 750;
 /// Asks for versions and delete markers: by key, the latest first. A page may end within the versions of a key.
 #[data]
 pub struct PageVersions {
-    /// Which ones; its limit counts versions.
+    /// Its limit counts versions.
     pub list: ListVersions,
     /// Lists the versions of the key [`ListVersions::after`] too, those before this one.
     pub after_version: Option<VersionName>,

@@ -20,7 +20,6 @@ use crate::objects::uploads::{
 };
 use crate::objects::versions::{CopyObject, DeleteObjects, DeletedKey, FindObject, PutObject};
 
-/// Whose storage it is.
 const OWNER: StorageId = StorageId(UserId(Id(14_000_000)));
 
 /// The first id of this workload.

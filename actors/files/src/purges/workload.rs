@@ -18,7 +18,7 @@ pub fn workload(chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
 struct Purging {
     clients: usize,
     pending: PendingOperations<String>,
-    /// What became of the purge of each tag.
+    /// The outcome of the purge of each tag.
     purges: BTreeMap<String, Fate>,
 }
 

@@ -12,7 +12,7 @@ use entity::builtin::prelude::*;
 use crate::media::api::{FileDeleted, VideoUploaded};
 use crate::videos::plan::VideoId;
 use crate::videos::video::{
-    CancelVideo, CountView, DeleteVideo, ListTasks, ReportMinutes, RetryVideo, StartVideo, Video,
+    CancelVideo, CountView, DeleteVideo, ListTasks, ReportMinutes, RetryVideo, StartVideo,
     VideoEnded, VideoPlayable, VideoViewed,
 };
 use crate::videos::watcher::{ForgetPositions, NotePosition, Watcher, WatcherId};

@@ -104,10 +104,9 @@ pub struct Rendition {
     pub bits_per_second_max: u32,
 }
 
-/// What is made of a video. It never changes.
+/// The encoding plan of a video. It never changes.
 #[data]
 pub struct Plan {
-    /// What the file has.
     pub source: Source,
     /// The renditions, the smallest first: at most 4. They are made in this order.
     pub renditions: Vec<Rendition>,

@@ -1,6 +1,6 @@
 //! Video entity: enqueues the tasks of one video, and counts what workers report.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use base::accounts::api::UserId;
@@ -97,7 +97,7 @@ impl Setting for ReportMinutes {
 }
 
 /// Something to be done with a video.
-#[data]
+#[data(json)]
 #[derive(Copy)]
 pub struct VideoJob {
     /// Whose video it is.
@@ -108,7 +108,7 @@ pub struct VideoJob {
 }
 
 /// What is to be done with a video.
-#[data]
+#[data(json)]
 #[derive(Copy)]
 pub enum Work {
     /// One task of its plan, which is reported with [`NoteTask`].
@@ -117,7 +117,7 @@ pub enum Work {
     Delete,
 }
 
-/// What a report has changed.
+/// The effect of a task's report.
 #[data]
 #[derive(Copy)]
 pub enum TaskNoted {
@@ -220,7 +220,7 @@ pub enum TaskState {
 /// Tracks that can be watched: none before the video can be.
 #[data]
 pub struct TrackList {
-    /// How long the video is, in milliseconds.
+    /// The length of the video.
     pub duration_ms: u64,
     /// The renditions that are whole, the smallest first: at most 8.
     pub renditions: Vec<VideoTrack>,
@@ -234,11 +234,9 @@ pub struct TrackList {
 #[data]
 pub struct VideoTrack {
     pub number: u8,
-    /// Its picture.
     pub rendition: Rendition,
     /// Its frames per second.
     pub rate: Rate,
-    /// Its segments.
     pub track: SegmentedTrack,
 }
 
@@ -246,9 +244,7 @@ pub struct VideoTrack {
 #[data]
 pub struct SoundTrack {
     pub number: u8,
-    /// What is known of it.
     pub source: SourceTrack,
-    /// Its segments.
     pub track: SegmentedTrack,
 }
 
@@ -272,17 +268,16 @@ pub enum Part {
     Previews,
 }
 
-/// Where a part is.
+/// The location of a part in storage.
 #[data]
 #[derive(Copy)]
 pub struct LocatedPart {
-    /// Whose storage has it.
+    /// The owner of the storage.
     pub owner: UserId,
-    /// Which task has made it. [`TaskId::object_key`] names the object.
+    /// The task that produced it. [`TaskId::object_key`] names the object.
     pub task: TaskId,
-    /// Which attempt at the task counts.
+    /// The accepted attempt at the task.
     pub attempt: Option<Id>,
-    /// Its first byte.
     pub from: u64,
     /// Its length in bytes.
     pub bytes: u64,
@@ -392,7 +387,7 @@ tables! {
 }
 
 streams! {
-    /// How far the video was lately.
+    /// Recent progress, for the live channel.
     6: pub Changes "changes": [VideoProgress; PROGRESS_MAX];
 }
 
@@ -416,12 +411,7 @@ impl Video {
     /// Makes an uploaded file a video: its tasks begin. A repeat changes nothing.
     #[command(1)]
     #[derive(Copy)]
-    fn start_video(
-        &mut self,
-        cx: &mut Context,
-        /// Whose file it is.
-        owner: UserId,
-    ) {
+    fn start_video(&mut self, cx: &mut Context, owner: UserId) {
         if self.details.is_some() {
             return;
         }
@@ -440,7 +430,6 @@ impl Video {
         task: TaskId,
         /// Number of the node that has run it, for people.
         node: u32,
-        /// What became of it.
         outcome: Outcome,
         /// Names the object that it has stored, if any: see [`TaskId::object_key`]. Later attempts have larger ids.
         #[serde(default)]
@@ -571,11 +560,12 @@ impl Video {
             return Err(UnknownVideoError::Unknown);
         }
         let begun = BTreeMap::from_iter(cx.scan_all::<Tasks>(SCAN_ROWS_MAX));
-        let waiting = BTreeMap::from_iter(cx.scan_all::<Waiting>(SCAN_ROWS_MAX));
+        let waiting: BTreeSet<_> =
+            cx.scan_all::<Waiting>(SCAN_ROWS_MAX).into_iter().map(|it| it.0).collect();
         let planned = cx.get::<Plans>(&()).map_or(Vec::new(), |it| it.tasks());
         let tasks = [TaskId::Probe].into_iter().chain(planned).map(|task| match begun.get(&task) {
             Some(begun) => TaskView { task, state: begun.state, node: begun.node },
-            None if waiting.contains_key(&task) => {
+            None if waiting.contains(&task) => {
                 TaskView { task, state: TaskState::Waiting, node: None }
             }
             // Given up with its rendition, or with the video.

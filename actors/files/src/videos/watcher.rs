@@ -20,7 +20,7 @@ entity::key! { WatcherId(UserId) }
 /// Positions that are kept for a user. The oldest are forgotten.
 pub const POSITIONS_MAX: usize = 1_000;
 
-/// Where a user is in a video.
+/// A user's playback position.
 #[data]
 #[derive(Copy)]
 pub struct WatchPosition {
@@ -35,7 +35,6 @@ const PAGE: usize = 500;
 #[data]
 #[derive(Default)]
 pub struct Watcher {
-    /// How many positions there are.
     positions: u32,
 }
 

@@ -93,14 +93,14 @@ pub struct Read {
     pub skip_bytes: u64,
 }
 
-/// What a batch has done.
+/// The result of a batch.
 #[data(version = 2, previous = RanV1)]
 pub struct Ran {
     /// Of the first [pieces](Unit::pieces) of its units. The others have not run.
     pub outcomes: Vec<Outcome>,
     /// For blocked calls, at most [`SIGNALS_MAX`](crate::stores::api::SIGNALS_MAX).
     pub signals: Vec<Signal>,
-    /// What a query has read, which it cannot count itself.
+    /// The hits and misses of a query, which cannot store them itself.
     pub reads: CountReads,
     /// The steps that each of those outcomes has taken.
     pub steps: Vec<u64>,

@@ -62,7 +62,6 @@ impl Catalog {
         &mut self,
         cx: &mut Context,
         store: StoreName,
-        /// How many partitions it has.
         partitions: u8,
         /// Its memory, if it is volatile.
         budget: Option<Budget>,
@@ -119,9 +118,8 @@ impl Catalog {
     fn add_store_key(
         &mut self,
         cx: &mut Context,
-        /// For which store.
         store: StoreName,
-        /// What it is for, at most [`LABEL_CHARS_MAX`] characters.
+        /// Its purpose, at most [`LABEL_CHARS_MAX`] characters.
         label: String,
         /// Whether it can only read.
         is_read_only: bool,
@@ -148,7 +146,6 @@ impl Catalog {
         &mut self,
         cx: &mut Context,
         store: StoreName,
-        /// Which key.
         id: Id,
     ) -> Result<(), UnknownStoreError> {
         let mut row = cx.get::<Stores>(&store).ok_or(UnknownStoreError::Unknown)?;
@@ -238,7 +235,6 @@ pub struct ImportStore {
     pub store: StoreName,
     /// Its first partition, with a new id.
     pub first: PartitionId,
-    /// What is done.
     pub step: StoreImportStep,
 }
 

@@ -13,15 +13,14 @@ const LETTERS: &str = "g$lshzxetdnKEm";
 /// The letters that `A` stands for.
 const ALL_CLASSES: &str = "g$lshzxetd";
 
-/// Where a listener begins.
+/// The offset from which a listener reads.
 #[data]
 pub struct Listening(pub Offset);
 
-/// What clients subscribe to.
+/// The subject of a subscription.
 #[data]
 #[derive(Ord, PartialOrd)]
 pub enum Topic {
-    /// A channel.
     Channel(Binary),
     /// The channels that match a glob pattern.
     Pattern(Binary),

@@ -19,13 +19,11 @@ pub mod workload;
 
 use entity::builtin::prelude::*;
 
-use crate::stores::catalog::{Catalog, CreateStore, DeleteStore, ListStores, SetBudget, ShowStore};
-use crate::stores::http::coordinator::Coordinator;
+use crate::stores::catalog::{CreateStore, DeleteStore, ListStores, SetBudget, ShowStore};
 use crate::stores::http::operations::{
     AcquireLease, DeleteEntry, GetKey, ListEntries, PutKey, ReleaseLease, RenewLease, Transact,
     WatchKeys,
 };
-use crate::stores::partition::rows::Partition;
 use crate::stores::store::{STORE_DATA, STORES_SCOPE};
 use crate::stores::types::CommandMemoryMib;
 

@@ -62,7 +62,6 @@ impl PartitionId {
         self.sibling(number.try_into().expect("below the count"))
     }
 
-    /// Its slots.
     pub fn slots(self) -> Range<u32> {
         let start = |number: u32| (number * u32::from(SLOTS)).div_ceil(self.count.into());
         start(self.number.into())..start(u32::from(self.number) + 1)

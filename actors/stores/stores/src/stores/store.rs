@@ -12,7 +12,7 @@ use crate::stores::slot::PartitionId;
 /// The scope of all stores.
 pub const STORES_SCOPE: &str = "stores";
 
-/// What a key of the keyring needs for the data of a store.
+/// The permission that an API key needs for the data of a store.
 pub const STORE_DATA: Permission = Permission::of(STORES_SCOPE).per("store").unaudited();
 
 /// Longest name of a store, in characters.
@@ -137,7 +137,6 @@ pub struct PartitionUsage {
 }
 
 impl Store {
-    /// Its first partition.
     pub fn first(&self) -> PartitionId {
         let is_volatile = self.budget.is_some();
         PartitionId { is_volatile, store: self.id, number: 0, count: self.partitions }

@@ -8,7 +8,7 @@ use resp::number::parse_double;
 use crate::stores::commands::dispatch::{Answer, Args, Error, SYNTAX};
 use crate::stores::commands::hashes::show_members;
 use crate::stores::commands::sets;
-use crate::stores::commands::sorted_sets::{bits_of, score_of, show_score};
+use crate::stores::commands::sorted_sets::{bits_of, score_of, show_score, store};
 use crate::stores::partition::keyspace::WRONG_TYPE;
 use crate::stores::partition::members::Member;
 use crate::stores::partition::rows::{Collection, Element, Type};
@@ -56,7 +56,7 @@ pub(super) fn combine(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
             show_members(tx, members, options.with_scores.then_some(show_score))
         }
         None => sets::show(result.into_keys()),
-        Some(target) if is_sorted => sorted_sets::store(tx, target, result),
+        Some(target) if is_sorted => store(tx, target, result),
         Some(target) => {
             let mut set = tx.open_anew(target, Type::Set);
             for name in result.keys() {

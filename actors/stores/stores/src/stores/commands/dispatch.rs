@@ -35,7 +35,6 @@ const SHOWN_BYTES_MAX: usize = 128;
 
 pub(super) type Handler = fn(&mut Tx<'_>, &mut Args<'_>) -> Answer;
 
-/// A command.
 #[derive(Debug)]
 pub struct Command {
     /// In small letters.
@@ -43,7 +42,7 @@ pub struct Command {
     /// How many words its calls have; if negative, how many at least.
     pub arity: i8,
     pub(super) flags: u8,
-    /// Which words are keys.
+    /// The positions of its keys.
     pub keys: Keys,
     /// None: the connection answers it.
     pub(super) run: Option<Handler>,
@@ -187,7 +186,7 @@ const SUBCOMMANDS: [(&str, &str); 12] = [
 #[derive(Debug)]
 pub(crate) struct Error(pub(crate) Cow<'static, str>);
 
-/// What a command comes to.
+/// The result of a command.
 pub(crate) type Answer = Result<Reply, Error>;
 
 /// The words of a call, which are taken one after the other.

@@ -6,7 +6,7 @@ use resp::number::trim_zeros;
 
 use crate::stores::commands::dispatch::{Answer, Args, Error, SYNTAX};
 use crate::stores::commands::geohash::{self, Point, Shape};
-use crate::stores::commands::sorted_sets::{add_pairs, bits_of, score_of};
+use crate::stores::commands::sorted_sets::{add_pairs, bits_of, score_of, store};
 use crate::stores::partition::ordered::{NAME_AT, VisibleRows};
 use crate::stores::partition::rows::{Collection, Type};
 use crate::stores::partition::tx::Tx;
@@ -142,7 +142,7 @@ pub(super) fn search(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
     let member = |it: GeoMatch| {
         (it.name, if options.stores_distances { it.meters / unit } else { it.score })
     };
-    Ok(sorted_sets::store(tx, target, places.map(member)))
+    Ok(store(tx, target, places.map(member)))
 }
 
 fn find(

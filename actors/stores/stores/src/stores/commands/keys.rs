@@ -194,7 +194,7 @@ pub(super) fn swap_databases(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
 
 // Commands for the expiry of keys.
 
-/// How a command says a time.
+/// The unit and origin of a command's time argument.
 #[derive(Clone, Copy)]
 pub(super) struct ExpiryFormat {
     /// Milliseconds of its unit.

@@ -113,7 +113,7 @@ pub(super) fn eval(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
 }
 
 /// Runs a script or a function. `flags` are those that it declares, if it does.
-pub(super) fn run(
+fn run(
     tx: &mut Tx<'_>,
     command: &str,
     (program, function): (&Program, Option<&str>),

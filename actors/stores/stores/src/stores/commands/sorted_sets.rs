@@ -233,7 +233,7 @@ enum RangeBy {
     Name,
 }
 
-pub(super) enum Range<'a> {
+enum Range<'a> {
     Ranks(i64, i64),
     /// The lowest and the highest bits.
     Scores(u64, u64),

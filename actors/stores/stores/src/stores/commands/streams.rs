@@ -884,7 +884,7 @@ fn show_group(tx: &mut Tx<'_>, name: Reply, group: &OpenGroup, count: usize) -> 
 /// Pending entries that `XAUTOCLAIM` looks at for each that it may claim. Source: Redis.
 const ATTEMPTS_PER_CLAIM: usize = 10;
 
-/// How entries are claimed.
+/// The options of a claim.
 struct Claim<'a> {
     consumer: &'a [u8],
     idle_min: u64,

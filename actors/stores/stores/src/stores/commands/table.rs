@@ -4,16 +4,16 @@ use std::sync::LazyLock;
 
 use resp::Reply;
 
-use crate::stores::commands::dispatch::Keys::{Counted, Radius, Sort, StoredCounted, Streams};
+use crate::stores::commands::dispatch::Keys::{
+    Counted, Radius, Range, Sort, StoredCounted, Streams,
+};
 use crate::stores::commands::dispatch::{
     ALL_PARTITIONS, Args, BLOCKS, CHANNELS, Command, Error, GROWS, Handler, Keys, MAY_WRITE,
     NO_PERMISSION, NO_SCRIPT, OUT_OF_MEMORY, WRITES, arity_error, shown,
 };
-use crate::stores::commands::scripts::{self, run};
-use crate::stores::commands::sorted_sets::{self, Range};
 use crate::stores::commands::{
-    algebra, bits, dump, geo, hashes, hyperloglog, info, keys, lists, scan, server, sets, slots,
-    sort, streams, strings,
+    algebra, bits, dump, geo, hashes, hyperloglog, info, keys, lists, scan, scripts, server, sets,
+    slots, sort, sorted_sets, streams, strings,
 };
 use crate::stores::partition::rows::Type::{Hash, List, Set, SortedSet, Stream};
 use crate::stores::partition::tx::Tx;

@@ -179,7 +179,7 @@ impl Partition {
     fn page_entries(
         &self,
         cx: &Context,
-        /// What they begin with.
+        /// At most 512 bytes.
         prefix: String,
         /// The cursor of the first one.
         from: Binary,
@@ -210,9 +210,8 @@ impl Partition {
     fn fingerprint(
         &self,
         cx: &Context,
-        /// The key or the prefix.
+        /// The key or the prefix, at most 512 bytes.
         name: String,
-        /// Which of both.
         is_prefix: bool,
     ) -> Result<u64, KeyError> {
         turn(&mut Tx::query(&mut self.clone(), cx, 0), |tx| {

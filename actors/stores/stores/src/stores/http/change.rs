@@ -3,6 +3,7 @@
 use entity::builtin::prelude::*;
 
 use crate::stores::blob::Binary;
+use crate::stores::types::CHANGE_KEYS_MAX;
 
 /// A condition of a change.
 #[data(json)]

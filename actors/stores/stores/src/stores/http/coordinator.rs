@@ -50,8 +50,6 @@ impl Transaction {
     }
 }
 
-type Cx<'a> = Context<'a, Coordinator>;
-
 /// The coordinator of a transaction.
 pub fn coordinator_of(transaction: Id) -> CoordinatorId {
     CoordinatorId(hash(0, &transaction.0.to_le_bytes()).to_le_bytes()[0])
@@ -60,7 +58,6 @@ pub fn coordinator_of(transaction: Id) -> CoordinatorId {
 /// Begins the two-phase commit of a change of several partitions.
 #[data]
 pub struct Coordinate {
-    /// Names the transaction.
     pub id: Id,
     /// The share of each partition.
     pub shares: Vec<(PartitionId, Change)>,
@@ -73,18 +70,15 @@ pub struct CoordinateDeletion(pub Coordinate);
 /// Has a partition check its conditions, lock its keys, and vote.
 #[data]
 pub struct Prepare {
-    /// Which transaction.
     pub id: Id,
-    /// Its share.
+    /// The partition's share of the transaction.
     pub change: Change,
 }
 
 /// Has a partition apply or drop what it has prepared, and unlock its keys.
 #[data]
 pub struct Finish {
-    /// Which transaction.
     pub id: Id,
-    /// The decision.
     pub is_committed: bool,
 }
 
@@ -96,7 +90,7 @@ pub struct ForgetTransaction(pub Id);
 #[data]
 pub struct ReadDecision(pub Id);
 
-/// How a transaction has ended.
+/// The outcome of a transaction.
 #[data]
 pub enum Decision {
     /// It has not ended, or long ago.
@@ -168,9 +162,8 @@ impl Coordinator {
     fn finished(
         &mut self,
         cx: &mut Context,
-        /// Which transaction.
         id: Id,
-        /// What it has written.
+        /// The keys that it has written.
         applied: Applied,
     ) {
         let Some(mut transaction) = cx.get::<Transactions>(&id) else { return };

@@ -47,7 +47,7 @@ impl Partition {
         listener: Id,
         /// Whether the node had no subscribers, so that a lease may begin. One ends with its last subscriber.
         is_first: bool,
-        /// What has changed; as many as fit into a command.
+        /// The changed subscriptions, at most as many as fit into a command.
         changes: Vec<(Topic, u32)>,
     ) -> Result<Listening, ListenError> {
         let mut tx = Tx::command(self, cx, 0);

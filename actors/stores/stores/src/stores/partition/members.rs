@@ -8,7 +8,6 @@ use entity::transaction::Order;
 
 use crate::stores::blob::Blob;
 use crate::stores::commands::dispatch::size;
-use crate::stores::partition::ordered::Row;
 use crate::stores::partition::rows::{
     Collection, Element, Elements, HASH_BYTES, ID_BYTES, NAME_BYTES_MAX, Part, Raw, Stored, Type,
     short,

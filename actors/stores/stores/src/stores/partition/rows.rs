@@ -162,7 +162,6 @@ pub struct Element {
     pub(crate) number: u64,
 }
 
-/// A consumer group.
 #[data]
 #[derive(Copy)]
 pub struct Group {
@@ -195,7 +194,7 @@ pub struct Delivery {
     pub(crate) count: u64,
 }
 
-/// How many rows name a chunk.
+/// The reference count of a chunk.
 #[data]
 #[derive(Copy)]
 pub struct Holding {
@@ -205,7 +204,7 @@ pub struct Holding {
     pub(crate) until: u64,
 }
 
-/// What is to be removed.
+/// Garbage that the sweep removes.
 #[data]
 pub enum Refuse {
     /// A chunk, unless a row holds it again.
@@ -374,7 +373,6 @@ impl Position {
         Self(u128::from(high) << 64 | u128::from(low))
     }
 
-    /// Its two halves.
     #[expect(clippy::cast_possible_truncation, reason = "that takes the lower half")]
     pub(crate) fn halves(self) -> (u64, u64) {
         ((self.0 >> 64) as u64, self.0 as u64)

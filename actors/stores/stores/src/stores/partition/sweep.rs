@@ -5,7 +5,6 @@ use entity::transaction::Order;
 
 use crate::stores::blob::Binary;
 use crate::stores::commands::dispatch::size;
-use crate::stores::partition::ordered::Row;
 use crate::stores::partition::rows::{
     Chunks, Collection, Consumers, Deadlines, Element, Elements, Garbage, Groups, Holders,
     ID_BYTES, Keys, Part, Partition, Pending, Position, Raw, Record, Refuse, Stored, Type, Value,

@@ -6,7 +6,6 @@
 use std::collections::BTreeMap;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 
-use entity::Command;
 use entity::builtin::prelude::*;
 use entity::transaction::{Order, UnwindReason};
 use resp::Protocol;
@@ -14,7 +13,6 @@ use resp::Protocol;
 use crate::stores::batch::{Blocked, CountReads, Ready, Signal};
 use crate::stores::blob::{Binary, Blob};
 use crate::stores::events::Audience;
-use crate::stores::partition::ordered::Row;
 use crate::stores::partition::rows::{Cx, Garbage, Partition, Raw, Refuse, Stored, hash, mix};
 use crate::stores::slot::PartitionId;
 use crate::stores::types::{CommandMemoryMib, Limit, MemoryLimits, SIGNALS_MAX, STEPS_MAX};
@@ -97,12 +95,12 @@ pub struct Tx<'a> {
     pub(crate) is_full: bool,
     /// See [`Tx::free_space_soon`].
     pub(super) is_freeing: bool,
-    /// What the scripts of the unit may still spend.
+    /// The steps that the scripts of the unit have left.
     pub(crate) steps: u64,
     /// The steps of the turn so far.
     pub(super) spent: u64,
     pub(crate) limits: MemoryLimits,
-    /// What the unit has loaded.
+    /// The bytes that the unit has loaded.
     loaded_bytes: usize,
     chance: u64,
     /// The chunks that the unit has read, by their content.
@@ -111,7 +109,7 @@ pub struct Tx<'a> {
     pub(super) passed: Option<Blob>,
     pub(crate) signals: Vec<Signal>,
     pub(crate) outgoing: Outgoing,
-    /// What that adds to the effects when the turn ends.
+    /// The bytes that `outgoing` adds to the effects when the turn ends.
     pub(crate) published_bytes: usize,
     pub(crate) reads: CountReads,
     /// Set by a call that waits.
@@ -139,7 +137,7 @@ pub(crate) struct CallSession {
 pub(crate) struct Outgoing {
     pub(super) messages: Vec<(Audience, Binary, Blob)>,
     pub(super) changes: Vec<KeyChange>,
-    /// What keyspace notifications take of the messages.
+    /// The bytes of the messages that are keyspace notifications.
     pub(super) notified_bytes: usize,
     /// Changed keys, each with its client.
     pub(super) invalidated: BTreeMap<Binary, u64>,
