@@ -38,8 +38,7 @@ fn of_kind(kind: u16, key: &[u8]) -> Option<&[u8]> {
 #[cfg(test)]
 mod tests {
     use entity::{Kind, Table};
-    use files::objects::api::Blobs;
-    use files::objects::api::{BlobStore, Storage};
+    use files::objects::api::{BlobStore, Blobs, Storage};
 
     use super::*;
 

@@ -11,7 +11,7 @@ use cluster::request::Trace;
 use cluster::stream::{PAGE_ITEMS_MAX, StreamId};
 use cluster::trace::{Span, SpanKind};
 use entity::channel::{Audience, SHOWN_MAX, View};
-use entity::{Address, Caller, ChannelType, Data, Id, Kind, Offset, Stream};
+use entity::{Address, Caller, ChannelType, Data, Id, Key, Kind, Offset, Stream};
 use futures::{StreamExt, stream};
 use gateway::admission::Pass;
 use gateway::driver::{Driver, RequestScope};

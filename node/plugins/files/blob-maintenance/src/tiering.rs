@@ -57,8 +57,9 @@ async fn tier_page(
     let Some(owner) = page.first().map(|it| it.name.owner) else { return Ok(0) };
     let storage = StorageId(UserId(owner));
     let blobs: Vec<_> = page.iter().map(|it| BlobId(it.name.blob)).collect();
-    let found = objects.ask(storage, &FindReads { blobs: blobs.clone() }).await?;
-    let known = objects.ask(storage, &AreKnown { blobs }).await?.blobs;
+    let cx = objects.client().context();
+    let found = cx.ask(&storage, &FindReads { blobs: blobs.clone() }).await?;
+    let known = cx.ask(&storage, &AreKnown { blobs }).await?.blobs;
     let now = objects.client().now();
     let mut moved = Vec::new();
     for ((blob, known), read_at) in page.iter().zip(known).zip(found.read_at) {
@@ -83,5 +84,5 @@ pub(crate) async fn forget_reads(
     if blobs.is_empty() || objects.store().cold().is_none() {
         return Ok(());
     }
-    Ok(objects.call(storage, &ForgetReads { blobs }).await?)
+    Ok(objects.client().context().call(&storage, &ForgetReads { blobs }).await?)
 }
