@@ -443,7 +443,7 @@ pub async fn unless_blocked(
 }
 
 /// The second check of [`unless_blocked`], as a message of the handler that makes the tie.
-pub fn undo_if_blocked<E: Entity, U: Command<Kind = E::Kind>>(
+pub fn undo_if_blocked<E: Entity, U: Command<Kind = E>>(
     (owner, user): (UserId, UserId),
     undo: &U,
     cx: &mut Context<'_, E>,

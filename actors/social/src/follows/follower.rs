@@ -245,6 +245,7 @@ impl Follower {
     /// Tells both sides of a block: neither follows the other any more, or can begin to.
     #[command(11, frees_space, json)]
     #[derive(Copy)]
+    #[expect(clippy::similar_names, reason = "they are stored field names")]
     fn note_block(
         &mut self,
         cx: &mut Context,
@@ -262,6 +263,7 @@ impl Follower {
     /// Tells both sides that a block is taken back.
     #[command(12, frees_space, json)]
     #[derive(Copy)]
+    #[expect(clippy::similar_names, reason = "they are stored field names")]
     fn note_unblock(
         &mut self,
         cx: &mut Context,

@@ -5,14 +5,13 @@ use std::fmt;
 use std::str::FromStr;
 use std::time::Duration;
 
-use base::accounts::api::{Credentials, Digest, LABEL_CHARS_MAX, Secret, UserId};
+use base::accounts::api::{Digest, LABEL_CHARS_MAX, Secret, UserId};
 use base::jobs::api::QueueId;
 use base::text::{read_hex, text, write_hex};
-use entity::Key;
 use entity::builtin::prelude::*;
 use entity::digest::sha256;
 use entity::id::ID_TEXT_CHARS;
-use entity::sealing::is_sealed;
+use entity::sealing::{Credentials, is_sealed};
 
 use crate::notifications::types::{DispatcherId, digest};
 

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use base::accounts::api::UserId;
 use base::jobs::api::{CancelJob, JobId, NewJob, Priority};
+use entity::Key;
 use entity::builtin::prelude::*;
 
 use crate::follows::api::{CopyFollows, FollowerId};
@@ -505,14 +506,14 @@ impl Dispatcher {
     /// Lets a notification wait in a lane. What waits there already is replaced.
     fn hold(
         &mut self,
-        lane: DeliveryLane,
+        via: DeliveryLane,
         line: &Line,
         preferences: &SetPreferences,
         cx: &mut Cx<'_>,
     ) {
-        let key = (lane.number(), line.notification);
+        let key = (via.number(), line.notification);
         let is_new = cx.get::<Held>(&key).is_none();
-        let (state, stranger) = (&mut self.lanes[lane.index()], stranger(line, cx));
+        let (state, stranger) = (&mut self.lanes[via.index()], stranger(line, cx));
         let room = if stranger.is_some() { HELD_MAX / 2 } else { HELD_MAX };
         if is_new && state.held as usize >= room {
             state.more += 1;
@@ -520,7 +521,7 @@ impl Dispatcher {
             state.held += u32::from(is_new);
             cx.put::<Held>(&key, line);
         }
-        let opens_at = state.opens_at(lane, stranger, preferences, cx);
+        let opens_at = state.opens_at(via, stranger, preferences, cx);
         state.due = Some(state.due.map_or(opens_at, |it| it.min(opens_at)));
     }
 
@@ -542,12 +543,12 @@ impl Dispatcher {
     /// Changes what waits in a lane, or takes it out.
     fn amend_held(
         &mut self,
-        lane: DeliveryLane,
+        via: DeliveryLane,
         notification: NotificationId,
         line: Option<&Line>,
         cx: &mut Cx<'_>,
     ) {
-        let key = (lane.number(), notification);
+        let key = (via.number(), notification);
         if cx.get::<Held>(&key).is_none() {
             return;
         }
@@ -556,7 +557,7 @@ impl Dispatcher {
             return;
         }
         cx.remove::<Held>(&key);
-        let state = &mut self.lanes[lane.index()];
+        let state = &mut self.lanes[via.index()];
         state.held -= 1;
         if state.held == 0 {
             (state.more, state.due) = (0, None);
@@ -648,8 +649,8 @@ impl DeliveryBatch {
     }
 
     /// One notification that does not wait.
-    pub(super) fn urgent(lane: DeliveryLane, line: Line) -> Self {
-        Self { lane, lines: vec![line], more: 0, urgency: Urgency::Urgent }
+    pub(super) fn urgent(via: DeliveryLane, line: Line) -> Self {
+        Self { lane: via, lines: vec![line], more: 0, urgency: Urgency::Urgent }
     }
 
     /// The delivery for one device or address.

@@ -175,8 +175,7 @@ impl Dispatcher {
     ) -> Result<PasswordHash, ResetLinkError> {
         self.use_reset_link(cx, used.digest)?;
         // A refusal says that the password has changed already, which is no reason for a dead letter.
-        let user = cx.key().0;
-        cx.send_or(&user, &change, &VoidResetLinks {});
+        cx.send_or(&cx.key().0, &change, &VoidResetLinks {});
         Ok(change.to)
     }
 

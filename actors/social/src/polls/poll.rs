@@ -265,7 +265,7 @@ impl Poll {
 
     /// Asks whose the poll is, and which posts show it.
     #[query(2, json)]
-    fn read_origin(&self, cx: &Context) -> PollOrigin {
+    pub(super) fn read_origin(&self, cx: &Context) -> PollOrigin {
         cx.get::<Origin>(&()).unwrap_or_default()
     }
 }

@@ -7,8 +7,8 @@ use base::closing::go_on;
 use base::custom::Custom;
 use base::page::PageLimit;
 use base::suspension::{Marked, MarkedCount, Suspension, is_suspended, marked_count, unmark};
+use entity::Command;
 use entity::builtin::prelude::*;
-use entity::{Command, Key, Kind};
 use files::media::api::{FileUse, attach_files, detach_files};
 
 use crate::feeds::api::{
@@ -20,7 +20,7 @@ use crate::follows::api::{FollowerId, Unfollow};
 use crate::notifications::api::{InboxId, MENTION, Notice, Notify, Subject};
 use crate::polls::api::NoteAttached;
 use crate::posts::index::{BucketId, NoteAuthor};
-use crate::posts::markup::{MENTIONS_MAX, tags};
+use crate::posts::markup::tags;
 use crate::posts::tag::{AddToTag, RemoveFromTag};
 use crate::posts::types::{
     AuthorCounts, AuthorId, BODY_CHARS_MAX, EDITS_MAX, FOLLOWERS_INLINE_MAX, FOLLOWERS_PAGE_MAX,
@@ -118,7 +118,7 @@ pub enum PostChange {
 #[data]
 #[derive(Default)]
 pub struct AddedReaders {
-    /// At most [`MENTIONS_MAX`].
+    /// At most [`MENTIONS_MAX`](crate::posts::markup::MENTIONS_MAX).
     pub(super) readers: Vec<AddedReader>,
 }
 
@@ -425,7 +425,7 @@ impl Author {
     ) -> PostIdsPage {
         let items_max = limit.items();
         let Page { items: rows, next } =
-            Page::of_rows(post_ids(&before, items_max + 1, cx), items_max);
+            Page::of_rows(ids_before(&before, items_max + 1, cx), items_max);
         PostIdsPage { posts: rows.into_iter().map(|(post, ())| post).collect(), next }
     }
 
@@ -477,7 +477,7 @@ impl Author {
             return Err(PinError::Unknown);
         }
         let pins = cx.scan_all::<Pins>(PINS_MAX);
-        if pins.iter().any(|(post, ())| *post == post) {
+        if pins.iter().any(|it| it.0 == post) {
             return Ok(());
         }
         if pins.len() == PINS_MAX {
@@ -772,11 +772,11 @@ fn fitting(rows: &[(PostId, Post)]) -> usize {
 
 /// The newest post or share, or [`PostId::MIN`].
 fn newest_id(cx: &Context<'_, Author>) -> PostId {
-    post_ids(&PostId::MAX, 1, cx).first().map_or(PostId::MIN, |(post, ())| *post)
+    ids_before(&PostId::MAX, 1, cx).first().map_or(PostId::MIN, |(post, ())| *post)
 }
 
 /// Posts and shares before a position, newest first.
-fn post_ids(position: &PostId, count: usize, cx: &Context<'_, Author>) -> Vec<(PostId, ())> {
+fn ids_before(position: &PostId, count: usize, cx: &Context<'_, Author>) -> Vec<(PostId, ())> {
     let posts = cx.scan_back::<Archive>(position, count).into_iter().map(|(post, _)| post);
     let shares = cx.scan_back::<Shares>(position, count).into_iter().map(|(share, _)| share);
     let mut all: Vec<_> = posts.chain(shares).map(|it| (it, ())).collect();

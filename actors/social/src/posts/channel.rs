@@ -1,6 +1,5 @@
 //! Live channel of an author's posts.
 
-use entity::Kind;
 use entity::builtin::prelude::*;
 
 use crate::posts::access::{Reader, differing_readers, look_up};

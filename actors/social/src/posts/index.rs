@@ -30,9 +30,9 @@ pub struct Bucket {}
 
 tables! {
     /// The author of each post that is not deleted.
-    1: pub(super) PostAuthors "authors": PostId => UserId;
+    1: pub PostAuthors "authors": PostId => UserId;
     /// The answers to [`ReadIndexedSlots`]. Nothing writes them any more.
-    2: pub(super) IndexedSlots "indexed_slots": u32 => u32;
+    2: pub IndexedSlots "indexed_slots": u32 => u32;
 }
 
 // Command 2 is retired.

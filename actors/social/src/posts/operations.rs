@@ -5,9 +5,9 @@ use base::custom::Custom;
 use base::outcome::{UNDELIVERED, await_delivery};
 use base::page::PageLimit;
 use base::write_check::{CHECK_PROBLEMS, WriteKind, check_write};
+use entity::Query;
 use entity::builtin::prelude::*;
 use entity::route::present;
-use entity::{Kind, Query};
 
 use crate::blocks::api::{BlockedError, hidden};
 use crate::follows::api::{Counts as FollowerCounts, FollowerId};

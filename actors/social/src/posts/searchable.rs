@@ -1,8 +1,8 @@
 //! Posts and hashtags in the search index.
 
 use base::suspension::Suspension;
+use entity::Table;
 use entity::search::{Document, Related, Searchable};
-use entity::{Key, Table};
 
 use crate::posts::author::{Author, Locked};
 use crate::posts::markup::{TagName, tags};
