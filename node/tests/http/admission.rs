@@ -5,7 +5,7 @@
 use std::net::SocketAddr;
 use std::sync::{Arc, OnceLock};
 
-use actors::accounts::profile::Me;
+use actors::accounts::api::Me;
 use config::{Config, Section, SettingError};
 use entity::Operation;
 use entity::route::Access;

@@ -2,9 +2,8 @@
 
 use actors::accounts::api::{Secret, UserId};
 use actors::notifications::api::{
-    AddTarget, Address, Dispatcher, DispatcherId, InboxId, Notice, Notify,
+    AddTarget, Address, Dispatcher, DispatcherId, InboxId, Notice, Notify, UnsubscribeToken,
 };
-use actors::notifications::unsubscribe::UnsubscribeToken;
 use cluster::request::Answer as Answered;
 use entity::builtin::prelude::*;
 use entity::operation::Request;

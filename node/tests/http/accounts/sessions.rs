@@ -8,7 +8,7 @@ use actors::notifications::api::{
     SubscriberId,
 };
 use actors::page::PageLimit;
-use actors::polls::api::{MyPolls, PollsterId};
+use actors::polls::api::{MyPolls, PollOwnerId};
 use actors::reactions::api::{ListOwn, Reaction, ReactorId};
 use actors::schedules::api::ListSchedules;
 use cluster::request::Answer as Answered;
@@ -158,7 +158,7 @@ fn lists(user: UserId) -> Vec<List> {
         own(Reaction::Share),
         own(Reaction::Bookmark),
         list(&LinkOwnerId(user), &ListLinks { cursor: None, limit }),
-        list(&PollsterId(user), &MyPolls {}),
+        list(&PollOwnerId(user), &MyPolls {}),
         list(&owner, &ListSchedules { cursor: None, limit }),
         list(&owner, &ListQueues { prefix: String::new(), cursor: None, limit }),
         list(&InboxId(user), &ListNotifications { cursor: None, limit }),

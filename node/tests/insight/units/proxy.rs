@@ -95,7 +95,7 @@ mod edge_cache {
 
 mod fields {
     use actors::upstreams::api::FieldRule;
-    use proxy::fields::rewrite;
+    use proxy::forward::rewrite;
     use serde_json::from_str;
 
     #[test]

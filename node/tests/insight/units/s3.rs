@@ -92,7 +92,7 @@ mod fields {
 }
 
 mod public {
-    use s3::public::PublicReadPolicy;
+    use s3::access::PublicReadPolicy;
     use serde_json::json;
 
     #[test]
@@ -164,7 +164,7 @@ mod requests {
 mod signed {
     use axum::http::Request;
     use entity::Time;
-    use s3::signed::prepare;
+    use s3::service::prepare;
     use s3::text::read_query;
 
     #[test]
