@@ -463,9 +463,10 @@ pub(super) fn forget(node: u32, cx: &mut Cx<'_>) {
     }
 }
 
-/// Pauses or resumes the cluster, for drills: it answers requests, but runs no wake-up, job or function, and sends no
-/// alert.
-#[data]
+// A pause is for drills: the cluster answers requests, but runs no wake-up, job or function, and sends no alert.
+
+/// Pauses or resumes the cluster.
+#[data(json)]
 #[derive(Copy)]
 pub struct SetPause {
     /// Whether schedules and other timers, queues, functions, crawls and the notifications of alerts wait.

@@ -10,7 +10,7 @@ use cluster::meta::api::{Drain, MoveError, PinShard, RemoveNode, SetDrain, SetWe
 use cluster::slots::{META, ShardId};
 use cluster::transport::NodeId;
 use entity::Method::{Delete, Get, Put};
-use entity::{Permission, Problem, ProblemClass, Refusal, data};
+use entity::{Permission, Problem, ProblemClass, Refusal, json};
 use gateway::action::{Action, Nothing, change_meta};
 use gateway::part::Mount;
 use runtime::client::Client;
@@ -29,14 +29,14 @@ const WEIGHT: &str = "/v2/operator/nodes/{node}/weight";
 const SHARD: &str = "/v2/operator/shards/{shard}/placement";
 
 /// A node's share of shards and blobs.
-#[data]
+#[json]
 struct Weight {
     /// 0 to 1000; 100 is usual.
     weight: u32,
 }
 
 /// The node for a shard.
-#[data]
+#[json]
 struct Destination {
     /// Its name.
     node: String,

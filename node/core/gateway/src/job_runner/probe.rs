@@ -25,7 +25,7 @@ pub const BACKLOG: &str = "jobs.backlog";
 const AT_ONCE: u32 = 256;
 
 /// The payload of a probe job.
-#[data]
+#[data(json)]
 #[derive(Default)]
 #[serde(default)]
 pub struct ProbeJob {
@@ -43,7 +43,7 @@ pub struct ProbeJob {
 }
 
 /// How far a probe job is.
-#[data]
+#[data(json)]
 #[derive(Copy, Default)]
 pub struct ProbeCheckpoint {
     /// Steps that are done.
