@@ -1,5 +1,6 @@
 //! A service states the limit of everything that can grow.
 
+use std::collections::BTreeSet;
 use std::ops::Range;
 
 use crate::fault::Fault;
@@ -9,20 +10,54 @@ use crate::lex::{Token, after_prefix, closing};
 /// What a doc comment says when it states a limit.
 const STATEMENTS: [&str; 4] = ["_MAX`]", "at most", "At most", "bytes"];
 
-/// Finds fields that hold a `String` or `Vec` and do not say how long it may get: those of a service's `types.rs`, and
-/// the parameters of which its handlers make requests.
-/// A field without a name is documented by the struct or variant it is in.
-pub fn unstated_limits(file: &File) -> Vec<Fault> {
-    let is_types = file.service().is_some() && file.name() == "types.rs";
-    let mut faults = Vec::new();
-    for (at, it) in file.tokens.windows(3).enumerate().filter(|_| file.service().is_some()) {
-        if is_types && (it[0].is("struct") || it[0].is("enum")) && it[1].is_word() {
-            faults.extend(Item { file, at }.faults());
-        } else if it[0].is("#") && (it[2].is("command") || it[2].is("query")) {
-            faults.extend(Item { file, at: after_prefix(&file.tokens, at) }.faults());
+/// Types with a field whose limit is not stated yet, each with its service. Remove names, and add none.
+const UNSTATED: &str = "\
+    accounts::ExternalId accounts::HandleName accounts::PatchProfile chat::ChangeMessage chat::ChatMessage \
+    chat::ChatMessageV1 chat::ConversationDetails chat::ConversationIds chat::ConversationWritten chat::EmojiCount \
+    chat::InboxPage chat::InspectedConversation chat::MessageMissed chat::MessageWritten chat::MessageWrittenV1 \
+    chat::ReactionChange chat::StandingStep chat::UpdateConversation chat::UserInvited drive::Change \
+    drive::CheckedBlocks drive::Committed drive::FoundProperties jobs::Attempts jobs::Job jobs::QueueId \
+    limits::LimitName links::Target media::FileUses moderation::Step moderation::SubjectContent \
+    notifications::Address notifications::MailAddressView notifications::Notice notifications::Reword \
+    notifications::SetTemplate objects::BlobKinds objects::BucketImportStep objects::CreateBucket \
+    objects::DeletedObjects objects::FoundReads objects::KnownBlobs objects::ObjectList polls::OpenPoll \
+    posts::Attachment posts::ChangePost posts::ChangePostV1 posts::Details posts::DetailsV1 posts::Post \
+    posts::PostEditedV1 posts::PostPublishedV1 posts::PostV1 posts::PostViewV1 schedules::ScheduleName \
+    search::MarkSearcher stores::Applied stores::Coordinate stores::FindEntry stores::Invalidated stores::KeyEntry \
+    stores::Published stores::Ran stores::StoreName upstreams::SetUpstream";
+
+/// Finds fields that hold a `String` or `Vec` and do not say how long it may get: those of a service's `types.rs`, and of
+/// its handlers' requests and replies. A field without a name is documented by the struct or variant it is in.
+pub fn unstated_limits(files: &[File]) -> Vec<Fault> {
+    let in_services = || files.iter().filter_map(|file| Some((file.service()?.1, file)));
+    let (mut faults, mut exchanged) = (Vec::new(), BTreeSet::new());
+    for (folder, file) in in_services() {
+        for handler in handlers(file) {
+            faults.extend(handler.faults());
+            exchanged.extend(handler.signature().map(|it| (folder, &*it.text)));
+        }
+    }
+    for (folder, file) in in_services() {
+        for (at, it) in file.tokens.windows(2).enumerate() {
+            let is_type = (it[0].is("struct") || it[0].is("enum")) && it[1].is_word();
+            if is_type && (file.name() == "types.rs" || exchanged.contains(&(folder, &*it[1].text)))
+            {
+                let service = folder.rsplit('/').next().expect("a split has a first part");
+                let name = format!("{service}::{}", it[1].text);
+                if !UNSTATED.split(' ').any(|it| it == name) {
+                    faults.extend(Item { file, at }.faults());
+                }
+            }
         }
     }
     faults
+}
+
+/// The methods with `#[command]` or `#[query]`.
+fn handlers(file: &File) -> impl Iterator<Item = Item<'_>> {
+    let is_marker = |it: &[Token]| it[0].is("#") && (it[2].is("command") || it[2].is("query"));
+    let markers = file.tokens.windows(3).enumerate().filter(move |(_, it)| is_marker(it));
+    markers.map(|(at, _)| Item { file, at: after_prefix(&file.tokens, at) })
 }
 
 /// A struct, an enum or a handler; its keyword is at index `at`.
@@ -48,6 +83,11 @@ impl<'a> Item<'a> {
 
     fn tokens(self) -> &'a [Token] {
         &self.file.tokens
+    }
+
+    /// The tokens of a handler up to its body.
+    fn signature(self) -> impl Iterator<Item = &'a Token> {
+        self.tokens()[self.at..].iter().take_while(|it| !it.is("{"))
     }
 
     /// Index of the bracket that opens the fields; none when there are no fields.
@@ -142,7 +182,7 @@ mod tests {
 
     #[track_caller]
     fn check(text: &str, expected: &[usize]) {
-        let faults = unstated_limits(&File::new("actors/chat/src/chat/types.rs", text));
+        let faults = unstated_limits(&[File::new("actors/chat/src/chat/types.rs", text)]);
         let lines: Vec<usize> = faults.iter().map(|it| it.line).collect();
         assert_eq!(lines, expected, "{text}");
     }
@@ -183,6 +223,18 @@ mod tests {
             &[],
         );
         let other = File::new("actors/chat/src/chat/room.rs", "struct A { a: String }");
-        assert_eq!(unstated_limits(&other), []);
+        assert_eq!(unstated_limits(&[other]), []);
+    }
+
+    #[test]
+    fn requests_and_replies_are_checked_in_any_file() {
+        let types = "struct A { a: String }\nstruct B { b: Vec<u8> }\nstruct C { c: String }";
+        let handler = "#[query(1)] fn a(&self, a: A) -> B { C }";
+        let files = [
+            File::new("actors/chat/src/chat/room.rs", types),
+            File::new("actors/chat/src/chat/pins.rs", handler),
+        ];
+        let lines: Vec<usize> = unstated_limits(&files).iter().map(|it| it.line).collect();
+        assert_eq!(lines, [1, 2]);
     }
 }
