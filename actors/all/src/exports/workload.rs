@@ -8,7 +8,7 @@ use entity::{Caller, Id};
 use social::follows::api::{Follow, FollowerId};
 use social::posts::api::{AuthorId, PostId, PostRef, Publish};
 use social::reactions::api::{React, Reaction, ReactorId};
-use workload::{Call, Done, Fate, PendingOperations, Rng, View, Workload, Wrong, holds};
+use workload::{Call, Done, Fate, PendingOperations, Rng, Under, View, Workload, Wrong, holds};
 
 use crate::exports::export::Export;
 use crate::exports::section::ExportItem;

@@ -227,6 +227,7 @@ impl ChatInbox {
     /// Tells the inboxes on both sides of a block that it begins or ends. It ends what waits from the other side.
     #[command(7)]
     #[derive(Copy)]
+    #[expect(clippy::similar_names, reason = "they are the fields of the command")]
     fn note_chat_block(
         &mut self,
         cx: &mut Context,

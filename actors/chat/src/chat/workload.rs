@@ -13,7 +13,7 @@ use entity::builtin::prelude::*;
 use entity::setting::Settings;
 use social::blocks::api::{Block, BlockerId, Mute, Unblock, Unmute};
 use social::posts::api::Mention;
-use workload::{Call, Done, Fate, PendingOperations, Rng, View, Workload, Wrong, holds};
+use workload::{Call, Done, Fate, PendingOperations, Rng, Under, View, Workload, Wrong, holds};
 
 use crate::chat::conversation::Conversation;
 use crate::chat::inbox::ReadDeliveries;

@@ -25,7 +25,6 @@ use crate::chat::read::{
     ConversationView, MessageView, Users, get_message, invited_across_block, read_conversation,
     read_message, show_own,
 };
-use crate::chat::reminders::invited;
 use crate::chat::settings::{
     CreateConversation, CreateWithCustom, DeleteConversation, StartDirect, UpdateConversation,
 };

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use base::accounts::api::{Open, PasswordHash, UserId};
 use entity::Id;
 use entity::setting::Settings;
-use workload::{Call, Done, Fate, PendingOperations, Rng, View, Workload, Wrong, holds};
+use workload::{Call, Done, Fate, PendingOperations, Rng, Under, View, Workload, Wrong, holds};
 
 use crate::presence::oracle::{Facts, UserRelation};
 use crate::presence::user::{

@@ -8,7 +8,9 @@ use entity::setting::Settings;
 use entity::{Caller, Id};
 use social::posts::api::{AuthorId, PostId, Publish};
 use social::posts::workload::archive;
-use workload::{Call, Done, Fate, Odds, PendingOperations, Rng, View, Workload, Wrong, holds};
+use workload::{
+    Call, Done, Fate, Odds, PendingOperations, Rng, Under, View, Workload, Wrong, holds,
+};
 
 use crate::lists::owner::{
     AddMember, AllMembers, CreateList, CreatedList, DeleteList, ListFeed, ListId, ListOwnerId,

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use base::accounts::api::UserId;
 use entity::setting::Settings;
 use entity::{Id, Time};
-use workload::{Call, Done, Fate, PendingOperations, Rng, View, Workload, Wrong, holds};
+use workload::{Call, Done, Fate, PendingOperations, Rng, Under, View, Workload, Wrong, holds};
 
 use crate::trends::board::{
     BoardId, LeaderList, ListLeaders, Subject, TREND_POINTS_MIN, VOTE_POINTS,
