@@ -114,6 +114,7 @@ impl Viewer {
 
     /// Sets whether the user and their posts are recommended to others. A repeat changes nothing.
     #[command(5, json)]
+    #[expect(clippy::unnecessary_wraps, reason = "its retired refusal is part of the wire format")]
     fn set_discoverability(
         &mut self,
         cx: &mut Context,

@@ -45,7 +45,7 @@ impl Thesaurus {
 
         let set =
             SynonymSet { name, words, created_at: before.map_or(cx.now(), |it| it.created_at) };
-        cx.put::<Sets>(&name, &set);
+        cx.put::<Sets>(&set.name, &set);
         Ok(set)
     }
 
