@@ -8,6 +8,7 @@ use base::custom::Custom;
 use entity::Data;
 use entity::builtin::prelude::*;
 
+use crate::chat::old_layouts::MemberV1;
 use crate::chat::types::{
     CHANGES_MAX, ChatActivity, ChatChange, ChatInboxId, ChatMessage, ChatRole, ConversationError,
     ConversationId, ConversationKind, ConversationPicture, DEPARTURES_MAX, DeliverChange,
@@ -57,14 +58,6 @@ pub struct Member {
     /// The member's own answers in threads behind `read`, in their order. They are not unread.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(super) answers: Vec<Seq>,
-}
-
-base::old_layouts! {
-    written
-    pub struct MemberV1 for Member {
-        role: ChatRole, since: Time, read: Seq, mentions: Vec<Seq>, notified: Seq, typed_at: Time, is_muted: bool;
-        answers = Vec::new()
-    }
 }
 
 impl Member {

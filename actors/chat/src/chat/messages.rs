@@ -3,7 +3,6 @@
 use base::accounts::api::UserId;
 use base::custom::Custom;
 use base::page::PageLimit;
-use base::released::Patched;
 use base::text::is_blank;
 use base::version::{field, is_outdated};
 use entity::Data;
@@ -17,6 +16,7 @@ use crate::chat::conversation::{
     ClientIds, Conversation, ConversationAccess, Cx, Emojis, Messages, Pins, Reactions, TakenDown,
     Threads, Uncounted, caller, is_suspended, stored,
 };
+use crate::chat::old_layouts::ChangeMessageV1;
 use crate::chat::reminders::{follow_edit, withdraw_notifications};
 use crate::chat::types::{
     BODY_CHARS_MAX, CLIENT_ID_CHARS_MAX, ChatChange, ChatFile, ChatInboxId, ChatMessage,
@@ -76,14 +76,6 @@ pub struct ChangeMessage {
     /// The `ETag` that it has to have.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub if_match: Option<String>,
-}
-
-base::old_layouts! {
-    written
-    pub struct ChangeMessageV1 for ChangeMessage {
-        seq: Seq, body: Option<String>, mentions: Vec<Mention>, custom: Patched<Custom>;
-        if_match = None
-    }
 }
 
 #[handlers(messages)]

@@ -9,6 +9,7 @@ mod directory;
 mod inbox;
 mod members;
 mod messages;
+mod old_layouts;
 #[cfg(feature = "simulated")]
 mod oracle;
 pub mod read;

@@ -4,7 +4,6 @@ use std::time::Duration;
 
 use base::accounts::api::UserId;
 use base::custom::Custom;
-use base::released::Patched;
 use base::text::is_blank;
 use base::version::{field, is_outdated};
 use entity::builtin::prelude::*;
@@ -19,6 +18,7 @@ use crate::chat::conversation::{
 };
 use crate::chat::directory::delist;
 use crate::chat::messages::detach_message_files;
+use crate::chat::old_layouts::UpdateConversationV1;
 use crate::chat::types::{
     ChatChange, ChatMessage, ChatRole, ConversationDeleted, ConversationError, ConversationId,
     ConversationKind, ConversationPicture, ConversationWritten, INVITED_MAX, MessageDeleted,
@@ -73,15 +73,6 @@ pub struct UpdateConversation {
     /// The `ETag` that it has to have.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub if_match: Option<String>,
-}
-
-base::old_layouts! {
-    written
-    pub struct UpdateConversationV1 for UpdateConversation {
-        conversation: ConversationId, name: Option<String>, is_read_only: Option<bool>, topic: Patched<String>,
-        category: Patched<String>, picture: Patched<FileId>, custom: Patched<Custom>;
-        if_match = None
-    }
 }
 
 #[handlers(settings)]

@@ -10,6 +10,8 @@ use entity::digest::sha256;
 use files::media::api::{FileId, Picture};
 use social::posts::api::Mention;
 
+use crate::chat::old_layouts::{ChatMessageV1, DeliverChangeV1, MessageWrittenV1};
+
 /// Most conversations and invitations in a user's list before it gets an index. In release 4 it took no more.
 pub const UNINDEXED_MAX: usize = 1_000;
 
@@ -601,22 +603,5 @@ impl From<NoMemberError> for ConversationError {
 impl From<NoMemberError> for MessageError {
     fn from(NoMemberError::Unknown: NoMemberError) -> Self {
         Self::NoMember
-    }
-}
-
-base::old_layouts! {
-    pub struct ChatMessageV1 for ChatMessage {
-        seq: Seq, version: u64, author: Option<UserId>, client_id: String, body: String, mentions: Vec<Mention>,
-        files: Vec<ChatFile>, reply_to: Option<Seq>, thread: Option<Seq>, replies: u64, reactions: Vec<EmojiCount>,
-        created_at: Time, edited_at: Option<Time>;
-        custom = None
-    }
-    pub struct DeliverChangeV1 for DeliverChange {
-        conversation: ConversationId, change: ChatChange, reader: Option<UserId>, counts: Option<UnreadCounts>,
-        message: Option<ChatMessageV1> => option
-    }
-    pub struct MessageWrittenV1 for MessageWritten {
-        conversation: ConversationId, seq: Seq, author: UserId, body: String;
-        custom = None
     }
 }
