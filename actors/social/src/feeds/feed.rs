@@ -11,6 +11,7 @@ use entity::builtin::prelude::*;
 use entity::limits::SCAN_ROWS_MAX;
 use entity::operation::ASKED_MAX;
 
+use crate::feeds::old_layouts::{DeliverV1, FeedItemV1, FeedV1};
 use crate::posts::api::{AuthorId, MeasureGap, PostId};
 
 /// Names a user as the owner of a feed. Lives where the user's account lives.
@@ -896,38 +897,4 @@ fn everyone(after: Option<UserId>, cx: &Context<'_, Feed>) -> SourceList {
     let own = after.is_none().then_some(cx.key().0);
     let authors = own.into_iter().chain(follows.into_iter().map(|(author, ())| author)).collect();
     SourceList { authors, next }
-}
-
-// Stored layouts of earlier releases.
-
-base::old_layouts! {
-    pub struct DeliverV1 for Deliver { author: UserId, post: PostId; body = None }
-}
-
-/// [`Feed`] without hidden authors.
-#[data]
-pub struct FeedV1 {}
-
-impl From<FeedV1> for Feed {
-    fn from(_: FeedV1) -> Self {
-        Self::default()
-    }
-}
-
-/// [`FeedItem`] without a text.
-#[data]
-pub enum FeedItemV1 {
-    /// [`FeedItem::Post`]
-    Post { author: UserId, post: PostId },
-    /// [`FeedItem::Withdrawn`]
-    Withdrawn { author: UserId, post: PostId },
-}
-
-impl From<FeedItemV1> for FeedItem {
-    fn from(old: FeedItemV1) -> Self {
-        match old {
-            FeedItemV1::Post { author, post } => Self::Post { author, post, body: None },
-            FeedItemV1::Withdrawn { author, post } => Self::Withdrawn { author, post },
-        }
-    }
 }

@@ -10,6 +10,7 @@ mod feed;
 mod home_feed;
 #[cfg(feature = "simulated")]
 mod newcomer_workload;
+mod old_layouts;
 #[cfg(feature = "simulated")]
 pub mod workload;
 
@@ -31,6 +32,7 @@ pub mod api {
     pub use super::fan_out::*;
     pub use super::feed::*;
     pub use super::home_feed::*;
+    pub use super::old_layouts::*;
 }
 
 /// Entities, subscriptions, routes, channels of feeds.

@@ -13,6 +13,7 @@ use entity::digest::sha256;
 use entity::id::ID_TEXT_CHARS;
 use entity::sealing::{Credentials, is_sealed};
 
+use crate::notifications::old_layouts::TargetV2;
 use crate::notifications::types::{DispatcherId, digest};
 
 /// Most devices and addresses of a user.
@@ -488,35 +489,5 @@ impl Device {
         if self.registration == registration {
             self.user = None;
         }
-    }
-}
-
-// Stored layouts of earlier releases.
-
-base::old_layouts! {
-    written
-    pub struct TargetV2(secret, version = 2, previous = TargetV1) for Target {
-        address: Address, label: String, secret: Vec<u8>, is_confirmed: bool, code: Option<SentCode>, added_at: Time, registration: Id;
-        session_created_at = None
-    }
-}
-
-/// [`Target`] up to release 3, which sealed nothing.
-#[data(json)]
-pub struct TargetV1 {
-    address: Address,
-    label: String,
-    secret: Secret,
-    is_confirmed: bool,
-    code: Option<SentCode>,
-    added_at: Time,
-    registration: Id,
-}
-
-impl From<TargetV1> for TargetV2 {
-    fn from(old: TargetV1) -> Self {
-        let TargetV1 { address, label, secret, is_confirmed, code, added_at, registration } = old;
-        let secret = secret.0.to_vec();
-        Self { address, label, secret, is_confirmed, code, added_at, registration }
     }
 }

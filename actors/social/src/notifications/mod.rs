@@ -9,6 +9,7 @@ mod dispatcher;
 mod inbox;
 mod mail_address;
 mod my_notifications;
+mod old_layouts;
 mod subscriber;
 mod targets;
 mod template;
@@ -63,6 +64,7 @@ pub mod api {
     pub use super::inbox::*;
     pub use super::mail_address::*;
     pub use super::my_notifications::*;
+    pub use super::old_layouts::*;
     pub use super::subscriber::*;
     pub use super::targets::*;
     pub use super::template::*;

@@ -15,6 +15,7 @@ mod index;
 pub mod markup;
 mod migration;
 mod new_post;
+mod old_layouts;
 mod operations;
 mod searchable;
 mod tag;
@@ -57,6 +58,7 @@ pub mod api {
     pub use super::markup::*;
     pub use super::migration::*;
     pub use super::new_post::*;
+    pub use super::old_layouts::*;
     pub use super::operations::*;
     pub use super::tag::*;
     pub use super::types::*;

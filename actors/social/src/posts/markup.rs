@@ -1,6 +1,6 @@
 //! Markup of texts: links, mentions (`@ann`) and hashtags. Posts and chat messages have the same.
 //!
-//! The web app has these rules in `node/web/src/posts/markup.ts`. Both are tested with `cases.txt`.
+//! The web app has these rules in `node/web/src/posts/markup.ts`. Both are tested with `markup/cases.txt`.
 
 use std::fmt;
 use std::ops::Range;
