@@ -596,7 +596,7 @@ fn check_window(field: &str, seconds: u32) -> Result<(), String> {
 
 /// A text in quotes, with the escapes that JSON and Prometheus share.
 fn json_text(text: &str) -> String {
-    serde_json::Value::from(text).to_string()
+    Value::from(text).to_string()
 }
 
 // Rules, silences, receivers and alerts. Each node has all of them; in a merge the last write to a name wins.

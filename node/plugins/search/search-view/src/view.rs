@@ -81,7 +81,7 @@ impl SearchView {
         view.keep("search.index", run);
         view.serve(VIEW, answer_search);
         view.serve(THESAURUS_VIEW, answer_with_synonyms);
-        view.serve(PART_SERVICE, answer_search_part);
+        view.serve(PART_SERVICE, answer_part);
         view.serve(STATUS_SERVICE, |it, _| ready(it.status().encoded(Release::NEWEST).into()));
         view.serve(REBUILD_SERVICE, |it, _| {
             it.state.with(|it| it.is_rebuild_ordered = true);
