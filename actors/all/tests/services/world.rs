@@ -197,7 +197,7 @@ impl World {
         &self,
         handler: impl FnOnce(&mut Context<'_, E>),
     ) -> Result<Effects, UnwindReason> {
-        let (of, nothing) = (Address { kind: E::Kind::TAG, key: Vec::new() }, Stored::default());
+        let (of, nothing) = (Address { kind: E::TAG, key: Vec::new() }, Stored::default());
         let (scope, mut effects) =
             (self.scope(&of, &Caller::Operator, &nothing), Effects::default());
         let mut cx = Context::new(Transaction::new(&scope, &mut effects));
