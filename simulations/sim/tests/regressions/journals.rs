@@ -1,6 +1,7 @@
 //! Scripts for large commands, long answers, and volatile entities that change their leader.
 
 use cluster::transport::NodeId;
+use entity::Key;
 use entity::builtin::prelude::*;
 use futures::FutureExt;
 use workload::Call;
