@@ -125,7 +125,7 @@ impl ExecutorDriver {
         }
     }
 
-    fn send(&mut self, now: entity::Time, entities: u64, what: ExecutorRequestKind) {
+    fn send(&mut self, now: Time, entities: u64, what: ExecutorRequestKind) {
         self.asked += 1;
         let mut body = Vec::new();
         let (verb, tag) = match what {

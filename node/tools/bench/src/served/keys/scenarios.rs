@@ -16,7 +16,8 @@ use super::stores::Stores;
 use crate::figure::{Figure, as_float};
 use crate::progress::BenchProgress;
 use crate::served::load::Sorted;
-use crate::served::target::{ServedError, Target};
+use crate::served::operator::ServedError;
+use crate::served::target::Target;
 
 /// Longest warm-up before a round.
 const WARM_UP_MAX: Duration = Duration::from_millis(500);

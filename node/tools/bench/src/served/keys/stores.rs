@@ -12,9 +12,10 @@ use tokio::time::sleep;
 
 use super::connection::Endpoint;
 use crate::progress::BenchProgress;
+use crate::served::operator::ServedError;
 use crate::served::operator::{BenchOperatorClient, ReplicaPositions};
 use crate::served::spawned::SpawnedCluster;
-use crate::served::target::{ServedError, Target, TargetCluster};
+use crate::served::target::{Target, TargetCluster};
 
 /// Memory of a volatile store, in bytes: so much that nothing is evicted.
 const MEMORY_BYTES: u64 = 1 << 40;

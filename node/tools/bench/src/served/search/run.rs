@@ -22,8 +22,9 @@ use crate::import::input;
 use crate::progress::BenchProgress;
 use crate::served::load::{PreparedRequest, all, during};
 use crate::served::operator::BenchOperatorClient;
+use crate::served::operator::ServedError;
 use crate::served::spawned::SpawnedCluster;
-use crate::served::target::{ServedError, Target, register};
+use crate::served::target::{Target, register};
 
 /// Accounts that share the posts and the searches.
 const ACCOUNTS: usize = 200;

@@ -19,7 +19,8 @@ use super::traffic::{ArrivalProcess, NOT_SENT, RequestSample, TrafficGenerator, 
 use crate::figure::{Figure, as_count, as_float};
 use crate::progress::BenchProgress;
 use crate::served::files::failed;
-use crate::served::target::{ServedError, Target};
+use crate::served::operator::ServedError;
+use crate::served::target::Target;
 
 /// Load before each measurement, during which connections are opened.
 const WARM_UP: Duration = Duration::from_secs(1);

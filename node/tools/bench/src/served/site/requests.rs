@@ -18,10 +18,11 @@ use crate::served::connection::HttpLoadConnection;
 use crate::served::files::failed;
 use crate::served::keys::{Connection, Endpoint, Stores};
 use crate::served::load::{self, PreparedRequest};
+use crate::served::operator::ServedError;
 use crate::served::operator::terms;
 use crate::served::realtime::{SubscriberPool, gather, people};
 use crate::served::spawned::SpawnedCluster;
-use crate::served::target::{ServedError, Target, TargetCluster};
+use crate::served::target::{Target, TargetCluster};
 
 /// Members of a conversation.
 const MEMBERS: usize = 4;
