@@ -12,8 +12,7 @@ use tokio::time::sleep;
 
 use super::connection::Endpoint;
 use crate::progress::BenchProgress;
-use crate::served::operator::ServedError;
-use crate::served::operator::{BenchOperatorClient, ReplicaPositions};
+use crate::served::operator::{BenchOperatorClient, ReplicaPositions, ServedError};
 use crate::served::spawned::SpawnedCluster;
 use crate::served::target::{Target, TargetCluster};
 

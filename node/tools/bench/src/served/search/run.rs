@@ -21,8 +21,7 @@ use crate::figure::{Figure, as_float};
 use crate::import::input;
 use crate::progress::BenchProgress;
 use crate::served::load::{PreparedRequest, all, during};
-use crate::served::operator::BenchOperatorClient;
-use crate::served::operator::ServedError;
+use crate::served::operator::{BenchOperatorClient, ServedError};
 use crate::served::spawned::SpawnedCluster;
 use crate::served::target::{Target, register};
 
