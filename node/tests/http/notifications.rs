@@ -20,7 +20,8 @@ event! { PollClosed "test.poll_closed" }
 /// A poll.
 #[data]
 #[derive(Default)]
-pub(crate) struct Poll {}
+#[expect(unnameable_types, reason = "the requests that its handlers declare are public")]
+pub struct Poll {}
 
 /// A poll was closed.
 #[data(json)]

@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use config::{Config, SettingError};
 use entity::channel::{Audience, View};
-use entity::{Channel, Id, Problem, RequestContext, Service, Stream, streams};
+use entity::{Channel, Id, Problem, RequestContext, Service, streams};
 use gateway::part::{Mount, OpenError, Part};
 use rig::{Probe, Rig, ask, quick};
 use serde_json::json;

@@ -18,7 +18,8 @@ const FAR: Id = Id(7);
 /// Takes coins.
 #[data]
 #[derive(Default)]
-pub(crate) struct Jar {
+#[expect(unnameable_types, reason = "the requests that its handlers declare are public")]
+pub struct Jar {
     mode: Mode,
     coins: Vec<u8>,
 }

@@ -1,5 +1,4 @@
 //! A kind and operations made for tests: what the services should never do, or not yet.
-#![expect(unnameable_types, reason = "tests reach most of it by HTTP alone")]
 
 use std::time::Duration;
 
@@ -45,18 +44,18 @@ impl Probe {
 
 /// Says what it was told.
 #[json]
-pub struct Echo {
+struct Echo {
     /// A part of the path.
-    pub number: u64,
+    number: u64,
     /// A parameter.
     #[serde(default)]
-    pub is_loud: Option<bool>,
+    is_loud: Option<bool>,
     /// A parameter.
     #[serde(default)]
-    pub text: Option<String>,
+    text: Option<String>,
     /// A parameter.
     #[serde(default)]
-    pub offset: Option<entity::Offset>,
+    offset: Option<Offset>,
 }
 
 #[operation]
