@@ -13,18 +13,17 @@ const STATEMENTS: [&str; 4] = ["_MAX`]", "at most", "At most", "bytes"];
 /// Types with a field whose limit is not stated yet, each with its service. Remove names, and add none.
 const UNSTATED: &str = "\
     accounts::ExternalId accounts::HandleName accounts::PatchProfile chat::ChangeMessage chat::ChatMessage \
-    chat::ChatMessageV1 chat::ConversationDetails chat::ConversationIds chat::ConversationWritten chat::EmojiCount \
-    chat::InboxPage chat::InspectedConversation chat::MessageMissed chat::MessageWritten chat::MessageWrittenV1 \
-    chat::ReactionChange chat::StandingStep chat::UpdateConversation chat::UserInvited drive::Change \
-    drive::CheckedBlocks drive::Committed drive::FoundProperties jobs::Attempts jobs::Job jobs::QueueId \
-    limits::LimitName links::Target media::FileUses moderation::Step moderation::SubjectContent \
-    notifications::Address notifications::MailAddressView notifications::Notice notifications::Reword \
-    notifications::SetTemplate objects::BlobKinds objects::BucketImportStep objects::CreateBucket \
-    objects::DeletedObjects objects::FoundReads objects::KnownBlobs objects::ObjectList polls::OpenPoll \
-    posts::Attachment posts::ChangePost posts::ChangePostV1 posts::Details posts::DetailsV1 posts::Post \
-    posts::PostEditedV1 posts::PostPublishedV1 posts::PostV1 posts::PostViewV1 schedules::ScheduleName \
-    search::MarkSearcher stores::Applied stores::Coordinate stores::FindEntry stores::Invalidated stores::KeyEntry \
-    stores::Published stores::Ran stores::StoreName upstreams::SetUpstream";
+    chat::ConversationDetails chat::ConversationIds chat::ConversationWritten chat::EmojiCount chat::InboxPage \
+    chat::InspectedConversation chat::MessageMissed chat::MessageWritten chat::ReactionChange chat::StandingStep \
+    chat::UpdateConversation chat::UserInvited drive::Change drive::CheckedBlocks drive::Committed \
+    drive::FoundProperties jobs::Attempts jobs::Job jobs::QueueId limits::LimitName links::Target media::FileUses \
+    moderation::Step moderation::SubjectContent notifications::Address notifications::MailAddressView \
+    notifications::Notice notifications::Reword notifications::SetTemplate objects::BlobKinds \
+    objects::BucketImportStep objects::CreateBucket objects::DeletedObjects objects::FoundReads \
+    objects::KnownBlobs objects::ObjectList polls::OpenPoll posts::Attachment posts::ChangePost \
+    posts::ChangePostV1 posts::Details posts::Post schedules::ScheduleName search::MarkSearcher stores::Applied \
+    stores::Coordinate stores::FindEntry stores::Invalidated stores::KeyEntry stores::Published stores::Ran \
+    stores::StoreName upstreams::SetUpstream";
 
 /// Finds fields that hold a `String` or `Vec` and do not say how long it may get: those of a service's `types.rs`, and of
 /// its handlers' requests and replies. A field without a name is documented by the struct or variant it is in.
