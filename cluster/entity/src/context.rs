@@ -150,7 +150,8 @@ impl<'a, E: Entity> Context<'a, E> {
         rows.iter().map(|(key, row)| self.decode_row::<T>(key, row)).collect()
     }
 
-    /// Reads at most `limit` rows whose keys follow `after`, or the first ones. The limit is below [`SCAN_ROWS_MAX`].
+    /// Reads at most `limit` rows whose keys follow `after`, or the first ones. A limit is raised to 1, and
+    /// lowered to one less than [`SCAN_ROWS_MAX`].
     pub fn page<T: Table>(&self, after: Option<&T::Key>, limit: usize) -> RowPage<T> {
         self.page_from::<T>(vec![Part::Row as u8, T::TAG], after, limit)
     }
@@ -174,7 +175,7 @@ impl<'a, E: Entity> Context<'a, E> {
         after: Option<&T::Key>,
         limit: usize,
     ) -> RowPage<T> {
-        let to = prefix_end(&prefix);
+        let (to, limit) = (prefix_end(&prefix), limit.clamp(1, SCAN_ROWS_MAX - 1));
         // No key lies between a key and its bytes followed by a zero.
         let from = after.map_or(prefix, |it| [&part_key(Part::Row, T::TAG, it)[..], &[0]].concat());
         let rows = self.range(from, to, Order::Up, limit + 1);

@@ -8,7 +8,7 @@ use futures::channel::{mpsc, oneshot};
 use futures::future::BoxFuture;
 
 use crate::gather::Gathered;
-use crate::operation::{RequestContext, STEPS_MAX, not_finalized};
+use crate::operation::{RequestContext, STEPS_MAX, UNREADABLE, not_finalized};
 use crate::step::{Done, Step, StepPort};
 use crate::{Caller, Problem, ProblemClass, Release};
 
@@ -46,15 +46,23 @@ impl<'a, T> Execution<'a, T> {
     pub fn resume(&mut self) -> Progress<T> {
         match self.operation.as_mut().poll(&mut Context::from_waker(Waker::noop())) {
             // An operation cannot hide that it has missed a step.
-            Poll::Ready(_) if self.steps.cx.is_unsupported() => {
-                Progress::Finished(Err(not_finalized()))
+            Poll::Ready(_) if self.steps.cx.is_unsupported() => self.abort(not_finalized()),
+            // The answer may be that of a command which has taken effect.
+            Poll::Ready(Err(it)) if it.class == UNREADABLE => {
+                self.abort(INTERNAL.because(it.detail))
             }
             Poll::Ready(result) => Progress::Finished(result),
             Poll::Pending => match self.steps.next() {
                 Ok(step) => Progress::Step(step),
-                Err(problem) => Progress::Finished(Err(problem)),
+                Err(problem) => self.abort(problem),
             },
         }
+    }
+
+    /// Ends the operation with a problem that is not its own refusal, so what it has gathered does not count.
+    fn abort(&mut self, problem: Problem) -> Progress<T> {
+        drop(self.gathered());
+        Progress::Finished(Err(problem))
     }
 
     /// Supplies the result of the step that [`Execution::resume`] has returned.

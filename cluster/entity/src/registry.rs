@@ -373,7 +373,7 @@ macro_rules! all_sets {
         all_sets!([$($name)* $next] $($rest)*);
     };
 }
-all_sets!([] A B C D F G H I J K L M N O P Q R S T U V W X Y Z A2 B2 C2 D2 F2 G2 H2 I2);
+all_sets!([] A B C D F G H I J K L M N O P Q R S T U V W X Y Z A2 B2 C2 D2 F2 G2 H2 I2 J2 K2 L2 M2 N2 O2 P2 Q2 R2 S2 T2 U2 V2 W2 X2);
 
 fn encoded<R: Data, F: Data>(result: Result<R, F>, release: Release) -> Outcome {
     match result {

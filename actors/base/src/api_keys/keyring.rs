@@ -401,7 +401,7 @@ impl KeyUsage {
 const RANDOM_BYTES: usize = 24;
 
 /// Creates a key. Its secret is shown only in this reply.
-#[data]
+#[data(json)]
 pub struct CreateKey {
     /// Names its holder: 1 to 63 characters of a-z, 0-9, `_` and `-`. Keys may share a name, as during a rotation.
     pub name: String,

@@ -19,7 +19,7 @@ use cluster::operator::TrackMessages;
 use cluster::request::{Answer, Failure, RequestId, Trace};
 use cluster::slots::{META, ShardId};
 use config::Config;
-use entity::operation::{Done, Request, Step, UNREADABLE};
+use entity::operation::{Done, Request, Step};
 use entity::registry::Outcome;
 use entity::{Backoff, Caller, Data, Execution, Id, Problem, Progress, Release, RequestContext};
 use futures::FutureExt;
@@ -36,7 +36,7 @@ use crate::idempotency_entity;
 use crate::keyed_run::RunAbort;
 use crate::passwords::Passwords;
 use crate::ports::Ports;
-use crate::problem::{Effect, OUTCOME_UNKNOWN, is_repeated, late};
+use crate::problem::{Effect, INTERNAL, OUTCOME_UNKNOWN, is_repeated, late};
 use crate::signer::Signer;
 use crate::write_check::WriteChecker;
 
@@ -179,7 +179,7 @@ impl Driver {
             self.batcher.take(execution.gathered());
         }
         result.map_err(|problem| {
-            let is_doubtful = taken.may_differ && (taken.calls == 0 || problem.class == UNREADABLE);
+            let is_doubtful = taken.may_differ && (taken.calls == 0 || problem.class == INTERNAL);
             if is_doubtful { not_repeatable() } else { problem }
         })
     }

@@ -1,5 +1,5 @@
 //! Entities that misbehave in every way a handler can.
-#![allow(
+#![expect(
     unreachable_pub,
     unnameable_types,
     reason = "requests are public, so their actors are too"

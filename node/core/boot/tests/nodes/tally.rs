@@ -1,5 +1,5 @@
 //! The test entity: a sum, with any amount of filler bytes.
-#![allow(
+#![expect(
     unreachable_pub,
     unnameable_types,
     reason = "requests are public, so their actors are too"
