@@ -98,9 +98,7 @@ impl AssembledNode {
         let options =
             wal::Options { tail_bytes: cache_bytes, ..wal::Options::new(world::chance()) };
         let (appender, writer, recovered) = wal::open(&log, &options, || {})?;
-        for it in recovered.damage.iter().take(DAMAGE_REPORTED_MAX) {
-            tracing::warn!(file = it.file, offset = it.offset, what = it.what, "log damaged");
-        }
+        report_damage(&recovered);
         let disk = Arc::new(Disk::default());
         let log = start_writer(writer, Arc::clone(&disk), Arc::clone(&plan.on_failure))?;
         let runtime = Builder::new_multi_thread()
@@ -192,6 +190,12 @@ impl AssembledNode {
 fn start_writer(writer: Writer, disk: Arc<Disk>, failed: OnFailure) -> io::Result<WriterThread> {
     let on_sync = move |took| disk.record_sync(took);
     WriterThread::start(writer, on_sync, move |error| failed(&format!("the log: {error}")))
+}
+
+fn report_damage(recovered: &wal::Recovered) {
+    for it in recovered.damage.iter().take(DAMAGE_REPORTED_MAX) {
+        tracing::warn!(file = it.file, offset = it.offset, what = it.what, "log damaged");
+    }
 }
 
 /// Measures how late timers fire on the threads that run Raft, and charges running handlers. It ends with their
