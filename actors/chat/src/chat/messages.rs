@@ -8,7 +8,6 @@ use base::version::{field, is_outdated};
 use entity::Data;
 use entity::builtin::prelude::*;
 use entity::limits::ANSWER_BYTES_MAX;
-use entity::route::present;
 use files::media::api::{FileId, FileUse, attach_files, detach_files};
 use social::posts::api::Mention;
 
@@ -71,7 +70,8 @@ pub struct ChangeMessage {
     /// Users whom the new text names.
     pub mentions: Vec<Mention>,
     /// Replaces all of the application's own fields; `null` removes them.
-    #[serde(default, deserialize_with = "present", skip_serializing_if = "Option::is_none")]
+    #[serde(default, deserialize_with = "entity::route::present")]
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub custom: Option<Option<Custom>>,
     /// The `ETag` that it has to have.
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -15,9 +15,7 @@ use crate::drive::path::{DrivePath, fold};
 use crate::drive::tables::{
     ChangeLog, Cx, Drive, Location, Marks, ROW_MARKS, Touch, child, locate,
 };
-use crate::drive::types::{
-    DriveEntry, DriveError, LISTED_MAX, PAGE_PATH_BYTES, Role, ShareKey, page_size,
-};
+use crate::drive::types::{DriveEntry, DriveError, PAGE_PATH_BYTES, Role, ShareKey, page_size};
 
 /// Some changes.
 #[data(json, version = 2)]
@@ -58,7 +56,7 @@ impl Drive {
         /// The `changes` of a listing, or the `next` of the changes before.
         cursor: ChangeCursor,
         /// Most changes wanted: 1 to 1,000, all of these when not given.
-        #[schemars(range(min = 1, max = LISTED_MAX))]
+        #[schemars(range(min = 1, max = crate::drive::types::LISTED_MAX))]
         limit: Option<u16>,
     ) -> Result<DriveChanges, DriveError> {
         let (scope, limit) = (DriveScope::open(share, Role::Viewer, cx)?, page_size(limit)?);

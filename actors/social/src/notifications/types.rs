@@ -311,7 +311,7 @@ macro_rules! names {
         $name:ident $chars:pat => $length:pat => $pattern:literal $example:literal
     )+) => { $(
         $(#[$meta])*
-        #[data]
+        #[data(json)]
         #[derive(Ord, PartialOrd)]
         #[serde(try_from = "String", into = "String")]
         #[schemars(inline, extend("pattern" = $pattern, "examples" = [$example]))]
