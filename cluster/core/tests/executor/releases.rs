@@ -40,7 +40,7 @@ struct Ring {}
 #[data]
 struct Wind {}
 
-#[entity::data(release = 5)]
+#[entity::data(json, release = 5)]
 struct Knock {}
 
 #[data]
