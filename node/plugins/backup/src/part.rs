@@ -102,7 +102,7 @@ struct NodeFindings {
 }
 
 /// The health of the backups of a cluster.
-#[data]
+#[data(json)]
 struct BackupStatus {
     /// The moment of the newest complete backup of the cluster, to any target.
     newest: Option<Time>,

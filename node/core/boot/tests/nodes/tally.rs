@@ -1,9 +1,5 @@
 //! The test entity: a sum, with any amount of filler bytes.
-#![expect(
-    unreachable_pub,
-    unnameable_types,
-    reason = "requests are public, so their actors are too"
-)]
+#![expect(unnameable_types, reason = "requests are public, so their actors are too")]
 
 use entity::builtin::prelude::*;
 
