@@ -8,7 +8,7 @@ use futures::channel::{mpsc, oneshot};
 use futures::future::BoxFuture;
 
 use crate::gather::Gathered;
-use crate::operation::{RequestContext, STEPS_MAX, UNREADABLE, not_finalized};
+use crate::operation::{RequestContext, STEPS_MAX, not_finalized};
 use crate::step::{Done, Step, StepPort};
 use crate::{Caller, Problem, ProblemClass, Release};
 
@@ -44,12 +44,14 @@ impl<'a, T> Execution<'a, T> {
     /// Runs the operation until it awaits a step or ends. Joined queries are one step, and other joined steps come in
     /// the order in which they were awaited.
     pub fn resume(&mut self) -> Progress<T> {
-        match self.operation.as_mut().poll(&mut Context::from_waker(Waker::noop())) {
-            // An operation cannot hide that it has missed a step.
-            Poll::Ready(_) if self.steps.cx.is_unsupported() => self.abort(not_finalized()),
-            // The answer may be that of a command which has taken effect.
-            Poll::Ready(Err(it)) if it.class == UNREADABLE => {
-                self.abort(INTERNAL.because(it.detail))
+        let polled = self.operation.as_mut().poll(&mut Context::from_waker(Waker::noop()));
+        // The answer may be that of a command which has taken effect, so the outcome is unknown.
+        if let Some(problem) = self.steps.cx.unreadable() {
+            return self.abort(INTERNAL.because(&problem.detail));
+        }
+        match polled {
+            Poll::Ready(result) if self.steps.hides_unsupported(result.is_ok()) => {
+                self.abort(not_finalized())
             }
             Poll::Ready(result) => Progress::Finished(result),
             Poll::Pending => match self.steps.next() {
@@ -115,6 +117,7 @@ struct StepQueue {
     awaiting: Vec<(usize, oneshot::Sender<Done>)>,
     gathered: mpsc::UnboundedReceiver<Gathered>,
     step_count: usize,
+    is_last_unsupported: bool,
 }
 
 impl StepQueue {
@@ -122,7 +125,14 @@ impl StepQueue {
         let ((steps, sent), (gather, gathered)) = (mpsc::unbounded(), mpsc::unbounded());
         let port = Box::new(StepSender(steps));
         let cx = RequestContext::of_request(caller.clone(), release, port, Some(gather));
-        Self { cx, sent, queued: Vec::new(), awaiting: Vec::new(), gathered, step_count: 0 }
+        let (queued, awaiting, step_count, is_last_unsupported) = Default::default();
+        Self { cx, sent, queued, awaiting, gathered, step_count, is_last_unsupported }
+    }
+
+    /// Whether an operation has ended without handling an unsupported step. It may turn the refusal of a type that is
+    /// marked as new into another one, such as `partly_done`, because every repeat meets that refusal again.
+    fn hides_unsupported(&self, has_replied: bool) -> bool {
+        self.cx.is_unsupported() && (has_replied || self.is_last_unsupported)
     }
 
     fn next(&mut self) -> Result<Step, Problem> {
@@ -152,6 +162,7 @@ impl StepQueue {
     }
 
     fn complete(&mut self, mut done: Done) {
+        self.is_last_unsupported = done == Done::Unsupported;
         while let Some((count, sender)) = self.awaiting.pop() {
             if self.awaiting.is_empty() {
                 return drop(sender.send(done));

@@ -78,11 +78,14 @@ struct ContextState {
     asks_as: OnceLock<Id>,
     /// Whether a step was unsupported, and [`RequestContext::if_supported`] has not handled that yet.
     is_unsupported: AtomicBool,
+    /// The first answer that could not be decoded. It ends an operation.
+    unreadable: OnceLock<Problem>,
 }
 
 /// A step of a [`RequestContext`], which begins when it is awaited.
 #[must_use = "a step does nothing until it is awaited"]
 pub struct PendingStep<'a, T> {
+    cx: &'a RequestContext,
     done: BoxFuture<'a, Result<Done, Problem>>,
     decode: fn(Done) -> Result<T, Problem>,
 }
@@ -92,7 +95,13 @@ impl<T> Future for PendingStep<'_, T> {
 
     fn poll(mut self: Pin<&mut Self>, task: &mut Context<'_>) -> Poll<Self::Output> {
         match self.done.as_mut().poll(task) {
-            Poll::Ready(Ok(done)) => Poll::Ready((self.decode)(done)),
+            Poll::Ready(Ok(done)) => {
+                let decoded = (self.decode)(done);
+                if let Err(problem) = &decoded {
+                    self.cx.note_unreadable(problem);
+                }
+                Poll::Ready(decoded)
+            }
             Poll::Ready(Err(problem)) => Poll::Ready(Err(problem)),
             Poll::Pending => Poll::Pending,
         }
@@ -111,8 +120,16 @@ impl RequestContext {
         port: Box<dyn StepPort>,
         gathered: Option<UnboundedSender<Gathered>>,
     ) -> Self {
-        let (asks_as, is_unsupported) = Default::default();
-        Self(Arc::new(ContextState { caller, release, port, gathered, asks_as, is_unsupported }))
+        let (asks_as, is_unsupported, unreadable) = Default::default();
+        Self(Arc::new(ContextState {
+            caller,
+            release,
+            port,
+            gathered,
+            asks_as,
+            is_unsupported,
+            unreadable,
+        }))
     }
 
     /// The sender of the request.
@@ -152,7 +169,7 @@ impl RequestContext {
         decode: fn(Done) -> Result<T, Problem>,
     ) -> PendingStep<'_, T> {
         let step = Step::Call(request::<C::Kind, _>(to, C::TAG, command));
-        PendingStep { done: self.perform(step, C::IS_NEW), decode }
+        PendingStep { cx: self, done: self.perform(step, C::IS_NEW), decode }
     }
 
     /// Sends a command that is encoded already.
@@ -182,13 +199,13 @@ impl RequestContext {
         decode: fn(Done) -> Result<T, Problem>,
     ) -> PendingStep<'_, T> {
         let asked = vec![request::<Q::Kind, _>(of, Q::TAG, query)];
-        PendingStep { done: self.query(asked, Step::Ask, Q::IS_NEW), decode }
+        PendingStep { cx: self, done: self.query(asked, Step::Ask, Q::IS_NEW), decode }
     }
 
     /// Sends a query that is encoded already.
     pub fn ask_encoded(&self, request: Request) -> PendingStep<'_, Outcome> {
         let done = self.query(vec![request], Step::Ask, false);
-        PendingStep { done, decode: |done| Ok(outcome(done)) }
+        PendingStep { cx: self, done, decode: |done| Ok(outcome(done)) }
     }
 
     /// Asks up to [`ASKED_MAX`] entities at once, with one message for each shard among them.
@@ -196,7 +213,11 @@ impl RequestContext {
         &self,
         questions: impl IntoIterator<Item = (KeyOf<Q::Kind>, Q)>,
     ) -> PendingStep<'_, Answers<Q>> {
-        PendingStep { done: self.query(requests(questions), Step::Ask, Q::IS_NEW), decode: answers }
+        PendingStep {
+            cx: self,
+            done: self.query(requests(questions), Step::Ask, Q::IS_NEW),
+            decode: answers,
+        }
     }
 
     /// As [`RequestContext::ask_many`], through the read cache: an answer may be up to a second old, and is usually
@@ -206,7 +227,7 @@ impl RequestContext {
         questions: impl IntoIterator<Item = (KeyOf<Q::Kind>, Q)>,
     ) -> PendingStep<'_, Answers<Q>> {
         let done = self.query(requests(questions), Step::AskRecent, Q::IS_NEW);
-        PendingStep { done, decode: answers }
+        PendingStep { cx: self, done, decode: answers }
     }
 
     /// Asks through the read cache for an answer that depends on the caller. It is cached for each caller.
@@ -216,7 +237,7 @@ impl RequestContext {
         query: Q,
     ) -> PendingStep<'_, Result<Q::Reply, Q::Error>> {
         let done = self.query(requests([(of, query)]), Step::AskRecentAsCaller, Q::IS_NEW);
-        PendingStep { done, decode: reply_or_refusal }
+        PendingStep { cx: self, done, decode: reply_or_refusal }
     }
 
     /// As [`RequestContext::ask_many`], for an overview: an entity that does not answer within two seconds, because its
@@ -230,7 +251,11 @@ impl RequestContext {
             let Done::Reached(all) = done else { return Ok(Vec::new()) };
             all.iter().map(|it| it.as_ref().map(decode).transpose()).collect()
         };
-        PendingStep { done: self.query(requests(questions), Step::AskReachable, Q::IS_NEW), decode }
+        PendingStep {
+            cx: self,
+            done: self.query(requests(questions), Step::AskReachable, Q::IS_NEW),
+            decode,
+        }
     }
 
     /// Asks a view of the node, such as the search index. None if it is not there, is overloaded, or answers with no
@@ -248,7 +273,8 @@ impl RequestContext {
     }
 
     /// Has entities see an account as the caller of every later `ask` and `ask_many`. Commands and other queries keep
-    /// the real caller. The route must admit only those who may read all that the account can.
+    /// the real caller. The route must admit only those who may read all that the account can. A request
+    /// does so for one account only.
     pub fn ask_as(&self, account: Id) {
         assert_eq!(
             *self.0.asks_as.get_or_init(|| account),
@@ -349,13 +375,23 @@ impl RequestContext {
         self.0.is_unsupported.load(Ordering::Relaxed)
     }
 
+    pub(crate) fn unreadable(&self) -> Option<&Problem> {
+        self.0.unreadable.get()
+    }
+
+    fn note_unreadable(&self, problem: &Problem) {
+        if problem.class == UNREADABLE {
+            self.0.unreadable.get_or_init(|| problem.clone());
+        }
+    }
+
     fn unsupported(&self) -> Problem {
         self.0.is_unsupported.store(true, Ordering::Relaxed);
         not_finalized()
     }
 
     fn step<T>(&self, step: Step, decode: fn(Done) -> Result<T, Problem>) -> PendingStep<'_, T> {
-        PendingStep { done: self.perform(step, false), decode }
+        PendingStep { cx: self, done: self.perform(step, false), decode }
     }
 
     /// An empty list takes no step.

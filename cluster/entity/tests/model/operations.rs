@@ -168,3 +168,25 @@ fn an_operation_goes_on_after_an_unsupported_step_that_it_handles() {
     let mut results = [Done::Unsupported, Done::Paused].into_iter();
     assert_eq!(execution.run(|step| results.next().ok_or(step)), Ok(Ok(())));
 }
+
+#[test]
+fn an_operation_cannot_ignore_an_unreadable_answer() {
+    let mut execution = start(async |cx| {
+        drop(cx.call(&1, &Tick {}).await);
+        cx.call(&2, &Tick {}).await
+    });
+    assert!(matches!(execution.resume(), Progress::Step(_)));
+    execution.complete(Done::Outcome(Outcome::Reply(bytes::Bytes::new())));
+    assert!(matches!(execution.resume(), Progress::Finished(Err(it)) if it.class == INTERNAL));
+}
+
+#[entity::data(release = 5)]
+struct Calibrate {}
+
+#[test]
+fn an_operation_may_explain_the_refusal_of_a_new_command() {
+    let mut execution = Execution::new(&Caller::Anyone, Release::OLDEST, async |cx| {
+        cx.require::<Calibrate>().or(Err(DENIED.because("Half done.")))
+    });
+    assert_eq!(execution.resume(), Progress::Finished(Err(DENIED.because("Half done."))));
+}
