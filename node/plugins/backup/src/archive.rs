@@ -58,7 +58,7 @@ pub struct Archive {
     prefix: String,
     data: BlobStore,
     identities: Option<Arc<Identities>>,
-    /// Those that are derived from the cluster's secrets.
+    /// Identities derived from the cluster's secrets.
     derived: Vec<Arc<Identities>>,
     writer: Arc<ArchiveWriter>,
     /// By the hashes of chunks, which several chains share.
@@ -90,11 +90,7 @@ impl Archive {
         })
     }
 
-    /// Opens a target that is there, with the identities in a file.
-    ///
-    /// # Errors
-    ///
-    /// The target or the file cannot be read.
+    /// Opens an existing target, with the identities in a file.
     pub fn read(place: &BlobStoreLocation, identity: Option<&FolderPath>) -> Result<Self, Problem> {
         if !place.place.starts_with("s3://") && !FolderPath::new(&place.place).is_dir() {
             return Err(NOT_FOUND.because(format!("{} is no folder on this machine.", place.place)));
@@ -106,11 +102,7 @@ impl Archive {
         Ok(Self { identities: identity.map(parse).transpose()?, ..Self::open(place)? })
     }
 
-    /// Takes identities in the form of their file.
-    ///
-    /// # Errors
-    ///
-    /// The text has no identity.
+    /// Adds the identities in the text of an identity file. Fails if it has none.
     pub fn with_identities(self, text: &str) -> Result<Self, Problem> {
         Ok(Self { identities: Some(Arc::new(Identities::parse(text.as_bytes())?)), ..self })
     }
@@ -263,11 +255,7 @@ impl Archive {
         self.open_blob(name).await.map(|(_, size, bytes)| (size, bytes))
     }
 
-    /// Reads a blob to its end.
-    ///
-    /// # Errors
-    ///
-    /// The blob is damaged or missing, or the target cannot be read.
+    /// Reads a blob to its end, to detect damage.
     pub async fn verify_blob(&self, name: BlobName) -> Result<(), Problem> {
         self.verify(&Object::Blob(name)).await.map(drop)
     }
@@ -383,11 +371,7 @@ impl Archive {
     }
 }
 
-/// None in the place of an object that is damaged or missing.
-///
-/// # Errors
-///
-/// Any other error of `read`.
+/// Maps the error for a damaged or missing object to `None`.
 pub fn unless_damaged<T>(read: Result<T, Problem>) -> Result<Option<T>, Problem> {
     read.map(Some).or_else(|it| if it.class == DAMAGED { Ok(None) } else { Err(it) })
 }
@@ -435,10 +419,8 @@ async fn whole(bytes: ByteStream) -> io::Result<Vec<u8>> {
     Ok(bytes.try_collect::<Vec<_>>().await?.concat())
 }
 
-// Writes to an archive.
-//
-// Each object is read back. A manifest is written after all that it names, so a backup that breaks off leaves only
-// objects that the next one uses. Nothing but retention has to delete: a damaged object is overwritten.
+// Each written object is read back. A manifest is written after all objects that it names, so an interrupted backup
+// leaves only objects that the next one reuses. Only retention has to delete: a damaged object is overwritten.
 
 const CLUSTER_ID: &str = "cluster-id";
 const ENDS: &str = "ends";

@@ -327,8 +327,6 @@ fn unread(error: ExportError) -> Problem {
     }
 }
 
-// Content-defined chunking of rows.
-
 /// Mean size of a chunk of a snapshot, in bytes. A changed row has its chunk written again.
 const CHUNK_BYTES: usize = 512 << 10;
 
@@ -391,7 +389,7 @@ pub(crate) struct Extras {
 }
 
 impl Extras {
-    /// Those of a cluster, as some of its data folders have them.
+    /// Reads the extras of a cluster from some of its data folders.
     pub(crate) fn of(
         roster: &ClusterMetadata,
         folders: &[PathBuf],

@@ -31,7 +31,7 @@ pub(crate) struct Increment {
 /// The newest chain of a target. The schedule keeps it from one backup to the next.
 #[derive(Default)]
 pub(crate) struct Chain {
-    /// Its last sound manifest.
+    /// The last undamaged manifest.
     pub(crate) last: Option<Manifest>,
     /// A chain with any is not continued.
     pub(crate) damaged: BTreeSet<Object>,

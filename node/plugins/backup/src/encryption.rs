@@ -30,7 +30,7 @@ const LABEL_CHARS: usize = 24;
 /// Bytes that age encrypts as one piece.
 const PIECE_BYTES: usize = 64 << 10;
 
-/// How a private X25519 key of age begins.
+/// Prefix of a private X25519 key of age.
 const IDENTITY_PREFIX: &str = "age-secret-key-";
 
 /// The public keys to which backups are encrypted, by their labels.
@@ -44,10 +44,10 @@ enum Recipient {
     PostQuantum(Box<pq::Recipient>),
 }
 
-/// Private keys.
+/// The private keys that decrypt backups.
 pub(crate) struct Identities {
     keys: Vec<Box<dyn Identity + Send + Sync>>,
-    /// Those of their recipients.
+    /// Labels of the matching recipients.
     pub(crate) labels: Vec<String>,
 }
 
@@ -60,27 +60,19 @@ pub struct KeyPair {
 }
 
 impl KeyPair {
-    /// Draws a key.
-    ///
-    /// # Errors
-    ///
-    /// Only in a program without the feature `encryption`.
+    /// Generates a random key. Fails only in a program without the feature `encryption`.
     pub fn generate(is_post_quantum: bool) -> io::Result<Self> {
         Ok(if is_post_quantum { Self::post_quantum() } else { Self::classic() })
     }
 
-    /// The X25519 key that is derived from a cluster secret.
-    ///
-    /// # Errors
-    ///
-    /// Only in a program without the feature `encryption`.
+    /// The X25519 key derived from a cluster secret. Fails only in a program without the feature `encryption`.
     pub fn of(secret: &Secret) -> io::Result<Self> {
         let identity = identity_text(&secret.derive("backup identity"));
         let key: x25519::Identity = identity.parse().map_err(io::Error::other)?;
         Ok(Self { identity, recipient: key.to_public().to_string() })
     }
 
-    /// Draws an X25519 key.
+    /// Generates an X25519 key.
     pub(crate) fn classic() -> Self {
         let key = x25519::Identity::generate();
         let identity = key.to_string().expose_secret().to_owned();

@@ -23,11 +23,11 @@ pub(crate) struct Manifest {
     pub(crate) cluster: String,
     /// The first moment that its chain can restore.
     pub(crate) from: Time,
-    /// The last one.
+    /// The last restorable moment.
     pub(crate) until: Time,
-    /// That of the manifest before it.
+    /// The `until` of the previous manifest.
     pub(crate) previous: Option<Time>,
-    /// By number.
+    /// Indexed by shard number.
     pub(crate) shards: Vec<ShardBackup>,
     /// The shards that were split, in order: the last shards are their halves. The last split may be under way.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -51,7 +51,7 @@ pub(crate) struct Manifest {
     /// Its chunks and blobs, as far as they fit one page. Older manifests have none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) inventory: Option<Inventory>,
-    /// How many further pages there are.
+    /// Number of further inventory pages.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) inventory_pages: Option<usize>,
 }
@@ -61,7 +61,7 @@ pub(crate) struct Manifest {
 pub(crate) struct ShardBackup {
     pub(crate) snapshot: Vec<String>,
     pub(crate) log: Vec<String>,
-    /// Where the log goes on.
+    /// The log position from which the next backup continues.
     pub(crate) end: Position,
 }
 
@@ -77,7 +77,7 @@ impl Manifest {
 }
 
 impl ShardBackup {
-    /// In the order in which they are applied.
+    /// Chunk names, in the order in which they are applied.
     pub(crate) fn chunks(&self) -> impl Iterator<Item = &String> {
         self.snapshot.iter().chain(&self.log)
     }

@@ -22,21 +22,19 @@ pub struct OfflineTarget {
 /// The backups of a target.
 #[derive(Debug, Serialize)]
 pub struct TargetContents {
-    /// The oldest comes first.
+    /// Oldest first.
     pub chains: Vec<ChainSummary>,
     /// Paths of the objects that verification has found damaged or missing.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub damaged: Option<Vec<String>>,
 }
 
-/// A chain of backups.
 #[derive(Debug, Serialize)]
 pub struct ChainSummary {
     /// The first moment that it covers.
     pub from: Time,
-    /// The last one.
+    /// The last restorable moment.
     pub until: Time,
-    /// How many backups it has.
     pub backups: usize,
     /// The name of its cluster. None if no manifest is sound; what follows is unknown then.
     pub cluster: Option<String>,
@@ -54,28 +52,18 @@ pub struct ChainSummary {
 
 impl OfflineTarget {
     /// Takes the S3 service from the section `[backup]`.
-    ///
-    /// # Errors
-    ///
-    /// That section is refused.
     pub fn new(config: &Config, target: String) -> Result<Self, SettingError> {
         Ok(Self { settings: Settings::read(config)?, target })
     }
 
-    /// Checks that a new cluster could begin its backups here.
-    ///
-    /// # Errors
-    ///
-    /// The target cannot be listed, or is not empty.
+    /// Checks that the target is empty, so that a new cluster can begin its backups there.
     pub async fn check_empty(&self) -> Result<(), Problem> {
         Archive::read(&self.settings.place(&self.target), None)?.check_empty().await
     }
 
     /// Lists the chains. It reads one manifest of each.
     ///
-    /// # Errors
-    ///
-    /// The target cannot be read, or has no backup.
+    /// Fails if the target has no backup.
     pub async fn list(&self) -> Result<TargetContents, Problem> {
         let archive = Archive::read(&self.settings.place(&self.target), None)?;
         Ok(TargetContents { chains: self.chains(&archive).await?, damaged: None })
@@ -88,9 +76,7 @@ impl OfflineTarget {
 
     /// Reads all objects, and with an identity file decrypts them. `on_read` gets the size of each.
     ///
-    /// # Errors
-    ///
-    /// As [`OfflineTarget::list`], or no identity fits the newest chain.
+    /// Fails as [`OfflineTarget::list`] does, or if no identity fits the newest chain.
     pub async fn verify(
         &self,
         identity: Option<&Path>,

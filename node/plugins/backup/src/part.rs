@@ -39,10 +39,10 @@ use crate::verification::{
 
 const PATH: &str = "/v2/operator/backups";
 
-/// The service by which nodes tell each other their [`BackupSchedule`].
+/// RPC service that returns the [`BackupSchedule`] of a node.
 const SCHEDULES: &str = "backup.schedule";
 
-/// The service by which they tell each other their [`NodeFindings`].
+/// RPC service that returns the [`NodeFindings`] of a node.
 const FINDINGS: &str = "backup.findings";
 
 /// Interval at which those are gathered while a console is open.
@@ -88,16 +88,15 @@ struct BackupServiceState {
     gathered: Vec<NodeFindings>,
 }
 
-/// What one node knows of the health of backups.
+/// One node's view of the health of backups.
 #[data]
 struct NodeFindings {
     /// The interval of its schedule.
     every_seconds: Option<u32>,
     /// When the target of that was last verified.
     verified: Option<Time>,
-    /// What it has found.
     warnings: Vec<BackupWarning>,
-    /// Its last manual backup.
+    /// The node's last manual backup.
     manual: Option<ManualBackup>,
 }
 
@@ -490,8 +489,6 @@ fn split<T, E>(result: Option<Result<T, E>>) -> (Option<T>, Option<E>) {
         it.map_or_else(|error| (None, Some(error)), |it| (Some(it), None))
     })
 }
-
-// Threads for backups and restores, which compress, hash and wait for disks.
 
 /// Runs work on a thread of its own, which ends with this task.
 pub async fn run_apart<F: Future<Output = ()>>(work: impl FnOnce() -> F + Send + 'static) {

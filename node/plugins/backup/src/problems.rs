@@ -86,7 +86,7 @@ pub(crate) const SOURCE_AS_TARGET: ProblemClass =
 pub(crate) const DATA_MISSING: ProblemClass =
     ProblemClass { status: 409, code: "recover_data_missing" };
 
-/// For how long a step is tried while the cluster does not answer: longer than an election or a restart.
+/// Time for which a step is retried while the cluster is unavailable: longer than an election or a restart.
 const RETRY_TIMEOUT: Duration = Duration::from_secs(30);
 
 const RETRY_PAUSE: Duration = Duration::from_millis(50);
@@ -102,11 +102,7 @@ pub fn unavailable(why: impl Display) -> Problem {
     UNAVAILABLE.because(format!("The cluster does not answer: {why}"))
 }
 
-/// Repeats a step while it fails with [`unavailable`].
-///
-/// # Errors
-///
-/// The error of the last attempt.
+/// Retries a step while it fails with [`unavailable`], and returns the result of the last attempt.
 pub async fn retry<T>(mut step: impl AsyncFnMut() -> Result<T, Problem>) -> Result<T, Problem> {
     let mut deadline = None;
     loop {

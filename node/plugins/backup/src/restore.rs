@@ -1,6 +1,6 @@
 //! Restore: the first founder of a new cluster verifies a backup, and imports its rows and then its blobs. The others wait.
 //!
-//! The stage is in the meta group, and every step can be repeated, so a restore goes on after a restart.
+//! The stage is in the meta group, and every step can be repeated, so a restore continues after a restart.
 
 use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -62,7 +62,7 @@ const RETRY_PAUSE: Duration = Duration::from_millis(200);
 const SHARDS_AT_ONCE: usize = 4;
 const BLOBS_AT_ONCE: usize = 16;
 
-/// How long the target of the schedule may take to list its backups.
+/// Timeout for listing the backups in the schedule's target.
 const LISTING_TIMEOUT: Duration = Duration::from_secs(5);
 
 #[derive(Clone, Debug)]
@@ -71,7 +71,7 @@ pub struct RestoreRequest {
     pub target: String,
     /// The latest moment to restore.
     pub until: Option<Time>,
-    /// Whether to go on without blobs that the backup has lost.
+    /// Whether to continue without blobs that the backup has lost.
     pub skip_lost_blobs: bool,
     /// A file with the age identity of an encrypted backup.
     pub identity: Option<PathBuf>,
@@ -115,11 +115,7 @@ struct VerifiedBackup {
 }
 
 impl<'a> Restorer<'a> {
-    /// Without a request it only goes on with a restore that has begun. `report` gets the progress.
-    ///
-    /// # Errors
-    ///
-    /// The section `[backup]` is refused.
+    /// Without a request it only resumes an interrupted restore. `report` receives the progress.
     pub fn new(
         config: &'a Config,
         secret: &'a Secret,
@@ -141,9 +137,7 @@ impl<'a> Restorer<'a> {
 
     /// Chooses the moment, verifies its rows, and has a founding restore it. Blocks.
     ///
-    /// # Errors
-    ///
-    /// The backup is not there, is damaged, or does not fit the program; nothing has changed then.
+    /// On failure nothing has changed: the backup is missing, damaged or incompatible with this program.
     pub fn prepare(
         &self,
         founding: &mut FoundingParameters,
@@ -185,9 +179,7 @@ impl<'a> Restorer<'a> {
 
     /// Checks that a node which asks for a pause gets one. No restore begins before all founders have passed this.
     ///
-    /// # Errors
-    ///
-    /// The first peer has begun the restore without a pause.
+    /// Fails if the first peer has begun the restore without a pause.
     pub fn check(&self, founding: Option<&FoundingParameters>) -> Result<(), Problem> {
         let is_paused = founding.and_then(|it| it.restore.as_ref()).is_some_and(|it| it.is_paused);
         if self.request.is_some_and(|it| it.is_paused) && !is_paused {
@@ -199,10 +191,6 @@ impl<'a> Restorer<'a> {
     }
 
     /// Returns when the shards have their rows.
-    ///
-    /// # Errors
-    ///
-    /// The backup cannot be read any more.
     pub async fn rows(&self, client: &Client, restoring: &RestoreMarker) -> Result<(), Problem> {
         if self.is_first_start {
             self.warn_of_foreign_target().await;
@@ -243,10 +231,6 @@ impl<'a> Restorer<'a> {
     }
 
     /// Returns when the blob store has the blobs, later deletions are repeated, and the cluster may serve.
-    ///
-    /// # Errors
-    ///
-    /// A blob is damaged, or cannot be stored.
     pub async fn blobs(
         &self,
         client: &Client,
@@ -389,7 +373,7 @@ impl<'a> Restorer<'a> {
             let progress =
                 ProgressReporter::new(self.report, &what, moment.chunk_count(moment.shard_ids()));
             for shard in moment.shard_ids() {
-                // Of each shard apart: during a split one removes a row that another one has.
+                // Per shard: during a split one shard removes a row that another one has.
                 let (mut records, mut named) = (moment.records(shard, &progress), BTreeSet::new());
                 while let Some(record) = records.try_next().await? {
                     cut.note(shard, &record);
@@ -444,10 +428,6 @@ impl VerifiedBackup {
 }
 
 /// Copies a blob from an archive, unless the store has it.
-///
-/// # Errors
-///
-/// The blob is damaged, or cannot be stored.
 pub async fn copy_blob(
     archive: &Archive,
     from: BlobName,
@@ -469,7 +449,7 @@ pub async fn copy_blob(
     retry(attempt).await
 }
 
-/// Gives the new cluster the shards of the old one. The last split stays open: its parent knows whether it has ended.
+/// Repeats the old cluster's splits in the new one. The last split stays open: its parent knows whether it has ended.
 async fn repeat_splits(client: &Client, shards: usize, splits: &[ShardId]) -> Result<(), Problem> {
     let children = (0..).map(ShardId).take(shards).skip(shards - splits.len());
     let mut before = None;
@@ -507,7 +487,7 @@ enum Deletable {
     Key(Id),
     /// The record that a key is revoked.
     Revocation(Id),
-    /// Its owner and its number.
+    /// Owner and key number.
     AccessKey(UserId, u32),
 }
 
@@ -615,7 +595,7 @@ async fn existing(moment: &RestorePoint, report: &dyn Fn(&str)) -> Result<Existi
     let progress = ProgressReporter::new(report, &what, moment.chunk_count(moment.shard_ids()));
     let mut all = Existing::new();
     for shard in moment.shard_ids() {
-        // Of each shard apart: during a split one removes a row that another one has.
+        // Per shard: during a split one shard removes a row that another one has.
         let (mut records, mut found) = (moment.records(shard, &progress), Existing::new());
         while let Some(record) = records.try_next().await? {
             let writes = record.writes.iter().filter(|_| record.time <= moment.at);
@@ -665,15 +645,13 @@ fn access_key_of(write: &Write) -> Option<Deletable> {
     Some(Deletable::AccessKey(UserId::from_bytes(owner)?, number))
 }
 
-// A moment that a target can restore, and the chunks that lead to it.
-
 /// Least time between two reports of progress.
 const REPORT_PERIOD: Duration = Duration::from_secs(1);
 
 /// The backup of a moment.
 pub struct RestorePoint {
     pub at: Time,
-    /// It reads the chunks and blobs of the chain.
+    /// Reads the chunks and blobs of the chain.
     pub archive: Archive,
     /// The first one that reaches the moment.
     pub(crate) manifest: Manifest,
@@ -694,10 +672,6 @@ pub struct ProgressReporter<'a> {
 
 impl RestorePoint {
     /// The latest time up to `until` that an archive can restore.
-    ///
-    /// # Errors
-    ///
-    /// There is none, or the target cannot be read.
     pub async fn latest(
         archive: &Archive,
         target: &str,
@@ -717,10 +691,6 @@ impl RestorePoint {
     }
 
     /// Reads the manifests up to a time.
-    ///
-    /// # Errors
-    ///
-    /// One of them is damaged or missing, or no identity decrypts the backup.
     pub async fn open(archive: &Archive, at: Time) -> Result<Self, Problem> {
         let (chains, mut reached) = (archive.chains().await?, None);
         let (mut shards, mut extras) = (Vec::<Vec<String>>::new(), Vec::new());
@@ -746,7 +716,7 @@ impl RestorePoint {
         Err(DAMAGED.because(format!("A manifest on the way to {at} is missing.")))
     }
 
-    /// How many shards its cluster was founded with.
+    /// Number of shards with which the cluster was founded.
     pub fn founded(&self) -> u32 {
         u32::try_from(self.shards.len() - self.manifest.splits.len()).expect("a cluster had them")
     }
@@ -760,7 +730,7 @@ impl RestorePoint {
         (0..).map(ShardId).take(self.shards.len())
     }
 
-    /// How many chunks some shards have.
+    /// Total number of chunks of `shards`.
     pub fn chunk_count(&self, shards: impl Iterator<Item = ShardId>) -> usize {
         shards.map(|it| self.shards[it.0 as usize].len()).sum()
     }

@@ -14,13 +14,13 @@ use crate::encryption::{KeyPair, Recipients};
 
 pub(crate) const SECTION: Section = Section::table("backup");
 
-/// The value of the setting `target` that stands for that folder.
+/// The value of the setting `target` that selects that folder.
 pub const LOCAL: &str = "local";
 
 /// Whether this program can encrypt backups.
 pub const HAS_ENCRYPTION: bool = cfg!(feature = "encryption");
 
-/// What an operator may set. `config/roost.toml` explains each.
+/// The section `[backup]`; `config/roost.toml` explains each setting.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Settings {
@@ -59,11 +59,6 @@ impl Default for Settings {
 }
 
 impl Settings {
-    /// Reads the section.
-    ///
-    /// # Errors
-    ///
-    /// A setting is unknown or invalid.
     pub fn read(config: &Config) -> Result<Self, SettingError> {
         let mut it: Self = SECTION.read(config)?;
         if it.target == LOCAL {
@@ -104,11 +99,7 @@ pub(crate) fn local_folder(data: &Path) -> PathBuf {
     path::absolute(data).unwrap_or_else(|_| data.to_owned()).join(LOCAL_BACKUPS)
 }
 
-/// Checks that a target means the same wherever the node was started.
-///
-/// # Errors
-///
-/// It is a relative path, or this program cannot open it.
+/// Refuses a relative path, whose meaning depends on the working directory, and a target that this program cannot open.
 pub fn check_target(target: &str) -> Result<(), &'static str> {
     check_supported(target)?;
     let is_bucket =

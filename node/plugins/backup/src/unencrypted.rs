@@ -33,20 +33,12 @@ pub struct KeyPair {
 }
 
 impl KeyPair {
-    /// Refuses to draw a key.
-    ///
-    /// # Errors
-    ///
-    /// The program has no encryption.
+    /// Always fails: the program has no encryption.
     pub fn generate(_is_post_quantum: bool) -> io::Result<Self> {
         Err(io::Error::other(MISSING))
     }
 
-    /// Refuses to derive a key.
-    ///
-    /// # Errors
-    ///
-    /// The program has no encryption.
+    /// Always fails: the program has no encryption.
     pub fn of(_secret: &Secret) -> io::Result<Self> {
         Err(io::Error::other(MISSING))
     }

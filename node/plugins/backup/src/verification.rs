@@ -79,7 +79,7 @@ pub(crate) async fn lost_ends(archive: &Archive) -> Result<Vec<Object>, Problem>
 /// Reads sound objects only once, however many chains have them.
 struct VerifyingReader<F> {
     on_read: F,
-    /// By [`Archive::prefix`].
+    /// Undamaged objects, by [`Archive::prefix`].
     sound: BTreeMap<String, BTreeSet<Object>>,
 }
 
@@ -110,7 +110,7 @@ impl<F: AsyncFn(u64)> VerifyingReader<F> {
     }
 }
 
-/// Adds to the damage on the way to a moment what to restore instead.
+/// Extends the error about a damaged chain with a moment that can be restored instead.
 pub(crate) async fn with_alternative(archive: &Archive, at: Time, damage: Problem) -> Problem {
     let advice = match earlier_sound_chain(archive, at).await {
         Ok(Some(until)) => format!("The rows of an earlier chain are sound: try --until {until}."),
@@ -145,15 +145,13 @@ async fn earlier_sound_chain(archive: &Archive, at: Time) -> Result<Option<Time>
     Ok(None)
 }
 
-// Warnings about backups, for `roost status`, the console and the alert on damage.
-
 /// A scheduled backup that is so late is overdue, as for the alert `BackupOverdue`.
 const LATE_MAX: Duration = Duration::from_mins(10);
 
 /// Without a schedule, a backup is recent for so long: a daily one may take an hour more than the one before.
 const RECENT_MAX: Duration = Duration::from_hours(25);
 
-/// For how long a finding is shown, unless it is made again.
+/// Lifetime of a finding, unless it is reported again.
 const SHOWN_FOR: Duration = Duration::from_hours(24);
 
 /// Most damaged objects that the log names at a time.
@@ -171,7 +169,6 @@ pub(crate) struct BackupWarning {
 /// The latest start or failure of a manual backup on one node.
 #[data]
 pub(crate) struct ManualBackup {
-    /// When that was.
     pub(crate) at: Time,
     /// The failure in sentences; none for a start.
     pub(crate) failure: Option<String>,

@@ -32,9 +32,8 @@ pub(crate) struct RealtimeState {
     pub(crate) gateway: Arc<Gateway>,
     /// The channels that clients subscribe to.
     pub(crate) hub: ChannelHub,
-    /// Channels in namespaces.
     pub(crate) broker: Broker,
-    /// The tokens of connections.
+    /// Watches the tokens of connections for revocation.
     pub(crate) watchlist: RevocationWatcher,
 }
 
@@ -149,8 +148,6 @@ fn transports(description: &mut Description) {
         .add(description, "post", EMULATION.path);
 }
 
-// Limits of sessions that simulations lower.
-
 /// The production value of [`SessionLimits::recovered_max`].
 pub(crate) const RECOVERED_MAX: usize = 1_000;
 const OUTBOX_BYTES_MAX: usize = 1024 * 1024;
@@ -158,7 +155,7 @@ const OUTBOX_BYTES_MAX: usize = 1024 * 1024;
 /// Limits of sessions that simulations make small.
 #[derive(Clone, Copy, Debug)]
 pub struct SessionLimits {
-    /// Most items that a client which returns gets at once. One that has missed more begins anew.
+    /// Most items that a reconnecting client recovers. One that has missed more starts afresh.
     pub recovered_max: usize,
     /// Most bytes that wait for a connection: a client that reads so slowly comes back and catches up.
     pub outbox_bytes_max: usize,

@@ -58,7 +58,7 @@ const UNIT_BYTES: usize = 1 << 20;
 /// The budget of a node for the lists of all archives, in units.
 pub(crate) const UNITS_MAX: usize = 128;
 
-/// How often a folder is listed at most while its entries are moved or deleted.
+/// Most attempts to list a folder while its entries are moved or deleted.
 const LISTINGS_MAX: usize = 4;
 
 /// Uploaded files that are listed at once: the largest page.
@@ -230,7 +230,7 @@ impl ZipDownload {
         Err(DriveError::Changed.problem())
     }
 
-    /// Lists a folder. If that takes several pages, it yields a checksum of the entries that are older than `began`.
+    /// Lists a folder. If that takes several pages, it returns a checksum of the entries that are older than `began`.
     async fn add_below(&mut self, top: &DriveEntry, began: Time) -> Result<Option<u128>, Problem> {
         let (share, path, mut checksum) = (self.session.share, top.path.clone(), 0);
         let mut list =
@@ -336,7 +336,7 @@ impl ZipDownload {
 }
 
 impl ArchiveItem {
-    /// Yields its content. A file that is not safe or not served becomes a note that says why.
+    /// Returns the member's content. A file that is unsafe or not served becomes a note with the reason.
     async fn open(&mut self, session: &Arc<DriveSession>) -> io::Result<ByteStream> {
         let member = &mut self.member;
         let note = match self.content {
@@ -377,8 +377,6 @@ async fn send(to: &mut Sender<Bytes>, piece: impl Into<Bytes>) -> io::Result<()>
 fn failed(problem: Problem) -> io::Error {
     io::Error::other(problem.detail)
 }
-
-// Uploaded files as members of an archive: which object is exported, and under which name.
 
 /// Most bytes that are kept of the end of a name. With id and suffixes it fits the 255 of file systems, and the list of a
 /// full library fits one archive.
@@ -433,11 +431,11 @@ const FORBIDDEN: [char; 8] = ['\\', ':', '*', '?', '"', '<', '>', '|'];
 
 /// A file or folder in an archive.
 pub(crate) struct ZipMember {
-    /// Its path, made of [`portable`] names. That of a folder ends with a slash.
+    /// The path, made of [`portable`] names. A folder's ends with a slash.
     pub(crate) name: String,
     pub(crate) size: u64,
     pub(crate) modified_at: Time,
-    /// Its permission bits.
+    /// Unix permission bits.
     pub(crate) mode: u32,
     /// The CRC-32 of its content; 0 until that is written.
     pub(crate) crc: u32,
@@ -459,7 +457,7 @@ impl ZipMember {
         [b"PK\x07\x08", &self.crc.to_le_bytes()[..], size, size].concat()
     }
 
-    /// Its record in the central directory. Its header is at `offset`.
+    /// The member's record in the central directory. Its local header is at `offset`.
     fn record(&self, offset: u64) -> Vec<u8> {
         let (kind, dos) =
             if self.name.ends_with('/') { (0o040_000, DOS_FOLDER) } else { (0o100_000, 0) };
@@ -488,7 +486,7 @@ impl ZipMember {
         bytes
     }
 
-    /// Its extra fields: the numbers of ZIP64, and the time in UTC.
+    /// The extra fields: the numbers of ZIP64, and the time in UTC.
     fn extra(&self, offset: u64) -> Vec<u8> {
         let wide = [self.size, self.size, offset].into_iter().filter(|it| is_wide(*it));
         let (mut bytes, wide) = (Vec::new(), wide.flat_map(u64::to_le_bytes).collect::<Vec<_>>());
@@ -516,7 +514,7 @@ pub(crate) struct CentralDirectory {
 }
 
 impl CentralDirectory {
-    /// Yields the record of the next member.
+    /// Returns the record of the next member.
     pub(crate) fn add(&mut self, member: &ZipMember) -> Vec<u8> {
         let record = member.record(self.members_bytes);
         self.count += 1;

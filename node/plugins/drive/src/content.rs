@@ -126,7 +126,7 @@ pub(crate) fn check_whole(headers: &HeaderMap) -> Result<(), Problem> {
 
 // Reading: content as a stream or as a response. No byte leaves before the virus scanner has seen the content.
 
-/// The virus scanner has found something, or cannot take a file that a link would hand to anyone.
+/// The virus scanner has found malware, or cannot scan a file that a link would make public.
 pub(crate) const UNSAFE: ProblemClass = ProblemClass { status: 403, code: "drive_file_unsafe" };
 
 /// The virus scanner does not answer.
@@ -189,7 +189,7 @@ impl DriveSession {
             .await
     }
 
-    /// Refuses content that is not safe to hand out. Content is scanned before its first download.
+    /// Refuses content that is unsafe to serve. Content is scanned before its first download.
     pub(crate) async fn check_safe(self: &Arc<Self>, content: BlockHash) -> Result<(), Problem> {
         if self.scanner.is_none() {
             return Ok(());
@@ -296,7 +296,7 @@ const BATCHES_AHEAD: usize = 2;
 const WRITES_AHEAD: usize = 8;
 
 impl DriveSession {
-    /// Stores a body, and yields its content hash and its size. A file has to name it within two days.
+    /// Stores a body, and returns its content hash and its size. A file has to name it within two days.
     pub(crate) async fn receive(
         &self,
         headers: &HeaderMap,
@@ -316,7 +316,7 @@ impl DriveSession {
         Ok((content, stored.iter().map(|it| it.1).sum()))
     }
 
-    /// Stores the blocks that the drive lacks, and yields the hash and the size of each of all.
+    /// Stores the blocks that the drive lacks, and returns the hash and the size of each of all.
     pub(crate) async fn store(&self, blocks: Vec<Bytes>) -> Result<Vec<(BlockHash, u64)>, Problem> {
         let all: Vec<_> = blocks.iter().map(|it| (BlockHash::of(it), it.len() as u64)).collect();
         let hashes: Vec<_> = all.iter().map(|it| it.0).collect();
@@ -405,7 +405,7 @@ impl Checksums {
         if let Some(claimed) = headers.get("oc-checksum") {
             let text = String::from_utf8_lossy(claimed.as_bytes()).to_ascii_lowercase();
             let before = all.0.len();
-            // Of several, those count that are known.
+            // Unknown algorithms in the list are ignored.
             for (name, value) in text.split(' ').filter_map(|it| it.split_once(':')) {
                 let digest: Box<dyn DynDigest + Send> = match name {
                     "md5" => Box::new(Md5::new()),

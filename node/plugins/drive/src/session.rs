@@ -268,7 +268,7 @@ impl DriveCredentials {
         })
     }
 
-    /// Enters through the door.
+    /// Passes the gateway's admission.
     pub(crate) async fn enter(
         &self,
         request: &AdapterRequest,
@@ -298,7 +298,7 @@ impl PresentedKey {
         Some(Self { id: Some(id.parse().ok()?), secret: secret.to_owned(), intent: found?.0 })
     }
 
-    /// Yields its account, if it opens the drive for its intent.
+    /// Returns the account of the credentials, if they permit the intended access to the drive.
     pub(crate) async fn verify(
         &self,
         keyring: &KeyCache,

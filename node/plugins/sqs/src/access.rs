@@ -19,7 +19,7 @@ use crate::errors::{DENIED, EXPIRED, INCOMPLETE_SIGNATURE, UNSIGNED, WRONG_SIGNA
 /// The `bucket` of the access keys that open queues. No bucket can have this name, so they open nothing else.
 const QUEUES_BUCKET: &str = ".queues";
 
-/// The scopes of the keyring that stand for such a key.
+/// The scopes of the keyring that denote such a key.
 pub(crate) const FORM: ScopeForm = ScopeForm {
     name: "objects:ACCOUNT_ID/.queues[:read]",
     fits: |scope| AccessKey::of_scope(scope).is_some_and(|it| opens_queues(&it.1)),
@@ -83,7 +83,7 @@ fn opens_queues(key: &AccessKey) -> bool {
 
 // Request signatures: Signature Version 4 of AWS.
 
-/// How far the clock of a client may be off. Source: the common errors of SQS.
+/// Tolerated skew of a client's clock. Source: the common errors of SQS.
 const SKEW_MAX: Duration = Duration::from_mins(15);
 
 const ALGORITHM: &str = "AWS4-HMAC-SHA256";
@@ -114,11 +114,7 @@ pub(crate) struct Signature {
 }
 
 impl Signature {
-    /// Reads the signature of a request.
-    ///
-    /// # Errors
-    ///
-    /// The request is not signed, or not so.
+    /// Parses the signature of a request. Fails if it is missing or of another scheme.
     pub(crate) fn read(headers: Headers<'_>) -> Result<Self, Problem> {
         let text = headers("authorization")
             .ok_or_else(|| UNSIGNED.because("Sign the request with an access key."))?;
@@ -155,11 +151,7 @@ impl Signature {
         })
     }
 
-    /// Checks that the request was signed with a secret, and just now.
-    ///
-    /// # Errors
-    ///
-    /// It was not.
+    /// Checks that the request was signed with a secret, and recently.
     pub(crate) fn check(
         &self,
         secret: &str,

@@ -50,7 +50,7 @@ pub(crate) struct SqsReply {
 pub(crate) struct ReceiveWait {
     /// The partition in which messages arrive.
     pub(crate) partition: PartitionId,
-    /// For how long at most, from the arrival of the request on.
+    /// Longest wait, from the arrival of the request.
     pub(crate) seconds: u32,
 }
 
@@ -96,7 +96,6 @@ impl BatchResults {
         self.successful.push(compact(result));
     }
 
-    /// The entry has failed.
     pub(crate) fn fail(&mut self, id: &str, problem: &Problem) {
         let class = known(problem.class);
         self.failed.push(json!({

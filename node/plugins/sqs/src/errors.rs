@@ -27,7 +27,6 @@ pub(crate) const ATTRIBUTE_VALUE: ProblemClass = class(400, "InvalidAttributeVal
 pub(crate) const CONTENTS: ProblemClass = class(400, "InvalidMessageContents");
 /// A parameter cannot have this value.
 pub(crate) const PARAMETER: ProblemClass = class(400, "InvalidParameterValue");
-/// A parameter is missing.
 pub(crate) const MISSING_PARAMETER: ProblemClass = class(400, "MissingParameter");
 /// The message is not hidden any more.
 pub(crate) const NOT_IN_FLIGHT: ProblemClass = class(400, "MessageNotInflight");
@@ -47,7 +46,6 @@ pub(crate) const NO_RESOURCE: ProblemClass = class(400, "ResourceNotFoundExcepti
 pub(crate) const UNSUPPORTED: ProblemClass = class(400, "UnsupportedOperation");
 /// The request was signed too long ago, or in the future.
 pub(crate) const EXPIRED: ProblemClass = class(400, "RequestExpired");
-/// The signature is incomplete.
 pub(crate) const INCOMPLETE_SIGNATURE: ProblemClass = class(400, "IncompleteSignature");
 /// The access key may not make this call.
 pub(crate) const DENIED: ProblemClass = class(403, "AccessDenied");
@@ -61,7 +59,7 @@ pub(crate) const WRONG_SIGNATURE: ProblemClass = class(403, "SignatureDoesNotMat
 const THROTTLED: ProblemClass = class(429, "RequestThrottled");
 /// A defect of roost.
 const INTERNAL: ProblemClass = class(500, "InternalFailure");
-/// It cannot be served now.
+/// Temporarily unavailable.
 const UNAVAILABLE: ProblemClass = class(503, "ServiceUnavailable");
 
 /// Problems of roost that clients of SQS know by other names.
@@ -95,7 +93,6 @@ const PREFIX: &str = "AWS.SimpleQueueService.";
 /// An error as it is sent.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub(crate) struct SqsFailure {
-    /// HTTP status.
     pub(crate) status: u16,
     /// Value of the header `x-amzn-query-error`: older programs compare this code.
     pub(crate) query_error: String,

@@ -33,13 +33,12 @@ const ATTRIBUTES_MAX: usize = 10;
 /// Longest name of an attribute, in bytes. Source: the quotas of SQS.
 const NAME_BYTES_MAX: usize = 256;
 
-/// How names of attributes begin that clients may not use, in any case.
+/// Reserved prefixes of attribute names, in any case.
 const RESERVED: [&str; 2] = ["amazon.", "aws."];
 
 /// Types of attributes. A type may have an addition of the sender behind a full stop.
 const TYPES: [&str; 3] = ["String", "Number", "Binary"];
 
-/// Attributes by their names.
 pub(crate) type Attributes = BTreeMap<String, Attribute>;
 
 /// An attribute of a message.
@@ -61,7 +60,6 @@ pub(crate) struct Attribute {
 }
 
 impl Attribute {
-    /// Its value, if it is a text.
     pub(crate) fn text(&self) -> Option<String> {
         self.string_value.clone()
     }
@@ -106,7 +104,7 @@ pub(crate) struct SqsMessageContent<'a> {
 pub(crate) struct Heading {
     #[serde(default, rename = "MessageAttributes", skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) attributes: Attributes,
-    /// Those that clients set for the service.
+    /// Message system attributes.
     #[serde(
         default,
         rename = "MessageSystemAttributes",
@@ -136,7 +134,7 @@ impl<'a> SqsMessageContent<'a> {
         format!("{HEADING}{heading}{TEXT}{}", self.body)
     }
 
-    /// Its length as SQS counts it, in bytes: the body, and the names, types and values of attributes.
+    /// Size as SQS counts it, in bytes: the body, and the names, types and values of attributes.
     pub(crate) fn bytes(&self) -> usize {
         let bytes = |(name, it): (&String, &Attribute)| {
             name.len() + it.data_type.len() + it.value().map_or(0, |it| it.1.len())

@@ -7,7 +7,6 @@ use entity::{Id, Problem, RequestContext};
 use crate::errors::{INVALID_ADDRESS, NO_QUEUE, NO_RECEIPT, NO_RESOURCE, PARAMETER};
 use crate::message::body_digest;
 
-/// How ARNs of queues begin.
 const ARN: &str = "arn:aws:sqs:";
 
 /// The SQS endpoint as the client addresses it.
@@ -119,7 +118,7 @@ fn mark(queue: &QueueId) -> String {
     format!("-{}", &body_digest(queue.name())[..8])
 }
 
-/// The lease that a receipt handle stands for.
+/// Parses a receipt handle into its lease.
 pub(crate) fn lease(queue: &QueueId, receipt: &str) -> Result<Lease, Problem> {
     let unmarked = receipt.strip_suffix(&mark(queue)).unwrap_or(receipt);
     let lease = unmarked.split_once('-').and_then(|(job, fence)| {

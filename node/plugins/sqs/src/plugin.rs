@@ -41,10 +41,7 @@ pub fn plugin() -> Plugin {
     Plugin::new("sqs").part::<Sqs>()
 }
 
-// The plugin: signed requests and long polls at `POST /` and at the URLs of queues, for clients
-// such as boto3 and Celery.
-
-/// Names the call. A request without it is none of this protocol.
+/// Header that names the action. A request without it is not an SQS request.
 const TARGET: &str = "x-amz-target";
 
 /// Longest request that sends messages, in bytes: JSON may write a byte of a message as six.
@@ -55,7 +52,6 @@ const QUERY_ERROR: &str = "x-amzn-query-error";
 /// The header that clients log as the id of a request.
 const REQUEST_ID: &str = "x-amzn-requestid";
 
-/// Type of the bodies.
 const AMAZON_JSON: HeaderValue = HeaderValue::from_static("application/x-amz-json-1.0");
 
 /// The protocol of SQS, at the root, where its clients expect it.
@@ -118,7 +114,7 @@ async fn serve(
     Ok(response)
 }
 
-/// Yields the body of the reply, and how long its client has waited because it wanted to.
+/// Returns the body of the reply, and the time spent in long polling.
 async fn attempt(
     SqsState { keys, polls }: &SqsState,
     request: &AdapterRequest,
@@ -222,11 +218,7 @@ fn value(headers: &HeaderMap, name: &str) -> Option<String> {
     (!values.is_empty()).then(|| values.join(","))
 }
 
-/// Reads a call: `target` is the header `X-Amz-Target`.
-///
-/// # Errors
-///
-/// There is no such call, or the body does not fit it.
+/// Parses a call: `target` is the header `X-Amz-Target`.
 fn read(target: &str, body: &[u8]) -> Result<Box<dyn BoxedSqsCall>, Problem> {
     let name = target.strip_prefix("AmazonSQS.").unwrap_or(target);
     let read = match name {

@@ -230,8 +230,6 @@ impl SqsCall for PurgeQueue {
     }
 }
 
-// Calls for dead-letter queues: which queues use one, and moves of its messages.
-
 /// Asks which queues use one for their dead letters.
 #[derive(Debug, Deserialize)]
 #[serde(rename_all = "PascalCase", deny_unknown_fields)]
@@ -247,7 +245,7 @@ impl SqsCall for ListDeadLetterSourceQueues {
         find(&queue, cx).await?.ok_or_else(|| unknown(&queue))?;
         let (owner, all) = (QueueOwnerId(cx.account()?), own("", cx).await?);
         let questions = all.into_iter().map(|queue| (owner, ReadQueue { queue }));
-        // One that has been deleted meanwhile is no source.
+        // A queue that has been deleted meanwhile is skipped.
         let views = cx.ask_many(questions).await?.into_iter().flatten();
         let sources = views.filter(|it| it.settings.dead_letters.as_ref() == Some(&queue));
         let (sources, next) = self.page.of(sources.map(|it| it.queue).collect())?;
@@ -462,7 +460,7 @@ pub(crate) struct QueueAttributes {
 }
 
 impl QueueAttributes {
-    /// Those of a new queue.
+    /// The defaults of a new queue.
     pub(crate) fn new(queue: &QueueId) -> Self {
         let settings = QueueSettings {
             attempts_max: None,
@@ -477,7 +475,6 @@ impl QueueAttributes {
         Self { settings, labels: BTreeMap::new() }
     }
 
-    /// Those of a queue that exists.
     pub(crate) fn of(view: &QueueView) -> Self {
         Self { settings: view.settings.clone(), labels: view.labels.iter().cloned().collect() }
     }
@@ -497,7 +494,6 @@ impl QueueAttributes {
         self.label(WAIT).unwrap_or(0)
     }
 
-    /// Longest message, in bytes.
     pub(crate) fn message_bytes_max(&self) -> usize {
         self.label(LENGTH_MAX).unwrap_or(MESSAGE_BYTES_MAX)
     }
@@ -521,7 +517,6 @@ impl QueueAttributes {
         self.labels.get(name)?.parse().ok()
     }
 
-    /// Changes an attribute.
     pub(crate) async fn set(
         &mut self,
         queue: &QueueId,

@@ -15,7 +15,7 @@ use crate::message::{self, Heading, MESSAGE_BYTES_MAX, SqsMessageContent, body_d
 use crate::names::{SqsEndpoint, at, is_fifo, message_id, recent};
 use crate::queues::QueueAttributes;
 
-/// For how long a deduplication id counts, in seconds. Source: the guide of SQS.
+/// The deduplication interval. Source: the guide of SQS.
 const DEDUPLICATED_SECONDS: u32 = 5 * 60;
 
 /// Longest delay, in seconds. Source: the quotas of SQS.
@@ -30,7 +30,6 @@ const COMMAND_BYTES_MAX: usize = 60_000;
 /// Overhead of a job in a command besides its payload, in bytes, rounded up.
 const JOB_BYTES: usize = 600;
 
-/// Sends a message.
 #[derive(Debug, Deserialize)]
 #[serde(rename_all = "PascalCase", deny_unknown_fields)]
 pub(crate) struct SendMessage {
@@ -61,11 +60,11 @@ struct Entry {
 struct Message {
     /// The payload of its job, unless its content is refused.
     payload: Result<String, Problem>,
-    /// Its length as SQS counts it.
+    /// Size as SQS counts it.
     bytes: usize,
-    /// Its deduplication id in a queue that goes by content.
+    /// The deduplication id in a queue with content-based deduplication.
     content_id: String,
-    /// Its checksums, as the reply has them.
+    /// The checksums, in the form of the reply.
     digests: Value,
     delay_seconds: Option<u32>,
     deduplication_id: Option<String>,
@@ -192,7 +191,7 @@ impl Message {
         }
         let start = match self.delay_seconds {
             None => Start::Usual,
-            // Some programs always say so.
+            // Some clients always send a delay of zero.
             Some(0) if is_fifo(queue) => Start::Usual,
             Some(seconds) if seconds <= DELAY_SECONDS_MAX && !is_fifo(queue) => {
                 Start::After(seconds)

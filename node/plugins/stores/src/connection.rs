@@ -24,10 +24,10 @@ use crate::statistics::{MonitorQueue, next_lines};
 use crate::store::OpenStore;
 use crate::tracking::ClientTracking;
 
-/// How long a client may take to authenticate.
+/// Timeout for a client to authenticate.
 const AUTHENTICATION_MAX: Duration = Duration::from_mins(1);
 
-/// How long a client may take to read its last replies.
+/// Timeout for a client to read its last replies.
 const CLOSE_MAX: Duration = Duration::from_secs(3);
 
 /// Commands that a subscriber in RESP2 may call, besides those for subscriptions.

@@ -12,7 +12,7 @@ pub(crate) type Error = String;
 
 /// Why a call has no reply of its own.
 pub(crate) enum RedisCallError {
-    /// It is answered with this error, and aborts a transaction that is being queued.
+    /// The call is answered with this error, which aborts a transaction that is being queued.
     Refused(Error),
     /// The connection ends.
     Closed,

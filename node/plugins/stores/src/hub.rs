@@ -42,7 +42,7 @@ pub(crate) type Inbox = mpsc::UnboundedSender<SubscriberPush>;
 pub(crate) enum SubscriberPush {
     /// A message, and the pattern that has matched.
     Message(Arc<Message>, Option<Binary>),
-    /// Its oldest order has taken effect here, or has failed.
+    /// The connection's oldest subscription change has taken effect here, or has failed.
     Done(Result<(), Error>),
     /// Keys that it tracks have changed, or all may have.
     Invalidate(Option<Vec<Binary>>),
@@ -307,7 +307,7 @@ const WRITE_BYTES: usize = 64 << 10;
 
 /// The subscriptions and the inbox of a connection.
 pub(crate) struct Subscriber {
-    /// Its confirmed channels and patterns, and its shard channels, which are counted apart.
+    /// The confirmed channels and patterns, and the shard channels, which are counted separately.
     topics: [BTreeSet<Topic>; 2],
     pattern_count: usize,
     unconfirmed: VecDeque<PendingSubscribe>,
@@ -322,7 +322,6 @@ pub(crate) struct Subscriber {
 /// A call that awaits the hub.
 struct PendingSubscribe {
     command: &'static str,
-    /// Those that it names.
     topics: Vec<Topic>,
     /// The arguments of the calls of `PING` behind it.
     pings: Vec<Option<Vec<u8>>>,
@@ -345,7 +344,7 @@ impl Default for Subscriber {
 }
 
 impl Subscriber {
-    /// Its confirmed channels, patterns and shard channels.
+    /// Numbers of confirmed channels, patterns and shard channels.
     pub(crate) fn counts(&self) -> [usize; 3] {
         let patterns = self.pattern_count;
         [self.topics[0].len() - patterns, patterns, self.topics[1].len()]

@@ -432,7 +432,7 @@ impl PartitionLane {
         self.separate();
     }
 
-    /// Gives each queued call a unit of its own.
+    /// Splits the queued work into one unit for each call.
     fn separate(&mut self) {
         for job in &mut self.queue {
             job.works = job.works.drain(..).flat_map(PendingUnit::separate).collect();
@@ -473,7 +473,7 @@ pub(crate) struct PendingUnit {
     pub(crate) count: usize,
     /// Whether it is sent as a command.
     pub(crate) writes: bool,
-    /// Why it does not run. That is told when the units before it have.
+    /// The reason for which it does not run. It is reported after the units before it have run.
     pub(crate) error: Option<Error>,
     pub(crate) trace: UnitTrace,
 }
@@ -496,7 +496,7 @@ impl PendingUnit {
         self.count -= count;
     }
 
-    /// Gives each call a unit of its own, if they share one.
+    /// Splits a shared unit into one for each call.
     fn separate(self) -> Vec<Self> {
         if self.count == 1 {
             return vec![self];
@@ -516,7 +516,7 @@ impl PendingUnit {
 
 /// The state of a job while its call is blocked or retried.
 pub(crate) struct BlockedCall {
-    /// Its place in the order.
+    /// Sequence number, in the order of blocking.
     pub(crate) number: u64,
     pub(crate) marks: Vec<u64>,
     pub(crate) until: Option<Instant>,
@@ -600,7 +600,7 @@ const WRITTEN_AT_ONCE: usize = 4;
 const AT_ONCE: usize = 16;
 
 impl StoreBackend {
-    /// Stores the chunks of some calls, and yields the blob that names them.
+    /// Stores the chunks of some calls, and returns the blob that names them.
     pub(crate) async fn stage(&self, partition: PartitionId, calls: &[u8]) -> Result<Blob, Error> {
         let mut chunks = Vec::new();
         let mut blob = Blob::of_calls(calls, &mut |bytes| {

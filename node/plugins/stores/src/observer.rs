@@ -23,7 +23,7 @@ pub(crate) const SWEEP_PERIOD: Duration = Duration::from_millis(200);
 /// The observers of one store on one node.
 #[derive(Default)]
 pub(crate) struct KeyspaceObservers {
-    /// Of all connections, by their ids.
+    /// The inboxes of all connections, by connection id.
     pub(crate) inboxes: Shared<BTreeMap<u64, Inbox>>,
     pub(crate) caches: Arc<Shared<ClientCaches>>,
     /// Alive while a connection tracks keys.

@@ -31,9 +31,9 @@ const SECTION: Section = Section::table("stores");
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct RedisPort {
-    /// Where it listens; none: it is off.
+    /// None turns the port off.
     pub listen: Option<SocketAddr>,
-    /// Where cluster clients reach it, as `HOST:PORT`.
+    /// The address given to cluster clients, as `HOST:PORT`.
     pub advertise: Option<String>,
     /// The port that cluster clients are sent to. 0: a free one on loopback, and otherwise none.
     pub cluster_port: Option<u16>,

@@ -164,7 +164,7 @@ impl RedisConnection {
         Ok(())
     }
 
-    /// Runs a unit on some partitions, behind all others, and yields the outcomes instead of sending them.
+    /// Runs a unit on some partitions, behind all others, and returns the outcomes instead of sending them.
     pub(crate) async fn ask(
         &mut self,
         partitions: impl IntoIterator<Item = PartitionId>,
@@ -407,8 +407,6 @@ enum FlushCondition {
     Room(usize),
 }
 
-// Routing of calls: to the connection's own commands, to one partition, or to all.
-
 const CROSS_SLOT: &str = "CROSSSLOT Keys in request don't hash to the same slot";
 
 /// The placement of the keys of a call or a transaction.
@@ -500,7 +498,7 @@ impl RedisConnection {
         })
     }
 
-    /// Runs a call on some partitions, and yields their replies in RESP, or the first error.
+    /// Runs a call on some partitions, and returns their replies in RESP, or the first error.
     async fn replies(
         &mut self,
         partitions: impl IntoIterator<Item = PartitionId>,
@@ -613,7 +611,7 @@ fn empty_reply(command: &Command, words: &[&[u8]]) -> Option<Reply> {
     }
 }
 
-/// Takes the first line of a reply, and yields its number: an integer, or the length of a string or an array.
+/// Takes the first line of a reply, and returns its number: an integer, or the length of a string or an array.
 fn header(reply: &mut &[u8]) -> Option<i64> {
     let line = reply.split_off(..=reply.iter().position(|it| *it == b'\n')?)?;
     parse_integer(line[1..].trim_ascii_end())
@@ -647,7 +645,6 @@ struct DeferredCall {
     marker: Vec<u8>,
 }
 
-/// A watched key.
 pub(crate) struct WatchedKey {
     database: u8,
     key: Vec<u8>,
@@ -779,7 +776,7 @@ impl RedisConnection {
         self.write(partition, Some(Ok(outcome))).await
     }
 
-    /// Yields the reply of `EXEC` with those of the deferred calls in place of their markers.
+    /// Returns the reply of `EXEC` with those of the deferred calls in place of their markers.
     async fn run_deferred(
         &mut self,
         deferred: Vec<DeferredCall>,

@@ -40,7 +40,7 @@ const FIRST_PORTS: [u16; 2] = [6379, 16_379];
 const HELP: &str = "Redis clients reach the first node at 127.0.0.1:6379, or at 16379 if that port is taken. \
     The other nodes use the ports above. The setting `listen` in [stores] chooses another address.";
 
-/// Gives each node the port above that of the node before it.
+/// Assigns consecutive ports to the nodes.
 fn assign_ports(cluster: &mut DevCluster<'_>) -> Result<(), SettingError> {
     let RedisPort { listen, open_store, mut cluster_port, .. } = of_first_node(cluster)?;
     let Some(mut listen) = listen else { return Ok(()) };

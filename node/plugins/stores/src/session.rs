@@ -56,7 +56,7 @@ pub(crate) async fn revoked(grant: &mut Option<StoreGrant>) {
     };
     let deleted = async { drop(changes.wait_for(Option::is_none).await) };
     let Some((id, ended)) = key else { return deleted.await };
-    // A connection waits anew after each batch of calls.
+    // A connection waits again after each batch of calls.
     store.backend.gateway.keys().note_use(*id);
     tokio::select! {
         biased;
@@ -65,7 +65,7 @@ pub(crate) async fn revoked(grant: &mut Option<StoreGrant>) {
     }
 }
 
-/// Yields a channel that closes when a key ends. A task looks the key up for as long as the channel has a receiver: a
+/// Returns a channel that closes when a key ends. A task looks the key up for as long as the channel has a receiver: a
 /// lookup that a busy connection did not poll would hold up all who wait for the same answer of the read cache.
 fn watch_key(store: &OpenStore, key: ApiKey, secret: String) -> watch::Receiver<()> {
     let (keys, (sender, receiver)) = (store.backend.gateway.keys().clone(), watch::channel(()));
@@ -179,7 +179,7 @@ impl RedisConnection {
         self.server.open_store.as_ref().filter(|_| self.from.ip().is_loopback())
     }
 
-    /// Gives the client the open store, which is created if it is missing.
+    /// Signs the client in to the open store, which is created if it is missing.
     pub(crate) async fn sign_in_openly(&mut self) -> Result<(), Error> {
         let name = self.open_store().ok_or("NOAUTH Authentication required.")?.clone();
         let add = AddStore { store: name.clone(), partitions: 1, budget: None };
@@ -295,8 +295,6 @@ impl RedisConnection {
     }
 }
 
-// Names and listings of connections: `CLIENT INFO`, `LIST` and their relatives.
-
 /// Longest name of a client or of its library, in bytes.
 const NAME_BYTES_MAX: usize = 1_000;
 
@@ -305,7 +303,7 @@ pub(crate) struct ClientListing {
     addresses: (SocketAddr, SocketAddr),
     opened_at: Instant,
     active_at: Instant,
-    /// Its own, that of its library, and the version of that.
+    /// Client name, library name and library version.
     pub(crate) names: [String; 3],
     state: ClientSnapshot,
 }
@@ -419,8 +417,6 @@ impl RedisConnection {
     }
 }
 
-// Introspection commands: `INFO`, `COMMAND` and `WAIT`.
-
 /// Longest pattern for the names of commands. It bounds the time of matching.
 const PATTERN_BYTES_MAX: usize = 1_000;
 
@@ -529,8 +525,6 @@ pub(crate) fn wait(store: &OpenStore, counts: &[&[u8]]) -> Result<Reply, Error> 
     let roster = store.backend.gateway.client.router().roster();
     Ok(if store.first.is_volatile { 0 } else { roster.copies().min(roster.nodes.len()) / 2 }.into())
 }
-
-// `CONFIG`: the settings of Redis that a store shows, and the few that clients may change.
 
 const NOTIFICATIONS: &str = "notify-keyspace-events";
 const SLOWLOG_THRESHOLD: &str = "slowlog-log-slower-than";
@@ -670,8 +664,6 @@ impl RedisConnection {
         })
     }
 }
-
-// The scopes that open a store.
 
 pub(crate) const KEY_FORM: ScopeForm =
     ScopeForm { name: "stores:STORE[:read]", fits: |it| store_of(it).is_some(), signs: false };

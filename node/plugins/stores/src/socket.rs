@@ -90,11 +90,8 @@ impl BufferedSocket {
         request
     }
 
-    /// Sends until more has come. Cancelling it loses nothing.
-    ///
-    /// # Errors
-    ///
-    /// The client has gone, or has closed its side.
+    /// Sends pending output until more input has arrived. Cancel-safe. Fails if the client is gone or has closed its
+    /// side.
     pub(crate) async fn receive(&mut self) -> io::Result<()> {
         poll_fn(|cx| {
             if self.unparsed.is_empty() {
@@ -151,7 +148,7 @@ impl BufferedSocket {
         pending::<()>().await;
     }
 
-    /// Reads ahead, and yields whether more may come.
+    /// Reads ahead, and returns whether more may come.
     fn poll_ahead(&mut self, cx: &mut Context<'_>) -> Poll<bool> {
         let mut bytes = vec![0; READ_BYTES];
         let mut buffer = ReadBuf::new(&mut bytes);

@@ -71,7 +71,7 @@ pub(crate) struct UnitTrace {
 }
 
 impl StoreStatistics {
-    /// Those of a store. When there are more than stores can exist, those without a connection are dropped.
+    /// The statistics of a store. When there are more than stores can exist, those without a connection are dropped.
     pub(crate) fn of(server: &RedisServer, store: Id) -> Arc<Self> {
         server.statistics.with(|all| {
             if all.len() > STORES_MAX as usize {
@@ -333,7 +333,7 @@ impl RedisConnection {
 }
 
 impl MonitorQueue {
-    /// Adds a line, and yields whether there is room for more.
+    /// Adds a line, and returns whether there is room for more.
     fn add(&self, line: &[u8]) -> bool {
         let bytes = self.lines.with(|lines| {
             lines.extend_from_slice(line);

@@ -38,7 +38,7 @@ const REFRESH_PERIOD: Duration = Duration::from_millis(500);
 /// The route by which the `routes` of rate limits match this port.
 const TARGET: Target<'static> = Target { method: "POST", path: "/redis", handle: None };
 
-/// The way to the partitions of a store, for its connections and its tasks.
+/// Access to the partitions of a store, for its connections and its tasks.
 pub(crate) struct StoreBackend {
     pub(crate) gateway: Arc<Gateway>,
     /// All clients of a store are one caller. Each has passed the rate limits with its own entry.
@@ -47,9 +47,9 @@ pub(crate) struct StoreBackend {
     pub(crate) store: watch::Sender<Option<Store>>,
     /// Each blocked call holds a clone.
     pub(crate) blocked: Arc<()>,
-    /// How many orders the hub has got, and how many of them it has carried out.
+    /// Numbers of subscription changes that the hub has received and applied.
     pub(crate) hub_orders: watch::Sender<(u64, u64)>,
-    /// How many subscribers each topic has on this node.
+    /// Subscriber count of each topic on this node.
     pub(crate) subscribers: Shared<BTreeMap<Topic, usize>>,
 }
 
@@ -61,7 +61,7 @@ pub(crate) struct OpenStore {
     /// One for each partition, and one more for the hub of a volatile store.
     lanes: Vec<OnceLock<mpsc::UnboundedSender<lane::LaneRequest>>>,
     hub: OnceLock<mpsc::UnboundedSender<hub::SubscriptionChange>>,
-    /// Its connections, by their ids.
+    /// The store's connections, by id.
     pub(crate) clients: Shared<BTreeMap<u64, Arc<Shared<ClientListing>>>>,
     /// The values set by `CONFIG SET`.
     pub(crate) config: Shared<BTreeMap<&'static str, String>>,
@@ -141,7 +141,7 @@ impl OpenStore {
         }))
     }
 
-    /// Gives an order to the lane of a partition. If the lane has panicked, the order is dropped with its reply.
+    /// Sends a request to the lane of a partition. If the lane has panicked, the request is dropped with its reply.
     pub(crate) fn order(&self, partition: PartitionId, order: lane::LaneRequest) {
         let index = if partition.is_volatile == self.first.is_volatile {
             partition.number
@@ -157,7 +157,7 @@ impl OpenStore {
         drop(lane.send(order));
     }
 
-    /// Gives an order to the hub.
+    /// Sends a subscription change to the hub.
     pub(crate) fn order_hub(&self, order: hub::SubscriptionChange) {
         let hub = self.hub.get_or_init(|| {
             let (sender, orders) = mpsc::unbounded_channel();
@@ -188,7 +188,7 @@ impl OpenStore {
     }
 }
 
-/// Follows a store in the catalog. While that has no leader, connections go on as they are.
+/// Keeps a store's catalog entry up to date. While the catalog has no leader, connections continue unchanged.
 async fn refresh(open: Weak<OpenStore>) {
     loop {
         sleep(REFRESH_PERIOD).await;

@@ -33,7 +33,7 @@ pub(crate) struct Report {
     pub(crate) leads: Vec<u32>,
 }
 
-/// What a node with a cluster port tells the others.
+/// The cluster port that a node advertises to the others.
 #[data]
 #[derive(Copy)]
 pub(crate) struct ClusterPort {
@@ -62,7 +62,7 @@ pub(crate) fn split(address: &str) -> Option<(&str, u16)> {
     Some((host.trim_matches(['[', ']']), port.parse().ok()?))
 }
 
-/// Answers other nodes.
+/// Serves this node's port to other nodes.
 pub(crate) async fn report(server: Arc<RedisServer>) {
     let client = &server.gateway.client;
     let answer = |_| {
@@ -113,7 +113,7 @@ async fn cluster_ports(server: &RedisServer) -> BTreeMap<u32, ClusterPort> {
     ports.into_iter().filter_map(|(node, port)| Some((node.0, port?))).collect()
 }
 
-/// Tells other nodes the cluster port.
+/// Serves this node's cluster port to other nodes.
 pub(crate) async fn report_cluster_port(server: Arc<RedisServer>, port: ClusterPort) {
     let answer = |_| std::future::ready(port.encoded(Release::NEWEST).to_vec());
     server.gateway.client.node().rpc().serve(CLUSTER_SERVICE, answer).await;
@@ -130,7 +130,7 @@ impl RedisConnection {
 // they are told the leader of each slot, which saves a hop. Without cluster ports they are told of one primary, because several
 // would each list all keys. The other nodes are then its replicas, so that clients know whom to ask when it fails.
 
-/// A node as clients are told of it. One without slots is a replica of the first.
+/// A node as `CLUSTER` replies show it. One without slots is a replica of the first.
 struct RedisClusterNode {
     node: u32,
     host: String,
@@ -168,8 +168,8 @@ impl RedisConnection {
         })
     }
 
-    /// Whether this node is named as a replica. Cluster clients add its subscribers to those of the primary, which counts all.
-    /// `READONLY` alone does not tell, because some clients also send it to primaries.
+    /// Whether this node is advertised as a replica. Cluster clients add its subscribers to those of the primary, which
+    /// counts all. `READONLY` alone is not conclusive, because some clients also send it to primaries.
     pub(crate) async fn is_on_replica(&mut self) -> Result<bool, RedisCallError> {
         self.settle().await?;
         let members = self.members().await?;

@@ -227,7 +227,7 @@ impl RedisConnection {
         self.tracking.as_ref().is_some_and(|it| it.options.is_noloop)
     }
 
-    /// Has the clients of this node told what the connection has written to some partitions.
+    /// Waits until this node's clients are notified of the connection's writes to some partitions.
     pub(crate) async fn await_invalidations(&mut self, written: Vec<PartitionId>) {
         let store = self.store();
         let Some(tracker) = store.observers.tracker.with(|it| it.upgrade()) else { return };
@@ -370,7 +370,7 @@ pub(crate) struct ClientCaches {
 
 struct ClientCache {
     inbox: Inbox,
-    /// It hears of all keys with one of these, whether it has read them or not.
+    /// The client is notified of all keys with one of these prefixes, whether it has read them or not.
     prefixes: Vec<Vec<u8>>,
 }
 

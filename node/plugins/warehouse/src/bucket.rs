@@ -40,9 +40,9 @@ pub(crate) struct WarehouseBucket<'a> {
     objects: &'a ObjectClient,
     owner: StorageId,
     name: &'a str,
-    /// Of the computations on its tables.
+    /// Priority of the computations on the bucket's tables.
     priority: Priority,
-    /// For how long superseded files stay readable.
+    /// Time for which superseded files stay readable.
     kept_seconds: u32,
 }
 

@@ -126,7 +126,7 @@ async fn capture(
         Ok(_) | Err(_) => return Err(KEY_INVALID.because("Send a key with the scope `capture`.")),
     }
 
-    // Most clients never read the answer, so the operator is told too.
+    // Most clients never read the response, so the operator is notified too.
     let is_refused = rows.is_empty() && format != CaptureFormat::PosthogV1;
     if let Some((_, first)) = dropped.first() {
         running.dropped.inc_by(dropped.len() as u64);

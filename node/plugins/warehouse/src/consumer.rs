@@ -16,7 +16,7 @@ use warehouse::warehouse::api::{NoteErased, WarehouseId, WarehouseView};
 use crate::event::{EventRow, OWN_IDS};
 use crate::part::{TaskSchedule, WarehouseNode};
 
-/// Its name among the consumers of a shard.
+/// The warehouse's name among the consumers of a shard.
 const CONSUMER: &str = "warehouse";
 
 /// Most pages of a log in one step. Their deleted accounts fit into one command.

@@ -264,7 +264,8 @@ fn column_type(name: &str) -> ColumnType {
 /// Address space of the process besides twice its memory: libraries, stacks, and what the allocator reserves.
 const RESERVED_BYTES: u64 = 2 << 30;
 
-/// Its paths from the folder of roost. The Debian package uses the second, and leaves `/usr/bin/duckdb` to others.
+/// Paths of the program, relative to the folder of roost. The Debian package uses the second, and leaves
+/// `/usr/bin/duckdb` to others.
 const BESIDE: [&str; 2] = ["duckdb", "../lib/roost/duckdb"];
 
 /// Folders that are searched for the program if no setting names it, after the folder of roost.

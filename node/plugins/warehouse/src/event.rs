@@ -19,7 +19,7 @@ pub(crate) const COLUMNS: &[(&str, ColumnType)] = &[
     ("context", Text),
 ];
 
-/// The beginning of the ids that roost gives its own events. Products cannot use it, and so displace none.
+/// Prefix of the ids of roost's own events. Products cannot use it, and so cannot displace one.
 pub(crate) const OWN_IDS: &str = "roost:";
 
 /// An event. Its fields are the [`COLUMNS`].

@@ -14,7 +14,7 @@ use crate::part::WarehouseNode;
 /// The name of the table. No query sees it.
 pub(crate) const TABLE: &str = "handles";
 
-/// Its one partition.
+/// The table's only partition.
 pub(crate) const FOLDER: &str = "handles/day=1970-01-01/";
 
 /// The id is that of the account, followed by the handle. The handle is in the same place as in a snapshot.

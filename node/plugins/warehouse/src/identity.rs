@@ -25,7 +25,7 @@ use crate::payload::NAME_BYTES_MAX;
 /// The name of the table.
 pub(crate) const TABLE: &str = "identities";
 
-/// Its one partition: a link holds on all days.
+/// The table's only partition: a link holds on all days.
 pub(crate) const FOLDER: &str = "identities/day=1970-01-01/";
 
 pub(crate) const COLUMNS: &[(&str, ColumnType)] = &[("id", Text), ("linked_id", Text)];
@@ -188,7 +188,7 @@ fn is_distinct(id: &str) -> bool {
 #[derive(Clone, Default)]
 pub(crate) struct ErasedAccountCache {
     pub(crate) count: u64,
-    /// Their ids as texts.
+    /// The account ids, as text.
     users: BTreeSet<Vec<u8>>,
 }
 
@@ -216,7 +216,7 @@ impl ErasedAccountCache {
         std::str::from_utf8(pieces.find(|it| self.users.contains(&*it.to_ascii_lowercase()))?).ok()
     }
 
-    /// Overwrites their ids in the row of somebody else. Returns whether it had any.
+    /// Overwrites the ids of erased accounts in another user's row. Returns whether it had any.
     pub(crate) fn blank(&self, row: &mut [Cell]) -> bool {
         let mut is_changed = false;
         for cell in row {

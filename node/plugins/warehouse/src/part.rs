@@ -51,10 +51,10 @@ const PARSED_AT_ONCE: usize = 4;
 /// Queries of operators that a node runs at once. It runs one report beside them.
 const QUERIES_AT_ONCE: usize = 2;
 
-/// Something fails that is not the caller's fault.
+/// A failure that is not the caller's fault.
 pub(crate) const FAILED: ProblemClass = ProblemClass { status: 503, code: "warehouse_failed" };
 
-/// Events, files and SQL.
+/// The warehouse plugin: events, files and SQL.
 #[derive(Debug)]
 pub struct Warehouse(Engine);
 
@@ -215,7 +215,7 @@ impl WarehouseNode {
         Ok(self.cx.ask(&WarehouseId::ONLY, &ReadReportZone {}).await?.zone)
     }
 
-    /// Its settings, unless it is off.
+    /// The settings. Fails if the warehouse is off.
     pub(crate) async fn settings(&self) -> Result<WarehouseSettings, Problem> {
         let view = self.cx.ask(&WarehouseId::ONLY, &ReadWarehouse {}).await?;
         view.settings.ok_or_else(|| WarehouseError::Off.problem())

@@ -33,7 +33,7 @@ const EVENT_BYTES_MAX: usize = 64 << 10;
 /// Longest name or id, in bytes.
 pub(crate) const NAME_BYTES_MAX: usize = 200;
 
-/// How far the clock of a client may be ahead. An event from later gets the time at which it arrives.
+/// Tolerated skew of a client's clock. An event from further in the future gets its time of arrival.
 const AHEAD_MAX: Duration = Duration::from_mins(5);
 
 /// A smaller difference between `sent_at` and the arrival is taken for time in transit. So a repeat keeps the time of its events.
@@ -55,7 +55,6 @@ pub(crate) enum CaptureFormat {
     Segment(&'static str),
 }
 
-/// A request.
 pub(crate) struct CaptureRequest {
     pub(crate) format: CaptureFormat,
     pub(crate) headers: HeaderMap,

@@ -179,7 +179,7 @@ async fn read_results(
         .filter(|it| days.contains(&it.day))
     {
         let found = bucket.find(&file.object.key).await?;
-        // Those of earlier SQL have other columns.
+        // Results of earlier SQL have other columns.
         if note(&found, REPORT) == Some(&own) {
             let Table { columns, rows } = bucket.read(&file.object.key, &found).await?;
             bytes += bytes_of(&rows);

@@ -1,5 +1,5 @@
 //! The job of a report: computes the result of each day that has none, or whose files have changed since. So a day that gets
-//! late events is computed again, with all days that see it, and a job that is cut off goes on where it was.
+//! late events is computed again, with all days that see it, and a job that is cut off continues where it was.
 
 use std::cmp::Ordering;
 use std::collections::{BTreeMap, BTreeSet};

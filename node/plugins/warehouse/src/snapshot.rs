@@ -19,12 +19,11 @@ use crate::parquet_io::ColumnType::{Integer, Text};
 use crate::parquet_io::{Cell, ColumnType, Row, Table};
 use crate::part::{TaskSchedule, WarehouseNode, failed};
 
-/// A table of snapshots.
 pub(crate) struct SnapshotTable {
     pub(crate) name: &'static str,
     pub(crate) columns: &'static [(&'static str, ColumnType)],
     kind: u16,
-    /// The tags of its tables; `None` stands for the head.
+    /// Tags of the entity's tables to read; `None` is the head.
     tables: &'static [Option<u8>],
     /// Makes a row of an entity's key, the key of one of its rows, and the value.
     row: fn(UserId, &[u8], &[u8]) -> Option<Row>,

@@ -103,7 +103,7 @@ fn tail(log: &Path) -> std::io::Result<Vec<u8>> {
     Ok(bytes)
 }
 
-/// Its output is a line that describes the answer, one for each row, and [`END`].
+/// The script prints a line that describes the result, one for each row, and [`END`].
 fn script(engine: &Engine, query: &SqlQuery<'_>) -> String {
     let (inputs, mut script) = (query.inputs(), String::new());
     for (name, columns) in all_tables() {

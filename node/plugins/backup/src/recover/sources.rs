@@ -20,9 +20,8 @@ use crate::problems::{CLUSTERS_DIFFER, SOURCE_AS_TARGET};
 
 /// The surviving data of a cluster.
 pub struct RecoverySources {
-    /// Its name.
     pub cluster: String,
-    /// Its ledger, which the caller opens if there is a [`RecoverySources::ledger_id`].
+    /// The cluster's ledger, which the caller opens if there is a [`RecoverySources::ledger_id`].
     pub ledger: Option<Fdb>,
     /// The one with the newest roster first.
     pub(super) folders: Vec<StoppedFolder>,
@@ -39,11 +38,8 @@ pub(super) enum ReplicaSource<'a> {
 pub(super) type Records<'a> = LocalBoxStream<'a, io::Result<Record>>;
 
 impl RecoverySources {
-    /// Opens folders for reading. No node starts on them while this lives.
-    ///
-    /// # Errors
-    ///
-    /// One is in use or cannot be read, or they are of different clusters.
+    /// Opens and locks data folders for reading: no node can start on them until this is dropped. Fails if one is in
+    /// use, or if they belong to different clusters.
     pub fn open(paths: &[PathBuf]) -> Result<Self, Problem> {
         let mut folders =
             paths.iter().map(|it| StoppedFolder::open(it)).collect::<Result<Vec<_>, _>>()?;
@@ -84,10 +80,6 @@ impl RecoverySources {
     }
 
     /// Checks that a folder that is to be written lies outside of the sources. It need not exist.
-    ///
-    /// # Errors
-    ///
-    /// It is one of them, or within one.
     pub fn check_outside(&self, written: &Path) -> Result<(), Problem> {
         let absolute = path::absolute(written).unwrap_or_else(|_| written.to_owned());
         let existing = absolute.ancestors().find_map(|it| it.canonicalize().ok());
@@ -114,7 +106,7 @@ impl RecoverySources {
 }
 
 impl<'a> ReplicaSource<'a> {
-    /// Its rows, and the records behind them.
+    /// The snapshot's rows, and the log records after them.
     pub(super) fn read(&self) -> (Records<'a>, Records<'a>) {
         match *self {
             Self::Folder(_, ref it) => {

@@ -33,16 +33,15 @@ pub struct RecoverySurvey<'a> {
     pub(super) blobs: BTreeSet<BlobName>,
 }
 
-/// What the sources have.
+/// Inventory of the recoverable data in the sources.
 #[derive(Debug, Default, Serialize)]
 pub struct SurveyReport {
     /// The name of their cluster.
     pub cluster: String,
     /// The names of its nodes whose folders are not among them.
     pub absent_nodes: Vec<String>,
-    /// All of its shards.
     pub shards: Vec<ShardReport>,
-    /// How many blobs the rows name.
+    /// Number of blobs that the rows reference.
     pub blobs: usize,
     /// The size of those that were found.
     pub blob_bytes: u64,
@@ -50,18 +49,17 @@ pub struct SurveyReport {
     pub missing_blobs: Vec<String>,
     /// Damage in the folders, in sentences.
     pub damage: Vec<String>,
-    /// What else an operator has to know, in sentences.
+    /// Further findings for the operator, as sentences.
     pub warnings: Vec<String>,
 }
 
-/// What the sources have of a shard.
+/// The recoverable data of one shard.
 #[derive(Debug, Serialize)]
 pub struct ShardReport {
-    /// Its number.
     pub shard: u32,
     /// Whether no folder has a usable replica. It may still have older rows, from the shard that it was split from.
     pub is_missing: bool,
-    /// Where its rows are read.
+    /// The source from which the shard's rows are read.
     pub source: Option<String>,
     /// The time of their last record.
     pub last_write: Option<Time>,
@@ -82,9 +80,7 @@ pub(super) struct ReplicaScan<'a> {
 impl<'a> RecoverySurvey<'a> {
     /// Reads all rows, and looks for their blobs. `config` has the settings of the old cluster. It blocks its thread.
     ///
-    /// # Errors
-    ///
-    /// A source does not answer. Damage is no error, but is reported.
+    /// Damage is reported, and is not an error.
     pub async fn take(
         sources: &'a RecoverySources,
         config: &'a Config,

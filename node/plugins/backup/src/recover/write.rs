@@ -36,9 +36,7 @@ pub enum LossPolicy {
 impl RecoverySurvey<'_> {
     /// Writes the backup, and adds the blobs to the report that turn out to be damaged. `secret` is the old cluster's.
     ///
-    /// # Errors
-    ///
-    /// Something is lost, or the target does not work.
+    /// Fails if data is lost or the target is unusable.
     pub async fn write(
         &mut self,
         target: &str,

@@ -35,7 +35,7 @@ pub(crate) const CHANNEL_BYTES_MAX: usize = 255;
 /// Most bytes of publications, or of subscribers, in a reply about a channel in a namespace.
 pub(crate) const REPLY_BYTES_MAX: usize = 2 * 1024 * 1024;
 
-/// How long it may take until it is known where a stream begins: below what clients wait for an answer.
+/// Timeout for learning where a stream begins: shorter than clients wait for a reply.
 const JOIN_MAX: Duration = Duration::from_secs(4);
 
 /// The supervisor's name for the tasks of topics.
@@ -44,15 +44,15 @@ const TASKS: &str = "channels";
 /// Why a channel is not followed.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum SubscribeError {
-    /// There is none of this name, and can be none.
+    /// No channel has this name, and none can.
     Unknown,
-    /// It is not for this client.
+    /// The client may not subscribe.
     Forbidden,
-    /// It has no past.
+    /// The channel has no history.
     NoPast,
     /// So much of its past does not fit a reply.
     TooLarge,
-    /// It cannot be read now.
+    /// The channel is temporarily unavailable.
     NotNow,
 }
 
@@ -61,7 +61,7 @@ pub(crate) enum SubscribeError {
 pub(crate) struct ChannelHistoryPage {
     /// Position of the last item that was ever published.
     pub(crate) last: Offset,
-    /// In order. The first is later than asked for if that one is no longer there.
+    /// In order. The first is later than requested if the requested one has been dropped.
     pub(crate) publications: Vec<Publication>,
 }
 
@@ -117,7 +117,6 @@ impl ChannelHub {
         }))
     }
 
-    /// Its limits.
     pub(crate) fn knobs(&self) -> &SessionLimits {
         &self.0.knobs
     }
@@ -171,7 +170,7 @@ impl ChannelHub {
         Ok(ResolvedChannel::of_service(channel, entity, caller, authorized))
     }
 
-    /// Follows a channel: items behind the position that it yields come to the outbox.
+    /// Subscribes to a channel. Items after the returned position are pushed to the outbox.
     pub(crate) async fn follow(
         &self,
         name: &str,
@@ -254,7 +253,7 @@ impl ChannelHub {
         Ok(joined)
     }
 
-    /// Hands on what comes, as long as there are followers.
+    /// Forwards the events of a stream to its topic, as long as that has subscribers.
     async fn keep(
         self,
         topic: Arc<Topic>,
@@ -301,7 +300,7 @@ impl ChannelHub {
         }
     }
 
-    /// Hands on an item, and those that have come with it. Yields whether it can go on.
+    /// Forwards an item, and those that arrived with it. Returns whether the topic can continue.
     async fn hand_on(
         &self,
         topic: &Topic,
@@ -433,8 +432,6 @@ fn join_or_leave(topic: &Topic, (offset, item): &Item) -> Option<ChannelPush> {
     Some(ChannelPush::Presence(EncodedPush::new(&topic.name, *offset, content).into()))
 }
 
-// Channel that a client may read: its stream, and where its items come from.
-
 /// A channel that a client may read.
 #[derive(Debug)]
 pub(crate) struct ResolvedChannel {
@@ -503,13 +500,14 @@ impl ResolvedChannel {
 /// Interval of the reviews of a topic's subscribers.
 const PERIOD: Duration = Duration::from_secs(1);
 
-/// How long the service may take for one subscriber, and for one review. The next review begins with those left over.
+/// Timeout of the service for one subscriber, and for one review. The next review begins with the remaining
+/// subscribers.
 const ASK_MAX: Duration = Duration::from_secs(2);
 
 /// Subscribers that are asked about at the same time.
 const AT_ONCE: usize = 1_024;
 
-/// How long a subscription lasts that cannot be verified: longer than a shard usually has no leader.
+/// Grace period of a subscription that cannot be verified: longer than a shard is usually without a leader.
 const UNVERIFIED_MAX: Duration = Duration::from_secs(5);
 
 /// Asks a service who may follow the channel of one entity.
@@ -521,11 +519,7 @@ pub(super) struct Authorizer {
 }
 
 impl Authorizer {
-    /// Asks about one account.
-    ///
-    /// # Errors
-    ///
-    /// It may not follow, or that cannot be found out now.
+    /// Checks that a caller may subscribe. Also fails if the service is unavailable.
     pub(super) async fn check(&self, caller: Caller) -> Result<(), SubscribeError> {
         let (deadline, trace) = (Instant::now() + ASK_MAX, Trace::default());
         let drive = RequestScope { caller, key: None, deadline, trace, is_counted: false };
@@ -592,7 +586,7 @@ pub(crate) struct ChannelHistoryQuery {
 #[derive(Debug, Serialize)]
 pub(crate) struct HistoryPage {
     pub(crate) epoch: String,
-    /// Of the last item that was ever published.
+    /// Offset of the last item ever published.
     pub(crate) offset: Offset,
     pub(crate) publications: Vec<Publication>,
 }
@@ -600,9 +594,9 @@ pub(crate) struct HistoryPage {
 /// A client's last seen position in a channel.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub(crate) struct ClientPosition {
-    /// Of which history. Empty: of any.
+    /// Epoch of the history. Empty matches any.
     pub(crate) epoch: String,
-    /// The last item.
+    /// Offset of the last item received.
     pub(crate) offset: Offset,
     /// Whether the client wants nothing where it cannot have all that came since: it has another way to
     /// begin.
@@ -613,7 +607,6 @@ pub(crate) struct ClientPosition {
 const REJECT_UNRECOVERED: i64 = 2;
 
 impl ChannelHistoryQuery {
-    /// Reads it.
     pub(crate) async fn read(
         &self,
         hub: &ChannelHub,
@@ -659,8 +652,6 @@ impl ClientPosition {
     }
 }
 
-// Codes of the protocol, for clients and for the server API.
-
 /// Why a command was refused, as the protocol numbers it.
 pub(crate) type Code = (u16, &'static str);
 
@@ -693,7 +684,7 @@ pub(crate) const NO_MAPS: Code =
 /// The data of an rpc is not an object with the fields of its route.
 pub(crate) const BAD_DATA: Code =
     (107, "bad request: the data have to be an object with the fields of the route");
-/// This is not served, or not for this channel.
+/// The feature is not supported, or not for this channel.
 pub(crate) const NOT_AVAILABLE: Code = (108, "not available");
 /// The channel cannot be read now.
 pub(crate) const INTERNAL_ERROR: Code = (100, "internal server error");

@@ -10,33 +10,35 @@ use super::publication::EncodedPush;
 /// A push for a connection that follows a channel.
 #[derive(Clone, Debug)]
 pub(crate) enum ChannelPush {
-    /// An item.
     Item(Arc<EncodedPush>),
-    /// How something is now: what was said of it before is of no use any more.
+    /// The current state of a channel. It supersedes earlier states.
     State(Arc<EncodedPush>),
     /// A join or a leave.
     Presence(Arc<EncodedPush>),
     /// Items may have been missed: the client has to subscribe again, from where it was.
-    Lost { channel: Arc<str> },
+    Lost {
+        channel: Arc<str>,
+    },
     /// The client may no longer follow the channel.
-    Denied { channel: Arc<str> },
+    Denied {
+        channel: Arc<str>,
+    },
     /// The server API ends a subscription.
     Unsubscribed {
-        /// To which channel.
         channel: Arc<str>,
     },
 }
 
-/// Why nothing more comes.
+/// The reason for which a send queue was closed.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum OutboxClosed {
     /// The connection has let too much gather.
     Slow,
-    /// Its token is not valid any more.
+    /// The connection's token is no longer valid.
     Revoked,
     /// The session of its token has lasted as long as it may.
     Expired,
-    /// This node does not hear of what it follows: another one may.
+    /// This node receives no updates for the client's channels; another node may.
     Silent,
     /// The server API has ended it.
     Ordered,
@@ -58,7 +60,6 @@ struct QueuedPushes {
 }
 
 impl ChannelPush {
-    /// Of which channel it is.
     pub(crate) fn channel(&self) -> &Arc<str> {
         match self {
             Self::Item(line) | Self::State(line) | Self::Presence(line) => &line.channel,
@@ -124,17 +125,13 @@ impl SendQueue {
         self.news.notify_one();
     }
 
-    /// Nothing more comes.
+    /// Closes the queue.
     pub(crate) fn end(&self, end: OutboxClosed) {
         self.waiting.with(|it| it.end = it.end.or(Some(end)));
         self.news.notify_one();
     }
 
-    /// Waits for something, and takes all that there is.
-    ///
-    /// # Errors
-    ///
-    /// Why nothing more comes.
+    /// Waits for pushes, and takes all that are queued. Fails when the queue is closed.
     pub(crate) async fn take(&self) -> Result<Vec<ChannelPush>, OutboxClosed> {
         loop {
             let taken = self.waiting.with(|waiting| {

@@ -16,7 +16,7 @@ const INFO_FRAME_BYTES: usize = 100;
 /// An item as clients get it.
 #[derive(Clone, Debug)]
 pub(crate) struct Publication {
-    /// Its position; 0 for a state, which has none.
+    /// Position in the stream; 0 for a state, which has none.
     pub(crate) offset: Offset,
     pub(crate) data: PublicationPayload,
     pub(crate) tags: BTreeMap<String, String>,
@@ -39,7 +39,7 @@ pub(crate) enum PublicationPayload {
 #[derive(Debug)]
 pub(crate) struct EncodedPush {
     pub(crate) channel: Arc<str>,
-    /// Its position in its stream; 0 for a state, which has none.
+    /// Position in the stream; 0 for a state, which has none.
     pub(crate) offset: Offset,
     pub(crate) content: PushContent,
     json: Box<str>,
@@ -162,7 +162,7 @@ impl EncodedPush {
         Arc::clone(shared.get_or_init(|| publication.delta(before).line(&self.channel).into()))
     }
 
-    /// Its publication, unless it is a join or a leave.
+    /// None for a join or a leave.
     pub(super) fn publication(&self) -> Option<&Publication> {
         match &self.content {
             PushContent::Publication(publication) => Some(publication),
@@ -241,7 +241,7 @@ const DIGITS: &[u8; 64] = b"0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZ_abcdefghijklmno
 /// The patch that makes `target` of `source`; none if it is no shorter than the target.
 pub(super) fn patch(source: &str, target: &str) -> Option<String> {
     let (old, new) = (source.as_bytes(), target.as_bytes());
-    // Of equal blocks the first one is kept: it has the most behind it.
+    // Of equal blocks the first one is kept: it allows the longest match.
     let mut blocks = BTreeMap::new();
     for (number, block) in old.chunks(BLOCK_BYTES).enumerate() {
         blocks.entry(block).or_insert(number * BLOCK_BYTES);

@@ -26,7 +26,7 @@ pub(super) struct Topic {
     /// The channel's name, as clients use it.
     pub(super) name: Arc<str>,
     state: Shared<TopicState>,
-    /// A follower has left.
+    /// Notified when a subscriber leaves.
     pub(super) left: Notify,
 }
 
@@ -93,13 +93,13 @@ impl Topic {
         self.state.with(|state| {
             state.position = Some(position);
             for waiting in state.waiting.drain(..) {
-                // It may have left meanwhile.
+                // The subscriber may have left meanwhile.
                 waiting.send(position).unwrap_or_default();
             }
         });
     }
 
-    /// Hands the items up to a position to all members.
+    /// Pushes the items up to a position to all members.
     pub(super) fn publish(&self, pushes: &[ChannelPush], last: Offset) {
         self.state.with(|state| {
             for outbox in state.members.values() {
@@ -111,8 +111,8 @@ impl Topic {
         });
     }
 
-    /// Reserves the items up to a position for today's members: those who join from now on begin behind it. Yields the
-    /// number of the last member, and the accounts among them.
+    /// Reserves the items up to a position for the current members: later members begin after it. Returns the number of
+    /// the last member, and the accounts among them.
     fn reserve(&self, last: Offset) -> (u64, Vec<Id>) {
         self.state.with(|state| {
             state.position = Some(last);
@@ -121,7 +121,7 @@ impl Topic {
         })
     }
 
-    /// Hands reserved items to the members up to a number: each gets those of its account, or else the common ones.
+    /// Pushes reserved items to the members up to a number: each gets those of its account, or else the common ones.
     fn publish_reserved(
         &self,
         last_member: u64,
@@ -138,7 +138,7 @@ impl Topic {
         });
     }
 
-    /// Hands the newest state to all members.
+    /// Pushes the newest state to all members.
     pub(super) fn show(&self, state: &Value) {
         let line = Arc::new(EncodedPush::state(&self.name, state));
         self.state.with(|it| {
@@ -155,7 +155,7 @@ impl Topic {
         }
     }
 
-    /// Something was missed: members are notified, and no connection joins any more.
+    /// Marks the topic as lost after a gap: members are notified, and no connection can join.
     pub(super) fn lose(&self) {
         self.state.with(|state| {
             state.is_over = true;
@@ -242,7 +242,8 @@ impl TopicState {
 }
 
 impl TopicMembership {
-    /// Makes it depend on the authorization of a caller. Yields the topic if reviews of it have to be started.
+    /// Makes the membership depend on the authorization of a caller. Returns the topic if its reviews have to be
+    /// started.
     pub(super) fn depend_on(&self, caller: Caller) -> Option<Arc<Topic>> {
         let was_reviewed = self.topic.state.with(|state| {
             state.authorized.insert(self.number, (Instant::now(), caller));
@@ -276,11 +277,10 @@ impl Drop for TopicMembership {
 // A post reaches many channels at once. Their items are rendered in one batch, each item once: the
 // round trips dominate the cost, whatever the batch size.
 
-/// How long items may take to be shown.
+/// Timeout for rendering items.
 const SHOW_MAX: Duration = Duration::from_secs(5);
 
-/// How long items of several channels may take that are shown together: one that cannot be shown now would hold up
-/// the others.
+/// Timeout for rendering the items of several channels together: one unavailable item would delay the others.
 const TOGETHER_MAX: Duration = Duration::from_secs(1);
 
 /// Pause before items that could not be shown are tried again.
@@ -289,7 +289,7 @@ const SHOW_PAUSE: Duration = Duration::from_millis(100);
 /// An encoded item and its position.
 pub(super) type Item = (Offset, Bytes);
 
-/// Shows items.
+/// Renders stream items into publications.
 #[derive(Debug)]
 pub(super) struct PublicationRenderer {
     driver: Driver,
@@ -308,8 +308,8 @@ impl PublicationRenderer {
         Self { driver, waiting: Shared::default() }
     }
 
-    /// Shows live items, and hands them to the members of a topic. `owner` is the reader of an owned channel. None if the
-    /// topic ends first.
+    /// Renders live items, and pushes them to the members of a topic. `owner` is the reader of an owned channel. None
+    /// if the topic ends first.
     pub(super) async fn publish(
         &self,
         topic: &Topic,
@@ -362,7 +362,7 @@ impl PublicationRenderer {
         });
         if is_first {
             // The other topics wait for the first one, which is never dropped alone: the tasks of all topics end
-            // with the node. Those that have something from the same frame get their turn before this goes on.
+            // with the node. Those that have something from the same frame get their turn before this continues.
             yield_now().await;
             let all = self.waiting.with(|all| all.remove(channel.name)).unwrap_or_default();
             self.show_all(channel, all).await;

@@ -54,7 +54,7 @@ pub(crate) struct NamespacedChannel {
 }
 
 impl NamespacedChannel {
-    /// Its history, if it has one.
+    /// The channel's history stream, if it has one.
     pub(crate) fn history(&self) -> Result<ResolvedChannel, Code> {
         self.namespace
             .has_history()
@@ -85,7 +85,7 @@ impl Broker {
         self.settings.websocket_compression
     }
 
-    /// How long a client has to refresh a token that has expired.
+    /// Time that a client has to refresh an expired token.
     pub(crate) fn grace(&self) -> Duration {
         self.settings.expired_close_delay.into()
     }
@@ -113,7 +113,7 @@ impl Broker {
         })
     }
 
-    /// Publishes. A repeat with the same key and channel yields the same offset, whatever its data are.
+    /// Publishes. A repeat with the same key and channel returns the same offset, whatever its data are.
     pub(crate) async fn publish(
         &self,
         channel: &NamespacedChannel,
@@ -175,7 +175,7 @@ impl Broker {
         Ok(all)
     }
 
-    /// How many they are.
+    /// Counts the subscribers of a channel.
     pub(crate) async fn presence_stats(
         &self,
         channel: &NamespacedChannel,
@@ -206,8 +206,6 @@ pub(crate) fn json_line(data: &[u8]) -> Result<String, Code> {
     let value = value.filter(|_| json::depth(data) <= json::DEPTH_MAX).ok_or(NO_JSON)?;
     Ok(value.get().replace(['\n', '\r'], ""))
 }
-
-// Namespace: options of the channels whose names begin alike, and permissions of clients.
 
 /// Channels that begin so take subscribers with a token only.
 const PRIVATE_PREFIX: char = '$';
@@ -377,7 +375,7 @@ impl Namespace {
 // One task per channel sends one update at a time, with all that has changed meanwhile. It repeats an update until it
 // knows the outcome, and enters all subscribers again if its lease has expired.
 
-/// How long an update may take, and how long a subscriber waits for it: below what clients wait for a reply.
+/// Timeout of an update, and of a subscriber's wait for it: shorter than clients wait for a reply.
 const UPDATE_MAX: Duration = Duration::from_secs(4);
 
 /// Before a failed update is repeated.
@@ -537,7 +535,7 @@ impl ChannelSubscribers {
 
     fn confirm(&mut self, entries: &[PresenceEntry]) {
         for waiting in entries.iter().filter_map(|it| self.waiting.remove(&it.number)) {
-            // It may have given up.
+            // The waiter may have timed out.
             waiting.send(()).unwrap_or_default();
         }
     }
@@ -554,8 +552,6 @@ impl Drop for PresenceGuard {
         self.tracker.with(&self.channel, |it| it.remove(self.number));
     }
 }
-
-// Settings of channels in namespaces: the tables `[realtime]` and `[[namespaces]]`.
 
 const REALTIME: Section = Section::table("realtime");
 const NAMESPACES: Section = Section::list("namespaces");
@@ -670,13 +666,12 @@ impl From<Seconds> for Duration {
 /// Longest time that a token counts without being refreshed. Timers of browsers overflow after 24 days.
 const TTL_MAX: Duration = Duration::from_hours(24 * 24);
 
-/// Verifies tokens.
 #[derive(Debug)]
 pub(crate) struct RealtimeTokenVerifier {
     secret: Secret,
-    /// Empty: any.
+    /// Empty matches any.
     audience: String,
-    /// Empty: any.
+    /// Empty matches any.
     issuer: String,
 }
 
@@ -687,7 +682,7 @@ pub(crate) struct RealtimeClaims {
     pub(crate) user: String,
     /// JSON that other subscribers see.
     pub(crate) info: Option<String>,
-    /// For how many seconds it counts, unless it does for ever.
+    /// Remaining lifetime; none if the token never expires.
     pub(crate) ttl_seconds: Option<u32>,
     /// Channels that the server subscribes the connection to, each with the `info` of the subscription.
     pub(crate) subscriptions: BTreeMap<String, Option<String>>,

@@ -55,7 +55,7 @@ pub(super) struct Order {
     pub(super) user: String,
     /// Only for this connection. Empty: for all.
     pub(super) client: String,
-    /// Not for these.
+    /// Connections that are exempt.
     pub(super) spared: Vec<String>,
     pub(super) effect: Effect,
 }
@@ -105,11 +105,7 @@ impl ConnectionRegistry {
         ConnectionRegistration { connections: self.clone(), key }
     }
 
-    /// Sends an order to all nodes.
-    ///
-    /// # Errors
-    ///
-    /// A node may have missed it. The others carry it out.
+    /// Sends an order to all nodes. Fails if a node may have missed it; the others still apply it.
     pub(super) async fn order(&self, order: &Order) -> Result<(), Code> {
         let message = &Bytes::from(serde_json::to_vec(order).expect("it is plain data"));
         let me = self.0.client.node();

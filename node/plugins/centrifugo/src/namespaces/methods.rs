@@ -86,7 +86,7 @@ struct Fields {
     /// Subscribers that ask for patches get them in any case.
     #[serde(default, rename = "delta")]
     _delta: IgnoredAny,
-    /// It counts only with a `version`, which is refused.
+    /// Only meaningful with a `version`, which is refused.
     #[serde(default, rename = "version_epoch")]
     _version_epoch: IgnoredAny,
 }
@@ -184,7 +184,7 @@ impl ServerApiCall<'_> {
         self.realtime.broker.connections.order(&order).await.map(|()| nothing())
     }
 
-    /// The nodes that answer.
+    /// Lists the nodes that respond.
     async fn info(self) -> Box<RawValue> {
         let reports = self.realtime.gateway.client.node().reports().await;
         let roster = self.realtime.gateway.client.router().roster();

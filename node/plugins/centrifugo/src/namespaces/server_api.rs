@@ -56,7 +56,7 @@ const NUMBERED: [&str; 10] = [
 struct Batch {
     /// Each is a method with its fields. The size of a body bounds them.
     commands: Vec<BTreeMap<String, Box<RawValue>>>,
-    /// It allows any order, and so that in which they stand.
+    /// Permits any order, so sequential execution satisfies it.
     #[serde(default, rename = "parallel")]
     _parallel: IgnoredAny,
 }
@@ -125,7 +125,7 @@ fn given_key(request: &AdapterRequest) -> Option<String> {
     })
 }
 
-/// Runs commands of the older form one after the other, and yields a line for each. None runs if one is malformed.
+/// Runs commands of the older form one after the other, and returns a line for each. None runs if one is malformed.
 async fn legacy(call: ServerApiCall<'_>, body: &[u8]) -> Result<String, Problem> {
     let wrong = || MALFORMED_JSON.because("Send objects with `method` and `params`, one a line.");
     let commands = serde_json::Deserializer::from_slice(body).into_iter::<LegacyCommand>();

@@ -80,11 +80,7 @@ async fn verify(realtime: Arc<RealtimeState>, token: String) -> Verified {
     }
 }
 
-/// A node can do nothing for its clients if it needs other nodes and none answers.
-///
-/// # Errors
-///
-/// Then they had better connect to another one.
+/// Fails if this node needs other nodes and none responds, so that its clients reconnect to another one.
 pub(super) fn is_of_use(realtime: &RealtimeState) -> Result<(), Disconnect> {
     if realtime.gateway.client.node().is_alone() {
         probe::sometimes!(AloneReported);

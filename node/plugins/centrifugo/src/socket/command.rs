@@ -25,70 +25,55 @@ use crate::channels::{ChannelHistoryQuery, ClientPosition};
 /// A command from a client.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub(super) enum ClientCommand {
-    /// It is still there.
+    /// The client's answer to a ping.
     Pong,
-    /// Identifies the client.
     Connect {
-        /// Names the reply.
         id: u64,
-        /// Of an account's session, of the operator, or of the operator's back end; empty for a guest.
+        /// Token of an account's session, of the operator, or of the operator's back end; empty for a guest.
         token: String,
         /// The client's positions in the channels that the token names.
         positions: BTreeMap<String, ClientPosition>,
     },
-    /// It wants the items of a channel from now on.
     Subscribe {
-        /// Names the reply.
         id: u64,
         asked: Subscribe,
     },
-    /// It wants them no more.
     Unsubscribe {
-        /// Names the reply.
         id: u64,
         channel: String,
     },
-    /// It wants something else of a channel.
+    /// A command about a channel that needs no subscription.
     Channel {
-        /// Names the reply.
         id: u64,
-        /// Of which one.
         channel: String,
         what: ChannelCommand,
     },
-    /// It has another token for a subscription.
+    /// Replaces the token of a subscription.
     RefreshSubscription {
-        /// Names the reply.
         id: u64,
-        /// To which channel.
         channel: String,
-        /// Of the operator's back end.
+        /// Signed by the operator's back end.
         token: String,
     },
-    /// It has another token.
+    /// Replaces the token of the connection.
     Refresh {
-        /// Names the reply.
         id: u64,
-        /// As for connect.
+        /// As in `Connect`.
         token: String,
     },
     /// Whether the server is there.
     Ping {
-        /// Names the reply.
         id: u64,
     },
-    /// It sends something that is not answered.
+    /// A one-way message, which gets no reply.
     Send,
     /// A command of the protocol that cannot be served.
     Refused {
-        /// Names the reply.
         id: u64,
-        /// Why not.
         why: Code,
     },
-    /// A request.
+    /// A request to a route.
     Rpc {
-        /// Names the reply.
         id: u64,
         /// The name of a route.
         method: String,
@@ -101,7 +86,7 @@ pub(super) enum ClientCommand {
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub(super) struct RpcData {
     pub(super) fields: Map<String, Value>,
-    /// Its custom fields as they are written.
+    /// The custom fields, as the client wrote them.
     pub(super) custom: Option<String>,
 }
 
@@ -118,7 +103,7 @@ impl RpcData {
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub(super) struct Subscribe {
     pub(super) channel: String,
-    /// Of the operator's back end; empty if there is none.
+    /// Signed by the operator's back end; empty if there is none.
     pub(super) token: String,
     /// The position to recover from, if the client wants missed publications.
     pub(super) since: Option<ClientPosition>,
@@ -140,7 +125,6 @@ pub(super) struct SubscribeFeatures {
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub(super) enum ChannelCommand {
     History(ChannelHistoryQuery),
-    /// These data.
     Publish(Vec<u8>),
     Presence,
     PresenceStats,

@@ -31,7 +31,7 @@ use crate::socket::transport::{FrameSendResult, READ_BYTES, WRITE_MAX};
 pub(super) struct DeflateSocket {
     socket: WebSocketStream<Relabel<TokioIo<Upgraded>>>,
     window_bits: u8,
-    /// Of a client's message, both as it is sent and inflated.
+    /// Limit of a client's message, both compressed and inflated.
     bytes_max: usize,
 }
 
@@ -259,7 +259,7 @@ struct Relabel<S> {
     header: Vec<u8>,
     /// Remaining bytes of its payload.
     payload_bytes: usize,
-    /// Of the messages in tungstenite's read buffer, which it fills only when it has no whole frame.
+    /// Labels of the messages in tungstenite's read buffer, which it fills only when it has no whole frame.
     labels: VecDeque<MessageLabel>,
 }
 

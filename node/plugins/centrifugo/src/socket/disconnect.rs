@@ -8,7 +8,7 @@ use tokio_tungstenite::tungstenite::error::{Error as Broken, ProtocolError};
 use crate::channels::OutboxClosed;
 use crate::channels::hub::FORCE_DISCONNECT;
 
-/// Why a connection ends: a code that tells a client whether to come back (3000 to 3499) or not.
+/// A close code and its reason. Codes from 3000 to 3499 ask the client to reconnect.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub(super) struct Disconnect {
     pub(super) code: u16,
@@ -20,7 +20,7 @@ impl Disconnect {
         Self { code, reason: Cow::Borrowed(reason) }
     }
 
-    /// How a connection ends to which nothing more comes from channels.
+    /// The close code for a closed send queue.
     pub(super) fn when(end: OutboxClosed) -> Self {
         probe::sometimes!(SlowSocketCut, end == OutboxClosed::Slow);
         probe::sometimes!(SilentSocketEnded, end == OutboxClosed::Silent);
@@ -34,7 +34,7 @@ impl Disconnect {
         }
     }
 
-    /// How a connection ends that broke the protocol below; none if the client is gone.
+    /// The close code for a violation of the WebSocket protocol; none if the client is gone.
     pub(super) fn of(error: &axum::Error) -> Option<Self> {
         Self::of_broken(error.source()?.downcast_ref()?)
     }
@@ -52,7 +52,7 @@ impl Disconnect {
     }
 }
 
-/// The node stops: others go on.
+/// The node is shutting down; clients reconnect to another one.
 pub(super) const SHUTDOWN: Disconnect = Disconnect::new(3001, "shutdown");
 
 /// The token could not be verified now.

@@ -7,7 +7,7 @@ use super::protobuf;
 use super::reply::Reply;
 use crate::channels::EncodedPush;
 
-/// How a client and the server write to each other.
+/// Wire format of a connection.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(super) enum ProtocolEncoding {
     /// Objects of JSON, one a line.
@@ -77,7 +77,6 @@ fn line<'a>(rest: &mut &'a [u8]) -> Option<&'a [u8]> {
 }
 
 impl ReplyFrame {
-    /// Adds a reply.
     pub(super) fn add(&mut self, reply: Reply) {
         match self {
             Self::Text(text) => {
@@ -99,7 +98,7 @@ impl ReplyFrame {
         }
     }
 
-    /// How long it is, in bytes.
+    /// Length in bytes.
     pub(super) fn len(&self) -> usize {
         match self {
             Self::Text(text) => text.len(),

@@ -26,7 +26,7 @@ use crate::channels::hub::{SUBSCRIPTION_EXPIRED, TOKEN_EXPIRED, UNKNOWN_CHANNEL}
 use crate::namespaces::{ClientRole, ConnectionRegistration, RealtimeClaims, TokenError};
 use crate::plugin::RealtimeState;
 
-/// How long before its token expires a user is asked for the next one.
+/// Time before a token's expiry at which the client is asked to refresh it.
 const REFRESH_LEAD: Duration = Duration::from_secs(30);
 
 /// A connection, as channels in namespaces and the server API know it.
@@ -81,7 +81,7 @@ impl RealtimeSession {
                 return self.connect_external(id, claims, positions).await;
             }
             Err(TokenError::Expired) => return Ok(refused(id, TOKEN_EXPIRED)),
-            // It may be one of ours.
+            // It may be a token that roost has issued.
             Err(TokenError::Invalid) => {}
         }
         let cookie = self.cookie.take().filter(|_| token.is_empty());

@@ -20,7 +20,7 @@ use super::transport::PING_PERIOD;
 use crate::channels::hub::{BAD_DATA, NO_MAPS};
 use crate::channels::{self, ClientPosition, EncodedPush, HistoryPage, PushContent};
 
-/// Takes a command from the front of a frame. Yields it with the bytes that it takes.
+/// Takes a command from the front of a frame. Returns it with its size in bytes.
 pub(super) fn read(rest: &mut &[u8]) -> Result<(ClientCommand, usize), Problem> {
     let wrong =
         |_| MALFORMED_PROTOBUF.because("A command is a message of Protobuf behind its length.");
@@ -243,7 +243,6 @@ mod tests {
     use crate::socket::encoding::ProtocolEncoding;
     use crate::socket::reply::refused;
 
-    /// Bytes from hexadecimal digits.
     fn bytes_of(digits: &str) -> Vec<u8> {
         let digit = |it: &[u8]| u8::from_str_radix(str::from_utf8(it).unwrap(), 16).unwrap();
         digits.as_bytes().chunks(2).map(digit).collect()

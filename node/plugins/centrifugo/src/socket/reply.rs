@@ -23,32 +23,61 @@ use crate::channels::{HistoryPage, presence_json};
 pub(super) enum Reply {
     /// Asks whether the client is still there.
     Ping,
-    /// It is connected.
-    Connected { id: u64, result: Box<Connected> },
-    /// It has another token now, which it has to refresh after so long, if ever.
-    Refreshed { id: u64, ttl_seconds: Option<u32> },
-    /// It follows a channel from now on.
-    Subscribed { id: u64, result: Box<Subscribed> },
+    Connected {
+        id: u64,
+        result: Box<Connected>,
+    },
+    /// The token was replaced, and has to be refreshed again after `ttl_seconds`, if set.
+    Refreshed {
+        id: u64,
+        ttl_seconds: Option<u32>,
+    },
+    Subscribed {
+        id: u64,
+        result: Box<Subscribed>,
+    },
     /// A subscription has another token now.
-    SubscriptionRefreshed { id: u64, ttl_seconds: Option<u32> },
-    /// Its publication is committed.
-    Published { id: u64 },
+    SubscriptionRefreshed {
+        id: u64,
+        ttl_seconds: Option<u32>,
+    },
+    /// The publication is committed.
+    Published {
+        id: u64,
+    },
     /// The subscribers of a channel.
-    Presence { id: u64, clients: Vec<ClientInfo> },
-    /// How many they are.
-    PresenceStats { id: u64, stats: PresenceStats },
-    /// It follows a channel no more.
-    Unsubscribed { id: u64 },
-    /// A page of history.
-    Past { id: u64, page: HistoryPage },
-    /// The server is there.
-    Pong { id: u64 },
+    Presence {
+        id: u64,
+        clients: Vec<ClientInfo>,
+    },
+    PresenceStats {
+        id: u64,
+        stats: PresenceStats,
+    },
+    Unsubscribed {
+        id: u64,
+    },
+    Past {
+        id: u64,
+        page: HistoryPage,
+    },
+    Pong {
+        id: u64,
+    },
     /// The reply of a route.
-    Served { id: u64, data: Box<RawValue> },
-    /// The command has failed.
-    Refused { id: u64, error: Error },
+    Served {
+        id: u64,
+        data: Box<RawValue>,
+    },
+    Refused {
+        id: u64,
+        error: Error,
+    },
     /// The server ends a subscription. From code 2500 on the client begins it again, from where it was.
-    Removed { channel: String, why: Code },
+    Removed {
+        channel: String,
+        why: Code,
+    },
     /// The connection ends, and has no other way to say why.
     Ended(Disconnect),
 }
@@ -56,7 +85,7 @@ pub(super) enum Reply {
 /// Result of a successful `connect`.
 #[derive(Debug)]
 pub(super) struct Connected {
-    /// Names the connection.
+    /// Id of the connection.
     pub(super) client: Id,
     /// The node that it is connected to.
     pub(super) node: String,
@@ -64,7 +93,7 @@ pub(super) struct Connected {
     pub(super) session: Option<Box<str>>,
     /// After how long it has to refresh its token, if ever.
     pub(super) ttl_seconds: Option<u32>,
-    /// To the channels that its token names.
+    /// Server-side subscriptions: the channels that the token names.
     pub(super) subscriptions: BTreeMap<String, Subscribed>,
 }
 
@@ -91,7 +120,7 @@ pub(super) struct Error {
 /// The release of the server, as clients learn it.
 pub(super) const VERSION: &str = env!("CARGO_PKG_VERSION");
 
-/// Answers a request.
+/// The reply to an RPC.
 pub(super) fn replied(id: u64, answer: Result<Box<RawValue>, Problem>) -> Reply {
     match answer {
         Ok(data) => Reply::Served { id, data },

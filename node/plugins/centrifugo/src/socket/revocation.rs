@@ -22,7 +22,7 @@ const VERIFY_MAX: Duration = Duration::from_secs(1);
 /// Tokens that are verified at the same time.
 const AT_ONCE: usize = 1_024;
 
-/// How long a connection stays whose token cannot be verified: its client may reach the account through another node.
+/// Grace period of a connection whose token cannot be verified: its client may reach the account through another node.
 const UNVERIFIED_MAX: Duration = Duration::from_secs(5);
 
 /// The connections of this node that have a token. Clones share state.
@@ -58,7 +58,6 @@ pub(super) struct RevocationGuard {
 }
 
 impl RevocationWatcher {
-    /// An empty watchlist.
     pub(crate) fn new(authenticator: Authenticator) -> Self {
         Self(Arc::new(RevocationWatcherInner { authenticator, watched: Shared::default() }))
     }

@@ -50,7 +50,7 @@ const TURNS_MAX: u64 = 12_000;
 /// The supervisor's name for the tasks of sessions.
 pub(super) const TASKS: &str = "sessions";
 
-/// A connection.
+/// The state of one client connection.
 pub(super) struct RealtimeSession {
     pub(super) realtime: Arc<RealtimeState>,
     /// Held until the session is over.
@@ -66,15 +66,14 @@ pub(super) struct RealtimeSession {
     pub(super) client: Option<SocketClient>,
     /// The client's identity for channels in namespaces and the server API, where those are configured.
     pub(super) identity: Option<Box<ConnectionIdentity>>,
-    /// Requests that are served.
+    /// Requests in flight.
     pub(super) running: FuturesUnordered<BoxFuture<'static, CompletedRequest>>,
     pub(super) running_bytes: usize,
-    /// Pushes from channels.
     pub(super) outbox: Arc<SendQueue>,
     pub(super) subscriptions: BTreeMap<String, Subscription>,
     /// Bytes that may still be held back while subscriptions begin.
     room: usize,
-    /// Counts them from 1.
+    /// Sequence number of the latest join, from 1.
     pub(super) joins: u64,
     /// Ends the connection when its token is not valid any more.
     pub(super) watching: Option<RevocationGuard>,
@@ -85,7 +84,7 @@ pub(super) struct RealtimeSession {
 
 /// A request that is served.
 pub(super) struct CompletedRequest {
-    /// Of the request.
+    /// Size of the request.
     pub(super) bytes: usize,
     pub(super) reply: Result<Reply, Disconnect>,
     /// The channel that is followed from now on, or is not.
@@ -218,7 +217,7 @@ impl RealtimeSession {
         }
     }
 
-    /// How long it stays on a node that stops, so that the other nodes do not get all clients at once.
+    /// Delay before the session closes on a node that stops, so that the other nodes do not get all clients at once.
     fn turn_to_end(&self) -> Duration {
         let sockets = self.realtime.gateway.client.node().counters().traffic().sockets;
         let turn = self.trace.id % u128::from(sockets.clamp(1, TURNS_MAX));
@@ -326,11 +325,8 @@ impl RealtimeSession {
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Heartbeat {
     /// The client has to send `connect`.
-    Connecting {
-        /// Until then.
-        until: Instant,
-    },
-    /// The client is there.
+    Connecting { until: Instant },
+    /// The client has answered.
     Alive {
         /// When it is pinged next.
         ping_at: Instant,
@@ -345,7 +341,6 @@ pub(super) enum Heartbeat {
 }
 
 impl Heartbeat {
-    /// Of a connection that begins.
     pub(super) fn new() -> Self {
         Self::Connecting { until: Instant::now() + CONNECT_MAX }
     }
@@ -370,11 +365,7 @@ impl Heartbeat {
         }
     }
 
-    /// It is time for a ping.
-    ///
-    /// # Errors
-    ///
-    /// It is time to end the connection.
+    /// Called when a ping is due. Fails if the connection has timed out.
     pub(super) fn due(&mut self) -> Result<(), Disconnect> {
         match self {
             Self::Connecting { .. } => Err(STALE),
@@ -387,8 +378,6 @@ impl Heartbeat {
         }
     }
 }
-
-// Dispatch of the commands of a client, and its requests to routes.
 
 impl RealtimeSession {
     /// Does what a frame says, and adds what is to be said at once.
@@ -517,8 +506,6 @@ async fn serve(
     let reply = pass.serve(endpoint, &input).await?;
     reply.into_json().ok_or_else(|| HTTP_ONLY.because("Bytes are sent over HTTP only."))
 }
-
-// `Idempotency-Key` of requests over a WebSocket.
 
 /// The key of the request, if it has one and could change something. The same request over HTTP is
 /// another one: clients do not repeat a request by other means.

@@ -52,7 +52,7 @@ const CONNECT: &str = "cf_connect";
 /// The type of bodies that are Protobuf.
 const BINARY: &str = "application/octet-stream";
 
-/// Tells proxies such as nginx not to wait for the end of a response before they pass it on.
+/// Disables response buffering in proxies such as nginx.
 const BUFFERING: HeaderName = HeaderName::from_static("x-accel-buffering");
 
 /// Starts an event stream: some proxies hold back a response without a body.

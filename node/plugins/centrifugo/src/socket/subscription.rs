@@ -37,7 +37,7 @@ use crate::plugin::{RealtimeState, SessionLimits};
 /// A channel as one connection follows it.
 #[derive(Debug)]
 pub(super) enum Subscription {
-    /// It is on its way: what comes meanwhile is held back until the client has its reply.
+    /// The subscription is being set up: pushes are held back until the client has its reply.
     Joining {
         /// Distinguishes it from other subscriptions of the same name.
         number: u64,
@@ -89,7 +89,7 @@ pub(super) enum PushAction {
     Nothing,
     /// Send this line.
     Line(Arc<EncodedPush>),
-    /// The subscription ends. The code tells the client whether to begin again.
+    /// The subscription ends. The code says whether the client should resubscribe.
     End(Code),
 }
 
@@ -380,17 +380,15 @@ pub(super) fn verify(
     }
 }
 
-// Commands of a client about channels: subscribe, publish, history and presence.
-
 /// The route that rate limits attribute channel commands to.
 const TARGET: Target<'_> = Target { method: "GET", path: PATH, handle: None };
 
 /// A command that is answered later.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct DeferredCommand {
-    /// Names the reply.
+    /// Id of the command, which its reply repeats.
     pub(super) id: u64,
-    /// Of the command.
+    /// Size of the command.
     pub(super) bytes: usize,
 }
 

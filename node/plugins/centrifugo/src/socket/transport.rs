@@ -30,7 +30,6 @@ use crate::plugin::RealtimeState;
 
 /// The connection of a session to its client.
 pub(super) enum SessionTransport {
-    /// A WebSocket.
     Socket(Box<WebSocket>, ProtocolEncoding),
     /// A WebSocket with compression. Its futures are boxed, so that other sessions need no room for them.
     Deflate(Box<DeflateSocket>, ProtocolEncoding),
@@ -41,7 +40,6 @@ pub(super) enum SessionTransport {
 /// Outcome of sending a frame.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(super) enum FrameSendResult {
-    /// It has left.
     Done,
     /// The client is gone.
     InVain,
@@ -56,7 +54,6 @@ impl SessionTransport {
         }
     }
 
-    /// How the client writes and reads.
     pub(super) fn encoding(&self) -> ProtocolEncoding {
         match self {
             Self::Socket(_, encoding) | Self::Deflate(_, encoding) => *encoding,
@@ -64,11 +61,7 @@ impl SessionTransport {
         }
     }
 
-    /// Waits for a frame; none if the client is gone. What is not waited for to the end is not lost.
-    ///
-    /// # Errors
-    ///
-    /// How the connection ends if the client has broken a rule.
+    /// Waits for a frame; none if the client is gone. Cancel-safe. Fails if the client violates the protocol.
     pub(super) async fn hear(&mut self) -> Result<Option<Bytes>, Disconnect> {
         match self {
             Self::Socket(socket, encoding) => hear(socket, *encoding).await,
@@ -77,11 +70,7 @@ impl SessionTransport {
         }
     }
 
-    /// Sends a frame.
-    ///
-    /// # Errors
-    ///
-    /// How the connection ends if the client reads too slowly.
+    /// Sends a frame. Fails if the client reads too slowly.
     pub(super) async fn send(&mut self, frame: ReplyFrame) -> Result<FrameSendResult, Disconnect> {
         let socket = match self {
             Self::Socket(socket, _) => socket,
@@ -135,15 +124,13 @@ async fn hear(
                 return Ok(Some(bytes));
             }
             (Some(Ok(Message::Text(_) | Message::Binary(_))), _) => return Err(BAD_REQUEST),
-            // The protocol below answers these by itself.
+            // The WebSocket library answers these itself.
             (Some(Ok(Message::Ping(_) | Message::Pong(_))), _) => {}
             (Some(Ok(Message::Close(_))) | None, _) => return Ok(None),
             (Some(Err(error)), _) => return Disconnect::of(&error).map_or(Ok(None), Err),
         }
     }
 }
-
-// WebSocket upgrade of an HTTP request: origin check and limits.
 
 pub(crate) const PATH: &str = "/connection/websocket";
 
@@ -163,19 +150,19 @@ pub(super) const FRAME_BYTES: usize = 16 * 1024;
 /// Size of a connection's read buffer, in bytes.
 pub(super) const READ_BYTES: usize = 4 * 1024;
 
-/// How long a client may take to send `connect`.
+/// Timeout for the client's `connect`.
 pub(super) const CONNECT_MAX: Duration = Duration::from_secs(10);
 
 /// Interval of the server's pings.
 pub(super) const PING_PERIOD: Duration = Duration::from_secs(25);
 
-/// How long a client may take to answer a ping.
+/// Timeout for the client's answer to a ping.
 pub(super) const PONG_MAX: Duration = Duration::from_secs(10);
 
-/// How long a client may take to read a frame.
+/// Timeout for the client to read a frame.
 pub(super) const WRITE_MAX: Duration = Duration::from_secs(10);
 
-/// How long a token counts as valid that was.
+/// Time for which a verified token is trusted without another check.
 pub(super) const TOKEN_VERIFIED: Duration = Duration::from_secs(1);
 
 /// Sub-protocols by which clients say how they write commands. Most that write JSON name none.

@@ -37,7 +37,7 @@ use crate::fetcher::{BODY_BYTES_MAX, FetchedResponse, Fetcher, REDIRECTS_MAX};
 /// After this time a batch asks for no further page.
 const BATCH_MAX: Duration = Duration::from_secs(30);
 
-/// With this many bytes of bodies or of texts, too.
+/// A batch also ends at this many bytes of bodies or of texts.
 const BATCH_BYTES_MAX: usize = 2 << 20;
 
 /// From this attempt on, the first page counts as the reason why the job fails.
@@ -54,7 +54,7 @@ pub(crate) struct CrawlBatch<'a> {
     pub(crate) host: &'a HostName,
     pub(crate) view: &'a BatchView,
     pub(crate) settings: &'a CrawlSettings,
-    /// Before each request.
+    /// Pause before each request.
     pub(crate) pause: Duration,
     /// Before the next one, if that is longer.
     first_pause: Duration,
@@ -336,8 +336,6 @@ async fn owner_refusal(
     })
 }
 
-// The scope of a crawl, and the way of links to the entities of their hosts.
-
 /// Most bytes of the items of one command.
 const COMMAND_BYTES_MAX: usize = 56_000;
 
@@ -525,7 +523,8 @@ impl<'a> DiscoveredLinks<'a> {
         }
     }
 
-    /// Gives each host its links, and tells the crawl which others have work. Without a host of its own, these are the seeds.
+    /// Delivers links to their hosts, and notifies the crawl of other hosts that have work. Without `own`, the links
+    /// are the seeds.
     async fn deliver(self, cx: &RequestContext, own: Option<&HostName>) -> Result<(), Failure> {
         let (crawl, host_pages_max) = (self.crawl, self.settings.host_pages_max);
         let mut found: Vec<_> = self.found.into_values().collect();
@@ -596,8 +595,6 @@ fn split(url: &str) -> (&str, &str) {
 fn bare(host: &str) -> &str {
     host.strip_prefix("www.").unwrap_or(host)
 }
-
-// A response of a batch as a result, with its links and its text.
 
 /// From this depth on any page may be part of a trap, because some traps alternate between patterns.
 const SUSPECT_DEPTH_MIN: u32 = 20;
@@ -780,7 +777,7 @@ const SITEMAPS_MAX: usize = 50;
 const DELAY_MAX: Duration = Duration::from_mins(10);
 
 impl CrawlBatch<'_> {
-    /// Yields the rules, and takes their delay and their sitemaps.
+    /// Returns the rules, and applies their crawl delay and sitemaps.
     pub(crate) async fn robots(&mut self) -> Result<Result<Robots, HostFailure>, Failure> {
         let robots = if let Some(rules) = &self.view.robots {
             Robots::parse(rules.as_bytes())

@@ -21,7 +21,7 @@ pub(crate) const BODY_BYTES_MAX: usize = 8 << 20;
 /// Most redirects in a row. Source: RFC 9309, 2.3.1.2.
 pub(crate) const REDIRECTS_MAX: u8 = 5;
 
-/// How long a whole response may take.
+/// Timeout of a whole response.
 const RESPONSE_MAX: Duration = Duration::from_secs(20);
 
 /// The program of this process, also after an upgrade has replaced its file.
@@ -41,12 +41,11 @@ pub(crate) struct DemoSite {
     pub(crate) web: WebClient,
 }
 
-/// A response.
 #[derive(Clone)]
 pub(crate) struct FetchedResponse {
     pub(crate) url: String,
     pub(crate) head: Parts,
-    /// As it was sent.
+    /// Still in its `Content-Encoding`.
     pub(crate) body: Bytes,
     pub(crate) is_truncated: bool,
 }

@@ -52,14 +52,12 @@ const CRAWLS: &[Verb] = &[
         .example("0000000000000g000000000001"),
 ];
 
-// The plugin: the section `[crawler]`, and the workers of batches and previews.
-
 const SECTION: Section = Section::table("crawler");
 
 /// Batches of a node at once. Most of their time is pauses.
 const BATCHES_AT_ONCE: u32 = 256;
 
-/// Reads the web.
+/// The crawler plugin: workers for crawl batches and link previews.
 #[derive(Debug)]
 pub struct Crawler {
     guard: Guard,

@@ -7,9 +7,8 @@ use flate2::bufread::{DeflateDecoder, MultiGzDecoder, ZlibDecoder};
 
 pub(crate) const GZIP_MAGIC: &[u8] = b"\x1F\x8B";
 
-/// Undoes a `Content-Encoding`, and yields at most `bytes_max`. A truncated stream yields what is readable.
-///
-/// There is none for codings other than identity, gzip and deflate, or if nothing can be decoded.
+/// Decodes a `Content-Encoding` into at most `bytes_max`. A truncated stream gives what is readable. None for codings
+/// other than identity, gzip and deflate, or if nothing can be decoded.
 pub fn decompress<'a>(
     coding: Option<&str>,
     body: &'a [u8],

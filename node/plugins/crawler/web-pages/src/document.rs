@@ -17,7 +17,6 @@ pub enum DocumentKind {
     Html,
     /// A style sheet, which has only requisites.
     Css,
-    /// Plain text.
     Text,
     /// PDF, whose text comes from [`pdf_text`](crate::pdf_text).
     Pdf,

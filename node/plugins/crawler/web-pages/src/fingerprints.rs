@@ -5,7 +5,7 @@ use xxhash_rust::xxh3::{xxh3_64, xxh3_128};
 /// Fewest distinct words of a vocabulary: those of a calendar with the name of a month and seven days.
 const WORDS_MIN: usize = 8;
 
-/// Hashes a text with what else tells its page from others. There is no hash without a text.
+/// Hashes a text with the other fields that distinguish its page. None without a text.
 pub(crate) fn digest(text: &str, others: &[&str]) -> Option<u128> {
     (!text.is_empty()).then(|| xxh3_128(format!("{text}\n{}", others.join("\n")).as_bytes()))
 }

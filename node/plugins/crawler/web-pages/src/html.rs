@@ -393,8 +393,6 @@ fn unescape(html: &str) -> Cow<'_, str> {
     text.chars().map(repair).collect()
 }
 
-// Titles, descriptions and pictures in JSON-LD and oEmbed.
-
 /// Longest JSON that is read, in bytes. Its tree takes many times as much.
 const JSON_BYTES_MAX: usize = 256 << 10;
 

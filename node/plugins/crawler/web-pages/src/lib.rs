@@ -1,12 +1,5 @@
 //! The formats that a web crawler reads and writes, as functions on bytes: no network, clock or randomness.
-//!
-//! - `urls`: normalisation, crawler traps and URL patterns.
-//! - `robots`, `sitemaps`: robots.txt and sitemaps.
-//! - `compression`, `charset`: from a response body to a string.
-//! - `document`, `page`: what is extracted from a document, also by `html` or `pdf`. Only `pdf` does I/O: it starts a process.
-//! - `requisites`: the URLs in styles and `srcset`
-//! - `fingerprints`: hashes for the detection of duplicates and traps.
-//! - `warc`: the archive of responses.
+//! Only `pdf` does I/O: it starts a process.
 
 mod charset;
 mod compression;

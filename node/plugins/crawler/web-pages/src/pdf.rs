@@ -22,9 +22,7 @@ const ADDRESS_BYTES_MAX: u64 = 2 << 30;
 
 /// Extracts up to [`TEXT_BYTES_MAX`] of text by running `program` with [`PDF_WORKER_ARGUMENT`]. Dropping the future kills it.
 ///
-/// # Errors
-///
-/// The reason, if the file is unreadable, or if the worker does not start, crashes, or takes more than 10 seconds.
+/// Fails if the file is unreadable, or if the worker does not start, crashes, or takes more than 10 seconds.
 pub async fn pdf_text(program: &Path, pdf: &[u8]) -> Result<String, String> {
     let failed = |error: io::Error| format!("PDF worker: {error}");
     let child = confine::command(program).arg(PDF_WORKER_ARGUMENT).stderr(Stdio::null()).spawn();

@@ -141,7 +141,7 @@ impl RobotsRule {
     }
 }
 
-/// Yields the key, in lower case, and the value of each line.
+/// Returns the key, in lower case, and the value of each line.
 fn records(file: &[u8]) -> impl Iterator<Item = (Vec<u8>, &[u8])> {
     let start = &file[..file.len().min(FILE_BYTES_MAX)];
     let start = start.strip_prefix(b"\xEF\xBB\xBF").unwrap_or(start);

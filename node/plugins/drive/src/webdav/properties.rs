@@ -34,7 +34,7 @@ const LIVE: [&str; 11] = [
     "supportedlock",
 ];
 
-/// Those that it computes when they are named.
+/// Properties that are computed only when a request names them.
 const NAMED: [&str; 2] = ["supported-report-set", "sync-token"];
 
 /// The property by which Windows sets the time of a file after an upload, and reads it.

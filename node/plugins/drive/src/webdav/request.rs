@@ -32,7 +32,7 @@ const METHOD: ProblemClass = ProblemClass { status: 405, code: "method_not_allow
 /// A name is stored composed and asked for decomposed, or the other way round.
 const OTHER_FORM: ProblemClass = ProblemClass { status: 409, code: "drive_unicode_form" };
 
-/// How the `User-Agent` of Finder begins.
+/// Prefixes of Finder's `User-Agent`.
 const FINDER: [&str; 2] = ["WebDAVFS/", "WebDAVLib/"];
 
 /// The path of the user's own drive.
@@ -244,7 +244,7 @@ const LISTS_MAX: usize = 32;
 /// Terms that all have to hold for one resource.
 #[derive(Debug, Eq, PartialEq)]
 struct IfList<'a> {
-    /// Its address; none for that of the request.
+    /// The tagged resource; none for that of the request.
     resource: Option<&'a str>,
     /// Each with whether it has to be true.
     terms: Vec<(bool, IfTerm<'a>)>,
@@ -508,8 +508,6 @@ impl DavRequest {
 fn written(changed: Changed) -> Response {
     if changed.is_new { StatusCode::CREATED } else { StatusCode::NO_CONTENT }.into_response()
 }
-
-// `LOCK` and `UNLOCK`.
 
 pub(super) const SUPPORTED: &str = "<D:lockentry><D:lockscope><D:exclusive/></D:lockscope><D:locktype><D:write/></D:locktype>\
     </D:lockentry><D:lockentry><D:lockscope><D:shared/></D:lockscope><D:locktype><D:write/></D:locktype></D:lockentry>";

@@ -20,7 +20,7 @@ use runtime::client::Client;
 use serde_json::Value;
 use social::notifications::api::{Channel, Delivery, Line};
 
-/// How the names of the events end that stay: consumers need them to remove their own copies.
+/// Name suffixes of the events that are not erased: consumers need them to remove their own copies.
 const REMOVALS: [&str; 7] =
     [".closed", "deleted", ".shown", ".unblocked", ".unfollowed", ".unliked", ".unshared"];
 
@@ -30,7 +30,7 @@ const TEXT_FIELDS: [&str; 7] = ["body", "excerpt", "name", "query", "question", 
 /// Most deleted things in one request to a node.
 const SOURCES_PER_REQUEST_MAX: usize = 1_000;
 
-/// How long a node may take to forget calls.
+/// Timeout for a node to forget calls.
 const FORGET_TIMEOUT: Duration = Duration::from_secs(5);
 
 const NODE_SILENT: ProblemClass = ProblemClass { status: 503, code: "unavailable" };

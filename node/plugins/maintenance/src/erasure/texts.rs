@@ -25,7 +25,7 @@ const DELAY_MIN: Duration = Duration::from_secs(5);
 /// Up to this age it also waits for the consumers of its shard, so that those that keep up miss no event.
 const DELAY_MAX: Duration = Duration::from_mins(1);
 
-/// With so many deletions a sweep begins, however many more there are. They take 5 MB.
+/// This many deletions start a sweep, however many more are pending. They take 5 MB.
 const SOURCES_MAX: usize = 100_000;
 
 /// A pause lasts this many times as long as the work before it: a busy site has deletions all the time.

@@ -28,7 +28,7 @@ const PAGE_ROWS: usize = 256;
 pub(crate) struct Extract<'a> {
     pub(crate) moment: &'a RestorePoint,
     pub(crate) report: &'a dyn Fn(&str),
-    /// It has a group for each shard.
+    /// Has one group for each shard.
     engine: FjallEngine,
     applied: u64,
     /// The shard of each entity that is loaded.

@@ -6,7 +6,7 @@ use backup::{retry, unavailable};
 use entity::{Command, Kind, Problem, Refusal, RequestContext};
 use tokio::time::sleep;
 
-/// For how long an import stays after the last sign of its node.
+/// Lifetime of an import after its node last renewed the lease.
 pub(crate) const LEASE_SECONDS: u32 = 600;
 
 const RENEWAL_PERIOD: Duration = Duration::from_mins(1);

@@ -34,8 +34,6 @@ pub fn plugin() -> Plugin {
         .verbs("backups", RestoreVerb::run)
 }
 
-// The plugin: routes that restore a store or a bucket, one at a time on each node.
-
 const PATH: &str = "/v2/operator/restores";
 
 /// The scratch folder, within the data folder.

@@ -65,9 +65,7 @@ async fn run(client: Client) {
 
 /// Moves all keys. Each is in the keyring before it leaves its service, and the keyring takes none that was revoked.
 ///
-/// # Errors
-///
-/// When a shard does not answer. A repeat goes on.
+/// After a failure, a retry resumes the move.
 pub async fn move_keys(client: &Client) -> Result<(), Problem> {
     let cx = &client.context();
     // From this command on the keyring records revocations, so it has all that follow the reads below.
@@ -275,7 +273,7 @@ fn capture_keys(settings: Option<WarehouseSettings>) -> Vec<ClientKey> {
     settings.into_iter().flat_map(|it| it.capture_keys).map(|it| capture_key(&it)).collect()
 }
 
-/// It has the name and the id under which release 4 lists it.
+/// The key keeps the name and the id under which release 4 lists it.
 fn capture_key(secret: &str) -> ClientKey {
     let digest = sha256(secret.as_bytes());
     let name = format!("sha256-{}", hex(&digest[..4]));

@@ -73,7 +73,6 @@ static STEPS: [Step; 6] = [
     },
 ];
 
-/// Adds the steps.
 pub fn plugin() -> Plugin {
     let part = || {
         Configured::new(|node| {
@@ -108,7 +107,7 @@ async fn run(client: Client, is_awaited: bool) {
     join(awaited.map(|_| client.node().end_data_migration()), others).await;
 }
 
-// Accounts: what events do for new ones, and none will do for those of earlier releases.
+// Events do the following for new accounts; accounts of earlier releases need these steps.
 
 /// Adds accounts to the moderators' list.
 async fn list_accounts(Batch { cx, rows, .. }: Batch<'_>) -> Result<(), Problem> {
@@ -137,8 +136,8 @@ fn active(heads: &[Row]) -> Vec<UserId> {
     heads.iter().filter(is_active).filter_map(Row::entity::<Account>).collect()
 }
 
-// Tells files and polls of earlier releases which posts and messages show them, and threads
-// which of their posts are not public.
+// Records in files and polls of earlier releases which posts and messages show them, and in threads which of their
+// posts are not public.
 //
 // The shard reports new posts, messages and deletions itself, so one pass is enough. A use that is recorded after its
 // deletion is harmless: the access rules read the post or message.
@@ -189,7 +188,7 @@ async fn record_posts(cx: &RequestContext, owner: UserId) -> Result<(), Problem>
     Ok(())
 }
 
-/// Tells the polls of a user their owner, so that they note new posts from now on. Returns them, each without posts.
+/// Sets the owner of a user's polls, so that they record new posts from now on. Returns the polls, each without posts.
 async fn claim_polls(
     cx: &RequestContext,
     owner: UserId,

@@ -19,7 +19,7 @@ type Migrated<'a> = BoxFuture<'a, Result<(), Problem>>;
 
 pub(crate) struct Step {
     pub(crate) id: MigrationId,
-    /// For the log.
+    /// Shown in the log.
     pub(crate) name: &'static str,
     pub(crate) needs_finalization: bool,
     pub(crate) work: Work,
@@ -70,7 +70,7 @@ impl Step {
         }
     }
 
-    /// How many of the shards have a part in the step.
+    /// Number of shards that take part in the step.
     fn shard_count(&self, shards: u32) -> u32 {
         if matches!(self.work, Work::Once(_)) { 1 } else { shards }
     }
@@ -80,7 +80,7 @@ impl Step {
         let progress = cx.ask(&self.id, &ReadScanProgress { shard: shard.0 }).await?;
         let ScanProgress::NextSlot(mut noted) = progress else { return Ok(()) };
         let note = |progress| {
-            // What a split has taken from under this scan, the new shard scans.
+            // Rows that a split has moved during this scan are scanned by the new shard.
             let roster = client.router().roster();
             let shards = roster.cluster.shards + u32::from(roster.splitting().is_some());
             NoteScanProgress { shard: shard.0, shard_count: self.shard_count(shards), progress }

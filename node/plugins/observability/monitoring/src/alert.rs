@@ -33,7 +33,7 @@ use url::{Position, Url};
 
 use crate::samples::{BUCKETS, Labels, Samples, WINDOW_SECONDS_MAX, bucket_quantile, is_counter};
 
-/// How long a resolved alert is listed, and its notification is tried.
+/// Time for which a resolved alert is listed, and its notification is retried.
 const RESOLVED_KEPT: Duration = Duration::from_hours(24);
 
 /// A group of series, or a count of log lines, that is or was beyond the threshold of a rule.
@@ -90,7 +90,7 @@ pub(crate) enum AlertState {
 pub(crate) enum Observation<'a> {
     /// The value is beyond the threshold of the rule.
     Breached(&'a AlertRule, f64),
-    /// It is not, or the series or the rule has gone. With the `keep_firing_seconds` of the rule.
+    /// The condition does not hold, or the series or the rule is gone. Carries the rule's `keep_firing_seconds`.
     Clear(u32),
 }
 
@@ -130,7 +130,7 @@ impl Alert {
         serde_json::to_string(&(&self.rule, &self.labels)).expect("it is plain data")
     }
 
-    /// Its labels as silences and receivers see them.
+    /// The labels as silences and receivers see them.
     fn all_labels(&self) -> Labels {
         let own = [("alertname", self.rule.clone()), ("severity", self.severity.label())];
         self.labels.clone().into_iter().chain(own.map(|(name, it)| (name.to_owned(), it))).collect()
@@ -185,7 +185,7 @@ impl Alert {
         Some(self)
     }
 
-    /// Its end in each group of a receiver that it has left by a rise of its severity.
+    /// Resolved copies of the alert, one for each group of a receiver that it has left because its severity rose.
     fn former(&self, receiver: &str) -> Vec<Self> {
         let ended = |severity: &AlertSeverity| Self {
             severity: *severity,
@@ -198,13 +198,12 @@ impl Alert {
         self.former_severities.get(receiver).into_iter().flatten().map(ended).collect()
     }
 
-    /// Its phase in a notification. A pending one is listed only for a receiver that has missed its last end.
+    /// The state shown in a notification. A pending alert is listed only for a receiver that has missed its last
+    /// resolution.
     pub(crate) fn status(&self) -> AlertState {
         if self.state == AlertState::Pending { AlertState::Firing } else { self.state }
     }
 }
-
-// Alerting rules: a threshold on a metric, or on the number of log lines.
 
 /// Groups of series, each with a value.
 pub(crate) type Rows = Vec<(Labels, f64)>;
@@ -378,7 +377,7 @@ impl AlertRule {
         self.absent.unwrap_or(self.metric.as_ref().is_some_and(counts) && self.is_breached(0.0))
     }
 
-    /// Whether an alert goes on when its series vanish. A gauge of another program ends when that is down, which is no
+    /// Whether an alert continues when its series vanish. A gauge of another program ends when that is down, which is no
     /// recovery; one of roost ends with the queue, shard or certificate that it measures.
     pub(crate) fn outlasts_series(&self) -> bool {
         let is_gauge =
@@ -387,7 +386,7 @@ impl AlertRule {
             || (self.absent.is_none() && self.metric.as_ref().is_some_and(is_gauge))
     }
 
-    /// Its condition for Prometheus; none for a rule on logs.
+    /// The rule as a Prometheus expression; none for a rule on logs.
     pub(crate) fn expression(&self) -> Option<String> {
         let MetricQuery { name, matchers, increase_seconds, quantile, by, aggregate } =
             self.metric.as_ref()?;
@@ -543,7 +542,7 @@ impl Matchers {
         }
         let build = |it: &str| RegexBuilder::new(it).size_limit(PATTERN_BYTES_MAX).build().ok();
         let compile = |(name, pattern): (&String, &String)| {
-            // By itself first: `a)|(b` is one only within the anchors.
+            // Compiled alone first: `a)|(b` is valid only within the anchors.
             let is_sound = pattern.chars().count() <= TEXT_CHARS_MAX && build(pattern).is_some();
             let whole = is_sound.then(|| build(&format!("^(?:{pattern})$"))).flatten();
             whole.map(|it| (name.clone(), it)).ok_or_else(|| {
@@ -604,7 +603,7 @@ fn json_text(text: &str) -> String {
 /// Most deletions that a table remembers. A node that has missed more brings the earlier ones back.
 const TOMBSTONES_MAX: usize = 256;
 
-/// All that nodes share.
+/// The alerting state that all nodes replicate.
 #[derive(Clone, Debug, Default, Deserialize, PartialEq, Serialize)]
 pub(crate) struct State {
     pub(crate) rules: Table<AlertRule>,
@@ -613,7 +612,7 @@ pub(crate) struct State {
     pub(crate) alerts: Table<Alert>,
 }
 
-/// Values by name, each with the time of its last write. A deleted one is none.
+/// A last-writer-wins map: values by name, each with the time of its last write. `None` is a tombstone.
 #[derive(Clone, Debug, Deserialize, PartialEq, Serialize)]
 pub(crate) struct Table<T>(BTreeMap<String, (Time, Option<T>)>);
 
@@ -642,7 +641,7 @@ impl State {
         self.alerts.merge(other.alerts);
     }
 
-    /// Forgets what a receiver has been told of some alerts.
+    /// Forgets which of the alerts selected by `of` a receiver was notified of.
     pub(crate) fn forget_notified(&mut self, receiver: &str, of: fn(&Alert) -> bool, now: Time) {
         for (key, alert) in self.alerts.clone().iter().filter(|it| of(it.1)) {
             let mut alert = alert.clone();
@@ -808,18 +807,15 @@ fn load(path: &Path) -> io::Result<State> {
     Ok(state)
 }
 
-// Alert notifications: receivers, grouping, payloads and delivery.
-
-/// How long a webhook may take to answer, with all redirects.
+/// Timeout of a webhook, including all redirects.
 const WEBHOOK_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Most redirects of a webhook. Ends a loop.
 const REDIRECTS_MAX: usize = 10;
 
-/// How long a push service or mail relay may take. The next evaluation waits for it.
+/// Timeout of a push service or mail relay. The next evaluation waits for it.
 const SEND_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Sends notifications.
 pub(crate) struct Notifier {
     web: WebClient,
     pub(crate) senders: Senders,
@@ -865,7 +861,7 @@ impl Notifier {
         self.heartbeats.with(|it| *it = last);
     }
 
-    /// Yields each with whether it needs no further attempt.
+    /// Returns each notification with whether it needs no further attempt.
     async fn send_all(
         &self,
         due: Vec<AlertNotification>,
@@ -962,7 +958,7 @@ pub(crate) struct AlertNotification {
     pub(crate) alerts: Vec<Alert>,
     /// The keys of the alerts that the receiver knows to fire, and that are left out under a silence.
     silenced: Vec<String>,
-    /// When the group was last sent. It tells a reminder from a retry.
+    /// When the group was last sent. Distinguishes a reminder from a retry.
     pub(crate) previous_at: Option<Time>,
 }
 
@@ -1096,7 +1092,7 @@ fn regroup(state: &mut State, now: Time) {
 
 /// The next notification of a group, and its time.
 ///
-/// A receiver that knows an alert to fire is told its end, also under a silence.
+/// A receiver that was notified of a firing alert is notified of its resolution, even under a silence.
 fn next(
     name: &str,
     receiver: &AlertReceiver,
@@ -1145,15 +1141,13 @@ fn next(
     Some((at, AlertNotification { name, receiver, labels, alerts, silenced, previous_at }))
 }
 
-// Receivers of notifications: their targets, the alerts that they get, and how those are grouped.
-
 /// Longest URL of a webhook, in bytes.
 const URL_BYTES_MAX: usize = 2_048;
 
 /// Longest wait and interval of a group, and longest time between heartbeats, in seconds. Resolved alerts outlast it.
 const INTERVAL_SECONDS_MAX: u32 = 12 * 3_600;
 
-/// Stands for all labels in `group_by`.
+/// Wildcard for all labels in `group_by`.
 const ALL_LABELS: &str = "...";
 
 /// The purpose under which receivers are sealed.
@@ -1300,9 +1294,7 @@ impl AlertReceiver {
     }
 }
 
-// Bodies of notifications: for a webhook, for Slack, and for a person or a device.
-
-/// How long a push service keeps a notification for a device that is off.
+/// Time for which a push service keeps a notification for an offline device.
 const PUSH_TTL: Duration = Duration::from_hours(24);
 
 /// The page of the console that notifications lead to.
@@ -1441,7 +1433,7 @@ mod tests {
     use super::*;
 
     /// Evaluates once a minute. The cause is there (`#`) or not (`.`); `s` and `_` are the same under a silence, `x`
-    /// and `,` while the receiver is away. Yields the states, and in capitals the notifications that are sent.
+    /// and `,` while the receiver is away. Returns the states, and in capitals the notifications that are sent.
     fn run(for_seconds: u32, keep_firing_seconds: u32, script: &str) -> String {
         let rule = format!("summary = 'a'\nabove = 0\nfor_seconds = {for_seconds}");
         let (rule, mut all): (AlertRule, _) = (toml::from_str(&rule).unwrap(), State::default());
@@ -1565,7 +1557,7 @@ mod tests {
     }
 
     /// Evaluates once a minute. Each word has the alerts that fire, `s` if `a` is silenced, and `!` if the rule is
-    /// critical. Yields what is sent in each minute, with firing alerts in capitals.
+    /// critical. Returns what is sent in each minute, with firing alerts in capitals.
     fn run_receiver(receiver: &str, script: &str) -> String {
         let mut state = State::default();
         state.receivers.set("ann", Some(toml::from_str(receiver).unwrap()), Time(0));

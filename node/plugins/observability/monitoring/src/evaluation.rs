@@ -1,6 +1,6 @@
 //! Evaluation of all rules, by the node with the lowest number among those that reach each other and whose clock is right.
 //!
-//! A node sets its flag before it asks the others, and goes on only if none has set its own. So evaluations do not overlap
+//! A node sets its flag before it asks the others, and continues only if none has set its own. So evaluations do not overlap
 //! while the role passes to a node that has come back. Each side of a network partition has an evaluator.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -87,7 +87,7 @@ async fn evaluate(monitor: &Monitor) {
     }
 }
 
-/// Hands changes to all nodes. Operators may have made others meanwhile.
+/// Sends changes to all nodes. Operators may have made others meanwhile.
 async fn publish(monitor: &Monitor, before: &State, state: &State) {
     if state != before {
         monitor.state.with(|it| it.merge(state.clone()));

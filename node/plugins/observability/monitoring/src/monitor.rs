@@ -54,10 +54,10 @@ const EXCHANGE: &str = "monitoring.exchange";
 /// The service that says whether the clock of the node is wrong, if it has recent samples.
 const PING: &str = "monitoring.ping";
 
-/// How long another node may take to answer.
+/// Timeout for another node's response.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// How long the disk may take: alerts go on without it.
+/// Timeout of the disk: alerting continues without it.
 const DISK_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Age at which samples no longer count.
@@ -100,16 +100,16 @@ pub(crate) struct MonitorPeer<T> {
 /// The answer of a node in an exchange.
 #[derive(Debug, Default, Deserialize, Serialize)]
 pub(crate) struct Report {
-    /// Its state, if that has more than the one that it got.
+    /// The node's state, if it has more than the state that it was sent.
     state: Option<State>,
     /// Whether the state is on its disk.
     pub(crate) is_stored: bool,
     pub(crate) is_evaluating: bool,
     pub(crate) is_clock_wrong: bool,
-    /// For how long it has received metrics.
+    /// Time for which the node has received metrics.
     #[serde(default)]
     pub(crate) uptime: Duration,
-    /// Its groups by rule; none without recent samples.
+    /// The node's groups by rule; none without recent samples.
     pub(crate) readings: Option<BTreeMap<String, Rows>>,
 }
 
@@ -233,7 +233,7 @@ impl Monitor {
         }
     }
 
-    /// Gives the state of this node to all nodes that answer, and takes in theirs.
+    /// Sends this node's state to all reachable nodes, and merges theirs.
     pub(crate) async fn exchange(&self) -> Vec<MonitorPeer<Report>> {
         let state = self.state.with(|it| it.clone());
         let mut peers = self.ask_all::<Report>(EXCHANGE, &state).await;
@@ -299,8 +299,6 @@ async fn on_disk<F: Send + 'static, T: Send + 'static>(
     };
     timeout(DISK_TIMEOUT, working).await?
 }
-
-// Figures that have a history, and the route that gathers them from all nodes.
 
 const PATH: &str = "/v2/operator/metric-history";
 
@@ -410,7 +408,6 @@ impl Scrape<'_> {
     }
 }
 
-/// Adds the route.
 pub(crate) fn add_figure_routes(node: &mut Mount<'_>, monitor: &Arc<Monitor>) {
     let summary =
         "Yields the main figures of the cluster and of each node over time. Needs no quorum.";
@@ -561,7 +558,7 @@ impl Charts {
     }
 }
 
-/// The names of the figures that [`measure`] yields.
+/// The names of the figures that [`measure`] returns.
 fn names(kind: MetricKind) -> &'static [&'static str] {
     match kind {
         MetricKind::Counter => &["per_second"],

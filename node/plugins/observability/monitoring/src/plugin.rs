@@ -25,8 +25,6 @@ pub fn plugin() -> Plugin {
         .part::<Monitoring>()
 }
 
-// The plugin: the section `[monitoring]`, tasks, metrics and routes.
-
 const SECTION: Section = Section::table("monitoring");
 
 /// Longest interval, in seconds: each step of the history gets a sample, even if one is late.
@@ -74,8 +72,6 @@ impl Part for Monitoring {
         Ok(())
     }
 }
-
-// Metrics of the machine, and of its reach to other nodes.
 
 /// Clock ticks per second in `/proc` (`USER_HZ`).
 const TICKS: f64 = 100.0;

@@ -313,8 +313,6 @@ impl NamedAlertConfig for AlertReceiver {
     }
 }
 
-// The metrics that rules can name, and the rules that match no series.
-
 /// Metrics that are read at a scrape, and have series only at some times or on some nodes. Those of the built-in rules are
 /// known anyway.
 const OCCASIONAL: &str = "\

@@ -109,7 +109,8 @@ pub(crate) fn flatten(families: &[MetricFamily]) -> impl Iterator<Item = (String
 /// Ends the name of the series that count the buckets of a histogram. No rule can name it.
 pub(crate) const BUCKETS: &str = ":buckets";
 
-/// The labels with the bounds of a bucket, and the one that tells streams with equal labels apart. No rule can name them.
+/// The labels with the bounds of a bucket, and the one that distinguishes streams with equal labels. No rule can name
+/// them.
 const BOUNDS: &str = ":bounds";
 const STREAM: &str = ":stream";
 
@@ -122,13 +123,13 @@ const METRIC_SERIES_MAX: usize = 4_000;
 /// Most series of all. Each takes a few kilobytes.
 const SERIES_MAX: usize = 20_000;
 
-/// How long a gauge lasts without a point: the lookback of Prometheus.
+/// Lifetime of a gauge without a new point: the lookback of Prometheus.
 const GAUGE_TTL: Duration = Duration::from_mins(5);
 
-/// How long a sum lasts without a point: the longest window of a rule.
+/// Lifetime of a sum without a new point: the longest window of a rule.
 const SUM_TTL: Duration = Duration::from_hours(1);
 
-/// How many points of a stream are recognised when they are sent again.
+/// Number of recent points of a stream that are recognised as duplicates.
 const REPEATS_MAX: usize = 16;
 
 /// All streams of data points.
@@ -154,7 +155,7 @@ struct ReceivedMetricStreams {
 struct MetricStream {
     labels: Labels,
     expires_at: Time,
-    /// Of its latest points.
+    /// Times of the latest points.
     times: VecDeque<Time>,
     /// For each series, what was last sent and what is sampled.
     series: BTreeMap<Part, (f64, f64)>,
@@ -179,7 +180,7 @@ impl ReceivedMetrics {
         Self { opened_at, metrics: BTreeMap::new(), series_count: 0, sources: BTreeMap::new() }
     }
 
-    /// Takes in points. Series that exist go on when there is no room for new ones.
+    /// Adds points. Existing series are still updated when there is no room for new ones.
     pub(crate) fn add(&mut self, points: Vec<Point>, now: Time) -> Overflow {
         let mut overflow = Overflow::default();
         for point in points {

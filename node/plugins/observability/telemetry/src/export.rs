@@ -28,7 +28,7 @@ const PAUSE_MAX: Duration = Duration::from_secs(30);
 /// Longest pause that a receiver can ask for.
 const RETRY_AFTER_MAX: Duration = Duration::from_hours(1);
 
-/// How long the receiver is waited for: the default of OpenTelemetry's exporters.
+/// Timeout of the receiver: the default of OpenTelemetry's exporters.
 const TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Stored batches are joined or split to at most this many bytes, before compression. It is the default limit of nginx.
@@ -102,7 +102,7 @@ struct Exporter {
 }
 
 impl Exporter {
-    /// Exports some records from an ordinal on, and yields the ordinal after them.
+    /// Exports some records from an ordinal on, and returns the ordinal after them.
     async fn export(&mut self, from: u64) -> io::Result<u64> {
         let signal = self.signal;
         let read = move |it: &TelemetryRecorder| it.store(signal).read(from, REQUEST_BYTES);
@@ -194,7 +194,7 @@ pub(crate) async fn run(
     let path = recorder.store(signal).folder().join(CURSOR_FILE);
     let save = |cursor: u64| {
         let path = path.clone();
-        // Without the file a restart loses its place, and no more: export goes on when the disk is full.
+        // Without the file a restart only loses its position, so export continues when the disk is full.
         recorder.blocking(move |it| {
             let folder = it.store(signal).folder();
             drop(fs::create_dir_all(folder).and_then(|()| fs::write(path, cursor.to_string())));

@@ -211,7 +211,7 @@ fn is_gzip(headers: &HeaderMap, name: &str) -> Result<bool, Problem> {
 }
 
 impl OtlpIntake {
-    /// Admits a request and stores its batch. Yields the body of the response.
+    /// Admits a request and stores its batch. Returns the body of the response.
     async fn take(
         &self,
         request: &AdapterRequest,
@@ -246,7 +246,7 @@ impl OtlpIntake {
             return replicate(&self.recorder, points?, encoding).await;
         };
         let store = move |recorder: &TelemetryRecorder| {
-            // Held here, since the work goes on when its client has gone.
+            // Held here, since the work continues after its client has disconnected.
             let _turn = turn;
             let batch = payload.decode(|bytes| Batch::decode(signal, encoding, bytes))?;
             let accepted = recorder.write(signal, batch).map_err(|error| {
@@ -293,18 +293,17 @@ pub const METRICS: &str = "telemetry.metrics";
 /// Most points of one call. The largest ones then fit into a message between nodes.
 const CALL_POINTS_MAX: usize = 250;
 
-/// How long a node is waited for. Exporters give up after ten seconds.
+/// Timeout for one node. Exporters give up after ten seconds.
 const CALL_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The points for whose series a node has no room.
 #[derive(Debug, Default, Deserialize, Serialize)]
 pub struct Overflow {
-    /// How many there are.
     pub count: u64,
     pub metric: String,
 }
 
-/// Hands points to all nodes, and yields the body of the response.
+/// Sends points to all nodes, and returns the body of the response.
 async fn replicate(
     recorder: &TelemetryRecorder,
     batch: AcceptedPoints,

@@ -22,7 +22,7 @@ use crate::{jaeger_v3, service_map};
 
 const PATH: &str = "/v2/operator/jaeger/api/{*path}";
 
-/// Traces that a search yields, unless `limit` says otherwise, and at most.
+/// Traces that a search returns, unless `limit` says otherwise, and at most.
 const TRACES: usize = 20;
 const TRACES_MAX: usize = 1_500;
 

@@ -1,17 +1,6 @@
 //! Traces and logs of all nodes, and of the operator's other programs. Each node stores what it records or receives in
 //! its own data folder, and a search asks all nodes: nothing needs a quorum.
 //!
-//! - `recorder`: the stores of a node, and what it writes to them
-//! - `intake`: OTLP over HTTP and gRPC
-//! - `export`: OTLP to another receiver
-//! - `store`: segment files with Bloom filters, and their search
-//! - `query`: filters, and the words of a record
-//! - `search`: searches across the nodes
-//! - `routes`: `/v2/operator/traces`, `/logs` and `/service-map`
-//! - `service_map`: calls between services
-//! - `jaeger`: Jaeger's query API
-//! - `jaeger_v3`: version 3 of that API
-//!
 //! [`otlp`] has the formats of OpenTelemetry.
 
 mod export;

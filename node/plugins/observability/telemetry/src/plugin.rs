@@ -29,8 +29,6 @@ pub fn plugin() -> Plugin {
         .command("logs", about, Logs::run)
 }
 
-// The plugin: the section `[telemetry]`, and what it adds to a node.
-
 const SECTION: Section = Section::table("telemetry");
 
 /// Records, receives, searches and exports traces and logs.

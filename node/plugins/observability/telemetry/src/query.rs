@@ -25,7 +25,7 @@ pub(crate) struct Filter {
     pub(crate) node: Option<String>,
     /// The whole name of a span.
     pub(crate) name: Option<String>,
-    /// This level or a worse one.
+    /// Minimum severity.
     pub(crate) level: Option<Level>,
     /// Attributes with their values.
     pub(crate) fields: Vec<(String, String)>,
@@ -44,10 +44,15 @@ pub(crate) struct Filter {
 #[derive(Clone, Copy, Debug, Deserialize, Serialize)]
 pub(crate) enum Wanted {
     /// The newest, by their time; only those before a time and an ordinal.
-    Newest { before: Option<(Time, u64)>, limit: usize },
-    /// Those from an ordinal on, in the order of their arrival.
-    Arrived { from: u64, limit: usize },
-    /// Only their number.
+    Newest {
+        before: Option<(Time, u64)>,
+        limit: usize,
+    },
+    /// Records from an ordinal on, in the order of their arrival.
+    Arrived {
+        from: u64,
+        limit: usize,
+    },
     Count,
     /// Only the services and the names of their spans, whatever the filter.
     Operations,
@@ -80,7 +85,7 @@ impl Filter {
         filter
     }
 
-    /// How many words and parts it names.
+    /// Number of words and parts in the filter.
     pub(crate) fn word_count(&self) -> usize {
         self.words.len() + self.parts.len() + self.without.iter().map(Vec::len).sum::<usize>()
     }

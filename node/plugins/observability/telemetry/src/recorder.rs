@@ -28,7 +28,7 @@ pub(crate) const SERVICE: &str = "roost";
 /// The folder of the stores, within the data folder.
 pub(crate) const FOLDER: &str = "telemetry";
 
-/// How often its own records are written. A killed node loses those since.
+/// Interval at which the node's own records are written. A killed node loses the unwritten ones.
 const FLUSH_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Most of its own records in one batch.
@@ -209,15 +209,13 @@ impl Drop for LastFlush {
     }
 }
 
-// The log lines of this process, buffered until its node stores them.
-
 /// Most lines that wait to be stored. They are taken every second.
 const BUFFERED_MAX: usize = 16_384;
 
 /// The lines, and how many were dropped. A process has one subscriber, and runs one node.
 static BUFFER: Shared<(Vec<LogLine>, u64)> = Shared::new((Vec::new(), 0));
 
-/// Hands what the process logs to its node.
+/// A `tracing` layer that buffers the log lines of the process until its node stores them.
 #[derive(Debug)]
 pub struct LogLayer;
 

@@ -235,7 +235,7 @@ impl TelemetryQueryParams {
         Ok(Self(all))
     }
 
-    /// Gives each another name. One that gets none is refused.
+    /// Renames each parameter. One that `rename` does not know is refused.
     pub(crate) fn renamed(self, rename: fn(&str) -> Option<&'static str>) -> Result<Self, Problem> {
         let mut all = BTreeMap::<String, _>::new();
         for (name, values) in self.0 {

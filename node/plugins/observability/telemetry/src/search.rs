@@ -19,7 +19,7 @@ use crate::store::Found;
 
 const SERVICE: &str = "telemetry";
 
-/// How long a node that counts as up is waited for. Its search ends after four seconds.
+/// Timeout for a node that is considered up. Its search ends after four seconds.
 const CALL_TIMEOUT: Duration = Duration::from_secs(6);
 
 /// Most searches that a node runs at once: each keeps a core busy.
@@ -35,14 +35,13 @@ const PAGES_MAX: usize = 10;
 #[derive(Clone)]
 pub struct Telemetry(pub(crate) Arc<TelemetryRecorder>);
 
-/// Conditions on log lines.
 #[derive(Clone, Debug, Default)]
 pub struct LogFilter {
     /// The text of a search.
     pub text: Option<String>,
     /// The program that has written them.
     pub service: Option<String>,
-    /// This level or a worse one.
+    /// Minimum severity.
     pub level: Option<Level>,
 }
 

@@ -35,7 +35,7 @@ pub(crate) struct Connection {
 
 /// A request or an action that has failed.
 pub(crate) struct Failure {
-    /// None without an answer.
+    /// None if there was no response.
     pub status: Option<u16>,
     pub retry_after: Duration,
     text: String,

@@ -44,7 +44,7 @@ pub(crate) struct ExternalIndex {
     engine: Connection,
     writer: BulkWriter,
     client: Client,
-    /// Tells the index that was opened from one that was made in its place.
+    /// Distinguishes the opened index from one that has replaced it.
     uuid: Shared<Option<String>>,
     /// Whether the index was this cluster's when it was last read.
     is_own: Shared<bool>,
@@ -205,7 +205,7 @@ impl SearchEngineIndex for ExternalIndex {
         if !self.is_own.with(|it| *it) {
             self.read_uuid().await?;
         }
-        // The engine's scores change with every document, so a page goes on behind what its last hit scores now.
+        // The engine's scores change with every document, so a page continues behind what its last hit scores now.
         if let Some(after) =
             query.after.filter(|_| query.sort == SearchSort::Relevance && !query.is_private)
         {
@@ -286,7 +286,7 @@ pub(crate) enum RefreshPolicy {
     Later,
 }
 
-/// The writer of one node. Its back-off goes on from one failed write to the next.
+/// The writer of one node. Its back-off continues from one failed write to the next.
 pub(crate) struct BulkWriter {
     context: NodeContext,
     failures: Shared<u32>,
@@ -379,7 +379,7 @@ impl BulkWriter {
     }
 }
 
-/// How many of the first actions fit into a request, at least one, and its body.
+/// The number of leading actions that fit into a request, at least one, and its body.
 fn first_lines(actions: &VecDeque<BulkAction>, bytes_max: usize) -> (usize, String) {
     let mut body = String::new();
     for (count, action) in actions.iter().enumerate() {
@@ -413,7 +413,7 @@ fn remove_done(
 
 // Mapping and query language of Elasticsearch, as far as `OpenSearch` has them too. No plug-in is needed.
 
-/// The score of each token in a private entry. BM25 would tell how often others write it.
+/// The score of each token in a private entry. BM25 would leak how often others write it.
 const PRIVATE_TOKEN_SCORE: f32 = 2.0;
 
 /// The fields of tokens and keywords.

@@ -27,7 +27,7 @@ const FOLDER: &str = "search";
 
 const SEARCH_OFF: ProblemClass = ProblemClass { status: 409, code: "search_off" };
 
-/// Search and suggestions.
+/// The search plugin.
 pub struct Search(SearchEngineKind);
 
 struct SearchService {

@@ -10,7 +10,6 @@ use serde::Deserialize;
 
 pub(crate) const SECTION: Section = Section::table("search");
 
-/// Where the index is.
 pub(crate) enum SearchEngineKind {
     Off,
     Embedded,

@@ -189,7 +189,7 @@ pub(crate) struct DocumentBuilder<'a> {
 }
 
 impl DocumentBuilder<'_> {
-    /// Makes the edits for some records. Yields the rows that have to be read again, because a related table has changed.
+    /// Makes the edits for some records. Returns the rows that have to be read again, because a related table has changed.
     async fn apply(&mut self, records: Vec<Record>) -> io::Result<BTreeSet<KeyRange>> {
         // By the entity's prefix and the number of a searchable.
         let mut rows = BTreeMap::<(Bytes, usize), BTreeMap<Bytes, Option<Bytes>>>::new();
@@ -223,8 +223,8 @@ impl DocumentBuilder<'_> {
         Ok(scans)
     }
 
-    /// Makes the edits for the first rows of a range. Yields where it goes on, unless that was all. It seeks past what is
-    /// not searchable.
+    /// Makes the edits for the first rows of a range. Returns the key to resume from, unless the range is done. It
+    /// seeks past rows that are not searchable.
     pub(crate) async fn scan(&mut self, (from, to): &KeyRange) -> io::Result<Option<Vec<u8>>> {
         let Some((first, _)) = self.read((from.clone(), to.clone()), Order::Up, 1).await?.pop()
         else {

@@ -1,7 +1,6 @@
 //! The search index as a view: each node indexes the replicas that it holds, and a query asks nodes that cover all shards.
 //!
-//! - [`port`]: what an engine does; [`scan`]: the plain one, for simulations and as the oracle of tests
-//! - `view`: the state of a node, and its tasks
+//! An engine implements [`port`]. [`scan`] is the plain one, for simulations and as the oracle of tests.
 
 mod follower;
 pub mod port;

@@ -18,7 +18,7 @@ pub trait SearchEngineIndex: Send + Sync {
     /// Whether all nodes have the same one. The leader of each shard feeds it then, and not every replica.
     fn is_shared(&self) -> bool;
 
-    /// Opens the index, unless it is open, and yields its checkpoints. One that is damaged or gone begins empty.
+    /// Opens the index, unless it is open, and returns its checkpoints. One that is damaged or gone begins empty.
     async fn open(&self) -> io::Result<Checkpoints>;
 
     /// Fails if the index is no longer what was opened. It is called every few seconds.
@@ -30,13 +30,13 @@ pub trait SearchEngineIndex: Send + Sync {
     /// Runs a query on the documents of some shards.
     async fn search(&self, query: IndexQuery, shards: Vec<ShardFilter>) -> io::Result<Hits>;
 
-    /// How many documents this node has left out since it started, because they are too large for the engine.
+    /// Number of documents that this node has skipped since it started, because they are too large for the engine.
     fn refused_count(&self) -> u64 {
         0
     }
 }
 
-/// How far each shard is indexed.
+/// Indexing progress by shard.
 pub type Checkpoints = BTreeMap<ShardId, Checkpoint>;
 
 /// How far a shard is indexed: its log up to a position, and all its rows but those that wait for a scan.
@@ -61,7 +61,7 @@ pub struct Checkpoint {
 pub struct IndexBatch {
     /// In order.
     pub changes: Vec<IndexChange>,
-    /// Those that have changed; none for a shard that the index is to forget.
+    /// Changed checkpoints; none for a shard that the index is to forget.
     pub checkpoints: BTreeMap<ShardId, Option<Checkpoint>>,
 }
 
@@ -106,11 +106,7 @@ pub fn slot_of(key: &[u8]) -> u16 {
     key.first_chunk().map_or(0, |it| u16::from_be_bytes(*it))
 }
 
-/// The hit for a storage key.
-///
-/// # Errors
-///
-/// It is no key of an entity: the index is damaged.
+/// The hit for a storage key. Fails if it is not an entity's key, which means that the index is damaged.
 pub fn hit(key: &[u8], place: Place) -> io::Result<Hit> {
     let (_, kind, entity, rest) =
         entity_of(key).ok_or_else(|| io::Error::other("malformed key"))?;

@@ -24,7 +24,7 @@ use tokio::sync::Notify;
 use crate::follower::{IndexingBudget, IndexingProgress, LAG_MAX, ShardIndexer};
 use crate::port::{IndexBatch, IndexChange, IndexEdit, SearchEngineIndex, ShardFilter};
 
-/// Calls that yield the [`IndexStatus`] of a node. The second one orders a rebuild first.
+/// RPC services that return the [`IndexStatus`] of a node. The second one starts a rebuild first.
 const STATUS_SERVICE: &str = "search.status";
 const REBUILD_SERVICE: &str = "search.rebuild";
 
@@ -140,7 +140,7 @@ impl SearchView {
         self.node().router().peers().context()
     }
 
-    /// How complete the index is that this node asks for a shard; none if it has none.
+    /// Completeness of the index that this node queries for a shard; none if it has none.
     fn state_of(&self, shard: ShardId) -> Option<IndexState> {
         let now = self.context().now();
         let known = self.state.with(|it| {
@@ -297,7 +297,7 @@ async fn run(view: Arc<SearchView>) {
     loop {
         let changed = next_change(indexer.view.node());
         let round = indexer.round().await;
-        // Only this file yields that kind of error, before it has read anything.
+        // Only this file returns that kind of error, before it has read anything.
         indexer.is_open &=
             round.as_ref().err().is_none_or(|it| it.kind() == io::ErrorKind::StorageFull);
         let progress = indexer.followers.iter().map(|(shard, it)| (*shard, it.progress()));
@@ -315,7 +315,7 @@ async fn run(view: Arc<SearchView>) {
 }
 
 impl Indexer {
-    /// Yields when the next round is due.
+    /// Returns when the next round is due.
     async fn round(&mut self) -> io::Result<Moment> {
         let view = Arc::clone(&self.view);
         let (feeds, now) = (self.feeds(), view.context().now());
@@ -376,7 +376,7 @@ impl Indexer {
         join_all(holds).await.into_iter().try_for_each(|it| it.map(drop))
     }
 
-    /// Opens the index if need be, and gives each feed a follower.
+    /// Opens the index if necessary, and creates a follower for each feed.
     async fn follow(&mut self, feeds: &BTreeMap<ShardId, ChangeFeed>) -> io::Result<()> {
         let (has_failed, is_rebuild_ordered) = self.view.take_orders();
         self.is_open &= !has_failed;
@@ -425,7 +425,7 @@ impl Indexer {
         batch
     }
 
-    /// Reads the logs, the one that has waited longest first, and then rows. Yields the shards whose logs have no more.
+    /// Reads the logs, the one that has waited longest first, and then rows. Returns the shards whose logs have no more.
     async fn read(
         &mut self,
         feeds: &BTreeMap<ShardId, ChangeFeed>,
@@ -477,7 +477,7 @@ impl Indexer {
     }
 }
 
-// The node's copy of the thesaurus, with which searches go on while the shard of that entity is unavailable.
+// The node's copy of the thesaurus, with which searches continue while the shard of that entity is unavailable.
 
 /// Longest time that a search waits for the entity.
 const TIMEOUT: Duration = Duration::from_secs(1);

@@ -25,7 +25,6 @@ use crate::message::{Message, NotSent, Sent, fit};
 use crate::settings::{Settings, needed, read_key, refuse};
 use config::SettingError;
 
-/// Name of this channel.
 const NAME: &str = "apns";
 
 /// How long a token is used. Apple wants a new one every 20 to 60 minutes.
@@ -34,7 +33,7 @@ const TOKEN_USED_MAX: Duration = Duration::from_mins(50);
 /// Longest payload, in bytes. Source: Apple, "Generating a remote notification".
 const PAYLOAD_BYTES_MAX: usize = 4_096;
 
-/// How long a device is left alone that got too many messages.
+/// Back-off for a device that got too many messages.
 const BUSY: Duration = Duration::from_mins(1);
 
 /// Sends to devices of Apple.
@@ -55,7 +54,7 @@ pub(crate) struct Apns {
 /// The classification of a response.
 enum ApnsVerdict {
     Done(Result<Sent, NotSent>),
-    /// Send the same again.
+    /// Retry the same request.
     Again,
 }
 

@@ -11,7 +11,7 @@ use crate::message::NotSent;
 /// Most services that are remembered: users choose those of Web Push.
 const SERVICES_MAX: usize = 1_000;
 
-/// How long nothing is sent to a service that refuses our settings.
+/// Back-off for a service that refuses our settings.
 pub(crate) const PAUSE: Duration = Duration::from_mins(5);
 
 /// Until when services get nothing, by their names.

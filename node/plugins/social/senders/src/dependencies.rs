@@ -8,7 +8,7 @@ use entity::Time;
 use outbound::{Lookup, system_lookup};
 use tasks::NodeContext;
 
-/// How long a service may take to answer.
+/// Timeout for a provider's response.
 const DEADLINE: Duration = Duration::from_secs(20);
 
 /// External dependencies of the channels. Clones share state.
@@ -20,12 +20,12 @@ pub struct SenderDependencies {
     pub clock: Arc<dyn Fn() -> Time + Send + Sync>,
     /// Finds the addresses of hosts.
     pub lookup: Lookup,
-    /// How long a service may take to answer.
+    /// Timeout for a provider's response.
     pub deadline: Duration,
 }
 
 impl SenderDependencies {
-    /// Those of this machine.
+    /// The dependencies of a real machine.
     pub fn machine(context: NodeContext, clock: impl Fn() -> Time + Send + Sync + 'static) -> Self {
         Self { context, clock: Arc::new(clock), lookup: system_lookup(), deadline: DEADLINE }
     }

@@ -23,7 +23,6 @@ use crate::message::{Message, NotSent, Sent, fit};
 use crate::settings::{Settings, needed, read_file, refuse};
 use config::SettingError;
 
-/// Name of this channel.
 const NAME: &str = "fcm";
 
 /// The audience of requests for access tokens, wherever they are sent. Source: Google, "Using OAuth 2.0 for
@@ -34,7 +33,7 @@ const GRANT_TYPE: &str = "urn:ietf:params:oauth:grant-type:jwt-bearer";
 
 const SCOPE: &str = "https://www.googleapis.com/auth/firebase.messaging";
 
-/// How long an assertion is valid, in seconds: the most that Google takes.
+/// Lifetime of an assertion: the most that Google accepts.
 const ASSERTION_SECONDS: u64 = 3_600;
 
 /// Longest payload, in bytes. Source: the documentation of `FcmError`.
@@ -43,7 +42,7 @@ const PAYLOAD_BYTES_MAX: usize = 4_096;
 /// Longest time that FCM keeps a message: four weeks.
 const KEPT_MAX: Duration = Duration::from_hours(4 * 7 * 24);
 
-/// How long nothing is sent when there was too much. Source: Google, "Scale FCM".
+/// Back-off after exceeding the quota. Source: Google, "Scale FCM".
 const BUSY: Duration = Duration::from_mins(1);
 
 /// Sends to apps through Firebase.
@@ -178,7 +177,7 @@ impl Fcm {
             (403, "SENDER_ID_MISMATCH") if self.has_worked.load(Ordering::Relaxed) => {
                 Err(NotSent::Gone(answer.to_string()))
             }
-            // The latter: the project has no key for the platform of this token. Others go on.
+            // The latter: the project has no key for the platform of this token. Other tokens are not affected.
             (403, "SENDER_ID_MISMATCH") | (401, "THIRD_PARTY_AUTH_ERROR") => {
                 Err(NotSent::Refused(answer.to_string()))
             }

@@ -28,7 +28,7 @@ const ANSWER_BYTES_MAX: usize = 16 << 10;
 /// Longest time that a service may ask to wait for.
 const RETRY_AFTER_MAX: Duration = Duration::from_hours(24);
 
-/// How long a connection without requests is kept. Apple wants it to be kept for hours.
+/// Idle timeout of a connection. Apple asks to keep connections for hours.
 const IDLE_MAX: Duration = Duration::from_hours(1);
 
 /// Idle timeout for connections to hosts that users choose, of which there may be many.
@@ -37,16 +37,14 @@ const GUARDED_IDLE_MAX: Duration = Duration::from_secs(90);
 /// Ping interval of HTTP/2 connections.
 const PING_PERIOD: Duration = Duration::from_secs(45);
 
-/// Sends requests to services.
+/// HTTP client for push and message providers.
 pub(crate) struct ProviderClient {
     client: ConnectionPool<Full<Bytes>>,
     ports: SenderDependencies,
 }
 
-/// A provider's response.
 pub(crate) struct ProviderResponse {
     pub(crate) status: StatusCode,
-    /// How long it wants to be left alone.
     pub(crate) retry_after: Option<Duration>,
     pub(crate) body: Bytes,
     connection: CaptureConnection,
@@ -132,7 +130,7 @@ fn failure(error: &(dyn Error + 'static)) -> NotSent {
     error.source().map_or_else(|| NotSent::later(error), failure)
 }
 
-/// How long a service wants to be left alone: seconds, or until a date.
+/// Parses `Retry-After`: seconds, or a date.
 fn retry_after(headers: &HeaderMap, now_micros: u64) -> Option<Duration> {
     let header = headers.get(RETRY_AFTER).and_then(|it| it.to_str().ok());
     outbound::retry_after(header, Time(now_micros)).map(|it| it.min(RETRY_AFTER_MAX))
@@ -146,7 +144,7 @@ impl fmt::Debug for ProviderClient {
 
 // Access tokens of OAuth 2.0 (RFC 6749): fetched when they are needed, and kept until shortly before they expire.
 
-/// How long before its end an access token is replaced.
+/// Time before its expiry at which an access token is replaced.
 const MARGIN: Duration = Duration::from_mins(5);
 
 /// An access token and its end. Locked while one is fetched, so that others wait for it.
@@ -161,7 +159,7 @@ struct Granted {
 }
 
 impl AccessToken {
-    /// The token. If there is none that lasts, the endpoint at `url` is sent the form that `grant` makes.
+    /// The cached token. If it is about to expire, the form that `grant` makes is posted to `url` for a new one.
     pub(crate) async fn get(
         &self,
         http: &ProviderClient,

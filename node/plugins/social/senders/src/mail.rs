@@ -18,7 +18,6 @@ use crate::relay::SmtpRelay;
 use crate::settings::{Settings, needed, refuse};
 use config::SettingError;
 
-/// Name of this channel.
 const NAME: &str = "mail";
 
 /// Longest local part of an address, in bytes. Source: RFC 5321, 4.5.3.1.1.
@@ -69,7 +68,7 @@ impl MailSender {
         self.holds.check(NAME)?;
         let content = self.from.write(&to, message, key, (self.ports.clock)());
         let relay = Arc::clone(&self.relay);
-        // A task of its own goes on when the caller is gone: a mail that is half sent might come twice.
+        // A separate task survives the caller's cancellation: a half-sent mail might be delivered twice.
         let sending = self.ports.context.spawn(async move { relay.deliver(&to, &content).await });
         let ended = |_| NotSent::Unknown("the node ended meanwhile".to_owned());
         match sending.await.map_err(ended)? {

@@ -22,7 +22,7 @@ pub struct Message {
     pub body: String,
     /// The body as HTML, for mails.
     pub html: String,
-    /// Its link: a path of the site for apps, a URL for mails and phones.
+    /// A path of the site for apps, a URL for mails and phones.
     pub link: String,
     /// The id of the notification, for apps; none if the message covers several.
     pub notification: Option<String>,
@@ -55,7 +55,7 @@ impl Message {
     }
 }
 
-/// Length of what [`short_name`] yields: enough that no two are the same.
+/// Length of what [`short_name`] returns: enough that no two are the same.
 const SHORT_NAME_BYTES: usize = 32;
 
 /// A name in URL-safe characters that follows from any text: the same in each attempt.
@@ -96,7 +96,7 @@ pub enum NotSent {
         /// After how long, if the service has said so; an exponential back-off otherwise.
         after: Option<Duration>,
     },
-    /// It was not tried: the service gets nothing for so long.
+    /// Not attempted: the service is in back-off for this long.
     #[error("the service is on hold for {} s", .0.as_secs())]
     Held(Duration),
     /// The service refuses this message: drop it, and keep the target.
@@ -112,7 +112,7 @@ pub enum NotSent {
 }
 
 impl NotSent {
-    /// Its name in metrics and logs.
+    /// The name in metrics and logs.
     pub fn name(&self) -> &'static str {
         match self {
             Self::Gone(_) => "gone",

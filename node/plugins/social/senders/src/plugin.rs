@@ -35,8 +35,6 @@ pub fn plugin() -> Plugin {
     Plugin::new("senders").services(social::services()).configure(configure).part::<Notifications>()
 }
 
-// The plugin: opens the channels, and starts their workers.
-
 /// The notification channels of a node. It provides the [`Senders`].
 #[derive(Debug)]
 pub struct Notifications {
@@ -122,15 +120,13 @@ fn web_push_secret(settings: &Settings, config: &Config) -> Result<Option<Secret
     Ok(None)
 }
 
-// Workers of the notification queues: make messages of deliveries, send them, and report what became of them.
-
 /// Messages of a queue that are sent at once by a node: each mostly waits for a service.
 const AT_ONCE: u32 = 256;
 
-/// How long an attempt may take: longer than all steps of a mail.
+/// Timeout of an attempt: longer than all steps of a mail.
 const TIMEOUT: Duration = Duration::from_mins(5);
 
-/// How long an attempt may take to read the current texts of a delivery.
+/// Timeout for reading the current texts of a delivery.
 const READ_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Attempts of a job whose payload is locked. Another node may have its key.
@@ -141,9 +137,9 @@ const LOCKED_ATTEMPTS_MAX: u32 = 10;
 enum Step {
     /// The message was being sent.
     Sending,
-    /// It is to be sent again.
+    /// The delivery is to be retried.
     Waiting,
-    /// This became of it, and is to be reported.
+    /// The delivery has ended, and its outcome is to be reported.
     Ended(Outcome),
 }
 

@@ -26,10 +26,10 @@ use crate::smtp::{Endpoint, Security, SmtpError, trusting};
 /// The range of `mail_connections_max`. Relays refuse clients that open many.
 const CONNECTIONS: RangeInclusive<u32> = 1..=100;
 
-/// How long a connection is kept that has nothing to do, and at most twice as long. Relays end theirs after some minutes.
+/// An idle connection is kept this long, and at most twice as long. Relays close theirs after some minutes.
 const IDLE: Duration = Duration::from_secs(15);
 
-/// How many times longer than a step the relay may look at the content: it searches it for spam and viruses.
+/// Timeout for the content, as a multiple of a step's: the relay scans it for spam and viruses.
 const CONTENT_STEPS: u32 = 4;
 
 /// A relay, and the connections to it.
@@ -38,7 +38,7 @@ pub(crate) struct SmtpRelay {
     login: Option<SmtpLogin>,
     /// The address that mails come from.
     sender: String,
-    /// How long each step may take.
+    /// Timeout of each step.
     deadline: Duration,
     permits: Semaphore,
     idle: Shared<Vec<(Connection, Instant)>>,
@@ -94,7 +94,7 @@ impl SmtpRelay {
         Ok(relay)
     }
 
-    /// Hands a mail to the relay. Let it finish: what is dropped half-way may have been sent.
+    /// Submits a mail to the relay. Not cancel-safe: a mail that is dropped half-way may have been sent.
     pub(crate) async fn deliver(&self, to: &str, content: &[u8]) -> Result<Sent, NotSent> {
         let _permit = self.permits.acquire().await.expect("it is never closed");
         let mut connection = self.connection().await?;
@@ -170,7 +170,7 @@ impl SmtpRelay {
         Ok(timeout(self.deadline, step).await.map_err(late)??)
     }
 
-    /// Ends the transaction of a mail that has failed, and yields what that means for it.
+    /// Ends the transaction of a failed mail, and classifies the failure.
     async fn fail(
         &self,
         mut connection: Connection,
@@ -220,8 +220,6 @@ impl fmt::Debug for SmtpRelay {
         f.debug_struct("Relay").field("host", host).field("port", port).finish_non_exhaustive()
     }
 }
-
-// Errors of a mail relay, and whether they concern one mailbox, one mail, or all mails.
 
 /// Enhanced codes of a mailbox that does not exist. Source: RFC 3463, 3.2; RFC 7505.
 const NO_MAILBOX: [&str; 5] = ["5.1.1", "5.1.2", "5.1.3", "5.1.6", "5.1.10"];

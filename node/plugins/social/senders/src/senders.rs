@@ -15,7 +15,6 @@ use crate::sms::Sms;
 use crate::web_push::WebPush;
 use config::SettingError;
 
-/// All channels.
 pub(crate) const CHANNELS: [Channel; 5] =
     [Channel::WebPush, Channel::Apns, Channel::Fcm, Channel::Mail, Channel::Sms];
 
@@ -36,11 +35,8 @@ struct ConfiguredChannels {
 }
 
 impl Senders {
-    /// Opens the channels. The key of Web Push follows from a secret that all nodes of the cluster have.
-    ///
-    /// # Errors
-    ///
-    /// [`SettingError`] when a channel cannot work with its settings. One without any is off.
+    /// Opens the channels. The key of Web Push is derived from a secret that all nodes of the cluster share. A channel
+    /// without settings is off; one with unusable settings is an error.
     pub fn open(
         settings: &Settings,
         secret: &[u8],
@@ -97,11 +93,7 @@ impl Senders {
         }
     }
 
-    /// Sends a message. The key names it in all attempts: what a service gets twice, it shows once, as far as it can.
-    ///
-    /// # Errors
-    ///
-    /// [`NotSent`] says what to do.
+    /// Sends a message. `key` is the same in all attempts, so that providers can drop duplicates.
     pub async fn send(&self, to: &Address, message: &Message, key: &str) -> Result<Sent, NotSent> {
         let sent = self.attempt(to, message, key).await;
         let channel = name(to.channel());

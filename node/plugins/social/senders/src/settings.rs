@@ -16,11 +16,11 @@ pub const SECTION: Section = Section::table("notifications");
 /// Most bytes of a file with a key or certificates.
 const FILE_BYTES_MAX: usize = 1 << 20;
 
-/// What an operator may set. Secrets are in files, so that none is here. Empty: not set.
+/// The settings of the channels. Secrets are in files, never here. An empty value is unset.
 #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Settings {
-    /// Where people find the site, for links: `https://example.com`.
+    /// Public URL of the site, for links: `https://example.com`.
     pub public_url: String,
     /// Networks with private or otherwise special addresses that Web Push endpoints may be in, with commas between.
     pub allowed_networks: String,
@@ -30,14 +30,12 @@ pub struct Settings {
     pub web_push_key_file: String,
     /// File with the secret that the key of Web Push is derived from, instead of the cluster secret.
     pub web_push_secret_file: String,
-    /// Where APNs is.
     pub apns_url: String,
     /// The key of an Apple developer account: `AuthKey_….p8`.
     pub apns_key_file: String,
     pub apns_key_id: String,
     /// The team that it belongs to.
     pub apns_team_id: String,
-    /// Where FCM is.
     pub fcm_url: String,
     /// The key of a Google service account, as JSON.
     pub fcm_key_file: String,
@@ -97,7 +95,6 @@ impl Default for Settings {
     }
 }
 
-/// Refuses a setting.
 pub(crate) fn refuse(name: &'static str, why: impl fmt::Display) -> SettingError {
     SECTION.refuse(format_args!("{name}: {why}"))
 }
@@ -110,7 +107,7 @@ pub(crate) fn needed<'a>(name: &'static str, text: &'a str) -> Result<&'a str, S
     Ok(text)
 }
 
-/// Checks the URL that links begin with, and yields it without a slash at its end; empty if it is not set.
+/// Checks the URL that links begin with, and returns it without a slash at its end; empty if it is not set.
 pub(crate) fn read_public_url(text: &str) -> Result<String, SettingError> {
     let is_site = |url: Uri| {
         let is_server = url.authority().is_some_and(|it| {

@@ -29,18 +29,15 @@ use outbound::NodeTaskExecutor;
 /// A service that listens. It ends with its node.
 #[derive(Clone, Debug)]
 pub struct Sink {
-    /// Its address, on any free port.
     pub address: SocketAddr,
-    /// Its certificate, as PEM: clients have to trust it.
+    /// As PEM. Clients have to trust it.
     pub certificate: String,
 }
 
 /// A request that has arrived.
 #[derive(Clone, Debug)]
 pub struct Received {
-    /// By which protocol.
     pub version: Version,
-    /// At which path.
     pub path: String,
     pub headers: HeaderMap,
     pub body: Bytes,
@@ -71,10 +68,6 @@ impl Received {
 
 impl Sink {
     /// Listens, and answers requests. One without a reply is never answered.
-    ///
-    /// # Errors
-    ///
-    /// When there is no port.
     pub async fn start(
         context: &NodeContext,
         answer: impl Fn(Received) -> Option<Reply> + Send + Sync + 'static,
@@ -98,7 +91,6 @@ impl Sink {
         Ok(Self { address, certificate: made.cert.pem() })
     }
 
-    /// Its URL.
     pub fn url(&self) -> String {
         format!("https://{}", self.address)
     }

@@ -20,7 +20,6 @@ use crate::message::{Message, NotSent, Sent, short_name};
 use crate::settings::{Settings, needed, read_line, refuse};
 use config::SettingError;
 
-/// Name of this channel.
 const NAME: &str = "sms";
 
 /// Fewest and most bytes of the secret. Source: Standard Webhooks 1.0.
@@ -29,7 +28,7 @@ const SECRET_BYTES: std::ops::RangeInclusive<usize> = 24..=64;
 /// Longest text of a message without its link, in characters: two parts of an SMS with any script.
 const TEXT_CHARS_MAX: usize = 134;
 
-/// How long the webhook is left alone when it is busy.
+/// Back-off when the webhook is busy.
 const BUSY: Duration = Duration::from_secs(30);
 
 /// Sends to a webhook that passes messages on to phones.

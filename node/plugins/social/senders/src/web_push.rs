@@ -46,7 +46,7 @@ const TEXT_BYTES: usize = 2_700;
 
 const _: () = assert!(TEXT_BYTES <= TEXT_BYTES_MAX);
 
-/// How long a push service is left alone that is busy and does not say for how long.
+/// Back-off for a busy push service that sends no `Retry-After`.
 const BUSY: Duration = Duration::from_mins(1);
 
 /// Sends to push services of browsers.
@@ -252,7 +252,7 @@ fn read_endpoint(guard: &Guard, text: &str) -> Result<Uri, NotSent> {
 
 // VAPID (RFC 8292): the key that push services know this cluster by, and its tokens.
 
-/// How long a token is valid. Push services accept 24 hours by their clocks.
+/// Lifetime of a token. Push services accept 24 hours by their clocks.
 const TOKEN_TTL: Duration = Duration::from_hours(20);
 
 /// After how long a new one is made.

@@ -3,9 +3,9 @@
 /// A file of the app.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct File {
-    /// Its path, without a leading slash.
+    /// Without a leading slash.
     pub(crate) path: &'static str,
-    /// As it is.
+    /// Uncompressed.
     pub(crate) bytes: &'static [u8],
     /// Compressed for browsers that take gzip, if that was worth it.
     pub(crate) gzip: Option<&'static [u8]>,

@@ -34,8 +34,6 @@ pub fn plugin() -> Plugin {
     Plugin::new("web-app").services(social::services()).part::<WebApp>()
 }
 
-// The plugin: pages of the web app, and its files for all paths without a route.
-
 const INDEX: &str = "\
 roost: the back end of a social platform in one program.
 
@@ -49,7 +47,7 @@ roost: the back end of a social platform in one program.
 /connection/websocket   channels, and the same routes, over Centrifugo's protocol
 ";
 
-/// The web app.
+/// The plugin that serves the web app: its pages, and its files for all paths without a route.
 #[derive(Debug)]
 pub struct WebApp;
 

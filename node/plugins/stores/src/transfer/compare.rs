@@ -13,14 +13,11 @@ use crate::transfer::server::{Server, ServerKind, milliseconds};
 use crate::transfer::source::{KeyBatch, KeySource, admit, check};
 use crate::transfer::write::STAGING_PREFIX;
 
-/// How far the expiries of an old Redis may be off, in milliseconds: they are the sum of two replies.
+/// Tolerance for the expiries of an old Redis: they are the sum of two replies.
 const OLD_TOLERANCE_MS: u64 = 1_000;
 
-/// Reports each key and function library of a source that a store lacks or has otherwise. It writes nothing.
-///
-/// # Errors
-///
-/// [`Error`]; success means that there is none.
+/// Reports each key and function library of a source that is missing or different in a store, and fails if there is
+/// one. It writes nothing.
 pub fn compare(source: &str, store: &str, to: &mut dyn TransferOutput) -> Result<(), Error> {
     let (mut source, mut store) = (KeySource::open(source)?, Server::store(store)?);
     check(&mut source, &store.databases()?, to)?;

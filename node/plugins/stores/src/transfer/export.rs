@@ -14,9 +14,7 @@ use crate::transfer::server::Server;
 
 /// Writes all keys and function libraries of the store at a URL into a new file.
 ///
-/// # Errors
-///
-/// [`Error`]; there is no new file then.
+/// On failure no file is left.
 pub fn export(store: &str, path: &Path, to: &mut dyn TransferOutput) -> Result<(), Error> {
     let failed = |it| Error::File(path.to_owned(), it);
     if path.try_exists().map_err(failed)? {

@@ -10,21 +10,18 @@ use crate::transfer::server::Server;
 use crate::transfer::source::{KeyBatch, KeySource, admit, check};
 use crate::transfer::write::KeyWriter;
 
-/// How an import treats obstacles.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct ImportOptions {
     /// Overwrites the keys and libraries that the store has already.
     pub replaces: bool,
-    /// Goes on without the keys whose type or database the store does not have.
+    /// Continues without the keys whose type or database the store does not have.
     pub skips_unsupported: bool,
 }
 
 /// Copies an RDB file or the Redis at a URL into the store at a URL, and reports each difference that remains. A repeat
 /// continues an import that was interrupted.
 ///
-/// # Errors
-///
-/// [`Error`]; success means that the store has all that was not skipped.
+/// Success means that the store has everything that was not skipped.
 pub fn import(
     source: &str,
     store: &str,

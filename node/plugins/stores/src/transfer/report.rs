@@ -11,10 +11,6 @@ use crate::transfer::Error;
 /// Receives the findings and the summary of a transfer. Any writer takes them as text.
 pub trait TransferOutput {
     /// Writes an entry in one of its two forms.
-    ///
-    /// # Errors
-    ///
-    /// The write fails.
     fn write_entry(&mut self, text: &str, json: &Value) -> io::Result<()>;
 }
 

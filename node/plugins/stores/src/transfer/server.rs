@@ -40,7 +40,7 @@ pub(crate) struct Server {
 pub(crate) enum ServerKind {
     Store,
     Redis,
-    /// Before 7.0: it has no functions, and tells no absolute expiry.
+    /// Before 7.0: it has no functions, and reports no absolute expiry.
     OldRedis,
 }
 
@@ -105,7 +105,7 @@ impl Server {
         self.parse(reply)
     }
 
-    /// Yields the reply to each call, which may be an error.
+    /// Returns the reply to each call, which may be an error.
     pub(crate) fn pipeline(&mut self, calls: &[Cmd]) -> Result<Vec<Reply>, Error> {
         let mut replies = vec![Reply::Nil; calls.len()];
         let (mut open, mut attempts): (Vec<_>, _) = ((0..calls.len()).collect(), 0);

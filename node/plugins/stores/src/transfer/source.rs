@@ -69,7 +69,7 @@ impl KeySource {
 }
 
 impl KeyBatch {
-    /// Adds a key. If that has to begin a new batch, yields the keys of the old one.
+    /// Adds a key. If that has to begin a new batch, returns the keys of the old one.
     pub(crate) fn push(&mut self, key: Key, value: Value) -> Vec<(Key, Value)> {
         let is_other = self.keys.last().is_some_and(|it| it.0.database != key.database);
         let is_over = is_other || self.bytes >= BATCH_BYTES;
@@ -104,7 +104,7 @@ const SCAN_COUNT: usize = 1_000;
 pub(crate) type Visit<'a> = &'a mut dyn FnMut(Item) -> Result<(), Error>;
 
 impl Server {
-    /// Visits all items. Redis may yield a key twice while it shrinks; a store never does.
+    /// Visits all items. Redis may return a key twice while it shrinks; a store never does.
     pub(crate) fn visit(&mut self, bar: &ProgressBar, visit: Visit<'_>) -> Result<(), Error> {
         self.libraries()?.into_iter().try_for_each(|it| visit(Item::Library(it)))?;
         let databases = self.databases()?;
@@ -152,7 +152,7 @@ impl Server {
         self.select(database)?;
         let calls: Vec<_> =
             names.iter().map(|it| cmd("MEMORY").arg("USAGE").arg(it).take()).collect();
-        // Sizes only shape the batches, so a server may refuse to tell them.
+        // Sizes only shape the batches, so a server may refuse to report them.
         let sizes = self.pipeline(&calls)?.into_iter().map(|it| self.parse(it).unwrap_or(0));
         let measured: Vec<(_, usize)> = names.iter().zip(sizes).collect();
         for run in runs(&measured, |it| it.1) {
@@ -222,7 +222,7 @@ impl Server {
     }
 }
 
-/// Gives a key the expiry of a reply, in which -1 means none and -2 that the key is gone.
+/// Sets a key's expiry from a reply, in which -1 means none and -2 that the key is gone.
 fn expiring(key: Key, origin: u64, reply: i64) -> Option<Key> {
     (reply != -2)
         .then(|| Key { expires_at: u64::try_from(reply).ok().map(|it| origin + it), ..key })

@@ -19,7 +19,7 @@ pub(crate) struct KeyWriter<'a> {
 }
 
 impl KeyWriter<'_> {
-    /// Writes keys of one database, and yields those that the store refuses, with its errors.
+    /// Writes keys of one database, and returns those that the store refuses, with its errors.
     pub(crate) fn keys(&mut self, keys: Vec<(Key, Value)>) -> Result<Vec<(Key, String)>, Error> {
         let (mut calls, mut small, mut refused) = (Vec::new(), Vec::new(), Vec::new());
         for (key, value) in keys {
@@ -44,7 +44,7 @@ impl KeyWriter<'_> {
         Ok(refused)
     }
 
-    /// Loads a function library, and yields the error if the store refuses it.
+    /// Loads a function library, and returns the error if the store refuses it.
     pub(crate) fn library(&mut self, source: &[u8]) -> Result<Option<String>, Error> {
         // An earlier run may have reached only some partitions.
         let is_there = self.store.libraries()?.iter().any(|it| it == source);
@@ -79,7 +79,7 @@ impl KeyWriter<'_> {
         }
         let rename = if self.replaces { "RENAME" } else { "RENAMENX" };
         match self.store.call(cmd(rename).arg((staging, &key.name))) {
-            // It has expired or was evicted, which the comparison tells apart.
+            // The key has expired or was evicted; the comparison distinguishes the two.
             Err(Error::Refused(_, text)) if text == "ERR no such key" => Ok(()),
             renamed => renamed,
         }

@@ -18,11 +18,6 @@ use crate::parquet_io::table::{Cell, ColumnType, Row, Table};
 const GROUP_ROWS: usize = 100_000;
 
 impl Table {
-    /// Writes the file.
-    ///
-    /// # Errors
-    ///
-    /// The format cannot hold the table.
     pub fn to_parquet(&self) -> Result<Vec<u8>> {
         let fields = self.columns.iter().map(|(name, of)| {
             let (physical, converted) = match of {
@@ -60,10 +55,6 @@ impl Table {
     }
 
     /// Reads a file that [`Table::to_parquet`] has written: the first `columns_max` of its columns.
-    ///
-    /// # Errors
-    ///
-    /// It is broken, or has a column of another type.
     pub fn from_parquet(file: Bytes, columns_max: usize) -> Result<Self> {
         let (file, mut table) = (SerializedFileReader::new(file)?, Self::default());
         for column in

@@ -1,7 +1,4 @@
 //! Tables of numbers and texts, as Parquet and CSV.
-//!
-//! - `table`: a table in memory, and its CSV
-//! - `file`: its Parquet file
 
 mod file;
 mod table;

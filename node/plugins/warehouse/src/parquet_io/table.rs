@@ -3,7 +3,6 @@
 /// Named columns, and rows with a cell for each.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Table {
-    /// Their names and types.
     pub columns: Vec<(String, ColumnType)>,
     /// Each cell is null, or of the type of its column.
     pub rows: Vec<Row>,
@@ -23,26 +22,19 @@ pub enum ColumnType {
     Text,
 }
 
-/// A value.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Cell {
-    /// None.
     Null,
-    /// Of [`ColumnType::Integer`].
     Integer(i64),
-    /// Of [`ColumnType::Real`].
     Real(f64),
-    /// Of [`ColumnType::Text`].
     Text(String),
 }
 
 impl Cell {
-    /// Its text, if it is one.
     pub fn text(&self) -> Option<&str> {
         if let Self::Text(text) = self { Some(text) } else { None }
     }
 
-    /// Its number, if it is a whole one.
     pub fn integer(&self) -> Option<i64> {
         if let Self::Integer(number) = self { Some(*number) } else { None }
     }

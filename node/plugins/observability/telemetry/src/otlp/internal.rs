@@ -19,14 +19,11 @@ const LOCAL: u32 = 0x100;
 /// A line of a log.
 #[derive(Clone, Debug, Default)]
 pub struct LogLine {
-    /// When it was written.
     pub time: Time,
-    /// Its severity.
     pub level: Level,
     pub message: String,
-    /// The id of its trace. Zero is none.
+    /// The trace id, or zero.
     pub trace: u128,
-    /// Its other fields.
     pub fields: Vec<(&'static str, Attribute)>,
 }
 

@@ -97,11 +97,10 @@ pub struct MetricId {
 /// Lower bound, upper bound, and the number of observations between them. Both bounds of an open bucket are equal.
 pub type Bucket = [f64; 3];
 
-/// A data point.
 #[derive(Clone, Debug, Default, Deserialize, Serialize)]
 pub struct Point {
     pub metric: MetricId,
-    /// Hash of its resource.
+    /// Hash of the point's resource.
     pub source: u64,
     /// Hash of its resource, scope and attributes as they were sent.
     pub stream: u64,
@@ -109,11 +108,10 @@ pub struct Point {
     pub labels: BTreeMap<String, String>,
     /// Whether its numbers are changes since the point before it.
     pub is_delta: bool,
-    /// Since when it counts.
+    /// Start of the interval that the point covers.
     pub start: Time,
-    /// When it was measured.
     pub time: Time,
-    /// Its value, or the number of observations of a histogram.
+    /// The value, or the number of observations of a histogram.
     pub value: f64,
     /// The sum of the observations.
     pub sum: f64,
@@ -126,7 +124,7 @@ pub struct Point {
 pub struct AcceptedPoints {
     /// In the order of the batch.
     pub points: Vec<Point>,
-    /// How many were rejected, for [`AcceptedPoints::WHY_REJECTED`].
+    /// Number of points rejected for [`AcceptedPoints::WHY_REJECTED`].
     pub rejected: u64,
 }
 
@@ -142,7 +140,6 @@ pub fn is_received(name: &str) -> bool {
 }
 
 impl AcceptedPoints {
-    /// Why points are rejected.
     pub const WHY_REJECTED: &str = "A data point needs a finite value, a time within an hour of now, a name of at \
         most 100 bytes, at most 32 labels of 1 KiB in all, and at most 160 buckets. A batch has at most 20,000.";
 

@@ -124,7 +124,7 @@ pub struct ResourceGroup {
 }
 
 impl Batch {
-    /// Its records.
+    /// The records, grouped by resource.
     pub fn groups(self) -> Vec<ResourceGroup> {
         let spans = |it: ResourceSpans| {
             let scopes = it.scope_spans.into_iter();
@@ -164,7 +164,7 @@ fn group(resource: Option<Resource>, records: impl Iterator<Item = Record>) -> R
     ResourceGroup { resource, records: records.map(named).collect() }
 }
 
-/// Gives records the name of their library or logger.
+/// Adds the name of their library or logger to records.
 fn scoped(
     scope: Option<InstrumentationScope>,
     records: impl Iterator<Item = Record>,
@@ -286,16 +286,13 @@ const DEPTH_MAX: usize = 100;
 /// A kind of telemetry.
 #[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq, Serialize)]
 pub enum Signal {
-    /// Spans.
     Traces,
-    /// Log lines.
     Logs,
 }
 
-/// How a batch is written.
+/// Wire format of a batch.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Encoding {
-    /// Binary Protobuf.
     Protobuf,
     /// The JSON of OTLP, with hexadecimal ids.
     Json,
@@ -314,19 +311,17 @@ pub(crate) enum ExportRequest {
 /// Why bytes are no batch.
 #[derive(Debug, thiserror::Error)]
 pub enum DecodeError {
-    /// It has more than `FIELDS_MAX` fields.
+    /// The batch has more than `FIELDS_MAX` fields.
     #[error("it has more than {FIELDS_MAX} fields")]
     TooLarge,
-    /// It is not the expected Protobuf.
     #[error(transparent)]
     Protobuf(#[from] prost::DecodeError),
-    /// It is not the expected JSON.
     #[error(transparent)]
     Json(#[from] serde_json::Error),
 }
 
 impl Signal {
-    /// Its name in the paths of OTLP.
+    /// The name in the paths of OTLP.
     pub fn name(self) -> &'static str {
         match self {
             Self::Traces => "traces",
@@ -340,7 +335,7 @@ impl Signal {
         response(field, encoding, rejected, why)
     }
 
-    /// How many records a receiver has rejected, by its response in Protobuf.
+    /// Number of records that a receiver has rejected, from its Protobuf response.
     pub fn rejected(response: &[u8]) -> u64 {
         let partial = ExportTraceServiceResponse::decode(response).ok();
         partial.and_then(|it| it.partial_success).map_or(0, |it| it.rejected_spans.unsigned_abs())
@@ -357,10 +352,6 @@ impl Batch {
     }
 
     /// Decodes what [`Batch::encode`] has written.
-    ///
-    /// # Errors
-    ///
-    /// The bytes are damaged.
     pub fn decode_stored(signal: Signal, bytes: &[u8]) -> Result<Self, DecodeError> {
         Ok(Self(match signal {
             Signal::Traces => ExportRequest::Traces(Message::decode(bytes)?),
@@ -395,7 +386,7 @@ impl Batch {
         copy
     }
 
-    /// Encodes it as Protobuf.
+    /// Encodes the batch as Protobuf.
     pub fn encode(&self) -> Vec<u8> {
         match &self.0 {
             ExportRequest::Traces(request) => request.encode_to_vec(),

@@ -8,10 +8,10 @@ use serde_json::Value;
 /// The replacement of a secret.
 pub(crate) const REDACTED: &str = "[redacted]";
 
-/// How names end whose values are secrets, up to the end of their line.
+/// Suffixes of names whose values are secret up to the end of their line.
 const HEADERS: &str = "authorization|cookie";
 
-/// How names end whose values are secrets.
+/// Suffixes of names whose values are secret.
 const PASSWORDS: &str = "(?:pass(?:word|wd|phrase)|(?:admin|db|smtp|user)[-_.]?pass|pwd|secret)\
                          (?:[-_]?(?:again|confirm|confirmation|digest|hash|key_base|repeat|[12]))?";
 
@@ -19,7 +19,7 @@ const PASSWORDS: &str = "(?:pass(?:word|wd|phrase)|(?:admin|db|smtp|user)[-_.]?p
 const TOKENS: &str =
     "token|credentials?|signature|sess(?:ion)?[-_]?id|(?:api|access|secret|private)[-_.]?key";
 
-/// How names end whose values are secrets, unless they are counts.
+/// Suffixes of names whose values are secret, unless they are counts.
 const PLURALS: &str = "(?i-u:(?:token|password|secret|(?:api|access|secret|private)[-_.]?key)s)";
 
 /// Whole names that end like those and are no secrets: cursors, terms of parsers and language models, and signatures of
@@ -29,7 +29,8 @@ const PUBLIC_NAMES: &str = "(?:x-(?:amz-|ms-)?)?(?:(?:(?:next|prev|previous|star
     cancellation|client_request|fencing|idempotency|bos|eos|max|pad|stop|unexpected ?|unk|\
     (?:cost|ms|time)_(?:per(?:_input|_output)?|to_first))_(?-i:[Tt]oken)|(?:function|method|type)_signature";
 
-/// How things end that look like mail addresses: units of systemd, and files in stack frames. None is a top-level domain.
+/// Suffixes of texts that only look like mail addresses: units of systemd, and files in stack frames. None is a
+/// top-level domain.
 const EXTENSIONS: &str = "bundle cjs css html js jsbundle json jsx mjs mount php png rb service slice socket svg timer ts tsx vue wasm";
 
 /// Values without quotes that are no secrets: "using password: YES", "bad password: too short".
@@ -122,7 +123,7 @@ pub(crate) fn is_secret(name: &str) -> bool {
     SECRET_NAME.is_match(name) && !PUBLIC_NAME.is_match(name)
 }
 
-/// Whether a name such as `tokens` stands for secrets if its value [has text](has_text).
+/// Whether a name such as `tokens` denotes secrets if its value [has text](has_text).
 pub(crate) fn is_plural(name: &str) -> bool {
     PLURAL_NAME.is_match(name) && is_secret(&name[..name.len() - 1])
 }

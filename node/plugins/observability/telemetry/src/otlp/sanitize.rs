@@ -22,18 +22,17 @@ const RESOURCE_BYTES_MAX: usize = 8 * 1024;
 /// Longest name of a span, event or attribute, in bytes.
 const NAME_BYTES_MAX: usize = 256;
 
-/// How far a client's clock may be ahead.
+/// Tolerated skew of a client's clock into the future.
 pub(crate) const AHEAD_MAX: Duration = Duration::from_hours(1);
 
 /// Ends a text that was cut.
 const CUT: char = '…';
 
-/// A batch after sanitizing.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct SanitizedBatch {
-    /// How many records are left.
+    /// Number of accepted records.
     pub count: u64,
-    /// How many were rejected, for [`SanitizedBatch::WHY_REJECTED`].
+    /// Number of records rejected for [`SanitizedBatch::WHY_REJECTED`].
     pub rejected: u64,
     /// The time of the earliest one that is left.
     pub earliest: Time,
@@ -41,7 +40,6 @@ pub struct SanitizedBatch {
 }
 
 impl SanitizedBatch {
-    /// Why records are rejected.
     pub const WHY_REJECTED: &str = "A span needs a trace id and a span id. No record may be older than the \
                                     retention period, or more than an hour ahead.";
 
@@ -107,7 +105,7 @@ fn scope(scope: &mut Option<InstrumentationScope>, schema_url: &mut String) {
     }
 }
 
-/// Yields its time, if it has its ids.
+/// Returns the span's time; none if it lacks an id.
 fn span(span: &mut Span) -> Option<u64> {
     let mut room = TextBudget(RECORD_BYTES_MAX);
     id(&mut span.parent_span_id, 8);
@@ -131,7 +129,7 @@ fn span(span: &mut Span) -> Option<u64> {
     (id(&mut span.trace_id, 16) && id(&mut span.span_id, 8)).then_some(span.start_time_unix_nano)
 }
 
-/// Yields its time, which it gets if it has none.
+/// Returns the line's time, which is set if it is missing.
 fn log_line(line: &mut LogRecord, now: Time) -> u64 {
     let mut room = TextBudget(RECORD_BYTES_MAX);
     TextBudget(RECORD_BYTES_MAX).nested(&mut line.body);
@@ -155,7 +153,7 @@ fn id(id: &mut Vec<u8>, bytes: usize) -> bool {
     !id.is_empty()
 }
 
-/// How many more bytes of text a record may have.
+/// Bytes of text that a record may still use.
 struct TextBudget(usize);
 
 impl TextBudget {

@@ -18,13 +18,13 @@ const SEGMENT_BYTES_MAX: u64 = 4 << 20;
 /// A segment is also complete after this time, so that it can expire.
 const SEGMENT_AGE_MAX: Duration = Duration::from_hours(1);
 
-/// How long times of arrival are remembered: the longest window of a rule.
+/// Retention of arrival times: the longest window of a rule.
 const ARRIVALS_AGE_MAX: Duration = Duration::from_hours(1);
 
-/// How exact they are.
+/// Resolution of arrival times.
 const ARRIVALS_STEP: Duration = Duration::from_millis(100);
 
-/// How much a store keeps. Beyond either limit its oldest segments are removed.
+/// Limits of a store. Beyond either, its oldest segments are removed.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct TelemetryRetention {
     pub(crate) bytes: u64,
@@ -142,7 +142,7 @@ impl TelemetryStore {
         })
     }
 
-    /// Removes what is beyond the retention, and indexes the oldest complete segment that has no index. Yields whether
+    /// Removes what is beyond the retention, and indexes the oldest complete segment that has no index. Returns whether
     /// there was one. One caller at a time.
     pub(crate) fn maintain(&self, now: Time) -> io::Result<bool> {
         let (expired, unindexed) = self.state.with(|state| {
@@ -172,12 +172,12 @@ impl TelemetryStore {
         Ok(true)
     }
 
-    /// Its segments, the oldest first, and the ordinal after them.
+    /// The segments, oldest first, and the next ordinal.
     pub(super) fn segments(&self) -> (Vec<TelemetrySegment>, u64) {
         self.state.with(|it| (it.segments.iter().cloned().collect(), it.end))
     }
 
-    /// Reads whole blocks from an ordinal on as one batch in Protobuf, until it has `bytes`. Yields it, how many
+    /// Reads whole blocks from an ordinal on as one batch in Protobuf, until it has `bytes`. Returns it, how many
     /// records it has, and the ordinal after it. Expired and damaged blocks are skipped.
     pub(crate) fn read(&self, from: u64, bytes: usize) -> io::Result<(Vec<u8>, u64, u64)> {
         let (segments, end) = self.segments();
@@ -207,7 +207,7 @@ impl TelemetryStoreState {
     }
 
     fn begin_segment(&mut self, folder: &Path, now: Time) -> io::Result<OpenSegment> {
-        // One whose first block was not written has the same name.
+        // A segment whose first block was not written has the same name.
         self.segments.retain(|it| it.first < self.end);
         let segment = TelemetrySegment::new(folder, self.end);
         fs::create_dir_all(folder)?;

@@ -1,10 +1,6 @@
 //! The store of one signal on one node: an append-only log of compressed OTLP batches, cut into segments.
 //!
 //! Records are numbered in the order of their arrival: their ordinal.
-//!
-//! - `log`: appending, sealing and retention
-//! - `segment`: the files of a segment: blocks, and the index
-//! - `scan`: searches
 
 mod log;
 mod scan;

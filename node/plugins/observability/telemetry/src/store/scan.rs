@@ -21,10 +21,10 @@ use crate::recorder::SERVICE;
 /// How long before the window of a rule a line may have been written, and still count. An import of old logs fires nothing.
 const LATENESS_MAX: Duration = Duration::from_hours(1);
 
-/// How the `target` of roost's own lines about alerts begins.
+/// Prefix of the `target` of roost's own lines about alerts.
 const ALERTING_TARGET: &str = "monitoring::";
 
-/// A search that takes longer yields what it has found, as partial.
+/// A search that takes longer returns what it has found, as partial.
 const SCAN_TIME_MAX: Duration = Duration::from_secs(4);
 
 /// Most JSON of the records in a result, in bytes: half of what nodes can send each other.

@@ -41,13 +41,13 @@ pub(super) struct TelemetrySegment {
     pub(super) end: u64,
     pub(super) earliest: Time,
     pub(super) latest: Time,
-    /// Of both files.
+    /// Size of both files.
     pub(super) bytes: u64,
     /// The length of its Bloom filter, in cells of 64 bits. Zero: it has no index.
     pub(super) cells: u64,
 }
 
-/// A batch, compressed.
+/// A compressed batch.
 #[derive(Debug)]
 pub(super) struct SegmentBlock {
     pub(super) first: u64,
@@ -74,7 +74,7 @@ impl SegmentBlock {
         [header.map(u64::to_le_bytes).as_flattened(), &self.body].concat()
     }
 
-    /// Its batch in Protobuf.
+    /// The decompressed batch, in Protobuf.
     pub(super) fn batch(&self) -> io::Result<Vec<u8>> {
         if u64::from(crc32c::crc32c(&self.body)) != self.checksum {
             return Err(io::Error::other("a block has a wrong checksum"));
@@ -89,7 +89,7 @@ pub(super) fn groups(signal: Signal, batch: &[u8]) -> io::Result<Vec<ResourceGro
 }
 
 impl TelemetrySegment {
-    /// One without blocks.
+    /// An empty segment.
     pub(super) fn new(folder: &Path, first: u64) -> Self {
         let path = folder.join(format!("{first:020}.otlp"));
         let (earliest, latest) = (Time(u64::MAX), Time(0));
@@ -135,7 +135,7 @@ impl TelemetrySegment {
         Ok(blocks)
     }
 
-    /// Writes its index, and yields it with that. Damaged blocks are left out: searches report them.
+    /// Writes the segment's index, and returns the indexed segment. Damaged blocks are left out: searches report them.
     pub(super) fn index(self, signal: Signal) -> io::Result<Self> {
         let (mut hashes, mut operations) = (Vec::new(), Operations::new());
         let mut add = |word: &str| hashes.push(xxh3_64(word.as_bytes()));
@@ -193,7 +193,6 @@ impl TelemetrySegment {
         Ok(serde_json::from_slice(&json)?)
     }
 
-    /// Removes its files.
     pub(super) fn remove(&self) -> io::Result<()> {
         or_gone(fs::remove_file(self.index_path())).and(or_gone(fs::remove_file(&self.path)))
     }

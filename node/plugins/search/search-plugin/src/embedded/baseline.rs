@@ -16,11 +16,6 @@ use crate::embedded::schema::IndexFields;
 pub struct Baseline(Searcher, IndexFields);
 
 impl Baseline {
-    /// Opens the index in a folder.
-    ///
-    /// # Errors
-    ///
-    /// There is none.
     pub fn open(folder: &Path) -> io::Result<Self> {
         let reader = Index::open_in_dir(folder)
             .and_then(|it| it.reader_builder().reload_policy(ReloadPolicy::Manual).try_into());
@@ -28,10 +23,6 @@ impl Baseline {
     }
 
     /// Finds the best ten by BM25 that have all words, and counts all.
-    ///
-    /// # Errors
-    ///
-    /// The index is damaged.
     pub fn count(&self, text: &str) -> io::Result<usize> {
         let any = |all: &[Matcher]| {
             BooleanQuery::union(all.iter().map(|it| matcher(it, self.1.public)).collect())

@@ -64,7 +64,7 @@ struct TantivyIndexInner {
     reader: Shared<Option<IndexReader>>,
     writer: Shared<Option<(IndexWriter, Checkpoints)>>,
     verified_at: Shared<Instant>,
-    /// One for each core.
+    /// One permit for each core.
     queries: Arc<Semaphore>,
     searching: Offload,
     /// One thread writes and one verifies. Those that tantivy starts inherit their priority.
@@ -121,7 +121,7 @@ impl SearchEngineIndex for EmbeddedIndex {
         if self.0.verified_at.with(|it| it.elapsed() >= VERIFY_PERIOD) {
             self.0.verified_at.with(|it| *it = Instant::now());
             let inner = Arc::clone(&self.0);
-            // Indexing goes on meanwhile, and may remove a file: only a wrong checksum counts.
+            // Indexing continues meanwhile, and may remove a file: only a wrong checksum counts.
             self.0.indexing.start(move || {
                 if searcher.index().validate_checksum().is_ok_and(|it| !it.is_empty()) {
                     inner.reader.with(|it| *it = None);
@@ -173,7 +173,7 @@ impl TantivyIndexInner {
         policy.set_level_log_size(2.0);
         policy.set_del_docs_ratio_before_merge(DELETED_SHARE_MAX);
         writer.set_merge_policy(Box::new(policy));
-        // Files of a commit that has failed would stand in the way of the next.
+        // Leftover files of a failed commit would block the next one.
         writer.garbage_collect_files().wait()?;
         let reader = index.reader_builder().reload_policy(ReloadPolicy::Manual).try_into()?;
         self.writer.with(|it| *it = Some((writer, checkpoints.clone())));
