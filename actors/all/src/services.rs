@@ -4,7 +4,6 @@ use entity::Service;
 #[cfg(feature = "simulated")]
 use workload::Load;
 
-/// Every service.
 pub fn services() -> Vec<Service> {
     vec![
         crate::accounts::service(),
@@ -50,7 +49,6 @@ pub fn services() -> Vec<Service> {
     ]
 }
 
-/// The workload of every service.
 #[cfg(feature = "simulated")]
 pub fn workloads() -> Vec<Load> {
     vec![

@@ -11,13 +11,11 @@ use entity::builtin::prelude::*;
 
 use crate::exports::export::{Export, ExportAnyAccount};
 
-/// What other services and plugins may use.
 pub mod api {
     pub use super::export::*;
     pub use super::section::*;
 }
 
-/// Routes of exports.
 pub fn service() -> Service {
     let any =
         Route::operation::<ExportAnyAccount>(Method::Get, "/v2/operator/accounts/{handle}/export");

@@ -226,7 +226,7 @@ pub enum Section {
     Reports,
 }
 
-/// Some items of a section, with the cursor at which it goes on.
+/// A page of one section, with the section's cursor.
 type SectionPage = Page<ExportItem, Id>;
 
 impl Section {
@@ -257,7 +257,6 @@ impl Section {
         Self::Reports,
     ];
 
-    /// Its name in cursors.
     pub(super) fn name(self) -> &'static str {
         match self {
             Self::Profile => "profile",
@@ -286,7 +285,7 @@ impl Section {
         }
     }
 
-    /// The section behind this one.
+    /// The next section in export order.
     pub(super) fn next(self) -> Option<Self> {
         Self::ALL.into_iter().skip_while(|it| *it != self).nth(1)
     }

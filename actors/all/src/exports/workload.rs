@@ -19,7 +19,6 @@ const USERS_FROM: u128 = 12_000_000;
 /// Most pages of one export. More is a loop.
 const PAGES_MAX: usize = 1_000;
 
-/// The workload of exports.
 pub fn workload(chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
     Box::new(Collecting {
         clients: chance.within(1..=6).try_into().expect("a few"),
@@ -42,7 +41,7 @@ struct Collecting {
     clients: usize,
     users: u64,
     pending: PendingOperations<(UserId, Thing)>,
-    /// What became of everything that was made. Each is made once.
+    /// The outcome of each creation. Each item is created once.
     made: BTreeMap<(UserId, Thing), Fate>,
 }
 

@@ -12,12 +12,10 @@ use crate::lists::owner::{
     RemoveMember, RenameList, ShowLists, blocked,
 };
 
-/// What other services and plugins may use.
 pub mod api {
     pub use super::owner::*;
 }
 
-/// Entities, subscriptions, routes of lists.
 pub fn service() -> Service {
     const LIST: &str = "/v2/me/lists/{list}";
     const MEMBER: &str = "/v2/me/lists/{list}/members/{user}";

@@ -34,7 +34,6 @@ pub const MEMBERS_MAX: u32 = 500;
 /// Longest name of a list, in characters.
 pub const NAME_CHARS_MAX: usize = 100;
 
-/// A list that was created.
 #[data]
 pub struct CreatedList {
     pub list: ListId,
@@ -69,7 +68,6 @@ pub struct Member {
     pub since: Time,
 }
 
-/// The members of a list.
 #[data]
 pub struct MemberIds {
     /// In the order of their ids, at most [`MEMBERS_MAX`].
@@ -124,7 +122,7 @@ impl ListOwner {
     fn create_list(
         &mut self,
         cx: &mut Context,
-        /// What it is called, at most 100 characters. Two lists may have one name.
+        /// At most 100 characters. Names need not be unique.
         #[schemars(length(min = 1, max = NAME_CHARS_MAX))]
         name: String,
     ) -> Result<CreatedList, SaveListError> {

@@ -23,7 +23,6 @@ const USERS_FROM: u128 = 11_000_000;
 /// Most lists that are asked for: fewer than one user may have.
 const LISTS_ASKED: u32 = 40;
 
-/// The workload of lists.
 pub fn workload(chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
     Box::new(Listing {
         clients: chance.within(1..=6).try_into().expect("a few"),
@@ -54,7 +53,7 @@ struct Listing {
     pending: PendingOperations<Doing>,
     /// Lists that were created, and that no client has asked to delete.
     lists: BTreeMap<ListId, ListOwnerId>,
-    /// What is known of each user who was ever to be on a list.
+    /// The expected state of each membership that a client has tried to change.
     members: BTreeMap<(ListId, UserId), Membership>,
 }
 

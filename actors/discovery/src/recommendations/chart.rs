@@ -34,7 +34,7 @@ impl Chart {
         }
     }
 
-    /// Tells a chart the heat of a post. The chart keeps the hottest, of all and of each author; one of new posts keeps the latest.
+    /// Updates the heat of a post. The chart keeps the hottest, overall and per author; a chart of new posts keeps the latest.
     #[command(1)]
     fn enter_chart(
         &mut self,
@@ -65,7 +65,6 @@ impl Chart {
         &mut self,
         cx: &mut Context,
         post: PostId,
-        /// Its heat from now on.
         heat: Heat,
     ) {
         if let Some(kept) = cx.get::<Hottest>(&post) {
@@ -97,8 +96,6 @@ impl Chart {
         list(cx)
     }
 }
-
-// Bounded table of the hottest posts, for charts and co-visits.
 
 tables! {
     /// The posts that are kept.
@@ -151,7 +148,6 @@ impl Top {
     }
 }
 
-/// All posts of the table.
 pub(super) fn list<E: Entity>(cx: &Context<'_, E>) -> HotPosts {
     HotPosts { posts: cx.scan_all::<Hottest>(CHART_MAX).into_iter().map(|it| it.1).collect() }
 }

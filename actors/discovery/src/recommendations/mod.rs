@@ -28,7 +28,6 @@ use crate::recommendations::viewer::{
     SuspendViews, Undismiss, Viewer,
 };
 
-/// What other services and plugins may use.
 pub mod api {
     pub use super::chart::*;
     pub use super::recommend::*;
@@ -37,7 +36,6 @@ pub mod api {
     pub use super::viewer::*;
 }
 
-/// Entities, event, subscriptions and routes of recommendations.
 pub fn service() -> Service {
     let dismissed = "/v2/me/recommendations/dismissed/{item}";
     let discoverability = "/v2/me/discoverability";

@@ -109,8 +109,6 @@ async fn recommend(request: &Recommend, cx: &RequestContext) -> Result<Recommend
     Ok(Recommendations { items })
 }
 
-// The reader of recommendations, and the scores of candidates.
-
 /// Most candidates that are checked against the access rules for one answer.
 const CHECKED_MAX: usize = 250;
 
@@ -206,7 +204,7 @@ fn summed<T: Copy + Ord>(
     sums
 }
 
-// Posts and videos to see: candidates from charts, trends, co-visits and likes, ranked with taste, freshness and variety.
+// Posts and videos: candidates come from charts, trends, co-visits and likes, and are ranked by taste, freshness and variety.
 
 /// Score of the first post of the trends. That of a chart has 1.
 const TRENDING_SCORE: f64 = 0.5;
@@ -298,7 +296,6 @@ async fn posts(
     Ok(items)
 }
 
-/// Reads a chart.
 async fn most_viewed(chart: ChartId, cx: &RequestContext) -> Result<Heats, Problem> {
     let posts = cx.ask_many_recent([(chart, ListChart {})]).await?.remove(0)?.posts;
     Ok(posts.into_iter().map(|it| (it.of, it.heat)).collect())

@@ -66,7 +66,7 @@ pub const CHART_MAX: usize = 200;
 /// Most posts of one author on a chart.
 pub const CHART_AUTHOR_MAX: usize = 20;
 
-/// Fewest viewers of a post whose co-visits and audience are used. With fewer, they would tell what one person has read next.
+/// Fewest viewers of a post whose co-visits and audience are used. Fewer would reveal what one person has read next.
 pub const COVISIT_VIEWERS_MIN: u32 = 5;
 
 /// How long a post keeps its counts after the last one. A view has lost all but 1/32,768 of its weight by then.
@@ -132,7 +132,7 @@ pub struct Discoverability {
     pub is_discoverable: bool,
 }
 
-/// A viewer at a moment.
+/// A viewer's history, with the entity's current time.
 #[data]
 pub struct ViewerState {
     pub history: ViewHistory,
@@ -170,14 +170,12 @@ pub struct LeaveChart {
     pub post: Option<PostId>,
 }
 
-/// Posts with their heat.
 #[data]
 pub struct HotPosts {
     /// In the order of their ids, or the latest first if they are new posts; at most [`CHART_MAX`].
     pub posts: Vec<HotPost>,
 }
 
-/// A post with its heat.
 #[data]
 #[derive(Copy)]
 pub struct HotPost {
@@ -221,7 +219,7 @@ const HALF_LIFE: Duration = Duration::from_hours(48);
 pub struct Heat(pub Time);
 
 impl Heat {
-    /// The views of both.
+    /// The combined heat of both.
     #[must_use]
     pub fn plus(self, other: Self) -> Self {
         let (low, Self(high)) = (self.min(other), self.max(other));

@@ -9,7 +9,7 @@ use crate::recommendations::types::{
     COUNTS_TTL, COVISIT_VIEWERS_MIN, COVISITS_MAX, ChartId, Heat, HotPost, HotPosts, ViewedPostId,
 };
 
-/// Growth of the heat at which the charts are told again: a million views are some two hundred messages.
+/// Growth of the heat at which it is reported to the charts again: a million views are some two hundred messages.
 const REPORTED_GROWTH: f64 = 1.0625;
 
 /// The counts of a post. They name no viewer.
@@ -152,7 +152,7 @@ impl ViewedPost {
     }
 }
 
-// Audience of a post: hashed counts of what its viewers had seen before. It tells how well the post fits a reader.
+// Audience of a post: hashed counts of what its viewers had seen before. It estimates how well the post fits a reader.
 
 /// Buckets into which posts are hashed. Four times as many gave no better recall.
 const BUCKET_COUNT: u16 = 1_024;
@@ -228,7 +228,6 @@ impl Taste {
 }
 
 impl Audience {
-    /// Adds a viewer.
     pub fn add(&mut self, taste: &Taste) {
         for &bucket in &taste.buckets {
             let weight = (UNIT * UNIT / taste.count()).isqrt();

@@ -21,7 +21,6 @@ use crate::recommendations::viewed_post::{
     CountCovisit, CountTaste, CountViewer, MarkViewer, Taste,
 };
 
-/// A user as a viewer.
 #[data]
 #[derive(Default)]
 pub struct Viewer {
@@ -196,7 +195,7 @@ impl Viewer {
         }
     }
 
-    /// Goes on with the views of videos, for which [`SuspendViews`] has no messages left. Viewers send this to themselves.
+    /// Continues [`SuspendViews`] for video views, which exceed its message limit. Viewers send this to themselves.
     #[command(8)]
     #[data(release = 5)]
     fn suspend_video_views(&mut self, cx: &mut Context, is_suspended: bool) {

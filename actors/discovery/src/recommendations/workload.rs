@@ -19,11 +19,10 @@ use crate::recommendations::viewer::{NoteViews, ReadViewer};
 /// The first user of this workload, and the first post.
 const IDS_FROM: u128 = 63_000_000;
 
-/// The workload of recommendations.
 pub fn workload(chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
     Box::new(Viewing {
         clients: chance.within(1..=6).try_into().expect("a few"),
-        // So few that the chart hears of every viewer.
+        // Few enough that every viewer is reported to the chart.
         users: chance.within(1..=10),
         posts: chance.within(1..=40),
         pending: PendingOperations::default(),

@@ -58,8 +58,6 @@ pub struct Leader {
     pub posts: u32,
 }
 
-// Subjects of trends: hashtags and posts.
-
 /// A hashtag or a post.
 #[data(json)]
 #[derive(Ord, PartialOrd)]
@@ -143,8 +141,6 @@ impl FromStr for Subject {
     }
 }
 
-// Scores: votes that lose weight as they age.
-
 /// Weight of a new vote. Leaves room for votes that have lost most of theirs.
 pub const VOTE_POINTS: u32 = 100;
 
@@ -169,7 +165,6 @@ pub struct Score {
 }
 
 impl Score {
-    /// Adds a vote.
     pub fn add_vote(&mut self, now: Time) {
         *self = Self { points: self.points(now).saturating_add(VOTE_POINTS), hour: hour(now) };
     }
@@ -179,7 +174,7 @@ impl Score {
         *self = Self { points: self.points(now).saturating_sub(VOTE_POINTS), hour: hour(now) };
     }
 
-    /// The weight that is left.
+    /// The points after decay until `now`.
     pub fn points(self, now: Time) -> u32 {
         aged(self.points, hour(now).saturating_sub(self.hour))
     }
@@ -219,7 +214,7 @@ tables! {
 
 #[actor("trends.board", key = BoardId, tables(Leaders))]
 impl Board {
-    /// Tells a board how a hashtag or post stands. A board that is full keeps those with the highest scores.
+    /// Updates the standing of a hashtag or post. A full board keeps the highest scores.
     #[command(1)]
     fn rank(&mut self, cx: &mut Context, subject: Subject, standing: Standing) {
         if cx.get::<Leaders>(&subject).is_none() {
@@ -241,7 +236,7 @@ impl Board {
         }
     }
 
-    /// Asks what trends.
+    /// Lists the trending subjects with their current scores.
     #[query(1)]
     fn list_leaders(&self, cx: &Context) -> LeaderList {
         let now = cx.now();

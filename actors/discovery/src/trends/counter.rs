@@ -34,12 +34,11 @@ tables! {
 
 #[actor("trends.counter", key = Subject, tables(Voters))]
 impl Counter {
-    /// Tells that a public post has the hashtag. Its author votes for the tag, unless they did so today or yesterday.
+    /// Counts a public post with the hashtag. Its author votes for the tag, unless they did so today or yesterday.
     #[command(1)]
     fn use_tag(
         &mut self,
         cx: &mut Context,
-        /// The author.
         user: UserId,
     ) {
         let today = day(cx.now());
@@ -59,21 +58,21 @@ impl Counter {
         self.changed(cx);
     }
 
-    /// Tells that a user likes or shares the post: one vote for it.
+    /// Counts a like or a share of the post as one vote.
     #[command(2)]
     fn add_vote(&mut self, cx: &mut Context) {
         self.score.add_vote(cx.now());
         self.changed(cx);
     }
 
-    /// Tells that a user has taken a like or a share back: one vote less.
+    /// Removes the vote of a like or share that was undone.
     #[command(3, frees_space)]
     fn remove_vote(&mut self, cx: &mut Context) {
         self.score.remove_vote(cx.now());
         self.changed(cx);
     }
 
-    /// Tells the board how the counter stands. Counters send this to themselves, at most once per [`REPORT_INTERVAL`].
+    /// Reports the standing to the board. Counters send this to themselves, at most once per [`REPORT_INTERVAL`].
     #[command(5)]
     fn tell_standing(&mut self, cx: &mut Context) {
         self.is_telling = false;
@@ -109,7 +108,7 @@ impl Counter {
         Standing { score: self.score, posts: self.posts_today + self.posts_yesterday }
     }
 
-    /// Has the board told how it stands: now, or once [`REPORT_INTERVAL`] has passed since the last time.
+    /// Reports the standing to the board: now, or once [`REPORT_INTERVAL`] has passed since the last report.
     fn changed(&mut self, cx: &mut Context<'_, Self>) {
         let is_news = self.is_ranked || self.is_trending(cx.now());
         if self.is_telling || !is_news {

@@ -1,7 +1,7 @@
 //! Trends: the hashtags and posts that many accounts use lately.
 //!
-//! Every hashtag and post has a counter, which events of posts and reactions tell who uses it. Votes lose weight as they
-//! age. Counters tell one of two boards how they stand, and operations read the boards.
+//! Every hashtag and post has a counter, which events of posts and reactions update. Votes lose weight as they age. Counters
+//! report their standing to one of two boards, and operations read the boards.
 
 mod board;
 mod counter;
@@ -19,14 +19,12 @@ use crate::trends::board::{Board, Subject};
 use crate::trends::counter::{AddVote, Counter, RemoveVote, UseTag, Withdraw};
 use crate::trends::trending::{TrendingPosts, TrendingTags};
 
-/// What other services and plugins may use.
 pub mod api {
     pub use super::board::*;
     pub use super::counter::*;
     pub use super::trending::*;
 }
 
-/// Entities, subscriptions, routes of trends.
 pub fn service() -> Service {
     Service::new("trends")
         .entity::<Counter>()
@@ -41,13 +39,13 @@ pub fn service() -> Service {
         .route(Route::operation::<TrendingPosts>(Method::Get, "/v2/trends/posts"))
 }
 
-/// The hashtags of a post.
+/// Counts a use of each hashtag of a new post.
 fn published(event: &PostPublished) -> Commands<UseTag> {
     let used = |tag| (Subject::Tag(tag), UseTag { user: event.author });
     tags(&event.body).into_iter().map(used).collect()
 }
 
-/// Tells the counter of a post what another account has done. Authors have no vote for their own.
+/// Sends a vote to the counter of a post. Authors have no vote for their own posts.
 fn others<C>(actor: UserId, author: UserId, post: PostId, vote: C) -> Vec<(Subject, C)> {
     if actor == author { Vec::new() } else { vec![(subject(author, post), vote)] }
 }

@@ -22,7 +22,6 @@ const VOTES_MIN: u32 = 2;
 /// Leaders that are checked at once to fill up a page. A whole board stays within the steps of one request.
 const BATCH_LEADERS: usize = 40;
 
-/// Items with their scores.
 type Scored<T> = Vec<(u32, T)>;
 
 /// Hashtags that trend.

@@ -16,7 +16,6 @@ use crate::trends::counter::{ReadStanding, UseTag};
 /// The first user of this workload.
 const USERS_FROM: u128 = 11_000_000;
 
-/// The workload of trends.
 pub fn workload(chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
     Box::new(Tagging {
         clients: chance.within(1..=8).try_into().expect("a few"),
@@ -30,7 +29,7 @@ pub fn workload(chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
 /// How often an account has used a tag.
 #[derive(Clone, Copy, Debug, Default)]
 struct Uses {
-    /// For sure.
+    /// Acknowledged uses.
     done: u32,
     /// Those with an unknown outcome included.
     tried: u32,

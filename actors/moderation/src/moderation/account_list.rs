@@ -6,7 +6,6 @@ use entity::builtin::prelude::*;
 
 use crate::moderation::types::AccountListId;
 
-/// An account in the list.
 #[data]
 pub struct ListedAccount {
     pub user: UserId,

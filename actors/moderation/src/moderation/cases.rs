@@ -314,7 +314,6 @@ pub(super) const ANSWERED_MAX: usize = 15;
 /// Most copies that one command erases.
 const ERASED_MAX: usize = 20;
 
-/// The evidence of a case.
 #[data]
 pub struct EvidenceList {
     /// Oldest first, at most 15. Successive equal copies are one item.
@@ -384,8 +383,6 @@ fn notice(case: Id) -> Notice {
     let (group, link) = ("queue".to_owned(), Some("/moderation".to_owned()));
     Notice { group, link, ..Notice::new("report", case.to_string()) }
 }
-
-// The reports that one user has made, for the export of the account.
 
 /// Most cases of each state that one query reads. Reports have no index by reporter.
 const SCANNED_MAX: usize = 200;

@@ -20,7 +20,7 @@ impl MigrationId {
 pub enum ScanProgress {
     /// All slots before this one are migrated.
     NextSlot(u16),
-    /// All its slots are.
+    /// All slots of the shard are migrated.
     Done,
 }
 

@@ -51,7 +51,6 @@ pub mod api {
     pub use super::types::*;
 }
 
-/// Entities, subscriptions and routes of moderation.
 pub fn service() -> Service {
     let (role, invitations) = ("/v2/operator/moderators/{handle}", "/v2/moderation/invitations");
     let mut create_account = Route::operation::<Register>(Method::Post, "/v2/operator/accounts");

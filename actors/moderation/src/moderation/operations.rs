@@ -154,8 +154,6 @@ async fn await_effect<F: Future<Output = Result<bool, Problem>>>(
     Ok(done.ok_or(ActionError::Unfinished)?)
 }
 
-// Operations that list the queue, the accounts and the log for moderators.
-
 /// Some cases.
 #[json]
 pub struct CaseList {
@@ -306,8 +304,6 @@ async fn list_moderation_log(
     Ok(ModerationLogPage { items: entries, accounts, next })
 }
 
-// Operations that show moderators the profile and the public posts of an account, also while it is suspended.
-
 /// An account with its profile.
 #[json]
 pub struct ReviewedAccount {
@@ -373,8 +369,6 @@ async fn review_posts(
     }
     Ok(ReviewedPostPage { items, next: page.next })
 }
-
-// Operations that grant, revoke and read the role of a moderator.
 
 /// The role of the caller.
 #[json]
@@ -479,7 +473,7 @@ async fn erase_account(
     Err(FindOwnerError::Unknown.into())
 }
 
-/// Returns whether there was any.
+/// Returns whether the owner had any evidence.
 async fn erase_evidence(owner: UserId, cx: &RequestContext) -> Result<bool, Problem> {
     cx.call(&ModerationId::ONLY, &EraseEvidence { owner, is_last: false }).await
 }

@@ -26,13 +26,11 @@ const USERS_FROM: u128 = 52_000_000;
 /// Few accounts, so that actions meet.
 const USERS: u128 = 4;
 
-/// Uses of the invitation.
 const USES: u32 = 3;
 
 /// Most actions of a run. The log fits into one page.
 const ACTIONS_MAX: usize = 80;
 
-/// The workload of moderation.
 pub fn workload(chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
     let clients = chance.within(2..=5).try_into().expect("a few");
     Box::new(Moderating { clients, ..Moderating::default() })
@@ -44,7 +42,7 @@ struct Moderating {
     pending: PendingOperations<Step>,
     /// Accounts that are known to be open.
     open: BTreeSet<UserId>,
-    /// What became of each suspension and unsuspension, by its note.
+    /// The outcome of each suspension and unsuspension, by its note.
     actions: BTreeMap<String, Fate>,
     /// Actions of all kinds that were begun.
     begun: usize,

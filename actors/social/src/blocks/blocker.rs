@@ -74,7 +74,7 @@ pub const BARRED_MAX: u32 = 10_000;
 /// Most users in one [`FindHidden`].
 pub const FOUND_MAX: usize = ASKED_MAX;
 
-/// Most blocks of each kind removed by one command: each is told to several entities.
+/// Most blocks of each kind removed by one command: each removal sends several messages.
 const PAGE: usize = 50;
 
 /// Users whom a user is not to see.
@@ -223,13 +223,13 @@ impl Blocker {
         changing(user, cx, |cx| cx.remove::<Muted>(&user));
     }
 
-    /// Tells a user that another one blocks them. A repeat changes nothing.
+    /// Records that another user blocks this one. A repeat changes nothing.
     #[command(5)]
     fn note_blocked(&mut self, cx: &mut Context, by: UserId) {
         changing(by, cx, |cx| cx.put::<BlockedBy>(&by, &()));
     }
 
-    /// Tells a user that another one blocks them no more. A repeat changes nothing.
+    /// Records that another user no longer blocks this one. A repeat changes nothing.
     #[command(6, frees_space)]
     fn note_unblocked(&mut self, cx: &mut Context, by: UserId) {
         changing(by, cx, |cx| cx.remove::<BlockedBy>(&by));
@@ -241,7 +241,6 @@ impl Blocker {
     fn require_unblocked(
         &mut self,
         cx: &mut Context,
-        /// The other user.
         user: UserId,
     ) -> Result<(), BlockedError> {
         let is_barred = hidden_user(user, cx).is_some_and(|it| it.is_blocked || it.is_blocking);
@@ -253,7 +252,7 @@ impl Blocker {
     fn find_hidden(
         &self,
         cx: &Context,
-        /// Whom, at most [`FOUND_MAX`].
+        /// At most [`FOUND_MAX`].
         users: Vec<UserId>,
     ) -> HiddenUsers {
         let users = users.into_iter().take(FOUND_MAX);
@@ -304,7 +303,7 @@ impl Blocker {
     fn unblock_all(
         &mut self,
         cx: &mut Context,
-        /// Whether it is the last time: the first time it comes again later, for requests that were still under way.
+        /// Whether this is the final pass, which catches requests that were under way during the first.
         is_last: bool,
     ) {
         let closed = cx.key().0;
@@ -408,7 +407,7 @@ fn listed(page: &BarredPage) -> (Vec<ListedUser>, Option<UserId>) {
     (users.collect(), page.next)
 }
 
-/// Which of some users the caller is not to see: one question, and none for a caller without an account.
+/// The subset of `users` that is hidden from the caller. Takes one step, or none for a caller without an account.
 pub async fn hidden(
     users: &BTreeSet<UserId>,
     cx: &RequestContext,

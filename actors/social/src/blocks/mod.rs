@@ -15,12 +15,10 @@ use crate::blocks::blocker::{
     UserHidden, UserShown, UserUnblocked,
 };
 
-/// The interface for other services and plugins.
 pub mod api {
     pub use super::blocker::*;
 }
 
-/// Entities, events, routes of blocks.
 pub fn service() -> Service {
     Service::new("blocks")
         .entity::<Blocker>()

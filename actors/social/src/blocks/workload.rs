@@ -16,7 +16,6 @@ use crate::follows::api::{AcceptRequest, FindRelation, Follow, FollowerId, Reque
 /// The first user of this workload.
 const USERS_FROM: u128 = 9_000_000;
 
-/// The workload of blocks.
 pub fn workload(chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
     Box::new(Blocking {
         clients: chance.within(1..=6).try_into().expect("a few"),

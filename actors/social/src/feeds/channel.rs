@@ -75,7 +75,6 @@ fn posts<'a>(items: impl Iterator<Item = &'a FeedItem>) -> Vec<PostRef> {
     posts.collect()
 }
 
-/// Shows items of any feed.
 async fn show(items: &[FeedItem], cx: &RequestContext) -> Result<Vec<FeedEvent>, Problem> {
     let (mut candidates, mut known) = (Vec::new(), Vec::new());
     let hidden = hidden(&posts(items.iter()).iter().map(|it| it.author).collect(), cx).await?;

@@ -18,10 +18,9 @@ entity::key! { FanOutId(UserId) }
 /// Most pushes that one author's fan-out has before it. Even for ten million followers, a day's work.
 pub const TASKS_MAX: u64 = 10_000;
 
-/// How long a fan-out waits before it asks again for followers that it was refused.
+/// The delay before a fan-out retries a refused listing of followers.
 pub const LISTING_RETRY: Duration = Duration::from_secs(1);
 
-/// How many pushes wait.
 #[data]
 pub struct BacklogSize {
     /// At most [`TASKS_MAX`].
@@ -40,18 +39,17 @@ refusals! {
     }
 }
 
-/// A queue of pushes, worked off one page of followers at a time.
+/// A queue of pushes, processed one page of followers at a time.
 ///
-/// The position in the followers is their order of ids, not their number: users who follow or unfollow
-/// meanwhile do not make others be told twice or not at all.
+/// The cursor is a follower's id, not an index, so concurrent follows and unfollows cause no duplicate or missed delivery.
 #[data]
 #[derive(Default)]
 pub struct FanOut {
     /// How many tasks were ever added. They are numbered from 1.
     added: u64,
-    /// How many of them are done. The next one, if there is one, is in hand.
+    /// The number of finished tasks. The next one, if any, is the current task.
     done: u64,
-    /// The follower that was told last for the task in hand; none before the first one.
+    /// The last follower that the current task has reached; none before the first page.
     told: Option<UserId>,
 }
 
@@ -66,13 +64,13 @@ tables! {
 #[data]
 #[derive(Copy)]
 pub enum Task {
-    /// That there is a post.
+    /// Delivers a new post or share.
     Deliver { post: PostId },
-    /// That there are posts to pull.
+    /// Announces that the author has posts to pull.
     AnnouncePulled,
-    /// That a post is deleted.
+    /// Withdraws a deleted post.
     Withdraw { post: PostId },
-    /// That a post was edited. Since release 5.
+    /// Delivers an edit. Since release 5.
     Edit { post: PostId },
 }
 
@@ -89,7 +87,6 @@ impl FanOut {
     fn spread_share(
         &mut self,
         cx: &mut Context,
-        /// The id of the share.
         post: PostId,
         of: UserId,
     ) -> Result<(), SpreadError> {
@@ -98,21 +95,20 @@ impl FanOut {
         Ok(())
     }
 
-    /// Tells the feeds of all followers that a post is deleted, page by page, after what came before it.
+    /// Queues the withdrawal of a deleted post from the feeds of all followers.
     #[command(6)]
     fn spread_withdrawn(&mut self, cx: &mut Context, post: PostId) -> Result<(), SpreadError> {
         self.add(Task::Withdraw { post }, cx)
     }
 
-    /// Tells the feeds of all followers that a post was edited, page by page, after what came before it.
+    /// Queues the delivery of an edit to the feeds of all followers.
     #[command(8)]
     #[data(release = 5)]
     fn spread_edit(&mut self, cx: &mut Context, post: PostId) -> Result<(), SpreadError> {
         self.add(Task::Edit { post }, cx)
     }
 
-    /// Tells the feeds of all followers that the author has posts to pull, page by page, after what came
-    /// before it.
+    /// Queues a notice to the feeds of all followers that the author has posts to pull.
     #[command(2)]
     fn announce_pulled(&mut self, cx: &mut Context) -> Result<(), SpreadError> {
         self.add(Task::AnnouncePulled, cx)
@@ -123,12 +119,12 @@ impl FanOut {
     fn followers_page(
         &mut self,
         cx: &mut Context,
-        /// Behind whom the page begins.
+        /// The cursor with which this page was requested.
         after: Option<UserId>,
         /// In the order of their ids, at most
         /// [`FOLLOWERS_PAGE_MAX`](crate::posts::api::FOLLOWERS_PAGE_MAX).
         followers: Vec<UserId>,
-        /// Behind whom the next page begins, when there is one.
+        /// The cursor of the next page.
         next: Option<UserId>,
     ) -> Result<(), FollowersPageError> {
         if self.is_idle() || after != self.told {
@@ -151,8 +147,7 @@ impl FanOut {
         Ok(())
     }
 
-    /// Tells that the followers asked for could not be listed: the fan-out asks again after
-    /// [`LISTING_RETRY`].
+    /// Handles a refused listing of followers: the fan-out retries after [`LISTING_RETRY`].
     #[command(4)]
     fn listing_refused(&mut self, cx: &mut Context) {
         cx.wake_at(cx.now() + LISTING_RETRY, &ListAgain {});
@@ -203,7 +198,7 @@ impl FanOut {
         self.waiting() == 0
     }
 
-    /// The number of the task in hand.
+    /// The number of the current task.
     fn in_hand(&self) -> u64 {
         self.done + 1
     }

@@ -85,7 +85,6 @@ pub struct NewestPosts {
     pub is_unmeasured: bool,
 }
 
-/// A post of a feed.
 #[data]
 #[derive(Copy)]
 pub struct FeedPost {
@@ -98,11 +97,10 @@ pub struct FeedPost {
 pub struct SourceList {
     /// At most [`SOURCES_MAX`].
     pub authors: Vec<UserId>,
-    /// Behind whom the list goes on, when there are more.
+    /// The cursor of the next page.
     pub next: Option<UserId>,
 }
 
-/// Some of a feed's items.
 #[data]
 pub struct FeedPage {
     /// Newest first, at most as many as wanted.
@@ -111,11 +109,9 @@ pub struct FeedPage {
     pub next: Option<Offset>,
 }
 
-/// An item of a feed.
 #[data]
 #[derive(Copy)]
 pub struct FeedEntry {
-    /// Its place in the feed.
     pub offset: Offset,
     pub author: UserId,
     pub post: PostId,
@@ -166,7 +162,7 @@ tables! {
     /// Authors with posts to pull, followed or not. Authors never cease to: what is known of them need not be
     /// forgotten when they are unfollowed, so no order of messages can lose it.
     3: pub PulledFrom "pulled_from": UserId => ();
-    /// When items of the stream arrived, some of them.
+    /// The arrival time of every 32nd item of the stream.
     4: pub Arrivals "arrivals": Offset => Time;
     /// Gaps of the followed authors.
     5: pub Gaps "gaps": UserId => Gap;
@@ -388,7 +384,7 @@ impl Feed {
     #[query(3)]
     fn newest(&self, wanted: Newest, cx: &Context) -> NewestPosts {
         let before = wanted.before;
-        // One more tells whether the page is the last one.
+        // The extra post shows whether this page is the last.
         let count = wanted.limit.items() + 1;
         let Window { posts, since } = Window::read(before, count, cx);
         let has_old_follows = has_old_follows(cx);
@@ -466,7 +462,7 @@ impl Feed {
 }
 
 impl Feed {
-    /// Whether the user is not to see an author. Costs nothing while nobody is hidden.
+    /// Whether an author is hidden from the user. Reads no row while no author is hidden.
     fn hides(&self, author: UserId, cx: &Context<'_, Self>) -> bool {
         self.has_hidden && is_hidden(author, cx)
     }
@@ -580,7 +576,7 @@ impl Window {
     }
 }
 
-/// How far the stream has been read backwards.
+/// The state of a backward scan of the stream.
 #[derive(Debug)]
 struct WindowScan {
     /// Only posts older than this one are wanted.
@@ -669,11 +665,11 @@ const MEASURED_MAX: usize = 250;
 #[data]
 #[derive(Copy)]
 pub enum Gap {
-    /// Any: the author is to be asked.
+    /// Unbounded: the author has yet to be asked.
     Unknown,
-    /// Any: the author has been asked.
+    /// Unbounded: the answer of the author is pending.
     Asked {
-        /// When. The answer repeats it, and counts for this follow alone.
+        /// The time of the request. The answer repeats it, and counts for this follow alone.
         at: Time,
     },
     /// Those up to this one.
@@ -681,7 +677,7 @@ pub enum Gap {
         /// The newest one; [`PostId::MIN`] when there is none.
         post: PostId,
     },
-    /// Any: the author leaves posts to be pulled.
+    /// Unbounded: the posts of the author are pulled.
     Pulled,
 }
 
@@ -745,7 +741,7 @@ fn has_unknown(cx: &Context<'_, Feed>) -> bool {
     !unknown_gaps(1, cx).is_empty()
 }
 
-/// Behind every user.
+/// Sorts after every user.
 const LAST: UserId = UserId(Id::MAX);
 
 fn unmeasured(author: UserId, cx: &Context<'_, Feed>) -> Gap {
@@ -757,7 +753,7 @@ fn unknown_gaps(count: usize, cx: &Context<'_, Feed>) -> Vec<UserId> {
     ends.into_iter().map(|((_, author), ())| author).collect()
 }
 
-/// Asks authors how far their gaps reach. Tells whether there are no others.
+/// Asks authors how far their gaps reach. Returns whether all have been asked.
 fn ask_for_gaps(cx: &mut Context<'_, Feed>) -> bool {
     let (authors, at) = (unknown_gaps(MEASURED_MAX, cx), cx.now());
     for author in &authors {
@@ -769,7 +765,7 @@ fn ask_for_gaps(cx: &mut Context<'_, Feed>) -> bool {
     authors.len() < MEASURED_MAX
 }
 
-/// Gives follows of an earlier release their gaps. Tells whether there are no others.
+/// Gives follows of an earlier release their gaps. Returns whether all are done.
 fn take_in(cx: &mut Context<'_, Feed>) -> bool {
     if !has_old_follows(cx) {
         return true;
@@ -831,15 +827,13 @@ fn remove_author(author: UserId, cx: &mut Context<'_, Feed>) {
     set_gap(author, None, cx);
 }
 
-// Newest posts of a feed: those of its stream, and the authors who have to be asked for others.
-
 /// Gaps read at once: mostly the first one ends before the page.
 const READ_GAPS: usize = 32;
 
 /// How far back a page reaches.
 struct PageReach {
     before: PostId,
-    /// Posts that fill it.
+    /// The number of posts that fill the page.
     count: usize,
     /// Its end, as far as is known: it moves up with each post that is found.
     since: PostId,
@@ -858,8 +852,8 @@ impl PageReach {
         }
     }
 
-    /// The ends and authors of the gaps that reach into the page; none when they are too many. Each gap ends with a post,
-    /// which fills the page as well, so there are few of them even if nobody whom the user follows has published since.
+    /// The ends and authors of the gaps that reach into the page; none when they are too many. Each gap ends with a post, which
+    /// fills the page as well, so there are few of them even if no followed author has published since.
     fn gaps(&mut self, cx: &Context<'_, Feed>) -> Option<Vec<(PostId, UserId)>> {
         let mut gaps = Vec::new();
         for (end, author) in gap_ends(cx) {
@@ -890,7 +884,7 @@ fn gap_ends(cx: &Context<'_, Feed>) -> impl Iterator<Item = (PostId, UserId)> {
     steps.flatten().map(|(end, ())| end)
 }
 
-/// Everybody whom the user follows, and the user, page by page.
+/// A page of all followed authors. The first page includes the user.
 fn everyone(after: Option<UserId>, cx: &Context<'_, Feed>) -> SourceList {
     let entity::Page { items: follows, next } =
         cx.page::<FollowedAuthors>(after.as_ref(), SOURCES_MAX - 1);

@@ -109,7 +109,7 @@ async fn home_feed(request: &HomeFeed, cx: &RequestContext) -> Result<HomePage, 
 struct UncheckedPage {
     /// Newest first.
     candidates: Vec<FeedCandidate>,
-    /// Behind which post the next one begins.
+    /// The cursor of the next page.
     next: Option<PostId>,
     /// Steps that it took, with those that read texts and names.
     steps: usize,
@@ -142,8 +142,6 @@ impl UncheckedPage {
         Ok(Self { candidates, next, steps })
     }
 }
-
-// Public feed: the newest posts of all authors, for visitors without an account.
 
 /// Most rounds of a page. Each replaces what the reader does not see of the one before.
 const PUBLIC_ROUNDS_MAX: usize = 4;
@@ -185,8 +183,6 @@ async fn public_posts(
     Ok(PublicPage { items: hydrated.items, next })
 }
 
-// Feed of any users: posts that they have published themselves, whether the reader follows them or not.
-
 /// Most rounds of a page. Each replaces what turned out to be deleted, or a share, in the one before.
 const ROUNDS_MAX: usize = 5;
 
@@ -195,7 +191,6 @@ const ROUNDS_MAX: usize = 5;
 pub struct FeedPageRequest<'a> {
     /// The `next` of the page before.
     pub cursor: Option<&'a str>,
-    /// Most items.
     pub limit: PageLimit,
 }
 
@@ -224,8 +219,6 @@ pub async fn members_feed(
     }
     Ok(HomePage { items: hydrated.counted(cx).await?, next: cursor })
 }
-
-// Hydration: loads the texts of posts by their ids, and the posts that shares pass on.
 
 /// Most steps of one [`Hydrated::add`]: posts and whether they may be read; shared posts, blocks and follows for
 /// them, whose authors are hidden; names.
@@ -333,8 +326,6 @@ fn refs<'a>(candidates: impl Iterator<Item = &'a FeedCandidate>) -> Vec<PostRef>
     candidates.map(|it| PostRef { author: it.author, post: it.post }).collect()
 }
 
-// Merge of pushed posts and authors' own lists into one page, newest first.
-
 /// A post that belongs on the page, if it still exists.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct FeedCandidate {
@@ -367,7 +358,7 @@ impl Merge {
         Self { items_max, since: PostId::MIN, posts, cuts }
     }
 
-    /// Adds some of an author's posts, which go on where the ones before were cut.
+    /// Adds a page of an author's posts, which continues from that author's previous cut.
     pub fn add(&mut self, author: UserId, page: PostIdsPage) {
         self.posts.extend(page.posts.into_iter().map(|post| (post, author)));
         match page.next {
@@ -400,8 +391,6 @@ impl Merge {
     }
 }
 
-// Authors' own lists as sources of a page: how many posts each author is asked for.
-
 /// Posts that the authors are asked for at once, all together: as many as fill pages, not memory.
 const ASKED_POSTS: usize = 2_000;
 
@@ -422,7 +411,7 @@ pub(crate) fn positions(authors: &[UserId], newest: &NewestPosts) -> Vec<(UserId
     authors.iter().map(|it| (*it, ends.get(it).copied().unwrap_or(newest.before))).collect()
 }
 
-/// Asks authors for posts, each from a position on. Tells how many steps that took.
+/// Queries authors for posts, each from its own position. Returns the number of steps taken.
 async fn ask(
     merge: &mut Merge,
     asked: Vec<(UserId, PostId)>,
@@ -441,8 +430,6 @@ async fn ask(
     }
     Ok(1)
 }
-
-// Pagination cursor of a feed.
 
 /// The text before the post's id.
 const PREFIX: &str = "18446744073709551615-";
@@ -489,8 +476,6 @@ impl fmt::Display for Cursor {
 }
 
 text!(Cursor);
-
-// Items of feeds: posts with what is needed to show them, and who has shared them.
 
 /// A post with what is needed to show it.
 #[json]

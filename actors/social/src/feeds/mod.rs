@@ -26,7 +26,6 @@ use crate::feeds::feed::{
 use crate::feeds::home_feed::{HomeFeed, PublicPosts};
 use crate::follows::api::{UserFollowed, UserUnfollowed};
 
-/// The interface for other services and plugins.
 pub mod api {
     pub use super::channel::*;
     pub use super::fan_out::*;
@@ -35,7 +34,6 @@ pub mod api {
     pub use super::old_layouts::*;
 }
 
-/// Entities, subscriptions, routes, channels of feeds.
 pub fn service() -> Service {
     Service::new("feeds")
         .entity::<Feed>()

@@ -27,7 +27,7 @@ pub(super) struct Newcomers {
     /// Pages of all of them so far.
     pages: u32,
     step: Step,
-    /// What the one who reads now has seen.
+    /// The posts that the current reader has seen.
     shown: BTreeSet<PostId>,
 }
 
@@ -72,7 +72,7 @@ impl Newcomers {
         }
     }
 
-    /// `kept` has the posts that nobody has tried to delete.
+    /// `kept` has the posts that no client has tried to delete.
     pub(super) fn learn(
         &mut self,
         done: &Done,

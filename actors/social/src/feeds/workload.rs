@@ -34,7 +34,6 @@ const NOISE: Odds = Odds(40_000);
 /// Pages in which a long feed is read, or a few more.
 const PAGES: u128 = 50;
 
-/// The workload of feeds.
 pub fn workload(chance: &mut Rng, settings: &Settings) -> Box<dyn Workload> {
     Box::new(Reading::new(chance, settings.get::<PullAboveFollowers>()))
 }
@@ -45,13 +44,12 @@ struct Reading {
     clients: usize,
     authors: u64,
     readers: u64,
-    /// An author followed by a crowd, and how many are in it: those beyond the inline limit are told page by
-    /// page, those beyond the setting have to look for themselves.
+    /// An author with many followers, and their number. Above the inline limit the fan-out delivers; above the setting, followers
+    /// pull.
     crowd: Option<(UserId, u64)>,
     /// An author who publishes more than a feed keeps before others do anything.
     noisy: Option<UserId>,
     pending: PendingOperations<Operation>,
-    /// One more client.
     newcomers: Newcomers,
     /// Posts that their authors know of, and have not been asked to delete.
     published: BTreeMap<UserId, BTreeSet<PostId>>,
@@ -99,7 +97,7 @@ impl Reading {
         UserId(Id(USERS_FROM + u128::from(self.authors + number)))
     }
 
-    /// Everybody who reads: authors and those in the crowd as well.
+    /// All users who read a feed, including the authors and the crowd.
     fn everybody(&self) -> impl Iterator<Item = UserId> {
         let crowd = self.crowd.map_or(0, |(_, size)| size);
         let readers = (0..self.readers + crowd).map(|number| self.reader(number));
@@ -132,7 +130,7 @@ impl Reading {
         })
     }
 
-    /// The posts of an author, who has all that were published and has told all followers.
+    /// Checks that an author has all published posts and no pending fan-out, and returns the posts.
     fn check_author(&self, author: UserId, view: &mut View<'_>) -> Result<Vec<PostId>, String> {
         let posts: Vec<_> = archive(view, AuthorId(author))?.into_keys().collect();
         let published = self.published.get(&author).cloned().unwrap_or_default();
@@ -156,7 +154,7 @@ fn bar(reader: UserId, author: UserId, chance: &mut Rng) -> Call {
     }
 }
 
-/// What an author brings into feeds: a post, or a share of one.
+/// A post or a share that an author brings into feeds.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 struct Entry {
     shown: PostId,
@@ -235,7 +233,7 @@ fn check_reader(
     }
 }
 
-/// What is in one list and not in the other.
+/// The `posts` that are not among `others`.
 fn without(posts: &[PostId], others: &[PostId]) -> Vec<PostId> {
     let others: BTreeSet<_> = others.iter().collect();
     posts.iter().filter(|it| !others.contains(it)).copied().collect()

@@ -44,7 +44,7 @@ pub struct UserUnfollowed {
     pub user: UserId,
 }
 
-/// Most users that one user follows. Bounds what a feed has to tell apart.
+/// Most users that one user follows. Bounds the authors that a feed tracks.
 pub const FOLLOWING_MAX: u32 = 10_000;
 
 /// Most requests of one user that wait for an answer. Bounds what is counted before the next one.
@@ -53,13 +53,13 @@ pub const REQUESTED_MAX: u32 = 500;
 /// Most changes that are kept for clients that come back. Clients that missed more read the list.
 pub const CHANGES_MAX: u64 = 256;
 
-/// Most follows, and most requests of each kind, removed by one command: each is told to several entities.
+/// Most follows, and most requests of each kind, removed by one command: each removal sends several messages.
 const REMOVAL_PAGE: usize = 100;
 
 /// Most follows in one message.
 const FOLLOWS_PER_MESSAGE: usize = 500;
 
-/// Most requests answered by one command. Each is told to its user and to the inbox.
+/// Most requests answered by one command. Each answer sends a message to the requester and one to the inbox.
 const ACCEPTED_MAX: usize = 100;
 
 /// The follow and the follow requests between two users.
@@ -92,7 +92,6 @@ pub struct Followed {
     pub since: Time,
 }
 
-/// How many users a user follows.
 #[data]
 pub struct FollowerCounts {
     /// At most [`FOLLOWING_MAX`].
@@ -544,7 +543,7 @@ fn is_blocked(user: UserId, cx: &Context<'_, Follower>) -> bool {
     pairs.iter().any(|it| cx.get::<FollowBlocks>(it).is_some())
 }
 
-/// Somebody asks to follow the user. All who do are one line, and one who asks again and again is told of once.
+/// The notice of a follow request. All requests share one line, and repeated requests of one user notify once.
 fn requested(follower: UserId) -> Notice {
     let (group, actor) = ("follow_requests".to_owned(), Some(follower));
     let link = Some("/people/requests".to_owned());
@@ -560,9 +559,7 @@ fn accepted(user: UserId, since: Time) -> Notice {
 /// A user's answer to a follow request.
 #[derive(Clone, Copy, Eq, PartialEq)]
 enum FollowDecision {
-    /// The other one follows.
     Accepted,
-    /// The other one does not.
     Rejected,
 }
 

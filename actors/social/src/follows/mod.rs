@@ -20,13 +20,11 @@ use crate::follows::operations::{
     UserFollowing,
 };
 
-/// The interface for other services and plugins.
 pub mod api {
     pub use super::follower::*;
     pub use super::operations::*;
 }
 
-/// Entities, events, routes, channels of follows.
 pub fn service() -> Service {
     let request = "/v2/me/follow-requests/{user}";
 

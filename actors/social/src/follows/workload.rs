@@ -14,15 +14,13 @@ use crate::posts::api::{AuthorId, Counts as AuthorCounts};
 /// The first user of this workload.
 const USERS_FROM: u128 = 2_000_000;
 
-/// Who follows whom.
+/// A follower and the followed user.
 type Pair = (UserId, UserId);
 
-/// The workload of follows.
 pub fn workload(chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
     Box::new(Following::new(chance))
 }
 
-/// Follows and unfollows.
 #[derive(Debug)]
 struct Following {
     clients: usize,
@@ -35,7 +33,6 @@ struct Following {
 }
 
 impl Following {
-    /// Some clients, some users.
     fn new(chance: &mut Rng) -> Self {
         Self {
             clients: chance.within(1..=8).try_into().expect("a few"),

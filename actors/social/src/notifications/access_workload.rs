@@ -38,7 +38,7 @@ struct Known {
     category: &'static str,
     /// The answered post, for a comment.
     answered: PostId,
-    /// What the reader may read of it: nothing once it is deleted, or no longer mentions the reader.
+    /// The text that the reader may see: none once the post is deleted, or no longer mentions the reader.
     text: Option<String>,
     /// Whether all changes of it are known to have happened.
     is_certain: bool,
@@ -77,7 +77,6 @@ fn whole_page() -> PageLimit {
 }
 
 impl Quoting {
-    /// Some authors.
     pub(super) fn new(chance: &mut Rng) -> Self {
         Self { clients: chance.within(1..=5).try_into().expect("a few"), ..Self::default() }
     }
@@ -128,7 +127,7 @@ impl Quoting {
         for (id, known, text) in self.expected() {
             let listed = page.items.iter().find(|it| it.notification == id);
             let listed = listed.map(|it| it.excerpt.as_str());
-            // A topic tells its users by wake-ups, and only those who have joined in time.
+            // A topic notifies its users from a timer, and only those who have joined in time.
             let is_excused = known.category == POST
                 && (listed.is_none()
                     || (!view.is_at_rest() && text.is_none() && listed == Some("")));

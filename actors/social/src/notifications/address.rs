@@ -90,7 +90,7 @@ pub struct TargetId(pub Id);
 entity::key! { TargetId(Id) }
 
 impl TargetId {
-    /// Behind every target.
+    /// Sorts after every target.
     pub const MAX: Self = Self(Id::MAX);
 }
 
@@ -124,7 +124,6 @@ impl Channel {
 }
 
 impl Address {
-    /// How it is reached.
     pub fn channel(&self) -> Channel {
         match self {
             Self::WebPush { .. } => Channel::WebPush,
@@ -384,7 +383,7 @@ pub struct ResetLink {
     pub(super) expires_at: Time,
 }
 
-/// Where mails are unsubscribed from.
+/// The route of unsubscribe links.
 pub const UNSUBSCRIBE_PATH: &str = "/v2/notifications/unsubscribe/{token}";
 
 /// Proves that its holder has got a mail: user, address, and a secret, as one text.
@@ -443,23 +442,23 @@ pub struct Device {
     registration: Id,
 }
 
-/// Tells that another account has registered a device. Changes nothing if this one has done so again since.
+/// Removes a device that another account has registered. Changes nothing if this account has registered it again since.
 #[data]
 pub struct TargetMoved {
     pub target: TargetId,
-    /// By which registration this account had it.
+    /// The registration by which this account had the device.
     pub registration: Id,
 }
 
 #[actor("notifications.device", key = TargetId)]
 impl Device {
-    /// Tells that an account has registered a device. The one that had it before loses it.
+    /// Assigns the device to the account that has registered it. The previous account loses it.
     #[command(1)]
     fn claim(
         &mut self,
         cx: &mut Context,
         user: UserId,
-        /// By which registration.
+        /// Orders the claims: the latest wins.
         registration: Id,
     ) {
         let latest = Self { user: Some(user), registration };
@@ -478,12 +477,12 @@ impl Device {
         *self = latest;
     }
 
-    /// Tells that an account has removed a device. Changes nothing if another one has it since.
+    /// Releases a device that an account has removed. Changes nothing if another account has claimed it since.
     #[command(2, frees_space)]
     fn give_up(
         &mut self,
         _: &mut Context,
-        /// By which registration it had it.
+        /// The registration by which the account had the device.
         registration: Id,
     ) {
         if self.registration == registration {

@@ -28,7 +28,7 @@ impl Inbox {
     fn empty_inbox(
         &mut self,
         cx: &mut Context,
-        /// Whether it is the last time: the first time it comes again later, for requests that were still under way.
+        /// Whether this is the final pass, which catches requests that were under way during the first.
         is_last: bool,
     ) {
         let items = cx.scan_all::<Items>(PAGE);
@@ -65,7 +65,7 @@ impl Dispatcher {
     fn cease_to_send(
         &mut self,
         cx: &mut Context,
-        /// Whether it is the last time: the first time it comes again later, for requests that were still under way.
+        /// Whether this is the final pass, which catches requests that were under way during the first.
         is_last: bool,
     ) {
         for (target, _) in targets(cx) {
@@ -98,7 +98,7 @@ impl Subscriber {
     fn leave_all(
         &mut self,
         cx: &mut Context,
-        /// Whether it is the last time: the first time it comes again later, for requests that were still under way.
+        /// Whether this is the final pass, which catches requests that were under way during the first.
         is_last: bool,
     ) {
         for (user, ()) in cx.scan_all::<Authors>(AUTHORS_MAX) {
@@ -119,12 +119,12 @@ impl Subscriber {
 
 #[handlers(closing)]
 impl Topic {
-    /// Ends the topic of an author whose account was deleted, once its users have been told that the posts are gone.
+    /// Ends the topic of a deleted author, after a delay in which its users receive the withdrawals of the posts.
     #[command(5, frees_space)]
     fn end_topic(
         &mut self,
         cx: &mut Context,
-        /// Whether that time is over.
+        /// Whether the delay has passed.
         is_last: bool,
     ) {
         let members = if is_last { cx.scan_all::<Members>(PAGE) } else { Vec::new() };

@@ -41,7 +41,7 @@ pub struct Dispatcher {
 tables! {
     /// The preferences, once the user has set them.
     1: pub Preferences "preferences": () => SetPreferences;
-    /// The categories that the user was told something of: they are among the preferences.
+    /// The categories in which the user has had a notification. They are listed among the preferences.
     2: pub NotifiedCategories "told_categories": Category => ();
     /// Notifications that wait for their lane.
     4: pub Held "held": (u8, NotificationId) => Line;
@@ -55,14 +55,14 @@ tables! {
     8: pub StrangerBudgets "stranger_budgets": u8 => StrangerBudget;
 }
 
-/// Tells an inbox which categories the user does not want in it.
+/// Sets the categories that an inbox does not list.
 #[data]
 pub struct Hide {
     /// All of them, at most 64.
     pub categories: Vec<Category>,
 }
 
-/// Tells an inbox that a notification is by a followed user, and does not count among those of strangers.
+/// Marks a notification as caused by a followed user, so that it does not count towards the share of strangers.
 #[data]
 pub struct KeepNotification {
     pub notification: NotificationId,
@@ -143,7 +143,7 @@ impl Dispatcher {
         &mut self,
         cx: &mut Context,
         notification: NotificationId,
-        /// What it says from now on. It is not sent any more when there is nothing: the user knows it, or it was taken back.
+        /// The new content. `None` cancels the sending: the notification was read or withdrawn.
         line: Option<Line>,
     ) {
         for lane in DeliveryLane::ALL {
@@ -260,12 +260,12 @@ impl Dispatcher {
         DeliveryList { items: rows.map(|(id, sent)| sent.view(id)).collect() }
     }
 
-    /// Tells a dispatcher that its user follows some users or has answered them in chat, or has ceased to follow them.
+    /// Records that the user follows some users or has answered them in chat, or no longer follows them.
     #[command(25)]
     fn note_follows(
         &mut self,
         cx: &mut Context,
-        /// Whom, at most 1,000.
+        /// At most 1,000.
         users: Vec<UserId>,
         /// Whether they are followed from now on.
         is_followed: bool,
@@ -297,12 +297,11 @@ pub(super) fn preferences(cx: &Cx<'_>) -> SetPreferences {
     cx.get::<Preferences>(&()).unwrap_or_default()
 }
 
-/// All devices and addresses.
 pub(super) fn targets(cx: &Cx<'_>) -> Vec<(TargetId, Target)> {
     cx.scan_all::<Targets>(TARGETS_MAX)
 }
 
-/// Removes a device or an address, and tells the device that it has no account.
+/// Removes a device or an address. A device entity is released from the account.
 pub(super) fn remove_target(id: TargetId, cx: &mut Cx<'_>) {
     let Some(target) = cx.get::<Targets>(&id) else { return };
     cx.remove::<Targets>(&id);
@@ -358,11 +357,8 @@ const HOUR: Duration = Duration::from_hours(1);
 /// A way of delivery, with its own queue and hourly limit.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(super) enum DeliveryLane {
-    /// All devices.
     Push,
-    /// Mail, one message each.
     Mail,
-    /// Text messages.
     Sms,
     /// Mail, once a day.
     Digest,
@@ -372,15 +368,15 @@ pub(super) enum DeliveryLane {
 #[data]
 #[derive(Copy, Default)]
 pub struct LaneState {
-    /// When it sends what waits.
+    /// The time of the next delivery.
     pub(super) due: Option<Time>,
-    /// Rows that wait.
+    /// The lane's rows in [`Held`].
     held: u32,
-    /// How many more notifications do: there was no room for their texts.
+    /// Further waiting notifications, which are only counted because there was no room for their texts.
     more: u32,
-    /// When the hour began that it counts.
+    /// The start of the current hour of the limit.
     hour: Time,
-    /// How much it has sent since then.
+    /// Deliveries since `hour`.
     sent: u32,
 }
 
@@ -525,8 +521,8 @@ impl Dispatcher {
         state.due = Some(state.due.map_or(opens_at, |it| it.min(opens_at)));
     }
 
-    /// Sets when a lane sends what waits in it: as soon as one notification may go. Yields the stranger whose budget
-    /// that takes, if it takes one.
+    /// Sets the due time of a lane to the earliest time at which one of its notifications may be sent. Returns the stranger whose
+    /// budget that uses, if any.
     fn set_due(
         &mut self,
         lane: DeliveryLane,
@@ -722,7 +718,6 @@ pub enum Outcome {
     },
 }
 
-/// A delivery that was enqueued.
 #[data]
 pub struct SentDelivery {
     target: TargetId,
@@ -919,7 +914,7 @@ hourly_limits! {
 #[data]
 #[derive(Default)]
 pub struct StrangerBudget {
-    /// When the hour began.
+    /// The start of the current hour of the limit.
     hour: Time,
     /// The stranger of each message: at most the hourly limit of the lane.
     senders: Vec<UserId>,
@@ -930,7 +925,7 @@ fn stranger(line: &Line, cx: &Cx<'_>) -> Option<UserId> {
     line.actors.first().copied().filter(|it| cx.get::<FollowedUsers>(it).is_none())
 }
 
-/// Tells the inbox when a new notification is by a followed user. The first one has all follows copied.
+/// Reports to the inbox if a new notification is by a followed user. The first one starts a copy of all follows.
 fn classify(line: &Line, cx: &mut Cx<'_>) {
     if line.actors.is_empty() {
         return;
@@ -965,8 +960,6 @@ fn spend(lane: DeliveryLane, stranger: UserId, cx: &mut Cx<'_>) {
     budget.senders.push(stranger);
     cx.put::<StrangerBudgets>(&lane.number(), &budget);
 }
-
-// Deliveries: payloads of the jobs that workers send to devices and addresses.
 
 /// Most notifications in one delivery. With the longest texts they fit into a job. Others are only counted.
 pub const LINES_MAX: usize = 10;
@@ -1027,7 +1020,7 @@ impl Delivery {
         self.expires_at <= now
     }
 
-    /// The notification that it tells of, unless there are several.
+    /// Its only notification; none if it has several.
     pub fn notification(&self) -> Option<NotificationId> {
         match &self.lines[..] {
             [only] if self.more == 0 => Some(only.notification),

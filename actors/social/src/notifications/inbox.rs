@@ -19,7 +19,7 @@ use crate::posts::api::PostId;
 /// Most notifications in an inbox. The oldest fall out, first those of strangers above their share.
 pub const ITEMS_MAX: usize = 500;
 
-/// Most actors of a notification that are told apart. One who comes back after so many others counts again.
+/// Most actors that a notification tracks individually. One who comes back after so many others counts again.
 pub const ACTORS_MAX: usize = 64;
 
 /// Most deduplication keys that an inbox remembers. The oldest are forgotten.
@@ -69,7 +69,7 @@ tables! {
     9: pub StrangerItems "stranger_items": Id => StrangerItem;
 }
 
-/// A notice that the user was told.
+/// The deduplication record of a received notice.
 #[data]
 #[derive(Copy)]
 pub struct ToldKey {
@@ -83,35 +83,29 @@ streams! {
     5: pub Changes "changes": [InboxChange; CHANGES_MAX];
 }
 
-/// A change of an inbox.
 #[data]
 pub enum InboxChange {
     /// A notification is new, or has changed.
     Changed(ListedLine),
-    /// A notification is gone.
     Archived(NotificationId),
-    /// The counts have changed.
     Counts(InboxCounts),
 }
 
-/// Some notifications.
 #[data]
 pub struct NotificationList {
     /// The latest first, at most as many as were wanted.
     pub items: Vec<ListedLine>,
     /// The cursor of the next page, if there is one.
     pub next: Option<Id>,
-    /// How many there are in all.
+    /// The counts of the whole inbox.
     pub counts: InboxCounts,
 }
 
-/// A notification in the list.
 #[data]
 pub struct ListedLine {
     pub line: Line,
-    /// Whether the user has seen it in the list.
+    /// Whether it was shown in the list, even if it was not read.
     pub is_seen: bool,
-    /// Whether the user has read it.
     pub is_read: bool,
 }
 
@@ -137,7 +131,7 @@ refusals! {
     QuotedComments, Unlisted, StrangerItems), streams(Changes), handlers(closing)
 )]
 impl Inbox {
-    /// Tells the user of something. What has a key that was told before is not told again.
+    /// Adds a notice to the inbox and dispatches it. A notice with a known key is ignored.
     #[command(1)]
     fn notify(&mut self, cx: &mut Context, mut notice: Notice) -> Result<(), NoticeError> {
         notice.check()?;
@@ -318,7 +312,7 @@ impl Inbox {
     fn withdraw_groups(
         &mut self,
         cx: &mut Context,
-        /// The groups, at most 10.
+        /// At most 10.
         groups: Vec<NotificationId>,
     ) {
         amend_unlisted(cx, |it| (!groups.contains(&it.group)).then(|| it.item.clone()));
@@ -335,7 +329,7 @@ impl Inbox {
     fn find_notifications(
         &self,
         cx: &Context,
-        /// Which ones, at most 100.
+        /// At most 100.
         notifications: Vec<NotificationId>,
     ) -> FoundNotifications {
         let (mut items, mut missing) = (Vec::new(), BTreeSet::new());
@@ -368,7 +362,7 @@ impl Inbox {
         FoundNotifications { items, withdrawn, unlisted: self.hidden.clone() }
     }
 
-    /// Tells that the user is not to see another one: what they have done leaves the inbox, and nothing new comes.
+    /// Hides a user: their notices leave the inbox, and new ones are ignored.
     #[command(9, frees_space)]
     fn hide_actor(&mut self, cx: &mut Context, user: UserId) {
         cx.put::<HiddenActors>(&user, &());
@@ -382,7 +376,7 @@ impl Inbox {
         }
     }
 
-    /// Tells that the user is to see another one again. What has left the inbox does not come back.
+    /// Accepts a user's notices again. Removed ones do not come back.
     #[command(10, frees_space)]
     fn show_actor(&mut self, cx: &mut Context, user: UserId) {
         cx.remove::<HiddenActors>(&user);
@@ -424,7 +418,7 @@ impl Inbox {
     fn list_actors(
         &self,
         cx: &Context,
-        /// Which ones, at most 100.
+        /// At most 100.
         notifications: Vec<NotificationId>,
     ) -> ActorLists {
         let wanted = BTreeSet::from_iter(notifications);
@@ -514,7 +508,7 @@ impl Inbox {
         self.uncount(place, item);
     }
 
-    /// Replaces an item by what is left of it. Yields what is still to be sent.
+    /// Replaces an item by what is left of it. Returns the line that is still to be sent.
     fn leave(
         &mut self,
         place: Id,
@@ -581,8 +575,6 @@ fn find(notification: NotificationId, cx: &Cx<'_>) -> Option<(Id, Item)> {
     let place = cx.get::<Places>(&notification)?;
     Some((place, cx.get::<Items>(&place).expect("every place has an item")))
 }
-
-// Items of an inbox: notices of one group, shown as one line.
 
 /// A notification: what is new in a group since the user has read it last.
 #[data(json)]
@@ -706,12 +698,12 @@ impl Item {
         self.shown == key && !self.excerpt.is_empty()
     }
 
-    /// The actors who are told apart, the latest first.
+    /// The individually tracked actors, the latest first.
     pub(super) fn actors(&self) -> Vec<UserId> {
         self.actors.iter().map(|it| it.user).collect()
     }
 
-    /// Whether a user is one of the actors who are told apart.
+    /// Whether a user is among the individually tracked actors.
     pub(super) fn names(&self, user: UserId) -> bool {
         self.actors.iter().any(|it| it.user == user)
     }
@@ -749,10 +741,8 @@ impl Item {
     }
 }
 
-// Inbox entity: keeps notifications in step with the texts that they quote, and finds their current state.
-//
-// Changes in the live channel and jobs of workers hold old copies of a notification. Both are shown from what
-// `FindNotifications` answers instead.
+// Changes in the live channel and jobs of workers hold old copies of a notification. Both are rendered from the reply of
+// `FindNotifications` instead, which follows edits of the quoted texts.
 
 /// Most notifications that are kept only to be sent. Older ones are not tracked.
 pub(super) const UNLISTED_MAX: usize = 200;
@@ -818,7 +808,7 @@ fn add_unlisted(notice: Notice, number: u64, cx: &mut Cx<'_>) -> Item {
     item
 }
 
-/// Replaces each notification that is not listed by what is left of it, and tells the dispatcher of changes.
+/// Replaces each unlisted notification by what is left of it, and sends the changes to the dispatcher.
 fn amend_unlisted(cx: &mut Cx<'_>, left: impl Fn(&UnlistedItem) -> Option<Item>) {
     let rows = cx.scan_all::<Unlisted>(UNLISTED_MAX).into_iter();
     for (number, row) in rows.filter(|(_, it)| !it.is_withdrawn) {
@@ -848,14 +838,12 @@ fn is_hidden(user: UserId, cx: &Context<'_, Inbox>) -> bool {
 /// Most actors that are checked at once. It covers a page of 30 full groups.
 const CHECKED_MAX: usize = 2 * ASKED_MAX;
 
-/// The actors of notifications.
 #[data]
 pub struct ActorLists {
     /// Those that were asked for come first. At most [`ITEMS_MAX`].
     items: Vec<ActorList>,
 }
 
-/// The actors of one notification.
 #[data]
 pub struct ActorList {
     notification: NotificationId,
@@ -963,8 +951,6 @@ async fn without_profile(
     }
     Ok(users.into_iter().zip(profiles).filter(|it| it.1.is_err()).map(|it| it.0).collect())
 }
-
-// The share of strangers in a full inbox.
 
 /// Notifications that one stranger keeps in a full inbox. Above that, the oldest of them falls out first.
 pub const STRANGER_ITEMS_MAX: usize = 20;

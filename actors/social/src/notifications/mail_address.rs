@@ -128,7 +128,7 @@ impl Dispatcher {
     fn send_reset_link(
         &mut self,
         cx: &mut Context,
-        /// What the secret of the link is derived from.
+        /// The seed of the link's secret.
         seed: Secret,
     ) {
         let row = with_valid_links(cx).filter(|it| it.links.len() < RESET_LINKS_MAX);
@@ -163,7 +163,7 @@ impl Dispatcher {
         Ok(())
     }
 
-    /// As [`UseResetLink`], and has the account change its password. Yields the new hash, because a repeat of a request hashes
+    /// As [`UseResetLink`], and has the account change its password. Returns the new hash, because a repeat of a request hashes
     /// with another salt.
     #[command(26, frees_space)]
     #[data(release = 5)]

@@ -1,4 +1,4 @@
-//! Notifications: events that a user is told of in the app, on devices, by mail and by text message.
+//! Notifications: in the app, on devices, by mail and by text message.
 
 mod access;
 #[cfg(feature = "simulated")]
@@ -55,7 +55,6 @@ use crate::notifications::types::{
 };
 use crate::posts::api::{PostDeleted, PostTakenDown};
 
-/// The interface for other services and plugins.
 pub mod api {
     pub use super::access::*;
     pub use super::address::*;
@@ -72,7 +71,6 @@ pub mod api {
     pub use super::types::*;
 }
 
-/// Entities, subscriptions, routes, channels of notifications.
 pub fn service() -> Service {
     let service = Service::new("notifications")
         .entity::<Inbox>()
@@ -184,7 +182,7 @@ fn for_operators(service: Service) -> Service {
         .route(Route::operation::<ReadBroadcasts>(Method::Get, broadcasts).scope(own))
 }
 
-/// Owners are told of what they wait for, and not of what they have done themselves.
+/// The notice of a finished or failed video. Owners are not notified of their own cancellation.
 fn video(ended: &VideoEnded) -> Option<Notice> {
     let category = match ended.state {
         VideoState::Ready => "video_ready",

@@ -169,7 +169,7 @@ impl Channel for NotificationsChannel {
         items: &[InboxChange],
         cx: &RequestContext,
     ) -> Result<Vec<NotificationEvent>, Problem> {
-        // The rendering for callers without an account is sent to nobody.
+        // The rendering for callers without an account is never sent.
         if cx.account().is_err() {
             return Ok(vec![NotificationEvent::Counts(InboxCounts::default()); items.len()]);
         }

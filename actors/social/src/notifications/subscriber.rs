@@ -1,7 +1,7 @@
-//! Subscriber entity: the authors and topics that one user hears of.
+//! Subscriber entity: the authors and topics to which one user subscribes.
 //!
-//! Each account joins the topic `all` when it is opened, and a migration adds older ones. A subscriber stores only that
-//! its user has left it.
+//! Each account joins the topic `all` when it is opened, and a migration adds older ones. A subscriber stores only that its user
+//! has left it.
 
 use std::collections::BTreeSet;
 
@@ -12,19 +12,19 @@ use crate::blocks::api::{BlockedError, undo_if_blocked, unless_blocked};
 use crate::notifications::topic::{Join, Leave};
 use crate::notifications::types::{SubscriberId, TopicId, TopicName};
 
-/// Most authors that a user hears of at once.
+/// Most authors to whom one user subscribes.
 pub const AUTHORS_MAX: usize = 500;
 
 /// Most topics of a user.
 pub const TOPICS_MAX: usize = 100;
 
-/// A user who hears of others; all of it is in tables.
+/// The subscriptions of one user; all of them are in tables.
 #[data]
 #[derive(Default)]
 pub struct Subscriber {}
 
 tables! {
-    /// Authors whose posts the user hears of at once.
+    /// Authors of whose posts the user is notified.
     1: pub Authors "authors": UserId => ();
     /// Topics of the user.
     2: pub JoinedTopics "joined_topics": TopicName => ();
@@ -64,7 +64,7 @@ refusals! {
     handlers(closing)
 )]
 impl Subscriber {
-    /// Asks to hear of each post of an author at once. A repeat changes nothing.
+    /// Subscribes to the posts of an author. A repeat changes nothing.
     #[command(1)]
     fn hear_author(&mut self, cx: &mut Context, user: UserId) -> Result<(), AuthorError> {
         let subscriber = cx.key().0;
@@ -139,8 +139,8 @@ impl Subscriber {
         }
     }
 
-    /// A subscriber tells itself that its user has left the topic `all`. Until the cluster is finalized that is not stored,
-    /// because not every leader would erase it.
+    /// Records that the user has left the topic `all`. Subscribers send this to themselves. Until the cluster is finalized that
+    /// is not stored, because not every leader would erase it.
     #[command(7, frees_space)]
     #[data(release = 5)]
     fn note_left_all_topic(&mut self, cx: &mut Context) {

@@ -26,13 +26,11 @@ const TRIES_MAX: u32 = 5;
 #[data]
 #[derive(Copy)]
 pub enum CodeOutcome {
-    /// The address is confirmed.
     Confirmed,
-    /// It was another one.
+    /// The code does not match.
     Wrong,
     /// There is no code to try, or too many were wrong, or it is too old.
     Over,
-    /// There is no such address.
     Unknown,
 }
 
@@ -76,11 +74,10 @@ impl Dispatcher {
     fn add_target(
         &mut self,
         cx: &mut Context,
-        /// Where it is reached.
         address: Address,
-        /// What the user knows it by: at most 100 characters.
+        /// The user's name for it: at most 100 characters.
         label: String,
-        /// What the code and the token for unsubscribing are made of.
+        /// The seed of the confirmation code and of the unsubscribe token.
         secret: Secret,
     ) -> Result<TargetView, TargetError> {
         let address = address.normalized()?;
@@ -318,8 +315,6 @@ async fn confirm_address(
         CodeOutcome::Unknown => Err(CodeError::Unknown.into()),
     }
 }
-
-// Unsubscribing: ends the mails to an address, for readers without log-in (RFC 8058).
 
 /// An address that gets no more mails.
 #[json]

@@ -77,7 +77,6 @@ pub struct PlaceholderValues<'a> {
     pub excerpt: &'a str,
 }
 
-/// A part of a template.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 enum TemplatePart<'a> {
     Text(&'a str),
@@ -137,8 +136,6 @@ fn parts(mut template: &str) -> Vec<TemplatePart<'_>> {
     parts.push(TemplatePart::Text(template));
     parts
 }
-
-// Template book entity: the texts that operators have set.
 
 /// Most categories that one question is answered for.
 const FOUND_MAX: usize = 100;
@@ -210,8 +207,6 @@ impl TemplateBook {
     }
 }
 
-// Built-in texts of notifications, in English and Korean.
-
 /// The texts of a category in a language, with the placeholders of templates.
 #[derive(Clone, Copy, Debug)]
 struct Texts<'a> {
@@ -247,7 +242,6 @@ fn built_in(category: &Category, language: &Language, has_actor: bool) -> Texts<
     }
 }
 
-/// The words of a language.
 fn words(language: &Language) -> Words {
     match language.as_str() {
         "ko" => Words { user: "알 수 없는 사용자", unsubscribe: "이 메일 그만 받기" },
@@ -425,8 +419,6 @@ fn korean_of_site(category: &str, has_actor: bool) -> Texts<'static> {
     }
 }
 
-// Messages: texts of a delivery for devices, mails and phones.
-
 impl Delivery {
     /// The question for the operator's templates that the message needs.
     pub fn templates(&self) -> FindTemplates {
@@ -442,9 +434,9 @@ impl Delivery {
 pub struct MessageContext {
     /// The accounts that the delivery names, unless they are gone.
     pub people: People,
-    /// What [`Delivery::templates`] has found.
+    /// The reply to [`Delivery::templates`].
     pub templates: Vec<SetTemplate>,
-    /// Where users find the app, such as `https://example.org`.
+    /// The origin of the app, such as `https://example.org`.
     pub origin: String,
 }
 
@@ -453,11 +445,11 @@ pub struct MessageContext {
 pub struct Message {
     /// One line: the title on a device, the subject of a mail.
     pub title: String,
-    /// What follows, as plain text; may be empty.
+    /// Plain text; may be empty.
     pub body: String,
     /// Title and body with links, for mails. All texts are escaped.
     pub html: String,
-    /// The address of what it tells of.
+    /// The URL that the message leads to.
     pub link: String,
     /// The address that ends these mails, if it is one.
     pub unsubscribe: Option<String>,
@@ -488,7 +480,7 @@ pub fn compose(delivery: &Delivery, known: &MessageContext) -> Message {
     Message { title, body, html, link, unsubscribe }
 }
 
-/// Where a notification leads in the app: a path.
+/// The path in the app that a notification leads to.
 pub(super) fn path(line: &Line, people: &People) -> String {
     if let Some(link) = &line.link {
         return link.clone();
@@ -581,8 +573,6 @@ fn html(parts: &[MessageLine], unsubscribe: Option<&str>, language: &Language) -
     }
     html
 }
-
-// Preview operation: messages of a template, before it is used.
 
 /// Messages of a template.
 #[json]

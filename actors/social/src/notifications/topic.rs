@@ -17,27 +17,25 @@ pub const ANNOUNCEMENTS_MAX: u64 = 1_000;
 /// Latest announcements of a topic that operators can look up.
 pub const ANNOUNCEMENTS_KEPT: u64 = 20;
 
-/// Users who are told in one record. Half of what one command may send.
+/// Users notified by one command. Half of what one command may send.
 const PAGE: usize = 500;
 
-/// The users of a topic, and what they are still to be told.
+/// The users of a topic, and its queue of announcements.
 ///
-/// The position is the last user who was told, not a number: users who join or leave meanwhile do not make others be
-/// told twice or not at all.
+/// The cursor is a user's id, not an index, so concurrent joins and leaves cause no duplicate or missed notice.
 #[data]
 #[derive(Default)]
 pub struct Topic {
     users: u64,
     /// How many announcements there ever were. They are numbered from 1.
     added: u64,
-    /// How many of them are done. The next one, if there is one, is in hand.
+    /// The number of finished announcements. The next one, if any, is the current one.
     done: u64,
-    /// The user who was told last of what is in hand.
+    /// The last user whom the current announcement has reached.
     position: Option<UserId>,
 }
 
 tables! {
-    /// The users.
     1: pub Members "members": UserId => ();
     /// The pending announcements and the latest finished ones, by number.
     2: pub Announcements "announcements": u64 => Announcement;
@@ -48,16 +46,15 @@ tables! {
 pub struct Announcement {
     id: Id,
     told: Told,
-    /// How many users have been told.
+    /// The number of users reached so far.
     count: u64,
 }
 
 /// The content of an announcement.
 #[data]
 pub enum Told {
-    /// Something new.
     Notice(Notice),
-    /// That something is taken back.
+    /// The withdrawal of an earlier notice.
     Withdrawn(Withdraw),
 }
 
@@ -117,7 +114,7 @@ impl Topic {
         }
     }
 
-    /// Tells all users of a topic something, page by page, after what came before it.
+    /// Queues an announcement to all users of the topic.
     #[command(3)]
     fn announce(
         &mut self,
@@ -126,7 +123,7 @@ impl Topic {
         announcement: Id,
         told: Told,
     ) -> Result<(), AnnounceError> {
-        // Most authors have no one who wants to hear of them at once.
+        // Most authors have no subscribers.
         if self.users == 0 {
             return Ok(());
         }
@@ -143,7 +140,7 @@ impl Topic {
         Ok(())
     }
 
-    /// Tells the next users. A topic sends this to itself.
+    /// Sends the current announcement to the next page of users. A topic sends this to itself.
     #[command(4, frees_space)]
     fn go_on(&mut self, cx: &mut Context) {
         let number = self.done + 1;
@@ -184,8 +181,6 @@ impl Topic {
         TopicView { users: self.users, items: rows.map(view).collect() }
     }
 }
-
-// Broadcasts: operators notify the subscribers of a topic, and read the progress.
 
 /// A broadcast that has begun.
 #[json]
@@ -239,7 +234,7 @@ async fn read_broadcasts(
     cx.ask(&topic.topic(), &ReadTopic {}).await
 }
 
-/// Tells those who hear of an author of a public post.
+/// Announces a public post to the subscribers of its author.
 pub(crate) fn announce_post(it: &PostPublished) -> Vec<(TopicId, Announce)> {
     let (author, announcement) = (it.author, it.post.0);
     let is_comment = it.reply_to.is_some_and(|it| it.author != author);
@@ -251,7 +246,7 @@ pub(crate) fn announce_post(it: &PostPublished) -> Vec<(TopicId, Announce)> {
     vec![(TopicId::of_author(author), Announce { announcement, told: Told::Notice(notice) })]
 }
 
-/// Takes a post back from those who hear of its author.
+/// Withdraws a post from the subscribers of its author.
 pub(super) fn withdraw_post(author: UserId, id: PostId) -> Vec<(TopicId, Announce)> {
     let told = Told::Withdrawn(post(author, id).withdrawn());
     vec![(TopicId::of_author(author), Announce { announcement: id.0, told })]

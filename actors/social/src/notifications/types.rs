@@ -26,7 +26,7 @@ pub struct InboxId(pub UserId);
 #[derive(Copy, Ord, PartialOrd)]
 pub struct DispatcherId(pub UserId);
 
-/// Names a user as one who hears of authors and topics. Lives where the user's account lives.
+/// Names a user as a subscriber to authors and topics. Lives where the user's account lives.
 #[data]
 #[derive(Copy, Ord, PartialOrd)]
 pub struct SubscriberId(pub UserId);
@@ -63,7 +63,7 @@ pub const COMMENT: &str = "comment";
 /// Category of posts that mention the user.
 pub const MENTION: &str = "mention";
 
-/// Category of posts of authors whom the user hears of at once.
+/// Category of posts by authors to whom the user subscribes.
 pub(super) const POST: &str = "post";
 
 /// The category of mails with a reset link.
@@ -88,19 +88,19 @@ pub const CODE: &str = "code";
 /// ```
 #[data]
 pub struct Notice {
-    /// What it is about. Users have preferences for each category, which need not be declared anywhere.
+    /// Users have preferences for each category, which need not be declared anywhere.
     pub category: Category,
-    /// Names the fact within its category, such as post and fan: what has the same key is told once. 1 to 200 bytes.
+    /// Deduplication key within the category, such as post and fan: 1 to [`KEY_BYTES_MAX`] bytes.
     pub key: String,
-    /// What is shown as one line within its category, such as a post that is liked: 1 to 200 bytes.
+    /// Notices of one group and category are shown as one line, such as the likes of a post: 1 to [`KEY_BYTES_MAX`] bytes.
     pub group: String,
     /// The user who has done it.
     pub actor: Option<UserId>,
     /// The post that it concerns.
     pub subject: Option<Subject>,
-    /// The beginning of a text, such as a comment: the first 200 characters are kept.
+    /// The beginning of a text, such as a comment. The inbox keeps at most [`EXCERPT_CHARS_MAX`] characters of it.
     pub excerpt: String,
-    /// Where it leads in the app, at most 300 bytes. To the subject or the actor when not given.
+    /// A path in the app, at most [`LINK_BYTES_MAX`] bytes. Defaults to that of the subject or the actor.
     pub link: Option<String>,
     /// Whether it may wait.
     pub urgency: Urgency,
@@ -157,7 +157,6 @@ impl Notice {
         Reword { category, key, group, excerpt }
     }
 
-    /// Checks the limits.
     pub fn check(&self) -> Result<(), NoticeError> {
         let bytes = [self.key.len(), self.group.len()];
         if let Some(bytes) = bytes.into_iter().find(|it| !(1..=KEY_BYTES_MAX).contains(it)) {
@@ -207,13 +206,12 @@ pub struct Withdraw {
 /// Replaces the excerpt of a notice whose text was edited, if a notification shows it. Nothing is sent again.
 #[data]
 pub struct Reword {
-    /// The category of the notice.
     pub category: Category,
     /// Its key: at most 200 bytes.
     pub key: String,
     /// Its group: at most 200 bytes.
     pub group: String,
-    /// The beginning of the new text: the first 200 characters are kept.
+    /// The beginning of the new text. The inbox keeps at most [`EXCERPT_CHARS_MAX`] characters of it.
     pub excerpt: String,
 }
 
@@ -235,7 +233,7 @@ pub struct DeliveryId(pub Id);
 entity::key! { NotificationId(Id) DeliveryId(Id) }
 
 impl NotificationId {
-    /// Before every notification.
+    /// Sorts before every notification.
     pub const MIN: Self = Self(Id::MIN);
 
     /// The notification that a group is shown as.
@@ -286,8 +284,6 @@ refusals! {
         CategoryCount { count: u64 } => 422 "notification_category_count" "{count} categories were sent; send at most {CATEGORIES_MAX}.",
     }
 }
-
-// Names of categories, languages and topics.
 
 /// The text is no name of this type.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -367,14 +363,12 @@ impl Category {
         name.parse().expect("1 to 32 characters of a-z, 0-9 and _")
     }
 
-    /// The name as text.
     pub fn as_str(&self) -> &str {
         &self.0
     }
 }
 
 impl Language {
-    /// The name as text.
     pub fn as_str(&self) -> &str {
         &self.0
     }
@@ -407,12 +401,10 @@ pub fn digest(names: &[&str]) -> Id {
     Id(u128::from_be_bytes(*sha256(&bytes).first_chunk().expect("a digest has 32 bytes")))
 }
 
-// Preferences: channels for each category, quiet hours, time of the digest, and language.
-
 /// Most categories that a user has preferences for.
 pub const CATEGORIES_MAX: usize = 64;
 
-/// Categories that every user has preferences for. Others are there once the user was told something of them.
+/// Categories that every user has preferences for. Others appear with their first notification.
 pub(super) const CATEGORIES: [&str; 8] =
     ["announcement", "comment", "follow", "follow_request", "like", "mention", "post", "share"];
 
@@ -521,7 +513,7 @@ impl SetPreferences {
         own.cloned().unwrap_or_else(|| CategoryPreference::usual(category.clone()))
     }
 
-    /// When the quiet hours end that it is in; `None` if nothing is quiet.
+    /// The end of the current quiet hours; `None` outside of them.
     pub fn quiet_until(&self, now: Time) -> Option<Time> {
         let Quiet { from, until } = self.quiet?;
         let local = self.zone.local(now);

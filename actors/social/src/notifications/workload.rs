@@ -134,7 +134,7 @@ impl Notifying {
         })
     }
 
-    /// Each key was enqueued once. Yields the number of jobs.
+    /// Checks that each key was enqueued once. Returns the number of jobs.
     fn check_deliveries(&self, user: UserId, view: &mut View<'_>) -> Result<u64, String> {
         let deliveries = view.ask(&DispatcherId(user), &ListDeliveries {})?.items;
         let mut sent = BTreeMap::<NotificationId, u64>::new();

@@ -17,7 +17,6 @@ use crate::polls::poll::{
     MyPolls, OpenPoll, Poll, PollEnded, PollOwner, PollOwnerId, ended_notices,
 };
 
-/// The interface for other services and plugins.
 pub mod api {
     pub use super::channel::*;
     pub use super::maintenance::*;
@@ -25,7 +24,6 @@ pub mod api {
     pub use super::poll::*;
 }
 
-/// Entities, subscriptions, routes, channels of polls.
 pub fn service() -> Service {
     let results = Route::operation::<ReadPoll>(Method::Get, "/v2/polls/{poll}");
     let vote = Route::operation::<VoteInPoll>(Method::Post, "/v2/polls/{poll}/votes");

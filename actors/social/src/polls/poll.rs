@@ -27,7 +27,7 @@ pub struct PollOwnerId(pub UserId);
 entity::key! { PollId(Id) PollOwnerId(UserId) }
 
 impl PollId {
-    /// Behind every poll that there is.
+    /// Sorts after every poll.
     pub const MAX: Self = Self(Id::MAX);
 }
 
@@ -341,9 +341,8 @@ pub struct PollEnded {
     pub voters: Vec<UserId>,
 }
 
-/// Notifies the owner and the voters of the end. The owner is the actor for the voters, so that blocks and mutes apply.
-/// The key tells the owner once, however many events a poll has. The notice has no text: a voter may have lost access to
-/// the question.
+/// Notifies the owner and the voters of the end. The owner is the actor for the voters, so that blocks and mutes apply. The key
+/// notifies the owner once, however many events a poll has. The notice has no text: a voter may have lost access to the question.
 pub(super) fn ended_notices(it: &PollEnded) -> Vec<(InboxId, Notify)> {
     let subject = it.post.map(|it| Subject { author: it.author, post: it.post });
     let own = Notice { subject, ..Notice::new("poll_ended", it.poll.to_string()) };

@@ -14,13 +14,11 @@ use crate::polls::poll::{MyPolls, Open, OpenPoll, PollId, PollOwnerId, Results, 
 /// The first user of this workload, and the first poll.
 const IDS_FROM: u128 = 5_000_000;
 
-/// Who opens all polls.
+/// The owner of all polls.
 const OWNER: PollOwnerId = PollOwnerId(UserId(Id(IDS_FROM)));
 
-/// Choices of each poll.
 const CHOICES: u8 = 3;
 
-/// What a client is doing.
 #[derive(Clone, Copy, Debug)]
 enum PollClientAction {
     Opening(PollId),
@@ -37,29 +35,26 @@ struct Attempt {
     is_late: bool,
 }
 
-/// The workload of polls.
 pub fn workload(chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
     Box::new(Polling::new(chance))
 }
 
-/// Votes.
 #[derive(Debug)]
 struct Polling {
     clients: usize,
     voters: u64,
     pending: PendingOperations<PollClientAction>,
-    /// What became of each poll that was opened.
+    /// The outcome of opening each poll.
     polls: BTreeMap<PollId, Fate>,
-    /// What became of all attempts but those that were refused, by poll and voter.
+    /// The outcomes of all attempts that were not refused, by poll and voter.
     votes: BTreeMap<(PollId, UserId), Vec<(u8, Fate)>>,
-    /// Who was told to have voted before, and where.
+    /// The polls and voters of votes that were refused as repeats.
     told: BTreeSet<(PollId, UserId)>,
     /// Polls that are known to be closed.
     closed: BTreeSet<PollId>,
 }
 
 impl Polling {
-    /// Some clients, some voters.
     fn new(chance: &mut Rng) -> Self {
         Self {
             clients: chance.within(1..=8).try_into().expect("a few"),

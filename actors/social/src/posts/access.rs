@@ -40,7 +40,6 @@ impl Reader {
         Self { is_cached: true, ..Self::of(cx) }
     }
 
-    /// The reader's account.
     pub fn user(&self) -> Option<UserId> {
         self.user
     }

@@ -46,7 +46,6 @@ struct ShareModel {
     ended: Option<Fate>,
 }
 
-/// Posts and their readers.
 #[derive(Debug, Default)]
 pub(super) struct Audience {
     clients: usize,
@@ -58,7 +57,6 @@ pub(super) struct Audience {
 }
 
 impl Audience {
-    /// Some clients, some authors.
     pub(super) fn new(chance: &mut Rng) -> Self {
         Self {
             clients: chance.within(1..=8).try_into().expect("a few"),

@@ -51,10 +51,10 @@ impl Setting for PullAboveFollowers {
     const MAX: u64 = 10_000_000;
 }
 
-/// Most followers or shares removed by one command: each is told to several entities.
+/// Most followers or shares removed by one command: each removal sends several messages.
 const PAGE: usize = 50;
 
-/// Most posts removed by one command: each may be told to 30 tags and 50 mentioned accounts.
+/// Most posts removed by one command: each removal may send messages to 30 tags and 50 mentioned accounts.
 const POSTS_PAGE: usize = 10;
 
 /// A user as an author of posts.
@@ -106,11 +106,8 @@ streams! {
 #[data]
 #[derive(Copy)]
 pub enum PostChange {
-    /// It was published.
     Published { author: UserId, post: PostId },
-    /// It was deleted.
     Deleted { post: PostId },
-    /// Its text was changed.
     Edited { author: UserId, post: PostId },
 }
 
@@ -136,7 +133,6 @@ pub struct IsFollowed {
     pub is_followed: bool,
 }
 
-/// Some of an author's followers.
 #[data]
 pub struct FollowerList {
     /// In the order of their ids, at most as many as wanted.
@@ -160,7 +156,7 @@ enum PostDistribution {
     Inline,
     /// The fan-out delivers it.
     Spread,
-    /// They pull it.
+    /// Followers pull it when they read their feeds.
     Pull,
 }
 
@@ -527,7 +523,7 @@ impl Author {
         /// Whether it is the last time: the first time it comes again later, for requests that were still under way.
         is_last: bool,
     ) {
-        // Followers come first: then no feed has to be told of the posts.
+        // Followers come first, so that the posts need not be withdrawn from their feeds.
         let followers = cx.scan_all::<Followers>(PAGE);
         for (follower, ()) in &followers {
             self.remove_follower(cx, *follower);
@@ -665,7 +661,7 @@ impl Author {
         self.follow_up(post, &Withdraw { author, post }, &SpreadWithdrawn { post }, cx);
     }
 
-    /// Tells the author's feed, and those of followers, that a post was edited.
+    /// Sends an edit to the feeds of the author and of the followers.
     pub(super) fn deliver_edit(&self, post: PostId, cx: &mut Context<'_, Self>) {
         self.follow_up(post, &DeliverEdit { author: cx.key().0, post }, &SpreadEdit { post }, cx);
     }
@@ -708,7 +704,7 @@ impl Author {
         }
     }
 
-    /// Keeps the post where followers look for it, and has them told to look when it is the first.
+    /// Stores a post for followers to pull. The first such post is announced to their feeds.
     fn leave_to_pull(&mut self, author: UserId, post: PostId, cx: &mut Context<'_, Self>) {
         cx.put::<PulledPosts>(&post, &());
         if !self.pulled {
@@ -739,7 +735,7 @@ pub(super) fn public_feed(post: &Post, cx: &Context<'_, Author>) -> Option<FeedI
     (post.is_public() && cx.setting::<PublicFeed>() == 1).then_some(FeedId::PUBLIC)
 }
 
-/// Tells the feed of every follower.
+/// Sends a command to the feed of every follower.
 fn notify<C: Command<Kind = Feed>>(what: &C, cx: &mut Context<'_, Author>) {
     let followers = cx.scan_all::<Followers>(FOLLOWERS_INLINE_MAX as usize);
     cx.send_many(followers.into_iter().map(|(follower, ())| FeedId(follower)), what);
@@ -832,12 +828,12 @@ pub(super) fn retag(of: PostRef, before: &str, now: &str, cx: &mut Context<'_, A
     cx.send_many(new, &AddToTag { of });
 }
 
-/// Updates the index.
+/// Updates the index from post ids to authors.
 pub(super) fn note_author(post: PostId, author: Option<UserId>, cx: &mut Context<'_, Author>) {
     cx.send(&BucketId::of(post), &NoteAuthor { post, author });
 }
 
-// Notices: authors hear of comments, one line per post, and accounts of posts that mention them. The notices follow
+// Notices: authors are notified of comments, one line per post, and accounts of posts that mention them. The notices follow
 // edits, deletions and take-downs.
 
 /// Publishes which accounts a post mentions, if there are any.
@@ -848,7 +844,7 @@ pub(super) fn notify_mentioned(
     cx: &mut Context<'_, Author>,
 ) {
     let PostRef { author, post } = of;
-    // The answered author hears of it as a comment.
+    // The answered author gets the notice of a comment instead.
     users.retain(|it| Some(*it) != row.answered_in_private());
     if !users.is_empty() {
         cx.publish(&PostMentioned { author, post, users, excerpt: row.excerpt() });

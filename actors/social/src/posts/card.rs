@@ -124,8 +124,8 @@ impl PostCard {
     }
 }
 
-/// The comments with a block between their writer and the author whom they answer, as it was a second ago at most.
-/// Threads show them to nobody.
+/// The comments with a block between their writer and the author whom they answer, as it was a second ago at most. Threads hide
+/// them from all readers.
 pub(crate) async fn blocked_answers(
     cards: &BTreeMap<PostId, PostCard>,
     cx: &RequestContext,

@@ -100,7 +100,7 @@ impl Author {
 }
 
 impl Author {
-    /// Stores a changed post, and tells all that show it.
+    /// Stores a changed post, and updates the feeds, notices and tags that show it.
     fn replace(
         &mut self,
         post: PostId,
@@ -147,7 +147,7 @@ impl Author {
         view
     }
 
-    /// Tells feeds of the change of a post that they have. Channels show it as withdrawn to those who have lost it.
+    /// Sends the change of a post to the feeds that have it. Channels show it as withdrawn to readers who have lost access.
     fn update_feeds(
         &mut self,
         post: PostId,

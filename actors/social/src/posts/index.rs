@@ -65,7 +65,6 @@ impl Bucket {
     fn read_indexed_slots(
         &self,
         cx: &Context,
-        /// Number of the shard.
         shard: u32,
     ) -> u32 {
         cx.get::<IndexedSlots>(&shard).unwrap_or(0)

@@ -12,7 +12,7 @@ use entity::{Key, data};
 use unicode_normalization::UnicodeNormalization;
 use unicode_normalization::char::is_combining_mark;
 
-/// Most accounts that one post mentions. A text may name more; the first ones are told.
+/// Most accounts that one post mentions. A text may name more; the first ones are notified.
 pub const MENTIONS_MAX: usize = 50;
 
 /// Most hashtags that one post has. A text may have more; the first ones count.
@@ -28,7 +28,7 @@ pub fn tags(text: &str) -> Vec<TagName> {
     first(marked(text, &['#', '＃'], tag), TAGS_MAX)
 }
 
-/// Reads a name, given the texts before and behind its sign. Yields its length in bytes too.
+/// Parses a name from the texts before and after its sign. Returns its length in bytes too.
 pub type Read<T> = fn(&str, &str) -> Option<(usize, T)>;
 
 /// The names behind some signs with their byte ranges, unless the sign is within a link, a word, a path or a query.

@@ -21,7 +21,6 @@ pub struct AttachmentsPage {
     pub next: Option<PostId>,
 }
 
-/// The attachments of one post.
 #[data]
 pub struct PostAttachments {
     pub post: PostId,

@@ -47,7 +47,6 @@ use crate::posts::types::{
 use crate::posts::visibility::{SetLocked, SetSuspended};
 use crate::reactions::api::{PostShared, PostUnshared};
 
-/// The interface for other services and plugins.
 pub mod api {
     pub use super::access::*;
     pub use super::author::*;
@@ -65,7 +64,6 @@ pub mod api {
     pub use super::visibility::*;
 }
 
-/// Entities, events, routes, channels and settings of posts.
 pub fn service() -> Service {
     with_routes(Service::new("posts"))
         .needs("accounts")

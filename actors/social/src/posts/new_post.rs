@@ -130,8 +130,6 @@ pub async fn mentioned(text: &str, cx: &RequestContext) -> Result<Vec<Mention>, 
     Ok(reached.map(|HandleOwner { user, handle }| Mention { user, handle }).collect())
 }
 
-// Attachments of a new post: checks, and the copy that feeds show.
-
 /// Blurred preview of a video that is not loaded yet: black.
 const BLACK: &str = "000000";
 
@@ -211,10 +209,7 @@ fn picture(file: FileView) -> Result<AttachedPicture, PublishError> {
 }
 
 /// A video can be attached before it can be watched, as soon as its size is known.
-///
-/// # Errors
-///
-/// [`PublishError`] while its size is unknown, or if it will never play.
+/// One that will never play is refused.
 pub fn video(file: FileView, video: Option<VideoView>) -> Result<AttachedPicture, PublishError> {
     let is_hopeless = |it: &VideoView| it.state == VideoState::Failed && !it.is_playable;
     let video = video.filter(|it| !is_hopeless(it)).ok_or(PublishError::NoPicture)?;

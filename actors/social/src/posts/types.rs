@@ -30,9 +30,9 @@ pub struct PostId(pub Id);
 entity::key! { PostId(Id) }
 
 impl PostId {
-    /// Before every post that there is.
+    /// Sorts before every post.
     pub const MIN: Self = Self(Id::MIN);
-    /// Behind every post that there is.
+    /// Sorts after every post.
     pub const MAX: Self = Self(Id::MAX);
 
     /// The post that would come next in order of ids: where a page after this one begins.
@@ -86,11 +86,11 @@ const POST_BYTES_MAX: usize =
         + MENTIONS_MAX * MENTION_BYTES_MAX
         + PICTURES_MAX * PICTURE_BYTES_MAX;
 
-/// Most followers that an author delivers to by itself, within the record that publishes. Half of
-/// what one command may send would do; a quarter keeps publishing quick for everybody else.
+/// Most followers that an author delivers to by itself, within the record that publishes. Half of what one command may send would
+/// do; a quarter keeps publishing quick for other authors.
 pub const FOLLOWERS_INLINE_MAX: u32 = 256;
 
-/// Most followers in one answer to `ListFollowers`: as many as the fan-out tells in one record.
+/// Most followers in one answer to `ListFollowers`: as many as the fan-out delivers to in one record.
 pub const FOLLOWERS_PAGE_MAX: usize = 500;
 
 /// Most posts in one [`Lookup`]. As many as a page has items.
@@ -316,7 +316,6 @@ pub struct PostView {
     pub custom: Option<Custom>,
 }
 
-/// Some of an author's posts.
 #[data(version = 3)]
 pub struct PostsPage {
     /// Newest first, at most as many as wanted. There may be fewer although more follow.
@@ -325,7 +324,6 @@ pub struct PostsPage {
     pub next: Option<PostId>,
 }
 
-/// How many followers and posts an author has.
 #[data]
 pub struct AuthorCounts {
     /// Users who follow the author.
@@ -376,8 +374,6 @@ refusals! {
         Count { count: u64 } => 422 "post_lookup_count" "{count} posts are too many; ask for at most {LOOKUP_MAX} at once.",
     }
 }
-
-// Events of posts.
 
 event! {
     PostPublished "posts.published"
@@ -493,14 +489,12 @@ pub struct PostEdited {
     pub custom: Option<Custom>,
 }
 
-// A post as its author stores it.
-
 /// One post; its id says when it was published.
 #[data(version = 3, previous = PostV2)]
 pub struct Post {
-    /// The text.
+    /// At most [`BODY_CHARS_MAX`] characters. Empty only if files are attached.
     pub body: String,
-    /// What most posts do not have.
+    /// `None` for a public post with only a text, as most are.
     pub details: Option<Box<Details>>,
 }
 
@@ -549,12 +543,10 @@ impl Post {
         }
     }
 
-    /// Who may read it.
     pub(super) fn visibility(&self) -> Visibility {
         self.details.as_ref().map_or(Visibility::Public, |it| it.visibility)
     }
 
-    /// Whether everyone may read it.
     pub(super) fn is_public(&self) -> bool {
         self.visibility() == Visibility::Public
     }
@@ -581,7 +573,6 @@ impl Post {
         !is_comment && self.visibility() != Visibility::Mentioned
     }
 
-    /// The post that it answers.
     pub(super) fn reply_to(&self) -> Option<PostRef> {
         self.details.as_ref()?.reply_to
     }
@@ -594,7 +585,6 @@ impl Post {
         })
     }
 
-    /// Its mentions.
     pub(super) fn mentions(&self) -> &[Mention] {
         self.details.as_ref().map_or(&[], |it| &it.mentions)
     }

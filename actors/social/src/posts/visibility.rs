@@ -34,7 +34,6 @@ const INSPECTED_MAX: usize = 15;
 #[data(version = 2)]
 pub struct InspectedPost {
     pub post: PostView,
-    /// Whether it is taken down.
     pub is_taken_down: bool,
 }
 
@@ -279,7 +278,7 @@ pub(super) fn begin_sweeps(cx: &mut Context<'_, Author>) {
     }
 }
 
-/// Tells the tags and threads of some posts whether they are hidden now.
+/// Updates the tags and threads of some posts after a suspension has begun or ended.
 fn spread(rows: &[(PostId, Post)], cx: &mut Context<'_, Author>) {
     let (author, is_hidden) = (cx.key().0, is_suspended(cx));
     let is_untagged = is_hidden || is_locked(cx);

@@ -27,14 +27,13 @@ pub fn workload(chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
     Box::new(publishing)
 }
 
-/// Publishes and deletes.
 #[derive(Debug)]
 struct Publishing {
     clients: usize,
     authors: u64,
     operations: u64,
     pending: PendingOperations<Operation>,
-    /// What became of each publication, by author and text.
+    /// The outcome of each publication, by author and text.
     published: BTreeMap<(AuthorId, String), Fate>,
     posts: BTreeMap<PostId, Post>,
 }
@@ -53,7 +52,6 @@ struct Post {
 }
 
 impl Publishing {
-    /// Some clients, some authors.
     fn new(chance: &mut Rng) -> Self {
         Self {
             clients: chance.within(1..=8).try_into().expect("a few"),

@@ -31,7 +31,6 @@ struct Known {
     deleted: Option<Fate>,
 }
 
-/// Comments.
 #[derive(Debug)]
 pub(super) struct Commenting {
     clients: usize,
@@ -43,7 +42,6 @@ pub(super) struct Commenting {
 }
 
 impl Commenting {
-    /// Some clients, some users.
     pub(super) fn new(chance: &mut Rng) -> Self {
         Self {
             clients: chance.within(1..=8).try_into().expect("a few"),

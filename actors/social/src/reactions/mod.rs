@@ -1,11 +1,10 @@
 //! Reactions: likes, shares (boosts) and bookmarks of posts, and threads of comments.
 //!
-//! The user's entity decides, and keeps what the user has reacted to. It tells the post's entity, which keeps the
-//! other side: how many reactions there are, and whose. One message per change leads from the first to the second, so
-//! both sets are equal once it has arrived.
+//! The user's entity decides, and stores the user's reactions. The post's entity stores the other side: the counts, and who has
+//! reacted. Each change sends one message from the first to the second, so both sets are equal once it has arrived.
 //!
-//! A comment is a post that answers a post. Its entity here places it below that one, and keeps the place when the
-//! comment is deleted.
+//! A comment is a post that answers a post. Its entity here places it below that one, and keeps the place when the comment is
+//! deleted.
 
 #[cfg(feature = "simulated")]
 mod comment_workload;
@@ -32,7 +31,6 @@ use crate::reactions::reactor::{Reactor, Unreact, UnreactAll, liked, shared, unl
 use crate::reactions::thread::PostChannel;
 use crate::reactions::types::{PostLiked, PostShared, PostUnliked, PostUnshared, ReactorId};
 
-/// The interface for other services and plugins.
 pub mod api {
     pub use super::operations::*;
     pub use super::post::*;
@@ -41,7 +39,6 @@ pub mod api {
     pub use super::types::*;
 }
 
-/// Entities, events, routes, channels of reactions.
 pub fn service() -> Service {
     const REACTIONS: &str = "/v2/users/{user}/posts/{post}/reactions";
     const REACTION: &str = "/v2/users/{user}/posts/{post}/reactions/{reaction}";

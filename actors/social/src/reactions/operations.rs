@@ -258,8 +258,6 @@ async fn remove_comment(
     cx.call(&comment, &RemoveFromThread {}).await
 }
 
-// Engagement: the counts of many posts, and what the reader has done with them.
-
 /// What is shown below a post.
 #[data(json)]
 #[derive(Copy, Default)]

@@ -57,11 +57,8 @@ pub struct Place {
 pub enum ThreadChange {
     /// Users have reacted or commented, or taken it back.
     Counted(PostCounts),
-    /// A comment has come.
     Commented(PostRef),
-    /// A comment is deleted.
     CommentDeleted(PostRef),
-    /// The post is deleted.
     Deleted,
 }
 
@@ -129,7 +126,7 @@ impl ReactedPost {
         self.counted(cx);
     }
 
-    /// Tells that the post is deleted: it takes no more reactions, and those that it has are removed page by page.
+    /// Closes a deleted post: it takes no more reactions, and those that it has are removed page by page.
     #[command(3, frees_space)]
     fn close_reactions(&mut self, cx: &mut Context) {
         if self.is_deleted {
@@ -161,7 +158,7 @@ impl ReactedPost {
         Self::go_on_clearing(cx);
     }
 
-    /// Tells the counts on the post's channel. The post sends this to itself, at most once per [`COUNTS_INTERVAL`].
+    /// Publishes the counts on the post's channel. The post sends this to itself, at most once per [`COUNTS_INTERVAL`].
     #[command(5)]
     fn tell_counts(&mut self, cx: &mut Context) {
         self.is_telling = false;
@@ -234,7 +231,7 @@ impl ReactedPost {
         self.totals.with_comments(self.comments.shown)
     }
 
-    /// Has the channel told the new counts: now, or once [`COUNTS_INTERVAL`] has passed since the last time.
+    /// Publishes the new counts on the channel: now, or once [`COUNTS_INTERVAL`] has passed since the last time.
     fn counted(&mut self, cx: &mut Context<'_, Self>) {
         if self.is_telling {
             return;
@@ -264,7 +261,6 @@ pub struct Totals {
 }
 
 impl Totals {
-    /// How many reactions of a kind there are.
     pub(crate) fn get(self, reaction: Reaction) -> u32 {
         match reaction {
             Reaction::Like => self.likes,
@@ -288,8 +284,6 @@ impl Totals {
     }
 }
 
-// Threads: the comments on the post, and the place of a comment below the post that it answers.
-
 /// The place of a post in its thread.
 #[data]
 pub struct ThreadPlace {
@@ -301,14 +295,13 @@ pub struct ThreadPlace {
     pub is_hidden: bool,
 }
 
-/// The author of a post, or an entity that knows the author. The entity of a public post is not told.
+/// The author of a post, or an entity that knows the author. The entity of a public post does not store its author.
 #[data]
 pub enum Authorship {
-    /// This user.
     Author(UserId),
-    /// This comment on it knows.
+    /// A comment on the post, whose entity knows the author.
     Comment(PostId),
-    /// This user, who has reacted to it, knows.
+    /// A user who has reacted to the post, whose entity knows the author.
     Reactor(UserId),
     /// It has neither comments nor reactions.
     Unknown,
@@ -407,13 +400,12 @@ impl ReactedPost {
             .unwrap_or(Authorship::Unknown)
     }
 
-    /// Tells that the post is a comment: it is placed below the post that it answers. A repeat changes nothing.
+    /// Places a comment below the post that it answers. A repeat changes nothing.
     #[command(6)]
     fn open_comment(
         &mut self,
         cx: &mut Context,
         author: UserId,
-        /// The post that it answers.
         reply_to: PostRef,
     ) {
         if self.place.is_none() {
@@ -422,7 +414,7 @@ impl ReactedPost {
         }
     }
 
-    /// Tells a post how one of its comments is shown. Comments send this, each in the order of its own changes.
+    /// Updates how one of the post's comments is shown. Comments send this, each in the order of its own changes.
     #[command(7, frees_space)]
     fn place_comment(&mut self, cx: &mut Context, comment: PostRef, state: CommentState) {
         let before = self.comments;
@@ -545,7 +537,6 @@ pub struct CommentPlace {
 #[derive(Copy)]
 pub struct Comment {
     pub author: UserId,
-    /// Whether it is deleted.
     pub is_deleted: bool,
 }
 
@@ -557,7 +548,7 @@ impl Below {
 }
 
 impl ReactedPost {
-    /// Tells the post that this one answers how it is shown there, if that has changed.
+    /// Reports the state of this comment to its parent, if that has changed.
     fn report_to_parent(&mut self, cx: &mut Context<'_, Self>) {
         let state = match (self.is_hidden(cx), self.comments == Below::default()) {
             (false, _) => CommentState::Shown,
@@ -607,7 +598,7 @@ impl ReactedPost {
         row
     }
 
-    /// Tells the channel and the post above of a change of the counts.
+    /// Reports a change of the comment counts to the channel and to the parent.
     fn report_comments(&mut self, before: Below, cx: &mut Context<'_, Self>) {
         if self.comments.shown != before.shown {
             self.counted(cx);
@@ -617,7 +608,7 @@ impl ReactedPost {
 }
 
 impl CommentPlace {
-    /// Tells the post that is answered how the comment is shown, and whether it counts.
+    /// Sends the state of the comment to its parent, and with it whether the comment counts.
     fn send(self, cx: &mut Context<'_, ReactedPost>) {
         let (comment, state) = (PostRef { author: self.author, post: cx.key() }, self.told);
         if is_restricted(cx) && !probe::mutant!(PrivateCommentCounted) {

@@ -20,7 +20,7 @@ use crate::reactions::types::{
 /// read.
 const READ_ROWS: usize = 200;
 
-/// Most reactions taken back by one command: each is told to its post.
+/// Most reactions undone by one command: each sends a message to its post.
 const PAGE: usize = 100;
 
 /// A user as one who reacts to posts.
@@ -108,7 +108,7 @@ impl Reactor {
     fn find_own(
         &self,
         cx: &Context,
-        /// Which posts, at most [`FOUND_MAX`].
+        /// At most [`FOUND_MAX`].
         posts: Vec<PostId>,
     ) -> Result<OwnFound, OwnError> {
         let count = posts.len();
@@ -161,7 +161,7 @@ impl Reactor {
     fn unreact_all(
         &mut self,
         cx: &mut Context,
-        /// Whether it is the last time: the first time it comes again later, for requests that were still under way.
+        /// Whether this is the final pass, which catches requests that were under way during the first.
         is_last: bool,
     ) {
         let given = cx.scan_all::<GivenLatest>(PAGE);
@@ -173,12 +173,11 @@ impl Reactor {
         go_on(!given.is_empty(), is_last, |is_last| UnreactAll { is_last }, cx);
     }
 
-    /// Tells the posts to which the user has reacted of a suspension, or of its end.
+    /// Propagates a suspension, or its end, to the posts to which the user has reacted.
     #[command(5)]
     fn sweep_reactions(
         &mut self,
         cx: &mut Context,
-        /// How far it has come.
         sweep: Sweep,
     ) {
         let (key, next) = (|id| (PostId(id), Reaction::Like), |sweep| SweepReactions { sweep });
@@ -212,7 +211,7 @@ fn find(post: PostId, reaction: Reaction, cx: &Context<'_, Reactor>) -> Option<I
     cx.get::<Given>(&(post, reaction)).map(|Place { id }| id)
 }
 
-// Notices of reactions: authors hear of likes and shares of their posts, one line per post.
+// Notices of reactions: authors are notified of likes and shares of their posts, one line per post.
 
 pub(super) fn liked(it: &PostLiked) -> Vec<(InboxId, Notify)> {
     vec![(InboxId(it.author), Notify { notice: notice("like", it.author, it.post, it.actor) })]
@@ -230,7 +229,7 @@ pub(super) fn unshared(it: &PostUnshared) -> Vec<(InboxId, Withdraw)> {
     vec![(InboxId(it.author), notice("share", it.author, it.post, it.actor).withdrawn())]
 }
 
-/// A fan who changes their mind again and again is told of once: that is what the key is for.
+/// The key deduplicates: a user who reacts and undoes it repeatedly notifies the author once.
 fn notice(category: &'static str, author: UserId, post: PostId, actor: UserId) -> Notice {
     let subject = Some(Subject { author, post });
     let key = format!("{post} {actor}");

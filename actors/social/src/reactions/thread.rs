@@ -48,7 +48,7 @@ pub(super) async fn read_thread(
     if is_open { Ok(None) } else { Err(UnknownPostError::Unknown.into()) }
 }
 
-/// Who has published a post. None for a public one without comments and reactions.
+/// The author of a post. None for a public one without comments and reactions.
 async fn author(post: PostId, cx: &RequestContext) -> Result<Option<UserId>, Problem> {
     let of = match cached(post, FindAuthor {}, cx).await? {
         Authorship::Author(author) => return Ok(Some(author)),
@@ -190,8 +190,8 @@ fn comments(items: &[ThreadChange]) -> Vec<PostRef> {
     comments.collect::<BTreeSet<_>>().into_iter().collect()
 }
 
-/// What the caller gets in place of comments that they may not read, since a channel leaves out no item: the current
-/// counts. The writer and the answered author know of a comment anyway, and learn of its deletion.
+/// The current counts, which replace comments that the caller may not read, since a channel leaves out no item. The writer and
+/// the answered author know of a comment anyway, and learn of its deletion.
 async fn mask(
     closed: &[PostRef],
     cx: &RequestContext,

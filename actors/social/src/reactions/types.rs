@@ -113,8 +113,7 @@ pub const FOUND_MAX: usize = PAGE_ITEMS_MAX as usize;
 /// Reactions to a deleted post that are removed by one record. Each takes two rows and a message.
 pub const CLEARED_MAX: usize = 250;
 
-/// Shortest time between two counts on the channel of a post. A post that a million users like is told of as often as
-/// one that ten do.
+/// Shortest time between two counts on the channel of a post. It bounds the channel's traffic, however many users react.
 pub const COUNTS_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Most changes of a post that are kept for clients that come back. Clients that missed more read the post.
@@ -170,7 +169,6 @@ pub enum CommentOrder {
 #[derive(Copy)]
 pub struct CommentEntry {
     pub comment: PostRef,
-    /// Whether it is deleted.
     pub is_deleted: bool,
 }
 
@@ -194,7 +192,6 @@ pub struct OwnFound {
     pub reactions: Vec<OwnReaction>,
 }
 
-/// A reaction of a user.
 #[data]
 #[derive(Copy)]
 pub struct OwnReaction {

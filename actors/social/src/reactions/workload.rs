@@ -48,7 +48,6 @@ enum Operation {
     Change(Triple, bool),
 }
 
-/// Reacts.
 #[derive(Debug)]
 struct Reacting {
     clients: usize,
