@@ -7,14 +7,13 @@ use std::time::Duration;
 use base::realtime::api::{
     ChannelLog, ChannelName, FindHistory, JoinOrLeave, PresenceChanges, PresenceSet, Publications,
 };
-use cluster::request::Trace;
 use cluster::stream::{PAGE_ITEMS_MAX, StreamId};
 use cluster::trace::{Span, SpanKind};
 use entity::channel::{Audience, SHOWN_MAX, View};
 use entity::{Address, Caller, ChannelType, Data, Id, Key, Kind, Offset, Stream};
 use futures::{StreamExt, stream};
 use gateway::admission::Pass;
-use gateway::driver::{Driver, RequestScope};
+use gateway::driver::Driver;
 use gateway::status::StatusChannel;
 use runtime::client::Client;
 use runtime::client::address;
@@ -22,11 +21,13 @@ use runtime::follow::Event;
 use serde::Serialize;
 use tasks::Shared;
 use tokio::sync::mpsc;
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{sleep, timeout};
 
 use super::outbox::{ChannelPush, SendQueue};
 use super::publication::{EncodedPush, Publication, PushContent};
-use super::topic::{Item, PublicationRenderer, Topic, TopicJoin, TopicMembership};
+use super::topic::{
+    Item, PublicationRenderer, Topic, TopicJoin, TopicMembership, background_scope,
+};
 use crate::plugin::SessionLimits;
 
 /// Longest name of a channel, in bytes.
@@ -351,14 +352,7 @@ impl ChannelHub {
     /// The first offset of the history of a channel in a namespace. Its stream may still have older
     /// items.
     async fn history_begin(&self, name: &ChannelName) -> Result<Offset, SubscribeError> {
-        let (deadline, trace) = (Instant::now() + JOIN_MAX, Trace::default());
-        let drive = RequestScope {
-            caller: Caller::Operator,
-            key: None,
-            deadline,
-            trace,
-            is_counted: false,
-        };
+        let drive = background_scope(Caller::Operator, JOIN_MAX);
         let range = self.0.driver.run(&drive, async |cx| cx.ask(name, &FindHistory {}).await).await;
         range.map(|it| it.first).map_err(|_problem| SubscribeError::NotNow)
     }
@@ -521,8 +515,7 @@ pub(super) struct Authorizer {
 impl Authorizer {
     /// Checks that a caller may subscribe. Also fails if the service is unavailable.
     pub(super) async fn check(&self, caller: Caller) -> Result<(), SubscribeError> {
-        let (deadline, trace) = (Instant::now() + ASK_MAX, Trace::default());
-        let drive = RequestScope { caller, key: None, deadline, trace, is_counted: false };
+        let drive = background_scope(caller, ASK_MAX);
         let asked = self.driver.run(&drive, async |cx| {
             match self.channel.authorizes(&self.entity, &cx).await {
                 Err(problem) if problem.class.status < 500 => Ok(false),

@@ -17,4 +17,4 @@ pub(crate) use hub::{
 };
 pub(crate) use outbox::{ChannelPush, OutboxClosed, SendQueue};
 pub(crate) use publication::{EncodedPush, Publication, PushContent, info_bytes, presence_json};
-pub(crate) use topic::TopicMembership;
+pub(crate) use topic::{TopicMembership, background_scope};

@@ -10,23 +10,18 @@ use super::publication::EncodedPush;
 /// A push for a connection that follows a channel.
 #[derive(Clone, Debug)]
 pub(crate) enum ChannelPush {
+    /// An item of a stream, which has a position.
     Item(Arc<EncodedPush>),
     /// The current state of a channel. It supersedes earlier states.
     State(Arc<EncodedPush>),
     /// A join or a leave.
     Presence(Arc<EncodedPush>),
     /// Items may have been missed: the client has to subscribe again, from where it was.
-    Lost {
-        channel: Arc<str>,
-    },
+    Lost { channel: Arc<str> },
     /// The client may no longer follow the channel.
-    Denied {
-        channel: Arc<str>,
-    },
+    Denied { channel: Arc<str> },
     /// The server API ends a subscription.
-    Unsubscribed {
-        channel: Arc<str>,
-    },
+    Unsubscribed { channel: Arc<str> },
 }
 
 /// The reason for which a send queue was closed.

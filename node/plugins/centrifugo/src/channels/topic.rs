@@ -378,7 +378,7 @@ impl PublicationRenderer {
         readers: &[Id],
     ) -> Result<BTreeMap<Id, Vec<Publication>>, Problem> {
         let encoded: Vec<&[u8]> = items.iter().map(|(_, item)| &**item).collect();
-        let (drive, mut shown) = (drive(Caller::Anyone, SHOW_MAX), BTreeMap::new());
+        let (drive, mut shown) = (background_scope(Caller::Anyone, SHOW_MAX), BTreeMap::new());
         for readers in readers.chunks(READERS_MAX).filter(|_| !probe::mutant!(LiveItemsUnchecked)) {
             let differing = self
                 .driver
@@ -422,7 +422,7 @@ impl PublicationRenderer {
             View::Shared => Caller::Operator,
             View::PerReader => reader.map_or(Caller::Anyone, Caller::Account),
         };
-        let drive = drive(caller, timeout);
+        let drive = background_scope(caller, timeout);
         let shown = self.driver.run(&drive, async |cx| channel.show(items, &cx).await).await;
         shown.inspect_err(|problem| {
             tracing::debug!(channel.name, problem.detail, "rendering channel items failed");
@@ -450,7 +450,8 @@ where
     }
 }
 
-fn drive(caller: Caller, timeout: Duration) -> RequestScope {
+/// The scope of a request that the node makes on its own: without idempotency key or trace, and not counted.
+pub(crate) fn background_scope(caller: Caller, timeout: Duration) -> RequestScope {
     let (deadline, trace) = (Instant::now() + timeout, Trace::default());
     RequestScope { caller, key: None, deadline, trace, is_counted: false }
 }

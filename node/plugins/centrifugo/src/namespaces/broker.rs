@@ -14,7 +14,6 @@ use base::realtime::api::{
 };
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
-use cluster::request::Trace;
 use config::{Config, Section, SettingError};
 use entity::digest::{hex, sha256};
 use entity::{Caller, Offset, Problem, RequestContext, Time};
@@ -34,7 +33,7 @@ use super::connections::ConnectionRegistry;
 use crate::channels::hub::{
     Code, INTERNAL_ERROR, NO_JSON, NOT_AVAILABLE, PUBLICATION_TOO_LARGE, REPLY_TOO_LARGE,
 };
-use crate::channels::{ChannelHub, REPLY_BYTES_MAX, ResolvedChannel, info_bytes};
+use crate::channels::{ChannelHub, REPLY_BYTES_MAX, ResolvedChannel, background_scope, info_bytes};
 
 /// All channels in namespaces.
 #[derive(Debug)]
@@ -466,14 +465,7 @@ impl PresenceTracker {
     async fn send(&self, channel: &ChannelName, update: &UpdatePresence) -> Result<(), LeaseError> {
         let begun = Instant::now();
         while begun.elapsed() < Duration::from(self.0.ttl) {
-            let (deadline, trace) = (Instant::now() + UPDATE_MAX, Trace::default());
-            let drive = RequestScope {
-                caller: Caller::Operator,
-                key: None,
-                deadline,
-                trace,
-                is_counted: false,
-            };
+            let drive = background_scope(Caller::Operator, UPDATE_MAX);
             match self.0.driver.run(&drive, async |cx| cx.try_call(channel, update).await).await {
                 Ok(outcome) => return outcome,
                 Err(problem) => tracing::debug!(problem.detail, "updating channel presence failed"),

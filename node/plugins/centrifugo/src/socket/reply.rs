@@ -23,61 +23,32 @@ use crate::channels::{HistoryPage, presence_json};
 pub(super) enum Reply {
     /// Asks whether the client is still there.
     Ping,
-    Connected {
-        id: u64,
-        result: Box<Connected>,
-    },
+    /// Reply to `connect`.
+    Connected { id: u64, result: Box<Connected> },
     /// The token was replaced, and has to be refreshed again after `ttl_seconds`, if set.
-    Refreshed {
-        id: u64,
-        ttl_seconds: Option<u32>,
-    },
-    Subscribed {
-        id: u64,
-        result: Box<Subscribed>,
-    },
+    Refreshed { id: u64, ttl_seconds: Option<u32> },
+    /// Reply to `subscribe`.
+    Subscribed { id: u64, result: Box<Subscribed> },
     /// A subscription has another token now.
-    SubscriptionRefreshed {
-        id: u64,
-        ttl_seconds: Option<u32>,
-    },
+    SubscriptionRefreshed { id: u64, ttl_seconds: Option<u32> },
     /// The publication is committed.
-    Published {
-        id: u64,
-    },
+    Published { id: u64 },
     /// The subscribers of a channel.
-    Presence {
-        id: u64,
-        clients: Vec<ClientInfo>,
-    },
-    PresenceStats {
-        id: u64,
-        stats: PresenceStats,
-    },
-    Unsubscribed {
-        id: u64,
-    },
-    Past {
-        id: u64,
-        page: HistoryPage,
-    },
-    Pong {
-        id: u64,
-    },
+    Presence { id: u64, clients: Vec<ClientInfo> },
+    /// Reply to `presence_stats`.
+    PresenceStats { id: u64, stats: PresenceStats },
+    /// Reply to `unsubscribe`.
+    Unsubscribed { id: u64 },
+    /// Reply to `history`.
+    Past { id: u64, page: HistoryPage },
+    /// Reply to the client's `ping`.
+    Pong { id: u64 },
     /// The reply of a route.
-    Served {
-        id: u64,
-        data: Box<RawValue>,
-    },
-    Refused {
-        id: u64,
-        error: Error,
-    },
+    Served { id: u64, data: Box<RawValue> },
+    /// Error reply to any command.
+    Refused { id: u64, error: Error },
     /// The server ends a subscription. From code 2500 on the client begins it again, from where it was.
-    Removed {
-        channel: String,
-        why: Code,
-    },
+    Removed { channel: String, why: Code },
     /// The connection ends, and has no other way to say why.
     Ended(Disconnect),
 }

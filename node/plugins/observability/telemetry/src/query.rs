@@ -44,15 +44,10 @@ pub(crate) struct Filter {
 #[derive(Clone, Copy, Debug, Deserialize, Serialize)]
 pub(crate) enum Wanted {
     /// The newest, by their time; only those before a time and an ordinal.
-    Newest {
-        before: Option<(Time, u64)>,
-        limit: usize,
-    },
+    Newest { before: Option<(Time, u64)>, limit: usize },
     /// Records from an ordinal on, in the order of their arrival.
-    Arrived {
-        from: u64,
-        limit: usize,
-    },
+    Arrived { from: u64, limit: usize },
+    /// No records, only their number.
     Count,
     /// Only the services and the names of their spans, whatever the filter.
     Operations,
