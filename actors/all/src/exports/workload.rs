@@ -20,7 +20,7 @@ const USERS_FROM: u128 = 12_000_000;
 const PAGES_MAX: usize = 1_000;
 
 pub fn workload(chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
-    Box::new(Collecting {
+    Box::new(ExportsWorkload {
         clients: chance.within(1..=6).try_into().expect("a few"),
         users: chance.within(1..=3),
         pending: PendingOperations::default(),
@@ -30,22 +30,22 @@ pub fn workload(chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
 
 /// Something that an export has to have.
 #[derive(Clone, Debug, Eq, Ord, PartialEq, PartialOrd)]
-enum Thing {
+enum ExpectedItem {
     Post(String),
     Like(PostId),
     Following(UserId),
 }
 
 #[derive(Debug)]
-struct Collecting {
+struct ExportsWorkload {
     clients: usize,
     users: u64,
-    pending: PendingOperations<(UserId, Thing)>,
+    pending: PendingOperations<(UserId, ExpectedItem)>,
     /// The outcome of each creation. Each item is created once.
-    made: BTreeMap<(UserId, Thing), Fate>,
+    made: BTreeMap<(UserId, ExpectedItem), Fate>,
 }
 
-impl Workload for Collecting {
+impl Workload for ExportsWorkload {
     fn clients(&self) -> usize {
         self.clients
     }
@@ -57,16 +57,16 @@ impl Workload for Collecting {
             0 => {
                 let body = format!("post {new}");
                 let publish = Publish { body: body.clone() };
-                (Thing::Post(body), Call::command(&AuthorId(owner), &publish))
+                (ExpectedItem::Post(body), Call::command(&AuthorId(owner), &publish))
             }
             1 => {
                 let of = PostRef { author: owner, post: PostId(new) };
                 let react = React { of, reaction: Reaction::Like };
-                (Thing::Like(of.post), Call::command(&ReactorId(owner), &react))
+                (ExpectedItem::Like(of.post), Call::command(&ReactorId(owner), &react))
             }
             _ => {
                 let user = UserId(new);
-                (Thing::Following(user), Call::command(&FollowerId(owner), &Follow { user }))
+                (ExpectedItem::Following(user), Call::command(&FollowerId(owner), &Follow { user }))
             }
         };
         self.made.insert((owner, thing.clone()), Fate::Unknown);
@@ -91,7 +91,7 @@ impl Workload for Collecting {
     }
 }
 
-impl Collecting {
+impl ExportsWorkload {
     fn check_export(&self, owner: UserId, view: &mut View<'_>) -> Result<(), String> {
         let mut found = export(owner, view)?;
         for ((_, thing), fate) in self.made.iter().filter(|((it, _), _)| *it == owner) {
@@ -107,15 +107,15 @@ impl Collecting {
 }
 
 /// The items of an export, each with its count.
-fn export(owner: UserId, view: &mut View<'_>) -> Result<BTreeMap<Thing, u64>, String> {
+fn export(owner: UserId, view: &mut View<'_>) -> Result<BTreeMap<ExpectedItem, u64>, String> {
     let (mut found, mut cursor) = (BTreeMap::new(), None);
     for _ in 0..PAGES_MAX {
         let page = view.perform(&Caller::Account(owner.0), &Export { cursor, limit: None })?;
         for item in page.items {
             let thing = match item {
-                ExportItem::Post(post) => Thing::Post(post.body),
-                ExportItem::Reaction(given) => Thing::Like(given.of.post),
-                ExportItem::Following(followed) => Thing::Following(followed.user),
+                ExportItem::Post(post) => ExpectedItem::Post(post.body),
+                ExportItem::Reaction(given) => ExpectedItem::Like(given.of.post),
+                ExportItem::Following(followed) => ExpectedItem::Following(followed.user),
                 ExportItem::NotificationSettings(_) | ExportItem::Searches(_) => continue,
                 other @ (ExportItem::Profile(_)
                 | ExportItem::Comment(_)

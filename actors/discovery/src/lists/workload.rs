@@ -24,7 +24,7 @@ const USERS_FROM: u128 = 11_000_000;
 const LISTS_ASKED: u32 = 40;
 
 pub fn workload(chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
-    Box::new(Listing {
+    Box::new(ListsWorkload {
         clients: chance.within(1..=6).try_into().expect("a few"),
         owners: chance.within(1..=3),
         users: chance.within(3..=8),
@@ -36,7 +36,7 @@ pub fn workload(chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
 }
 
 #[derive(Clone, Copy, Debug)]
-enum Doing {
+enum ListAction {
     Create(ListOwnerId),
     Delete,
     /// Adds a member, or removes one.
@@ -45,12 +45,12 @@ enum Doing {
 }
 
 #[derive(Debug)]
-struct Listing {
+struct ListsWorkload {
     clients: usize,
     owners: u64,
     users: u64,
     asked: u32,
-    pending: PendingOperations<Doing>,
+    pending: PendingOperations<ListAction>,
     /// Lists that were created, and that no client has asked to delete.
     lists: BTreeMap<ListId, ListOwnerId>,
     /// The expected state of each membership that a client has tried to change.
@@ -65,7 +65,7 @@ struct Membership {
     is_member: Option<bool>,
 }
 
-impl Listing {
+impl ListsWorkload {
     fn user(&self, number: u64) -> UserId {
         UserId(Id(USERS_FROM + u128::from(number % self.users)))
     }
@@ -76,13 +76,13 @@ impl Listing {
         let (list, owner) = self.lists.iter().nth(chosen).map(|(list, owner)| (*list, *owner))?;
         if chance.hits(Odds(50_000)) {
             self.lists.remove(&list);
-            self.pending.begin(client, Doing::Delete);
+            self.pending.begin(client, ListAction::Delete);
             return Some(Call::command(&owner, &DeleteList { list }));
         }
         let is_addition = !chance.hits(Odds(300_000));
         let first = Membership { under_way: 0, is_member: Some(false) };
         self.members.entry((list, user)).or_insert(first).under_way += 1;
-        self.pending.begin(client, Doing::Change(list, user, is_addition));
+        self.pending.begin(client, ListAction::Change(list, user, is_addition));
         Some(if is_addition {
             Call::command(&owner, &AddMember { list, user })
         } else {
@@ -135,7 +135,7 @@ fn feed(owner: ListOwnerId, list: ListId, view: &mut View<'_>) -> Result<Vec<Pos
     }
 }
 
-impl Workload for Listing {
+impl Workload for ListsWorkload {
     fn clients(&self) -> usize {
         self.clients
     }
@@ -153,7 +153,7 @@ impl Workload for Listing {
         if self.asked < LISTS_ASKED && chance.hits(Odds(50_000)) || self.asked == 0 {
             self.asked += 1;
             let owner = ListOwnerId(self.user(chance.below(self.owners)));
-            self.pending.begin(client, Doing::Create(owner));
+            self.pending.begin(client, ListAction::Create(owner));
             return Some(Call::command(&owner, &CreateList { name: "Friends".to_owned() }));
         }
         if chance.flips()
@@ -162,20 +162,20 @@ impl Workload for Listing {
             return Some(call);
         }
         let author = AuthorId(self.user(chance.below(self.users)));
-        self.pending.begin(client, Doing::Publish);
+        self.pending.begin(client, ListAction::Publish);
         Some(Call::command(&author, &Publish { body: "Look".to_owned() }))
     }
 
     fn learn(&mut self, client: usize, done: &Done) -> Result<(), String> {
-        let (doing, fate) = (self.pending.end(client), Fate::of(done));
+        let (action, fate) = (self.pending.end(client), Fate::of(done));
         let mut may_be_refused = false;
-        match doing {
-            Doing::Create(owner) => {
+        match action {
+            ListAction::Create(owner) => {
                 if let Some(CreatedList { list }) = done.reply() {
                     self.lists.insert(list, owner);
                 }
             }
-            Doing::Change(list, user, is_addition) => {
+            ListAction::Change(list, user, is_addition) => {
                 may_be_refused = !self.lists.contains_key(&list);
                 let known = self.members.get_mut(&(list, user)).expect("noted when it began");
                 // Of two changes at once it is unknown which came last.
@@ -184,14 +184,14 @@ impl Workload for Listing {
                 known.under_way -= 1;
                 known.is_member = is_known.then_some(is_addition);
             }
-            Doing::Delete | Doing::Publish => {}
+            ListAction::Delete | ListAction::Publish => {}
         }
-        holds(fate != Fate::Refused || may_be_refused, || format!("{doing:?} is refused"))
+        holds(fate != Fate::Refused || may_be_refused, || format!("{action:?} is refused"))
     }
 
     fn check(&mut self, view: &mut View<'_>) -> Result<(), Wrong> {
-        for doing in self.pending.unfinished() {
-            if let Doing::Change(list, user, _) = *doing {
+        for action in self.pending.unfinished() {
+            if let ListAction::Change(list, user, _) = *action {
                 self.members.entry((list, user)).or_default().is_member = None;
             }
         }

@@ -10,7 +10,7 @@ use crate::recommendations::types::{
 #[data]
 #[derive(Default)]
 pub struct Chart {
-    top: Top,
+    top: HottestState,
 }
 
 streams! {
@@ -61,12 +61,7 @@ impl Chart {
     /// Corrects the heat of a post, if the chart has it.
     #[command(4)]
     #[data(release = 5)]
-    fn correct_heat(
-        &mut self,
-        cx: &mut Context,
-        post: PostId,
-        heat: Heat,
-    ) {
+    fn correct_heat(&mut self, cx: &mut Context, post: PostId, heat: Heat) {
         if let Some(kept) = cx.get::<Hottest>(&post) {
             // The removal has the table look for its coldest post again.
             self.top.remove(post, cx);
@@ -105,13 +100,13 @@ tables! {
 /// The part of a state that goes with [`Hottest`].
 #[data]
 #[derive(Default)]
-pub(super) struct Top {
+pub(super) struct HottestState {
     count: u32,
     /// The lowest heat of the full table when it was scanned last. It spares most scans.
     floor: Heat,
 }
 
-impl Top {
+impl HottestState {
     /// Stores a post. In a full table it replaces the coldest one, or is dropped.
     pub(super) fn put<E: Entity>(&mut self, post: HotPost, most: usize, cx: &mut Context<'_, E>) {
         if cx.get::<Hottest>(&post.of.post).is_none() {

@@ -4,7 +4,7 @@ use entity::builtin::prelude::*;
 use entity::digest::sha256;
 use social::posts::api::PostId;
 
-use crate::recommendations::chart::{CorrectHeat, EnterChart, Hottest, Top, list};
+use crate::recommendations::chart::{CorrectHeat, EnterChart, Hottest, HottestState, list};
 use crate::recommendations::types::{
     COUNTS_TTL, COVISIT_VIEWERS_MIN, COVISITS_MAX, ChartId, Heat, HotPost, HotPosts, ViewedPostId,
 };
@@ -20,7 +20,7 @@ pub struct ViewedPost {
     heat: Heat,
     /// The heat that the charts know.
     reported: Heat,
-    covisits: Top,
+    covisits: HottestState,
     /// While there is one, a wake-up is under way.
     expires_at: Option<Time>,
 }

@@ -20,7 +20,7 @@ use crate::recommendations::viewer::{NoteViews, ReadViewer};
 const IDS_FROM: u128 = 63_000_000;
 
 pub fn workload(chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
-    Box::new(Viewing {
+    Box::new(ViewsWorkload {
         clients: chance.within(1..=6).try_into().expect("a few"),
         // Few enough that every viewer is reported to the chart.
         users: chance.within(1..=10),
@@ -32,7 +32,7 @@ pub fn workload(chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
 }
 
 #[derive(Debug)]
-struct Viewing {
+struct ViewsWorkload {
     clients: usize,
     users: u64,
     posts: u64,
@@ -45,7 +45,7 @@ fn id(number: u64) -> Id {
     Id(IDS_FROM + u128::from(number))
 }
 
-impl Workload for Viewing {
+impl Workload for ViewsWorkload {
     fn clients(&self) -> usize {
         self.clients
     }

@@ -45,12 +45,12 @@ pub struct Standing {
 #[data]
 pub struct LeaderList {
     /// The highest score first, at most [`LEADERS_MAX`].
-    pub leaders: Vec<Leader>,
+    pub leaders: Vec<TrendLeader>,
 }
 
 /// A hashtag or post that trends.
 #[data]
-pub struct Leader {
+pub struct TrendLeader {
     pub subject: Subject,
     /// Its score now: 100 for each vote, halved every eight hours.
     pub score: u32,
@@ -242,7 +242,7 @@ impl Board {
         let now = cx.now();
         let leader = |(subject, Standing { score, posts })| {
             let score = score.points(now);
-            Leader { subject, score, posts }
+            TrendLeader { subject, score, posts }
         };
         let rows = cx.scan_all::<Leaders>(LEADERS_MAX).into_iter();
         // What no account has used for long is no trend, even where nothing else is.

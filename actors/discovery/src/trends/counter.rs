@@ -36,11 +36,7 @@ tables! {
 impl Counter {
     /// Counts a public post with the hashtag. Its author votes for the tag, unless they did so today or yesterday.
     #[command(1)]
-    fn use_tag(
-        &mut self,
-        cx: &mut Context,
-        user: UserId,
-    ) {
+    fn use_tag(&mut self, cx: &mut Context, user: UserId) {
         let today = day(cx.now());
         let yesterday = today.saturating_sub(1);
         self.count_post(today);

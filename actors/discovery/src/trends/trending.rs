@@ -14,7 +14,7 @@ use social::posts::api::{
     PostCard, PostRef, ReadUsage, TagName, TagUsage, USAGE_AUTHORS_MAX, Visibility, cards,
 };
 
-use crate::trends::board::{BoardId, Leader, ListLeaders, Subject, VOTE_POINTS, aged};
+use crate::trends::board::{BoardId, ListLeaders, Subject, TrendLeader, VOTE_POINTS, aged};
 
 /// Fewest votes behind a trend.
 const VOTES_MIN: u32 = 2;
@@ -61,7 +61,7 @@ async fn trending_tags(
     let (mut boards, mut lists) =
         join(cx.ask_many_recent([board]), cx.ask_many_recent([list])).await?;
     let (board, blocklist) = (boards.remove(0)?, lists.remove(0)?);
-    let tags = board.leaders.into_iter().filter_map(|Leader { subject, score, posts }| {
+    let tags = board.leaders.into_iter().filter_map(|TrendLeader { subject, score, posts }| {
         let Subject::Tag(tag) = subject else { return None };
         Some((score, TagTrend { tag, posts, score }))
     });
@@ -82,7 +82,7 @@ async fn trending_posts(
     limit: PageLimit,
 ) -> Result<PostTrends, Problem> {
     let board = cx.ask_many_recent([(BoardId::POSTS, ListLeaders {})]).await?.remove(0)?;
-    let post = |it: Leader| match it.subject {
+    let post = |it: TrendLeader| match it.subject {
         Subject::Post(of) => Some((it.score, of)),
         Subject::Tag(_) => None,
     };

@@ -17,7 +17,7 @@ use crate::trends::counter::{ReadStanding, UseTag};
 const USERS_FROM: u128 = 11_000_000;
 
 pub fn workload(chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
-    Box::new(Tagging {
+    Box::new(TrendsWorkload {
         clients: chance.within(1..=8).try_into().expect("a few"),
         users: chance.within(1..=20),
         tags: chance.within(1..=6),
@@ -28,7 +28,7 @@ pub fn workload(chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
 
 /// How often an account has used a tag.
 #[derive(Clone, Copy, Debug, Default)]
-struct Uses {
+struct TagUseCounts {
     /// Acknowledged uses.
     done: u32,
     /// Those with an unknown outcome included.
@@ -36,15 +36,15 @@ struct Uses {
 }
 
 #[derive(Debug)]
-struct Tagging {
+struct TrendsWorkload {
     clients: usize,
     users: u64,
     tags: u64,
     pending: PendingOperations<(Subject, UserId)>,
-    used: BTreeMap<Subject, BTreeMap<UserId, Uses>>,
+    used: BTreeMap<Subject, BTreeMap<UserId, TagUseCounts>>,
 }
 
-impl Workload for Tagging {
+impl Workload for TrendsWorkload {
     fn clients(&self) -> usize {
         self.clients
     }
@@ -78,12 +78,12 @@ impl Workload for Tagging {
 
 fn check_counter(
     subject: &Subject,
-    used: &BTreeMap<UserId, Uses>,
+    used: &BTreeMap<UserId, TagUseCounts>,
     board: &LeaderList,
     view: &mut View<'_>,
 ) -> Result<(), String> {
     let standing = view.ask(subject, &ReadStanding {})?;
-    let sum = |of: fn(&Uses) -> u32| used.values().map(of).sum::<u32>();
+    let sum = |of: fn(&TagUseCounts) -> u32| used.values().map(of).sum::<u32>();
     let (done, tried) = (sum(|it| it.done), sum(|it| it.tried));
     holds((done..=tried).contains(&standing.posts), || {
         format!("{subject} has {standing:?}, and was used {done} to {tried} times")

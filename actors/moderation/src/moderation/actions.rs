@@ -10,8 +10,8 @@ use social::posts::api::{AuthorId, BarTag, RestorePost, TagName, TakeDownPost};
 
 use crate::moderation::cases::{close_case, copies, dismiss_case, erase_evidence, unlist_case};
 use crate::moderation::moderators::{
-    Actor, BarredHashtag, Bars, Cases, Cx, FileHolds, Moderation, TakeDownRow, TakeDowns,
-    authorize, end_invitations, has_role, problems,
+    BarredHashtag, Bars, Cases, Cx, FileHolds, Moderation, ModerationCaller, TakeDownRow,
+    TakeDowns, authorize, end_invitations, has_role, problems,
 };
 use crate::moderation::types::{
     ActionError, CASE_REPORTS_MAX, COMMENT_CHARS_MAX, CaseState, FileRef, LoggedAction,
@@ -39,7 +39,7 @@ impl Moderation {
     #[command(4, frees_space)]
     fn take_action(&mut self, take: TakeAction, cx: &mut Context) -> Result<(), ActionError> {
         use ModerationAction::{Approve, Dismiss, Reject, Restore, Suspend, TakeDown, Unsuspend};
-        let actor = Actor::of(cx).ok_or(ActionError::NoModerator)?;
+        let actor = ModerationCaller::of(cx).ok_or(ActionError::NoModerator)?;
         take.check(actor, cx)?;
 
         let TakeAction { action, subject, owner, files, note } = take;
@@ -93,7 +93,7 @@ impl Moderation {
         #[schemars(length(max = COMMENT_CHARS_MAX))]
         note: String,
     ) -> Result<(), ActionError> {
-        let actor = Actor::of(cx).ok_or(ActionError::NoModerator)?;
+        let actor = ModerationCaller::of(cx).ok_or(ActionError::NoModerator)?;
         check_note(&note)?;
         if cx.get::<Bars>(&tag).is_some() {
             return Ok(());
@@ -114,7 +114,7 @@ impl Moderation {
         /// The hashtag.
         tag: TagName,
     ) -> Result<(), ActionError> {
-        let actor = Actor::of(cx).ok_or(ActionError::NoModerator)?;
+        let actor = ModerationCaller::of(cx).ok_or(ActionError::NoModerator)?;
         let Some(row) = cx.get::<Bars>(&tag) else { return Ok(()) };
 
         cx.remove::<Bars>(&tag);
@@ -140,9 +140,9 @@ impl Moderation {
 }
 
 impl TakeAction {
-    fn check(&self, actor: Actor, cx: &Cx<'_>) -> Result<(), ActionError> {
+    fn check(&self, actor: ModerationCaller, cx: &Cx<'_>) -> Result<(), ActionError> {
         check_note(&self.note)?;
-        let Actor::Moderator(moderator) = actor else { return Ok(()) };
+        let ModerationCaller::Moderator(moderator) = actor else { return Ok(()) };
         // A subject stays the moderator's own after it was deleted or handed over.
         let owner = self.owner.or(self.subject.owner());
         if owner == Some(moderator)

@@ -7,8 +7,8 @@ use base::page::PageLimit;
 use entity::builtin::prelude::*;
 
 use crate::moderation::moderators::{
-    Actor, Invitations, InvitationsByModerator, Moderation, authorize, codes_of, problems,
-    remove_invitation,
+    Invitations, InvitationsByModerator, Moderation, ModerationCaller, authorize, codes_of,
+    problems, remove_invitation,
 };
 use crate::moderation::types::{
     INVITATION_HOURS_DEFAULT, INVITATION_HOURS_MAX, INVITATION_USES_MAX, InvitationCode,
@@ -39,7 +39,7 @@ impl Moderation {
         /// How long it is valid: 1 to [`INVITATION_HOURS_MAX`].
         hours: u32,
     ) -> Result<SiteInvitation, SiteInvitationError> {
-        let actor = Actor::of(cx).ok_or(SiteInvitationError::NoModerator)?;
+        let actor = ModerationCaller::of(cx).ok_or(SiteInvitationError::NoModerator)?;
         if !(1..=INVITATION_USES_MAX).contains(&uses_max) {
             return Err(SiteInvitationError::Uses);
         }
@@ -72,7 +72,7 @@ impl Moderation {
         /// Its code.
         code: InvitationCode,
     ) -> Result<(), SiteInvitationError> {
-        let actor = Actor::of(cx).ok_or(SiteInvitationError::NoModerator)?;
+        let actor = ModerationCaller::of(cx).ok_or(SiteInvitationError::NoModerator)?;
         let invitation = cx.get::<Invitations>(&code).ok_or(SiteInvitationError::Unknown)?;
 
         remove_invitation(code, invitation.moderator, cx);

@@ -94,12 +94,12 @@ pub struct BarredHashtag {
 
 /// The caller of a command that needs the role.
 #[derive(Clone, Copy, Eq, PartialEq)]
-pub(super) enum Actor {
+pub(super) enum ModerationCaller {
     Operator,
     Moderator(UserId),
 }
 
-impl Actor {
+impl ModerationCaller {
     /// The caller, if it is the operator or has the role.
     pub(super) fn of(cx: &Cx<'_>) -> Option<Self> {
         match *cx.caller() {
@@ -148,7 +148,7 @@ impl Moderation {
         /// Whether it has the role from now on.
         is_moderator: bool,
     ) -> Result<(), ModeratorError> {
-        if Actor::of(cx) != Some(Actor::Operator) {
+        if ModerationCaller::of(cx) != Some(ModerationCaller::Operator) {
             return Err(ModeratorError::NoModerator);
         }
         if has_role(user, cx) == is_moderator {
@@ -163,7 +163,7 @@ impl Moderation {
             end_invitations(user, cx);
             LoggedChange::RoleRevoked
         };
-        Actor::Operator.log(change, Some(user), String::new(), cx);
+        ModerationCaller::Operator.log(change, Some(user), String::new(), cx);
         Ok(())
     }
 

@@ -33,13 +33,13 @@ const ACTIONS_MAX: usize = 80;
 
 pub fn workload(chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
     let clients = chance.within(2..=5).try_into().expect("a few");
-    Box::new(Moderating { clients, ..Moderating::default() })
+    Box::new(ModerationWorkload { clients, ..ModerationWorkload::default() })
 }
 
 #[derive(Debug, Default)]
-struct Moderating {
+struct ModerationWorkload {
     clients: usize,
-    pending: PendingOperations<Step>,
+    pending: PendingOperations<ModerationStep>,
     /// Accounts that are known to be open.
     open: BTreeSet<UserId>,
     /// The outcome of each suspension and unsuspension, by its note.
@@ -51,7 +51,7 @@ struct Moderating {
 }
 
 #[derive(Clone, Debug)]
-enum Step {
+enum ModerationStep {
     AwaitAccount(UserId),
     ChangeStanding(String),
     Invite,
@@ -69,11 +69,14 @@ fn file_of(owner: UserId) -> FileRef {
     FileRef { owner, file: FileId(owner.0) }
 }
 
-impl Moderating {
-    fn choose(&mut self, chance: &mut Rng) -> Option<(Step, Call)> {
+impl ModerationWorkload {
+    fn choose(&mut self, chance: &mut Rng) -> Option<(ModerationStep, Call)> {
         use ModerationAction::{Dismiss, Restore, Suspend, TakeDown, Unsuspend};
         if let Some(user) = users().find(|it| !self.open.contains(it)) {
-            return Some((Step::AwaitAccount(user), Call::query(&user, &ReadStanding {})));
+            return Some((
+                ModerationStep::AwaitAccount(user),
+                Call::query(&user, &ReadStanding {}),
+            ));
         }
         if self.begun == ACTIONS_MAX {
             return None;
@@ -88,22 +91,23 @@ impl Moderating {
             Call::command(&ModerationId::ONLY, &TakeAction { action, subject, owner, files, note })
         };
         Some(match (chance.below(9), self.code) {
-            (0, _) => (Step::ChangeStanding(note.clone()), act(Suspend, account)),
-            (1, _) => (Step::ChangeStanding(note.clone()), act(Unsuspend, account)),
-            (2, _) => (Step::Other, act(TakeDown, file)),
-            (3, _) => (Step::Other, act(Restore, file)),
-            (4, _) => (Step::Other, act(Dismiss, file)),
-            (5, Some(code)) => {
-                (Step::Redeem, Call::command(&ModerationId::ONLY, &RedeemInvitation { code }))
-            }
+            (0, _) => (ModerationStep::ChangeStanding(note.clone()), act(Suspend, account)),
+            (1, _) => (ModerationStep::ChangeStanding(note.clone()), act(Unsuspend, account)),
+            (2, _) => (ModerationStep::Other, act(TakeDown, file)),
+            (3, _) => (ModerationStep::Other, act(Restore, file)),
+            (4, _) => (ModerationStep::Other, act(Dismiss, file)),
+            (5, Some(code)) => (
+                ModerationStep::Redeem,
+                Call::command(&ModerationId::ONLY, &RedeemInvitation { code }),
+            ),
             (5, None) => {
                 let add = AddInvitation { bits: 7, uses_max: USES, hours: 1 };
-                (Step::Invite, Call::command(&ModerationId::ONLY, &add))
+                (ModerationStep::Invite, Call::command(&ModerationId::ONLY, &add))
             }
             _ => {
                 let (files, reason, comment) = (Vec::new(), ReportReason::Spam, String::new());
                 let add = AddReport { reporter, subject: file, files, reason, comment };
-                (Step::Other, Call::command(&ModerationId::ONLY, &add))
+                (ModerationStep::Other, Call::command(&ModerationId::ONLY, &add))
             }
         })
     }
@@ -157,7 +161,7 @@ impl Moderating {
     }
 }
 
-impl Workload for Moderating {
+impl Workload for ModerationWorkload {
     fn clients(&self) -> usize {
         self.clients
     }
@@ -182,16 +186,18 @@ impl Workload for Moderating {
     fn learn(&mut self, client: usize, done: &Done) -> Result<(), String> {
         let fate = Fate::of(done);
         match self.pending.end(client) {
-            Step::AwaitAccount(user) => self.open.extend((fate == Fate::Done).then_some(user)),
-            Step::ChangeStanding(note) => {
+            ModerationStep::AwaitAccount(user) => {
+                self.open.extend((fate == Fate::Done).then_some(user))
+            }
+            ModerationStep::ChangeStanding(note) => {
                 holds(fate != Fate::Refused, || format!("{note} is refused"))?;
                 self.actions.insert(note, fate);
             }
-            Step::Invite => {
+            ModerationStep::Invite => {
                 self.code = self.code.or(done.reply::<SiteInvitation>().map(|it| it.code));
             }
-            Step::Redeem => self.redemptions.push(fate),
-            Step::Other => {}
+            ModerationStep::Redeem => self.redemptions.push(fate),
+            ModerationStep::Other => {}
         }
         Ok(())
     }

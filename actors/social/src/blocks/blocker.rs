@@ -238,11 +238,7 @@ impl Blocker {
     /// Changes nothing, and is refused while one of the two users blocks the other.
     #[command(8)]
     #[data(release = 5)]
-    fn require_unblocked(
-        &mut self,
-        cx: &mut Context,
-        user: UserId,
-    ) -> Result<(), BlockedError> {
+    fn require_unblocked(&mut self, cx: &mut Context, user: UserId) -> Result<(), BlockedError> {
         let is_barred = hidden_user(user, cx).is_some_and(|it| it.is_blocked || it.is_blocking);
         if is_barred { Err(BlockedError::Blocked) } else { Ok(()) }
     }

@@ -17,7 +17,7 @@ use crate::follows::api::{AcceptRequest, FindRelation, Follow, FollowerId, Reque
 const USERS_FROM: u128 = 9_000_000;
 
 pub fn workload(chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
-    Box::new(Blocking {
+    Box::new(BlocksWorkload {
         clients: chance.within(1..=6).try_into().expect("a few"),
         users: chance.within(2..=8),
         pending: PendingOperations::default(),
@@ -27,7 +27,7 @@ pub fn workload(chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
 
 /// A block or a mute of one user by another.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
-struct Bar {
+struct BlockOrMute {
     reader: UserId,
     user: UserId,
     is_block: bool,
@@ -43,22 +43,22 @@ struct BarModel {
 }
 
 #[derive(Clone, Copy, Debug)]
-enum Operation {
+enum BlockAction {
     /// Sets a bar, or takes it away.
-    Change(Bar, bool),
+    Change(BlockOrMute, bool),
     /// Follows, asks to, or lets others. It may be refused.
     Follow,
 }
 
 #[derive(Debug)]
-struct Blocking {
+struct BlocksWorkload {
     clients: usize,
     users: u64,
-    pending: PendingOperations<Operation>,
-    bars: BTreeMap<Bar, BarModel>,
+    pending: PendingOperations<BlockAction>,
+    bars: BTreeMap<BlockOrMute, BarModel>,
 }
 
-impl Blocking {
+impl BlocksWorkload {
     fn user(&self, number: u64) -> UserId {
         UserId(Id(USERS_FROM + u128::from(number % self.users)))
     }
@@ -83,7 +83,7 @@ fn check_follows((one, other): (UserId, UserId), view: &mut View<'_>) -> Result<
     })
 }
 
-impl Workload for Blocking {
+impl Workload for BlocksWorkload {
     fn clients(&self) -> usize {
         self.clients
     }
@@ -93,7 +93,7 @@ impl Workload for Blocking {
         let other = number + 1 + chance.below(self.users - 1);
         let (reader, user) = (self.user(number), self.user(other));
         if chance.hits(Odds(400_000)) {
-            self.pending.begin(client, Operation::Follow);
+            self.pending.begin(client, BlockAction::Follow);
             let follower = FollowerId(reader);
             return Some(match chance.below(4) {
                 0 => Call::command(&follower, &RequestFollow { user }),
@@ -102,10 +102,10 @@ impl Workload for Blocking {
             });
         }
         let (is_block, is_there) = (chance.flips(), chance.flips());
-        let bar = Bar { reader, user, is_block };
+        let bar = BlockOrMute { reader, user, is_block };
         let known = self.bars.entry(bar).or_insert(BarModel { pending: 0, is_there: Some(false) });
         known.pending += 1;
-        self.pending.begin(client, Operation::Change(bar, is_there));
+        self.pending.begin(client, BlockAction::Change(bar, is_there));
         let reader = BlockerId(reader);
         Some(match (is_block, is_there) {
             (true, true) => Call::command(&reader, &Block { user }),
@@ -116,7 +116,7 @@ impl Workload for Blocking {
     }
 
     fn learn(&mut self, client: usize, done: &Done) -> Result<(), String> {
-        let Operation::Change(bar, is_there) = self.pending.end(client) else { return Ok(()) };
+        let BlockAction::Change(bar, is_there) = self.pending.end(client) else { return Ok(()) };
         let known = self.bars.get_mut(&bar).expect("noted when it began");
         let was_alone = known.pending == 1;
         known.pending -= 1;
@@ -128,7 +128,7 @@ impl Workload for Blocking {
 
     fn check(&mut self, view: &mut View<'_>) -> Result<(), Wrong> {
         for (bar, known) in &self.bars {
-            let Bar { reader, user, is_block } = *bar;
+            let BlockOrMute { reader, user, is_block } = *bar;
             let found = look(reader, user, view)?;
             let is_there =
                 found.is_some_and(|it| if is_block { it.is_blocked } else { it.is_muted });

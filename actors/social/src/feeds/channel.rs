@@ -7,7 +7,7 @@ use entity::builtin::prelude::*;
 
 use crate::blocks::api::hidden;
 use crate::feeds::feed::{Feed, FeedItem, Pushed};
-use crate::feeds::home_feed::{FeedCandidate, HomeItem, Hydrated};
+use crate::feeds::home_feed::{FeedCandidate, HomeItem, HydratedItems};
 use crate::posts::api::{PostId, PostRef, PostView, current_posts, differing_readers, has_private};
 
 /// The channel `feed:USER`.
@@ -96,7 +96,7 @@ async fn show(items: &[FeedItem], cx: &RequestContext) -> Result<Vec<FeedEvent>,
             known.push(view);
         }
     }
-    let mut hydrated = Hydrated::knowing(known.into_iter());
+    let mut hydrated = HydratedItems::knowing(known.into_iter());
     hydrated.add(&candidates, cx).await?;
     let posts: BTreeMap<PostId, HomeItem> =
         hydrated.items.into_iter().map(|it| (it.entry(), it)).collect();

@@ -130,14 +130,14 @@ impl FanOut {
         if self.is_idle() || after != self.told {
             return Err(FollowersPageError::NotAsked);
         }
-        let task = cx.get::<Tasks>(&self.in_hand()).expect("kept until it is done");
-        let shared_from = cx.get::<SharedFrom>(&self.in_hand());
+        let task = cx.get::<Tasks>(&self.current()).expect("kept until it is done");
+        let shared_from = cx.get::<SharedFrom>(&self.current());
 
         self.told = next;
         if self.told.is_none() {
-            cx.remove::<Tasks>(&self.in_hand());
+            cx.remove::<Tasks>(&self.current());
             if shared_from.is_some() {
-                cx.remove::<SharedFrom>(&self.in_hand());
+                cx.remove::<SharedFrom>(&self.current());
             }
             self.done += 1;
         }
@@ -199,7 +199,7 @@ impl FanOut {
     }
 
     /// The number of the current task.
-    fn in_hand(&self) -> u64 {
+    fn current(&self) -> u64 {
         self.done + 1
     }
 }

@@ -386,7 +386,7 @@ impl Feed {
         let before = wanted.before;
         // The extra post shows whether this page is the last.
         let count = wanted.limit.items() + 1;
-        let Window { posts, since } = Window::read(before, count, cx);
+        let FeedWindow { posts, since } = FeedWindow::read(before, count, cx);
         let has_old_follows = has_old_follows(cx);
         let mut reach = PageReach { before, count, since, newest: BTreeSet::new() };
         let reaching = if before <= since {
@@ -542,14 +542,14 @@ fn note_arrival(offset: Offset, cx: &mut Context<'_, Feed>) {
 
 /// The posts that were pushed lately.
 #[derive(Debug)]
-struct Window {
+struct FeedWindow {
     /// Posts that are shown, with their authors.
     posts: BTreeMap<PostId, UserId>,
     /// These are all that were pushed and are as new as this one or newer.
     since: PostId,
 }
 
-impl Window {
+impl FeedWindow {
     /// Reads the posts older than `before`: the newest `count` at least, if there are as many.
     fn read(before: PostId, count: usize, cx: &Context<'_, Feed>) -> Self {
         let last = cx.last::<Pushed>();

@@ -79,7 +79,7 @@ refusals! {
 async fn home_feed(request: &HomeFeed, cx: &RequestContext) -> Result<HomePage, Problem> {
     let mut cursor = Some(Cursor::read(request.cursor.as_deref())?);
     let feed = FeedId(UserId(cx.account()?));
-    let mut hydrated = Hydrated::default();
+    let mut hydrated = HydratedItems::default();
     let mut steps = 0;
     // A round replaces what turned out to be deleted in the one before.
     while let Some(Cursor(before)) = cursor
@@ -165,7 +165,7 @@ async fn public_posts(
     #[serde(default)]
     limit: PageLimit,
 ) -> Result<PublicPage, Problem> {
-    let (mut hydrated, mut next) = (Hydrated::default(), cursor);
+    let (mut hydrated, mut next) = (HydratedItems::default(), cursor);
     for _ in 0..PUBLIC_ROUNDS_MAX {
         let Some(limit) = limit.left(hydrated.items.len()) else { break };
         let mut pages =
@@ -204,7 +204,7 @@ pub async fn members_feed(
     let mut cursor = Some(Cursor::read(wanted.cursor)?);
     let hidden = hidden(&users, cx).await?;
     users.retain(|it| !hidden.contains(it));
-    let mut hydrated = Hydrated::default();
+    let mut hydrated = HydratedItems::default();
     for _ in 0..ROUNDS_MAX {
         let Some(Cursor(before)) = cursor else { break };
         let Some(limit) = wanted.limit.left(hydrated.items.len()) else { break };
@@ -220,13 +220,13 @@ pub async fn members_feed(
     Ok(HomePage { items: hydrated.counted(cx).await?, next: cursor })
 }
 
-/// Most steps of one [`Hydrated::add`]: posts and whether they may be read; shared posts, blocks and follows for
+/// Most steps of one [`HydratedItems::add`]: posts and whether they may be read; shared posts, blocks and follows for
 /// them, whose authors are hidden; names.
 const HYDRATION_STEPS_MAX: usize = 7;
 
 /// Complete items, with the posts and profiles that were read for them.
 #[derive(Debug, Default)]
-pub(crate) struct Hydrated {
+pub(crate) struct HydratedItems {
     /// In the order of the candidates.
     pub(crate) items: Vec<HomeItem>,
     /// Posts that are known without a query.
@@ -234,7 +234,7 @@ pub(crate) struct Hydrated {
     profiles: BTreeMap<UserId, AccountProfile>,
 }
 
-impl Hydrated {
+impl HydratedItems {
     /// No items yet, but some posts.
     pub(crate) fn knowing(posts: impl Iterator<Item = PostView>) -> Self {
         Self { known: posts.map(|it| (it.post, it)).collect(), ..Self::default() }

@@ -26,14 +26,14 @@ pub(super) struct Newcomers {
     first: u128,
     /// Pages of all of them so far.
     pages: u32,
-    step: Step,
+    step: NewcomerStep,
     /// The posts that the current reader has seen.
     shown: BTreeSet<PostId>,
 }
 
 /// The call that comes next, or is under way.
 #[derive(Debug, Default)]
-enum Step {
+enum NewcomerStep {
     Follow,
     Measure,
     #[default]
@@ -44,7 +44,7 @@ enum Step {
 
 impl Newcomers {
     pub(super) fn new(author: UserId, first: u128) -> Self {
-        Self { author, first, pages: 0, step: Step::Follow, shown: BTreeSet::new() }
+        Self { author, first, pages: 0, step: NewcomerStep::Follow, shown: BTreeSet::new() }
     }
 
     fn reader(&self) -> UserId {
@@ -54,19 +54,19 @@ impl Newcomers {
     pub(super) fn next(&mut self, chance: &mut Rng) -> Option<Call> {
         let feed = FeedId(self.reader());
         match self.step {
-            Step::Follow => (self.pages < NEWCOMERS * PAGES)
+            NewcomerStep::Follow => (self.pages < NEWCOMERS * PAGES)
                 .then(|| Call::command(&FollowerId(feed.0), &Follow { user: self.author })),
-            Step::Measure => Some(Call::command(&feed, &MeasureGaps {})),
-            Step::Choose => {
+            NewcomerStep::Measure => Some(Call::command(&feed, &MeasureGaps {})),
+            NewcomerStep::Choose => {
                 // A long page reaches back into the gap, a short one soon does not.
                 let limit = PageLimit::try_from(*chance.pick(&[1, 20])).expect("within its range");
-                self.step = Step::AskFeed(limit);
+                self.step = NewcomerStep::AskFeed(limit);
                 self.next(chance)
             }
-            Step::AskFeed(limit) => {
+            NewcomerStep::AskFeed(limit) => {
                 Some(Call::query(&feed, &Newest { before: PostId::MAX, item: None, limit }))
             }
-            Step::AskAuthor(limit, _, before) => {
+            NewcomerStep::AskAuthor(limit, _, before) => {
                 Some(Call::query(&AuthorId(self.author), &PostIds { before, limit }))
             }
         }
@@ -80,17 +80,17 @@ impl Newcomers {
     ) -> Result<(), String> {
         holds(!matches!(done, Done::Refusal(_)), || format!("{:?} is refused", self.step))?;
         let (limit, newest, pulled) = match mem::take(&mut self.step) {
-            Step::Follow | Step::Measure | Step::Choose => return Ok(()),
-            Step::AskFeed(limit) => {
+            NewcomerStep::Follow | NewcomerStep::Measure | NewcomerStep::Choose => return Ok(()),
+            NewcomerStep::AskFeed(limit) => {
                 let Some(newest) = done.reply::<NewestPosts>() else { return Ok(()) };
                 let sources = positions(&newest.sources.authors, &newest);
                 if let Some((_, before)) = sources.into_iter().find(|it| it.0 == self.author) {
-                    self.step = Step::AskAuthor(limit, newest, before);
+                    self.step = NewcomerStep::AskAuthor(limit, newest, before);
                     return Ok(());
                 }
                 (limit, newest, PostIdsPage { posts: Vec::new(), next: None })
             }
-            Step::AskAuthor(limit, newest, _) => {
+            NewcomerStep::AskAuthor(limit, newest, _) => {
                 let Some(pulled) = done.reply() else { return Ok(()) };
                 (limit, newest, pulled)
             }
@@ -113,10 +113,10 @@ impl Newcomers {
         self.pages += 1;
         if self.pages.is_multiple_of(PAGES) {
             self.shown.clear();
-            self.step = Step::Follow;
+            self.step = NewcomerStep::Follow;
         } else if newest.is_unmeasured {
             // This page ends at the time of the feed's clock, and the clocks of a simulation jump back.
-            self.step = Step::Measure;
+            self.step = NewcomerStep::Measure;
         } else if newest.ends.len() == newest.sources.authors.len() {
             // A source that is pulled has no end.
             self.shown.append(&mut page);

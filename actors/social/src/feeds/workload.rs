@@ -35,12 +35,12 @@ const NOISE: Odds = Odds(40_000);
 const PAGES: u128 = 50;
 
 pub fn workload(chance: &mut Rng, settings: &Settings) -> Box<dyn Workload> {
-    Box::new(Reading::new(chance, settings.get::<PullAboveFollowers>()))
+    Box::new(FeedsWorkload::new(chance, settings.get::<PullAboveFollowers>()))
 }
 
 /// Publishes, deletes, shares, follows and unfollows, blocks and mutes.
 #[derive(Debug)]
-struct Reading {
+struct FeedsWorkload {
     clients: usize,
     authors: u64,
     readers: u64,
@@ -49,21 +49,21 @@ struct Reading {
     crowd: Option<(UserId, u64)>,
     /// An author who publishes more than a feed keeps before others do anything.
     noisy: Option<UserId>,
-    pending: PendingOperations<Operation>,
+    pending: PendingOperations<FeedAction>,
     newcomers: Newcomers,
     /// Posts that their authors know of, and have not been asked to delete.
     published: BTreeMap<UserId, BTreeSet<PostId>>,
 }
 
 #[derive(Clone, Copy, Debug)]
-enum Operation {
+enum FeedAction {
     /// May be refused because of a block.
     Follow,
     Publish(UserId),
     Other,
 }
 
-impl Reading {
+impl FeedsWorkload {
     /// Few authors, more readers, now and then a crowd or much noise.
     fn new(chance: &mut Rng, pull_above_followers: u64) -> Self {
         let mut reading = Self {
@@ -105,7 +105,7 @@ impl Reading {
     }
 
     fn publish(&mut self, client: usize, author: UserId) -> Call {
-        self.pending.begin(client, Operation::Publish(author));
+        self.pending.begin(client, FeedAction::Publish(author));
         Call::command(&AuthorId(author), &Publish { body: "Look".to_owned() })
     }
 
@@ -113,7 +113,7 @@ impl Reading {
         let posts = self.published.get_mut(&author)?;
         let post = *posts.iter().nth(chance.index(posts.len().max(1)))?;
         posts.remove(&post);
-        self.pending.begin(client, Operation::Other);
+        self.pending.begin(client, FeedAction::Other);
         Some(Call::command(&AuthorId(author), &Delete { post }))
     }
 
@@ -122,7 +122,7 @@ impl Reading {
         let of = self.author(chance.below(self.authors));
         let posts = self.published.get(&of)?;
         let post = *posts.iter().nth(chance.index(posts.len().max(1)))?;
-        self.pending.begin(client, Operation::Other);
+        self.pending.begin(client, FeedAction::Other);
         Some(if chance.below(4) == 0 {
             Call::command(&AuthorId(author), &RemoveShare { post })
         } else {
@@ -156,7 +156,7 @@ fn bar(reader: UserId, author: UserId, chance: &mut Rng) -> Call {
 
 /// A post or a share that an author brings into feeds.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-struct Entry {
+struct ExpectedEntry {
     shown: PostId,
     author: UserId,
 }
@@ -166,9 +166,9 @@ fn entries(
     author: UserId,
     archives: &BTreeMap<UserId, Vec<PostId>>,
     view: &mut View<'_>,
-) -> Result<BTreeMap<PostId, Entry>, String> {
+) -> Result<BTreeMap<PostId, ExpectedEntry>, String> {
     let (of, limit) = (AuthorId(author), PageLimit::MAX);
-    let own = archives[&author].iter().map(|post| (*post, Entry { shown: *post, author }));
+    let own = archives[&author].iter().map(|post| (*post, ExpectedEntry { shown: *post, author }));
     let mut entries: BTreeMap<_, _> = own.collect();
     let mut next = Some(PostId::MAX);
     while let Some(before) = next {
@@ -177,7 +177,7 @@ fn entries(
         let shares = view.ask(&of, &Lookup { posts })?.posts.into_iter().flatten();
         for (share, of) in shares.filter_map(|it| Some((it.post, it.share_of?))) {
             if archives[&of.author].contains(&of.post) {
-                entries.insert(share, Entry { shown: of.post, author: of.author });
+                entries.insert(share, ExpectedEntry { shown: of.post, author: of.author });
             }
         }
         next = page.next;
@@ -189,7 +189,7 @@ fn entries(
 /// once per page.
 fn check_reader(
     reader: UserId,
-    entries: &BTreeMap<UserId, BTreeMap<PostId, Entry>>,
+    entries: &BTreeMap<UserId, BTreeMap<PostId, ExpectedEntry>>,
     view: &mut View<'_>,
 ) -> Result<(), String> {
     let mut follows = followed(view, reader)?;
@@ -199,7 +199,8 @@ fn check_reader(
     let hidden: BTreeSet<UserId> = hidden.into_iter().map(|it| it.user).collect();
     let sources = follows.difference(&hidden).filter_map(|author| entries.get(author)).flatten();
     let expected = sources.filter(|(_, entry)| !hidden.contains(&entry.author));
-    let expected: BTreeMap<PostId, Entry> = expected.map(|(id, entry)| (*id, *entry)).collect();
+    let expected: BTreeMap<PostId, ExpectedEntry> =
+        expected.map(|(id, entry)| (*id, *entry)).collect();
 
     let order = if reader.0.0.is_multiple_of(4) { FeedOrder::Ranked } else { FeedOrder::Latest };
     // The size of pages differs from reader to reader; a long feed is read in large ones.
@@ -239,7 +240,7 @@ fn without(posts: &[PostId], others: &[PostId]) -> Vec<PostId> {
     posts.iter().filter(|it| !others.contains(it)).copied().collect()
 }
 
-impl Workload for Reading {
+impl Workload for FeedsWorkload {
     fn clients(&self) -> usize {
         self.clients + 1
     }
@@ -279,7 +280,7 @@ impl Workload for Reading {
         let reader = self.reader(chance.below(readers));
         let call = match chance.below(14) {
             0..2 => {
-                self.pending.begin(client, Operation::Follow);
+                self.pending.begin(client, FeedAction::Follow);
                 return Some(Call::command(&FollowerId(reader), &Follow { user: author }));
             }
             2..4 => Call::command(&FollowerId(reader), &Unfollow { user: author }),
@@ -296,7 +297,7 @@ impl Workload for Reading {
             }
             _ => return Some(self.publish(client, author)),
         };
-        self.pending.begin(client, Operation::Other);
+        self.pending.begin(client, FeedAction::Other);
         Some(call)
     }
 
@@ -307,10 +308,10 @@ impl Workload for Reading {
         let operation = self.pending.end(client);
         if let Done::Refusal(refusal) = done {
             let is_blocked = matches!(FollowError::decode(refusal), Ok(FollowError::Blocked));
-            let is_follow = matches!(operation, Operation::Follow);
+            let is_follow = matches!(operation, FeedAction::Follow);
             holds(is_follow && is_blocked, || format!("{operation:?} is refused"))?;
         }
-        let Operation::Publish(author) = operation else { return Ok(()) };
+        let FeedAction::Publish(author) = operation else { return Ok(()) };
         if let Some(Published { post }) = done.reply() {
             self.published.entry(author).or_default().insert(post);
         }

@@ -8,7 +8,7 @@ use entity::Id;
 use entity::setting::Settings;
 use workload::{Call, Done, Fate, PendingOperations, Rng, Under, View, Workload, Wrong, holds};
 
-use crate::follows::follower::{Counts, Follow, FollowerId, Following as Wanted, Unfollow};
+use crate::follows::follower::{Counts, Follow, FollowerId, Following, Unfollow};
 use crate::posts::api::{AuthorId, Counts as AuthorCounts};
 
 /// The first user of this workload.
@@ -18,11 +18,11 @@ const USERS_FROM: u128 = 2_000_000;
 type Pair = (UserId, UserId);
 
 pub fn workload(chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
-    Box::new(Following::new(chance))
+    Box::new(FollowsWorkload::new(chance))
 }
 
 #[derive(Debug)]
-struct Following {
+struct FollowsWorkload {
     clients: usize,
     users: u64,
     pending: PendingOperations<(Pair, bool)>,
@@ -32,7 +32,7 @@ struct Following {
     last: BTreeMap<Pair, Option<bool>>,
 }
 
-impl Following {
+impl FollowsWorkload {
     fn new(chance: &mut Rng) -> Self {
         Self {
             clients: chance.within(1..=8).try_into().expect("a few"),
@@ -54,7 +54,7 @@ pub fn followed(view: &mut View<'_>, follower: UserId) -> Result<BTreeSet<UserId
     let mut found = BTreeSet::new();
     let mut after = None;
     loop {
-        let page = view.ask(&FollowerId(follower), &Wanted { after, limit: PageLimit::MAX })?;
+        let page = view.ask(&FollowerId(follower), &Following { after, limit: PageLimit::MAX })?;
         for followed in &page.users {
             holds(found.insert(followed.user), || format!("{} is there twice", followed.user))?;
         }
@@ -65,7 +65,7 @@ pub fn followed(view: &mut View<'_>, follower: UserId) -> Result<BTreeSet<UserId
     }
 }
 
-impl Workload for Following {
+impl Workload for FollowsWorkload {
     fn clients(&self) -> usize {
         self.clients
     }

@@ -33,7 +33,7 @@ const TEXTS_MAX: u64 = 100;
 
 /// A post, and how it concerns the reader.
 #[derive(Clone, Debug)]
-struct Known {
+struct QuotedPostModel {
     author: UserId,
     category: &'static str,
     /// The answered post, for a comment.
@@ -45,8 +45,8 @@ struct Known {
 }
 
 #[derive(Clone, Debug)]
-enum Operation {
-    Publish(Known),
+enum QuoteAction {
+    Publish(QuotedPostModel),
     Change(PostId),
     Block(UserId),
     Look,
@@ -54,11 +54,11 @@ enum Operation {
 
 /// Posts and their notifications. Each client is one author.
 #[derive(Debug, Default)]
-pub(super) struct Quoting {
+pub(super) struct QuotesWorkload {
     clients: usize,
     texts: u64,
-    pending: PendingOperations<Operation>,
-    posts: BTreeMap<PostId, Known>,
+    pending: PendingOperations<QuoteAction>,
+    posts: BTreeMap<PostId, QuotedPostModel>,
     blocks: BTreeMap<UserId, Fate>,
     /// Each notification as it was first seen: what a stream or a job still holds.
     copies: BTreeMap<NotificationId, ListedLine>,
@@ -76,7 +76,7 @@ fn whole_page() -> PageLimit {
     PageLimit::try_from(100).expect("the largest page")
 }
 
-impl Quoting {
+impl QuotesWorkload {
     pub(super) fn new(chance: &mut Rng) -> Self {
         Self { clients: chance.within(1..=5).try_into().expect("a few"), ..Self::default() }
     }
@@ -90,13 +90,14 @@ impl Quoting {
             MENTION => (publish.mentions, publish.visibility) = (mention(), Visibility::Mentioned),
             _ => {}
         }
-        let known = Known { author, category, answered, text: Some(body), is_certain: true };
-        self.pending.begin(client, Operation::Publish(known));
+        let known =
+            QuotedPostModel { author, category, answered, text: Some(body), is_certain: true };
+        self.pending.begin(client, QuoteAction::Publish(known));
         Call::command(&AuthorId(author), &publish)
     }
 
     fn change(&mut self, client: usize, post: PostId, body: String, chance: &mut Rng) -> Call {
-        self.pending.begin(client, Operation::Change(post));
+        self.pending.begin(client, QuoteAction::Change(post));
         let known = self.posts.get_mut(&post).expect("it was chosen from them");
         (known.text, known.is_certain) = (None, false);
         if chance.hits(Odds(400_000)) {
@@ -109,7 +110,7 @@ impl Quoting {
     }
 
     /// The posts whose facts are certain, by their notifications, with the text that the reader may see.
-    fn expected(&self) -> impl Iterator<Item = (NotificationId, &Known, Option<&str>)> {
+    fn expected(&self) -> impl Iterator<Item = (NotificationId, &QuotedPostModel, Option<&str>)> {
         self.posts.iter().filter_map(|(post, known)| {
             let block = self.blocks.get(&known.author);
             let group = if known.category == COMMENT { known.answered } else { *post };
@@ -165,7 +166,7 @@ fn sent(copy: &ListedLine, reader: &Caller, view: &mut View<'_>) -> Result<Optio
     }
 }
 
-impl Workload for Quoting {
+impl Workload for QuotesWorkload {
     fn clients(&self) -> usize {
         self.clients
     }
@@ -183,13 +184,13 @@ impl Workload for Quoting {
     fn next(&mut self, client: usize, chance: &mut Rng) -> Option<Call> {
         let user = author(client);
         if chance.hits(Odds(300_000)) {
-            self.pending.begin(client, Operation::Look);
+            self.pending.begin(client, QuoteAction::Look);
             let list = ListNotifications { cursor: None, limit: whole_page() };
             return Some(Call::query(&InboxId(READER), &list));
         }
         if chance.hits(Odds(10_000)) && !self.blocks.contains_key(&user) {
             self.blocks.insert(user, Fate::Unknown);
-            self.pending.begin(client, Operation::Block(user));
+            self.pending.begin(client, QuoteAction::Block(user));
             return Some(Call::command(&BlockerId(READER), &Block { user }));
         }
         if self.texts == TEXTS_MAX {
@@ -197,7 +198,8 @@ impl Workload for Quoting {
         }
         self.texts += 1;
         let body = format!("text {}", self.texts);
-        let is_open = |it: &Known| it.author == user && it.is_certain && it.text.is_some();
+        let is_open =
+            |it: &QuotedPostModel| it.author == user && it.is_certain && it.text.is_some();
         let own: Vec<PostId> =
             self.posts.iter().filter(|(_, it)| is_open(it)).map(|(post, _)| *post).collect();
         if own.is_empty() || chance.flips() {
@@ -211,17 +213,17 @@ impl Workload for Quoting {
         let (fate, operation) = (Fate::of(done), self.pending.end(client));
         holds(fate != Fate::Refused, || format!("{operation:?} is refused"))?;
         match operation {
-            Operation::Publish(known) => {
+            QuoteAction::Publish(known) => {
                 self.posts.extend(done.reply().map(|Published { post }| (post, known)));
             }
-            Operation::Change(post) => {
+            QuoteAction::Change(post) => {
                 self.posts.get_mut(&post).expect("it was published").is_certain =
                     fate == Fate::Done;
             }
-            Operation::Block(user) => {
+            QuoteAction::Block(user) => {
                 self.blocks.insert(user, fate);
             }
-            Operation::Look => {
+            QuoteAction::Look => {
                 for listed in done.reply::<NotificationList>().into_iter().flat_map(|it| it.items) {
                     self.copies.entry(listed.line.notification).or_insert(listed);
                 }

@@ -876,12 +876,12 @@ fn suspension_key(actor: UserId, item: &Item) -> Id {
 }
 
 /// The actors of the caller's notifications who have no profile.
-pub(super) struct Absences {
+pub(super) struct AbsentActors {
     lists: BTreeMap<NotificationId, ActorList>,
     absent: BTreeSet<UserId>,
 }
 
-impl Absences {
+impl AbsentActors {
     /// Checks some notifications and all unread ones. It finds none if the inbox does not answer.
     pub(super) async fn of(found: &[FoundLine], cx: &RequestContext) -> Result<Self, Problem> {
         let notifications = found.iter().map(|it| it.listed.line.notification).collect();

@@ -8,8 +8,8 @@ use entity::builtin::prelude::*;
 
 use crate::notifications::access::{NamedUser, People, check, current};
 use crate::notifications::inbox::{
-    Absences, Changes, FoundLine, ITEMS_MAX, Inbox, InboxChange, InboxCounts, ListNotifications,
-    ListedLine,
+    AbsentActors, Changes, FoundLine, ITEMS_MAX, Inbox, InboxChange, InboxCounts,
+    ListNotifications, ListedLine,
 };
 use crate::notifications::template::path;
 use crate::notifications::types::{COMMENT, Category, InboxId, NotificationId, Subject};
@@ -73,7 +73,7 @@ async fn my_notifications(
     for _ in 0..=ITEMS_MAX / PageLimit::MAX.items() {
         let list = cx.ask(&inbox, &asked).await?;
         let found = with_comments(list.items, cx).await?;
-        let absences = Absences::of(&found, cx).await?;
+        let absences = AbsentActors::of(&found, cx).await?;
         shown.extend(found.into_iter().filter_map(|it| absences.apply(it)));
         counts = absences.counts().unwrap_or(list.counts);
         let is_cut = shown.len() > wanted;
@@ -184,7 +184,7 @@ impl Channel for NotificationsChannel {
             // Without an answer of the inbox it is unknown whether the stored text still holds.
             None => changed.into_iter().map(without_text).collect(),
         };
-        let absences = Absences::of(&found, cx).await?;
+        let absences = AbsentActors::of(&found, cx).await?;
         let found = found.into_iter().filter_map(|it| absences.apply(it)).collect();
         let visible = absences.counts();
         let shown: BTreeMap<_, _> =

@@ -209,7 +209,7 @@ impl TemplateBook {
 
 /// The texts of a category in a language, with the placeholders of templates.
 #[derive(Clone, Copy, Debug)]
-struct Texts<'a> {
+struct TemplateTexts<'a> {
     one: &'a str,
     two: &'a str,
     many: &'a str,
@@ -218,38 +218,40 @@ struct Texts<'a> {
 
 /// Words that every message may need.
 #[derive(Clone, Copy, Debug)]
-struct Words {
+struct CommonWords {
     /// The name of an account that is gone.
     user: &'static str,
     /// The link that ends the mails.
     unsubscribe: &'static str,
 }
 
-const fn texts(one: &'static str, two: &'static str, many: &'static str) -> Texts<'static> {
-    Texts { one, two, many, body: "{excerpt}" }
+const fn texts(one: &'static str, two: &'static str, many: &'static str) -> TemplateTexts<'static> {
+    TemplateTexts { one, two, many, body: "{excerpt}" }
 }
 
 /// Texts that do not depend on who has done it.
-const fn same(title: &'static str, body: &'static str) -> Texts<'static> {
-    Texts { one: title, two: title, many: title, body }
+const fn same(title: &'static str, body: &'static str) -> TemplateTexts<'static> {
+    TemplateTexts { one: title, two: title, many: title, body }
 }
 
 /// The built-in texts of a category. What has no language of its own is in English.
-fn built_in(category: &Category, language: &Language, has_actor: bool) -> Texts<'static> {
+fn built_in(category: &Category, language: &Language, has_actor: bool) -> TemplateTexts<'static> {
     match language.as_str() {
         "ko" => korean(category.as_str(), has_actor),
         _ => english(category.as_str(), has_actor),
     }
 }
 
-fn words(language: &Language) -> Words {
+fn words(language: &Language) -> CommonWords {
     match language.as_str() {
-        "ko" => Words { user: "알 수 없는 사용자", unsubscribe: "이 메일 그만 받기" },
-        _ => Words { user: "a former user", unsubscribe: "Stop these mails" },
+        "ko" => CommonWords {
+            user: "알 수 없는 사용자", unsubscribe: "이 메일 그만 받기"
+        },
+        _ => CommonWords { user: "a former user", unsubscribe: "Stop these mails" },
     }
 }
 
-fn english(category: &str, has_actor: bool) -> Texts<'static> {
+fn english(category: &str, has_actor: bool) -> TemplateTexts<'static> {
     match category {
         "follow" => texts(
             "{name} follows you",
@@ -307,7 +309,7 @@ fn english(category: &str, has_actor: bool) -> Texts<'static> {
 }
 
 /// Texts for notices of the site itself, and for categories without texts.
-fn english_of_site(category: &str, has_actor: bool) -> Texts<'static> {
+fn english_of_site(category: &str, has_actor: bool) -> TemplateTexts<'static> {
     match category {
         "poll_ended" if has_actor => same("A poll by {name} that you voted in has ended", ""),
         "poll_ended" => same("Your poll has ended", ""),
@@ -334,7 +336,7 @@ fn english_of_site(category: &str, has_actor: bool) -> Texts<'static> {
     }
 }
 
-fn korean(category: &str, has_actor: bool) -> Texts<'static> {
+fn korean(category: &str, has_actor: bool) -> TemplateTexts<'static> {
     match category {
         "follow" => texts(
             "{name}님이 팔로우합니다",
@@ -392,7 +394,7 @@ fn korean(category: &str, has_actor: bool) -> Texts<'static> {
 }
 
 /// Texts for notices of the site itself, and for categories without texts.
-fn korean_of_site(category: &str, has_actor: bool) -> Texts<'static> {
+fn korean_of_site(category: &str, has_actor: bool) -> TemplateTexts<'static> {
     match category {
         "poll_ended" if has_actor => same("참여한 {name}님의 투표가 끝났습니다", ""),
         "poll_ended" => same("내 투표가 끝났습니다", ""),
@@ -548,11 +550,11 @@ fn select_texts<'a>(
     language: &Language,
     has_actor: bool,
     known: &'a MessageContext,
-) -> Texts<'a> {
+) -> TemplateTexts<'a> {
     let own =
         known.templates.iter().find(|it| it.category == *category && it.language == *language);
     match own {
-        Some(SetTemplate { one, two, many, body, .. }) => Texts { one, two, many, body },
+        Some(SetTemplate { one, two, many, body, .. }) => TemplateTexts { one, two, many, body },
         None => built_in(category, language, has_actor),
     }
 }

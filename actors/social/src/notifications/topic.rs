@@ -45,14 +45,14 @@ tables! {
 #[data]
 pub struct Announcement {
     id: Id,
-    told: Told,
+    told: AnnouncementContent,
     /// The number of users reached so far.
     count: u64,
 }
 
 /// The content of an announcement.
 #[data]
-pub enum Told {
+pub enum AnnouncementContent {
     Notice(Notice),
     /// The withdrawal of an earlier notice.
     Withdrawn(Withdraw),
@@ -121,7 +121,7 @@ impl Topic {
         cx: &mut Context,
         /// Names it within the topic. Later ones are larger.
         announcement: Id,
-        told: Told,
+        told: AnnouncementContent,
     ) -> Result<(), AnnounceError> {
         // Most authors have no subscribers.
         if self.users == 0 {
@@ -160,8 +160,8 @@ impl Topic {
 
         let inboxes = page.into_iter().map(|(user, ())| InboxId(user));
         match announcement.told {
-            Told::Notice(notice) => cx.send_many(inboxes, &Notify { notice }),
-            Told::Withdrawn(withdraw) => cx.send_many(inboxes, &withdraw),
+            AnnouncementContent::Notice(notice) => cx.send_many(inboxes, &Notify { notice }),
+            AnnouncementContent::Withdrawn(withdraw) => cx.send_many(inboxes, &withdraw),
         }
         if self.done < self.added {
             cx.wake_at(cx.now(), &GoOn {});
@@ -219,7 +219,7 @@ async fn broadcast(
         ..Notice::new("announcement", announcement.to_string())
     };
     notice.check().map_err(|_other_text_is_ours| AnnounceError::Link)?;
-    let told = Told::Notice(notice);
+    let told = AnnouncementContent::Notice(notice);
     cx.call(&topic.topic(), &Announce { announcement, told }).await?;
     Ok(Broadcasted { announcement, created_at: announcement.time() })
 }
@@ -243,12 +243,15 @@ pub(crate) fn announce_post(it: &PostPublished) -> Vec<(TopicId, Announce)> {
     }
     let shown = it.warning.as_ref().unwrap_or(&it.body);
     let notice = Notice { excerpt: excerpt(shown), ..post(author, it.post) };
-    vec![(TopicId::of_author(author), Announce { announcement, told: Told::Notice(notice) })]
+    vec![(
+        TopicId::of_author(author),
+        Announce { announcement, told: AnnouncementContent::Notice(notice) },
+    )]
 }
 
 /// Withdraws a post from the subscribers of its author.
 pub(super) fn withdraw_post(author: UserId, id: PostId) -> Vec<(TopicId, Announce)> {
-    let told = Told::Withdrawn(post(author, id).withdrawn());
+    let told = AnnouncementContent::Withdrawn(post(author, id).withdrawn());
     vec![(TopicId::of_author(author), Announce { announcement: id.0, told })]
 }
 

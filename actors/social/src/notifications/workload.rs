@@ -12,7 +12,7 @@ use workload::{
     Call, Done, Fate, Odds, PendingOperations, Rng, Under, View, Workload, Wrong, holds,
 };
 
-use crate::notifications::access_workload::Quoting;
+use crate::notifications::access_workload::QuotesWorkload;
 use crate::notifications::address::{Address, Channel};
 use crate::notifications::dispatcher::ListDeliveries;
 use crate::notifications::inbox::{
@@ -32,7 +32,7 @@ const CATEGORY: &str = "simulated";
 
 /// The workload of notifications: this one, or that of their texts.
 pub fn workload(chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
-    let notifying = Notifying {
+    let notifying = NotificationsWorkload {
         clients: chance.within(1..=8).try_into().expect("a few"),
         users: chance.within(1..=5),
         pending: PendingOperations::default(),
@@ -40,29 +40,29 @@ pub fn workload(chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
         archived: BTreeMap::new(),
     };
     if chance.flips() {
-        return Box::new(Quoting::new(chance));
+        return Box::new(QuotesWorkload::new(chance));
     }
     Box::new(notifying)
 }
 
 /// A user, and the number of a key.
-type Told = (UserId, u64);
+type UserNoticeKey = (UserId, u64);
 
 #[derive(Clone, Copy, Debug)]
-enum Operation {
-    Notify(Told),
+enum InboxAction {
+    Notify(UserNoticeKey),
     Read,
-    Archive(Told),
+    Archive(UserNoticeKey),
 }
 
 #[derive(Debug)]
-struct Notifying {
+struct NotificationsWorkload {
     clients: usize,
     users: u64,
-    pending: PendingOperations<Operation>,
+    pending: PendingOperations<InboxAction>,
     /// The best that is known of all attempts with a key.
-    notified: BTreeMap<Told, Fate>,
-    archived: BTreeMap<Told, Fate>,
+    notified: BTreeMap<UserNoticeKey, Fate>,
+    archived: BTreeMap<UserNoticeKey, Fate>,
 }
 
 /// Half of the keys are lines of their own, the other half are in one group, each with another actor.
@@ -77,7 +77,7 @@ fn line(key: u64) -> NotificationId {
     NotificationId::of(&Category::new(CATEGORY), &notice(key).group)
 }
 
-impl Notifying {
+impl NotificationsWorkload {
     fn user(&self, number: u64) -> UserId {
         debug_assert!(number < self.users, "one of the users");
         UserId(Id(USERS_FROM + u128::from(number)))
@@ -161,7 +161,7 @@ impl Notifying {
     }
 }
 
-impl Workload for Notifying {
+impl Workload for NotificationsWorkload {
     fn clients(&self) -> usize {
         self.clients
     }
@@ -186,17 +186,17 @@ impl Workload for Notifying {
         if known.is_empty() || chance.hits(Odds(600_000)) {
             let key = chance.below(KEYS);
             self.notified.entry((user, key)).or_insert(Fate::Unknown);
-            self.pending.begin(client, Operation::Notify((user, key)));
+            self.pending.begin(client, InboxAction::Notify((user, key)));
             return Some(Call::command(&inbox, &Notify { notice: notice(key) }));
         }
         let key = *chance.pick(&known);
         let notification = line(key);
         if chance.hits(Odds(200_000)) {
             self.archived.entry((user, key)).or_insert(Fate::Unknown);
-            self.pending.begin(client, Operation::Archive((user, key)));
+            self.pending.begin(client, InboxAction::Archive((user, key)));
             return Some(Call::command(&inbox, &ArchiveNotification { notification }));
         }
-        self.pending.begin(client, Operation::Read);
+        self.pending.begin(client, InboxAction::Read);
         Some(if chance.flips() {
             Call::command(&inbox, &MarkRead { notification })
         } else {
@@ -207,19 +207,19 @@ impl Workload for Notifying {
     fn learn(&mut self, client: usize, done: &Done) -> Result<(), String> {
         let fate = Fate::of(done);
         match self.pending.end(client) {
-            Operation::Notify(told) => {
+            InboxAction::Notify(told) => {
                 holds(fate != Fate::Refused, || format!("{told:?} is refused"))?;
                 if fate == Fate::Done {
                     self.notified.insert(told, fate);
                 }
             }
-            Operation::Archive(told) => {
+            InboxAction::Archive(told) => {
                 // What another client has archived is refused.
                 if fate != Fate::Unknown {
                     self.archived.insert(told, Fate::Done);
                 }
             }
-            Operation::Read => {}
+            InboxAction::Read => {}
         }
         Ok(())
     }

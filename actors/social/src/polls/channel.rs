@@ -4,7 +4,7 @@ use entity::builtin::prelude::*;
 
 use crate::polls::operations::{check_readable, shows_results};
 use crate::polls::poll::{Changes, Poll, PollEvent, PollId, Results};
-use crate::posts::api::Reader;
+use crate::posts::api::PostReader;
 
 /// The channel `poll:POLL`.
 #[derive(Debug)]
@@ -26,7 +26,7 @@ impl Channel for PollChannel {
     }
 
     async fn authorizes(poll: &PollId, cx: &RequestContext) -> Result<bool, Problem> {
-        check_readable(*poll, Reader::cached(cx), cx).await?;
+        check_readable(*poll, PostReader::cached(cx), cx).await?;
         let recent = cx.ask_recent_as_caller(*poll, Results {}).await?;
         if let Ok(view) = recent
             && shows_results(*poll, &view, cx).await?

@@ -10,7 +10,7 @@ use crate::polls::poll::{
     Choice, Open, OpenError, OpenPoll, PollId, PollOrigin, PollView, ReadOrigin, Results,
     UnknownPollError, Vote, VoteError,
 };
-use crate::posts::api::{Reader, Visibility};
+use crate::posts::api::{PostReader, Visibility};
 
 /// A poll that was opened.
 #[json]
@@ -72,7 +72,7 @@ async fn read_poll(
     /// Which poll.
     poll: PollId,
 ) -> Result<ShownPoll, Problem> {
-    check_readable(poll, Reader::of(cx), cx).await?;
+    check_readable(poll, PostReader::of(cx), cx).await?;
     let view = cx.ask(&poll, &Results {}).await?;
     let has_results = shows_results(poll, &view, cx).await?;
     let PollView { question, choices, closes_at, is_closed, chosen } = view;
@@ -91,7 +91,7 @@ async fn vote_in_poll(
     /// For which choice, counted from 0.
     choice: u8,
 ) -> Result<(), Problem> {
-    check_readable(poll, Reader::of(cx), cx).await?;
+    check_readable(poll, PostReader::of(cx), cx).await?;
     cx.call(&poll, &Vote { choice }).await
 }
 
@@ -99,7 +99,7 @@ async fn vote_in_poll(
 /// or for the followers of a locked owner.
 pub(super) async fn check_readable(
     poll: PollId,
-    mut reader: Reader,
+    mut reader: PostReader,
     cx: &RequestContext,
 ) -> Result<(), Problem> {
     let PollOrigin { owner, posts } = origin(poll, cx).await?;
@@ -131,14 +131,14 @@ pub(super) async fn shows_results(
         return Ok(true);
     }
     let owner = origin(poll, cx).await?.owner;
-    Ok(owner.is_some() && owner == Reader::of(cx).user())
+    Ok(owner.is_some() && owner == PostReader::of(cx).user())
 }
 
 /// Refuses a poll that the caller may not attach to a post: one of another user, unless everyone may read it.
 pub async fn check_attachable(poll: PollId, cx: &RequestContext) -> Result<(), Problem> {
     cx.ask(&poll, &Results {}).await?;
-    check_readable(poll, Reader::of(cx), cx).await?;
-    let (PollOrigin { owner, posts }, mut reader) = (origin(poll, cx).await?, Reader::of(cx));
+    check_readable(poll, PostReader::of(cx), cx).await?;
+    let (PollOrigin { owner, posts }, mut reader) = (origin(poll, cx).await?, PostReader::of(cx));
     let is_public = posts.is_empty()
         || owner == reader.user()
         || reader.look_up(&posts, cx).await?.values().any(|it| it.visibility == Visibility::Public);

@@ -22,12 +22,12 @@ const CHOICES: u8 = 3;
 #[derive(Clone, Copy, Debug)]
 enum PollClientAction {
     Opening(PollId),
-    Voting(Attempt),
+    Voting(VoteAttempt),
 }
 
 /// An account votes, or tries to.
 #[derive(Clone, Copy, Debug)]
-struct Attempt {
+struct VoteAttempt {
     poll: PollId,
     voter: UserId,
     choice: u8,
@@ -36,11 +36,11 @@ struct Attempt {
 }
 
 pub fn workload(chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
-    Box::new(Polling::new(chance))
+    Box::new(PollsWorkload::new(chance))
 }
 
 #[derive(Debug)]
-struct Polling {
+struct PollsWorkload {
     clients: usize,
     voters: u64,
     pending: PendingOperations<PollClientAction>,
@@ -54,7 +54,7 @@ struct Polling {
     closed: BTreeSet<PollId>,
 }
 
-impl Polling {
+impl PollsWorkload {
     fn new(chance: &mut Rng) -> Self {
         Self {
             clients: chance.within(1..=8).try_into().expect("a few"),
@@ -85,13 +85,13 @@ impl Polling {
         let choice = chance.below(CHOICES.into()).try_into().expect("small");
         let is_late = self.closed.contains(&poll);
         self.pending
-            .begin(client, PollClientAction::Voting(Attempt { poll, voter, choice, is_late }));
+            .begin(client, PollClientAction::Voting(VoteAttempt { poll, voter, choice, is_late }));
         let vote = Call::command(&poll, &Vote { choice });
         Call { caller: Caller::Account(voter.0), ..vote }
     }
 }
 
-impl Workload for Polling {
+impl Workload for PollsWorkload {
     fn clients(&self) -> usize {
         self.clients
     }
@@ -113,7 +113,7 @@ impl Workload for Polling {
                 holds(fate != Fate::Refused, || format!("{poll} is not opened"))?;
                 self.polls.insert(poll, fate);
             }
-            (PollClientAction::Voting(Attempt { poll, voter, .. }), Done::Refusal(refusal)) => {
+            (PollClientAction::Voting(VoteAttempt { poll, voter, .. }), Done::Refusal(refusal)) => {
                 match VoteError::decode(refusal).map_err(|error| error.to_string())? {
                     VoteError::Voted => self.told.insert((poll, voter)),
                     VoteError::Closed => self.closed.insert(poll),
@@ -122,7 +122,7 @@ impl Workload for Polling {
                     }
                 };
             }
-            (PollClientAction::Voting(Attempt { poll, voter, choice, is_late }), _) => {
+            (PollClientAction::Voting(VoteAttempt { poll, voter, choice, is_late }), _) => {
                 let is_wrong = is_late && fate == Fate::Done;
                 holds(!is_wrong, || format!("{poll} took a vote when it was closed"))?;
                 self.votes.entry((poll, voter)).or_default().push((choice, fate));
@@ -132,8 +132,8 @@ impl Workload for Polling {
     }
 
     fn check(&mut self, view: &mut View<'_>) -> Result<(), Wrong> {
-        for doing in self.pending.unfinished() {
-            if let PollClientAction::Voting(Attempt { poll, voter, choice, .. }) = *doing {
+        for action in self.pending.unfinished() {
+            if let PollClientAction::Voting(VoteAttempt { poll, voter, choice, .. }) = *action {
                 self.votes.entry((poll, voter)).or_default().push((choice, Fate::Unknown));
             }
         }
@@ -154,7 +154,7 @@ impl Workload for Polling {
     }
 }
 
-impl Polling {
+impl PollsWorkload {
     /// Compares the votes of a poll with what voters know.
     fn check_poll(&self, poll: PollId, view: &mut View<'_>) -> Result<(), String> {
         let (mut least, mut most) = ([0; CHOICES as usize], [0; CHOICES as usize]);

@@ -17,7 +17,7 @@ use crate::posts::types::{
 
 /// The caller of an operation as a reader of posts. Without an account, as operators are, it reads what is public.
 #[derive(Debug)]
-pub struct Reader {
+pub struct PostReader {
     user: Option<UserId>,
     /// Whether answers may be a second old.
     is_cached: bool,
@@ -25,7 +25,7 @@ pub struct Reader {
     follows: BTreeMap<UserId, bool>,
 }
 
-impl Reader {
+impl PostReader {
     /// The caller, with blocks and follows as they are now.
     pub fn of(cx: &RequestContext) -> Self {
         let user = match cx.caller() {
@@ -161,7 +161,7 @@ impl Reader {
         Ok(())
     }
 
-    /// Whether a post is for the reader, once [`Reader::learn`] has seen it.
+    /// Whether a post is for the reader, once [`PostReader::learn`] has seen it.
     fn may_read(&self, author: UserId, post: &PostView) -> bool {
         let Some(user) = self.user else { return post.visibility == Visibility::Public };
         let is_follower = self.follows.get(&author) == Some(&true);
@@ -188,7 +188,7 @@ impl Reader {
 
 /// Reads one post as the caller may read it.
 pub async fn read_post(of: PostRef, cx: &RequestContext) -> Result<PostView, Problem> {
-    Reader::of(cx).read(of, cx).await
+    PostReader::of(cx).read(of, cx).await
 }
 
 /// Reads those of some posts that the caller may read.
@@ -196,7 +196,7 @@ pub async fn look_up(
     posts: &[PostRef],
     cx: &RequestContext,
 ) -> Result<BTreeMap<PostId, PostView>, Problem> {
-    Reader::of(cx).look_up(posts, cx).await
+    PostReader::of(cx).look_up(posts, cx).await
 }
 
 /// As [`look_up`], but past the read cache.
@@ -205,7 +205,7 @@ pub(crate) async fn current_posts(
     cx: &RequestContext,
 ) -> Result<BTreeMap<PostId, PostView>, Problem> {
     let found = by_id(cx.ask_many(lookups(posts)).await?);
-    Reader::of(cx).permitted(posts, found, cx).await
+    PostReader::of(cx).permitted(posts, found, cx).await
 }
 
 /// Reads the posts of a feed that are for the caller, and the profiles of some users in the same step. Feeds know the
@@ -220,7 +220,7 @@ pub(crate) async fn look_up_for_feed(
     {
         return Ok((found, profiles));
     }
-    Ok((Reader::of(cx).select(posts, found, cx).await?, profiles))
+    Ok((PostReader::of(cx).select(posts, found, cx).await?, profiles))
 }
 
 /// Reads posts without the access rule, mostly with one question to each author, and profiles in the same step.

@@ -24,8 +24,8 @@ const READERS_FROM: u128 = 3_600_000;
 const READERS: u64 = 4;
 
 #[derive(Clone, Copy, Debug)]
-enum Operation {
-    Publish(Known),
+enum AudienceAction {
+    Publish(AudiencePostModel),
     Follow(AuthorId, UserId),
     Share(AuthorId, PostId),
     Unshare(AuthorId, PostId),
@@ -33,7 +33,7 @@ enum Operation {
 
 /// A post, who may read it, and whom it mentions.
 #[derive(Clone, Copy, Debug)]
-struct Known {
+struct AudiencePostModel {
     author: AuthorId,
     visibility: Visibility,
     mentioned: UserId,
@@ -47,16 +47,16 @@ struct ShareModel {
 }
 
 #[derive(Debug, Default)]
-pub(super) struct Audience {
+pub(super) struct AudienceWorkload {
     clients: usize,
     authors: u64,
-    pending: PendingOperations<Operation>,
-    posts: BTreeMap<PostId, Known>,
+    pending: PendingOperations<AudienceAction>,
+    posts: BTreeMap<PostId, AudiencePostModel>,
     follows: BTreeMap<(AuthorId, UserId), Fate>,
     shares: BTreeMap<(AuthorId, PostId), ShareModel>,
 }
 
-impl Audience {
+impl AudienceWorkload {
     pub(super) fn new(chance: &mut Rng) -> Self {
         Self {
             clients: chance.within(1..=8).try_into().expect("a few"),
@@ -69,7 +69,10 @@ impl Audience {
         let visibility =
             *chance.pick(&[Visibility::Public, Visibility::Followers, Visibility::Mentioned]);
         let mentioned = reader(chance.below(READERS));
-        self.pending.begin(client, Operation::Publish(Known { author, visibility, mentioned }));
+        self.pending.begin(
+            client,
+            AudienceAction::Publish(AudiencePostModel { author, visibility, mentioned }),
+        );
         let handle = "reader".parse().expect("a handle");
         let mentions = vec![Mention { user: mentioned, handle }];
         let post = PublishPost::of("Hello @reader".to_owned());
@@ -79,7 +82,7 @@ impl Audience {
     fn follow(&mut self, client: usize, author: AuthorId, chance: &mut Rng) -> Call {
         let follower = reader(chance.below(READERS));
         self.follows.entry((author, follower)).or_insert(Fate::Unknown);
-        self.pending.begin(client, Operation::Follow(author, follower));
+        self.pending.begin(client, AudienceAction::Follow(author, follower));
         Call::command(&author, &AddFollower { follower })
     }
 
@@ -90,12 +93,12 @@ impl Audience {
             None => {
                 self.shares
                     .insert((author, post), ShareModel { begun: Fate::Unknown, ended: None });
-                self.pending.begin(client, Operation::Share(author, post));
+                self.pending.begin(client, AudienceAction::Share(author, post));
                 Some(Call::command(&author, &AddShare { of }))
             }
             Some(shared @ ShareModel { begun: Fate::Done, ended: None }) => {
                 shared.ended = Some(Fate::Unknown);
-                self.pending.begin(client, Operation::Unshare(author, post));
+                self.pending.begin(client, AudienceAction::Unshare(author, post));
                 Some(Call::command(&author, &RemoveShare { post }))
             }
             Some(_) => None,
@@ -103,7 +106,7 @@ impl Audience {
     }
 
     /// Whether a reader reads a post; nothing if it is unknown.
-    fn is_readable(&self, post: &Known, by: UserId) -> Option<bool> {
+    fn is_readable(&self, post: &AudiencePostModel, by: UserId) -> Option<bool> {
         let follow = self.follows.get(&(post.author, by));
         match post.visibility {
             Visibility::Public => Some(true),
@@ -165,7 +168,7 @@ fn listed(view: &mut View<'_>, author: AuthorId) -> Result<Vec<PostView>, String
     }
 }
 
-impl Workload for Audience {
+impl Workload for AudienceWorkload {
     fn clients(&self) -> usize {
         self.clients
     }
@@ -192,17 +195,17 @@ impl Workload for Audience {
             return Ok(());
         }
         match operation {
-            Operation::Publish(known) => {
+            AudienceAction::Publish(known) => {
                 let Published { post } = done.reply().expect("it was published");
                 self.posts.insert(post, known);
             }
-            Operation::Follow(author, reader) => {
+            AudienceAction::Follow(author, reader) => {
                 self.follows.insert((author, reader), fate);
             }
-            Operation::Share(author, post) => {
+            AudienceAction::Share(author, post) => {
                 self.shares.insert((author, post), ShareModel { begun: fate, ended: None });
             }
-            Operation::Unshare(author, post) => {
+            AudienceAction::Unshare(author, post) => {
                 self.shares.insert((author, post), ShareModel { begun: fate, ended: Some(fate) });
             }
         }

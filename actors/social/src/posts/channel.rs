@@ -2,7 +2,7 @@
 
 use entity::builtin::prelude::*;
 
-use crate::posts::access::{Reader, differing_readers, look_up};
+use crate::posts::access::{PostReader, differing_readers, look_up};
 use crate::posts::author::{Author, PostChange, Posted};
 use crate::posts::types::{AuthorId, PostId, PostRef, PostView};
 
@@ -53,7 +53,7 @@ impl Channel for PostsChannel {
 
     async fn authorizes(author: &AuthorId, cx: &RequestContext) -> Result<bool, Problem> {
         Ok(probe::mutant!(SubscriberUnchecked)
-            || Reader::cached(cx).blocked([author.0].into(), cx).await?.is_empty())
+            || PostReader::cached(cx).blocked([author.0].into(), cx).await?.is_empty())
     }
 
     async fn differing(

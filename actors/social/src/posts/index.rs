@@ -62,11 +62,7 @@ impl Bucket {
 
     /// Asks the first bucket below which slot the previous release has indexed the posts of a shard.
     #[query(2)]
-    fn read_indexed_slots(
-        &self,
-        cx: &Context,
-        shard: u32,
-    ) -> u32 {
+    fn read_indexed_slots(&self, cx: &Context, shard: u32) -> u32 {
         cx.get::<IndexedSlots>(&shard).unwrap_or(0)
     }
 }

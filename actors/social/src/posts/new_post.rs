@@ -10,7 +10,7 @@ use files::videos::api::{ReadVideo, VideoId, VideoState, VideoView};
 
 use crate::blocks::api::BlockedError;
 use crate::polls::api::{PollId, PollView, Results, UnknownPollError, check_attachable};
-use crate::posts::access::{Reader, read_post};
+use crate::posts::access::{PostReader, read_post};
 use crate::posts::author::PublishWithCustom;
 use crate::posts::markup::{MENTIONS_MAX, mentions};
 use crate::posts::types::{
@@ -49,7 +49,7 @@ pub struct NewPost {
 /// A new post as its check sees it. Readers see the texts of a poll as a part of the post.
 #[derive(Serialize)]
 #[serde(crate = "entity::export::serde")]
-struct Draft<'a> {
+struct PostDraft<'a> {
     #[serde(flatten)]
     post: &'a NewPost,
     polls: Vec<PollView>,
@@ -92,7 +92,7 @@ impl NewPost {
                 polls.push(cx.ask(poll, &Results {}).await?);
             }
         }
-        check_write(WriteKind::NewPost, &Draft { post: self, polls }, cx).await?;
+        check_write(WriteKind::NewPost, &PostDraft { post: self, polls }, cx).await?;
         let mentions = post.readers(author.0, cx).await?;
         let post = PublishPost { mentions, ..post };
         let published = match custom.clone() {
@@ -125,7 +125,7 @@ impl PublishPost {
 pub async fn mentioned(text: &str, cx: &RequestContext) -> Result<Vec<Mention>, Problem> {
     let owners = cx.ask_many(mentions(text).into_iter().map(|it| (it, FindOwner {}))).await?;
     let owners: Vec<HandleOwner> = owners.into_iter().flatten().collect();
-    let blocked = Reader::of(cx).blocked(owners.iter().map(|it| it.user).collect(), cx).await?;
+    let blocked = PostReader::of(cx).blocked(owners.iter().map(|it| it.user).collect(), cx).await?;
     let reached = owners.into_iter().filter(|it| !blocked.contains(&it.user));
     Ok(reached.map(|HandleOwner { user, handle }| Mention { user, handle }).collect())
 }

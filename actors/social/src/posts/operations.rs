@@ -11,7 +11,7 @@ use entity::route::present;
 
 use crate::blocks::api::{BlockedError, hidden};
 use crate::follows::api::{Counts as FollowerCounts, FollowerId};
-use crate::posts::access::{Reader, read_post};
+use crate::posts::access::{PostReader, read_post};
 use crate::posts::author::{Author, Comments, Counts, Pinned, Posts};
 use crate::posts::card::{PostCard, cards, make_cards};
 use crate::posts::edit::{History, NarrowPost};
@@ -188,7 +188,7 @@ async fn locate(post: PostId, cx: &RequestContext) -> Result<PostRef, Problem> {
     if let Ok(found) = cx.try_ask(&bucket, &find).await? {
         return Ok(found);
     }
-    let reader = Reader::of(cx);
+    let reader = PostReader::of(cx);
     if let Some(author) = reader.user()
         && !reader.is_gone(PostRef { author, post }, cx).await?
     {
@@ -199,7 +199,7 @@ async fn locate(post: PostId, cx: &RequestContext) -> Result<PostRef, Problem> {
 }
 
 async fn pinned(author: UserId, cx: &RequestContext) -> Result<PostsPage, Problem> {
-    let mut reader = Reader::of(cx);
+    let mut reader = PostReader::of(cx);
     reader.check_blocked(author, cx).await?;
     let PostsPage { posts, next } = cx.ask(&AuthorId(author), &Pinned {}).await?;
     Ok(PostsPage { posts: reader.readable(author, posts, cx).await?, next })
@@ -209,7 +209,7 @@ async fn pinned(author: UserId, cx: &RequestContext) -> Result<PostsPage, Proble
 async fn check_editable(own: PostRef, cx: &RequestContext) -> Result<PostView, Problem> {
     let own = read_post(own, cx).await?;
     for of in own.reply_to.into_iter().chain(own.quote) {
-        let mut reader = Reader::of(cx);
+        let mut reader = PostReader::of(cx);
         if reader.is_gone(of, cx).await? {
             reader.check_blocked(of.author, cx).await?;
         } else {
@@ -245,7 +245,7 @@ impl PostPageRequest {
         Q: Query<Kind = Author, Reply = PostsPage, Error = Never>,
     {
         let Self { author, before, limit } = self;
-        let mut reader = Reader::of(cx);
+        let mut reader = PostReader::of(cx);
         reader.check_blocked(author, cx).await?;
         let mut page = PostsPage { posts: Vec::new(), next: before };
         for _ in 0..PAGES_READ_MAX {
@@ -266,7 +266,7 @@ impl PostPageRequest {
     /// Reads the posts with pictures or videos. They may be rare, so it scans full pages, and may return more than wanted.
     async fn read_media(self, cx: &RequestContext) -> Result<PostsPage, Problem> {
         let Self { author, before, limit } = self;
-        let mut reader = Reader::of(cx);
+        let mut reader = PostReader::of(cx);
         reader.check_blocked(author, cx).await?;
         let mut page = PostsPage { posts: Vec::new(), next: before };
         for _ in 0..PAGES_READ_MAX {
@@ -304,7 +304,7 @@ async fn user_counts(
     user: UserId,
 ) -> Result<CountsOfUser, Problem> {
     cx.ask(&user, &Profile {}).await?;
-    Reader::of(cx).check_blocked(user, cx).await?;
+    PostReader::of(cx).check_blocked(user, cx).await?;
     let AuthorCounts { followers, posts } = cx.ask(&AuthorId(user), &Counts {}).await?;
     let following = cx.ask(&FollowerId(user), &FollowerCounts {}).await?.following;
     Ok(CountsOfUser { followers, following, posts })

@@ -10,7 +10,7 @@ use workload::{
     Call, Done, Fate, Odds, PendingOperations, Rng, Under, View, Workload, Wrong, holds,
 };
 
-use crate::posts::audience_workload::Audience;
+use crate::posts::audience_workload::AudienceWorkload;
 use crate::posts::author::{Counts, Delete, Posts, Publish};
 use crate::posts::types::{AuthorId, PostId, Published};
 
@@ -20,38 +20,38 @@ const USERS_FROM: u128 = 3_000_000;
 /// The workload of posts: these, or their readers.
 pub fn workload(chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
     // Drawn first, so that seeds which have it keep their meaning.
-    let publishing = Publishing::new(chance);
+    let publishing = PostsWorkload::new(chance);
     if chance.flips() {
-        return Box::new(Audience::new(chance));
+        return Box::new(AudienceWorkload::new(chance));
     }
     Box::new(publishing)
 }
 
 #[derive(Debug)]
-struct Publishing {
+struct PostsWorkload {
     clients: usize,
     authors: u64,
     operations: u64,
-    pending: PendingOperations<Operation>,
+    pending: PendingOperations<PostAction>,
     /// The outcome of each publication, by author and text.
     published: BTreeMap<(AuthorId, String), Fate>,
-    posts: BTreeMap<PostId, Post>,
+    posts: BTreeMap<PostId, PostModel>,
 }
 
 #[derive(Clone, Debug)]
-enum Operation {
+enum PostAction {
     Publish(AuthorId, String),
     Delete(PostId),
 }
 
 #[derive(Clone, Debug)]
-struct Post {
+struct PostModel {
     author: AuthorId,
     body: String,
     deleted: Option<Fate>,
 }
 
-impl Publishing {
+impl PostsWorkload {
     fn new(chance: &mut Rng) -> Self {
         Self {
             clients: chance.within(1..=8).try_into().expect("a few"),
@@ -71,7 +71,7 @@ impl Publishing {
             0 => " ".repeat(chance.magnitude(1..=100).try_into().expect("small")),
             _ => format!("post {}", self.operations),
         };
-        self.pending.begin(client, Operation::Publish(author, body.clone()));
+        self.pending.begin(client, PostAction::Publish(author, body.clone()));
         Call::command(&author, &Publish { body })
     }
 
@@ -81,7 +81,7 @@ impl Publishing {
         let chosen = chance.index(kept.len().max(1));
         let (post, state) = kept.get_mut(chosen)?;
         state.deleted = Some(Fate::Unknown);
-        self.pending.begin(client, Operation::Delete(**post));
+        self.pending.begin(client, PostAction::Delete(**post));
         Some(Call::command(&state.author, &Delete { post: **post }))
     }
 
@@ -127,7 +127,7 @@ pub fn archive(view: &mut View<'_>, of: AuthorId) -> Result<BTreeMap<PostId, Str
     }
 }
 
-impl Workload for Publishing {
+impl Workload for PostsWorkload {
     fn clients(&self) -> usize {
         self.clients
     }
@@ -141,17 +141,17 @@ impl Workload for Publishing {
     fn learn(&mut self, client: usize, done: &Done) -> Result<(), String> {
         let fate = Fate::of(done);
         match self.pending.end(client) {
-            Operation::Publish(author, body) => {
+            PostAction::Publish(author, body) => {
                 let is_blank = body.trim().is_empty();
                 holds(is_blank || fate != Fate::Refused, || format!("{body} was refused"))?;
                 if let Some(Published { post }) = done.reply() {
-                    let state = Post { author, body: body.clone(), deleted: None };
+                    let state = PostModel { author, body: body.clone(), deleted: None };
                     let before = self.posts.insert(post, state);
                     holds(before.is_none(), || format!("two posts are {post}"))?;
                 }
                 self.published.insert((author, body), fate);
             }
-            Operation::Delete(post) => {
+            PostAction::Delete(post) => {
                 holds(fate != Fate::Refused, || format!("{post} was gone"))?;
                 self.posts.get_mut(&post).expect("it was published").deleted = Some(fate);
             }

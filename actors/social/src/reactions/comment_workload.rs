@@ -18,30 +18,30 @@ use crate::reactions::types::{CommentEntry, CommentOrder};
 const USERS_FROM: u128 = 7_500_000;
 
 #[derive(Clone, Copy, Debug)]
-enum Operation {
+enum CommentAction {
     Publish { author: UserId, reply_to: Option<PostRef> },
     Delete(PostId),
 }
 
 /// A post that was acknowledged.
 #[derive(Clone, Copy, Debug)]
-struct Known {
+struct CommentModel {
     author: UserId,
     reply_to: Option<PostId>,
     deleted: Option<Fate>,
 }
 
 #[derive(Debug)]
-pub(super) struct Commenting {
+pub(super) struct CommentsWorkload {
     clients: usize,
     users: u64,
-    pending: PendingOperations<Operation>,
-    posts: BTreeMap<PostId, Known>,
+    pending: PendingOperations<CommentAction>,
+    posts: BTreeMap<PostId, CommentModel>,
     /// Comments that may be there or not, by the post that they answer.
     unknown: BTreeMap<PostId, usize>,
 }
 
-impl Commenting {
+impl CommentsWorkload {
     pub(super) fn new(chance: &mut Rng) -> Self {
         Self {
             clients: chance.within(1..=8).try_into().expect("a few"),
@@ -54,7 +54,7 @@ impl Commenting {
 
     fn publish(&mut self, client: usize, reply_to: Option<PostRef>, chance: &mut Rng) -> Call {
         let author = UserId(Id(USERS_FROM + u128::from(chance.below(self.users))));
-        self.pending.begin(client, Operation::Publish { author, reply_to });
+        self.pending.begin(client, CommentAction::Publish { author, reply_to });
         let publish = PublishPost { reply_to, ..PublishPost::of("What do you think?".to_owned()) };
         Call::command(&AuthorId(author), &publish)
     }
@@ -108,7 +108,7 @@ fn comments(
     }
 }
 
-impl Workload for Commenting {
+impl Workload for CommentsWorkload {
     fn clients(&self) -> usize {
         self.clients
     }
@@ -125,7 +125,7 @@ impl Workload for Commenting {
             return Some(self.publish(client, Some(of), chance));
         }
         self.posts.get_mut(&of.post).expect("it is kept").deleted = Some(Fate::Unknown);
-        self.pending.begin(client, Operation::Delete(of.post));
+        self.pending.begin(client, CommentAction::Delete(of.post));
         Some(Call::command(&AuthorId(of.author), &Delete { post: of.post }))
     }
 
@@ -133,13 +133,13 @@ impl Workload for Commenting {
         let (operation, fate) = (self.pending.end(client), Fate::of(done));
         holds(fate != Fate::Refused, || format!("{operation:?} was refused"))?;
         match operation {
-            Operation::Delete(post) => {
+            CommentAction::Delete(post) => {
                 self.posts.get_mut(&post).expect("it was published").deleted = Some(fate);
             }
-            Operation::Publish { author, reply_to } => {
+            CommentAction::Publish { author, reply_to } => {
                 let reply_to = reply_to.map(|it| it.post);
                 if let Some(Published { post }) = done.reply() {
-                    self.posts.insert(post, Known { author, reply_to, deleted: None });
+                    self.posts.insert(post, CommentModel { author, reply_to, deleted: None });
                 } else if let Some(post) = reply_to {
                     *self.unknown.entry(post).or_default() += 1;
                 }
@@ -150,7 +150,7 @@ impl Workload for Commenting {
 
     fn check(&mut self, view: &mut View<'_>) -> Result<(), Wrong> {
         for operation in self.pending.unfinished() {
-            if let Operation::Publish { reply_to: Some(PostRef { post, .. }), .. } = operation {
+            if let CommentAction::Publish { reply_to: Some(PostRef { post, .. }), .. } = operation {
                 *self.unknown.entry(*post).or_default() += 1;
             }
         }

@@ -9,7 +9,7 @@ use entity::builtin::prelude::*;
 use crate::blocks::api::{BlockedError, check_blocked, hidden};
 use crate::follows::api::{ListedUser, Person, with_profiles};
 use crate::posts::api::{
-    PostCard, PostId, PostRef, Reader, UnknownPostError, Visibility, cards, look_up, read_post,
+    PostCard, PostId, PostReader, PostRef, UnknownPostError, Visibility, cards, look_up, read_post,
 };
 use crate::reactions::post::{
     CountReactions, FindParent, ListComments, ListReactors, ListRestricted, ReadPlace,
@@ -136,7 +136,7 @@ async fn post_comments(
     limit: PageLimit,
 ) -> Result<PostCommentsPage, Problem> {
     let is_deleted =
-        read_thread(PostRef { author: user, post }, &mut Reader::of(cx), cx).await?.is_none();
+        read_thread(PostRef { author: user, post }, &mut PostReader::of(cx), cx).await?.is_none();
     let (mut items, next) = fill(cursor, limit, async |cursor, limit| {
         let page = cx.ask(&post, &ListComments { order, cursor, limit }).await?;
         Ok((seen(&page.items, cx).await?, page.next))
@@ -187,11 +187,12 @@ async fn ancestors(
     /// Which comment.
     post: PostId,
 ) -> Result<AncestorsPage, Problem> {
-    let above = match read_thread(PostRef { author: user, post }, &mut Reader::of(cx), cx).await? {
-        Some(view) => view.reply_to,
-        // A deleted comment still knows its place.
-        None => Some(place(post, cx).await?.reply_to.ok_or(UnknownPostError::Unknown)?),
-    };
+    let above =
+        match read_thread(PostRef { author: user, post }, &mut PostReader::of(cx), cx).await? {
+            Some(view) => view.reply_to,
+            // A deleted comment still knows its place.
+            None => Some(place(post, cx).await?.reply_to.ok_or(UnknownPostError::Unknown)?),
+        };
     let (posts, has_more) = posts_above(above, cx).await?;
     let hidden = hidden(&posts.iter().map(|it| it.author).collect(), cx).await?;
 

@@ -402,12 +402,7 @@ impl ReactedPost {
 
     /// Places a comment below the post that it answers. A repeat changes nothing.
     #[command(6)]
-    fn open_comment(
-        &mut self,
-        cx: &mut Context,
-        author: UserId,
-        reply_to: PostRef,
-    ) {
+    fn open_comment(&mut self, cx: &mut Context, author: UserId, reply_to: PostRef) {
         if self.place.is_none() {
             self.place = Some(CommentPlace { author, reply_to, told: CommentState::Gone });
             self.report_to_parent(cx);

@@ -175,11 +175,7 @@ impl Reactor {
 
     /// Propagates a suspension, or its end, to the posts to which the user has reacted.
     #[command(5)]
-    fn sweep_reactions(
-        &mut self,
-        cx: &mut Context,
-        sweep: Sweep,
-    ) {
+    fn sweep_reactions(&mut self, cx: &mut Context, sweep: Sweep) {
         let (key, next) = (|id| (PostId(id), Reaction::Like), |sweep| SweepReactions { sweep });
         let mut rows = sweep.page::<Given, _, _>(key, |(post, _)| post.0, next, cx);
         let mark = sweep.mark(cx.key().0);

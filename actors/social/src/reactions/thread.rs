@@ -7,7 +7,7 @@ use entity::builtin::prelude::*;
 use entity::{Kind, Query};
 
 use crate::posts::api::{
-    PostCard, PostId, PostRef, PostView, Reader, UnknownPostError, blocked_answers, cards,
+    PostCard, PostId, PostReader, PostRef, PostView, UnknownPostError, blocked_answers, cards,
     differing_readers,
 };
 use crate::reactions::post::{
@@ -32,7 +32,7 @@ pub struct ThreadItem {
 /// it may still have comments, and a place below another.
 pub(super) async fn read_thread(
     of: PostRef,
-    reader: &mut Reader,
+    reader: &mut PostReader,
     cx: &RequestContext,
 ) -> Result<Option<PostView>, Problem> {
     if let Ok(view) = reader.read(of, cx).await {
@@ -162,7 +162,7 @@ impl Channel for PostChannel {
     async fn authorizes(post: &PostId, cx: &RequestContext) -> Result<bool, Problem> {
         let author = author(*post, cx).await?;
         if let Some(author) = author.filter(|_| !probe::mutant!(SubscriberUnchecked)) {
-            read_thread(PostRef { author, post: *post }, &mut Reader::cached(cx), cx).await?;
+            read_thread(PostRef { author, post: *post }, &mut PostReader::cached(cx), cx).await?;
         }
         Ok(true)
     }
@@ -197,7 +197,7 @@ async fn mask(
     cx: &RequestContext,
 ) -> Result<BTreeMap<PostId, PostCounts>, Problem> {
     let Some(first) = closed.first() else { return Ok(BTreeMap::new()) };
-    let reader = Reader::of(cx).user();
+    let reader = PostReader::of(cx).user();
     let answered = place(first.post, cx).await?.reply_to.filter(|it| Some(it.author) != reader);
     let Some(answered) = answered else { return Ok(BTreeMap::new()) };
     // Not from the cache: older counts would replace newer ones in the client.

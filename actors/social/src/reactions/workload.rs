@@ -12,7 +12,7 @@ use workload::{
 };
 
 use crate::posts::api::{AuthorId, Delete, PostId, PostRef, Publish, Published};
-use crate::reactions::comment_workload::Commenting;
+use crate::reactions::comment_workload::CommentsWorkload;
 use crate::reactions::post::{CountReactions, ListReactors};
 use crate::reactions::reactor::{FindOwn, ListOwn, React, Unreact};
 use crate::reactions::types::{OwnReaction, Reaction, ReactorId};
@@ -26,9 +26,9 @@ const AUTHOR: UserId = UserId(Id(USERS_FROM));
 /// The workload of reactions: these, or comments.
 pub fn workload(chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
     if chance.flips() {
-        return Box::new(Commenting::new(chance));
+        return Box::new(CommentsWorkload::new(chance));
     }
-    Box::new(Reacting {
+    Box::new(ReactionsWorkload {
         clients: chance.within(1..=8).try_into().expect("a few"),
         users: chance.within(1..=30),
         pending: PendingOperations::default(),
@@ -42,17 +42,17 @@ pub fn workload(chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
 type Triple = (UserId, PostId, Reaction);
 
 #[derive(Clone, Copy, Debug)]
-enum Operation {
+enum ReactionAction {
     Publish,
     Delete(PostId),
     Change(Triple, bool),
 }
 
 #[derive(Debug)]
-struct Reacting {
+struct ReactionsWorkload {
     clients: usize,
     users: u64,
-    pending: PendingOperations<Operation>,
+    pending: PendingOperations<ReactionAction>,
     /// Known posts, and what became of their deletion.
     posts: BTreeMap<PostId, Option<Fate>>,
     /// Reactions with a request on its way.
@@ -61,7 +61,7 @@ struct Reacting {
     last: BTreeMap<Triple, Option<bool>>,
 }
 
-impl Reacting {
+impl ReactionsWorkload {
     fn user(&self, number: u64) -> UserId {
         debug_assert!(number < self.users, "one of the users");
         UserId(Id(USERS_FROM + u128::from(number)))
@@ -75,7 +75,7 @@ impl Reacting {
             // Another request is on its way: of two at once it is unknown which came last.
             self.last.insert(triple, None);
         }
-        self.pending.begin(client, Operation::Change(triple, is_react));
+        self.pending.begin(client, ReactionAction::Change(triple, is_react));
         if is_react {
             let of = PostRef { author: AUTHOR, post };
             Call::command(&ReactorId(user), &React { of, reaction })
@@ -174,7 +174,7 @@ fn own(view: &mut View<'_>, user: UserId, reaction: Reaction) -> Result<BTreeSet
     }
 }
 
-impl Workload for Reacting {
+impl Workload for ReactionsWorkload {
     fn clients(&self) -> usize {
         self.clients
     }
@@ -183,7 +183,7 @@ impl Workload for Reacting {
         let kept = self.posts.iter().filter(|(_, deleted)| deleted.is_none());
         let kept: Vec<PostId> = kept.map(|(post, _)| *post).collect();
         if kept.is_empty() || chance.hits(Odds(50_000)) {
-            self.pending.begin(client, Operation::Publish);
+            self.pending.begin(client, ReactionAction::Publish);
             return Some(Call::command(&AuthorId(AUTHOR), &Publish { body: "Like me".to_owned() }));
         }
         let post = *chance.pick(&kept);
@@ -191,7 +191,7 @@ impl Workload for Reacting {
             return Some(self.change(client, post, chance));
         }
         self.posts.insert(post, Some(Fate::Unknown));
-        self.pending.begin(client, Operation::Delete(post));
+        self.pending.begin(client, ReactionAction::Delete(post));
         Some(Call::command(&AuthorId(AUTHOR), &Delete { post }))
     }
 
@@ -200,13 +200,13 @@ impl Workload for Reacting {
         let operation = self.pending.end(client);
         holds(fate != Fate::Refused, || format!("{operation:?} was refused"))?;
         match operation {
-            Operation::Publish => {
+            ReactionAction::Publish => {
                 self.posts.extend(done.reply().map(|Published { post }| (post, None)));
             }
-            Operation::Delete(post) => {
+            ReactionAction::Delete(post) => {
                 self.posts.insert(post, Some(fate));
             }
-            Operation::Change(triple, is_react) => {
+            ReactionAction::Change(triple, is_react) => {
                 self.busy.remove(&triple);
                 let last = self.last.entry(triple).or_insert(Some(false));
                 *last = last.and((fate == Fate::Done).then_some(is_react));
