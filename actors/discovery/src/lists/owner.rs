@@ -399,7 +399,7 @@ async fn new_list(
     name: String,
 ) -> Result<ListView, Problem> {
     let owner = ListOwnerId(UserId(cx.account()?));
-    let create = CreateList { name: name.clone() };
+    let create = CreateList { name };
     let list = cx.call(&owner, &create).await?.list;
     Ok(ListView { list, name: create.name, members: 0, created_at: list.0.time() })
 }

@@ -124,13 +124,10 @@ struct ReaderProfile {
 impl ReaderProfile {
     async fn read(cx: &RequestContext) -> Result<Self, Problem> {
         let user = UserId(cx.account()?);
-        let (mut viewer, mut followed) = join(
-            cx.ask_many([(ViewerId(user), ReadViewer {})]),
-            cx.ask_many([(FollowerId(user), AllFollowed {})]),
-        )
-        .await?;
-        let ViewerState { history, now } = viewer.remove(0)?;
-        Ok(Self { user, followed: followed.remove(0)?.users, history, now })
+        let viewer = cx.ask(&ViewerId(user), &ReadViewer {});
+        let followed = cx.ask(&FollowerId(user), &AllFollowed {});
+        let (ViewerState { history, now }, followed) = join(viewer, followed).await?;
+        Ok(Self { user, followed: followed.users, history, now })
     }
 
     fn follows(&self, user: UserId) -> bool {

@@ -72,10 +72,6 @@ fn mention() -> Vec<Mention> {
     vec![Mention { user: READER, handle: "reader".parse().expect("a handle") }]
 }
 
-fn whole_page() -> PageLimit {
-    PageLimit::try_from(100).expect("the largest page")
-}
-
 impl QuotesWorkload {
     pub(super) fn new(chance: &mut Rng) -> Self {
         Self { clients: chance.within(1..=5).try_into().expect("a few"), ..Self::default() }
@@ -122,7 +118,8 @@ impl QuotesWorkload {
 
     fn check_reader(&self, view: &mut View<'_>) -> Result<(), String> {
         let reader = Caller::Account(READER.0);
-        let page = view.perform(&reader, &MyNotifications { cursor: None, limit: whole_page() })?;
+        let page =
+            view.perform(&reader, &MyNotifications { cursor: None, limit: PageLimit::MAX })?;
         let count = page.items.len();
         holds(page.unread as usize == count, || format!("{} of {count} are unread", page.unread))?;
         for (id, known, text) in self.expected() {
@@ -185,7 +182,7 @@ impl Workload for QuotesWorkload {
         let user = author(client);
         if chance.hits(Odds(300_000)) {
             self.pending.begin(client, QuoteAction::Look);
-            let list = ListNotifications { cursor: None, limit: whole_page() };
+            let list = ListNotifications { cursor: None, limit: PageLimit::MAX };
             return Some(Call::query(&InboxId(READER), &list));
         }
         if chance.hits(Odds(10_000)) && !self.blocks.contains_key(&user) {

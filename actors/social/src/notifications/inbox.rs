@@ -220,8 +220,7 @@ impl Inbox {
     ) -> Result<(), NotificationError> {
         let (place, item) = find(notification, cx).ok_or(NotificationError::Unknown)?;
         self.read(place, item, cx);
-        let line = None;
-        cx.send(&DispatcherId(cx.key().0), &Amend { notification, line });
+        cx.send(&DispatcherId(cx.key().0), &Amend { notification, line: None });
         Ok(())
     }
 

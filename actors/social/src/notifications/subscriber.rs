@@ -109,8 +109,7 @@ impl Subscriber {
             return Err(TopicError::Full);
         }
         cx.put::<JoinedTopics>(&topic, &());
-        let user = cx.key().0;
-        cx.send(&topic.topic(), &Join { user });
+        cx.send(&topic.topic(), &Join { user: cx.key().0 });
         Ok(())
     }
 

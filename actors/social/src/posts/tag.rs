@@ -90,10 +90,8 @@ impl Tag {
         #[serde(default)]
         limit: PageLimit,
     ) -> TaggedPage {
-        let before = before.unwrap_or(PostId::MAX);
-        let items_max = limit.items();
-        let Page { items: rows, next } =
-            Page::of_rows(newest(before, items_max + 1, cx), items_max);
+        let rows = newest(before.unwrap_or(PostId::MAX), limit.items() + 1, cx);
+        let Page { items: rows, next } = Page::of_rows(rows, limit.items());
         let posts = rows.into_iter().map(|(post, author)| PostRef { author, post }).collect();
         TaggedPage { posts, next }
     }

@@ -61,16 +61,12 @@ async fn author(post: PostId, cx: &RequestContext) -> Result<Option<UserId>, Pro
 
 /// The place of a post, as it was a second ago at most.
 pub(super) async fn place(post: PostId, cx: &RequestContext) -> Result<ThreadPlace, Problem> {
-    Ok(places_of(&[post], cx).await?.pop().expect("one answer for each question"))
+    cached(post, ReadPlace {}, cx).await
 }
 
 /// As [`place`], for many posts in one step.
 async fn places(posts: &[PostRef], cx: &RequestContext) -> Result<Vec<ThreadPlace>, Problem> {
-    places_of(&posts.iter().map(|it| it.post).collect::<Vec<_>>(), cx).await
-}
-
-async fn places_of(posts: &[PostId], cx: &RequestContext) -> Result<Vec<ThreadPlace>, Problem> {
-    let asked = posts.iter().map(|it| (*it, ReadPlace {}));
+    let asked = posts.iter().map(|it| (it.post, ReadPlace {}));
     Ok(cx.ask_many_recent(asked).await?.into_iter().flatten().collect())
 }
 
