@@ -20,7 +20,7 @@ impl Command for Reseal {
 #[data]
 #[derive(Default)]
 pub struct FindLocked {
-    /// The key to begin with.
+    /// The first key to read.
     pub from: Vec<u8>,
 }
 

@@ -18,7 +18,6 @@ const TRACED_TARGETS_MAX: usize = 8;
 pub struct Envelope {
     /// The cluster incarnation, 1 since its founding. Envelopes of another one are ignored.
     pub incarnation: u64,
-    /// The sending shard.
     pub from: u32,
     /// Sequence number on the link, from 1.
     pub number: u64,
@@ -49,7 +48,6 @@ impl From<EnvelopeV1> for Envelope {
 /// One command to one or many entities of a kind.
 #[data]
 pub struct Parcel {
-    /// The sending entity.
     pub from: Address,
     /// Kind of the receivers.
     pub kind: u16,
@@ -77,13 +75,10 @@ pub struct Refused {
 pub struct DeadLetter {
     /// The sender: another entity, or the receiver itself for a wake-up.
     pub from: Address,
-    /// The receiver.
     pub to: Address,
-    /// Tag of the command.
     pub command: u16,
-    /// The encoded command.
     pub body: Vec<u8>,
-    /// When it was given up.
+    /// When it became a dead letter.
     pub at: Time,
     /// Stable code of the problem.
     pub code: String,

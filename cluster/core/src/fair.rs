@@ -28,12 +28,10 @@ impl<F, T> Default for FairQueue<F, T> {
 }
 
 impl<F: Copy + Ord, T> FairQueue<F, T> {
-    /// The number of items.
     pub fn len(&self) -> usize {
         self.len
     }
 
-    /// Whether there are no items.
     pub fn is_empty(&self) -> bool {
         self.len == 0
     }

@@ -28,9 +28,7 @@ pub struct EntityContents {
     pub shard: u32,
     /// Since when it is quarantined.
     pub quarantined_at: Option<Time>,
-    /// Its encoded head.
     pub head: Vec<u8>,
-    /// Its tables and streams.
     pub tables: Vec<TablePage>,
     /// Its next wake-ups: time, tag of the command, and body.
     pub timers: Vec<(Time, u16, Vec<u8>)>,
@@ -41,7 +39,6 @@ pub struct EntityContents {
 /// Some rows of a table, or items of a stream.
 #[data(secret)]
 pub struct TablePage {
-    /// The tag of the table.
     pub tag: u8,
     /// Encoded keys and rows.
     pub rows: Vec<(Vec<u8>, Vec<u8>)>,

@@ -10,7 +10,7 @@ pub const QUEUE_MAX: usize = 8_192;
 /// A full queue still admits requests whose caller and entity hold less than `1 / QUEUE_RESERVED` of it.
 pub const QUEUE_RESERVED: usize = 128;
 
-/// What a byte of a record costs its caller in the fair queue, in nanoseconds: about the CPU time of three replicas.
+/// The cost of a record's byte in the fair queue, in nanoseconds: about the CPU time of three replicas.
 pub const LOG_BYTE_NANOS: u64 = 20;
 
 /// A step begins no further work when its handlers have taken this long, so that consensus and other shards get the thread.

@@ -41,14 +41,12 @@ pub enum ReadBehavior {
 /// Order in which the completions of one node are delivered.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 pub enum CompletionOrder {
-    /// Oldest first.
     #[default]
     InOrder,
     /// The latest first.
     Reversed,
 }
 
-/// The state of one shard.
 #[derive(Clone, Debug, Default)]
 pub struct MemoryShard {
     rows: BTreeMap<Bytes, Bytes>,

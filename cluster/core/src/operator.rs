@@ -167,7 +167,7 @@ impl Command for Tick {
     type Error = Never;
 }
 
-/// Asks how far a shard has come.
+/// Asks for the progress of a shard.
 #[data]
 pub struct ReadState {}
 
@@ -178,11 +178,11 @@ impl Query for ReadState {
     type Error = Never;
 }
 
-/// How far a shard has come.
+/// The progress of a shard.
 #[data]
 #[derive(Copy)]
 pub struct ShardState {
-    /// Time of its last record. A replica that has this one has all that had committed when the question was asked.
+    /// Time of its last record. A replica with that record has every commit from before the query.
     pub time: Time,
     /// How many shards it routes messages to. The new shard of its own split counts from the handover on.
     pub shards: u32,
@@ -226,7 +226,7 @@ impl Tracked {
 /// Adds up the next rows of entities, as far as they are of one slot.
 #[data]
 pub struct MeasureSlot {
-    /// The key to begin with: the number of a slot, or what the last answer has named.
+    /// The first key to read: the number of a slot, or the `next` of the last answer.
     pub from: Vec<u8>,
     /// The first slot that is not wanted.
     pub end: u16,
@@ -246,7 +246,7 @@ pub struct Measured {
     pub slot: Option<u16>,
     /// Bytes of their keys and values.
     pub bytes: u64,
-    /// Where to go on, if the slot may have more.
+    /// The key at which to resume, if the slot may have more rows.
     pub next: Option<Vec<u8>>,
 }
 
@@ -373,7 +373,7 @@ impl Command for DiscardPendingWork {
     type Error = ManageEntityError;
 }
 
-/// A node tells the shard of a handler that has ended its process. A repeat changes nothing.
+/// Reports a handler that has ended its node's process. A repeat changes nothing.
 #[data]
 pub struct ReportFault {
     /// The handler, and how it failed.

@@ -289,7 +289,7 @@ impl Recovery {
             let before = self.birth(to).filter(|it| it.1 == from).map(|it| self.after(it.0));
             let held = self.origins[to.0 as usize].as_ref().map_or(0..0, |it| it.slots.clone());
             for mut parcel in envelope.parcels.into_iter().filter(|it| !is_control(it)) {
-                // What a parent has forwarded was sent before all that is still on its way to the parent.
+                // Messages that a parent has forwarded were sent before all that are still in transit to the parent.
                 let sender = before.as_ref().map(|it| it.shard_of(&parcel.from.key));
                 let is_forwarded = sender.is_some_and(|it| it != from);
                 let lead = (is_forwarded && !probe::mutant!(RecoveryReorders)).then_some(to);
@@ -297,7 +297,7 @@ impl Recovery {
                 for target in std::mem::take(&mut parcel.targets) {
                     receivers.entry(self.directory.shard_of(&target)).or_default().push(target);
                 }
-                // What a parent had sent to itself went to the child with the handover.
+                // A parent's messages to itself went to the child with the handover.
                 receivers
                     .retain(|it, _| from != to || held.contains(&self.directory.range(*it).start));
                 for (receiver, targets) in receivers {

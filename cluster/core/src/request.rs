@@ -20,16 +20,13 @@ pub const UNCOUNTED_PREFIX: &str = "+";
 /// A command or a query to an entity.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Request {
-    /// The addressed entity.
     pub to: Address,
     pub caller: Caller,
-    /// Command or query.
     pub verb: Verb,
     /// Tag of the command or query.
     pub tag: u16,
     /// The command or query, encoded.
     pub body: Bytes,
-    /// The trace that it belongs to.
     pub trace: Trace,
 }
 
@@ -151,7 +148,7 @@ impl Failure {
         !matches!(self, Self::Unknown | Self::Expired | Self::Repeated(_))
     }
 
-    /// Whether an operator has to look at what is stored, or at the program.
+    /// Whether the failure needs an operator: the stored state or the program is at fault.
     pub fn is_for_people(&self) -> bool {
         matches!(self, Self::Unreadable | Self::Panicked | Self::Quarantined)
     }

@@ -75,7 +75,6 @@ impl ShardHead {
         (pair(self.fence), (self.time, pair(self.written))).to_bytes()
     }
 
-    /// Reads its row.
     pub fn decode(row: &[u8]) -> Option<Self> {
         let fence = |(activation, sequence)| Fence { activation, sequence };
         let (own, (time, written)) = Key::from_bytes(row)?;

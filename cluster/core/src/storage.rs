@@ -128,7 +128,6 @@ pub fn stream_offset(key: &[u8]) -> Option<Offset> {
     Offset::from_bytes(&key[start..])
 }
 
-/// Concatenates `prefix` and `rest`.
 pub fn join(prefix: &[u8], rest: &[u8]) -> Bytes {
     let mut key = Vec::with_capacity(prefix.len() + rest.len());
     key.extend_from_slice(prefix);

@@ -25,7 +25,6 @@ pub struct Publication {
     pub of: StreamId,
     /// Position in the stream.
     pub offset: Offset,
-    /// The encoded item.
     pub item: Bytes,
 }
 
@@ -76,7 +75,6 @@ pub struct Lengths {
 /// Reads a stream, oldest first.
 #[data]
 pub struct ReadStream {
-    /// The stream to read.
     pub of: StreamId,
     /// The first item wanted.
     pub from: Offset,

@@ -73,7 +73,6 @@ pub struct Span {
     pub context: Trace,
     /// The id of its parent. Zero is none.
     pub parent: u64,
-    /// The operation.
     pub name: String,
     pub kind: SpanKind,
     /// When the work arrived.
@@ -95,13 +94,12 @@ pub enum SpanKind {
     Server = 2,
     /// Makes a request.
     Client = 3,
-    /// Sends something that nothing waits for.
+    /// Sends a message without waiting for a response.
     Producer = 4,
     /// Handles a message or a job.
     Consumer = 5,
 }
 
-/// The value of an attribute.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum Attribute {
     Text(String),
@@ -115,12 +113,10 @@ impl Span {
         Self { context, parent, name, kind, start, end: start, error: None, attributes: Vec::new() }
     }
 
-    /// Adds a string attribute.
     pub fn text(&mut self, key: &'static str, value: impl Into<String>) {
         self.attributes.push((key, Attribute::Text(value.into())));
     }
 
-    /// Adds an integer attribute.
     pub fn number(&mut self, key: &'static str, value: impl Into<u64>) {
         self.attributes.push((key, Attribute::Number(value.into())));
     }
@@ -131,8 +127,8 @@ impl Span {
     }
 }
 
-/// A sampled command that has committed. Its shard tells the nodes that follow it, so that a job, an event or a stream
-/// item continues the trace although no stored row has it.
+/// A sampled command that has committed. Its shard publishes it to the nodes that follow it, so that a job, an event or
+/// a stream item continues the trace although no stored row has it.
 #[data]
 pub struct Cause {
     /// The context within the command's span.

@@ -1,8 +1,8 @@
-//! Reads of single rows, which do not ask the tables for keys that are known to be in none.
+//! Point reads that skip the tables for keys known to be absent.
 //!
-//! Most rows that are looked for in vain have a new id, and ids rise: the next such key is right behind the last one. So
-//! now and then a miss looks up the next key that any table has, and notes the interval up to it. Until the group's next
-//! flush, reads within it end in memory, and ask no Bloom filter.
+//! Most misses are for a new id, and ids rise: the next such key follows the last one. So an occasional miss seeks the
+//! next key that any table has, and caches the interval up to it. Until the group's next flush, reads within it are
+//! answered from memory, without a Bloom filter.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
@@ -18,7 +18,7 @@ use crate::gaps::Interval;
 use crate::shared::{EngineGroup, FjallState, GroupReadView, IntactGroup};
 use crate::store::key_of;
 
-/// One of so many misses looks up the next key. That reads a block of each run, in vain where keys are random.
+/// One in this many misses seeks the next key. That reads a block of each run, which is wasted on random keys.
 const MISSES_PER_SEEK: u64 = 128;
 
 impl FjallState {
@@ -49,7 +49,7 @@ impl FjallState {
         Ok(found.map(|value| Bytes::copy_from_slice(&value)))
     }
 
-    /// The tables may be newer than the view. While that is the same, all that they have gained is still in memory.
+    /// The tables may be newer than the view. While the view is unchanged, all their newer rows are still in memory.
     fn note_absent(&self, group: GroupId, view: &Arc<Snapshot>, keys: Interval) {
         let mut visible = self.visible_mut();
         if Arc::ptr_eq(&visible.view, view)

@@ -30,11 +30,11 @@ pub(crate) struct Memtable {
 
 type MemtableRows = BTreeMap<RowKey, Option<Bytes>>;
 
-/// Keys from one to another.
+/// The bounds of a key range.
 pub(crate) type KeyBounds<'a> = (Bound<&'a [u8]>, Bound<&'a [u8]>);
 
-/// A key, and its first bytes as a number that sorts as they do: most comparisons end there, and do not look for the
-/// rest somewhere in a record.
+/// A key, and its first bytes as a number with the same order: most comparisons end there, without a cache miss for the
+/// rest.
 #[derive(Debug, Eq, Ord, PartialEq, PartialOrd)]
 struct RowKey {
     first: u128,
@@ -76,7 +76,7 @@ impl Memtable {
         Arc::new(self)
     }
 
-    /// Bytes of all changes gathered, those replaced since included.
+    /// Bytes of all changes, including those that were overwritten.
     pub(crate) fn bytes(&self) -> usize {
         self.bytes
     }
@@ -141,7 +141,6 @@ fn change_bytes(change: &Change) -> usize {
 /// Keys for each word of 64 bits. With four bits for a key, under 1 % of the other keys pass.
 const WORD_KEYS: usize = 4;
 
-/// The hash of a row's key.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct KeyHash(u64);
 
@@ -154,7 +153,7 @@ impl KeyHash {
         Self(xxh3_64(key))
     }
 
-    /// Its word among so many, and its bits there.
+    /// The index of its word in a filter of `words`, and its bit mask.
     fn place(self, words: usize) -> (usize, u64) {
         let bit = |from: u32| 1_u64 << ((self.0 >> from) % 64);
         ((self.0 >> 32) as usize % words, bit(0) | bit(6) | bit(12) | bit(18))

@@ -45,7 +45,7 @@ struct Tables {
     has_replaced: bool,
 }
 
-/// Works until the engine is closed, or merging fails.
+/// Compacts until the engine is closed, or a merge fails.
 pub(crate) fn compact(shared: &Arc<FjallState>, polling: &PollTimer) {
     let mut keyspaces = <[(Tables, Reclaimer); 3]>::default();
     let mut rest = Some(Duration::ZERO);
@@ -88,13 +88,13 @@ fn step(
     })
 }
 
-/// The sequence number below which no reader looks.
+/// The sequence number below which no reader has a snapshot.
 pub(crate) fn watermark(shared: &FjallState) -> u64 {
     shared.store.db.supervisor.snapshot_tracker.get_seqno_safe_to_gc()
 }
 
-/// Has fjall let go of the versions that no reader uses, which it otherwise does only after another flush and another
-/// merge. Returns whether none but the current one is left.
+/// Makes fjall drop the versions that no reader uses, which it otherwise does only after another flush and another
+/// merge. Returns whether only the current one is left.
 fn release(shared: &FjallState, keyspace: &Keyspace) -> fjall::Result<bool> {
     // Readers must not see half of a flush.
     let Some(writing) = shared.try_tables() else { return Ok(false) };
@@ -160,20 +160,20 @@ impl PollTimer {
 // needs as much free space as they have rows. Instead, what is still needed within the key range of one table is written
 // again as a new table, and then all tables within that range are dropped. Reads find the same after each of both steps.
 
-/// Tables are replaced if at least one in so many of their bytes is freed: usually, and on a full disk.
+/// Tables are replaced if that frees at least their size divided by this: usually, and on a full disk.
 const GAIN_DIVISOR: u64 = 2;
 const GAIN_DIVISOR_FULL: u64 = 8;
 
 /// A smaller table is left to compaction.
 const TABLE_BYTES_MIN: u64 = 1 << 20;
 
-/// A table is left if those within its range are so many times its size. They have their own turns.
+/// A table is skipped if those within its range are this many times its size. They are examined separately.
 const RANGE_FACTOR_MAX: u64 = 8;
 
 /// Most bytes of rows that are written again at once. They have to fit into one new table, which ends at 64 MiB.
 const KEPT_BYTES_MAX: u64 = 48 << 20;
 
-/// Finds and replaces the tables of one keyspace. It keeps nothing that the tables do not tell again after a restart.
+/// Finds and replaces the tables of one keyspace. Its state is rebuilt from the tables after a restart.
 #[derive(Default)]
 pub(crate) struct Reclaimer {
     /// For each table with tombstones: how many of them are in the key range of each older table. Those that are in
@@ -194,7 +194,7 @@ pub(crate) enum ReclaimStep {
     Replaced,
     /// It has read tables.
     Examined,
-    /// Nothing, because a flush is under way.
+    /// A flush is in progress, so nothing was done.
     Postponed,
     /// There is nothing to do.
     Idle,
@@ -434,13 +434,13 @@ fn range(table: &Table) -> &KeyRange {
 
 // Incremental sync of tables to disk, while they are written.
 //
-// lsm-tree syncs a table when it is whole, 8 MiB at once. The log of the node is on the same disk as a rule, and its
-// writes waited 30 to 50 ms more.
+// lsm-tree syncs a table when it is complete, 8 MiB at once. The node's log is usually on the same disk, and its writes
+// would wait 30 to 50 ms longer.
 
 /// Poll interval for newly written table data.
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
-/// Least that is synced at once, in bytes.
+/// Minimum size of one sync, in bytes.
 const PIECE_BYTES: u64 = 512 * 1024;
 
 /// Polls without growth after which a table counts as complete.
@@ -458,11 +458,11 @@ struct GrowingTable {
     file: File,
     length: u64,
     synced: u64,
-    /// Looks since it has grown.
+    /// Polls since it last grew.
     idle_polls: u32,
 }
 
-/// Works until the engine is closed.
+/// Syncs growing tables until the engine is closed.
 pub(crate) fn write_back(shared: &Arc<FjallState>, polling: &PollTimer) {
     let keyspaces = shared.store.all().map(|it| (it, it.path().join("tables")));
     let mut growing =
@@ -541,7 +541,7 @@ mod tests {
         (folder, engine)
     }
 
-    /// Writes something, and makes it durable: a run more.
+    /// Writes and flushes a row, which adds a run.
     fn flush_run(engine: &FjallEngine, applied: u64) {
         engine.apply(vec![(1, Applied { applied, ..Applied::default() })]).unwrap();
         engine.flush().unwrap();
@@ -573,7 +573,7 @@ mod tests {
         let first = files().min().unwrap();
         assert!(compact());
         assert_eq!((files().count(), state.tree.table_count()), (6, 1));
-        // fjall lets go of what was replaced when it merges again.
+        // fjall drops replaced tables at its next merge.
         (6..=9).for_each(|applied| flush_run(&engine, applied));
         assert!(compact());
         assert!(first.exists(), "somebody may be reading it");
@@ -637,7 +637,7 @@ mod tests {
         fs::remove_dir_all(folder).unwrap();
     }
 
-    /// Tables of all widths come, are merged, and are replaced, whatever that gains.
+    /// Tables with key ranges of all widths are written, merged and replaced, however little that frees.
     #[test]
     fn replacing_tables_changes_no_row() {
         let folder = folder("model");

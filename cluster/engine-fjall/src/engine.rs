@@ -37,14 +37,13 @@ use crate::store::{
     NAMES, StoredMark, TableStore, ThrottlingFilterFactory, WriteThrottle, mark_of_group,
 };
 
-/// The applied state of all groups of a node, in a folder. Dropped, it flushes, ends its threads and
-/// lets go of the folder, unless a snapshot or install of it is still there.
+/// The applied state of all groups of a node, in a folder. On drop it flushes, ends its threads and unlocks the folder,
+/// unless one of its snapshots or installs is still alive.
 pub struct FjallEngine {
     pub(crate) shared: Arc<FjallState>,
     threads: Option<BackgroundThreads>,
 }
 
-/// The background threads.
 struct BackgroundThreads {
     keeper: JoinHandle<()>,
     others: [PollingThread; 2],
@@ -53,17 +52,17 @@ struct BackgroundThreads {
 /// A thread that polls for work.
 struct PollingThread {
     thread: JoinHandle<()>,
-    /// Dropped, it ends the thread.
+    /// Dropping it ends the thread.
     lasts: Sender<Infallible>,
 }
 
 impl FjallEngine {
-    /// Opens a folder, or makes it. No other process may have it open. Threads in the background give way to
-    /// those of the caller, where the system knows how.
+    /// Opens or creates a folder. No other process may have it open. Background threads have a lower priority than the
+    /// caller's, where the system supports that.
     ///
     /// # Errors
-    /// `Unreadable`: hand the folder to [`crate::set_aside`], open again, and install every group.
-    /// `Full`. `Failed`.
+    ///
+    /// `Unreadable`: pass the folder to [`crate::set_aside`], open again, and install every group. `Full`. `Failed`.
     pub fn open(folder: &Path, options: Options) -> Result<Self, EngineError> {
         in_background(|| {
             let (shared, jobs) = open(folder, options)?;
@@ -227,7 +226,7 @@ impl Drop for FjallEngine {
 
 // Opens a data folder, for writing or read-only: checks it, and recovers its groups.
 
-/// Opens a folder, or makes it. What is yielded besides are the keeper's jobs.
+/// Opens or creates a folder. Also returns the receiver of background jobs.
 pub(crate) fn open(
     folder: &Path,
     options: Options,
@@ -247,7 +246,7 @@ pub(crate) fn open(
     Ok(share(folder, options, store, passing, &marks))
 }
 
-/// Checks what fjall does not, and empties the journal.
+/// Runs the checks that fjall lacks, and empties the journal.
 fn prepare(folder: &Path) -> Result<(), EngineError> {
     let lock = lock(folder).map_err(|error| unopened_io(&error))?;
     let Some(lock) = lock else { return Err(unopened(&fjall::Error::Locked)) };
@@ -259,7 +258,7 @@ fn prepare(folder: &Path) -> Result<(), EngineError> {
     Ok(())
 }
 
-/// Makes a folder elsewhere and renames it, so that a folder that is there is whole.
+/// Creates a folder under another name and renames it, so that an existing folder is always complete.
 fn create(folder: &Path, options: Options) -> Result<(), EngineError> {
     let new = sibling(folder, "new");
     if new.try_exists().map_err(|error| unopened_io(&error))? {
@@ -298,7 +297,7 @@ fn database(folder: &Path, options: Options) -> fjall::Result<TableStore> {
     let merges: Arc<dyn Factory> = Arc::new(ThrottlingFilterFactory(Arc::clone(&merging)));
     let filters = Arc::new(move |_: &str| Some(Arc::clone(&merges)));
     let db = builder(folder, options).with_compaction_filter_factories(filters).open()?;
-    // A keyspace that were missing would be made, empty.
+    // fjall would silently create a missing keyspace, empty.
     if NAMES.iter().any(|name| !db.keyspace_exists(name)) {
         return Err(fjall::Error::Unrecoverable);
     }
@@ -374,7 +373,7 @@ const KEYSPACES_MIN: usize = 4;
 /// Most attempts to take a lock.
 const LOCK_TRIES: u32 = 30;
 
-/// Pause between two attempts: another process may be about to let go.
+/// Pause between two attempts: another process may be about to release the lock.
 const LOCK_PAUSE: Duration = Duration::from_millis(10);
 
 /// Number of a manifest, its checksum, the kind of checksum.
@@ -400,8 +399,8 @@ pub fn set_aside(folder: &Path) -> io::Result<Option<PathBuf>> {
     Err(io::Error::new(io::ErrorKind::AlreadyExists, "remove damaged folders first"))
 }
 
-/// Makes sure that no process has the folder open, as long as the file lives; none if one has. It must
-/// be let go of before fjall opens the folder, which takes the same lock.
+/// Locks the folder for as long as the file lives; none if another process has it open. Release it before fjall opens
+/// the folder, which takes the same lock.
 pub(crate) fn lock(folder: &Path) -> io::Result<Option<File>> {
     let file = File::options().read(true).write(true).open(folder.join("lock"))?;
     for _ in 0..LOCK_TRIES {
@@ -454,12 +453,12 @@ fn discard_journal(folder: &Path) -> io::Result<()> {
     sync(folder)
 }
 
-/// Whether fjall gave up on a folder.
+/// Whether the folder is marked after a fatal error of fjall.
 fn is_suspect(folder: &Path) -> io::Result<bool> {
     folder.join(SUSPECT).try_exists()
 }
 
-/// Forgets that fjall gave up on a folder.
+/// Removes that mark.
 pub(crate) fn clear(folder: &Path) -> io::Result<()> {
     fs::remove_file(folder.join(SUSPECT))
 }
@@ -514,17 +513,17 @@ pub(crate) enum RecoveredGroup {
     Sound(Mark),
     /// Why its rows cannot be trusted.
     Damaged(String),
-    /// It began shortly before the crash: nothing of it counts.
+    /// It was created shortly before the crash, and is discarded.
     NotBegun,
 }
 
 impl KeyspaceMarks {
-    /// Every group of meta.
+    /// Every group in the keyspace `meta`.
     pub(crate) fn groups(&self) -> BTreeMap<GroupId, RecoveredGroup> {
         self.meta.iter().map(|(group, bytes)| (*group, self.group(*group, bytes))).collect()
     }
 
-    /// Every generation of which there are rows, and that none of `groups` has.
+    /// The generations that have rows and belong to none of `groups`.
     fn leftovers(&self, groups: &BTreeMap<GroupId, RecoveredGroup>) -> BTreeSet<u32> {
         let used: BTreeSet<u32> = groups
             .values()
@@ -537,14 +536,14 @@ impl KeyspaceMarks {
         all.copied().filter(|generation| !used.contains(generation)).collect()
     }
 
-    /// A generation that nothing on disk has.
+    /// A generation that is unused on disk.
     pub(crate) fn next_generation(&self) -> u32 {
         let meta = self.meta.values().filter_map(|bytes| StoredMark::decode(bytes));
         let meta = meta.map(|stored| stored.mark.generation);
         let rows = self.state.keys().chain(self.streams.keys()).copied();
         let used: BTreeSet<u32> = rows.chain(meta).collect();
         let next = used.last().map_or(Some(1), |it| it.checked_add(1));
-        // There are never as many as there are numbers.
+        // There are always fewer generations than numbers.
         next.or_else(|| (1..=u32::MAX).find(|it| !used.contains(it))).unwrap_or_default()
     }
 
@@ -612,13 +611,14 @@ pub struct ReadOnlyEngine {
     _mirror: MirrorFolder,
 }
 
-/// A folder that is removed with it.
+/// A folder that is removed on drop.
 struct MirrorFolder(PathBuf);
 
 impl ReadOnlyEngine {
-    /// Opens a folder that no process writes to. `mirror` is made for the time, and must not exist.
+    /// Opens a folder that no process writes to. `mirror` is a temporary folder, and must not exist.
     ///
     /// # Errors
+    ///
     /// `Unreadable` if the folder is damaged. `Full`. `Failed`.
     pub fn open(folder: &Path, mirror: PathBuf) -> Result<Self, EngineError> {
         let failed = |error| EngineError::Failed { what: format!("{}: {error}", mirror.display()) };
@@ -637,7 +637,6 @@ impl ReadOnlyEngine {
         Ok(Self { engine: FjallEngine::without_threads(shared), _mirror: mirror })
     }
 
-    /// The engine, for reading.
     pub fn engine(&self) -> &dyn Engine {
         &self.engine
     }
@@ -723,7 +722,7 @@ mod tests {
         fs::remove_dir_all(folder).unwrap();
     }
 
-    /// How many entries later a row goes that passes.
+    /// The number of entries after which a short-lived row is removed.
     fn lifetime(row: u64) -> u64 {
         if row.is_multiple_of(7) { 90 } else { 3 }
     }
@@ -814,7 +813,7 @@ mod tests {
             wait_until("the rows are in memory", || engine.shared.visible().bytes() >= 1 << 20);
             engine.shared.is_flushing.store(false, Relaxed);
             let is_done = applied.recv_timeout(TIMEOUT) == Ok(true);
-            // So that a failure ends, too.
+            // Lets the test end after a failure too.
             engine.flush().unwrap();
             assert!(is_done);
         });
@@ -883,7 +882,7 @@ mod tests {
         }
     }
 
-    /// Three marks, each behind its length.
+    /// Three length-prefixed marks.
     #[test]
     fn arbitrary_marks_are_judged() {
         let mark = |generation| stored(1, generation, 5, 3);

@@ -5,7 +5,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use engine::{EngineError, GroupId};
 
-/// A write or a flush went wrong. fjall takes no more writes after one.
+/// The error of a failed write or flush. fjall accepts no writes after one.
 pub(crate) fn failed(error: &fjall::Error) -> EngineError {
     match io_error(error) {
         Some(io) if is_full(io) => EngineError::Full,
@@ -32,7 +32,7 @@ pub(crate) fn unopened(error: &fjall::Error) -> EngineError {
     }
 }
 
-/// The file system refused, before fjall was asked or through it.
+/// An error of the file system while opening, directly or through fjall.
 pub(crate) fn unopened_io(error: &io::Error) -> EngineError {
     if is_full(error) {
         EngineError::Full

@@ -11,7 +11,7 @@ use crate::buffer::KeyBounds;
 /// Most gaps in one set. Bounds its memory; a scan finds an evicted gap again.
 const GAPS_MAX: usize = 1_024;
 
-/// The keys from `from` on and before `to`.
+/// The half-open key range `from..to`.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub(crate) struct Interval {
     pub(crate) from: Vec<u8>,
@@ -31,7 +31,7 @@ impl Interval {
         (Included(&self.from), Excluded(&self.to))
     }
 
-    /// Its keys between two that follow each other in this order. Without one, up to that end.
+    /// Its keys between two keys that are adjacent in this order. A missing key means that end of the interval.
     pub(crate) fn between(&self, order: Order, passed: Option<&[u8]>, next: Option<&[u8]>) -> Self {
         let (low, high) = match order {
             Order::Up => (passed, next),

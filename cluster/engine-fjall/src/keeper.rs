@@ -25,7 +25,7 @@ use crate::options::{RUNS_HURRIED, RUNS_MAX, SWEEP_ROWS};
 use crate::shared::{EngineGroup, EngineJob, FjallState, IntactGroup, ShortLivedRows};
 use crate::store::{PAUSE, StoredMark, TableWrite, key_of, mark_of_group, mark_of_rows, write};
 
-/// How long the sweep rests while the engine is busy.
+/// Pause of the sweep while the engine is busy.
 const REST: Duration = Duration::from_millis(20);
 
 /// A generation that is being removed.
@@ -112,7 +112,7 @@ struct UnflushedGroup {
 }
 
 impl FjallState {
-    /// Makes durable what was applied before. Returns up to which index each sound group is.
+    /// Flushes all that was applied before the call. Returns the durable index of each intact group.
     pub(crate) fn flush(&self) -> Result<BTreeMap<GroupId, u64>, EngineError> {
         self.check()?;
         let mut tables = self.tables();
@@ -135,8 +135,8 @@ impl FjallState {
         Ok(durable)
     }
 
-    /// Makes rows of a keyspace durable, which come in the order of their keys. They are not visible yet. Waits while
-    /// there are too many tables to read.
+    /// Durably writes sorted rows to a keyspace. They are not visible yet. Waits while there are too many tables to
+    /// read.
     pub(crate) fn write(
         &self,
         tables: &mut ShortLivedRows,

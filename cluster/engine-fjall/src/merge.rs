@@ -10,8 +10,8 @@ use itertools::Itertools;
 /// A row, or its removal.
 pub(crate) type RowOrTombstone = (Bytes, Option<Bytes>);
 
-/// Both sources, each in this order, as one. Of two with one key the `newer` is taken. An error comes
-/// as soon as it is met.
+/// Merges two sources that are sorted in this order. For equal keys `newer` wins. An error is returned as soon as it is
+/// met.
 pub(crate) fn merged(
     order: Order,
     newer: impl Iterator<Item = fjall::Result<RowOrTombstone>>,
@@ -30,7 +30,7 @@ pub(crate) fn merged(
     newer.merge_join_by(stored, compare).map(|both| both.reduce(|newer, _| newer))
 }
 
-/// The rows that are there.
+/// Filters out tombstones.
 pub(crate) fn present(change: fjall::Result<RowOrTombstone>) -> Option<fjall::Result<Row>> {
     change.map(|(key, value)| value.map(|value| (key, value))).transpose()
 }

@@ -1,19 +1,18 @@
 //! Options of the engine: limits, and the division of memory.
 
-/// How an engine is opened.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct Options {
-    /// How much memory the engine takes, in bytes, when it is as busy as can be. Half is the cache of blocks. The other
-    /// half are rows that wait for the disk: an eighth is written at once while another one fills, and a row takes up
-    /// to twice as much as its key and value. Indexes and filters of tables come on top, about 1 % of the rows.
+    /// Peak memory of the engine, in bytes. Half is the block cache. The other half is unflushed rows: an eighth is
+    /// flushed while another one fills, and a row takes up to twice the size of its key and value. Indexes and filters
+    /// of tables come on top, about 1 % of the rows.
     pub memory_bytes: u64,
     /// Free disk space, in bytes, below which the engine refuses rows but still takes removals.
     /// Buffered rows and the next compactions must fit.
     pub free_bytes_min: u64,
     /// Most files of tables that are kept open. A few more are open while tables are written.
     pub files_max: usize,
-    /// When this engine flushes: those that hold copies of the same groups fill at the same pace, and should not
-    /// all be busy with that at the same time. Neighbours in this number are a third of a flush apart.
+    /// Staggers flushes: engines with replicas of the same groups fill at the same pace, and should not all flush at
+    /// once. Consecutive numbers are a third of a flush apart.
     pub turn: u32,
 }
 
@@ -28,40 +27,41 @@ impl Default for Options {
     }
 }
 
-/// After how many neighbours the next one flushes together with the first.
+/// The period of [`Options::turn`]: engines this far apart flush together.
 const TURNS: u64 = 3;
 
-/// How much may be in memory before writes wait (back-pressure), in eighths of what is flushed at once.
+/// Unflushed data at which writes wait (back-pressure), in eighths of one flush.
 pub const WAITING_MAX: u64 = 16;
 
-/// How much is in memory when pressure rises, in the same eighths: shards take no more commands then.
+/// Unflushed data at which pressure rises, in the same eighths: shards then admit no commands.
 pub const WAITING_RISING: u64 = 14;
 
-/// How much is in memory when a flush rests no more, in the same eighths. It needs the time until pressure rises.
+/// Unflushed data at which flushes are no longer throttled, in the same eighths, so that they end before pressure
+/// rises.
 pub const WAITING_HURRIED: u64 = 10;
 
-/// Runs of tables in the first level at which nothing is flushed until they are merged: every read looks into each.
+/// Runs in the first level at which flushes wait for a merge: every read searches each run.
 pub const RUNS_MAX: usize = 30;
 
 /// Runs of tables in the first level from which pressure rises. They are merged at 4.
 pub const RUNS_RISING: usize = 16;
 
-/// Runs of tables in the first level from which merges rest no more.
+/// Runs in the first level from which merges are no longer throttled.
 pub const RUNS_HURRIED: usize = 8;
 
-/// Size at which a buffer takes nothing more, in bytes. The smaller it is the more of it is in a cache when a row looks
-/// for its place, and the more buffers a scan has to look into.
+/// Size at which a buffer is sealed, in bytes. Smaller buffers have fewer cache misses on insert, but a scan has to
+/// merge more of them.
 pub const BUFFER_BYTES_MAX: usize = 4 << 20;
 
-/// Least that is flushed at once, in bytes: below it tables would be too many.
+/// Minimum size of a flush, in bytes: smaller ones would make too many tables.
 pub const GATHERED_BYTES_MIN: u64 = 64 * 1024;
 
 /// Size of a table, in bytes. It is written and synced at once, and removed at once: the log of the node waits as long,
 /// since both are on one disk.
 pub const TABLE_BYTES: u64 = 8 * 1024 * 1024;
 
-/// Threads of fjall in the background: it has nothing to do there. Of several it keeps one free for flushes, which
-/// spins on a core while a compaction is queued.
+/// Background threads of fjall, which have no work. With several it keeps one free for flushes, which spins on a core
+/// while a compaction is queued.
 pub const WORKERS: usize = 1;
 
 /// Bytes applied between checks of free disk space.
@@ -78,7 +78,7 @@ impl Options {
         self.memory_bytes / 2
     }
 
-    /// How much is gathered in memory before it is flushed, in bytes.
+    /// The unflushed bytes at which a flush begins.
     pub(crate) fn gathered_bytes(&self) -> u64 {
         (self.memory_bytes / 8).max(GATHERED_BYTES_MIN)
     }

@@ -17,7 +17,7 @@ use crate::options::BUFFER_BYTES_MAX;
 /// The unflushed changes of a group. All other rows are read from the tables.
 #[derive(Debug, Default)]
 pub(crate) struct UnflushedChanges {
-    /// Buffers that take nothing more, the newest first.
+    /// Sealed buffers, the newest first.
     full: Vec<Arc<Memtable>>,
     filling: Box<Memtable>,
     /// Whether the mark is newer than the stored one.
@@ -119,7 +119,7 @@ mod tests {
             match next(20) {
                 0 => drop(recent.seal().len()),
                 1 => {
-                    // What was written is forgotten, the newest last.
+                    // Flushed buffers are dropped, the oldest first.
                     let all = recent.unwritten().unwrap();
                     recent.written(all.len());
                     expected.clear();

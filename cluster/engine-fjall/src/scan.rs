@@ -84,7 +84,7 @@ impl FjallState {
             return found.rows;
         }
         let mut visible = self.visible_mut();
-        // While the view is the same, all that was put since the scan began is still in memory.
+        // While the view is unchanged, every row written since the scan began is still in memory.
         if Arc::ptr_eq(&visible.view, view)
             && let Some(EngineGroup::Sound(sound)) = visible.groups.get_mut(&group)
         {
@@ -103,7 +103,7 @@ impl FjallState {
 }
 
 impl IntactGroup {
-    /// Takes the rows that are about to be put out of their gaps. What is left of a gap stays if it is worth it.
+    /// Splits the gaps that these changes write into. The remaining parts stay if they are worth it.
     pub(crate) fn split_gaps(&mut self, changes: &[Applied]) {
         for change in changes.iter().filter(|it| it.value.is_some()) {
             for rest in self.gaps.split(&change.key).into_iter().flatten() {
@@ -189,7 +189,7 @@ impl ScanPlan {
     }
 }
 
-/// The rows of an interval. What it takes long to pass between two of them is added to `slow`.
+/// The rows of an interval. Adds the interval between two rows to `slow` if stepping over it takes long.
 fn timed(
     mut rows: TableRowIter,
     keys: Interval,
@@ -236,7 +236,7 @@ mod tests {
     use super::*;
     use crate::{FjallEngine, Options};
 
-    /// An engine whose compactor is stopped, so that tombstones stay, and the rows that it has to have.
+    /// An engine whose compactor is stopped, so that tombstones stay, and its expected rows.
     struct Model {
         engine: FjallEngine,
         rows: BTreeMap<Bytes, Bytes>,

@@ -31,7 +31,6 @@ pub(crate) struct FjallState {
     pub(crate) store: TableStore,
     pub(crate) folder: PathBuf,
     pub(crate) options: Options,
-    /// The current read view.
     pub(crate) visible: ReadLock<ReadView>,
     pub(crate) space: Lock<DiskFullness>,
     /// Held while tables are written. Guards the set of short-lived rows in them.
@@ -42,11 +41,11 @@ pub(crate) struct FjallState {
     pub(crate) keeper: Sender<EngineJob>,
     /// Whether a flush has been requested from the keeper.
     pub(crate) is_flushing: AtomicBool,
-    /// At how many bytes in memory the keeper flushes next.
+    /// The unflushed bytes at which the next flush begins.
     pub(crate) flushed_at: AtomicU64,
     /// Whether the node counts its disk as nearly full.
     pub(crate) is_disk_full: AtomicBool,
-    /// How often the tables of the state were asked for a row that they did not have.
+    /// Point reads that missed in the tables of the state.
     pub(crate) misses: AtomicU64,
     /// Flushes and merges under way.
     pub(crate) writing: AtomicU32,
@@ -54,11 +53,10 @@ pub(crate) struct FjallState {
     pub(crate) watchers: OnceLock<[Thread; 2]>,
 }
 
-/// How full the disk is.
 #[derive(Default)]
 pub(crate) struct DiskFullness {
     is_full: bool,
-    /// Bytes that may be written until it is looked up again.
+    /// Bytes that may be written before free space is checked again.
     credit_bytes: u64,
 }
 
@@ -82,7 +80,7 @@ impl FjallState {
         self.failure.get().cloned()
     }
 
-    /// Takes room for `bytes` bytes on the disk, of which none belong to rows if it `only_removes`.
+    /// Reserves `bytes` of disk space, of which none belong to rows if it `only_removes`.
     pub(crate) fn take_room(&self, bytes: u64, only_removes: bool) -> Result<(), EngineError> {
         self.check()?;
         let mut space = self.space.lock().unwrap_or_else(PoisonError::into_inner);
@@ -105,11 +103,11 @@ impl FjallState {
         rustix::fs::statvfs(&self.folder).map(|it| it.f_bavail.saturating_mul(it.f_frsize))
     }
 
-    /// Has the keeper flush once there is enough in memory, and waits for it where there is far too much.
+    /// Requests a flush above the threshold, and waits for it far above that.
     pub(crate) fn flush_if_due(&self, mut bytes: u64) -> Result<(), EngineError> {
         self.store.pace.hurry(self.eighths(bytes) >= WAITING_HURRIED);
         loop {
-            // Each time anew: what is being flushed may be less than what has come since.
+            // Checked in every round: the running flush may cover less than has been applied since.
             if bytes >= self.flushed_at.load(Ordering::Relaxed)
                 && !self.is_flushing.swap(true, Ordering::Relaxed)
             {
@@ -163,7 +161,7 @@ impl FjallState {
         Ok(Some(GroupReadView { mark, newer, older: Arc::clone(&visible.view) }))
     }
 
-    /// How many eighths of what is flushed at once.
+    /// Converts bytes to eighths of one flush.
     fn eighths(&self, bytes: u64) -> u64 {
         8 * bytes / self.options.gathered_bytes()
     }
@@ -184,7 +182,7 @@ impl FjallState {
         self.next_generation.fetch_add(1, Ordering::Relaxed)
     }
 
-    /// Runs what may write tables, with the thread awake that syncs them.
+    /// Runs a function that may write tables, and keeps the thread that syncs them awake meanwhile.
     pub(crate) fn while_watched<T>(&self, write: impl FnOnce() -> T) -> T {
         self.writing.fetch_add(1, Ordering::Relaxed);
         self.watchers.get().inspect(|[_, writeback]| writeback.unpark());
@@ -198,7 +196,7 @@ impl FjallState {
     }
 
     pub(crate) fn send_job(&self, job: EngineJob) {
-        // A keeper that is gone belongs to an engine that is gone: the next open does its work.
+        // The receiver is gone only if the engine is closed; the next open redoes the job.
         self.keeper.send(job).unwrap_or_default();
     }
 
@@ -260,12 +258,12 @@ pub(crate) struct GroupReadView<T> {
     pub(crate) mark: Mark,
     /// The result from the in-memory changes.
     pub(crate) newer: T,
-    /// All that is not in memory.
+    /// The flushed rows.
     pub(crate) older: Arc<Snapshot>,
 }
 
 impl ReadView {
-    /// How much of all groups is in memory, in bytes.
+    /// Unflushed bytes of all groups.
     pub(crate) fn bytes(&self) -> u64 {
         let recent = |live: &EngineGroup| match live {
             EngineGroup::Sound(sound) => sound.recent.bytes() as u64,
@@ -318,7 +316,7 @@ impl EngineGroup {
 pub(crate) struct ShortLivedRows(Option<BTreeSet<UserKey>>);
 
 impl ShortLivedRows {
-    /// Those of some generations that are there when a folder is opened.
+    /// Reads those of some generations, when a folder is opened.
     pub(crate) fn read(state: &Keyspace, generations: impl Iterator<Item = u32>) -> Self {
         let read = || {
             let mut keys = BTreeSet::new();
@@ -370,7 +368,7 @@ fn shards(state: &Keyspace, generation: u32) -> fjall::Result<Vec<Vec<u8>>> {
 // Applies batches of changes: they are gathered in memory and visible at once.
 
 impl FjallState {
-    /// Makes changes visible, all of them or none. Returns how many bytes there are in memory.
+    /// Applies changes atomically. Returns the unflushed bytes.
     pub(crate) fn gather(&self, batch: Vec<(GroupId, Applied)>) -> Result<u64, EngineError> {
         let visible = self.visible();
         for (group, applied) in &batch {
@@ -392,7 +390,7 @@ impl FjallState {
         Ok(visible.bytes())
     }
 
-    /// A group of which it is known that it is not damaged.
+    /// The state of a group that is known not to be damaged.
     fn sound_or_new<'a>(&self, visible: &'a mut ReadView, group: GroupId) -> &'a mut IntactGroup {
         let new = || {
             EngineGroup::sound(Mark { generation: self.begin_generation(), ..Mark::default() }, 0)
@@ -407,7 +405,7 @@ impl FjallState {
 /// A background job.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum EngineJob {
-    /// Makes durable what is in memory.
+    /// Flushes the memtables.
     Flush,
     /// Removes all rows of a generation.
     Sweep(u32),
@@ -415,11 +413,11 @@ pub(crate) enum EngineJob {
     Stop,
 }
 
-/// A file that is there when fjall gave up.
+/// Marker file for a fatal error of fjall.
 pub(crate) const SUSPECT: &str = "suspect";
 
-/// Notes that fjall gave up on a folder, whose tables the next open reads to the end.
+/// Marks a folder after a fatal error of fjall, so that the next open verifies all its tables.
 pub(crate) fn suspect(folder: &Path) {
-    // If it cannot be noted, the next open takes the folder as it is, and gives up later again.
+    // Without the marker the next open skips that check, and fails again later.
     drop(File::create(folder.join(SUSPECT)));
 }

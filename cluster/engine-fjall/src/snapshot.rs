@@ -18,7 +18,7 @@ use crate::recent::copied;
 use crate::shared::{EngineGroup, EngineJob, FjallState};
 use crate::store::{Generation, GenerationRange, StoredMark, key_of, mark_of_group, mark_of_rows};
 
-/// The rows of a group as they were when it was made.
+/// A point-in-time view of a group's rows.
 struct FjallSnapshot {
     shared: Arc<FjallState>,
     group: GroupId,
@@ -26,11 +26,11 @@ struct FjallSnapshot {
     /// The unflushed buffers, the newest first.
     newer: Vec<Arc<Memtable>>,
     older: Arc<fjall::Snapshot>,
-    /// The last key that was yielded.
+    /// The last key that was returned.
     last: Bytes,
 }
 
-/// A view of a group that is there or not.
+/// Takes a snapshot of a group, which need not exist.
 pub(crate) fn snapshot(
     shared: &Arc<FjallState>,
     group: GroupId,
@@ -126,7 +126,7 @@ impl FjallInstall {
         }
     }
 
-    /// Makes durable what is pending, behind the mark if there is one already.
+    /// Durably writes the pending rows, after the mark if there is one already.
     fn write(&mut self, mark: Option<&StoredMark>) -> Result<(), EngineError> {
         let shared = &self.shared;
         self.pending_bytes = 0;

@@ -1,8 +1,8 @@
 //! The three keyspaces of the database, the marks stored in them, and the throttling of their flushes and merges.
 //!
-//! Of fjall only the tables are used: their files, how they are read and how they are merged. Rows come to them in the
-//! order of their keys and durable at once, all of a keyspace or none. fjall's own way leads through a journal, which
-//! is of no use here (see [`crate::engine`]), and through memtables, in which every row is searched for its place.
+//! Only fjall's tables are used: their files, reads and merges. Sorted rows are ingested directly, durably, and
+//! atomically per keyspace. fjall's own write path has a journal, which is not needed here (see [`crate::engine`]), and
+//! memtables, which cost a search for every row.
 
 use std::ops::Bound;
 use std::ops::Bound::{Excluded, Included, Unbounded};
@@ -29,7 +29,6 @@ use crate::merge::{RowOrTombstone, merged, present};
 /// Poll interval while waiting for background work.
 pub(crate) const PAUSE: Duration = Duration::from_millis(1);
 
-/// Names of the keyspaces.
 pub(crate) const NAMES: [&str; 3] = ["state", "streams", "meta"];
 
 /// A database with its keyspaces.
@@ -59,7 +58,7 @@ pub(crate) struct GenerationRange<'a> {
     pub(crate) order: Order,
 }
 
-/// Rows as tables yield them.
+/// Iterator over rows of tables.
 pub(crate) type TableRowIter = Box<dyn Iterator<Item = fjall::Result<RowOrTombstone>>>;
 
 /// A row to write to a table, or its removal.
@@ -87,17 +86,17 @@ impl TableStore {
         [&self.state, &self.streams, &self.meta]
     }
 
-    /// Runs of tables in the first level, where there are most: every read looks into each.
+    /// Runs in the first level of the keyspace that has most: every read searches each run.
     pub(crate) fn runs(&self) -> usize {
         self.all().map(|keyspace| keyspace.tree.l0_run_count()).into_iter().max().unwrap_or(0)
     }
 
-    /// Fails if a worker of fjall has given up.
+    /// Fails if a worker of fjall has hit a fatal error.
     pub(crate) fn check(&self) -> Result<(), EngineError> {
         self.db.persist(PersistMode::Buffer).map_err(|error| failed(&error))
     }
 
-    /// The rows of a part of a generation, where `newer` does not say otherwise.
+    /// The rows of a range of a generation, overlaid with `newer`.
     pub(crate) fn rows(
         &self,
         of: Generation<'_>,
@@ -123,12 +122,12 @@ impl TableStore {
             .expect("there is a keyspace")
     }
 
-    /// Reads everything, for the checksums.
+    /// Reads all rows, which verifies their checksums.
     pub(crate) fn read_all(&self) -> fjall::Result<()> {
         self.all().into_iter().flat_map(Keyspace::iter).try_for_each(|row| row.key().map(drop))
     }
 
-    /// The marks of all groups, by the key they stand under.
+    /// The marks of all groups, by their keys.
     pub(crate) fn groups(&self) -> impl Iterator<Item = fjall::Result<(GroupId, Bytes)>> {
         self.meta.iter().map(|guard| {
             let (key, mark) = guard.into_inner()?;
@@ -138,8 +137,7 @@ impl TableStore {
     }
 }
 
-/// Makes rows durable, which come in the order of their keys, all of them or none. Views that are there already do
-/// not show them.
+/// Writes sorted rows durably and atomically. Existing views do not show them.
 pub(crate) fn write(
     keyspace: &Keyspace,
     rows: impl Iterator<Item = TableWrite>,
@@ -147,7 +145,7 @@ pub(crate) fn write(
     guarded(|| try_write(keyspace, rows.map(Ok))).map_err(|error| failed(&error))
 }
 
-/// As [`write`], for rows that are read meanwhile. If that fails, none is written.
+/// Like [`write`], for rows from a fallible iterator. After an error none is written.
 pub(crate) fn try_write(
     keyspace: &Keyspace,
     rows: impl Iterator<Item = fjall::Result<TableWrite>>,
@@ -174,14 +172,14 @@ pub(crate) fn key_of(generation: u32, key: &[u8]) -> Vec<u8> {
     whole
 }
 
-/// A row as it was put.
+/// Converts a stored row to the key and value that were applied.
 fn row(guard: fjall::Guard) -> fjall::Result<RowOrTombstone> {
     let (key, value) = guard.into_inner()?;
     let key = Bytes::copy_from_slice(key.get(4..).unwrap_or_default());
     Ok((key, Some(Bytes::copy_from_slice(&value))))
 }
 
-/// The keys that rows within a part of a generation have.
+/// The stored keys of a range of a generation.
 fn between(generation: u32, (from, to): KeyBounds<'_>) -> (Bound<Vec<u8>>, Bound<Vec<u8>>) {
     let key = |key: &[u8]| key_of(generation, key);
     // The mark stands where an empty key would.
@@ -201,13 +199,13 @@ fn between(generation: u32, (from, to): KeyBounds<'_>) -> (Bound<Vec<u8>>, Bound
 // migrate waiting threads to it. With two cores, a flush without pauses took a fifth of the machine
 // from request threads at any nice value; `SCHED_IDLE` does not help either.
 
-/// Rows that are worked on between two rests: some tenths of a millisecond.
+/// Rows between two pauses: some tenths of a millisecond of work.
 const STEP_ROWS: usize = 400;
 
-/// So many bytes of a value are as much work as a further row.
+/// Bytes of a value that cost as much as one more row.
 const ROW_BYTES: usize = 512;
 
-/// How long a rest is: with them a flush takes about six times as long.
+/// Length of a pause. With pauses a flush takes about six times as long.
 const REST: Duration = Duration::from_millis(2);
 
 /// A compaction filter that keeps all rows and pauses between them: it is the only hook into lsm-tree's merges.
@@ -266,7 +264,7 @@ impl WriteThrottle {
         })
     }
 
-    /// Adds a row with a value of this length to those since the last rest, and rests after a whole step.
+    /// Counts a row with a value of this length, and pauses after a whole step.
     pub(crate) fn count(&self, rows: &mut usize, bytes: usize) {
         *rows += 1 + bytes / ROW_BYTES;
         if *rows >= STEP_ROWS {
@@ -321,7 +319,7 @@ impl StoredMark {
         bytes
     }
 
-    /// None if the bytes are not what was written.
+    /// None if the bytes are corrupt.
     pub(crate) fn decode(bytes: &[u8]) -> Option<Self> {
         let (content, checksum) = bytes.split_last_chunk::<CHECKSUM_BYTES>()?;
         if crc32c::crc32c(content) != u32::from_be_bytes(*checksum) {

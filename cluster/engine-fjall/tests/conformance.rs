@@ -1,4 +1,4 @@
-//! The engine in fjall keeps what every engine promises.
+//! Runs the conformance suite against the fjall engine.
 
 mod folder;
 

@@ -1,5 +1,5 @@
-//! A damaged folder opens with what it says it has, or says that it is damaged. It is never
-//! silently wrong: rows replayed above the marks are those of a model.
+//! A damaged folder either has the rows that its marks claim, or reports the damage. It is never silently wrong: after
+//! a replay above the marks its rows equal those of a model.
 
 mod folder;
 

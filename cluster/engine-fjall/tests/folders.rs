@@ -19,7 +19,7 @@ fn open(folder: &Folder) -> FjallEngine {
     FjallEngine::open(&folder.path, OPTIONS).expect("it opens")
 }
 
-/// Two rows, one of the state and one of the streams, that say the index.
+/// Two rows that hold the index, one in the state and one in the streams.
 fn both(index: u64) -> Applied {
     let keys = [&[0, 1, 0, 3, 0, 0][..], &[0, 1, 0, 3, 0, 3]];
     let value = Bytes::copy_from_slice(&index.to_be_bytes());
@@ -123,7 +123,7 @@ fn a_flush_that_fails_is_noticed_although_nobody_writes() {
     let folder = Folder::new();
     let engine = open(&folder);
     for keyspace in fs::read_dir(folder.path.join("keyspaces")).unwrap() {
-        // Tables have no place then: as if no file could be opened.
+        // No table can be created then, as if no file could be opened.
         fs::remove_dir_all(keyspace.unwrap().path().join("tables")).ok();
     }
     // The flush may fail while there is still something to apply, which is refused then.

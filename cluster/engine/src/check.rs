@@ -5,16 +5,14 @@ use bytes::Bytes;
 use crate::limits::{DETAIL_BYTES_MAX, KEY_BYTES_MAX, VALUE_BYTES_MAX};
 use crate::port::{Applied, GroupId, Mark, Row};
 
-/// # Panics
-/// When a group comes twice.
+/// Panics if a group occurs twice.
 pub fn groups(batch: &[(GroupId, Applied)]) {
     let mut groups: Vec<GroupId> = batch.iter().map(|(group, _)| *group).collect();
     groups.sort_unstable();
     assert!(groups.is_sorted_by(|one, next| one < next), "a group comes twice in a batch");
 }
 
-/// # Panics
-/// When a mark falls or a limit is exceeded.
+/// Panics if a mark decreases or a limit is exceeded.
 pub fn applied(group: GroupId, applied: &Applied, mark: Option<&Mark>) {
     let before = mark.map_or(0, |mark| mark.applied);
     assert!(applied.applied >= before, "group {group} falls from {before} to {}", applied.applied);
@@ -24,16 +22,14 @@ pub fn applied(group: GroupId, applied: &Applied, mark: Option<&Mark>) {
     }
 }
 
-/// # Panics
-/// When a limit is exceeded.
+/// Panics if a limit is exceeded.
 pub fn rows(rows: &[Row]) {
     for (key, value) in rows {
         row(key, value);
     }
 }
 
-/// # Panics
-/// When it is longer than [`DETAIL_BYTES_MAX`].
+/// Panics if it is longer than [`DETAIL_BYTES_MAX`].
 pub fn detail(detail: &Bytes) {
     assert!(detail.len() <= DETAIL_BYTES_MAX, "a detail of {} bytes", detail.len());
 }

@@ -1,7 +1,7 @@
 //! Conformance suite for storage engines.
 //!
-//! A case gets an engine on an empty disk, and panics where it breaks its promise. Run [`CASES`]
-//! against each implementation.
+//! Each case gets an engine on an empty disk, and panics if the engine violates its contract. Run [`CASES`] against
+//! each implementation.
 
 use std::collections::BTreeMap;
 
@@ -15,17 +15,16 @@ pub trait EngineFixture {
     /// The engine that runs now.
     fn engine(&self) -> &dyn Engine;
 
-    /// Stops it in order, and opens another on its disk.
+    /// Closes the engine cleanly, and opens another on its disk.
     fn reopen(&mut self);
 
-    /// Lets it crash, and opens another on what is left. How much is, may differ each time.
+    /// Crashes the engine, and opens another on its disk. How much survives may differ each time.
     fn crash(&mut self);
 }
 
 /// A named conformance case.
 pub type Case = (&'static str, fn(&mut dyn EngineFixture));
 
-/// All conformance cases.
 pub const CASES: &[Case] = &[
     ("a group that is not there has nothing", nothing),
     ("rows and mark change together", rows_and_mark),
@@ -134,7 +133,7 @@ fn scans(bench: &mut dyn EngineFixture) {
     }
 }
 
-/// Head, row and item of one entity, and what the executor keeps of its slot.
+/// Head, row and item of one entity, and the executor's rows of its slot.
 fn entity_rows(slot: u8, key: u8) -> Vec<Row> {
     let entity = [0, slot, 0, 3, 1, key];
     let keys = [
@@ -465,7 +464,7 @@ fn get(bench: &dyn EngineFixture, group: GroupId, key: &str) -> Option<Bytes> {
     bench.engine().get(group, key.as_bytes()).expect("a get")
 }
 
-/// All rows of a group. However they are read, they are the same.
+/// All rows of a group. Checks that every way of reading returns the same.
 fn rows(bench: &dyn EngineFixture, group: GroupId) -> Vec<Row> {
     let mut snapshot = bench.engine().snapshot(group).expect("a snapshot");
     let rows = all_of(&mut *snapshot);
@@ -507,7 +506,7 @@ const STEPS: u64 = 3_000;
 /// Few enough that rows are written again, removed and written once more.
 const ENTITIES: u64 = 40;
 
-/// With values of this size an engine with little memory moves rows on every few steps.
+/// With values of this size an engine with little memory flushes every few steps.
 const VALUE_BYTES_MAX: u64 = 300;
 
 /// The expected contents of the groups, and a deterministic random source.

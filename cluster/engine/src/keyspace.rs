@@ -1,14 +1,14 @@
 //! Keyspaces of the engine, and the assignment of rows to them.
 //!
-//! Items of streams are written once, read in order and leave in order; heads and rows are written
-//! again and again. Apart, neither makes the other's compaction dearer.
+//! Stream items are written once, and read and removed in order; heads and rows are overwritten often. Separating them
+//! makes the compaction of both cheaper.
 
 use entity::transaction::{Part, Range};
 
 /// A set of rows that are stored together.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
 pub enum Keyspace {
-    /// Heads, rows, lengths of streams, and whatever the executor keeps.
+    /// Heads, rows, lengths of streams, and the executor's own rows.
     State,
     /// Items of streams.
     Streams,
@@ -34,7 +34,7 @@ impl Span {
     }
 }
 
-/// Slot, kind and length of the key: what stands before an entity's key.
+/// Slot, kind and length of the key, which precede an entity's key.
 const ENTITY_PREFIX_BYTES: usize = 5;
 
 /// The prefixes that the keys of shards have in a shared group.
@@ -82,7 +82,7 @@ pub fn span_of(range: &Range) -> Span {
     }
 }
 
-/// First key and end of the rows that a shard has in memory as well: few at a time, and most of them go soon.
+/// First key and end of the short-lived rows, which a shard also keeps in memory. There are few at a time.
 pub fn passing() -> [[u8; 5]; 2] {
     [[255, 255, 0, 0, 16], [255, 255, 0, 0, 32]]
 }
@@ -93,7 +93,7 @@ fn part_at(key: &[u8]) -> Option<usize> {
     (!is_executors(key)).then_some(ENTITY_PREFIX_BYTES + usize::from(length))
 }
 
-/// Kind 0 is no kind: the executor's own.
+/// Kind 0 marks the executor's own rows.
 fn is_executors(key: &[u8]) -> bool {
     key.get(2..4) == Some(&[0, 0])
 }

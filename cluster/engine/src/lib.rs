@@ -1,13 +1,8 @@
-//! Storage engine port for the applied state of shards, with an in-memory implementation.
+//! Storage engine [`port`] for the applied state of shards, with an implementation in [`memory`] and a [`conformance`]
+//! suite.
 //!
-//! An engine holds the rows of all groups of a node. The log is the durable truth: an engine may
-//! come back from a crash older than it was, and the log is replayed above each group's mark.
-//!
-//! - [`port`]: storage engine port.
-//! - [`keyspace`]: keyspaces, and the assignment of rows to them.
-//! - [`check`]: precondition checks of calls.
-//! - [`memory`]: in-memory engine, with faults.
-//! - [`conformance`]: conformance suite for engines.
+//! An engine holds the rows of all groups of a node. The log is the source of truth: an engine may lose its latest
+//! writes in a crash, and the log is replayed above each group's mark.
 
 pub mod check;
 pub mod conformance;

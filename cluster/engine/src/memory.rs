@@ -1,7 +1,7 @@
 //! In-memory engine with a scripted disk, for tests and simulations.
 //!
-//! A crash is as the real one: of each group each keyspace keeps a prefix of its own of what was not
-//! flushed, so rows may be newer than their group's mark. A replay above the mark makes them equal again.
+//! Crashes are like those of the real engine: for each group, each keyspace keeps its own prefix of the unflushed
+//! changes, so rows may be newer than their group's mark. A replay above the mark makes them consistent again.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
@@ -22,11 +22,11 @@ type Rows = BTreeMap<Bytes, Bytes>;
 #[expect(clippy::disallowed_types, reason = "an engine is shared by threads, and so is its disk")]
 type Lock<T> = std::sync::Mutex<T>;
 
-/// A disk for one [`MemoryEngine`] after the other.
+/// A simulated disk, which outlives each [`MemoryEngine`] on it.
 #[derive(Clone, Debug, Default)]
 pub struct MemoryDisk(Arc<Lock<MemoryDiskState>>);
 
-/// An engine over a [`MemoryDisk`]. It does nothing any more once another one was opened.
+/// An engine on a [`MemoryDisk`]. It halts once another one is opened on that disk.
 #[derive(Clone, Debug)]
 pub struct MemoryEngine {
     disk: MemoryDisk,
@@ -49,7 +49,7 @@ struct MemoryDiskState {
 #[derive(Debug)]
 struct MemoryGroup {
     mark: Mark,
-    /// Shared with the snapshots of it: the next change copies.
+    /// Shared with its snapshots, and copied on write.
     rows: Arc<Rows>,
     damage: Option<String>,
 }
@@ -58,7 +58,7 @@ struct MemoryGroup {
 #[derive(Debug)]
 struct UndoRecord {
     generation: u32,
-    /// None if the group began.
+    /// None if the apply created the group.
     mark: Option<Mark>,
     rows: BTreeMap<Bytes, Option<Bytes>>,
 }
@@ -72,7 +72,6 @@ struct Kept {
 }
 
 impl MemoryDisk {
-    /// An empty disk.
     pub fn new() -> Self {
         Self::default()
     }
@@ -84,8 +83,8 @@ impl MemoryDisk {
         disk.reopen(self)
     }
 
-    /// Opens the disk after a crash. `choose(n)` yields a number below `n`: how much of what was
-    /// not flushed each keyspace still has, of each group. An engine opened before halts.
+    /// Opens the disk after a crash. `choose(n)` returns a number below `n`: how many unflushed applies of each group
+    /// survive in each keyspace. An engine opened before halts.
     pub fn crash(&self, choose: &mut dyn FnMut(u64) -> u64) -> MemoryEngine {
         let mut disk = self.lock();
         let count = disk.unflushed.len();
@@ -104,7 +103,7 @@ impl MemoryDisk {
         disk.reopen(self)
     }
 
-    /// Makes the rows of a group untrustworthy. Returns whether it is there.
+    /// Marks the rows of a group as damaged. Returns whether the group exists.
     pub fn damage(&self, group: GroupId, what: &str) -> bool {
         let mut disk = self.lock();
         let Some(group) = disk.groups.get_mut(&group) else { return false };
@@ -132,7 +131,7 @@ impl MemoryDisk {
         self.lock().unflushed.len()
     }
 
-    /// A panic of another thread does not matter: nothing is left half done while it is locked.
+    /// Poisoning is ignored: no update is left half done under the lock.
     fn lock(&self) -> MutexGuard<'_, MemoryDiskState> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -144,7 +143,7 @@ impl MemoryDiskState {
         MemoryEngine { disk: disk.clone(), opened: self.opened }
     }
 
-    /// Takes back the newest applies.
+    /// Undoes the newest applies.
     fn undo(&mut self, kept: &BTreeMap<GroupId, Kept>) {
         let unflushed = std::mem::take(&mut self.unflushed);
         for (index, applied) in unflushed.into_iter().enumerate().rev() {
@@ -331,7 +330,7 @@ impl MemoryGroup {
 struct MemorySnapshot {
     mark: Mark,
     rows: Arc<Rows>,
-    /// Key of the last row that was yielded.
+    /// Key of the last row that was returned.
     last: Option<Bytes>,
 }
 

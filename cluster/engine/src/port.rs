@@ -6,13 +6,13 @@ use std::fmt;
 use bytes::Bytes;
 use entity::transaction::Range;
 
-/// A shard's replica on this node, or the directory's.
+/// A Raft group.
 pub type GroupId = u32;
 
 /// A row: key and value.
 pub type Row = (Bytes, Bytes);
 
-/// To which entry of its log the rows of a group correspond.
+/// The log position that the rows of a group correspond to.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct Mark {
     /// Identifies the set of rows. Installing a snapshot starts a new generation; none is reused on
@@ -30,7 +30,7 @@ pub struct Mark {
 pub struct Change {
     /// Never empty. At most [`crate::limits::KEY_BYTES_MAX`] bytes.
     pub key: Bytes,
-    /// The new value, or that the row is removed. At most [`crate::limits::VALUE_BYTES_MAX`] bytes.
+    /// The new value; `None` removes the row. At most [`crate::limits::VALUE_BYTES_MAX`] bytes.
     pub value: Option<Bytes>,
 }
 
@@ -50,17 +50,17 @@ pub struct Applied {
 pub enum State {
     /// Its rows are those of its mark, but for changes above the mark that a replay repeats.
     Sound(Mark),
-    /// Its rows cannot be trusted; why. Install a snapshot of it, or remove it. A group that was
-    /// removed before a crash can be among these: remove it again.
+    /// Its rows cannot be trusted, for this reason. Install a snapshot of it, or remove it. A group that was removed
+    /// before a crash can reappear in this state: remove it again.
     Damaged(String),
 }
 
-/// Back-pressure of an engine: how much it has fallen behind its own work in the background.
+/// Back-pressure of an engine: how far its background work has fallen behind.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
 pub enum Pressure {
-    /// Applying takes no more than its work.
+    /// Applies do not wait.
     None,
-    /// The next steps of the background must succeed soon: admit no new commands.
+    /// Background work is falling behind: admit no new commands.
     Rising,
     /// The next [`Engine::apply`] or [`Engine::snapshot`] may sleep until the background has caught up.
     Full,
@@ -69,9 +69,9 @@ pub enum Pressure {
 /// Why an engine call failed. Nothing was changed, unless stated.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum EngineError {
-    /// The rows of a group cannot be trusted. Others are not concerned.
+    /// The rows of a group cannot be trusted. Other groups are not affected.
     Damaged { group: GroupId, what: String },
-    /// The disk is full. An apply that only removes still passes while it can.
+    /// The disk is full. An apply that only removes rows still succeeds while there is space for it.
     Full,
     /// Nothing of the folder can be trusted. Set it aside, and install every group anew.
     Unreadable { what: String },
@@ -81,20 +81,22 @@ pub enum EngineError {
 
 /// The applied state of all groups of a node.
 pub trait Engine: Send + Sync {
-    /// Every group there is, in order.
+    /// All groups, in order.
     fn groups(&self) -> Vec<(GroupId, State)>;
 
     /// The state of a group; none when nothing was ever applied to it.
     fn state(&self, group: GroupId) -> Option<State>;
 
-    /// Applies to several groups with one write. For each group rows and mark change together; the
-    /// whole is visible when this returns, and not durable. A group that is not there begins.
+    /// Applies changes to several groups with one write. Rows and mark of each group change atomically. On return they
+    /// are visible, but not durable. A missing group is created.
     ///
     /// # Errors
+    ///
     /// `Damaged`, if one of the groups is: apply the others without it. `Full`. `Failed`.
     ///
     /// # Panics
-    /// When a mark would fall, a group comes twice, or a key is empty: the caller is wrong.
+    ///
+    /// If a mark would decrease, a group occurs twice, or a key is empty.
     fn apply(&self, batch: Vec<(GroupId, Applied)>) -> Result<(), EngineError>;
 
     /// Reads one row. A group that is not there has none.
@@ -110,10 +112,11 @@ pub trait Engine: Send + Sync {
     /// `Damaged`. `Failed`.
     fn scan(&self, group: GroupId, range: &Range) -> Result<Vec<Row>, EngineError>;
 
-    /// Makes durable what was applied when the call began. Returns the applied index that is durable
-    /// of each sound group: the log may be purged up to there. Takes as long as the disk does.
+    /// Flushes all that was applied before the call, and blocks on the disk. Returns the durable index of each intact
+    /// group: the log may be purged up to there.
     ///
     /// # Errors
+    ///
     /// `Full`. `Failed`.
     fn flush(&self) -> Result<BTreeMap<GroupId, u64>, EngineError>;
 
@@ -144,8 +147,8 @@ pub trait Engine: Send + Sync {
     /// Whether applying is about to become slow. Costs a microsecond: ask before each batch.
     fn pressure(&self) -> Pressure;
 
-    /// Says whether the disk is nearly full. The space of removed rows is freed in the background after they are flushed;
-    /// on a full disk without pauses, and also where little is gained.
+    /// Sets whether the disk is nearly full. The space of removed rows is freed in the background after they are
+    /// flushed; on a full disk without throttling, and also where little is gained.
     fn set_disk_full(&self, _is_full: bool) {}
 
     /// Bytes in each of its caches and buffers, by name.
@@ -159,10 +162,11 @@ pub trait Snapshot: Send {
     /// The mark of that moment.
     fn mark(&self) -> &Mark;
 
-    /// The next rows in the order of keys, at most `bytes_max` bytes of them but at least one; none
-    /// at the end. More than [`crate::limits::CHUNK_BYTES_MAX`] bytes are never yielded at once.
+    /// The next rows in the order of keys, at most `bytes_max` bytes of them but at least one; none at the end. A chunk
+    /// never exceeds [`crate::limits::CHUNK_BYTES_MAX`] bytes.
     ///
     /// # Errors
+    ///
     /// `Damaged`. `Failed`.
     fn next_chunk(&mut self, bytes_max: usize) -> Result<Option<Vec<Row>>, EngineError>;
 }

@@ -21,7 +21,7 @@ struct FdbTransaction(foundationdb::Transaction);
 ///
 /// # Errors
 ///
-/// The client library or the file is missing or of no use. The text begins with a code, and says what to do.
+/// The client library or the file is missing or invalid. The text begins with a code, and says what to do.
 pub fn open(cluster_file: &Path) -> Result<Arc<dyn Database>, String> {
     library::start()?;
     let refused = |why: &str| {

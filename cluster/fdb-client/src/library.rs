@@ -33,7 +33,7 @@ macro_rules! forward {
         /// Fails to compile unless the signatures are those of the header.
         const _: Functions = Functions { $($name: sys::$name,)* };
 
-        /// Yields the name of a function that is missing.
+        /// The error is the name of a missing function.
         fn find(library: *mut c_void) -> Result<Functions, &'static str> {
             Ok(Functions { $($name: {
                 // SAFETY: the library is open, and the name ends with a zero.

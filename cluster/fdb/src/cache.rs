@@ -67,7 +67,7 @@ impl FdbRowCache {
         if is_known { Read::Ready(rows) } else { Read::Miss }
     }
 
-    /// Takes in what has committed.
+    /// Applies a committed record.
     pub(crate) fn apply(&mut self, record: &Record) {
         for write in &record.writes {
             let is_in_gap = self.is_in_empty_gap(&write.key);
@@ -78,7 +78,7 @@ impl FdbRowCache {
         }
     }
 
-    /// Takes in all rows that there are from one key up to before another.
+    /// Caches the complete contents of the range `from..to`.
     pub(crate) fn fill(&mut self, from: &[u8], to: &[u8], rows: &[Row]) {
         if from >= to {
             return;

@@ -13,7 +13,7 @@ use crate::log;
 use crate::port::{Error, Isolation, Mutation};
 use crate::store::{Fdb, read_head};
 
-/// Records are committed together up to so many bytes. A larger one goes alone.
+/// Records are committed together up to this many bytes. A larger one is committed alone.
 pub(crate) const BATCH_BYTES: usize = 1_000_000;
 
 /// The attempts at committing some records.
@@ -58,7 +58,7 @@ impl Fdb {
         }
     }
 
-    /// Commits records, as far as each is the next one. Yields the end of each.
+    /// Commits records for as long as each directly follows the last. Returns the completion of each.
     pub async fn commit(&self, shard: ShardId, records: &[Record]) -> Vec<Completion> {
         let (keys, mut retry) = (self.keys(shard), self.retry());
         let mut commit =
@@ -78,7 +78,7 @@ impl Fdb {
 }
 
 impl CommitAttempts<'_> {
-    /// Yields none if it has only written the log.
+    /// Returns none if it has only written the log.
     async fn attempt(&mut self) -> Result<Option<Vec<Completion>>, Error> {
         let (began, transaction, keys) = (Instant::now(), self.fdb.begin()?, &self.keys);
         let isolation = if probe::mutant!(FenceReadAsSnapshot) {

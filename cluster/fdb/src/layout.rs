@@ -37,11 +37,11 @@ pub(crate) struct Keys(Vec<u8>);
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Head {
     pub(crate) position: Position,
-    /// Random: tells a claim in doubt whether the activation is its own.
+    /// Random, so that a claim in doubt can recognize its own activation.
     pub(crate) token: u64,
 }
 
-/// A backup wants the records behind an index, until a time.
+/// A backup's hold on the records after an index, until a time.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Hold {
     pub(crate) read: u64,
@@ -52,7 +52,7 @@ pub(crate) fn cluster_key(prefix: &str) -> Vec<u8> {
     [prefix.as_bytes(), b"\0c"].concat()
 }
 
-/// All keys that begin with some bytes. No key goes on with 255 there.
+/// All keys with a prefix. No key has the byte 255 right after it.
 pub(crate) fn prefixed(prefix: Vec<u8>) -> Range {
     let to = [&prefix[..], &[u8::MAX]].concat();
     Range { from: prefix, to, order: Order::Up, limit: usize::MAX }

@@ -38,9 +38,9 @@ pub struct FdbLedger {
 #[derive(Clone)]
 struct CachedRows {
     shard: Arc<FdbShard>,
-    /// Bounded by the executor's queue. Each has the activation that has asked.
+    /// Bounded by the executor's queue. Each job carries the activation that requested it.
     jobs: mpsc::UnboundedSender<(u64, FdbReadJob)>,
-    /// Whether a read waits for the rows that are not.
+    /// Whether a read waits for rows that are not cached.
     waits: bool,
 }
 
@@ -70,7 +70,7 @@ pub(crate) struct FdbShardState {
 }
 
 impl FdbLedger {
-    /// The ledger of a shard. Nothing is asked of the database before the claim.
+    /// The ledger of a shard. It does not contact the database before the claim.
     pub fn new(fdb: Fdb, id: ShardId, context: &NodeContext) -> Self {
         fdb.note(|it| it.ledgers += 1);
         let shard = Arc::new(FdbShard { fdb, id, state: Shared::default(), news: Arc::default() });
@@ -83,8 +83,8 @@ impl FdbLedger {
         Self { rows: CachedRows { shard, jobs, waits: false }, orders, tasks }
     }
 
-    /// Has an idle activation end too when another has begun. A deposed leader can claim the shard after its successor has,
-    /// and the wake-ups that it stores then would wait for the next request.
+    /// Ends an idle activation too when another has begun. A deposed leader can claim the shard after its successor
+    /// has, and the wake-ups that it stores then would wait for the next request.
     #[must_use]
     pub fn with_heartbeat(mut self, context: &NodeContext) -> Self {
         let (CachedRows { shard, jobs, .. }, clock) = (self.rows.clone(), context.clone());
@@ -290,18 +290,19 @@ impl Drop for FdbLedger {
 /// Most jobs of a round. After an error the next one has half as many: it may have been too slow.
 const ROUND_JOBS_MAX: usize = 256;
 
-/// Rows and bytes that are read behind a wanted row. Those of an entity follow its head, so most entities come whole.
+/// Rows and bytes that are read ahead after a requested row. Those of an entity follow its head, so most entities are
+/// read whole.
 const READ_AHEAD: (usize, usize) = (32, 16 << 10);
 
-/// Those behind a row that is only hinted at. Hints come by the thousand, and must not evict each other.
+/// The read-ahead of a prefetch. Prefetches come by the thousand, and must not evict each other.
 const HINT_AHEAD: (usize, usize) = (4, 1 << 10);
 
-/// So many times the wanted rows of a range are read: its reader often comes back for more.
+/// Factor by which a range is read ahead: its reader often comes back for more.
 const RANGE_AHEAD: usize = 4;
 
 pub(crate) enum FdbReadJob {
     Barrier(u64),
-    /// A barrier that only tells when it fails.
+    /// A barrier that completes only when it fails.
     Heartbeat,
     Fetch(PendingFetch),
 }
@@ -346,7 +347,7 @@ impl PendingFetch {
         Self { reader, key, rest, rows: Vec::new() }
     }
 
-    /// Takes a page in, and says whether that was the last.
+    /// Adds a page. Returns whether it was the last.
     fn take(&mut self, mut page: Page, state: &mut FdbShardState) -> bool {
         page.has_more &= !probe::mutant!(ShortPageEndsRange);
         let (Range { from, to, order, limit }, unread) = (&self.rest, rest(&self.rest, &page.rows));
@@ -478,7 +479,7 @@ async fn read(shard: &FdbShard, round: &[(u64, FdbReadJob)]) -> Result<(Fence, V
     Ok((head.position.fence, pages))
 }
 
-/// Yields the completions of a round. Fetches that need more pages wait again.
+/// Returns the completions of a round. Fetches that need more pages are queued again.
 fn end(
     state: &mut FdbShardState,
     round: Vec<(u64, FdbReadJob)>,

@@ -46,12 +46,8 @@ impl Fdb {
         }
     }
 
-    /// Some of the sealed records behind a position, and the position behind them; none if the log does not reach back so
-    /// far.
-    ///
-    /// # Errors
-    ///
-    /// The database has not answered.
+    /// A batch of the sealed records after a position, and the position after them; none if the log does not reach back
+    /// so far.
     pub async fn records(
         &self,
         shard: ShardId,
@@ -89,7 +85,7 @@ pub(crate) fn sealed(parts: &[Row]) -> Vec<Bytes> {
     parts.chunk_by(|one, other| entry(one) == entry(other)).map(join).collect()
 }
 
-/// Removes the holds that have run out, and the records that no other wants. Says whether one is left.
+/// Removes expired holds, and the records that no other hold needs. Returns whether a hold is left.
 pub(crate) fn trim(keys: &Keys, holds: Vec<(Bytes, Hold)>, now: Time) -> (Vec<Mutation>, bool) {
     if holds.is_empty() {
         return (Vec::new(), false);
@@ -101,7 +97,7 @@ pub(crate) fn trim(keys: &Keys, holds: Vec<(Bytes, Hold)>, now: Time) -> (Vec<Mu
     (over.chain([Mutation::ClearRange(keys.log(0), keys.log(kept))]).collect(), !live.is_empty())
 }
 
-/// Adds records from an index on, in place of what an earlier activation may have left there.
+/// Adds records from an index on, replacing any that an earlier activation has left there.
 pub(crate) fn append(keys: &Keys, first: u64, records: &[&Record], to: &mut Vec<Mutation>) {
     to.push(Mutation::ClearRange(keys.log(first), keys.log(u64::MAX)));
     for (index, record) in (first..).zip(records) {

@@ -27,7 +27,7 @@ const BYTES_MAX: [usize; 3] = [10_000_000, 10_000, 100_000];
 /// Overhead of a mutation besides its key and value, in bytes.
 const MUTATION_BYTES: usize = 32;
 
-/// A read version is of use for so long.
+/// A read version expires after this time.
 const VERSION_AGE_MAX: Duration = Duration::from_secs(5);
 
 /// Latencies and faults of the simulated database.
@@ -49,7 +49,7 @@ pub struct FdbFaults {
 #[derive(Clone)]
 pub struct Model(Arc<Shared<FdbModelState>>);
 
-/// Gets the shard, the activation and the records of each claim and commit.
+/// Callback with the shard, the activation and the records of each claim and commit.
 type Watcher = Box<dyn Fn(ShardId, u64, Vec<Record>) + Send>;
 
 struct FdbModelState {
@@ -89,7 +89,6 @@ struct ModelTransaction {
 }
 
 impl Model {
-    /// An empty database.
     pub fn new(seed: u64, weather: FdbFaults) -> Self {
         let (delay, values, guards, under_way, watched) = Default::default();
         let chance = SmallRng::seed_from_u64(seed);
@@ -106,7 +105,6 @@ impl Model {
         Self(Arc::new(Shared::new(state)))
     }
 
-    /// Changes how it behaves.
     pub fn set(&self, weather: FdbFaults) {
         self.0.with(|it| it.weather = weather);
     }
@@ -243,7 +241,7 @@ impl Database for Model {
 }
 
 impl ModelTransaction {
-    /// Yields a result after some time, unless the transaction times out first.
+    /// Returns a result after some time, unless the transaction times out first.
     async fn after<T>(&self, time: Duration, result: Result<T, Error>) -> Result<T, Error> {
         let is_away = result.as_ref().is_err_and(|it| *it == Error::TIMED_OUT);
         let at = if is_away { self.deadline } else { self.deadline.min(Instant::now() + time) };

@@ -39,7 +39,7 @@ pub trait Transaction: Send + Sync {
         isolation: Isolation,
     ) -> BoxFuture<'_, Result<Page, Error>>;
 
-    /// Applies mutations in order, unless something that was read has changed. Others conflict with it only if they have
+    /// Applies mutations in order, unless a key that was read has changed. Others conflict with it only if they have
     /// read `guard`: conflict ranges for all keys would triple their share of the limit of a transaction.
     fn commit(
         self: Box<Self>,
@@ -68,11 +68,9 @@ pub struct Page {
 
 #[derive(Clone, Debug)]
 pub enum Mutation {
-    /// Writes a key.
     Set(Vec<u8>, Vec<u8>),
-    /// Removes a key.
     Clear(Vec<u8>),
-    /// Removes the keys from one up to before another.
+    /// Removes a half-open range of keys.
     ClearRange(Vec<u8>, Vec<u8>),
 }
 
@@ -82,7 +80,7 @@ pub enum Mutation {
 pub struct Error(pub i32);
 
 impl Error {
-    /// A value is none that roost writes.
+    /// A value was not written by roost.
     pub const MALFORMED: Self = Self(-1);
     /// The prefix is not that of this cluster.
     pub const FOREIGN: Self = Self(-2);
@@ -116,7 +114,7 @@ impl Error {
     /// A transaction, a key or a value is too large.
     pub const TOO_LARGE: [Self; 3] = [Self(2101), Self(2102), Self(2103)];
 
-    /// Whether a commit that failed so has had no effect, and will have none. An unlisted code may mean anything.
+    /// Whether a commit with this error has had no effect, and will have none. An unlisted code may mean anything.
     pub(crate) fn is_without_effect(self) -> bool {
         let refused = [Self::TOO_OLD, Self::CONFLICT, Self::LOCKED, Self::RANGE_LOCKED];
         [&refused[..], &Self::THROTTLED, &Self::TOO_LARGE].iter().any(|it| it.contains(&self))

@@ -21,10 +21,10 @@ use crate::port::{Database, Error, Isolation, Mutation, Page, Priority, Row, Tra
 /// Timeout of a transaction, besides the wait for its read version.
 const TIMEOUT: Duration = Duration::from_secs(2);
 
-/// For how long a page of a scan is tried at batch priority. Backups have to go on where that is cut off.
+/// How long a page of a scan is tried at batch priority. Backups have to progress even if that priority is refused.
 const BATCH_PERIOD: Duration = Duration::from_secs(1);
 
-/// For how long transactions are repeated.
+/// How long transactions are retried.
 const RETRY_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// First and longest pause before a transaction is repeated.
@@ -33,7 +33,7 @@ const BACKOFF: Backoff = Backoff::new(Duration::from_millis(2), Duration::from_m
 /// Bytes of a page of a long range.
 pub(crate) const PAGE_BYTES: usize = 128 << 10;
 
-/// Behind the keys of all rows of a shard.
+/// A key after all rows of a shard.
 pub(crate) const END: [u8; 3] = [u8::MAX; 3];
 
 /// The shards of a cluster in `FoundationDB`. Clones share state.
@@ -53,12 +53,12 @@ struct FdbInner {
 /// Why a prefix is not used.
 #[derive(Debug, Eq, PartialEq, thiserror::Error)]
 pub enum RegisterError {
-    /// The database cannot be asked.
+    /// The database is unavailable.
     #[error(
         "ledger_unavailable: {0}. Check the cluster file of `ledger` with `fdbcli -C FILE --exec status`."
     )]
     Unavailable(Error),
-    /// Other data is there.
+    /// The prefix holds other data.
     #[error(
         "ledger_prefix_foreign: the prefix in FoundationDB has other data ({0}). Name the cluster file and the \
          `ledger_prefix` of this cluster; a new cluster needs a prefix of its own."
@@ -122,7 +122,7 @@ impl Fdb {
         }
     }
 
-    /// The first rows of a range of a shard; none only if it has none. It gives way to requests.
+    /// The first rows of a range of a shard; none only if it has none. It has a lower priority than requests.
     ///
     /// # Errors
     ///
@@ -150,10 +150,6 @@ impl Fdb {
     }
 
     /// The position of the last record of a shard.
-    ///
-    /// # Errors
-    ///
-    /// The database has not answered.
     pub async fn position(&self, shard: ShardId) -> Result<Position, Error> {
         Ok(read_head(&*self.begin()?, &self.keys(shard), Isolation::Snapshot).await?.0.position)
     }
@@ -211,7 +207,7 @@ impl fmt::Debug for Fdb {
 }
 
 impl Retry<'_> {
-    /// Counts an error, and waits for the next attempt. Gives the error back if there is to be none.
+    /// Counts an error, and backs off before the next attempt. Returns the error if there is to be no retry.
     pub(crate) async fn pause(&mut self, error: Error) -> Result<(), Error> {
         self.fdb.note(|it| it.count(error));
         if self.began.elapsed() >= RETRY_TIMEOUT || Error::TOO_LARGE.contains(&error) {
@@ -298,7 +294,7 @@ pub(crate) async fn read_rows(
     Ok(page)
 }
 
-/// The values of parts, as one.
+/// Concatenates the values of parts.
 pub(crate) fn join(parts: &[Row]) -> Bytes {
     parts.iter().map(|it| &it.1[..]).collect::<Vec<_>>().concat().into()
 }
@@ -336,7 +332,7 @@ pub struct Health {
     pub cache_bytes: usize,
     /// The longest recent latency of a probe that was answered. It halves with each faster one.
     pub(crate) delay: Duration,
-    /// Ledgers that share the budget of those.
+    /// Ledgers that share the cache budget.
     pub(crate) ledgers: usize,
 }
 
@@ -367,7 +363,7 @@ impl Fdb {
         self.note(|it| *it)
     }
 
-    /// Probes the database again and again, so that a node that leads no shard knows its state too.
+    /// Probes the database periodically, so that a node that leads no shard knows its state too.
     pub async fn probe(&self) -> Infallible {
         let mut failing_since: Option<Instant> = None;
         loop {

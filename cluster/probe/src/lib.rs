@@ -1,18 +1,6 @@
-//! Probes: hooks through which a simulation observes the program and injects faults. Without the feature `simulated`
-//! each of them compiles to nothing, and the modules that support them are not built.
-//!
-//! In reading order:
-//!
-//! | module       | says                                                                     |
-//! |--------------|--------------------------------------------------------------------------|
-//! | `macros`     | the probes: `mutant!`, `sometimes!`, `buggify!`, `knob!`, `bound!`       |
-//! | `mutant`     | deliberate defects, each of which simulations have to detect             |
-//! | `rare`       | rare states: many seeds have to reach each of them                       |
-//! | `point`      | fault injection points for legal but rare behaviour                      |
-//! | `knob`       | limits and timeouts that a simulation may vary                           |
-//! | `setting`    | thread-local configuration and observations                              |
-//! | `script`     | `assert_kills`: a scripted test that has to detect a mutant              |
-//! | [`shipped`]  | whether this build may be shipped                                        |
+//! Probes: hooks through which a simulation observes the program and injects faults: `mutant!`, `sometimes!`,
+//! `buggify!`, `knob!` and `bound!`. Without the feature `simulated` each of them compiles to nothing, and the modules
+//! that support them are not built. [`shipped`] checks that a build has none.
 
 #[cfg(feature = "simulated")]
 pub mod knob;

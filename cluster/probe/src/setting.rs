@@ -195,7 +195,6 @@ pub fn filled(what: &str, filled: impl Count, max: impl Count) {
 
 /// A count, as `u64` or `usize`.
 pub trait Count {
-    /// The number.
     fn count(self) -> u64;
 }
 

@@ -33,12 +33,10 @@ use crate::limits::{
 use crate::queue::{QuicFrameDecoder, StreamSendQueue};
 use crate::tls::{TlsError, configs};
 
-/// Parts and settings of an endpoint.
 pub struct QuicSetup {
-    /// Context of the node's tasks.
     pub context: NodeContext,
     pub identity: Identity,
-    /// The random id of this node's disk, which tells it from the node of its number in another cluster.
+    /// The random id of this node's disk, which distinguishes it from the node of its number in another cluster.
     pub disk: u128,
     /// Checks the peers that messages are exchanged with.
     pub is_member: IsMember,
@@ -98,7 +96,7 @@ pub struct Quic(pub(crate) Arc<QuicInner>);
 pub(crate) struct QuicInner {
     pub(crate) context: NodeContext,
     pub(crate) endpoint: Endpoint,
-    /// How connections are made.
+    /// The configuration of outgoing connections.
     pub(crate) client: Shared<ClientConfig>,
     /// The cluster, in the names of nodes.
     pub(crate) label: String,
@@ -122,18 +120,12 @@ pub(crate) struct QuicInner {
 /// Why the endpoint cannot start.
 #[derive(Debug)]
 pub enum StartError {
-    /// An error of the operating system.
     Io(io::Error),
-    /// The identity cannot be used.
     Tls(TlsError),
 }
 
 impl Quic {
-    /// Starts the endpoint. Call it in a task of the node.
-    ///
-    /// # Errors
-    ///
-    /// [`StartError`]; nothing is open then.
+    /// Starts the endpoint. Call it in a task of the node. After an error nothing is open.
     pub fn start(setup: QuicSetup) -> Result<Self, StartError> {
         let QuicSetup { context, identity, disk, is_member, socket, addresses, deliver, answer } =
             setup;
@@ -175,16 +167,12 @@ impl Quic {
         Ok(Self(inner))
     }
 
-    /// The local address of the endpoint.
     pub fn address(&self) -> io::Result<SocketAddr> {
         self.0.endpoint.local_addr()
     }
 
-    /// Uses another certificate for new connections. Existing ones stay open.
-    ///
-    /// # Errors
-    ///
-    /// When the identity cannot be used; the one before stays.
+    /// Uses another certificate for new connections. Existing ones stay open. After an error the previous identity
+    /// stays.
     pub fn renew(&self, identity: &Identity) -> Result<(), TlsError> {
         let (server, client) = configs(identity)?;
         self.0.endpoint.set_server_config(Some(server));
@@ -398,7 +386,7 @@ impl From<TlsError> for StartError {
 // From version 2 on, the id of its sender's disk follows both messages. A certificate says only which number a node has,
 // and every cluster that is founded with the same name and secret has the same numbers. Version 1 ignores the id.
 
-/// The version that this release speaks, and the oldest that it still understands.
+/// The oldest and the newest protocol version of this release.
 const VERSIONS: (u16, u16) = (1, 2);
 
 /// The first version with the ids of disks.
@@ -406,10 +394,10 @@ const DISKS_SINCE: u16 = 2;
 
 const MAGIC: [u8; 6] = *b"roost\n";
 
-/// Magic, oldest and newest version, life, purpose.
+/// Magic, oldest and newest version, start number, purpose.
 const HELLO_BYTES: usize = 19;
 
-/// Version, life.
+/// Version, start number.
 const WELCOME_BYTES: usize = 10;
 
 /// First message of the dialing side.
@@ -444,7 +432,7 @@ pub(crate) enum ConnectionPurpose {
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 #[repr(u32)]
 pub(crate) enum CloseReason {
-    /// The node goes down.
+    /// The node shuts down.
     GoingDown = 1,
     /// There is no version that both speak.
     Version = 2,
@@ -573,8 +561,8 @@ pub(crate) async fn hear(
     Ok(hello)
 }
 
-/// Reads the id of the peer's disk. Only members exchange messages. Any node may ask questions, and so learns why it is
-/// no member.
+/// Reads the id of the peer's disk. Only members exchange messages. Any node may send one-off requests, and so learns
+/// why it is no member.
 async fn check_member(
     inner: &QuicInner,
     peer: NodeId,
@@ -761,8 +749,7 @@ async fn connect_peer(
     dial(inner, address, &name(peer, &inner.label), ConnectionPurpose::Messages).await
 }
 
-/// Connects to the node of this name at an address, and sends the hello. Also returns the peer's
-/// life.
+/// Connects to the node of this name at an address, and sends the hello. Also returns the peer's start number.
 pub(crate) async fn dial(
     inner: &QuicInner,
     address: &str,
@@ -862,7 +849,7 @@ fn refusal(connection: &Connection) -> Option<String> {
 }
 
 async fn resolve(address: &str) -> Result<Vec<SocketAddr>, String> {
-    // A thread that looks names up is begun only for a name.
+    // Only a name needs a thread for its lookup.
     if let Ok(place) = address.parse() {
         return Ok(vec![place]);
     }
@@ -955,7 +942,7 @@ async fn write_all(
 /// Most bytes taken from a stream at once.
 const READ_BYTES: usize = 256 * 1024;
 
-/// Takes connections for as long as the node lives.
+/// Accepts connections for as long as the node lives.
 async fn accept(inner: Arc<QuicInner>) {
     while let Some(incoming) = inner.endpoint.accept().await {
         let strangers = inner.strangers.load(Ordering::Relaxed);
@@ -1122,7 +1109,7 @@ async fn reply(
     mut receive: RecvStream,
 ) -> Option<()> {
     let Ok(question) = receive.read_to_end(QUESTION_BYTES_MAX).await else {
-        // A stream that is only dropped looks as if it were a whole answer.
+        // A dropped stream would look like a complete response.
         return send.reset(CloseReason::Malformed.code()).ok();
     };
     let requester = Requester { node, double: double(inner, node, life).await };

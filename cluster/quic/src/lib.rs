@@ -1,13 +1,8 @@
 //! QUIC transport between nodes, with mutual TLS.
 //!
 //! A node opens a connection to every node that it sends messages to, and answers on connections of its own: a
-//! connection carries messages one way. In reading order:
-//!
-//! - [`identity`]: node certificates and the cluster's certificate authority
-//! - [`endpoint`]: QUIC endpoint, which implements [`cluster::transport::Transport`]
-//! - `queue`: bounded send queue
-//! - `tls`: mutual TLS 1.3
-//! - [`limits`]: every limit, with unit and reason
+//! connection carries messages one way. [`endpoint`] implements [`cluster::transport::Transport`], with the
+//! certificates of [`identity`] and within [`limits`].
 
 pub mod endpoint;
 pub mod identity;

@@ -48,10 +48,10 @@ pub const CERTIFICATE_TTL: Duration = Duration::from_hours(30 * 24);
 /// when it is renewed. A node with a wrong clock has to connect to learn the time.
 pub const CLOCK_SKEW_MAX: Duration = Duration::from_hours(20 * 24);
 
-/// Longest question to an address, and longest answer, in bytes.
+/// Longest one-off request, and longest response, in bytes.
 pub const QUESTION_BYTES_MAX: usize = 64 << 10;
 
-/// How long a question to an address may take on the answering side.
+/// Timeout for handling a one-off request.
 pub const QUESTION_MAX: Duration = Duration::from_secs(30);
 
 /// Timeout for a node's process to prove that it is alive when another process claims its id. The asking

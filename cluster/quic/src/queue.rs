@@ -48,8 +48,8 @@ impl StreamSendQueue {
         }
     }
 
-    /// The next messages with their lengths before them, as many as are written at once. They come in few pieces:
-    /// quinn looks through all that it keeps for each that it sends.
+    /// The next batch of length-prefixed messages. They come in few pieces: quinn searches all pieces that it keeps for
+    /// each one that it sends.
     pub(crate) async fn batch(&self) -> Vec<Bytes> {
         self.wait().await;
         // Other tasks add their messages of the same moment to this write: a datagram costs as much as many messages.
@@ -79,8 +79,8 @@ impl StreamSendQueue {
         self.waiting.with(|waiting| waiting.bytes)
     }
 
-    /// Drops all that waits, as the peer is not there to get it. Returns how many messages were dropped since
-    /// the last time, those that found no room among them.
+    /// Drops all queued messages, because the peer is unreachable. Returns how many were dropped since the last call,
+    /// including those that found the queue full.
     pub(crate) fn clear(&self) -> u64 {
         self.waiting.with(|waiting| {
             let dropped = waiting.dropped + waiting.messages.len() as u64;
@@ -118,11 +118,7 @@ impl QuicFrameDecoder {
         self.0.extend_from_slice(chunk);
     }
 
-    /// The next message, if it is whole.
-    ///
-    /// # Errors
-    ///
-    /// [`FrameTooLong`], before any of it is waited for.
+    /// The next message, if it is complete. A frame that is too long fails before its body is awaited.
     pub(crate) fn next(&mut self) -> Result<Option<Bytes>, FrameTooLong> {
         let Some(length) = self.0.first_chunk::<LENGTH_BYTES>() else { return Ok(None) };
         let bytes = usize::try_from(u32::from_le_bytes(*length)).unwrap_or(usize::MAX);
@@ -171,7 +167,7 @@ mod tests {
         assert_eq!(queue.clear(), 0);
     }
 
-    /// Messages as they stand in a stream.
+    /// Encodes messages as a stream.
     fn written(messages: &[Bytes]) -> Vec<u8> {
         let mut stream = BytesMut::new();
         for message in messages {

@@ -30,7 +30,7 @@ const PROTOCOL: &[u8] = b"roost/1";
 /// Streams of one connection that a peer may open: one of each class, and a few of a later release.
 const STREAMS_MAX: u32 = 8;
 
-/// Streams of one connection that go both ways: the hello, and a question.
+/// Bidirectional streams of one connection: the hello, and a one-off request.
 const DIALOGUES_MAX: u32 = 2;
 
 /// Why an identity cannot be used.

@@ -1,4 +1,4 @@
-//! A group keeps the promises of a ledger.
+//! Runs the conformance suite of ledgers against a group.
 
 use std::time::Duration;
 

@@ -241,7 +241,7 @@ fn acknowledged_writes_survive_a_crash_of_all_nodes() {
     });
 }
 
-/// A member that ended a moment ago may have left what is not on the disk yet: openraft would count it.
+/// A member that has just stopped may have left unsynced writes, which openraft would count as durable.
 #[test]
 fn a_member_starts_when_what_it_finds_is_durable() {
     runtime().block_on(async {

@@ -57,7 +57,7 @@ pub(crate) struct Network(Arc<Shared<Inner>>);
 struct Inner {
     nodes: BTreeMap<NodeId, (Peers, BTreeMap<Member, Group>)>,
     cut: BTreeSet<NodeId>,
-    /// What every message takes longer.
+    /// Extra latency of every message.
     delay: Duration,
     /// Bytes that were sent to each node, also during a cut.
     sent: BTreeMap<NodeId, usize>,
@@ -151,7 +151,7 @@ impl Network {
         Node { group, context }
     }
 
-    /// What a member of a node is made of.
+    /// The setup of a node's member.
     pub(crate) fn setup(
         &self,
         group: u32,
@@ -191,7 +191,7 @@ pub(crate) fn members(nodes: impl IntoIterator<Item = u32>) -> BTreeSet<Member> 
     nodes.into_iter().map(|node| Member { node, life: 1 }).collect()
 }
 
-/// Waits until something holds.
+/// Waits until a condition holds.
 pub(crate) async fn until<F: Future<Output = bool>>(what: &str, mut holds: impl FnMut() -> F) {
     for _ in 0..2_000 {
         if holds().await {

@@ -26,7 +26,7 @@ impl Group {
         if let RaftRequest::Transfer(_) = question {
             self.activate().await;
         } else if self.is_quiesced_leader() {
-            // Followers send requests to their leader only if something is wrong.
+            // Followers send requests to their leader only after a fault.
             self.end_quiescence().await;
         }
         Ok(match question {

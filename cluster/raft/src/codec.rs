@@ -105,7 +105,7 @@ pub(crate) fn entry_bytes_most(entry: &Entry) -> usize {
     32 + proposal_bytes(&entry.payload)
 }
 
-/// The entry at `index`; what it carries is a part of `bytes`, not a copy.
+/// Decodes the entry at `index`. Its payload is a zero-copy slice of `bytes`.
 pub(crate) fn entry(index: u64, mut bytes: Bytes) -> Result<Entry> {
     let leader = get_leader(&mut bytes)?;
     let payload = get_payload(&mut bytes)?;

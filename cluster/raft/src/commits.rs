@@ -61,7 +61,7 @@ struct CommitBatching<S> {
     appends: Fuse<S>,
     awaited: watch::Receiver<u64>,
     context: NodeContext,
-    /// The last commit that the follower has been told of.
+    /// The last commit that the follower has been notified of.
     notified: u64,
     /// The last entry that the follower has been sent.
     sent: Option<LogId>,
@@ -104,7 +104,7 @@ mod tests {
     use crate::type_config::{Entry, LeaderId, Vote};
     use tasks::ClockDrift;
 
-    /// An append behind an entry, with so many more; all up to an index have committed.
+    /// An append of `count` entries after the index `behind`, with a commit index.
     fn append(behind: u64, count: u64, committed: u64) -> Append {
         let leader_id = LeaderId { term: 1, node_id: 1 };
         let id = |index| LogId::new(leader_id, index);
@@ -117,7 +117,7 @@ mod tests {
         }
     }
 
-    /// What is sent when these come, each after so many milliseconds, and when, up to what.
+    /// Feeds appends to the filter, each after some milliseconds. Returns when each append left it, and its position.
     async fn sent(appends: Vec<(u64, Append)>, awaited: u64) -> Vec<(u64, usize, u64)> {
         let (sender, mut receiver) = mpsc::unbounded_channel();
         let came = stream::poll_fn(move |context| receiver.poll_recv(context));

@@ -41,7 +41,6 @@ use crate::type_config::{
 };
 use crate::wire::{AppendOutcome, RaftRequest, RaftResponse};
 
-/// Parts and settings of a member.
 pub struct GroupSetup {
     pub group: GroupId,
     pub member: Member,
@@ -50,7 +49,6 @@ pub struct GroupSetup {
     pub storage: GroupLogStorage,
     /// The rows of the node.
     pub engine: Arc<dyn Engine>,
-    /// Runs blocking disk work.
     pub offload: Offload,
     /// Timeouts and log retention.
     pub timing: Timing,
@@ -114,11 +112,7 @@ struct GroupInner {
 }
 
 impl Group {
-    /// Starts a member from its stored log and rows. Call it in a task of the node.
-    ///
-    /// # Errors
-    ///
-    /// [`GroupError`]; nothing runs then.
+    /// Starts a member from its stored log and rows. Call it in a task of the node. After an error nothing runs.
     pub async fn start(setup: GroupSetup) -> Result<Self, GroupError> {
         let GroupSetup { group, member, peers, storage, engine, offload, timing, watch, release } =
             setup;
@@ -180,7 +174,7 @@ impl Group {
     ///
     /// # Errors
     ///
-    /// When this member is not among them, or does nothing any more.
+    /// This member is not among them, or has stopped.
     pub async fn found(&self, voters: &BTreeSet<Member>) -> Result<(), GroupError> {
         let voters: BTreeSet<u64> = voters.iter().map(|it| it.id()).collect();
         let raft = &self.0.raft;
@@ -216,7 +210,8 @@ impl Group {
         while is_wanted() {
             match self.0.raft.client_write(Proposal::Claim).await {
                 Ok(claimed) if claimed.data == ApplyVerdict::Claimed => {
-                    // Had another activation begun since, its time would be of no use here either.
+                    // If another activation had begun since, this one would be fenced off, and its time would not
+                    // matter.
                     return Some((claimed.log_id.index(), self.head().time));
                 }
                 Err(RaftError::APIError(ClientWriteError::ForwardToLeader(to)))
@@ -310,7 +305,6 @@ impl Group {
         &self.0.engine
     }
 
-    /// Runs blocking disk work.
     pub fn offload(&self) -> &Offload {
         &self.0.offload
     }
@@ -350,7 +344,7 @@ impl Group {
         self.0.clients.client(to)
     }
 
-    /// What the others have acknowledged to this member.
+    /// The other members' acknowledgements to this one.
     pub(crate) fn acks(&self) -> &Acks {
         &self.0.clients.acks
     }
@@ -465,8 +459,6 @@ impl fmt::Display for GroupError {
 
 impl std::error::Error for GroupError {}
 
-// Leadership of a group: the current leader, its term, elections, and loss of the quorum.
-
 /// Time without contact to its quorum after which a leader is useless. Twice the longest election
 /// timeout: another eligible member has had time to be elected.
 const QUORUM_TIMEOUT: Duration = Duration::from_secs(4);
@@ -574,9 +566,7 @@ impl Group {
     }
 }
 
-// Membership changes of a Raft group.
-
-/// A member that lacks no more entries has caught up.
+/// A member that lacks at most this many entries has caught up.
 const CAUGHT_UP_ENTRIES: u64 = 64;
 
 impl Group {
@@ -793,9 +783,6 @@ impl Group {
     }
 }
 
-// Status of a group member: term, leader, log positions, replication lag.
-
-/// Status of a group member.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Status {
     pub group: GroupId,

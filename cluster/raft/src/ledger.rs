@@ -18,11 +18,10 @@ use crate::group::{Group, LEASE_PAUSE, Outcome};
 use crate::quorum_reads::QuorumReads;
 use tasks::Shared;
 
-/// The log of a group on the node that leads it, or means to: for the shard of a dedicated group, or for a
+/// The log of a group on the node that leads it, or is about to: for the shard of a dedicated group, or for a
 /// [`SharedLog`](crate::shared_log::SharedLog), which reads no rows through it.
 ///
-/// It makes a task of the node that hands records over one after the other, and ends when the ledger
-/// is dropped.
+/// It spawns a task of the node that proposes records in order, and ends when the ledger is dropped.
 pub struct RaftLedger {
     group: Group,
     quorum_reads: Option<QuorumReads>,
@@ -87,7 +86,7 @@ impl CompletionQueue {
 }
 
 impl RaftLedger {
-    /// Nothing is asked of the group before the claim. Without `quorum_reads` every barrier takes a round of openraft.
+    /// It does not contact the group before the claim. Without `quorum_reads` every barrier takes a round of openraft.
     pub fn new(group: Group, quorum_reads: Option<QuorumReads>) -> Self {
         let completed = Arc::new(CompletionQueue::default());
         let (records, queue) = mpsc::unbounded_channel();
@@ -231,7 +230,7 @@ impl Ledger for RaftLedger {
             {
                 return Completion::Barrier { ticket, holds: true };
             }
-            // This round also tells a deposed leader that it is.
+            // This round also lets a deposed leader find out that it is deposed.
             let is_wanted = || !completed.is_over.load(Ordering::Relaxed);
             let holds = Box::pin(group.confirm(activation, is_wanted)).await;
             Completion::Barrier { ticket, holds }

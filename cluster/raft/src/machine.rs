@@ -51,7 +51,7 @@ pub struct AppliedChange<'a> {
     pub group: GroupId,
     /// Index of the last entry applied.
     pub applied: u64,
-    /// What was applied, in order; none when a snapshot has replaced everything.
+    /// The applied entries, in order; none when a snapshot has replaced everything.
     pub steps: Option<&'a [AppliedRaftEntry]>,
 }
 
@@ -320,7 +320,7 @@ impl RaftStateMachine<OpenraftTypes> for GroupStateMachine {
         let _open = self.open().await?;
         let (install, detail) = match rows {
             SnapshotRows::Received { install, detail } => (install, detail),
-            // At its start openraft offers what the engine holds anyway.
+            // At its start openraft offers the state that the engine already holds.
             SnapshotRows::Here(view) if view.mark().applied <= self.head().index() => return Ok(()),
             SnapshotRows::Here(mut view) => (self.copy(&mut *view)?, view.mark().detail.clone()),
         };

@@ -111,7 +111,7 @@ impl MemberClient {
         Ok(answer)
     }
 
-    /// Requests a member's report about a restarting member. A member of an earlier release yields an empty report;
+    /// Requests a member's report about a restarting member. A member of an earlier release returns an empty report;
     /// none means that the request failed.
     pub(crate) async fn ask_report(
         &self,
@@ -189,10 +189,8 @@ impl MemberClient {
         self.append(empty).await.map(drop)
     }
 
-    /// # Errors
-    ///
-    /// Also when the member lacks what it had before the append was sent: its log went back. openraft must not hear of that, and
-    /// the member [asks](crate::returning) what becomes of it.
+    /// Also fails if the member lacks entries that it had before the append was sent: its log went back. openraft must
+    /// not see that; the member's own [check](crate::returning) decides how it continues.
     async fn append(
         &self,
         mut append: AppendEntriesRequest<OpenraftTypes>,
@@ -502,7 +500,7 @@ impl SnapshotWindow {
 }
 
 fn storage(error: &engine::EngineError) -> StreamingError<OpenraftTypes> {
-    // What cannot be read here cannot be sent: openraft tries again later, and our supervisor sees it.
+    // After a local read error openraft retries later, and the supervisor sees the failure.
     let text = format!("reading the snapshot: {error}");
     StreamingError::Unreachable(Unreachable::from_string(text))
 }

@@ -66,7 +66,7 @@ pub struct Incoming {
     pub from: NodeId,
     pub topic: Topic,
     pub body: Bytes,
-    /// Where an answer goes, if one is expected.
+    /// The destination of the response, if one is expected.
     pub question: Option<PeerRequest>,
 }
 
@@ -126,11 +126,8 @@ impl Peers {
         );
     }
 
-    /// Sends a request, and waits at most `limit` for the response, by this node's clock.
-    ///
-    /// # Errors
-    ///
-    /// [`NoAnswer`] when question or answer is lost or late, or the other cannot answer.
+    /// Sends a request, and waits at most `limit` for the response, by this node's clock. Fails if either is lost or
+    /// late, or the other node cannot answer.
     pub async fn ask(
         &self,
         to: NodeId,

@@ -262,7 +262,7 @@ mod tests {
     #[test]
     fn a_member_is_judged_by_what_others_know_of_it() {
         let behind = |index| RejoinVerdict::Behind(at(index));
-        // How many voters there are, what others say, and what follows for member 1, whose log ends at 5.
+        // The number of voters, the reports of others, and the verdict for member 1, whose log ends at 5.
         let cases = [
             (1, vec![], RejoinVerdict::Sound),
             (2, vec![], RejoinVerdict::Unknown),

@@ -25,7 +25,6 @@ impl<'a> ShardRows<'a> {
         Self { engine, group, prefix: Prefix::of(group, shard) }
     }
 
-    /// One row.
     pub fn row(&self, key: &[u8]) -> Result<Option<Bytes>, EngineError> {
         self.engine.get(self.group, &[self.prefix.bytes(), key].concat())
     }

@@ -68,8 +68,8 @@ struct Barrier {
 }
 
 impl SharedLog {
-    /// Opens the log over the ledger of its group. The future writes it, and ends when the group may be lost. What is
-    /// under way then gets no completion.
+    /// Opens the log over the ledger of its group. The future writes it, and ends when the group may be lost.
+    /// Operations in flight then get no completion.
     pub fn open(ledger: RaftLedger) -> (Self, impl Future<Output = ()>) {
         let (group, (orders, queue)) = (ledger.group().clone(), mpsc::unbounded_channel());
         let gate = Arc::default();
@@ -106,7 +106,7 @@ struct SharedLogWriter {
     heads: BTreeMap<ShardId, (Fence, Time)>,
     waiting: VecDeque<(SharedLogShard, Record)>,
     waiting_bytes: usize,
-    /// What each record in flight completes, by its sequence.
+    /// The completions of each record in flight, by its sequence.
     in_flight: BTreeMap<u64, Vec<(SharedLogShard, Completion)>>,
     /// The barriers of shards, by the ticket of the group's barrier that proves them. That of `ticket` has not begun.
     barriers: BTreeMap<u64, Vec<(SharedLogShard, Barrier)>>,
@@ -153,7 +153,7 @@ impl SharedLogWriter {
                 writer.complete(&completion, context.now())?;
             }
             if writer.advance(context.now()) || writer.barriers.contains_key(&writer.ticket) {
-                // Other shards add what they have, above all those whose records have just committed.
+                // Lets other shards add their records, above all those whose last ones have just committed.
                 tokio::task::yield_now().await;
             }
             while let Ok(order) = orders.try_recv() {

@@ -87,7 +87,7 @@ impl<'a> StoppedReplica<'a> {
         self.engine.map(|it| ShardRows::new(it, self.group, self.shard))
     }
 
-    /// Whether entries behind its rows were purged, so that the rest of the log is of no use.
+    /// Whether entries after its rows were purged, so that the rest of the log cannot be replayed.
     pub fn has_gap(&self) -> bool {
         self.log.and_then(GroupLog::purged).is_some_and(|(upto, _)| upto > self.head.index())
     }

@@ -16,7 +16,7 @@ use crate::codec::{
 use crate::type_config::{Entry, LogId, OpenraftTypes, Vote};
 use tasks::Shared;
 
-/// Bytes of entries that one read yields, more or less; one entry at least.
+/// Approximate limit on the bytes of one read. It returns at least one entry.
 const READ_BYTES: usize = 1 << 20;
 
 /// The log of one group on one node. Clones share state.
@@ -30,7 +30,6 @@ pub struct GroupLogStorage {
 }
 
 impl GroupLogStorage {
-    /// The part of `group` in the log.
     pub fn new(group: GroupId, log: GroupLog, appender: Appender) -> Self {
         Self { group, log, appender, committed: Arc::default() }
     }
@@ -82,12 +81,12 @@ impl GroupLogStorage {
         Ok(found.transpose()?)
     }
 
-    /// What is known to have been committed when the member began.
+    /// The committed log id that was stored when the member started.
     pub(crate) fn committed_before(&self) -> io::Result<Option<LogId>> {
         Ok(self.log.committed().map(|bytes| whole(bytes, get_log_id)).transpose()?)
     }
 
-    /// The first entries of a range: what fits into one message.
+    /// The first entries of a range, as many as fit into one message.
     pub(crate) fn entries(&self, range: Range<u64>) -> io::Result<Vec<Entry>> {
         let bytes_max = if probe::buggify!(ReadShort) { 1 } else { READ_BYTES };
         let read = self.log.read(range, probe::knob!(ReadBytes, bytes_max))?;
@@ -147,7 +146,7 @@ impl RaftLogReader<OpenraftTypes> for GroupLogStorage {
         Ok(entries)
     }
 
-    /// What fits into one message, so that a follower far behind is sent no more than that at once.
+    /// Limited to one message, so that a follower far behind is sent no more than that at once.
     async fn limited_get_log_entries(&mut self, start: u64, end: u64) -> io::Result<Vec<Entry>> {
         self.entries(start..end)
     }
@@ -176,9 +175,8 @@ impl RaftLogStorage<OpenraftTypes> for GroupLogStorage {
         self.write(Write::Vote(bytes.into())).await
     }
 
-    /// In the same file as the entries it names, behind them: a log never ends before what it says
-    /// is committed. It costs no fsync: it waits for the next write, and what is lost with it is
-    /// learned again.
+    /// Stored in the same file as the entries that it names, after them, so a log never ends before its committed
+    /// index. It costs no fsync: it waits for the next write, and is learned again if it is lost.
     async fn save_committed(&mut self, committed: Option<LogId>) -> io::Result<()> {
         self.committed.with(|it| *it = committed);
         Ok(())

@@ -13,11 +13,10 @@ use openraft::{ChangeMembers, EntryPayload, RaftTypeConfig};
 
 use crate::scheduler::RaftAsyncRuntime;
 
-/// Type configuration for openraft.
 #[derive(Clone, Copy, Debug, Default, Eq, Ord, PartialEq, PartialOrd)]
 pub struct OpenraftTypes;
 
-/// What is proposed to a group.
+/// The payload of a log entry.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum Proposal {
     /// Begins a new activation.
@@ -45,7 +44,6 @@ pub enum SnapshotRows {
     Here(Box<dyn engine::Snapshot>),
     /// In a generation of our engine that readers do not see yet.
     Received {
-        /// The generation.
         install: Box<dyn engine::Install>,
         /// The detail for its mark.
         detail: Bytes,

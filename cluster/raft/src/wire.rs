@@ -359,7 +359,7 @@ mod tests {
         }
     }
 
-    /// What is understood has one form, but for the words of a failure: those may have been no words.
+    /// Whatever decodes has one encoding, except for the text of a failure, which may have been invalid UTF-8.
     #[test]
     fn arbitrary_input_is_a_question_or_an_answer_or_refused() {
         let encoded = |question: &RaftRequest| {

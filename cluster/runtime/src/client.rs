@@ -82,8 +82,8 @@ impl Client {
         self.context_as(Caller::Operator)
     }
 
-    /// The typed API for a caller. Its steps are queries, commands and pauses. A step that gets no answer yields the
-    /// [problem](Failure::problem) of its failure.
+    /// The typed API for a caller. Its steps are queries, commands and pauses. A step that gets no answer fails with
+    /// the [problem](Failure::problem) of its failure.
     pub fn context_as(&self, caller: Caller) -> RequestContext {
         RequestContext::new(caller, Box::new(self.clone()))
     }
@@ -94,7 +94,7 @@ impl Client {
         Self { trace, ..self.clone() }
     }
 
-    /// Tells shards that the caller waits only so long, so that they begin nothing later.
+    /// Sets the caller's deadline, after which shards do not begin its requests.
     #[must_use]
     pub fn wanted_for(self, time_left: Duration) -> Self {
         Self { wanted_until: Some(self.router().peers().context().now() + time_left), ..self }
@@ -273,7 +273,7 @@ impl Client {
     }
 
     /// Like [`Client::ask`], but answers may come from the cache and be up to one second old, unless the request has
-    /// [chosen](Reads) what it may miss.
+    /// chosen its [consistency](Reads).
     pub async fn ask_recent(
         &self,
         caller: Caller,
@@ -386,7 +386,7 @@ impl Client {
         registry.is_unsupported(release, request.to.kind, request.tag, is_query)
     }
 
-    /// Where a request belongs. A node that has just begun waits until it knows the cluster.
+    /// The shard of a request. A node that has just started waits until it knows the cluster.
     async fn shard_for(
         &self,
         request: &operation::Request,
@@ -467,7 +467,6 @@ impl fmt::Debug for Client {
     }
 }
 
-/// The address of an entity.
 pub fn address<K: Kind>(key: &K::Key) -> Address {
     Address { kind: K::TAG, key: key.to_bytes() }
 }

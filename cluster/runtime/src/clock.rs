@@ -21,7 +21,7 @@ pub trait Clock: Send + Sync {
 }
 
 /// The cluster time on one node: the system clock, unless that has jumped and most nodes have not confirmed the jump.
-/// The time then goes on by the monotonic clock.
+/// The time then follows the monotonic clock.
 pub struct ClusterClock {
     system: Arc<dyn Clock>,
     context: NodeContext,
@@ -90,7 +90,7 @@ impl ClusterClock {
         self.is_confirmed.store(true, Ordering::Release);
     }
 
-    /// Goes on by the monotonic clock, for lack of a majority. A time that was never confirmed begins at the `earliest`
+    /// Follows the monotonic clock, for lack of a majority. A time that was never confirmed begins at the `earliest`
     /// clock: one that is behind can be corrected, but the time of a shard never falls.
     pub(crate) fn hold(&self, earliest: Time) {
         if self.expected().is_none() {
@@ -129,7 +129,7 @@ impl Slew {
         self.start.map_or(cluster_time, |(time, at)| cluster_time.max(time + (moment - at) / 2))
     }
 
-    /// Goes on from the time of the shard, if that is well ahead of [`Slew::now`]. Returns whether it is.
+    /// Continues from the time of the shard, if that is well ahead of [`Slew::now`]. Returns whether it is.
     pub(crate) fn follow(&mut self, shard_time: Time, now: Time, moment: Moment) -> bool {
         let is_ahead = shard_time > now + SHARD_LEAD_MAX;
         if is_ahead {

@@ -90,11 +90,8 @@ struct DetachedHandlerRun {
 /// The highest recent costs, each as a name and milliseconds per second, the highest first.
 #[data]
 pub struct CostReport {
-    /// By system.
     pub systems: Vec<(String, u64)>,
-    /// By caller.
     pub callers: Vec<(String, u64)>,
-    /// By entity.
     pub entities: Vec<(String, u64)>,
     pub waits: [u64; 3],
 }
@@ -110,7 +107,6 @@ impl Sampler {
 }
 
 impl Costs {
-    /// Adds a sample.
     pub fn add(
         &self,
         now: Moment,

@@ -40,7 +40,7 @@ const PROBE_PERIOD: Duration = Duration::from_millis(50);
 /// up again. No process restarts that quickly.
 const ENDING_MAX: Duration = Duration::from_millis(300);
 
-/// Failure detector based on what this node has heard itself; reports of third nodes do not count.
+/// Failure detector based on the messages that this node has received; reports of third nodes do not count.
 #[derive(Default)]
 pub(crate) struct FailureDetector {
     heard: Shared<HeartbeatState>,
@@ -172,7 +172,8 @@ pub(crate) async fn watch(shards: &Router, health: &Arc<NodeHealth>) {
     }
 }
 
-/// Probes the ports of silent nodes, as long as this one lives. If a process has died, its machine says so at once.
+/// Probes the ports of silent nodes, as long as this one lives. If a process has died, its machine reports that at
+/// once.
 ///
 /// Idle nodes are probed too: the replica that has to call the election may not be the one that a client waits on.
 pub(crate) async fn probe_ports(shards: &Router, health: &Arc<NodeHealth>) {

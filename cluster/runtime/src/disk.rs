@@ -95,7 +95,6 @@ impl Disk {
         self.reserve_bytes.load(Ordering::Relaxed)
     }
 
-    /// Sets the [reserve](Self::reserve_bytes).
     pub fn set_reserve(&self, bytes: u64) {
         self.reserve_bytes.store(bytes, Ordering::Relaxed);
     }

@@ -176,7 +176,7 @@ mod tests {
         roster
     }
 
-    /// Takes moves until there is none. Returns how many there were.
+    /// Applies moves until none is due. Returns their number.
     fn settle(roster: &mut ClusterMetadata, gone: &BTreeSet<NodeId>) -> usize {
         let mut moves = 0;
         while let Some(Assign { shard, after, nodes, .. }) = next_move(roster, gone, |_| true, None)

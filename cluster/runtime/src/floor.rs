@@ -1,5 +1,5 @@
 //! The floor: a cluster whose release is below [`Release::OLDEST`] is raised to it once all its nodes have started with
-//! this program. Until then a node hosts the meta group alone, so that an older program can still go on with its folder.
+//! this program. Until then a node hosts the meta group alone, so that an older program can still run on its folder.
 
 use std::time::Duration;
 

@@ -38,7 +38,6 @@ use crate::{member_id, membership, replica};
 #[derive(Clone)]
 pub struct Host(pub(crate) Arc<HostParts>);
 
-/// The parts of a [`Host`].
 pub struct HostParts {
     pub router: Router,
     /// Failures of other nodes, the progress of replicas, and the clock.
@@ -72,9 +71,7 @@ pub struct HostParts {
     pub(crate) monitor: Option<Arc<dyn Monitor>>,
     /// The time that handlers and operations take.
     pub(crate) costs: Arc<Costs>,
-    /// The cluster time.
     pub clock: Arc<ClusterClock>,
-    /// The registered kinds.
     pub registry: Arc<Registry>,
     pub knobs: ExecutorLimits,
     /// Timeouts and log retention of the groups.
@@ -115,12 +112,10 @@ impl Host {
         &self.0.follower
     }
 
-    /// Counters of this node's client traffic.
     pub(crate) fn counters(&self) -> &Arc<Counters> {
         &self.0.counters
     }
 
-    /// Status report of this node.
     pub(crate) async fn report(&self) -> NodeReport {
         let now = self.0.router.peers().context().now();
         let up = now - self.0.begun;

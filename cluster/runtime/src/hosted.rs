@@ -16,7 +16,7 @@ use crate::ledgers::Ledgers;
 use crate::router::Router;
 use crate::shard::{ShardInbox, ShardInput};
 
-/// What this node hosts of a shard.
+/// This node's replica of a shard.
 #[derive(Clone, Default)]
 pub struct HostedShard {
     /// Its member of the shard's group, once it runs.
@@ -77,7 +77,7 @@ impl Router {
         self.hosted_groups().with(|all| all.values().map(|it| it.group.clone()).collect())
     }
 
-    /// What this node hosts of a shard.
+    /// This node's replica of a shard.
     pub fn hosted(&self, shard: ShardId) -> Option<HostedShard> {
         self.with_group(self.group_of(shard), |it| {
             let led =

@@ -44,7 +44,7 @@ pub(crate) struct Leadership<'a> {
     pub(crate) parts: &'a Arc<HostParts>,
     pub(crate) group: &'a Group,
     pub(crate) term: u64,
-    /// Tells the shards that their activations are about to end.
+    /// Signals to the shards that their activations are about to end.
     pub(crate) is_winding_down: Arc<AtomicBool>,
 }
 
@@ -209,7 +209,7 @@ impl Leadership<'_> {
     }
 }
 
-/// Starts a shard of a shared group again whenever it ends. The others go on meanwhile.
+/// Restarts a shard of a shared group whenever it ends. The others keep running meanwhile.
 async fn keep_running(tenant: Tenant) {
     loop {
         tenant.run().await;
@@ -248,7 +248,7 @@ pub(crate) struct Tenant {
     pub(crate) is_winding_down: Arc<AtomicBool>,
 }
 
-/// What the leader of a group does about a shard.
+/// The role of a group's leader for one shard.
 #[derive(Clone, Copy, Eq, PartialEq)]
 enum TenantRole {
     Serve,
@@ -431,7 +431,7 @@ async fn suspend_for_migration(tenant: &Tenant, epoch: u32) {
     keep_suspended(&parts.router, group, Some(*shard), pending).await;
 }
 
-/// Renews a suspension until `pending` returns none, or progress stops. `pending` is told whether all entities are saved,
+/// Renews a suspension until `pending` returns none, or progress stops. `pending` gets whether all entities are saved,
 /// and returns the progress of whatever else it waits for.
 async fn keep_suspended(
     router: &Router,

@@ -69,8 +69,9 @@ pub struct Consumer<'a> {
 }
 
 impl Consumer<'_> {
-    /// Has up to `pages_max` pages of events handled, stores the position behind them, and says whether there are more.
-    /// A new consumer begins with the events from `since` on. Without `since` it is turned off, and its position is removed.
+    /// Handles up to `pages_max` pages of events, stores the position after them, and returns whether there are more. A
+    /// new consumer begins with the events from `since` on. Without `since` it is turned off, and its position is
+    /// removed.
     ///
     /// # Errors
     ///
@@ -137,7 +138,7 @@ pub struct Scan<'a> {
     client: &'a Client,
     shard: ShardId,
     kinds: &'a [u16],
-    /// How the keys of the wanted rows go on behind that of their entity.
+    /// The prefix of the wanted rows' keys, after that of their entity.
     part: Vec<u8>,
     /// The first key of the next read; none at the end.
     from: Option<Vec<u8>>,
@@ -176,7 +177,7 @@ impl Row {
 }
 
 impl<'a> Scan<'a> {
-    /// Rows of one read. Few, because those behind the last wanted one are of no use.
+    /// Rows of one read. Few, because those after the last wanted one are discarded.
     const ROWS_MAX: usize = 64;
 
     /// Begins at a slot. Without the tag of a table, it reads heads.

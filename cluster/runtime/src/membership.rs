@@ -291,7 +291,7 @@ mod tests {
         nodes.map(member).into()
     }
 
-    /// Voters that have everything, but for those that are said to lack something.
+    /// Voters that have the whole log, except for those in `matched`.
     fn status(voters: &BTreeSet<Member>, matched: &[(u32, u64)]) -> Status {
         let usual = voters.iter().map(|it| (it.node, 1_000));
         let matched: BTreeMap<_, _> = usual.chain(matched.iter().copied()).collect();

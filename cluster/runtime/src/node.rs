@@ -47,7 +47,6 @@ use crate::traffic::Counters;
 use crate::wire::{Message, Reply};
 use crate::{balancer, compactor, floor, member_id, migration, progress, quiescence, readiness};
 
-/// Parts and settings of a node.
 pub struct Setup {
     pub node: NodeId,
     /// Its member of the meta group.
@@ -55,7 +54,6 @@ pub struct Setup {
     /// The members that found the meta group, when the cluster is founded. Empty for a node that
     /// joins.
     pub founders: Vec<Member>,
-    /// Context of its tasks.
     pub context: NodeContext,
     pub transport: Arc<dyn Transport>,
     /// The system clock.
@@ -72,7 +70,6 @@ pub struct Setup {
     pub handlers: Offload,
     /// Detects handlers that crash or hang.
     pub monitor: Option<Arc<dyn Monitor>>,
-    /// The registered kinds.
     pub registry: Arc<Registry>,
     pub knobs: ExecutorLimits,
     /// Timeouts and log retention of the groups.
@@ -193,7 +190,6 @@ impl Node {
         &self.host.0.rpc
     }
 
-    /// The registered kinds.
     pub fn registry(&self) -> &Arc<Registry> {
         &self.host.0.registry
     }
@@ -238,7 +234,6 @@ impl Node {
         holders
     }
 
-    /// The usage of its disk.
     pub fn disk(&self) -> &Arc<Disk> {
         &self.host.0.disk
     }
@@ -301,7 +296,6 @@ impl Node {
         self.host.counters()
     }
 
-    /// Status report of this node.
     pub async fn report(&self) -> NodeReport {
         self.host.report().await
     }
@@ -562,7 +556,7 @@ where
 /// Poll interval for the replicas that this node holds, even if the roster has not changed.
 const PERIOD: Duration = Duration::from_secs(5);
 
-/// Hosts the meta group, and whatever the roster says, from now on.
+/// Hosts the meta group, and every group that is assigned to this node, from now on.
 fn host_all(host: &Host, branch: &Supervisor) {
     run(branch, host, META.0);
     let (all, host) = (branch.clone(), host.clone());

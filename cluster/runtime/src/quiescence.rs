@@ -1,9 +1,9 @@
-//! Quiescence of idle groups: each second a node tells each other one, in one message, which of the groups that it leads
-//! are idle.
+//! Quiescence of idle groups: each second a node sends each other one a single message with the idle groups that it
+//! leads.
 //!
 //! A follower that agrees expects no heartbeats for some seconds. A leader stops them when all its followers agree, and
-//! begins again with a proposal, or when one does not. So a group whose leader is gone is back to its own timers soon, even
-//! if the failure detector has no reason to notice.
+//! resumes them on a proposal, or when one does not. So a group whose leader is gone is back to its own timers soon,
+//! even if the failure detector has no reason to notice.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -37,7 +37,6 @@ const QUIESCED_FOR: Duration = Duration::from_millis(2_500);
 #[derive(Default)]
 struct IdleGroups(Vec<Idle>);
 
-/// An idle group.
 #[data]
 #[derive(Copy, Ord, PartialOrd)]
 struct Idle {

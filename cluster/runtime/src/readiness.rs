@@ -51,7 +51,7 @@ pub enum Unready {
     NotVoter,
 }
 
-/// What keeps a node from being ready.
+/// Why a node is not ready.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum NotReady {
     /// It does not know yet that it is in a cluster.
@@ -68,7 +68,7 @@ pub enum NotReady {
     Replacing(NodeId),
 }
 
-/// What the checks of a node have found.
+/// The results of a node's readiness checks.
 #[derive(Debug, Default)]
 pub(crate) struct Readiness(Shared<ReadinessState>);
 
@@ -105,7 +105,7 @@ impl Node {
     }
 
     /// Keeps the node from being ready, if its cluster was raised to the floor or restored since its start. Returns
-    /// whether it was. Otherwise the cluster has served with its data before, and goes on.
+    /// whether it was. Otherwise the cluster has served with its data before, and keeps serving.
     pub fn begin_data_migration(&self) -> bool {
         self.parts().health.readiness.0.with(|state| {
             state.is_migrating = state.has_old_data;

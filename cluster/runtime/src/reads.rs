@@ -150,7 +150,7 @@ const LEADER_TIMEOUT: Duration = Duration::from_secs(1);
 #[derive(Default)]
 pub(crate) struct ReplicaReader(Freshness, LaggingMembers, SlowQueries);
 
-/// What a replica has answered.
+/// The answer of a replica.
 struct ReplicaReadResult {
     answers: Vec<Answer>,
     /// Time of its last record.
@@ -200,7 +200,7 @@ impl ReplicaReader {
                 let age = age(found.time);
                 return take(found, age);
             }
-            // The session could not tell how new an answer of the leader is, and would need the leader again for the next.
+            // The session could not date an answer of the leader, and would need the leader again for the next read.
             if is_session && self.0.is_last_record(router, shard, found.time).await {
                 return take(found, Duration::ZERO);
             }
@@ -411,7 +411,7 @@ const SLOW: Duration = Duration::from_millis(10);
 /// The time after which a replica breaks its queries off.
 const RUN_MAX: Duration = Duration::from_millis(100);
 
-/// A slow query gets at most one part in so many of a replica's time.
+/// A slow query gets at most `1 / PAUSE_FACTOR` of a replica's time.
 const PAUSE_FACTOR: u32 = 200;
 
 /// Longest time for which it goes to the leader.
@@ -435,7 +435,7 @@ impl SlowQueries {
     }
 }
 
-// Freshness of replicas: what the leader of a shard has said of its last record, and when.
+// Freshness of replicas: the times that the leader of a shard has reported for its last record, and when.
 
 /// Interval between polls of a leader.
 const PERIOD: Duration = Duration::from_millis(250);

@@ -165,7 +165,7 @@ impl Router {
         self.0.roster.borrow().group_of(shard)
     }
 
-    /// Waits until something is true of the roster.
+    /// Waits until the cluster metadata satisfies a predicate.
     pub(crate) async fn wait_for(&self, is_true: impl Fn(&ClusterMetadata) -> bool) {
         if self.rosters().wait_for(|it| is_true(it)).await.is_err() {
             // The node has ended.
@@ -407,7 +407,7 @@ impl Router {
         Reply::decode(&reply.ok()?).ok()
     }
 
-    /// Sends what has changed in a shard to a node that follows it.
+    /// Sends a frame of a shard's changes to a subscriber.
     pub(crate) fn send_frame(&self, to: NodeId, shard: ShardId, frame: Frame) {
         let body = Message::Frame(shard, frame).encode();
         for _ in 0..=u8::from(probe::buggify!(FrameTwice)) {
@@ -429,7 +429,7 @@ impl Router {
         Reply::NotHere(leader.filter(|it| *it != self.0.peers.me()))
     }
 
-    /// Counts what is sent to shards, so that a repeat tries another member.
+    /// Counts the messages sent to shards, so that a retry picks another member.
     fn guess(&self) -> u32 {
         self.0.guesses.with(|it| {
             *it = it.wrapping_add(2);
@@ -496,8 +496,8 @@ impl Router {
         }
     }
 
-    /// Awaits an attempt that is wanted beyond the `deadline` of retries. It goes on while a quorum of the shard is up,
-    /// and the time for which a leader has worked on it does not count against that deadline.
+    /// Awaits an attempt that is wanted beyond the `deadline` of retries. It continues while a quorum of the shard is
+    /// up, and the time for which a leader has worked on it does not count against that deadline.
     async fn await_long(
         &self,
         shard: ShardId,
@@ -735,7 +735,7 @@ impl PendingRequestEntry {
         let answer = self.answer.unwrap_or(Answer::Failure(Failure::Moved));
         let Answer::Failure(failure) = answer else { return answer };
         Answer::Failure(if self.in_doubt && is_command && !is_always_so(&failure) {
-            // What failed now may have succeeded before, or may succeed yet.
+            // An earlier attempt may have succeeded, or may still succeed.
             Failure::Unknown
         } else if failure == Failure::Unknown {
             Failure::Moved
@@ -805,7 +805,7 @@ impl LeaderCache {
         self.times.with(|known| known.get(&shard).copied().unwrap_or_default())
     }
 
-    /// Records the time of a shard from one of its answers. It may fall: a new leader goes on from the last record.
+    /// Records the time of a shard from one of its answers. It may fall: a new leader continues from the last record.
     fn learn_time(&self, shard: ShardId, time: Time) {
         // Requests that never reached the executor are answered without a time.
         if time != Time::default() {
@@ -891,7 +891,7 @@ impl Router {
         Reply::Held(answers, time, LongAnswerHandle { id, lengths })
     }
 
-    /// Answers a [`Message::Part`]. What is not held any more is empty.
+    /// Answers a [`Message::Part`]. The response is empty if the answers are no longer buffered.
     pub(crate) fn send_part(&self, part: AnswerPart, question: Option<PeerRequest>) {
         let Some(question) = question else {
             return drop(self.held_answers().with(|all| all.remove(&part.id)));
@@ -979,8 +979,8 @@ fn outcomes(answers: &mut [Answer]) -> impl Iterator<Item = &mut Bytes> {
 // Diagnosis of a lost quorum, for the messages that operators read.
 
 impl Router {
-    /// Says which nodes are down and what to do, if one of these shards has no majority of voters that are up. It asks no
-    /// other node.
+    /// Describes which nodes are down and what to do, if one of these shards has no majority of voters that are up. It
+    /// asks no other node.
     pub fn lost_quorum(&self, shards: impl RangeBounds<ShardId>) -> Option<String> {
         let (roster, mut names) = (self.roster(), BTreeSet::new());
         for shard in roster.shards().filter(|it| shards.contains(it)) {

@@ -46,7 +46,6 @@ const IDLE_SLEEP: Duration = Duration::from_secs(10);
 /// cannot be opened must not look like one that is slow.
 const OPENING_MAX: Duration = Duration::from_millis(100);
 
-/// Input of a shard.
 pub enum ShardInput {
     /// A request, the handle for its answer, and the deadline for starting it.
     Request(Request, ReplyHandle, Moment),
@@ -64,7 +63,6 @@ pub enum ShardInput {
 #[derive(Clone, Debug)]
 pub struct ShardInbox(mpsc::Sender<ShardInput>);
 
-/// Output of a shard.
 pub enum ShardOutput {
     /// To another shard.
     Output(ExecutorOutput),
@@ -77,14 +75,11 @@ pub type OutputSink = Arc<dyn Fn(ShardOutput) + Send + Sync>;
 
 /// One activation of a shard on this node, with all that it needs to run.
 pub struct ShardActivation {
-    /// Parts of the executor.
     pub setup: ExecutorSetup,
     /// The roster, for its splits and its pause.
     pub rosters: watch::Receiver<Arc<ClusterMetadata>>,
     pub group: Group,
-    /// The time of day.
     pub clock: Arc<dyn Clock>,
-    /// Receives the shard's output.
     pub outlet: OutputSink,
     pub disk: Arc<Disk>,
     /// Takes the shard's spans.
@@ -126,7 +121,7 @@ impl ShardInbox {
     ///
     /// # Errors
     ///
-    /// `Overloaded` when too much is on its way, `Moved` when the shard has left this node.
+    /// `Overloaded` if the queue is full, `Moved` if the shard has left this node.
     pub fn send(&self, item: ShardInput) -> Result<(), Failure> {
         if probe::buggify!(InboxRefuses) {
             return Err(refused(item, Failure::Overloaded));

@@ -57,8 +57,7 @@ struct ClockVerdict {
     has_heard_others: bool,
 }
 
-/// What a clock showed at a moment. It is tied to the monotonic clock, so that a jump of the system clock here does not
-/// change it.
+/// A reading of a clock. It is tied to the monotonic clock, so that a jump of the system clock here does not change it.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct ClockReading {
     time: Time,

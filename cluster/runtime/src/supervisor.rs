@@ -19,8 +19,8 @@ use tokio::task::AbortHandle;
 
 // Supervisor: restarts failed tasks with a growing backoff, and fails itself when restarts do not help.
 //
-// ractor starts and links the actors and reports how they end. What to do about that is ours: it has
-// no restarts, and its default stops the parent with the child.
+// ractor starts and links the actors and reports how they end. The restart policy is ours: ractor has none, and its
+// default stops the parent with the child.
 
 /// Creates the future of a child. An error is a failure, and so is a panic.
 pub type ChildWork =
@@ -73,7 +73,6 @@ pub struct Supervisor {
     groups: Arc<Shared<BTreeMap<&'static str, Arc<Group>>>>,
 }
 
-/// Messages to a supervisor.
 enum SupervisorMessage {
     Start(Child),
     Restart(String),
@@ -593,12 +592,12 @@ impl FailureRecord {
     }
 }
 
-/// Yields what `future` does, or the text of its panic. No `async` block: it would hold `future` twice.
+/// Returns the output of `future`, or the text of its panic. No `async` block: it would hold `future` twice.
 fn caught<F: Future>(future: F) -> impl Future<Output = Result<F::Output, String>> {
     AssertUnwindSafe(future).catch_unwind().map_err(|panic| panic_text(&*panic))
 }
 
-/// What a caught panic says, for logs and errors.
+/// The message of a caught panic, for logs and errors.
 pub fn panic_text(panic: &(dyn Any + Send)) -> String {
     let text = panic.downcast_ref::<String>().map(String::as_str);
     let text = text.or(panic.downcast_ref::<&str>().copied()).unwrap_or("without a text");

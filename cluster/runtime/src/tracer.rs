@@ -1,6 +1,7 @@
 //! Tracer of a node: decides which traces are sampled, and buffers spans until they are stored.
 //!
-//! It records nothing before it is [started](Tracer::start), and never waits: what does not fit is counted.
+//! It records nothing before it is [started](Tracer::start), and never waits: spans that do not fit are dropped and
+//! counted.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::OnceLock;
@@ -22,7 +23,6 @@ const CAUSES_MAX: usize = 16_384;
 /// Most spans of failed and slow requests that are kept each second although they are not sampled.
 const NOTABLE_PER_SECOND: u32 = 200;
 
-/// Settings of a tracer.
 #[derive(Clone, Copy, Debug)]
 pub struct Sampling {
     /// Most traces that begin on this node each second.
@@ -44,7 +44,6 @@ pub enum Origin {
     Continued,
 }
 
-/// The tracer of a node.
 #[derive(Default)]
 pub struct Tracer {
     sampling: OnceLock<Sampling>,
@@ -92,7 +91,6 @@ impl Tracer {
         is_kept
     }
 
-    /// A new span id.
     pub fn span_id(&self) -> u64 {
         let seed = self.sampling.get().map_or(0, |it| it.seed);
         span_id(seed, self.count.fetch_add(1, Ordering::Relaxed))

@@ -19,7 +19,6 @@ pub struct Traffic {
     pub sockets: u64,
 }
 
-/// Counts it.
 #[derive(Debug, Default)]
 pub struct Counters {
     requests: AtomicU64,
@@ -28,12 +27,12 @@ pub struct Counters {
     sockets: AtomicU64,
 }
 
-/// A socket that is open until this is dropped.
+/// Counts a socket as open until it is dropped.
 #[derive(Debug)]
 pub struct OpenSocket(Arc<Counters>);
 
 impl Counters {
-    /// A request was answered with this status of HTTP.
+    /// Counts a response with this HTTP status.
     pub fn answered(&self, status: u16) {
         self.requests.fetch_add(1, Ordering::Relaxed);
         if status >= 500 {
@@ -46,13 +45,13 @@ impl Counters {
         self.deliveries.fetch_add(items, Ordering::Relaxed);
     }
 
-    /// A socket is opened.
+    /// Counts a new socket.
     pub fn opened(self: &Arc<Self>) -> OpenSocket {
         self.sockets.fetch_add(1, Ordering::Relaxed);
         OpenSocket(Arc::clone(self))
     }
 
-    /// What was counted so far.
+    /// The current totals.
     pub fn traffic(&self) -> Traffic {
         let of = |counter: &AtomicU64| counter.load(Ordering::Relaxed);
         Traffic {

@@ -217,11 +217,10 @@ const LIMITS: [Limit; 11] = [
     Limit::Ephemeral,
 ];
 
-/// What can be too long.
+/// The parts of a request that can be too long.
 const LENGTHS: [&str; 4] = ["Idempotency-Key", "body", "name of the entity", "request"];
 
 impl Message {
-    /// Encodes it for the wire.
     pub fn encode(self) -> Bytes {
         let message = match self {
             Self::Requests(ShardId(shard), requests, time_left) => {
@@ -260,11 +259,7 @@ impl Message {
         message.encoded(Release::NEWEST)
     }
 
-    /// Decodes it from the wire.
-    ///
-    /// # Errors
-    ///
-    /// When they are damaged, or of a later release.
+    /// Fails if the bytes are corrupt, or of a later release.
     pub fn decode(bytes: &[u8]) -> Result<Self, DataError> {
         Ok(match MessageV1::decode(bytes)? {
             MessageV1::Requests { shard, requests } => {
@@ -316,7 +311,6 @@ fn with_spans(requests: Vec<RequestV1>, spans: &[(u64, u8)]) -> Result<Vec<Reque
 }
 
 impl Reply {
-    /// Encodes it for the wire.
     pub fn encode(self) -> Bytes {
         let reply = match self {
             Self::Answers(answers, time) => {
@@ -342,11 +336,7 @@ impl Reply {
         reply.encoded(Release::NEWEST)
     }
 
-    /// Decodes it from the wire.
-    ///
-    /// # Errors
-    ///
-    /// When they are damaged, or of a later release.
+    /// Fails if the bytes are corrupt, or of a later release.
     pub fn decode(bytes: &[u8]) -> Result<Self, DataError> {
         Ok(match ReplyV1::decode(bytes)? {
             ReplyV1::Answers { answers, time } => {

@@ -1,9 +1,4 @@
 //! Tasks of a node: their common clock, random numbers and shutdown, blocking work, and the state that they share.
-//!
-//! - `node_context`: what every task of one node gets
-//! - `offload`: thread pools for blocking work, and their priorities
-//! - `shared`: state of several tasks, locked for a moment
-//! - `stopwatch`: CPU time of a thread
 
 mod node_context;
 mod offload;

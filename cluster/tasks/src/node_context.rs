@@ -199,7 +199,6 @@ impl NodeContext {
         ExternalTaskGuard(Arc::clone(&self.0))
     }
 
-    /// The next seed.
     pub fn seed(&self) -> u64 {
         const STEP: u64 = 0x9e37_79b9_7f4a_7c15;
         let mut z = self.0.chance.fetch_add(STEP, Ordering::Relaxed).wrapping_add(STEP);

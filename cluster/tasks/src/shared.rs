@@ -12,7 +12,6 @@ use std::sync::{Mutex, PoisonError};
 pub struct Shared<T>(Mutex<T>);
 
 impl<T> Shared<T> {
-    /// Shares `value`.
     pub const fn new(value: T) -> Self {
         Self(Mutex::new(value))
     }

@@ -1,4 +1,4 @@
-//! The CPU time of a thread, which tells slow work from work that was preempted.
+//! The CPU time of a thread, which distinguishes slow work from work that was preempted.
 
 use std::time::Duration;
 
@@ -16,7 +16,6 @@ const PREEMPTED_MAX: Duration = Duration::from_millis(50);
 pub struct Stopwatch(Duration);
 
 impl Stopwatch {
-    /// Reads the time.
     pub fn start() -> Self {
         Self(clock_gettime(ClockId::ThreadCPUTime).try_into().unwrap_or_default())
     }

@@ -5,7 +5,6 @@ use std::{fmt, io};
 
 use bytes::Bytes;
 
-/// A Raft group.
 pub type GroupId = u32;
 
 /// Sentinel id for groups whose records were all lost to corruption. It is marked as damaged once any damage is found,
@@ -52,7 +51,6 @@ pub enum Write {
 /// Called once: when a submission is durable, or when the log has failed.
 pub type DurableCallback = Box<dyn FnOnce(io::Result<()>) + Send>;
 
-/// Settings of a log.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct Options {
     /// Size above which a segment is closed, in bytes.
@@ -109,7 +107,6 @@ pub struct Damage {
 /// Why a log cannot be opened.
 #[derive(Debug)]
 pub enum LogError {
-    /// An error of the operating system.
     Io(io::Error),
     /// A later release has written it.
     Newer {

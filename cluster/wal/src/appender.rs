@@ -50,12 +50,8 @@ pub struct Writer {
     appended: Vec<(GroupLog, u64)>,
 }
 
-/// Opens the log of a folder. `on_submit` is called after every submission, to wake the thread that
-/// drives the writer.
-///
-/// # Errors
-///
-/// [`LogError`]; nothing is changed then.
+/// Opens the log of a folder. `on_submit` is called after every submission, to wake the thread that drives the writer.
+/// After an error nothing is changed.
 pub fn open(
     folder: &Arc<dyn Folder>,
     options: &Options,

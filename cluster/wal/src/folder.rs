@@ -10,7 +10,6 @@ pub trait Folder: Send + Sync {
     /// Opens a file for reading and writing. One that is not there begins empty.
     fn open(&self, name: &str) -> io::Result<Box<dyn File>>;
 
-    /// Removes a file.
     fn remove(&self, name: &str) -> io::Result<()>;
 
     /// Makes the creation and removal of files durable.
@@ -24,7 +23,6 @@ pub trait Folder: Send + Sync {
     fn release_reserve(&self) -> bool;
 }
 
-/// An open file.
 pub trait File: Send + Sync {
     /// Its length, in bytes.
     fn length(&self) -> io::Result<u64>;
@@ -36,10 +34,9 @@ pub trait File: Send + Sync {
     /// `StorageFull` when the disk is full; a part may have been written.
     fn write_at(&self, at: u64, bytes: &[u8]) -> io::Result<()>;
 
-    /// Reads as much of `buffer` as there is behind an offset, and yields how much.
+    /// Fills `buffer` from an offset, up to the end of the file. Returns the number of bytes read.
     fn read_at(&self, at: u64, buffer: &mut [u8]) -> io::Result<usize>;
 
-    /// Sets its length.
     fn truncate(&self, length: u64) -> io::Result<()>;
 
     /// Makes content and length durable.

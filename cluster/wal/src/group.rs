@@ -331,12 +331,12 @@ impl GroupLog {
         self.state.with(|state| state.damage.clone())
     }
 
-    /// Reads entries from the first index of `range` on, without a hole: until it ends or `bytes_max`
-    /// are exceeded, but at least one if there is one.
+    /// Reads consecutive entries from the start of `range`, until it ends or `bytes_max` is exceeded, but at least one
+    /// if there is one.
     ///
     /// # Errors
     ///
-    /// `InvalidData` when the group or an entry is damaged; as the system has it.
+    /// `InvalidData` if the group or an entry is damaged; otherwise the operating system's error.
     pub fn read(&self, range: Range<u64>, bytes_max: usize) -> io::Result<Vec<(u64, Bytes)>> {
         let (mut read, mut bytes) = (Vec::new(), 0);
         for index in range {

@@ -1,22 +1,10 @@
 //! Write-ahead log of a node, segmented and shared by all its Raft groups.
 //!
-//! One fsync makes durable whatever waits, of all groups. What an fsync has covered is found again, or
-//! its loss is reported: nothing is ever cut silently but a last batch that was never acknowledged.
+//! One fsync makes the pending writes of all groups durable. Synced data is either recovered or reported as lost: only
+//! a last batch that was never acknowledged is truncated silently.
 //!
-//! In reading order:
-//!
-//! | module       | is                                                      |
-//! |--------------|---------------------------------------------------------|
-//! | [`appender`] | submission of writes, and group commit                  |
-//! | [`group`]    | read view of one group's log                            |
-//! | `log`        | log state: segments, pending writes, durable position   |
-//! | `recover`    | recovery after a crash: torn ends, damage, lost entries |
-//! | `segments`   | segment files, and removal of those that are not needed |
-//! | [`record`]   | binary format                                           |
-//! | [`folder`]   | port to files                                           |
-//! | [`disk`]     | files on a real disk                                    |
-//! | [`memory`]   | files in memory, with crashes and faults                |
-//! | [`thread`]   | writer thread                                           |
+//! Writes go through [`appender`], and reads through [`group`]. [`record`] has the binary format, and [`folder`] the
+//! port to files, on a [`disk`] or in [`memory`].
 
 mod api;
 pub mod appender;

@@ -36,11 +36,11 @@ pub(crate) struct SubmittedWrite {
     pub(crate) write: Write,
     /// Truncations of the group before it.
     pub(crate) cuts: u64,
-    /// Entries that are needed no more once it is durable.
+    /// Entries that are obsolete once it is durable.
     pub(crate) gone: Vec<RecordLocation>,
 }
 
-/// What has been written of a group, which may be behind what readers see.
+/// The written state of a group, which may be behind what readers see.
 #[derive(Default)]
 pub(crate) struct WrittenGroupState {
     /// Number of the last record.
@@ -68,9 +68,8 @@ pub(crate) struct LogFiles {
     /// Buffer of the last batch, for reuse: a new one would grow through fresh pages, which the system has to clear
     /// first.
     pub(crate) spare: Vec<u8>,
-    /// What has been written of each group.
     pub(crate) groups: BTreeMap<GroupId, WrittenGroupState>,
-    /// Entries that are needed no more once what has been written is durable.
+    /// Entries that are obsolete once the written batches are durable.
     pub(crate) gone: Vec<RecordLocation>,
     /// Whether the last batch is only a marker that all earlier ones are durable.
     pub(crate) is_marked: bool,

@@ -1,5 +1,4 @@
-//! A folder in memory: what an fsync has covered survives a crash, the rest may not. What was cut may be
-//! there again, too.
+//! A folder in memory: synced data survives a crash, and other data may not. An unsynced truncation may be undone too.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -39,9 +38,9 @@ struct MemoryFileContent {
     durable: usize,
     /// Writes behind it that no fsync has covered, in order.
     pending: Vec<UnsyncedWrite>,
-    /// What is on the disk where an fsync has failed. Reads get `bytes`, and later fsyncs do not write them.
+    /// The bytes on the disk where an fsync has failed. Reads get `bytes`, and later fsyncs do not write them.
     stale: BTreeMap<usize, u8>,
-    /// What was there before the file was cut, until an fsync covers that.
+    /// The content before a truncation, until that is synced.
     uncut: Option<Box<MemoryFileContent>>,
     /// Whether the folder was synced since it was made.
     is_listed: bool,
@@ -67,11 +66,8 @@ pub enum Step {
     Write(String, u64, Vec<u8>),
     /// A file was cut.
     Truncate(String, u64),
-    /// A file was synced.
     Sync(String),
-    /// A file was removed.
     Remove(String),
-    /// The folder was synced.
     SyncFolder,
 }
 
@@ -81,7 +77,7 @@ impl MemoryFolder {
         self.0.with(|disk| disk.trace = Some(Vec::new()));
     }
 
-    /// What was done since [`MemoryFolder::record`].
+    /// The operations since [`MemoryFolder::record`].
     pub fn steps(&self) -> Vec<Step> {
         self.0.with(|disk| disk.trace.clone().unwrap_or_default())
     }
@@ -169,7 +165,7 @@ impl MemoryFolder {
         self.0.with(|disk| disk.left = Some(count));
     }
 
-    /// Whether nothing can be done any more.
+    /// Whether all operations fail.
     pub fn is_halted(&self) -> bool {
         self.0.with(|disk| disk.is_halted)
     }
@@ -254,7 +250,7 @@ impl MemoryFolderState {
         let content = self.content(name)?;
         let grows = (at + bytes.len()).saturating_sub(content.bytes.len());
         if grows as u64 > free {
-            // What fits is written all the same.
+            // The part that fits is still written.
             let fits = bytes.len() - grows + usize::try_from(free).unwrap_or(usize::MAX);
             content.write(at, &bytes[..fits]);
             return Err(io::ErrorKind::StorageFull.into());
@@ -402,7 +398,7 @@ impl Folder for MemoryFolder {
     }
 
     fn release_reserve(&self) -> bool {
-        /// What the reserve of a memory folder holds.
+        /// Size of the reserve of a memory folder.
         const BYTES: u64 = 1 << 20;
         self.0.with(|disk| {
             let was_there = std::mem::take(&mut disk.reserve);

@@ -121,7 +121,7 @@ pub(crate) struct WalBatch {
     pub(crate) records: std::ops::Range<usize>,
 }
 
-/// Puts records into a batch, written over what `bytes` held. Returns it, and where each record begins in it.
+/// Encodes records as a batch, reusing the buffer `bytes`. Returns it, and the offset of each record in it.
 pub(crate) fn batch(
     mut bytes: Vec<u8>,
     salt: u32,

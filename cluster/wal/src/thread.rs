@@ -11,8 +11,8 @@ use crate::appender::{Appender, Writer};
 pub struct WriterThread(JoinHandle<()>);
 
 impl WriterThread {
-    /// Lets `writer` write whatever is submitted. `on_fatal` is called when it cannot: the process has
-    /// to end then, for it is unknown what is on the disk. `on_sync` is told how long each fsync took.
+    /// Runs `writer` on a thread. `on_fatal` is called when a write or sync fails: the process has to end then, because
+    /// the state of the disk is unknown. `on_sync` gets the duration of each fsync.
     ///
     /// # Errors
     ///

@@ -286,8 +286,6 @@ impl Executor {
     }
 }
 
-// The open record, and the records in flight.
-
 /// The open record: the accumulated effects of the commands since the last proposal.
 #[derive(Debug, Default)]
 pub(super) struct OpenRecord {
@@ -356,7 +354,6 @@ impl OpenRecord {
         self.send(to, parcel);
     }
 
-    /// Adds a message.
     pub(super) fn send(&mut self, to: ShardId, parcel: Parcel) {
         /// Lengths, tags and the sender's address.
         const OVERHEAD_BYTES: usize = 64;
@@ -398,7 +395,6 @@ impl CommitPipeline {
         self.proposed - self.committed
     }
 
-    /// Notes that a record is proposed.
     pub(super) fn push(&mut self, record: InFlightRecord) {
         self.proposed = record.sequence;
         self.records.push_back(record);

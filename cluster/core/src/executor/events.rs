@@ -293,7 +293,6 @@ impl Executor {
         self.events.positions.keys().map(row).chain(gap).collect()
     }
 
-    /// Forgets a consumer.
     pub(super) fn forget_consumer(&mut self, forget: &ForgetConsumer) {
         if self.events.positions.remove(&forget.consumer).is_some() {
             self.batch.write(storage::event_position(&forget.consumer), None);

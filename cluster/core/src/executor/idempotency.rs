@@ -366,7 +366,7 @@ fn answer_to_repeat(stored: KeyedReply, checkpoint: &[u8]) -> Answer {
     Answer::Failure(Failure::Repeated(Box::new(first)))
 }
 
-/// What a key adds to the count of its account.
+/// The contribution of a key to its account's count.
 fn weight(key: &str) -> u32 {
     u32::from(!key.starts_with(UNCOUNTED_PREFIX))
 }

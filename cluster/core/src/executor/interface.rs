@@ -18,7 +18,6 @@ pub struct ExecutorSetup {
     pub shard: ShardId,
     /// The cluster incarnation.
     pub incarnation: u64,
-    /// The registered kinds.
     pub registry: Arc<Registry>,
     /// The mapping of slots to shards.
     pub directory: Arc<Directory>,
@@ -32,7 +31,6 @@ pub struct ExecutorSetup {
 /// The commands that a shard admits, depending on the state of its disk.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Admission {
-    /// All commands.
     All,
     /// No commands: the disk does not keep up.
     None,
@@ -81,12 +79,7 @@ pub enum ExecutorInput {
 #[derive(Clone, Debug)]
 pub enum ExecutorOutput {
     /// The answer to a request.
-    Answer {
-        /// Ticket of the request.
-        ticket: u64,
-        /// Its outcome or failure.
-        answer: Answer,
-    },
+    Answer { ticket: u64, answer: Answer },
     /// An envelope for another shard, sealed.
     Envelope { to: ShardId, envelope: Bytes },
     /// Acknowledges the handled envelopes of another shard.
@@ -124,15 +117,12 @@ pub struct ExecutorStatus {
     pub outbox_bytes: usize,
     /// Wake-ups that are not due yet.
     pub wake_ups: usize,
-    /// Quarantined entities.
     pub quarantined: usize,
     /// Dead letters that an operator has neither redriven nor deleted.
     pub dead_letters: u64,
     /// Its recent load.
     pub load: Load,
 }
-
-// Limits of one executor, adjustable for tests and simulations.
 
 /// The limits for batching and back-pressure. Correctness depends on none of them.
 #[derive(Clone, Debug, Eq, PartialEq)]

@@ -121,7 +121,7 @@ impl Executor {
     }
 
     /// Returns the result of a command if it fits into a record. Otherwise it stages the rows in a journal, and the
-    /// next run of the handler yields the result without them.
+    /// next run of the handler returns the result without them.
     pub(super) fn stage(
         &mut self,
         address: &Address,

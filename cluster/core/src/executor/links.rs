@@ -197,8 +197,6 @@ pub(super) fn resend_after() -> Duration {
     probe::knob!(ResendAfter, RESEND_AFTER)
 }
 
-// The receiving end of links.
-
 /// The position of each inbound link, and the envelopes that wait to be handled.
 #[derive(Debug, Default)]
 pub(super) struct LinkInbox {

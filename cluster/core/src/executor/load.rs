@@ -19,7 +19,7 @@ const COUNTED_MAX: usize = 32;
 /// Most hot entities that are reported.
 const HOT_MAX: usize = 5;
 
-/// What a shard has handled within the last seconds.
+/// The load of a shard in the last seconds.
 #[data]
 #[derive(Default)]
 pub struct Load {

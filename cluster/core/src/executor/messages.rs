@@ -610,7 +610,7 @@ pub(super) fn bytes_of(row: &WakeUp) -> usize {
 
 // Tracking of the messages that a shard has sent to one key, until they are handled.
 //
-// An acknowledged message may have been forwarded after a split, or moved to a mailbox. So the asker visits each shard
+// An acknowledged message may have been forwarded after a split, or moved to a mailbox. So the caller visits each shard
 // that has had the slot, in the order of the splits, and waits there for the envelopes that it finds at first.
 
 impl Executor {

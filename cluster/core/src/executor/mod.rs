@@ -1,6 +1,6 @@
 //! Executor: runs the entities of one shard and commits their effects.
 //!
-//! A pure state machine: it takes inputs and the current time, yields outputs, and reaches the shard's history only
+//! A pure state machine: it takes inputs and the current time, produces outputs, and reaches the shard's history only
 //! through [`crate::ledger::Ledger`]. It has no clock, thread or task of its own.
 //!
 //! An activation has three phases: it claims the shard, loads the state that has to be in memory, and serves until

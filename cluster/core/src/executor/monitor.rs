@@ -36,7 +36,6 @@ pub trait Monitor: Send + Sync {
 /// One run of a handler.
 #[derive(Clone, Copy, Debug)]
 pub struct HandlerRun<'a> {
-    /// The entity whose handler runs.
     pub entity: &'a Address,
     /// The tag of the command or query.
     pub tag: u16,
@@ -51,7 +50,6 @@ pub struct HandlerRun<'a> {
 /// A run of a handler that has not returned.
 #[data]
 pub struct HandlerFault {
-    /// The entity whose handler ran.
     pub entity: Address,
     /// The tag of the command or query.
     pub tag: u16,
@@ -59,7 +57,6 @@ pub struct HandlerFault {
     pub is_query: bool,
     /// The time that the handler saw.
     pub at: Time,
-    /// How it ended.
     pub cause: FaultCause,
 }
 

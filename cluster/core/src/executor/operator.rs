@@ -462,8 +462,6 @@ fn outcome<R: Data, E: Refusal>(result: &Result<R, E>) -> Outcome {
     }
 }
 
-// Answers to the queries of `crate::inspect`.
-
 /// Rows of each table in the view of a whole entity.
 const FIRST_ROWS_MAX: usize = 10;
 
@@ -637,8 +635,6 @@ fn find_dead_letters(
     }
     Ok(FoundDeadLetters { letters, next: None })
 }
-
-// The timers and waiting messages of one entity, for operators.
 
 impl Executor {
     /// The timers and waiting messages of an entity, in their order. Timers have no index by entity, which every command

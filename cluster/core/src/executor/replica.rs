@@ -23,7 +23,6 @@ pub struct ReplicaSnapshot<'a> {
     pub rows: &'a dyn RowSource,
     /// The directory of the meta group.
     pub directory: &'a Directory,
-    /// The registered kinds.
     pub registry: &'a Registry,
     /// The finalized release, whose layouts may be written.
     pub release: Release,
@@ -34,7 +33,6 @@ pub struct ReplicaSnapshot<'a> {
     pub since: Option<Time>,
     /// Whether the queries have taken so long that they are left to the leader.
     pub is_late: &'a dyn Fn() -> bool,
-    /// Watches the handlers.
     pub monitor: Option<&'a dyn Monitor>,
 }
 

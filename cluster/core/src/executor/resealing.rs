@@ -19,7 +19,7 @@ use crate::request::Failure;
 use crate::slots::META;
 use crate::storage::{self, Class};
 
-/// Rows of one read. Few, because most that follow a credential are of no use.
+/// Rows of one read. Few, because most rows after a credential are discarded.
 const READ_ROWS: usize = 32;
 
 /// Most reads of one step. The shard handles nothing else meanwhile.

@@ -321,12 +321,10 @@ impl HandlerId {
 }
 
 impl DetachedRun {
-    /// The entity whose handler runs.
     pub fn address(&self) -> &Address {
         &self.to
     }
 
-    /// The caller of the handler.
     pub fn caller(&self) -> &Caller {
         &self.caller
     }
@@ -433,7 +431,7 @@ impl Executor {
         self.queue.reattached(detached.to, self.flight.committed, took);
     }
 
-    /// Runs a handler of a loaded entity. None if the run is detached; the next call yields its result.
+    /// Runs a handler of a loaded entity. None if the run is detached; the next call returns its result.
     pub(super) fn run_handler(
         &mut self,
         ledger: &dyn Ledger,

@@ -220,9 +220,6 @@ impl Executor {
     }
 }
 
-// Queues of pending work, and of work that waits for a row or for a detached run.
-
-/// A unit of work.
 #[derive(Clone, Debug)]
 pub(super) enum WorkItem {
     /// A request from outside, with its arrival time. The ticket identifies it in the answer.
@@ -328,9 +325,8 @@ impl BlockedEntity {
     }
 }
 
-/// What to handle next.
+/// The next work to run.
 pub(super) enum NextWork {
-    /// New work.
     Ready(WorkItem),
     /// The first waiter of an entity.
     Resumed(Address, WorkTurn),
@@ -527,7 +523,7 @@ impl WorkQueue {
         !self.blocked.is_empty()
     }
 
-    /// Whether something waits for a row of this entity.
+    /// Whether any work waits for a row of this entity.
     pub(super) fn is_blocked(&self, address: &Address) -> bool {
         self.blocked.contains_key(address)
     }

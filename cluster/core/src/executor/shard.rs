@@ -229,7 +229,6 @@ impl Executor {
         self.now = now;
     }
 
-    /// Takes the next output.
     pub fn output(&mut self) -> Option<ExecutorOutput> {
         self.outputs.pop_front()
     }
@@ -333,7 +332,6 @@ impl Executor {
         self.time.max(self.now)
     }
 
-    /// The current status and counters.
     pub fn status(&self) -> ExecutorStatus {
         ExecutorStatus {
             shard: self.setup.shard,
@@ -474,7 +472,6 @@ impl Executor {
 // Loading of a shard at takeover: rows that have to be in memory before the first command.
 
 impl Executor {
-    /// Begins to load.
     pub(super) fn load(&mut self, ledger: &mut dyn Ledger) {
         self.phase = ExecutorPhase::Loading;
         self.read_on(ledger, &storage::in_memory().0);

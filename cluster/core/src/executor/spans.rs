@@ -42,7 +42,7 @@ enum SpanEndTrigger {
 }
 
 impl ShardSpans {
-    /// The context for what the running handler causes, if that is sampled.
+    /// The trace context for the effects of the running handler, if it is sampled.
     pub(super) fn context(&self) -> Option<Trace> {
         self.current.as_ref().map(|it| it.context).filter(|it| it.is_sampled())
     }
@@ -145,7 +145,7 @@ impl Executor {
         self.spans.open.insert(key, (span, (!is_query).then_some(self.now)));
     }
 
-    /// Tells the nodes that follow the shard of a sampled command, ahead of its items.
+    /// Publishes a sampled command to the nodes that follow the shard, ahead of its items.
     pub(super) fn publish_cause(&mut self, entity: &Address, effects: &Effects, time: Time) {
         let Some(trace) = self.spans.context().filter(|_| self.reports_changes) else { return };
         let appended = effects.appended.iter().map(|(stream, offset, _)| {

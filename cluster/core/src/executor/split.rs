@@ -117,7 +117,7 @@ impl SplitState {
         (self.known, self.splitting) = (directory, splitting);
     }
 
-    /// Notes what a record writes, for the copy under way.
+    /// Tracks the writes of a record for the copy in progress.
     pub(super) fn note_writes(&mut self, sequence: u64, writes: &[Write]) {
         if let Some((ScanPurpose::Copy, walk)) = &mut self.walk
             && !probe::mutant!(SplitMissesWrites)
@@ -508,7 +508,7 @@ impl Executor {
     }
 }
 
-// Scan of key ranges under concurrent writes: yields every row, and again whenever it has changed.
+// Scan of key ranges under concurrent writes: returns every row, and again whenever it has changed.
 
 /// A scan under way.
 #[derive(Debug)]
@@ -533,7 +533,7 @@ impl RangeScan {
         Self { ranges, cursor, begins_after, fetch: None, rows, bytes: 0 }
     }
 
-    /// Notes what a record writes.
+    /// Tracks the writes of a record.
     pub(super) fn note(&mut self, sequence: u64, writes: &[Write]) {
         for write in writes {
             if self.ranges.iter().any(|(from, to)| (from..to).contains(&&write.key)) {
@@ -553,7 +553,7 @@ impl RangeScan {
         let (from, to) = (from.max(&self.cursor).to_vec(), to.to_vec());
         let limit = probe::knob!(SplitPageRows, SPLIT_PAGE_ROWS);
         let range = Range { from, to, order: Order::Up, limit };
-        // This read or a later one finds what has committed.
+        // Committed writes are found by this read or a later one.
         let read_later = self.rows.extract_if(.., |_, (sequence, _)| *sequence <= committed);
         self.bytes -= read_later.map(|(_, (_, it))| it.bytes()).sum::<usize>();
         self.fetch = Some((ticket, range.clone()));

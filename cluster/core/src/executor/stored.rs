@@ -10,11 +10,8 @@ use crate::envelope::Refused;
 /// A wake-up, or a message in a mailbox.
 #[data(version = 2, previous = WakeUpV1)]
 pub(super) struct WakeUp {
-    /// The receiver.
     pub(super) to: Address,
-    /// Tag of the command.
     pub(super) command: u16,
-    /// The encoded command.
     pub(super) body: Vec<u8>,
     /// The sender, if it is a message.
     pub(super) from: Option<Address>,
@@ -104,7 +101,6 @@ pub(super) fn encode<D: Data>(value: &D, release: Release) -> Bytes {
     bytes.into()
 }
 
-/// Decodes what [`encode`] wrote.
 pub(super) fn decode<D: Data>(bytes: &[u8]) -> D {
     D::decode(bytes).expect("the executor's own rows are checked by the ledger")
 }

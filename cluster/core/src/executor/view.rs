@@ -27,7 +27,6 @@ pub(super) enum CommittedSource<'a> {
 }
 
 impl ShardReader<'_> {
-    /// Reads one row.
     pub(super) fn get(&self, key: &[u8]) -> Read<Option<Bytes>> {
         match self.overlay.get(key) {
             Some(UncommittedValue::Written(row)) => return Read::Ready(Some(row.clone())),
@@ -45,7 +44,6 @@ impl ShardReader<'_> {
         }
     }
 
-    /// Reads a range.
     pub(super) fn scan(&self, range: &Range) -> Read<Vec<(Bytes, Bytes)>> {
         let base = match self.fetched.get(&RowRequest::Rows(range.clone())) {
             Some(FetchResult::Rows(rows)) => Read::Ready(rows.clone()),
@@ -116,8 +114,6 @@ fn without_prefix(rows: Vec<(Bytes, Bytes)>, length: usize) -> Vec<(Bytes, Bytes
     rows.into_iter().map(|(key, row)| (key.slice(length..), row)).collect()
 }
 
-// Rows of records that are not committed yet.
-
 /// Uncommitted rows by key. A row is dropped once its record has committed and no older read is still pending.
 #[derive(Debug, Default)]
 pub(super) struct Overlay {
@@ -130,7 +126,6 @@ pub(super) struct Overlay {
 pub(super) enum UncommittedValue<'a> {
     /// The row was written with this value.
     Written(&'a Bytes),
-    /// The row was removed.
     Removed,
 }
 
@@ -141,7 +136,7 @@ struct OverlayRow {
 }
 
 impl Overlay {
-    /// Notes what the record of `sequence` writes.
+    /// Adds a write of the record `sequence`.
     pub(super) fn write(&mut self, sequence: u64, key: Bytes, value: Option<Bytes>) {
         match self.written.back_mut() {
             Some((last, keys)) if *last == sequence => keys.push(key.clone()),

@@ -250,7 +250,6 @@ pub struct BlobStores {
 pub struct SetBlobStores {
     /// The expected current value.
     pub before: Option<BlobStores>,
-    /// The new value.
     pub after: BlobStores,
 }
 
@@ -281,8 +280,6 @@ impl Member {
         Self { node: low(id >> 32), life: low(id) }
     }
 }
-
-// Errors of the meta group: HTTP status, stable code, and message.
 
 refusals! {
     /// Why a cluster is not founded.

@@ -61,7 +61,6 @@ impl Meta {
         &mut self,
         cx: &mut Context,
         node: NodeId,
-        /// The catalog of its program.
         catalog: Catalog,
     ) -> Result<(), CatalogError> {
         if self.cluster.incarnation == 0 && cx.get::<Catalogs>(&0).is_none() {
@@ -83,12 +82,7 @@ impl Meta {
 
     /// Adds the catalog of the backup that the cluster is restored from.
     #[command(32)]
-    fn inherit_catalog(
-        &mut self,
-        cx: &mut Context,
-        /// The catalog of the backup.
-        catalog: Catalog,
-    ) -> Result<(), CatalogError> {
+    fn inherit_catalog(&mut self, cx: &mut Context, catalog: Catalog) -> Result<(), CatalogError> {
         let merged = merged(stored(cx)?, catalog)?;
         cx.put::<Catalogs>(&0, &merged);
         Ok(())

@@ -18,7 +18,6 @@ tables! {
     9: pub Restores "restores": u32 => SetRestore;
 }
 
-/// The state of backups.
 #[data]
 #[derive(Copy)]
 pub struct BackupState {
@@ -52,11 +51,9 @@ pub struct EndBackup {
 pub struct SetRestore {
     /// The incarnation of the new cluster.
     pub incarnation: u64,
-    /// The stage to enter.
     pub stage: RestoreStage,
 }
 
-/// The stage of a restore.
 #[data]
 #[derive(Copy, Default, Ord, PartialOrd)]
 pub enum RestoreStage {

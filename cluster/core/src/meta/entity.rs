@@ -430,8 +430,6 @@ fn follower(cx: &Context<'_, Meta>, node: u32) -> Option<Member> {
     Some(cx.get::<Followers>(&node).unwrap_or(Member { node, life: FIRST_LIFE }))
 }
 
-// Operator commands that move data: weights, drains, removals, pinned shards, and the blob store.
-
 type Cx<'a> = Context<'a, Meta>;
 
 fn takes_shards(node: u32, record: &NodeRecord, cx: &Cx<'_>) -> bool {

@@ -243,9 +243,9 @@ pub(super) fn groups_for(nodes: usize, copies: u8) -> usize {
     (GROUPS_PER_NODE * nodes.saturating_sub(copies.into())).max(1)
 }
 
-/// Has shards led in one region, as far as they have a replica there.
+/// Prefers leaders in one region, for the shards that have a replica there.
 #[data]
 pub struct PreferRegion {
-    /// What the zones of its nodes begin with, before the slash. None prefers no region.
+    /// The part of its nodes' zones before the slash. None prefers no region.
     pub region: Option<String>,
 }

@@ -60,7 +60,6 @@ pub struct ClusterMetadata {
     pub region: Option<String>,
     /// The leaders that the load balancer prefers.
     pub leaders: BTreeMap<GroupId, NodeId>,
-    /// Whether the cluster is paused.
     pub is_paused: bool,
     /// The catalog of the [application](super::application), unless that is roost's own program.
     pub catalog: Option<Catalog>,
@@ -107,7 +106,7 @@ impl ClusterMetadata {
                         meta.cluster
                     }
                     Ok(_) | Err(DataError::Invalid) => Cluster::default(),
-                    // Only this is known: the cluster is of a later release.
+                    // The cluster is of a later release; nothing else can be decoded.
                     Err(DataError::TooNew { .. }) => {
                         Cluster { release: u16::MAX, ..Cluster::default() }
                     }
@@ -317,17 +316,14 @@ impl ClusterMetadata {
 const SPLITS_PER_GROUP: usize = 8;
 
 impl ClusterMetadata {
-    /// The group placement of a shard.
     pub fn home(&self, shard: ShardId) -> ShardGroupPlacement {
         self.homes.get(&shard).cloned().unwrap_or_else(|| ShardGroupPlacement::first(shard.0))
     }
 
-    /// The group that replicates a shard.
     pub fn group_of(&self, shard: ShardId) -> GroupId {
         self.homes.get(&shard).map_or(shard.0, |it| it.group)
     }
 
-    /// The shards that a group replicates.
     pub fn shards_of(&self, group: GroupId) -> impl Iterator<Item = ShardId> {
         self.shards().filter(move |it| self.group_of(*it) == group)
     }

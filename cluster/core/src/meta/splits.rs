@@ -65,7 +65,6 @@ impl Meta {
     fn begin_split(
         &mut self,
         cx: &mut Context,
-        /// The shard to split.
         parent: ShardId,
         /// The new shard: the number of shards.
         child: ShardId,
@@ -103,12 +102,7 @@ impl Meta {
 
     /// Ends a split whose parent has handed the slots over. A repeat has no effect.
     #[command(18, frees_space)]
-    fn end_split(
-        &mut self,
-        cx: &mut Context,
-        /// The new shard.
-        child: ShardId,
-    ) -> Result<(), MetaError> {
+    fn end_split(&mut self, cx: &mut Context, child: ShardId) -> Result<(), MetaError> {
         if !is_node(cx) {
             return Err(MetaError::Forbidden);
         }

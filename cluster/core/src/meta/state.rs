@@ -9,7 +9,6 @@ use super::api::{Assignment, Cluster, Drain, MoveError, NodeRecord};
 #[data]
 #[derive(Default)]
 pub struct Meta {
-    /// The cluster-wide state.
     pub cluster: Cluster,
     pub(super) last_node: u32,
     pub(super) last_life: u32,

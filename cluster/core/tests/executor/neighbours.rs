@@ -143,7 +143,7 @@ impl Machine {
         self.world.send(request)
     }
 
-    /// Has an entity send a message that adds `n`.
+    /// Makes an entity send a message that adds `n`.
     fn forward(&mut self, to: &Name, n: u64) {
         let forward = Forward { others: vec![to.clone()], n, wants_refusal: false };
         let ticket = self.world.start(&name("sender"), &forward);

@@ -55,7 +55,7 @@ impl Safe {
     }
 }
 
-/// Has a node with these keys take the shard over.
+/// Lets a node with these keys take the shard over.
 fn take_over(world: &mut World, keys: &[u8]) {
     let mut registry = Registry::default();
     registry.add::<Safe>();

@@ -4,7 +4,7 @@ use std::sync::atomic::{AtomicU32, Ordering};
 
 static COUNT: AtomicU32 = AtomicU32::new(0);
 
-/// A place for a folder, and for what is put next to it. Removed in the end.
+/// A temporary parent for a folder and its siblings. Removed on drop.
 pub(crate) struct Folder {
     parent: PathBuf,
     /// The engine's path, which does not exist at first.

@@ -16,7 +16,7 @@ use tokio::time::{Instant, sleep, timeout};
 
 use crate::suite::{CALM, SHARD, ledger, next, open};
 
-/// Commits a row while many calls fail and another node takes over. Yields what is told, and whether the row is there.
+/// Commits a row while many calls fail and another node takes over. Returns the completion, and whether the row exists.
 async fn commit_in_a_storm(seed: u64) -> (Completion, bool) {
     let model = Model::new(seed, CALM);
     let fdb = open(Arc::new(model.clone()), "a", 0).await;
@@ -33,7 +33,7 @@ async fn commit_in_a_storm(seed: u64) -> (Completion, bool) {
     (ends.remove(0), !fdb.rows_from(SHARD, Vec::new()).await.unwrap().is_empty())
 }
 
-/// How often a record was committed, lost and unknown, and how often what was told is false.
+/// How often a record was reported as committed, lost and unknown, and how often that report was false.
 async fn storms() -> [u32; 4] {
     let mut counts = [0; 4];
     for seed in 0..300 {

@@ -23,7 +23,7 @@ const IN_FLIGHT: usize = 512;
 const COMMANDS: u32 = 30_000;
 const ENTITIES: u64 = 50_000;
 
-/// Takes the shard over, and writes to random entities. Yields the time until it serves, and commands per second.
+/// Takes the shard over, and writes to random entities. Returns the time until it serves, and commands per second.
 async fn activation(fdb: &Fdb, number: u64) -> (Duration, f64) {
     let (shard, mut registry) = (ShardId(0), Registry::default());
     registry.add::<Probe>();

@@ -21,7 +21,7 @@ use tokio::runtime::{Builder, Runtime};
 
 pub(crate) const SHARD: ShardId = ShardId(3);
 
-/// The makers' figures for a sound cluster.
+/// The latencies that `FoundationDB` documents for a healthy cluster.
 pub(crate) const CALM: FdbFaults = FdbFaults {
     read: Duration::from_micros(500),
     commit: Duration::from_millis(2),

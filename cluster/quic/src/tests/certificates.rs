@@ -13,7 +13,7 @@ use crate::limits::{CLOCK_SKEW_MAX, HELLO_MAX, PAUSE_MAX};
 
 const DAY: Duration = Duration::from_hours(24);
 
-/// Each says something to the other for a while, and neither hears it.
+/// Both nodes send to each other for a while, and neither receives anything.
 async fn stay_apart(one: &Node, three: &Node) {
     for _ in 0..50 {
         one.say(3, Class::Usual);
@@ -95,7 +95,7 @@ fn a_peer_without_an_id_causes_a_warning_only_if_it_stays_so() {
 #[test]
 fn certificates_are_bound_to_their_node() {
     simulate(1, async |world| {
-        // Node 4 sits where node 3 is said to be.
+        // Node 4 listens at the address of node 3.
         let (one, three) = (world.start(1), world.start_as(3, identities::identity(4), place(3)));
         for _ in 0..50 {
             one.say(3, Class::Usual);

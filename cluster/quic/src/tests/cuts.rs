@@ -7,7 +7,7 @@ use crate::limits::{HELLO_MAX, IDLE_MAX, KEEP_ALIVE, PAUSE_MAX};
 
 const SEEDS: std::ops::Range<u64> = 0..8;
 
-/// From where to where nothing comes any more.
+/// The direction of a partition.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 enum Cut {
     FromDialer,

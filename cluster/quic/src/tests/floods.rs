@@ -24,7 +24,7 @@ const DATAGRAMS: usize = 4;
 /// Handshakes that a stranger has begun.
 const HANDSHAKES: usize = 400;
 
-/// Datagrams to node 2 that mean nothing.
+/// Invalid datagrams to node 2.
 struct Flood<'a> {
     world: &'a World,
     /// First datagrams of handshakes.
@@ -34,7 +34,7 @@ struct Flood<'a> {
 }
 
 impl<'a> Flood<'a> {
-    /// Listens for a while to what nodes say, and begins handshakes that do not arrive.
+    /// Captures the nodes' datagrams for a while, and begins handshakes that do not arrive.
     async fn prepare(world: &'a World, one: &Node, two: &Node) -> Self {
         world.network.copy();
         for _ in 0..100 {
@@ -54,7 +54,7 @@ impl<'a> Flood<'a> {
         Self { world, first, real }
     }
 
-    /// One of these.
+    /// Picks one at random.
     fn pick<'b>(&self, of: &'b [Datagram]) -> &'b Datagram {
         &of[self.below(of.len())]
     }
@@ -116,7 +116,7 @@ fn a_flood_of_handshakes_does_not_block_other_peers() {
                 if n % 10 == 0 {
                     words.push(one.say(2, Class::Usual));
                 }
-                // A peer that comes when it has long begun shows that its address is its own.
+                // A peer that connects in the middle of the flood has to validate its address.
                 if n == FLOOD_MILLIS / 2 {
                     three.say(2, Class::Usual);
                 }

@@ -10,7 +10,6 @@ use crate::limits::CERTIFICATE_TTL;
 
 pub(super) const SECRET: &[u8] = b"a secret that is long enough";
 
-/// Certificate authority of a test.
 pub(super) fn authority() -> Authority {
     Authority::of("here", SECRET).expect("a long secret")
 }
@@ -21,7 +20,6 @@ pub(super) fn now() -> SystemTime {
     SystemTime::now()
 }
 
-/// A node of this number.
 pub(super) fn identity(node: u32) -> Identity {
     identity_at(node, now(), CERTIFICATE_TTL)
 }

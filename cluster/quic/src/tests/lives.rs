@@ -1,4 +1,4 @@
-//! Nodes end, begin anew, move, and are two.
+//! Nodes stop, restart, change their address, and run twice under one id.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,7 +15,7 @@ use crate::limits::{IDLE_MAX, KEEP_ALIVE, PAUSE_MAX, PAUSE_MIN};
 
 const SEEDS: std::ops::Range<u64> = 0..8;
 
-/// Above what connecting takes in fair weather, and below every pause and every wait for a sign.
+/// Longer than a handshake without faults, and shorter than any back-off or keep-alive wait.
 const HANDSHAKE: Duration = Duration::from_millis(30);
 
 #[test]

@@ -1,28 +1,18 @@
 //! Tests of connections between nodes, and from peers that are not nodes.
 //!
-//! On real sockets there is what only they can show: `real`. Everything else is simulated: the crate runs
-//! unchanged, with quinn and TLS inside, over UDP in memory, in virtual time and in one thread, without a
-//! driver for anything real. In reading order:
+//! `real` has the tests that need real sockets. All others are simulated: the crate runs unchanged, with quinn and TLS
+//! inside, over UDP in memory (`network`), in virtual time and in one thread (`world`).
 //!
-//! - `identities`: certificates of the nodes
-//! - `network`: UDP, and what datagrams suffer
-//! - `trace`, `word`, `world`: what happens, what nodes say, the nodes themselves
-//! - `stranger`: a QUIC peer that is not a node
-//! - `repeat`: a seed is all that counts
-//! - all others: scenarios
+//! # Determinism
 //!
-//! # What follows from a seed
+//! A seed determines the timing, addresses, length and fate of each datagram, and what each node receives and logs.
+//! Time is tokio's, and all random numbers are seeded: those of the network, the scenarios, the nodes, and quinn (by
+//! [`crate::endpoint::Quic::start`]). TLS draws from the system, but that changes no length or timing: all keys and
+//! certificates are of one kind, and each key derives from the number of its node.
 //!
-//! When each datagram leaves and arrives, from where to where, how long it is and what becomes of it; what
-//! each node hears, and what it logs. For time is tokio's, chance is seeded (of the network, of scenarios,
-//! of nodes, and of quinn by [`crate::endpoint::Quic::start`]), and nothing that TLS draws from the system
-//! changes a length or a moment: keys are of one kind, and so are certificates, each of a key that follows
-//! from the number of its node.
-//!
-//! Not what is in the datagrams, and so not what an altered one is taken for: seldom a packet that cannot
-//! be opened looks like the beginning of a connection, and is refused as one. Two things are left out for
-//! that: refusals from what [`repeat`] compares, and altered copies from what it plays. And certificates
-//! are judged by the clock of the machine.
+//! A seed does not determine the contents of datagrams. Rarely, a packet that cannot be decrypted looks like a new
+//! connection, and is refused as one. So [`repeat`] compares no refusals, and sends no altered copies. Certificates are
+//! checked against the clock of the machine.
 
 mod addresses;
 mod certificates;

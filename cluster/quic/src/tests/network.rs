@@ -1,4 +1,4 @@
-//! UDP between the nodes of a simulation: what is sent is late, lost, doubled or overtaken, by seed.
+//! Simulated UDP: datagrams are delayed, lost, duplicated or reordered, by seed.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::fmt;
@@ -27,7 +27,7 @@ pub(super) struct Weather {
     pub(super) lost: u32,
     /// How many arrive twice, of a thousand.
     pub(super) doubled: u32,
-    /// The shortest way.
+    /// Minimum delay.
     pub(super) delay_min: Duration,
     /// Most extra delay. If it is not zero, datagrams are reordered.
     pub(super) delay_more: Duration,
@@ -78,7 +78,7 @@ impl Weather {
 }
 
 impl Network {
-    /// A network in fair weather, that is carried on by tasks of `context`.
+    /// A network without faults, driven by tasks of `context`.
     pub(super) fn new(seed: u64, context: &NodeContext, trace: Trace) -> Self {
         let state = State {
             chance: SmallRng::seed_from_u64(seed),
@@ -95,7 +95,7 @@ impl Network {
         network
     }
 
-    /// A socket at this address. The one that was there gets nothing any more.
+    /// Binds a socket to this address. A socket that was bound to it receives nothing more.
     pub(super) fn bind(&self, address: SocketAddr) -> Arc<Socket> {
         let port = Arc::new(Port::new(address));
         self.0.state.with(|state| state.ports.insert(address, Arc::clone(&port)));
@@ -115,7 +115,7 @@ impl Network {
         self.0.state.with(|state| state.weather = weather);
     }
 
-    /// Nothing comes from one to the other any more; the other direction is a cut of its own.
+    /// Partitions one direction between two addresses.
     pub(super) fn cut(&self, from: SocketAddr, to: SocketAddr) {
         self.0.trace.note(format_args!("cut {from} > {to}"));
         self.0.state.with(|state| state.cuts.insert((from, to)));
@@ -170,12 +170,12 @@ impl Network {
 }
 
 impl State {
-    /// Takes what is sent. Returns what becomes of it.
+    /// Accepts a sent datagram. Returns its fate, for the trace.
     fn take(&mut self, datagram: Datagram) -> &'static str {
         if let Some(copies) = &mut self.copies {
             copies.push(datagram.clone());
         }
-        // Drawn in any case: what follows does not depend on what becomes of this one.
+        // Always drawn, so that later draws do not depend on the fate of this datagram.
         let is_lost = self.chance.random_ratio(self.weather.lost, 1_000);
         let is_doubled = self.chance.random_ratio(self.weather.doubled, 1_000);
         let (once, again) = (self.arrival(), self.arrival());
@@ -216,7 +216,7 @@ impl fmt::Debug for Network {
     }
 }
 
-// A socket of a simulation, as quinn wants it.
+// Simulated socket for quinn.
 
 /// Most bytes that wait in a socket. A usual size of systems: what comes on top is dropped.
 const INBOX_BYTES_MAX: usize = 208 << 10;
@@ -253,7 +253,7 @@ impl Socket {
         Self { network, port }
     }
 
-    /// Nothing comes or goes any more, without an error.
+    /// Stops sending and receiving, without an error.
     pub(super) fn close(&self) {
         self.port.0.with(|port| port.is_open = false);
     }
@@ -262,7 +262,7 @@ impl Socket {
         self.port.0.with(|port| port.address)
     }
 
-    /// It is somewhere else now, and does not know it: as behind a router that has begun anew.
+    /// Changes its address without its knowledge, as a restarted NAT would.
     pub(super) fn move_to(&self, address: SocketAddr) {
         let before = self.port.0.with(|port| std::mem::replace(&mut port.address, address));
         self.network.moved(before, address);
@@ -281,7 +281,7 @@ impl Port {
         }))
     }
 
-    /// Something has come. Returns what becomes of it.
+    /// Delivers a datagram. Returns its fate, for the trace.
     pub(super) fn arrive(&self, datagram: Datagram) -> &'static str {
         self.0.with(|port| {
             if !port.is_open {

@@ -26,7 +26,7 @@ fn socket(port: u16) -> UdpSocket {
     UdpSocket::bind((Ipv4Addr::LOCALHOST, port)).unwrap()
 }
 
-/// How many nodes there have been: each has chance of its own.
+/// Counts started nodes, so that each has its own seed.
 static LIVES: AtomicU64 = AtomicU64::new(7);
 
 /// Addresses of all nodes.
@@ -78,14 +78,13 @@ impl Node {
         self.quic.send(NodeId(to), Lane::usual(0), message);
     }
 
-    /// The next message.
     async fn hear(&mut self) -> (u32, String) {
         let heard = timeout(TIMEOUT, self.arrived.recv()).await;
         let (from, message) = heard.expect("nothing arrives").expect("it is there");
         (from.0, String::from_utf8_lossy(&message).into_owned())
     }
 
-    /// Says something until it arrives: what is sent before the peer is there does not. Leaves nothing under way.
+    /// Sends messages until one arrives: those sent before the peer is up are lost. Leaves none in flight.
     async fn reaches(&self, to: u32, other: &mut Self) {
         until(&format!("node {to} is reached"), async || {
             self.say(to, "are you there?");
@@ -102,7 +101,7 @@ impl Node {
         assert_eq!(other.hear().await.1, "marker");
     }
 
-    /// Ends without a word.
+    /// Stops without notifying peers.
     fn kill(self) {
         self.context.end();
     }

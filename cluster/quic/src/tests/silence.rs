@@ -30,7 +30,7 @@ fn dropped(world: &World, to: u32) -> usize {
     counts.map(|count| count.parse::<usize>().expect("a count")).sum()
 }
 
-/// Says long things to node 2, and short ones to another node, which hears them at once. Returns how many
+/// Sends long messages to node 2, and short ones to another node, which receives them at once. Returns the number of
 /// long ones.
 async fn talk(world: &World, one: &Node, other: &Node, times: usize) -> usize {
     for _ in 0..times {

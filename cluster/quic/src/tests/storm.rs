@@ -1,5 +1,4 @@
-//! Three nodes in bad weather: whatever happens, nothing comes twice or out of order, and when it is over
-//! all is as before.
+//! Three nodes on a faulty network: no message is duplicated or reordered, and all connections recover afterwards.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -18,7 +17,7 @@ const SEEDS: std::ops::Range<u64> = 0..24;
 /// How long it lasts.
 const STORM: Duration = Duration::from_secs(15);
 
-/// How long after it nodes may still believe in connections that are none, or wait.
+/// How long after it nodes may still use dead connections, or back off.
 const AFTERMATH: Duration =
     Duration::from_secs(2 * IDLE_MAX.as_secs() + HELLO_MAX.as_secs() + PAUSE_MAX.as_secs());
 
@@ -43,7 +42,7 @@ pub(super) fn storm(seed: u64) -> Trace {
 struct Storm<'a> {
     world: &'a World,
     nodes: BTreeMap<u32, Node>,
-    /// Former lives.
+    /// Earlier runs of restarted nodes.
     former: Vec<Node>,
 }
 
@@ -72,7 +71,7 @@ impl<'a> Storm<'a> {
         self.world.network.suffer(Weather::FAIR);
     }
 
-    /// Two that differ.
+    /// Two different nodes.
     fn pair(&self) -> (u32, u32) {
         let one = self.world.draw(0..3);
         let two = (one + self.world.draw(1..3)) % 3;
@@ -103,7 +102,7 @@ impl<'a> Storm<'a> {
         self.former.extend(self.nodes.insert(number, next));
     }
 
-    /// It is seen at another address, and comes back to its own when it begins anew.
+    /// Moves a node to another address. It returns to its own when it restarts.
     fn move_away(&self, number: u32) {
         let port = u16::try_from(self.world.draw(5_000..6_000)).expect("small");
         let mut address = place(number);

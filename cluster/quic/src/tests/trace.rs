@@ -19,12 +19,10 @@ struct Inner {
 }
 
 impl Trace {
-    /// Nothing has happened. Begins now, by the clock of the simulation.
     pub(super) fn new() -> Self {
         Self(Arc::new(Inner { began: Instant::now(), lines: Shared::default() }))
     }
 
-    /// Something happens.
     pub(super) fn note(&self, what: impl fmt::Display) {
         let micros = self.0.began.elapsed().as_micros();
         self.0.lines.with(|lines| lines.push(format!("{micros} {what}")));
@@ -53,7 +51,7 @@ impl Trace {
     }
 }
 
-/// Takes lines of the log.
+/// Writes log lines to the trace.
 struct Pen(Trace);
 
 impl io::Write for Pen {

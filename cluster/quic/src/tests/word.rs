@@ -10,18 +10,18 @@ use tasks::Shared;
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(super) struct Word {
     pub(super) from: u32,
-    /// Grows whenever a node begins anew.
+    /// Rises with each restart of a node.
     pub(super) life: u64,
     pub(super) class: Class,
-    /// Grows with every word of a class to the same node.
+    /// Rises with every message of a class to the same node.
     pub(super) number: u64,
 }
 
-/// Bytes of the shortest word.
+/// Bytes of the shortest message.
 const WORD_BYTES: usize = 17;
 
 impl Word {
-    /// The word as a message of so many bytes, or a few more.
+    /// Encodes it with at least this many bytes.
     pub(super) fn message(self, bytes: usize) -> Bytes {
         let mut message = BytesMut::with_capacity(bytes);
         message.put_u64(self.life);
@@ -38,7 +38,7 @@ impl Word {
     }
 }
 
-/// All that a node has heard, in order.
+/// The messages that a node has received, in order.
 #[derive(Default)]
 pub(super) struct Heard(Shared<Vec<Word>>);
 
@@ -70,8 +70,8 @@ impl Heard {
         self.0.with(|words| words.len())
     }
 
-    /// Asserts that nothing came twice or out of order, and nothing of a former life after something of
-    /// the next one.
+    /// Asserts that no message was duplicated or reordered, and that none of an earlier run followed one of a later
+    /// run.
     pub(super) fn check(&self) {
         self.check_each();
         let mut lives = BTreeMap::new();
@@ -81,7 +81,7 @@ impl Heard {
         }
     }
 
-    /// Asserts that of each life nothing came twice or out of order.
+    /// Asserts that no message of any run was duplicated or reordered.
     pub(super) fn check_each(&self) {
         let mut last = BTreeMap::new();
         for word in self.0.with(|words| words.clone()) {

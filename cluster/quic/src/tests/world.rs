@@ -1,4 +1,4 @@
-//! Nodes in a simulation: one thread, virtual time, and chance that follows from a seed.
+//! Nodes in a simulation: one thread, virtual time, and seeded random numbers.
 
 use std::collections::BTreeMap;
 use std::io::Write;
@@ -49,7 +49,7 @@ pub(super) struct World {
     lives: AtomicU64,
 }
 
-/// One life of a node.
+/// One run of a node.
 pub(super) struct Node {
     pub(super) number: u32,
     pub(super) context: NodeContext,
@@ -60,7 +60,7 @@ pub(super) struct Node {
     said: Shared<BTreeMap<(u32, Class), u64>>,
 }
 
-/// Plays a scenario, and yields what has happened. Says which seed it was if it does not end well.
+/// Runs a scenario, and returns its trace. Prints the seed if it fails.
 pub(super) fn simulate(seed: u64, scenario: impl AsyncFnOnce(&World)) -> Trace {
     // quinn draws connection ids from the system. They have 24 random bits, so a restarted node can draw an old one.
     seeded_entropy::seed(seed);
@@ -77,7 +77,7 @@ pub(super) fn simulate(seed: u64, scenario: impl AsyncFnOnce(&World)) -> Trace {
     })
 }
 
-/// Says which seed it was that did not end well, and what happened last.
+/// Prints the seed and the end of the trace if the simulation fails.
 struct LastWords(u64, Trace);
 
 impl Drop for LastWords {
@@ -109,7 +109,7 @@ impl World {
         }
     }
 
-    /// A node at its usual place. If one of that number was there, it is gone.
+    /// Starts a node at its default address, replacing any earlier one of that number.
     pub(super) fn start(&self, number: u32) -> Node {
         self.start_as(number, identity(number), place(number))
     }
@@ -153,7 +153,7 @@ impl World {
         Node { number, context, quic, socket, heard, life, said: Shared::default() }
     }
 
-    /// Two nodes that have been connected to each other for a while, in weather that loses nothing.
+    /// Two nodes that have been connected to each other for a while, on a lossless network.
     pub(super) async fn start_two(&self) -> (Node, Node) {
         self.network.suffer(Weather {
             doubled: u32::try_from(self.draw(0..200)).expect("small"),
@@ -164,7 +164,7 @@ impl World {
         let (one, two) = (self.start(1), self.start(2));
         one.reaches(&two, 2 * ROUND).await;
         two.reaches(&one, 2 * ROUND).await;
-        // Until it is known how long datagrams may be: the attempts to find out fill the window.
+        // Waits for path MTU discovery, whose probes fill the window.
         sleep(2 * ROUND).await;
         (one, two)
     }
@@ -174,12 +174,12 @@ impl World {
         self.chance.with(|chance| chance.random_range(range))
     }
 
-    /// Bytes that mean nothing.
+    /// Random bytes.
     pub(super) fn noise(&self, bytes: usize) -> Vec<u8> {
         self.chance.with(|chance| (0..bytes).map(|_| chance.random()).collect())
     }
 
-    /// Waits until something holds, for so long at most. Returns how long it took.
+    /// Waits until a condition holds, with a timeout. Returns how long it took.
     pub(super) async fn until(
         &self,
         limit: Duration,
@@ -201,12 +201,12 @@ impl World {
 }
 
 impl Node {
-    /// Says something short.
+    /// Sends a short message.
     pub(super) fn say(&self, to: u32, class: Class) -> Word {
         self.say_long(to, class, 0)
     }
 
-    /// Says something of so many bytes.
+    /// Sends a message of this many bytes.
     pub(super) fn say_long(&self, to: u32, class: Class, bytes: usize) -> Word {
         let number = self.said.with(|said| {
             let number = said.entry((to, class)).or_default();
@@ -218,7 +218,7 @@ impl Node {
         word
     }
 
-    /// Says something again and again until it arrives. Returns how long it took.
+    /// Sends messages until one arrives. Returns how long it took.
     pub(super) async fn reaches(&self, other: &Self, limit: Duration) -> Duration {
         let (began, first) = (Instant::now(), self.say(other.number, Class::Control));
         while !other.heard.has_since(first) {
@@ -229,7 +229,7 @@ impl Node {
         began.elapsed()
     }
 
-    /// Talks until something holds, for so long at most. Returns how long it took.
+    /// Sends messages until a condition holds, with a timeout. Returns how long it took.
     pub(super) async fn talk_until(
         &self,
         to: u32,
@@ -245,7 +245,7 @@ impl Node {
         began.elapsed()
     }
 
-    /// Talks for so long. Returns what it has said.
+    /// Sends messages for this long, and returns them.
     pub(super) async fn talk(&self, to: u32, duration: Duration) -> Vec<Word> {
         let (began, mut words) = (Instant::now(), Vec::new());
         while began.elapsed() < duration {
@@ -255,7 +255,7 @@ impl Node {
         words
     }
 
-    /// Ends without a word.
+    /// Stops without notifying peers.
     pub(super) fn kill(&self) {
         self.socket.close();
         self.context.end();

@@ -1,5 +1,5 @@
-//! Export of shards: any replica yields a snapshot of its rows, and the records behind a position. With
-//! `FoundationDB` the node reads them itself. A snapshot has rows of later moments too, until the records even that out.
+//! Export of shards: any replica serves a snapshot of its rows, and the records after a position. With `FoundationDB`
+//! the node reads them itself. A snapshot may include later rows; replaying the records makes it consistent.
 
 use std::io;
 use std::time::Duration;
@@ -145,14 +145,14 @@ impl Export {
     /// Makes all reachable replicas retain their logs after these entries.
     pub async fn hold(&self, read: Vec<(ShardId, u64)>) {
         if let Some(fdb) = self.node.fdb() {
-            // If a hold is not renewed and runs out, reading says so.
+            // If a hold expires without renewal, the next read reports that.
             join_all(read.iter().map(|it| fdb.hold(it.0, &self.target, it.1, self.hold_until())))
                 .await;
             return;
         }
         let hold = Request::Hold { read, target: self.target.clone(), hold: self.hold_seconds };
         let nodes: Vec<_> = self.node.router().roster().nodes.keys().copied().collect();
-        // One replica with the entries is enough; if there is none, reading says so.
+        // One replica with the entries is enough; if there is none, the next read reports that.
         join_all(nodes.into_iter().map(|node| self.call(node, &hold))).await;
     }
 

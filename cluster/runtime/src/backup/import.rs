@@ -69,7 +69,7 @@ impl<'a> Import<'a> {
         self.batch.push(write);
     }
 
-    /// Commits what was added. Waits for as long as the shard has no quorum. Writes that are committed twice do no harm.
+    /// Commits the added writes. Waits for as long as the shard has no quorum. Committing a write twice does no harm.
     pub async fn flush(&mut self) {
         while self.attempt().await.is_none() {
             self.node.router().peers().context().sleep(RETRY_PAUSE).await;

@@ -355,7 +355,7 @@ mod tests {
         assert_eq!(first.try_recv().map(Answer::Outcome), Ok(answer(1)));
         assert_eq!(second.try_recv().map(Answer::Outcome), Ok(answer(1)));
 
-        // Nothing comes that is not kept: the entity has changed, or the caller has gone.
+        // Waiters get no answer that is not cached: the entity has changed, or the caller has gone.
         change(&mut cache, "a");
         let ticket = cache.begin(SHARD, question("a"), 0);
         let mut changed = wait(&mut cache);

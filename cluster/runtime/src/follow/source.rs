@@ -342,7 +342,7 @@ impl FollowedStream {
             self.broadcast(&Event::Item(offset, item.into()));
         }
         self.position = Some(position);
-        // Something newer may have been pushed since the page was read.
+        // A newer item may have been pushed since the page was read.
         self.last = self.last.max(page.last);
     }
 

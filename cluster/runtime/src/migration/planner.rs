@@ -215,8 +215,8 @@ pub(super) struct ShardSizeCounter {
 }
 
 impl ShardSizeCounter {
-    /// Counts on, and returns whether the rows of some slots are known to have at most `bytes_max`. None if that
-    /// takes another turn.
+    /// Continues the count, and returns whether the rows of some slots are known to have at most `bytes_max`. None if
+    /// that takes another turn.
     async fn fits<F: Future<Output = Option<Measured>>>(
         &mut self,
         context: &NodeContext,

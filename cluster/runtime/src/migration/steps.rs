@@ -105,7 +105,7 @@ impl Tenant {
             let (fence, time) = self.copy(&mut claim, pull).await?;
             // This copy may have been aborted, and the seal be meant for another group.
             self.parts.router.wait_for(|it| self.is_sealing(it, epoch)).await;
-            // Activations and times go on rising.
+            // Activations and times keep rising.
             let mut claim = self.claim(fence.activation).await?;
             claim.time = claim.time.max(time);
             claim.write(Vec::new(), epoch, ResidenceStage::Serving).await?;

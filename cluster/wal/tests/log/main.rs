@@ -1,4 +1,4 @@
-//! The log does what it promises, on files in memory and on real ones.
+//! Tests of the log's guarantees, on files in memory and on real ones.
 #![expect(clippy::unwrap_used, reason = "tests")]
 #![expect(
     clippy::disallowed_methods,

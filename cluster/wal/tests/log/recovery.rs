@@ -1,4 +1,4 @@
-//! What a crash or a broken byte leaves.
+//! Recovery after crashes and corruption.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -16,8 +16,8 @@ use crate::temporary::Temporary;
 /// The states that a group went through, from the oldest to the newest.
 type History = BTreeMap<u32, Vec<Model>>;
 
-/// A run whose folder keeps what is done to it: for each step how many states of each group had been
-/// acknowledged by then. Half of all writes come while the disk is busy with those before.
+/// A run whose folder records its operations. For each step it returns how many states of each group had been
+/// acknowledged by then. Half of all writes come while the disk is busy with earlier ones.
 fn recorded(seed: u64) -> (Vec<Step>, Vec<BTreeMap<u32, usize>>, History) {
     let folder = MemoryFolder::default();
     folder.record();
@@ -90,8 +90,8 @@ fn acknowledged_writes_survive_every_crash() {
     }
 }
 
-/// The disk may finish the end of a batch and not its beginning. What users have written there is not taken for
-/// batches, or it would look as if those before were broken.
+/// The disk may write the end of a batch and not its beginning. User data there must not be taken for batches, or the
+/// earlier ones would look corrupt.
 #[test]
 fn an_entry_does_not_pass_for_a_batch() {
     let mut forged = 0x6274_6368_u32.to_le_bytes().to_vec();
@@ -113,8 +113,8 @@ fn an_entry_does_not_pass_for_a_batch() {
     }
 }
 
-/// A node goes on after a crash, and what it writes then may be all that another start finds: segments
-/// before it are removed when no group needs them any more.
+/// The writes after a crash may be all that the next start finds: earlier segments are removed once no group needs
+/// them.
 #[test]
 fn entries_recovered_after_a_crash_survive_more_writes() {
     for seed in 0..4 {
@@ -128,7 +128,7 @@ fn entries_recovered_after_a_crash_survive_more_writes() {
             let mut writes = Vec::new();
             for group in 0..GROUPS {
                 let mut model = rig.model(group).unwrap();
-                // Nothing of what binds a segment is left.
+                // No entry is left that retains a segment.
                 let purge = Write::Purge { upto: model.next(), mark: Bytes::from_static(b"all") };
                 model.apply(&purge);
                 writes.push((group, purge));
@@ -147,7 +147,7 @@ fn entries_recovered_after_a_crash_survive_more_writes() {
     }
 }
 
-/// Opens a log one byte of which is broken. All is there, or it is said whose is not.
+/// Opens a log with one corrupt byte. Each group is either complete or reported as damaged.
 fn check_broken(folder: &Arc<dyn Folder>, models: &Models, which: &str) -> bool {
     let rig = match Rig::open(folder, &SMALL) {
         Ok(rig) => rig,
@@ -188,7 +188,7 @@ fn a_corrupt_byte_is_never_a_silent_loss() {
     assert!(reported * 10 > flipped * 8, "{reported} of {flipped}: most bytes matter");
 }
 
-/// Whatever opening does to a broken log, and however far it comes: the next one finds as much.
+/// However far the recovery of a corrupt log gets before a crash, the next one finds the same damage.
 #[test]
 fn damage_is_not_forgotten_when_a_crash_comes_while_it_is_dealt_with() {
     let (mut found, mut chance) = (0, Chance(5));
@@ -207,8 +207,8 @@ fn damage_is_not_forgotten_when_a_crash_comes_while_it_is_dealt_with() {
     assert!(found > 50, "{found} groups");
 }
 
-/// What the disk did not finish shows that all before it was durable: it is cut when the damage before
-/// it is written down elsewhere. And a group that has lost everything is not taken for a new one.
+/// A torn batch proves that all before it was durable, so it is truncated only after the damage before it is recorded
+/// elsewhere. And a group that has lost everything is not taken for a new one.
 #[test]
 fn damage_before_an_unfinished_batch_is_not_forgotten() {
     let left = MemoryFolder::default();
@@ -253,7 +253,7 @@ fn check_remembered(
     for step in 0..=steps.len() {
         let after = broken.copy().after(&steps[..step]).crash(&mut |it| chance.below(it));
         let again = Rig::open(&memory(&after), &SMALL).unwrap();
-        // A batch that was cut shows what it held when it is there again, behind one that was begun since.
+        // A truncated batch can reappear after one that was written since, and reveal its contents.
         let is_mended = |group| again.model(group).ok() == whole.model(group).ok();
         let recovered = &again.recovered;
         let is_known =

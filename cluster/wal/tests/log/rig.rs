@@ -26,7 +26,7 @@ impl Chance {
     }
 }
 
-/// What a group should be.
+/// The expected state of a group.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub(crate) struct Model {
     pub label: Option<Bytes>,
@@ -66,7 +66,7 @@ impl Model {
     }
 }
 
-/// A write that fits to what is there.
+/// A random write that is valid in this state.
 pub(crate) fn draw(chance: &mut Chance, model: &Model) -> Write {
     let text = |chance: &mut Chance| {
         let length = usize::try_from(chance.below(120)).unwrap();
@@ -120,7 +120,7 @@ impl Rig {
         Ok(())
     }
 
-    /// What a group is.
+    /// The actual state of a group.
     pub(crate) fn model(&self, group: GroupId) -> io::Result<Model> {
         let log = self.appender.group(group);
         let first = log.first_index().unwrap_or(0);
@@ -144,7 +144,6 @@ impl Rig {
     }
 }
 
-/// Groups of a log.
 pub(crate) const GROUPS: u32 = 4;
 
 pub(crate) fn memory(folder: &MemoryFolder) -> Arc<dyn Folder> {
@@ -162,7 +161,7 @@ pub(crate) fn check(rig: &Rig, models: &Models) {
     }
 }
 
-/// Writes by chance, with the model; now and then the log is opened again.
+/// Makes random writes to the log and the model, and reopens the log now and then.
 pub(crate) fn live(folder: &Arc<dyn Folder>, seed: u64, steps: usize, reopens: bool) -> Models {
     let (mut chance, mut models) = (Chance(seed), Models::new());
     let mut rig = Rig::open(folder, &SMALL).unwrap();

@@ -7,7 +7,7 @@ use std::{env, fs, process};
 use wal::disk::DiskFolder;
 use wal::folder::Folder;
 
-/// A folder of the real disk that goes with the test.
+/// A temporary folder on the real disk.
 pub(crate) struct Temporary(pub PathBuf);
 
 impl Temporary {

@@ -1,4 +1,4 @@
-//! What is written is there; what must not be written is refused.
+//! Valid writes can be read back, and invalid ones are refused.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -25,7 +25,7 @@ pub struct Tally {
 }
 
 tables! {
-    /// What was added, by how much.
+    /// How often each number was added.
     1: pub Added "added": u64 => u64;
     /// Rows of any size.
     3: pub Texts "texts": String => String;
@@ -96,7 +96,6 @@ impl Tally {
     fn forward(
         &mut self,
         cx: &mut Context,
-        /// The receivers.
         others: Vec<Name>,
         n: u64,
         /// Whether a refusal comes back as [`Refused`].
@@ -114,25 +113,14 @@ impl Tally {
 
     /// Adds `n` after a while.
     #[command(4)]
-    fn later(
-        &mut self,
-        cx: &mut Context,
-        n: u64,
-        /// After how many seconds.
-        seconds: u64,
-    ) {
+    fn later(&mut self, cx: &mut Context, n: u64, seconds: u64) {
         let at = cx.now() + std::time::Duration::from_secs(seconds);
         cx.wake_at(at, &Add { n });
     }
 
     /// Sets itself again in a second, for ever; the first times twice.
     #[command(10)]
-    fn tick(
-        &mut self,
-        cx: &mut Context,
-        /// How many times.
-        doublings: u8,
-    ) {
+    fn tick(&mut self, cx: &mut Context, doublings: u8) {
         let next = Tick { doublings: doublings.saturating_sub(1) };
         for _ in 0..=doublings.min(1) {
             cx.wake_at(cx.now() + std::time::Duration::from_secs(1), &next);
@@ -182,12 +170,7 @@ impl Tally {
 
     /// Forgets the oldest items of the log.
     #[command(9)]
-    fn forget_log(
-        &mut self,
-        cx: &mut Context,
-        /// How many at most.
-        most: u32,
-    ) -> u64 {
+    fn forget_log(&mut self, cx: &mut Context, most: u32) -> u64 {
         let most = usize::try_from(most).expect("a few");
         cx.forget::<Log>(most).try_into().expect("a few")
     }
@@ -205,13 +188,9 @@ pub enum Misbehave {
     Panic,
     /// Writes a row above the limit.
     LargeRow,
-    /// Writes many rows.
     ManyRows,
-    /// Writes many bytes.
     ManyBytes,
-    /// Sends many messages.
     ManyMessages,
-    /// Sets many wake-ups.
     ManyWakeUps,
     /// Makes the head too large.
     LargeHead,
@@ -241,7 +220,7 @@ impl entity::Key for Word {
     }
 }
 
-/// Tells a note (an ephemeral entity) of the count.
+/// Sends the count to a note, an ephemeral entity.
 #[data]
 pub struct Note;
 
@@ -254,7 +233,6 @@ event! { Announced "test.announced" }
 /// A tally has announced something.
 #[data]
 pub struct Announced {
-    /// The publisher.
     pub by: Name,
     /// Counts the events of one command from 0.
     pub n: u64,
@@ -274,7 +252,6 @@ pub struct Look;
 #[data]
 #[derive(Default)]
 pub struct Looks {
-    /// The sum.
     pub count: u64,
     /// Rows of [`Added`].
     pub rows: u64,
@@ -290,7 +267,7 @@ pub struct LogOf;
 #[data]
 pub struct Logged(pub Vec<(u64, u64)>);
 
-/// An ephemeral note of the last number that it was told.
+/// An ephemeral note of the last number that it has received.
 #[data]
 #[derive(Default)]
 pub struct Sheet {

@@ -21,7 +21,6 @@ use super::kinds::{Name, Sheet, Tally, listener};
 
 /// Some shards, and their recorded outputs.
 pub(crate) struct World {
-    /// The shards by number.
     pub(crate) shards: Vec<Shard>,
     /// The clock of all nodes.
     pub(crate) now: Time,
@@ -51,9 +50,7 @@ pub(crate) struct World {
 
 /// One shard: its history and its executor.
 pub(crate) struct Shard {
-    /// The history.
     pub(crate) memory: MemoryShard,
-    /// The current executor.
     pub(crate) executor: Executor,
     /// The number of its ledger on `memory`.
     pub(crate) seat: u32,
@@ -183,7 +180,7 @@ impl World {
         self.await_splits();
     }
 
-    /// Tells all executors what the meta group knows of splits.
+    /// Sends the meta group's splits to all executors.
     pub(crate) fn announce_splits(&mut self, splitting: Option<ShardId>) {
         for shard in &mut self.shards {
             shard
@@ -198,7 +195,6 @@ impl World {
         }
     }
 
-    /// Lets time pass.
     pub(crate) fn pass(&mut self, duration: Duration) {
         self.now = self.now + duration;
         self.settle();
@@ -284,7 +280,7 @@ impl World {
         self.wire.drain(..).count()
     }
 
-    /// Sends a request, and yields its ticket.
+    /// Sends a request, and returns its ticket.
     pub(crate) fn send(&mut self, request: Request) -> u64 {
         self.tickets += 1;
         let ticket = self.tickets;
@@ -333,7 +329,7 @@ impl World {
         decode(self.answers.remove(&ticket).expect("answered"))
     }
 
-    /// Asks, and waits for the answer.
+    /// Sends a query, and waits for the answer.
     pub(crate) fn ask<Q: Query>(
         &mut self,
         key: &<Q::Kind as Kind>::Key,
@@ -388,7 +384,6 @@ pub(crate) fn outside(account: u128, key: &str, fingerprint: u8) -> RequestId {
     RequestId::outside(Id(account), key.into(), [fingerprint; 32])
 }
 
-/// A request, encoded.
 pub(crate) fn request<K: Kind, D: Data>(key: &K::Key, tag: u16, body: &D, verb: Verb) -> Request {
     let bytes = body.encoded(Release::NEWEST);
     let to = Address { kind: K::TAG, key: key.to_bytes() };
@@ -396,7 +391,6 @@ pub(crate) fn request<K: Kind, D: Data>(key: &K::Key, tag: u16, body: &D, verb: 
     Request { to, caller: Caller::Operator, verb, tag, body, trace }
 }
 
-/// Decodes an answer.
 pub(crate) fn decode<R: Data, E: Data>(answer: Answer) -> Result<Result<R, E>, Failure> {
     match answer {
         Answer::Outcome(Outcome::Reply(bytes)) => Ok(Ok(R::decode(&bytes).unwrap())),
