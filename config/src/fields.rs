@@ -14,7 +14,6 @@ use crate::Network;
 /// Least memory of the storage engine, in MiB.
 pub(crate) const ROWS_MIB_MIN: u64 = 16;
 
-/// One setting.
 #[derive(Clone, Copy, Debug)]
 pub struct SettingField {
     /// Its name in the file. The environment variable is [`PREFIX`] plus this name in uppercase.
@@ -22,10 +21,9 @@ pub struct SettingField {
     set: fn(&mut Config, &str) -> Result<(), String>,
 }
 
-/// Prefix of roost's environment variables.
 pub const PREFIX: &str = "ROOST_";
 
-/// Most shards: what the largest clusters are meant to have.
+/// Most shards: the design target of the largest clusters.
 pub const SHARDS_MAX: u32 = 256;
 
 /// Range of the body size limit, in bytes. A command is at most 64,000 bytes as it is stored; JSON may escape each of
@@ -158,7 +156,7 @@ const LISTEN: &str = "an address such as 127.0.0.1:8080";
 
 const BIND: &str = "an address such as 0.0.0.0:7400";
 
-/// Largest share of a node.
+/// Largest placement weight of a node.
 const WEIGHT_MAX: u32 = 1_000;
 
 /// Longest name, in bytes.
@@ -167,13 +165,10 @@ const NAME_BYTES_MAX: usize = 63;
 /// Longest prefix in `FoundationDB`, in bytes. With it the largest record of the smallest rows still fits into a transaction.
 const LEDGER_PREFIX_BYTES_MAX: usize = 32;
 
-/// Most allowed origins.
 const ORIGINS_MAX: usize = 64;
 
-/// Most networks of proxies.
 const NETWORKS_MAX: usize = 64;
 
-/// Most peers.
 const PEERS_MAX: usize = 64;
 
 impl SettingField {
@@ -329,16 +324,13 @@ fn seconds(to: &mut Duration, text: &str, allowed: RangeInclusive<u64>) -> Resul
     Ok(())
 }
 
-// Every setting with its type, unit and default.
-
-/// The configuration of a node. `Default` is what runs without any configuration.
+/// The configuration of a node. `Default` has the values of a node without any settings.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Config {
     /// Where clients connect: only this machine by default.
     pub listen: SocketAddr,
     /// The log filter, as `tracing` writes filters: `info`, `node=debug,warn`.
     pub log: String,
-    /// The format of log lines.
     pub log_format: LogFormat,
     /// The cluster's name: 1 to 63 letters, digits, dots, hyphens and underscores.
     pub cluster: String,
@@ -355,7 +347,7 @@ pub struct Config {
     pub bind: SocketAddr,
     /// The advertised address, as `host:port`. Empty: that of the peer that turns out to be this node.
     pub advertise: String,
-    /// The folder with all that the node stores.
+    /// The data folder.
     pub data: PathBuf,
     /// A file with the secret that all nodes of the cluster share: at least 16 random bytes.
     pub secret_file: PathBuf,
@@ -417,12 +409,9 @@ pub struct Config {
     pub lists: BTreeMap<String, Vec<Table>>,
 }
 
-/// The format of log lines.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum LogFormat {
-    /// Human-readable text.
     Text,
-    /// As a JSON object.
     Json,
 }
 

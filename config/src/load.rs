@@ -78,7 +78,6 @@ pub fn merge(config: &mut Config, name: &str, text: &str) -> Result<(), ConfigEr
     apply(config, field, &format!("--{name}"), text, &Source::Flag)
 }
 
-/// Applies the text of a file.
 fn apply_file(
     config: &mut Config,
     path: &Path,
@@ -248,9 +247,6 @@ fn wrong(source: &Source, name: &str, value: &toml::Value, expected: String) -> 
     }
 }
 
-// Errors of the configuration, with advice.
-
-/// Where a setting came from.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum Source {
     File(PathBuf),
@@ -271,7 +267,6 @@ impl fmt::Display for Source {
 /// Why a configuration is refused. Nothing of it is applied.
 #[derive(Debug, thiserror::Error)]
 pub enum ConfigError {
-    /// The file cannot be read.
     #[error("{path}: cannot be read: {error}")]
     Unreadable {
         path: PathBuf,
@@ -285,31 +280,23 @@ pub enum ConfigError {
         /// The position and the cause, in several lines.
         message: String,
     },
-    /// There is no such setting.
     #[error("{source}: there is no setting {name}; did you mean {nearest}?")]
     Unknown {
-        /// Where it was set.
         r#source: Source,
         /// Its name in that source.
         name: String,
         /// The most similar known name.
         nearest: String,
     },
-    /// A setting has an invalid value.
     #[error("{source}: {name} is {found:?}; expected {expected}")]
     Value {
-        /// Where it was set.
         r#source: Source,
         /// Its name in that source.
         name: String,
-        /// The value found.
         found: String,
-        /// The allowed values.
         expected: String,
     },
 }
-
-// Suggestions for mistyped names.
 
 /// Finds the candidate with the smallest edit distance to `word`; the first one on a tie.
 ///

@@ -54,7 +54,6 @@ pub struct Shares {
     pub pictures_mib: Option<u32>,
     /// Buffers of all Redis connections, in MiB. None: memory is ample.
     pub redis_mib: Option<u32>,
-    /// Most connections of clients.
     pub connections_max: usize,
     /// Upper bound on the default number of processes that encode videos.
     pub video_processes_max: usize,
@@ -110,10 +109,6 @@ impl Config {
     }
 
     /// Checks that the budget, if there is one, is enough for a node.
-    ///
-    /// # Errors
-    ///
-    /// [`BudgetError`] names the least budget that would do.
     pub fn check_memory(&self) -> Result<(), BudgetError> {
         let needed_mib = self.memory_needed_mib();
         let too_small = self.memory_mib.filter(|it| *it < needed_mib);

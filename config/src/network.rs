@@ -36,7 +36,6 @@ impl FromStr for Network {
     }
 }
 
-/// An address as IPv6.
 fn mapped(address: IpAddr) -> Ipv6Addr {
     match address {
         IpAddr::V4(address) => address.to_ipv6_mapped(),

@@ -48,10 +48,6 @@ impl Section {
     }
 
     /// Reads the table. Numbers and booleans may have quotes, and texts may lack them; an empty text is `None`.
-    ///
-    /// # Errors
-    ///
-    /// A name is no setting, or a value is not of its type.
     pub fn read<T: DeserializeOwned>(self, config: &Config) -> Result<T, SettingError> {
         let mut settings = config.tables.get(self.name).into_iter().flatten();
         // A type that checks its own text does not know which setting it is.
@@ -74,7 +70,6 @@ impl Section {
         config.lists.get(self.name).map_or(&[], Vec::as_slice)
     }
 
-    /// Refuses a setting.
     pub fn refuse(self, why: impl fmt::Display) -> SettingError {
         SettingError { section: self.name, why: why.to_string() }
     }

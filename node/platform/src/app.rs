@@ -79,7 +79,7 @@ fn create(project: &New) -> Result<(), BoxError> {
     Ok(writeln!(io::stdout(), "{}", project.run()?)?)
 }
 
-/// Has the route of registration run the operation for the mode of the site.
+/// Binds the registration route to the operation for the site's mode.
 fn restrict_registration(
     config: &Config,
     services: &mut [Service],

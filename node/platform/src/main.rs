@@ -1,9 +1,9 @@
-//! Reads the command line and does what it says.
+//! Entry point of the program `roost`.
 
 use std::process::ExitCode;
 
-// Cargo builds what several of its packages need once for all of them: with the simulations, the program
-// could be moved by a simulation. It is for tests then, and must not ship.
+// Cargo unifies the features of the packages that it builds together. With the simulations, the program
+// contains their hooks. It is for tests then, and must not ship.
 const _: () = assert!(
     !probe::IS_SIMULATED || cfg!(debug_assertions),
     "a release of roost is built without the simulations: cargo build --release -p node"

@@ -72,7 +72,7 @@ pub struct App {
     is_platform: bool,
     has_authentication: bool,
     services: Vec<Service>,
-    /// Holds what is added without a plugin.
+    /// Collects the services and workers that are added without a plugin.
     own: Plugin,
     plugins: Vec<Plugin>,
     pub(crate) help: Command,
@@ -404,11 +404,9 @@ async fn dispatch(app: App, plugins: Contents, line: ArgMatches) -> Result<(), B
     Ok(())
 }
 
-// The application's name in help and errors, whose texts are written for the program `roost`.
-
 const WRITTEN: &str = "roost ";
 
-/// Replaces `roost` where it begins a command line.
+/// Puts the application's name into help and errors, whose texts are written for the program `roost`.
 pub(crate) struct ProgramName {
     name: String,
     commands: Vec<String>,

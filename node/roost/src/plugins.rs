@@ -106,8 +106,6 @@ pub(crate) fn restrict_registration(
     Ok(())
 }
 
-// The commands that operators of every application have.
-
 fn add_to(plugin: Plugin) -> Plugin {
     plugin
         .commands(OperatorCommand::run)

@@ -1,8 +1,4 @@
 //! An application's own authentication: a JWT or a function maps a bearer token to a user.
-//!
-//! - `part`: [`Authentication`], which `App::authenticate` takes
-//! - `verification`: the result of verifying a token, and its cache
-//! - `web_token`: verification of JSON Web Tokens
 
 mod part;
 mod verification;

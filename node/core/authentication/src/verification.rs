@@ -27,7 +27,6 @@ pub struct User {
     pub(crate) expires_at: Time,
 }
 
-/// Why a token is not accepted.
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
 pub enum AuthError {
     /// The client gets 401 `token_invalid`.
@@ -62,8 +61,6 @@ impl User {
     }
 }
 
-// Token cache: requests with the same token share one verification, and an accepted token is remembered for a while.
-
 /// Most tokens that a node remembers. Beyond that, some are verified more often.
 const TOKENS_MAX: usize = 200_000;
 
@@ -73,12 +70,12 @@ const RUNNING_MAX: usize = 4_096;
 /// Longest verification: enough to fetch the two documents of an issuer.
 const VERIFY_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// The function that verifies a token.
 pub(crate) type TokenVerifyFn =
     Arc<dyn Fn(String) -> BoxFuture<'static, Result<User, AuthError>> + Send + Sync>;
 
 type SharedVerification = future::Shared<oneshot::Receiver<Result<User, Problem>>>;
 
+/// Requests with the same token share one verification, and an accepted token is cached for `ttl`.
 pub(crate) struct TokenCache {
     client: Client,
     verify: TokenVerifyFn,

@@ -128,11 +128,10 @@ impl JwtVerifier {
     }
 }
 
-// The section `[user_tokens]`: the JWTs of an identity provider are tokens of accounts, and `sub` is the external id.
-
 const SECTION: Section = Section::table("user_tokens");
 
-/// Adds the section `[user_tokens]` to a program with accounts.
+/// Adds the section `[user_tokens]` to a program with accounts: the JWTs of an identity provider are then tokens of
+/// accounts, and `sub` is the external id.
 pub fn plugin() -> Plugin {
     Plugin::new("user-tokens").part::<UserTokens>()
 }

@@ -6,7 +6,6 @@ use std::path::{Path, PathBuf};
 /// A limit on the memory of this process.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct MemoryLimit {
-    /// The limit, in MiB.
     pub mib: u64,
     /// The file that states it.
     pub source: PathBuf,

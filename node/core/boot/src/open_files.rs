@@ -5,10 +5,10 @@
 /// other nodes.
 const RESERVED: usize = 64;
 
-/// Most files for rows: more only save opening them again.
+/// Most open files of the storage engine. More would only save reopening them.
 const ROWS_MAX: usize = 900;
 
-/// Smallest share of each kind, however low the limit is.
+/// Minimum of each share, however low the limit is.
 const LEAST: usize = 16;
 
 /// The split of a process's open-file limit.
@@ -16,7 +16,6 @@ const LEAST: usize = 16;
 pub struct OpenFileBudget {
     /// Most tables of rows that stay open.
     pub rows: usize,
-    /// Most connections of clients.
     pub connections: usize,
 }
 

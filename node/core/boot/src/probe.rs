@@ -5,7 +5,6 @@ use entity::builtin::prelude::*;
 /// Longest value of a probe, in bytes.
 pub const VALUE_BYTES_MAX: usize = 4_096;
 
-/// HTTP routes of probes, for operators.
 pub fn routes() -> Vec<Route> {
     let (path, of) = ("/v2/operator/probes/{number}", Of::Path("number"));
     vec![
@@ -15,7 +14,6 @@ pub fn routes() -> Vec<Route> {
     ]
 }
 
-/// A probe.
 #[data]
 #[derive(Default)]
 pub struct Probe {

@@ -19,9 +19,9 @@ const PURPOSE: &[u8] = b"sealing key";
 /// Length of a sealed key.
 const LINE_BYTES: usize = 93;
 
-/// What can be salvaged from the file of a stopped node.
+/// Sealed keys salvaged from the file of a stopped node.
 pub struct RecoveredSealingKeys {
-    /// The whole lines.
+    /// The intact lines.
     pub lines: Vec<Vec<u8>>,
     /// Whether the file is empty or unreadable, or has other lines.
     pub is_damaged: bool,
@@ -45,10 +45,6 @@ pub fn salvage(folder: &Path) -> RecoveredSealingKeys {
 }
 
 /// The sealer that seals under the key of the first secret. Adds the keys of all secrets to those in the data folder.
-///
-/// # Errors
-///
-/// The file cannot be read or written.
 pub fn sealer<'a>(folder: &Path, secrets: impl Iterator<Item = &'a Secret>) -> io::Result<Sealer> {
     let mut keys: Vec<_> = secrets.map(|it| it.derive("sealing")).collect();
     let (configured, path) = (Sealer::new(&keys), folder.join(FILE));

@@ -14,7 +14,6 @@ use crate::world;
 /// Maximum size of a secret, in bytes. A longer file is probably the wrong one.
 const SECRET_BYTES_MAX: usize = 4_096;
 
-/// Prefix of the operator's token.
 const OPERATOR_PREFIX: &str = "roost_operator_";
 
 /// The secret that all nodes of a cluster share. `Debug` does not show it.
@@ -24,7 +23,6 @@ pub struct Secret {
     second: Option<Box<Secret>>,
 }
 
-/// Why the secret cannot be loaded.
 #[derive(Debug, thiserror::Error)]
 pub enum SecretError {
     /// The file cannot be read or created.
@@ -39,7 +37,6 @@ pub enum SecretError {
 }
 
 impl Secret {
-    /// A new random secret.
     pub fn random() -> Self {
         Self::of(hex(&world::secret()).as_bytes())
     }

@@ -34,9 +34,8 @@ pub struct StoppedFolder {
     pub stamp: Option<DataDirIdentity>,
     /// The cluster as the node knew it; empty if its replica of the meta group is damaged.
     pub roster: ClusterMetadata,
-    /// How recent that metadata is.
     pub recency: Recency,
-    /// The damage that opening has found, in sentences.
+    /// Messages on the damage found while opening.
     pub damage: Vec<String>,
     /// Its rows, and those that the node has set aside: damage in one shard makes it give up all of them.
     rows: Vec<StoppedNodeRows>,
@@ -111,8 +110,8 @@ impl StoppedFolder {
         of_rows.chain(self.logs.keys().copied()).filter(|it| *it != LOST).collect()
     }
 
-    /// The ways to read a shard, the cheapest first: in each group from each folder of rows, and from the log alone.
-    /// Each comes with whether its rows were set aside.
+    /// The sources of a shard's data, the cheapest first: in each group from each folder of rows, and from the log
+    /// alone. Each comes with whether its rows were set aside.
     pub fn replicas(&self, shard: ShardId) -> impl Iterator<Item = (StoppedReplica<'_>, bool)> {
         let groups = self
             .groups()

@@ -42,7 +42,6 @@ pub fn wall() -> SystemTime {
     UNIX_EPOCH + Duration::from_micros(now().0) + lag()
 }
 
-/// [`now`] as a port.
 #[derive(Clone, Copy, Debug)]
 pub struct ProcessClock;
 
@@ -175,7 +174,6 @@ impl TimeUsage {
         Some(Self { cpu: Duration::from_millis(ticks * 1_000 / TICKS), wall })
     }
 
-    /// Usage between two readings.
     #[must_use]
     pub fn since(self, before: Self) -> Self {
         let cpu = self.cpu.saturating_sub(before.cpu);

@@ -15,7 +15,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::transport::{ApiError, Transport, origin};
 
-/// The node of a command that has a credential and no address.
+/// Default address of a command that has a credential.
 const LOCAL_NODE: &str = "http://127.0.0.1:8080";
 
 /// Default path of the token of an account.
@@ -41,18 +41,15 @@ pub enum LoginRole {
 /// Nodes, with the credential for them. `Debug` does not show the credential.
 #[derive(Clone, Deserialize, Serialize)]
 pub struct ClusterAccess {
-    /// Addresses of the nodes.
     pub to: Vec<String>,
     /// Certificate authorities besides those of the system, as PEM.
     pub authorities: String,
-    /// The key or token.
     pub token: String,
 }
 
 /// Why a command has no address or credential.
 #[derive(Debug, thiserror::Error)]
 pub enum AccessError {
-    /// An address is invalid.
     #[error(transparent)]
     Api(#[from] ApiError),
     /// A file cannot be read or written.
@@ -67,7 +64,6 @@ pub enum AccessError {
     /// There is neither a credential nor a login.
     #[error("login_missing: run `roost login URL` with {}", .0.remedy())]
     Missing(LoginRole),
-    /// The login belongs to another address.
     #[error("login_elsewhere: the login is for {0} only. Leave --to out, or run `roost login {1}`")]
     Elsewhere(String, String),
     /// The file of a login cannot be parsed.
@@ -111,10 +107,6 @@ impl ClusterAccess {
     }
 
     /// Prepares connections to the nodes.
-    ///
-    /// # Errors
-    ///
-    /// An address or a certificate is invalid.
     pub fn transport(&self) -> Result<Transport, ApiError> {
         Transport::new(&self.to, &self.authorities)
     }

@@ -31,7 +31,6 @@ pub struct Call {
     /// The token of an account.
     pub token: Option<String>,
     pub key: String,
-    /// JSON body, if any.
     pub body: Option<Value>,
 }
 

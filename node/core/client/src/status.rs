@@ -102,8 +102,6 @@ pub struct ConsumerStatus {
     pub is_behind: bool,
 }
 
-// Placement of shards and their load, progress of moves and splits: the bodies of the operator's routes for these.
-
 /// What a node holds, and how far moves have come.
 #[derive(Clone, Debug, Deserialize, JsonSchema, Serialize)]
 pub struct NodePlacement {

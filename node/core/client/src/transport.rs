@@ -40,10 +40,6 @@ pub struct Transport {
 
 impl Transport {
     /// Prepares connections that trust the system's certificate authorities, and those in the PEM text `authorities`.
-    ///
-    /// # Errors
-    ///
-    /// An address or a certificate is invalid.
     pub fn new(to: &[String], authorities: &str) -> Result<Self, ApiError> {
         let nodes: Arc<[_]> = to.iter().map(|it| origin(it)).collect::<Result<_, _>>()?;
         if nodes.is_empty() {
@@ -154,10 +150,6 @@ pub async fn read(mut answer: Response) -> Result<Bytes, ApiError> {
 }
 
 /// Reads the next bytes of an answer, unless it is at its end.
-///
-/// # Errors
-///
-/// It is cut off.
 pub async fn chunk(answer: &mut Response) -> Result<Option<Bytes>, ApiError> {
     let why = match timeout(SILENCE_MAX, answer.chunk()).await {
         Ok(Ok(chunk)) => return Ok(chunk),
@@ -169,10 +161,6 @@ pub async fn chunk(answer: &mut Response) -> Result<Option<Bytes>, ApiError> {
 }
 
 /// Scheme, host and port of an address that has nothing else, in their canonical spelling.
-///
-/// # Errors
-///
-/// [`ApiError`] for any other address.
 pub fn origin(to: &str) -> Result<String, ApiError> {
     let url = Url::parse(to).ok().filter(|it| matches!(it.scheme(), "http" | "https"));
     let origin = url.and_then(|url| {
@@ -240,15 +228,10 @@ pub fn causes(error: &dyn Error) -> String {
 /// Most characters that an error shows of an answer which is not roost's, such as the page of a proxy.
 const SHOWN_CHARS_MAX: usize = 300;
 
-/// Why a request failed.
 #[derive(Debug, thiserror::Error)]
 pub enum ApiError {
-    /// The address is invalid.
     #[error("address_invalid: {to:?} is no address such as https://example.org:8080")]
-    Address {
-        /// The address as given.
-        to: String,
-    },
+    Address { to: String },
     /// The connection fails in a way that no retry can fix, such as an unknown certificate authority.
     #[error("{code}: {}", escaped(.detail))]
     Permanent {
@@ -264,14 +247,8 @@ pub enum ApiError {
         /// The failure of the last attempt.
         last: String,
     },
-    /// roost refused a request permanently.
     #[error("{what}: refused with status {status}: {}", shown(.answer))]
-    Refused {
-        what: String,
-        status: u16,
-        /// The body of the answer.
-        answer: String,
-    },
+    Refused { what: String, status: u16, answer: String },
 }
 
 impl ApiError {

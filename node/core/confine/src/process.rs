@@ -13,7 +13,6 @@ use seccompiler::{
     SeccompRule,
 };
 
-/// Resource limits that differ between programs.
 #[derive(Clone, Copy, Debug)]
 pub struct ProcessLimits {
     /// Size of the address space.
@@ -22,7 +21,7 @@ pub struct ProcessLimits {
     pub cpu_seconds: Option<u64>,
 }
 
-/// Calls of the system that are allowed. All others fail: no file is opened, no socket, no process or thread started.
+/// Allowed system calls. All others fail: no file is opened, no socket, no process or thread started.
 const CALLS: [libc::c_long; 25] = [
     libc::SYS_brk,
     libc::SYS_clock_gettime,
@@ -51,7 +50,7 @@ const CALLS: [libc::c_long; 25] = [
     libc::SYS_write,
 ];
 
-/// Calls that are allowed unless memory is to be executed, which their third argument says.
+/// System calls that are allowed unless their third argument has `PROT_EXEC`.
 const CALLS_FOR_DATA: [libc::c_long; 2] = [libc::SYS_mmap, libc::SYS_mprotect];
 
 /// Confines the process for good, and returns what the kernel lacks: `landlock`, `seccomp`.
@@ -78,7 +77,7 @@ pub fn confine(limits: ProcessLimits) -> io::Result<Vec<&'static str>> {
     Ok(lacking)
 }
 
-/// Limits the memory and time of a process, or of this one, and leaves it nothing of `denied`.
+/// Limits the memory and CPU time of a process, or of this one, and sets the limits of `denied` to 0.
 pub(crate) fn limit_resources(
     of: Option<Pid>,
     limits: ProcessLimits,
@@ -96,7 +95,7 @@ pub(crate) fn limit_resources(
     Ok(())
 }
 
-/// Takes away all files, sockets and other processes. False if the kernel cannot.
+/// Denies access to all files, sockets and other processes. False if the kernel lacks Landlock.
 fn restrict_files() -> Result<bool, RulesetError> {
     let ruleset = Ruleset::default()
         .handle_access(AccessFs::from_all(ABI::V5))?

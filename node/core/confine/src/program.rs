@@ -20,10 +20,6 @@ const LIBRARIES: [&str; 5] = ["/etc/ld.so.cache", "/lib", "/lib64", "/usr/lib", 
 
 /// Starts a process that opens no socket, and no files but the system's libraries, those beneath `readable`,
 /// and for writing those beneath `writable`. A kernel without landlock leaves them all files.
-///
-/// # Errors
-///
-/// The kernel refuses, or the program does not start.
 pub fn start_confined(
     command: &mut Command,
     readable: &[PathBuf],

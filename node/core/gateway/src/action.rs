@@ -61,9 +61,7 @@ pub struct Nothing {}
 pub struct Invocation {
     /// The request without its body.
     pub request: AdapterRequest,
-    /// Runs operations as its caller.
     pub pass: Pass,
-    /// The parameter of the path.
     pub parameter: String,
     pub(crate) body: Bytes,
 }

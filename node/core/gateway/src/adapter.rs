@@ -36,15 +36,12 @@ pub struct Adapter {
 /// A request to an adapter, without its body. It has a trace and a deadline, and is not authenticated yet.
 #[derive(Debug)]
 pub struct AdapterRequest {
-    /// The gateway that received it.
     pub gateway: Arc<Gateway>,
-    /// Its trace and deadline.
     pub arrival: Arrival,
     /// Signals the shutdown of the server.
     pub connection: Arc<Connection>,
     /// The client, as trusted proxies name it.
     pub peer: Peer,
-    /// Method, URI and headers.
     pub head: Parts,
     /// The rate limits that have not been applied to it yet.
     pub(crate) scope: Scope,

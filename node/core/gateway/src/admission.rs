@@ -1,6 +1,6 @@
 //! Admission: the one function by which a request of any protocol reaches the services.
 //!
-//! [`Gateway::enter`] authenticates it and applies the rate limits. The [`Pass`] that it yields runs operations as the
+//! [`Gateway::enter`] authenticates it and applies the rate limits. The [`Pass`] that it returns runs operations as the
 //! caller, under the trace and the deadline of the request.
 
 use std::net::IpAddr;
@@ -35,13 +35,10 @@ use crate::scheduler::{Flow, Weight};
 /// A request before its admission.
 #[derive(Clone, Copy, Debug)]
 pub struct Entry<'a> {
-    /// Its trace and deadline.
     pub arrival: Arrival,
-    /// Its client.
     pub visitor: &'a Visitor,
     /// The target that the `routes` of rate limits are matched against.
     pub target: Target<'a>,
-    /// Access rule of the request.
     pub access: Access,
     /// The rate limits that have not been applied to it yet.
     pub scope: Scope,
@@ -50,7 +47,6 @@ pub struct Entry<'a> {
 /// The target of a request, as rate limits see it.
 #[derive(Clone, Copy, Debug)]
 pub struct Target<'a> {
-    /// The HTTP method.
     pub method: &'a str,
     /// The path of the route, or else of the request.
     pub path: &'a str,
@@ -58,7 +54,6 @@ pub struct Target<'a> {
     pub handle: Option<&'a str>,
 }
 
-/// The credentials of a request.
 #[derive(Clone, Debug)]
 pub enum Credentials<'a> {
     /// A bearer token or the session cookie in these headers, or neither.
@@ -180,7 +175,7 @@ impl Gateway {
         self.authenticator.check(entry.access, &caller).map(|()| caller)
     }
 
-    /// Finds the caller of the head of a request, before its body is read.
+    /// Authenticates the head of a request, before its body is read.
     pub(crate) async fn authenticate(
         &self,
         headers: &HeaderMap,
@@ -407,10 +402,6 @@ impl Pass {
     }
 
     /// Runs an operation as the caller, when it is that caller's turn.
-    ///
-    /// # Errors
-    ///
-    /// The node is overloaded, the operation refuses, or a step of it fails.
     pub fn run<'a, T: Send + 'static, F: Future<Output = Result<T, Problem>> + Send + 'a>(
         &'a self,
         operation: impl Fn(RequestContext) -> F + Send + Sync + 'a,
@@ -448,7 +439,7 @@ impl Pass {
         typed(self.schedule_anew(Weight::Write, None, erase(operation)))
     }
 
-    /// Waits for its turn until `turn_until`. The request timeout begins after that.
+    /// Waits for the scheduler until `turn_until`. The request timeout begins after that.
     fn schedule_anew<'a>(
         &'a self,
         weight: Weight,

@@ -17,10 +17,6 @@ use crate::problem::{self, INTERNAL, RANGE_NOT_SATISFIABLE};
 const TAG_BYTES: usize = 16;
 
 /// Builds the response from a reply.
-///
-/// # Errors
-///
-/// When the request's range or precondition cannot be met, or the reply does not fit the route.
 pub fn respond(
     endpoint: &Endpoint,
     trace: Trace,

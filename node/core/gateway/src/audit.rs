@@ -402,11 +402,10 @@ impl Drop for PendingAuditEntry<'_> {
     }
 }
 
-// The spool: a file of the entries that are not replicated yet, as JSON lines. All its methods block.
-
 /// Largest spool, in bytes: about 100,000 changes.
 const SPOOL_BYTES_MAX: u64 = 64 << 20;
 
+/// A file of the entries that are not replicated yet, as JSON lines. All its methods block.
 struct AuditSpool(PathBuf);
 
 impl AuditSpool {
@@ -445,15 +444,14 @@ impl AuditSpool {
     }
 }
 
-// Target of an audit entry: the parts of the path, and the fields that the route names. No other field is recorded.
-
 /// Longest value, in bytes: the scopes of a key fit.
 const VALUE_BYTES_MAX: usize = 600;
 
 /// Every key and token of roost ends with at least so many hexadecimal digits.
 const SECRET_DIGITS_MIN: usize = 40;
 
-/// Writes a prefix, then `name=value` for each part of the route's path and each named field.
+/// The target of an audit entry: a prefix, then `name=value` for each parameter of the route's path and each named
+/// field. No other field is recorded.
 fn target(
     prefix: &str,
     permission: &Permission,

@@ -28,7 +28,6 @@ pub const NOTHING: &str = "There is nothing at this path. See /openapi.json.";
 #[derive(Clone, Debug)]
 pub struct Authenticator {
     pub client: Client,
-    /// Verifies the keys of the keyring.
     pub keys: KeyCache,
     pub(crate) operator: OperatorToken,
     /// Whether the program has the service of accounts.

@@ -20,7 +20,6 @@ const PERIOD: Duration = Duration::from_secs(1);
 /// Most entities with pending commands: about 20 MB. Commands for further entities are dropped and counted.
 const PLACES_MAX: usize = 65_536;
 
-/// Most commands in flight.
 const SENT_AT_ONCE: usize = 64;
 
 /// An entity, and a command of its contract.

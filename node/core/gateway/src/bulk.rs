@@ -63,7 +63,6 @@ struct BulkLines {
 /// A line with its number, from 1.
 type BulkLine = (u64, Result<Bytes, Problem>);
 
-/// Whether a request is NDJSON.
 pub(crate) fn is_bulk(headers: &HeaderMap) -> bool {
     headers.get(header::CONTENT_TYPE).is_some_and(|it| it.as_bytes().starts_with(NDJSON.as_bytes()))
 }

@@ -20,7 +20,6 @@ pub(crate) const HTTP: [&[u8]; 2] = [b"h2", b"http/1.1"];
 /// ALPN protocol with which a certificate authority validates a host. Source: RFC 8737, 6.2.
 const ACME: &[u8] = b"acme-tls/1";
 
-/// The purpose of a certificate.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
 pub enum Purpose {
     /// Serves the host's clients.

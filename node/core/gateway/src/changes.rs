@@ -17,7 +17,6 @@ const RETRY_LOCKED: Duration = Duration::from_secs(10);
 /// The outcome of loading an entity's state.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Loaded {
-    /// The whole state is loaded.
     Whole,
     /// A credential cannot be decrypted. That resolves without a change event, once a node that has the key leads the
     /// shard.

@@ -25,14 +25,11 @@ const GZIP_WINDOW_BITS: i32 = 15 + 16;
 /// Bytes by which gzip framing exceeds zlib framing.
 const GZIP_EXTRA_BYTES: usize = 12;
 
-/// The compression that a request allows.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum Compression {
     /// Its method is never compressed.
     Never,
-    /// The client does not accept gzip.
     Declined,
-    /// The client accepts gzip.
     Gzip,
 }
 

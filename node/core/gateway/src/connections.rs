@@ -147,8 +147,6 @@ impl ConnectionTracker {
     }
 }
 
-// HTTP/1.1 connections: one request after another, in the task of the connection.
-
 /// Largest body of a refused request that is discarded to keep the connection.
 const DISCARDED_BYTES_MAX: u64 = 1 << 20;
 
@@ -236,10 +234,7 @@ fn respond(
     }
 }
 
-// Keep-alive of HTTP connections: how long one may be idle between requests, and how long the headers of a
-// request may take once its first byte has come.
-
-/// The timeouts of a connection that waits for a request.
+/// Keep-alive timeouts of an HTTP connection.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct KeepAlive {
     /// From the first byte of a request to its last header.
@@ -317,8 +312,6 @@ impl Future for RequestSleep {
         self.timer.sleep.with(|it| it.as_mut().poll(cx))
     }
 }
-
-// Bodies, wrapped so that a stream or a connection lasts as long as its client needs it.
 
 /// Most bytes of one response that wait for a client that does not read.
 pub(crate) const SEND_BYTES_MAX: usize = 64 * 1024;
@@ -608,13 +601,10 @@ fn as_http1<B>(request: &mut Request<B>) {
     }
 }
 
-// Conversion between the frames of an HTTP/2 stream and request and response bodies.
-
 /// Headers that a response must not have. Source: RFC 9113, 8.2.2.
 const OF_CONNECTION: [&str; 6] =
     ["connection", "keep-alive", "proxy-connection", "te", "transfer-encoding", "upgrade"];
 
-/// The body of a request.
 pub(crate) struct Http2RequestBody {
     pub(crate) stream: RecvStream,
     /// Remaining bytes of its `Content-Length`, which h2 enforces.

@@ -54,7 +54,6 @@ pub fn token(headers: &HeaderMap) -> Option<&str> {
     find(headers, NAME)
 }
 
-/// The value of a cookie.
 pub fn find<'a>(headers: &'a HeaderMap, wanted: &str) -> Option<&'a str> {
     let cookies = headers.get_all(header::COOKIE).iter().filter_map(|it| it.to_str().ok());
     let mut pairs = cookies.flat_map(|it| it.split(';')).filter_map(|it| it.trim().split_once('='));
@@ -99,7 +98,6 @@ async fn try_keep(
     Ok(set(token, SESSION_TTL.as_secs(), headers))
 }
 
-/// Clears the cookie.
 pub(crate) async fn forget(headers: HeaderMap) -> Response {
     set("", 0, &headers)
 }

@@ -51,7 +51,6 @@ struct WebOrigin {
 /// Origins of other sites whose pages are allowed.
 #[derive(Debug)]
 pub struct Origins {
-    /// Whether every origin is allowed.
     is_any: bool,
     listed: Vec<WebOrigin>,
     /// Origins that are allowed on any port.

@@ -169,7 +169,7 @@ pub(crate) fn describe(operation: &mut Value) {
     }
 }
 
-/// The value of the header. A repeated or non-ASCII header yields an empty string, which names no user.
+/// The value of the header. A repeated or non-ASCII header becomes an empty string, which names no user.
 pub(crate) fn named_user(headers: &HeaderMap) -> Option<Arc<str>> {
     let mut given = headers.get_all(HEADER).iter();
     let first = given.next()?.to_str().ok();

@@ -29,10 +29,8 @@ pub const CUSTOM: &str = "custom";
 /// Most characters of a header that is a field.
 const HEADER_CHARS_MAX: usize = 512;
 
-/// A route, ready to serve.
 #[derive(Debug)]
 pub struct Endpoint {
-    /// As its service declares it.
     pub route: Route,
     /// The fields of the route, those among them that are parts of the path included.
     pub(crate) fields: RouteFields,
@@ -144,7 +142,6 @@ impl Endpoint {
         Target { method: self.route.method.name(), path: self.route.path, handle: None }
     }
 
-    /// The rate-limit target of a request.
     pub fn target<'a>(&self, input: &'a Input) -> Target<'a> {
         let handle = input.fields.get("handle").and_then(Value::as_str);
         Target { handle, ..self.bare_target() }

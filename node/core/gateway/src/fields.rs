@@ -6,12 +6,10 @@ use entity::Route;
 use schemars::SchemaGenerator;
 use serde_json::{Map, Value};
 
-/// The fields of a route.
 #[derive(Clone, Debug)]
 pub(crate) struct RouteFields {
     /// The schema of each field by name.
     pub(crate) properties: BTreeMap<String, Value>,
-    /// Names of the required fields.
     pub(crate) required: BTreeSet<String>,
 }
 

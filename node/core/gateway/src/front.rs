@@ -47,7 +47,6 @@ struct FrontState {
     routes: Router,
 }
 
-/// Wraps the router.
 pub(crate) fn before(
     routes: Router,
     gateway: &Arc<Gateway>,
@@ -120,9 +119,7 @@ fn shed(gateway: &Gateway, problem: &Problem) -> Response {
     refuse(problem, arrival)
 }
 
-// Claims: adapters that are chosen by something other than the path, such as a signature or the host.
-
-/// An adapter for the requests in which `recognises` finds its protocol.
+/// An adapter that is chosen by something other than the path, such as a signature.
 pub(crate) struct Claim {
     pub(crate) name: &'static str,
     pub(crate) recognises: fn(&Parts) -> bool,

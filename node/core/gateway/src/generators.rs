@@ -11,7 +11,6 @@ const BYTES: &str = "application/octet-stream";
 const SENDABLE: [&str; 4] =
     [JSON, BYTES, "application/x-www-form-urlencoded", "multipart/form-data"];
 
-/// Rewrites the operations of a document.
 pub(crate) fn simplify_operations(document: &mut Value) {
     let mut paths = document["paths"].take();
     rename(&mut paths);
@@ -219,7 +218,6 @@ fn fits(value: &Value, schema: &Value) -> bool {
 // Equivalent forms of the schemas that `schemars` derives. Generators misread unions of constants and the schema
 // `true`, number the variants that have no name, and ignore `x-channels`.
 
-/// Rewrites the schemas of a document.
 pub(crate) fn simplify_schemas(document: &mut Value) {
     simplify(document);
     let mut schemas = document["components"]["schemas"].take();

@@ -33,9 +33,9 @@ const REFUSAL: char = '!';
 /// An `Idempotency-Key` as a client has sent it.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct SentKey {
-    /// Without quotes.
+    /// The key without quotes.
     plain: String,
-    /// As it came, if it had quotes.
+    /// The original text, if it had quotes.
     quoted: Option<String>,
     /// Prefix that identifies the key's owner where the caller does not.
     owner: String,
@@ -44,7 +44,7 @@ pub struct SentKey {
 /// The idempotency key of a request, with the data that a retry has to match.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct IdempotencyKey {
-    /// The owner of the key: an account; for everybody else the key itself.
+    /// The owner of the key: an account, or for other callers a digest of the key.
     pub scope: Id,
     /// The key as the caller sent it.
     pub text: String,
@@ -61,7 +61,6 @@ pub struct IdempotencyKey {
 }
 
 impl IdempotencyKey {
-    /// The key `text` of a caller.
     pub fn new(caller: &Caller, text: String, fingerprint: [u8; DIGEST_BYTES]) -> Self {
         let scope = scope(caller, &text);
         let (visitor, token, has_token_ended, has_other_reads) = Default::default();

@@ -12,10 +12,9 @@ use entity::operation::Request;
 use entity::registry::Registry;
 use entity::{Address, Command, Data, Key, Kind, Release};
 
-/// Replies with itself, so that a repeat under its name gets the first text.
+/// Echoes its text, so that a retry under the same request id gets the first one.
 #[data]
 pub struct Keep {
-    /// What is kept.
     pub text: String,
 }
 
@@ -23,14 +22,14 @@ pub struct Keep {
 #[data]
 pub struct KeepAlways(pub Keep);
 
-/// Where a request began: nothing but a place that gives out an id.
+/// Stateless entity that issues the id of a request, and stores replies for retries.
 #[data]
 #[derive(Default)]
 pub struct Origin {}
 
 #[actor("gateway.origin", key = Id, id = 60_000)]
 impl Origin {
-    /// Asks for the id of the request that begins. A deletion under a key needs it, also on a full disk.
+    /// Issues the id of a new request. A deletion under a key needs it, also on a full disk.
     #[command(1, frees_space)]
     fn begin(&mut self, cx: &mut Context) -> Id {
         cx.id()
@@ -47,7 +46,7 @@ impl Origin {
     }
 }
 
-/// Adds what the gateway itself needs to a registry.
+/// Registers the gateway's own entity kind.
 pub fn register(registry: &mut Registry) {
     registry.add::<Origin>();
 }

@@ -17,7 +17,6 @@ const SECONDS: [f64; 12] =
 /// Reads metrics when they are scraped.
 type MetricsSource = Arc<dyn Fn() -> Vec<MetricFamily> + Send + Sync>;
 
-/// The metrics of requests.
 #[derive(Debug)]
 pub struct Metrics {
     registry: Registry,
@@ -71,7 +70,6 @@ impl Metrics {
         self.sources.with(|it| it.push(Arc::new(read)));
     }
 
-    /// The current values of all metrics.
     pub fn gather(&self) -> Vec<MetricFamily> {
         let sources = self.sources.with(|it| it.clone());
         self.registry.gather().into_iter().chain(sources.iter().flat_map(|read| read())).collect()

@@ -128,7 +128,6 @@ fn check(headers: &HeaderMap) -> Result<(), Problem> {
     }
 }
 
-/// The future panicked.
 pub struct Panicked;
 
 /// Catches a panic of `future`. It is not polled again then, and its half-changed state is dropped with it: requests
@@ -136,8 +135,6 @@ pub struct Panicked;
 pub fn caught<F: Future>(future: F) -> impl Future<Output = Result<F::Output, Panicked>> {
     AssertUnwindSafe(future).catch_unwind().map_err(|_panic| Panicked)
 }
-
-// Arrival of a request: its trace and deadline, and at its end its log line and its span.
 
 /// Threshold for logging a request as slow.
 const SLOW: Duration = Duration::from_secs(1);
@@ -176,16 +173,13 @@ pub struct Untraced;
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct ClaimLabel(pub(crate) &'static str);
 
-/// The outcome of a request.
 #[derive(Clone, Copy, Debug)]
 pub struct Outcome<'a> {
     /// Its HTTP method, or `rpc`.
     pub method: &'a str,
     /// The pattern or the name of its route. Paths are not recorded: they may hold tokens.
     pub route: &'a str,
-    /// Its HTTP status.
     pub status: u16,
-    /// Why it failed.
     pub problem: Option<&'a Problem>,
 }
 
@@ -231,7 +225,6 @@ impl Arrival {
         Self { at: self.at + waited, waited, ..self }
     }
 
-    /// Ends an HTTP request.
     pub(crate) fn end_with(
         self,
         gateway: &Gateway,
@@ -303,14 +296,12 @@ fn new_trace(gateway: &Gateway) -> Trace {
     Trace::unsampled(id ^ u128::from(mixed) << 64)
 }
 
-// Trace context in the header `traceparent` (W3C Trace Context).
-
 const TRACEPARENT: HeaderName = HeaderName::from_static("traceparent");
 
 /// The flag of a trace that the client has sampled.
 const SAMPLED: u8 = 1;
 
-/// Parses the header. An invalid value is ignored, and the request is served anyway.
+/// Parses `traceparent` (W3C Trace Context). An invalid value is ignored, and the request is served anyway.
 pub(crate) fn of(headers: &HeaderMap) -> Option<Trace> {
     let mut values = headers.get_all(TRACEPARENT).iter();
     let text = values.next().filter(|_| values.next().is_none())?.to_str().ok()?;

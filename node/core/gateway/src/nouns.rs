@@ -41,7 +41,7 @@ pub enum VerbOutput {
     Table {
         /// Fields of an item, separated by spaces. `rule.name` is a field within a field.
         columns: &'static str,
-        /// What to do about an empty list.
+        /// Hint that is printed for an empty list.
         hint: &'static str,
     },
     /// A line of JSON for each item of every page.
@@ -84,7 +84,6 @@ impl Verb {
         }
     }
 
-    /// Sets its line of help.
     pub const fn about(self, about: &'static str) -> Self {
         Self { about: Some(about), ..self }
     }
@@ -95,7 +94,6 @@ impl Verb {
         Self { arguments: Some(arguments), ..self }
     }
 
-    /// Sets the arguments of its example.
     pub const fn example(self, example: &'static str) -> Self {
         Self { example, ..self }
     }

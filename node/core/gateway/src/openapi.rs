@@ -30,7 +30,6 @@ use crate::problem::{
     UNAUTHENTICATED, UNKNOWN_FIELD, UNSUPPORTED_MEDIA_TYPE,
 };
 
-/// The location of referenced schemas.
 const DEFINITIONS: &str = "/components/schemas";
 
 /// The additions of parts to the document.
@@ -74,7 +73,6 @@ impl Description {
         }
     }
 
-    /// Records a path of the router.
     pub(crate) fn mount(&mut self, path: &str) {
         self.mounted.insert(path.to_owned());
         self.path(path);
@@ -334,8 +332,6 @@ fn body(endpoint: &Endpoint) -> Value {
     json!({ "required": required, "content": { "application/json": { "schema": schema } } })
 }
 
-// Response descriptions of each route for the `OpenAPI` document.
-
 /// Problems that any request to an entity may get.
 const ALWAYS: [ProblemClass; 19] = [
     CONSISTENCY_INVALID,
@@ -436,7 +432,6 @@ fn successes(endpoint: &Endpoint) -> Vec<(String, Value)> {
     }
 }
 
-/// All responses of a page.
 pub(crate) fn of_page(content_type: &str, schema: &Value, own: &[ProblemClass]) -> Value {
     let always = [HEADER_TOO_LARGE, INTERNAL, NOT_READY, TOO_MANY_REQUESTS];
     let mut responses = of_problems([&always, own].concat());

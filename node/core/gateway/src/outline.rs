@@ -7,7 +7,6 @@ use serde_json::{Value, json};
 
 use crate::openapi::{Description, of_adapter, security};
 
-/// An operation of an adapter.
 #[derive(Clone, Debug)]
 #[must_use]
 pub struct Outline(Value);
@@ -38,7 +37,6 @@ impl Outline {
         self.parameter(place, name, about, true)
     }
 
-    /// Adds an optional parameter.
     pub fn optional(self, place: &str, name: &str, about: &str) -> Self {
         self.parameter(place, name, about, false)
     }

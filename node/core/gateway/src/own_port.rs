@@ -20,7 +20,6 @@ use crate::tls::{AcceptedTls, Tls};
 pub struct Port {
     /// The name of its supervised tasks.
     pub name: &'static str,
-    /// Where it listens.
     pub address: SocketAddr,
     /// The response to a remote client that has to use TLS and does not. Without one the port never terminates TLS.
     pub plain_refusal: Option<&'static [u8]>,
@@ -31,10 +30,8 @@ pub trait Stream: AsyncRead + AsyncWrite + Send + Unpin {}
 
 impl<S: AsyncRead + AsyncWrite + Send + Unpin> Stream for S {}
 
-/// A connection of a client.
 pub struct Accepted {
     pub stream: Box<dyn Stream>,
-    /// The address of the client.
     pub from: SocketAddr,
     /// The address that the client has connected to.
     pub to: SocketAddr,
@@ -42,7 +39,6 @@ pub struct Accepted {
     pub connection: Arc<Connection>,
 }
 
-/// A port that is being served.
 struct OwnPort<S> {
     port: Port,
     listener: TcpListener,

@@ -31,11 +31,9 @@ pub struct Page {
     pub path: &'static str,
     /// Its description, in a sentence.
     pub summary: &'static str,
-    /// Access rule of the page.
     pub access: Access,
     /// Type of its body, unless the response names one.
     pub content_type: &'static str,
-    /// The JSON schema of its body.
     pub schema: Value,
     /// Its problems, besides those of all pages.
     pub problems: &'static [ProblemClass],

@@ -22,19 +22,16 @@ use crate::fields::{ParameterType, RouteFields};
 use crate::problem::INVALID_INPUT;
 use crate::query;
 
-/// Parameter for the page size.
 const LIMIT: &str = "limit";
 
 /// Parameter for the start of a page.
 pub(crate) const CURSOR: &str = "cursor";
 
-/// Reply field with the items.
 pub(crate) const ITEMS: &str = "items";
 
 /// Reply field with the cursor of the next page.
 pub(crate) const NEXT: &str = "next";
 
-/// How the gateway paginates a list.
 #[derive(Clone, Debug)]
 pub(crate) struct Paging {
     /// The field of the reply that has the items.
@@ -44,10 +41,9 @@ pub(crate) struct Paging {
     adds_next: bool,
 }
 
-/// What the service returns.
+/// The part of the list that the service returns.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 enum PagingSource {
-    /// All of the list.
     Whole,
     /// Its first items, as many as `limit` says.
     Top,

@@ -45,10 +45,8 @@ pub struct Configured(pub(crate) Box<OpenPartFn>);
 
 type OpenPartFn = dyn FnOnce(&mut Mount<'_>) -> Result<(), OpenError>;
 
-/// Why a part does not open.
 #[derive(Debug, thiserror::Error)]
 pub enum OpenError {
-    /// A setting is refused.
     #[error(transparent)]
     Setting(#[from] SettingError),
     /// An I/O error, with what was attempted.
@@ -68,17 +66,13 @@ pub enum OpenError {
 pub struct Mount<'a> {
     /// The settings that are in no section.
     pub config: &'a Config,
-    /// The secret of the cluster.
     pub secret: &'a Secret,
     /// The gateway, with the state that all requests share.
     pub gateway: Arc<Gateway>,
     /// The live channels that services declare, for the part that serves them.
     pub channels: Vec<ChannelType>,
-    /// The `OpenAPI` document.
     pub description: Description,
-    /// Figures for the console.
     pub figures: Vec<Figures>,
-    /// Workers of job queues.
     pub workers: Vec<Worker>,
     /// Answers a request that has no route, if it can.
     pub fallback: fn(&Request, &Site) -> Option<Response>,
@@ -95,7 +89,6 @@ pub struct Mount<'a> {
 }
 
 impl Configured {
-    /// A part with these settings.
     pub fn of(part: impl Part) -> Self {
         Self::new(|node| part.open(node))
     }

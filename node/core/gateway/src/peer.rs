@@ -25,7 +25,6 @@ const PROXY_HEADERS: [&str; 6] =
 #[derive(Clone, Copy, Debug)]
 pub struct Remote {
     pub address: IpAddr,
-    /// Whether the connection has TLS.
     pub is_secure: bool,
 }
 

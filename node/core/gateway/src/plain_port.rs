@@ -28,10 +28,6 @@ struct PlainPort {
 
 impl Mount<'_> {
     /// Listens for plain HTTP. Requests that no part claims by their host are redirected to HTTPS.
-    ///
-    /// # Errors
-    ///
-    /// The address cannot be bound.
     pub fn listen_plain(&mut self, address: SocketAddr) -> Result<(), OpenError> {
         let mark = Extension(PlainPort { https_port: self.config.listen.port() });
         let (opened, connections) = (self.opened.subscribe(), self.connections.clone());

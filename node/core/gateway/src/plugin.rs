@@ -56,19 +56,16 @@ pub struct Contents {
     pub log_layers: Vec<LogLayer>,
 }
 
-/// Reads the settings of a part.
 pub type ReadPart = Box<dyn Fn(&Config) -> Result<Configured, SettingError> + Send>;
 
 /// Adapts services and their settings to the configuration.
 pub type Configure = fn(&Config, &mut [Service], &mut Settings) -> Result<(), SettingError>;
 
-/// Prepares a development cluster.
 pub type PrepareDev = fn(&mut DevCluster<'_>) -> Result<(), SettingError>;
 
 /// The `main` of a worker process.
 pub type ProcessMain = fn() -> ExitCode;
 
-/// A receiver of log events.
 pub type LogLayer = Box<dyn Layer<Registry> + Send + Sync>;
 
 /// The cluster that the command `dev` is about to start.
@@ -265,12 +262,8 @@ impl Contents {
     }
 }
 
-// Composition of plugins: each is added once, after its dependencies.
-
-/// Why plugins cannot be composed.
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
 pub enum CompositionError {
-    /// A name is taken twice.
     #[error(
         "name_in_use: the application has the {what} `{name}` twice. Remove or rename one of them."
     )]
@@ -334,8 +327,6 @@ fn append(
     all.append(plugin.contents);
     Ok(())
 }
-
-// Commands that plugins add to the command line.
 
 /// The error of a command: a sentence that says what to do.
 pub type BoxError = Box<dyn std::error::Error>;

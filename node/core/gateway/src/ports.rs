@@ -23,7 +23,6 @@ pub struct Ports {
     pub offload: Offload,
     /// Hashes one password at a time at normal priority, so that logins succeed on a busy machine.
     pub interactive: Offload,
-    /// Most concurrent password hashes.
     pub hashes_max: usize,
 }
 
@@ -47,7 +46,6 @@ impl Ports {
         Id::random(self.clock.now(), u64::from_le_bytes(self.bytes()))
     }
 
-    /// A new random secret.
     pub fn secret(&self) -> [u8; SECRET_BYTES] {
         self.bytes()
     }

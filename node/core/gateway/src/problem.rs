@@ -8,7 +8,6 @@ use entity::{Problem, ProblemClass};
 use schemars::JsonSchema;
 use serde::Serialize;
 
-/// Content type of problem details.
 pub(crate) const PROBLEM_JSON: &str = "application/problem+json";
 
 /// The value of `Retry-After`, in seconds: long enough for a shard to find a new leader.
@@ -58,9 +57,7 @@ pub(crate) const BODY_TIMEOUT: ProblemClass = class(408, "body_timeout");
 pub const BODY_TOO_LARGE: ProblemClass = class(413, "body_too_large");
 /// The body is of another type than JSON.
 pub const UNSUPPORTED_MEDIA_TYPE: ProblemClass = class(415, "unsupported_media_type");
-/// A field has an invalid value.
 pub const INVALID_INPUT: ProblemClass = entity::route::INVALID_INPUT;
-/// The route has no such field.
 pub const UNKNOWN_FIELD: ProblemClass = class(422, "unknown_field");
 /// The range is outside of the content.
 pub const RANGE_NOT_SATISFIABLE: ProblemClass = class(416, "range_not_satisfiable");
@@ -69,9 +66,7 @@ pub const HTTP_ONLY: ProblemClass = class(421, "http_only");
 /// The path requires a protocol upgrade.
 pub const UPGRADE_REQUIRED: ProblemClass = class(426, "upgrade_required");
 
-/// A rate limit is reached.
 pub(crate) const TOO_MANY_REQUESTS: ProblemClass = class(429, "too_many_requests");
-/// A header is too long.
 pub(crate) const HEADER_TOO_LARGE: ProblemClass = class(431, "header_too_large");
 /// A bug in roost.
 pub const INTERNAL: ProblemClass = entity::execution::INTERNAL;
@@ -89,7 +84,6 @@ pub(crate) fn late() -> Problem {
     TIMEOUT.because("Request timeout. Nothing happened; try again.")
 }
 
-/// Builds the response for a problem.
 pub fn respond(problem: &Problem, trace: Trace) -> Response {
     let Problem { class, detail } = problem;
     let ProblemClass { status, code } = class;
@@ -127,7 +121,6 @@ pub fn respond(problem: &Problem, trace: Trace) -> Response {
     response
 }
 
-/// The body of a problem.
 #[derive(Serialize)]
 struct Details<'a> {
     code: &'a str,

@@ -48,9 +48,7 @@ use crate::{cookie, front};
 #[derive(Debug)]
 pub struct Gateway {
     pub client: Client,
-    /// Finds the caller of a token.
     pub authenticator: Authenticator,
-    /// Runs operations.
     pub driver: Driver,
     /// Longest body of a request that is read as a whole, in bytes.
     pub body_bytes_max: usize,
@@ -82,22 +80,18 @@ type Lazy<T> = LazyLock<T, Box<dyn FnOnce() -> T + Send>>;
 
 /// The services and dependencies of a gateway.
 pub struct Setup {
-    /// The services whose routes it serves.
     pub services: Vec<Service>,
     /// Protocols and workers, in the order in which they are opened.
     pub parts: Vec<Configured>,
     /// The rules of rate limits, until those of operators are known.
     pub limits: Vec<SetLimit>,
     pub client: Client,
-    /// Clock, random numbers and threads.
     pub ports: Ports,
 }
 
-/// A gateway with its parts.
+/// The result of [`Gateway::open`].
 pub struct Opened {
-    /// The state that all requests share.
     pub gateway: Arc<Gateway>,
-    /// Serves all requests.
     pub router: Router,
     /// Holds pending counting commands; flush it at shutdown.
     pub batcher: CommandBatcher,
@@ -197,7 +191,6 @@ impl Gateway {
         LazyLock::force(self.openapi.get().expect("requests come when all parts are open")).clone()
     }
 
-    /// Verifies the keys of the keyring.
     pub fn keys(&self) -> &KeyCache {
         &self.authenticator.keys
     }

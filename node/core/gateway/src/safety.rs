@@ -32,7 +32,6 @@ pub struct Safety {
 pub(crate) struct PlainNetworks(Arc<[Network]>);
 
 impl Safety {
-    /// Reads the settings.
     pub fn read(config: &Config) -> Result<Self, SettingError> {
         SAFETY.read(config)
     }

@@ -84,7 +84,7 @@ pub(crate) enum Weight {
     Write = 2,
 }
 
-/// The operations of a node.
+/// Fair scheduler of the operations of a node.
 pub(crate) struct Scheduler {
     context: NodeContext,
     costs: Arc<Costs>,
@@ -369,9 +369,6 @@ impl fmt::Debug for Scheduler {
     }
 }
 
-// Overload detection: distinguishes sustained overload from a burst, by the behaviour of the scheduler's queue in each
-// epoch.
-
 /// The number of requests in an epoch that counts as a sign of overload.
 const REQUESTS_MIN: usize = 32;
 
@@ -382,7 +379,7 @@ const EPOCHS_MIN: u32 = 4;
 /// Most requests that leave the queue for each one that is served.
 const TURNOVER_MAX: usize = 4;
 
-/// The counts of the current epoch, and what is known of those before.
+/// Distinguishes sustained overload from a burst, by the behaviour of the scheduler's queue in each epoch.
 #[derive(Default)]
 pub(crate) struct Overload {
     /// Requests that have joined the queue.

@@ -35,7 +35,6 @@ const REFRESH_PATH: &str = "/v2/me/session/refresh";
 /// The path parameters, or why they are invalid.
 pub(crate) type PathParts = Result<RawPathParams, RawPathParamsRejection>;
 
-/// Serves a request to any route.
 pub(crate) async fn serve(
     gateway: Arc<Gateway>,
     endpoint: Arc<Endpoint>,

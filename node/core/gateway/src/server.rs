@@ -42,7 +42,6 @@ pub struct Server {
     wire: ConnectionProtocol,
 }
 
-/// The protocol settings of connections.
 #[derive(Clone)]
 struct ConnectionProtocol {
     connections: ConnectionTracker,
@@ -96,7 +95,6 @@ impl Server {
         Ok(Self { listener, wire })
     }
 
-    /// The bound address.
     pub fn address(&self) -> io::Result<SocketAddr> {
         self.listener.local_addr()
     }

@@ -13,7 +13,6 @@ const SIGNATURE_BYTES: usize = 16;
 #[derive(Clone)]
 pub struct Signer {
     key: hmac::Key,
-    /// The signer for the second secret.
     second: Option<Box<Signer>>,
 }
 

@@ -97,7 +97,6 @@ fn from_text<'de, D: Deserializer<'de>>(from: D) -> Result<Registration, D::Erro
     mode.map_err(|error: D::Error| D::Error::custom(format_args!("registration: {error}")))
 }
 
-/// Adds `GET /v2/site`.
 pub(crate) fn add_page(node: &mut Mount<'_>) {
     let summary = "Reads the name, rules, contact and registration mode of the site.";
     let schema = node.description.schema::<Site>();

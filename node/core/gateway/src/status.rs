@@ -15,7 +15,6 @@ use crate::part::Mount;
 #[derive(Clone)]
 pub struct Figures {
     pub name: &'static str,
-    /// Its JSON schema.
     pub schema: Value,
     pub read: Arc<dyn Fn() -> Value + Send + Sync>,
 }

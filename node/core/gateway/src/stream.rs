@@ -15,7 +15,6 @@ use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, ReadBuf};
 /// Bytes that are read first from a connection: the head of most requests.
 const FIRST_BYTES: usize = 1024;
 
-/// The stream of a client.
 pub(crate) struct ClientStream<S> {
     stream: S,
     /// Bytes that were peeked at, and not read yet.
@@ -25,7 +24,7 @@ pub(crate) struct ClientStream<S> {
     pub(crate) state: Arc<Shared<StreamState>>,
 }
 
-/// What a stream shares with the service and the timer of HTTP/1.1.
+/// State that a stream shares with the service and the timer of HTTP/1.1.
 #[derive(Default)]
 pub(crate) struct StreamState {
     pub(crate) has_read: bool,

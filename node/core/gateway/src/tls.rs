@@ -30,7 +30,6 @@ const HANDSHAKE: u8 = 0x16;
 pub(crate) const PLAIN_REFUSED: &[u8] = b"HTTP/1.1 400 Bad Request\r\ncontent-type: text/plain\r\n\
 connection: close\r\ncontent-length: 38\r\n\r\nThis port speaks TLS. Try https://...\n";
 
-/// TLS configuration for clients.
 #[derive(Clone, Default)]
 pub(crate) struct Tls {
     /// The certificate from the configured files.
@@ -62,7 +61,6 @@ struct CertificatePem {
     key: Vec<u8>,
 }
 
-/// A connection whose protocol is detected.
 pub(crate) enum AcceptedTls {
     /// Plain HTTP, from a client that is allowed to use it.
     Plain(TcpStream),

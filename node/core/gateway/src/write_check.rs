@@ -13,7 +13,7 @@ use crate::idempotency::IdempotencyKey;
 
 /// A node's check of drafts.
 pub struct WriteChecker {
-    /// Whether any check may be set. Otherwise operations go on without waiting.
+    /// Whether any check may be set. Otherwise operations skip the step.
     pub is_needed: Box<dyn Fn() -> bool + Send + Sync>,
     /// Accepts or refuses a draft, given the deadline of its request.
     pub run: Box<RunCheck>,

@@ -26,19 +26,15 @@ use tokio::time::Instant;
 /// By how much the clock of an issuer may differ, in seconds.
 const SKEW_SECONDS: f64 = 60.0;
 
-/// Why a token is refused.
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
 pub enum TokenError {
-    /// It is no signed JWT.
     #[error("the token is no signed JWT")]
     Malformed,
     /// No key of the issuer has signed it.
     #[error("no key of the issuer has signed the token")]
     Signature,
-    /// Its time is over.
     #[error("the token has expired")]
     Expired,
-    /// A claim is missing or wrong.
     #[error("the claim {0} of the token is missing or wrong")]
     Claim(&'static str),
     /// The keys of the issuer cannot be read, for this reason.
@@ -86,7 +82,6 @@ pub(crate) struct Key {
 }
 
 impl Secret {
-    /// Prepares the keys.
     pub fn new(secret: &[u8]) -> Self {
         let key = |algorithm| hmac::Key::new(algorithm, secret);
         Self([
@@ -158,7 +153,7 @@ impl<'a, T: DeserializeOwned> UnverifiedToken<'a, T> {
 }
 
 impl Claims {
-    /// A claim that is a text.
+    /// A claim, if it is a string.
     pub fn text(&self, name: &str) -> Option<&str> {
         self.0.get(name)?.as_str()
     }
@@ -241,12 +236,10 @@ fn json<T: DeserializeOwned>(text: &str) -> Option<T> {
     serde_json::from_slice(&decode(text)?).ok()
 }
 
-// `OpenID` discovery, and the cache of the keys of issuers. While an issuer does not answer, its known keys hold.
-
-/// After this time keys are read again, so that one that was withdrawn ends.
+/// Interval after which keys are fetched again, so that a withdrawn one stops being accepted.
 const KEYS_TTL: Duration = Duration::from_mins(5);
 
-/// Least time between two readings. Any client can send a token with an unknown key.
+/// Least time between two fetches. Any client can send a token with an unknown key.
 const PAUSE_MIN: Duration = Duration::from_secs(5);
 
 /// How long an issuer may take for a document.
@@ -258,7 +251,8 @@ const DOCUMENT_BYTES_MAX: usize = 1 << 20;
 /// Stands for the claim `tid` in the issuer that Microsoft's endpoints for several tenants name.
 const TENANT: &str = "{tenantid}";
 
-/// Verifies tokens.
+/// Verifies tokens by the published keys of their issuers, which it caches. While an issuer is unreachable, its
+/// cached keys stay valid.
 pub struct Issuers {
     client: WebClient,
     known: Shared<BTreeMap<Source, Arc<KeySet>>>,
@@ -267,38 +261,34 @@ pub struct Issuers {
 /// An issuer, and the URL of its keys. Only operators name these.
 type Source = (String, Option<String>);
 
-/// What a token has to say.
+/// The issuer, audience and time that a token is validated against.
 #[derive(Clone, Copy, Debug)]
 pub struct ExpectedClaims<'a> {
     pub issuer: &'a str,
     pub audience: &'a str,
-    /// Where the keys are, unless discovery tells.
+    /// URL of the key set. `None`: it is found by discovery.
     pub jwks_url: Option<&'a str>,
     /// The time since 1970.
     pub now: Duration,
 }
 
-/// What an issuer says of itself.
+/// An issuer's discovery document.
 #[derive(Clone, Debug, Deserialize)]
 pub struct Metadata {
     issuer: String,
     jwks_uri: String,
-    /// Where users log in.
     #[serde(default)]
     pub authorization_endpoint: String,
-    /// Where codes become tokens.
     #[serde(default)]
     pub token_endpoint: String,
-    /// How clients prove themselves there.
     pub token_endpoint_auth_methods_supported: Option<Vec<String>>,
-    /// The scopes that clients may ask for, as far as it lists them.
     pub scopes_supported: Option<Vec<String>>,
 }
 
 #[derive(Default)]
 struct KeySet {
     latest: Shared<Arc<IssuerFetch>>,
-    /// Held by the one request that reads.
+    /// Held by the one request that fetches.
     reader: Mutex<()>,
 }
 
@@ -316,7 +306,6 @@ struct Published {
 }
 
 impl Issuers {
-    /// Knows no keys yet.
     pub fn new(client: WebClient) -> Self {
         Self { client, known: Shared::default() }
     }
@@ -395,7 +384,7 @@ impl Issuers {
         Err(error.map_or(TokenError::Signature, TokenError::Unavailable))
     }
 
-    /// What an issuer says of itself.
+    /// An issuer's discovery document.
     pub async fn metadata(&self, issuer: &str) -> Result<Metadata, TokenError> {
         let mut reading = self.read(issuer, None, KEYS_TTL).await;
         if reading.metadata.is_none() {
@@ -405,7 +394,7 @@ impl Issuers {
         reading.metadata.clone().ok_or_else(unavailable)
     }
 
-    /// Yields a reading that is younger than `age_max`. One that is merely old serves while another request renews it.
+    /// Returns a fetch that is younger than `age_max`. A stale one is served while another request refreshes it.
     async fn read(
         &self,
         issuer: &str,
@@ -471,9 +460,6 @@ fn is_tenant(text: &str) -> bool {
     !text.is_empty() && text.bytes().all(|it| it.is_ascii_alphanumeric() || it == b'-')
 }
 
-// Keys that sign tokens.
-
-/// A key that signs tokens.
 #[derive(Debug)]
 pub enum SigningKey {
     /// ECDSA with P-256 and SHA-256.
@@ -485,7 +471,6 @@ pub enum SigningKey {
 }
 
 impl SigningKey {
-    /// The key of a shared secret.
     pub fn hs256(secret: &[u8]) -> Self {
         Self::Hs256(hmac::Key::new(hmac::HMAC_SHA256, secret))
     }

@@ -18,12 +18,10 @@ use tokio::time::timeout;
 /// Timeout for querying a shard. Short, since operators look mostly when a shard is unresponsive.
 const ANSWER_MAX: Duration = Duration::from_secs(1);
 
-/// Consumers of several shards.
 #[derive(Debug, Default)]
 pub(crate) struct Consumers {
     /// By shard, then by name.
     pub(crate) consumers: Vec<ConsumerStatus>,
-    /// Shards that have not answered.
     pub(crate) silent_shards: Vec<u32>,
 }
 

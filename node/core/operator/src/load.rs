@@ -26,7 +26,7 @@ const SMOOTHING: u64 = 6;
 /// The load that a node should have at most, in thousandths: two of three nodes can still do the work of all.
 const TARGET: Load = Load { cpu: 600, disk: 700 };
 
-/// How much a node uses of what it has, in thousandths.
+/// CPU and disk utilization of a node, in thousandths.
 #[data]
 #[derive(Copy)]
 struct Load {
@@ -66,7 +66,7 @@ async fn follow_cpu(load: &watch::Sender<u64>) {
     }
 }
 
-/// The metrics. It asks all nodes, and takes a second at most.
+/// The autoscaling metrics. It asks all nodes, and takes a second at most.
 pub(crate) async fn metrics(client: &Client) -> Registry {
     let (registry, loads) = (Registry::new(), client.node().rpc().gather::<Load>(SERVICE).await);
     let set = |name: &str, help: &str, value: f64| {

@@ -25,10 +25,8 @@ use crate::scrape;
 /// The body of the liveness check.
 pub(crate) const ALIVE: &str = "{\"status\":\"alive\"}";
 
-/// Problems of the pages for operators.
 const OPERATOR_PROBLEMS: &[ProblemClass] = &[NOT_FOUND, OVERLOADED, TIMEOUT];
 
-/// Adds the pages for everyone.
 pub(crate) fn add_public(node: &mut Mount<'_>) {
     let page = Page::json("Alive", "/livez", "Liveness probe: succeeds while the process runs.");
     node.page(&page, async |_| Ok(body(ALIVE)));
@@ -46,7 +44,6 @@ pub(crate) fn add_public(node: &mut Mount<'_>) {
     });
 }
 
-/// Adds the pages for operators.
 pub(crate) fn add_private(node: &mut Mount<'_>) {
     let page = |name, path, summary, schema| Page {
         access: Access::Operator,

@@ -58,8 +58,6 @@ impl Part for Operator {
     }
 }
 
-// Routes that pause the cluster, as at the start of a drill.
-
 pub(crate) fn add(node: &mut Mount<'_>) {
     let client = &Arc::new(node.gateway.client.clone());
     let (path, problems) = ("/v2/operator/pause", MoveError::PROBLEMS);

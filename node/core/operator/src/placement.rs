@@ -118,7 +118,7 @@ impl PlacementSnapshot {
         }
     }
 
-    /// What has to happen before the replicas of a shard are where they should be.
+    /// What blocks a shard's replicas from reaching their target placement.
     fn move_waits_for(&self, shard: ShardId) -> Option<String> {
         let Some(members) = &self.members[&self.roster.group_of(shard)] else {
             return Some("a leader with a quorum".to_owned());
@@ -222,7 +222,7 @@ impl PlacementSnapshot {
         format!("rank {} by weight and hash{remark}", rank + 1)
     }
 
-    /// What the blobs of a drained node wait for.
+    /// Why the blobs of a drained node are not handed over yet.
     fn blobs_wait_for(&self, node: NodeId) -> Option<String> {
         let copies = |node: &NodeId| Some(&self.blobs.get(node)?.as_ref()?.copies);
         if let Some(own) = copies(&node) {

@@ -85,7 +85,6 @@ async fn reseal(client: &Client, shard: ShardId) -> Result<bool, Problem> {
     Ok(true)
 }
 
-/// The route that lists locked credentials.
 pub fn credentials_route() -> Route {
     Route::operation::<ListLockedCredentials>(Method::Get, "/v2/operator/credentials")
         .item_cursor("id")

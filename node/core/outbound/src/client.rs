@@ -1,4 +1,4 @@
-//! HTTP client of a node. Connections are kept, and redirects are not followed.
+//! HTTP client of a node. Connections are pooled, and redirects are not followed.
 
 use std::collections::BTreeMap;
 use std::error::Error;
@@ -33,18 +33,15 @@ use crate::guard::Guard;
 /// How long a connection without requests is kept: Node.js, Apache and uvicorn close it after 5 seconds, perhaps under a request.
 const IDLE_MAX: Duration = Duration::from_secs(4);
 
-/// What clients for other hosts are made of.
+/// Factory of HTTP clients for outbound requests.
 #[derive(Clone)]
 pub struct Egress {
-    /// The node whose tasks the connections are.
+    /// Spawns the tasks of connections.
     pub context: NodeContext,
-    /// The authorities that are trusted.
     pub tls: ClientConfig,
 }
 
-/// How a client connects.
 pub struct PoolOptions {
-    /// Finds the addresses of hosts.
     pub lookup: Lookup,
     /// Checks the addresses that names resolve to. The caller checks a host that is an address.
     pub guard: Option<Arc<Guard>>,
@@ -90,7 +87,6 @@ pub struct WebClient<B = Full<Bytes>> {
     guard: Option<Arc<Guard>>,
 }
 
-/// Why a request has no response.
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
 pub enum FetchError {
     /// The guard refuses its host. Nothing was sent.
@@ -123,12 +119,12 @@ impl Egress {
         WebClient { client: self.pool(options), guard }
     }
 
-    /// A client that streams.
+    /// A connection pool that streams request and response bodies.
     pub fn pool<B: Body<Data = Bytes> + Send>(&self, options: PoolOptions) -> ConnectionPool<B> {
         self.builder(&options).build(self.connector(options).0)
     }
 
-    /// A client that streams to a Unix socket.
+    /// As [`Egress::pool`], for a Unix socket.
     pub fn socket_pool<B: Body<Data = Bytes> + Send>(
         &self,
         socket: UnixSocket,
@@ -227,7 +223,7 @@ impl WebClient {
     }
 }
 
-/// How long a server asks to be left alone by its header `Retry-After`: seconds, or until a date.
+/// Parses the header `Retry-After`, which has seconds or a date.
 pub fn retry_after(header: Option<&str>, now: Time) -> Option<Duration> {
     let until = || {
         let date = httpdate::parse_http_date(header?).ok()?;
@@ -236,7 +232,7 @@ pub fn retry_after(header: Option<&str>, now: Time) -> Option<Duration> {
     header?.parse().map(Duration::from_secs).ok().or_else(until)
 }
 
-/// The last cause is what a person wants to know.
+/// Reports the root cause, which is the most informative one.
 fn cause(error: &(dyn Error + 'static)) -> FetchError {
     match error.source() {
         _ if error.is::<ForbiddenAddress>() => FetchError::Forbidden,
@@ -245,12 +241,10 @@ fn cause(error: &(dyn Error + 'static)) -> FetchError {
     }
 }
 
-// Resolver and executor for the connections of HTTP clients.
-
-/// How long the addresses of a name are kept. The resolver of the system does not tell their own time.
+/// TTL of cached addresses. The system resolver does not report that of the DNS record.
 const NAME_TTL: Duration = Duration::from_mins(1);
 
-/// Most names that are kept.
+/// Most names in the cache.
 const NAMES_MAX: usize = 10_000;
 
 /// Finds the addresses of a host.
@@ -259,7 +253,6 @@ pub type Lookup = Arc<dyn Fn(String) -> BoxFuture<'static, io::Result<Vec<IpAddr
 /// Resolves names, and leaves out addresses that are not permitted: no connection goes there.
 #[derive(Clone)]
 pub struct Resolver {
-    /// Finds the addresses.
     pub lookup: Lookup,
     /// Without one, all are permitted.
     pub guard: Option<Arc<Guard>>,
@@ -269,7 +262,7 @@ pub struct Resolver {
 #[derive(Debug)]
 pub struct ForbiddenAddress;
 
-/// Connections are tasks of the node.
+/// Spawns hyper's connection tasks on the node.
 #[derive(Clone)]
 pub struct NodeTaskExecutor(pub NodeContext);
 
@@ -345,9 +338,7 @@ where
     }
 }
 
-// Unix sockets as servers. Only operators may name them: no guard applies.
-
-/// Connects to one socket, whichever host a request names.
+/// Connects to one socket, whichever host a request names. No guard applies, so only operators may configure it.
 #[derive(Clone, Debug)]
 pub struct UnixSocket(PathBuf);
 

@@ -52,10 +52,6 @@ impl Guard {
     /// # Errors
     ///
     /// What was expected, when one of them is invalid.
-    ///
-    /// # Panics
-    ///
-    /// Never: the networks above are well-formed.
     pub fn new(allowed: &str) -> Result<Self, &'static str> {
         let parts = allowed.split(',').map(str::trim).filter(|it| !it.is_empty());
         let expected = |()| "expected networks with commas between, such as 127.0.0.0/8,fd00::/8";

@@ -1,8 +1,4 @@
 //! Requests of a node to other hosts, and to its functions.
-//!
-//! - `client`: the HTTP client
-//! - `guard`: network addresses that users may send requests to
-//! - `functions`: the way from the reverse proxy to the functions of a node
 
 mod client;
 mod functions;

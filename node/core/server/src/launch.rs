@@ -57,7 +57,6 @@ use tokio::runtime::Builder;
 use tokio::time::sleep;
 use wal::disk::{DiskFolder, RESERVE_BYTES};
 
-/// Poll interval for readiness.
 const READY_PERIOD: Duration = Duration::from_millis(50);
 
 /// Polls after which a founder reports that it serves, even if it is not ready.
@@ -66,7 +65,7 @@ const READY_POLLS_MAX: u32 = 100;
 /// Silence after which a node's replicas are assigned to other nodes.
 const REPLACE_AFTER: Duration = Duration::from_mins(10);
 
-/// A node that runs, and serves clients.
+/// A running node that serves clients.
 pub struct ServingNode {
     running: AssembledNode,
     gateway: Arc<Gateway>,
@@ -88,17 +87,15 @@ pub struct ServingNode {
 pub struct StartMode<'a> {
     /// The backup that its cluster is to be founded from.
     pub restore: Option<&'a RestoreRequest>,
-    /// Notified of what the node waits for.
+    /// Progress callback: gets the reason for waiting.
     pub waits: &'a dyn Fn(&str),
 }
 
-/// Why a node does not start.
 #[derive(Debug, thiserror::Error)]
 pub enum LaunchError {
     /// The services do not form a valid application.
     #[error(transparent)]
     Application(#[from] ApplicationError),
-    /// A setting is refused.
     #[error(transparent)]
     Setting(#[from] SettingError),
     /// A protocol or a worker does not open.
@@ -107,19 +104,14 @@ pub enum LaunchError {
     /// An I/O error, with what was attempted.
     #[error("{0}: {1}")]
     Io(String, io::Error),
-    /// The data folder is refused.
     #[error(transparent)]
     Stamp(#[from] StampError),
-    /// Another process uses the data folder.
     #[error("data_folder_in_use: another process uses {}. Stop it first, or name another folder.", .0.display())]
     InUse(PathBuf),
-    /// A sealing secret cannot be read.
     #[error("sealing_secret_files: {0}")]
     SealingSecret(SecretError),
-    /// The secret is invalid.
     #[error(transparent)]
     Identity(#[from] IdentityError),
-    /// Founding or joining failed.
     #[error(transparent)]
     Meeting(#[from] MeetingError),
     /// `FoundationDB` cannot be the ledger.
@@ -192,17 +184,14 @@ impl ServingNode {
         })
     }
 
-    /// The metrics that `/metrics` shows.
     pub fn metrics(&self) -> &gateway::metrics::Metrics {
         &self.gateway.metrics
     }
 
-    /// The operator token.
     pub fn operator(&self) -> &OperatorToken {
         &self.operator
     }
 
-    /// The number of the node.
     pub fn number(&self) -> NodeId {
         self.number
     }
@@ -216,12 +205,10 @@ impl ServingNode {
         self.running.client()
     }
 
-    /// The router that serves clients.
     pub fn router(&self) -> axum::Router {
         self.router.clone()
     }
 
-    /// The certificates that parts provide.
     pub fn certificates(&self) -> HostCertificates {
         self.certificates.clone()
     }
@@ -256,7 +243,7 @@ impl ServingNode {
     }
 }
 
-/// A node that runs as a member of its cluster, and serves no client yet.
+/// A running member of a cluster that serves no client yet.
 struct JoinedNode {
     running: AssembledNode,
     number: NodeId,
@@ -469,8 +456,6 @@ fn plan(
     }
 }
 
-// The program of a node: the services and plugins of an application, put together.
-
 /// Everything that the nodes of an application run.
 pub struct Program {
     /// None for roost's own program, whose releases are those of the runtime.
@@ -519,7 +504,6 @@ impl Program {
         })
     }
 
-    /// All its services.
     pub fn services(&self) -> &[Service] {
         &self.services
     }
@@ -579,8 +563,6 @@ fn operators() -> Service {
     routes.chain(probe::routes()).fold(service, Service::route)
 }
 
-// Settings of the services: the numbers in the table `[settings]`.
-
 const SECTION: Section = Section::table("settings");
 
 /// Applies the configured values to the settings of these services. Fails for an unknown setting, or a value out of
@@ -606,9 +588,8 @@ pub(crate) fn apply(
     Ok(())
 }
 
-// Safe defaults: the settings that a cluster has unless they are overridden, or it was founded before they existed.
-
-/// The configuration with the safe defaults, if they apply. `is_founded_safe` is what the data folder says.
+/// The configuration with the safe defaults, if they apply: not in a cluster that was founded before they existed.
+/// `is_founded_safe` comes from the data folder.
 pub(crate) fn safe_defaults(
     config: &Config,
     program: &Program,
@@ -634,8 +615,6 @@ pub(crate) fn safe_defaults(
     }
     Ok(Some(safe))
 }
-
-// `FoundationDB` as the ledger of a node, by its settings.
 
 #[cfg(feature = "foundationdb")]
 fn open_database(cluster_file: &Path) -> Result<Arc<dyn Database>, String> {

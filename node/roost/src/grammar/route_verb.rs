@@ -21,7 +21,7 @@ const PAGE_ITEMS_MAX: usize = 100;
 /// Most items of a table, which is held in memory.
 const TABLE_ITEMS_MAX: i64 = 100_000;
 
-/// What a URL has to escape. Source: RFC 3986, 2.3.
+/// Characters that a URL has to escape. Source: RFC 3986, 2.3.
 const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_');
 
 /// A verb with its route.
@@ -356,8 +356,6 @@ fn choices(schema: &Value) -> Option<Vec<&'static str>> {
 fn listed(value: &Value) -> &[Value] {
     value.as_array().map_or(std::slice::from_ref(value), Vec::as_slice)
 }
-
-// The replies of routes as text.
 
 /// Most characters of a cell in a list, since all cells of a column are padded. `--json` has the rest.
 const CELL_CHARS_MAX: usize = 64;

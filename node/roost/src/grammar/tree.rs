@@ -22,7 +22,7 @@ pub(crate) struct CommandTree<'a> {
     pub(crate) actions: BTreeMap<(&'a str, String), VerbAction<'a>>,
 }
 
-/// What runs a verb.
+/// The implementation of a verb.
 pub(crate) enum VerbAction<'a> {
     Plugin(&'a Subcommands),
     Route(RouteVerb<'a>),
@@ -139,8 +139,6 @@ fn group_flags(command: Command) -> Command {
         _ => flag,
     })
 }
-
-// The first page of the help, which lists the commands under headings.
 
 /// Headings with their commands, in the order of the help.
 const GROUPS: [(&str, &str); 8] = [

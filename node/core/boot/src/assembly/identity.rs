@@ -55,9 +55,7 @@ pub struct DataDirIdentity {
 /// Parameters for founding a cluster, equal on all founders.
 #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
 pub struct FoundingParameters {
-    /// Number of shards that hold entities.
     pub shards: u32,
-    /// Replication factor of each shard.
     pub copies: u8,
     /// The founders, in the order of their numbers.
     pub founders: Vec<Founder>,
@@ -66,7 +64,6 @@ pub struct FoundingParameters {
     pub restore: Option<RestoreMarker>,
 }
 
-/// A restore from a backup.
 #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
 pub struct RestoreMarker {
     /// Backup target that the first founder reads.
@@ -77,7 +74,6 @@ pub struct RestoreMarker {
     pub at: Time,
     /// The incarnation of the new cluster.
     pub incarnation: u64,
-    /// Whether the new cluster begins paused.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_paused: bool,
     /// Whether accounts and keys that were deleted after that point are restored.
@@ -85,7 +81,6 @@ pub struct RestoreMarker {
     pub undoes_deletions: bool,
 }
 
-/// A founder of a cluster.
 #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
 pub struct Founder {
     pub name: String,
@@ -107,7 +102,6 @@ pub enum StampError {
     /// The folder cannot be read or written.
     #[error("{0}: {1}")]
     Io(PathBuf, io::Error),
-    /// The stamp file is damaged.
     #[error(
         "data_folder_damaged: {FILE} in {0} cannot be read. Put the file back, or start with \
          an empty folder if the other nodes still have the data. If not, see docs/disasters.md."
@@ -138,9 +132,7 @@ pub enum StampError {
         folder: PathBuf,
         /// `cluster` or `node`.
         what: &'static str,
-        /// The name in the stamp.
         found: String,
-        /// The name in the settings.
         expected: String,
     },
     /// The folder has data, but no stamp.

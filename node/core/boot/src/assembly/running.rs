@@ -58,15 +58,15 @@ const LOG_CACHE_PERIOD: Duration = Duration::from_secs(15);
 /// Unused answers stay in the read cache for one to two times this many of those periods.
 const READ_CACHE_PERIODS: u32 = 20;
 
-/// A node that runs.
+/// A running node.
 ///
 /// Its threads are
 ///
 /// | threads             | do                                                              |
 /// |---------------------|-----------------------------------------------------------------|
 /// | [`AssemblyConfig::threads`]   | replication of all groups, shards, requests: all that never waits |
-/// | 1, `log`            | writes and fsyncs of the log, and whom they tell                |
-/// | up to 4, on demand  | what waits for the disk of the rows: flushes, installs          |
+/// | 1, `log`            | writes and fsyncs of the log, and their callbacks               |
+/// | up to 4, on demand  | blocking work on the rows: flushes, snapshot installs           |
 /// | `handlers`, on demand | slow handlers, beside their shards                            |
 /// | 1, `watchdog`       | notices handlers that hang                                      |
 /// | 1, `engine-keeper`  | seals and sweeps rows                                           |
@@ -161,7 +161,6 @@ impl AssembledNode {
         &self.node
     }
 
-    /// The context that its tasks share.
     pub fn context(&self) -> &NodeContext {
         &self.context
     }
@@ -171,7 +170,6 @@ impl AssembledNode {
         self.runtime.handle()
     }
 
-    /// A client for entities.
     pub fn client(&self) -> Client {
         Client::new(&self.node, self.node.clock())
     }
@@ -245,7 +243,6 @@ pub fn die(what: &str) {
     abort()
 }
 
-/// Configuration of a node's parts.
 pub struct AssemblyConfig {
     pub node: NodeId,
     /// Its name, which must match its data folder.
@@ -257,7 +254,6 @@ pub struct AssemblyConfig {
     pub folder: PathBuf,
     /// Location of the log: usually the folder `log` of the data folder.
     pub log: LogFolder,
-    /// Options of the storage engine.
     pub engine: engine_fjall::Options,
     /// `FoundationDB`, if it is the ledger.
     pub fdb: Option<Fdb>,
@@ -272,7 +268,6 @@ pub struct AssemblyConfig {
     pub timing: Timing,
     /// A node that is unresponsive for this long is assigned no replicas.
     pub replace_after: Duration,
-    /// Limits of disk usage and caches.
     pub room: DiskLimits,
     /// Notified of every change of rows.
     pub watch: ApplyCallback,
@@ -302,10 +297,8 @@ impl Default for DiskLimits {
     }
 }
 
-/// Opens the folder of a log.
 pub type LogFolder = Box<dyn FnOnce(&Path) -> io::Result<Arc<dyn Folder>>>;
 
-/// Why a node does not start.
 #[derive(Debug, thiserror::Error)]
 pub enum StartError {
     /// The data folder is another node's, or damaged.
@@ -323,10 +316,8 @@ pub enum StartError {
     /// The node's certificate cannot be issued.
     #[error(transparent)]
     Identity(#[from] IdentityError),
-    /// The transport does not open.
     #[error("connections to other nodes cannot be set up: {0}")]
     Connect(#[from] quic::endpoint::StartError),
-    /// The node's supervisor does not start.
     #[error("the node does not start: {0}")]
     Node(String),
 }

@@ -21,18 +21,14 @@ const RENEWALS: u32 = 3;
 /// Poll interval for the age of a certificate. A timer would miss a clock that is corrected, or a machine that has slept.
 const RENEWAL_POLL: Duration = Duration::from_secs(5);
 
-/// Configuration of the transport.
 pub struct TransportConfig {
-    /// The certificate authority of the cluster.
     pub authority: Arc<Authority>,
     pub node: NodeId,
-    /// The id of its disk.
     pub disk: u128,
     /// Checks whether a peer may be a member of the cluster. An unknown one passes: it may have just joined.
     pub is_member: IsMember,
     /// The socket that the node listens on.
     pub socket: UdpSocket,
-    /// Addresses of the other nodes.
     pub addresses: Addresses,
     /// Handles discovery requests to this address.
     pub answer: OneOffHandler,
@@ -131,7 +127,7 @@ mod tests {
     struct Node {
         transport: Arc<dyn Transport>,
         arrived: UnboundedReceiver<NodeId>,
-        /// Its tasks.
+        /// Owns the node's tasks.
         _home: NodeContext,
     }
 

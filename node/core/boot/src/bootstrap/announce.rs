@@ -27,20 +27,18 @@ const PAUSE: Duration = Duration::from_millis(500);
 /// Poll interval for checking the cluster's record of this node: its address and its identity.
 const PERIOD: Duration = Duration::from_secs(5);
 
-/// What a node registers in the meta group.
+/// State of the task that registers a node in the meta group.
 pub struct NodeRegistration {
     pub number: NodeId,
     /// Its member record. An empty address keeps the previous one, unless the node is now only at one of `peers`.
     pub me: Founder,
     /// The setting `peers`.
     pub peers: Vec<String>,
-    /// The addresses of all nodes.
     pub reception: JoinHandler,
     pub cluster: String,
     /// Its data folder, with the stamp.
     pub folder: (PathBuf, DataDirIdentity),
     pub quic: Quic,
-    /// The catalog of its program.
     pub catalog: Option<Catalog>,
 }
 

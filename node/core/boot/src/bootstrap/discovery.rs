@@ -43,23 +43,19 @@ const FAREWELL_MAX: Duration = Duration::from_millis(50);
 /// Interval at which an unchanged reason for waiting is reported again.
 const REPORT_INTERVAL: Duration = Duration::from_secs(10);
 
-/// Inputs of peer discovery.
 pub struct DiscoveryConfig<'a> {
-    /// Its data folder.
     pub folder: &'a Path,
     /// The folder's stamp. The node's number and the founders are added to it.
     pub stamp: &'a mut DataDirIdentity,
     /// The identity of this node.
     pub me: PeerStatus,
-    /// The catalog of its program.
     pub catalog: Option<&'a Catalog>,
     /// Its advertised address. If empty, the address of the peer that turns out to be this node is used.
     pub advertise: &'a str,
-    /// The certificate authority of the cluster.
     pub authority: &'a Authority,
     /// The socket that the node listens on.
     pub socket: UdpSocket,
-    /// Notified of what the node waits for, whenever that changes.
+    /// Progress callback: gets the reason for waiting whenever it changes.
     pub waits: &'a dyn Fn(&str),
     /// Set if the cluster is to be restored: the first peer calls it to add the backup to its founding parameters.
     pub restore: Option<PrepareRestore<'a>>,
@@ -71,16 +67,13 @@ pub type PrepareRestore<'a> = &'a dyn Fn(&mut FoundingParameters) -> Result<(), 
 /// Why founding or joining a cluster failed.
 #[derive(Debug, thiserror::Error)]
 pub enum MeetingError {
-    /// A system call failed.
     #[error(transparent)]
     Io(#[from] io::Error),
     /// The secret is invalid.
     #[error(transparent)]
     Identity(#[from] IdentityError),
-    /// The transport does not open.
     #[error("connections to other nodes cannot be set up: {0}")]
     Quic(#[from] quic::endpoint::StartError),
-    /// The data folder cannot be written.
     #[error(transparent)]
     Stamp(#[from] StampError),
     /// The restart check has refused the data folder.
@@ -113,10 +106,10 @@ pub enum MeetingError {
     LedgerChanged,
 }
 
-/// The number of a node, the founding parameters if it is a founder, and what it has learnt of the cluster.
+/// The number of a node, the founding parameters if it is a founder, and the cluster-wide fields.
 type DiscoveryOutcome = (u32, Option<FoundingParameters>, ClusterFacts);
 
-/// What all nodes of a cluster have in their stamps.
+/// Cluster-wide fields of [`DataDirIdentity`].
 struct ClusterFacts {
     foundationdb: Option<String>,
     is_founded_safe: bool,
@@ -127,7 +120,7 @@ struct ClusterFacts {
 ///
 /// # Errors
 ///
-/// [`MeetingError`]. Waiting is no error: it is reported, and goes on.
+/// [`MeetingError`]. Waiting is no error: it is reported, and discovery continues.
 pub fn meet(meeting: DiscoveryConfig<'_>) -> Result<NodeId, MeetingError> {
     let DiscoveryConfig {
         folder,
@@ -361,18 +354,10 @@ async fn join(
     }
 }
 
-// Bootstrap decision: found a cluster, join one, or wait, from the answers of the peers. A pure
-// function.
-
-/// The next step of the bootstrap.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum BootstrapDecision {
     /// Take part in founding the cluster, as this number.
-    Begin {
-        number: u32,
-        /// The founding parameters.
-        founding: FoundingParameters,
-    },
+    Begin { number: u32, founding: FoundingParameters },
     /// Join the cluster through the node at this address.
     Join(String),
     /// Retry, for this reason.

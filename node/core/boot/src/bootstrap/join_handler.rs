@@ -100,7 +100,6 @@ impl JoinHandler {
         founders.zip(1..).map(|(_, number)| NodeId(number)).collect()
     }
 
-    /// The id of this node's disk.
     pub fn own_disk(&self) -> u128 {
         disk_id(&self.0.me.disk)
     }

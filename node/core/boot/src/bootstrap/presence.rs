@@ -24,20 +24,18 @@ use crate::assembly::{DataDirIdentity, Founder, FoundingParameters};
 pub(super) enum DiscoveryRequest {
     /// Asks for the node's [`PeerStatus`].
     Who,
-    /// May this node join?
+    /// Asks to join the cluster.
     Join(Founder),
-    /// May this node resume with a folder that has these starts, according to the peer's local metadata?
+    /// Checks a data folder with these starts against the peer's local metadata.
     Return(Starts),
     /// Asks as `Return` does, and has the cluster record the start.
     Resume(Starts),
-    /// Can a program with this catalog serve the data of the cluster?
+    /// Checks that a program with this catalog can serve the data of the cluster.
     Program(Option<Catalog>),
 }
 
-/// The answer to a [`DiscoveryRequest`].
 #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
 pub(super) enum DiscoveryResponse {
-    /// The status of the queried node.
     Here(Box<PeerStatus>),
     /// The asking node has joined under this number.
     Joined(u32),
@@ -53,7 +51,7 @@ pub(super) enum DiscoveryResponse {
 #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
 pub struct PeerStatus {
     pub name: String,
-    /// Its disk, as its data folder says.
+    /// The disk id in its data folder.
     pub disk: String,
     /// Its zone; empty if there are none.
     pub zone: String,
@@ -76,7 +74,6 @@ pub struct PeerStatus {
     pub stage: BootstrapStage,
 }
 
-/// Bootstrap stage of a node.
 #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
 pub enum BootstrapStage {
     /// It has no data, and belongs to no cluster yet.
@@ -95,7 +92,6 @@ impl PeerStatus {
     }
 }
 
-/// The cluster's record of a founder.
 pub(super) fn record(founder: &Founder) -> NodeRecord {
     let Founder { name, disk, zone, weight, address, release } = founder.clone();
     NodeRecord { name, disk: disk_id(&disk), zone, weight, address, release }
@@ -114,9 +110,6 @@ pub(super) fn decode<'a, T: Deserialize<'a>>(said: &'a [u8]) -> Result<T, String
     serde_json::from_slice(said)
         .map_err(|error| format!("the peer speaks another protocol: {error}"))
 }
-
-// Restart check: asks the other nodes whether this data folder is the newest one of its node, and not a
-// copy in use.
 
 /// Timeout for the answers of peers. Absent nodes are skipped: the meta group decides in the end.
 const ANSWER_MAX: Duration = Duration::from_millis(500);
@@ -145,12 +138,7 @@ pub enum ReturnError {
          that is finalized at release {}. Stop all nodes, then start all with this program. See docs/upgrade.md.",
         Release::OLDEST.0
     )]
-    OldPeer {
-        /// The name of that node.
-        name: String,
-        /// The release of its program.
-        release: u16,
-    },
+    OldPeer { name: String, release: u16 },
 }
 
 /// Asks all known nodes whether this folder is outdated, and then reports the start to the cluster. Without

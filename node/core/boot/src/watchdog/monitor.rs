@@ -220,15 +220,15 @@ const DETACHED_MAX: Duration = Duration::from_mins(2);
 /// The unit of CPU time in `/proc` (`USER_HZ`).
 const CLOCK_TICK: Duration = Duration::from_millis(10);
 
-/// Follows the runs of one node's handlers.
+/// Samples the running handlers of one node.
 pub(super) struct HangDetector {
-    /// The node's file of faults, by which its runs are known.
+    /// The node's fault file, which identifies its runs among those of the process.
     descriptor: RawFd,
     /// By thread and run.
     runs: BTreeMap<(PathBuf, u64), RunTime>,
 }
 
-/// What a run has taken so far.
+/// Time charged to a handler run so far.
 #[derive(Default)]
 struct RunTime {
     last: Option<HandlerSample>,
@@ -238,7 +238,7 @@ struct RunTime {
 
 #[derive(Clone, Copy)]
 struct HandlerSample {
-    /// Of the thread, since its start.
+    /// CPU time of the thread since its start.
     cpu: Duration,
     is_asleep: bool,
     yield_count: u64,
@@ -334,7 +334,7 @@ const DISABLING_ENTITIES: usize = 3;
 /// Faults that are further apart are attributed to rare input, and the handler stays enabled.
 const DISABLING_WINDOW: Duration = Duration::from_hours(1);
 
-/// The file of faults, as a new process has found it.
+/// Contents of the fault file at startup.
 pub(super) struct FaultFile {
     pub(super) file: File,
     /// By their offsets.

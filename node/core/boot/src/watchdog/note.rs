@@ -49,7 +49,7 @@ pub(super) const PROGRESS_OFFSET: u64 = 2;
 /// The processing state of a stored fault.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(super) enum FaultProgress {
-    /// It has ended the last process.
+    /// It crashed the previous process.
     New,
     /// A later process has read it.
     Read = 2,

@@ -24,7 +24,7 @@ fn commands_are_accepted_with_any_clock() {
     let mut nodes = Nodes::new("clocks");
     nodes.add(10);
     for hours in [0, 1, -1, 24, -24] {
-        // Of all shards.
+        // These tallies cover all shards.
         for tally in 100..110 {
             let clock = Arc::new(Ahead(hours * 3_600_000_000));
             let answer = nodes.once_by(clock, tally, &Add { n: 1, filler: Vec::new() });

@@ -39,10 +39,8 @@ use wal::disk::DiskFolder;
 
 use super::tally::{Add, Look, Tally};
 
-/// Nodes of a cluster.
 pub(crate) const NODES: u32 = 3;
 
-/// Its shards.
 const SHARDS: u32 = 3;
 
 /// Tallies that commands go to.
@@ -52,7 +50,6 @@ const TALLIES: u64 = 40;
 pub(crate) const ROOM: DiskLimits =
     DiskLimits { log_bytes_max: 200_000, free_bytes_min: 1 << 20, cache_bytes_max: 64 << 20 };
 
-/// Nodes in one process.
 pub(crate) struct Nodes {
     folder: PathBuf,
     room: DiskLimits,
@@ -65,7 +62,6 @@ pub(crate) struct Nodes {
     commands: u64,
 }
 
-/// Addresses of the nodes.
 type Places = Arc<Shared<BTreeMap<NodeId, String>>>;
 
 #[derive(Default)]
@@ -269,7 +265,6 @@ impl Nodes {
         }
     }
 
-    /// The sum of a tally.
     pub(crate) fn sum(&self, node: u32, tally: u64) -> Result<u64, Failure> {
         let client = self.clients[&node].clone();
         let body = Look {}.encoded(Release::NEWEST);
@@ -413,7 +408,6 @@ pub(crate) fn flip(file: &Path, at: u64) {
     file.write_all_at(&[byte[0] ^ 0x40], at).unwrap();
 }
 
-/// Truncates a file.
 pub(crate) fn cut(file: &Path, length: u64) {
     File::options().write(true).open(file).unwrap().set_len(length).unwrap();
 }

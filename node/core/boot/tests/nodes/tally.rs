@@ -3,7 +3,6 @@
 
 use entity::builtin::prelude::*;
 
-/// A sum.
 #[data]
 #[derive(Default)]
 pub struct Tally {
@@ -16,7 +15,7 @@ tables! {
     1: pub Fillers "fillers": u64 => Filler;
 }
 
-/// What came with an addition.
+/// Filler bytes of one addition.
 #[data]
 pub struct Filler {
     bytes: Vec<u8>,
@@ -35,7 +34,6 @@ impl Tally {
         self.sum
     }
 
-    /// Throws the fillers away.
     #[command(2, frees_space)]
     fn clear(&mut self, cx: &mut Context) {
         for (row, _) in cx.scan_all::<Fillers>(1_000) {
@@ -43,7 +41,6 @@ impl Tally {
         }
     }
 
-    /// Asks for the sum.
     #[query(1)]
     fn look(&self) -> u64 {
         self.sum

@@ -183,8 +183,6 @@ impl BackupFailureBody {
     }
 }
 
-// `roost backups restore`, which brings back one store or bucket, and `roost resume`, which ends the pause of a drill.
-
 const RESTORE_PATH: &str = "restores";
 
 /// The verb `roost backups restore`.

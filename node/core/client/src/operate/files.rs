@@ -101,19 +101,15 @@ struct FileView {
     created_at: Time,
 }
 
-/// Why a command failed.
 #[derive(Debug, thiserror::Error)]
 pub enum FilesError {
     /// A file on this machine cannot be read or written.
     #[error("{0}: {1}")]
     Io(PathBuf, io::Error),
-    /// `--json` was given for a download.
     #[error("json_unsupported: a download is the file itself. Leave --json out")]
     NoJson,
-    /// There is no address or token.
     #[error(transparent)]
     Access(#[from] AccessError),
-    /// The request failed.
     #[error(transparent)]
     Api(#[from] ApiError),
     /// The answer has a format that this release does not know.

@@ -141,7 +141,7 @@ impl OfQueue {
     }
 }
 
-/// Every dead letter.
+/// The argument that selects all dead letters.
 const ALL: &str = "all";
 
 /// Warning about partitions that have not answered.
@@ -152,7 +152,6 @@ fn missing(silent_partitions: u32) -> String {
     }
 }
 
-/// A row for each queue.
 pub fn queue_table(queues: &[QueueStatus], now: Time) -> String {
     let head = [
         "queue", "serves", "oldest", "ready", "blocked", "delayed", "running", "dead", "done",
@@ -177,7 +176,6 @@ pub fn queue_table(queues: &[QueueStatus], now: Time) -> String {
     table.to_string()
 }
 
-/// A row for each job.
 pub fn job_table(jobs: &[JobView], now: Time) -> String {
     let mut table =
         Table::new(&["job", "is", "since", "node", "progress", "attempts", "error", "payload"]);

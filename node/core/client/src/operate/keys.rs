@@ -166,8 +166,6 @@ fn table(keys: Vec<KeyRow>) -> String {
     table.to_string()
 }
 
-// `roost audit-log search`: searches the audit log.
-
 /// Most entries of a page that the route gives.
 const PAGE_MAX: usize = 100;
 
@@ -268,8 +266,6 @@ impl Audit {
     }
 }
 
-// Times on the command line: a duration from now, a day in UTC, or RFC 3339.
-
 pub(super) fn future(text: &str) -> Result<Time, &'static str> {
     parse(text, |duration| world::now() + duration)
 }
@@ -290,8 +286,6 @@ pub fn parse(text: &str, from_now: fn(Duration) -> Time) -> Result<Time, &'stati
     time.or(duration.map(from_now))
         .ok_or("expected a duration such as 90d or 12h, 2027-01-31, or 2027-01-31T12:00:00Z")
 }
-
-// `roost credentials status`: whether all credentials are sealed under the current key, and which ones no key opens.
 
 /// The verbs of `roost credentials`.
 #[derive(Clone, Debug, Subcommand)]

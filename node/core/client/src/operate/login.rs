@@ -120,11 +120,7 @@ impl Login {
 }
 
 impl Logout {
-    /// Logs out.
-    ///
-    /// # Errors
-    ///
-    /// A login cannot be removed.
+    /// Removes the stored logins of all roles.
     pub fn run() -> Result<(), AccessError> {
         let mut outcome = "There is no login.";
         for file in [LoginRole::Operator, LoginRole::Account, LoginRole::Device]

@@ -58,16 +58,12 @@ pub(crate) struct OperatorConnection {
     access: ClusterAccess,
 }
 
-/// Why an operator command failed.
 #[derive(Debug, thiserror::Error)]
 pub enum OperateError {
-    /// The operator token cannot be derived.
     #[error(transparent)]
     Proof(#[from] ProofError),
-    /// There is no address or credential.
     #[error(transparent)]
     Access(#[from] AccessError),
-    /// The request failed.
     #[error(transparent)]
     Api(#[from] ApiError),
     /// The answer has a format that this release does not know.
@@ -225,8 +221,6 @@ fn plain(error: ApiError) -> OperateError {
     }
 }
 
-// Operator credentials: the token, and the secret that it is derived from.
-
 /// Default path of the secret of `roost dev`.
 const DEV_SECRET: &str = "data/secret";
 
@@ -244,10 +238,8 @@ pub struct OperatorCredentials {
 /// Why the operator token cannot be derived.
 #[derive(Debug, thiserror::Error)]
 pub enum ProofError {
-    /// The settings are refused.
     #[error(transparent)]
     Config(ConfigError),
-    /// There is no secret.
     #[error("{0}. Name it with ROOST_SECRET_FILE, or in the settings of --config FILE")]
     Secret(SecretError),
 }
@@ -294,8 +286,6 @@ pub fn local_url(listen: SocketAddr) -> Option<String> {
     ip.is_loopback().then(|| format!("http://{listen}"))
 }
 
-// `roost token`: prints the operator token.
-
 /// Prints the operator token, which is derived from the cluster secret. Needs no running node.
 ///
 /// The token grants full operator access: send it as `Authorization: Bearer TOKEN`, and
@@ -327,8 +317,6 @@ impl Token {
         Ok(())
     }
 }
-
-// Waits for a move, and reports how far it is.
 
 /// Poll interval for the progress.
 const PERIOD: Duration = Duration::from_millis(500);
@@ -378,7 +366,6 @@ impl Waiting {
     }
 }
 
-/// Parses an answer.
 pub fn read<T: DeserializeOwned>(answer: &Value) -> Result<T, OperateError> {
     T::deserialize(answer).map_err(OperateError::Answer)
 }
@@ -400,7 +387,7 @@ pub(super) fn read_text(mut input: impl Read) -> io::Result<String> {
     Ok(text.into_owned())
 }
 
-/// Says what to do if a list is empty. It goes to standard error, so that scripts read only the table.
+/// Prints a hint if a list is empty. It goes to standard error, so that scripts read only the table.
 pub fn hint(asking: &ClientOptions, list: &Value, text: &str) {
     if !asking.json && list.as_array().is_some_and(Vec::is_empty) {
         print_hint(text);

@@ -17,7 +17,7 @@ const PATHS: [&str; 4] = [
     "/v2/operator/alert-receivers",
 ];
 
-/// Something that is unsafe, and its remedy.
+/// An unsafe setting, and its remedy.
 #[derive(Serialize)]
 pub(super) struct Risk {
     pub(super) code: &'static str,

@@ -7,7 +7,6 @@ use std::fmt;
 pub struct Table(Vec<Vec<String>>);
 
 impl Table {
-    /// A table with this header.
     pub fn new(head: &[&str]) -> Self {
         Self(vec![head.iter().map(|it| escaped(it)).collect()])
     }
@@ -63,7 +62,7 @@ pub fn bytes(bytes: u64) -> String {
     if unit == 0 { format!("{whole} B") } else { format!("{whole}.{tenths} {}", UNITS[unit]) }
 }
 
-/// A word, or a dash for none.
+/// The text, or a dash if it is empty.
 pub fn or_dash(text: &str) -> String {
     if text.is_empty() { "-".to_owned() } else { text.to_owned() }
 }

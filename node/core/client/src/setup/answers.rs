@@ -284,7 +284,6 @@ impl Setup {
     }
 }
 
-/// Sets a setting of a section.
 pub(super) fn set(settings: &mut Table, section: &str, name: &str, value: impl Into<Value>) {
     let mut table = settings.get(section).and_then(Value::as_table).cloned().unwrap_or_default();
     table.insert(name.to_owned(), value.into());
@@ -344,12 +343,10 @@ fn check_chain(file: &str, address: &Url) -> Result<(), String> {
     verified.map_err(|why| format!("{file}: {why}"))
 }
 
-// Questions: each is answered by its flag, or else at the terminal until the answer is valid.
-
-/// A stable code, and sentences that say what to do.
+/// An error whose message has a stable code and a remedy.
 pub type SetupError = Box<dyn std::error::Error>;
 
-/// One input of the setup.
+/// One input of the setup. Its flag answers it, or else a prompt that repeats until the answer is valid.
 #[derive(Clone, Copy)]
 pub(super) struct SetupQuestion {
     pub(super) flag: &'static str,

@@ -86,10 +86,6 @@ impl Installation {
     }
 
     /// Writes the files of the node that founds the cluster, and returns its configuration.
-    ///
-    /// # Errors
-    ///
-    /// A file cannot be written, or a setting is refused.
     pub fn stage(&mut self, answers: &SetupAnswers) -> Result<Config, SetupError> {
         let (data, staging) = (self.data.clone(), self.data.join(STAGING));
         self.make_folder(&data)?;
@@ -154,10 +150,6 @@ impl Installation {
     }
 
     /// Puts settings, secret and data in place.
-    ///
-    /// # Errors
-    ///
-    /// A file cannot be written.
     pub fn commit(&mut self, answers: &SetupAnswers) -> Result<(), SetupError> {
         let staging = self.data.join(STAGING);
         // The secret comes first: if this process is killed, no data is left without it.
@@ -340,8 +332,6 @@ fn at(path: &Path) -> impl Fn(io::Error) -> SetupError + '_ {
         format!("file_inaccessible: {}: {error}{hint}", path.display()).into()
     }
 }
-
-// The node that is set up, and the requests to it.
 
 const POLL_PERIOD: Duration = Duration::from_millis(200);
 

@@ -100,7 +100,6 @@ impl Feeder {
         Ok(())
     }
 
-    /// Whether this node leads the partition.
     fn is_led_here(&self) -> bool {
         is_led_here(&self.client, &self.partition.id)
     }
@@ -172,7 +171,6 @@ impl Feeder {
     }
 }
 
-/// Whether a node leads a partition.
 pub(crate) fn is_led_here(client: &Client, partition: &PartitionId) -> bool {
     let address = address::<Partition>(partition);
     let shard = client.router().roster().shard_for(&address);
@@ -193,9 +191,8 @@ fn failed(failure: Failure) -> Ending {
     }
 }
 
-// Span of a job: it continues the trace of the command that has enqueued the job.
-
-/// The span of an attempt, if its trace is sampled.
+/// The span of an attempt, if its trace is sampled. It continues the trace of the command that has enqueued the
+/// job.
 pub(crate) struct JobSpan {
     client: Client,
     span: Option<Span>,

@@ -22,7 +22,7 @@ use tokio::task::AbortHandle;
 /// Lease duration, in seconds. Dead nodes are usually detected sooner; expiry is the fallback.
 pub(crate) const LEASE_SECONDS: u32 = 10;
 
-/// A partition as the pool sees it.
+/// The pool's state of one partition.
 pub(crate) struct PartitionState {
     pub(crate) id: PartitionId,
     /// The partition may have ready jobs.
@@ -31,7 +31,7 @@ pub(crate) struct PartitionState {
     pub(crate) is_taking: AtomicBool,
     /// Woken with [`PartitionState::is_ready`].
     pub(crate) ready: Notify,
-    /// Woken when there is something to report.
+    /// Notified of a finished job or a new checkpoint.
     pub(crate) reports: Notify,
     jobs: Shared<PartitionJobs>,
 }
@@ -92,7 +92,6 @@ impl PartitionState {
         });
     }
 
-    /// Records the result of a job.
     pub(crate) fn end(&self, lease: Lease, ending: Ending) {
         self.jobs.with(|jobs| jobs.end(lease, ending));
         self.reports.notify_one();
@@ -191,7 +190,7 @@ impl PartitionState {
         self.reports.notify_one();
     }
 
-    /// Gives all jobs back.
+    /// Aborts all jobs, and returns them to the queue.
     pub(crate) fn return_all(&self) {
         self.jobs.with(|jobs| {
             let leases: Vec<_> = jobs.running.keys().copied().collect();
@@ -253,12 +252,10 @@ impl PartitionJobs {
     }
 }
 
-// Listener of a partition: follows its events, so that the pool need not poll.
-
 /// Delay before resubscribing to the stream.
 const RETRY: Duration = Duration::from_millis(200);
 
-/// Listens until the node ends.
+/// Follows the events of a partition, so that the pool need not poll. Never returns.
 pub(crate) async fn listen(client: Client, partition: Arc<PartitionState>) -> Result<(), String> {
     let context = client.router().peers().context().clone();
     let stream = StreamId { entity: address::<Partition>(&partition.id), stream: Events::TAG };
@@ -281,9 +278,6 @@ pub(crate) async fn listen(client: Client, partition: Arc<PartitionState>) -> Re
     }
 }
 
-// Reporter of a partition: extends the leases of the jobs that run here, and reports their results. Both are batched,
-// and run apart from the jobs themselves.
-
 /// Interval between extensions of a lease: two may be lost before it expires.
 const PERIOD: Duration = Duration::from_secs(3);
 
@@ -303,7 +297,8 @@ const MOVED_BYTES: usize = 5_000;
 /// Attempts to report how jobs ended. Their leases expire soon after that.
 const ATTEMPTS: usize = 3;
 
-/// Reports until the node ends.
+/// Extends the leases of the jobs that run here, and reports their results. Both are batched, and run apart from
+/// the jobs themselves. Never returns.
 pub(crate) async fn report(client: Client, partition: Arc<PartitionState>) -> Result<(), String> {
     let context = client.router().peers().context().clone();
     let mut extended = context.now();

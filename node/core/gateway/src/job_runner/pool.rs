@@ -33,10 +33,8 @@ const REPORTED_MAX: Duration = Duration::from_secs(1);
 /// Poll interval for whether all results are reported.
 const PERIOD: Duration = Duration::from_millis(10);
 
-/// Delay before resending the settings.
 const RETRY: Duration = Duration::from_secs(1);
 
-/// The worker pool of a node.
 pub struct Pool {
     intake: IntakeState,
     threads: Runtime,
@@ -219,12 +217,11 @@ async fn configure(Feeder { client, worker, configured, .. }: Feeder) -> Result<
     }
 }
 
-// Lease release: the jobs of a dead node resume elsewhere without waiting for their leases to expire.
-
 /// Poll interval for nodes that are down.
 const RELEASE_PERIOD: Duration = Duration::from_millis(250);
 
-/// Releases the jobs of earlier incarnations of this node, then those of nodes that are down.
+/// Releases the jobs of earlier incarnations of this node, then those of nodes that are down, so that they resume
+/// elsewhere before their leases expire.
 pub(crate) async fn release(
     client: Client,
     partitions: Vec<Arc<PartitionState>>,

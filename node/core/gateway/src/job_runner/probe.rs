@@ -15,7 +15,6 @@ use tokio::time::sleep;
 
 use crate::job_runner::worker::{Failure, Job, JobHandle, Worker};
 
-/// The queue of probe jobs.
 pub const QUEUE: &str = "jobs.probe";
 
 /// The queue of jobs that wait: no worker takes them.
@@ -52,7 +51,6 @@ pub struct ProbeCheckpoint {
     pub waited_micros: u64,
 }
 
-/// The worker of probe jobs.
 pub fn worker() -> Worker {
     let backoff = Backoff { first_seconds: 1, max_seconds: 60 };
     let settings = QueueSettings { backoff, ..QueueSettings::default() };
@@ -82,8 +80,6 @@ async fn run(job: Job, handle: JobHandle) -> Result<(), Failure> {
     }
     Ok(())
 }
-
-// Queue load that probe jobs generate: jobs are enqueued singly or in batches, leased and finished.
 
 /// Most commands of one probe job in flight.
 const COMMANDS_AT_ONCE: usize = 128;

@@ -30,7 +30,6 @@ type Run = dyn Fn(Job, JobHandle) -> Pin<Box<dyn Future<Output = Result<(), Fail
 #[derive(Clone)]
 pub struct Worker {
     pub queue: QueueId,
-    /// The settings that the queue gets.
     pub settings: QueueSettings,
     /// How many jobs run at once on a node.
     pub at_once: u32,
@@ -59,14 +58,12 @@ impl fmt::Debug for Worker {
     }
 }
 
-/// A running job.
 #[derive(Clone, Debug)]
 pub struct Job {
     /// Its id, the same for every attempt.
     pub id: JobId,
     /// Which attempt this is, from 1.
     pub attempt: u32,
-    /// Whether this is the last attempt.
     pub is_last: bool,
     pub payload: String,
     /// The last checkpoint of an earlier attempt.
@@ -91,12 +88,10 @@ impl Job {
     }
 }
 
-/// Why an attempt failed.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum Failure {
     /// Another attempt may succeed.
     Retry {
-        /// Why this one failed.
         error: String,
         /// The retry delay, if the remote side gave one; otherwise the queue's backoff applies.
         after: Option<Duration>,
@@ -106,7 +101,6 @@ pub enum Failure {
 }
 
 impl Failure {
-    /// Another attempt may succeed.
     pub fn retry(error: impl fmt::Display) -> Self {
         Self::Retry { error: error.to_string(), after: None }
     }

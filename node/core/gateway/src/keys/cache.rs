@@ -111,7 +111,6 @@ impl KeyCache {
         Ok((key, found?.0))
     }
 
-    /// Records a use of a key.
     pub fn note_use(&self, id: Id) {
         self.uses.with(|it| it.insert(id, self.client.now()));
     }
@@ -210,8 +209,6 @@ fn unknown() -> Problem {
     TOKEN_INVALID.because("The key is revoked, or is no key of this cluster.")
 }
 
-// Tasks of the key cache: it follows the keyring, reports the uses of keys, and keeps a file for a restart without a quorum.
-
 /// Interval of the reports of uses, and of the attempts to write the file.
 const PERIOD: Duration = Duration::from_secs(10);
 
@@ -225,7 +222,7 @@ impl KeyCache {
         }
     }
 
-    /// Runs all tasks.
+    /// Follows the keyring, reports the uses of keys, and keeps a file for a restart without a quorum.
     pub(super) async fn maintain(self, path: PathBuf, offload: Offload) {
         let entity = address::<Keyring>(&KeyringId::ONLY);
         let stream = StreamId { entity, stream: KeyringChanges::TAG };
@@ -285,9 +282,8 @@ fn replace(path: &Path, all: &ScopedKeys) -> io::Result<()> {
     File::open(path.parent().expect("it is in the data folder"))?.sync_all()
 }
 
-// The keys that stores and the warehouse have made. Those services hold them until a migration moves them into the keyring.
-
-/// Access to those keys, for a gateway that knows neither service.
+/// Legacy keys, which stores and the warehouse hold until a migration moves them into the keyring. The gateway
+/// knows neither service.
 pub trait OldKeys: Debug + Send + Sync {
     /// The key of a secret, whether it was moved or not.
     fn find<'a>(&'a self, secret: &'a str) -> BoxFuture<'a, Result<Option<ApiKey>, Problem>>;
@@ -295,6 +291,6 @@ pub trait OldKeys: Debug + Send + Sync {
     /// The first keys from an id on that the services still hold.
     fn list(&self, from: Id, count: usize) -> BoxFuture<'_, Result<Vec<ApiKey>, Problem>>;
 
-    /// Removes a key from the service that holds it, and yields it.
+    /// Removes a key from the service that holds it, and returns it.
     fn remove(&self, id: Id) -> BoxFuture<'_, Result<Option<ApiKey>, Problem>>;
 }

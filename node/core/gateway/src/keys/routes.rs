@@ -196,8 +196,6 @@ fn scopes(declared: &ScopeDeclarations) -> Vec<ScopeView> {
     all.map(|(name, operations)| ScopeView { name, operations }).collect()
 }
 
-// The list of keys, in the order of their ids.
-
 /// A page of keys.
 #[derive(JsonSchema, Serialize)]
 pub(super) struct KeyPage {
@@ -304,8 +302,6 @@ async fn of_keyring(
     let keys = scoped.chain(clients.keys.into_iter().map(client));
     Ok((keys.chain(plain.api_keys.into_iter().map(of_plain)).collect(), plain.next))
 }
-
-// The part with the routes and tasks of the keyring and the audit log. Both keep a file in the data folder.
 
 /// The keyring and the audit log on a node.
 #[derive(Debug)]

@@ -24,14 +24,13 @@ use crate::problem::{SCOPE_MISSING, TOKEN_EXPIRED, TOKEN_INVALID, late};
 pub struct ScopeForm {
     /// Its display form, such as `stores:STORE[:read]`.
     pub name: &'static str,
-    /// Whether a scope has this form.
     pub fits: fn(&str) -> bool,
     /// Whether clients sign their requests. A signature does not say which scope it means, so a key has at most one
     /// such scope.
     pub signs: bool,
 }
 
-/// All that services and parts have declared.
+/// The permissions and scopes that services and parts have declared.
 #[derive(Debug, Default)]
 pub(crate) struct ScopeDeclarations {
     /// The permissions of parts by `operationId`, until all parts are open.

@@ -157,7 +157,6 @@ pub(super) struct QuotaStatus {
 pub(super) struct QuotaStatuses(Option<Arc<Shared<Vec<QuotaStatus>>>>);
 
 impl QuotaStatus {
-    /// The status after a verdict.
     pub(super) fn of(rule: &Arc<CompiledRule>, verdict: &RateLimitVerdict) -> Self {
         let remaining = verdict.remaining.min(rule.rule.limit.into());
         let reset_seconds = seconds(verdict.reset.max(verdict.retry_after));

@@ -109,7 +109,6 @@ impl Limiter {
         self.0.client.supervisor().spawn(TASKS, learn_rules(self.clone()));
     }
 
-    /// How often rules were applied.
     pub(crate) fn metric(&self) -> IntCounterVec {
         self.0.requests.clone()
     }

@@ -121,7 +121,6 @@ impl CompiledRule {
         self.quota.algorithm == Algorithm::Parallel
     }
 
-    /// Counts a request.
     pub(super) fn count(&self, is_allowed: bool) {
         match (is_allowed, self.rule.mode) {
             (true, _) => self.passed.inc(),
@@ -139,8 +138,6 @@ impl CompiledRule {
         }
     }
 }
-
-// Rules of rate limits in the configuration: the tables `[[limits]]`.
 
 pub const LIMITS: Section = Section::list("limits");
 

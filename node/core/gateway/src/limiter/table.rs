@@ -25,7 +25,7 @@ pub(super) struct CounterCache {
 #[derive(Debug)]
 struct CachedCounter {
     allowance: Allowance,
-    /// Its place in the agenda.
+    /// Its key in [`CounterCache::agenda`].
     due: Option<Time>,
 }
 

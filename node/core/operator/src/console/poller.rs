@@ -137,8 +137,6 @@ fn line(overview: &ClusterSnapshot, status: &CopyStatus, head: u64) -> CopyLine 
     CopyLine { node: *node, applied, lag: applied.map(|it| head.saturating_sub(it)), trouble }
 }
 
-// Rates per second, computed from counters.
-
 /// The counters at the last poll, by key.
 #[derive(Debug)]
 pub(super) struct RateTracker<K> {

@@ -168,19 +168,16 @@ impl Totals {
 }
 
 impl NodeLine {
-    /// A node that has not answered.
     pub(super) fn silent(status: NodeStatus) -> Self {
         Self { status, requests: None, errors: None, deliveries: None, sockets: 0 }
     }
 }
 
-// Health summary of a cluster: a level and a sentence.
-
 /// A shard that is unserved for this long is not just changing its leader: that takes some milliseconds,
 /// and a poll may happen to see it. Shorter than the poll interval.
 const UNSERVED_MAX: Duration = Duration::from_millis(900);
 
-/// Most nodes that the sentence names.
+/// Most nodes that the health summary names.
 const NAMED_MAX: usize = 3;
 
 /// The health of a cluster with these nodes and shards.

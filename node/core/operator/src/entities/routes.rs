@@ -103,8 +103,6 @@ fn describe(family: &KindDescriptor) -> EntityKind {
     }
 }
 
-// Finds the entity of a request, if its key may use that kind.
-
 const CALL: Permission = Permission::of("call").per("kind").naming(&["key", "command"]);
 const INSPECT: Permission = Permission::of("inspect").per("kind").naming(&["key", "table"]);
 
@@ -163,8 +161,6 @@ fn unknown<'a>(what: &str, name: &str, known: impl Iterator<Item = &'a str>) -> 
         if known.is_empty() { "none" } else { &known }
     )
 }
-
-// Sends a command or query to an entity, by their names.
 
 const COMMAND_UNKNOWN: ProblemClass = ProblemClass { status: 404, code: "command_unknown" };
 
@@ -244,8 +240,6 @@ fn check_routes(invocation: &Invocation, kind: u16, command: &str) -> Result<(),
     Ok(())
 }
 
-// The view of an entity: its state, timers and dead letters.
-
 const TABLE_UNKNOWN: ProblemClass = ProblemClass { status: 404, code: "table_unknown" };
 
 /// Most steps of the search for dead letters. Each asks all shards that have more.
@@ -319,7 +313,7 @@ struct EntityDeadLetter {
     detail: String,
 }
 
-/// Shows the values of one entity to one caller.
+/// Renders the values of one entity, as far as the caller may see them.
 struct EntityRenderer<'a> {
     registry: &'a Registry,
     pass: &'a Pass,
@@ -508,14 +502,13 @@ impl EntityRenderer<'_> {
     }
 }
 
-// Keeps credentials out of views and replies, beyond those that `entity::inspection` knows by type or name.
-
 /// Whether the commands, replies and refusals of a kind are shown. They carry the credentials of its tables unmarked.
 fn shows_messages(family: &KindDescriptor) -> bool {
     family.inspection.shows_values() && !family.has_credentials()
 }
 
-/// Applies [`scrub_text`] to all texts of a value, and to the keys of its maps.
+/// Applies [`scrub_text`] to all texts of a value, and to the keys of its maps. It hides the credentials that
+/// `entity::inspection` does not know by type or name.
 fn scrub(value: Value) -> Value {
     match value {
         Value::Array(items) => items.into_iter().map(scrub).collect(),

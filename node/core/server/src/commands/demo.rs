@@ -13,7 +13,6 @@ use super::lag::ClockLag;
 /// The sample data of an application.
 #[derive(Clone, Copy, Debug)]
 pub struct Demo {
-    /// The help of the flag.
     pub help: &'static str,
     /// Service settings for the demo, unless the configuration sets them.
     pub settings: &'static [(&'static str, u64)],
@@ -31,11 +30,9 @@ pub struct Demo {
 pub struct DemoTarget<'a> {
     /// The URL of its first node.
     pub address: &'a str,
-    /// The operator token.
     pub token: &'a str,
     pub config: &'a Config,
     /// The data folder of its nodes.
     pub data: &'a Path,
-    /// Its clocks.
     pub lag: &'a ClockLag,
 }

@@ -73,7 +73,7 @@ Examples:
 const LOCAL_ORIGINS: &str = "http://localhost:*,http://127.0.0.1:*,http://[::1]:*,\
                              https://localhost:*,https://127.0.0.1:*,https://[::1]:*";
 
-/// What the banner shows besides the nodes.
+/// Contents of the startup banner besides the nodes.
 #[derive(Clone, Copy)]
 struct BannerInfo<'a> {
     token: &'a str,
@@ -288,8 +288,6 @@ impl Dev {
     }
 }
 
-// The processes of `roost dev`.
-
 /// Pause before restarting a node that has exited: long enough to see that the others carry on.
 const RESTART_PAUSE: Duration = Duration::from_secs(3);
 
@@ -299,19 +297,16 @@ const STOP_MAX: Duration = Duration::from_secs(30);
 /// Bytes of the log that are shown for a node that fails to start.
 const SHOWN_BYTES: usize = 600;
 
-/// A node to be kept running.
+/// How to start a node's process.
 #[derive(Clone, Debug)]
 pub(super) struct ChildSpec {
     pub(super) name: String,
     /// Resolved once: after a rebuild the system no longer knows the path of this process.
     pub(super) executable: PathBuf,
-    /// The arguments of the program.
     pub(super) arguments: Vec<OsString>,
     /// Environment variables that it gets besides those of this process, as name and value.
     pub(super) variables: Vec<[String; 2]>,
-    /// Its data folder.
     pub(super) data: PathBuf,
-    /// Its log file.
     pub(super) log: PathBuf,
 }
 
@@ -466,12 +461,10 @@ fn last_said(log: &Path) -> String {
     format!("{last} (see {})", log.display())
 }
 
-// Addresses of the nodes of `roost dev`: stable across starts, since the nodes store them.
-
 /// The file with the addresses, in the data folder of all nodes.
 const FILE: &str = "places.json";
 
-/// The peer address of each node.
+/// The peer address of each node. It is stable across starts, since the nodes store it.
 #[derive(Clone, Debug, Default, Deserialize, Serialize)]
 pub(super) struct DevAddresses {
     /// By node index.
@@ -499,13 +492,11 @@ impl DevAddresses {
         Ok(places)
     }
 
-    /// In the format that `roost node` takes.
+    /// The value of `--peers`.
     pub(super) fn peers(&self) -> String {
         self.nodes.iter().map(ToString::to_string).collect::<Vec<_>>().join(",")
     }
 }
-
-// A self-signed certificate for development.
 
 /// Paths of the certificate and its key.
 pub(super) struct DevCertificateFiles {

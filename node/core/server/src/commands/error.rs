@@ -11,7 +11,6 @@ use crate::launch::LaunchError;
 /// Why roost fails to start, or stops.
 #[derive(Debug, thiserror::Error)]
 pub enum CommandError {
-    /// The configuration is refused.
     #[error(transparent)]
     Config(#[from] ConfigError),
     /// A setting of a service is refused.
@@ -20,14 +19,8 @@ pub enum CommandError {
     /// The memory budget that is set is too small.
     #[error(transparent)]
     Memory(#[from] BudgetError),
-    /// The log filter is invalid.
     #[error("log is {filter:?}; expected a filter such as info or gateway=debug: {error}")]
-    Log {
-        /// The configured filter.
-        filter: String,
-        /// The parse error.
-        error: String,
-    },
+    Log { filter: String, error: String },
     /// Only one of the certificate and its key is configured.
     #[error(
         "tls_incomplete: of tls_cert_file and tls_key_file only one is set. Name both, or neither."
@@ -39,23 +32,20 @@ pub enum CommandError {
     /// A development cluster cannot be finalized to the program's release.
     #[error("finalize_failed: {0}")]
     Finalize(String),
-    /// The secret cannot be loaded.
     #[error(transparent)]
     Secret(#[from] SecretError),
-    /// No secret file is configured.
     #[error(
         "name a file with the secret of the cluster: --secret-file FILE. Make one with: \
          head -c 32 /dev/urandom | base64 > FILE"
     )]
     NoSecret,
-    /// The node does not start.
     #[error(transparent)]
     Launch(#[from] LaunchError),
     /// A child process exited before it served.
     #[error("node {name} does not start: {said}")]
     Child {
         name: String,
-        /// Its last output.
+        /// Its last line of output.
         said: String,
     },
     /// The folder has more nodes than are to be started.
@@ -63,11 +53,7 @@ pub enum CommandError {
         "the data folder has {nodes} nodes: start as many with --nodes {nodes}, or more, or \
          name another folder with --data"
     )]
-    FewerNodes {
-        /// How many it has.
-        nodes: usize,
-    },
-    /// An I/O error.
+    FewerNodes { nodes: usize },
     #[error(transparent)]
     Io(#[from] io::Error),
 }

@@ -17,7 +17,7 @@ use tokio::sync::watch;
 /// present.
 pub const DEMO_KEY_PREFIX: &str = "demo-";
 
-/// What a node prints when it has applied a lag.
+/// The line with which a node acknowledges a lag.
 pub(super) const APPLIED: &str = "clock set";
 
 /// Poll interval for the other nodes to confirm a lag.

@@ -142,12 +142,9 @@ where
     }
 }
 
-// Log filter.
-
 /// Applies unless the filter names this target. The S3 library logs every refusal as an error, even a missing key.
 const QUIET: &str = "s3s=off";
 
-/// The configured log filter.
 pub(super) fn filter(config: &Config) -> Result<EnvFilter, CommandError> {
     let refused = |error: ParseError| {
         let (filter, error) = (config.log.clone(), error.to_string());

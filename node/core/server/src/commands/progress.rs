@@ -34,7 +34,6 @@ impl RecoveryProgressBar {
         true
     }
 
-    /// Hides the bar while `print` runs.
     pub(super) fn suspend<T>(&self, print: impl FnOnce() -> T) -> T {
         self.0.suspend(print)
     }

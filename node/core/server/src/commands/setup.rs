@@ -1,4 +1,4 @@
-//! `roost setup`: its steps in order. The crate `client` has all but those that need the code of backups.
+//! `roost setup`: its steps in order. The crate `client` implements all except those that need the code of backups.
 
 use std::io::{self, Write};
 
