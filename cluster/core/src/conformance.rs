@@ -78,61 +78,61 @@ pub fn run<B: LedgerFixture>(mut new: impl FnMut() -> B) {
     }
 }
 
-fn claims_rise(bench: &mut dyn LedgerFixture) {
-    let first = claim(bench, 0);
-    let second = claim(bench, 1);
-    let third = claim(bench, 0);
+fn claims_rise(fixture: &mut dyn LedgerFixture) {
+    let first = claim(fixture, 0);
+    let second = claim(fixture, 1);
+    let third = claim(fixture, 0);
     assert!(first.0 > 0 && first < second && second < third);
 }
 
-fn records_commit(bench: &mut dyn LedgerFixture) {
-    let (activation, _) = claim(bench, 0);
+fn records_commit(fixture: &mut dyn LedgerFixture) {
+    let (activation, _) = claim(fixture, 0);
     for sequence in 1..=3 {
         let written = [put(&format!("key{sequence}"), "value")];
         assert_eq!(
-            commit(bench, 0, activation, sequence, written),
+            commit(fixture, 0, activation, sequence, written),
             committed(activation, sequence)
         );
     }
-    assert_eq!(get(bench, 0, "key2"), Some(Bytes::from_static(b"value")));
-    assert_eq!(get(bench, 0, "key4"), None);
+    assert_eq!(get(fixture, 0, "key2"), Some(Bytes::from_static(b"value")));
+    assert_eq!(get(fixture, 0, "key4"), None);
 }
 
-fn gaps_are_lost(bench: &mut dyn LedgerFixture) {
-    let (activation, _) = claim(bench, 0);
-    assert_eq!(commit(bench, 0, activation, 2, [put("a", "1")]), lost(activation, 2));
-    assert_eq!(commit(bench, 0, activation, 1, [put("b", "1")]), committed(activation, 1));
-    assert_eq!(commit(bench, 0, activation, 1, [put("c", "1")]), lost(activation, 1));
-    assert_eq!(keys(bench, 0), ["b"]);
+fn gaps_are_lost(fixture: &mut dyn LedgerFixture) {
+    let (activation, _) = claim(fixture, 0);
+    assert_eq!(commit(fixture, 0, activation, 2, [put("a", "1")]), lost(activation, 2));
+    assert_eq!(commit(fixture, 0, activation, 1, [put("b", "1")]), committed(activation, 1));
+    assert_eq!(commit(fixture, 0, activation, 1, [put("c", "1")]), lost(activation, 1));
+    assert_eq!(keys(fixture, 0), ["b"]);
 }
 
-fn old_activations_lose(bench: &mut dyn LedgerFixture) {
-    let (old, _) = claim(bench, 0);
-    assert_eq!(commit(bench, 0, old, 1, [put("a", "1")]), committed(old, 1));
-    let (new, _) = claim(bench, 1);
-    assert_eq!(commit(bench, 0, old, 2, [put("b", "1")]), lost(old, 2));
-    assert_eq!(commit(bench, 1, new, 1, [put("c", "1")]), committed(new, 1));
-    assert_eq!(commit(bench, 0, old, 2, [put("d", "1")]), lost(old, 2));
-    assert_eq!(keys(bench, 1), ["a", "c"]);
+fn old_activations_lose(fixture: &mut dyn LedgerFixture) {
+    let (old, _) = claim(fixture, 0);
+    assert_eq!(commit(fixture, 0, old, 1, [put("a", "1")]), committed(old, 1));
+    let (new, _) = claim(fixture, 1);
+    assert_eq!(commit(fixture, 0, old, 2, [put("b", "1")]), lost(old, 2));
+    assert_eq!(commit(fixture, 1, new, 1, [put("c", "1")]), committed(new, 1));
+    assert_eq!(commit(fixture, 0, old, 2, [put("d", "1")]), lost(old, 2));
+    assert_eq!(keys(fixture, 1), ["a", "c"]);
 }
 
-fn last_write_holds(bench: &mut dyn LedgerFixture) {
-    let (activation, _) = claim(bench, 0);
+fn last_write_holds(fixture: &mut dyn LedgerFixture) {
+    let (activation, _) = claim(fixture, 0);
     let written = [put("a", "1"), remove("a"), put("a", "2")];
-    assert_eq!(commit(bench, 0, activation, 1, written), committed(activation, 1));
-    assert_eq!(get(bench, 0, "a"), Some(Bytes::from_static(b"2")));
+    assert_eq!(commit(fixture, 0, activation, 1, written), committed(activation, 1));
+    assert_eq!(get(fixture, 0, "a"), Some(Bytes::from_static(b"2")));
 }
 
-fn removed_rows_are_gone(bench: &mut dyn LedgerFixture) {
-    let (activation, _) = claim(bench, 0);
-    commit(bench, 0, activation, 1, [put("a", "1"), put("b", "1")]);
-    commit(bench, 0, activation, 2, [remove("a"), remove("never there")]);
-    assert_eq!(keys(bench, 0), ["b"]);
+fn removed_rows_are_gone(fixture: &mut dyn LedgerFixture) {
+    let (activation, _) = claim(fixture, 0);
+    commit(fixture, 0, activation, 1, [put("a", "1"), put("b", "1")]);
+    commit(fixture, 0, activation, 2, [remove("a"), remove("never there")]);
+    assert_eq!(keys(fixture, 0), ["b"]);
 }
 
-fn scans(bench: &mut dyn LedgerFixture) {
-    let (activation, _) = claim(bench, 0);
-    commit(bench, 0, activation, 1, ["a", "b", "c", "d", "e"].map(|key| put(key, key)));
+fn scans(fixture: &mut dyn LedgerFixture) {
+    let (activation, _) = claim(fixture, 0);
+    commit(fixture, 0, activation, 1, ["a", "b", "c", "d", "e"].map(|key| put(key, key)));
     let cases: [(&str, &str, Order, usize, &[&str]); 6] = [
         ("b", "e", Order::Up, 9, &["b", "c", "d"]),
         ("b", "e", Order::Up, 2, &["b", "c"]),
@@ -143,66 +143,68 @@ fn scans(bench: &mut dyn LedgerFixture) {
     ];
     for (from, to, order, limit, expected) in cases {
         let range = Range { from: from.into(), to: to.into(), order, limit };
-        let found: Vec<_> = scan(bench, 0, range).into_iter().map(|(key, _)| key).collect();
+        let found: Vec<_> = scan(fixture, 0, range).into_iter().map(|(key, _)| key).collect();
         assert_eq!(found, expected, "{from}..{to} {order:?} {limit}");
     }
 }
 
-fn fetching(bench: &mut dyn LedgerFixture) {
-    let (activation, _) = claim(bench, 0);
-    commit(bench, 0, activation, 1, [put("a", "1"), put("b", "2")]);
-    let one = fetch(bench, 0, RowRequest::Row(b"a".to_vec()));
+fn fetching(fixture: &mut dyn LedgerFixture) {
+    let (activation, _) = claim(fixture, 0);
+    commit(fixture, 0, activation, 1, [put("a", "1"), put("b", "2")]);
+    let one = fetch(fixture, 0, RowRequest::Row(b"a".to_vec()));
     assert_eq!(one, FetchResult::Row(Some(Bytes::from_static(b"1"))));
-    assert_eq!(fetch(bench, 0, RowRequest::Row(b"x".to_vec())), FetchResult::Row(None));
+    assert_eq!(fetch(fixture, 0, RowRequest::Row(b"x".to_vec())), FetchResult::Row(None));
     let range = Range { from: b"a".to_vec(), to: b"z".to_vec(), order: Order::Down, limit: 1 };
     let b = (Bytes::from_static(b"b"), Bytes::from_static(b"2"));
-    assert_eq!(fetch(bench, 0, RowRequest::Rows(range)), FetchResult::Rows(vec![b]));
+    assert_eq!(fetch(fixture, 0, RowRequest::Rows(range)), FetchResult::Rows(vec![b]));
 }
 
-fn barriers(bench: &mut dyn LedgerFixture) {
-    claim(bench, 0);
-    assert!(barrier(bench, 0));
-    claim(bench, 1);
-    assert!(!barrier(bench, 0));
-    assert!(barrier(bench, 1));
+fn barriers(fixture: &mut dyn LedgerFixture) {
+    claim(fixture, 0);
+    assert!(barrier(fixture, 0));
+    claim(fixture, 1);
+    assert!(!barrier(fixture, 0));
+    assert!(barrier(fixture, 1));
 }
 
-fn takeover(bench: &mut dyn LedgerFixture) {
-    let (activation, _) = claim(bench, 0);
-    commit(bench, 0, activation, 1, [put("a", "1")]);
-    commit(bench, 0, activation, 2, [put("b", "1")]);
-    let (_, time) = claim(bench, 1);
+fn takeover(fixture: &mut dyn LedgerFixture) {
+    let (activation, _) = claim(fixture, 0);
+    commit(fixture, 0, activation, 1, [put("a", "1")]);
+    commit(fixture, 0, activation, 2, [put("b", "1")]);
+    let (_, time) = claim(fixture, 1);
     assert_eq!(time, Time(activation * 1_000_000 + 2), "the time of the last record");
-    assert_eq!(keys(bench, 1), ["a", "b"]);
+    assert_eq!(keys(fixture, 1), ["a", "b"]);
 }
 
-fn long_rows(bench: &mut dyn LedgerFixture) {
-    let (activation, _) = claim(bench, 0);
+fn long_rows(fixture: &mut dyn LedgerFixture) {
+    let (activation, _) = claim(fixture, 0);
     let row = |bytes: u32| (0..bytes / 9).map(|it| format!("{it:09}")).collect::<Vec<_>>().concat();
     let (long, shorter) = (row(900_000), row(200_000));
     let mut written: Vec<_> =
         (1_000..1_300).map(|it| put(&format!("k{it}"), &row(2_000))).collect();
     written.extend([put("a", &long), put("b", &long)]);
-    commit(bench, 0, activation, 1, written);
-    commit(bench, 0, activation, 2, [put("b", &shorter)]);
-    claim(bench, 1);
-    assert!(get(bench, 1, "a") == Some(long.into()) && get(bench, 1, "b") == Some(shorter.into()));
-    assert_eq!(keys(bench, 1).len(), 302);
+    commit(fixture, 0, activation, 1, written);
+    commit(fixture, 0, activation, 2, [put("b", &shorter)]);
+    claim(fixture, 1);
+    assert!(
+        get(fixture, 1, "a") == Some(long.into()) && get(fixture, 1, "b") == Some(shorter.into())
+    );
+    assert_eq!(keys(fixture, 1).len(), 302);
 }
 
-fn lost_records_leave_nothing(bench: &mut dyn LedgerFixture) {
-    let (activation, _) = claim(bench, 0);
-    commit(bench, 0, activation, 1, [put("a", "1")]);
-    claim(bench, 1);
-    commit(bench, 0, activation, 2, [put("a", "2"), remove("a"), put("b", "2")]);
-    let (_, time) = claim(bench, 0);
-    assert_eq!((keys(bench, 0), time), (vec!["a".to_owned()], Time(activation * 1_000_000 + 1)));
-    assert_eq!(get(bench, 0, "a"), Some(Bytes::from_static(b"1")));
+fn lost_records_leave_nothing(fixture: &mut dyn LedgerFixture) {
+    let (activation, _) = claim(fixture, 0);
+    commit(fixture, 0, activation, 1, [put("a", "1")]);
+    claim(fixture, 1);
+    commit(fixture, 0, activation, 2, [put("a", "2"), remove("a"), put("b", "2")]);
+    let (_, time) = claim(fixture, 0);
+    assert_eq!((keys(fixture, 0), time), (vec!["a".to_owned()], Time(activation * 1_000_000 + 1)));
+    assert_eq!(get(fixture, 0, "a"), Some(Bytes::from_static(b"1")));
 }
 
-fn claim(bench: &mut dyn LedgerFixture, node: u32) -> (u64, Time) {
-    bench.node(node).claim();
-    let ended = ended(bench, node);
+fn claim(fixture: &mut dyn LedgerFixture, node: u32) -> (u64, Time) {
+    fixture.node(node).claim();
+    let ended = ended(fixture, node);
     let Completion::Claimed { activation, time } = ended else {
         panic!("a claim ended as {ended:?}")
     };
@@ -210,7 +212,7 @@ fn claim(bench: &mut dyn LedgerFixture, node: u32) -> (u64, Time) {
 }
 
 fn commit(
-    bench: &mut dyn LedgerFixture,
+    fixture: &mut dyn LedgerFixture,
     node: u32,
     activation: u64,
     sequence: u64,
@@ -219,26 +221,26 @@ fn commit(
     // Times rise with activation and sequence, and a record of an old activation is not the newest.
     let fence = Fence { activation, sequence };
     let time = Time(activation * 1_000_000 + sequence);
-    bench.node(node).commit(Record { fence, time, writes: writes.into() });
-    ended(bench, node)
+    fixture.node(node).commit(Record { fence, time, writes: writes.into() });
+    ended(fixture, node)
 }
 
-fn barrier(bench: &mut dyn LedgerFixture, node: u32) -> bool {
-    bench.node(node).barrier(7);
-    let ended = ended(bench, node);
+fn barrier(fixture: &mut dyn LedgerFixture, node: u32) -> bool {
+    fixture.node(node).barrier(7);
+    let ended = ended(fixture, node);
     let Completion::Barrier { ticket: 7, holds } = ended else {
         panic!("a barrier ended as {ended:?}")
     };
     holds
 }
 
-fn fetch(bench: &mut dyn LedgerFixture, node: u32, want: RowRequest) -> FetchResult {
-    bench.node(node).fetch(9, want);
-    fetched(bench, node)
+fn fetch(fixture: &mut dyn LedgerFixture, node: u32, want: RowRequest) -> FetchResult {
+    fixture.node(node).fetch(9, want);
+    fetched(fixture, node)
 }
 
-fn fetched(bench: &mut dyn LedgerFixture, node: u32) -> FetchResult {
-    let ended = ended(bench, node);
+fn fetched(fixture: &mut dyn LedgerFixture, node: u32) -> FetchResult {
+    let ended = ended(fixture, node);
     let Completion::Fetched { ticket: 9, rows } = ended else {
         panic!("a fetch ended as {ended:?}")
     };
@@ -246,22 +248,22 @@ fn fetched(bench: &mut dyn LedgerFixture, node: u32) -> FetchResult {
 }
 
 /// Reads as the executor does: fetches what is not in memory.
-fn get(bench: &mut dyn LedgerFixture, node: u32, key: &str) -> Option<Bytes> {
-    let read = bench.node(node).get(key.as_bytes());
+fn get(fixture: &mut dyn LedgerFixture, node: u32, key: &str) -> Option<Bytes> {
+    let read = fixture.node(node).get(key.as_bytes());
     match read {
         Read::Ready(row) => row,
-        Read::Miss => match fetch(bench, node, RowRequest::Row(key.into())) {
+        Read::Miss => match fetch(fixture, node, RowRequest::Row(key.into())) {
             FetchResult::Row(row) => row,
             FetchResult::Rows(_) => panic!("asked for a row"),
         },
     }
 }
 
-fn scan(bench: &mut dyn LedgerFixture, node: u32, range: Range) -> Vec<(String, Bytes)> {
-    let read = bench.node(node).scan(&range);
+fn scan(fixture: &mut dyn LedgerFixture, node: u32, range: Range) -> Vec<(String, Bytes)> {
+    let read = fixture.node(node).scan(&range);
     let rows = match read {
         Read::Ready(rows) => rows,
-        Read::Miss => match fetch(bench, node, RowRequest::Rows(range)) {
+        Read::Miss => match fetch(fixture, node, RowRequest::Rows(range)) {
             FetchResult::Rows(rows) => rows,
             FetchResult::Row(_) => panic!("asked for rows"),
         },
@@ -269,18 +271,18 @@ fn scan(bench: &mut dyn LedgerFixture, node: u32, range: Range) -> Vec<(String, 
     rows.into_iter().map(|(key, row)| (String::from_utf8_lossy(&key).into(), row)).collect()
 }
 
-fn keys(bench: &mut dyn LedgerFixture, node: u32) -> Vec<String> {
+fn keys(fixture: &mut dyn LedgerFixture, node: u32) -> Vec<String> {
     let all = Range { from: Vec::new(), to: b"z".to_vec(), order: Order::Up, limit: 1_000 };
-    scan(bench, node, all).into_iter().map(|(key, _)| key).collect()
+    scan(fixture, node, all).into_iter().map(|(key, _)| key).collect()
 }
 
-fn ended(bench: &mut dyn LedgerFixture, node: u32) -> Completion {
+fn ended(fixture: &mut dyn LedgerFixture, node: u32) -> Completion {
     let completion = (0..SETTLINGS_MAX).find_map(|_| {
-        bench.settle();
-        bench.node(node).poll()
+        fixture.settle();
+        fixture.node(node).poll()
     });
     let completion = completion.expect("what was started has ended");
-    assert_eq!(bench.node(node).poll(), None, "one completion each");
+    assert_eq!(fixture.node(node).poll(), None, "one completion each");
     completion
 }
 

@@ -37,7 +37,7 @@ const SNAPSHOTS_PER_WATERMARK: u32 = 10_000;
 
 /// The tables that a keyspace had, by the number of their version, oldest first.
 #[derive(Default)]
-struct Tables {
+struct TableVersions {
     held: VecDeque<(u64, Box<dyn Send + Sync>)>,
     /// The oldest version that fjall had at the last poll.
     oldest: u64,
@@ -47,7 +47,7 @@ struct Tables {
 
 /// Compacts until the engine is closed, or a merge fails.
 pub(crate) fn compact(shared: &Arc<FjallState>, polling: &PollTimer) {
-    let mut keyspaces = <[(Tables, Reclaimer); 3]>::default();
+    let mut keyspaces = <[(TableVersions, Reclaimer); 3]>::default();
     let mut rest = Some(Duration::ZERO);
     while polling.pause(rest) {
         let is_full = shared.is_disk_full.load(Relaxed);
@@ -67,7 +67,7 @@ pub(crate) fn compact(shared: &Arc<FjallState>, polling: &PollTimer) {
 fn step(
     shared: &FjallState,
     keyspace: &Keyspace,
-    tables: &mut Tables,
+    tables: &mut TableVersions,
     reclaimer: &mut Reclaimer,
 ) -> fjall::Result<Option<Duration>> {
     if tables.compact(keyspace, watermark(shared))? {
@@ -108,7 +108,7 @@ fn release(shared: &FjallState, keyspace: &Keyspace) -> fjall::Result<bool> {
     Ok(keyspace.tree.version_free_list_len() == 0)
 }
 
-impl Tables {
+impl TableVersions {
     /// Merges some tables, if that is due. Drops rows that newer ones hide from all readers since
     /// `watermark`. Returns whether there may be more to do.
     fn compact(&mut self, keyspace: &Keyspace, watermark: u64) -> fjall::Result<bool> {
@@ -564,7 +564,7 @@ mod tests {
     fn replaced_tables_are_removed_when_nobody_can_be_reading_them() {
         let (folder, mut engine) = opened("replaced");
         engine.stop();
-        let (state, mut tables) = (&engine.shared.store.state, Tables::default());
+        let (state, mut tables) = (&engine.shared.store.state, TableVersions::default());
         let tracker = &engine.shared.store.db.supervisor.snapshot_tracker;
         let mut compact = || tables.compact(state, tracker.get_seqno_safe_to_gc()).unwrap();
         let files =

@@ -12,7 +12,7 @@ use std::thread::{Builder, scope, sleep};
 use std::time::Duration;
 
 use bytes::Bytes;
-use engine::keyspace::{Keyspace as KeyspaceId, Span};
+use engine::keyspace::{Keyspace as KeyspaceId, KeyspaceSpan};
 use engine::{EngineError, GroupId, Pressure};
 use entity::transaction::Order;
 use fjall::{Keyspace, UserKey};
@@ -211,8 +211,12 @@ impl UnflushedGroup {
     fn rows(&self, keyspace: KeyspaceId) -> impl Iterator<Item = TableWrite> {
         let generation = self.mark.mark.generation;
         let buffers = self.buffers.iter().map(|it| &**it);
-        let rows =
-            newest(buffers, Span::One(keyspace).keyspaces(), (Unbounded, Unbounded), Order::Up);
+        let rows = newest(
+            buffers,
+            KeyspaceSpan::One(keyspace).keyspaces(),
+            (Unbounded, Unbounded),
+            Order::Up,
+        );
         let row = move |(key, row): (&Bytes, Option<&Bytes>)| {
             (key_of(generation, key).into(), row.map(|it| it[..].into()))
         };

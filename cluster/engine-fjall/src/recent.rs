@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use engine::Change as Applied;
-use engine::keyspace::{Keyspace as KeyspaceId, Span};
+use engine::keyspace::{Keyspace as KeyspaceId, KeyspaceSpan};
 use entity::transaction::Order;
 
 use crate::buffer::{KeyBounds, KeyHash, Memtable, newest};
@@ -82,7 +82,7 @@ impl UnflushedChanges {
         &'a self,
         keys: &Interval,
     ) -> impl Iterator<Item = (&'a Bytes, Option<&'a Bytes>)> {
-        self.changes(Span::Both.keyspaces(), keys.within(), Order::Up)
+        self.changes(KeyspaceSpan::Both.keyspaces(), keys.within(), Order::Up)
     }
 }
 
@@ -140,7 +140,7 @@ mod tests {
             if order == Order::Down {
                 all.reverse();
             }
-            let found = recent.changes(Span::Both.keyspaces(), keys.within(), order);
+            let found = recent.changes(KeyspaceSpan::Both.keyspaces(), keys.within(), order);
             let found: Vec<_> = found.map(|(key, row)| (key.clone(), row.cloned())).collect();
             assert_eq!(found, all);
         }

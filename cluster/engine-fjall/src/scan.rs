@@ -237,7 +237,7 @@ mod tests {
     use crate::{FjallEngine, Options};
 
     /// An engine whose compactor is stopped, so that tombstones stay, and its expected rows.
-    struct Model {
+    struct ScanFixture {
         engine: FjallEngine,
         rows: BTreeMap<Bytes, Bytes>,
         applied: u64,
@@ -251,7 +251,7 @@ mod tests {
         Range { from: key(from), to: key(to), order, limit }
     }
 
-    impl Model {
+    impl ScanFixture {
         fn with(name: &str, test: impl FnOnce(&mut Self)) {
             let folder = std::env::temp_dir().join(format!("engine-{name}-{}", std::process::id()));
             let options = Options { free_bytes_min: 0, ..Options::default() };
@@ -292,7 +292,7 @@ mod tests {
 
     #[test]
     fn a_queue_does_not_read_what_it_has_removed() {
-        Model::with("queue", |model| {
+        ScanFixture::with("queue", |model| {
             let front = range(0, u32::MAX, Order::Up, 1);
             model.set(0..10, Some(b"job"));
             for number in 0..2_000 {
@@ -306,7 +306,7 @@ mod tests {
 
     #[test]
     fn tombstones_in_tables_are_passed_once() {
-        Model::with("tombstones", |model| {
+        ScanFixture::with("tombstones", |model| {
             for value in [Some(&b"row"[..]), None] {
                 (0..30).for_each(|it| model.set(it * 1_000..(it + 1) * 1_000, value));
                 model.engine.flush().unwrap();
@@ -324,7 +324,7 @@ mod tests {
 
     #[test]
     fn a_row_that_is_put_during_a_scan_is_in_no_gap() {
-        Model::with("race", |model| {
+        ScanFixture::with("race", |model| {
             let (all, shared) = (range(0, 100, Order::Up, 5), Arc::clone(&model.engine.shared));
             for is_flushed in [false, true] {
                 model.set(0..50, None);
@@ -344,7 +344,7 @@ mod tests {
 
     #[test]
     fn gaps_hide_no_row() {
-        Model::with("gaps", |model| {
+        ScanFixture::with("gaps", |model| {
             let mut random = 7_u64;
             let mut below = |end: u32| {
                 random = random.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);

@@ -6,7 +6,7 @@ use std::ops::Bound::{Excluded, Unbounded};
 use std::sync::Arc;
 
 use bytes::Bytes;
-use engine::keyspace::{Keyspace as KeyspaceId, Span, keyspace_of};
+use engine::keyspace::{Keyspace as KeyspaceId, KeyspaceSpan, keyspace_of};
 use engine::limits::CHUNK_BYTES_MAX;
 use engine::{EngineError, GroupId, Install, Mark, Row, Snapshot, check};
 use entity::transaction::Order;
@@ -66,7 +66,8 @@ impl Snapshot for FjallSnapshot {
 
 impl FjallSnapshot {
     fn chunk(&self, bytes_max: usize) -> fjall::Result<Vec<Row>> {
-        let (keyspaces, within) = (Span::Both.keyspaces(), (Excluded(&self.last[..]), Unbounded));
+        let (keyspaces, within) =
+            (KeyspaceSpan::Both.keyspaces(), (Excluded(&self.last[..]), Unbounded));
         let newer = newest(self.newer.iter().map(|it| &**it), keyspaces, within, Order::Up);
         let newer = newer.map(|(key, row)| (copied(key), row.map(copied)));
         let older = Generation { view: &self.older, number: self.mark.generation };

@@ -73,35 +73,35 @@ fn written() -> Folder {
 
 /// How a damaged folder turned out.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
-enum Outcome {
+enum DamageOutcome {
     Right,
     Damaged,
     Unreadable,
     Failed,
 }
 
-fn outcome_of(error: &EngineError) -> Outcome {
+fn outcome_of(error: &EngineError) -> DamageOutcome {
     match error {
-        EngineError::Damaged { .. } => Outcome::Damaged,
-        EngineError::Unreadable { .. } => Outcome::Unreadable,
-        EngineError::Failed { .. } => Outcome::Failed,
+        EngineError::Damaged { .. } => DamageOutcome::Damaged,
+        EngineError::Unreadable { .. } => DamageOutcome::Unreadable,
+        EngineError::Failed { .. } => DamageOutcome::Failed,
         EngineError::Full => panic!("the disk is full"),
     }
 }
 
 /// Opens a folder and classifies the outcome. An engine that fails is opened again.
-fn try_folder(path: &Path) -> Outcome {
+fn try_folder(path: &Path) -> DamageOutcome {
     let first = try_once(path);
-    if first != Outcome::Failed {
+    if first != DamageOutcome::Failed {
         return first;
     }
     let second = try_once(path);
-    assert_ne!(second, Outcome::Failed, "it fails again and again");
+    assert_ne!(second, DamageOutcome::Failed, "it fails again and again");
     second
 }
 
 /// Opens a folder, replays, and reads all rows in every way, twice. Panics if they are wrong.
-fn try_once(path: &Path) -> Outcome {
+fn try_once(path: &Path) -> DamageOutcome {
     let tried = || -> Result<bool, EngineError> {
         let mut is_damaged = false;
         for _ in 0..2 {
@@ -124,8 +124,8 @@ fn try_once(path: &Path) -> Outcome {
         Ok(is_damaged)
     };
     match tried() {
-        Ok(false) => Outcome::Right,
-        Ok(true) => Outcome::Damaged,
+        Ok(false) => DamageOutcome::Right,
+        Ok(true) => DamageOutcome::Damaged,
         Err(error) => outcome_of(&error),
     }
 }

@@ -61,8 +61,8 @@ pub fn run<B: EngineFixture>(mut new: impl FnMut() -> B) {
 /// The group of cases that need one only.
 const GROUP: GroupId = 7;
 
-fn nothing(bench: &mut dyn EngineFixture) {
-    let engine = bench.engine();
+fn nothing(fixture: &mut dyn EngineFixture) {
+    let engine = fixture.engine();
     assert_eq!(engine.groups(), []);
     assert_eq!(engine.state(GROUP), None);
     assert_eq!(engine.get(GROUP, b"a"), Ok(None));
@@ -74,46 +74,47 @@ fn nothing(bench: &mut dyn EngineFixture) {
     assert_eq!(engine.remove(GROUP), Ok(()));
 }
 
-fn rows_and_mark(bench: &mut dyn EngineFixture) {
-    apply(bench, GROUP, 3, &[("a", Some("1"))]);
-    let first = mark(bench, GROUP);
+fn rows_and_mark(fixture: &mut dyn EngineFixture) {
+    apply(fixture, GROUP, 3, &[("a", Some("1"))]);
+    let first = mark(fixture, GROUP);
     assert!(first.generation > 0);
     assert_eq!((first.applied, &first.detail[..]), (3, &b"detail 3"[..]));
-    assert_eq!(get(bench, GROUP, "a"), some("1"));
-    apply(bench, GROUP, 4, &[]);
-    let next = mark(bench, GROUP);
+    assert_eq!(get(fixture, GROUP, "a"), some("1"));
+    apply(fixture, GROUP, 4, &[]);
+    let next = mark(fixture, GROUP);
     assert_eq!((next.generation, next.applied), (first.generation, 4));
-    assert_eq!(bench.engine().groups(), [(GROUP, State::Sound(next))]);
+    assert_eq!(fixture.engine().groups(), [(GROUP, State::Sound(next))]);
 }
 
-fn several_groups(bench: &mut dyn EngineFixture) {
+fn several_groups(fixture: &mut dyn EngineFixture) {
     let batch = [(9, 1, "1"), (2, 5, "2"), (5, 3, "3")];
     let batch = batch.map(|(group, index, row)| (group, applied(index, &[("a", Some(row))])));
-    assert_eq!(bench.engine().apply(batch.to_vec()), Ok(()));
-    let marks = bench.engine().groups().into_iter().map(|(group, _)| (group, mark(bench, group)));
+    assert_eq!(fixture.engine().apply(batch.to_vec()), Ok(()));
+    let marks =
+        fixture.engine().groups().into_iter().map(|(group, _)| (group, mark(fixture, group)));
     let indexes: Vec<_> = marks.map(|(group, mark)| (group, mark.applied)).collect();
     assert_eq!(indexes, [(2, 5), (5, 3), (9, 1)]);
-    assert_eq!([9, 2, 5].map(|group| get(bench, group, "a")), [some("1"), some("2"), some("3")]);
-    assert_eq!(bench.engine().apply(Vec::new()), Ok(()));
+    assert_eq!([9, 2, 5].map(|group| get(fixture, group, "a")), [some("1"), some("2"), some("3")]);
+    assert_eq!(fixture.engine().apply(Vec::new()), Ok(()));
 }
 
-fn last_write_holds(bench: &mut dyn EngineFixture) {
+fn last_write_holds(fixture: &mut dyn EngineFixture) {
     let changes = [("a", Some("1")), ("a", None), ("b", Some("1")), ("a", Some("2")), ("b", None)];
-    apply(bench, GROUP, 1, &changes);
-    assert_eq!(rows(bench, GROUP), [pair("a", "2")]);
-    apply(bench, GROUP, 2, &[("a", Some("3")), ("a", None)]);
-    assert_eq!(rows(bench, GROUP), []);
+    apply(fixture, GROUP, 1, &changes);
+    assert_eq!(rows(fixture, GROUP), [pair("a", "2")]);
+    apply(fixture, GROUP, 2, &[("a", Some("3")), ("a", None)]);
+    assert_eq!(rows(fixture, GROUP), []);
 }
 
-fn removed_rows_are_gone(bench: &mut dyn EngineFixture) {
-    apply(bench, GROUP, 1, &[("a", Some("1")), ("b", Some(""))]);
-    apply(bench, GROUP, 2, &[("a", None), ("never there", None)]);
-    assert_eq!((get(bench, GROUP, "a"), get(bench, GROUP, "b")), (None, some("")));
-    assert_eq!(rows(bench, GROUP), [pair("b", "")]);
+fn removed_rows_are_gone(fixture: &mut dyn EngineFixture) {
+    apply(fixture, GROUP, 1, &[("a", Some("1")), ("b", Some(""))]);
+    apply(fixture, GROUP, 2, &[("a", None), ("never there", None)]);
+    assert_eq!((get(fixture, GROUP, "a"), get(fixture, GROUP, "b")), (None, some("")));
+    assert_eq!(rows(fixture, GROUP), [pair("b", "")]);
 }
 
-fn scans(bench: &mut dyn EngineFixture) {
-    apply(bench, GROUP, 1, &["a", "b", "c", "d", "e"].map(|key| (key, Some(key))));
+fn scans(fixture: &mut dyn EngineFixture) {
+    apply(fixture, GROUP, 1, &["a", "b", "c", "d", "e"].map(|key| (key, Some(key))));
     let cases: [(&str, &str, Order, usize, &[&str]); 10] = [
         ("b", "e", Order::Up, 9, &["b", "c", "d"]),
         ("b", "e", Order::Up, 2, &["b", "c"]),
@@ -127,7 +128,7 @@ fn scans(bench: &mut dyn EngineFixture) {
         ("a", "z", Order::Up, 0, &[]),
     ];
     for (from, to, order, limit, expected) in cases {
-        let found = bench.engine().scan(GROUP, &range(from, to, order, limit)).expect("a scan");
+        let found = fixture.engine().scan(GROUP, &range(from, to, order, limit)).expect("a scan");
         let found: Vec<Bytes> = found.into_iter().map(|(key, _)| key).collect();
         assert_eq!(found, expected, "{from}..{to} {order:?} {limit}");
     }
@@ -146,15 +147,20 @@ fn entity_rows(slot: u8, key: u8) -> Vec<Row> {
     keys.into_iter().map(|key| (key.clone().into(), key.into())).collect()
 }
 
-fn put_entities(bench: &mut dyn EngineFixture, group: GroupId, index: u64, entities: &[(u8, u8)]) {
+fn put_entities(
+    fixture: &mut dyn EngineFixture,
+    group: GroupId,
+    index: u64,
+    entities: &[(u8, u8)],
+) {
     let rows = entities.iter().flat_map(|(slot, key)| entity_rows(*slot, *key));
     let changes = rows.map(|(key, row)| Change { key, value: Some(row) }).collect();
     let applied = Applied { changes, ..applied(index, &[]) };
-    assert_eq!(bench.engine().apply(vec![(group, applied)]), Ok(()));
+    assert_eq!(fixture.engine().apply(vec![(group, applied)]), Ok(()));
 }
 
-fn scans_across(bench: &mut dyn EngineFixture) {
-    put_entities(bench, GROUP, 1, &[(1, 1), (1, 2), (2, 1)]);
+fn scans_across(fixture: &mut dyn EngineFixture) {
+    put_entities(fixture, GROUP, 1, &[(1, 1), (1, 2), (2, 1)]);
     let mut expected: Vec<Row> = [(1, 1), (1, 2), (2, 1)]
         .into_iter()
         .flat_map(|(slot, key)| entity_rows(slot, key))
@@ -176,44 +182,44 @@ fn scans_across(bench: &mut dyn EngineFixture) {
     for (from, to) in cases {
         for limit in [1, 3, 100] {
             let mut up = Range { from: from.into(), to: to.into(), order: Order::Up, limit };
-            let found = bench.engine().scan(GROUP, &up).expect("a scan");
+            let found = fixture.engine().scan(GROUP, &up).expect("a scan");
             assert_eq!(found, all(from, to).into_iter().take(limit).collect::<Vec<_>>());
             up.order = Order::Down;
-            let found = bench.engine().scan(GROUP, &up).expect("a scan");
+            let found = fixture.engine().scan(GROUP, &up).expect("a scan");
             assert_eq!(found, all(from, to).into_iter().rev().take(limit).collect::<Vec<_>>());
         }
     }
 }
 
-fn nothing_leaks(bench: &mut dyn EngineFixture) {
+fn nothing_leaks(fixture: &mut dyn EngineFixture) {
     for group in 1..=4 {
-        put_entities(bench, group, 1, &[(1, u8::try_from(group).expect("small"))]);
+        put_entities(fixture, group, 1, &[(1, u8::try_from(group).expect("small"))]);
     }
-    install(bench, 2, 5, &[("only", "row")]);
+    install(fixture, 2, 5, &[("only", "row")]);
     for group in [1, 3, 4] {
         let key = u8::try_from(group).expect("small");
-        assert_eq!(rows(bench, group), entity_rows(1, key), "group {group}");
+        assert_eq!(rows(fixture, group), entity_rows(1, key), "group {group}");
     }
-    assert_eq!(rows(bench, 2), [pair("only", "row")]);
+    assert_eq!(rows(fixture, 2), [pair("only", "row")]);
 }
 
-fn snapshots(bench: &mut dyn EngineFixture) {
-    apply(bench, GROUP, 1, &[("a", Some("1")), ("b", Some("1"))]);
-    let before = mark(bench, GROUP);
-    let mut snapshot = bench.engine().snapshot(GROUP).expect("a snapshot");
-    apply(bench, GROUP, 2, &[("a", Some("2")), ("b", None), ("c", Some("2"))]);
-    install(bench, GROUP, 9, &[("z", "9")]);
-    bench.engine().flush().expect("a flush");
+fn snapshots(fixture: &mut dyn EngineFixture) {
+    apply(fixture, GROUP, 1, &[("a", Some("1")), ("b", Some("1"))]);
+    let before = mark(fixture, GROUP);
+    let mut snapshot = fixture.engine().snapshot(GROUP).expect("a snapshot");
+    apply(fixture, GROUP, 2, &[("a", Some("2")), ("b", None), ("c", Some("2"))]);
+    install(fixture, GROUP, 9, &[("z", "9")]);
+    fixture.engine().flush().expect("a flush");
     assert_eq!(snapshot.mark(), &before);
     assert_eq!(all_of(&mut *snapshot), [pair("a", "1"), pair("b", "1")]);
-    assert_eq!(rows(bench, GROUP), [pair("z", "9")]);
+    assert_eq!(rows(fixture, GROUP), [pair("z", "9")]);
 }
 
-fn chunks(bench: &mut dyn EngineFixture) {
-    put_entities(bench, GROUP, 1, &[(1, 1), (2, 1)]);
-    let whole = rows(bench, GROUP);
+fn chunks(fixture: &mut dyn EngineFixture) {
+    put_entities(fixture, GROUP, 1, &[(1, 1), (2, 1)]);
+    let whole = rows(fixture, GROUP);
     for bytes_max in [0, 1, 20, 40, 10_000] {
-        let mut snapshot = bench.engine().snapshot(GROUP).expect("a snapshot");
+        let mut snapshot = fixture.engine().snapshot(GROUP).expect("a snapshot");
         let mut all = Vec::new();
         while let Some(chunk) = snapshot.next_chunk(bytes_max).expect("a chunk") {
             let bytes: usize = chunk.iter().map(|(key, row)| key.len() + row.len()).sum();
@@ -224,100 +230,100 @@ fn chunks(bench: &mut dyn EngineFixture) {
     }
 }
 
-fn install_is_invisible(bench: &mut dyn EngineFixture) {
-    apply(bench, GROUP, 1, &[("a", Some("1"))]);
-    let mut install = bench.engine().install(GROUP).expect("an install");
+fn install_is_invisible(fixture: &mut dyn EngineFixture) {
+    apply(fixture, GROUP, 1, &[("a", Some("1"))]);
+    let mut install = fixture.engine().install(GROUP).expect("an install");
     install.put(vec![pair("a", "9"), pair("b", "9")]).expect("put");
-    apply(bench, GROUP, 2, &[("c", Some("2"))]);
-    assert_eq!(rows(bench, GROUP), [pair("a", "1"), pair("c", "2")]);
-    assert_eq!(mark(bench, GROUP).applied, 2);
+    apply(fixture, GROUP, 2, &[("c", Some("2"))]);
+    assert_eq!(rows(fixture, GROUP), [pair("a", "1"), pair("c", "2")]);
+    assert_eq!(mark(fixture, GROUP).applied, 2);
     install.put(vec![pair("b", "10")]).expect("put");
     install.finish(8, Bytes::from_static(b"new")).expect("finished");
-    assert_eq!(rows(bench, GROUP), [pair("a", "9"), pair("b", "10")]);
-    let mark = mark(bench, GROUP);
+    assert_eq!(rows(fixture, GROUP), [pair("a", "9"), pair("b", "10")]);
+    let mark = mark(fixture, GROUP);
     assert_eq!((mark.applied, &mark.detail[..]), (8, &b"new"[..]));
 }
 
-fn dropped_install(bench: &mut dyn EngineFixture) {
-    apply(bench, GROUP, 1, &[("a", Some("1"))]);
-    let before = mark(bench, GROUP);
+fn dropped_install(fixture: &mut dyn EngineFixture) {
+    apply(fixture, GROUP, 1, &[("a", Some("1"))]);
+    let before = mark(fixture, GROUP);
     for group in [GROUP, 8] {
-        let mut install = bench.engine().install(group).expect("an install");
+        let mut install = fixture.engine().install(group).expect("an install");
         install.put(vec![pair("a", "9"), pair("b", "9")]).expect("put");
     }
-    bench.engine().flush().expect("a flush");
-    bench.reopen();
-    assert_eq!(bench.engine().groups(), [(GROUP, State::Sound(before))]);
-    assert_eq!(rows(bench, GROUP), [pair("a", "1")]);
-    assert_eq!(rows(bench, 8), []);
+    fixture.engine().flush().expect("a flush");
+    fixture.reopen();
+    assert_eq!(fixture.engine().groups(), [(GROUP, State::Sound(before))]);
+    assert_eq!(rows(fixture, GROUP), [pair("a", "1")]);
+    assert_eq!(rows(fixture, 8), []);
 }
 
-fn install_replaces(bench: &mut dyn EngineFixture) {
-    put_entities(bench, GROUP, 1, &[(1, 1), (2, 2)]);
-    let old = mark(bench, GROUP);
-    install(bench, GROUP, 5, &[]);
-    assert_eq!(rows(bench, GROUP), []);
-    assert!(mark(bench, GROUP).generation > old.generation);
-    install(bench, GROUP, 6, &[("b", "2"), ("a", "1")]);
-    assert_eq!(rows(bench, GROUP), [pair("a", "1"), pair("b", "2")]);
-    bench.reopen();
-    assert_eq!(rows(bench, GROUP), [pair("a", "1"), pair("b", "2")]);
+fn install_replaces(fixture: &mut dyn EngineFixture) {
+    put_entities(fixture, GROUP, 1, &[(1, 1), (2, 2)]);
+    let old = mark(fixture, GROUP);
+    install(fixture, GROUP, 5, &[]);
+    assert_eq!(rows(fixture, GROUP), []);
+    assert!(mark(fixture, GROUP).generation > old.generation);
+    install(fixture, GROUP, 6, &[("b", "2"), ("a", "1")]);
+    assert_eq!(rows(fixture, GROUP), [pair("a", "1"), pair("b", "2")]);
+    fixture.reopen();
+    assert_eq!(rows(fixture, GROUP), [pair("a", "1"), pair("b", "2")]);
 }
 
-fn install_goes_back(bench: &mut dyn EngineFixture) {
-    apply(bench, GROUP, 9, &[("a", Some("9"))]);
-    install(bench, GROUP, 4, &[("a", "4")]);
-    assert_eq!((mark(bench, GROUP).applied, get(bench, GROUP, "a")), (4, some("4")));
-    apply(bench, GROUP, 5, &[("a", Some("5"))]);
-    bench.crash();
-    let index = mark(bench, GROUP).applied;
+fn install_goes_back(fixture: &mut dyn EngineFixture) {
+    apply(fixture, GROUP, 9, &[("a", Some("9"))]);
+    install(fixture, GROUP, 4, &[("a", "4")]);
+    assert_eq!((mark(fixture, GROUP).applied, get(fixture, GROUP, "a")), (4, some("4")));
+    apply(fixture, GROUP, 5, &[("a", Some("5"))]);
+    fixture.crash();
+    let index = mark(fixture, GROUP).applied;
     assert!((4..=5).contains(&index), "{index}");
 }
 
-fn applies_after_install(bench: &mut dyn EngineFixture) {
-    install(bench, GROUP, 4, &[("a", "4"), ("b", "4")]);
-    apply(bench, GROUP, 5, &[("a", Some("5")), ("b", None)]);
-    assert_eq!(rows(bench, GROUP), [pair("a", "5")]);
-    bench.reopen();
-    assert_eq!(rows(bench, GROUP), [pair("a", "5")]);
-    assert_eq!(mark(bench, GROUP).applied, 5);
+fn applies_after_install(fixture: &mut dyn EngineFixture) {
+    install(fixture, GROUP, 4, &[("a", "4"), ("b", "4")]);
+    apply(fixture, GROUP, 5, &[("a", Some("5")), ("b", None)]);
+    assert_eq!(rows(fixture, GROUP), [pair("a", "5")]);
+    fixture.reopen();
+    assert_eq!(rows(fixture, GROUP), [pair("a", "5")]);
+    assert_eq!(mark(fixture, GROUP).applied, 5);
 }
 
-fn removal(bench: &mut dyn EngineFixture) {
-    put_entities(bench, GROUP, 5, &[(1, 1)]);
-    apply(bench, 8, 1, &[("a", Some("1"))]);
-    let old = mark(bench, GROUP);
-    assert_eq!(bench.engine().remove(GROUP), Ok(()));
-    assert_eq!(bench.engine().state(GROUP), None);
-    assert_eq!(rows(bench, GROUP), []);
-    apply(bench, GROUP, 2, &[("b", Some("2"))]);
-    assert_eq!(rows(bench, GROUP), [pair("b", "2")]);
-    assert!(mark(bench, GROUP).generation > old.generation);
-    assert_eq!(rows(bench, 8), [pair("a", "1")]);
+fn removal(fixture: &mut dyn EngineFixture) {
+    put_entities(fixture, GROUP, 5, &[(1, 1)]);
+    apply(fixture, 8, 1, &[("a", Some("1"))]);
+    let old = mark(fixture, GROUP);
+    assert_eq!(fixture.engine().remove(GROUP), Ok(()));
+    assert_eq!(fixture.engine().state(GROUP), None);
+    assert_eq!(rows(fixture, GROUP), []);
+    apply(fixture, GROUP, 2, &[("b", Some("2"))]);
+    assert_eq!(rows(fixture, GROUP), [pair("b", "2")]);
+    assert!(mark(fixture, GROUP).generation > old.generation);
+    assert_eq!(rows(fixture, 8), [pair("a", "1")]);
 }
 
-fn flushes(bench: &mut dyn EngineFixture) {
-    apply(bench, 1, 5, &[("a", Some("1"))]);
-    apply(bench, 2, 6, &[]);
-    assert_eq!(bench.engine().flush(), Ok(BTreeMap::from([(1, 5), (2, 6)])));
-    apply(bench, 1, 7, &[("a", None)]);
-    assert_eq!(bench.engine().flush(), Ok(BTreeMap::from([(1, 7), (2, 6)])));
-    install(bench, 2, 3, &[]);
-    bench.engine().remove(1).expect("removed");
-    assert_eq!(bench.engine().flush(), Ok(BTreeMap::from([(2, 3)])));
+fn flushes(fixture: &mut dyn EngineFixture) {
+    apply(fixture, 1, 5, &[("a", Some("1"))]);
+    apply(fixture, 2, 6, &[]);
+    assert_eq!(fixture.engine().flush(), Ok(BTreeMap::from([(1, 5), (2, 6)])));
+    apply(fixture, 1, 7, &[("a", None)]);
+    assert_eq!(fixture.engine().flush(), Ok(BTreeMap::from([(1, 7), (2, 6)])));
+    install(fixture, 2, 3, &[]);
+    fixture.engine().remove(1).expect("removed");
+    assert_eq!(fixture.engine().flush(), Ok(BTreeMap::from([(2, 3)])));
 }
 
-fn orderly_stop(bench: &mut dyn EngineFixture) {
-    put_entities(bench, GROUP, 1, &[(1, 1)]);
-    apply(bench, 8, 4, &[("a", Some("1"))]);
-    bench.engine().flush().expect("a flush");
-    apply(bench, 8, 5, &[("b", Some("2"))]);
-    let (groups, whole) = (bench.engine().groups(), rows(bench, GROUP));
+fn orderly_stop(fixture: &mut dyn EngineFixture) {
+    put_entities(fixture, GROUP, 1, &[(1, 1)]);
+    apply(fixture, 8, 4, &[("a", Some("1"))]);
+    fixture.engine().flush().expect("a flush");
+    apply(fixture, 8, 5, &[("b", Some("2"))]);
+    let (groups, whole) = (fixture.engine().groups(), rows(fixture, GROUP));
     for _ in 0..2 {
-        bench.reopen();
-        assert_eq!(bench.engine().groups(), groups);
-        assert_eq!(rows(bench, GROUP), whole);
-        assert_eq!(rows(bench, 8), [pair("a", "1"), pair("b", "2")]);
+        fixture.reopen();
+        assert_eq!(fixture.engine().groups(), groups);
+        assert_eq!(rows(fixture, GROUP), whole);
+        assert_eq!(rows(fixture, 8), [pair("a", "1"), pair("b", "2")]);
     }
 }
 
@@ -349,83 +355,83 @@ fn expected(group: GroupId, last: u64) -> Vec<Row> {
     rows.into_iter().collect()
 }
 
-fn index_of(bench: &dyn EngineFixture, group: GroupId) -> u64 {
-    match bench.engine().state(group) {
+fn index_of(fixture: &dyn EngineFixture, group: GroupId) -> u64 {
+    match fixture.engine().state(group) {
         None => 0,
         Some(State::Sound(mark)) => mark.applied,
         Some(State::Damaged(what)) => panic!("a crash damaged group {group}: {what}"),
     }
 }
 
-fn replay(bench: &mut dyn EngineFixture, group: GroupId, last: u64) {
-    for index in index_of(bench, group) + 1..=last {
-        assert_eq!(bench.engine().apply(vec![(group, entry(group, index))]), Ok(()));
+fn replay(fixture: &mut dyn EngineFixture, group: GroupId, last: u64) {
+    for index in index_of(fixture, group) + 1..=last {
+        assert_eq!(fixture.engine().apply(vec![(group, entry(group, index))]), Ok(()));
     }
 }
 
-fn crash_then_replay(bench: &mut dyn EngineFixture) {
+fn crash_then_replay(fixture: &mut dyn EngineFixture) {
     let mut durable = BTreeMap::new();
     for round in 1..=12_u64 {
         let last = round * 10;
         for index in (round - 1) * 10 + 1..=last {
             let batch = [1, 2].map(|group| (group, entry(group, index)));
-            assert_eq!(bench.engine().apply(batch.to_vec()), Ok(()));
+            assert_eq!(fixture.engine().apply(batch.to_vec()), Ok(()));
             if index % 10 == round % 10 && round % 3 == 0 {
-                durable = bench.engine().flush().expect("a flush");
+                durable = fixture.engine().flush().expect("a flush");
             }
         }
-        bench.crash();
+        fixture.crash();
         for group in [1, 2] {
-            let index = index_of(bench, group);
+            let index = index_of(fixture, group);
             let kept = durable.get(&group).copied().unwrap_or(0);
             assert!(index >= kept && index <= last, "{index} of {kept} to {last}");
-            replay(bench, group, last);
-            assert_eq!(rows(bench, group), expected(group, last), "round {round}");
+            replay(fixture, group, last);
+            assert_eq!(rows(fixture, group), expected(group, last), "round {round}");
         }
     }
 }
 
-fn flushed_survives(bench: &mut dyn EngineFixture) {
-    replay(bench, 1, 30);
-    bench.engine().flush().expect("a flush");
+fn flushed_survives(fixture: &mut dyn EngineFixture) {
+    replay(fixture, 1, 30);
+    fixture.engine().flush().expect("a flush");
     for _ in 0..3 {
-        bench.crash();
-        assert_eq!(index_of(bench, 1), 30);
-        assert_eq!(rows(bench, 1), expected(1, 30));
+        fixture.crash();
+        assert_eq!(index_of(fixture, 1), 30);
+        assert_eq!(rows(fixture, 1), expected(1, 30));
     }
 }
 
-fn installed_survives(bench: &mut dyn EngineFixture) {
-    replay(bench, 1, 30);
-    replay(bench, 2, 30);
-    let mut unfinished = bench.engine().install(3).expect("an install");
+fn installed_survives(fixture: &mut dyn EngineFixture) {
+    replay(fixture, 1, 30);
+    replay(fixture, 2, 30);
+    let mut unfinished = fixture.engine().install(3).expect("an install");
     unfinished.put(vec![pair("x", "1")]).expect("put");
-    install(bench, 1, 50, &[("a", "50")]);
-    bench.engine().remove(2).expect("removed");
+    install(fixture, 1, 50, &[("a", "50")]);
+    fixture.engine().remove(2).expect("removed");
     drop(unfinished);
     for _ in 0..2 {
-        bench.crash();
-        assert_eq!((index_of(bench, 1), rows(bench, 1)), (50, vec![pair("a", "50")]));
-        assert_eq!((bench.engine().state(2), bench.engine().state(3)), (None, None));
-        assert_eq!((rows(bench, 2), rows(bench, 3)), (Vec::new(), Vec::new()));
+        fixture.crash();
+        assert_eq!((index_of(fixture, 1), rows(fixture, 1)), (50, vec![pair("a", "50")]));
+        assert_eq!((fixture.engine().state(2), fixture.engine().state(3)), (None, None));
+        assert_eq!((rows(fixture, 2), rows(fixture, 3)), (Vec::new(), Vec::new()));
     }
 }
 
-fn generations_are_new(bench: &mut dyn EngineFixture) {
+fn generations_are_new(fixture: &mut dyn EngineFixture) {
     let mut seen = 0;
     for round in 1..6 {
-        install(bench, GROUP, round, &[]);
-        let generation = mark(bench, GROUP).generation;
+        install(fixture, GROUP, round, &[]);
+        let generation = mark(fixture, GROUP).generation;
         assert!(generation > seen, "{generation} after {seen}");
         seen = generation;
         if round % 2 == 0 {
-            bench.crash();
+            fixture.crash();
         } else {
-            bench.reopen();
+            fixture.reopen();
         }
-        apply(bench, 100 + u32::try_from(round).expect("small"), 1, &[]);
-        bench.engine().flush().expect("a flush");
-        seen = seen.max(mark(bench, 100 + u32::try_from(round).expect("small")).generation);
+        apply(fixture, 100 + u32::try_from(round).expect("small"), 1, &[]);
+        fixture.engine().flush().expect("a flush");
+        seen = seen.max(mark(fixture, 100 + u32::try_from(round).expect("small")).generation);
     }
 }
 
@@ -439,39 +445,39 @@ fn applied(index: u64, changes: &[(&str, Option<&str>)]) -> Applied {
 }
 
 fn apply(
-    bench: &mut dyn EngineFixture,
+    fixture: &mut dyn EngineFixture,
     group: GroupId,
     index: u64,
     changes: &[(&str, Option<&str>)],
 ) {
-    assert_eq!(bench.engine().apply(vec![(group, applied(index, changes))]), Ok(()));
+    assert_eq!(fixture.engine().apply(vec![(group, applied(index, changes))]), Ok(()));
 }
 
-fn install(bench: &mut dyn EngineFixture, group: GroupId, index: u64, rows: &[(&str, &str)]) {
-    let mut install: Box<dyn Install> = bench.engine().install(group).expect("an install");
+fn install(fixture: &mut dyn EngineFixture, group: GroupId, index: u64, rows: &[(&str, &str)]) {
+    let mut install: Box<dyn Install> = fixture.engine().install(group).expect("an install");
     install.put(rows.iter().map(|(key, row)| pair(key, row)).collect()).expect("put");
     install.finish(index, Bytes::new()).expect("finished");
 }
 
-fn mark(bench: &dyn EngineFixture, group: GroupId) -> Mark {
-    match bench.engine().state(group) {
+fn mark(fixture: &dyn EngineFixture, group: GroupId) -> Mark {
+    match fixture.engine().state(group) {
         Some(State::Sound(mark)) => mark,
         other => panic!("group {group} is {other:?}"),
     }
 }
 
-fn get(bench: &dyn EngineFixture, group: GroupId, key: &str) -> Option<Bytes> {
-    bench.engine().get(group, key.as_bytes()).expect("a get")
+fn get(fixture: &dyn EngineFixture, group: GroupId, key: &str) -> Option<Bytes> {
+    fixture.engine().get(group, key.as_bytes()).expect("a get")
 }
 
 /// All rows of a group. Checks that every way of reading returns the same.
-fn rows(bench: &dyn EngineFixture, group: GroupId) -> Vec<Row> {
-    let mut snapshot = bench.engine().snapshot(group).expect("a snapshot");
+fn rows(fixture: &dyn EngineFixture, group: GroupId) -> Vec<Row> {
+    let mut snapshot = fixture.engine().snapshot(group).expect("a snapshot");
     let rows = all_of(&mut *snapshot);
     let whole = Range { from: Vec::new(), to: vec![0xff; 8], order: Order::Up, limit: 10_000 };
-    assert_eq!(bench.engine().scan(group, &whole).expect("a scan"), rows);
+    assert_eq!(fixture.engine().scan(group, &whole).expect("a scan"), rows);
     for (key, row) in &rows {
-        assert_eq!(bench.engine().get(group, key).expect("a get").as_ref(), Some(row));
+        assert_eq!(fixture.engine().get(group, key).expect("a get").as_ref(), Some(row));
     }
     rows
 }
@@ -516,20 +522,20 @@ struct EngineModel {
     state: u64,
 }
 
-fn any_mixture(bench: &mut dyn EngineFixture) {
+fn any_mixture(fixture: &mut dyn EngineFixture) {
     let mut model = EngineModel { groups: BTreeMap::new(), step: 0, state: 7 };
     for step in 1..=STEPS {
         model.step = step;
         let group = GroupId::try_from(1 + model.below(GROUPS)).expect("small");
         match model.below(400) {
-            0 => bench.reopen(),
-            1 => drop(bench.engine().flush().expect("it flushes")),
-            2 => model.install(bench.engine(), group),
-            3 => model.remove(bench.engine(), group),
-            4..10 => model.snapshot(bench.engine(), group),
-            10..100 => model.get(bench.engine(), group),
-            100..200 => model.scan(bench.engine(), group),
-            _ => model.apply(bench.engine(), group),
+            0 => fixture.reopen(),
+            1 => drop(fixture.engine().flush().expect("it flushes")),
+            2 => model.install(fixture.engine(), group),
+            3 => model.remove(fixture.engine(), group),
+            4..10 => model.snapshot(fixture.engine(), group),
+            10..100 => model.get(fixture.engine(), group),
+            100..200 => model.scan(fixture.engine(), group),
+            _ => model.apply(fixture.engine(), group),
         }
     }
 }

@@ -16,14 +16,14 @@ pub enum Keyspace {
 
 /// The keyspaces that a range may touch.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
-pub enum Span {
+pub enum KeyspaceSpan {
     /// All its rows are kept in one.
     One(Keyspace),
     /// Its rows may be kept in either.
     Both,
 }
 
-impl Span {
+impl KeyspaceSpan {
     /// Those that it may touch.
     pub const fn keyspaces(self) -> &'static [Keyspace] {
         match self {
@@ -56,29 +56,29 @@ pub fn keyspace_of(key: &[u8]) -> Keyspace {
 }
 
 /// The keyspaces of the rows in a range.
-pub fn span_of(range: &Range) -> Span {
+pub fn span_of(range: &Range) -> KeyspaceSpan {
     let ((first, from), (last, to)) = (split_prefix(&range.from), split_prefix(&range.to));
     if first != last {
-        return Span::Both;
+        return KeyspaceSpan::Both;
     }
     if is_executors(from) && from.get(..4) == to.get(..4) {
-        return Span::One(Keyspace::State);
+        return KeyspaceSpan::One(Keyspace::State);
     }
     let Some(at) = part_at(from).filter(|at| from.get(..*at) == to.get(..*at)) else {
-        return Span::Both;
+        return KeyspaceSpan::Both;
     };
     let item = Part::Item as u8;
     match (from.get(at), to.get(at)) {
         (Some(first), Some(last)) if *first == item && *last == item => {
-            Span::One(Keyspace::Streams)
+            KeyspaceSpan::One(Keyspace::Streams)
         }
         (Some(first), Some(last)) if *first == item && to.len() == at + 1 && *last == item + 1 => {
-            Span::One(Keyspace::Streams)
+            KeyspaceSpan::One(Keyspace::Streams)
         }
         (_, Some(last)) if *last < item || (*last == item && to.len() == at + 1) => {
-            Span::One(Keyspace::State)
+            KeyspaceSpan::One(Keyspace::State)
         }
-        _ => Span::Both,
+        _ => KeyspaceSpan::Both,
     }
 }
 

@@ -65,7 +65,7 @@ struct UndoRecord {
 
 /// How many of the applies since the last flush a group still has after a crash.
 #[derive(Clone, Copy, Debug)]
-struct Kept {
+struct SurvivingApplies {
     state: usize,
     streams: usize,
     marks: usize,
@@ -96,7 +96,7 @@ impl MemoryDisk {
             disk.unflushed.iter().flat_map(BTreeMap::keys).copied().collect();
         let kept = groups.into_iter().map(|group| {
             let (state, streams, meta) = (kept(), kept(), kept());
-            (group, Kept { state, streams, marks: state.min(streams).min(meta) })
+            (group, SurvivingApplies { state, streams, marks: state.min(streams).min(meta) })
         });
         let kept = kept.collect();
         disk.undo(&kept);
@@ -144,12 +144,12 @@ impl MemoryDiskState {
     }
 
     /// Undoes the newest applies.
-    fn undo(&mut self, kept: &BTreeMap<GroupId, Kept>) {
+    fn undo(&mut self, kept: &BTreeMap<GroupId, SurvivingApplies>) {
         let unflushed = std::mem::take(&mut self.unflushed);
         for (index, applied) in unflushed.into_iter().enumerate().rev() {
             for (id, before) in applied {
                 let Some(group) = self.groups.get_mut(&id) else { continue };
-                let Kept { state, streams, marks } = kept[&id];
+                let SurvivingApplies { state, streams, marks } = kept[&id];
                 // An install or a removal came later, and was durable.
                 if group.mark.generation != before.generation {
                     continue;

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use engine::conformance::{self, EngineFixture};
-use engine::keyspace::{Keyspace, Span, keyspace_of, span_of};
+use engine::keyspace::{Keyspace, KeyspaceSpan, keyspace_of, span_of};
 use engine::{
     Applied, Change, Engine, EngineError, GroupId, MemoryDisk, MemoryEngine, Pressure, State,
 };
@@ -187,21 +187,21 @@ fn rows_are_distinguished() {
 
 #[test]
 fn ranges_are_distinguished() {
-    let state = Span::One(Keyspace::State);
-    let streams = Span::One(Keyspace::Streams);
-    let cases: [(&[u8], &[u8], Span); 12] = [
-        (&[], &[255], Span::Both),
-        (&[0, 1], &[0, 2], Span::Both),
+    let state = KeyspaceSpan::One(Keyspace::State);
+    let streams = KeyspaceSpan::One(Keyspace::Streams);
+    let cases: [(&[u8], &[u8], KeyspaceSpan); 12] = [
+        (&[], &[255], KeyspaceSpan::Both),
+        (&[0, 1], &[0, 2], KeyspaceSpan::Both),
         (&[0, 1, 0, 0, 1], &[0, 1, 0, 0, 4], state),
-        (&[0, 1, 0, 0, 1], &[0, 2, 0, 0, 1], Span::Both),
+        (&[0, 1, 0, 0, 1], &[0, 2, 0, 0, 1], KeyspaceSpan::Both),
         (&[0, 1, 0, 7, 1, 9, 0], &[0, 1, 0, 7, 1, 9, 2], state),
         (&[0, 1, 0, 7, 1, 9, 1, 5], &[0, 1, 0, 7, 1, 9, 3], state),
-        (&[0, 1, 0, 7, 1, 9, 1, 5], &[0, 1, 0, 7, 1, 9, 3, 0], Span::Both),
+        (&[0, 1, 0, 7, 1, 9, 1, 5], &[0, 1, 0, 7, 1, 9, 3, 0], KeyspaceSpan::Both),
         (&[0, 1, 0, 7, 1, 9, 3, 5], &[0, 1, 0, 7, 1, 9, 3, 6], streams),
         (&[0, 1, 0, 7, 1, 9, 3, 5], &[0, 1, 0, 7, 1, 9, 4], streams),
-        (&[0, 1, 0, 7, 1, 9, 3, 5], &[0, 1, 0, 7, 1, 9, 4, 0], Span::Both),
+        (&[0, 1, 0, 7, 1, 9, 3, 5], &[0, 1, 0, 7, 1, 9, 4, 0], KeyspaceSpan::Both),
         (&[0, 1, 0, 7, 1, 9], &[0, 1, 0, 7, 1, 9, 2], state),
-        (&[0, 1, 0, 7, 1, 9, 3], &[0, 1, 0, 7, 1, 8, 4], Span::Both),
+        (&[0, 1, 0, 7, 1, 9, 3], &[0, 1, 0, 7, 1, 8, 4], KeyspaceSpan::Both),
     ];
     for (from, to, expected) in cases {
         let range = Range { from: from.into(), to: to.into(), order: Order::Up, limit: 1 };
@@ -218,7 +218,7 @@ fn rows_of_a_range_are_where_it_says() {
     for from in &keys {
         for to in &keys {
             let range = Range { from: from.clone(), to: to.clone(), order: Order::Up, limit: 1 };
-            let Span::One(span) = span_of(&range) else { continue };
+            let KeyspaceSpan::One(span) = span_of(&range) else { continue };
             for key in keys.iter().filter(|key| *key >= from && *key < to) {
                 assert_eq!(keyspace_of(key), span, "{key:?} in {from:?}..{to:?}");
             }

@@ -8,7 +8,7 @@ use cluster::slots::ShardId;
 use futures::future::try_join;
 use tokio::time::Instant;
 
-use crate::layout::{Head, Keys};
+use crate::layout::{FdbShardHead, ShardKeys};
 use crate::log;
 use crate::port::{Error, Isolation, Mutation};
 use crate::store::{Fdb, read_head};
@@ -19,7 +19,7 @@ pub(crate) const BATCH_BYTES: usize = 1_000_000;
 /// The attempts at committing some records.
 struct CommitAttempts<'a> {
     fdb: &'a Fdb,
-    keys: Keys,
+    keys: ShardKeys,
     records: &'a [Record],
     /// Whether an attempt may have committed them, or still may.
     is_in_doubt: bool,
@@ -45,7 +45,7 @@ impl Fdb {
                     return Ok(head.position);
                 }
                 let fence = Fence { activation: head.position.fence.activation + 1, sequence: 0 };
-                let head = Head { position: Position { fence, ..head.position }, token };
+                let head = FdbShardHead { position: Position { fence, ..head.position }, token };
                 transaction
                     .commit(vec![Mutation::Set(keys.head(), head.encode())], keys.head())
                     .await?;

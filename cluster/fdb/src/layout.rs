@@ -3,7 +3,7 @@
 //! | key                                      | value                                                             |
 //! |------------------------------------------|-------------------------------------------------------------------|
 //! | `c`                                      | version of this layout, id and name of the cluster, as text       |
-//! | `s`, shard, `f`                          | [`Head`]: the fence                                               |
+//! | `s`, shard, `f`                          | [`FdbShardHead`]: the fence                                       |
 //! | `s`, shard, `f`, digest of a target      | [`Hold`]. Beside the fence, so that a commit reads both at once   |
 //! | `s`, shard, `l`, index, number           | a part of a sealed record, while there is a hold                  |
 //! | `s`, shard, `p`, key length, key, number | a part of a long row                                              |
@@ -31,11 +31,11 @@ pub(crate) const IN_PARTS: u8 = 1;
 
 /// The keys of one shard.
 #[derive(Clone, Debug)]
-pub(crate) struct Keys(Vec<u8>);
+pub(crate) struct ShardKeys(Vec<u8>);
 
 /// The committed position of a shard. The index counts its records.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Head {
+pub(crate) struct FdbShardHead {
     pub(crate) position: Position,
     /// Random, so that a claim in doubt can recognize its own activation.
     pub(crate) token: u64,
@@ -58,7 +58,7 @@ pub(crate) fn prefixed(prefix: Vec<u8>) -> Range {
     Range { from: prefix, to, order: Order::Up, limit: usize::MAX }
 }
 
-impl Keys {
+impl ShardKeys {
     pub(crate) fn new(prefix: &str, shard: ShardId) -> Self {
         Self([prefix.as_bytes(), b"\0s", &shard.0.to_be_bytes()].concat())
     }
@@ -112,7 +112,7 @@ pub(crate) fn in_parts(key: &[u8], bytes: &[u8]) -> impl Iterator<Item = Mutatio
     })
 }
 
-impl Head {
+impl FdbShardHead {
     pub(crate) fn encode(&self) -> Vec<u8> {
         let Position { index, fence, time } = self.position;
         [index, fence.activation, fence.sequence, time.0, self.token].map(u64::to_be_bytes).concat()
@@ -148,16 +148,19 @@ mod tests {
     /// Stored data must stay readable by every later release.
     #[test]
     fn keys_and_values_stay_as_they_are() {
-        let keys = Keys::new("p", ShardId(2));
+        let keys = ShardKeys::new("p", ShardId(2));
         assert_eq!(cluster_key("p"), b"p\0c");
         assert_eq!(keys.head(), b"p\0s\0\0\0\x02f");
         assert_eq!(keys.row(b"k"), b"p\0s\0\0\0\x02rk");
         assert_eq!(keys.parts(b"k").from, b"p\0s\0\0\0\x02p\0\x01k");
         let stored = [1_u64, 2, 3, 4, 5].map(u64::to_be_bytes).concat();
-        let head = Head::decode(&stored).unwrap();
+        let head = FdbShardHead::decode(&stored).unwrap();
         let fence = Fence { activation: 2, sequence: 3 };
         assert_eq!(head.position, Position { index: 1, fence, time: Time(4) });
         assert_eq!(head.encode(), stored);
-        assert!(Head::decode(&stored[1..]).is_err() && Head::decode(&stored[8..]).is_err());
+        assert!(
+            FdbShardHead::decode(&stored[1..]).is_err()
+                && FdbShardHead::decode(&stored[8..]).is_err()
+        );
     }
 }

@@ -10,7 +10,7 @@ use cluster::slots::ShardId;
 use entity::Time;
 use entity::transaction::{Order, Range};
 
-use crate::layout::{Hold, Keys, in_parts, prefixed};
+use crate::layout::{Hold, ShardKeys, in_parts, prefixed};
 use crate::port::{Error, Isolation, Mutation, Row};
 use crate::store::{Fdb, PAGE_BYTES, join, read_all, read_head, rest};
 
@@ -86,7 +86,11 @@ pub(crate) fn sealed(parts: &[Row]) -> Vec<Bytes> {
 }
 
 /// Removes expired holds, and the records that no other hold needs. Returns whether a hold is left.
-pub(crate) fn trim(keys: &Keys, holds: Vec<(Bytes, Hold)>, now: Time) -> (Vec<Mutation>, bool) {
+pub(crate) fn trim(
+    keys: &ShardKeys,
+    holds: Vec<(Bytes, Hold)>,
+    now: Time,
+) -> (Vec<Mutation>, bool) {
     if holds.is_empty() {
         return (Vec::new(), false);
     }
@@ -98,7 +102,7 @@ pub(crate) fn trim(keys: &Keys, holds: Vec<(Bytes, Hold)>, now: Time) -> (Vec<Mu
 }
 
 /// Adds records from an index on, replacing any that an earlier activation has left there.
-pub(crate) fn append(keys: &Keys, first: u64, records: &[&Record], to: &mut Vec<Mutation>) {
+pub(crate) fn append(keys: &ShardKeys, first: u64, records: &[&Record], to: &mut Vec<Mutation>) {
     to.push(Mutation::ClearRange(keys.log(first), keys.log(u64::MAX)));
     for (index, record) in (first..).zip(records) {
         to.extend(in_parts(&keys.log(index), &record.encode()));

@@ -17,7 +17,7 @@ use tasks::Shared;
 use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep_until};
 
-use crate::layout::{Head, Hold, Keys};
+use crate::layout::{FdbShardHead, Hold, ShardKeys};
 use crate::log;
 use crate::port::{Database, Error, Isolation, Mutation, Page, Priority, Row, Transaction};
 
@@ -53,7 +53,7 @@ pub struct Model(Arc<Shared<FdbModelState>>);
 type Watcher = Box<dyn Fn(ShardId, u64, Vec<Record>) + Send>;
 
 struct FdbModelState {
-    weather: FdbFaults,
+    faults: FdbFaults,
     /// The wait for a read version.
     delay: Duration,
     chance: SmallRng,
@@ -64,7 +64,7 @@ struct FdbModelState {
     guards: BTreeMap<Vec<u8>, u64>,
     /// Commits by when they land.
     under_way: Vec<(Instant, ModelCommit)>,
-    watched: Option<(Vec<Keys>, Watcher)>,
+    watched: Option<(Vec<ShardKeys>, Watcher)>,
 }
 
 struct ModelCommit {
@@ -89,24 +89,16 @@ struct ModelTransaction {
 }
 
 impl Model {
-    pub fn new(seed: u64, weather: FdbFaults) -> Self {
+    pub fn new(seed: u64, faults: FdbFaults) -> Self {
         let (delay, values, guards, under_way, watched) = Default::default();
         let chance = SmallRng::seed_from_u64(seed);
-        let state = FdbModelState {
-            weather,
-            delay,
-            chance,
-            version: 0,
-            values,
-            guards,
-            under_way,
-            watched,
-        };
+        let state =
+            FdbModelState { faults, delay, chance, version: 0, values, guards, under_way, watched };
         Self(Arc::new(Shared::new(state)))
     }
 
-    pub fn set(&self, weather: FdbFaults) {
-        self.0.with(|it| it.weather = weather);
+    pub fn set(&self, faults: FdbFaults) {
+        self.0.with(|it| it.faults = faults);
     }
 
     /// Delays each read version and refuses batch priority, as a saturated database does. Zero ends that.
@@ -116,7 +108,7 @@ impl Model {
 
     /// Reports the claims and records of shards when they land, whatever their node learns of that. It holds their logs.
     pub fn watch(&self, prefix: &str, shards: u32, watcher: Watcher) {
-        let all: Vec<_> = (0..shards).map(|it| Keys::new(prefix, ShardId(it))).collect();
+        let all: Vec<_> = (0..shards).map(|it| ShardKeys::new(prefix, ShardId(it))).collect();
         let hold = Bytes::from(Hold { read: 0, until: Time::MAX }.encode());
         self.0.with(|state| {
             let holds = all.iter().map(|it| (it.hold("").into(), vec![(0, Some(hold.clone()))]));
@@ -142,7 +134,7 @@ impl Model {
 
 impl FdbModelState {
     fn fails(&mut self) -> bool {
-        self.chance.random_range(0..1_000) < self.weather.failures
+        self.chance.random_range(0..1_000) < self.faults.failures
     }
 
     fn refusal(&mut self) -> Error {
@@ -150,8 +142,7 @@ impl FdbModelState {
     }
 
     fn page(&mut self, range: &Range, bytes_max: usize, version: u64) -> Page {
-        let short =
-            self.weather.page_rows.map_or(usize::MAX, |it| self.chance.random_range(1..=it));
+        let short = self.faults.page_rows.map_or(usize::MAX, |it| self.chance.random_range(1..=it));
         let keys =
             Bytes::from(range.from.clone())..Bytes::from(range.to.clone().max(range.from.clone()));
         let mut rows = self.values.range(keys).filter_map(|(key, values)| {
@@ -220,7 +211,11 @@ impl FdbModelState {
         let parts: Vec<Row> = mutations.iter().filter_map(part).collect();
         let records =
             log::sealed(&parts).iter().map(|it| Record::decode(it).ok()).collect::<Option<_>>()?;
-        watcher(ShardId(shard), Head::decode(head).ok()?.position.fence.activation, records);
+        watcher(
+            ShardId(shard),
+            FdbShardHead::decode(head).ok()?.position.fence.activation,
+            records,
+        );
         Some(())
     }
 }
@@ -272,9 +267,9 @@ impl Transaction for ModelTransaction {
                 *read.version.get_or_insert((state.version, Instant::now()))
             });
             let waits = if state.fails() { 20 } else { 1 + u32::from(since == Instant::now()) };
-            let failure = state.weather.outage.or_else(|| state.fails().then(|| state.refusal()));
+            let failure = state.faults.outage.or_else(|| state.fails().then(|| state.refusal()));
             (
-                waits * state.weather.read,
+                waits * state.faults.read,
                 failure.map_or_else(|| Ok(state.page(range, bytes, version)), Err),
             )
         });
@@ -289,10 +284,10 @@ impl Transaction for ModelTransaction {
         let ((result, mut landed), too_large) = (oneshot::channel(), too_large(&mutations));
         let commit = ModelCommit { read: self.read.with(std::mem::take), mutations, guard, result };
         let (time, told) = self.model.now(|state| {
-            let usual = state.weather.commit;
+            let usual = state.faults.commit;
             let late = Duration::from_millis(state.chance.random_range(0..6_000));
             let fate = if state.fails() { state.chance.random_range(1..=4) } else { 0 };
-            let (lands, told) = match (too_large.or(state.weather.outage), fate) {
+            let (lands, told) = match (too_large.or(state.faults.outage), fate) {
                 (Some(error), _) => (None, Err(error)),
                 (None, 0) => (Some(usual / 2), Ok(())),
                 (None, 1) => (None, Err(state.refusal())),

@@ -15,7 +15,9 @@ use rand::{RngExt, SeedableRng};
 use tasks::Shared;
 use tokio::time::{Instant, sleep};
 
-use crate::layout::{Head, Hold, IN_PARTS, Keys, VERSION, WHOLE, cluster_key, prefixed};
+use crate::layout::{
+    FdbShardHead, Hold, IN_PARTS, ShardKeys, VERSION, WHOLE, cluster_key, prefixed,
+};
 use crate::port::{Database, Error, Isolation, Mutation, Page, Priority, Row, Transaction};
 
 /// Timeout of a transaction, besides the wait for its read version.
@@ -73,7 +75,7 @@ pub enum RegisterError {
 }
 
 /// Back-off between the attempts at a transaction.
-pub(crate) struct Retry<'a> {
+pub(crate) struct TransactionRetry<'a> {
     fdb: &'a Fdb,
     began: Instant,
     retries: u32,
@@ -172,12 +174,12 @@ impl Fdb {
         self.0.jitter.with(|it| *it = SmallRng::seed_from_u64(seed));
     }
 
-    pub(crate) fn keys(&self, shard: ShardId) -> Keys {
-        Keys::new(&self.0.prefix, shard)
+    pub(crate) fn keys(&self, shard: ShardId) -> ShardKeys {
+        ShardKeys::new(&self.0.prefix, shard)
     }
 
-    pub(crate) fn retry(&self) -> Retry<'_> {
-        Retry { fdb: self, began: Instant::now(), retries: 0 }
+    pub(crate) fn retry(&self) -> TransactionRetry<'_> {
+        TransactionRetry { fdb: self, began: Instant::now(), retries: 0 }
     }
 
     pub(crate) fn note<T>(&self, note: impl FnOnce(&mut Health) -> T) -> T {
@@ -206,7 +208,7 @@ impl fmt::Debug for Fdb {
     }
 }
 
-impl Retry<'_> {
+impl TransactionRetry<'_> {
     /// Counts an error, and backs off before the next attempt. Returns the error if there is to be no retry.
     pub(crate) async fn pause(&mut self, error: Error) -> Result<(), Error> {
         self.fdb.note(|it| it.count(error));
@@ -250,13 +252,13 @@ pub(crate) async fn read_all(
 /// The head of a shard, and its holds with their keys.
 pub(crate) async fn read_head(
     transaction: &dyn Transaction,
-    keys: &Keys,
+    keys: &ShardKeys,
     isolation: Isolation,
-) -> Result<(Head, Vec<(Bytes, Hold)>), Error> {
-    let (range, mut head, mut holds) = (prefixed(keys.head()), Head::default(), Vec::new());
+) -> Result<(FdbShardHead, Vec<(Bytes, Hold)>), Error> {
+    let (range, mut head, mut holds) = (prefixed(keys.head()), FdbShardHead::default(), Vec::new());
     for (key, value) in read_all(transaction, &range, isolation).await? {
         if key == range.from {
-            head = Head::decode(&value)?;
+            head = FdbShardHead::decode(&value)?;
         } else {
             holds.push((key, Hold::decode(&value)?));
         }
@@ -267,7 +269,7 @@ pub(crate) async fn read_head(
 /// A page of the rows of a shard, by their own keys, and each of them whole.
 pub(crate) async fn read_rows(
     transaction: &dyn Transaction,
-    keys: &Keys,
+    keys: &ShardKeys,
     range: &Range,
     bytes: usize,
 ) -> Result<Page, Error> {

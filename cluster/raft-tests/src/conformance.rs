@@ -16,13 +16,13 @@ use wal::memory::MemoryFolder;
 use crate::rig::{GROUP, Network, Node, members, runtime, until};
 
 /// Two executors on the leader of a group.
-struct Leader<'a> {
+struct LeaderFixture<'a> {
     runtime: &'a Runtime,
     ledgers: [Box<dyn Ledger>; 2],
     _nodes: Vec<Node>,
 }
 
-impl<'a> Leader<'a> {
+impl<'a> LeaderFixture<'a> {
     fn of(runtime: &'a Runtime, nodes: u32, group: u32) -> Self {
         let (nodes, ledgers) = runtime.block_on(async {
             let (network, mut started) = (Network::default(), Vec::new());
@@ -48,7 +48,7 @@ impl<'a> Leader<'a> {
     }
 }
 
-impl LedgerFixture for Leader<'_> {
+impl LedgerFixture for LeaderFixture<'_> {
     fn node(&mut self, node: u32) -> Box<dyn Ledger + '_> {
         Box::new(&mut *self.ledgers[node as usize])
     }
@@ -73,7 +73,7 @@ fn conforms(group: u32) {
         for (_, case) in conformance::CASES {
             let runtime = runtime();
             let _entered = runtime.enter();
-            case(&mut Leader::of(&runtime, nodes, group));
+            case(&mut LeaderFixture::of(&runtime, nodes, group));
         }
     }
 }

@@ -8,7 +8,7 @@ use cluster::record::{Fence, Record, Write};
 use engine::MemoryDisk;
 use entity::Time;
 use probe::{Mutant, assert_kills};
-use raft::group::{Group, GroupError, Outcome};
+use raft::group::{Group, GroupError, ProposalOutcome};
 use raft::type_config::Member;
 use tasks::{ClockDrift, NodeContext};
 use tokio::sync::oneshot;
@@ -61,7 +61,7 @@ fn record(activation: u64, sequence: u64, text: &str) -> Bytes {
     Record { fence, time, writes: vec![write] }.encode().into()
 }
 
-async fn propose(group: &Group, record: Bytes) -> Outcome {
+async fn propose(group: &Group, record: Bytes) -> ProposalOutcome {
     let (sender, receiver) = oneshot::channel();
     group.propose(record, move |outcome| sender.send(outcome).unwrap()).await;
     receiver.await.unwrap()
@@ -84,7 +84,7 @@ fn a_member_far_behind_gets_a_snapshot() {
         propose(&leader, removal.encode().into()).await;
         for sequence in 3..=400 {
             let outcome = propose(&leader, record(activation, sequence, "value")).await;
-            assert!(matches!(outcome, Outcome::Accepted { .. }), "{sequence}: {outcome:?}");
+            assert!(matches!(outcome, ProposalOutcome::Accepted { .. }), "{sequence}: {outcome:?}");
         }
         until("the log is purged", || async {
             let durable = leader.engine().flush().unwrap()[&leader.id()];
@@ -176,11 +176,11 @@ fn leadership_is_handed_over_and_old_activations_are_refused() {
 
         let (new, time) = heir.group.claim(|| true).await.unwrap();
         assert!(new > old && time == Time(old * 1_000_000 + 1));
-        assert_eq!(propose(&heir.group, record(old, 2, "late")).await, Outcome::Refused);
+        assert_eq!(propose(&heir.group, record(old, 2, "late")).await, ProposalOutcome::Refused);
         assert!(!heir.group.confirm(old, || true).await);
         assert!(heir.group.confirm(new, || true).await);
         until("the old leader knows", || async { !leader.believes_to_lead() }).await;
-        assert_eq!(propose(&leader, record(old, 2, "late")).await, Outcome::Elsewhere);
+        assert_eq!(propose(&leader, record(old, 2, "late")).await, ProposalOutcome::Elsewhere);
     });
 }
 
@@ -299,7 +299,7 @@ fn acknowledged_writes_survive_the_loss_of_all_unsynced_data() {
         for sequence in 1..=10 {
             tokio::time::sleep(Duration::from_secs(1)).await;
             let outcome = propose(&leader, record(activation, sequence, "value")).await;
-            assert!(matches!(outcome, Outcome::Accepted { .. }), "{outcome:?}");
+            assert!(matches!(outcome, ProposalOutcome::Accepted { .. }), "{outcome:?}");
         }
         let (folder, disk) = &cluster.disks[0];
         let folder = folder.crash(&mut |_| 0);

@@ -65,13 +65,13 @@ struct Inner {
     is_upgrading: bool,
 }
 
-struct Wire {
+struct TestTransport {
     from: NodeId,
     network: Network,
     context: NodeContext,
 }
 
-impl Transport for Wire {
+impl Transport for TestTransport {
     fn send(&self, to: NodeId, _: Lane, message: Bytes) {
         let (network, from) = (self.network.clone(), self.from);
         let delay = network.0.with(|inner| {
@@ -161,7 +161,7 @@ impl Network {
         disk: &MemoryDisk,
     ) -> GroupSetup {
         let node = NodeId(member.node);
-        let wire = Wire { from: node, network: self.clone(), context: context.clone() };
+        let wire = TestTransport { from: node, network: self.clone(), context: context.clone() };
         let network = self.clone();
         let release = move || Release(if network.0.with(|it| it.is_upgrading) { 4 } else { 5 });
         GroupSetup {

@@ -73,7 +73,7 @@ pub enum GroupError {
 
 /// Outcome of a proposal.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub enum Outcome {
+pub enum ProposalOutcome {
     /// It has taken effect at this index of the log, here too.
     Accepted { index: u64 },
     /// The fence refused it, so it has no effect.
@@ -192,7 +192,11 @@ impl Group {
     /// Proposes a sealed record. `on_outcome` is called once, unless the member ends before.
     ///
     /// Proposals of one task take their place in the log in its order.
-    pub async fn propose(&self, record: Bytes, on_outcome: impl FnOnce(Outcome) + Send + 'static) {
+    pub async fn propose(
+        &self,
+        record: Bytes,
+        on_outcome: impl FnOnce(ProposalOutcome) + Send + 'static,
+    ) {
         self.activate().await;
         let callback = ProposalCallback(Box::new(move |result| on_outcome(outcome(&result))));
         // The sender is dropped with the core that ended: the waiting side sees that.
@@ -414,16 +418,16 @@ impl LeadershipChanges {
     }
 }
 
-fn outcome(result: &ClientWriteResult<OpenraftTypes>) -> Outcome {
+fn outcome(result: &ClientWriteResult<OpenraftTypes>) -> ProposalOutcome {
     let forwarded = |to: &ForwardToLeader<OpenraftTypes>| match to.reason {
-        ForwardReason::LeaseExpired => Outcome::NotNow,
-        ForwardReason::NotLeader | ForwardReason::LeadershipTransfer => Outcome::Elsewhere,
+        ForwardReason::LeaseExpired => ProposalOutcome::NotNow,
+        ForwardReason::NotLeader | ForwardReason::LeadershipTransfer => ProposalOutcome::Elsewhere,
     };
     match result {
         Ok(written) => match written.data {
-            ApplyVerdict::Accepted => Outcome::Accepted { index: written.log_id.index() },
+            ApplyVerdict::Accepted => ProposalOutcome::Accepted { index: written.log_id.index() },
             ApplyVerdict::Refused | ApplyVerdict::Nothing | ApplyVerdict::Claimed => {
-                Outcome::Refused
+                ProposalOutcome::Refused
             }
         },
         Err(ClientWriteError::ForwardToLeader(to)) => forwarded(to),
@@ -431,7 +435,7 @@ fn outcome(result: &ClientWriteResult<OpenraftTypes>) -> Outcome {
             ClientWriteError::LogEntryDiscarded(_)
             | ClientWriteError::ChangeMembershipError(_)
             | ClientWriteError::PreconditionFailed(_),
-        ) => Outcome::Unknown,
+        ) => ProposalOutcome::Unknown,
     }
 }
 

@@ -14,7 +14,7 @@ use entity::limits::RECORD_BYTES_MAX;
 use entity::transaction::{Range, Read, RowRequest, RowSource};
 use tokio::sync::{Notify, mpsc};
 
-use crate::group::{Group, LEASE_PAUSE, Outcome};
+use crate::group::{Group, LEASE_PAUSE, ProposalOutcome};
 use crate::quorum_reads::QuorumReads;
 use tasks::Shared;
 
@@ -157,13 +157,13 @@ async fn propose(
     let guard = ProposalGuard { completed: Arc::clone(&completed), fence: Some(fence) };
     let on_outcome = move |outcome| {
         let completion = match outcome {
-            Outcome::Accepted { .. } => Completion::Committed { fence },
+            ProposalOutcome::Accepted { .. } => Completion::Committed { fence },
             // A record that was refused before the log, or by the fence, has no effect. Nor have later ones: the fence
             // refuses them.
-            Outcome::Refused | Outcome::Elsewhere => Completion::Lost { fence },
-            Outcome::Unknown => Completion::Unknown { fence },
+            ProposalOutcome::Refused | ProposalOutcome::Elsewhere => Completion::Lost { fence },
+            ProposalOutcome::Unknown => Completion::Unknown { fence },
             // When the ledger was dropped, there is no executor to take it back.
-            Outcome::NotNow => {
+            ProposalOutcome::NotNow => {
                 guard.keep();
                 probe::sometimes!(QuorumLost);
                 return drop(back.send((fence, again)));

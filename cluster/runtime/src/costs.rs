@@ -324,9 +324,9 @@ impl Workers for ShardWorkers {
 }
 
 fn labels_of(registry: &Registry, to: &Address, caller: &Caller) -> Option<CostLabels> {
-    let family = registry.kind(to.kind)?;
-    let system = family.name.split_once('.').map_or(family.name, |it| it.0);
-    let entity = format!("{} {}", family.name, (family.show_key)(&to.key));
+    let descriptor = registry.kind(to.kind)?;
+    let system = descriptor.name.split_once('.').map_or(descriptor.name, |it| it.0);
+    let entity = format!("{} {}", descriptor.name, (descriptor.show_key)(&to.key));
     let caller = match caller {
         Caller::Account(id) => format!("account {id}"),
         Caller::Operator => "operator".to_owned(),

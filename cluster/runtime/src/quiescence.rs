@@ -35,11 +35,11 @@ const QUIESCED_FOR: Duration = Duration::from_millis(2_500);
 /// The idle groups of a leader that have a member on the receiving node. The answer has those to which it agrees.
 #[data]
 #[derive(Default)]
-struct IdleGroups(Vec<Idle>);
+struct IdleGroups(Vec<IdleGroup>);
 
 #[data]
 #[derive(Copy, Ord, PartialOrd)]
-struct Idle {
+struct IdleGroup {
     group: GroupId,
     leader: Member,
     term: u64,
@@ -47,7 +47,7 @@ struct Idle {
     last: u64,
 }
 
-impl Idle {
+impl IdleGroup {
     fn of(status: &Status) -> Option<Self> {
         let (group, leader, term, last) = (status.group, status.leader?, status.term, status.last);
         (status.applied == last).then_some(Self { group, leader, term, last })
@@ -68,7 +68,7 @@ pub(crate) async fn keep(parts: &HostParts) {
 
 /// Quiesces the groups whose state is unchanged since `before`, and no others. Returns the candidates for the next
 /// round.
-async fn announce(parts: &HostParts, before: &BTreeSet<Idle>) -> BTreeSet<Idle> {
+async fn announce(parts: &HostParts, before: &BTreeSet<IdleGroup>) -> BTreeSet<IdleGroup> {
     let (roster, me) = (parts.router.roster(), parts.router.peers().me());
     let may_rest = is_fit(&parts.router, &parts.health, &parts.disk);
     let context = parts.router.peers().context();
@@ -105,7 +105,7 @@ async fn announce(parts: &HostParts, before: &BTreeSet<Idle>) -> BTreeSet<Idle> 
     for (was_quiesced, group, state) in idle {
         if refused.contains(&state) {
             group.end_quiescence().await;
-        } else if !was_quiesced && Idle::of(&group.status()) == Some(state) {
+        } else if !was_quiesced && IdleGroup::of(&group.status()) == Some(state) {
             group.quiesce_leader();
         }
     }
@@ -113,7 +113,7 @@ async fn announce(parts: &HostParts, before: &BTreeSet<Idle>) -> BTreeSet<Idle> 
 }
 
 /// The state of a group that this node leads, if its leader has nothing to do about it.
-fn settled_state(parts: &HostParts, roster: &ClusterMetadata, group: &Group) -> Option<Idle> {
+fn settled_state(parts: &HostParts, roster: &ClusterMetadata, group: &Group) -> Option<IdleGroup> {
     if group.id() == META.0 || !group.believes_to_lead() || parts.row_damage(group.id()).is_some() {
         return None;
     }
@@ -123,7 +123,7 @@ fn settled_state(parts: &HostParts, roster: &ClusterMetadata, group: &Group) -> 
         && status.learners.is_empty()
         && !status.is_changing;
     let is_replicated = status.matched.iter().all(|(_, index)| *index == status.last);
-    Idle::of(&status).filter(|_| is_as_assigned && is_replicated)
+    IdleGroup::of(&status).filter(|_| is_as_assigned && is_replicated)
 }
 
 /// Quiesces the followers whose state matches their leader's.
@@ -131,7 +131,7 @@ fn agree(parts: &HostParts, body: &Bytes) -> Vec<u8> {
     let mut list = IdleGroups::decode(body).unwrap_or_default();
     list.0.retain(|idle| {
         let group = parts.router.group(idle.group);
-        let group = group.filter(|it| Idle::of(&it.status()) == Some(*idle));
+        let group = group.filter(|it| IdleGroup::of(&it.status()) == Some(*idle));
         group.inspect(|it| it.quiesce_follower(QUIESCED_FOR)).is_some()
     });
     list.encoded(Release::NEWEST).to_vec()

@@ -148,7 +148,7 @@ const LEADER_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Serves the reads of this node from replicas where it can.
 #[derive(Default)]
-pub(crate) struct ReplicaReader(Freshness, LaggingMembers, SlowQueries);
+pub(crate) struct ReplicaReader(FreshnessPoller, LaggingMembers, SlowQueries);
 
 /// The answer of a replica.
 struct ReplicaReadResult {
@@ -355,8 +355,8 @@ impl CaughtUp {
         let pays = known.is_some() || asked.len() > 1 || probe::buggify!(SingleShardReadLocally);
         let is_open = parts.fdb.is_none() && roster.restore != RestoreStage::Rows;
         let is_stored = |Request { to, .. }: &Request| {
-            let family = parts.registry.kind(to.kind).filter(|it| (it.is_key)(&to.key));
-            family.is_some_and(|it| it.durability(&to.key) == Durability::Durable)
+            let descriptor = parts.registry.kind(to.kind).filter(|it| (it.is_key)(&to.key));
+            descriptor.is_some_and(|it| it.durability(&to.key) == Durability::Durable)
         };
         let is_here = |(shard, requests): &(ShardId, &[Request])| {
             roster.group_of(*shard) == id
@@ -448,7 +448,7 @@ const ANSWERS_MAX: usize = 64;
 
 /// Polls leaders for the time of their last record, to bound the staleness of replicas. Clones share state.
 #[derive(Clone, Default)]
-struct Freshness(Arc<Shared<BTreeMap<ShardId, ShardFreshness>>>);
+struct FreshnessPoller(Arc<Shared<BTreeMap<ShardId, ShardFreshness>>>);
 
 struct ShardFreshness {
     /// Oldest first, each of another record.
@@ -468,7 +468,7 @@ struct FreshnessSample {
     asked: Moment,
 }
 
-impl Freshness {
+impl FreshnessPoller {
     /// Calls a closure with the state of a shard, and starts polling its leader.
     fn of<R>(&self, router: &Router, shard: ShardId, look: impl FnOnce(&ShardFreshness) -> R) -> R {
         let context = router.peers().context();

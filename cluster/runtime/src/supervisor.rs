@@ -70,7 +70,7 @@ pub struct Supervisor {
     actor: ActorRef<SupervisorMessage>,
     context: NodeContext,
     record: FailureRecord,
-    groups: Arc<Shared<BTreeMap<&'static str, Arc<Group>>>>,
+    groups: Arc<Shared<BTreeMap<&'static str, Arc<TaskGroup>>>>,
 }
 
 enum SupervisorMessage {
@@ -80,7 +80,7 @@ enum SupervisorMessage {
     List(oneshot::Sender<Vec<String>>),
 }
 
-struct Children {
+struct SupervisorState {
     context: NodeContext,
     record: FailureRecord,
     known: BTreeMap<String, SupervisedChild>,
@@ -90,7 +90,7 @@ struct Children {
 struct SupervisedChild {
     child: Child,
     running: Option<ActorRef<ChildEnded>>,
-    failures: Failures,
+    failures: FailureTimes,
 }
 
 impl Supervisor {
@@ -174,9 +174,9 @@ impl Supervisor {
     }
 
     /// The group of a name. Its first task starts it as a child.
-    fn group(&self, name: &'static str) -> Arc<Group> {
+    fn group(&self, name: &'static str) -> Arc<TaskGroup> {
         let start = || {
-            let group = Arc::new(Group::new(name, self.context.clone(), self.record.clone()));
+            let group = Arc::new(TaskGroup::new(name, self.context.clone(), self.record.clone()));
             let watched = Arc::clone(&group);
             self.run(Child::transient(name, move || Arc::clone(&watched).watch()));
             group
@@ -233,23 +233,23 @@ impl Drop for BranchGuard {
 
 impl Actor for Supervision {
     type Msg = SupervisorMessage;
-    type State = Children;
+    type State = SupervisorState;
     type Arguments = (NodeContext, FailureRecord);
 
     async fn pre_start(
         &self,
         _: ActorRef<SupervisorMessage>,
         (context, record): Self::Arguments,
-    ) -> Result<Children, ActorProcessingErr> {
+    ) -> Result<SupervisorState, ActorProcessingErr> {
         let tally = context.tally();
-        Ok(Children { context, record, known: BTreeMap::new(), _tally: tally })
+        Ok(SupervisorState { context, record, known: BTreeMap::new(), _tally: tally })
     }
 
     async fn handle(
         &self,
         me: ActorRef<SupervisorMessage>,
         order: SupervisorMessage,
-        children: &mut Children,
+        children: &mut SupervisorState,
     ) -> Result<(), ActorProcessingErr> {
         match order {
             SupervisorMessage::Start(child) => {
@@ -257,7 +257,7 @@ impl Actor for Supervision {
                 if !children.known.contains_key(&name) {
                     children.record.register(&name);
                     let known =
-                        SupervisedChild { child, running: None, failures: Failures::default() };
+                        SupervisedChild { child, running: None, failures: FailureTimes::default() };
                     children.known.insert(name.clone(), known);
                     children.begin(&me, &name).await?;
                 }
@@ -280,7 +280,7 @@ impl Actor for Supervision {
         &self,
         me: ActorRef<SupervisorMessage>,
         event: SupervisionEvent,
-        children: &mut Children,
+        children: &mut SupervisorState,
     ) -> Result<(), ActorProcessingErr> {
         match event {
             SupervisionEvent::ActorFailed(actor, error) => {
@@ -294,7 +294,7 @@ impl Actor for Supervision {
     }
 }
 
-impl Children {
+impl SupervisorState {
     async fn begin(
         &mut self,
         me: &ActorRef<SupervisorMessage>,
@@ -396,7 +396,7 @@ impl Actor for ChildActor {
 type RestartableTask = Arc<dyn Fn() -> BoxFuture<'static, ()> + Send + Sync>;
 
 /// Tasks of one kind.
-struct Group {
+struct TaskGroup {
     name: &'static str,
     context: NodeContext,
     record: FailureRecord,
@@ -415,19 +415,19 @@ struct TaskGroupState {
 
 struct TaskRestart {
     work: RestartableTask,
-    failures: Failures,
+    failures: FailureTimes,
 }
 
 /// A task belongs to its group until this is dropped.
 struct TaskGroupMember {
-    group: Arc<Group>,
+    group: Arc<TaskGroup>,
     number: u64,
 }
 
 /// Ends the tasks of a group when its actor ends.
-struct TaskGroupGuard(Arc<Group>);
+struct TaskGroupGuard(Arc<TaskGroup>);
 
-impl Group {
+impl TaskGroup {
     fn new(name: &'static str, context: NodeContext, record: FailureRecord) -> Self {
         Self { name, context, record, tasks: Shared::default(), panicked: Notify::new() }
     }
@@ -442,7 +442,7 @@ impl Group {
 
     /// Starts a task that is restarted after a panic.
     fn keep(self: Arc<Self>, work: RestartableTask) {
-        self.start(work(), Some(TaskRestart { work, failures: Failures::default() }));
+        self.start(work(), Some(TaskRestart { work, failures: FailureTimes::default() }));
     }
 
     /// The work of the group's actor. It never ends.
@@ -530,7 +530,7 @@ pub const RECOVERED_AFTER: Duration = Duration::from_secs(10);
 
 /// When one task has failed, within [`WINDOW`].
 #[derive(Default)]
-struct Failures(VecDeque<Moment>);
+struct FailureTimes(VecDeque<Moment>);
 
 /// Failures of the children of a supervisor. Clones share state.
 #[derive(Clone, Default)]
@@ -541,7 +541,7 @@ struct FailureRecord {
     failing: Arc<Shared<BTreeMap<String, Moment>>>,
 }
 
-impl Failures {
+impl FailureTimes {
     fn count(&self) -> usize {
         self.0.len()
     }
@@ -564,7 +564,7 @@ impl FailureRecord {
     }
 
     /// Counts the failure of a task, and returns the backoff before its restart.
-    fn fail(&self, name: &str, failures: &mut Failures, now: Moment) -> Duration {
+    fn fail(&self, name: &str, failures: &mut FailureTimes, now: Moment) -> Duration {
         self.count(name);
         failures.0.retain(|at| now - *at < WINDOW);
         let before = u32::try_from(failures.count()).expect("a few");

@@ -30,15 +30,15 @@ impl Priority {
 }
 
 /// A thread pool that may be dropped within an async runtime.
-struct Pool(Option<Runtime>);
+struct ThreadPool(Option<Runtime>);
 
-impl Pool {
+impl ThreadPool {
     fn start(&self, work: Work) {
         drop(self.0.as_ref().map(|it| it.spawn_blocking(work)));
     }
 }
 
-impl Drop for Pool {
+impl Drop for ThreadPool {
     fn drop(&mut self) {
         if let Some(runtime) = self.0.take() {
             runtime.shutdown_background();
@@ -75,7 +75,8 @@ impl Offload {
             .max_blocking_threads(threads_max)
             .on_thread_start(move || priority.apply())
             .build();
-        let pool = Pool(Some(runtime.expect("without drivers it needs nothing of the system")));
+        let pool =
+            ThreadPool(Some(runtime.expect("without drivers it needs nothing of the system")));
         Self { is_pool: true, ..Self::to(move |work| pool.start(work)) }
     }
 

@@ -22,7 +22,7 @@ const SMALL: Options = Options { segment_bytes: 300, tail_bytes: 50, salt: 0 };
 
 /// The observable state of a group.
 #[derive(Debug, Eq, PartialEq)]
-struct Seen {
+struct ObservedGroup {
     label: Option<Bytes>,
     vote: Option<Bytes>,
     committed: Option<Bytes>,
@@ -30,14 +30,14 @@ struct Seen {
     entries: Vec<(u64, Bytes)>,
 }
 
-fn see(log: &GroupLog) -> io::Result<Seen> {
+fn see(log: &GroupLog) -> io::Result<ObservedGroup> {
     let (first, last) = (log.first_index(), log.last_index());
     let range = first.zip(last).map_or(0..0, |(first, last)| first..last + 1);
     let entries = log.read(range.clone(), usize::MAX)?;
     let indices = entries.iter().map(|(index, _)| *index);
     assert!(indices.eq(range), "there is a hole");
     let (label, vote, committed) = (log.label(), log.vote(), log.committed());
-    Ok(Seen { label, vote, committed, purged: log.purged(), entries })
+    Ok(ObservedGroup { label, vote, committed, purged: log.purged(), entries })
 }
 
 /// Segments with these bytes behind their headers.
@@ -63,7 +63,7 @@ fn groups() -> impl Iterator<Item = GroupId> {
     (0..4).chain([GroupId::MAX])
 }
 
-fn see_all(log: &Appender) -> BTreeMap<GroupId, Seen> {
+fn see_all(log: &Appender) -> BTreeMap<GroupId, ObservedGroup> {
     groups().filter_map(|it| Some((it, see(&log.group(it)).ok()?))).collect()
 }
 
@@ -87,7 +87,7 @@ fn check(segments: &[&[u8]]) -> Result<(), LogError> {
     for (group, seen) in before {
         if !recovered.damaged.contains_key(&group) {
             let vote = Some(Bytes::from_static(b"new"));
-            assert_eq!(after.get(&group), Some(&Seen { vote, ..seen }), "group {group}");
+            assert_eq!(after.get(&group), Some(&ObservedGroup { vote, ..seen }), "group {group}");
         }
     }
     Ok(())

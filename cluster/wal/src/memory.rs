@@ -28,7 +28,7 @@ struct MemoryFolderState {
     is_halted: bool,
     /// Operations left before it halts.
     left: Option<u64>,
-    trace: Option<Vec<Step>>,
+    trace: Option<Vec<FolderOperation>>,
 }
 
 #[derive(Clone, Default)]
@@ -59,7 +59,7 @@ struct UnsyncedWrite {
 
 /// An operation on a folder.
 #[derive(Clone, Debug)]
-pub enum Step {
+pub enum FolderOperation {
     /// A file was opened, and made if it was not there.
     Open(String),
     /// Bytes were written at an offset.
@@ -78,7 +78,7 @@ impl MemoryFolder {
     }
 
     /// The operations since [`MemoryFolder::record`].
-    pub fn steps(&self) -> Vec<Step> {
+    pub fn steps(&self) -> Vec<FolderOperation> {
         self.0.with(|disk| disk.trace.clone().unwrap_or_default())
     }
 
@@ -88,16 +88,16 @@ impl MemoryFolder {
     ///
     /// When they cannot be done to it.
     #[must_use]
-    pub fn after(self, steps: &[Step]) -> Self {
+    pub fn after(self, steps: &[FolderOperation]) -> Self {
         for step in steps {
             let open = |name: &str| self.open(name).expect("nothing fails here");
             let done = match step {
-                Step::Open(name) => self.open(name).map(drop),
-                Step::Write(name, at, bytes) => open(name).write_at(*at, bytes),
-                Step::Truncate(name, length) => open(name).truncate(*length),
-                Step::Sync(name) => open(name).sync(),
-                Step::Remove(name) => self.remove(name),
-                Step::SyncFolder => Folder::sync(&self),
+                FolderOperation::Open(name) => self.open(name).map(drop),
+                FolderOperation::Write(name, at, bytes) => open(name).write_at(*at, bytes),
+                FolderOperation::Truncate(name, length) => open(name).truncate(*length),
+                FolderOperation::Sync(name) => open(name).sync(),
+                FolderOperation::Remove(name) => self.remove(name),
+                FolderOperation::SyncFolder => Folder::sync(&self),
             };
             done.expect("nothing fails here");
         }
@@ -211,7 +211,7 @@ impl MemoryFolder {
 
     fn run<T>(
         &self,
-        step: impl FnOnce() -> Step,
+        step: impl FnOnce() -> FolderOperation,
         work: impl FnOnce(&mut MemoryFolderState) -> io::Result<T>,
     ) -> io::Result<T> {
         self.0.with(|disk| {
@@ -363,7 +363,7 @@ impl Folder for MemoryFolder {
 
     fn open(&self, name: &str) -> io::Result<Box<dyn File>> {
         self.run(
-            || Step::Open(name.to_owned()),
+            || FolderOperation::Open(name.to_owned()),
             |disk| {
                 disk.files.entry(name.to_owned()).or_default();
                 Ok(())
@@ -374,7 +374,7 @@ impl Folder for MemoryFolder {
 
     fn remove(&self, name: &str) -> io::Result<()> {
         self.run(
-            || Step::Remove(name.to_owned()),
+            || FolderOperation::Remove(name.to_owned()),
             |disk| {
                 let content = disk.files.remove(name).ok_or(io::ErrorKind::NotFound)?;
                 if content.is_listed {
@@ -387,7 +387,7 @@ impl Folder for MemoryFolder {
 
     fn sync(&self) -> io::Result<()> {
         self.run(
-            || Step::SyncFolder,
+            || FolderOperation::SyncFolder,
             |disk| {
                 disk.sync()?;
                 disk.removed.clear();
@@ -425,7 +425,7 @@ impl File for MemoryFile {
     }
 
     fn write_at(&self, at: u64, bytes: &[u8]) -> io::Result<()> {
-        let step = || Step::Write(self.name.clone(), at, bytes.to_vec());
+        let step = || FolderOperation::Write(self.name.clone(), at, bytes.to_vec());
         self.folder.run(step, |disk| disk.write(&self.name, place(at), bytes))
     }
 
@@ -440,7 +440,7 @@ impl File for MemoryFile {
     }
 
     fn truncate(&self, length: u64) -> io::Result<()> {
-        let step = || Step::Truncate(self.name.clone(), length);
+        let step = || FolderOperation::Truncate(self.name.clone(), length);
         self.folder.run(step, |disk| {
             disk.content(&self.name)?.cut(place(length));
             Ok(())
@@ -449,7 +449,7 @@ impl File for MemoryFile {
 
     fn sync(&self) -> io::Result<()> {
         self.folder.run(
-            || Step::Sync(self.name.clone()),
+            || FolderOperation::Sync(self.name.clone()),
             |disk| {
                 let (synced, content) = (disk.sync(), disk.content(&self.name)?);
                 match synced {

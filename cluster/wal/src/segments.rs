@@ -21,10 +21,10 @@ pub(crate) struct RecordLocation {
 /// The segment files, each with a count of its live entries.
 pub(crate) struct Segments {
     pub(crate) folder: Arc<dyn Folder>,
-    all: Shared<BTreeMap<SegmentId, Segment>>,
+    all: Shared<BTreeMap<SegmentId, SegmentFile>>,
 }
 
-struct Segment {
+struct SegmentFile {
     file: Arc<dyn File>,
     needed: u64,
     bytes: u64,
@@ -45,7 +45,7 @@ impl Segments {
     }
 
     pub(crate) fn add(&self, id: SegmentId, file: Arc<dyn File>, bytes: u64) {
-        self.all.with(|all| all.insert(id, Segment { file, needed: 0, bytes }));
+        self.all.with(|all| all.insert(id, SegmentFile { file, needed: 0, bytes }));
     }
 
     pub(crate) fn grow(&self, id: SegmentId, bytes: u64) {

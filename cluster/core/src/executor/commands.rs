@@ -46,13 +46,16 @@ impl Executor {
         if is_for_shard(&request.to) {
             return if is_understood(request) { Ok(()) } else { Err(Failure::Malformed) };
         }
-        let family = self.setup.registry.kind(request.to.kind).ok_or(Failure::Malformed)?;
-        if self.is_inspection(request) && (family.is_key)(&request.to.key) {
+        let descriptor = self.setup.registry.kind(request.to.kind).ok_or(Failure::Malformed)?;
+        if self.is_inspection(request) && (descriptor.is_key)(&request.to.key) {
             return Ok(());
         }
-        let known =
-            if is_command { family.command(request.tag) } else { family.query(request.tag) };
-        let known = known.filter(|_| (family.is_key)(&request.to.key));
+        let known = if is_command {
+            descriptor.command(request.tag)
+        } else {
+            descriptor.query(request.tag)
+        };
+        let known = known.filter(|_| (descriptor.is_key)(&request.to.key));
         let known = known.ok_or(Failure::Malformed)?;
         let is_keyed = matches!(request.verb, Verb::Command(RequestId::Outside { .. }));
         match self.admission {
@@ -70,7 +73,10 @@ impl Executor {
     fn lacks_space_for(&self, request: &Request) -> bool {
         matches!(self.admission, Admission::Freeing)
             && !is_for_shard(&request.to)
-            && self.family(request.to.kind).command(request.tag).is_some_and(|it| !it.frees_space)
+            && self
+                .descriptor(request.to.kind)
+                .command(request.tag)
+                .is_some_and(|it| !it.frees_space)
     }
 
     fn has_shard_of(&self, address: &Address) -> bool {
@@ -146,7 +152,7 @@ impl Executor {
         match self.execute(ledger, &run, fetched) {
             CommandResult::Miss(want) => Err(ShardRequestError::Row(want)),
             CommandResult::Detached => {
-                let known = self.family(run.to.kind).command(run.command);
+                let known = self.descriptor(run.to.kind).command(run.command);
                 let is_refusable = known.is_some_and(|it| !it.frees_space);
                 if let Some(journal) = self.journals.open.get_mut(run.to) {
                     journal.is_refusable = is_refusable;
@@ -316,12 +322,12 @@ impl Executor {
         ShardReader { overlay: &self.overlay, fetched, committed: CommittedSource::Ledger(ledger) }
     }
 
-    pub(super) fn family(&self, kind: u16) -> &KindDescriptor {
+    pub(super) fn descriptor(&self, kind: u16) -> &KindDescriptor {
         self.setup.registry.kind(kind).expect("checked when the command arrived")
     }
 
     pub(super) fn durability(&self, address: &Address) -> Durability {
-        self.family(address.kind).durability(&address.key)
+        self.descriptor(address.kind).durability(&address.key)
     }
 
     /// Advances the hybrid logical clock: later than the last command and than `after`, and not before the node's

@@ -95,27 +95,27 @@ impl Executor {
                 OpenJournal::new(JournalStage::Merging(rows.peekable()), 0),
             );
         } else {
-            let resident = self.entities.get(run.place, run.to).expect("its handler ran");
-            rows.for_each(|(key, row)| resident.rows.write(&key, row));
+            let cached = self.entities.get(run.place, run.to).expect("its handler ran");
+            rows.for_each(|(key, row)| cached.rows.write(&key, row));
         }
     }
 
     fn accept_head(&mut self, run: &CommandRun<'_>, durability: Durability, changed: ChangedState) {
         let sequence = self.flight.proposed + 1;
-        let resident = self.entities.get(run.place, run.to).expect("its handler ran");
-        resident.live = changed.live;
+        let cached = self.entities.get(run.place, run.to).expect("its handler ran");
+        cached.live = changed.live;
         if durability == Durability::Ephemeral {
             return;
         }
         // An entity's head is written once per record: a later change replaces the earlier write.
-        if resident.written_by == sequence {
-            self.batch.rewrite(resident.written_at as usize, changed.head);
+        if cached.written_by == sequence {
+            self.batch.rewrite(cached.written_at as usize, changed.head);
             return;
         }
         let key = storage::head(run.to);
         let index = self.batch.write(key, Some(changed.head));
-        resident.written_at = u32::try_from(index).expect("far fewer rows than that");
-        resident.written_by = sequence;
+        cached.written_at = u32::try_from(index).expect("far fewer rows than that");
+        cached.written_by = sequence;
     }
 
     /// Writes a row that handlers may read before it has committed.

@@ -17,7 +17,7 @@ use hashbrown::HashTable;
 /// The hash is seeded, so that clients cannot choose keys that collide. The order of hashes depends on the seed alone.
 pub(super) struct EntityCache {
     seed: u64,
-    residents: BTreeMap<u64, Vec<CachedEntity>>,
+    buckets: BTreeMap<u64, Vec<CachedEntity>>,
     count: usize,
     /// The clock hand: the hash at which the eviction scan resumes.
     hand: u64,
@@ -46,7 +46,7 @@ pub(super) struct CachedEntity {
 
 impl EntityCache {
     pub(super) fn new(seed: u64) -> Self {
-        Self { seed, residents: BTreeMap::new(), count: 0, hand: 0 }
+        Self { seed, buckets: BTreeMap::new(), count: 0, hand: 0 }
     }
 
     /// Hashes the address of an entity.
@@ -64,9 +64,9 @@ impl EntityCache {
         place: EntityHash,
         address: &Address,
     ) -> Option<&mut CachedEntity> {
-        let resident = self.residents.get_mut(&place.0)?.iter_mut().find(|it| it.is(address))?;
-        resident.used = true;
-        Some(resident)
+        let cached = self.buckets.get_mut(&place.0)?.iter_mut().find(|it| it.is(address))?;
+        cached.used = true;
+        Some(cached)
     }
 
     /// Whether the entity is in memory.
@@ -83,7 +83,7 @@ impl EntityCache {
     ) {
         let (key, kind) = (address.key.clone().into(), address.kind);
         let (detached_runs_left, written_at, written_by) = Default::default();
-        let resident = CachedEntity {
+        let cached = CachedEntity {
             live,
             rows: self.no_rows(),
             detached_runs_left,
@@ -93,7 +93,7 @@ impl EntityCache {
             written_at,
             written_by,
         };
-        self.put(place, resident);
+        self.put(place, cached);
     }
 
     pub(super) fn no_rows(&self) -> EphemeralRows {
@@ -102,15 +102,14 @@ impl EntityCache {
 
     /// Takes an entity out, until it is [put](Self::put) back.
     pub(super) fn take(&mut self, place: EntityHash, address: &Address) -> Option<CachedEntity> {
-        let resident =
-            self.residents.get_mut(&place.0)?.extract_if(.., |it| it.is(address)).next()?;
+        let cached = self.buckets.get_mut(&place.0)?.extract_if(.., |it| it.is(address)).next()?;
         self.count -= 1;
-        Some(resident)
+        Some(cached)
     }
 
-    pub(super) fn put(&mut self, place: EntityHash, resident: CachedEntity) {
+    pub(super) fn put(&mut self, place: EntityHash, cached: CachedEntity) {
         // Nearly every hash has one entity: do not reserve for more.
-        self.residents.entry(place.0).or_insert_with(|| Vec::with_capacity(1)).push(resident);
+        self.buckets.entry(place.0).or_insert_with(|| Vec::with_capacity(1)).push(cached);
         self.count += 1;
     }
 
@@ -123,18 +122,18 @@ impl EntityCache {
     /// callers refill it.
     pub(super) fn evict(&mut self, max: usize, committed: u64, stays: impl Fn(&Address) -> bool) {
         // Two passes: the first clears the reference bit, the second evicts.
-        let mut looks = 2 * self.residents.len();
+        let mut looks = 2 * self.buckets.len();
         while self.count > max && looks > 0 {
             looks -= 1;
             let Some(hash) = self.next_in_turn() else { return };
-            let residents = self.residents.get_mut(&hash).expect("just found");
-            let goes = |resident: &mut CachedEntity| {
-                let is_idle = !std::mem::take(&mut resident.used);
-                is_idle && resident.written_by <= committed && !stays(&resident.address())
+            let buckets = self.buckets.get_mut(&hash).expect("just found");
+            let goes = |cached: &mut CachedEntity| {
+                let is_idle = !std::mem::take(&mut cached.used);
+                is_idle && cached.written_by <= committed && !stays(&cached.address())
             };
-            let gone = residents.extract_if(.., goes).count();
-            if residents.is_empty() {
-                self.residents.remove(&hash);
+            let gone = buckets.extract_if(.., goes).count();
+            if buckets.is_empty() {
+                self.buckets.remove(&hash);
             }
             probe::sometimes!(PutOut, gone > 0);
             self.count -= gone;
@@ -144,7 +143,7 @@ impl EntityCache {
     /// Advances the clock hand to the next hash, wrapping around.
     fn next_in_turn(&mut self) -> Option<u64> {
         let behind = (Excluded(self.hand), Bound::Unbounded);
-        let mut turn = self.residents.range(behind).chain(self.residents.range(..));
+        let mut turn = self.buckets.range(behind).chain(self.buckets.range(..));
         self.hand = *turn.next()?.0;
         Some(self.hand)
     }

@@ -134,7 +134,7 @@ impl Executor {
             return Some((ran, effects));
         }
         // Resealing would miss the rows in a journal.
-        if self.family(address.kind).has_credentials() {
+        if self.descriptor(address.kind).has_credentials() {
             let fits = effects.bytes <= INLINE_EFFECTS_BYTES_MAX;
             return Some((
                 if fits { ran } else { HandlerResult::Limit(Limit::EffectsBytes) },
@@ -297,10 +297,10 @@ impl Executor {
             }
             (JournalStage::Merging(rows), _) => {
                 // An entity that is not volatile may have been evicted.
-                let Some(resident) = self.entities.get(self.entities.place(of), of) else {
+                let Some(cached) = self.entities.get(self.entities.place(of), of) else {
                     return false;
                 };
-                rows.take(STEP_ROWS).for_each(|(key, row)| resident.rows.write(&key, row));
+                rows.take(STEP_ROWS).for_each(|(key, row)| cached.rows.write(&key, row));
                 return rows.peek().is_some();
             }
             (JournalStage::Ending, _) => {

@@ -356,14 +356,14 @@ impl Executor {
 
     fn is_understood(&self, message: &InboundMessage) -> bool {
         let key = &message.to.key;
-        self.setup.registry.kind(message.to.kind).is_some_and(|family| {
-            let is_key = key.len() <= ENTITY_KEY_BYTES_MAX && (family.is_key)(key);
-            is_key && family.command(message.command).is_some()
+        self.setup.registry.kind(message.to.kind).is_some_and(|descriptor| {
+            let is_key = key.len() <= ENTITY_KEY_BYTES_MAX && (descriptor.is_key)(key);
+            is_key && descriptor.command(message.command).is_some()
         })
     }
 
     fn command_entry(&self, message: &InboundMessage) -> &Entry {
-        let command = self.family(message.to.kind).command(message.command);
+        let command = self.descriptor(message.to.kind).command(message.command);
         command.expect("looked up before it ran")
     }
 
@@ -422,7 +422,7 @@ const OVERHEAD_BYTES: usize = 256;
 
 /// The mailboxes of a shard.
 #[derive(Default)]
-pub(super) struct Mailboxes {
+pub(super) struct EntityMailboxes {
     /// By the key of the receiver.
     lines: BTreeMap<Vec<u8>, EntityMailbox>,
     bytes: usize,
@@ -442,7 +442,7 @@ struct EntityMailbox {
     takes_timers: bool,
 }
 
-impl Mailboxes {
+impl EntityMailboxes {
     /// The number of mailboxes. None is empty.
     pub(super) fn count(&self) -> usize {
         self.lines.len()

@@ -85,10 +85,12 @@ impl fmt::Display for FaultCause {
 impl HandlerFault {
     /// The name of the kind, the key, and the name of the command or query. None if the program has no such entity.
     pub fn names(&self, registry: &Registry) -> Option<(&'static str, String, &'static str)> {
-        let family = registry.kind(self.entity.kind).filter(|it| (it.is_key)(&self.entity.key))?;
-        let entry = if self.is_query { family.query(self.tag) } else { family.command(self.tag) };
+        let descriptor =
+            registry.kind(self.entity.kind).filter(|it| (it.is_key)(&self.entity.key))?;
+        let entry =
+            if self.is_query { descriptor.query(self.tag) } else { descriptor.command(self.tag) };
         let command = entry.map_or("unknown", |it| it.name);
-        Some((family.name, (family.show_key)(&self.entity.key), command))
+        Some((descriptor.name, (descriptor.show_key)(&self.entity.key), command))
     }
 }
 

@@ -255,9 +255,9 @@ impl Executor {
     }
 
     fn view(&self, id: Id, letter: DeadLetter) -> DeadLetterView {
-        let family = self.setup.registry.kind(letter.to.kind);
-        let command = family.and_then(|family| family.command(letter.command));
-        let (body, detail) = if family.is_some_and(KindDescriptor::hides_dead_letters) {
+        let descriptor = self.setup.registry.kind(letter.to.kind);
+        let command = descriptor.and_then(|descriptor| descriptor.command(letter.command));
+        let (body, detail) = if descriptor.is_some_and(KindDescriptor::hides_dead_letters) {
             (format!("{HIDDEN:?}"), HIDDEN.to_owned())
         } else {
             (command.map_or_else(String::new, |it| it.show_redacted(&letter.body)), letter.detail)
@@ -277,7 +277,9 @@ impl Executor {
 
     pub(super) fn show(&self, address: &Address) -> String {
         match self.setup.registry.kind(address.kind) {
-            Some(family) => format!("{} {}", family.name, (family.show_key)(&address.key)),
+            Some(descriptor) => {
+                format!("{} {}", descriptor.name, (descriptor.show_key)(&address.key))
+            }
             None => format!("kind {}", address.kind),
         }
     }
@@ -353,8 +355,8 @@ impl Executor {
 
     fn quarantined(&self) -> QuarantinedPage {
         let view = |(entity, since, reason): (&Address, _, &String)| {
-            let family = self.family(entity.kind);
-            let (kind, key) = (family.name.to_owned(), (family.show_key)(&entity.key));
+            let descriptor = self.descriptor(entity.kind);
+            let (kind, key) = (descriptor.name.to_owned(), (descriptor.show_key)(&entity.key));
             QuarantinedView { kind, key, since, panic: reason.clone() }
         };
         let entities = self.quarantines.all().map(view).take(QUARANTINED_PAGE);
@@ -391,8 +393,10 @@ impl Executor {
 
     /// The address of an entity of this shard.
     fn locate(&self, kind: &str, key: &str) -> Result<Address, ManageEntityError> {
-        let family = self.setup.registry.kinds().find(|it| it.name == kind && it.tag != Meta::TAG);
-        let address = family.and_then(|it| Some(Address { kind: it.tag, key: (it.key_of)(key)? }));
+        let descriptor =
+            self.setup.registry.kinds().find(|it| it.name == kind && it.tag != Meta::TAG);
+        let address =
+            descriptor.and_then(|it| Some(Address { kind: it.tag, key: (it.key_of)(key)? }));
         let address = address.filter(|it| it.key.len() <= ENTITY_KEY_BYTES_MAX);
         let address = address.ok_or(ManageEntityError::Unknown)?;
         self.check_shard(&address).map(|()| address)
@@ -477,7 +481,7 @@ impl Executor {
         request.tag == ReadEntity::TAG
             && request.verb == Verb::Query
             && request.caller == Caller::Operator
-            && self.family(request.to.kind).query(request.tag).is_none()
+            && self.descriptor(request.to.kind).query(request.tag).is_none()
     }
 
     /// Answers a [`ReadEntity`].
@@ -493,9 +497,9 @@ impl Executor {
             return Err(ShardRequestError::Detached);
         }
         let registry = self.setup.registry.clone();
-        let family = registry.kind(run.to.kind).expect("checked when the query arrived");
+        let descriptor = registry.kind(run.to.kind).expect("checked when the query arrived");
         let has_crashed = self.quarantines.state(run.to) == Some(QuarantineState::Crashed);
-        let (head, tables) = match &family.format {
+        let (head, tables) = match &descriptor.format {
             Some(format) if has_crashed => {
                 self.stored_state(ledger, run, fetched, format, &read)?
             }
@@ -520,7 +524,7 @@ impl Executor {
         let mut contents =
             EntityContents { shard, quarantined_at, head, tables, timers, timer_count };
         if has_crashed {
-            omit_old_layouts(&mut contents, family);
+            omit_old_layouts(&mut contents, descriptor);
         }
         Ok(Outcome::Reply(contents.encoded(self.setup.release)))
     }
@@ -558,7 +562,7 @@ impl Executor {
 }
 
 /// Empties each value that the asking node would upgrade to show it.
-fn omit_old_layouts(contents: &mut EntityContents, family: &KindDescriptor) {
+fn omit_old_layouts(contents: &mut EntityContents, descriptor: &KindDescriptor) {
     /// No type has this version. The error names the newest one that it has.
     const UNKNOWN: [u8; 2] = u16::MAX.to_le_bytes();
     let omit = |value: &mut Vec<u8>, error: Option<String>| {
@@ -568,9 +572,9 @@ fn omit_old_layouts(contents: &mut EntityContents, family: &KindDescriptor) {
         }
     };
     for (_, tag, body) in &mut contents.timers {
-        omit(body, family.command(*tag).map(|it| it.show(&UNKNOWN)));
+        omit(body, descriptor.command(*tag).map(|it| it.show(&UNKNOWN)));
     }
-    let Some(format) = &family.format else { return };
+    let Some(format) = &descriptor.format else { return };
     let error = |show: Show| show(&UNKNOWN).err().map(|it| it.to_string());
     omit(&mut contents.head, error(format.head));
     for page in &mut contents.tables {
@@ -658,7 +662,7 @@ impl Executor {
         let view = |(key, row): &(&Bytes, &WakeUp)| PendingView {
             id: storage::wake_up_id(key).expect("written by the executor"),
             due_at: storage::wake_up_at(key).expect("written by the executor"),
-            command: (self.family(of.kind).command(row.command))
+            command: (self.descriptor(of.kind).command(row.command))
                 .map_or_else(|| row.command.to_string(), |it| it.name.to_owned()),
             sender_kind: row.from.as_ref().map(|from| {
                 registry.kind(from.kind).map_or_else(|| from.kind.to_string(), |it| it.name.into())

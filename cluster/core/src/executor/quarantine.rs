@@ -181,7 +181,7 @@ impl Executor {
     }
 
     fn command_name(&self, run: &CommandRun<'_>) -> &'static str {
-        self.family(run.to.kind).command(run.command).expect("looked up before it ran").name
+        self.descriptor(run.to.kind).command(run.command).expect("looked up before it ran").name
     }
 
     /// Logs a quarantine, and returns the truncated reason.
@@ -192,8 +192,8 @@ impl Executor {
         mut reason: String,
     ) -> String {
         reason.truncate(reason.floor_char_boundary(REASON_BYTES_MAX));
-        let (family, shard) = (self.family(entity.kind), self.setup.shard.0);
-        let (kind, key) = (family.name, (family.show_key)(&entity.key));
+        let (descriptor, shard) = (self.descriptor(entity.kind), self.setup.shard.0);
+        let (kind, key) = (descriptor.name, (descriptor.show_key)(&entity.key));
         tracing::error!(shard, kind, key, command, reason, "entity quarantined");
         reason
     }

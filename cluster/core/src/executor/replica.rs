@@ -64,9 +64,9 @@ impl ReplicaSnapshot<'_> {
         let Self { shard, rows, registry, release, now, monitor, .. } = *self;
         let Request { to, caller, verb, tag, body, .. } = request;
         let fits = to.key.len() <= ENTITY_KEY_BYTES_MAX && body.len() <= BODY_BYTES_MAX;
-        let family = registry.kind(to.kind).filter(|it| fits && (it.is_key)(&to.key))?;
-        let durability = family.durability(&to.key);
-        let is_query = *verb == Verb::Query && family.query(*tag).is_some();
+        let descriptor = registry.kind(to.kind).filter(|it| fits && (it.is_key)(&to.key))?;
+        let durability = descriptor.durability(&to.key);
+        let is_query = *verb == Verb::Query && descriptor.query(*tag).is_some();
         if !is_query || durability != Durability::Durable || !self.has(Slot::of(&to.key))? {
             return None;
         }
@@ -82,7 +82,7 @@ impl ReplicaSnapshot<'_> {
         if monitor.is_some_and(|it| it.is_disabled(&run)) {
             return None;
         }
-        let entity = run.watch(monitor, || (family.load)(head.as_deref())).ok()?;
+        let entity = run.watch(monitor, || (descriptor.load)(head.as_deref())).ok()?;
         let (settings, events) = (&registry.settings, &registry.events);
         let (key, shard, state) = (
             &to.key,

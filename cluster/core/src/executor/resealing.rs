@@ -56,9 +56,9 @@ impl Executor {
     /// Identifies the key that seals and the tables with credentials, so that a new such table gets a pass too.
     fn own_mark(&self) -> Option<Bytes> {
         let mut purpose = b"mark".to_vec();
-        for family in self.setup.registry.kinds() {
-            for table in family.tables.iter().filter(|it| it.reseal.is_some()) {
-                (family.tag, table.tag).encode(&mut purpose);
+        for descriptor in self.setup.registry.kinds() {
+            for table in descriptor.tables.iter().filter(|it| it.reseal.is_some()) {
+                (descriptor.tag, table.tag).encode(&mut purpose);
             }
         }
         self.sealer().seal(&purpose, &[]).map(Bytes::from)
@@ -137,11 +137,11 @@ impl Executor {
             if let Some((_, kind, entity, _)) = storage::entity_of(&key)
                 && !locked.is_empty()
             {
-                let family = self.family(kind);
+                let descriptor = self.descriptor(kind);
                 found.credentials.push(LockedCredential {
                     id: cursor(shard, &storage::join(&key, &[0])),
-                    kind: family.name.to_owned(),
-                    key: (family.show_key)(entity),
+                    kind: descriptor.name.to_owned(),
+                    key: (descriptor.show_key)(entity),
                     row: key_text,
                     name: locked.join(", "),
                 });
@@ -155,7 +155,7 @@ impl Executor {
     fn resealed<'k>(&self, key: &'k [u8], row: &Bytes) -> (&'k [u8], Resealed) {
         let resealed = storage::entity_of(key).and_then(|(_, kind, entity, rest)| {
             let ([_, tag], own) = rest.split_first_chunk()?;
-            let reseal = self.family(kind).tables.iter().find(|it| it.tag == *tag)?.reseal?;
+            let reseal = self.descriptor(kind).tables.iter().find(|it| it.tag == *tag)?.reseal?;
             let purpose = purpose_of(kind, entity);
             let resealed = reseal(self.sealer(), self.setup.release.runtime(), &purpose, own, row)?;
             Some((&key[..key.len() - own.len()], resealed))
@@ -222,9 +222,9 @@ impl Executor {
     /// None if the row of a key is wanted; otherwise the next key whose row may be.
     fn skip_from(&self, key: &[u8], class: Option<Class>) -> Option<Vec<u8>> {
         let (slot, kind) = <(u16, u16)>::from_bytes(&key[..4]).expect("every key has both");
-        let family = self.setup.registry.kind(kind).filter(|it| it.has_credentials());
-        if let Some((family, (.., rest))) = family.zip(storage::entity_of(key)) {
-            let tables = family.tables.iter().filter(|it| it.reseal.is_some());
+        let descriptor = self.setup.registry.kind(kind).filter(|it| it.has_credentials());
+        if let Some((descriptor, (.., rest))) = descriptor.zip(storage::entity_of(key)) {
+            let tables = descriptor.tables.iter().filter(|it| it.reseal.is_some());
             let starts = tables.map(|it| [Part::Row as u8, it.tag]);
             let start = starts.filter(|it| rest.starts_with(it) || rest < &it[..]).min();
             let (entity, start) = (&key[..key.len() - rest.len()], start.unwrap_or([u8::MAX; 2]));

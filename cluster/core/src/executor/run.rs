@@ -127,10 +127,10 @@ impl Executor {
         let Self { entities, overlay, setup, .. } = self;
         let rows = &ShardReader { overlay, fetched, committed: CommittedSource::Ledger(ledger) };
         let durable = DurableRows { rows, entity: run.to };
-        let resident = entities.get(run.place, run.to).expect("it was brought in");
+        let cached = entities.get(run.place, run.to).expect("it was brought in");
         let state: &dyn RowSource = match durability {
             Durability::Durable => &durable,
-            Durability::Ephemeral => &resident.rows,
+            Durability::Ephemeral => &cached.rows,
         };
         let scope = TransactionScope {
             key: &run.to.key,
@@ -143,7 +143,7 @@ impl Executor {
             events: &setup.registry.events,
             state,
         };
-        work(&*resident.live, &scope)
+        work(&*cached.live, &scope)
     }
 
     /// Loads an entity into memory, for a handler that may run.
@@ -189,7 +189,7 @@ impl Executor {
         address: &Address,
         head: Option<&[u8]>,
     ) -> Result<(), Failure> {
-        let mut live = (self.family(address.kind).load)(head).or(Err(Failure::Unreadable))?;
+        let mut live = (self.descriptor(address.kind).load)(head).or(Err(Failure::Unreadable))?;
         if let Some(interceptor) = &self.setup.registry.interceptor {
             live = interceptor.wrap(address.kind, live);
         }
@@ -247,7 +247,7 @@ pub struct DetachedRun {
     body: Bytes,
     now: Time,
     effects: Effects,
-    resident: CachedEntity,
+    cached: CachedEntity,
     durability: Durability,
     overlay: Overlay,
     fetched: FetchedRows,
@@ -344,12 +344,12 @@ impl DetachedRun {
             events: &self.registry.events,
             state: match self.durability {
                 Durability::Durable => &DurableRows { rows, entity: &self.to },
-                Durability::Ephemeral => &self.resident.rows,
+                Durability::Ephemeral => &self.cached.rows,
             },
         };
         let watched = self.handler.of(&self.to, self.now, true);
         let (ran, is_overdue) = watched.watch_handler(self.monitor.as_deref(), &scope, |scope| {
-            self.handler.run(&*self.resident.live, scope, &mut self.effects, &self.body)
+            self.handler.run(&*self.cached.live, scope, &mut self.effects, &self.body)
         });
         let fault = is_overdue.then(|| watched.fault(FaultCause::Timeout));
         if !matches!(ran, HandlerResult::Done { outcome: Outcome::Reply(_), .. }) {
@@ -380,15 +380,15 @@ impl DetachedRuns {
 
     /// Records the duration of a run. After a slow one, the entity stays detached until the overhead of detaching adds
     /// up to that duration. So a wrong prediction at most doubles the time already lost.
-    fn note(&mut self, handler: HandlerId, resident: &mut CachedEntity, took: Duration) {
+    fn note(&mut self, handler: HandlerId, cached: &mut CachedEntity, took: Duration) {
         if took < HANDLER_SLOW {
             self.slow.remove(&handler);
-            resident.detached_runs_left = resident.detached_runs_left.saturating_sub(1);
+            cached.detached_runs_left = cached.detached_runs_left.saturating_sub(1);
         } else {
             self.slow.insert(handler);
             let runs = took.as_micros() / DETACH_OVERHEAD.as_micros();
-            resident.detached_runs_left =
-                resident.detached_runs_left.max(runs.try_into().unwrap_or(u16::MAX));
+            cached.detached_runs_left =
+                cached.detached_runs_left.max(runs.try_into().unwrap_or(u16::MAX));
         }
     }
 
@@ -424,9 +424,9 @@ impl Executor {
             }
         }
         if took >= HANDLER_SLOW || !matches!(ran, HandlerResult::Miss(_)) {
-            self.detaching.note(detached.handler, &mut detached.resident, took);
+            self.detaching.note(detached.handler, &mut detached.cached, took);
         }
-        self.entities.put(self.entities.place(&detached.to), detached.resident);
+        self.entities.put(self.entities.place(&detached.to), detached.cached);
         self.detaching.results.insert(detached.to.clone(), (ran, detached.effects));
         self.queue.reattached(detached.to, self.flight.committed, took);
     }
@@ -491,8 +491,8 @@ impl Executor {
         self.detaching.spent += took;
         self.detaching.charge(run.to, run.caller, took);
         if took >= HANDLER_SLOW {
-            let resident = self.entities.get(run.place, run.to).expect("its handler ran");
-            self.detaching.note(handler, resident, took);
+            let cached = self.entities.get(run.place, run.to).expect("its handler ran");
+            self.detaching.note(handler, cached, took);
         }
         (!has_yielded.get()).then_some((ran, effects))
     }
@@ -513,7 +513,7 @@ impl Executor {
     fn may_detach(&self, run: &CommandRun<'_>) -> bool {
         // Resealing writes the rows of entities without waiting for their turn.
         self.setup.shard != META
-            && (self.resealing.is_done || !self.family(run.to.kind).has_credentials())
+            && (self.resealing.is_done || !self.descriptor(run.to.kind).has_credentials())
             && !probe::mutant!(SlowHandlerHoldsShard)
     }
 
@@ -535,7 +535,7 @@ impl Executor {
             body: Bytes::copy_from_slice(run.body),
             now,
             effects: self.no_effects(now),
-            resident: self.entities.take(run.place, run.to).expect("it was brought in"),
+            cached: self.entities.take(run.place, run.to).expect("it was brought in"),
             durability: self.durability(run.to),
             overlay,
             fetched: fetched.clone(),

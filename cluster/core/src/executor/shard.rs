@@ -17,7 +17,7 @@ use super::interface::{Admission, ExecutorInput, ExecutorOutput, ExecutorSetup, 
 use super::journals::Journals;
 use super::links::{EnvelopeArrival, LinkInbox, LinkOutbox};
 use super::load::LoadMeter;
-use super::messages::Mailboxes;
+use super::messages::EntityMailboxes;
 use super::monitor::Monitor;
 use super::quarantine::Quarantines;
 use super::resealing::Resealing;
@@ -65,7 +65,7 @@ pub struct Executor {
     pub(super) key_expiry: KeyExpiryCache,
     pub(super) outbox: LinkOutbox,
     pub(super) inbox: LinkInbox,
-    pub(super) mailboxes: Mailboxes,
+    pub(super) mailboxes: EntityMailboxes,
     /// How many more messages may send messages of their own although the outbox is full.
     pub(super) let_through: usize,
     /// Whether postponed work waits for fewer wake-ups, or for a release. It is retried after a pause, to avoid a busy
@@ -144,7 +144,7 @@ impl Executor {
             wake_ups: BTreeMap::new(),
             holds_wake_ups: false,
             due: BTreeMap::new(),
-            mailboxes: Mailboxes::default(),
+            mailboxes: EntityMailboxes::default(),
             discarded: BTreeSet::new(),
             quarantines: Quarantines::default(),
             counters: Counters::default(),
@@ -462,8 +462,9 @@ impl Executor {
         let max = if probe::buggify!(MemoryShort) { 0 } else { self.setup.knobs.live_max };
         if self.entities.count() > max {
             let (queue, registry) = (&self.queue, &self.setup.registry);
-            let family = |it: &Address| registry.kind(it.kind).expect("it is in memory");
-            let stays = |it: &Address| queue.is_blocked(it) || (family(it).is_volatile)(&it.key);
+            let descriptor = |it: &Address| registry.kind(it.kind).expect("it is in memory");
+            let stays =
+                |it: &Address| queue.is_blocked(it) || (descriptor(it).is_volatile)(&it.key);
             self.entities.evict(max, self.flight.committed, stays);
         }
     }

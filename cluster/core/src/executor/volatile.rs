@@ -104,10 +104,10 @@ impl Executor {
             && let Some(address) = self.next_to_save().cloned()
         {
             self.volatile.live.remove(&address);
-            let resident = self.entities.take(self.entities.place(&address), &address);
-            let mut resident = resident.expect("it is never evicted");
-            resident.rows.write(&HEAD, Some(resident.live.head(self.setup.release)));
-            let rows: Rows = Box::new(resident.rows.into_writes());
+            let cached = self.entities.take(self.entities.place(&address), &address);
+            let mut cached = cached.expect("it is never evicted");
+            cached.rows.write(&HEAD, Some(cached.live.head(self.setup.release)));
+            let rows: Rows = Box::new(cached.rows.into_writes());
             self.enter(&address, JournalStage::Saving(rows.peekable()), Some(JournalState::Void));
         }
     }

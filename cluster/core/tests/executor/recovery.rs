@@ -31,7 +31,7 @@ const LAG_MAX: usize = 8;
 type Message = (Vec<u8>, u64);
 
 /// The surviving state of a cluster.
-struct Remains {
+struct SurvivingState {
     /// The records of each shard that has a replica.
     logs: BTreeMap<ShardId, Vec<Record>>,
     /// The directory of the meta group.
@@ -65,7 +65,7 @@ fn a_lost_child_is_rebuilt_from_the_log_of_its_parent() {
         world.begin_split(parent);
         world.end_split(parent);
 
-        let mut remains = Remains::of(&mut world);
+        let mut remains = SurvivingState::of(&mut world);
         remains.logs.insert(child, Vec::new());
         let mut world = remains.restore(&remains.recover(&remains.logs));
         assert_eq!(world.ask(&splits::moved(), &LogOf).unwrap().unwrap().0, [(1, 2)]);
@@ -90,7 +90,7 @@ fn a_forwarded_message_stays_ahead_of_later_ones() {
         world.broken_link = Some((parent, child));
         world.settle();
 
-        let remains = Remains::of(&mut world);
+        let remains = SurvivingState::of(&mut world);
         let mut world = remains.restore(&remains.recover(&remains.logs));
         assert_eq!(world.ask(&to, &LogOf).unwrap().unwrap().0, [(1, 2), (2, 4)]);
     });
@@ -140,7 +140,7 @@ fn simulate(seed: u64) {
 }
 
 /// Runs a cluster, and cuts the log of each shard and the meta group somewhere in the last steps.
-fn disaster(chance: &mut Rng) -> Remains {
+fn disaster(chance: &mut Rng) -> SurvivingState {
     let (mut world, mut splitting) = (founded(), None);
     let mut moments = vec![(Time(0), Directory::even(FOUNDED))];
     for step in 0..STEPS {
@@ -176,7 +176,7 @@ fn disaster(chance: &mut Rng) -> Remains {
         world.settle();
         moments.push((world.now, (*world.directory).clone()));
     }
-    let mut remains = Remains::of(&mut world);
+    let mut remains = SurvivingState::of(&mut world);
     let lag = 1 + chance.index(LAG_MAX);
     let recent = &moments[moments.len() - 1 - lag..];
     for log in remains.logs.values_mut() {
@@ -185,10 +185,10 @@ fn disaster(chance: &mut Rng) -> Remains {
             log.truncate(safe + chance.index(log.len() - safe + 1));
         }
     }
-    Remains { known: chance.pick(recent).1.clone(), ..remains }
+    SurvivingState { known: chance.pick(recent).1.clone(), ..remains }
 }
 
-impl Remains {
+impl SurvivingState {
     fn of(world: &mut World) -> Self {
         let ended_at = world.shards.iter().map(|it| it.memory.time()).max().unwrap();
         let logs = world.shards.iter_mut().map(|it| it.memory.take_history());

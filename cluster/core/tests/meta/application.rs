@@ -10,7 +10,7 @@ use entity::application::{Application, Catalog};
 use entity::registry::Registry;
 use entity::{Caller, Release};
 
-use crate::rig::{Alone, found, node};
+use crate::rig::{MetaFixture, found, node};
 
 fn program(release: u16, kinds: &[&str]) -> Catalog {
     let mut registry = Registry::default();
@@ -20,13 +20,13 @@ fn program(release: u16, kinds: &[&str]) -> Catalog {
     catalog
 }
 
-fn register(meta: &mut Alone, node: u32, catalog: Catalog) -> Result<(), CatalogError> {
+fn register(meta: &mut MetaFixture, node: u32, catalog: Catalog) -> Result<(), CatalogError> {
     meta.call(&RegisterProgram { node: NodeId(node), catalog })
 }
 
 /// Two nodes of release 1, with one kind.
-fn shop() -> Alone {
-    let mut meta = Alone::new();
+fn shop() -> MetaFixture {
+    let mut meta = MetaFixture::new();
     register(&mut meta, 1, program(1, &["cart"])).unwrap();
     let nodes = ["a", "b"].map(|it| NodeRecord { release: Release::NEWEST.0, ..node(it) }).into();
     meta.call(&Found { nodes, ..found(&[]) }).unwrap();
@@ -34,7 +34,7 @@ fn shop() -> Alone {
     meta
 }
 
-fn assert_refused(meta: &mut Alone, catalog: Catalog, code: &str) {
+fn assert_refused(meta: &mut MetaFixture, catalog: Catalog, code: &str) {
     let why = meta.roster().check_program(Some(&catalog)).unwrap_err();
     assert!(why.starts_with(code), "{why}");
     assert_eq!(register(meta, 1, catalog), Err(CatalogError::Incompatible { why }));
@@ -84,7 +84,10 @@ fn the_id_of_a_retired_kind_stays_taken_after_a_restore() {
 
 #[test]
 fn a_cluster_keeps_its_application() {
-    assert_eq!(register(&mut Alone::founded(), 1, program(1, &[])), Err(CatalogError::Builtin));
-    assert_eq!(Alone::founded().roster().check_program(None), Ok(()));
+    assert_eq!(
+        register(&mut MetaFixture::founded(), 1, program(1, &[])),
+        Err(CatalogError::Builtin)
+    );
+    assert_eq!(MetaFixture::founded().roster().check_program(None), Ok(()));
     assert!(shop().roster().check_program(None).unwrap_err().starts_with("application_differs"));
 }

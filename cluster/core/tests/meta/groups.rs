@@ -7,10 +7,10 @@ use cluster::meta::groups::{Migrate, MigrateError, MigrationStep};
 use cluster::slots::{META, ShardId};
 use cluster::transport::NodeId;
 
-use crate::rig::{Alone, found, node};
+use crate::rig::{MetaFixture, found, node};
 
 /// Migrates shards until none is due. Returns the number of shards in each group.
-fn regroup(meta: &mut Alone, setting: u64) -> Vec<usize> {
+fn regroup(meta: &mut MetaFixture, setting: u64) -> Vec<usize> {
     for _ in 0..50 {
         let roster = meta.roster();
         let Some((shard, to)) = roster.next_migration(setting, &BTreeSet::new()) else {
@@ -42,7 +42,7 @@ fn regroup(meta: &mut Alone, setting: u64) -> Vec<usize> {
 
 #[test]
 fn groups_follow_the_setting_pins_and_nodes() {
-    let mut meta = Alone::dedicated();
+    let mut meta = MetaFixture::dedicated();
     meta.call(&Found { shards: 7, ..found(&["a", "b", "c"]) }).unwrap();
     assert_eq!(regroup(&mut meta, 5), [1, 1, 1, 2, 2]);
     assert_eq!(regroup(&mut meta, 2), [3, 4]);
@@ -67,7 +67,7 @@ fn a_new_cluster_needs_no_migration() {
         [(1, 1, 1), (1, 8, 1), (3, SHARDS_MAX, 1), (4, 9, 4), (5, 8, 8), (5, 64, 8)]
     {
         let nodes = ["a", "b", "c", "d", "e"][..count].iter().map(|it| node(it)).collect();
-        let mut meta = Alone::new();
+        let mut meta = MetaFixture::new();
         meta.call(&Found { shards, nodes, ..found(&[]) }).unwrap();
         assert_eq!(meta.roster().assignments.len(), groups + 1);
         assert_eq!(meta.roster().next_migration(0, &BTreeSet::new()), None);

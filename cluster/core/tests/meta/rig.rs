@@ -13,14 +13,14 @@ use entity::registry::{Outcome, Registry};
 use entity::{Address, Caller, Command, Data, Id, Key, Kind, Query, Release, Time};
 
 /// The shard of the meta group, alone.
-pub(crate) struct Alone {
+pub(crate) struct MetaFixture {
     memory: MemoryShard,
     executor: Executor,
     pub(crate) caller: Caller,
     number: u64,
 }
 
-impl Alone {
+impl MetaFixture {
     pub(crate) fn new() -> Self {
         Self::with(Registry::default())
     }

@@ -18,11 +18,11 @@ use cluster::transport::NodeId;
 use entity::{Address, Caller, Id, Key, Kind, Release, Time};
 use probe::{Mutant, assert_kills};
 
-use crate::rig::{Alone, found, node};
+use crate::rig::{MetaFixture, found, node};
 
 #[test]
 fn a_cluster_is_founded_once() {
-    let mut meta = Alone::founded();
+    let mut meta = MetaFixture::founded();
     assert_eq!(meta.call(&found(&["a", "b", "c"])), Ok(()), "a repeat");
     assert_eq!(meta.call(&found(&["a", "b", "d"])), Err(FoundError::Founded));
     let described = meta.describe();
@@ -41,7 +41,7 @@ fn a_cluster_is_founded_once() {
 fn nodes_are_drained_one_at_a_time_and_never_the_last() {
     let drain =
         |node, is_complete| SetDrain { node: NodeId(node), drain: Some(Drain { is_complete }) };
-    let mut meta = Alone::founded();
+    let mut meta = MetaFixture::founded();
     assert_eq!(meta.call(&PinShard { shard: 1, node: Some(NodeId(1)) }), Ok(()));
     assert_eq!(meta.call(&drain(1, true)), Err(MoveError::NotEmpty));
     assert_eq!(meta.call(&drain(1, false)), Ok(()));
@@ -98,7 +98,7 @@ fn impossible_clusters_are_not_founded() {
         vec![NodeRecord { weight: WEIGHT_MAX + 1, ..node("a") }],
         vec![NodeRecord { address: "x".repeat(256), ..node("a") }],
     ];
-    let mut meta = Alone::new();
+    let mut meta = MetaFixture::new();
     meta.step();
     let before = meta.rows();
     for size in sizes {
@@ -119,9 +119,9 @@ fn impossible_clusters_are_not_founded() {
 
 #[test]
 fn nodes_join_under_their_name_and_disk() {
-    let mut meta = Alone::new();
+    let mut meta = MetaFixture::new();
     assert_eq!(meta.call(&Join { node: node("d") }), Err(JoinError::NotFounded));
-    let mut meta = Alone::founded();
+    let mut meta = MetaFixture::founded();
     assert_eq!(meta.call(&Join { node: node("d") }), Ok(NodeId(4)));
     let heavier = NodeRecord { weight: 200, ..node("d") };
     assert_eq!(meta.call(&Join { node: heavier.clone() }), Ok(NodeId(4)), "the same disk");
@@ -138,7 +138,7 @@ fn nodes_join_under_their_name_and_disk() {
 
 #[test]
 fn a_replica_that_lost_data_gets_a_new_member_id() {
-    let mut meta = Alone::founded();
+    let mut meta = MetaFixture::founded();
     let begin = BeginLife { group: 1, node: NodeId(2) };
     let first = meta.call(&begin).unwrap();
     assert!(first.node == 2 && first.life > 1, "{first:?}");
@@ -157,7 +157,7 @@ fn a_replica_that_lost_data_gets_a_new_member_id() {
 
 #[test]
 fn stale_shard_assignments_are_refused() {
-    let mut meta = Alone::founded();
+    let mut meta = MetaFixture::founded();
     meta.call(&Join { node: node("d") }).unwrap();
     let nodes = |nodes: &[u32]| nodes.iter().copied().map(NodeId).collect::<Vec<_>>();
     let assign = Assign { shard: 0, after: 1, nodes: nodes(&[4, 1, 2]), voters: vec![] };
@@ -178,7 +178,7 @@ fn stale_shard_assignments_are_refused() {
 
 #[test]
 fn a_voter_keeps_its_member_id() {
-    let mut meta = Alone::founded();
+    let mut meta = MetaFixture::founded();
     for name in ["d", "e"] {
         meta.call(&Join { node: node(name) }).unwrap();
     }
@@ -199,7 +199,7 @@ fn a_voter_keeps_its_member_id() {
 
 #[test]
 fn a_node_is_forgotten_when_it_holds_nothing_and_another_has_its_place() {
-    let mut meta = Alone::founded();
+    let mut meta = MetaFixture::founded();
     let retire = Retire { node: NodeId(2) };
     assert_eq!(meta.call(&retire), Err(RetireError::Needed), "nobody has its place");
     let name = meta.roster().nodes[&NodeId(2)].name.clone();
@@ -223,7 +223,7 @@ fn a_node_is_forgotten_when_it_holds_nothing_and_another_has_its_place() {
 #[test]
 fn the_version_of_a_cluster_rises_when_every_node_can_read_it() {
     let at = |name: &str, release| NodeRecord { release, ..node(name) };
-    let mut meta = Alone::new();
+    let mut meta = MetaFixture::new();
     assert_eq!(meta.call(&Finalize { release: 1 }), Err(FinalizeError::NotFounded));
     assert_eq!(meta.roster().release(), Release::OLDEST, "nobody has said anything yet");
     let (old, new) = (Release::OLDEST.0, Release::NEWEST.0);
@@ -250,8 +250,8 @@ fn the_version_of_a_cluster_rises_when_every_node_can_read_it() {
 
 #[test]
 fn an_old_cluster_is_below_the_floor_until_its_release_is_stored() {
-    assert!(!Alone::new().roster().is_below_floor(), "there is no cluster yet");
-    let (mut meta, raise) = (Alone::founded(), Finalize { release: Release::OLDEST.0 });
+    assert!(!MetaFixture::new().roster().is_below_floor(), "there is no cluster yet");
+    let (mut meta, raise) = (MetaFixture::founded(), Finalize { release: Release::OLDEST.0 });
     for name in ["a", "b", "c"] {
         assert_eq!(meta.call(&raise), Err(FinalizeError::Behind));
         meta.call(&Join { node: NodeRecord { release: Release::NEWEST.0, ..node(name) } }).unwrap();
@@ -265,7 +265,7 @@ fn an_old_cluster_is_below_the_floor_until_its_release_is_stored() {
 
 #[test]
 fn incarnations_are_given_out_once() {
-    let mut meta = Alone::founded();
+    let mut meta = MetaFixture::founded();
     let first = meta.call(&TakeIncarnations { count: 10 }).unwrap();
     assert_eq!(meta.call(&TakeIncarnations { count: 1 }), Ok(first + 10));
     for count in [0, INCARNATIONS_MAX + 1] {
@@ -277,7 +277,7 @@ fn incarnations_are_given_out_once() {
 
 #[test]
 fn a_node_goes_on_with_the_folder_that_it_had() {
-    let mut meta = Alone::founded();
+    let mut meta = MetaFixture::founded();
     let mut starts = Starts::default();
     let resume = |starts: &Starts| Resume { node: NodeId(2), starts: starts.clone() };
     assert_eq!(meta.call(&resume(&starts)), Err(ResumeError::Starts));
@@ -309,7 +309,7 @@ fn a_node_goes_on_with_the_folder_that_it_had() {
 
 #[test]
 fn one_node_at_a_time_makes_a_backup() {
-    let (mut meta, [a, b]) = (Alone::new(), [1, 2].map(NodeId));
+    let (mut meta, [a, b]) = (MetaFixture::new(), [1, 2].map(NodeId));
     let nodes = vec![NodeRecord { release: Release::NEWEST.0, ..node("a") }];
     meta.call(&Found { nodes, ..found(&["a"]) }).unwrap();
     let cluster = meta.call(&LeaseBackup { node: a }).unwrap();
@@ -325,7 +325,7 @@ fn one_node_at_a_time_makes_a_backup() {
 #[test]
 fn one_shard_at_a_time_is_split_and_none_in_a_backup() {
     let split = |parent, child| BeginSplit { parent: ShardId(parent), child: ShardId(child) };
-    let (mut meta, node_id) = (Alone::new(), NodeId(1));
+    let (mut meta, node_id) = (MetaFixture::new(), NodeId(1));
     let nodes = vec![NodeRecord { release: Release::NEWEST.0, ..node("a") }];
     meta.call(&Found { nodes, ..found(&["a"]) }).unwrap();
     meta.call(&LeaseBackup { node: node_id }).unwrap();
@@ -355,8 +355,8 @@ fn one_shard_at_a_time_is_split_and_none_in_a_backup() {
 #[test]
 fn a_restore_begins_before_the_founding_and_never_goes_back() {
     let set = |stage| SetRestore { incarnation: 9, stage };
-    assert_eq!(Alone::founded().call(&set(RestoreStage::Rows)), Ok(RestoreStage::Done));
-    let mut meta = Alone::new();
+    assert_eq!(MetaFixture::founded().call(&set(RestoreStage::Rows)), Ok(RestoreStage::Done));
+    let mut meta = MetaFixture::new();
     assert_eq!(meta.call(&set(RestoreStage::Rows)), Ok(RestoreStage::Rows));
     meta.call(&found(&["a"])).unwrap();
     assert_eq!(meta.call(&set(RestoreStage::Blobs)), Ok(RestoreStage::Blobs));
@@ -369,7 +369,7 @@ fn a_restore_begins_before_the_founding_and_never_goes_back() {
 /// the file anew.
 #[test]
 fn it_is_stored_as_ever() {
-    let mut meta = Alone::founded();
+    let mut meta = MetaFixture::founded();
     meta.call(&Join { node: node("d") }).unwrap();
     meta.call(&BeginLife { group: 1, node: NodeId(2) }).unwrap();
     meta.call(&BeginLife { group: META.0, node: NodeId(2) }).unwrap();

@@ -30,9 +30,9 @@ pub(crate) const CALM: FdbFaults = FdbFaults {
     outage: None,
 };
 
-struct Seats<'a>(&'a Runtime, [FdbLedger; 2]);
+struct FdbFixture<'a>(&'a Runtime, [FdbLedger; 2]);
 
-impl LedgerFixture for Seats<'_> {
+impl LedgerFixture for FdbFixture<'_> {
     fn node(&mut self, node: u32) -> Box<dyn Ledger + '_> {
         Box::new(&mut self.1[node as usize])
     }
@@ -68,7 +68,7 @@ pub(crate) fn conform(runtime: &Runtime, fdb: &Fdb) {
     let mut shards = (0..).map(ShardId);
     conformance::run(|| {
         let shard = shards.next().unwrap();
-        Seats(runtime, runtime.block_on(async { [1, 2].map(|seed| ledger(fdb, shard, seed)) }))
+        FdbFixture(runtime, runtime.block_on(async { [1, 2].map(|seed| ledger(fdb, shard, seed)) }))
     });
 }
 
@@ -112,10 +112,10 @@ pub(crate) async fn check_largest_record(fdb: &Fdb) {
 #[test]
 fn the_model_conforms() {
     let short = FdbFaults { page_rows: Some(2), ..CALM };
-    for (weather, cache_bytes) in [(CALM, 1 << 30), (short, 1 << 30), (short, 0)] {
+    for (faults, cache_bytes) in [(CALM, 1 << 30), (short, 1 << 30), (short, 0)] {
         let runtime =
             Builder::new_current_thread().enable_time().start_paused(true).build().unwrap();
-        let fdb = runtime.block_on(open(Arc::new(Model::new(1, weather)), "a", cache_bytes));
+        let fdb = runtime.block_on(open(Arc::new(Model::new(1, faults)), "a", cache_bytes));
         conform(&runtime, &fdb);
     }
 }

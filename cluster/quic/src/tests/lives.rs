@@ -8,7 +8,7 @@ use cluster::transport::{Class, NodeId};
 use tokio::time::sleep;
 
 use super::identities::identity;
-use super::network::Weather;
+use super::network::DatagramFaults;
 use super::stranger::Stranger;
 use super::world::{ROUND, place, simulate};
 use crate::limits::{IDLE_MAX, KEEP_ALIVE, PAUSE_MAX, PAUSE_MIN};
@@ -46,7 +46,7 @@ fn a_returning_peer_is_answered_at_once() {
             two.kill();
             // Messages fill the connection to its previous incarnation, which then closes.
             one.talk(2, Duration::from_millis(world.draw(1..20_000))).await;
-            world.network.suffer(Weather::FAIR);
+            world.network.suffer(DatagramFaults::FAIR);
             let again = world.start(2);
             again.reaches(&one, ROUND).await;
             one.reaches(&again, HANDSHAKE).await;

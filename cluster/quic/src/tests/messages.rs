@@ -5,7 +5,7 @@ use std::time::Duration;
 use cluster::transport::Class;
 use tokio::time::sleep;
 
-use super::network::Weather;
+use super::network::DatagramFaults;
 use super::world::{ROUND, simulate};
 use crate::limits::HELLO_MAX;
 
@@ -21,7 +21,7 @@ fn nothing_is_lost_where_only_datagrams_are() {
                     one.reaches(two, ROUND).await;
                 }
             }
-            world.network.suffer(Weather {
+            world.network.suffer(DatagramFaults {
                 lost: 50,
                 doubled: 50,
                 delay_min: Duration::from_millis(world.draw(1..50)),
@@ -55,7 +55,7 @@ fn long_datagrams_that_are_lost_hold_up_nothing() {
         simulate(seed, async |world| {
             let (one, two) = (world.start(1), world.start(2));
             let delay_min = Duration::from_millis(50);
-            world.network.suffer(Weather { lost: 50, delay_min, ..Weather::FAIR });
+            world.network.suffer(DatagramFaults { lost: 50, delay_min, ..DatagramFaults::FAIR });
             let took = one.reaches(&two, 2 * HELLO_MAX).await;
             slow += usize::from(took > HELLO_MAX / 2);
         });

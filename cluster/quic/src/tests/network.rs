@@ -22,7 +22,7 @@ use super::trace::Trace;
 
 /// Network faults that affect datagrams.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Weather {
+pub(super) struct DatagramFaults {
     /// How many are lost, of a thousand.
     pub(super) lost: u32,
     /// How many arrive twice, of a thousand.
@@ -55,7 +55,7 @@ struct Inner {
 
 struct State {
     chance: SmallRng,
-    weather: Weather,
+    faults: DatagramFaults,
     /// One-way partitions: (sender, receiver).
     cuts: BTreeSet<(SocketAddr, SocketAddr)>,
     ports: BTreeMap<SocketAddr, Arc<Port>>,
@@ -66,7 +66,7 @@ struct State {
     copies: Option<Vec<Datagram>>,
 }
 
-impl Weather {
+impl DatagramFaults {
     /// Everything arrives, after a millisecond.
     pub(super) const FAIR: Self = Self {
         lost: 0,
@@ -82,7 +82,7 @@ impl Network {
     pub(super) fn new(seed: u64, context: &NodeContext, trace: Trace) -> Self {
         let state = State {
             chance: SmallRng::seed_from_u64(seed),
-            weather: Weather::FAIR,
+            faults: DatagramFaults::FAIR,
             cuts: BTreeSet::new(),
             ports: BTreeMap::new(),
             parcels: BTreeMap::new(),
@@ -111,8 +111,8 @@ impl Network {
         });
     }
 
-    pub(super) fn suffer(&self, weather: Weather) {
-        self.0.state.with(|state| state.weather = weather);
+    pub(super) fn suffer(&self, faults: DatagramFaults) {
+        self.0.state.with(|state| state.faults = faults);
     }
 
     /// Partitions one direction between two addresses.
@@ -176,13 +176,13 @@ impl State {
             copies.push(datagram.clone());
         }
         // Always drawn, so that later draws do not depend on the fate of this datagram.
-        let is_lost = self.chance.random_ratio(self.weather.lost, 1_000);
-        let is_doubled = self.chance.random_ratio(self.weather.doubled, 1_000);
+        let is_lost = self.chance.random_ratio(self.faults.lost, 1_000);
+        let is_doubled = self.chance.random_ratio(self.faults.doubled, 1_000);
         let (once, again) = (self.arrival(), self.arrival());
         if self.cuts.contains(&(datagram.from, datagram.to)) {
             return "cut off";
         }
-        if is_lost || datagram.bytes.len() > self.weather.bytes_max {
+        if is_lost || datagram.bytes.len() > self.faults.bytes_max {
             return "lost";
         }
         self.taken += 2;
@@ -194,7 +194,7 @@ impl State {
     }
 
     fn arrival(&mut self) -> Instant {
-        let Weather { delay_min, delay_more, .. } = self.weather;
+        let DatagramFaults { delay_min, delay_more, .. } = self.faults;
         Instant::now() + delay_min + self.chance.random_range(Duration::ZERO..=delay_more)
     }
 
@@ -236,9 +236,9 @@ pub(super) struct Socket {
 
 /// The receive queue of a socket.
 #[derive(Debug)]
-pub(super) struct Port(Shared<Inside>);
+pub(super) struct Port(Shared<PortState>);
 
-struct Inside {
+struct PortState {
     address: SocketAddr,
     is_open: bool,
     waiting: VecDeque<Datagram>,
@@ -271,7 +271,7 @@ impl Socket {
 
 impl Port {
     pub(super) fn new(address: SocketAddr) -> Self {
-        Self(Shared::new(Inside {
+        Self(Shared::new(PortState {
             address,
             is_open: true,
             waiting: VecDeque::new(),
@@ -306,7 +306,7 @@ impl Port {
     }
 }
 
-impl Inside {
+impl PortState {
     fn count_sent(&mut self) {
         let now = Instant::now();
         let (last, sent) = self.burst;
@@ -326,7 +326,7 @@ impl Inside {
 
 impl AsyncUdpSocket for Socket {
     fn create_io_poller(self: Arc<Self>) -> Pin<Box<dyn UdpPoller>> {
-        Box::pin(Room { port: Arc::clone(&self.port), pause: None })
+        Box::pin(WritablePoller { port: Arc::clone(&self.port), pause: None })
     }
 
     fn try_send(&self, transmit: &Transmit<'_>) -> io::Result<()> {
@@ -376,12 +376,12 @@ impl AsyncUdpSocket for Socket {
 
 /// Waits until a socket takes datagrams.
 #[derive(Debug)]
-struct Room {
+struct WritablePoller {
     port: Arc<Port>,
     pause: Option<Pin<Box<Sleep>>>,
 }
 
-impl UdpPoller for Room {
+impl UdpPoller for WritablePoller {
     fn poll_writable(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
         while let Some(until) = self.port.full_until() {
             let pause = self.pause.get_or_insert_with(|| Box::pin(sleep_until(until)));

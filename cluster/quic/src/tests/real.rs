@@ -30,7 +30,7 @@ fn socket(port: u16) -> UdpSocket {
 static LIVES: AtomicU64 = AtomicU64::new(7);
 
 /// Addresses of all nodes.
-type Places = Arc<Shared<BTreeMap<NodeId, SocketAddr>>>;
+type TestAddresses = Arc<Shared<BTreeMap<NodeId, SocketAddr>>>;
 
 struct Node {
     context: NodeContext,
@@ -39,11 +39,11 @@ struct Node {
 }
 
 impl Node {
-    fn start(places: &Places, place: u32, identity: Identity) -> Self {
+    fn start(places: &TestAddresses, place: u32, identity: Identity) -> Self {
         Self::start_at(places, place, identity, socket(0))
     }
 
-    fn start_at(places: &Places, place: u32, identity: Identity, socket: UdpSocket) -> Self {
+    fn start_at(places: &TestAddresses, place: u32, identity: Identity, socket: UdpSocket) -> Self {
         let context =
             NodeContext::new(LIVES.fetch_add(1, Ordering::Relaxed), ClockDrift::default());
         let (sender, arrived) = unbounded_channel();
@@ -107,8 +107,8 @@ impl Node {
     }
 }
 
-fn two() -> (Places, Node, Node) {
-    let places = Places::default();
+fn two() -> (TestAddresses, Node, Node) {
+    let places = TestAddresses::default();
     let (one, two) = (Node::start(&places, 1, identity(1)), Node::start(&places, 2, identity(2)));
     (places, one, two)
 }
@@ -223,8 +223,8 @@ async fn a_closed_port_is_reported_once_for_each_connection() {
 
 #[tokio::test]
 async fn a_connected_peer_is_answered_without_a_known_address() {
-    let places = Places::default();
-    let (nobody, mut one) = (Places::default(), Node::start(&places, 1, identity(1)));
+    let places = TestAddresses::default();
+    let (nobody, mut one) = (TestAddresses::default(), Node::start(&places, 1, identity(1)));
     let mut two = Node::start(&nobody, 2, identity(2));
     two.say(1, "to nobody");
     Node::start(&places, 3, identity(3)).is_heard_next(1, &mut one).await;

@@ -7,7 +7,7 @@ use std::time::Duration;
 use cluster::transport::Class;
 use tokio::time::{Instant, sleep};
 
-use super::network::Weather;
+use super::network::DatagramFaults;
 use super::trace::Trace;
 use super::world::{Node, World, place, simulate};
 use crate::limits::{HELLO_MAX, IDLE_MAX, PAUSE_MAX};
@@ -49,7 +49,7 @@ struct Storm<'a> {
 impl<'a> Storm<'a> {
     fn begin(world: &'a World) -> Self {
         let nodes = (1..=3).map(|number| (number, world.start(number))).collect();
-        world.network.suffer(weather(world));
+        world.network.suffer(faults(world));
         Self { world, nodes, former: Vec::new() }
     }
 
@@ -59,7 +59,7 @@ impl<'a> Storm<'a> {
             0..920 => self.speak(one, two),
             920..940 => self.world.network.cut(self.address(one), self.address(two)),
             940..960 => self.world.network.heal(),
-            960..970 => self.world.network.suffer(weather(self.world)),
+            960..970 => self.world.network.suffer(faults(self.world)),
             970..980 => self.begin_anew(one),
             980..985 => self.move_away(one),
             _ => self.world.throw(self.address(one), self.address(two), self.noise()),
@@ -68,7 +68,7 @@ impl<'a> Storm<'a> {
 
     fn end(&self) {
         self.world.network.heal();
-        self.world.network.suffer(Weather::FAIR);
+        self.world.network.suffer(DatagramFaults::FAIR);
     }
 
     /// Two different nodes.
@@ -137,8 +137,8 @@ impl<'a> Storm<'a> {
     }
 }
 
-fn weather(world: &World) -> Weather {
-    Weather {
+fn faults(world: &World) -> DatagramFaults {
+    DatagramFaults {
         lost: u32::try_from(world.draw(0..100)).expect("small"),
         doubled: u32::try_from(world.draw(0..100)).expect("small"),
         delay_min: Duration::from_millis(world.draw(1..50)),

@@ -35,7 +35,7 @@ impl Trace {
             .with_max_level(Level::INFO)
             .with_ansi(false)
             .without_time()
-            .with_writer(move || Pen(trace.clone()))
+            .with_writer(move || TraceWriter(trace.clone()))
             .finish();
         tracing::subscriber::set_default(subscriber)
     }
@@ -52,9 +52,9 @@ impl Trace {
 }
 
 /// Writes log lines to the trace.
-struct Pen(Trace);
+struct TraceWriter(Trace);
 
-impl io::Write for Pen {
+impl io::Write for TraceWriter {
     fn write(&mut self, line: &[u8]) -> io::Result<usize> {
         self.0.note(String::from_utf8_lossy(line).trim());
         Ok(line.len())

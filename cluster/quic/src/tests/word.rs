@@ -8,7 +8,7 @@ use tasks::Shared;
 
 /// A message that a node has sent.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(super) struct Word {
+pub(super) struct TestMessage {
     pub(super) from: u32,
     /// Rises with each restart of a node.
     pub(super) life: u64,
@@ -20,7 +20,7 @@ pub(super) struct Word {
 /// Bytes of the shortest message.
 const WORD_BYTES: usize = 17;
 
-impl Word {
+impl TestMessage {
     /// Encodes it with at least this many bytes.
     pub(super) fn message(self, bytes: usize) -> Bytes {
         let mut message = BytesMut::with_capacity(bytes);
@@ -40,23 +40,23 @@ impl Word {
 
 /// The messages that a node has received, in order.
 #[derive(Default)]
-pub(super) struct Heard(Shared<Vec<Word>>);
+pub(super) struct ReceivedMessages(Shared<Vec<TestMessage>>);
 
-impl Heard {
-    pub(super) fn hear(&self, from: u32, message: Bytes) -> Word {
-        let word = Word::read(from, message);
+impl ReceivedMessages {
+    pub(super) fn hear(&self, from: u32, message: Bytes) -> TestMessage {
+        let word = TestMessage::read(from, message);
         self.0.with(|words| words.push(word));
         word
     }
 
-    pub(super) fn has(&self, word: Word) -> bool {
+    pub(super) fn has(&self, word: TestMessage) -> bool {
         self.0.with(|words| words.contains(&word))
     }
 
     /// Whether it has received this message or a later one.
-    pub(super) fn has_since(&self, word: Word) -> bool {
-        let is_since = |it: &Word| {
-            let Word { from, life, class, number } = *it;
+    pub(super) fn has_since(&self, word: TestMessage) -> bool {
+        let is_since = |it: &TestMessage| {
+            let TestMessage { from, life, class, number } = *it;
             (from, life, class) == (word.from, word.life, word.class) && number >= word.number
         };
         self.0.with(|words| words.iter().rev().any(is_since))

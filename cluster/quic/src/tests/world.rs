@@ -16,9 +16,9 @@ use tokio::runtime::{Builder, RngSeed};
 use tokio::time::{Instant, sleep};
 
 use super::identities::identity;
-use super::network::{Datagram, Network, Socket, Weather};
+use super::network::{Datagram, DatagramFaults, Network, Socket};
 use super::trace::Trace;
-use super::word::{Heard, Word};
+use super::word::{ReceivedMessages, TestMessage};
 use crate::endpoint::{IsMember, Quic, QuicSetup};
 use crate::identity::Identity;
 
@@ -55,7 +55,7 @@ pub(super) struct Node {
     pub(super) context: NodeContext,
     pub(super) quic: Quic,
     pub(super) socket: Arc<Socket>,
-    pub(super) heard: Arc<Heard>,
+    pub(super) heard: Arc<ReceivedMessages>,
     life: u64,
     said: Shared<BTreeMap<(u32, Class), u64>>,
 }
@@ -68,7 +68,7 @@ pub(super) fn simulate(seed: u64, scenario: impl AsyncFnOnce(&World)) -> Trace {
     runtime.enable_time().start_paused(true).rng_seed(RngSeed::from_bytes(&seed.to_le_bytes()));
     runtime.build().expect("a runtime").block_on(async {
         let trace = Trace::new();
-        let _log_on_failure = LastWords(seed, trace.clone());
+        let _log_on_failure = FailureReporter(seed, trace.clone());
         let _logged = trace.listen();
         let world = World::new(seed, trace.clone());
         scenario(&world).await;
@@ -78,9 +78,9 @@ pub(super) fn simulate(seed: u64, scenario: impl AsyncFnOnce(&World)) -> Trace {
 }
 
 /// Prints the seed and the end of the trace if the simulation fails.
-struct LastWords(u64, Trace);
+struct FailureReporter(u64, Trace);
 
-impl Drop for LastWords {
+impl Drop for FailureReporter {
     fn drop(&mut self) {
         if std::thread::panicking() {
             let lines = self.1.lines();
@@ -130,7 +130,7 @@ impl World {
         let life = self.lives.fetch_add(1, Ordering::Relaxed);
         self.trace.note(format_args!("node {number} begins life {life} at {at}"));
         let context = NodeContext::new(self.context.seed(), ClockDrift::default());
-        let (socket, heard) = (self.network.bind(at), Arc::<Heard>::default());
+        let (socket, heard) = (self.network.bind(at), Arc::<ReceivedMessages>::default());
         let (places, ears, trace) =
             (Arc::clone(&self.places), Arc::clone(&heard), self.trace.clone());
         let setup = QuicSetup {
@@ -155,11 +155,11 @@ impl World {
 
     /// Two nodes that have been connected to each other for a while, on a lossless network.
     pub(super) async fn start_two(&self) -> (Node, Node) {
-        self.network.suffer(Weather {
+        self.network.suffer(DatagramFaults {
             doubled: u32::try_from(self.draw(0..200)).expect("small"),
             delay_min: Duration::from_millis(self.draw(1..20)),
             delay_more: Duration::from_millis(self.draw(0..20)),
-            ..Weather::FAIR
+            ..DatagramFaults::FAIR
         });
         let (one, two) = (self.start(1), self.start(2));
         one.reaches(&two, 2 * ROUND).await;
@@ -202,18 +202,18 @@ impl World {
 
 impl Node {
     /// Sends a short message.
-    pub(super) fn say(&self, to: u32, class: Class) -> Word {
+    pub(super) fn say(&self, to: u32, class: Class) -> TestMessage {
         self.say_long(to, class, 0)
     }
 
     /// Sends a message of this many bytes.
-    pub(super) fn say_long(&self, to: u32, class: Class, bytes: usize) -> Word {
+    pub(super) fn say_long(&self, to: u32, class: Class, bytes: usize) -> TestMessage {
         let number = self.said.with(|said| {
             let number = said.entry((to, class)).or_default();
             *number += 1;
             *number
         });
-        let word = Word { from: self.number, life: self.life, class, number };
+        let word = TestMessage { from: self.number, life: self.life, class, number };
         self.quic.send(NodeId(to), Lane { class, number: 0 }, word.message(bytes));
         word
     }
@@ -246,7 +246,7 @@ impl Node {
     }
 
     /// Sends messages for this long, and returns them.
-    pub(super) async fn talk(&self, to: u32, duration: Duration) -> Vec<Word> {
+    pub(super) async fn talk(&self, to: u32, duration: Duration) -> Vec<TestMessage> {
         let (began, mut words) = (Instant::now(), Vec::new());
         while began.elapsed() < duration {
             words.push(self.say(to, Class::Usual));

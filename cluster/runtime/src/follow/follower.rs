@@ -15,7 +15,7 @@ use tasks::Shared;
 use tokio::sync::{Notify, mpsc, oneshot};
 
 use super::cache::{CacheFillTicket, CachedQueryKey, EntityAnswerCache, QueryCacheLookup};
-use super::source::{Event, FollowedShard, Urgency};
+use super::source::{Event, FollowedShard, ReaderUrgency};
 use super::subscribers::{Frame, Watch};
 use crate::pause;
 use crate::router::Router;
@@ -111,23 +111,23 @@ impl Follower {
     ///
     /// `Moved` while this node does not know the cluster.
     pub fn read(&self, stream: &StreamId) -> Result<mpsc::Receiver<Event>, Failure> {
-        self.follow(stream, Urgency::Always)
+        self.follow(stream, ReaderUrgency::Always)
     }
 
     /// Like [`Follower::read`], for background work: an item that the network has lost may take some seconds.
     pub fn read_in_background(&self, stream: &StreamId) -> Result<mpsc::Receiver<Event>, Failure> {
-        self.follow(stream, Urgency::Never)
+        self.follow(stream, ReaderUrgency::Never)
     }
 
     /// Like [`Follower::read`], for the changes of a feature that may never be used. Until the first one it is background work.
     pub fn read_changes(&self, stream: &StreamId) -> Result<mpsc::Receiver<Event>, Failure> {
-        self.follow(stream, Urgency::AfterFirstItem)
+        self.follow(stream, ReaderUrgency::AfterFirstItem)
     }
 
     fn follow(
         &self,
         stream: &StreamId,
-        urgency: Urgency,
+        urgency: ReaderUrgency,
     ) -> Result<mpsc::Receiver<Event>, Failure> {
         let shard = self.0.router.roster().shard_for(&stream.entity)?;
         let (sender, receiver) = mpsc::channel(probe::knob!(ReaderItems, READER_ITEMS_MAX));

@@ -73,7 +73,7 @@ impl FollowedShard {
         &mut self,
         stream: &StreamId,
         reader: mpsc::Sender<Event>,
-        urgency: Urgency,
+        urgency: ReaderUrgency,
     ) {
         self.unfollow.remove(stream);
         let followed = self.streams.entry(stream.clone()).or_default();
@@ -283,7 +283,7 @@ pub enum Event {
 
 /// When a reader has to learn of a lost item within a second.
 #[derive(Clone, Copy, Default, Eq, Ord, PartialEq, PartialOrd)]
-pub(crate) enum Urgency {
+pub(crate) enum ReaderUrgency {
     #[default]
     Never,
     AfterFirstItem,
@@ -294,7 +294,7 @@ pub(crate) enum Urgency {
 #[derive(Default)]
 pub(crate) struct FollowedStream {
     pub(super) is_confirmed: bool,
-    pub(super) urgency: Urgency,
+    pub(super) urgency: ReaderUrgency,
     /// The last offset delivered to the readers.
     pub(super) position: Option<Offset>,
     /// The last offset known to exist.
@@ -304,8 +304,8 @@ pub(crate) struct FollowedStream {
 
 impl FollowedStream {
     fn is_urgent(&self) -> bool {
-        self.urgency == Urgency::Always
-            || self.urgency == Urgency::AfterFirstItem && self.last.0 > 0
+        self.urgency == ReaderUrgency::Always
+            || self.urgency == ReaderUrgency::AfterFirstItem && self.last.0 > 0
     }
 
     pub(super) fn confirm(&mut self, last: Offset) {
@@ -372,7 +372,7 @@ mod tests {
     fn following(context: &NodeContext, last: u64) -> (FollowedShard, mpsc::Receiver<Event>) {
         let (sender, receiver) = mpsc::channel(16);
         let mut source = FollowedShard::new(7, context.now());
-        source.read(&stream(), sender, Urgency::Always);
+        source.read(&stream(), sender, ReaderUrgency::Always);
         watch(&mut source, context, 0, last);
         (source, receiver)
     }
@@ -417,7 +417,7 @@ mod tests {
         let context = NodeContext::new(1, ClockDrift::default());
         let (sender, mut reader) = mpsc::channel(16);
         let mut source = FollowedShard::new(7, context.now());
-        source.read(&stream(), sender, Urgency::Always);
+        source.read(&stream(), sender, ReaderUrgency::Always);
         let order = source.order();
         frame(&mut source, 1, &[4]);
         let answer = Watched { sent: 0, lasts: vec![Offset(3)] };
@@ -492,7 +492,7 @@ mod tests {
         }
         assert_eq!(got(&mut reader), ["silence"]);
         let (sender, mut late) = mpsc::channel(16);
-        source.read(&stream(), sender, Urgency::Always);
+        source.read(&stream(), sender, ReaderUrgency::Always);
         assert_eq!(got(&mut late), ["begin 3", "silence"]);
         watch(&mut source, &context, 0, 3);
         context.sleep(SILENCE).await;
@@ -505,7 +505,7 @@ mod tests {
         let context = NodeContext::new(1, ClockDrift::default());
         let (mut source, mut slow) = following(&context, 0);
         let (sender, quick) = mpsc::channel(64);
-        source.read(&stream(), sender, Urgency::Always);
+        source.read(&stream(), sender, ReaderUrgency::Always);
         for number in 1..=20 {
             frame(&mut source, number, &[number]);
         }
@@ -522,7 +522,7 @@ mod tests {
         let context = NodeContext::new(1, ClockDrift::default());
         let (sender, _reader) = mpsc::channel(16);
         let mut source = FollowedShard::new(7, context.now());
-        source.read(&stream(), sender, Urgency::AfterFirstItem);
+        source.read(&stream(), sender, ReaderUrgency::AfterFirstItem);
         watch(&mut source, &context, 0, 0);
         context.sleep(2 * IDLE_MAX).await;
         assert!(source.may_rest(context.now()));

@@ -7,7 +7,7 @@ use std::{fs, io};
 use bytes::Bytes;
 use probe::{Mutant, assert_kills};
 use wal::folder::Folder;
-use wal::memory::{MemoryFolder, Step};
+use wal::memory::{FolderOperation, MemoryFolder};
 use wal::{LOST, LogError, Write, Writer};
 
 use crate::rig::{Chance, GROUPS, Model, Models, Rig, SMALL, append, draw, live, memory};
@@ -18,7 +18,7 @@ type History = BTreeMap<u32, Vec<Model>>;
 
 /// A run whose folder records its operations. For each step it returns how many states of each group had been
 /// acknowledged by then. Half of all writes come while the disk is busy with earlier ones.
-fn recorded(seed: u64) -> (Vec<Step>, Vec<BTreeMap<u32, usize>>, History) {
+fn recorded(seed: u64) -> (Vec<FolderOperation>, Vec<BTreeMap<u32, usize>>, History) {
     let folder = MemoryFolder::default();
     folder.record();
     let (mut chance, mut history, mut acknowledged) = (Chance(seed), History::new(), Vec::new());
