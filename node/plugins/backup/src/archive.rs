@@ -29,7 +29,8 @@ use tasks::Shared;
 
 use crate::encryption::{Identities, KeyPair, Recipients};
 use crate::manifest::{
-    BLOBS, CHUNKS, ENCRYPTED, Inventory, MANIFESTS, Manifest, Object, Stamp, chain_folder, chains,
+    BLOBS, BackupObject, CHUNKS, ENCRYPTED, Inventory, MANIFESTS, Manifest, ObjectStamp,
+    chain_folder, chains,
 };
 use crate::problems::{
     DAMAGED, IDENTITY_INVALID, IDENTITY_MISSING, IDENTITY_WRONG, NEWER, NOT_FOUND,
@@ -44,7 +45,7 @@ pub(crate) const CHUNKS_AT_ONCE: usize = 8;
 pub const BLOBS_AT_ONCE: usize = 4;
 
 /// The objects below a folder, in any order. S3 is asked for a page at a time, as the stream is read.
-pub(crate) type Listing = BoxStream<'static, Result<(Object, Stamp), Problem>>;
+pub(crate) type ObjectListing = BoxStream<'static, Result<(BackupObject, ObjectStamp), Problem>>;
 
 /// The blobs whose rows a chunk has, each with whether the row is removed there.
 type BlobRows = Vec<(BlobName, bool)>;
@@ -163,7 +164,9 @@ impl Archive {
     }
 
     /// Lists the folder of the newest chain, and not those of the others.
-    pub(crate) async fn newest_chain(&self) -> Result<BTreeMap<Object, Stamp>, Problem> {
+    pub(crate) async fn newest_chain(
+        &self,
+    ) -> Result<BTreeMap<BackupObject, ObjectStamp>, Problem> {
         let names = self.names(MANIFESTS).await?;
         let starts: BTreeSet<u64> = names.iter().filter_map(|it| it.parse().ok()).collect();
         for from in starts.into_iter().rev() {
@@ -175,16 +178,16 @@ impl Archive {
         Ok(BTreeMap::new())
     }
 
-    pub(crate) fn list(&self, folder: &str) -> Listing {
+    pub(crate) fn list(&self, folder: &str) -> ObjectListing {
         let (folder, archive) = (Path::from(folder), self.clone());
         let found = move |meta: object_store::Result<ObjectMeta>| {
-            let found = meta.map(|it| Some((Object::of(&it.location)?, archive.stamp(&it))));
+            let found = meta.map(|it| Some((BackupObject::of(&it.location)?, archive.stamp(&it))));
             ready(found.map_err(|it| archive.failed(it)).transpose())
         };
         self.store(&folder).objects().list(Some(&folder)).filter_map(found).boxed()
     }
 
-    pub(crate) async fn has(&self, object: &Object) -> Result<bool, Problem> {
+    pub(crate) async fn has(&self, object: &BackupObject) -> Result<bool, Problem> {
         let path = object.path();
         let head = self.store(&path).objects().head(&path).await;
         Ok(unless_damaged(head.map_err(|it| self.unreadable(&path, &it.into())))?.is_some())
@@ -193,8 +196,8 @@ impl Archive {
     /// Objects by their paths in the target.
     pub(crate) fn locate(
         &self,
-        objects: impl IntoIterator<Item = Object>,
-    ) -> BTreeMap<String, Object> {
+        objects: impl IntoIterator<Item = BackupObject>,
+    ) -> BTreeMap<String, BackupObject> {
         objects.into_iter().map(|it| (self.location(&it.path()), it)).collect()
     }
 
@@ -206,12 +209,12 @@ impl Archive {
         &self,
         from: Time,
         until: Time,
-    ) -> Result<(Manifest, Stamp), Problem> {
+    ) -> Result<(Manifest, ObjectStamp), Problem> {
         #[derive(Deserialize)]
         struct AnyRelease {
             release: u16,
         }
-        let path = Object::Manifest { from, until }.path();
+        let path = BackupObject::Manifest { from, until }.path();
         let (json, stamp) = self.get(&path).await?;
         let AnyRelease { release } = serde_json::from_slice(&json).or(Err(self.damaged(&path)))?;
         if release > Release::NEWEST.0 {
@@ -227,13 +230,13 @@ impl Archive {
     pub(crate) async fn json<T: DeserializeOwned>(
         &self,
         path: &Path,
-    ) -> Result<(T, Stamp), Problem> {
+    ) -> Result<(T, ObjectStamp), Problem> {
         let (json, stamp) = self.get(path).await?;
         Ok((serde_json::from_slice(&json).or(Err(self.damaged(path)))?, stamp))
     }
 
     pub(crate) async fn chunk(&self, hash: &str) -> Result<Vec<Record>, Problem> {
-        let path = Object::Chunk(hash.to_owned()).path();
+        let path = BackupObject::Chunk(hash.to_owned()).path();
         self.decode(&path, self.get(&path).await?.0).await
     }
 
@@ -257,13 +260,16 @@ impl Archive {
 
     /// Reads a blob to its end, to detect damage.
     pub async fn verify_blob(&self, name: BlobName) -> Result<(), Problem> {
-        self.verify(&Object::Blob(name)).await.map(drop)
+        self.verify(&BackupObject::Blob(name)).await.map(drop)
     }
 
     /// Reads an object, and decrypts and decodes it if this archive can. Returns its stamp and its size.
-    pub(crate) async fn verify(&self, object: &Object) -> Result<(Stamp, u64), Problem> {
+    pub(crate) async fn verify(
+        &self,
+        object: &BackupObject,
+    ) -> Result<(ObjectStamp, u64), Problem> {
         let path = object.path();
-        if let Object::Blob(name) = object {
+        if let BackupObject::Blob(name) = object {
             let read = async {
                 let (stamp, size, mut bytes) = self.open_blob(*name).await?;
                 while bytes.try_next().await?.is_some() {}
@@ -272,13 +278,13 @@ impl Archive {
             return read.await.map_err(|it| self.unreadable(&path, &it));
         }
         let (bytes, stamp) = self.get(&path).await?;
-        if matches!(object, Object::Chunk(_)) && self.is_readable() {
+        if matches!(object, BackupObject::Chunk(_)) && self.is_readable() {
             self.decode(&path, bytes.clone()).await?;
         }
         Ok((stamp, bytes.len() as u64))
     }
 
-    async fn open_blob(&self, name: BlobName) -> io::Result<(Stamp, u64, ByteStream)> {
+    async fn open_blob(&self, name: BlobName) -> io::Result<(ObjectStamp, u64, ByteStream)> {
         let meta = self.data.objects().head(&name.path()).await?;
         let size =
             meta.size.checked_sub(blake3::OUT_LEN as u64).ok_or(io::ErrorKind::InvalidData)?;
@@ -310,7 +316,7 @@ impl Archive {
         self.prefix.is_empty() || self.identities.is_some()
     }
 
-    async fn get(&self, path: &Path) -> Result<(Bytes, Stamp), Problem> {
+    async fn get(&self, path: &Path) -> Result<(Bytes, ObjectStamp), Problem> {
         let got = async {
             let got = self.store(path).objects().get(path).await?;
             Ok((self.stamp(&got.meta), got.bytes().await?))
@@ -333,14 +339,14 @@ impl Archive {
             .collect())
     }
 
-    fn stamp(&self, meta: &ObjectMeta) -> Stamp {
+    fn stamp(&self, meta: &ObjectMeta) -> ObjectStamp {
         // S3 rounds times in one way for listings and in another for reads. The tag of a file changes with its inode.
         let version = if self.is_on_s3() {
             meta.e_tag.as_deref().unwrap_or_default().trim_matches('"').to_owned()
         } else {
             meta.last_modified.timestamp_micros().to_string()
         };
-        Stamp(crc32c::crc32c(format!("{} {version}", meta.size).as_bytes()))
+        ObjectStamp(crc32c::crc32c(format!("{} {version}", meta.size).as_bytes()))
     }
 
     fn below(&self, prefix: String) -> Self {
@@ -515,7 +521,7 @@ impl Archive {
     pub(crate) async fn put_chunk(&self, chunk: &[u8]) -> Result<(String, u64), Problem> {
         let key = self.writer.naming_key;
         let hash = key.map_or_else(|| blake3::hash(chunk), |it| blake3::keyed_hash(&it, chunk));
-        let object = Object::Chunk(hash.to_string());
+        let object = BackupObject::Chunk(hash.to_string());
         let (written, stamp) =
             if let Some((_, stamp)) = unless_damaged(self.get(&object.path()).await)? {
                 (0, stamp)
@@ -531,7 +537,7 @@ impl Archive {
 
     /// Takes over a blob if a sound copy is there, and returns whether it is.
     pub(crate) async fn reuse_blob(&self, name: BlobName) -> Result<bool, Problem> {
-        let is_noted = self.writer.noted.with(|it| it.contains_key(&Object::Blob(name)));
+        let is_noted = self.writer.noted.with(|it| it.contains_key(&BackupObject::Blob(name)));
         Ok(is_noted || unless_damaged(self.read_back(name).await)?.is_some())
     }
 
@@ -548,13 +554,13 @@ impl Archive {
         let verified = self.read_back(name).await;
         if verified.is_err() {
             // A blob that is there may be taken for sound.
-            self.remove(&Object::Blob(name)).await?;
+            self.remove(&BackupObject::Blob(name)).await?;
         }
         verified
     }
 
     /// Adds a sound object to the inventory of the next manifest.
-    pub(crate) fn note(&self, object: Object, stamp: Stamp) {
+    pub(crate) fn note(&self, object: BackupObject, stamp: ObjectStamp) {
         self.writer.noted.with(|it| it.insert(object, Some(stamp)));
     }
 
@@ -563,7 +569,7 @@ impl Archive {
         let (mut objects, mut own) = (self.writer.noted.with(take), Inventory::new());
         // An attempt that broke off has left chunks that no restore needs.
         let chunks: BTreeSet<_> = manifest.chunks().collect();
-        objects.retain(|it, _| !matches!(it, Object::Chunk(hash) if !chunks.contains(hash)));
+        objects.retain(|it, _| !matches!(it, BackupObject::Chunk(hash) if !chunks.contains(hash)));
         let mut stored = Manifest { recipients: self.recipients(), ..manifest.clone() };
         let Manifest { from, until, .. } = stored;
         let mut rest = objects.iter();
@@ -573,13 +579,13 @@ impl Archive {
         };
         stored.inventory = Some(page());
         for number in 1..objects.len().div_ceil(PAGE_OBJECTS_MAX) {
-            let object = Object::Page { from, until, number };
+            let object = BackupObject::Page { from, until, number };
             let stamp = self.put(&object.path(), json(&page())).await?;
             own.insert(object, Some(stamp));
         }
         stored.inventory_pages = Some(own.len());
         stored.cluster_id = self.writer.cluster.get().copied();
-        let object = Object::Manifest { from, until };
+        let object = BackupObject::Manifest { from, until };
         let stamp = self.put(&object.path(), json(&stored)).await?;
         own.insert(object, Some(stamp));
         objects.extend(own);
@@ -608,19 +614,19 @@ impl Archive {
         self.put(&VERIFIED.into(), json(&at)).await.map(drop)
     }
 
-    pub(crate) async fn remove(&self, object: &Object) -> Result<(), Problem> {
+    pub(crate) async fn remove(&self, object: &BackupObject) -> Result<(), Problem> {
         let path = object.path();
         let removed = self.store(&path).objects().delete(&path).await;
         unless_damaged(removed.map_err(|it| self.unreadable(&path, &it.into()))).map(drop)
     }
 
     async fn read_back(&self, name: BlobName) -> Result<(), Problem> {
-        let (stamp, _) = self.verify(&Object::Blob(name)).await?;
-        self.note(Object::Blob(name), stamp);
+        let (stamp, _) = self.verify(&BackupObject::Blob(name)).await?;
+        self.note(BackupObject::Blob(name), stamp);
         Ok(())
     }
 
-    async fn put(&self, path: &Path, mut bytes: Vec<u8>) -> Result<Stamp, Problem> {
+    async fn put(&self, path: &Path, mut bytes: Vec<u8>) -> Result<ObjectStamp, Problem> {
         bytes.extend(hasher(path).update(&bytes).finalize().as_bytes());
         self.store(path).objects().put(path, bytes.into()).await.map_err(|it| self.failed(it))?;
         Ok(self.get(path).await?.1)

@@ -35,7 +35,7 @@ use tokio::time::{Instant, sleep_until};
 
 use crate::archive::{Archive, BLOBS_AT_ONCE, CHUNKS_AT_ONCE, append};
 use crate::chain::{Chain, Increment};
-use crate::manifest::{Manifest, Object, ShardBackup};
+use crate::manifest::{BackupObject, Manifest, ShardBackup};
 use crate::problems::{DAMAGED, LOG_PURGED, retry, store_missing, unavailable};
 use crate::rows::{blob_of, is_reply};
 
@@ -50,7 +50,7 @@ pub(crate) struct CaptureContext<'a> {
     pub(crate) client: &'a Client,
     pub(crate) blobs: Option<&'a BlobSource>,
     pub(crate) export: Export,
-    pub(crate) extras: Extras,
+    pub(crate) extras: BackupExtras,
     pub(crate) pace: Arc<ReadThrottle>,
     pub(crate) written_bytes: &'a AtomicU64,
 }
@@ -62,7 +62,7 @@ pub(crate) struct ReadThrottle {
 }
 
 /// A manifest in the making.
-pub(crate) struct Capture<'a> {
+pub(crate) struct BackupCapture<'a> {
     cx: &'a CaptureContext<'a>,
     manifest: Manifest,
     /// Named by its rows, and perhaps not in the archive.
@@ -70,7 +70,7 @@ pub(crate) struct Capture<'a> {
     cut_at: Instant,
 }
 
-impl<'a> Capture<'a> {
+impl<'a> BackupCapture<'a> {
     /// Begins a new chain. It takes over the sound blobs of the chain before it, which has just been checked.
     pub(crate) async fn begin(
         cx: &'a CaptureContext<'a>,
@@ -222,8 +222,8 @@ impl<'a> Capture<'a> {
                 && self.cut_at.elapsed() < LOG_PERIOD
                 && let Some(name) = self.blobs.pop_first()
             {
-                match chain.and_then(|it| it.stamp(&Object::Blob(name))) {
-                    Some(stamp) => archive.note(Object::Blob(name), stamp),
+                match chain.and_then(|it| it.stamp(&BackupObject::Blob(name))) {
+                    Some(stamp) => archive.note(BackupObject::Blob(name), stamp),
                     None => copies.push(self.cx.copy_blob(name)),
                 }
             }
@@ -375,7 +375,7 @@ const USUAL_WEIGHT: u32 = 100;
 /// State that is in no shard.
 #[derive(Default, Deserialize, Serialize)]
 #[serde(default)]
-pub(crate) struct Extras {
+pub(crate) struct BackupExtras {
     /// Rules, silences and sealed receivers: a line for each node, which a node merges when it starts.
     alerts: String,
     audit: String,
@@ -388,7 +388,7 @@ pub(crate) struct Extras {
     pub(crate) damage: Vec<String>,
 }
 
-impl Extras {
+impl BackupExtras {
     /// Reads the extras of a cluster from some of its data folders.
     pub(crate) fn of(
         roster: &ClusterMetadata,
@@ -456,7 +456,7 @@ impl Extras {
         Ok(names)
     }
 
-    /// Reads what [`Extras::store`] has written. Older backups have no such chunks.
+    /// Reads what [`BackupExtras::store`] has written. Older backups have no such chunks.
     pub(crate) async fn load(archive: &Archive, chunks: &[String]) -> Result<Self, Problem> {
         if chunks.is_empty() {
             let all = "alert rules, silences, receivers, weights, drains, pins and the region: older backups have none";

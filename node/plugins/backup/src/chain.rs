@@ -8,9 +8,9 @@ use entity::{Problem, Time};
 use futures::future::join_all;
 use futures::{StreamExt, TryStreamExt, stream};
 
-use crate::archive::{Archive, CHUNKS_AT_ONCE, Listing, unless_damaged};
+use crate::archive::{Archive, CHUNKS_AT_ONCE, ObjectListing, unless_damaged};
 use crate::manifest::{
-    BLOBS, CHUNKS, Inventory, MANIFESTS, Manifest, Object, Stamp, chain_folder, chains,
+    BLOBS, BackupObject, CHUNKS, Inventory, MANIFESTS, Manifest, ObjectStamp, chain_folder, chains,
 };
 use crate::problems::DAMAGED;
 
@@ -25,7 +25,7 @@ pub(crate) struct Increment {
     pub(crate) manifest: Option<Manifest>,
     pub(crate) objects: Inventory,
     /// Damaged or missing objects that would have named more.
-    pub(crate) damaged: Vec<Object>,
+    pub(crate) damaged: Vec<BackupObject>,
 }
 
 /// The newest chain of a target. The schedule keeps it from one backup to the next.
@@ -34,22 +34,22 @@ pub(crate) struct Chain {
     /// The last undamaged manifest.
     pub(crate) last: Option<Manifest>,
     /// A chain with any is not continued.
-    pub(crate) damaged: BTreeSet<Object>,
+    pub(crate) damaged: BTreeSet<BackupObject>,
     folders: BTreeMap<String, ChainListing>,
     /// A few of its first chunks, which a clean-up by age removes before the others.
-    oldest: Vec<Object>,
+    oldest: Vec<BackupObject>,
 }
 
 /// The objects of a chain that one listing shows.
 #[derive(Default)]
 struct ChainListing {
-    objects: BTreeMap<Object, ChainEntry>,
+    objects: BTreeMap<BackupObject, ChainEntry>,
     /// The listing that is under way.
-    listing: Option<Listing>,
+    listing: Option<ObjectListing>,
 }
 
 struct ChainEntry {
-    stamp: Option<Stamp>,
+    stamp: Option<ObjectStamp>,
     /// Whether the listing under way has yet to show it.
     is_awaited: bool,
 }
@@ -76,7 +76,7 @@ impl Chain {
         self.last = increment.manifest.or(self.last.take());
         self.damaged.extend(increment.damaged);
         for (object, stamp) in increment.objects {
-            if self.oldest.len() < CHUNKS_AT_ONCE && matches!(object, Object::Chunk(_)) {
+            if self.oldest.len() < CHUNKS_AT_ONCE && matches!(object, BackupObject::Chunk(_)) {
                 self.oldest.push(object.clone());
             }
             let folder = self.folders.entry(object.folder()).or_default();
@@ -90,7 +90,7 @@ impl Chain {
     }
 
     /// The stamp of an object, if the chain has it and it is not known to be damaged.
-    pub(crate) fn stamp(&self, object: &Object) -> Option<Stamp> {
+    pub(crate) fn stamp(&self, object: &BackupObject) -> Option<ObjectStamp> {
         let entry = self.folders.get(&object.folder())?.objects.get(object)?;
         entry.stamp.filter(|_| !self.damaged.contains(object))
     }
@@ -122,7 +122,7 @@ impl Chain {
     pub(crate) async fn confirm(
         &mut self,
         archive: &Archive,
-        mut suspects: Vec<Object>,
+        mut suspects: Vec<BackupObject>,
     ) -> Result<(), Problem> {
         let archive = archive.for_recipients(self.recipients());
         suspects.retain(|it| self.entry(it).is_some());
@@ -143,13 +143,13 @@ impl Chain {
         Ok(())
     }
 
-    fn entry(&mut self, object: &Object) -> Option<&mut ChainEntry> {
+    fn entry(&mut self, object: &BackupObject) -> Option<&mut ChainEntry> {
         self.folders.get_mut(&object.folder())?.objects.get_mut(object)
     }
 }
 
 impl ChainListing {
-    fn begin(&mut self, listing: Listing) -> Listing {
+    fn begin(&mut self, listing: ObjectListing) -> ObjectListing {
         for entry in self.objects.values_mut() {
             entry.is_awaited = true;
         }
@@ -159,9 +159,9 @@ impl ChainListing {
     /// Returns the objects that seem changed or missing, and keeps what is left of the listing.
     async fn compare(
         &mut self,
-        mut listing: Listing,
+        mut listing: ObjectListing,
         count: usize,
-    ) -> Result<Vec<Object>, Problem> {
+    ) -> Result<Vec<BackupObject>, Problem> {
         let mut suspects = Vec::new();
         for _ in 0..count {
             let Some((object, stamp)) = listing.try_next().await? else {
@@ -193,14 +193,15 @@ pub(crate) async fn increments(
     let (mut increments, mut previous, mut retried) = (Vec::new(), None, BTreeSet::new());
     for (manifest, &until) in manifests.into_iter().zip(untils) {
         let (mut it, previous) = (Increment::default(), previous.replace(until));
-        let own = Object::Manifest { from, until };
+        let own = BackupObject::Manifest { from, until };
         let Some((mut manifest, stamp)) = manifest else {
             increments.push(Increment { damaged: vec![own], ..it });
             continue;
         };
         it.objects.insert(own, Some(stamp));
         if manifest.previous != previous {
-            it.damaged.push(Object::Manifest { from, until: manifest.previous.unwrap_or(until) });
+            it.damaged
+                .push(BackupObject::Manifest { from, until: manifest.previous.unwrap_or(until) });
         }
         if let Some(inventory) = manifest.inventory.take() {
             it.objects.extend(inventory);
@@ -210,7 +211,7 @@ pub(crate) async fn increments(
         }
         retried = manifest.missing_blobs();
         for number in 1..=manifest.inventory_pages.unwrap_or(0) {
-            let page = Object::Page { from, until, number };
+            let page = BackupObject::Page { from, until, number };
             let read = unless_damaged(archive.json::<Inventory>(&page.path()).await)?;
             if let Some((inventory, stamp)) = read {
                 it.objects.extend(inventory);
@@ -237,19 +238,19 @@ impl Increment {
         let hashes: Vec<_> = manifest.chunks().cloned().collect();
         for hashes in hashes.chunks(CHUNKS_AT_ONCE) {
             let read = join_all(hashes.iter().map(|it| archive.blob_rows(it))).await;
-            for (chunk, rows) in hashes.iter().cloned().map(Object::Chunk).zip(read) {
+            for (chunk, rows) in hashes.iter().cloned().map(BackupObject::Chunk).zip(read) {
                 let Some(rows) = unless_damaged(rows)? else {
                     self.damaged.push(chunk);
                     continue;
                 };
                 self.objects.insert(chunk, None);
                 for (blob, is_removed) in rows {
-                    self.objects.insert(Object::Blob(blob), None);
+                    self.objects.insert(BackupObject::Blob(blob), None);
                     doubtful.extend(is_removed.then_some(blob));
                 }
             }
         }
-        let doubtful: Vec<_> = doubtful.into_iter().map(Object::Blob).collect();
+        let doubtful: Vec<_> = doubtful.into_iter().map(BackupObject::Blob).collect();
         let absent = absent(&archive, &doubtful).await?;
         self.objects.extend(doubtful.into_iter().map(|it| (it, None)));
         for blob in absent {
@@ -259,7 +260,7 @@ impl Increment {
     }
 }
 
-async fn absent(archive: &Archive, objects: &[Object]) -> Result<Vec<Object>, Problem> {
+async fn absent(archive: &Archive, objects: &[BackupObject]) -> Result<Vec<BackupObject>, Problem> {
     let mut absent = Vec::new();
     for objects in objects.chunks(CHUNKS_AT_ONCE) {
         let found = join_all(objects.iter().map(|it| archive.has(it))).await;
@@ -289,7 +290,7 @@ pub(crate) async fn expire(archive: &Archive, before: Time) -> Result<bool, Prob
     for (&from, untils) in &chains {
         // Newest first, so that an interruption still leaves a valid chain.
         for &until in untils.iter().rev() {
-            archive.remove(&Object::Manifest { from, until }).await?;
+            archive.remove(&BackupObject::Manifest { from, until }).await?;
         }
     }
     Ok(!chains.is_empty())
@@ -297,7 +298,7 @@ pub(crate) async fn expire(archive: &Archive, before: Time) -> Result<bool, Prob
 
 /// Removes the objects that no chain needs.
 pub(crate) async fn collect_garbage(archive: &Archive) -> Result<(), Problem> {
-    let mut needed = BTreeMap::<String, BTreeSet<Object>>::new();
+    let mut needed = BTreeMap::<String, BTreeSet<BackupObject>>::new();
     for (from, untils) in archive.chains().await? {
         for it in increments(archive, from, &untils).await? {
             // An operator may still put a sound copy there, and would then need all that it names.
@@ -311,7 +312,8 @@ pub(crate) async fn collect_garbage(archive: &Archive) -> Result<(), Problem> {
         }
     }
     sweep(archive, MANIFESTS, |object| {
-        matches!(object, Object::Manifest { .. }) || needed.values().any(|it| it.contains(object))
+        matches!(object, BackupObject::Manifest { .. })
+            || needed.values().any(|it| it.contains(object))
     })
     .await?;
     for archive in archive.for_all_recipients().await? {
@@ -326,7 +328,7 @@ pub(crate) async fn collect_garbage(archive: &Archive) -> Result<(), Problem> {
 async fn sweep(
     archive: &Archive,
     folder: &str,
-    is_needed: impl Fn(&Object) -> bool,
+    is_needed: impl Fn(&BackupObject) -> bool,
 ) -> Result<(), Problem> {
     let unneeded = archive.list(folder).try_filter(|(it, _)| ready(!is_needed(it)));
     unneeded

@@ -17,7 +17,7 @@ use runtime::client::Client;
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::archive::{Archive, unless_damaged};
-use crate::capture::{Capture, CaptureContext, Extras, ReadThrottle};
+use crate::capture::{BackupCapture, BackupExtras, CaptureContext, ReadThrottle};
 use crate::chain::{Chain, collect_garbage, expire};
 use crate::local;
 use crate::manifest::Manifest;
@@ -194,7 +194,7 @@ impl BackupJob<'_> {
         };
         let pace = Arc::new(ReadThrottle::new(u64::from(settings.mib_per_second.get()) << 20));
         let folders = [self.folder.to_owned()];
-        let extras = Extras::of(&client.router().roster(), &folders, Some(self.secret));
+        let extras = BackupExtras::of(&client.router().roster(), &folders, Some(self.secret));
         let cx = CaptureContext { archive, client, blobs, export, extras, pace, written_bytes };
         let captured = self.capture(&cx, cache, &mut damage).await;
         if !is_scheduled {
@@ -308,7 +308,7 @@ impl BackupJob<'_> {
             && chain.recipients() == archive.recipients()
             && chain.last.as_ref().is_some_and(|it| it.splits.len() == splits)
         {
-            match Capture::extend(cx, chain).await {
+            match BackupCapture::extend(cx, chain).await {
                 Ok(increment) => {
                     chain.add(increment);
                     if self.occasion == BackupTrigger::Schedule && !chain.last.iter().any(is_long) {
@@ -325,7 +325,7 @@ impl BackupJob<'_> {
         chain.check_all(archive).await?;
         damage.extend(archive.for_recipients(chain.recipients()).locate(chain.damaged.clone()));
         self.findings.note_damage(&self.order.target, client.now(), damage);
-        let first = Capture::begin(cx, chain).await?;
+        let first = BackupCapture::begin(cx, chain).await?;
         *cache = TargetCache::default();
         cache.chain.add(first);
         Ok(())

@@ -39,7 +39,7 @@ pub(crate) struct Manifest {
     /// Bytes of the snapshots of its chain, and of its log so far.
     pub(crate) snapshot_bytes: u64,
     pub(crate) log_bytes: u64,
-    /// The chunks of its [`Extras`](crate::capture::Extras). Older manifests have none.
+    /// The chunks of its [`BackupExtras`](crate::capture::BackupExtras). Older manifests have none.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) extras: Vec<String>,
     /// The identity of its cluster. The archive sets this field and those below.
@@ -106,7 +106,7 @@ pub(crate) const ENCRYPTED: &str = "encrypted";
 /// An object that a backup consists of.
 #[derive(Clone, Debug, Deserialize, Eq, Ord, PartialEq, PartialOrd, Serialize)]
 #[serde(into = "String", try_from = "String")]
-pub(crate) enum Object {
+pub(crate) enum BackupObject {
     Manifest { from: Time, until: Time },
     Page { from: Time, until: Time, number: usize },
     Chunk(String),
@@ -116,12 +116,12 @@ pub(crate) enum Object {
 /// A digest of the size of an object and of its entity tag or modification time. An object with another stamp is read: a
 /// copy of a target has other stamps, and is sound.
 #[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq, Serialize)]
-pub(crate) struct Stamp(pub(crate) u32);
+pub(crate) struct ObjectStamp(pub(crate) u32);
 
 /// Objects, with the stamps that they had when they were read back. Older backups have recorded no stamps.
-pub(crate) type Inventory = BTreeMap<Object, Option<Stamp>>;
+pub(crate) type Inventory = BTreeMap<BackupObject, Option<ObjectStamp>>;
 
-impl Object {
+impl BackupObject {
     /// None for a folder marker, and for a file of another program.
     pub(crate) fn of(path: &Path) -> Option<Self> {
         let time = |text: &str| text.parse().ok().map(Time);
@@ -168,23 +168,23 @@ pub(crate) fn chain_folder(from: Time) -> String {
 }
 
 /// The chains among objects by their first moment, each with the last moments of its manifests in order.
-pub(crate) fn chains(listed: &BTreeMap<Object, Stamp>) -> BTreeMap<Time, Vec<Time>> {
+pub(crate) fn chains(listed: &BTreeMap<BackupObject, ObjectStamp>) -> BTreeMap<Time, Vec<Time>> {
     let mut chains = BTreeMap::<_, Vec<_>>::new();
     for object in listed.keys() {
-        if let Object::Manifest { from, until } = object {
+        if let BackupObject::Manifest { from, until } = object {
             chains.entry(*from).or_default().push(*until);
         }
     }
     chains
 }
 
-impl From<Object> for String {
-    fn from(object: Object) -> Self {
+impl From<BackupObject> for String {
+    fn from(object: BackupObject) -> Self {
         object.path().into()
     }
 }
 
-impl TryFrom<String> for Object {
+impl TryFrom<String> for BackupObject {
     type Error = &'static str;
 
     fn try_from(path: String) -> Result<Self, Self::Error> {

@@ -38,7 +38,7 @@ use tokio::sync::OnceCell;
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::archive::{Archive, CHUNKS_AT_ONCE, unless_damaged};
-use crate::capture::Extras;
+use crate::capture::BackupExtras;
 use crate::manifest::Manifest;
 use crate::problems::{
     DAMAGED, FOLDER_FAILED, NAME_IN_USE, NOT_FOUND, PEERS_DIFFER, TARGET_FAILED, retry,
@@ -108,7 +108,7 @@ pub struct Restorer<'a> {
 /// A backup whose rows were all read once.
 struct VerifiedBackup {
     moment: RestorePoint,
-    extras: Extras,
+    extras: BackupExtras,
     cut: ConsistentCut,
     blobs: BTreeSet<BlobName>,
     deletions: LaterDeletions,
@@ -270,7 +270,7 @@ impl<'a> Restorer<'a> {
     }
 
     /// Says what the new cluster will lack, before it is founded.
-    fn warn_of_losses(&self, extras: &Extras) {
+    fn warn_of_losses(&self, extras: &BackupExtras) {
         for what in &extras.left_out {
             tracing::warn!(what, "restore_left_out: set this again if the new cluster needs it");
         }
@@ -367,7 +367,7 @@ impl<'a> Restorer<'a> {
                 )));
             }
             let (mut cut, mut blobs) = (ConsistentCut::new(at), BTreeSet::new());
-            let extras = Extras::load(&moment.archive, &moment.extras).await?;
+            let extras = BackupExtras::load(&moment.archive, &moment.extras).await?;
             self.warn_of_losses(&extras);
             let what = format!("verifying the backup of {at}");
             let progress =
@@ -482,7 +482,7 @@ const ACCESS_KEYS: (u16, u8) = (tag_of("objects.storage"), 11);
 const DELETIONS_AT_ONCE: usize = 16;
 
 #[derive(Clone, Copy, Eq, Ord, PartialEq, PartialOrd)]
-enum Deletable {
+enum AccountOrKey {
     Account(UserId),
     Key(Id),
     /// The record that a key is revoked.
@@ -492,12 +492,12 @@ enum Deletable {
 }
 
 /// Accounts with their handles, and keys.
-type Existing = BTreeMap<Deletable, String>;
+type ExistingAccountsAndKeys = BTreeMap<AccountOrKey, String>;
 
 /// The deletions after a restored moment.
 #[derive(Default)]
 pub(crate) struct LaterDeletions {
-    deleted: Existing,
+    deleted: ExistingAccountsAndKeys,
     are_repeated: bool,
 }
 
@@ -551,9 +551,11 @@ impl LaterDeletions {
         };
         for (deleted, handle) in &self.deleted {
             match deleted {
-                Deletable::Account(account) => tracing::warn!(%account, handle, "{fate}"),
-                Deletable::Key(key) | Deletable::Revocation(key) => tracing::warn!(%key, "{fate}"),
-                Deletable::AccessKey(account, access_key) => {
+                AccountOrKey::Account(account) => tracing::warn!(%account, handle, "{fate}"),
+                AccountOrKey::Key(key) | AccountOrKey::Revocation(key) => {
+                    tracing::warn!(%key, "{fate}");
+                }
+                AccountOrKey::AccessKey(account, access_key) => {
                     tracing::warn!(%account, access_key, "{fate}");
                 }
             }
@@ -568,11 +570,11 @@ impl LaterDeletions {
     /// Deletes the others in the new cluster, unless they are to come back. A repeat changes nothing.
     pub(crate) async fn repeat(&self, client: &Client) -> Result<(), Problem> {
         let cx = client.context();
-        let send = async |deleted: Deletable| {
+        let send = async |deleted: AccountOrKey| {
             let sent = match deleted {
-                Deletable::Account(user) => cx.try_call(&user, &ForceClose {}).await,
-                Deletable::Key(id) => cx.try_call(&KeyringId::ONLY, &DeleteApiKey { id }).await,
-                Deletable::AccessKey(..) | Deletable::Revocation(_) => return Ok(()),
+                AccountOrKey::Account(user) => cx.try_call(&user, &ForceClose {}).await,
+                AccountOrKey::Key(id) => cx.try_call(&KeyringId::ONLY, &DeleteApiKey { id }).await,
+                AccountOrKey::AccessKey(..) | AccountOrKey::Revocation(_) => return Ok(()),
             };
             sent.map(drop).map_err(unavailable)
         };
@@ -586,17 +588,21 @@ async fn existing_at(
     archive: &Archive,
     at: Time,
     report: &dyn Fn(&str),
-) -> Result<Existing, Problem> {
+) -> Result<ExistingAccountsAndKeys, Problem> {
     existing(&RestorePoint::open(archive, at).await?, report).await
 }
 
-async fn existing(moment: &RestorePoint, report: &dyn Fn(&str)) -> Result<Existing, Problem> {
+async fn existing(
+    moment: &RestorePoint,
+    report: &dyn Fn(&str),
+) -> Result<ExistingAccountsAndKeys, Problem> {
     let what = format!("reading the accounts and keys of {}", moment.at);
     let progress = ProgressReporter::new(report, &what, moment.chunk_count(moment.shard_ids()));
-    let mut all = Existing::new();
+    let mut all = ExistingAccountsAndKeys::new();
     for shard in moment.shard_ids() {
         // Per shard: during a split one shard removes a row that another one has.
-        let (mut records, mut found) = (moment.records(shard, &progress), Existing::new());
+        let (mut records, mut found) =
+            (moment.records(shard, &progress), ExistingAccountsAndKeys::new());
         while let Some(record) = records.try_next().await? {
             let writes = record.writes.iter().filter(|_| record.time <= moment.at);
             for (deletable, handle) in writes.filter_map(state_of) {
@@ -611,8 +617,8 @@ async fn existing(moment: &RestorePoint, report: &dyn Fn(&str)) -> Result<Existi
     Ok(all)
 }
 
-/// The account or key that a write is about, with its entry in [`Existing`] unless it is gone then.
-fn state_of(write: &Write) -> Option<(Deletable, Option<String>)> {
+/// The account or key that a write is about, with its entry in [`ExistingAccountsAndKeys`] unless it is gone then.
+fn state_of(write: &Write) -> Option<(AccountOrKey, Option<String>)> {
     let (_, kind, entity, rest) = entity_of(&write.key)?;
     let (&part, rest) = rest.split_first()?;
     if kind == Account::TAG && part == Part::Head as u8 {
@@ -622,27 +628,27 @@ fn state_of(write: &Write) -> Option<(Deletable, Option<String>)> {
                 None
             }
         };
-        return Some((Deletable::Account(UserId::from_bytes(entity)?), handle));
+        return Some((AccountOrKey::Account(UserId::from_bytes(entity)?), handle));
     }
     let (table, id) = rest.split_first()?;
     let is_keyring = kind == Keyring::TAG && part == Part::Row as u8;
     let key = match *table {
-        REVOKED_TABLE if is_keyring => Deletable::Revocation(Id::from_bytes(id)?),
-        _ if is_keyring && KEY_TABLES.contains(table) => Deletable::Key(Id::from_bytes(id)?),
+        REVOKED_TABLE if is_keyring => AccountOrKey::Revocation(Id::from_bytes(id)?),
+        _ if is_keyring && KEY_TABLES.contains(table) => AccountOrKey::Key(Id::from_bytes(id)?),
         _ => access_key_of(write)?,
     };
     Some((key, write.value.as_ref().map(|_| String::new())))
 }
 
-fn revoked_key(existing: Deletable) -> Option<Deletable> {
-    if let Deletable::Revocation(id) = existing { Some(Deletable::Key(id)) } else { None }
+fn revoked_key(existing: AccountOrKey) -> Option<AccountOrKey> {
+    if let AccountOrKey::Revocation(id) = existing { Some(AccountOrKey::Key(id)) } else { None }
 }
 
-fn access_key_of(write: &Write) -> Option<Deletable> {
+fn access_key_of(write: &Write) -> Option<AccountOrKey> {
     let (_, kind, owner, rest) = entity_of(&write.key)?;
     let number = rest.strip_prefix(&[Part::Row as u8, ACCESS_KEYS.1])?;
     let number = u32::from_bytes(number).filter(|_| kind == ACCESS_KEYS.0)?;
-    Some(Deletable::AccessKey(UserId::from_bytes(owner)?, number))
+    Some(AccountOrKey::AccessKey(UserId::from_bytes(owner)?, number))
 }
 
 /// Least time between two reports of progress.

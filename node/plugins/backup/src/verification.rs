@@ -9,11 +9,11 @@ use tasks::Shared;
 
 use crate::archive::{Archive, CHUNKS_AT_ONCE, unless_damaged};
 use crate::chain::increments;
-use crate::manifest::{BLOBS, Object};
+use crate::manifest::{BLOBS, BackupObject};
 use crate::problems::DAMAGED;
 
 /// Damaged or missing objects, by their paths in the target.
-pub(crate) type Damage = BTreeMap<String, Object>;
+pub(crate) type Damage = BTreeMap<String, BackupObject>;
 
 /// The result of a verification.
 #[derive(Default)]
@@ -46,7 +46,7 @@ pub(crate) async fn verify(
         }
         // Retention begins with the last manifest. What it has removed is no damage.
         let until = *untils.last().expect("a chain has a manifest");
-        if archive.has(&Object::Manifest { from, until }).await? {
+        if archive.has(&BackupObject::Manifest { from, until }).await? {
             found.sound_until.insert(from, sound_until);
             found.damage.extend(damage);
         }
@@ -65,7 +65,7 @@ pub(crate) async fn verify(
 }
 
 /// The last manifests of the chains that were cut. A chain that is gone altogether counts only if it is the newest.
-pub(crate) async fn lost_ends(archive: &Archive) -> Result<Vec<Object>, Problem> {
+pub(crate) async fn lost_ends(archive: &Archive) -> Result<Vec<BackupObject>, Problem> {
     // An end is noted after its manifest is written, and forgotten before that is removed.
     let (ends, chains) = (archive.ends().await?, archive.chains().await?);
     let (still_noted, newest) = (archive.ends().await?, ends.keys().chain(chains.keys()).max());
@@ -73,21 +73,21 @@ pub(crate) async fn lost_ends(archive: &Archive) -> Result<Vec<Object>, Problem>
         still_noted.contains_key(from)
             && chains.get(from).map_or(Some(*from) == newest, |it| !it.contains(until))
     });
-    Ok(lost.map(|(&from, &until)| Object::Manifest { from, until }).collect())
+    Ok(lost.map(|(&from, &until)| BackupObject::Manifest { from, until }).collect())
 }
 
 /// Reads sound objects only once, however many chains have them.
 struct VerifyingReader<F> {
     on_read: F,
     /// Undamaged objects, by [`Archive::prefix`].
-    sound: BTreeMap<String, BTreeSet<Object>>,
+    sound: BTreeMap<String, BTreeSet<BackupObject>>,
 }
 
 impl<F: AsyncFn(u64)> VerifyingReader<F> {
     async fn read(
         &mut self,
         archive: &Archive,
-        mut objects: Vec<Object>,
+        mut objects: Vec<BackupObject>,
     ) -> Result<Damage, Problem> {
         let (sound, on_read) =
             (self.sound.entry(archive.prefix().to_owned()).or_default(), &self.on_read);
@@ -133,7 +133,7 @@ async fn earlier_sound_chain(archive: &Archive, at: Time) -> Result<Option<Time>
             };
             let archive = archive.for_recipients(&manifest.recipients);
             for object in it.objects.keys() {
-                if matches!(object, Object::Chunk(_))
+                if matches!(object, BackupObject::Chunk(_))
                     && unless_damaged(archive.verify(object).await)?.is_none()
                 {
                     continue 'chains;

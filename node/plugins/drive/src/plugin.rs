@@ -19,7 +19,7 @@ use crate::archive::{self, ARCHIVE, EXPORT, EXPORT_FILES, SELECTION, TOO_MANY};
 use crate::blocks::{self, BODY_BYTES_MAX, FETCH, RANGES_MAX, SEND};
 use crate::changes::{self, POLL, WAIT_SECONDS_MAX};
 use crate::content::{self, DOWNLOAD, DOWNLOAD_FILE, SCAN_FAILED, UNSAFE, UPLOAD};
-use crate::session::{BAD_REQUEST, DriveState, Thumbnails, accept_keys};
+use crate::session::{BAD_REQUEST, DriveState, ThumbnailResources, accept_keys};
 use crate::thumbnails::{self, NO_THUMBNAIL, THUMBNAIL};
 use crate::webdav;
 
@@ -39,7 +39,7 @@ impl Part for Drives {
 
     fn open(self, node: &mut Mount<'_>) -> Result<(), OpenError> {
         let archive_budget = Arc::new(Semaphore::new(archive::UNITS_MAX));
-        let thumbnails = Thumbnails::new(node);
+        let thumbnails = ThumbnailResources::new(node);
         let stores = Arc::new(DriveState {
             archive_budget,
             objects: node.need(),

@@ -41,11 +41,11 @@ pub(crate) struct DriveState {
     pub(crate) archive_budget: Arc<Semaphore>,
     pub(crate) objects: ObjectClient,
     pub(crate) scanner: Option<Clamd>,
-    pub(crate) thumbnails: Thumbnails,
+    pub(crate) thumbnails: ThumbnailResources,
 }
 
 /// The resources with which thumbnails are made and cached.
-pub(crate) struct Thumbnails {
+pub(crate) struct ThumbnailResources {
     pub(crate) cache: Arc<EdgeCache>,
     pub(crate) decoder: Option<PictureDecoder>,
     pub(crate) memory: PictureMemory,

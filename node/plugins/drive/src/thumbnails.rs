@@ -28,7 +28,7 @@ use tokio::sync::Semaphore;
 use tokio::time::timeout;
 
 use crate::content::{find_file, has_extension};
-use crate::session::{DriveQuery, DriveSession, DriveState, Thumbnails};
+use crate::session::{DriveQuery, DriveSession, DriveState, ThumbnailResources};
 
 pub(crate) const THUMBNAIL: Adapter =
     Adapter { name: "ShowDriveThumbnail", method: MethodFilter::GET, path: "/v2/drive/thumbnail" };
@@ -72,7 +72,7 @@ pub(crate) async fn serve(
     let (tag, asked) = (format!("{}-{size}", file.content), &request.head.headers);
     let mut picture = Bytes::new();
     if asked.get(header::IF_NONE_MATCH).is_none_or(|it| *it != format!("\"{tag}\"")) {
-        let cached = Thumbnails::cached(&stores, session, file, size).await?;
+        let cached = ThumbnailResources::cached(&stores, session, file, size).await?;
         if cached.status() != StatusCode::OK {
             return Ok(cached);
         }
@@ -88,7 +88,7 @@ pub(crate) async fn serve(
     ObjectBytes::made(picture, tag, described).respond(asked, request.arrival.trace).await
 }
 
-impl Thumbnails {
+impl ThumbnailResources {
     pub(crate) fn new(node: &mut Mount<'_>) -> Self {
         let (ports, turns) = (node.gateway.driver.ports.clone(), Arc::new(Semaphore::new(AT_ONCE)));
         Self {

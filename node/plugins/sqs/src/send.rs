@@ -35,7 +35,7 @@ const JOB_BYTES: usize = 600;
 pub(crate) struct SendMessage {
     queue_url: String,
     #[serde(flatten)]
-    message: Message,
+    message: OutgoingMessage,
 }
 
 /// Sends up to 10 messages.
@@ -51,13 +51,13 @@ pub(crate) struct SendMessageBatch {
 struct Entry {
     id: String,
     #[serde(flatten)]
-    message: Message,
+    message: OutgoingMessage,
 }
 
 /// A message that is to be sent. Its checksums are computed when the request is read, not during its turn.
 #[derive(Debug, Deserialize)]
 #[serde(from = "Written")]
-struct Message {
+struct OutgoingMessage {
     /// The payload of its job, unless its content is refused.
     payload: Result<String, Problem>,
     /// Size as SQS counts it.
@@ -95,7 +95,7 @@ struct MessageJob<'a> {
     pieces: Vec<&'a str>,
 }
 
-impl From<Written> for Message {
+impl From<Written> for OutgoingMessage {
     fn from(written: Written) -> Self {
         let Written { body, delay_seconds, attributes, system, deduplication_id, group_id } =
             written;
@@ -173,7 +173,7 @@ impl SendMessageBatch {
     }
 }
 
-impl Message {
+impl OutgoingMessage {
     /// The job that the message is.
     fn job(
         &self,

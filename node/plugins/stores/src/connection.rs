@@ -15,9 +15,9 @@ use stores::stores::commands::dispatch::{BLOCKS, Command};
 use tokio::time::{Instant, sleep_until, timeout};
 
 use crate::errors::RedisCallError;
-use crate::hub::Subscriber;
+use crate::hub::PubSubClient;
 use crate::part::RedisServer;
-use crate::pipeline::{Pipeline, ReplyMode, Transaction, WatchedKey};
+use crate::pipeline::{Pipeline, QueuedTransaction, ReplyMode, WatchedKey};
 use crate::session::{ClientListing, StoreGrant, revoked};
 use crate::socket::BufferedSocket;
 use crate::statistics::{MonitorQueue, next_lines};
@@ -55,9 +55,9 @@ pub(crate) struct RedisConnection {
     pub(crate) database: u8,
     /// Whether `READONLY` is in effect, which only cluster clients send.
     pub(crate) accepts_replica: bool,
-    pub(crate) transaction: Option<Transaction>,
+    pub(crate) transaction: Option<QueuedTransaction>,
     pub(crate) watches: Vec<WatchedKey>,
-    pub(crate) subscriber: Subscriber,
+    pub(crate) subscriber: PubSubClient,
     pub(crate) tracking: Option<ClientTracking>,
     pub(crate) monitor: Option<Arc<MonitorQueue>>,
     pub(crate) pipeline: Pipeline,
@@ -125,7 +125,7 @@ impl RedisConnection {
 
     /// Waits for input, and passes messages on meanwhile.
     pub(crate) async fn wait(&mut self) -> Result<(), RedisCallError> {
-        self.socket.queued_bytes = self.transaction.as_ref().map_or(0, Transaction::bytes);
+        self.socket.queued_bytes = self.transaction.as_ref().map_or(0, QueuedTransaction::bytes);
         loop {
             self.publish_state();
             let is_stranger = !self.socket.parser.is_authenticated;
@@ -161,7 +161,7 @@ impl RedisConnection {
                 self.count_error(&error);
                 self.await_hub().await?;
                 self.untrack_queued();
-                self.transaction.iter_mut().for_each(Transaction::abort);
+                self.transaction.iter_mut().for_each(QueuedTransaction::abort);
                 self.reply(&Reply::Error(error));
             } else {
                 answered?;

@@ -100,7 +100,7 @@ pub(crate) async fn run(
                 0 => return,
                 _ => hub.change(std::mem::take(&mut taken)).await,
             },
-            event = next_event(&mut hub.messages) => hub.hear(event).await,
+            event = next_event(&mut hub.messages) => hub.on_event(event).await,
         }
     }
 }
@@ -211,12 +211,12 @@ impl PubSubHub {
     async fn deliver_until(&mut self, last: Offset) -> Result<(), Error> {
         while self.position.is_none_or(|it| it < last) {
             let event = self.messages.as_mut().ok_or(TRY_AGAIN)?.recv().await;
-            self.hear(event).await;
+            self.on_event(event).await;
         }
         Ok(())
     }
 
-    async fn hear(&mut self, event: Option<Event>) {
+    async fn on_event(&mut self, event: Option<Event>) {
         match event {
             Some(Event::Begin(offset)) => self.position = Some(offset),
             // The deadline of an order has ended the wait for the chunks of an item.
@@ -306,7 +306,7 @@ const UNSENT_BYTES_MAX: usize = 32 << 20;
 const WRITE_BYTES: usize = 64 << 10;
 
 /// The subscriptions and the inbox of a connection.
-pub(crate) struct Subscriber {
+pub(crate) struct PubSubClient {
     /// The confirmed channels and patterns, and the shard channels, which are counted separately.
     topics: [BTreeSet<Topic>; 2],
     pattern_count: usize,
@@ -327,7 +327,7 @@ struct PendingSubscribe {
     pings: Vec<Option<Vec<u8>>>,
 }
 
-impl Default for Subscriber {
+impl Default for PubSubClient {
     fn default() -> Self {
         let (sender, inbox) = mpsc::unbounded_channel();
         let (topics, unconfirmed) = Default::default();
@@ -343,7 +343,7 @@ impl Default for Subscriber {
     }
 }
 
-impl Subscriber {
+impl PubSubClient {
     /// Numbers of confirmed channels, patterns and shard channels.
     pub(crate) fn counts(&self) -> [usize; 3] {
         let patterns = self.pattern_count;
@@ -408,7 +408,8 @@ impl RedisConnection {
     ) -> Result<(), RedisCallError> {
         self.settle().await?;
         let (store, is_adding) = (Arc::clone(self.store()), !command.contains("unsub"));
-        let held = |it: &Subscriber| it.topics[0].len() + it.topics[1].len() + it.unconfirmed_count;
+        let held =
+            |it: &PubSubClient| it.topics[0].len() + it.topics[1].len() + it.unconfirmed_count;
         if self.subscriber.unconfirmed_count > UNCONFIRMED_MAX
             || held(&self.subscriber) + names.len() > TOPICS_MAX
         {
@@ -451,7 +452,7 @@ impl RedisConnection {
 
     /// Has a `PING` answered behind the last unconfirmed call, and says whether it is.
     pub(crate) fn defer_ping(&mut self, arguments: &[&[u8]]) -> bool {
-        let Subscriber { unconfirmed, unconfirmed_count, .. } = &mut self.subscriber;
+        let PubSubClient { unconfirmed, unconfirmed_count, .. } = &mut self.subscriber;
         let is_short =
             arguments.len() < 2 && arguments.iter().all(|it| it.len() <= TOPIC_BYTES_MAX);
         let fits = is_short && *unconfirmed_count < UNCONFIRMED_MAX;

@@ -45,7 +45,7 @@ const VOLATILE_PERIOD: Duration = Duration::from_secs(2);
 pub(crate) type Outcomes = Vec<Result<Outcome, Error>>;
 
 /// The result of a batch, and the batch itself, which holds the calls of its work items.
-type Sent = (Result<Result<Ran, BatchError>, Problem>, Batch);
+type BatchOutcome = (Result<Result<Ran, BatchError>, Problem>, Batch);
 
 /// A connection's request to a lane.
 pub(crate) enum LaneRequest {
@@ -153,7 +153,7 @@ pub(crate) async fn run(
         let (is_gathered, until) = (lane.queue.len() >= lane.linger.0, lane.linger.1);
         tokio::select! {
             biased;
-            event = next_event(&mut lane.signals) => lane.hear(event),
+            event = next_event(&mut lane.signals) => lane.on_event(event),
             order = orders.recv() => match order {
                 Some(LaneRequest::Run(job)) => lane.queue.push_back(job),
                 Some(LaneRequest::Abandoned) => lane.waiters.drop_abandoned(),
@@ -188,7 +188,7 @@ impl PartitionLane {
         }
     }
 
-    fn hear(&mut self, event: Option<Event>) {
+    fn on_event(&mut self, event: Option<Event>) {
         match event {
             Some(Event::Item(_, bytes)) => match Ready::decode(&bytes) {
                 Ok(ready) if ready.sender == self.sender => {}
@@ -290,7 +290,7 @@ impl PartitionLane {
         Batch { units, budget, seed, sender: self.sender }
     }
 
-    async fn ask(&self, batch: Batch, deadline: Instant) -> Sent {
+    async fn ask(&self, batch: Batch, deadline: Instant) -> BatchOutcome {
         let (partition, read) = (&self.partition, Read { batch, skip_bytes: 0 });
         let ran = run_long(&self.backend.pass, deadline, async |cx| {
             let ran = cx.try_ask(partition, &read).await?;
@@ -303,7 +303,7 @@ impl PartitionLane {
         (ran, read.batch)
     }
 
-    async fn call(&self, batch: Batch, deadline: Instant) -> Sent {
+    async fn call(&self, batch: Batch, deadline: Instant) -> BatchOutcome {
         let (pass, partition, run) = (&self.backend.pass, &self.partition, Run(batch));
         let ran = run_long(pass, deadline, async |cx| cx.try_call(partition, &run).await).await;
         if !ran.as_ref().is_err_and(|it| it.class.status == 507) {

@@ -62,7 +62,7 @@ enum PendingReply {
 }
 
 /// The outcomes that are coming from each partition.
-type Sent = Vec<(PartitionId, oneshot::Receiver<Outcomes>)>;
+type PendingOutcomes = Vec<(PartitionId, oneshot::Receiver<Outcomes>)>;
 
 impl Pipeline {
     /// Whether calls wait to be sent to another partition than this one.
@@ -303,7 +303,7 @@ impl RedisConnection {
         &mut self,
         works: BTreeMap<PartitionId, Vec<PendingUnit>>,
         interest: &Arc<()>,
-    ) -> (Option<Pass>, Sent) {
+    ) -> (Option<Pass>, PendingOutcomes) {
         let (deadline, secret) =
             (Instant::now() + DEADLINE, self.grant.as_ref().and_then(|it| it.secret.as_deref()));
         let pass = enter(&self.server.gateway, &self.visitor, secret, Scope::All).await;
@@ -625,7 +625,7 @@ const DEFERRED_MAX: usize = 100;
 
 /// The calls since `MULTI`.
 #[derive(Default)]
-pub(crate) struct Transaction {
+pub(crate) struct QueuedTransaction {
     calls: Vec<u8>,
     pub(crate) count: u32,
     place: KeyPlacement,
@@ -651,7 +651,7 @@ pub(crate) struct WatchedKey {
     stamp: u64,
 }
 
-impl Transaction {
+impl QueuedTransaction {
     pub(crate) fn bytes(&self) -> usize {
         self.calls.len() + self.deferred_bytes
     }
@@ -709,7 +709,7 @@ impl RedisConnection {
         if self.transaction.is_some() {
             return Reply::Error("ERR MULTI calls can not be nested".to_owned());
         }
-        self.transaction = Some(Transaction::default());
+        self.transaction = Some(QueuedTransaction::default());
         Reply::ok()
     }
 
@@ -745,7 +745,7 @@ impl RedisConnection {
     }
 
     pub(crate) async fn exec(&mut self) -> Result<(), RedisCallError> {
-        let Transaction { calls, mut place, writes, database, is_aborted, deferred, .. } =
+        let QueuedTransaction { calls, mut place, writes, database, is_aborted, deferred, .. } =
             self.transaction.take().ok_or("ERR EXEC without MULTI")?;
         let (first, watches) = (self.store().first, std::mem::take(&mut self.watches));
         if is_aborted {

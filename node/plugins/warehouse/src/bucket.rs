@@ -36,7 +36,7 @@ const KEPT_SECONDS_MAX: u32 = 3_600;
 
 /// A bucket of the owner.
 pub(crate) struct WarehouseBucket<'a> {
-    running: &'a WarehouseNode,
+    warehouse: &'a WarehouseNode,
     objects: &'a ObjectClient,
     owner: StorageId,
     name: &'a str,
@@ -63,7 +63,7 @@ impl WarehouseNode {
         let kept_seconds =
             (settings.load_seconds * KEPT_LOADS).clamp(KEPT_SECONDS_MIN, KEPT_SECONDS_MAX);
         WarehouseBucket {
-            running: self,
+            warehouse: self,
             objects,
             owner,
             name: &settings.bucket,
@@ -101,7 +101,7 @@ impl WarehouseBucket<'_> {
     ) -> Result<ObjectList, Problem> {
         let (bucket, prefix) = (self.name.to_owned(), prefix.to_owned());
         let list = ListObjects { bucket, prefix, delimiter: None, after, limit: LISTED_MAX };
-        let listed = self.running.cx.try_ask(&self.owner, &list).await?;
+        let listed = self.warehouse.cx.try_ask(&self.owner, &list).await?;
         let (objects, folders, next) = Default::default();
         Ok(listed.unwrap_or(ObjectList { objects, folders, next }))
     }
@@ -109,7 +109,7 @@ impl WarehouseBucket<'_> {
     /// Fails while the bucket keeps earlier versions, from which no row could be erased.
     pub(crate) async fn refuse_versions(&self) -> Result<(), Problem> {
         let read = ReadBucket { bucket: self.name.to_owned() };
-        if self.running.cx.ask(&self.owner, &read).await?.rules.versioning == Versioning::On {
+        if self.warehouse.cx.ask(&self.owner, &read).await?.rules.versioning == Versioning::On {
             return Err(failed("its bucket keeps versions. Suspend that, and delete the old ones"));
         }
         Ok(())
@@ -171,7 +171,7 @@ impl WarehouseBucket<'_> {
 
     /// Puts a file at a path of this node, and keeps a copy. It may be newer than it was listed.
     pub(crate) async fn fetch(&self, file: &DayFile, to: &Path) -> Result<(), Problem> {
-        let copies = self.running.folder.join(COPIES);
+        let copies = self.warehouse.folder.join(COPIES);
         if fs::hard_link(copies.join(&file.object.etag), to).is_ok() {
             return Ok(());
         }
@@ -283,16 +283,18 @@ pub(crate) fn note<'a>(found: &'a FoundObject, name: &str) -> Option<&'a str> {
 
 /// Removes this node's copies of files that were replaced or removed.
 pub(crate) async fn prune(
-    running: Arc<WarehouseNode>,
+    warehouse: Arc<WarehouseNode>,
     view: WarehouseView,
 ) -> Result<TaskSchedule, Problem> {
-    let copies = running.folder.join(COPIES);
+    let copies = warehouse.folder.join(COPIES);
     if !copies.exists() {
         return Ok(TaskSchedule::Later);
     }
     let mut kept = BTreeSet::new();
     if let Some(settings) = &view.settings {
-        kept.extend(running.bucket(settings).files("").await?.into_iter().map(|it| it.object.etag));
+        kept.extend(
+            warehouse.bucket(settings).files("").await?.into_iter().map(|it| it.object.etag),
+        );
     }
     let remove = move || {
         for copy in fs::read_dir(copies)? {

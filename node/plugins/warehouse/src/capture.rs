@@ -46,12 +46,12 @@ const ROUTES: [(&str, &[&str], CaptureFormat); 19] = [
     ("CaptureSegmentBrowserTrack", &["/v1/t"], CaptureFormat::Segment("track")),
 ];
 
-pub(crate) fn mount(node: &mut Mount<'_>, running: &Arc<WarehouseNode>) {
+pub(crate) fn mount(node: &mut Mount<'_>, warehouse: &Arc<WarehouseNode>) {
     node.public_scope(CAPTURE_SCOPE);
     for (name, paths, format) in ROUTES {
         node.permit(Permission::of(CAPTURE_SCOPE).unaudited(), &[name]);
         let (method, path) = (MethodFilter::POST.or(MethodFilter::OPTIONS), paths[0]);
-        let route = Arc::new((Arc::clone(running), format));
+        let route = Arc::new((Arc::clone(warehouse), format));
         for path in paths {
             node.adapter(Adapter { name, method, path }, &route, serve);
         }
@@ -101,7 +101,7 @@ pub(crate) async fn for_any_site(
 }
 
 async fn capture(
-    running: &WarehouseNode,
+    warehouse: &WarehouseNode,
     format: CaptureFormat,
     request: &AdapterRequest,
     body: Body,
@@ -110,14 +110,14 @@ async fn capture(
     let _pass = request.enter(Access::Anyone, Credentials::Public(headers)).await?;
     let body = request.read_at_most(body, BODY_BYTES_MAX).await?;
     let off = || KEY_INVALID.because("The warehouse is off.");
-    let settings = running.view().await?.settings.ok_or_else(off)?;
+    let settings = warehouse.view().await?.settings.ok_or_else(off)?;
 
-    let request_id = running.objects.id();
+    let request_id = warehouse.objects.id();
     let first_day = Day::of(request_id.time()).first_of(settings.kept_days);
     let query = request.head.uri.query().unwrap_or_default().to_owned();
     let payload =
         CaptureRequest { format, headers: headers.clone(), query, body, request_id, first_day };
-    let parser = running.parsers.acquire().await.map_err(failed)?;
+    let parser = warehouse.parsers.acquire().await.map_err(failed)?;
     let ParsedCapture { key, mut rows, dropped } = offload(move || payload.parse()).await?;
     drop(parser);
     match request.gateway.keys().verify(&key.unwrap_or_default()).await {
@@ -129,13 +129,13 @@ async fn capture(
     // Most clients never read the response, so the operator is notified too.
     let is_refused = rows.is_empty() && format != CaptureFormat::PosthogV1;
     if let Some((_, first)) = dropped.first() {
-        running.dropped.inc_by(dropped.len() as u64);
+        warehouse.dropped.inc_by(dropped.len() as u64);
         let about =
             json!({ "source": format.source(), "events": dropped.len(), "reason": first.detail });
         rows.push(EventRow::of_node(request_id, 0, "capture.dropped", about.to_string()).into());
     }
     // Clients try again after 503, also when the storage is full.
-    running.intake.store(rows).await.map_err(|it| FAILED.because(it.detail))?;
+    warehouse.intake.store(rows).await.map_err(|it| FAILED.because(it.detail))?;
     if is_refused && let Some((_, first)) = dropped.first() {
         return Err(first.clone());
     }

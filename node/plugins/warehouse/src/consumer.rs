@@ -26,32 +26,33 @@ const PAGES_MAX: usize = 10;
 const TEXT_FIELDS: [&str; 5] = ["code", "kind", "missed", "standing", "state"];
 
 pub(crate) async fn consume(
-    running: Arc<WarehouseNode>,
+    warehouse: Arc<WarehouseNode>,
     view: WarehouseView,
 ) -> Result<TaskSchedule, Problem> {
-    let (running, client, since) = (&*running, running.client(), view.settings.map(|_| Time(0)));
+    let (warehouse, client, since) =
+        (&*warehouse, warehouse.client(), view.settings.map(|_| Time(0)));
     let steps = led::shards(client).into_iter().map(|shard| {
         Consumer { client, shard, name: CONSUMER }
-            .step(since, PAGES_MAX, move |it| store(running, shard, it))
+            .step(since, PAGES_MAX, move |it| store(warehouse, shard, it))
     });
     let has_more = join_all(steps).await.into_iter().collect::<Result<Vec<_>, _>>()?;
     Ok(if has_more.contains(&true) { TaskSchedule::Now } else { TaskSchedule::Later })
 }
 
 async fn store(
-    running: &WarehouseNode,
+    warehouse: &WarehouseNode,
     shard: ShardId,
     events: Vec<EventView>,
 ) -> Result<(), Problem> {
-    let now = running.client().now();
+    let now = warehouse.client().now();
     let events: Vec<_> = events.into_iter().map(|it| event(shard, it, now)).collect();
     let closed = events.iter().filter(|it| it.name == AccountClosed::NAME);
     let users: Vec<UserId> = closed.filter_map(|it| it.user_id.as_ref()?.parse().ok()).collect();
     // Deletions from before release 5 was finalized have sent no message.
     if !users.is_empty() {
-        running.cx.call(&WarehouseId::ONLY, &NoteErased { users }).await?;
+        warehouse.cx.call(&WarehouseId::ONLY, &NoteErased { users }).await?;
     }
-    running.intake.store(events.into_iter().map(Into::into).collect()).await
+    warehouse.intake.store(events.into_iter().map(Into::into).collect()).await
 }
 
 fn event(shard: ShardId, view: EventView, received_at: Time) -> EventRow {

@@ -24,7 +24,7 @@ const SNAPSHOTS: &str = "accounts/";
 
 /// Adds the handles in the snapshots among some files.
 pub(crate) async fn remember(
-    running: &WarehouseNode,
+    warehouse: &WarehouseNode,
     bucket: &WarehouseBucket<'_>,
     keys: &[String],
 ) -> Result<(), Problem> {
@@ -34,7 +34,7 @@ pub(crate) async fn remember(
             Some(vec![Cell::Text(format!("{user} {handle}")), handle.into()])
         };
         let rows = bucket.table(key).await?.rows.iter().filter_map(pair).collect();
-        append(running, bucket, FOLDER, Table::new(COLUMNS, rows)).await?;
+        append(warehouse, bucket, FOLDER, Table::new(COLUMNS, rows)).await?;
     }
     Ok(())
 }

@@ -47,7 +47,7 @@ struct ErasePerson {
     person: String,
 }
 
-pub(crate) fn mount(node: &mut Mount<'_>, running: &Arc<WarehouseNode>) {
+pub(crate) fn mount(node: &mut Mount<'_>, warehouse: &Arc<WarehouseNode>) {
     let action = Action {
         name: "ErasePerson",
         method: Method::Post,
@@ -56,21 +56,21 @@ pub(crate) fn mount(node: &mut Mount<'_>, running: &Arc<WarehouseNode>) {
         problems: &[WarehouseError::PROBLEMS, &[FAILED]].concat(),
     };
     node.permit(Permission::of("warehouse"), &[action.name]);
-    node.action(&action, running, |running, _, ErasePerson { person }| {
-        request_erasure(running, person)
+    node.action(&action, warehouse, |warehouse, _, ErasePerson { person }| {
+        request_erasure(warehouse, person)
     });
 }
 
 async fn request_erasure(
-    running: Arc<WarehouseNode>,
+    warehouse: Arc<WarehouseNode>,
     person: String,
 ) -> Result<WarehouseView, Problem> {
     if !(1..=NAME_BYTES_MAX).contains(&person.len()) {
         return Err(INVALID_INPUT.because(format!("An id has 1 to {NAME_BYTES_MAX} bytes.")));
     }
-    let event = EventRow::of_node(running.objects.id(), 0, ERASURE, "{}".to_owned());
-    running.intake.store(vec![EventRow { user_id: Some(person), ..event }.into()]).await?;
-    running.view().await
+    let event = EventRow::of_node(warehouse.objects.id(), 0, ERASURE, "{}".to_owned());
+    warehouse.intake.store(vec![EventRow { user_id: Some(person), ..event }.into()]).await?;
+    warehouse.view().await
 }
 
 /// The links that the row of an event makes: one between two ids, and one from the id that it identifies to itself.

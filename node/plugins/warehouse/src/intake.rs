@@ -60,14 +60,14 @@ impl EventIntake {
     }
 
     /// Writes batches until the node ends.
-    pub(crate) async fn write_batches(&self, running: &WarehouseNode) {
+    pub(crate) async fn write_batches(&self, warehouse: &WarehouseNode) {
         loop {
             self.arrived.notified().await;
             let IntakeBatch { rows, senders, .. } = self.waiting.with(std::mem::take);
             if rows.is_empty() {
                 continue;
             }
-            let (pause, stored) = (sleep(BATCH_INTERVAL), write(running, rows).await);
+            let (pause, stored) = (sleep(BATCH_INTERVAL), write(warehouse, rows).await);
             for sender in senders {
                 // A client that has gone sends its events again.
                 sender.send(stored.clone()).ok();
@@ -77,10 +77,10 @@ impl EventIntake {
     }
 }
 
-async fn write(running: &WarehouseNode, rows: Vec<Row>) -> Result<(), Problem> {
-    let (settings, key) = (running.settings().await?, running.objects.id().to_string());
+async fn write(warehouse: &WarehouseNode, rows: Vec<Row>) -> Result<(), Problem> {
+    let (settings, key) = (warehouse.settings().await?, warehouse.objects.id().to_string());
     let table = Table::new(COLUMNS, rows);
-    running.batches(&settings).interactive().write(&key, table, Vec::new(), Condition::Any).await
+    warehouse.batches(&settings).interactive().write(&key, table, Vec::new(), Condition::Any).await
 }
 
 // Latency as events: what the gateway's histogram of each route has gained, with one event for each bucket.
@@ -103,11 +103,11 @@ impl LatencyRecorder {
 
     /// Notes the requests since the last time. If that fails they are left out, and never counted twice.
     pub(crate) async fn note(
-        running: Arc<WarehouseNode>,
+        warehouse: Arc<WarehouseNode>,
         view: WarehouseView,
     ) -> Result<TaskSchedule, Problem> {
-        let (counts, id) = (running.latency.counts(), running.objects.id());
-        let before = running.latency.noted.with(|it| std::mem::replace(it, counts.clone()));
+        let (counts, id) = (warehouse.latency.counts(), warehouse.objects.id());
+        let before = warehouse.latency.noted.with(|it| std::mem::replace(it, counts.clone()));
         let gained = counts.into_iter().filter_map(|(key, count)| {
             let gained = count.saturating_sub(before.get(&key).copied().unwrap_or(0));
             (gained > 0).then_some((key, gained))
@@ -119,7 +119,7 @@ impl LatencyRecorder {
             EventRow::of_node(id, number, "requests.timed", properties.to_string())
         });
         if view.settings.is_some() {
-            running.intake.store(events.map(Into::into).collect()).await?;
+            warehouse.intake.store(events.map(Into::into).collect()).await?;
         }
         Ok(TaskSchedule::Later)
     }

@@ -31,37 +31,38 @@ const FULL: &str = "full";
 const LINKED: &str = "identities/_SUCCESS";
 
 /// New rows of a folder, by their ids, each with its place in the order of arrival.
-type New = BTreeMap<String, (usize, Row)>;
+type NewRows = BTreeMap<String, (usize, Row)>;
 
 pub(crate) async fn load(
-    running: Arc<WarehouseNode>,
+    warehouse: Arc<WarehouseNode>,
     view: WarehouseView,
 ) -> Result<TaskSchedule, Problem> {
-    let is_loader = runtime::led::shards(running.client()).contains(&ShardId(0));
+    let is_loader = runtime::led::shards(warehouse.client()).contains(&ShardId(0));
     let Some(settings) = view.settings.as_ref().filter(|_| is_loader) else {
         return Ok(TaskSchedule::Later);
     };
-    let began = running.client().now();
-    let (loaded, kept_up) = match running.bucket(settings).refuse_versions().await {
+    let began = warehouse.client().now();
+    let (loaded, kept_up) = match warehouse.bucket(settings).refuse_versions().await {
         // Upkeep also after a failed load: a full storage needs the room that expired files leave.
-        Ok(()) => {
-            (load_batches(&running, settings).await, upkeep::run_if_due(&running, settings).await)
-        }
+        Ok(()) => (
+            load_batches(&warehouse, settings).await,
+            upkeep::run_if_due(&warehouse, settings).await,
+        ),
         Err(problem) => (Err(problem), Ok(())),
     };
     let until = (loaded == Ok(TaskSchedule::Later)).then_some(began);
     let result = kept_up.and(loaded);
     let error = result.as_ref().err().map(|it| it.detail.clone());
-    running.cx.call(&WarehouseId::ONLY, &NoteLoad { until, error }).await?;
+    warehouse.cx.call(&WarehouseId::ONLY, &NoteLoad { until, error }).await?;
     result
 }
 
 /// Loads the oldest batches, up to as many rows as fill a file.
 async fn load_batches(
-    running: &WarehouseNode,
+    warehouse: &WarehouseNode,
     settings: &WarehouseSettings,
 ) -> Result<TaskSchedule, Problem> {
-    let batches = &running.batches(settings);
+    let batches = &warehouse.batches(settings);
     let ObjectList { objects, next, .. } = batches.page("", None).await?;
     let keys: Vec<String> = objects.into_iter().map(|it| it.key).collect();
     let read = |key: String| async move { batches.table(&key).await };
@@ -74,8 +75,8 @@ async fn load_batches(
         rows.extend(table.rows);
     }
 
-    let erased = running.erased().await?;
-    let first_day = Day::of(running.client().now()).first_of(settings.kept_days);
+    let erased = warehouse.erased().await?;
+    let first_day = Day::of(warehouse.client().now()).first_of(settings.kept_days);
     let sort = move || {
         // Also the links of deleted accounts: they lead the upkeep to the earlier events of their devices.
         let links: Vec<Row> = rows.iter().flat_map(|it| identity::links(it)).collect();
@@ -92,24 +93,25 @@ async fn load_batches(
         Ok((days, links, kinds))
     };
     let (days, links, kinds) = batches.compute(sort).await?;
-    let bucket = running.bucket(settings);
+    let bucket = warehouse.bucket(settings);
     for (day, rows) in days {
-        append(running, &bucket, &format!("events/day={day}/"), Table::new(COLUMNS, rows)).await?;
+        append(warehouse, &bucket, &format!("events/day={day}/"), Table::new(COLUMNS, rows))
+            .await?;
     }
-    link_stored_events(running, &bucket).await?;
+    link_stored_events(warehouse, &bucket).await?;
     let has_erasure = links.iter().any(|it| identity::is_erasure(it));
-    append(running, &bucket, identity::FOLDER, Table::new(identity::COLUMNS, links)).await?;
+    append(warehouse, &bucket, identity::FOLDER, Table::new(identity::COLUMNS, links)).await?;
     if has_erasure {
-        running.cx.call(&WarehouseId::ONLY, &RequestUpkeep {}).await?;
+        warehouse.cx.call(&WarehouseId::ONLY, &RequestUpkeep {}).await?;
     }
-    running.refresh.with(|it| it.note(kinds));
+    warehouse.refresh.with(|it| it.note(kinds));
     batches.delete(keys[..taken].to_vec()).await?;
     Ok(if taken < keys.len() || next.is_some() { TaskSchedule::Now } else { TaskSchedule::Later })
 }
 
 /// Adds the links of all stored events, once.
 async fn link_stored_events(
-    running: &WarehouseNode,
+    warehouse: &WarehouseNode,
     bucket: &WarehouseBucket<'_>,
 ) -> Result<(), Problem> {
     if !bucket.page(LINKED, None).await?.objects.is_empty() {
@@ -119,7 +121,7 @@ async fn link_stored_events(
         let rows = bucket.table(&file.object.key).await?.rows;
         let find = move || Ok(rows.iter().flat_map(|it| identity::links(it)).collect::<Vec<_>>());
         let links = Table::new(identity::COLUMNS, bucket.compute(find).await?);
-        append(running, bucket, identity::FOLDER, links).await?;
+        append(warehouse, bucket, identity::FOLDER, links).await?;
     }
     bucket
         .write(LINKED, Table::new(identity::COLUMNS, Vec::new()), Vec::new(), Condition::Any)
@@ -128,7 +130,7 @@ async fn link_stored_events(
 
 /// Adds the rows whose ids a folder does not have yet to its last file.
 pub(crate) async fn append(
-    running: &WarehouseNode,
+    warehouse: &WarehouseNode,
     bucket: &WarehouseBucket<'_>,
     folder: &str,
     added: Table,
@@ -156,7 +158,7 @@ pub(crate) async fn append(
         }
         last = number(&file).map(|number| LastFile { number, etag, is_full });
     }
-    let (scratch, mut full) = (running.scratch()?, Vec::new());
+    let (scratch, mut full) = (warehouse.scratch()?, Vec::new());
     for file in &files {
         let path = scratch.0.join(&file.object.key[folder.len()..]);
         bucket.fetch(file, &path).await?;
@@ -164,7 +166,7 @@ pub(crate) async fn append(
     }
 
     let merge = move || {
-        let mut new = New::new();
+        let mut new = NewRows::new();
         for (place, row) in added.rows.into_iter().enumerate() {
             new.entry(id_of(&row).to_owned()).or_insert((place, row));
         }
@@ -190,7 +192,7 @@ pub(crate) async fn append(
     bucket.supersede(put, old, Some(format!("{folder}0"))).await
 }
 
-fn leave_out(stored: &[Row], new: &mut New) {
+fn leave_out(stored: &[Row], new: &mut NewRows) {
     for row in stored {
         new.remove(id_of(row));
     }

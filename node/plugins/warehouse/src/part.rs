@@ -104,7 +104,7 @@ impl Part for Warehouse {
         let failures = IntCounterVec::new(failures, &["task"]).expect("sound names");
         node.gateway.metrics.add(dropped.clone());
         node.gateway.metrics.add(failures.clone());
-        let running = Arc::new(WarehouseNode {
+        let warehouse = Arc::new(WarehouseNode {
             cx: node.gateway.client.context(),
             objects: node.need(),
             folder,
@@ -119,24 +119,24 @@ impl Part for Warehouse {
             queries: Semaphore::new(QUERIES_AT_ONCE),
             processes: Semaphore::new(fitting.clamp(1, QUERIES_AT_ONCE + 1)),
         });
-        capture::mount(node, &running);
-        identity::mount(node, &running);
+        capture::mount(node, &warehouse);
+        identity::mount(node, &warehouse);
         remote_config::mount(node);
-        query::mount(node, &running);
+        query::mount(node, &warehouse);
 
-        let own = Arc::clone(&running);
-        running.client().supervisor().keep("warehouse.intake", move || {
-            let running = Arc::clone(&own);
-            async move { running.intake.write_batches(&running).await }
+        let own = Arc::clone(&warehouse);
+        warehouse.client().supervisor().keep("warehouse.intake", move || {
+            let warehouse = Arc::clone(&own);
+            async move { warehouse.intake.write_batches(&warehouse).await }
         });
-        running.repeat("warehouse.consume", |it| it.min(CONSUME_SECONDS_MAX), consumer::consume);
-        running.repeat("warehouse.load", |it| it, loader::load);
-        running.repeat("warehouse.refresh", |_| refresh::PAUSE_SECONDS, refresh::run);
-        running.repeat("warehouse.snapshot", |it| it, snapshot::take);
-        running.repeat("warehouse.latency", |it| it * SLOW_LOADS, LatencyRecorder::note);
-        running.repeat("warehouse.copies", |it| it * SLOW_LOADS, bucket::prune);
+        warehouse.repeat("warehouse.consume", |it| it.min(CONSUME_SECONDS_MAX), consumer::consume);
+        warehouse.repeat("warehouse.load", |it| it, loader::load);
+        warehouse.repeat("warehouse.refresh", |_| refresh::PAUSE_SECONDS, refresh::run);
+        warehouse.repeat("warehouse.snapshot", |it| it, snapshot::take);
+        warehouse.repeat("warehouse.latency", |it| it * SLOW_LOADS, LatencyRecorder::note);
+        warehouse.repeat("warehouse.copies", |it| it * SLOW_LOADS, bucket::prune);
         let mut reports =
-            Worker::new(reports_queue(), move |job, _| report::run(Arc::clone(&running), job));
+            Worker::new(reports_queue(), move |job, _| report::run(Arc::clone(&warehouse), job));
         reports.at_once = 1;
         node.workers.push(reports);
         Ok(())
@@ -161,17 +161,17 @@ impl WarehouseNode {
     ) where
         F: Future<Output = Result<TaskSchedule, Problem>> + Send + 'static,
     {
-        let running = Arc::clone(self);
-        let repeat = move |running: Arc<Self>| async move {
+        let warehouse = Arc::clone(self);
+        let repeat = move |warehouse: Arc<Self>| async move {
             let (mut ended, mut next) = (None::<Instant>, TaskSchedule::Later);
             let (mut on_since, failures) =
-                (None::<Instant>, running.failures.with_label_values(&[name]));
+                (None::<Instant>, warehouse.failures.with_label_values(&[name]));
             loop {
                 if next == TaskSchedule::Later {
-                    running.client().router().peers().context().tick(POLL_INTERVAL).await;
+                    warehouse.client().router().peers().context().tick(POLL_INTERVAL).await;
                 }
                 // The cache would have the shard polled more often than this.
-                let view = running.cx.ask(&WarehouseId::ONLY, &ReadWarehouse {}).await;
+                let view = warehouse.cx.ask(&WarehouseId::ONLY, &ReadWarehouse {}).await;
                 let was_urged =
                     std::mem::replace(&mut next, TaskSchedule::Later) == TaskSchedule::Now;
                 let Ok(view) = view else { continue };
@@ -184,7 +184,7 @@ impl WarehouseNode {
                     was_urged || ended.is_none_or(|it| it.elapsed() >= pause)
                 });
                 if is_due {
-                    next = step(Arc::clone(&running), view).await.unwrap_or_else(|problem| {
+                    next = step(Arc::clone(&warehouse), view).await.unwrap_or_else(|problem| {
                         failures.inc();
                         tracing::warn!(
                             task = name,
@@ -197,7 +197,7 @@ impl WarehouseNode {
                 }
             }
         };
-        self.client().supervisor().keep(name, move || repeat(Arc::clone(&running)));
+        self.client().supervisor().keep(name, move || repeat(Arc::clone(&warehouse)));
     }
 
     pub(crate) fn client(&self) -> &Client {

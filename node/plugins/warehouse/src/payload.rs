@@ -83,9 +83,9 @@ struct CaptureEnvelope<'a> {
 
 /// A JSON object whose values are not parsed yet.
 #[derive(Default, Deserialize)]
-struct Fields<'a>(#[serde(borrow)] BTreeMap<Cow<'a, str>, &'a RawValue>);
+struct RawFields<'a>(#[serde(borrow)] BTreeMap<Cow<'a, str>, &'a RawValue>);
 
-impl<'a> Fields<'a> {
+impl<'a> RawFields<'a> {
     fn take(&mut self, name: &str) -> Option<&'a RawValue> {
         self.0.remove(name).filter(|it| it.get() != "null")
     }
@@ -130,7 +130,7 @@ impl CaptureRequest {
         let body = repaired(&body);
         let whole: &RawValue = serde_json::from_slice(&body).map_err(malformed)?;
         let is_list = whole.get().starts_with('[');
-        let mut outer: Fields<'_> =
+        let mut outer: RawFields<'_> =
             serde_json::from_str(if is_list { "{}" } else { whole.get() }).map_err(malformed)?;
         let events: Vec<&RawValue> = match outer.take("batch").or(is_list.then_some(whole)) {
             Some(batch) => serde_json::from_str(batch.get()).map_err(malformed)?,
@@ -183,8 +183,8 @@ impl CaptureRequest {
     }
 
     /// The key: in the body, in a header, or in the first event.
-    fn key(&self, outer: &mut Fields<'_>, first: Option<&RawValue>) -> Option<String> {
-        let named = |fields: &mut Fields<'_>| {
+    fn key(&self, outer: &mut RawFields<'_>, first: Option<&RawValue>) -> Option<String> {
+        let named = |fields: &mut RawFields<'_>| {
             ["api_key", "token", "writeKey"].into_iter().find_map(|it| fields.name(it).ok()?)
         };
         let in_header =
@@ -196,12 +196,12 @@ impl CaptureRequest {
                 (_, token) => Some(token.to_owned()),
             };
         named(outer).or_else(in_header).or_else(|| {
-            let mut first = serde_json::from_str::<Fields<'_>>(first?.get()).ok()?;
+            let mut first = serde_json::from_str::<RawFields<'_>>(first?.get()).ok()?;
             if let Some(key) = named(&mut first) {
                 return Some(key);
             }
             let properties = first.take("properties")?;
-            serde_json::from_str::<Fields<'_>>(properties.get()).ok()?.name("token").ok()?
+            serde_json::from_str::<RawFields<'_>>(properties.get()).ok()?.name("token").ok()?
         })
     }
 
@@ -225,7 +225,8 @@ impl CaptureRequest {
     ) -> Result<EventRow, String> {
         let is_segment = matches!(self.format, CaptureFormat::Segment(_));
         let both;
-        let mut fields: Fields<'_> = serde_json::from_str(json.get()).or(Err("it is no object"))?;
+        let mut fields: RawFields<'_> =
+            serde_json::from_str(json.get()).or(Err("it is no object"))?;
         *given = fields.name(if is_segment { "messageId" } else { "uuid" })?;
         let id = given.clone().unwrap_or_else(|| format!("{}-{number}", self.request_id));
         if json.get().len() > EVENT_BYTES_MAX {
@@ -247,7 +248,7 @@ impl CaptureRequest {
         };
         let name =
             kind.filter(|it| it != "track").or(fields.name("event")?).ok_or("it has no name")?;
-        let mut inner: Fields<'_> =
+        let mut inner: RawFields<'_> =
             serde_json::from_str(properties).map_err(|it| it.to_string())?;
         let (user_id, anonymous_id) = if is_segment {
             (fields.name("userId")?, fields.name("anonymousId")?)
@@ -282,7 +283,7 @@ impl CaptureRequest {
         })
     }
 
-    fn time(&self, fields: &mut Fields<'_>, sent_at: Option<Time>) -> Result<Time, String> {
+    fn time(&self, fields: &mut RawFields<'_>, sent_at: Option<Time>) -> Result<Time, String> {
         let now = self.request_id.time();
         let wrong_clock = sent_at.filter(|it| it.since(now).max(now.since(*it)) >= SKEW_MIN);
         let given = match fields.name("timestamp")? {
@@ -308,8 +309,8 @@ impl CaptureRequest {
 
 /// The context of a batch, with the fields that an event has itself. None if either is no object.
 fn merged(shared: &RawValue, own: Option<&RawValue>) -> Option<Box<RawValue>> {
-    let mut all: Fields<'_> = serde_json::from_str(shared.get()).ok()?;
-    all.0.extend(serde_json::from_str::<Fields<'_>>(own.map_or("{}", RawValue::get)).ok()?.0);
+    let mut all: RawFields<'_> = serde_json::from_str(shared.get()).ok()?;
+    all.0.extend(serde_json::from_str::<RawFields<'_>>(own.map_or("{}", RawValue::get)).ok()?.0);
     serde_json::value::to_raw_value(&all.0).ok()
 }
 
@@ -324,8 +325,8 @@ fn timestamp(text: &str) -> Result<Time, String> {
 /// The ids of user and device. Until a browser is identified, its `distinct_id` is an anonymous one: that of the device, or
 /// a new one after `reset`. That of an event without a person is made up.
 fn posthog_ids(
-    fields: &mut Fields<'_>,
-    inner: &mut Fields<'_>,
+    fields: &mut RawFields<'_>,
+    inner: &mut RawFields<'_>,
 ) -> Result<(Option<String>, Option<String>), String> {
     let distinct = fields.name("distinct_id")?.or(inner.name("distinct_id")?);
     let device = inner.name("$anon_distinct_id")?.or(inner.name("$device_id")?);

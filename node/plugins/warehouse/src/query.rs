@@ -69,7 +69,7 @@ struct Statement {
     sql: String,
 }
 
-pub(crate) fn mount(node: &mut Mount<'_>, running: &Arc<WarehouseNode>) {
+pub(crate) fn mount(node: &mut Mount<'_>, warehouse: &Arc<WarehouseNode>) {
     let own = [
         PROBLEMS,
         WarehouseError::PROBLEMS,
@@ -95,7 +95,7 @@ pub(crate) fn mount(node: &mut Mount<'_>, running: &Arc<WarehouseNode>) {
     };
     node.permit(PERMISSION, &[READ_RESULTS.name, RUN_SQL.name]);
     let at = RUN_SQL;
-    node.adapter(at, running, sql);
+    node.adapter(at, warehouse, sql);
     outline(
         at,
         "Runs the `SELECT` in the field `sql` on the warehouse.",
@@ -104,7 +104,7 @@ pub(crate) fn mount(node: &mut Mount<'_>, running: &Arc<WarehouseNode>) {
     .body(&["application/json"])
     .add(&mut node.description, "post", at.path);
     let at = READ_RESULTS;
-    node.adapter(at, running, results);
+    node.adapter(at, warehouse, results);
     outline(
         at,
         "Shows the results of a report, each row with its day.",
@@ -115,7 +115,7 @@ pub(crate) fn mount(node: &mut Mount<'_>, running: &Arc<WarehouseNode>) {
 }
 
 async fn sql(
-    running: Arc<WarehouseNode>,
+    warehouse: Arc<WarehouseNode>,
     request: AdapterRequest,
     body: Body,
 ) -> Result<Response, Problem> {
@@ -123,54 +123,54 @@ async fn sql(
     let body = request.read(body).await?;
     gateway::body::check_type(&request.head.headers)?;
     let input = Input { fields: gateway::json::object(&body)?, ..Input::default() };
-    let work = Box::pin(run_sql(&running, &request, &input));
+    let work = Box::pin(run_sql(&warehouse, &request, &input));
     request.audit(&pass, (RUN_SQL, PERMISSION), &input, work).await
 }
 
 async fn run_sql(
-    running: &Arc<WarehouseNode>,
+    warehouse: &Arc<WarehouseNode>,
     request: &AdapterRequest,
     input: &Input,
 ) -> Result<Response, Problem> {
-    let zone = running.zone().await?;
-    let (days, format) = wanted(running, request, &zone, u32::MAX)?;
+    let zone = warehouse.zone().await?;
+    let (days, format) = wanted(warehouse, request, &zone, u32::MAX)?;
     let Statement { sql } = serde_json::from_value(input.fields.clone().into()).map_err(invalid)?;
-    let settings = running.settings().await?;
+    let settings = warehouse.settings().await?;
     let busy = |_| OVERLOADED.because("This node runs as many queries as it may. Try again.");
-    let _permit = running.queries.try_acquire().map_err(busy)?;
+    let _permit = warehouse.queries.try_acquire().map_err(busy)?;
 
-    let bucket = running.bucket(&settings).interactive();
+    let bucket = warehouse.bucket(&settings).interactive();
     let files = tables(&bucket, &sql).await?;
     let query = SqlQuery { sql: &sql, files: &files, days, zone: &zone };
-    let answer = running.query(&bucket, &[query]).await?.pop().expect("one was asked");
+    let answer = warehouse.query(&bucket, &[query]).await?.pop().expect("one was asked");
     respond(answer, format).await
 }
 
 async fn results(
-    running: Arc<WarehouseNode>,
+    warehouse: Arc<WarehouseNode>,
     request: AdapterRequest,
     _: Body,
 ) -> Result<Response, Problem> {
     let pass = request.enter(Access::Operator, Credentials::Headers(&request.head.headers)).await?;
     let name = request.head.uri.path().rsplit('/').nth(1).unwrap_or_default();
     let input = Input { path: [("name".to_owned(), name.to_owned())].into(), ..Input::default() };
-    let work = Box::pin(read_results(&running, &request, name));
+    let work = Box::pin(read_results(&warehouse, &request, name));
     request.audit(&pass, (READ_RESULTS, PERMISSION), &input, work).await
 }
 
 async fn read_results(
-    running: &Arc<WarehouseNode>,
+    warehouse: &Arc<WarehouseNode>,
     request: &AdapterRequest,
     name: &str,
 ) -> Result<Response, Problem> {
-    let zone = running.zone().await?;
-    let (days, format) = wanted(running, request, &zone, RESULT_DAYS)?;
+    let zone = warehouse.zone().await?;
+    let (days, format) = wanted(warehouse, request, &zone, RESULT_DAYS)?;
     let read =
         ReadSqlReport { name: name.parse().ok().ok_or_else(|| ReportError::Unknown.problem())? };
-    let own = fingerprint(&running.cx.ask(&WarehouseId::ONLY, &read).await?.report, &zone);
-    let settings = running.settings().await?;
+    let own = fingerprint(&warehouse.cx.ask(&WarehouseId::ONLY, &read).await?.report, &zone);
+    let settings = warehouse.settings().await?;
 
-    let bucket = running.bucket(&settings).interactive();
+    let bucket = warehouse.bucket(&settings).interactive();
     let (mut all, mut bytes) = (Table::new(&[("report_day", ColumnType::Text)], Vec::new()), 0);
     for file in bucket
         .files(&format!("reports/{}/", read.name))
@@ -201,7 +201,7 @@ fn invalid(why: impl std::fmt::Display) -> Problem {
 
 /// The days and the format that a request asks for: `days` of them unless it names the first.
 fn wanted(
-    running: &WarehouseNode,
+    warehouse: &WarehouseNode,
     request: &AdapterRequest,
     zone: &Zone,
     days: u32,
@@ -211,7 +211,7 @@ fn wanted(
     let day = |it: Option<String>| {
         it.map(|it| it.parse().or(Err(invalid("write days as 2026-01-31")))).transpose()
     };
-    let to: Day = day(to)?.unwrap_or_else(|| Day::in_zone(running.client().now(), zone));
+    let to: Day = day(to)?.unwrap_or_else(|| Day::in_zone(warehouse.client().now(), zone));
     let from = day(from)?.unwrap_or(to.first_of(days));
     if from > to { Err(invalid("`from` is behind `to`")) } else { Ok((from..=to, format)) }
 }

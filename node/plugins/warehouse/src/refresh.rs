@@ -18,27 +18,27 @@ pub(crate) const PAUSE_SECONDS: u32 = 20;
 const KINDS_MAX: usize = 200;
 
 /// Names of events. Those of services also differ by their number of fields, as a search that has found nothing does.
-type Kinds = BTreeSet<(String, usize)>;
+type EventKinds = BTreeSet<(String, usize)>;
 
 /// Tracks this node's loads of today.
 #[derive(Default)]
 pub(crate) struct RefreshTracker {
     day: Option<Day>,
-    seen: Kinds,
+    seen: EventKinds,
     /// How many of them there were at the last run.
     served: usize,
     requested_at: Option<Time>,
 }
 
 impl RefreshTracker {
-    pub(crate) fn note(&mut self, kinds: Kinds) {
+    pub(crate) fn note(&mut self, kinds: EventKinds) {
         if self.seen.len() < KINDS_MAX {
             self.seen.extend(kinds);
         }
     }
 }
 
-pub(crate) fn kinds<'a>(rows: impl Iterator<Item = &'a Row>) -> Kinds {
+pub(crate) fn kinds<'a>(rows: impl Iterator<Item = &'a Row>) -> EventKinds {
     let kinds = rows.filter_map(|row| {
         let [_, _, _, source, name, _, _, properties, _] = &row[..] else { return None };
         let fields =
@@ -50,28 +50,28 @@ pub(crate) fn kinds<'a>(rows: impl Iterator<Item = &'a Row>) -> Kinds {
 }
 
 pub(crate) async fn run(
-    running: Arc<WarehouseNode>,
+    warehouse: Arc<WarehouseNode>,
     _: WarehouseView,
 ) -> Result<TaskSchedule, Problem> {
-    let now = running.client().now();
-    let today = Day::in_zone(now, &running.zone().await?);
-    let (seen, served, requested_at) = running.refresh.with(|it| {
+    let now = warehouse.client().now();
+    let today = Day::in_zone(now, &warehouse.zone().await?);
+    let (seen, served, requested_at) = warehouse.refresh.with(|it| {
         let before = (it.seen.len(), it.served, it.requested_at);
         if it.day.replace(today).is_some_and(|day| day != today) {
-            (it.seen, it.served) = (Kinds::new(), 0);
+            (it.seen, it.served) = (EventKinds::new(), 0);
         }
         before
     });
     if seen == served {
         return Ok(TaskSchedule::Later);
     }
-    let mut reports = running.cx.ask(&WarehouseId::ONLY, &ListSqlReports {}).await?.reports;
+    let mut reports = warehouse.cx.ask(&WarehouseId::ONLY, &ListSqlReports {}).await?.reports;
     reports.retain(|it| it.report.schedule.as_deref() == Some(HOURLY));
     // Runs do not pile up before a slow engine.
     if reports.iter().all(|it| it.ran_at >= requested_at) {
-        running.refresh.with(|it| (it.served, it.requested_at) = (it.seen.len(), Some(now)));
+        warehouse.refresh.with(|it| (it.served, it.requested_at) = (it.seen.len(), Some(now)));
         for it in reports {
-            running.cx.call(&WarehouseId::ONLY, &RunSqlReport { name: it.report.name }).await?;
+            warehouse.cx.call(&WarehouseId::ONLY, &RunSqlReport { name: it.report.name }).await?;
         }
     }
     Ok(TaskSchedule::Later)

@@ -39,12 +39,12 @@ pub(crate) fn fingerprint(report: &SetSqlReport, zone: &Zone) -> String {
     hex(&sha256(format!("{zone}{} {}", report.days, report.sql).as_bytes())[..16])
 }
 
-pub(crate) async fn run(running: Arc<WarehouseNode>, job: Job) -> Result<(), Failure> {
+pub(crate) async fn run(warehouse: Arc<WarehouseNode>, job: Job) -> Result<(), Failure> {
     let read = ReadSqlReport {
         name: job.payload.parse().map_err(|it| Failure::Permanent(format!("{it}")))?,
     };
-    let result = match running.cx.ask(&WarehouseId::ONLY, &read).await {
-        Ok(found) => update(&running, &found.report).await,
+    let result = match warehouse.cx.ask(&WarehouseId::ONLY, &read).await {
+        Ok(found) => update(&warehouse, &found.report).await,
         Err(problem) => Err(problem),
     };
     let error = result.err();
@@ -53,7 +53,7 @@ pub(crate) async fn run(running: Arc<WarehouseNode>, job: Job) -> Result<(), Fai
         return Ok(());
     }
     let note = NoteRun { name: read.name, error: error.clone().map(|it| it.detail) };
-    running.cx.call(&WarehouseId::ONLY, &note).await?;
+    warehouse.cx.call(&WarehouseId::ONLY, &note).await?;
     // SQL that fails would fail again. The report shows why.
     error
         .filter(|it| !PROBLEMS.contains(&it.class))
@@ -61,20 +61,20 @@ pub(crate) async fn run(running: Arc<WarehouseNode>, job: Job) -> Result<(), Fai
 }
 
 /// Computes results and publishes them, also those of a run that fails.
-async fn update(running: &WarehouseNode, report: &SetSqlReport) -> Result<(), Problem> {
-    let settings = running.settings().await?;
-    let computed = Box::pin(compute(running, &settings, report)).await;
-    results::publish(&running.bucket(&settings), &format!("{}/", report.name)).await?;
+async fn update(warehouse: &WarehouseNode, report: &SetSqlReport) -> Result<(), Problem> {
+    let settings = warehouse.settings().await?;
+    let computed = Box::pin(compute(warehouse, &settings, report)).await;
+    results::publish(&warehouse.bucket(&settings), &format!("{}/", report.name)).await?;
     computed
 }
 
 async fn compute(
-    running: &WarehouseNode,
+    warehouse: &WarehouseNode,
     settings: &WarehouseSettings,
     report: &SetSqlReport,
 ) -> Result<(), Problem> {
-    let (zone, now) = (running.zone().await?, running.client().now());
-    let (bucket, folder) = (running.bucket(settings), format!("reports/{}/", report.name));
+    let (zone, now) = (warehouse.zone().await?, warehouse.client().now());
+    let (bucket, folder) = (warehouse.bucket(settings), format!("reports/{}/", report.name));
     let erased_at = upkeep::last_erasure(&bucket).await?;
     let notes = [(REPORT, fingerprint(report, &zone)), (ERASED, erased_at.to_string())];
     let files = tables(&bucket, &report.sql).await?;
@@ -86,7 +86,7 @@ async fn compute(
         let days = day.first_of(report.days)..=day;
         all.push(SqlQuery { sql: &report.sql, files: &files, days, zone: &zone });
     }
-    let links = LinkVersions::read(running, &bucket, &all).await?;
+    let links = LinkVersions::read(warehouse, &bucket, &all).await?;
 
     let mut results: BTreeMap<_, _> =
         bucket.files(&folder).await?.into_iter().map(|it| (it.day, it)).collect();
@@ -107,11 +107,11 @@ async fn compute(
         queries.push(query);
     }
 
-    let mut at_once = if running.engine.spark.is_empty() { 1 } else { spark::DAYS_AT_ONCE };
+    let mut at_once = if warehouse.engine.spark.is_empty() { 1 } else { spark::DAYS_AT_ONCE };
     let mut left = &queries[..];
     while let Some(first) = left.first() {
         let (batch, rest) = left.split_at(at_once.min(left.len()));
-        match store(running, &bucket, batch, &folder, &notes, &links).await {
+        match store(warehouse, &bucket, batch, &folder, &notes, &links).await {
             Ok(()) => left = rest,
             Err(problem) if !PROBLEMS.contains(&problem.class) => return Err(problem),
             // The limits of time and size are those of one day.
@@ -166,17 +166,17 @@ fn has_word(sql: &str, word: &str) -> bool {
 
 /// Runs queries, and stores each answer as the result of its last day.
 async fn store(
-    running: &WarehouseNode,
+    warehouse: &WarehouseNode,
     bucket: &WarehouseBucket<'_>,
     queries: &[SqlQuery<'_>],
     folder: &str,
     notes: &[(&str, String)],
     links: &LinkVersions,
 ) -> Result<(), Problem> {
-    let answers = running.query(bucket, queries).await?;
+    let answers = warehouse.query(bucket, queries).await?;
     for (place, table) in answers.into_iter().enumerate() {
         let (query, mut table) = (&queries[place], without_own_day(table)?);
-        let erased = running.erased().await?;
+        let erased = warehouse.erased().await?;
         table.rows.retain(|it| erased.allows(it));
         let notes =
             [notes, &[(INPUTS, inputs(query).to_string()), (LINKS, links.version(query))]].concat();
@@ -224,7 +224,7 @@ pub(crate) enum LinkVersions {
 impl LinkVersions {
     /// Reads them for the queries of one report, which begin with the newest day.
     pub(crate) async fn read(
-        running: &WarehouseNode,
+        warehouse: &WarehouseNode,
         bucket: &WarehouseBucket<'_>,
         queries: &[SqlQuery<'_>],
     ) -> Result<Self, Problem> {
@@ -243,7 +243,7 @@ impl LinkVersions {
             let days = *some[some.len() - 1].days.end()..=*some[0].days.end();
             counts.push(SqlQuery { sql: include_str!("hops.sql"), files, days, zone });
         }
-        match running.query(bucket, &counts).await {
+        match warehouse.query(bucket, &counts).await {
             Ok(tables) => Ok(Self::Hops(
                 tables.iter().flat_map(|it| &it.rows).filter_map(|it| hops(it)).collect(),
             )),

@@ -91,19 +91,19 @@ fn post(user: UserId, key: &[u8], row: &[u8]) -> Option<Row> {
 }
 
 pub(crate) async fn take(
-    running: Arc<WarehouseNode>,
+    warehouse: Arc<WarehouseNode>,
     view: WarehouseView,
 ) -> Result<TaskSchedule, Problem> {
     let Some((settings, upkeep)) = view.settings.zip(view.upkeep) else {
         return Ok(TaskSchedule::Later);
     };
     for shard in
-        led::shards(running.client()).into_iter().filter(|it| upkeep.shards_left.contains(&it.0))
+        led::shards(warehouse.client()).into_iter().filter(|it| upkeep.shards_left.contains(&it.0))
     {
         for snapshot in &SNAPSHOTS {
-            snapshot.write(&running, &settings, shard, Day::of(upkeep.at)).await?;
+            snapshot.write(&warehouse, &settings, shard, Day::of(upkeep.at)).await?;
         }
-        running
+        warehouse
             .cx
             .call(&WarehouseId::ONLY, &NoteSnapshot { at: upkeep.at, shard: shard.0 })
             .await?;
@@ -115,15 +115,15 @@ impl SnapshotTable {
     /// Writes the files of a shard, in the place of those that it has of that day.
     async fn write(
         &self,
-        running: &WarehouseNode,
+        warehouse: &WarehouseNode,
         settings: &WarehouseSettings,
         shard: ShardId,
         day: Day,
     ) -> Result<(), Problem> {
-        let (client, kinds) = (running.client(), [self.kind]);
+        let (client, kinds) = (warehouse.client(), [self.kind]);
         let pick = |it: led::Row| (self.row)(UserId::from_bytes(&it.of.key)?, &it.key, &it.value);
         let (bucket, prefix) =
-            (running.bucket(settings), format!("{}/day={day}/{}-", self.name, shard.0));
+            (warehouse.bucket(settings), format!("{}/day={day}/{}-", self.name, shard.0));
         let (mut rows, mut bytes, mut written) = (Vec::new(), 0, 0);
         let mut before = bucket.files(&prefix).await?;
         for (at, table) in self.tables.iter().enumerate() {
@@ -134,7 +134,7 @@ impl SnapshotTable {
                 rows.extend(found);
                 if bytes >= FULL_BYTES || scan.slot().is_none() && at + 1 == self.tables.len() {
                     let (erased, key) =
-                        (running.erased().await?, format!("{prefix}{written}.parquet"));
+                        (warehouse.erased().await?, format!("{prefix}{written}.parquet"));
                     rows.retain(|it| erased.allows(it));
                     let table = Table::new(self.columns, std::mem::take(&mut rows));
                     if let Some(place) =

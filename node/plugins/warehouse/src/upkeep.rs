@@ -20,20 +20,20 @@ use crate::{handles, results};
 const ERASURE_MARK: &str = "identities/_ERASED";
 
 pub(crate) async fn run_if_due(
-    running: &WarehouseNode,
+    warehouse: &WarehouseNode,
     settings: &WarehouseSettings,
 ) -> Result<(), Problem> {
-    let view = running.cx.ask(&WarehouseId::ONLY, &ReadWarehouse {}).await?;
-    let today = Day::of(running.client().now());
+    let view = warehouse.cx.ask(&WarehouseId::ONLY, &ReadWarehouse {}).await?;
+    let today = Day::of(warehouse.client().now());
     if view.upkeeps.done == view.upkeeps.wanted
         && view.upkeep.is_some_and(|it| Day::of(it.at) >= today)
     {
         return Ok(());
     }
-    let (bucket, erased) = (running.bucket(settings), running.erased().await?);
+    let (bucket, erased) = (warehouse.bucket(settings), warehouse.erased().await?);
     // Before the reports are listed, so that the results of a new one are not taken for those of a deleted one.
     let files = bucket.files("").await?;
-    let reports = running.cx.ask(&WarehouseId::ONLY, &ListSqlReports {}).await?.reports;
+    let reports = warehouse.cx.ask(&WarehouseId::ONLY, &ListSqlReports {}).await?.reports;
     let (mut kept, mut expired) = (Vec::new(), Vec::new());
     for file in files {
         let mut path = file.object.key.split('/');
@@ -58,7 +58,7 @@ pub(crate) async fn run_if_due(
     let with_handles: Vec<_> =
         with_handles.map(|it| format!("reports/{}/", it.report.name)).collect();
     if !with_handles.is_empty() {
-        handles::remember(running, &bucket, &expired).await?;
+        handles::remember(warehouse, &bucket, &expired).await?;
     }
     bucket.delete(expired).await?;
     let ids = Arc::new(identity::erased_ids(&bucket, &erased).await?);
@@ -73,13 +73,13 @@ pub(crate) async fn run_if_due(
         erase_from(&bucket, &links, &erased, &ids).await?;
         // Results may have what was computed from those rows, such as a count.
         for it in reports {
-            running.cx.call(&WarehouseId::ONLY, &RunSqlReport { name: it.report.name }).await?;
+            warehouse.cx.call(&WarehouseId::ONLY, &RunSqlReport { name: it.report.name }).await?;
         }
     }
     results::publish(&bucket, "").await?;
     let (requests, shards) =
-        (view.upkeeps.wanted, running.client().router().roster().cluster.shards);
-    running
+        (view.upkeeps.wanted, warehouse.client().router().roster().cluster.shards);
+    warehouse
         .cx
         .call(&WarehouseId::ONLY, &NoteUpkeep { requests, erased: erased.count, shards })
         .await

@@ -51,12 +51,17 @@ fn chunk(number: u128) -> Vec<u8> {
 
 /// Writes a manifest without an inventory, as older backups have it.
 async fn put_old_manifest(archive: &Archive, manifest: &Manifest) {
-    let path = Object::Manifest { from: manifest.from, until: manifest.until }.path();
+    let path = BackupObject::Manifest { from: manifest.from, until: manifest.until }.path();
     archive.put(&path, serde_json::to_vec(manifest).unwrap()).await.unwrap();
 }
 
 /// Writes a chain with a backup for each of the blobs. Returns the manifest, chunk and blob of each.
-async fn write_chain(archive: &Archive, release: u16, from: u64, blobs: &[u128]) -> Vec<Object> {
+async fn write_chain(
+    archive: &Archive,
+    release: u16,
+    from: u64,
+    blobs: &[u128],
+) -> Vec<BackupObject> {
     let (mut objects, mut previous) = (Vec::new(), None);
     for (&number, until) in blobs.iter().zip((from..).map(Time)) {
         let (hash, _) = archive.put_chunk(&chunk(number)).await.unwrap();
@@ -76,7 +81,7 @@ async fn write_chain(archive: &Archive, release: u16, from: u64, blobs: &[u128])
 }
 
 /// The damaged objects that a scheduled backup detects.
-async fn checked(chain: &mut Chain, archive: &Archive, count: usize) -> Vec<Object> {
+async fn checked(chain: &mut Chain, archive: &Archive, count: usize) -> Vec<BackupObject> {
     chain.refresh(archive).await.unwrap();
     chain.check(archive, count).await.unwrap();
     chain.damaged.iter().cloned().collect()
@@ -124,7 +129,10 @@ async fn a_chain_that_was_cut_at_its_end_is_damaged_until_it_expires() {
         verify(&archive, async |_| {}).await.unwrap().damage.into_keys().collect::<Vec<_>>()
     };
     let remove = async |from, until| {
-        archive.remove(&Object::Manifest { from: Time(from), until: Time(until) }).await.unwrap();
+        archive
+            .remove(&BackupObject::Manifest { from: Time(from), until: Time(until) })
+            .await
+            .unwrap();
     };
     assert_eq!(damage().await, [""; 0]);
     remove(10, 11).await;
@@ -144,8 +152,8 @@ async fn a_long_listing_is_spread_over_backups() {
     for _ in 0..4 {
         assert_eq!(checked(&mut chain, &archive, 2).await, []);
     }
-    archive.remove(&Object::Blob(blob(4))).await.unwrap();
-    for expected in [&[][..], &[], &[Object::Blob(blob(4))]] {
+    archive.remove(&BackupObject::Blob(blob(4))).await.unwrap();
+    for expected in [&[][..], &[], &[BackupObject::Blob(blob(4))]] {
         assert_eq!(checked(&mut chain, &archive, 2).await, expected);
     }
     archive.remove(&objects[12]).await.unwrap();
@@ -161,11 +169,13 @@ async fn a_long_listing_is_spread_over_backups() {
 async fn a_damaged_page_of_an_inventory_costs_no_blob() {
     let ((archive, _), mut chain) = (target("pages").await, Chain::default());
     for number in 100..10_100 {
-        archive.note(Object::Blob(blob(number)), Stamp(0));
+        archive.note(BackupObject::Blob(blob(number)), ObjectStamp(0));
     }
     write_chain(&archive, 4, 20, &[20_000]).await;
-    let (last, page) =
-        (Object::Blob(blob(20_000)), Object::Page { from: Time(20), until: Time(20), number: 1 });
+    let (last, page) = (
+        BackupObject::Blob(blob(20_000)),
+        BackupObject::Page { from: Time(20), until: Time(20), number: 1 },
+    );
     chain.refresh(&archive).await.unwrap();
     assert!(chain.stamp(&last).is_some() && chain.stamp(&page).is_some());
 
@@ -263,8 +273,8 @@ async fn stored_bytes_do_not_change() {
     archive.put_blob(blob, 4, stream::iter([Ok("blob".into())]).boxed()).await.unwrap();
 
     let paths = [
-        Object::Manifest { from: Time(0), until: Time(3) }.path(),
-        Object::Chunk(hash.clone()).path(),
+        BackupObject::Manifest { from: Time(0), until: Time(3) }.path(),
+        BackupObject::Chunk(hash.clone()).path(),
         blob.path(),
     ];
     let stored = paths

@@ -15,7 +15,7 @@ use entity::Problem;
 use fdb::Fdb;
 use futures::stream::{self, LocalBoxStream, StreamExt};
 
-use crate::capture::Extras;
+use crate::capture::BackupExtras;
 use crate::problems::{CLUSTERS_DIFFER, SOURCE_AS_TARGET};
 
 /// The surviving data of a cluster.
@@ -99,9 +99,9 @@ impl RecoverySources {
     }
 
     /// The contents of the folders besides rows and blobs.
-    pub(super) fn extras(&self, secret: Option<&Secret>) -> Extras {
+    pub(super) fn extras(&self, secret: Option<&Secret>) -> BackupExtras {
         let folders: Vec<_> = self.folders.iter().map(|it| it.path.clone()).collect();
-        Extras::of(self.roster(), &folders, secret).with_audit_log(&folders)
+        BackupExtras::of(self.roster(), &folders, secret).with_audit_log(&folders)
     }
 }
 

@@ -26,7 +26,7 @@ use tokio::time::{sleep, timeout};
 use super::outbox::{ChannelPush, SendQueue};
 use super::publication::{EncodedPush, Publication, PushContent};
 use super::topic::{
-    Item, PublicationRenderer, Topic, TopicJoin, TopicMembership, background_scope,
+    ChannelTopic, Item, PublicationRenderer, TopicJoin, TopicMembership, background_scope,
 };
 use crate::plugin::SessionLimits;
 
@@ -50,11 +50,11 @@ pub(crate) enum SubscribeError {
     /// The client may not subscribe.
     Forbidden,
     /// The channel has no history.
-    NoPast,
+    NoHistory,
     /// So much of its past does not fit a reply.
     TooLarge,
     /// The channel is temporarily unavailable.
-    NotNow,
+    Unavailable,
 }
 
 /// History of a channel after a position.
@@ -93,7 +93,7 @@ struct ChannelHubInner {
     presence_topics: Topics,
 }
 
-type Topics = Shared<BTreeMap<String, Arc<Topic>>>;
+type Topics = Shared<BTreeMap<String, Arc<ChannelTopic>>>;
 
 impl ChannelHub {
     /// The channels that services declare.
@@ -179,7 +179,7 @@ impl ChannelHub {
         outbox: &Arc<SendQueue>,
     ) -> Result<ChannelSubscription, SubscribeError> {
         let Some((stream, source)) = &found.stream else {
-            let membership = self.watch(name, outbox).ok_or(SubscribeError::NotNow)?;
+            let membership = self.watch(name, outbox).ok_or(SubscribeError::Unavailable)?;
             return Ok(ChannelSubscription { membership, position: None });
         };
         let TopicJoin { membership, begins } =
@@ -191,8 +191,9 @@ impl ChannelHub {
             let review = move || Arc::clone(&authorizer).review(Arc::clone(&topic));
             self.0.client.supervisor().keep("channel-authorization", review);
         }
-        let position = timeout(JOIN_MAX, begins).await.map_err(|_late| SubscribeError::NotNow)?;
-        let position = position.map_err(|_lost| SubscribeError::NotNow)?;
+        let position =
+            timeout(JOIN_MAX, begins).await.map_err(|_late| SubscribeError::Unavailable)?;
+        let position = position.map_err(|_lost| SubscribeError::Unavailable)?;
         Ok(ChannelSubscription { membership, position: Some(position) })
     }
 
@@ -203,7 +204,7 @@ impl ChannelHub {
             if let Some(joined) = topics.get(name).and_then(|it| it.join(outbox, None)) {
                 return Some((joined, None));
             }
-            let topic = Arc::new(Topic::new(name));
+            let topic = Arc::new(ChannelTopic::new(name));
             topic.begin(Offset(0));
             topics.insert(name.to_owned(), Arc::clone(&topic));
             Some((topic.join(outbox, None)?, Some(topic)))
@@ -218,7 +219,7 @@ impl ChannelHub {
     }
 
     /// Publishes how the cluster is doing, as long as there are followers.
-    async fn publish_status(self, topic: Arc<Topic>, status: StatusChannel) {
+    async fn publish_status(self, topic: Arc<ChannelTopic>, status: StatusChannel) {
         let _ending = TopicGuard(&self.0.topics, &topic);
         let publishing = (status.observe)().for_each(async |it| topic.show(&it));
         tokio::select! {
@@ -237,15 +238,16 @@ impl ChannelHub {
     ) -> Result<TopicJoin, SubscribeError> {
         // The source of an owned channel has its reader, which saves memory for every idle socket.
         let reader = reader.filter(|_| matches!(source, ItemSource::Service(_)));
-        let join = |topic: &Arc<Topic>| topic.join(outbox, reader);
+        let join = |topic: &Arc<ChannelTopic>| topic.join(outbox, reader);
         let known = self.topics(source).with(|topics| topics.get(name).and_then(join));
         if let Some(joined) = known {
             return Ok(joined);
         }
         let client = &self.0.client;
-        let events = client.follower().read(stream).map_err(|_moved| SubscribeError::NotNow)?;
-        let topic = Arc::new(Topic::new(name));
-        let joined = join(&topic).ok_or(SubscribeError::NotNow)?;
+        let events =
+            client.follower().read(stream).map_err(|_moved| SubscribeError::Unavailable)?;
+        let topic = Arc::new(ChannelTopic::new(name));
+        let joined = join(&topic).ok_or(SubscribeError::Unavailable)?;
         // Another connection may have been quicker: then both are followed until one is left.
         self.topics(source).with(|topics| topics.insert(name.to_owned(), Arc::clone(&topic)));
         client
@@ -257,7 +259,7 @@ impl ChannelHub {
     /// Forwards the events of a stream to its topic, as long as that has subscribers.
     async fn keep(
         self,
-        topic: Arc<Topic>,
+        topic: Arc<ChannelTopic>,
         (stream, source): (StreamId, ItemSource),
         mut events: mpsc::Receiver<Event>,
     ) {
@@ -277,7 +279,7 @@ impl ChannelHub {
                     true
                 }
                 Some(Event::Item(offset, item)) => {
-                    self.hand_on(&topic, (&stream, &source), (offset, item), &mut events).await
+                    self.forward(&topic, (&stream, &source), (offset, item), &mut events).await
                 }
                 Some(Event::Silence) => {
                     topic.silence();
@@ -302,9 +304,9 @@ impl ChannelHub {
     }
 
     /// Forwards an item, and those that arrived with it. Returns whether the topic can continue.
-    async fn hand_on(
+    async fn forward(
         &self,
-        topic: &Topic,
+        topic: &ChannelTopic,
         (stream, source): (&StreamId, &ItemSource),
         first: Item,
         events: &mut mpsc::Receiver<Event>,
@@ -352,9 +354,9 @@ impl ChannelHub {
     /// The first offset of the history of a channel in a namespace. Its stream may still have older
     /// items.
     async fn history_begin(&self, name: &ChannelName) -> Result<Offset, SubscribeError> {
-        let drive = background_scope(Caller::Operator, JOIN_MAX);
-        let range = self.0.driver.run(&drive, async |cx| cx.ask(name, &FindHistory {}).await).await;
-        range.map(|it| it.first).map_err(|_problem| SubscribeError::NotNow)
+        let scope = background_scope(Caller::Operator, JOIN_MAX);
+        let range = self.0.driver.run(&scope, async |cx| cx.ask(name, &FindHistory {}).await).await;
+        range.map(|it| it.first).map_err(|_problem| SubscribeError::Unavailable)
     }
 
     /// Reads items of a channel from one on, up to one and at most so many.
@@ -364,18 +366,18 @@ impl ChannelHub {
         from: Offset,
         limit: usize,
     ) -> Result<ChannelHistoryPage, SubscribeError> {
-        let (stream, source) = found.stream.as_ref().ok_or(SubscribeError::NoPast)?;
+        let (stream, source) = found.stream.as_ref().ok_or(SubscribeError::NoHistory)?;
         let mut from = match source {
             ItemSource::Service(_) | ItemSource::Owned(..) => from,
             ItemSource::Namespace(name) => from.max(self.history_begin(name).await?),
-            ItemSource::Presence => return Err(SubscribeError::NoPast),
+            ItemSource::Presence => return Err(SubscribeError::NoHistory),
         };
         let (mut past, mut bytes) =
             (ChannelHistoryPage { last: Offset(0), publications: Vec::new() }, 0);
         loop {
             let wanted = (limit - past.publications.len()).min(PAGE_ITEMS_MAX);
             let page = self.0.client.follower().page(stream, from, wanted).await;
-            let page = page.map_err(|_failure| SubscribeError::NotNow)?;
+            let page = page.map_err(|_failure| SubscribeError::Unavailable)?;
             past.last = page.last;
             let items: Vec<Item> =
                 page.items.into_iter().map(|(offset, item)| (offset, item.into())).collect();
@@ -383,7 +385,8 @@ impl ChannelHub {
                 let reader = found.reader.filter(|_| !probe::mutant!(HistoryUnchecked));
                 for items in items.chunks(SHOWN_MAX) {
                     let shown = self.0.showing.show(channel, items, reader).await;
-                    past.publications.extend(shown.map_err(|_problem| SubscribeError::NotNow)?);
+                    past.publications
+                        .extend(shown.map_err(|_problem| SubscribeError::Unavailable)?);
                 }
             } else {
                 bytes += items.iter().map(|(_, item)| item.len()).sum::<usize>();
@@ -403,7 +406,7 @@ impl ChannelHub {
 }
 
 /// Ends a topic with its task, also by a panic: no connection joins it any more, and those that are left subscribe again.
-struct TopicGuard<'a>(&'a Topics, &'a Arc<Topic>);
+struct TopicGuard<'a>(&'a Topics, &'a Arc<ChannelTopic>);
 
 impl Drop for TopicGuard<'_> {
     fn drop(&mut self) {
@@ -421,7 +424,7 @@ fn stored((offset, item): &Item) -> Publication {
     Publication::stored(*offset, item)
 }
 
-fn join_or_leave(topic: &Topic, (offset, item): &Item) -> Option<ChannelPush> {
+fn join_or_leave(topic: &ChannelTopic, (offset, item): &Item) -> Option<ChannelPush> {
     let content = PushContent::Presence(JoinOrLeave::decode(item).ok()?.into());
     Some(ChannelPush::Presence(EncodedPush::new(&topic.name, *offset, content).into()))
 }
@@ -515,8 +518,8 @@ pub(super) struct Authorizer {
 impl Authorizer {
     /// Checks that a caller may subscribe. Also fails if the service is unavailable.
     pub(super) async fn check(&self, caller: Caller) -> Result<(), SubscribeError> {
-        let drive = background_scope(caller, ASK_MAX);
-        let asked = self.driver.run(&drive, async |cx| {
+        let scope = background_scope(caller, ASK_MAX);
+        let asked = self.driver.run(&scope, async |cx| {
             match self.channel.authorizes(&self.entity, &cx).await {
                 Err(problem) if problem.class.status < 500 => Ok(false),
                 answer => answer,
@@ -528,13 +531,13 @@ impl Authorizer {
             Err(problem) => {
                 let channel = self.channel.name;
                 tracing::debug!(channel, problem.detail, "authorizing a subscriber failed");
-                Err(SubscribeError::NotNow)
+                Err(SubscribeError::Unavailable)
             }
         }
     }
 
     /// Reviews the subscribers of a topic, as long as it has any that need authorization.
-    async fn review(self: Arc<Self>, topic: Arc<Topic>) {
+    async fn review(self: Arc<Self>, topic: Arc<ChannelTopic>) {
         // A review that keeps failing must not leave subscribers unverified.
         topic.remove_unverified(UNVERIFIED_MAX);
         loop {
@@ -550,13 +553,13 @@ impl Authorizer {
         }
     }
 
-    async fn verify(&self, topic: &Topic, number: u64, caller: Caller) {
+    async fn verify(&self, topic: &ChannelTopic, number: u64, caller: Caller) {
         match self.check(caller).await {
             Ok(()) => topic.confirm(number),
             Err(SubscribeError::Forbidden) => topic.deny(number),
             Err(
-                SubscribeError::NotNow
-                | SubscribeError::NoPast
+                SubscribeError::Unavailable
+                | SubscribeError::NoHistory
                 | SubscribeError::TooLarge
                 | SubscribeError::Unknown,
             ) => {}
@@ -703,9 +706,9 @@ impl From<SubscribeError> for Code {
         match refused {
             SubscribeError::Unknown => UNKNOWN_CHANNEL,
             SubscribeError::Forbidden => PERMISSION_DENIED,
-            SubscribeError::NoPast => NOT_AVAILABLE,
+            SubscribeError::NoHistory => NOT_AVAILABLE,
             SubscribeError::TooLarge => REPLY_TOO_LARGE,
-            SubscribeError::NotNow => INTERNAL_ERROR,
+            SubscribeError::Unavailable => INTERNAL_ERROR,
         }
     }
 }

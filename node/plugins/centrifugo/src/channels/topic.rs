@@ -22,7 +22,7 @@ use super::publication::{EncodedPush, Publication};
 
 /// A channel with followers on this node.
 #[derive(Debug)]
-pub(super) struct Topic {
+pub(super) struct ChannelTopic {
     /// The channel's name, as clients use it.
     pub(super) name: Arc<str>,
     state: Shared<TopicState>,
@@ -49,7 +49,7 @@ struct TopicState {
 /// A connection follows a channel until this is dropped.
 #[derive(Debug)]
 pub(crate) struct TopicMembership {
-    topic: Arc<Topic>,
+    topic: Arc<ChannelTopic>,
     number: u64,
 }
 
@@ -59,7 +59,7 @@ pub(super) struct TopicJoin {
     pub(super) begins: oneshot::Receiver<Offset>,
 }
 
-impl Topic {
+impl ChannelTopic {
     pub(super) fn new(name: &str) -> Self {
         Self { name: name.into(), state: Shared::default(), left: Notify::new() }
     }
@@ -244,7 +244,7 @@ impl TopicState {
 impl TopicMembership {
     /// Makes the membership depend on the authorization of a caller. Returns the topic if its reviews have to be
     /// started.
-    pub(super) fn depend_on(&self, caller: Caller) -> Option<Arc<Topic>> {
+    pub(super) fn depend_on(&self, caller: Caller) -> Option<Arc<ChannelTopic>> {
         let was_reviewed = self.topic.state.with(|state| {
             state.authorized.insert(self.number, (Instant::now(), caller));
             std::mem::replace(&mut state.is_reviewed, true)
@@ -312,7 +312,7 @@ impl PublicationRenderer {
     /// if the topic ends first.
     pub(super) async fn publish(
         &self,
-        topic: &Topic,
+        topic: &ChannelTopic,
         channel: &ChannelType,
         owner: Option<Id>,
         items: &[Item],
@@ -378,11 +378,11 @@ impl PublicationRenderer {
         readers: &[Id],
     ) -> Result<BTreeMap<Id, Vec<Publication>>, Problem> {
         let encoded: Vec<&[u8]> = items.iter().map(|(_, item)| &**item).collect();
-        let (drive, mut shown) = (background_scope(Caller::Anyone, SHOW_MAX), BTreeMap::new());
+        let (scope, mut shown) = (background_scope(Caller::Anyone, SHOW_MAX), BTreeMap::new());
         for readers in readers.chunks(READERS_MAX).filter(|_| !probe::mutant!(LiveItemsUnchecked)) {
             let differing = self
                 .driver
-                .run(&drive, async |cx| channel.differing(&encoded, readers, &cx).await)
+                .run(&scope, async |cx| channel.differing(&encoded, readers, &cx).await)
                 .await?;
             let each = differing.iter().map(|it| self.show(channel, items, Some(*it)));
             let each = try_join_all(each).await?;
@@ -422,8 +422,8 @@ impl PublicationRenderer {
             View::Shared => Caller::Operator,
             View::PerReader => reader.map_or(Caller::Anyone, Caller::Account),
         };
-        let drive = background_scope(caller, timeout);
-        let shown = self.driver.run(&drive, async |cx| channel.show(items, &cx).await).await;
+        let scope = background_scope(caller, timeout);
+        let shown = self.driver.run(&scope, async |cx| channel.show(items, &cx).await).await;
         shown.inspect_err(|problem| {
             tracing::debug!(channel.name, problem.detail, "rendering channel items failed");
         })
@@ -431,7 +431,7 @@ impl PublicationRenderer {
 }
 
 /// Tries until it succeeds. None if the topic ends first, which it does when items cannot be shown for long.
-async fn retry<T, F>(topic: &Topic, attempt: impl Fn() -> F) -> Option<T>
+async fn retry<T, F>(topic: &ChannelTopic, attempt: impl Fn() -> F) -> Option<T>
 where
     F: Future<Output = Result<T, Problem>>,
 {
@@ -463,7 +463,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn members_that_are_denied_or_unverified_get_nothing_more() {
-        let (topic, ttl) = (Arc::new(Topic::new("c")), Duration::from_secs(5));
+        let (topic, ttl) = (Arc::new(ChannelTopic::new("c")), Duration::from_secs(5));
         let [kept, denied, unverified] = [1, 2, 3].map(|account| {
             let outbox = Arc::new(SendQueue::new(1_000));
             let membership = topic.join(&outbox, None).unwrap().membership;

@@ -190,9 +190,9 @@ impl Broker {
         key: Option<IdempotencyKey>,
         operation: impl Fn(RequestContext) -> F + Send + Sync,
     ) -> Result<T, Code> {
-        let drive =
+        let scope =
             RequestScope { caller: Caller::Operator, key, deadline, trace, is_counted: false };
-        self.driver.run(&drive, operation).await.map_err(|problem| {
+        self.driver.run(&scope, operation).await.map_err(|problem| {
             tracing::debug!(%trace, problem.detail, "request to a channel failed");
             INTERNAL_ERROR
         })
@@ -465,8 +465,8 @@ impl PresenceTracker {
     async fn send(&self, channel: &ChannelName, update: &UpdatePresence) -> Result<(), LeaseError> {
         let begun = Instant::now();
         while begun.elapsed() < Duration::from(self.0.ttl) {
-            let drive = background_scope(Caller::Operator, UPDATE_MAX);
-            match self.0.driver.run(&drive, async |cx| cx.try_call(channel, update).await).await {
+            let scope = background_scope(Caller::Operator, UPDATE_MAX);
+            match self.0.driver.run(&scope, async |cx| cx.try_call(channel, update).await).await {
                 Ok(outcome) => return outcome,
                 Err(problem) => tracing::debug!(problem.detail, "updating channel presence failed"),
             }
@@ -691,7 +691,7 @@ pub(crate) enum TokenError {
 /// `client`, `iat` and `jti`, which it does not check.
 #[derive(Default, Deserialize)]
 #[serde(default)]
-struct Payload {
+struct RealtimeTokenPayload {
     sub: Option<String>,
     aud: Value,
     iss: Option<String>,
@@ -704,13 +704,13 @@ struct Payload {
     r#override: Value,
     channel: Option<String>,
     channels: Option<Vec<String>>,
-    subs: Option<BTreeMap<String, Options>>,
+    subs: Option<BTreeMap<String, SubscriptionOptions>>,
 }
 
 /// Options of a subscription.
 #[derive(Default, Deserialize)]
 #[serde(default)]
-struct Options {
+struct SubscriptionOptions {
     info: Option<Box<RawValue>>,
     b64info: Option<String>,
     r#override: Value,
@@ -730,7 +730,7 @@ impl RealtimeTokenVerifier {
         channel: Option<&str>,
         now: Time,
     ) -> Result<RealtimeClaims, TokenError> {
-        let payload: Payload = self.secret.open(token).or(Err(TokenError::Invalid))?;
+        let payload: RealtimeTokenPayload = self.secret.open(token).or(Err(TokenError::Invalid))?;
         let now = Duration::from_micros(now.micros()).as_secs_f64();
         let is_valid = self.is_addressed(&payload)
             && payload.channel.as_deref().filter(|it| !it.is_empty()) == channel
@@ -748,23 +748,27 @@ impl RealtimeTokenVerifier {
         let ttl =
             ends_at.map(|it| Duration::from_secs_f64((it - now).ceil().min(TTL_MAX.as_secs_f64())));
         let ttl_seconds = ttl.map(|it| u32::try_from(it.as_secs()).expect("some days"));
-        let Payload { sub, channels, subs, info, b64info, r#override, .. } = payload;
-        let plain = || channels.into_iter().flatten().map(|it| (it, Options::default())).collect();
+        let RealtimeTokenPayload { sub, channels, subs, info, b64info, r#override, .. } = payload;
+        let plain = || {
+            channels.into_iter().flatten().map(|it| (it, SubscriptionOptions::default())).collect()
+        };
         let subs = subs.filter(|it| !it.is_empty()).unwrap_or_else(plain).into_iter();
         let subscriptions = subs.map(|(channel, options)| Ok((channel, options.info()?)));
         let subscriptions = subscriptions.collect::<Result<_, _>>()?;
-        let info = Options { info, b64info, r#override, ..Options::default() }.info()?;
+        let info =
+            SubscriptionOptions { info, b64info, r#override, ..SubscriptionOptions::default() }
+                .info()?;
         Ok(RealtimeClaims { user: sub.unwrap_or_default(), info, ttl_seconds, subscriptions })
     }
 
-    fn is_addressed(&self, Payload { aud, iss, .. }: &Payload) -> bool {
+    fn is_addressed(&self, RealtimeTokenPayload { aud, iss, .. }: &RealtimeTokenPayload) -> bool {
         let mut audiences = aud.as_array().into_iter().flatten().chain([aud]);
         (self.audience.is_empty() || audiences.any(|it| *it == self.audience))
             && (self.issuer.is_empty() || iss.as_ref() == Some(&self.issuer))
     }
 }
 
-impl Options {
+impl SubscriptionOptions {
     /// The JSON that other subscribers see. Options that cannot be honoured make the token invalid.
     fn info(self) -> Result<Option<String>, TokenError> {
         let Self { info, b64info, r#override, data, b64data } = self;

@@ -51,18 +51,18 @@ pub(crate) struct ConnectionRegistration {
 
 /// An order for connections of a user. Nodes send it to each other as JSON.
 #[derive(Debug, Deserialize, Serialize)]
-pub(super) struct Order {
+pub(super) struct ConnectionOrder {
     pub(super) user: String,
     /// Only for this connection. Empty: for all.
     pub(super) client: String,
     /// Connections that are exempt.
     pub(super) spared: Vec<String>,
-    pub(super) effect: Effect,
+    pub(super) effect: OrderEffect,
 }
 
 /// The effect of an order on a connection.
 #[derive(Debug, Deserialize, Serialize)]
-pub(super) enum Effect {
+pub(super) enum OrderEffect {
     Disconnect(Arc<Close>),
     Unsubscribe(Arc<str>),
 }
@@ -106,7 +106,7 @@ impl ConnectionRegistry {
     }
 
     /// Sends an order to all nodes. Fails if a node may have missed it; the others still apply it.
-    pub(super) async fn order(&self, order: &Order) -> Result<(), Code> {
+    pub(super) async fn order(&self, order: &ConnectionOrder) -> Result<(), Code> {
         let message = &Bytes::from(serde_json::to_vec(order).expect("it is plain data"));
         let me = self.0.client.node();
         let nodes: Vec<_> = me.router().roster().nodes.keys().copied().collect();
@@ -142,7 +142,7 @@ impl ConnectionRegistry {
         }
     }
 
-    fn carry_out(&self, Order { user, client, spared, effect }: Order) {
+    fn carry_out(&self, ConnectionOrder { user, client, spared, effect }: ConnectionOrder) {
         self.0.all.with(|all| {
             for ((_, id), entry) in all.range_mut((user.clone(), Id::MIN)..=(user, Id::MAX)) {
                 let id = id.to_string();
@@ -150,11 +150,11 @@ impl ConnectionRegistry {
                     continue;
                 }
                 match &effect {
-                    Effect::Disconnect(close) => {
+                    OrderEffect::Disconnect(close) => {
                         entry.closed = Some(Arc::clone(close));
                         entry.outbox.end(OutboxClosed::Ordered);
                     }
-                    Effect::Unsubscribe(channel) => {
+                    OrderEffect::Unsubscribe(channel) => {
                         entry
                             .outbox
                             .push(ChannelPush::Unsubscribed { channel: Arc::clone(channel) });

@@ -14,7 +14,7 @@ use serde_json::json;
 use serde_json::value::{RawValue, to_raw_value};
 
 use super::broker::{NamespacedChannel, json_line};
-use super::connections::{Close, Effect, Order};
+use super::connections::{Close, ConnectionOrder, OrderEffect};
 use crate::channels::hub::{
     BAD_FIELDS, Code, FORCE_DISCONNECT, METHOD_NOT_FOUND, NO_JSON, UNKNOWN_CHANNEL,
 };
@@ -117,7 +117,9 @@ impl ServerApiCall<'_> {
             "presence" => Ok(raw(&presence_json(&broker.presence(&channel?, arrival).await?))),
             "presence_stats" => Ok(raw(&broker.presence_stats(&channel?, arrival).await?)),
             "publish" => self.publish(&channel?, fields.publication()?, &fields).await,
-            "unsubscribe" => self.order(Effect::Unsubscribe(channel?.name.0.into()), fields).await,
+            "unsubscribe" => {
+                self.order(OrderEffect::Unsubscribe(channel?.name.0.into()), fields).await
+            }
             _ => Err(METHOD_NOT_FOUND),
         }
     }
@@ -169,10 +171,10 @@ impl ServerApiCall<'_> {
         if !CLOSE_CODES.contains(&close.code) || close.reason.len() > REASON_BYTES_MAX {
             return Err(BAD_CLOSE);
         }
-        self.order(Effect::Disconnect(close.into()), fields).await
+        self.order(OrderEffect::Disconnect(close.into()), fields).await
     }
 
-    async fn order(self, effect: Effect, fields: Fields) -> Outcome {
+    async fn order(self, effect: OrderEffect, fields: Fields) -> Outcome {
         if given(fields.session.as_deref()).is_some() {
             return Err(NO_SESSIONS);
         }
@@ -180,7 +182,8 @@ impl ServerApiCall<'_> {
             return Err(NO_LABELS);
         }
         let (user, client) = (fields.user.ok_or(BAD_FIELDS)?, fields.client.unwrap_or_default());
-        let order = Order { user, client, spared: fields.whitelist.unwrap_or_default(), effect };
+        let order =
+            ConnectionOrder { user, client, spared: fields.whitelist.unwrap_or_default(), effect };
         self.realtime.broker.connections.order(&order).await.map(|()| nothing())
     }
 

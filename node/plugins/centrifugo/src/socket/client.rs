@@ -14,7 +14,7 @@ use super::transport::TOKEN_VERIFIED;
 use crate::plugin::RealtimeState;
 
 /// The authenticated caller, or why authentication failed.
-pub(super) type Verified = Result<Caller, SocketAuthError>;
+pub(super) type AuthenticationResult = Result<Caller, SocketAuthError>;
 
 /// Why a client could not be authenticated.
 #[derive(Clone, Debug, Eq, PartialEq)]
@@ -40,7 +40,7 @@ impl From<SocketAuthError> for Disconnect {
 /// A connected client, identified by its token.
 pub(super) struct SocketClient {
     pub(super) token: String,
-    verified: Shared<BoxFuture<'static, Verified>>,
+    verified: Shared<BoxFuture<'static, AuthenticationResult>>,
     begun: Instant,
 }
 
@@ -55,7 +55,7 @@ impl SocketClient {
     pub(super) fn verified(
         &mut self,
         realtime: &Arc<RealtimeState>,
-    ) -> Shared<BoxFuture<'static, Verified>> {
+    ) -> Shared<BoxFuture<'static, AuthenticationResult>> {
         let has_failed = matches!(self.verified.peek(), Some(Err(_)));
         if has_failed || self.begun.elapsed() > TOKEN_VERIFIED {
             *self = Self::new(realtime, std::mem::take(&mut self.token));
@@ -64,7 +64,7 @@ impl SocketClient {
     }
 }
 
-async fn verify(realtime: Arc<RealtimeState>, token: String) -> Verified {
+async fn verify(realtime: Arc<RealtimeState>, token: String) -> AuthenticationResult {
     if token.is_empty() {
         return Ok(Caller::Anyone);
     }
@@ -81,7 +81,7 @@ async fn verify(realtime: Arc<RealtimeState>, token: String) -> Verified {
 }
 
 /// Fails if this node needs other nodes and none responds, so that its clients reconnect to another one.
-pub(super) fn is_of_use(realtime: &RealtimeState) -> Result<(), Disconnect> {
+pub(super) fn check_can_serve(realtime: &RealtimeState) -> Result<(), Disconnect> {
     if realtime.gateway.client.node().is_alone() {
         probe::sometimes!(AloneReported);
         return Err(SILENT);

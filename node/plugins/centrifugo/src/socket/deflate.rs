@@ -47,7 +47,7 @@ impl DeflateSocket {
         Self { socket, window_bits: offer.window_bits(), bytes_max }
     }
 
-    pub(crate) async fn hear(
+    pub(crate) async fn receive(
         &mut self,
         encoding: ProtocolEncoding,
     ) -> Result<Option<Bytes>, Disconnect> {
@@ -68,7 +68,7 @@ impl DeflateSocket {
     pub(crate) async fn send(&mut self, frame: ReplyFrame) -> Result<FrameSendResult, Disconnect> {
         let sending = self.socket.send(encode(frame, self.window_bits));
         let sent = timeout(WRITE_MAX, sending).await.map_err(|_late| SLOW)?;
-        Ok(if sent.is_ok() { FrameSendResult::Done } else { FrameSendResult::InVain })
+        Ok(if sent.is_ok() { FrameSendResult::Done } else { FrameSendResult::ClientGone })
     }
 
     pub(crate) async fn end(mut self: Box<Self>, why: Disconnect, until: Instant) {

@@ -150,8 +150,8 @@ impl RealtimeSession {
     fn admit(&mut self, client: SocketClient) -> Connected {
         self.client = Some(client);
         self.heartbeat.connected();
-        let way = self.realtime.gateway.client.router();
-        let node = way.roster().nodes.get(&way.peers().me()).map(|it| it.name.clone());
+        let router = self.realtime.gateway.client.router();
+        let node = router.roster().nodes.get(&router.peers().me()).map(|it| it.name.clone());
         Connected {
             client: self.realtime.gateway.driver.ports.id(),
             node: node.unwrap_or_default(),

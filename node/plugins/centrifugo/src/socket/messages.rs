@@ -6,66 +6,63 @@ use prost::Message;
 
 /// A command of a client: nothing but the id, or one of the other fields.
 #[derive(Clone, PartialEq, Message)]
-pub(super) struct Command {
+pub(super) struct WireCommand {
     #[prost(uint64, tag = "1")]
     pub(super) id: u64,
     #[prost(message, optional, tag = "4")]
-    pub(super) connect: Option<Connect>,
+    pub(super) connect: Option<ConnectRequest>,
     #[prost(message, optional, tag = "5")]
-    pub(super) subscribe: Option<Subscribe>,
+    pub(super) subscribe: Option<SubscribeRequest>,
     #[prost(message, optional, tag = "6")]
-    pub(super) unsubscribe: Option<Channel>,
+    pub(super) unsubscribe: Option<ChannelRequest>,
     #[prost(message, optional, tag = "7")]
-    pub(super) publish: Option<Publish>,
+    pub(super) publish: Option<PublishRequest>,
     #[prost(message, optional, tag = "8")]
-    pub(super) presence: Option<Channel>,
+    pub(super) presence: Option<ChannelRequest>,
     #[prost(message, optional, tag = "9")]
-    pub(super) presence_stats: Option<Channel>,
+    pub(super) presence_stats: Option<ChannelRequest>,
     #[prost(message, optional, tag = "10")]
-    pub(super) history: Option<History>,
+    pub(super) history: Option<HistoryRequest>,
     #[prost(message, optional, tag = "11")]
     pub(super) ping: Option<Empty>,
     #[prost(message, optional, tag = "12")]
     pub(super) send: Option<Empty>,
     #[prost(message, optional, tag = "13")]
-    pub(super) rpc: Option<Rpc>,
+    pub(super) rpc: Option<RpcRequest>,
     #[prost(message, optional, tag = "14")]
-    pub(super) refresh: Option<Token>,
+    pub(super) refresh: Option<RefreshRequest>,
     #[prost(message, optional, tag = "15")]
-    pub(super) sub_refresh: Option<SubRefresh>,
+    pub(super) sub_refresh: Option<SubRefreshRequest>,
 }
 
 /// A message without fields, or with fields of no use here.
 #[derive(Clone, Copy, PartialEq, Message)]
 pub(super) struct Empty {}
 
-/// `ConnectRequest`.
 #[derive(Clone, PartialEq, Message)]
-pub(super) struct Connect {
+pub(super) struct ConnectRequest {
     #[prost(string, tag = "1")]
     pub(super) token: String,
     #[prost(btree_map = "string, message", tag = "3")]
-    pub(super) subs: BTreeMap<String, Subscribe>,
+    pub(super) subs: BTreeMap<String, SubscribeRequest>,
 }
 
-/// `RefreshRequest`.
 #[derive(Clone, PartialEq, Message)]
-pub(super) struct Token {
+pub(super) struct RefreshRequest {
     #[prost(string, tag = "1")]
     pub(super) token: String,
 }
 
 /// `UnsubscribeRequest`, `PresenceRequest` and `PresenceStatsRequest`.
 #[derive(Clone, PartialEq, Message)]
-pub(super) struct Channel {
+pub(super) struct ChannelRequest {
     #[prost(string, tag = "1")]
     pub(super) channel: String,
 }
 
-/// `SubscribeRequest`.
 #[derive(Clone, PartialEq, Message)]
 #[expect(clippy::struct_excessive_bools, reason = "the protocol has them")]
-pub(super) struct Subscribe {
+pub(super) struct SubscribeRequest {
     #[prost(string, tag = "1")]
     pub(super) channel: String,
     #[prost(string, tag = "2")]
@@ -93,9 +90,8 @@ pub(super) struct Subscribe {
     pub(super) kind: i32,
 }
 
-/// `SubRefreshRequest`.
 #[derive(Clone, PartialEq, Message)]
-pub(super) struct SubRefresh {
+pub(super) struct SubRefreshRequest {
     #[prost(string, tag = "1")]
     pub(super) channel: String,
     #[prost(string, tag = "2")]
@@ -105,9 +101,8 @@ pub(super) struct SubRefresh {
     pub(super) kind: i32,
 }
 
-/// `PublishRequest`.
 #[derive(Clone, PartialEq, Message)]
-pub(super) struct Publish {
+pub(super) struct PublishRequest {
     #[prost(string, tag = "1")]
     pub(super) channel: String,
     #[prost(bytes = "vec", tag = "2")]
@@ -117,9 +112,8 @@ pub(super) struct Publish {
     pub(super) kind: i32,
 }
 
-/// `HistoryRequest`.
 #[derive(Clone, PartialEq, Message)]
-pub(super) struct History {
+pub(super) struct HistoryRequest {
     #[prost(string, tag = "1")]
     pub(super) channel: String,
     #[prost(int32, tag = "7")]
@@ -139,18 +133,17 @@ pub(super) struct StreamPosition {
     pub(super) epoch: String,
 }
 
-/// `RPCRequest`.
 #[derive(Clone, PartialEq, Message)]
-pub(super) struct Rpc {
+pub(super) struct RpcRequest {
     #[prost(bytes = "vec", tag = "1")]
     pub(super) data: Vec<u8>,
     #[prost(string, tag = "2")]
     pub(super) method: String,
 }
 
-/// `EmulationRequest`. The session names its node.
+/// The session names its node.
 #[derive(Clone, PartialEq, Message)]
-pub(super) struct Emulation {
+pub(super) struct EmulationRequest {
     #[prost(string, tag = "2")]
     pub(super) session: String,
     #[prost(bytes = "vec", tag = "3")]
@@ -159,40 +152,40 @@ pub(super) struct Emulation {
 
 /// A message to a client. An empty one is a ping.
 #[derive(Clone, PartialEq, Message)]
-pub(super) struct Reply {
+pub(super) struct WireReply {
     #[prost(uint64, tag = "1")]
     pub(super) id: u64,
     #[prost(message, optional, tag = "2")]
-    pub(super) error: Option<Error>,
+    pub(super) error: Option<WireError>,
     #[prost(message, optional, tag = "4")]
-    pub(super) push: Option<Push>,
+    pub(super) push: Option<WirePush>,
     #[prost(message, optional, tag = "5")]
-    pub(super) connect: Option<Connected>,
+    pub(super) connect: Option<ConnectResult>,
     #[prost(message, optional, tag = "6")]
-    pub(super) subscribe: Option<Subscribed>,
+    pub(super) subscribe: Option<SubscribeResult>,
     #[prost(message, optional, tag = "7")]
     pub(super) unsubscribe: Option<Empty>,
     #[prost(message, optional, tag = "8")]
     pub(super) publish: Option<Empty>,
     #[prost(message, optional, tag = "9")]
-    pub(super) presence: Option<Presence>,
+    pub(super) presence: Option<PresenceResult>,
     #[prost(message, optional, tag = "10")]
-    pub(super) presence_stats: Option<PresenceStats>,
+    pub(super) presence_stats: Option<PresenceStatsResult>,
     #[prost(message, optional, tag = "11")]
-    pub(super) history: Option<Past>,
+    pub(super) history: Option<HistoryResult>,
     #[prost(message, optional, tag = "12")]
     pub(super) ping: Option<Empty>,
     #[prost(message, optional, tag = "13")]
-    pub(super) rpc: Option<Served>,
+    pub(super) rpc: Option<WireRpcResult>,
     #[prost(message, optional, tag = "14")]
-    pub(super) refresh: Option<Refreshed>,
+    pub(super) refresh: Option<RefreshResult>,
     #[prost(message, optional, tag = "15")]
-    pub(super) sub_refresh: Option<SubRefreshed>,
+    pub(super) sub_refresh: Option<SubRefreshResult>,
 }
 
 /// Why a command has failed.
 #[derive(Clone, PartialEq, Message)]
-pub(super) struct Error {
+pub(super) struct WireError {
     #[prost(uint32, tag = "1")]
     pub(super) code: u32,
     #[prost(string, tag = "2")]
@@ -203,28 +196,28 @@ pub(super) struct Error {
 
 /// A message that is no reply. It has no `id`: clients take it for the number of a channel, and drop the push.
 #[derive(Clone, PartialEq, Message)]
-pub(super) struct Push {
+pub(super) struct WirePush {
     #[prost(string, tag = "2")]
     pub(super) channel: String,
     #[prost(message, optional, tag = "4")]
-    pub(super) publication: Option<Publication>,
+    pub(super) publication: Option<WirePublication>,
     #[prost(message, optional, tag = "5")]
-    pub(super) join: Option<JoinOrLeave>,
+    pub(super) join: Option<JoinOrLeavePush>,
     #[prost(message, optional, tag = "6")]
-    pub(super) leave: Option<JoinOrLeave>,
+    pub(super) leave: Option<JoinOrLeavePush>,
     #[prost(message, optional, tag = "7")]
-    pub(super) unsubscribe: Option<Unsubscribe>,
+    pub(super) unsubscribe: Option<UnsubscribePush>,
     #[prost(message, optional, tag = "11")]
-    pub(super) disconnect: Option<Disconnect>,
+    pub(super) disconnect: Option<DisconnectPush>,
 }
 
 /// An item of a channel.
 #[derive(Clone, PartialEq, Message)]
-pub(super) struct Publication {
+pub(super) struct WirePublication {
     #[prost(bytes = "vec", tag = "4")]
     pub(super) data: Vec<u8>,
     #[prost(message, optional, tag = "5")]
-    pub(super) info: Option<ClientInfo>,
+    pub(super) info: Option<WireClientInfo>,
     #[prost(uint64, tag = "6")]
     pub(super) offset: u64,
     #[prost(btree_map = "string, string", tag = "7")]
@@ -235,7 +228,7 @@ pub(super) struct Publication {
 
 /// A connection, as other subscribers see it.
 #[derive(Clone, PartialEq, Message)]
-pub(super) struct ClientInfo {
+pub(super) struct WireClientInfo {
     #[prost(string, tag = "1")]
     pub(super) user: String,
     #[prost(string, tag = "2")]
@@ -248,14 +241,14 @@ pub(super) struct ClientInfo {
 
 /// `Join` and `Leave`.
 #[derive(Clone, PartialEq, Message)]
-pub(super) struct JoinOrLeave {
+pub(super) struct JoinOrLeavePush {
     #[prost(message, optional, tag = "1")]
-    pub(super) info: Option<ClientInfo>,
+    pub(super) info: Option<WireClientInfo>,
 }
 
 /// A subscription ends.
 #[derive(Clone, PartialEq, Message)]
-pub(super) struct Unsubscribe {
+pub(super) struct UnsubscribePush {
     #[prost(uint32, tag = "2")]
     pub(super) code: u32,
     #[prost(string, tag = "3")]
@@ -264,16 +257,15 @@ pub(super) struct Unsubscribe {
 
 /// A connection ends that has no other way to say why.
 #[derive(Clone, PartialEq, Message)]
-pub(super) struct Disconnect {
+pub(super) struct DisconnectPush {
     #[prost(uint32, tag = "1")]
     pub(super) code: u32,
     #[prost(string, tag = "2")]
     pub(super) reason: String,
 }
 
-/// `ConnectResult`.
 #[derive(Clone, PartialEq, Message)]
-pub(super) struct Connected {
+pub(super) struct ConnectResult {
     #[prost(string, tag = "1")]
     pub(super) client: String,
     #[prost(string, tag = "2")]
@@ -283,7 +275,7 @@ pub(super) struct Connected {
     #[prost(uint32, tag = "4")]
     pub(super) ttl: u32,
     #[prost(btree_map = "string, message", tag = "6")]
-    pub(super) subs: BTreeMap<String, Subscribed>,
+    pub(super) subs: BTreeMap<String, SubscribeResult>,
     #[prost(uint32, tag = "7")]
     pub(super) ping: u32,
     #[prost(bool, tag = "8")]
@@ -294,10 +286,9 @@ pub(super) struct Connected {
     pub(super) node: String,
 }
 
-/// `SubscribeResult`.
 #[derive(Clone, PartialEq, Message)]
 #[expect(clippy::struct_excessive_bools, reason = "the protocol has them")]
-pub(super) struct Subscribed {
+pub(super) struct SubscribeResult {
     #[prost(bool, tag = "1")]
     pub(super) expires: bool,
     #[prost(uint32, tag = "2")]
@@ -307,7 +298,7 @@ pub(super) struct Subscribed {
     #[prost(string, tag = "6")]
     pub(super) epoch: String,
     #[prost(message, repeated, tag = "7")]
-    pub(super) publications: Vec<Publication>,
+    pub(super) publications: Vec<WirePublication>,
     #[prost(bool, tag = "8")]
     pub(super) recovered: bool,
     #[prost(uint64, tag = "9")]
@@ -320,52 +311,46 @@ pub(super) struct Subscribed {
     pub(super) delta: bool,
 }
 
-/// `SubRefreshResult`.
 #[derive(Clone, PartialEq, Message)]
-pub(super) struct SubRefreshed {
+pub(super) struct SubRefreshResult {
     #[prost(bool, tag = "1")]
     pub(super) expires: bool,
     #[prost(uint32, tag = "2")]
     pub(super) ttl: u32,
 }
 
-/// `PresenceResult`.
 #[derive(Clone, PartialEq, Message)]
-pub(super) struct Presence {
+pub(super) struct PresenceResult {
     #[prost(btree_map = "string, message", tag = "1")]
-    pub(super) presence: BTreeMap<String, ClientInfo>,
+    pub(super) presence: BTreeMap<String, WireClientInfo>,
 }
 
-/// `PresenceStatsResult`.
 #[derive(Clone, PartialEq, Message)]
-pub(super) struct PresenceStats {
+pub(super) struct PresenceStatsResult {
     #[prost(uint32, tag = "1")]
     pub(super) num_clients: u32,
     #[prost(uint32, tag = "2")]
     pub(super) num_users: u32,
 }
 
-/// `HistoryResult`.
 #[derive(Clone, PartialEq, Message)]
-pub(super) struct Past {
+pub(super) struct HistoryResult {
     #[prost(message, repeated, tag = "1")]
-    pub(super) publications: Vec<Publication>,
+    pub(super) publications: Vec<WirePublication>,
     #[prost(string, tag = "2")]
     pub(super) epoch: String,
     #[prost(uint64, tag = "3")]
     pub(super) offset: u64,
 }
 
-/// `RPCResult`.
 #[derive(Clone, PartialEq, Message)]
-pub(super) struct Served {
+pub(super) struct WireRpcResult {
     #[prost(bytes = "vec", tag = "1")]
     pub(super) data: Vec<u8>,
 }
 
-/// `RefreshResult`.
 #[derive(Clone, PartialEq, Message)]
-pub(super) struct Refreshed {
+pub(super) struct RefreshResult {
     #[prost(string, tag = "2")]
     pub(super) version: String,
     #[prost(bool, tag = "3")]

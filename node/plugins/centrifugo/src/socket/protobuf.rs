@@ -10,10 +10,11 @@ use serde_json::value::RawValue;
 use super::command::{self, ChannelCommand, ClientCommand, FOSSIL, RpcData, SubscribeFeatures};
 use super::disconnect;
 use super::messages::{
-    Channel, ClientInfo, Command as Said, Connect, Connected, Disconnect, Empty, Error, History,
-    JoinOrLeave, Past, Presence, PresenceStats, Publication, Publish, Push, Refreshed,
-    Reply as WireReply, Rpc, Served, StreamPosition, SubRefresh, SubRefreshed, Subscribe,
-    Subscribed, Token, Unsubscribe,
+    ChannelRequest, ConnectRequest, ConnectResult, DisconnectPush, Empty, HistoryRequest,
+    HistoryResult, JoinOrLeavePush, PresenceResult, PresenceStatsResult, PublishRequest,
+    RefreshRequest, RefreshResult, RpcRequest, StreamPosition, SubRefreshRequest, SubRefreshResult,
+    SubscribeRequest, SubscribeResult, UnsubscribePush, WireClientInfo, WireCommand, WireError,
+    WirePublication, WirePush, WireReply, WireRpcResult,
 };
 use super::reply::{self, Reply, VERSION};
 use super::transport::PING_PERIOD;
@@ -29,50 +30,50 @@ pub(super) fn read(rest: &mut &[u8]) -> Result<(ClientCommand, usize), Problem> 
     let message = message.ok_or_else(|| {
         MALFORMED_PROTOBUF.because("The command is longer than what there is of the frame.")
     })?;
-    let said = Said::decode(message).map_err(wrong)?;
-    Ok((command(said)?, length))
+    let wire = WireCommand::decode(message).map_err(wrong)?;
+    Ok((command(wire)?, length))
 }
 
 /// Converts a message to a command: the first, if it holds several.
-fn command(said: Said) -> Result<ClientCommand, Problem> {
-    let id = said.id;
-    if said == Said::default() {
+fn command(wire: WireCommand) -> Result<ClientCommand, Problem> {
+    let id = wire.id;
+    if wire == WireCommand::default() {
         return Ok(ClientCommand::Pong);
     }
-    if said.send.is_some() {
+    if wire.send.is_some() {
         return Ok(ClientCommand::Send);
     }
     if id == 0 {
         return Err(MALFORMED_PROTOBUF.because("A command needs an id above 0."));
     }
-    let has_type = said.subscribe.as_ref().is_some_and(|it| it.kind != 0)
-        || said.publish.as_ref().is_some_and(|it| it.kind != 0)
-        || said.sub_refresh.as_ref().is_some_and(|it| it.kind != 0);
+    let has_type = wire.subscribe.as_ref().is_some_and(|it| it.kind != 0)
+        || wire.publish.as_ref().is_some_and(|it| it.kind != 0)
+        || wire.sub_refresh.as_ref().is_some_and(|it| it.kind != 0);
     if has_type {
         return Ok(ClientCommand::Refused { id, why: NO_MAPS });
     }
-    Ok(if let Some(Connect { token, subs }) = said.connect {
+    Ok(if let Some(ConnectRequest { token, subs }) = wire.connect {
         let positions = subs.into_iter().filter_map(|(name, it)| Some((name, asked(it).since?)));
         ClientCommand::Connect { id, token, positions: positions.collect() }
-    } else if let Some(subscribe) = said.subscribe {
+    } else if let Some(subscribe) = wire.subscribe {
         ClientCommand::Subscribe { id, asked: asked(subscribe) }
-    } else if let Some(Channel { channel }) = said.unsubscribe {
+    } else if let Some(ChannelRequest { channel }) = wire.unsubscribe {
         ClientCommand::Unsubscribe { id, channel }
-    } else if let Some(Publish { channel, data, .. }) = said.publish {
+    } else if let Some(PublishRequest { channel, data, .. }) = wire.publish {
         ClientCommand::Channel { id, channel, what: ChannelCommand::Publish(data) }
-    } else if let Some(Channel { channel }) = said.presence {
+    } else if let Some(ChannelRequest { channel }) = wire.presence {
         ClientCommand::Channel { id, channel, what: ChannelCommand::Presence }
-    } else if let Some(Channel { channel }) = said.presence_stats {
+    } else if let Some(ChannelRequest { channel }) = wire.presence_stats {
         ClientCommand::Channel { id, channel, what: ChannelCommand::PresenceStats }
-    } else if let Some(History { channel, limit, since, reverse }) = said.history {
+    } else if let Some(HistoryRequest { channel, limit, since, reverse }) = wire.history {
         let since =
             since.map(|StreamPosition { offset, epoch }| ClientPosition::new(epoch, offset, 0));
         let wanted =
             channels::ChannelHistoryQuery { limit: limit.into(), since, is_reverse: reverse };
         ClientCommand::Channel { id, channel, what: ChannelCommand::History(wanted) }
-    } else if said.ping.is_some() {
+    } else if wire.ping.is_some() {
         ClientCommand::Ping { id }
-    } else if let Some(Rpc { data, method }) = said.rpc {
+    } else if let Some(RpcRequest { data, method }) = wire.rpc {
         match &*data {
             b"" | b"null" => ClientCommand::Rpc { id, method, data: RpcData::default() },
             data => match json::object(data) {
@@ -82,17 +83,17 @@ fn command(said: Said) -> Result<ClientCommand, Problem> {
                 Err(_no_object) => ClientCommand::Refused { id, why: BAD_DATA },
             },
         }
-    } else if let Some(Token { token }) = said.refresh {
+    } else if let Some(RefreshRequest { token }) = wire.refresh {
         ClientCommand::Refresh { id, token }
-    } else if let Some(SubRefresh { channel, token, .. }) = said.sub_refresh {
+    } else if let Some(SubRefreshRequest { channel, token, .. }) = wire.sub_refresh {
         ClientCommand::RefreshSubscription { id, channel, token }
     } else {
         return Err(MALFORMED_PROTOBUF.because("There is no such command."));
     })
 }
 
-fn asked(it: Subscribe) -> command::Subscribe {
-    let Subscribe { channel, token, epoch, positioned, recoverable, join_leave, .. } = it;
+fn asked(it: SubscribeRequest) -> command::Subscribe {
+    let SubscribeRequest { channel, token, epoch, positioned, recoverable, join_leave, .. } = it;
     let (delta, filter) = (it.delta == FOSSIL, it.tf.is_some());
     let features = SubscribeFeatures { positioned, recoverable, join_leave, delta, filter };
     let since = it.recover.then(|| ClientPosition::new(epoch, it.offset, it.flag));
@@ -107,8 +108,8 @@ pub(super) fn write(reply: Reply, frame: &mut Vec<u8>) {
 
 /// The push of a line.
 pub(super) fn push(line: &EncodedPush) -> Vec<u8> {
-    let mut push = Push { channel: line.channel.to_string(), ..Push::default() };
-    let about = |it| Some(JoinOrLeave { info: Some(client_info(it)) });
+    let mut push = WirePush { channel: line.channel.to_string(), ..WirePush::default() };
+    let about = |it| Some(JoinOrLeavePush { info: Some(client_info(it)) });
     match &line.content {
         PushContent::Publication(it) => push.publication = Some(publication(it)),
         PushContent::Presence(change) => match &**change {
@@ -128,59 +129,67 @@ fn to_message(reply: Reply) -> WireReply {
         }
         Reply::Refreshed { id, ttl_seconds } => {
             let (version, (expires, ttl)) = (VERSION.to_owned(), expiry(ttl_seconds));
-            WireReply { id, refresh: Some(Refreshed { version, expires, ttl }), ..none }
+            WireReply { id, refresh: Some(RefreshResult { version, expires, ttl }), ..none }
         }
         Reply::Subscribed { id, result } => {
             WireReply { id, subscribe: Some(subscribed(*result)), ..none }
         }
         Reply::SubscriptionRefreshed { id, ttl_seconds } => {
             let (expires, ttl) = expiry(ttl_seconds);
-            WireReply { id, sub_refresh: Some(SubRefreshed { expires, ttl }), ..none }
+            WireReply { id, sub_refresh: Some(SubRefreshResult { expires, ttl }), ..none }
         }
         Reply::Published { id } => WireReply { id, publish: Some(Empty {}), ..none },
         Reply::Presence { id, clients } => {
             let presence =
                 clients.iter().map(|it| (it.client.to_string(), client_info(it))).collect();
-            WireReply { id, presence: Some(Presence { presence }), ..none }
+            WireReply { id, presence: Some(PresenceResult { presence }), ..none }
         }
         Reply::PresenceStats { id, stats: api::PresenceStats { num_clients, num_users } } => {
-            WireReply { id, presence_stats: Some(PresenceStats { num_clients, num_users }), ..none }
+            WireReply {
+                id,
+                presence_stats: Some(PresenceStatsResult { num_clients, num_users }),
+                ..none
+            }
         }
         Reply::Unsubscribed { id } => WireReply { id, unsubscribe: Some(Empty {}), ..none },
-        Reply::Past { id, page: HistoryPage { epoch, offset: Offset(offset), publications } } => {
+        Reply::History {
+            id,
+            page: HistoryPage { epoch, offset: Offset(offset), publications },
+        } => {
             let publications = publications.iter().map(publication).collect();
-            WireReply { id, history: Some(Past { publications, epoch, offset }), ..none }
+            WireReply { id, history: Some(HistoryResult { publications, epoch, offset }), ..none }
         }
         Reply::Pong { id } => WireReply { id, ping: Some(Empty {}), ..none },
         Reply::Served { id, data } => {
-            WireReply { id, rpc: Some(Served { data: bytes(data) }), ..none }
+            WireReply { id, rpc: Some(WireRpcResult { data: bytes(data) }), ..none }
         }
         Reply::Refused { id, error } => {
             let (code, message) = (error.code.into(), error.message.into_owned());
             WireReply {
                 id,
-                error: Some(Error { code, message, temporary: error.is_temporary }),
+                error: Some(WireError { code, message, temporary: error.is_temporary }),
                 ..none
             }
         }
         Reply::Removed { channel, why: (code, reason) } => {
-            let unsubscribe = Some(Unsubscribe { code: code.into(), reason: reason.to_owned() });
-            pushed(Push { channel, unsubscribe, ..Push::default() })
+            let unsubscribe =
+                Some(UnsubscribePush { code: code.into(), reason: reason.to_owned() });
+            pushed(WirePush { channel, unsubscribe, ..WirePush::default() })
         }
         Reply::Ended(disconnect::Disconnect { code, reason }) => {
-            let disconnect = Some(Disconnect { code: code.into(), reason: reason.into() });
-            pushed(Push { disconnect, ..Push::default() })
+            let disconnect = Some(DisconnectPush { code: code.into(), reason: reason.into() });
+            pushed(WirePush { disconnect, ..WirePush::default() })
         }
     }
 }
 
-fn pushed(push: Push) -> WireReply {
+fn pushed(push: WirePush) -> WireReply {
     WireReply { push: Some(push), ..WireReply::default() }
 }
 
-fn connected(it: reply::Connected) -> Connected {
+fn connected(it: reply::Connected) -> ConnectResult {
     let (expires, ttl) = expiry(it.ttl_seconds);
-    Connected {
+    ConnectResult {
         client: it.client.to_string(),
         version: VERSION.to_owned(),
         expires,
@@ -193,12 +202,12 @@ fn connected(it: reply::Connected) -> Connected {
     }
 }
 
-fn subscribed(it: reply::Subscribed) -> Subscribed {
+fn subscribed(it: reply::Subscribed) -> SubscribeResult {
     let (expires, ttl) = expiry(it.ttl_seconds);
     let (recoverable, delta) = (it.is_recoverable, it.has_deltas);
-    let plain = Subscribed { expires, ttl, recoverable, delta, ..Subscribed::default() };
+    let plain = SubscribeResult { expires, ttl, recoverable, delta, ..SubscribeResult::default() };
     let Some(place) = it.place else { return plain };
-    Subscribed {
+    SubscribeResult {
         epoch: place.epoch,
         publications: place.publications.iter().map(publication).collect(),
         recovered: place.is_recovered,
@@ -213,8 +222,8 @@ fn expiry(ttl_seconds: Option<u32>) -> (bool, u32) {
     (ttl_seconds.is_some(), ttl_seconds.unwrap_or_default())
 }
 
-fn publication(it: &channels::Publication) -> Publication {
-    Publication {
+fn publication(it: &channels::Publication) -> WirePublication {
+    WirePublication {
         data: it.data.text().into(),
         info: it.publisher.as_deref().map(client_info),
         offset: it.offset.0,
@@ -223,10 +232,10 @@ fn publication(it: &channels::Publication) -> Publication {
     }
 }
 
-fn client_info(it: &api::ClientInfo) -> ClientInfo {
+fn client_info(it: &api::ClientInfo) -> WireClientInfo {
     let [conn_info, chan_info] =
         [&it.conn_info, &it.chan_info].map(|it| it.clone().unwrap_or_default().into());
-    ClientInfo { user: it.user.clone(), client: it.client.to_string(), conn_info, chan_info }
+    WireClientInfo { user: it.user.clone(), client: it.client.to_string(), conn_info, chan_info }
 }
 
 fn bytes(data: Box<RawValue>) -> Vec<u8> {
@@ -287,36 +296,46 @@ mod tests {
     #[test]
     fn commands_say_the_same_as_in_json() {
         let position = || StreamPosition { offset: 7, epoch: "e".to_owned() };
-        let subscribe = Subscribe {
+        let subscribe = SubscribeRequest {
             channel: "c".to_owned(),
             recover: true,
             epoch: "e".to_owned(),
             offset: 7,
             flag: 3,
-            ..Subscribe::default()
+            ..SubscribeRequest::default()
         };
-        let history =
-            History { channel: "c".to_owned(), limit: 5, since: Some(position()), reverse: true };
-        let rpc = |data: &str| Some(Rpc { data: data.into(), method: "M".to_owned() });
-        let said = || Said { id: 2, ..Said::default() };
+        let history = HistoryRequest {
+            channel: "c".to_owned(),
+            limit: 5,
+            since: Some(position()),
+            reverse: true,
+        };
+        let rpc = |data: &str| Some(RpcRequest { data: data.into(), method: "M".to_owned() });
+        let wire = || WireCommand { id: 2, ..WireCommand::default() };
         let cases = [
             (
-                Said { subscribe: Some(subscribe), ..said() },
+                WireCommand { subscribe: Some(subscribe), ..wire() },
                 r#"{"id":2,"subscribe":{"channel":"c","recover":true,"offset":7,"epoch":"e","flag":3}}"#,
             ),
             (
-                Said { history: Some(history), ..said() },
+                WireCommand { history: Some(history), ..wire() },
                 r#"{"id":2,"history":{"channel":"c","limit":5,"since":{"offset":7,"epoch":"e"},"reverse":true}}"#,
             ),
             (
-                Said { rpc: rpc(r#"{"a":[1]}"#), ..said() },
+                WireCommand { rpc: rpc(r#"{"a":[1]}"#), ..wire() },
                 r#"{"id":2,"rpc":{"method":"M","data":{"a":[1]}}}"#,
             ),
-            (Said { rpc: rpc(""), ..said() }, r#"{"id":2,"rpc":{"method":"M"}}"#),
-            (Said { rpc: rpc("null"), ..said() }, r#"{"id":2,"rpc":{"method":"M","data":null}}"#),
-            (Said { rpc: rpc("7"), ..said() }, r#"{"id":2,"rpc":{"method":"M","data":7}}"#),
-            (Said { ping: Some(Empty {}), ..said() }, r#"{"id":2,"ping":{}}"#),
-            (Said { presence: Some(Channel::default()), ..said() }, r#"{"id":2,"presence":{}}"#),
+            (WireCommand { rpc: rpc(""), ..wire() }, r#"{"id":2,"rpc":{"method":"M"}}"#),
+            (
+                WireCommand { rpc: rpc("null"), ..wire() },
+                r#"{"id":2,"rpc":{"method":"M","data":null}}"#,
+            ),
+            (WireCommand { rpc: rpc("7"), ..wire() }, r#"{"id":2,"rpc":{"method":"M","data":7}}"#),
+            (WireCommand { ping: Some(Empty {}), ..wire() }, r#"{"id":2,"ping":{}}"#),
+            (
+                WireCommand { presence: Some(ChannelRequest::default()), ..wire() },
+                r#"{"id":2,"presence":{}}"#,
+            ),
         ];
         for (message, line) in cases {
             let expected = ClientCommand::read(line.as_bytes()).expect("it is a command");

@@ -40,7 +40,7 @@ pub(super) enum Reply {
     /// Reply to `unsubscribe`.
     Unsubscribed { id: u64 },
     /// Reply to `history`.
-    Past { id: u64, page: HistoryPage },
+    History { id: u64, page: HistoryPage },
     /// Reply to the client's `ping`.
     Pong { id: u64 },
     /// The reply of a route.
@@ -132,7 +132,7 @@ impl Reply {
             }
             Self::Connected { id, result } => return write(text, *id, "connect", result),
             Self::Subscribed { id, result } => return write(text, *id, "subscribe", result),
-            Self::Past { id, page } => return write(text, *id, "history", page),
+            Self::History { id, page } => return write(text, *id, "history", page),
             Self::Presence { id, clients } => {
                 return write(text, *id, "presence", &presence_json(clients));
             }

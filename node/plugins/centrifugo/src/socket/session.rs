@@ -25,14 +25,14 @@ use serde_json::{Map, Value};
 use tokio::task::yield_now;
 use tokio::time::{Instant, sleep_until};
 
-use super::client::{SocketAuthError, SocketClient, is_of_use};
+use super::client::{SocketAuthError, SocketClient, check_can_serve};
 use super::command::{ClientCommand, KEY_FIELD, RpcData};
 use super::disconnect::{BAD_REQUEST, Disconnect, NO_PONG, SHUTDOWN, SILENT, STALE};
 use super::encoding::{FrameCommands, ReplyFrame};
 use super::identity::ConnectionIdentity;
 use super::reply::{Reply, refused, replied};
 use super::revocation::RevocationGuard;
-use super::subscription::{DeferredCommand, PushAction, Subscription};
+use super::subscription::{ClientSubscription, DeferredCommand, PushAction};
 use super::transport::{
     CONNECT_MAX, FRAME_BYTES, FrameSendResult, PING_PERIOD, PONG_MAX, RPC_BYTES, RPCS_MAX,
     SessionTransport,
@@ -70,7 +70,7 @@ pub(super) struct RealtimeSession {
     pub(super) running: FuturesUnordered<BoxFuture<'static, CompletedRequest>>,
     pub(super) running_bytes: usize,
     pub(super) outbox: Arc<SendQueue>,
-    pub(super) subscriptions: BTreeMap<String, Subscription>,
+    pub(super) subscriptions: BTreeMap<String, ClientSubscription>,
     /// Bytes that may still be held back while subscriptions begin.
     room: usize,
     /// Sequence number of the latest join, from 1.
@@ -95,11 +95,11 @@ pub(super) struct CompletedRequest {
 pub(super) struct SessionSubscribeResult {
     pub(super) channel: String,
     pub(super) number: u64,
-    pub(super) begun: Option<Subscription>,
+    pub(super) begun: Option<ClientSubscription>,
 }
 
 enum SessionEvent {
-    Heard(Result<Option<Bytes>, Disconnect>),
+    Received(Result<Option<Bytes>, Disconnect>),
     Replied(CompletedRequest),
     Pushed(Result<Vec<ChannelPush>, OutboxClosed>),
     Due,
@@ -177,19 +177,19 @@ impl RealtimeSession {
             let due_at = waited.into_iter().fold(self.due_at(), Instant::min);
             let event = tokio::select! {
                 Some(answered) = self.running.next() => SessionEvent::Replied(answered),
-                said = wire.hear(), if is_listening => SessionEvent::Heard(said),
+                input = wire.receive(), if is_listening => SessionEvent::Received(input),
                 pushed = self.outbox.take() => SessionEvent::Pushed(pushed),
                 () = sleep_until(due_at) => SessionEvent::Due,
                 () = self.connection.ended(), if self.ends_at.is_none() => SessionEvent::Ending,
             };
             let mut replies = wire.encoding().frame();
             match event {
-                SessionEvent::Heard(Ok(Some(frame))) => {
+                SessionEvent::Received(Ok(Some(frame))) => {
                     // Boxed: an idle connection needs no room for it.
                     Box::pin(self.heard(wire.encoding().commands(&frame), &mut replies)).await?;
                 }
-                SessionEvent::Heard(Ok(None)) => return Ok(()),
-                SessionEvent::Heard(Err(broken)) => return Err(broken),
+                SessionEvent::Received(Ok(None)) => return Ok(()),
+                SessionEvent::Received(Err(broken)) => return Err(broken),
                 SessionEvent::Replied(answered) => {
                     // Lets the replies of one record leave in one frame.
                     yield_now().await;
@@ -202,7 +202,7 @@ impl RealtimeSession {
                 }
                 SessionEvent::Due => {
                     self.heartbeat.due()?;
-                    is_of_use(&self.realtime)?;
+                    check_can_serve(&self.realtime)?;
                     replies.add(Reply::Ping);
                     // Pings are spread over their interval, and so are the clients that a drain sends away.
                     if self.realtime.gateway.client.router().is_drained() {
@@ -211,7 +211,7 @@ impl RealtimeSession {
                 }
                 SessionEvent::Ending => self.ends_at = Some(Instant::now() + self.turn_to_end()),
             }
-            if replies.len() > 0 && wire.send(replies).await? == FrameSendResult::InVain {
+            if replies.len() > 0 && wire.send(replies).await? == FrameSendResult::ClientGone {
                 return Ok(());
             }
         }
@@ -265,11 +265,14 @@ impl RealtimeSession {
     ) -> Result<(), Disconnect> {
         let SessionSubscribeResult { channel, number, begun } = joined;
         // The client may have left it meanwhile, and come back.
-        let is_it = |it: &Subscription| matches!(it, Subscription::Joining { number: n, .. } if *n == number);
-        if !self.subscriptions.get(&channel).is_some_and(is_it) {
+        let current = self.subscriptions.get(&channel);
+        if !matches!(current, Some(ClientSubscription::Joining { number: it, .. }) if *it == number)
+        {
             return Ok(());
         }
-        let Some(Subscription::Joining { held, .. }) = self.leave(&channel) else { return Ok(()) };
+        let Some(ClientSubscription::Joining { held, .. }) = self.leave(&channel) else {
+            return Ok(());
+        };
         let Some(live) = begun else { return Ok(()) };
         self.subscriptions.insert(channel, live);
         self.plan_expiry();
@@ -277,9 +280,9 @@ impl RealtimeSession {
     }
 
     /// Follows a channel no more.
-    pub(super) fn leave(&mut self, channel: &str) -> Option<Subscription> {
+    pub(super) fn leave(&mut self, channel: &str) -> Option<ClientSubscription> {
         let left = self.subscriptions.remove(channel);
-        self.room += left.as_ref().map_or(0, Subscription::held_bytes);
+        self.room += left.as_ref().map_or(0, ClientSubscription::held_bytes);
         left
     }
 
@@ -383,12 +386,12 @@ impl RealtimeSession {
     /// Does what a frame says, and adds what is to be said at once.
     pub(super) async fn heard(
         &mut self,
-        said: FrameCommands<'_>,
+        input: FrameCommands<'_>,
         replies: &mut ReplyFrame,
     ) -> Result<(), Disconnect> {
-        is_of_use(&self.realtime)?;
+        check_can_serve(&self.realtime)?;
         self.heartbeat.heard();
-        for read in said {
+        for read in input {
             let (command, bytes) = read.map_err(|problem| {
                 tracing::debug!(trace = %self.trace, detail = problem.detail, "malformed command");
                 BAD_REQUEST
@@ -522,8 +525,8 @@ pub(super) fn key(
     if endpoint.route.method == entity::Method::Get {
         return Ok(None);
     }
-    let said = Bytes::from(Value::Object(data.clone()).to_string());
+    let input = Bytes::from(Value::Object(data.clone()).to_string());
     let uri = Uri::try_from(format!("/{}", endpoint.route.name)).expect("names are plain ASCII");
-    let fingerprint = fingerprint(&Method::CONNECT, &uri, &said);
+    let fingerprint = fingerprint(&Method::CONNECT, &uri, &input);
     Ok(Some(IdempotencyKey::new(caller, text, fingerprint)))
 }

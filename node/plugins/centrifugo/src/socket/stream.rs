@@ -64,7 +64,7 @@ pub(super) struct HttpStreamTransport {
     name: String,
     /// The commands that came with the request.
     first: Option<Bytes>,
-    said: Mailbox,
+    mailbox: Mailbox,
     sender: mpsc::Sender<Bytes>,
     form: StreamFormat,
     connection: Arc<Connection>,
@@ -142,12 +142,12 @@ fn open(
     let node = gateway.client.node().clone();
     let peers = node.router().peers();
     let name = format!("{}.{}", peers.me().0, hex(&gateway.driver.ports.secret()));
-    let said = node.mailboxes().open(name.clone());
+    let mailbox = node.mailboxes().open(name.clone());
     let (sender, mut receiver) = mpsc::channel(1);
     let stream = HttpStreamTransport {
         name,
         first,
-        said,
+        mailbox,
         sender,
         form,
         connection: Arc::clone(&connection),
@@ -202,14 +202,14 @@ impl HttpStreamTransport {
         }
     }
 
-    /// As [`SessionTransport::hear`].
-    pub(super) async fn hear(&mut self) -> Option<Bytes> {
+    /// As [`SessionTransport::receive`].
+    pub(super) async fn receive(&mut self) -> Option<Bytes> {
         if let Some(first) = self.first.take() {
             return Some(first);
         }
         tokio::select! {
             () = self.sender.closed() => None,
-            said = self.said.next() => Some(said),
+            frame = self.mailbox.next() => Some(frame),
         }
     }
 
@@ -217,7 +217,7 @@ impl HttpStreamTransport {
     pub(super) async fn send(&mut self, frame: ReplyFrame) -> Result<FrameSendResult, Disconnect> {
         let bytes = self.form.write(frame);
         let sent = timeout(WRITE_MAX, self.sender.send(bytes)).await.map_err(|_late| SLOW)?;
-        Ok(if sent.is_ok() { FrameSendResult::Done } else { FrameSendResult::InVain })
+        Ok(if sent.is_ok() { FrameSendResult::Done } else { FrameSendResult::ClientGone })
     }
 
     /// As [`SessionTransport::end`].
@@ -242,9 +242,9 @@ pub(crate) async fn emulate(
     body: Body,
 ) -> Result<Response, Problem> {
     // The session authenticates and limits each command: its name is all that this request needs.
-    let said = read(&request, body).await?;
+    let received = read(&request, body).await?;
     let (session, commands) =
-        if is_binary(&request.head.headers) { binary(said)? } else { text(&said)? };
+        if is_binary(&request.head.headers) { binary(received)? } else { text(&received)? };
     let client = &request.gateway.client;
     let node = session.split_once('.').and_then(|it| it.0.parse().ok()).map(NodeId);
     let node = node.filter(|it| client.router().roster().nodes.contains_key(it));
@@ -259,16 +259,17 @@ pub(crate) async fn emulate(
 }
 
 /// The session and its commands, which are Protobuf.
-fn binary(said: Bytes) -> Result<(String, Bytes), Problem> {
+fn binary(received: Bytes) -> Result<(String, Bytes), Problem> {
     let wrong = |_| MALFORMED_PROTOBUF.because("The body has to be an `EmulationRequest`.");
-    let messages::Emulation { session, data } = messages::Emulation::decode(said).map_err(wrong)?;
+    let messages::EmulationRequest { session, data } =
+        messages::EmulationRequest::decode(received).map_err(wrong)?;
     Ok((session, data.into()))
 }
 
 /// The session and its commands, which are JSON in a text.
-fn text(said: &[u8]) -> Result<(String, Bytes), Problem> {
-    let mut said = json::object(said)?;
-    match (said.remove("session"), said.remove("data")) {
+fn text(received: &[u8]) -> Result<(String, Bytes), Problem> {
+    let mut received = json::object(received)?;
+    match (received.remove("session"), received.remove("data")) {
         (Some(Value::String(session)), Some(Value::String(data))) => Ok((session, data.into())),
         _ => Err(MALFORMED_JSON.because("`session` and `data` have to be texts.")),
     }

@@ -36,7 +36,7 @@ use crate::plugin::{RealtimeState, SessionLimits};
 
 /// A channel as one connection follows it.
 #[derive(Debug)]
-pub(super) enum Subscription {
+pub(super) enum ClientSubscription {
     /// The subscription is being set up: pushes are held back until the client has its reply.
     Joining {
         /// Distinguishes it from other subscriptions of the same name.
@@ -110,7 +110,7 @@ impl BufferedPushes {
     }
 }
 
-impl Subscription {
+impl ClientSubscription {
     /// The namespace state of a live subscription in a namespace.
     pub(super) fn extras(&self) -> Option<&NamespaceSubscription> {
         match self {
@@ -211,10 +211,10 @@ impl SubscriptionStart {
     pub(super) fn live(
         self,
         extras: Option<Box<NamespaceSubscription>>,
-    ) -> (Option<SubscriptionCursor>, Subscription) {
+    ) -> (Option<SubscriptionCursor>, ClientSubscription) {
         let Self { membership, place } = self;
         let position = place.as_ref().map_or(Offset(0), |it| it.position);
-        (place, Subscription::Live { position, membership, extras })
+        (place, ClientSubscription::Live { position, membership, extras })
     }
 }
 
@@ -311,7 +311,7 @@ impl SubscriptionGrant {
         realtime: &RealtimeState,
         outbox: &Arc<SendQueue>,
         since: Option<ClientPosition>,
-    ) -> Result<(Subscribed, Subscription), Code> {
+    ) -> Result<(Subscribed, ClientSubscription), Code> {
         let Self { channel, info, features, ttl_seconds, is_server_side } = self;
         let (NamespacedChannel { name, namespace }, hub) = (&channel, &realtime.hub);
         let is_recoverable =
@@ -419,7 +419,7 @@ impl RealtimeSession {
         let (Subscribe { channel, since, .. }, number) = (asked, self.joins);
         self.subscriptions.insert(
             channel.clone(),
-            Subscription::Joining { number, held: BufferedPushes::default() },
+            ClientSubscription::Joining { number, held: BufferedPushes::default() },
         );
         let joined = SessionSubscribeResult { channel: channel.clone(), number, begun: None };
         let outbox = Arc::clone(&self.outbox);
@@ -448,7 +448,7 @@ impl RealtimeSession {
         token: &str,
     ) -> Result<Reply, Code> {
         let identity = self.identity.as_ref().ok_or(NOT_AVAILABLE)?;
-        let Some(Subscription::Live { extras: Some(extras), .. }) =
+        let Some(ClientSubscription::Live { extras: Some(extras), .. }) =
             self.subscriptions.get_mut(channel)
         else {
             return Err(PERMISSION_DENIED);
@@ -506,7 +506,7 @@ impl RealtimeSession {
                 None => realtime.hub.find(&name, &pass).await?,
             };
             Ok((
-                Reply::Past { id: ticket.id, page: wanted.read(&realtime.hub, &found).await? },
+                Reply::History { id: ticket.id, page: wanted.read(&realtime.hub, &found).await? },
                 None,
             ))
         });
@@ -572,7 +572,7 @@ impl RealtimeSession {
         work: W,
     ) where
         W: FnOnce(Arc<RealtimeState>, Arc<Pass>) -> F + Send + 'static,
-        F: Future<Output = Result<(Reply, Option<Subscription>), Code>> + Send + 'static,
+        F: Future<Output = Result<(Reply, Option<ClientSubscription>), Code>> + Send + 'static,
     {
         let answering = self.answer(ticket, joined, work);
         self.running.push(answering);
@@ -587,7 +587,7 @@ impl RealtimeSession {
     ) -> BoxFuture<'static, CompletedRequest>
     where
         W: FnOnce(Arc<RealtimeState>, Arc<Pass>) -> F + Send + 'static,
-        F: Future<Output = Result<(Reply, Option<Subscription>), Code>> + Send + 'static,
+        F: Future<Output = Result<(Reply, Option<ClientSubscription>), Code>> + Send + 'static,
     {
         let DeferredCommand { id, bytes } = ticket;
         let verified = self.client.as_mut().expect("it is connected").verified(&self.realtime);
@@ -639,8 +639,8 @@ mod tests {
     }
 
     /// The buffered pushes: the offset of each item, or `None` where the client has to start over.
-    fn held(subscription: &Subscription) -> Vec<Option<u64>> {
-        let Subscription::Joining { held, .. } = subscription else { return Vec::new() };
+    fn held(subscription: &ClientSubscription) -> Vec<Option<u64>> {
+        let ClientSubscription::Joining { held, .. } = subscription else { return Vec::new() };
         let offset = |push: &ChannelPush| match push {
             ChannelPush::Item(line) => Some(line.offset.0),
             ChannelPush::State(_)
@@ -652,8 +652,8 @@ mod tests {
         held.pushes.iter().map(offset).collect()
     }
 
-    fn joining() -> Subscription {
-        Subscription::Joining { number: 1, held: BufferedPushes::default() }
+    fn joining() -> ClientSubscription {
+        ClientSubscription::Joining { number: 1, held: BufferedPushes::default() }
     }
 
     #[test]

@@ -42,7 +42,7 @@ pub(super) enum SessionTransport {
 pub(super) enum FrameSendResult {
     Done,
     /// The client is gone.
-    InVain,
+    ClientGone,
 }
 
 impl SessionTransport {
@@ -62,11 +62,11 @@ impl SessionTransport {
     }
 
     /// Waits for a frame; none if the client is gone. Cancel-safe. Fails if the client violates the protocol.
-    pub(super) async fn hear(&mut self) -> Result<Option<Bytes>, Disconnect> {
+    pub(super) async fn receive(&mut self) -> Result<Option<Bytes>, Disconnect> {
         match self {
-            Self::Socket(socket, encoding) => hear(socket, *encoding).await,
-            Self::Deflate(socket, encoding) => Box::pin(socket.hear(*encoding)).await,
-            Self::Stream(stream) => Ok(stream.hear().await),
+            Self::Socket(socket, encoding) => receive(socket, *encoding).await,
+            Self::Deflate(socket, encoding) => Box::pin(socket.receive(*encoding)).await,
+            Self::Stream(stream) => Ok(stream.receive().await),
         }
     }
 
@@ -82,7 +82,7 @@ impl SessionTransport {
             ReplyFrame::Binary(bytes) => Message::Binary(bytes.into()),
         };
         let sent = timeout(WRITE_MAX, socket.send(message)).await.map_err(|_late| SLOW)?;
-        Ok(if sent.is_ok() { FrameSendResult::Done } else { FrameSendResult::InVain })
+        Ok(if sent.is_ok() { FrameSendResult::Done } else { FrameSendResult::ClientGone })
     }
 
     /// Ends the connection, and says why. A client that does not read it does not need it. The time for that counts from
@@ -111,7 +111,7 @@ impl SessionTransport {
     }
 }
 
-async fn hear(
+async fn receive(
     socket: &mut WebSocket,
     encoding: ProtocolEncoding,
 ) -> Result<Option<Bytes>, Disconnect> {

@@ -26,50 +26,52 @@ use social::posts::api::{
 };
 use social::reactions::api::Restrict;
 
-use crate::step::{Batch, PERIOD, Step, Work};
+use crate::step::{DataMigration, MigrationWork, PERIOD, ScanBatch};
 
 /// Interval between the rounds of a step that keeps the node from being ready.
 const AWAITED_PERIOD: Duration = Duration::from_millis(200);
 
 /// All steps. They run side by side, so none may rely on another. A number is stored, and is never reused.
-static STEPS: [Step; 6] = [
-    Step {
+static STEPS: [DataMigration; 6] = [
+    DataMigration {
         id: MigrationId::ATTACHMENTS,
         name: "attachments",
         needs_finalization: false,
-        work: Work::Scan(&[Account::TAG, Conversation::TAG], None, |it| {
+        work: MigrationWork::Scan(&[Account::TAG, Conversation::TAG], None, |it| {
             record_attachments(it).boxed()
         }),
     },
-    Step {
+    DataMigration {
         id: MigrationId(1),
         name: "index of posts",
         needs_finalization: false,
-        work: Work::Scan(&[Account::TAG], None, |it| index_posts(it).boxed()),
+        work: MigrationWork::Scan(&[Account::TAG], None, |it| index_posts(it).boxed()),
     },
-    Step {
+    DataMigration {
         id: MigrationId(2),
         name: "ACME account",
         needs_finalization: false,
-        work: Work::Once(|it| move_acme_account(it).boxed()),
+        work: MigrationWork::Once(|it| move_acme_account(it).boxed()),
     },
-    Step {
+    DataMigration {
         id: MigrationId(3),
         name: "topic all",
         needs_finalization: true,
-        work: Work::Scan(&[Account::TAG], None, |it| join_all_topic(it).boxed()),
+        work: MigrationWork::Scan(&[Account::TAG], None, |it| join_all_topic(it).boxed()),
     },
-    Step {
+    DataMigration {
         id: MigrationId(4),
         name: "locked accounts",
         needs_finalization: true,
-        work: Work::Scan(&[Account::TAG], Some(Names::TAG), |it| announce_locks(it).boxed()),
+        work: MigrationWork::Scan(&[Account::TAG], Some(Names::TAG), |it| {
+            announce_locks(it).boxed()
+        }),
     },
-    Step {
+    DataMigration {
         id: MigrationId(5),
         name: "keys",
         needs_finalization: true,
-        work: Work::Once(|it| move_keys(it).boxed()),
+        work: MigrationWork::Once(|it| move_keys(it).boxed()),
     },
 ];
 
@@ -100,7 +102,7 @@ pub fn start(client: &Client) {
 
 async fn run(client: Client, is_awaited: bool) {
     let release = client.router().roster().release();
-    let (awaited, others): (Vec<&Step>, Vec<&Step>) =
+    let (awaited, others): (Vec<&DataMigration>, Vec<&DataMigration>) =
         STEPS.iter().partition(|it| is_awaited && it.can_run_at(release));
     let awaited = join_all(awaited.into_iter().map(|it| it.run(&client, AWAITED_PERIOD)));
     let others = join_all(others.into_iter().map(|it| it.run(&client, PERIOD)));
@@ -110,7 +112,7 @@ async fn run(client: Client, is_awaited: bool) {
 // Events do the following for new accounts; accounts of earlier releases need these steps.
 
 /// Adds accounts to the moderators' list.
-async fn list_accounts(Batch { cx, rows, .. }: Batch<'_>) -> Result<(), Problem> {
+async fn list_accounts(ScanBatch { cx, rows, .. }: ScanBatch<'_>) -> Result<(), Problem> {
     for users in active(rows).chunks(ADDED_ACCOUNTS_MAX) {
         cx.call(&AccountListId::ONLY, &AddAccounts { users: users.to_vec() }).await?;
     }
@@ -118,13 +120,13 @@ async fn list_accounts(Batch { cx, rows, .. }: Batch<'_>) -> Result<(), Problem>
 }
 
 /// Adds accounts to the topic `all`, which they have joined only if their app asked for it.
-async fn join_all_topic(Batch { cx, rows, .. }: Batch<'_>) -> Result<(), Problem> {
+async fn join_all_topic(ScanBatch { cx, rows, .. }: ScanBatch<'_>) -> Result<(), Problem> {
     let subscribers: Vec<_> = active(rows).into_iter().map(SubscriberId).collect();
     try_join_all(subscribers.iter().map(|it| cx.try_call(it, &JoinAllTopic {}))).await.map(drop)
 }
 
 /// Announces the locks in rows of names, so that the posts of these accounts are kept to their followers.
-async fn announce_locks(Batch { cx, rows, .. }: Batch<'_>) -> Result<(), Problem> {
+async fn announce_locks(ScanBatch { cx, rows, .. }: ScanBatch<'_>) -> Result<(), Problem> {
     let locked = rows.iter().filter(|it| NameRow::decode(&it.value).is_ok_and(|it| it.is_locked));
     let users: Vec<_> = locked.filter_map(Row::entity::<Account>).collect();
     try_join_all(users.iter().map(|it| cx.try_call(it, &AnnounceLock {}))).await.map(drop)
@@ -145,7 +147,7 @@ fn active(heads: &[Row]) -> Vec<UserId> {
 /// Lists accounts, and records the attachments of their posts and of conversations.
 ///
 /// Both are one step, because releases 3 and 4 listed the accounts of a shard before they noted any progress of this one.
-async fn record_attachments(batch: Batch<'_>) -> Result<(), Problem> {
+async fn record_attachments(batch: ScanBatch<'_>) -> Result<(), Problem> {
     list_accounts(batch).await?;
     for head in batch.rows {
         if let Some(user) = head.entity::<Account>() {
@@ -234,7 +236,7 @@ async fn record_uses(cx: &RequestContext, uses: &[(UserId, BackfillUse)]) -> Res
 // Adds the posts of earlier releases to the index, so that they are found by their id alone.
 
 /// Indexes the posts of accounts, unless release 4 has finished their shard.
-async fn index_posts(Batch { cx, shard, rows }: Batch<'_>) -> Result<(), Problem> {
+async fn index_posts(ScanBatch { cx, shard, rows }: ScanBatch<'_>) -> Result<(), Problem> {
     let indexed = cx.ask(&BucketId(0), &ReadIndexedSlots { shard: shard.0 }).await?;
     if indexed >= u32::from(SLOTS) {
         return Ok(());

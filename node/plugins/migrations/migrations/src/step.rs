@@ -15,32 +15,32 @@ use runtime::led::{Row, Scan, ScanError};
 /// Interval between the rounds of a step in the background, and after a failure.
 pub(crate) const PERIOD: Duration = Duration::from_secs(5);
 
-type Migrated<'a> = BoxFuture<'a, Result<(), Problem>>;
+type MigrationFuture<'a> = BoxFuture<'a, Result<(), Problem>>;
 
-pub(crate) struct Step {
+pub(crate) struct DataMigration {
     pub(crate) id: MigrationId,
     /// Shown in the log.
     pub(crate) name: &'static str,
     pub(crate) needs_finalization: bool,
-    pub(crate) work: Work,
+    pub(crate) work: MigrationWork,
 }
 
-pub(crate) enum Work {
+pub(crate) enum MigrationWork {
     /// Is given the heads of some kinds, or the rows of one of their tables, on every shard.
-    Scan(&'static [u16], Option<u8>, fn(Batch<'_>) -> Migrated<'_>),
+    Scan(&'static [u16], Option<u8>, fn(ScanBatch<'_>) -> MigrationFuture<'_>),
     /// Is done for the whole cluster, by the leader of the first shard.
-    Once(fn(&Client) -> Migrated<'_>),
+    Once(fn(&Client) -> MigrationFuture<'_>),
 }
 
 /// The next rows of a scan. After a failure or a failover, some are given again.
 #[derive(Clone, Copy)]
-pub(crate) struct Batch<'a> {
+pub(crate) struct ScanBatch<'a> {
     pub(crate) cx: &'a RequestContext,
     pub(crate) shard: ShardId,
     pub(crate) rows: &'a [Row],
 }
 
-impl Step {
+impl DataMigration {
     pub(crate) fn can_run_at(&self, release: Release) -> bool {
         !self.needs_finalization || release.is_finalized()
     }
@@ -72,7 +72,7 @@ impl Step {
 
     /// Number of shards that take part in the step.
     fn shard_count(&self, shards: u32) -> u32 {
-        if matches!(self.work, Work::Once(_)) { 1 } else { shards }
+        if matches!(self.work, MigrationWork::Once(_)) { 1 } else { shards }
     }
 
     async fn migrate(&self, client: &Client, shard: ShardId) -> Result<(), ScanError> {
@@ -87,14 +87,14 @@ impl Step {
         };
 
         match self.work {
-            Work::Once(migrate) => migrate(client).await?,
-            Work::Scan(kinds, table, migrate) => {
+            MigrationWork::Once(migrate) => migrate(client).await?,
+            MigrationWork::Scan(kinds, table, migrate) => {
                 let mut scan = Scan::open(client, shard, kinds, table, noted).await?;
                 while let Some(rows) = scan.read().await? {
                     if rows.is_empty() {
                         continue;
                     }
-                    migrate(Batch { cx, shard, rows: &rows }).await?;
+                    migrate(ScanBatch { cx, shard, rows: &rows }).await?;
                     if let Some(slot) = scan.slot().filter(|it| *it > noted) {
                         let next = note(ScanProgress::NextSlot(slot));
                         cx.call(&self.id, &next).await?;

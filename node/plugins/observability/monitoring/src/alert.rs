@@ -605,16 +605,16 @@ const TOMBSTONES_MAX: usize = 256;
 
 /// The alerting state that all nodes replicate.
 #[derive(Clone, Debug, Default, Deserialize, PartialEq, Serialize)]
-pub(crate) struct State {
-    pub(crate) rules: Table<AlertRule>,
-    pub(crate) silences: Table<AlertSilence>,
-    pub(crate) receivers: Table<AlertReceiver>,
-    pub(crate) alerts: Table<Alert>,
+pub(crate) struct AlertingState {
+    pub(crate) rules: LastWriteMap<AlertRule>,
+    pub(crate) silences: LastWriteMap<AlertSilence>,
+    pub(crate) receivers: LastWriteMap<AlertReceiver>,
+    pub(crate) alerts: LastWriteMap<Alert>,
 }
 
 /// A last-writer-wins map: values by name, each with the time of its last write. `None` is a tombstone.
 #[derive(Clone, Debug, Deserialize, PartialEq, Serialize)]
-pub(crate) struct Table<T>(BTreeMap<String, (Time, Option<T>)>);
+pub(crate) struct LastWriteMap<T>(BTreeMap<String, (Time, Option<T>)>);
 
 /// A time in which matching alerts send no notification that they fire.
 #[derive(Clone, Debug, Deserialize, JsonSchema, PartialEq, Serialize)]
@@ -632,7 +632,7 @@ pub(crate) struct AlertSilence {
     comment: String,
 }
 
-impl State {
+impl AlertingState {
     /// Takes in what another node has.
     pub(crate) fn merge(&mut self, other: Self) {
         self.rules.merge(other.rules);
@@ -673,13 +673,13 @@ impl State {
     }
 }
 
-impl<T> Default for Table<T> {
+impl<T> Default for LastWriteMap<T> {
     fn default() -> Self {
         Self(BTreeMap::new())
     }
 }
 
-impl<T: PartialEq> Table<T> {
+impl<T: PartialEq> LastWriteMap<T> {
     pub(crate) fn iter(&self) -> impl Iterator<Item = (&String, &T)> {
         self.0.iter().filter_map(|(name, it)| Some((name, it.1.as_ref()?)))
     }
@@ -747,9 +747,9 @@ impl AlertSilence {
 pub(crate) struct StateFile {
     path: PathBuf,
     client: Client,
-    pub(crate) stored: State,
+    pub(crate) stored: AlertingState,
     /// As it is on the disk. A new sealing key changes only this.
-    written: State,
+    written: AlertingState,
 }
 
 impl StateFile {
@@ -757,7 +757,7 @@ impl StateFile {
         let path = folder.join("alerts.json");
         let written = load(&path).unwrap_or_else(|error| {
             tracing::error!(%error, "alerts.json is unreadable; starting without it");
-            State::default()
+            AlertingState::default()
         });
         let mut stored = written.clone();
         stored
@@ -774,7 +774,7 @@ impl StateFile {
     }
 
     /// Replaces the file, if a state has news for it. Writes may come in any order.
-    pub(crate) fn store(&mut self, mut state: State) -> io::Result<()> {
+    pub(crate) fn store(&mut self, mut state: AlertingState) -> io::Result<()> {
         state.merge(self.stored.clone());
         let mut written = state.clone();
         let sealer = &self.client.node().registry().settings.sealer;
@@ -794,8 +794,8 @@ impl StateFile {
 }
 
 /// Reads the file. After a recovery it has the states of several nodes.
-fn load(path: &Path) -> io::Result<State> {
-    let mut state = State::default();
+fn load(path: &Path) -> io::Result<AlertingState> {
+    let mut state = AlertingState::default();
     match fs::read(path) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => {}
         read => {
@@ -832,7 +832,7 @@ impl Notifier {
     }
 
     /// Sends all notifications that are due, and marks their alerts. Those that fail stay due.
-    pub(crate) async fn notify(&self, state: &mut State, now: Time) {
+    pub(crate) async fn notify(&self, state: &mut AlertingState, now: Time) {
         for (notification, is_done) in self.send_all(due(state, now), now).await {
             if is_done {
                 notification.mark_sent(state, now);
@@ -843,7 +843,7 @@ impl Notifier {
     }
 
     /// Sends the heartbeats that are due.
-    pub(crate) async fn send_heartbeats(&self, receivers: &Table<AlertReceiver>, now: Time) {
+    pub(crate) async fn send_heartbeats(&self, receivers: &LastWriteMap<AlertReceiver>, now: Time) {
         let (mut last, mut due) = (self.heartbeats.with(std::mem::take), Vec::new());
         last.retain(|name, at| {
             let seconds = receivers.get(name).and_then(|it| it.heartbeat_seconds);
@@ -990,7 +990,7 @@ impl AlertNotification {
     }
 
     /// Notes in its alerts that the receiver was away, where it does not know that they fire.
-    fn mark_failed(&self, state: &mut State, now: Time) {
+    fn mark_failed(&self, state: &mut AlertingState, now: Time) {
         let is_news =
             |it: &&Alert| it.state == AlertState::Firing && !it.notified.contains(&self.name);
         for sent in self.alerts.iter().filter(is_news) {
@@ -1001,7 +1001,7 @@ impl AlertNotification {
     }
 
     /// Notes in its alerts that the receiver has got it.
-    fn mark_sent(&self, state: &mut State, now: Time) {
+    fn mark_sent(&self, state: &mut AlertingState, now: Time) {
         for sent in &self.alerts {
             let mut alert = state.alerts.get(&sent.key()).expect("it was just read").clone();
             if sent.severity == alert.severity {
@@ -1028,7 +1028,7 @@ impl AlertNotification {
 }
 
 /// The notifications that are due. Receivers that want no resolved alerts are taken off them.
-fn due(state: &mut State, now: Time) -> Vec<AlertNotification> {
+fn due(state: &mut AlertingState, now: Time) -> Vec<AlertNotification> {
     let (receivers, silences) = (state.receivers.clone(), state.silencer(now));
     for (name, _) in receivers.iter().filter(|it| it.1.send_resolved == Some(false)) {
         state.forget_notified(name, |it| it.state == AlertState::Resolved, now);
@@ -1070,7 +1070,7 @@ fn due(state: &mut State, now: Time) -> Vec<AlertNotification> {
 }
 
 /// Makes an alert whose severity has risen a new one for the receivers that group by severity.
-fn regroup(state: &mut State, now: Time) {
+fn regroup(state: &mut AlertingState, now: Time) {
     let risen = state.alerts.iter().map(|it| it.1).filter(|it| !it.former_severities.is_empty());
     for mut alert in risen.cloned().collect::<Vec<_>>() {
         for (name, former) in std::mem::take(&mut alert.former_severities) {
@@ -1436,7 +1436,8 @@ mod tests {
     /// and `,` while the receiver is away. Returns the states, and in capitals the notifications that are sent.
     fn run(for_seconds: u32, keep_firing_seconds: u32, script: &str) -> String {
         let rule = format!("summary = 'a'\nabove = 0\nfor_seconds = {for_seconds}");
-        let (rule, mut all): (AlertRule, _) = (toml::from_str(&rule).unwrap(), State::default());
+        let (rule, mut all): (AlertRule, _) =
+            (toml::from_str(&rule).unwrap(), AlertingState::default());
         all.receivers.set("ann", Some(AlertReceiver::default()), Time(0));
         let silence = "matchers.alertname = 'A'\nends_at = '3000-01-01T00:00:00Z'\ncomment = 'a'";
         let states = script.chars().zip(1..).map(|(event, minute)| {
@@ -1529,7 +1530,7 @@ mod tests {
 
     #[test]
     fn the_last_write_wins_in_either_order() {
-        let mut one = Table::default();
+        let mut one = LastWriteMap::default();
         for name in ["changed", "deleted", "kept"] {
             one.set(name, Some(1), Time(100));
         }
@@ -1548,7 +1549,7 @@ mod tests {
 
     #[test]
     fn only_the_latest_deletions_are_remembered() {
-        let mut table = Table::default();
+        let mut table = LastWriteMap::default();
         for number in 0..=TOMBSTONES_MAX as u64 {
             table.set(&number.to_string(), Some(()), Time(number));
             table.set(&number.to_string(), None, Time(number));
@@ -1559,7 +1560,7 @@ mod tests {
     /// Evaluates once a minute. Each word has the alerts that fire, `s` if `a` is silenced, and `!` if the rule is
     /// critical. Returns what is sent in each minute, with firing alerts in capitals.
     fn run_receiver(receiver: &str, script: &str) -> String {
-        let mut state = State::default();
+        let mut state = AlertingState::default();
         state.receivers.set("ann", Some(toml::from_str(receiver).unwrap()), Time(0));
         let minutes = script.split(' ').zip(1..).map(|(word, minute)| {
             let now = Time(0) + Duration::from_mins(minute);

@@ -14,9 +14,10 @@ use gateway::metrics::as_float;
 use telemetry::LogFilter;
 
 use crate::alert::{
-    Alert, AlertRule, AlertState, INSTANCE, LogCount, MetricQuery, Observation, Rows, State, UP,
+    Alert, AlertRule, AlertState, AlertingState, INSTANCE, LogCount, MetricQuery, Observation,
+    Rows, UP,
 };
-use crate::monitor::{Monitor, MonitorPeer, Report};
+use crate::monitor::{MonitorPeer, MonitorReport, NodeMonitor};
 use crate::samples::Labels;
 
 /// The metric of the only rules that are evaluated without a majority of the nodes.
@@ -36,7 +37,7 @@ struct GroupValues<'a> {
 }
 
 /// Evaluates after each sample, for ever.
-pub(crate) async fn run(monitor: Arc<Monitor>) {
+pub(crate) async fn run(monitor: Arc<NodeMonitor>) {
     loop {
         monitor.is_evaluating.store(false, Ordering::SeqCst);
         monitor.sampled.notified().await;
@@ -47,9 +48,9 @@ pub(crate) async fn run(monitor: Arc<Monitor>) {
     }
 }
 
-async fn evaluate(monitor: &Monitor) {
+async fn evaluate(monitor: &NodeMonitor) {
     let (me, peers) = (monitor.client().router().peers().me(), monitor.exchange().await);
-    let is_rival = |peer: &MonitorPeer<Report>| {
+    let is_rival = |peer: &MonitorPeer<MonitorReport>| {
         let is_busy = peer.node != me && peer.answer.as_ref().is_some_and(|it| it.is_evaluating);
         let rank = peer.answer.as_ref().map(|it| (it.is_clock_wrong, peer.node));
         is_busy || (rank < Some((monitor.is_clock_wrong(), me)) && readings(peer).is_some())
@@ -62,7 +63,7 @@ async fn evaluate(monitor: &Monitor) {
         let logs = rule.logs.as_ref().filter(|_| !rule.is_disabled)?;
         // A node that has gone within the window may have further lines: only a count that they cannot change counts.
         let window = Duration::from_secs(logs.within_seconds.into());
-        let silence = |it: &MonitorPeer<Report>| monitor.client().node().silence(it.node);
+        let silence = |it: &MonitorPeer<MonitorReport>| monitor.client().node().silence(it.node);
         let mut gone = peers.iter().filter(|it| !is_up(it));
         let is_whole = gone.all(|it| silence(it).is_some_and(|it| it > window));
         Some(async move {
@@ -88,7 +89,7 @@ async fn evaluate(monitor: &Monitor) {
 }
 
 /// Sends changes to all nodes. Operators may have made others meanwhile.
-async fn publish(monitor: &Monitor, before: &State, state: &State) {
+async fn publish(monitor: &NodeMonitor, before: &AlertingState, state: &AlertingState) {
     if state != before {
         monitor.state.with(|it| it.merge(state.clone()));
         monitor.exchange().await;
@@ -107,7 +108,7 @@ async fn publish(monitor: &Monitor, before: &State, state: &State) {
     }
 }
 
-async fn count_logs(monitor: &Monitor, logs: &LogCount) -> f64 {
+async fn count_logs(monitor: &NodeMonitor, logs: &LogCount) -> f64 {
     let LogCount { text, service, level, within_seconds } = logs.clone();
     let since = monitor.client().now() - Duration::from_secs(within_seconds.into());
     as_float(monitor.telemetry.count_logs(&LogFilter { text, service, level }, since).await)
@@ -115,8 +116,8 @@ async fn count_logs(monitor: &Monitor, logs: &LogCount) -> f64 {
 
 /// Steps all alerts by the reports of nodes and the counts of log rules, and deletes silences that have ended.
 fn advance(
-    state: &mut State,
-    peers: &[MonitorPeer<Report>],
+    state: &mut AlertingState,
+    peers: &[MonitorPeer<MonitorReport>],
     counts: &BTreeMap<String, f64>,
     now: Time,
 ) {
@@ -145,16 +146,16 @@ fn advance(
     }
 }
 
-fn readings(peer: &MonitorPeer<Report>) -> Option<&BTreeMap<String, Rows>> {
+fn readings(peer: &MonitorPeer<MonitorReport>) -> Option<&BTreeMap<String, Rows>> {
     peer.answer.as_ref()?.readings.as_ref()
 }
 
-fn has_majority(peers: &[MonitorPeer<Report>]) -> bool {
+fn has_majority(peers: &[MonitorPeer<MonitorReport>]) -> bool {
     let counted = || peers.iter().filter(|it| !it.is_evacuated);
     counted().filter(|it| is_up(it)).count() * 2 > counted().count()
 }
 
-fn is_up(peer: &MonitorPeer<Report>) -> bool {
+fn is_up(peer: &MonitorPeer<MonitorReport>) -> bool {
     readings(peer).is_some()
 }
 
@@ -162,7 +163,7 @@ fn is_up(peer: &MonitorPeer<Report>) -> bool {
 fn values<'a>(
     rule: &str,
     query: &MetricQuery,
-    peers: &'a [MonitorPeer<Report>],
+    peers: &'a [MonitorPeer<MonitorReport>],
 ) -> Option<GroupValues<'a>> {
     let (mut rows, mut unknown, mut absent) = (Vec::new(), Vec::new(), Vec::new());
     if query.is_received() {
@@ -197,7 +198,7 @@ fn values<'a>(
 
 /// Steps the alerts of a rule, and begins new ones.
 fn observe(
-    state: &mut State,
+    state: &mut AlertingState,
     (name, rule): (&str, &AlertRule),
     values: &GroupValues<'_>,
     now: Time,
@@ -251,7 +252,7 @@ mod tests {
     /// Nodes by letters: `.` is well, `x` down, `e` evacuated and down, `f` has a full disk, `s` a
     /// stalled one, `m` sees no majority, `l` knows of a shard that it does not lead, and `d` has dead letters in
     /// very many shards.
-    fn peers(letters: &str) -> Vec<MonitorPeer<Report>> {
+    fn peers(letters: &str) -> Vec<MonitorPeer<MonitorReport>> {
         let peers = letters.chars().zip(1..).map(|(letter, number)| {
             let name = format!("n{number}");
             let row = |label: &str, of: &str, value| ([(label.into(), of.into())].into(), value);
@@ -267,7 +268,7 @@ mod tests {
             };
             let mut all: BTreeMap<_, _> = BUILT_IN.keys().map(|it| (it.clone(), vec![])).collect();
             all.insert(rule.to_owned(), rows);
-            let mut report = Report::default();
+            let mut report = MonitorReport::default();
             report.readings = Some(all);
             let answer = (!"xe".contains(letter)).then_some(report);
             let is_evacuated = letter == 'e';
@@ -286,7 +287,7 @@ mod tests {
     }
 
     /// The alerts that fire after each state of the cluster has lasted two minutes.
-    fn firing(mut state: State, script: &str) -> Vec<String> {
+    fn firing(mut state: AlertingState, script: &str) -> Vec<String> {
         for (letters, minute) in script.split(' ').flat_map(|it| [it; 2]).zip(1..) {
             let now = Time(0) + Duration::from_mins(minute);
             advance(&mut state, &peers(letters), &BTreeMap::new(), now);
@@ -314,14 +315,14 @@ mod tests {
             ("fxe", &[]),
         ];
         for (script, expected) in cases {
-            assert_eq!(firing(State::default(), script), expected, "{script}");
+            assert_eq!(firing(AlertingState::default(), script), expected, "{script}");
         }
     }
 
     #[test]
     fn a_stalled_disk_fires_until_it_responds() {
-        assert_eq!(firing(State::default(), ".s."), ["DiskStalled n2"]);
-        assert_eq!(firing(State::default(), ".s. ..."), [""; 0]);
+        assert_eq!(firing(AlertingState::default(), ".s."), ["DiskStalled n2"]);
+        assert_eq!(firing(AlertingState::default(), ".s. ..."), [""; 0]);
     }
 
     #[test]
@@ -348,7 +349,7 @@ mod tests {
         ];
         for (metric, fields, script, expected) in cases {
             let rule = format!("summary = 'A.'\nmetric = {{ {metric} }}\n{fields}");
-            let mut state = State::default();
+            let mut state = AlertingState::default();
             state.rules.set("StorageFull", Some(toml::from_str(&rule).unwrap()), Time(0));
             assert_eq!(firing(state, script), expected, "{rule}: {script}");
         }
@@ -370,7 +371,7 @@ mod tests {
                 "summary = 'A.'\nmetric = {{ name = '{metric}', by = ['host'] }}\n{fields}"
             );
             let (mut state, mut rule): (_, AlertRule) =
-                (State::default(), toml::from_str(&text).unwrap());
+                (AlertingState::default(), toml::from_str(&text).unwrap());
             let mut fires = |rule: &AlertRule, hosts: &[&str], second| {
                 let groups = hosts.iter().map(|it| (host(it), 0.0)).collect();
                 state.rules.set("A", Some(rule.clone()), Time(second));
@@ -392,6 +393,6 @@ mod tests {
 
     #[test]
     fn a_rule_has_a_limited_number_of_alerts() {
-        assert_eq!(firing(State::default(), "d d").len(), ALERTS_MAX);
+        assert_eq!(firing(AlertingState::default(), "d d").len(), ALERTS_MAX);
     }
 }

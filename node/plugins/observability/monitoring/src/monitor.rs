@@ -39,7 +39,7 @@ use tokio::sync::{Mutex, Notify};
 use tokio::task::spawn_blocking;
 use tokio::time::{Instant, sleep, timeout};
 
-use crate::alert::{Notifier, Rows, State, StateFile};
+use crate::alert::{AlertingState, Notifier, Rows, StateFile};
 use crate::history::{COLUMNS, HistoryFile, Steps};
 use crate::samples::{
     BUCKETS, Cardinality, Labels, METRICS_MAX, ReceivedMetrics, Samples, bucket_quantile, quantile,
@@ -48,7 +48,7 @@ use crate::samples::{
 /// The [service](runtime::rpc) that answers with the columns of some steps.
 const HISTORY: &str = "monitoring.history";
 
-/// The service that takes a [`State`], and answers with a [`Report`].
+/// The service that takes an [`AlertingState`], and answers with a [`MonitorReport`].
 const EXCHANGE: &str = "monitoring.exchange";
 
 /// The service that says whether the clock of the node is wrong, if it has recent samples.
@@ -68,7 +68,7 @@ const STALE_AFTER: Duration = Duration::from_secs(45);
 const WARM_UP_INTERVALS: u32 = 8;
 
 /// State shared by the monitoring tasks and routes.
-pub(crate) struct Monitor {
+pub(crate) struct NodeMonitor {
     pub(crate) gateway: Arc<Gateway>,
     pub(crate) interval: Duration,
     opened_at: Instant,
@@ -78,7 +78,7 @@ pub(crate) struct Monitor {
     pub(crate) charts: Arc<Mutex<Charts>>,
     history: Arc<Mutex<HistoryFile>>,
     file: Arc<Mutex<StateFile>>,
-    pub(crate) state: Shared<State>,
+    pub(crate) state: Shared<AlertingState>,
     pub(crate) notifier: Notifier,
     pub(crate) telemetry: Telemetry,
     /// Notified after each sample.
@@ -99,9 +99,9 @@ pub(crate) struct MonitorPeer<T> {
 
 /// The answer of a node in an exchange.
 #[derive(Debug, Default, Deserialize, Serialize)]
-pub(crate) struct Report {
+pub(crate) struct MonitorReport {
     /// The node's state, if it has more than the state that it was sent.
-    state: Option<State>,
+    state: Option<AlertingState>,
     /// Whether the state is on its disk.
     pub(crate) is_stored: bool,
     pub(crate) is_evaluating: bool,
@@ -113,7 +113,7 @@ pub(crate) struct Report {
     pub(crate) readings: Option<BTreeMap<String, Rows>>,
 }
 
-impl Monitor {
+impl NodeMonitor {
     /// Reads the state. Without a readable one, the node gets it from the others.
     pub(crate) fn open(node: &Mount<'_>, interval: Duration) -> Self {
         let file = StateFile::open(&node.config.data, node.gateway.client.clone());
@@ -194,7 +194,7 @@ impl Monitor {
         }
     }
 
-    async fn report(&self, theirs: State) -> Report {
+    async fn report(&self, theirs: AlertingState) -> MonitorReport {
         // Read before the state, which then has all of an evaluation that has ended.
         let is_evaluating = self.is_evaluating.load(Ordering::SeqCst);
         let state = self.state.with(|state| {
@@ -223,7 +223,7 @@ impl Monitor {
             tracing::warn!(%error, "writing alerts.json failed");
         }
         let is_clock_wrong = self.is_clock_wrong();
-        Report {
+        MonitorReport {
             state: newer,
             is_stored: stored.is_ok(),
             is_evaluating,
@@ -234,9 +234,9 @@ impl Monitor {
     }
 
     /// Sends this node's state to all reachable nodes, and merges theirs.
-    pub(crate) async fn exchange(&self) -> Vec<MonitorPeer<Report>> {
+    pub(crate) async fn exchange(&self) -> Vec<MonitorPeer<MonitorReport>> {
         let state = self.state.with(|it| it.clone());
-        let mut peers = self.ask_all::<Report>(EXCHANGE, &state).await;
+        let mut peers = self.ask_all::<MonitorReport>(EXCHANGE, &state).await;
         for newer in peers.iter_mut().filter_map(|it| it.answer.as_mut()?.state.take()) {
             self.state.with(|it| it.merge(newer));
         }
@@ -408,7 +408,7 @@ impl Scrape<'_> {
     }
 }
 
-pub(crate) fn add_figure_routes(node: &mut Mount<'_>, monitor: &Arc<Monitor>) {
+pub(crate) fn add_figure_routes(node: &mut Mount<'_>, monitor: &Arc<NodeMonitor>) {
     let summary =
         "Yields the main figures of the cluster and of each node over time. Needs no quorum.";
     let page = Page { access: Access::Operator, ..Page::json("MetricHistory", PATH, summary) };
@@ -425,7 +425,10 @@ pub(crate) fn add_figure_routes(node: &mut Mount<'_>, monitor: &Arc<Monitor>) {
         .add(&mut node.description, "get", PATH);
 }
 
-async fn show_figures(monitor: Arc<Monitor>, request: AdapterRequest) -> Result<Response, Problem> {
+async fn show_figures(
+    monitor: Arc<NodeMonitor>,
+    request: AdapterRequest,
+) -> Result<Response, Problem> {
     let steps =
         wanted(parameters(request.head.uri.query().unwrap_or_default())?, monitor.client().now())?;
     let answers = monitor.ask_all::<Option<Vec<Vec<Option<f32>>>>>(HISTORY, &steps).await;
@@ -596,7 +599,7 @@ fn measure(samples: &Samples, id: &MetricId) -> Figures {
 }
 
 /// Samples the received metrics and writes their history, for ever.
-async fn record(monitor: Arc<Monitor>) {
+async fn record(monitor: Arc<NodeMonitor>) {
     let mut was_failing = false;
     loop {
         sleep(monitor.interval).await;
@@ -623,7 +626,7 @@ async fn record(monitor: Arc<Monitor>) {
 }
 
 /// Takes data points and answers with charts, for ever.
-async fn serve(monitor: Arc<Monitor>) {
+async fn serve(monitor: Arc<NodeMonitor>) {
     let (rpc, this) = (monitor.client().node().rpc(), &*monitor);
     let take = |body: Bytes| async move {
         let Ok(points) = serde_json::from_slice(&body) else { return Vec::new() };
@@ -641,7 +644,7 @@ async fn serve(monitor: Arc<Monitor>) {
 }
 
 /// Adds the tasks and the routes.
-pub(crate) fn add_chart_routes(node: &mut Mount<'_>, monitor: &Arc<Monitor>) {
+pub(crate) fn add_chart_routes(node: &mut Mount<'_>, monitor: &Arc<NodeMonitor>) {
     let [recorded, served, listed, shown] = [0; 4].map(|_| Arc::clone(monitor));
     monitor.client().supervisor().keep("monitoring.record", move || record(Arc::clone(&recorded)));
     monitor.client().supervisor().keep("monitoring.receive", move || serve(Arc::clone(&served)));
@@ -671,7 +674,7 @@ pub(crate) fn add_chart_routes(node: &mut Mount<'_>, monitor: &Arc<Monitor>) {
         .add(&mut node.description, "get", path);
 }
 
-async fn list(monitor: Arc<Monitor>) -> Result<Response, Problem> {
+async fn list(monitor: Arc<NodeMonitor>) -> Result<Response, Problem> {
     let all = on_disk(&monitor.charts, |it| it.list()).await;
     let all =
         all.map_err(|error| OVERLOADED.because(format!("The list was not read: {error}.")))?;
@@ -684,7 +687,10 @@ async fn list(monitor: Arc<Monitor>) -> Result<Response, Problem> {
     Ok(Response::new(json!({ "items": items }).to_string().into()))
 }
 
-async fn show_chart(monitor: Arc<Monitor>, request: AdapterRequest) -> Result<Response, Problem> {
+async fn show_chart(
+    monitor: Arc<NodeMonitor>,
+    request: AdapterRequest,
+) -> Result<Response, Problem> {
     let mut given = parameters(request.head.uri.query().unwrap_or_default())?;
     let (Some(service), Some(name)) = (given.remove("service"), given.remove("name")) else {
         return Err(INVALID_INPUT.because("Give `service` and `name`."));

@@ -13,7 +13,7 @@ use prometheus::{Counter, Gauge, Registry};
 use runtime::client::Client;
 use serde::Deserialize;
 
-use crate::monitor::{Monitor, add_chart_routes, add_figure_routes};
+use crate::monitor::{NodeMonitor, add_chart_routes, add_figure_routes};
 use crate::{evaluation, routes};
 
 /// Adds the history of metrics, and alerts.
@@ -57,7 +57,7 @@ impl Part for Monitoring {
 
     fn open(self, node: &mut Mount<'_>) -> Result<(), OpenError> {
         let interval = Duration::from_secs(self.interval_seconds.into());
-        let monitor = Arc::new(Monitor::open(node, interval));
+        let monitor = Arc::new(NodeMonitor::open(node, interval));
         routes::add(node, &monitor);
         add_figure_routes(node, &monitor);
         add_chart_routes(node, &monitor);

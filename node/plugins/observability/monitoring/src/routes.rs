@@ -17,10 +17,10 @@ use serde::de::DeserializeOwned;
 use serde_json::json;
 
 use crate::alert::{
-    Alert, AlertNotification, AlertReceiver, AlertRule, AlertSilence, BUILT_IN, State, Table, UP,
-    is_name,
+    Alert, AlertNotification, AlertReceiver, AlertRule, AlertSilence, AlertingState, BUILT_IN,
+    LastWriteMap, UP, is_name,
 };
-use crate::monitor::Monitor;
+use crate::monitor::NodeMonitor;
 use crate::samples::{BUCKETS, flatten};
 
 /// Most rules of operators, most silences, and most receivers. All nodes exchange all of them.
@@ -33,10 +33,10 @@ const NOT_SENT: ProblemClass = ProblemClass { status: 502, code: "alert_not_sent
 
 /// An item of configuration that operators set by name.
 trait NamedAlertConfig: DeserializeOwned + JsonSchema + PartialEq + Send + 'static {
-    fn table(state: &mut State) -> &mut Table<Self>;
+    fn table(state: &mut AlertingState) -> &mut LastWriteMap<Self>;
 
     /// The entry as it is stored, or a sentence that says what is wrong with it.
-    fn checked(self, monitor: &Monitor) -> Result<Self, String>;
+    fn checked(self, monitor: &NodeMonitor) -> Result<Self, String>;
 
     /// The metric of roost that it cannot work without.
     fn own_metric(&self) -> Option<&str> {
@@ -93,7 +93,7 @@ struct AlertingChange {
 struct AlertSent {}
 
 /// Adds all routes.
-pub(crate) fn add(node: &mut Mount<'_>, monitor: &Arc<Monitor>) {
+pub(crate) fn add(node: &mut Mount<'_>, monitor: &Arc<NodeMonitor>) {
     let summary = "Lists the firing alerts, the pending ones, and those resolved within a day.";
     let page = Page::json("ListAlerts", "/v2/operator/alerts", summary);
     list(node, monitor, &page, |monitor, state| async move {
@@ -145,7 +145,7 @@ pub(crate) fn add(node: &mut Mount<'_>, monitor: &Arc<Monitor>) {
     add_changes(node, monitor);
 }
 
-fn add_changes(node: &mut Mount<'_>, monitor: &Arc<Monitor>) {
+fn add_changes(node: &mut Mount<'_>, monitor: &Arc<NodeMonitor>) {
     changes::<AlertRule>(
         node,
         monitor,
@@ -191,9 +191,9 @@ fn add_changes(node: &mut Mount<'_>, monitor: &Arc<Monitor>) {
 
 fn list<T: JsonSchema + Serialize + 'static, F: Future<Output = Vec<T>> + Send + 'static>(
     node: &mut Mount<'_>,
-    monitor: &Arc<Monitor>,
+    monitor: &Arc<NodeMonitor>,
     page: &Page,
-    read: fn(Arc<Monitor>, State) -> F,
+    read: fn(Arc<NodeMonitor>, AlertingState) -> F,
 ) {
     let items = node.description.schema::<Vec<T>>();
     let schema =
@@ -211,7 +211,7 @@ fn list<T: JsonSchema + Serialize + 'static, F: Future<Output = Vec<T>> + Send +
 /// Adds `PUT` and `DELETE`, each with its name and summary.
 fn changes<T: NamedAlertConfig>(
     node: &mut Mount<'_>,
-    monitor: &Arc<Monitor>,
+    monitor: &Arc<NodeMonitor>,
     path: &'static str,
     [put, delete]: [(&'static str, &'static str); 2],
 ) {
@@ -227,7 +227,7 @@ fn changes<T: NamedAlertConfig>(
 }
 
 async fn change<T: NamedAlertConfig>(
-    monitor: Arc<Monitor>,
+    monitor: Arc<NodeMonitor>,
     name: String,
     entry: Option<T>,
 ) -> Result<AlertingChange, Problem> {
@@ -268,7 +268,7 @@ async fn change<T: NamedAlertConfig>(
     Ok(AlertingChange { stored_on })
 }
 
-async fn send_test(monitor: Arc<Monitor>, name: String) -> Result<AlertSent, Problem> {
+async fn send_test(monitor: Arc<NodeMonitor>, name: String) -> Result<AlertSent, Problem> {
     let receiver = monitor.state.with(|it| it.receivers.get(&name).cloned());
     let receiver = receiver.ok_or_else(|| NOT_FOUND.because("There is no such receiver."))?;
     let now = monitor.client().now();
@@ -279,11 +279,11 @@ async fn send_test(monitor: Arc<Monitor>, name: String) -> Result<AlertSent, Pro
 }
 
 impl NamedAlertConfig for AlertRule {
-    fn table(state: &mut State) -> &mut Table<Self> {
+    fn table(state: &mut AlertingState) -> &mut LastWriteMap<Self> {
         &mut state.rules
     }
 
-    fn checked(self, _: &Monitor) -> Result<Self, String> {
+    fn checked(self, _: &NodeMonitor) -> Result<Self, String> {
         self.check().map(|()| self)
     }
 
@@ -294,21 +294,21 @@ impl NamedAlertConfig for AlertRule {
 }
 
 impl NamedAlertConfig for AlertSilence {
-    fn table(state: &mut State) -> &mut Table<Self> {
+    fn table(state: &mut AlertingState) -> &mut LastWriteMap<Self> {
         &mut state.silences
     }
 
-    fn checked(self, monitor: &Monitor) -> Result<Self, String> {
+    fn checked(self, monitor: &NodeMonitor) -> Result<Self, String> {
         self.check(monitor.client().now()).map(|()| self)
     }
 }
 
 impl NamedAlertConfig for AlertReceiver {
-    fn table(state: &mut State) -> &mut Table<Self> {
+    fn table(state: &mut AlertingState) -> &mut LastWriteMap<Self> {
         &mut state.receivers
     }
 
-    fn checked(self, monitor: &Monitor) -> Result<Self, String> {
+    fn checked(self, monitor: &NodeMonitor) -> Result<Self, String> {
         self.normalized(&monitor.notifier.senders)
     }
 }
@@ -331,7 +331,7 @@ pub(crate) struct AlertMetric {
 }
 
 /// The names of roost's own metrics, also of those that have no series yet.
-async fn own_names(monitor: &Monitor) -> BTreeSet<String> {
+async fn own_names(monitor: &NodeMonitor) -> BTreeSet<String> {
     let families = operator::metrics(&monitor.gateway).await;
     let mut names: BTreeSet<_> = flatten(&families).map(|it| it.0).collect();
     for name in monitor.gateway.metrics.names_without_series() {
@@ -348,7 +348,7 @@ async fn own_names(monitor: &Monitor) -> BTreeSet<String> {
 }
 
 /// roost's own metrics, the received ones, and those that rules name.
-async fn list_metrics(monitor: &Monitor) -> Vec<AlertMetric> {
+async fn list_metrics(monitor: &NodeMonitor) -> Vec<AlertMetric> {
     let (mut names, peers) = tokio::join!(own_names(monitor), monitor.exchange());
     let received: Vec<_> = monitor.received.with(|it| it.1.names().cloned().collect());
     names.extend(received.iter().map(|it| it.strip_suffix(BUCKETS).unwrap_or(it).to_owned()));

@@ -158,11 +158,11 @@ struct MetricStream {
     /// Times of the latest points.
     times: VecDeque<Time>,
     /// For each series, what was last sent and what is sampled.
-    series: BTreeMap<Part, (f64, f64)>,
+    series: BTreeMap<SeriesKey, (f64, f64)>,
 }
 
 /// A series of a stream: the end of its name, and the bounds of a bucket.
-type Part = (&'static str, Option<String>);
+type SeriesKey = (&'static str, Option<String>);
 
 /// The series that a metric has now.
 #[derive(Debug, Default, JsonSchema, Serialize)]
@@ -199,7 +199,7 @@ impl ReceivedMetrics {
         let is_level = point.metric.kind == MetricKind::Gauge && !point.is_delta;
         let key = (point.stream, if is_level || point.is_delta { Time(0) } else { point.start });
         let (mut parts, known) = (parts(point), metric.streams.get(&key));
-        let has = |part: &Part| known.is_some_and(|it| it.series.contains_key(part));
+        let has = |part: &SeriesKey| known.is_some_and(|it| it.series.contains_key(part));
         let added = parts.keys().filter(|it| !has(it)).count();
         let fits = metric.series_count + added <= METRIC_SERIES_MAX
             && self.series_count + added <= SERIES_MAX;
@@ -276,7 +276,7 @@ impl ReceivedMetrics {
 }
 
 impl MetricStream {
-    fn advance(&mut self, point: &Point, parts: BTreeMap<Part, f64>) {
+    fn advance(&mut self, point: &Point, parts: BTreeMap<SeriesKey, f64>) {
         let is_outdated = !point.is_delta && self.times.back().is_some_and(|it| *it > point.time);
         if is_outdated || self.times.contains(&point.time) {
             return;
@@ -307,7 +307,7 @@ impl MetricStream {
     }
 }
 
-fn parts(point: &Point) -> BTreeMap<Part, f64> {
+fn parts(point: &Point) -> BTreeMap<SeriesKey, f64> {
     if point.metric.kind != MetricKind::Histogram {
         return [(("", None), point.value)].into();
     }

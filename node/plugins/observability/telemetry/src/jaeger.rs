@@ -15,7 +15,7 @@ use gateway::problem::{DUPLICATE_PARAMETER, INVALID_INPUT, MALFORMED_QUERY, NOT_
 use serde_json::{Value, json};
 
 use crate::otlp::{Attributes, Level, Record, Signal};
-use crate::query::{Filter, Wanted};
+use crate::query::{Filter, RecordSelection};
 use crate::routes::{TelemetryQueryParams, json, trace_id};
 use crate::search::{Gaps, Telemetry};
 use crate::{jaeger_v3, service_map};
@@ -125,7 +125,7 @@ async fn names(
     show: fn(String) -> Value,
 ) -> (Vec<Value>, Gaps) {
     let (found, gaps) =
-        telemetry.gather(Signal::Traces, &Filter::default(), |_| Wanted::Operations).await;
+        telemetry.gather(Signal::Traces, &Filter::default(), |_| RecordSelection::Operations).await;
     let names =
         found.into_values().flat_map(|it| it.operations).filter_map(|(of, name)| match &service {
             Some(service) => (of == *service).then_some(name),

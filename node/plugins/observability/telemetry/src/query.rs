@@ -42,7 +42,7 @@ pub(crate) struct Filter {
 
 /// Selects among the matching records.
 #[derive(Clone, Copy, Debug, Deserialize, Serialize)]
-pub(crate) enum Wanted {
+pub(crate) enum RecordSelection {
     /// The newest, by their time; only those before a time and an ordinal.
     Newest { before: Option<(Time, u64)>, limit: usize },
     /// Records from an ordinal on, in the order of their arrival.

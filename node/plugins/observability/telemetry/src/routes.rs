@@ -23,7 +23,7 @@ use serde::Serialize;
 
 use crate::otlp::{Record, Signal};
 use crate::query::Filter;
-use crate::search::{Ends, Gaps, Position, Telemetry, drop_repeats};
+use crate::search::{Gaps, NodeEndOrdinals, Position, Telemetry, drop_repeats};
 use crate::service_map::{self, ServiceMap};
 
 /// Records of a page, unless `limit` says otherwise, and at most.
@@ -209,7 +209,7 @@ fn position(text: &str) -> Option<Position> {
     Some((Time(time.parse().ok()?), node.parse().ok()?, ordinal.parse().ok()?))
 }
 
-fn ends(text: &str) -> Option<Ends> {
+fn ends(text: &str) -> Option<NodeEndOrdinals> {
     let pair = |it: &str| {
         it.split_once('.').and_then(|(node, end)| node.parse().ok().zip(end.parse().ok()))
     };

@@ -13,9 +13,9 @@ use serde::Serialize;
 use tokio::sync::Semaphore;
 
 use crate::otlp::{Level, Record, Signal};
-use crate::query::{Filter, Wanted};
+use crate::query::{Filter, RecordSelection};
 use crate::recorder::TelemetryRecorder;
-use crate::store::Found;
+use crate::store::NodeSearchResult;
 
 const SERVICE: &str = "telemetry";
 
@@ -49,7 +49,7 @@ pub struct LogFilter {
 pub(crate) type Position = (Time, u32, u64);
 
 /// By node, the ordinal from which later arrivals are found.
-pub(crate) type Ends = BTreeMap<u32, u64>;
+pub(crate) type NodeEndOrdinals = BTreeMap<u32, u64>;
 
 /// What a result may lack.
 #[derive(Debug, Default, JsonSchema, Serialize)]
@@ -66,7 +66,7 @@ pub(crate) struct MergedResults {
     pub(crate) records: Vec<Record>,
     /// The last of them, if more may follow.
     pub(crate) next: Option<Position>,
-    pub(crate) ends: Ends,
+    pub(crate) ends: NodeEndOrdinals,
     pub(crate) gaps: Gaps,
 }
 
@@ -78,7 +78,7 @@ impl Telemetry {
         let (since, until) = (Some(since), Some(self.0.client.now()));
         let text = Filter::of_text(&text.unwrap_or_default());
         let filter = Filter { service, level, is_for_rule: true, since, until, ..text };
-        let (found, _) = self.gather(Signal::Logs, &filter, |_| Wanted::Count).await;
+        let (found, _) = self.gather(Signal::Logs, &filter, |_| RecordSelection::Count).await;
         found.values().map(|it| it.count).sum()
     }
 
@@ -96,13 +96,14 @@ impl Telemetry {
                 std::cmp::Ordering::Equal => (time, ordinal),
                 std::cmp::Ordering::Greater => (time, 0),
             });
-            Wanted::Newest { before, limit }
+            RecordSelection::Newest { before, limit }
         };
         let (found, gaps) = self.gather(signal, filter, wanted).await;
         // Below the last record of a node that has more, the order is not known.
         let cut = found.iter().filter(|(_, it)| it.has_more);
-        let last =
-            |(node, it): (&u32, &Found)| it.records.last().map(|it| (it.1.time, *node, it.0));
+        let last = |(node, it): (&u32, &NodeSearchResult)| {
+            it.records.last().map(|it| (it.1.time, *node, it.0))
+        };
         let horizon = cut.filter_map(last).max();
         let (mut records, ends) = merge(found);
         records.sort_by_key(|it| Reverse(it.0));
@@ -118,11 +119,12 @@ impl Telemetry {
         &self,
         signal: Signal,
         filter: &Filter,
-        mut ends: Ends,
+        mut ends: NodeEndOrdinals,
         limit: usize,
     ) -> MergedResults {
         // A node that was missing then is followed from now on.
-        let wanted = |node| Wanted::Arrived { from: *ends.get(&node).unwrap_or(&u64::MAX), limit };
+        let wanted =
+            |node| RecordSelection::Arrived { from: *ends.get(&node).unwrap_or(&u64::MAX), limit };
         let (found, gaps) = self.gather(signal, filter, wanted).await;
         let (mut records, later) = merge(found);
         records.sort_by_key(|it| it.0);
@@ -162,16 +164,17 @@ impl Telemetry {
         &self,
         signal: Signal,
         filter: &Filter,
-        wanted: impl Fn(u32) -> Wanted,
-    ) -> (BTreeMap<u32, Found>, Gaps) {
+        wanted: impl Fn(u32) -> RecordSelection,
+    ) -> (BTreeMap<u32, NodeSearchResult>, Gaps) {
         let query = |NodeId(node)| {
             Bytes::from(serde_json::to_vec(&(signal, filter, wanted(node))).expect("plain data"))
         };
         let mut answers = self.0.client.node().rpc().ask_all(SERVICE, query, CALL_TIMEOUT).await;
         let (mut all, mut gaps) = (BTreeMap::new(), Gaps::default());
         for (node, name) in self.0.nodes() {
-            let found =
-                answers.remove(&node).and_then(|it| serde_json::from_slice::<Found>(&it?).ok());
+            let found = answers
+                .remove(&node)
+                .and_then(|it| serde_json::from_slice::<NodeSearchResult>(&it?).ok());
             gaps.is_partial |= found.as_ref().is_none_or(|it| it.is_partial);
             match found {
                 Some(found) => all.extend([(node.0, found)]),
@@ -206,7 +209,7 @@ pub(crate) fn drop_repeats(spans: &mut Vec<Record>) {
     spans.retain(|it| seen.insert((it.trace.clone(), it.span.clone())));
 }
 
-fn merge(found: BTreeMap<u32, Found>) -> (Vec<(Position, Record)>, Ends) {
+fn merge(found: BTreeMap<u32, NodeSearchResult>) -> (Vec<(Position, Record)>, NodeEndOrdinals) {
     let ends = found.iter().map(|(node, it)| (*node, it.end)).collect();
     let placed = found.into_iter().flat_map(|(node, it)| {
         it.records.into_iter().map(move |(ordinal, it)| ((it.time, node, ordinal), it))

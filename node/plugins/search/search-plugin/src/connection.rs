@@ -26,7 +26,7 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 /// Most characters of an engine's error that are passed on.
 const ERROR_CHARS_MAX: usize = 300;
 
-pub(crate) struct Connection {
+pub(crate) struct EngineConnection {
     client: Client,
     pub settings: ExternalEngineSettings,
     /// The number of the address in use.
@@ -34,14 +34,14 @@ pub(crate) struct Connection {
 }
 
 /// A request or an action that has failed.
-pub(crate) struct Failure {
+pub(crate) struct EngineFailure {
     /// None if there was no response.
     pub status: Option<u16>,
     pub retry_after: Duration,
     text: String,
 }
 
-impl Connection {
+impl EngineConnection {
     /// Nodes begin with different addresses, by their `number`.
     pub(crate) fn new(settings: ExternalEngineSettings, number: usize) -> io::Result<Self> {
         // An error says that the process has one already.
@@ -65,7 +65,7 @@ impl Connection {
         rest: &str,
         body: String,
         timeout: Duration,
-    ) -> Result<Value, Failure> {
+    ) -> Result<Value, EngineFailure> {
         let ExternalEngineSettings { urls, index, .. } = &self.settings;
         let form =
             if rest.starts_with("/_bulk") { "application/x-ndjson" } else { "application/json" };
@@ -76,7 +76,8 @@ impl Connection {
             let request = self.client.request(method.clone(), url).header(CONTENT_TYPE, form);
             let answer = self.exchange(request.timeout(timeout).body(body.clone())).await;
             at = (at + 1) % urls.len();
-            if at == first || !matches!(answer, Err(Failure { status: None | Some(502..=504), .. }))
+            if at == first
+                || !matches!(answer, Err(EngineFailure { status: None | Some(502..=504), .. }))
             {
                 return answer;
             }
@@ -84,13 +85,13 @@ impl Connection {
         }
     }
 
-    async fn exchange(&self, mut request: RequestBuilder) -> Result<Value, Failure> {
+    async fn exchange(&self, mut request: RequestBuilder) -> Result<Value, EngineFailure> {
         if let Some(key) = &self.settings.api_key {
             request = request.header(AUTHORIZATION, format!("ApiKey {key}"));
         }
         let mut request = request.build()?;
         if let Some(signer) = &self.settings.signer {
-            signer.sign("es", &mut request).await.map_err(Failure::unanswered)?;
+            signer.sign("es", &mut request).await.map_err(EngineFailure::unanswered)?;
         }
         let response = self.client.execute(request).await?;
         let (status, header) = (response.status(), response.headers().get(RETRY_AFTER));
@@ -99,14 +100,14 @@ impl Connection {
         match serde_json::from_slice::<Value>(&response.bytes().await?) {
             Ok(answer) if status.is_success() => Ok(answer),
             answer => {
-                let refusal = Failure::refusal(status.as_u16(), &answer.unwrap_or_default());
-                Err(Failure { retry_after, ..refusal })
+                let refusal = EngineFailure::refusal(status.as_u16(), &answer.unwrap_or_default());
+                Err(EngineFailure { retry_after, ..refusal })
             }
         }
     }
 }
 
-impl Failure {
+impl EngineFailure {
     /// Has only the type of the engine's error, because its reason may quote a user's text.
     pub(crate) fn refusal(status: u16, answer: &Value) -> Self {
         let kind = answer["error"]["type"].as_str().unwrap_or(match status {
@@ -123,7 +124,7 @@ impl Failure {
     }
 }
 
-impl From<reqwest::Error> for Failure {
+impl From<reqwest::Error> for EngineFailure {
     /// Leaves out the address, which may have a password.
     fn from(error: reqwest::Error) -> Self {
         let error = error.without_url();
@@ -133,8 +134,8 @@ impl From<reqwest::Error> for Failure {
     }
 }
 
-impl From<Failure> for io::Error {
-    fn from(Failure { status, text, .. }: Failure) -> Self {
+impl From<EngineFailure> for io::Error {
+    fn from(EngineFailure { status, text, .. }: EngineFailure) -> Self {
         let kind = if status == Some(404) { io::ErrorKind::NotFound } else { io::ErrorKind::Other };
         Self::new(kind, text)
     }

@@ -22,7 +22,7 @@ use tasks::{NodeContext, Shared};
 use tokio::task::spawn_blocking;
 use tokio::time::sleep;
 
-use crate::connection::{Connection, Failure};
+use crate::connection::{EngineConnection, EngineFailure};
 use crate::settings::ExternalEngineSettings;
 
 /// The end of the index's name. Raise it when the mapping changes, and move the alias.
@@ -41,7 +41,7 @@ const RECREATION_PAUSE: Duration = Duration::from_secs(3);
 const CHECKPOINTS_MAX: usize = 2_000;
 
 pub(crate) struct ExternalIndex {
-    engine: Connection,
+    engine: EngineConnection,
     writer: BulkWriter,
     client: Client,
     /// Distinguishes the opened index from one that has replaced it.
@@ -65,7 +65,7 @@ struct IndexOwner {
 impl ExternalIndex {
     pub(crate) fn new(settings: ExternalEngineSettings, client: Client) -> io::Result<Self> {
         let peers = client.router().peers();
-        let engine = Connection::new(settings, peers.me().0 as usize)?;
+        let engine = EngineConnection::new(settings, peers.me().0 as usize)?;
         let writer = BulkWriter::new(peers.context().clone());
         Ok(Self { engine, writer, client, uuid: Shared::default(), is_own: Shared::default() })
     }
@@ -124,7 +124,7 @@ impl ExternalIndex {
         body["mappings"]["_meta"]["disks"] = owner.disks.into();
         body["mappings"]["_meta"]["created_at"] = self.client.now().0.into();
         let created = self.engine.send(Method::PUT, &name, body.to_string(), WRITE_TIMEOUT).await;
-        if !matches!(created, Err(Failure { status: Some(400), .. })) {
+        if !matches!(created, Err(EngineFailure { status: Some(400), .. })) {
             return Ok(created?);
         }
         // Elastic's serverless projects store only whole documents.
@@ -320,7 +320,7 @@ impl BulkWriter {
 
     pub(crate) async fn write(
         &self,
-        engine: &Connection,
+        engine: &EngineConnection,
         actions: BulkActions,
         refresh: RefreshPolicy,
     ) -> io::Result<()> {
@@ -396,7 +396,7 @@ fn remove_done(
     waiting: &mut VecDeque<BulkAction>,
     count: usize,
     answer: &Value,
-) -> io::Result<Option<Failure>> {
+) -> io::Result<Option<EngineFailure>> {
     let malformed = || io::Error::other("the engine's answer to a bulk request is malformed");
     let mut failure = None;
     for item in answer["items"].as_array().filter(|it| it.len() == count).ok_or_else(malformed)? {
@@ -404,7 +404,7 @@ fn remove_done(
         let status = result["status"].as_u64().and_then(|it| u16::try_from(it).ok());
         let (status, action) = (status.ok_or_else(malformed)?, waiting.pop_front());
         if result["error"].is_object() && status != 409 {
-            failure = Some(Failure::refusal(status, result));
+            failure = Some(EngineFailure::refusal(status, result));
             waiting.extend(action);
         }
     }

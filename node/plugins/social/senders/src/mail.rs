@@ -27,14 +27,14 @@ const USER_BYTES_MAX: usize = 64;
 #[derive(Debug)]
 pub(crate) struct MailSender {
     relay: Arc<SmtpRelay>,
-    from: Mailbox,
+    from: SenderMailbox,
     holds: ProviderBackoffs,
     ports: SenderDependencies,
 }
 
 /// The sender of mails.
 #[derive(Debug)]
-struct Mailbox {
+struct SenderMailbox {
     name: String,
     address: String,
 }
@@ -50,7 +50,7 @@ impl MailSender {
             return Ok(None);
         }
         needed("public_url", &settings.public_url)?;
-        let from = Mailbox::read(needed("mail_from", &settings.mail_from)?);
+        let from = SenderMailbox::read(needed("mail_from", &settings.mail_from)?);
         let expected = || refuse("mail_from", "expected Name <name@example.com>");
         let from = from.ok_or_else(expected)?;
         let relay = SmtpRelay::open(settings, &from.address, ports, roots)?;
@@ -78,7 +78,7 @@ impl MailSender {
     }
 }
 
-impl Mailbox {
+impl SenderMailbox {
     /// Reads `Name <address>`, or an address alone.
     fn read(text: &str) -> Option<Self> {
         let (name, rest) = text.rsplit_once('<').unwrap_or(("", text));
@@ -181,7 +181,7 @@ mod tests {
             ("a@example.com", ""),
         ];
         for (text, expected) in cases {
-            assert_eq!(Mailbox::read(text).unwrap().name, expected, "{text}");
+            assert_eq!(SenderMailbox::read(text).unwrap().name, expected, "{text}");
         }
     }
 }

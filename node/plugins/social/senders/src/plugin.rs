@@ -134,7 +134,7 @@ const LOCKED_ATTEMPTS_MAX: u32 = 10;
 
 /// The state that an attempt passes to the next one.
 #[derive(Debug, Deserialize, Serialize)]
-enum Step {
+enum DeliveryProgress {
     /// The message was being sent.
     Sending,
     /// The delivery is to be retried.
@@ -179,23 +179,23 @@ async fn run(
     // Devices show a message that comes again in the place of the first one. A mail would be there twice.
     let is_mail = matches!(delivery.address, Address::Mail { .. });
     let outcome = match before {
-        Some(Step::Ended(outcome)) => outcome,
-        Some(Step::Sending) if is_mail => failed("it may have been sent"),
-        Some(Step::Sending | Step::Waiting) | None => {
+        Some(DeliveryProgress::Ended(outcome)) => outcome,
+        Some(DeliveryProgress::Sending) if is_mail => failed("it may have been sent"),
+        Some(DeliveryProgress::Sending | DeliveryProgress::Waiting) | None => {
             if is_mail {
-                note(handle, &Step::Sending).await?;
+                note(handle, &DeliveryProgress::Sending).await?;
             }
             let sent = send(senders, &delivery, &job.key(), driver).await;
             let outcome = match consequence(sent, &delivery, handle.client()) {
                 Ok(outcome) => outcome,
                 Err(failure) => {
                     if is_mail {
-                        note(handle, &Step::Waiting).await?;
+                        note(handle, &DeliveryProgress::Waiting).await?;
                     }
                     return Err(failure);
                 }
             };
-            note(handle, &Step::Ended(outcome.clone())).await?;
+            note(handle, &DeliveryProgress::Ended(outcome.clone())).await?;
             outcome
         }
     };
@@ -224,7 +224,7 @@ async fn report(delivery: &Delivery, outcome: Outcome, client: &Client) -> Resul
     Ok(client.context().call(&DispatcherId(delivery.user), &note).await?)
 }
 
-async fn note(handle: &JobHandle, step: &Step) -> Result<(), Failure> {
+async fn note(handle: &JobHandle, step: &DeliveryProgress) -> Result<(), Failure> {
     handle.checkpoint(serde_json::to_string(step)?).await
 }
 
@@ -297,14 +297,14 @@ fn for_users(mut error: NotSent) -> NotSent {
 
 /// Reads the notifications of a delivery as its user may read them now: the job may have waited for hours.
 async fn current(delivery: &Delivery, driver: &Driver) -> Result<(Delivery, People), NotSent> {
-    let drive = RequestScope {
+    let scope = RequestScope {
         caller: Caller::Account(delivery.user.0),
         key: None,
         deadline: Instant::now() + READ_TIMEOUT,
         trace: Trace::default(),
         is_counted: false,
     };
-    let read = driver.run(&drive, async |cx| sendable(delivery, &cx).await).await;
+    let read = driver.run(&scope, async |cx| sendable(delivery, &cx).await).await;
     match read.map_err(|problem| NotSent::later(problem.detail))? {
         Sendable::Current(delivery, people) => Ok((*delivery, people)),
         Sendable::Obsolete => Err(NotSent::Refused("it was read or withdrawn".to_owned())),

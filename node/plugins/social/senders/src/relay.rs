@@ -21,7 +21,7 @@ use crate::dependencies::SenderDependencies;
 use crate::login::SmtpLogin;
 use crate::message::{NotSent, Sent};
 use crate::settings::{Settings, refuse};
-use crate::smtp::{Endpoint, Security, SmtpError, trusting};
+use crate::smtp::{Security, SmtpEndpoint, SmtpError, trusting};
 
 /// The range of `mail_connections_max`. Relays refuse clients that open many.
 const CONNECTIONS: RangeInclusive<u32> = 1..=100;
@@ -34,7 +34,7 @@ const CONTENT_STEPS: u32 = 4;
 
 /// A relay, and the connections to it.
 pub(crate) struct SmtpRelay {
-    endpoint: Endpoint,
+    endpoint: SmtpEndpoint,
     login: Option<SmtpLogin>,
     /// The address that mails come from.
     sender: String,
@@ -73,7 +73,7 @@ impl SmtpRelay {
             return Err(refuse("mail_connections_max", format!("expected {from} to {to}")));
         }
         let host = authority.host().trim_start_matches('[').trim_end_matches(']');
-        let endpoint = Endpoint {
+        let endpoint = SmtpEndpoint {
             host: host.to_owned(),
             port: authority.port_u16().unwrap_or(port),
             security,
@@ -216,7 +216,7 @@ async fn close_idle(relay: Weak<SmtpRelay>) {
 
 impl fmt::Debug for SmtpRelay {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Endpoint { host, port, .. } = &self.endpoint;
+        let SmtpEndpoint { host, port, .. } = &self.endpoint;
         f.debug_struct("Relay").field("host", host).field("port", port).finish_non_exhaustive()
     }
 }

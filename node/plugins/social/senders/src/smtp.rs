@@ -14,7 +14,7 @@ use rustls::crypto::ring::default_provider;
 use rustls::pki_types::CertificateDer;
 
 /// A relay's address, and how to connect to it.
-pub(crate) struct Endpoint {
+pub(crate) struct SmtpEndpoint {
     pub(crate) host: String,
     pub(crate) port: u16,
     pub(crate) security: Security,
@@ -62,7 +62,7 @@ pub(crate) fn trusting(
     tls.build_rustls()
 }
 
-impl Endpoint {
+impl SmtpEndpoint {
     /// Connects, greets, and begins TLS.
     pub(crate) async fn connect(&self) -> Result<AsyncSmtpConnection, Error> {
         let (place, hello) = ((self.host.as_str(), self.port), &self.hello);

@@ -177,7 +177,7 @@ const TEXT_CHARS_MAX: usize = 200;
 
 /// The preview that a messenger shows for a link.
 #[derive(Debug)]
-struct Preview {
+struct OpenGraphPreview {
     /// The value of `og:type`.
     kind: &'static str,
     title: String,
@@ -221,8 +221,8 @@ async fn serve(_: Arc<()>, request: AdapterRequest, _: Body) -> Result<Response,
     else {
         return Ok(page(&request.gateway.site));
     };
-    match timeout(READ_TIMEOUT, pass.run(async |cx| Preview::read(&handle, post, &cx).await)).await
-    {
+    let preview = pass.run(async |cx| OpenGraphPreview::read(&handle, post, &cx).await);
+    match timeout(READ_TIMEOUT, preview).await {
         Ok(Ok(preview)) => {
             let scheme = if request.peer.is_secure { "https" } else { "http" };
             let tags = preview.tags(&request.gateway.site.name, &format!("{scheme}://{host}"));
@@ -239,7 +239,7 @@ fn subject(path: &str) -> Option<(HandleName, Option<PostId>)> {
     Some((handle, parts.next().map(str::parse).transpose().ok()?))
 }
 
-impl Preview {
+impl OpenGraphPreview {
     async fn read(
         handle: &HandleName,
         post: Option<PostId>,

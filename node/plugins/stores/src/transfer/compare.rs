@@ -9,7 +9,7 @@ use serde_json::json;
 
 use crate::transfer::Error;
 use crate::transfer::report::{PassReport, TransferOutput, library_name};
-use crate::transfer::server::{Server, ServerKind, milliseconds};
+use crate::transfer::server::{RemoteServer, ServerKind, milliseconds};
 use crate::transfer::source::{KeyBatch, KeySource, admit, check};
 use crate::transfer::write::STAGING_PREFIX;
 
@@ -19,7 +19,7 @@ const OLD_TOLERANCE_MS: u64 = 1_000;
 /// Reports each key and function library of a source that is missing or different in a store, and fails if there is
 /// one. It writes nothing.
 pub fn compare(source: &str, store: &str, to: &mut dyn TransferOutput) -> Result<(), Error> {
-    let (mut source, mut store) = (KeySource::open(source)?, Server::store(store)?);
+    let (mut source, mut store) = (KeySource::open(source)?, RemoteServer::store(store)?);
     check(&mut source, &store.databases()?, to)?;
     Comparison::run(&mut source, store, to)?.verdict(false)
 }
@@ -39,7 +39,7 @@ pub(crate) struct Comparison {
 impl Comparison {
     pub(crate) fn run(
         source: &mut KeySource,
-        mut store: Server,
+        mut store: RemoteServer,
         to: &mut dyn TransferOutput,
     ) -> Result<Self, Error> {
         let (mut report, mut batch) = (PassReport::new(to, "comparing"), KeyBatch::default());
@@ -89,7 +89,7 @@ impl Comparison {
     fn keys(
         &mut self,
         keys: Vec<(Key, Value)>,
-        store: &mut Server,
+        store: &mut RemoteServer,
         report: &mut PassReport<'_>,
     ) -> Result<(), Error> {
         let Some(database) = keys.first().map(|it| it.0.database) else { return Ok(()) };
@@ -141,7 +141,7 @@ impl Comparison {
 
 /// Names the keys that an import has not finished. They stay, because the import of another primary may be building them.
 fn report_leftovers(
-    store: &mut Server,
+    store: &mut RemoteServer,
     database: u64,
     report: &mut PassReport<'_>,
 ) -> Result<(), Error> {

@@ -10,7 +10,7 @@ use serde_json::json;
 
 use crate::transfer::Error;
 use crate::transfer::report::{PassReport, TransferOutput, key_name};
-use crate::transfer::server::Server;
+use crate::transfer::server::RemoteServer;
 
 /// Writes all keys and function libraries of the store at a URL into a new file.
 ///
@@ -20,7 +20,7 @@ pub fn export(store: &str, path: &Path, to: &mut dyn TransferOutput) -> Result<(
     if path.try_exists().map_err(failed)? {
         return Err(failed(io::Error::other("it exists already; remove it or name another file")));
     }
-    let (mut store, partial) = (Server::store(store)?, path.with_added_extension("partial"));
+    let (mut store, partial) = (RemoteServer::store(store)?, path.with_added_extension("partial"));
     let file = File::options().read(true).write(true).create(true).truncate(false).open(&partial);
     let file = file.map_err(failed)?;
     file.try_lock()
@@ -41,7 +41,7 @@ fn publish(partial: &Path, path: &Path) -> io::Result<()> {
 }
 
 fn write(
-    store: &mut Server,
+    store: &mut RemoteServer,
     file: &File,
     report: &mut PassReport<'_>,
     failed: impl Fn(io::Error) -> Error + Copy,

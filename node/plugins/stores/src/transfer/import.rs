@@ -6,7 +6,7 @@ use rdb::file::{Item, Key};
 use crate::transfer::Error;
 use crate::transfer::compare::Comparison;
 use crate::transfer::report::{PassReport, TransferOutput, library_name};
-use crate::transfer::server::Server;
+use crate::transfer::server::RemoteServer;
 use crate::transfer::source::{KeyBatch, KeySource, admit, check};
 use crate::transfer::write::KeyWriter;
 
@@ -29,7 +29,7 @@ pub fn import(
     to: &mut dyn TransferOutput,
 ) -> Result<(), Error> {
     let checked = KeySource::open(source).and_then(|mut source| {
-        let mut store = Server::store(store)?;
+        let mut store = RemoteServer::store(store)?;
         match check(&mut source, &store.databases()?, to)? {
             count @ 1.. if !options.skips_unsupported => Err(Error::Unsupported(count)),
             _ => Ok((source, store)),

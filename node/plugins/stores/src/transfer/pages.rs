@@ -6,7 +6,7 @@ use rdb::{Delivery, Field, Group, Stream, Value};
 use redis::{FromRedisValue, ParsingError, Value as Reply, cmd};
 
 use crate::transfer::Error;
-use crate::transfer::server::{Fields, Server, milliseconds};
+use crate::transfer::server::{Fields, RemoteServer, milliseconds};
 
 /// Elements of a page, unless the store refuses so long a reply.
 const PAGE_COUNT_MAX: usize = 1_024;
@@ -15,7 +15,7 @@ const PAGE_COUNT_MAX: usize = 1_024;
 #[derive(Clone, Copy)]
 pub(crate) struct StreamEntryId(pub(crate) u128);
 
-impl Server {
+impl RemoteServer {
     pub(crate) fn read_pages(&mut self, key: &[u8]) -> Result<Option<Value>, Error> {
         Ok(Some(match &*self.call::<String>(cmd("TYPE").arg(key))? {
             "none" => return Ok(None),

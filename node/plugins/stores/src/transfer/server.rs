@@ -29,7 +29,7 @@ const NOT_IDEMPOTENT: [&[u8]; 4] = [b"RENAME", b"RENAMENX", b"RPUSH", b"XADD"];
 /// A reply of names and values.
 pub(crate) type Fields = BTreeMap<String, Reply>;
 
-pub(crate) struct Server {
+pub(crate) struct RemoteServer {
     connection: Connection,
     address: String,
     database: u64,
@@ -44,7 +44,7 @@ pub(crate) enum ServerKind {
     OldRedis,
 }
 
-impl Server {
+impl RemoteServer {
     pub(crate) fn store(url: &str) -> Result<Self, Error> {
         // It fails only if there is a provider already.
         rustls::crypto::ring::default_provider().install_default().ok();

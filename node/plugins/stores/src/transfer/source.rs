@@ -12,7 +12,7 @@ use redis::{Cmd, Value as Reply, cmd};
 
 use crate::transfer::Error;
 use crate::transfer::report::{PassReport, TransferOutput};
-use crate::transfer::server::{Fields, Server, ServerKind, milliseconds, refusal};
+use crate::transfer::server::{Fields, RemoteServer, ServerKind, milliseconds, refusal};
 
 /// Size of the calls that are sent together. A partition does this much in a small part of the time that it has for a reply.
 pub(crate) const BATCH_BYTES: usize = 1 << 20;
@@ -22,7 +22,7 @@ const ELEMENT_BYTES: usize = 256;
 
 pub(crate) enum KeySource {
     File(PathBuf, BufReader<File>),
-    Server(Box<Server>),
+    Server(Box<RemoteServer>),
 }
 
 /// Keys of one database that are sent together.
@@ -36,7 +36,7 @@ impl KeySource {
     /// Opens a URL or a path.
     pub(crate) fn open(name: &str) -> Result<Self, Error> {
         if name.contains("://") {
-            return Ok(Self::Server(Box::new(Server::redis(name)?)));
+            return Ok(Self::Server(Box::new(RemoteServer::redis(name)?)));
         }
         let file = File::open(name).and_then(|it| {
             let refusal = "expected a regular file, because it is read more than once";
@@ -101,11 +101,11 @@ pub(crate) fn runs<T>(items: &[T], weight: impl Fn(&T) -> usize) -> impl Iterato
 /// Keys of one `SCAN`.
 const SCAN_COUNT: usize = 1_000;
 
-pub(crate) type Visit<'a> = &'a mut dyn FnMut(Item) -> Result<(), Error>;
+pub(crate) type ItemVisitor<'a> = &'a mut dyn FnMut(Item) -> Result<(), Error>;
 
-impl Server {
+impl RemoteServer {
     /// Visits all items. Redis may return a key twice while it shrinks; a store never does.
-    pub(crate) fn visit(&mut self, bar: &ProgressBar, visit: Visit<'_>) -> Result<(), Error> {
+    pub(crate) fn visit(&mut self, bar: &ProgressBar, visit: ItemVisitor<'_>) -> Result<(), Error> {
         self.libraries()?.into_iter().try_for_each(|it| visit(Item::Library(it)))?;
         let databases = self.databases()?;
         bar.set_length(databases.values().sum());
@@ -147,7 +147,7 @@ impl Server {
         &mut self,
         database: u64,
         names: &[Vec<u8>],
-        visit: Visit<'_>,
+        visit: ItemVisitor<'_>,
     ) -> Result<(), Error> {
         self.select(database)?;
         let calls: Vec<_> =

@@ -6,14 +6,14 @@ use redis::{Cmd, cmd};
 
 use crate::transfer::Error;
 use crate::transfer::pages::StreamEntryId;
-use crate::transfer::server::{Server, refusal};
+use crate::transfer::server::{RemoteServer, refusal};
 use crate::transfer::source::{BATCH_BYTES, runs, weight};
 
 /// Begins the name of a key that is being built. Its CRC-16 is 0, so the key stays in its hash slot.
 pub(crate) const STAGING_PREFIX: &[u8] = b"roost-import-2077:";
 
 pub(crate) struct KeyWriter<'a> {
-    pub(crate) store: &'a mut Server,
+    pub(crate) store: &'a mut RemoteServer,
     /// Whether what exists is overwritten, or else kept.
     pub(crate) replaces: bool,
 }

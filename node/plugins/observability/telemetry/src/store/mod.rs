@@ -9,4 +9,4 @@ mod segment;
 mod tests;
 
 pub(crate) use log::{TelemetryRetention, TelemetryStore};
-pub(crate) use scan::Found;
+pub(crate) use scan::NodeSearchResult;

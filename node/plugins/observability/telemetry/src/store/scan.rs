@@ -15,7 +15,7 @@ use tokio::time::Instant;
 use super::log::TelemetryStore;
 use super::segment::{OPERATIONS_MAX, Operations, SegmentBlock, TelemetrySegment, groups};
 use crate::otlp::{Attributes, Record};
-use crate::query::{Filter, Wanted};
+use crate::query::{Filter, RecordSelection};
 use crate::recorder::SERVICE;
 
 /// How long before the window of a rule a line may have been written, and still count. An import of old logs fires nothing.
@@ -35,7 +35,7 @@ const UNWRITTEN: [&str; 5] = ["true", "false", "null", "unknown", "service"];
 
 /// The result of a search on one node.
 #[derive(Debug, Default, Deserialize, Serialize)]
-pub(crate) struct Found {
+pub(crate) struct NodeSearchResult {
     /// In the wanted order, with their ordinals.
     pub(crate) records: Vec<(u64, Record)>,
     /// Whether more may follow them.
@@ -57,7 +57,7 @@ struct SegmentScan<'a> {
 }
 
 impl TelemetryStore {
-    pub(crate) fn search(&self, filter: &Filter, wanted: Wanted) -> Found {
+    pub(crate) fn search(&self, filter: &Filter, wanted: RecordSelection) -> NodeSearchResult {
         if let Some(since) = filter.since.filter(|_| filter.is_for_rule) {
             return self.count_arrivals(filter, since);
         }
@@ -65,42 +65,45 @@ impl TelemetryStore {
         segments.retain(|it| filter.overlaps(it.earliest, it.latest));
         let (words, deadline) = (filter.required_words(), Instant::now() + SCAN_TIME_MAX);
         let mut scan = SegmentScan { store: self, filter, words, deadline, is_partial: false };
-        let mut found = Found { end, ..Found::default() };
+        let mut found = NodeSearchResult { end, ..NodeSearchResult::default() };
         match wanted {
-            Wanted::Newest { before, limit } => {
+            RecordSelection::Newest { before, limit } => {
                 found.records = scan.newest(segments, before, limit + 1);
             }
-            Wanted::Arrived { from, limit } => {
+            RecordSelection::Arrived { from, limit } => {
                 found.records = scan.arrived(&segments, from, limit + 1);
             }
-            Wanted::Count => {
+            RecordSelection::Count => {
                 for segment in &segments {
                     for block in scan.blocks(segment) {
                         scan.visit(&block, |_, _, _| found.count += 1);
                     }
                 }
             }
-            Wanted::Operations => found.operations = scan.operations(&segments),
+            RecordSelection::Operations => found.operations = scan.operations(&segments),
         }
-        if let Wanted::Newest { limit, .. } | Wanted::Arrived { limit, .. } = wanted {
+        if let RecordSelection::Newest { limit, .. } | RecordSelection::Arrived { limit, .. } =
+            wanted
+        {
             let mut bytes = 0;
             let fitting = found.records.iter().take(limit).take_while(|it| {
                 bytes += serde_json::to_vec(it).map_or(0, |it| it.len());
                 bytes <= RESULT_BYTES_MAX
             });
             let fitting = fitting.count();
-            if let (Wanted::Arrived { .. }, Some((next, _))) = (wanted, found.records.get(fitting))
+            if let (RecordSelection::Arrived { .. }, Some((next, _))) =
+                (wanted, found.records.get(fitting))
             {
                 found.end = *next;
             }
             found.has_more = fitting < found.records.len();
             found.records.truncate(fitting);
         }
-        Found { is_partial: scan.is_partial, ..found }
+        NodeSearchResult { is_partial: scan.is_partial, ..found }
     }
 
     /// Counts lines by the time of their arrival; those of an earlier process by their own time.
-    fn count_arrivals(&self, window: &Filter, since: Time) -> Found {
+    fn count_arrivals(&self, window: &Filter, since: Time) -> NodeSearchResult {
         let filter = &Filter { since: Some(since - LATENESS_MAX), until: None, ..window.clone() };
         let (from, (segments, end), mut count) = (self.first_since(since), self.segments(), 0);
         let is_within = |after: u64, earliest, latest| {
@@ -120,7 +123,7 @@ impl TelemetryStore {
                 });
             }
         }
-        Found { count, end, is_partial: scan.is_partial, ..Found::default() }
+        NodeSearchResult { count, end, is_partial: scan.is_partial, ..NodeSearchResult::default() }
     }
 }
 

@@ -7,7 +7,7 @@ use entity::Time;
 
 use super::*;
 use crate::otlp::{Batch, Level, LogLine, Signal};
-use crate::query::{Filter, Wanted};
+use crate::query::{Filter, RecordSelection};
 
 const START: Time = Time(1_800_000_000_000_000);
 const DAY: Duration = Duration::from_hours(24);
@@ -43,7 +43,7 @@ fn fill(store: &TelemetryStore, numbers: std::ops::Range<u64>) {
 fn all(store: &TelemetryStore, filter: &Filter) -> Vec<u64> {
     let (mut ordinals, mut before) = (Vec::new(), None);
     for _ in 0..100 {
-        let found = store.search(filter, Wanted::Newest { before, limit: 150 });
+        let found = store.search(filter, RecordSelection::Newest { before, limit: 150 });
         assert!(!found.is_partial);
         before = found.records.last().map(|(ordinal, it)| (it.time, *ordinal));
         ordinals.extend(found.records.iter().map(|it| it.0));
@@ -81,13 +81,13 @@ fn searches_find_what_a_full_scan_finds_also_after_a_restart() {
     ];
     for (filter, is_match) in cases {
         let mut expected: Vec<_> = (0..1_200).filter(|it| is_match(*it)).collect();
-        let arrived = store.search(&filter, Wanted::Arrived { from: 0, limit: 2_000 });
+        let arrived = store.search(&filter, RecordSelection::Arrived { from: 0, limit: 2_000 });
         assert_eq!(arrived.records.iter().map(|it| it.0).collect::<Vec<_>>(), expected);
-        assert_eq!(store.search(&filter, Wanted::Count).count, expected.len() as u64);
+        assert_eq!(store.search(&filter, RecordSelection::Count).count, expected.len() as u64);
         expected.sort_by_key(|it| std::cmp::Reverse((time(*it), *it)));
         assert_eq!(all(&store, &filter), expected, "{filter:?}");
     }
-    let page = store.search(&text("b"), Wanted::Arrived { from: 595, limit: 4 });
+    let page = store.search(&text("b"), RecordSelection::Arrived { from: 595, limit: 4 });
     assert_eq!((page.records[0].0, page.end, page.has_more), (595, 603, true));
 }
 
@@ -118,7 +118,7 @@ fn a_torn_block_is_dropped_and_a_damaged_one_makes_results_partial() {
     fs::write(&path, bytes).unwrap();
     let store = open(&folder, 1 << 30);
     fill(&store, 20..40);
-    let found = store.search(&Filter::default(), Wanted::Count);
+    let found = store.search(&Filter::default(), RecordSelection::Count);
     assert_eq!((found.count, found.end, found.is_partial), (30, 40, true));
 }
 
@@ -129,7 +129,7 @@ fn rules_count_lines_when_they_arrive_but_not_those_about_alerts() {
     let count = |store: &TelemetryStore, now: u64| {
         let (since, until) = (Some(at(now - 60)), Some(at(now)));
         let filter = Filter { is_for_rule: true, since, until, ..Filter::of_text("stuck") };
-        store.search(&filter, Wanted::Count).count
+        store.search(&filter, RecordSelection::Count).count
     };
     // Target, written at, arrived at, and the count of the minute until then.
     let cases = [
