@@ -28,6 +28,8 @@ use crate::slots::{Directory, META, ShardId, Shards, Slot};
 use crate::storage;
 use crate::transport::NodeId;
 
+const PAUSED: ProblemClass = ProblemClass { status: 503, code: "cluster_paused" };
+
 /// A node's view of the cluster's nodes and assignments, which may be stale.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct ClusterMetadata {
@@ -275,13 +277,7 @@ impl ClusterMetadata {
     pub fn has(&self, shard: ShardId) -> bool {
         shard == META || self.assignment(shard).is_some()
     }
-}
 
-fn prefix() -> Vec<u8> {
-    storage::entity_prefix(&Address { kind: Meta::TAG, key: MetaKey.to_bytes() })
-}
-
-impl ClusterMetadata {
     /// The releases of roost and of the application whose layouts are written.
     pub fn releases(&self) -> Release {
         self.catalog
@@ -297,16 +293,16 @@ impl ClusterMetadata {
         }
         Catalog::check(program, self.catalog.as_ref()).map_err(|it| it.to_string())
     }
-}
 
-const PAUSED: ProblemClass = ProblemClass { status: 503, code: "cluster_paused" };
-
-impl ClusterMetadata {
     /// Fails if the cluster is paused. Call it before work that acts on external systems.
     pub fn check_not_paused(&self) -> Result<(), Problem> {
         let why = "The cluster is paused. An operator ends that with `roost resume`.";
         if self.is_paused { Err(PAUSED.because(why)) } else { Ok(()) }
     }
+}
+
+fn prefix() -> Vec<u8> {
+    storage::entity_prefix(&Address { kind: Meta::TAG, key: MetaKey.to_bytes() })
 }
 
 // Grouping of shards: how many Raft groups a cluster should have, where they should be, and which shard migrates next.
