@@ -20,7 +20,6 @@ impl AnyJson {
         Self(to_raw_value(value).expect("plain data has a JSON form").get().to_owned())
     }
 
-    /// The value as text.
     pub fn text(&self) -> &str {
         &self.0
     }

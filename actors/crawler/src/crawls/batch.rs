@@ -70,7 +70,6 @@ pub struct BatchView {
     pub pages: Vec<BatchPage>,
 }
 
-/// A page to fetch.
 #[data]
 pub struct BatchPage {
     pub link: Link,
@@ -127,11 +126,10 @@ pub struct HostFailure {
 /// The result of a page.
 #[data]
 pub enum Fetched {
-    /// It has a body.
     Content(Content),
     /// It is as it was.
     NotModified,
-    /// Anything else.
+    /// Any outcome without a body: a redirect, a sitemap, a failure, or a skipped URL.
     Other(PageOutcome),
 }
 

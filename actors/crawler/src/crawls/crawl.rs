@@ -388,8 +388,6 @@ impl Crawl {
     }
 }
 
-// List entity: the ids of all crawls.
-
 /// Names the list of crawls, of which there is one.
 #[data]
 #[derive(Copy, Ord, PartialOrd)]
@@ -433,8 +431,6 @@ impl CrawlIds {
         self.clone()
     }
 }
-
-// Operations that start a crawl, and list all of them.
 
 /// Crawls.
 #[json]

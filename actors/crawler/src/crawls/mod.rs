@@ -17,7 +17,6 @@ use crate::crawls::crawl::{
 use crate::crawls::site::{ListCrawledPages, Site, TextParts, Texts, document};
 use crate::crawls::types::{CrawlSettings, PageFetched};
 
-/// What other services and plugins may use.
 pub mod api {
     pub use super::batch::*;
     pub use super::crawl::*;

@@ -81,7 +81,7 @@ pub struct Revisit(pub CrawlId);
 #[data]
 pub struct IsCanonical(pub CrawlId, pub Id);
 
-/// Has the pages marked that wait for this canonical one. A host sends this to itself.
+/// Marks the pages that wait for this canonical one as its aliases. A host sends this to itself.
 #[data]
 pub struct ResolveAliases(pub CrawlId, pub Id);
 
@@ -118,13 +118,13 @@ pub struct CrawledPage {
     Totals, RobotsFiles, Aliases, TextParts, Notes)
 )]
 impl Site {
-    /// Queues the links that the host does not know yet, and says whether it has any to fetch.
+    /// Queues the links that the host does not know yet, and returns whether it has any to fetch.
     #[command(1)]
     fn add_links(
         &mut self,
         cx: &mut Context,
         crawl: CrawlId,
-        /// As in the settings.
+        /// Most URLs of this host that the crawl queues.
         host_pages_max: u32,
         /// At most 500.
         links: Vec<Link>,
@@ -235,7 +235,7 @@ impl Site {
         cx.get::<Pages>(&(it.0, it.1)).is_some_and(|it| it.is_canonical())
     }
 
-    /// Has a page marked as an alias once the page that it names is canonical. A repeat changes nothing.
+    /// Marks a page as an alias once the page that it names is canonical. A repeat changes nothing.
     #[command(8)]
     fn await_canonical(
         &mut self,
@@ -577,7 +577,7 @@ tables! {
 #[data]
 pub struct KnownPage {
     link: Link,
-    /// With its time.
+    /// The outcome of the last fetch, with its time.
     outcome: Option<(PageOutcome, Time)>,
     validators: Validators,
     digest: Option<Id>,
@@ -666,10 +666,10 @@ fn range<T: Table<Key = (CrawlId, Id)>>(
     rows.into_iter().map(|(key, row)| (key.1, row)).collect()
 }
 
-/// All numbers.
+/// The range of all row numbers.
 const ALL: (Id, Id) = (Id::MIN, Id(u128::MAX));
 
-/// Removes some rows of a crawl, and says whether there were any.
+/// Removes some rows of a crawl, and returns whether there were any.
 fn remove_some(crawl: CrawlId, cx: &mut Cx<'_>) -> bool {
     let removed = [
         remove_of::<Pages>(crawl, cx),
@@ -693,8 +693,6 @@ fn remove_of<T: Table<Key = (CrawlId, Id)>>(crawl: CrawlId, cx: &mut Cx<'_>) -> 
     }
     !rows.is_empty()
 }
-
-// The list of addresses, with the reasons why something is left out.
 
 const TRAP: &str = "Too many addresses like it had nothing new; follows_traps fetches it.";
 
@@ -858,7 +856,7 @@ fn dequeue(
     }
 }
 
-/// Has a new page wait for the canonical one that it names, or ends the wait of those that name this one.
+/// Registers a new page with the canonical page that it names, or resolves the aliases that wait for this one.
 fn link_aliases(crawl: CrawlId, entry: BatchEntry, page: &mut KnownPage, cx: &mut Cx<'_>) {
     // Revisits are not counted as stored, and the job of each one asks anew.
     if let Canonicity::Claimed(named) = &page.canonicity
@@ -944,7 +942,7 @@ fn remove_text(key: (CrawlId, Id), cx: &mut Cx<'_>) {
     }
 }
 
-/// Removes some parts of a crawl, and says whether there were any.
+/// Removes some parts of a crawl, and returns whether there were any.
 fn remove_some_parts(crawl: CrawlId, cx: &mut Cx<'_>) -> bool {
     let (from, to) = (((crawl, ALL.0), 0), ((crawl, ALL.1), u8::MAX));
     let parts = cx.scan_range::<TextParts>((&from, &to), Order::Up, REMOVED_PARTS_MAX);

@@ -138,8 +138,6 @@ refusals! {
     }
 }
 
-// Fields of a crawl, and their validation.
-
 /// Largest settings as they are stored, in bytes: about 1,000 seeds.
 const SETTINGS_BYTES_MAX: usize = 50_000;
 

@@ -20,7 +20,6 @@ const CRAWL: CrawlId = CrawlId(Id(61_000_000));
 const HOSTS: u64 = 3;
 const CLIENTS: usize = 3;
 
-/// The workload of crawls.
 pub fn workload(chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
     let (pages, pages_max) = (chance.within(1..=20), if chance.below(3) == 0 { 7 } else { 100 });
     Box::new(Crawling { pages, pages_max, calls_left: 40 + 12 * pages, ..Crawling::default() })
@@ -32,7 +31,7 @@ struct Crawling {
     pages: u64,
     pages_max: u32,
     calls_left: u64,
-    /// What each client has yet to do; the first step is under way.
+    /// The remaining steps of each client; the first is in flight.
     steps: [VecDeque<Step>; CLIENTS],
     ended: BTreeSet<Id>,
     /// Pages of the batches whose end was acknowledged.

@@ -10,7 +10,6 @@ use crate::previews::preview::{
     FetchPreview, Preview, PreviewsEnabled, ShowPreview, ShowPreviewPicture,
 };
 
-/// What other services and plugins may use.
 pub mod api {
     pub use super::preview::*;
 }

@@ -113,7 +113,7 @@ type Cx<'a> = Context<'a, Preview>;
 
 #[actor("previews.preview", key = PreviewId, tables(Pictures))]
 impl Preview {
-    /// Has an address fetched, unless it was.
+    /// Enqueues the fetch of a URL, unless its preview exists or is being fetched.
     #[command(1)]
     fn want_preview(
         &mut self,
@@ -234,8 +234,8 @@ async fn show_preview_picture(
     Ok(Content { bytes: picture.0 })
 }
 
-/// The entity of a preview. Addresses cannot name one directly, since older entities have the plain hash of their URL as
-/// their key, and would tell that it was shown.
+/// The entity of a preview. Addresses cannot name one directly: older entities have the plain hash of their URL as their key,
+/// which would reveal that the URL was shown.
 fn entity_of(preview: PreviewId) -> PreviewId {
     PreviewId(fingerprint(format!("entity {preview}").as_bytes()))
 }

@@ -16,7 +16,6 @@ use crate::previews::preview::{
 
 const PREVIEW: PreviewId = PreviewId(Id(61_000_001));
 
-/// The workload of previews.
 pub fn workload(_chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
     workload_of::<Title>()
 }

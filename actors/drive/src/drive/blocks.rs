@@ -1,6 +1,6 @@
-//! Blocks and lists: where their bytes are, who refers to them, and the collection of unused ones.
+//! Blocks and lists: their locations, their reference counts, and the collection of unused ones.
 //!
-//! The storage of the account holds each blob first, and tells the drive by an event. So the daily check knows every blob
+//! The storage of the account holds each blob first, and notifies the drive by an event. So the daily check knows every blob
 //! that the drive names, and the drive knows every blob that it has to release.
 
 use std::ops::Range;
@@ -232,7 +232,7 @@ impl Drive {
 }
 
 impl Drive {
-    /// Keeps a block for an upload, and says whether it is new.
+    /// Keeps a block for an upload, and returns whether it is new.
     fn add(&mut self, hash: BlockHash, size: u64, body: Body, cx: &mut Cx<'_>) -> bool {
         let until = cx.now() + UNUSED_KEPT;
         let found = cx.get::<Blocks>(&hash);
@@ -270,7 +270,7 @@ impl Drive {
     }
 }
 
-/// Refers to content once more, and yields its size.
+/// Refers to content once more, and returns its size.
 pub(super) fn refer(hash: BlockHash, cx: &mut Cx<'_>) -> Result<u64, DriveError> {
     if hash == BlockHash::empty() {
         return Ok(0);
@@ -295,8 +295,6 @@ fn release_blobs(blobs: Vec<BlobId>, cx: &mut Cx<'_>) {
         cx.send(&StorageId(cx.key().0), &ReleaseBlobs { blobs });
     }
 }
-
-// Ranges of content: the blocks that they consist of, and where their bytes are.
 
 /// Most pieces in one answer: a download asks again after some 300 MiB.
 const PIECES_MAX: usize = 256;

@@ -183,7 +183,7 @@ pub struct DriveHistory {
 }
 
 impl ChangeCursor {
-    /// Behind all changes.
+    /// The cursor after the last change.
     pub(super) fn latest(cx: &Cx<'_>) -> Self {
         Self::first_from(cx.last::<ChangeLog>(), cx).unwrap_or_default()
     }

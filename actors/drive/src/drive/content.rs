@@ -65,7 +65,6 @@ impl BlockHash {
 pub struct BlockHasher(blake3::Hasher);
 
 impl BlockHasher {
-    /// Adds the next piece.
     pub fn update(&mut self, bytes: &[u8]) {
         self.0.update(bytes);
     }

@@ -47,7 +47,6 @@ use crate::drive::tree::{
 };
 use crate::drive::types::{DriveEntry, DriveError, DriveId};
 
-/// What other services and plugins may use.
 pub mod api {
     pub use super::access::*;
     pub use super::blocks::*;

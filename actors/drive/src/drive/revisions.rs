@@ -108,7 +108,7 @@ impl Drive {
         node
     }
 
-    /// Removes what the rule does not keep, and says whether earlier revisions are left.
+    /// Removes what the rule does not keep, and returns whether earlier revisions are left.
     fn thin(&mut self, entry: EntryId, cx: &mut Cx<'_>) -> bool {
         let all = rows_of::<Revisions>(entry, REVISIONS_MAX + 1, cx);
         let expired =
@@ -254,8 +254,6 @@ impl Drive {
         Ok(scope.show(&node, cx))
     }
 }
-
-// `GET /files/list_revisions`, which belongs to the protocol of `/files` and has its own names for the fields.
 
 /// Asks for the revisions of a file, as `GET /v2/drive/revisions` does.
 #[json]

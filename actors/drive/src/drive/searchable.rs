@@ -33,7 +33,7 @@ pub struct ShareIds {
     pub needs_labels: bool,
 }
 
-/// What lies below a folder in the trash stays in the index, and [`FindEntry`] hides it.
+/// Maps an entry to its search document. Entries below a folder in the trash stay in the index, and [`FindEntry`] hides them.
 pub(super) fn document(
     DriveId(owner): DriveId,
     id: EntryId,
@@ -81,7 +81,7 @@ impl Drive {
         ShareIds { shares, needs_labels }
     }
 
-    /// Has all that is shared with the owner of this drive labelled: older entries lack labels.
+    /// Requests labels for every share that the owner of this drive is a member of: older entries lack them.
     #[command(32)]
     fn label_shares(&mut self, cx: &mut Context) {
         for (entry, owner) in cx.scan_all::<Shares>(LISTED_MAX) {

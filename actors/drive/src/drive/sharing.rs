@@ -174,13 +174,7 @@ impl Drive {
     /// Removes a member who has left, or whose account is deleted.
     #[command(20, frees_space)]
     #[derive(Copy)]
-    fn forget_member(
-        &mut self,
-        cx: &mut Context,
-        /// The folder or file.
-        entry: EntryId,
-        user: UserId,
-    ) {
+    fn forget_member(&mut self, cx: &mut Context, entry: EntryId, user: UserId) {
         if cx.get::<Members>(&(entry, user.0)).is_some() {
             remove_member(entry, user, cx);
             self.unpin((entry, user.0), cx);
@@ -195,7 +189,6 @@ impl Drive {
     fn note_share(
         &mut self,
         cx: &mut Context,
-        /// The folder or file.
         entry: EntryId,
         /// Its owner; none when the membership has ended.
         owner: Option<UserId>,
@@ -251,9 +244,8 @@ impl Drive {
     fn add_link(
         &mut self,
         cx: &mut Context,
-        /// The file or folder.
         path: DrivePath,
-        /// Its secret.
+        /// The secret of the link.
         link: Id,
         secrets: LinkSecrets,
     ) -> Result<DriveLink, DriveError> {

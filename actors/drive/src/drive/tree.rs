@@ -24,8 +24,6 @@ use crate::drive::types::{
     PAGE_PATH_BYTES, RevisionId, Role, ShareKey, check_batch, page_size,
 };
 
-// Queries of the tree: one entry, pages of a folder, and pages of all entries.
-
 /// Entries of a folder that a recursive listing reads at once. What is below the first of them may fill the page.
 const SIBLINGS_AHEAD: usize = 128;
 
@@ -43,7 +41,6 @@ pub struct DriveEntries {
     pub changes: Option<ChangeCursor>,
 }
 
-/// A page of entries.
 #[data(version = 2)]
 pub struct EntryPage {
     /// At most as many as wanted.
@@ -378,7 +375,7 @@ pub struct MoveDriveEntry {
 }
 
 impl Drive {
-    /// Writes a file, and says whether it has become a conflicted copy.
+    /// Writes a file, and returns whether it has become a conflicted copy.
     fn write(
         &mut self,
         scope: &DriveScope,

@@ -39,7 +39,7 @@ pub struct Inspected {
 
 #[data]
 pub struct FoundProperties {
-    /// Of the entries that have any.
+    /// One for each entry that has any, so at most [`DESCRIBED_MAX`].
     pub found: Vec<EntryProperties>,
 }
 

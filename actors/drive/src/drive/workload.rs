@@ -95,7 +95,7 @@ struct Device {
 
 #[derive(Clone, Debug)]
 enum Task {
-    /// A page of a folder, and where the changes go on when this is the first listing.
+    /// Lists a page of a folder. In the first listing, the last field is the cursor at which the changes resume.
     List(DrivePath, Option<DrivePath>, Option<ChangeCursor>),
     Pull(ChangeCursor),
     /// Asks for changes with a cursor of another history.

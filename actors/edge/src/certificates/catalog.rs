@@ -23,7 +23,7 @@ pub fn orders_queue() -> QueueId {
 }
 
 streams! {
-    /// Tells nodes to read the keys again.
+    /// Notifies nodes to reload the keys.
     2: pub CertificateChanges "changes": [(); 16];
 }
 
@@ -100,7 +100,7 @@ pub struct AcmeAccount {
     pub credentials: String,
 }
 
-/// Stores an account unless there is one for its directory, and yields the one that counts.
+/// Stores an account unless there is one for its directory, and returns the one that counts.
 #[data]
 pub struct KeepAcmeAccount(pub AcmeAccount);
 
@@ -201,7 +201,6 @@ pub struct CertificateCatalog {
     account: Option<AcmeAccount>,
 }
 
-/// The certificates by host.
 pub enum Hosts {}
 
 impl Table for Hosts {

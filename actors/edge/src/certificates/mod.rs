@@ -10,7 +10,6 @@ use crate::certificates::catalog::{
     CertificateCatalog, DeleteCertificate, ListCertificates, OrderCertificate,
 };
 
-/// What other services and plugins may use.
 pub mod api {
     pub use super::catalog::*;
 }

@@ -22,7 +22,6 @@ const HOSTS: [&str; 2] = ["a.example", "b.example"];
 
 const DIRECTORIES: [&str; 2] = ["production", "staging"];
 
-/// The workload of certificates.
 pub fn workload(_chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
     workload_of::<Hosts>()
 }

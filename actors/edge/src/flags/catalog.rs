@@ -28,7 +28,6 @@ pub struct FlagCatalog {
 }
 
 tables! {
-    /// The flags by key.
     1: pub Flags "flags": String => SetFlag;
 }
 

@@ -12,7 +12,6 @@ use entity::builtin::prelude::*;
 use crate::flags::catalog::{DeleteFlag, FlagCatalog, ListFlags, ReadFlag};
 use crate::flags::types::{FLAGS_SCOPE, SetFlag};
 
-/// What other services and plugins may use.
 pub mod api {
     pub use super::catalog::*;
     pub use super::targeting::*;

@@ -245,7 +245,7 @@ fn split<'a>(text: &'a str, position: &Operand) -> Option<(&'a str, &'a str)> {
 /// The subject of an evaluation.
 #[derive(Clone, Debug, Default)]
 pub struct EvaluationContext {
-    /// Names it.
+    /// The id of the subject.
     pub targeting_key: Option<String>,
     /// Its attributes, that key among them, each with its value or with the items of its list.
     pub attributes: BTreeMap<String, Vec<AnyJson>>,
@@ -268,13 +268,10 @@ pub struct Evaluation<'a> {
 pub enum Reason {
     /// The flag has no rules.
     Static,
-    /// No rule fits.
     Default,
     /// The targeting has failed, or has named no variant of the flag.
     Error,
-    /// The flag is disabled.
     Disabled,
-    /// A rule fits.
     TargetingMatch,
     /// A rule with a share fits.
     Split,
@@ -340,7 +337,7 @@ impl FlagCondition {
     }
 }
 
-// The operators `sem_ver` and `fractional`, which flagd adds to `JsonLogic`. Each yields nothing for unfit arguments.
+// The operators `sem_ver` and `fractional`, which flagd adds to `JsonLogic`. Each returns nothing for unfit arguments.
 
 /// A semantic version. The order of its fields gives the precedence of semver.org, item 11.
 #[derive(Eq, Ord, PartialEq, PartialOrd)]
@@ -531,7 +528,7 @@ impl Operand {
     }
 }
 
-/// Tells whether an order is what a comparison operator asks for.
+/// Returns whether an order is what a comparison operator asks for.
 fn satisfies(order: Ordering, operator: &str) -> Option<bool> {
     Some(match operator {
         "=" | "==" => order.is_eq(),

@@ -61,7 +61,6 @@ pub struct ExpireUpload(pub Id);
 pub struct AddFunctionVersion {
     /// The function, at most 63 characters.
     pub name: String,
-    /// Its source code.
     pub upload: Id,
     /// How many chunks that has.
     pub chunks: u32,
@@ -161,8 +160,6 @@ refusals! {
         Incomplete => 409 "function_incomplete" "The upload has taken too long; send it again.",
     }
 }
-
-// Settings of a version of a function, and their validation.
 
 /// Most events of a function, and most secrets.
 const NAMES_MAX: usize = 50;
@@ -281,7 +278,6 @@ const CHUNKS_MAX: u32 = 51;
 #[derive(Default)]
 pub struct FunctionCatalog {}
 
-/// The functions by name.
 pub enum Functions {}
 
 impl Table for Functions {

@@ -11,7 +11,6 @@ use crate::functions::catalog::{
     ListFunctions, SetFunctionSecret,
 };
 
-/// What other services and plugins may use.
 pub mod api {
     pub use super::catalog::*;
 }

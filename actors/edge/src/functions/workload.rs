@@ -22,7 +22,6 @@ const NAMES: [&str; 2] = ["a", "b"];
 /// Ids of uploads: more than a function keeps versions.
 const UPLOADS: u64 = 20;
 
-/// The workload of functions.
 pub fn workload(_chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
     workload_of::<Catalog>()
 }

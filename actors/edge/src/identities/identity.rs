@@ -125,7 +125,7 @@ pub struct IdentityList {
 pub struct UnlinkSpareIdentity(pub UnlinkIdentity);
 
 /// Notes the hash of a password that the user has not chosen. The first one is never revealed. Each later one is temporary:
-/// after [`TEMPORARY_PASSWORD_TTL`] an account that has it returns to the first one. Yields the hash, because a repeat of a
+/// after [`TEMPORARY_PASSWORD_TTL`] an account that has it returns to the first one. Returns the hash, because a repeat of a
 /// request hashes with another salt.
 #[data]
 pub struct NoteGeneratedPassword(pub PasswordHash);

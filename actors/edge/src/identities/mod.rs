@@ -15,7 +15,6 @@ use crate::identities::operations::{
     IssueTemporaryPassword, LinkIdentity, LogInByIdentity, ReadPasswordStatus, Unlink,
 };
 
-/// What other services and plugins may use.
 pub mod api {
     pub use super::identity::*;
     pub use super::operations::*;

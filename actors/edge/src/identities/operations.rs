@@ -25,7 +25,7 @@ use crate::identities::identity::{
     UnlinkAllIdentities, UnlinkIdentity, UnlinkSpareIdentity, UseTicket,
 };
 
-/// Issues a ticket for an issuer and subject that a provider has vouched for, and yields the value of its cookie.
+/// Issues a ticket for an issuer and subject that a provider has vouched for, and returns the value of its cookie.
 pub async fn issue_ticket(
     provider: &str,
     subject: [&str; 2],
@@ -191,7 +191,7 @@ struct Registration<O> {
     mode: PhantomData<O>,
 }
 
-/// Has `POST /v2/accounts` run the operation `O`, for a password or for the ticket of an identity.
+/// Makes `POST /v2/accounts` run the operation `O`, for a password or for the ticket of an identity.
 pub fn register_with<O: RegistrationMode>(services: &mut [Service]) {
     let routes = services.iter_mut().flat_map(|it| &mut it.routes);
     for plain in routes.filter(|it| (it.method, it.path) == (Method::Post, "/v2/accounts")) {
@@ -320,7 +320,8 @@ impl NoteRegistration {
         cx.sign(&format!("generated password {}", self.seed)).await.map(Password)
     }
 
-    /// The account that this registration has opened, with its hash. The password tells it from another owner of the handle.
+    /// The account that this registration has opened, with its hash. The password distinguishes it from another owner of the
+    /// handle.
     async fn account(
         &self,
         cx: &RequestContext,

@@ -27,7 +27,6 @@ const PROVED: IdentityId = IdentityId(Id(60_000_001));
 /// The secrets of the browsers.
 const SECRETS: [u8; 2] = [0, 1];
 
-/// The workload of identities.
 pub fn workload(_chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
     workload_of::<Links>()
 }

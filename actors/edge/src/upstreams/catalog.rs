@@ -20,7 +20,6 @@ type Cx<'a> = Context<'a, Catalog>;
 #[derive(Default)]
 pub struct Catalog {}
 
-/// The upstreams by name.
 pub enum Current {}
 
 impl Table for Current {
@@ -178,7 +177,7 @@ fn find(name: &String, cx: &Cx<'_>) -> Result<StoredUpstream, UpstreamError> {
     is_name(name).then(|| cx.get::<Current>(name)).flatten().ok_or(UpstreamError::Unknown)
 }
 
-/// Keeps what a name stands for, tells the nodes, and yields the new revision.
+/// Saves the current upstream for a rollback, notifies the nodes, and returns the new revision.
 fn note_change(name: &String, cx: &mut Cx<'_>) -> Offset {
     let upstream = cx.get::<Current>(name).map(|it| it.upstream);
     if upstream.iter().flat_map(|it| &it.routes).any(ProxyRoute::is_locked) {

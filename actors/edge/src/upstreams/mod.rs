@@ -15,7 +15,6 @@ use crate::upstreams::catalog::{
 };
 use crate::upstreams::definition::SetUpstream;
 
-/// What other services and plugins may use.
 pub mod api {
     pub use super::catalog::*;
     pub use super::definition::*;

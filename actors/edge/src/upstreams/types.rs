@@ -14,7 +14,6 @@ pub struct CatalogId(pub u8);
 entity::key! { CatalogId(u8) }
 
 impl CatalogId {
-    /// The only one.
     pub const ONLY: Self = Self(0);
 }
 
@@ -36,11 +35,10 @@ pub const FUNCTION_SCHEME: &str = "function://";
 pub const UNIX_SCHEME: &str = "unix:";
 
 streams! {
-    /// Tells nodes to read the upstreams again. The offset of an item is the revision.
+    /// Notifies nodes to reload the upstreams. The offset of an item is the revision.
     3: pub UpstreamChanges "changes": [UpstreamChange; 16];
 }
 
-/// An upstream has changed.
 #[data]
 pub struct UpstreamChange {
     /// Its name, at most 63 characters.
@@ -79,8 +77,6 @@ refusals! {
         NotFinalized => 409 "cluster_not_finalized" "The cluster was being upgraded; send a new request.",
     }
 }
-
-// Fields of a route: which requests it takes, who may pass, and what is rewritten.
 
 /// Requests that go to an upstream. Of the routes that fit, the one with the longest path counts, then one with a header, then
 /// one with methods.

@@ -33,7 +33,6 @@ const HEADER: &str = "a name in lower case, and a value in ASCII";
 from_invalid!(UpstreamError);
 
 impl SetUpstream {
-    /// Checks all fields.
     pub fn check(&self) -> Result<(), UpstreamError> {
         let uncounted = self.routes.len() * UNCOUNTED_BYTES;
         if self.encoded(Release::NEWEST).len() - uncounted > UPSTREAM_BYTES_MAX {

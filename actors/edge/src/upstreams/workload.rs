@@ -12,7 +12,6 @@ use crate::upstreams::catalog::{DeleteUpstream, ListUpstreams, RollBackUpstream}
 use crate::upstreams::definition::{SetUpstream, StoredUpstream, UpstreamList};
 use crate::upstreams::types::CatalogId;
 
-/// The workload of upstreams.
 pub fn workload(_chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
     workload_of::<Catalog>()
 }
@@ -55,7 +54,7 @@ impl Model for Catalog {
 }
 
 impl Catalog {
-    /// Sets the host of an upstream, or deletes the upstream. Yields `None` if the host is taken.
+    /// Sets the host of an upstream, or deletes the upstream. Returns `None` if the host is taken.
     fn change(&mut self, name: &'static str, host: Option<&'static str>) -> Option<()> {
         let before = self.current.get(name).map(|it| it.0);
         if before == host {

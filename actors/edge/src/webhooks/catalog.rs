@@ -35,7 +35,6 @@ pub struct WebhookCatalog {
     checks: Vec<WriteCheck>,
 }
 
-/// The webhooks by name.
 pub enum Webhooks {}
 
 impl Table for Webhooks {

@@ -354,16 +354,12 @@ fn enqueue(jobs: Vec<NewJob>, cx: &mut Cx<'_>) {
     }
 }
 
-// Erasure in the log of a webhook: the deliveries of deleted accounts, posts and messages.
-
-/// The result of [`ErasePayloads`].
 #[data]
 pub struct ErasedPayloads {
     /// Where the next page begins, if there is one.
     pub next: Option<Id>,
 }
 
-/// The answer to [`ListPayloadSources`].
 #[data]
 pub struct PayloadSourcesPage {
     /// At most [`BATCH_MAX`].

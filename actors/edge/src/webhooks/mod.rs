@@ -21,7 +21,6 @@ use crate::webhooks::operations::{
 };
 use crate::webhooks::types::SetWriteCheck;
 
-/// What other services and plugins may use.
 pub mod api {
     pub use super::catalog::*;
     pub use super::log::*;

@@ -20,7 +20,6 @@ use crate::webhooks::types::{
 
 const LOG: Id = Id(1);
 
-/// The workload of webhooks.
 pub fn workload(_chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
     workload_of::<Log>()
 }

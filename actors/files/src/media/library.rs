@@ -445,7 +445,7 @@ impl Library {
     }
 }
 
-/// Has the bytes of a deleted file removed, with all that was made of them.
+/// Publishes the deletion of a file, and enqueues the removal of its bytes in all sizes.
 fn destroy(file: FileId, cx: &mut Cx<'_>) {
     cx.publish(&FileDeleted { owner: cx.key().0, file });
     enqueue(file, Task::Delete, cx);
@@ -597,10 +597,9 @@ pub const USES_MAX: usize = 500;
 pub enum FileUse {
     /// The post with this id.
     Post(Id),
-    /// A chat message.
     Message {
         conversation: Id,
-        /// Its number there.
+        /// Its sequence number in the conversation.
         seq: u64,
     },
 }
@@ -615,6 +614,7 @@ pub enum FileUses {
     /// It was attached, and these show it now: at most [`USES_MAX`], the oldest first.
     Attached(Vec<FileUse>),
     /// As `Attached`, but it was uploaded before uses were recorded: some are missing until the backfill is complete.
+    /// At most [`USES_MAX`].
     Backfilled(Vec<FileUse>),
 }
 
@@ -631,7 +631,7 @@ pub enum FileAudience {
     Readers,
 }
 
-/// Tells the library of `owner` that a new post or message shows `files`.
+/// Notifies the library of `owner` that a new post or message shows `files`.
 pub fn attach_files<E: Entity>(
     owner: UserId,
     files: Vec<FileId>,
@@ -643,7 +643,7 @@ pub fn attach_files<E: Entity>(
     }
 }
 
-/// Tells the library of `owner` that a post or message with `files` was deleted.
+/// Notifies the library of `owner` that a post or message with `files` was deleted.
 pub fn detach_files<E: Entity>(
     owner: UserId,
     files: Vec<FileId>,

@@ -25,7 +25,6 @@ use crate::media::types::{
 
 pub use library::{Files, Library, Uses};
 
-/// What other services and plugins may use.
 pub mod api {
     pub use super::library::*;
     pub use super::migration::*;

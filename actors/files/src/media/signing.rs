@@ -12,7 +12,7 @@ use crate::media::types::{FileId, FindFileError, LibraryId};
 /// The lifetime of a signed address, in seconds: a day, so that a paused player can resume.
 const ADDRESS_SECONDS: u64 = 24 * 60 * 60;
 
-/// Addresses end at full hours, in seconds: within an hour everybody gets the same.
+/// Expiries are rounded up to full hours, so that all callers within an hour get the same address. In seconds.
 const ROUNDED_SECONDS: u64 = 60 * 60;
 
 /// The expiry of an address that is made now, in seconds since 1970.

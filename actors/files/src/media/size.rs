@@ -147,8 +147,6 @@ pub fn is_picture_key(key: &str) -> bool {
     [".jpg", ".webp"].iter().any(|it| key.ends_with(it))
 }
 
-// Sizes of pictures that are made on request.
-
 /// Smallest width that is made on request, in pixels: that of an icon.
 pub const WIDTH_MIN: u32 = 16;
 

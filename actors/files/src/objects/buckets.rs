@@ -379,8 +379,6 @@ impl Bucket {
     }
 }
 
-// Options of a bucket, each set by itself: versioning, CORS, lifecycle, policy, tags.
-
 /// An option of a bucket.
 #[data]
 pub enum BucketOption {
@@ -434,17 +432,15 @@ impl LifecycleRule {
     }
 }
 
-// Deletion of objects, versions and uploads by age.
-
 /// The interval between scans for expired objects, where there are rules.
 const PERIOD: Duration = Duration::from_hours(1);
 
-/// Most objects or versions looked at by one command.
+/// Most objects or versions that one command scans.
 const EXPIRY_PAGE: usize = 250;
 
 const DAY: Duration = Duration::from_hours(24);
 
-/// A version that was looked at.
+/// The last version that a page of the expiry has scanned.
 #[data]
 pub struct PassedVersion {
     /// The key of its object, at most 1,024 bytes.
@@ -452,7 +448,7 @@ pub struct PassedVersion {
     pub version: Id,
     /// When it replaced the version before it.
     pub modified_at: Time,
-    /// How many noncurrent versions of the object were looked at, with it.
+    /// Number of the object's noncurrent versions scanned so far, including this one.
     pub noncurrent: u32,
 }
 
@@ -495,7 +491,7 @@ impl Storage {
         }
     }
 
-    /// Deletes expired objects of a bucket, and yields the key behind the last one that it looked at.
+    /// Deletes one page of expired objects of a bucket, and returns the key at which the next page begins.
     fn expire_objects(
         &mut self,
         bucket: &Bucket,
@@ -523,7 +519,7 @@ impl Storage {
 }
 
 impl Expire {
-    /// Goes on with the bucket behind this one.
+    /// The command that continues with the bucket after this one.
     fn behind(bucket: &str) -> Self {
         Self { bucket: format!("{bucket}\0"), key: String::new() }
     }
@@ -587,13 +583,13 @@ const REMOVAL_PAGE: usize = 100;
 pub enum BucketImportStep {
     /// Checks the name, and takes a lease for so many seconds.
     Begin(u32),
-    /// Has the lease end in so many seconds.
+    /// Renews the lease for so many seconds.
     Renew(u32),
     /// Adds items, at most as many as fit into a command.
     Add(Vec<ImportedItem>),
     /// Gives the bucket its name.
     End(BucketRules, BucketOptions),
-    /// Removes objects and versions from this key on, page by page, if the lease has ended.
+    /// Removes objects and versions from this key on, page by page, if the lease has ended. The key has at most 1,024 bytes.
     Expire(String),
 }
 
@@ -713,8 +709,6 @@ impl From<CreateBucketError> for ImportBucketError {
         }
     }
 }
-
-// Operations with which an operator lists, creates and deletes the buckets of an account.
 
 /// Lists the buckets of an account.
 #[operation(errors(FindOwnerError))]

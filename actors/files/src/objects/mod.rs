@@ -28,7 +28,6 @@ use crate::objects::types::StorageId;
 pub use blob_store::BlobStore;
 pub use storage::{Storage, UploadMinutes};
 
-/// What other services and plugins may use.
 pub mod api {
     pub use super::access_keys::*;
     pub use super::blob_store::*;

@@ -17,7 +17,7 @@ tables! {
 /// The times at which blobs were last read.
 #[data]
 pub struct FoundReads {
-    /// In the order of the question; `None`: not since reads are noted.
+    /// One for each blob of the query, in its order: at most 1,000. `None` if no read of it is recorded.
     pub read_at: Vec<Option<Time>>,
 }
 

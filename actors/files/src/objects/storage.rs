@@ -19,7 +19,6 @@ use crate::objects::types::{
 
 pub(super) type Cx<'a> = Context<'a, Storage>;
 
-/// An object storage.
 #[data]
 #[derive(Default)]
 pub struct Storage {
@@ -112,7 +111,7 @@ impl Storage {
         }
     }
 
-    /// Has the bytes of unreferenced blobs removed.
+    /// Enqueues the job that removes the bytes of unreferenced blobs.
     #[command(17, frees_space)]
     #[derive(Copy)]
     fn collect_blobs(&mut self, cx: &mut Context) {
@@ -120,7 +119,7 @@ impl Storage {
         let job = NewJob::new(JobId(cx.id()), &CollectJob { storage });
         job.enqueue(cx, &QueueId::system(COLLECT_QUEUE));
 
-        // What was forgotten meanwhile has its own hour.
+        // Blobs that lost their last reference meanwhile get their own grace period.
         let due_at = self.forgotten_at + GRACE;
         self.collects = due_at > cx.now();
         if self.collects {
@@ -286,10 +285,7 @@ impl Storage {
     }
 }
 
-// Tables of a storage.
-
 tables! {
-    /// Buckets by name.
     1: pub Buckets "buckets": String => Bucket;
     /// Objects by bucket and key, each in its present version.
     2: pub Objects "objects": ObjectKey => Object;
@@ -429,7 +425,7 @@ pub enum Version {
     NullMarker(Time),
 }
 
-/// Short content.
+/// Content of at most [`crate::objects::api::INLINE_BYTES_MAX`].
 #[data]
 pub struct InlineBytes(pub Vec<u8>);
 
@@ -523,7 +519,6 @@ impl AccessKey {
     }
 }
 
-/// Access keys by number.
 pub enum AccessKeys {}
 
 impl Table for AccessKeys {
@@ -561,10 +556,9 @@ pub struct Garbage {
     pub blobs: Vec<BlobId>,
 }
 
-/// The states of blobs.
 #[data]
 pub struct KnownBlobs {
-    /// In the order of the question.
+    /// One for each blob of the query, in its order: at most 1,000.
     pub blobs: Vec<KnownBlob>,
 }
 
@@ -580,7 +574,7 @@ pub enum KnownBlob {
 }
 
 impl Storage {
-    /// Refers to new content.
+    /// Stores new content with one reference.
     pub(super) fn take(&mut self, body: NewBody, kind: BlobKind, cx: &mut Cx<'_>) -> Content {
         match body {
             NewBody::Inline(bytes) => {
@@ -676,7 +670,7 @@ impl Storage {
         self.abandon(upload, cx);
     }
 
-    /// Has the bytes of a blob removed after [`GRACE`].
+    /// Marks a blob as unreferenced, and schedules the removal of its bytes after [`GRACE`].
     fn forget(&mut self, id: BlobId, cx: &mut Cx<'_>) {
         cx.put::<Unreferenced>(&id, &cx.now());
         self.forgotten_at = cx.now();
@@ -693,8 +687,6 @@ pub(super) fn find_blob(id: BlobId, cx: &Cx<'_>) -> Blob {
     Blob { id, size: row.size, form: row.form }
 }
 
-// The purposes of blobs.
-
 /// The purpose of a blob. A deduplicated blob keeps that of its first use.
 #[data]
 #[derive(Copy, Default)]
@@ -708,10 +700,9 @@ pub enum BlobKind {
     File,
 }
 
-/// The purposes of blobs.
 #[data]
 pub struct BlobKinds {
-    /// In the order of the question.
+    /// One for each blob of the query, in its order: at most 1,000.
     pub kinds: Vec<BlobKind>,
 }
 

@@ -27,7 +27,6 @@ pub struct UploadId(pub Id);
 pub struct BlobStoreId(pub u8);
 
 impl BlobStoreId {
-    /// The only one.
     pub const ONLY: Self = Self(0);
 }
 
@@ -196,8 +195,6 @@ refusals! {
         Full => 409 "access_keys_full" "You have {ACCESS_KEYS_MAX} access keys, which is the limit; delete one first.",
     }
 }
-
-// Objects and their content.
 
 /// The bucket and key of an object.
 #[data]
@@ -374,12 +371,10 @@ pub enum NewBody {
 #[data]
 #[derive(Default)]
 pub enum Condition {
-    /// No precondition.
     #[default]
     Any,
     /// The object does not exist.
     Absent,
-    /// The object exists.
     Present,
     /// Its `ETag` is this one, at most 40 characters.
     Matches(String),
@@ -432,8 +427,6 @@ impl Object {
         if self.is_versioned { VersionName::Id(self.version) } else { VersionName::Null }
     }
 }
-
-// Rules and options of buckets.
 
 /// Whether a name is that of a bucket that belongs to a service: clients of S3 do not see it, and it exists once something
 /// is put into it.

@@ -78,7 +78,6 @@ pub struct UploadView {
     pub checksum: Option<ChecksumKind>,
 }
 
-/// A page of parts.
 #[data]
 pub struct PartList {
     /// In order, at most 1,000.
@@ -152,7 +151,7 @@ impl Storage {
         Ok(())
     }
 
-    /// Takes an upload over: requests that go on with it from before are refused from now on.
+    /// Takes an upload over, which fences earlier requests: their parts are refused from now on.
     #[command(10)]
     #[derive(Copy)]
     fn take_over(&mut self, cx: &mut Context, upload: UploadId) -> Result<UploadView, PartError> {
@@ -475,7 +474,7 @@ impl Storage {
         Ok(())
     }
 
-    /// Has the parts of an upload removed, which neither it nor an object needs any more.
+    /// Schedules the removal of parts that neither their upload nor an object needs any more.
     pub(super) fn abandon(&mut self, upload: UploadId, cx: &mut Cx<'_>) {
         cx.put::<Abandoned>(&upload, &());
         if !self.removes_parts {

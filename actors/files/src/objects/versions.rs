@@ -50,7 +50,7 @@ pub struct DeletedKey {
 /// The results of a deletion.
 #[data]
 pub struct DeletedObjects {
-    /// In the order of the command.
+    /// In the order of the command, at most [`DELETED_MAX`].
     pub objects: Vec<DeletedObject>,
 }
 
@@ -88,7 +88,7 @@ pub struct ListObjects {
 /// Some objects of a bucket.
 #[data]
 pub struct ObjectList {
-    /// By key. There may be fewer than wanted although more follow.
+    /// By key, at most [`LISTED_MAX`]. There may be fewer than wanted although more follow.
     pub objects: Vec<ListedObject>,
     /// Common beginnings of keys, up to the delimiter, at most 1,000.
     pub folders: Vec<String>,
@@ -122,7 +122,6 @@ pub struct ListVersions {
     pub limit: u32,
 }
 
-/// Versions of some objects.
 #[data]
 pub struct VersionList {
     /// By key, the latest first, at most 1,000 and those of the last key.
@@ -554,7 +553,7 @@ impl Storage {
         let left = list.limit.clamp(1, LISTED_MAX) as usize;
         let mut page = ObjectPageBuilder { list: empty, left, bytes: 0, last: None };
         let mut from = Some(first_key(bucket.number, &list.prefix, list.after.as_deref()));
-        // What comes behind a folder is not in it.
+        // A page that resumes after a folder skips the contents of that folder.
         let listed = list.after.as_deref().filter(|it| it.starts_with(&list.prefix));
         if let Some(folder) = listed.and_then(|it| folder(it, &list).filter(|found| *found == it)) {
             from = above(folder).map(|key| ObjectKey { bucket: bucket.number, key });
@@ -566,7 +565,8 @@ impl Storage {
                 break;
             }
         }
-        // A page without entries cannot say where it ends. It has looked at whole folders only, so it had some.
+        // An empty page could give no cursor. A page that is cut short has skipped only folders that it lists, so it is not
+        // empty.
         page.list.next = page.last.filter(|_| from.is_some());
         Ok(page.list)
     }
@@ -600,8 +600,6 @@ impl Storage {
         Ok(VersionList { versions, next })
     }
 }
-
-// Puts, copies, tags, and reads single objects.
 
 /// Whether a key can name an object.
 pub(super) fn is_key(key: &str) -> bool {
@@ -684,8 +682,6 @@ fn waiting_key(of: &ObjectKey) -> String {
     format!("{}/{}", of.bucket, hex(&sha256(of.key.as_bytes())))
 }
 
-// Lists of objects.
-
 /// Most scans for one page. Each folder that has more objects than a scan reads costs one.
 const SCANS_MAX: usize = 16;
 
@@ -750,7 +746,7 @@ impl ObjectPageBuilder {
     }
 }
 
-/// Reads some rows, and yields where to go on.
+/// Adds the rows of one scan to a page, and returns the key at which the next scan begins.
 fn fill(
     page: &mut ObjectPageBuilder,
     list: &ListObjects,
@@ -793,8 +789,6 @@ fn fill(
     };
     Some(ObjectKey { bucket, key })
 }
-
-// Lists of versions.
 
 /// Most versions in one answer: it has to hold them with the longest keys.
 const PAGE_MAX: u32 = 750;

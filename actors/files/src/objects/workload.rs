@@ -54,7 +54,7 @@ enum Doing {
     Begin(UploadId),
     TakeOver,
     Append(UploadId, u64),
-    /// Goes on with an upload that was taken over before.
+    /// Appends with a turn that was taken over since.
     AppendLate,
 }
 
@@ -84,7 +84,7 @@ struct Storing {
 #[derive(Clone, Debug)]
 struct Streaming {
     upload: UploadId,
-    /// The last turn that a client was given, and where it goes on.
+    /// The last turn that a client was given, with its offset.
     view: Option<UploadView>,
     /// The turns that clients were given.
     turns: BTreeSet<u32>,
@@ -170,7 +170,7 @@ impl Storing {
         Call::command(&OWNER, &DeleteObjects { bucket, objects })
     }
 
-    /// Goes on with the upload, or begins it.
+    /// Continues the upload, or begins it.
     fn stream(&mut self, client: usize, chance: &mut Rng) -> Call {
         let Some(streaming) = self.upload.clone() else {
             self.uploads += 1;
@@ -235,7 +235,7 @@ impl Storing {
                         || probe::mutant!(PartCountedForOtherUpload)) =>
             {
                 streaming.acknowledged += size;
-                // Others may go on with it meanwhile, so the next request asks.
+                // Other clients may append meanwhile, so the next request asks for the offset.
                 streaming.view = None;
             }
             Doing::AppendLate if fate == Fate::Done => {
@@ -271,7 +271,7 @@ impl Storing {
     }
 }
 
-/// Checks that an upload has what was acknowledged, unless it has expired. Yields its blobs.
+/// Checks that an upload has what was acknowledged, unless it has expired. Returns its blobs.
 fn check_upload(streaming: &Streaming, view: &mut View<'_>) -> Result<Vec<BlobId>, String> {
     let Streaming { upload, acknowledged, .. } = *streaming;
     let Ok(found) = view.ask_or_refusal(&OWNER, &FindUpload { upload })? else {

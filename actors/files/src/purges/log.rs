@@ -10,7 +10,6 @@ pub struct PurgeLogId(pub u8);
 entity::key! { PurgeLogId(u8) }
 
 impl PurgeLogId {
-    /// The only one.
     pub const ONLY: Self = Self(0);
 }
 

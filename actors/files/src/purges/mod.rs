@@ -11,7 +11,6 @@ use crate::purges::log::{ListPurges, OrderPurge, PurgeLog, PurgeLogId};
 
 pub use log::Purges;
 
-/// What other services and plugins may use.
 pub mod api {
     pub use super::log::*;
 }

@@ -7,7 +7,6 @@ use workload::{Call, Done, Fate, PendingOperations, Rng, View, Workload, Wrong, 
 
 use crate::purges::log::{LISTED_MAX, ListPurges, OrderPurge, PurgeLogId, Target};
 
-/// The workload of purges.
 pub fn workload(chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
     let clients = chance.within(1..=4).try_into().expect("a few");
     let (pending, purges) = Default::default();

@@ -19,7 +19,6 @@ use crate::videos::watcher::{ForgetPositions, NotePosition, Watcher, WatcherId};
 
 pub use video::{Attempts, Changes, Results, Tasks, Video, VideoProgress, Viewers, Waiting};
 
-/// What other services and plugins may use.
 pub mod api {
     pub use super::plan::*;
     pub use super::video::*;

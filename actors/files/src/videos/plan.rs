@@ -136,7 +136,7 @@ impl Plan {
         }
     }
 
-    /// Everything that is to be done once the file was looked at, in the order in which it begins.
+    /// All tasks after the probe, in the order in which they begin.
     pub fn tasks(&self) -> Vec<TaskId> {
         let numbers = |count: usize| (0..=u8::MAX).take(count);
         let chunks_of = |it| (0..self.chunks).map(move |chunk| TaskId::Encode(it, chunk));
@@ -201,8 +201,6 @@ pub fn renditions(width: u32, height: u32) -> Vec<Rendition> {
     };
     sides.into_iter().map(rendition).collect()
 }
-
-// Tasks of a video, and what they report.
 
 /// All tracks begin at this time on their own scale: decoding may begin before the first picture is shown. In seconds.
 pub const VIDEO_TIMESCALE_SHIFT_SECONDS: u32 = 1;

@@ -179,7 +179,7 @@ pub struct VideoView {
 pub struct PlannedTask {
     /// Whether it is still to be done: it may be done, cancelled or deleted.
     pub is_wanted: bool,
-    /// The plan; none before the file was looked at.
+    /// None before the probe.
     pub plan: Option<Plan>,
 }
 
@@ -369,7 +369,7 @@ impl Rendering {
 }
 
 tables! {
-    /// The plan, once the file was looked at.
+    /// The plan, from the probe on.
     1: pub Plans "plan": () => Plan;
     /// Tasks that are to be enqueued, the next one first.
     2: pub Waiting "waiting": TaskId => ();
@@ -662,7 +662,7 @@ impl Video {
         }
     }
 
-    /// Gives a video up whose tasks do not get on. It tells itself so.
+    /// Fails a video whose tasks have stalled. The video sends this to itself.
     #[command(7)]
     #[derive(Copy)]
     fn check_progress(&mut self, cx: &mut Context) {
@@ -799,7 +799,7 @@ impl Details {
         Ok(())
     }
 
-    /// Has all tasks of the plan wait for their turn.
+    /// Adds all tasks of the plan to [`Waiting`].
     fn begin(&mut self, plan: &Plan, cx: &mut Cx<'_>) {
         let tasks = plan.tasks();
         for task in &tasks {
@@ -816,7 +816,7 @@ impl Details {
     /// Leaves out what a failed task was needed for.
     fn fail(&mut self, task: TaskId, mut reason: String, cx: &mut Cx<'_>) {
         reason.truncate(reason.floor_char_boundary(REASON_BYTES_MAX));
-        // What fails the video matters more than a track that is left out.
+        // A reason that fails the video takes precedence over that of a dropped track.
         if self.reason.is_none() || matches!(task, TaskId::Probe | TaskId::Encode(..)) {
             self.reason = Some(reason);
         }
@@ -827,8 +827,7 @@ impl Details {
         }
     }
 
-    /// Enqueues the next tasks, as many as may be in the queue, and tells how far the video is. Without a task left, it
-    /// has ended.
+    /// Enqueues the next tasks, up to [`TASKS_AT_ONCE`], and publishes the progress. Ends the video if no task is left.
     fn go_on(&mut self, cx: &mut Cx<'_>) {
         let free = TASKS_AT_ONCE.saturating_sub(self.tasks_enqueued as usize);
         let next = if free == 0 { Vec::new() } else { cx.scan_all::<Waiting>(free) };
@@ -893,7 +892,7 @@ impl Details {
         }
     }
 
-    /// Has everything that is missing wait for its turn: of a rendition, or of the whole video.
+    /// Schedules the missing tasks again: those of one rendition, or of the whole video.
     fn retry(&mut self, rendition: Option<u8>, cx: &mut Cx<'_>) {
         let plan = cx.get::<Plans>(&());
         let state = if plan.is_some() { VideoState::Processing } else { VideoState::Waiting };
@@ -967,7 +966,8 @@ impl Details {
         }
     }
 
-    /// Whether players can go on from the other chunks of a rendition to the one that was made. All else fits always.
+    /// Whether a new chunk has the header of the other chunks of its rendition, so that players can join them. Other outcomes
+    /// always fit.
     fn fits(&mut self, task: TaskId, outcome: &Outcome, cx: &mut Cx<'_>) -> bool {
         let (TaskId::Encode(rendition, _), Outcome::Made(Made::Track(track))) = (task, outcome)
         else {
@@ -1063,7 +1063,7 @@ impl SegmentedTrack {
     }
 }
 
-/// Removes rows of a table, at most [`PAGE`], and yields how many there were.
+/// Removes rows of a table, at most [`PAGE`], and returns how many there were.
 fn remove_page<T: Table>(cx: &mut Cx<'_>) -> usize {
     let rows = cx.scan_all::<T>(PAGE);
     for (key, _) in &rows {

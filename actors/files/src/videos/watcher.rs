@@ -20,7 +20,6 @@ entity::key! { WatcherId(UserId) }
 /// Positions that are kept for a user. The oldest are forgotten.
 pub const POSITIONS_MAX: usize = 1_000;
 
-/// A user's playback position.
 #[data]
 #[derive(Copy)]
 pub struct WatchPosition {
@@ -118,8 +117,6 @@ impl Watcher {
         self.positions -= 1;
     }
 }
-
-// A video as viewers get it: with the address of its parts, and where the caller has stopped.
 
 /// Shows a video to callers who may fetch its file.
 #[json]

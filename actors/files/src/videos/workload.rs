@@ -26,7 +26,6 @@ const OWNER: UserId = UserId(Id(15_000_000));
 /// Segments of each video: a whole chunk, and one that ends earlier.
 const CHUNKS: [usize; 2] = [3, 2];
 
-/// The workload of videos.
 pub fn workload(chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
     Box::new(Transcoding {
         clients: chance.within(2..=8).try_into().expect("a few"),
@@ -63,7 +62,7 @@ struct Held {
 struct VideoModel {
     started: Fate,
     deleted: Option<Fate>,
-    /// What was reported of each task, and perhaps has counted.
+    /// The reports that were sent for each task, and may have counted.
     reported: BTreeSet<(TaskId, bool)>,
     /// Tasks of which a report has counted.
     counted: BTreeSet<TaskId>,

@@ -17,11 +17,9 @@ pub trait Host {
     /// It may unwind. No script can catch that, and the payload reaches the caller of [`run`] as it is.
     fn call(&mut self, words: &[&[u8]], protocol: Protocol) -> Reply;
 
-    /// Tells whether the client may run a command, for `redis.acl_check_cmd`. `words` is not empty.
+    /// Returns whether the client may run a command, for `redis.acl_check_cmd`. `words` is not empty.
     ///
-    /// # Errors
-    ///
-    /// The error for the script, with its code, if the words are no call of a command.
+    /// Fails with the error for the script, with its code, if the words are no call of a command.
     fn permits(&self, words: &[&[u8]]) -> Result<bool, &'static str>;
 
     /// Is called now and then during a long run. It may unwind, like [`Host::call`].
@@ -33,17 +31,16 @@ pub trait Host {
     }
 }
 
-/// One run.
 #[derive(Clone, Copy)]
 pub struct Run<'a> {
     /// A script or a library.
     pub program: &'a Program,
-    /// Which function of a library is called, as it is registered.
+    /// The registered name of the function to call, if the program is a library.
     pub function: Option<&'a str>,
     pub keys: &'a [&'a [u8]],
     /// `ARGV`
     pub arguments: &'a [&'a [u8]],
-    /// What `math.random` begins with.
+    /// The seed of `math.random`.
     pub seed: u64,
 }
 
@@ -52,7 +49,6 @@ pub struct Run<'a> {
 pub enum Stop {
     /// Instructions, and steps of library functions.
     Steps,
-    /// Memory.
     Memory,
 }
 
@@ -60,7 +56,7 @@ pub enum Stop {
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Function {
     pub name: String,
-    /// What it says of itself.
+    /// The description that it was registered with.
     pub description: Option<String>,
     /// Its flags, such as `no-writes`.
     pub flags: Vec<String>,
@@ -86,11 +82,9 @@ pub fn run(run: Run<'_>, steps: &mut u64, host: &mut dyn Host) -> Result<Reply, 
     reply
 }
 
-/// Runs the body of a library for `FUNCTION LOAD`, and yields the functions that it registers. Takes its steps from `steps`.
+/// Runs the body of a library for `FUNCTION LOAD`, and returns the functions that it registers. Takes its steps from `steps`.
 ///
-/// # Errors
-///
-/// The error for the client, with its code.
+/// Fails with the error for the client, with its code.
 pub fn load_library(
     library: &Program,
     steps: &mut u64,

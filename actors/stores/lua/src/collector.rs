@@ -62,7 +62,7 @@ impl Machine<'_> {
         Ok(meter.charge(slots)?)
     }
 
-    /// Marks what is reachable, and yields the weak tables among that. The closure of each frame is on the stack.
+    /// Marks what is reachable, and returns the weak tables among that. The closure of each frame is on the stack.
     fn mark(&mut self) -> Outcome<Vec<TableId>> {
         let (mut pending, mut weak) = (self.stack.clone(), Vec::new());
         pending.extend(self.string_metatable.into_iter().chain([self.globals]).map(Value::Table));
@@ -94,7 +94,7 @@ impl Machine<'_> {
         }
     }
 
-    /// Adds what a table keeps alive to `pending`, and yields the table if it is weak.
+    /// Adds what a table keeps alive to `pending`, and returns the table if it is weak.
     fn trace_table(&self, table: TableId, pending: &mut Vec<Value>) -> Outcome<Option<TableId>> {
         let (metatable, mut position) = (self.table(table).metatable, 0);
         pending.extend(metatable.map(Value::Table));

@@ -15,9 +15,8 @@ const WORDS_MAX: usize = 30_000;
 /// Most of `and`, `or`, `elseif` and `break` in a source: each walks the list of those before it.
 const JUMPS_MAX: usize = 5_000;
 
-/// A compiled function.
 pub(crate) struct Code {
-    /// What errors call its source.
+    /// The name of its source in errors.
     pub(crate) chunk: Rc<str>,
     pub(crate) parameter_count: usize,
     pub(crate) register_count: usize,
@@ -28,14 +27,14 @@ pub(crate) struct Code {
     pub(crate) instructions: Vec<u32>,
     pub(crate) constants: Vec<Value>,
     pub(crate) children: Vec<Rc<Self>>,
-    /// For each instruction.
+    /// The source line of each instruction.
     pub(crate) lines: Vec<u32>,
     /// Names, and the instructions for which they hold.
     pub(crate) locals: Vec<(Text, Range<usize>)>,
     pub(crate) upvalue_names: Vec<Text>,
 }
 
-/// Compiles a source, and tells the size of its bytecode.
+/// Compiles a source, and returns the code with the size of its bytecode.
 pub(crate) fn compile(chunk: &str, source: &[u8]) -> Result<(Rc<Code>, usize), String> {
     const HEADER_BYTES: usize = 12;
     check_size(source)?;

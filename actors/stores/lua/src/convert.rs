@@ -75,7 +75,7 @@ fn nested(vm: &Machine<'_>, value: &Value, depth: usize) -> Outcome<Reply> {
         _ if depth > DEPTH_MAX => Reply::Error("ERR reached lua stack limit".to_owned()),
         Value::Boolean(is) if vm.redis.protocol == Protocol::Resp3 => Reply::Boolean(*is),
         Value::Boolean(true) => Reply::Integer(1),
-        // What Redis answers on x86-64 for a number that is out of range.
+        // Redis answers this on x86-64 for a number that is out of range.
         Value::Number(it) if it.is_nan() || *it >= i64::MAX as f64 => Reply::Integer(i64::MIN),
         Value::Number(number) => Reply::Integer(*number as i64),
         Value::Text(text) => Reply::Bulk(copy(vm, text)?),

@@ -117,7 +117,7 @@ impl Machine<'_> {
         Ok(())
     }
 
-    /// Runs the innermost function up to a call or a return, and yields that.
+    /// Runs the innermost function up to a call or a return, and returns that.
     fn run_to_call(&mut self, code: &Code, base: usize) -> Outcome<Instruction> {
         let mut next = self.frame().next;
         loop {
@@ -270,7 +270,7 @@ impl Machine<'_> {
         if *step > 0.0 { index <= limit } else { index >= limit }
     }
 
-    /// Calls the iterator of a generic `for`, and tells whether the loop goes on.
+    /// Calls the iterator of a generic `for`, and returns whether the loop continues.
     fn iterate(&mut self, a: usize, count: usize) -> Outcome<bool> {
         let [function, state, control] = [0, 1, 2].map(|it| self.stack[a + it].clone());
         let mut results = self.call(&function, [state, control])?.into_iter();
@@ -370,8 +370,6 @@ impl Machine<'_> {
         })
     }
 }
-
-// Operators, with their coercions and metamethods.
 
 /// Longest chain of tables behind `__index` or `__newindex`, as in Lua.
 const CHAIN_MAX: usize = 100;

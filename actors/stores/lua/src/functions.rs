@@ -11,7 +11,6 @@ use crate::{globals, shebang};
 
 static FUNCTIONS: &[Native] = &[("log", redis::log), ("register_function", register)];
 
-/// Arguments of `redis.register_function`.
 #[derive(Default)]
 struct FunctionRegistration {
     name: Option<Text>,

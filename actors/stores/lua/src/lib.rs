@@ -3,19 +3,6 @@
 //! Lua's own compiler turns the source into bytecode, and an interpreter of ours runs that. Lua's interpreter cannot be
 //! held to a budget: one of its instructions may copy megabytes or walk a chain of colliding keys without the hook
 //! seeing it, and its tables are ordered by addresses. Here all work is counted, and `pairs` follows insertion.
-//!
-//! - [`api`]: the contract
-//! - `shebang`: the first line of a script or a library
-//! - `compile`: bytecode; `programs`: compiled sources, and their cache
-//! - `meter`: the budgets, and bytes that count against them
-//! - `value`, `number`, `table`: what scripts compute with
-//! - `machine`: the state of a run, calls and errors
-//! - `collector`: numbered objects, and their garbage collection
-//! - `execute`: instructions
-//! - `globals`: which libraries there are, and what their functions are given
-//! - `base`, `coroutines`, `math`, `tables`, `strings`, `search`, `pattern`: Lua's own libraries
-//! - `redis`, `convert`, `functions`: commands, their replies, and the registration of functions
-//! - `json`, `msgpack`, `structs`: `cjson`, `cmsgpack` and `struct`
 
 #![expect(
     clippy::cast_possible_truncation,

@@ -148,7 +148,6 @@ impl<'a> Machine<'a> {
     }
 }
 
-/// Calls.
 impl Machine<'_> {
     pub(crate) fn call(
         &mut self,
@@ -297,7 +296,6 @@ impl Machine<'_> {
     }
 }
 
-/// Strings, tables and closures.
 impl Machine<'_> {
     pub(crate) fn buffer(&self) -> Result<Buffer, Stop> {
         Buffer::new(&self.meter)
@@ -401,7 +399,6 @@ impl Machine<'_> {
     }
 }
 
-/// Errors.
 impl Machine<'_> {
     /// The source and line at which the innermost Lua function is, for level 1; that of its caller for 2.
     pub(crate) fn position(&self, level: usize) -> Option<String> {
@@ -434,13 +431,12 @@ impl Machine<'_> {
     }
 }
 
-// Numbered objects of one type, which count as memory of the run. The number of a freed one is given out again.
-
+/// Numbered objects of one type, which count as memory of the run. The number of a freed one is given out again.
 pub(crate) struct Arena<T> {
     /// Each with whether the collector has reached it.
     slots: Vec<(Option<T>, bool)>,
     free: Vec<usize>,
-    /// What an object takes besides its slot. Code that changes an object settles the difference with the meter.
+    /// The size of an object besides its slot. Code that changes an object settles the difference with the meter.
     bytes: fn(&T) -> usize,
 }
 
@@ -467,7 +463,7 @@ impl<T> Arena<T> {
         Ok(id)
     }
 
-    /// Marks an object as reachable, and tells whether that is new.
+    /// Marks an object as reachable, and returns whether that is new.
     pub(crate) fn mark(&mut self, id: usize) -> bool {
         !mem::replace(&mut self.slots[id].1, true)
     }
@@ -476,7 +472,7 @@ impl<T> Arena<T> {
         self.slots[id].1
     }
 
-    /// Frees the objects without a mark, and clears the marks. Yields the number of slots.
+    /// Frees the objects without a mark, and clears the marks. Returns the number of slots.
     pub(crate) fn sweep(&mut self, meter: &Meter) -> usize {
         for (id, (slot, is_marked)) in self.slots.iter_mut().enumerate() {
             if let Some(object) = slot.take_if(|_| !mem::take(is_marked)) {
@@ -502,15 +498,14 @@ impl<T> IndexMut<usize> for Arena<T> {
     }
 }
 
-// The arguments of a function of a library, checked with the words of Lua. Indexes count from 0.
-
 /// Most results of one call, as in Lua.
 pub(crate) const RESULTS_MAX: usize = 8_000;
 
 pub(crate) type Results = Outcome<Vec<Value>>;
 
+/// The arguments of a function of a library, checked with the words of Lua. Indexes count from 0.
 pub(crate) struct Arguments {
-    /// Of the function.
+    /// The name of the function, for errors.
     pub(crate) name: &'static str,
     pub(crate) values: Vec<Value>,
 }

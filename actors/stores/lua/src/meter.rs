@@ -43,7 +43,7 @@ impl Meter {
         self.bytes_max - self.bytes.get()
     }
 
-    /// The processor time of the run, as its steps tell it.
+    /// The processor time of the run, estimated from its steps.
     pub(crate) fn seconds(&self) -> f64 {
         self.steps_given.abs_diff(self.steps.get()) as f64 * STEP_SECONDS
     }
@@ -57,7 +57,7 @@ impl Meter {
         self.steps.set(self.steps.get().saturating_sub_unsigned(steps as u64));
     }
 
-    /// Takes steps.
+    /// Takes steps, and fails if the budget is exceeded.
     pub(crate) fn charge(&self, steps: usize) -> Result<(), Stop> {
         self.spend(steps);
         if self.steps.get() < 0 { Err(Stop::Steps) } else { Ok(()) }
@@ -124,7 +124,6 @@ impl Buffer {
         Ok(())
     }
 
-    /// Appends `bytes` `count` times.
     pub(crate) fn repeat(&mut self, bytes: &[u8], count: usize) -> Result<(), Stop> {
         self.pay(bytes.len().saturating_mul(count))?;
         self.bytes.append(&mut bytes.repeat(count));

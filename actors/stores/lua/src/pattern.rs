@@ -12,7 +12,7 @@ const CAPTURES_MAX: usize = 32;
 pub(crate) struct Pattern<'a> {
     items: Vec<PatternItem<'a>>,
     pub(crate) is_anchored: bool,
-    /// Of the last match.
+    /// The captures of the last match.
     pub(crate) captures: Vec<Capture>,
     choices: Vec<BacktrackPoint>,
 }
@@ -46,7 +46,7 @@ enum Class<'a> {
     Byte(u8),
     /// The byte after a `%`.
     Escaped(u8),
-    /// What stands between the brackets.
+    /// The bytes between the brackets.
     Set(&'a [u8]),
 }
 
@@ -148,7 +148,7 @@ impl<'a> Pattern<'a> {
         Ok(Some(at))
     }
 
-    /// Matches one item, and yields its end.
+    /// Matches one item, and returns its end.
     fn advance(
         &mut self,
         vm: &Machine<'_>,
@@ -195,7 +195,7 @@ impl<'a> Pattern<'a> {
         Ok(Some(end))
     }
 
-    /// Changes the count of the last repetition that has another, and yields the item and the place after it.
+    /// Changes the count of the last repetition that has another, and returns the item and the place after it.
     fn backtrack(&mut self, vm: &Machine<'_>, text: &[u8]) -> Outcome<Option<(usize, usize)>> {
         while let Some(choice) = self.choices.last_mut() {
             match self.items[choice.item] {

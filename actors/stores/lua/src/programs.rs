@@ -45,9 +45,7 @@ thread_local! {
 impl Program {
     /// Compiles the source that has this SHA-1. `source` is not called if the thread's cache has the program.
     ///
-    /// # Errors
-    ///
-    /// The error for the client, with its code.
+    /// Fails with the error for the client, with its code.
     pub fn cached(
         kind: SourceKind,
         sha1: &str,

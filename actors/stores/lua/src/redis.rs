@@ -59,11 +59,11 @@ pub(crate) static FUNCTIONS: &[Native] = &[
 
 #[derive(Default)]
 pub(crate) struct RedisLibraryState {
-    /// That of `redis.setresp`.
+    /// The protocol that `redis.setresp` has chosen.
     pub(crate) protocol: Protocol,
     /// The body of a library is running.
     pub(crate) is_loading: bool,
-    /// What it has registered, with the callbacks.
+    /// The functions that the library has registered, with their callbacks.
     pub(crate) functions: Vec<(Function, Value)>,
 }
 
@@ -80,7 +80,7 @@ fn command(vm: &mut Machine<'_>, it: &Arguments) -> Outcome<Reply> {
     Ok(reply.unwrap_or_else(|text| Reply::Error(text.to_owned())))
 }
 
-/// Hands the arguments to the host as the words of a call, or yields the error for them.
+/// Hands the arguments to the host as the words of a call, or returns the error for them.
 fn with_call<T>(
     vm: &mut Machine<'_>,
     it: &Arguments,

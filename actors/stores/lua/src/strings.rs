@@ -67,8 +67,6 @@ fn changed(vm: &Machine<'_>, it: &Arguments, change: fn(&mut [u8])) -> Results {
     one(buffer)
 }
 
-// `string.format`
-
 /// A conversion specification: the part behind a `%`.
 struct Directive<'a> {
     flags: &'a [u8],

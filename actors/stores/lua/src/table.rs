@@ -10,7 +10,7 @@ use crate::value::{TableId, Value, hash_bytes};
 pub(crate) struct Table {
     /// May have holes, but does not end in one.
     array: Vec<Value>,
-    /// Has no key from 1 to one past the array. A removed entry keeps its key, so that `next` can go on from it.
+    /// Has no key from 1 to one past the array. A removed entry keeps its key, so that `next` can continue from it.
     entries: Vec<(Value, Value)>,
     /// Open addressing, at most half full: positions in `entries`, from 1 on.
     slots: Vec<u32>,

@@ -113,7 +113,7 @@ pub(crate) fn hash_bytes(bytes: &[u8]) -> u64 {
     words.iter().fold(mix(start), |hash, word| mix(hash ^ u64::from_le_bytes(*word)))
 }
 
-/// Lets every bit decide about all others. Source: `SplitMix64`.
+/// Mixes the bits of a hash, so that each depends on all input bits. Source: `SplitMix64`.
 pub(crate) fn mix(bits: u64) -> u64 {
     let bits = (bits ^ (bits >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
     let bits = (bits ^ (bits >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);

@@ -88,7 +88,7 @@ impl Input<'_> {
         })
     }
 
-    /// Passes over the data of a module, and yields the name of its type.
+    /// Passes over the data of a module, and returns the name of its type.
     pub(crate) fn skip_module(&mut self) -> Result<String, Error> {
         let id = self.length()?;
         loop {

@@ -46,7 +46,6 @@ pub struct Reader<R> {
 /// Computes the checksum of what is read through it.
 struct ChecksumReader<R>(R, Digest);
 
-/// Writes a file.
 pub struct Writer<W: Write> {
     to: BufWriter<W>,
     version: u16,
@@ -144,7 +143,7 @@ impl<W: Read + Write + Seek> Writer<W> {
         self.to.write_all(&Output(vec![tag::LIBRARY]).string(source).0)
     }
 
-    /// Writes the header and the checksum, and yields the version of the format that the content needs.
+    /// Writes the header and the checksum, and returns the version of the format that the content needs.
     pub fn finish(self) -> io::Result<u16> {
         let (mut file, mut sum) = (self.to.into_inner()?, Digest::new(Crc64Redis));
         file.write_all(&[tag::END])?;

@@ -1,11 +1,6 @@
 //! RDB, the format of Redis' snapshots and of `DUMP`. It is read as Redis 5 to 8 and Valkey write it, and written in the oldest
 //! version that can hold the data.
 //!
-//! - `value`: what a key holds; `error`: why bytes are refused
-//! - [`payload`]: one value, for `DUMP` and `RESTORE`; [`file`](mod@file): all keys and function libraries
-//! - `decode`, `encode`, `streams`: the encodings of each type, which `tag` numbers
-//! - `input`: lengths and strings; `packed`: listpacks, ziplists and integer sets
-//!
 //! The crate `rdb` of crates.io drops streams and the expiries of fields, and verifies no checksum. `librdb` would hand the
 //! bytes of clients to C code, and does not read the format of Valkey 9. Neither writes RDB.
 

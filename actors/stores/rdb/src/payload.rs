@@ -9,7 +9,6 @@ use crate::input::Input;
 use crate::tag;
 use crate::value::Value;
 
-/// Encodes a value.
 pub fn of(value: &Value) -> Vec<u8> {
     let tag = tag_of(value);
     let mut output = Output(vec![tag]);

@@ -2,18 +2,16 @@
 
 use std::collections::BTreeMap;
 
-/// What a key holds. Names within a decoded value are unique, and no score is NaN.
+/// The value of a key. Names within a decoded value are unique, and no score is NaN.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Value {
     /// Also a bitmap or a `HyperLogLog`.
     String(Vec<u8>),
     /// Items from left to right.
     List(Vec<Vec<u8>>),
-    /// Members.
     Set(Vec<Vec<u8>>),
     /// Members with their scores; also a geo index.
     SortedSet(Vec<(Vec<u8>, f64)>),
-    /// Fields.
     Hash(Vec<Field>),
     /// Entries and consumer groups.
     Stream(Stream),
@@ -43,7 +41,6 @@ pub struct Stream {
     pub groups: BTreeMap<Vec<u8>, Group>,
 }
 
-/// A consumer group.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Group {
     /// The id of the last entry that was delivered.
@@ -61,7 +58,7 @@ pub struct Group {
 pub struct Delivery {
     /// One of the consumers of the group.
     pub consumer: Vec<u8>,
-    /// Its time.
+    /// In milliseconds since 1970.
     pub at: u64,
     /// How often the entry was delivered.
     pub count: u64,

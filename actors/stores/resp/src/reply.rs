@@ -19,13 +19,12 @@ pub enum Reply {
     Status(String),
     /// A code and a message, such as `ERR syntax error`. Line breaks are sent as spaces.
     Error(String),
-    /// An integer.
     Integer(i64),
     /// A string of any bytes.
     Bulk(Vec<u8>),
-    /// No string.
+    /// The null string.
     Null,
-    /// No array.
+    /// The null array.
     NullArray,
     /// Replies in order.
     Array(Vec<Self>),
@@ -70,7 +69,6 @@ impl Reply {
         Self::Status("OK".to_owned())
     }
 
-    /// A string.
     pub fn bulk(bytes: impl AsRef<[u8]>) -> Self {
         Self::Bulk(bytes.as_ref().to_vec())
     }

@@ -40,7 +40,7 @@ pub enum Request {
     TooLarge(String),
 }
 
-/// The bytes are not RESP, for this reason. The connection cannot go on.
+/// The bytes are not RESP, for this reason. The connection has to be closed.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct ProtocolError(pub String);
 
@@ -96,7 +96,7 @@ pub fn split_call<'a>(bytes: &mut &'a [u8]) -> Option<Vec<&'a [u8]>> {
     Some(words)
 }
 
-/// Yields the encoding of the call at the front of `bytes`, and moves behind it. None if there is no whole call.
+/// Returns the encoding of the call at the front of `bytes`, and moves behind it. None if there is no whole call.
 pub fn split_encoded<'a>(bytes: &mut &'a [u8]) -> Option<&'a [u8]> {
     let mut rest = *bytes;
     for _ in 0..split_length(&mut rest)? {
@@ -222,8 +222,6 @@ fn error(reason: &str) -> ProtocolError {
     ProtocolError(format!("ERR Protocol error: {reason}"))
 }
 
-// Inline calls: a line of words, as people type it.
-
 /// Splits a line into words. Double quotes take escapes such as `\n` and `\x41`, single quotes only `\'`. None if a quote
 /// is not closed, or is followed by more than a space.
 fn split(mut line: &[u8]) -> Option<Vec<Vec<u8>>> {
@@ -246,7 +244,7 @@ fn split(mut line: &[u8]) -> Option<Vec<Vec<u8>>> {
     }
 }
 
-/// Appends what stands before the closing quote, and yields what follows it.
+/// Appends what stands before the closing quote, and returns what follows it.
 fn quoted<'a>(quote: u8, mut line: &'a [u8], word: &mut Vec<u8>) -> Option<&'a [u8]> {
     let hex = |digits: [u8; 2]| u8::from_str_radix(str::from_utf8(&digits).ok()?, 16).ok();
     loop {

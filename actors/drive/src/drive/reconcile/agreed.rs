@@ -143,7 +143,7 @@ impl Base {
         Self { items, ignored, sent: self.sent.clone(), ..*self }
     }
 
-    /// Replaces that part.
+    /// Replaces the part that a scope touches.
     pub fn replace(&mut self, scope: &Scope, part: Self) {
         scope.replace(&mut self.items, part.items);
         scope.replace(&mut self.ignored, part.ignored);
@@ -210,7 +210,7 @@ impl Base {
     /// Starts anew from a drive that has lost a part of its history. What the device has beyond it then counts as created,
     /// edited or moved on the device.
     ///
-    /// Yields the files that were written in both histories, with the content that was agreed on. Each is a conflict, unless
+    /// Returns the files that were written in both histories, with the content that was agreed on. Each is a conflict, unless
     /// [`Base::trust`] is called.
     pub fn rebase(&mut self, remote: &Tree) -> Vec<(DrivePath, BlockHash)> {
         let (old, mut disputed) = (std::mem::take(self).items, Vec::new());
@@ -351,7 +351,7 @@ impl Attributes {
 }
 
 impl Item {
-    /// Its mode if it is private or executable: a device that is told no mode would get that wrong.
+    /// The mode if it is private or executable: a device's default mode would be wrong for such an item.
     pub fn special_mode(&self) -> Option<FileMode> {
         let executable = if self.is_file() { 0o100 } else { 0 };
         self.mode.filter(|it| it.bits() & (executable | 0o044) != 0o044)

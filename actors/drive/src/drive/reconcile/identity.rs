@@ -279,7 +279,7 @@ impl<'a> Matching<'a> {
 
     fn successor(&self, side: Side, pair: &AgreedPair<'a>) -> Option<(&'a str, &'a Item)> {
         match pair.agreed.local_key.as_deref().filter(|_| side == Local) {
-            // What was saved anew is not deleted, even if it has the old content.
+            // A file that was saved again is not deleted, even if it has the old content.
             _ if side == Local && pair.at[Remote].is_none() && pair.agreed.ids[Local].is_some() => {
                 None
             }

@@ -1,7 +1,7 @@
 //! Three-way reconciliation of a device's folder with the drive. `roost sync` and the simulation run these rules.
 //!
 //! A device compares both trees with the base, which is what they last agreed on. Its clock only names conflicted copies. It
-//! carries out the actions, reads both trees again, and goes on until there are none.
+//! carries out the actions, reads both trees again, and repeats until there are none.
 
 pub(super) mod agreed;
 mod identity;

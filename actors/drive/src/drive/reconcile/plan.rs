@@ -24,7 +24,6 @@ pub struct SyncAction {
 /// Kind of an action, with its arguments.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum SyncStep {
-    /// Creates a folder.
     MakeFolder,
     /// Copies the file from the other side. Then call [`Base::agree`].
     Write(Attributes),
@@ -37,14 +36,14 @@ pub enum SyncStep {
 }
 
 impl SyncStep {
-    /// Where it moves something.
+    /// The destination of a move.
     pub fn destination(&self) -> Option<&DrivePath> {
         if let Self::Move(to) = self { Some(to) } else { None }
     }
 }
 
 impl Base {
-    /// Notes what both sides agree on, and yields the next actions, folders before their contents. Save the base before any
+    /// Notes what both sides agree on, and returns the next actions, folders before their contents. Save the base before any
     /// action but a download.
     pub fn plan(
         &mut self,
@@ -401,7 +400,7 @@ impl<'a> Moves<'a> {
         waits
     }
 
-    /// Takes the next step of a move, or yields the item that is in its way.
+    /// Takes the next step of a move, or returns the item that is in its way.
     fn follow(
         &mut self,
         pair: &AgreedPair<'a>,
@@ -501,7 +500,7 @@ impl<'a> Moves<'a> {
             })
     }
 
-    /// Adds an action for the item at some keys, and says so, unless it has to wait.
+    /// Adds an action for the item at some keys, and returns true, unless it has to wait.
     fn push(&mut self, side: Side, path: DrivePath, step: SyncStep, at: [Option<&str>; 2]) -> bool {
         let keys = [Some(key(&path)), step.destination().map(key)];
         let busy = &self.busy[side];

@@ -44,7 +44,6 @@ pub struct Item {
 pub enum Side {
     /// In the folder of the device.
     Local,
-    /// In the drive.
     Remote,
 }
 
@@ -97,7 +96,7 @@ pub fn apply(tree: &mut Tree, path: &DrivePath, item: Option<Item>, is_tree: boo
     tree.extend(item.filter(|_| !path.is_root()).map(|it| (key, it)));
 }
 
-/// Removes a subtree, and yields it.
+/// Removes a subtree, and returns it.
 pub fn take<T>(tree: &mut BTreeMap<String, T>, key: &str) -> Vec<(String, T)> {
     tree.extract_if(subtree(key), |_, _| true).collect()
 }
@@ -248,7 +247,7 @@ impl Scope {
         all.map(|(key, it)| (key.clone(), it.clone())).collect()
     }
 
-    /// Replaces that part.
+    /// Replaces the part of a tree that the scope touches.
     pub fn replace<T>(&self, tree: &mut BTreeMap<String, T>, part: BTreeMap<String, T>) {
         for key in self.roots() {
             take(tree, key);

@@ -77,7 +77,6 @@ pub enum Mode {
     Pipeline,
 }
 
-/// Runs a batch.
 #[data]
 pub struct Run(pub Batch);
 
@@ -96,13 +95,13 @@ pub struct Read {
 /// The result of a batch.
 #[data(version = 2, previous = RanV1)]
 pub struct Ran {
-    /// Of the first [pieces](Unit::pieces) of its units. The others have not run.
+    /// At most one for each [piece](Unit::pieces) of its units, from the first on. The pieces after those have not run.
     pub outcomes: Vec<Outcome>,
     /// For blocked calls, at most [`SIGNALS_MAX`](crate::stores::api::SIGNALS_MAX).
     pub signals: Vec<Signal>,
     /// The hits and misses of a query, which cannot store them itself.
     pub reads: CountReads,
-    /// The steps that each of those outcomes has taken.
+    /// The steps that each outcome has taken, so at most one number for each piece.
     pub steps: Vec<u64>,
 }
 

@@ -52,7 +52,6 @@ pub struct ChunkRef {
 pub type Chunker<'a> = &'a mut dyn FnMut(&[u8]) -> Option<u64>;
 
 impl Blob {
-    /// A blob without chunks.
     pub fn inline(bytes: impl Into<Vec<u8>>) -> Self {
         Self { inline: Binary(bytes.into()), chunks: Vec::new() }
     }
@@ -102,7 +101,6 @@ impl Blob {
         blob
     }
 
-    /// Appends another blob.
     pub fn append(&mut self, other: &Self) {
         let start = count(&self.inline.0);
         self.chunks.extend(other.chunks.iter().map(|it| ChunkRef { at: start + it.at, ..*it }));

@@ -27,7 +27,6 @@ pub struct Catalog {
 }
 
 tables! {
-    /// The stores by name.
     1: pub Stores "stores": StoreName => Store;
     /// When the lease of each import ends, by the id of its store.
     20: pub Imports "imports": Id => Time;
@@ -46,7 +45,6 @@ pub struct SetBudget {
     pub eviction: Option<Eviction>,
 }
 
-/// Asks for a store.
 #[data]
 pub struct FindStore(pub StoreName);
 
@@ -164,7 +162,7 @@ impl Catalog {
     fn page_stores(
         &self,
         cx: &Context,
-        /// The first one.
+        /// The name at which the page begins.
         from: Option<StoreName>,
         /// How many, at most one above [`PAGE_STORES_MAX`].
         limit: u32,
@@ -244,7 +242,7 @@ pub struct ImportStore {
 pub enum StoreImportStep {
     /// Checks the name, and takes a lease for so many seconds.
     Begin(u32),
-    /// Has the lease end in so many seconds.
+    /// Renews the lease for so many seconds.
     Renew(u32),
     /// Gives the store its name.
     End,
@@ -266,8 +264,6 @@ fn lease(import: ImportStore, seconds: u32, cx: &mut Cx<'_>) {
     cx.put::<Imports>(&import.first.store, &until);
     cx.wake_at(until, &ImportStore { step: StoreImportStep::Expire, ..import });
 }
-
-// Operations of operators: create and show stores.
 
 /// A store.
 #[data(json)]

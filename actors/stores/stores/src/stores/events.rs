@@ -62,7 +62,7 @@ pub struct KeyspaceSetting {
     pub classes: EventClasses,
 }
 
-/// Has a partition report what happens to its keys. A volatile one also removes those that have expired.
+/// Makes a partition report the changes of its keys. A volatile one also removes those that have expired.
 #[data]
 #[derive(Copy)]
 pub enum ObserveKeys {
@@ -99,7 +99,7 @@ pub struct TrackingLease {
 pub struct Invalidated {
     /// Rises with each item.
     pub number: u64,
-    /// As many as fit into a command, each with the client that has changed it, or 0. None stands for all keys.
+    /// At most 32,000 bytes and one more key, each with the client that has changed it, or 0. `None` stands for all keys.
     pub keys: Option<Vec<(Binary, u64)>>,
 }
 

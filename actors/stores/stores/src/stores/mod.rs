@@ -35,7 +35,6 @@ pub use partition::rows::{
     Prepared, Raw, Record, Refuse, Signals,
 };
 
-/// What other services and plugins may use.
 pub mod api {
     pub use super::batch::*;
     pub use super::blob::*;
@@ -54,7 +53,6 @@ pub mod api {
     pub use super::types::*;
 }
 
-/// The catalog.
 const CATALOG: Of = Of::Only("00000000000000000000000001");
 
 /// Entities and routes of stores.

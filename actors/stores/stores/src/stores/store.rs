@@ -149,7 +149,7 @@ impl Store {
 }
 
 impl StoreUsage {
-    /// The usage of both.
+    /// The sum of both.
     #[must_use]
     pub fn plus(self, other: Self) -> Self {
         Self {

@@ -10,7 +10,6 @@ use resp::request::CALL_BYTES_MAX;
 
 use crate::stores::blob::INLINE_BYTES_MAX;
 
-/// Names the catalog.
 #[data]
 #[derive(Copy, Ord, PartialOrd)]
 pub struct CatalogId(pub Id);
@@ -22,7 +21,6 @@ pub struct CoordinatorId(pub u8);
 
 entity::key! { CatalogId(Id) CoordinatorId(u8) }
 
-/// The catalog.
 pub const CATALOG: CatalogId = CatalogId(Id(1));
 
 /// Most stores of a cluster.

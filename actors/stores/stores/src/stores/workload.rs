@@ -28,7 +28,6 @@ const STORE: PartitionId =
 const SWAP: &str = "if (redis.call('get', KEYS[1]) or '0') ~= ARGV[1] then return -1 - (redis.call('get', KEYS[2]) or 0) end
 redis.call('set', KEYS[1], ARGV[2]) return redis.call('incr', KEYS[2])";
 
-/// The workload of stores.
 pub fn workload(chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
     Box::new(Keys {
         clients: chance.within(2..=8).try_into().expect("a few"),
@@ -48,7 +47,7 @@ struct Keys {
     /// When the lock was taken, and until when.
     held: BTreeMap<i64, i64>,
     accounts: u64,
-    /// What each client has read for its next transfer.
+    /// The accounts that each client has read for its next transfer.
     read: BTreeMap<usize, Vec<(KeyCondition, i64)>>,
     /// Deposits that were done, and those that may have been.
     deposits: (i64, i64),

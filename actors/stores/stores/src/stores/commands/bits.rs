@@ -12,7 +12,7 @@ use crate::stores::partition::pages::SEGMENT_BYTES;
 use crate::stores::partition::rows::Value;
 use crate::stores::partition::tx::Tx;
 
-/// Takes `BIT` or `BYTE`, which may end a call, and yields the bits of that unit.
+/// Takes `BIT` or `BYTE`, which may end a call, and returns the bits of that unit.
 fn unit_bits(args: &mut Args<'_>) -> Result<usize, Error> {
     let bits = if args.flag("byte") || !args.flag("bit") { 8 } else { 1 };
     args.end().map(|()| bits)
@@ -68,7 +68,7 @@ pub(super) fn position(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
         return Ok(Reply::Integer(-bit));
     }
     let bits = bit_range(&string, (start.unwrap_or(0), stop.unwrap_or(-1)), unit);
-    // A range without an end goes on with zeros.
+    // A range without an end continues with zeros.
     let behind = (bit == 0 && stop.is_none() && !bits.is_empty()).then_some(bits.end);
     let found = segments(tx, &string, bits, skipped).find_map(|(at, bytes)| {
         let index = bytes.iter().position(|it| *it != skipped)?;
@@ -168,7 +168,7 @@ impl Field {
         }
     }
 
-    /// Yields the number for the reply, and whether the field has changed. None if an overflow fails.
+    /// Returns the number for the reply, and whether the field has changed. None if an overflow fails.
     fn apply(
         self,
         tx: &mut Tx<'_>,

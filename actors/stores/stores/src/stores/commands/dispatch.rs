@@ -150,8 +150,6 @@ impl Tx<'_> {
     }
 }
 
-// Arguments of a call, and its errors.
-
 pub(crate) const SYNTAX: &str = "ERR syntax error";
 pub(crate) const NOT_INTEGER: &str = "ERR value is not an integer or out of range";
 pub(crate) const NOT_FLOAT: &str = "ERR value is not a valid float";

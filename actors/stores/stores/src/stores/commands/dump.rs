@@ -17,7 +17,6 @@ use crate::stores::partition::rows::{
 };
 use crate::stores::partition::tx::{ROW_BYTES, Tx};
 
-/// The options of `RESTORE`.
 #[derive(Default)]
 struct RestoreOptions {
     replaces: bool,
@@ -154,8 +153,6 @@ fn write_hash(tx: &mut Tx<'_>, fields: Vec<rdb::Field>) -> Collection {
     }
     hash
 }
-
-// Converts between the rows of a stream and its value in `DUMP` and `RESTORE`.
 
 fn read_stream(tx: &mut Tx<'_>, stream: &Collection) -> rdb::Stream {
     let entries = streams::entries(tx, stream, (stream.low, stream.high), Order::Up, usize::MAX);

@@ -80,8 +80,6 @@ pub(super) fn show_distance(distance: f64) -> Reply {
     Reply::bulk(format!("{distance:.4}"))
 }
 
-// `GEOSEARCH` and `GEORADIUS` with their variants: the places within a circle or a box.
-
 #[derive(Default)]
 struct GeoSearchOptions<'a> {
     member: Option<Point>,

@@ -2,8 +2,8 @@
 
 use crate::stores::partition::tx::Tx;
 
-/// Whether a pattern matches, and how many steps it took to tell; it gives up above `steps_max`. It goes back to the last
-/// star only, so it takes at most the product of both lengths.
+/// Whether a pattern matches, and how many steps that took; it gives up above `steps_max`. It backtracks to the last star
+/// only, so it takes at most the product of both lengths.
 pub fn matches(mut pattern: &[u8], mut text: &[u8], steps_max: u64) -> (bool, u64) {
     let (mut star, mut steps) = (None, 0);
     while steps <= steps_max {

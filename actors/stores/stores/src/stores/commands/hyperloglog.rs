@@ -71,7 +71,7 @@ impl<'k> Sketch<'k> {
         Ok(())
     }
 
-    /// Raises a register of a dense one in its place, and says whether it was lower.
+    /// Raises a register of a dense one in its place, and returns whether it was lower.
     fn raise_in_place(&mut self, tx: &mut Tx<'_>, (index, value): (usize, u8)) -> bool {
         let at = HEADER_BYTES + index / 4 * 3;
         let mut group = from_dense(&tx.read_range(&self.string.it, at..at + 3));
@@ -98,7 +98,7 @@ impl<'k> Sketch<'k> {
     }
 }
 
-/// Says whether the register was lower.
+/// Returns whether the register was lower.
 fn raise(register: &mut u8, value: u8) -> bool {
     std::mem::replace(register, value.max(*register)) < value
 }
@@ -155,7 +155,7 @@ pub(super) fn merge(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
 /// Bits of a hash that choose the register.
 const INDEX_BITS: u32 = 14;
 
-/// How many there are.
+/// Number of registers.
 const REGISTERS: usize = 1 << INDEX_BITS;
 
 /// Bytes of the dense encoding: four registers share three bytes.

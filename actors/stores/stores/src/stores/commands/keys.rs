@@ -192,8 +192,6 @@ pub(super) fn swap_databases(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
     Ok(Reply::ok())
 }
 
-// Commands for the expiry of keys.
-
 /// The unit and origin of a command's time argument.
 #[derive(Clone, Copy)]
 pub(super) struct ExpiryFormat {
@@ -210,7 +208,7 @@ impl ExpiryFormat {
         Self { unit_ms: if name.starts_with('p') { 1 } else { 1_000 }, is_relative }
     }
 
-    /// Takes a time that is `least` or more, and yields it in milliseconds since 1970.
+    /// Takes a time that is `least` or more, and returns it in milliseconds since 1970.
     pub(super) fn take(self, args: &mut Args<'_>, now: u64, least: i64) -> Result<u64, Error> {
         let base = if self.is_relative { now.cast_signed() } else { 0 };
         let time = Some(args.integer()?).filter(|it| *it >= least);
@@ -253,7 +251,7 @@ pub(super) fn persist(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
     Ok((entry.expires_at().is_some() && set_expiry(tx, entry, None)).into())
 }
 
-/// Says whether the key is there.
+/// Returns whether the key is there.
 pub(super) fn set_expiry(tx: &mut Tx<'_>, entry: KeyspaceEntry<'_>, at: Option<u64>) -> bool {
     let value = entry.record.as_ref().map(|it| it.value.clone());
     value.map(|value| tx.set(entry, value, at)).is_some()

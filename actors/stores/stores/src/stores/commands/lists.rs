@@ -23,7 +23,7 @@ fn has_value(tx: &mut Tx<'_>, element: &Element, value: &[u8]) -> bool {
     element.value.bytes() == value.len() && tx.load(&element.value) == value
 }
 
-/// The first of some keys that has a collection. A call that has blocked before goes on waiting for a key of another type.
+/// The first of some keys that has a collection. A call that has blocked before skips keys of other types, and keeps waiting.
 pub(super) fn first_of<'k>(
     tx: &mut Tx<'_>,
     keys: &[&'k [u8]],

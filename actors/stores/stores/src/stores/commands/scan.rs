@@ -24,7 +24,7 @@ struct KeyScanOptions<'a> {
     has_values: bool,
 }
 
-/// The number of the partition in which a cursor of `SCAN` goes on.
+/// The number of the partition in which a cursor of `SCAN` continues.
 pub fn partition_of(cursor: &[u8]) -> Option<u8> {
     (parse_cursor(cursor)? >> HASH_BITS).try_into().ok()
 }

@@ -200,11 +200,11 @@ struct Library<'a> {
 /// Treatment of the stored libraries when others are added.
 #[derive(Clone, Copy, Eq, PartialEq)]
 enum LibraryRestorePolicy {
-    /// All stay.
+    /// Keeps all of them.
     Append,
     /// Those of the same names go.
     Replace,
-    /// All go.
+    /// Removes all of them.
     Flush,
 }
 
@@ -385,7 +385,7 @@ fn is_of(mut function: &[u8], library: &[u8]) -> bool {
     split_call(&mut function).is_some_and(|it| it[0] == library)
 }
 
-/// Removes a library with its functions, and yields the hash.
+/// Removes a library with its functions, and returns the hash.
 fn without(tx: &mut Tx<'_>, library: &[u8]) -> Collection {
     let mut all =
         Some(functions(tx)).filter(|it| it.id != 0).unwrap_or_else(|| tx.create(Type::Hash));

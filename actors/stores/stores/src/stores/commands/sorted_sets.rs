@@ -302,7 +302,7 @@ impl Range<'_> {
         let [bits, last] =
             [Order::Up, Order::Down].map(|it| tx.rows_at(set, it, (0, 1))[0].1.number);
         if bits != last && (low, high) != (Bound::Unbounded, Bound::Unbounded) {
-            // Redis leaves this open. The members are in no order of names, so all are looked at.
+            // Redis leaves this undefined. The members are not ordered by name, so all are scanned.
             let mut rows = tx.rows_in(set, (first, end), order, ALL);
             rows.retain(|it| {
                 RangeBounds::<[u8]>::contains(&(low, high), &tx.named(it.clone(), NAME_AT).name[..])

@@ -131,7 +131,7 @@ fn trim_options(args: &mut Args<'_>) -> Result<Option<Trim>, Error> {
     Ok(Some(trim))
 }
 
-/// Yields how many entries have gone. Many of them are only cut off by `low`, and left to the sweep.
+/// Returns how many entries have gone. Many of them are only cut off by `low`, and left to the sweep.
 fn trim_by(tx: &mut Tx<'_>, stream: &mut Collection, trim: &Trim) -> usize {
     let (all, limit) = (size(stream.count), trim.limit.unwrap_or(usize::MAX));
     let mut count = all.saturating_sub(size(trim.length_max)).min(limit);
@@ -505,7 +505,7 @@ impl OpenGroup {
         }
     }
 
-    /// Notes that a consumer of the stream with this name asks for entries, and says whether it is new.
+    /// Notes that a consumer of the stream with this name asks for entries, and returns whether it is new.
     pub(super) fn see(&mut self, tx: &mut Tx<'_>, stream: &[u8], consumer: &[u8]) -> bool {
         let key = self.prefix().with(consumer);
         let old = tx.get::<Consumers>(&key);
@@ -710,7 +710,7 @@ fn destroy(tx: &mut Tx<'_>, key: &[u8], group: &OpenGroup) {
     tx.notify("xgroup-destroy", key);
 }
 
-/// Yields how many entries were pending for it.
+/// Returns how many entries were pending for it.
 fn delete_consumer(tx: &mut Tx<'_>, stream: &[u8], group: &mut OpenGroup, name: &[u8]) -> u64 {
     let key = group.prefix().with(name);
     let Some(consumer) = tx.get::<Consumers>(&key) else { return 0 };
@@ -725,8 +725,6 @@ fn delete_consumer(tx: &mut Tx<'_>, stream: &[u8], group: &mut OpenGroup, name: 
     tx.notify("xgroup-delconsumer", stream);
     consumer.pending
 }
-
-// `XINFO`, and how far a group is behind.
 
 const EVERY_ID: (Position, Position) = (Position(0), Position::MAX);
 
@@ -879,9 +877,7 @@ fn show_group(tx: &mut Tx<'_>, name: Reply, group: &OpenGroup, count: usize) -> 
     Reply::fields([("name", name)].into_iter().chain(progress(tx, group)).chain(rest))
 }
 
-// Commands that list the pending entries of a group, and give them to another consumer.
-
-/// Pending entries that `XAUTOCLAIM` looks at for each that it may claim. Source: Redis.
+/// Pending entries that `XAUTOCLAIM` scans for each that it may claim. Source: Redis.
 const ATTEMPTS_PER_CLAIM: usize = 10;
 
 /// The options of a claim.

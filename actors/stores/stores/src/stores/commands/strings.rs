@@ -284,8 +284,6 @@ pub(super) fn add_float(
     Ok(trim_zeros(&text).to_owned())
 }
 
-// `LCS`: the longest common subsequence of two strings.
-
 pub(super) fn lcs(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
     let keys = args.take_many(2)?;
     let ([mut is_length, mut is_indexes, mut with_lengths], mut least) = ([false; 3], 0);

@@ -74,7 +74,6 @@ impl Command {
 }
 
 impl Tx<'_> {
-    /// Runs a call.
     pub fn call(&mut self, words: &[&[u8]]) -> Reply {
         self.spend(CALL_STEPS.0 + CALL_STEPS.1 * words.len() as u64);
         let answer = self.admit(words).and_then(|(command, run)| {

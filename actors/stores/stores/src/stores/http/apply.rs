@@ -29,7 +29,7 @@ pub struct Apply {
 #[data(release = 5)]
 pub struct ApplyDeletion(pub Apply);
 
-/// Asks for a key.
+/// Asks for the entry of a key. The key has at most 512 bytes.
 #[data]
 pub struct FindEntry(pub String);
 
@@ -49,7 +49,7 @@ pub struct KeyEntry {
     pub expires_at: Option<Time>,
 }
 
-/// Runs a turn, and says why it was interrupted.
+/// Runs a turn, and turns an interrupt into a refusal.
 fn turn<T>(
     tx: &mut Tx<'_>,
     work: impl FnOnce(&mut Tx<'_>) -> Result<T, KeyError>,

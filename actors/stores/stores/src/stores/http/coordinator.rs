@@ -1,6 +1,6 @@
 //! Coordinator entity: two-phase commit of changes over several partitions.
 //!
-//! Its state and its messages commit together, and messages are handled exactly once. So a new leader goes on where the old
+//! Its state and its messages commit together, and messages are handled exactly once. So a new leader resumes where the old
 //! one has died, and no partition keeps its locks for longer than a shard is without a leader.
 //!
 //! Decisions are forgotten in the order of their ids, each by a wake-up that the one before has set. With a wake-up for each
@@ -59,7 +59,7 @@ pub fn coordinator_of(transaction: Id) -> CoordinatorId {
 #[data]
 pub struct Coordinate {
     pub id: Id,
-    /// The share of each partition.
+    /// The share of each partition: at most one for each of the store, with at most 128 conditions and writes in all.
     pub shares: Vec<(PartitionId, Change)>,
 }
 
@@ -67,7 +67,7 @@ pub struct Coordinate {
 #[data(release = 5)]
 pub struct CoordinateDeletion(pub Coordinate);
 
-/// Has a partition check its conditions, lock its keys, and vote.
+/// First phase: the partition checks its conditions, locks its keys, and votes.
 #[data]
 pub struct Prepare {
     pub id: Id,
@@ -75,14 +75,14 @@ pub struct Prepare {
     pub change: Change,
 }
 
-/// Has a partition apply or drop what it has prepared, and unlock its keys.
+/// Second phase: the partition applies or drops what it has prepared, and unlocks its keys.
 #[data]
 pub struct Finish {
     pub id: Id,
     pub is_committed: bool,
 }
 
-/// Removes a transaction that has ended. The coordinator tells itself so.
+/// Removes a transaction that has ended. The coordinator sends this to itself.
 #[data]
 pub struct ForgetTransaction(pub Id);
 
@@ -97,7 +97,7 @@ pub enum Decision {
     Unknown,
     /// All partitions have applied it.
     Committed(Applied),
-    /// None has.
+    /// No partition has applied it.
     Aborted(KeyError),
 }
 

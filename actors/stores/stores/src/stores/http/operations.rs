@@ -67,7 +67,7 @@ async fn get_key(
         if found != Err(KeyError::Expired) {
             return Ok(Some(found).filter(|it| *it != Err(KeyError::Locked)));
         }
-        // The expiry has to commit before it is told. A condition has the partition look at the key.
+        // The expiry has to commit before it is reported. A condition makes the partition look the key up in a command.
         let conditions = vec![KeyCondition { key: key.clone(), version: 0 }];
         let change = Change { conditions, writes: Vec::new() };
         let is_gone = cx
@@ -179,8 +179,6 @@ async fn current_tag(
     let sum = answers.into_iter().try_fold(0_u64, |sum, it| it.map(|it| sum.wrapping_add(it)))?;
     Ok(format!("{sum:016x}"))
 }
-
-// Operations that change keys: put, delete, and conditional transactions.
 
 /// Pause before a transaction's decision is first asked for: it takes five records.
 const DECISION_PAUSE: Duration = Duration::from_millis(10);

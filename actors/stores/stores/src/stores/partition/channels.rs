@@ -95,7 +95,7 @@ impl Partition {
 }
 
 impl Tx<'_> {
-    /// Publishes a message, and yields the number of its receivers. Another partition than the hub sends it there, and
+    /// Publishes a message, and returns the number of its receivers. Another partition than the hub sends it there, and
     /// knows of none.
     pub(crate) fn publish(&mut self, channel: &Topic, message: &[u8]) -> u64 {
         let (is_hub, mut receivers) = (self.id == self.id.hub(), self.subscribers(channel));

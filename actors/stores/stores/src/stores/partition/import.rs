@@ -28,7 +28,7 @@ pub enum ImportPartition {
     Clear {
         /// Tag of the table where the page begins.
         table: u8,
-        /// The key there.
+        /// The key at which the page begins in that table.
         from: Binary,
     },
 }

@@ -15,7 +15,7 @@ use crate::stores::types::{KEY_BYTES_MAX, Limit, WATCHED_MAX};
 /// Buckets of [`Creations`]. A key that is created in the bucket of a watched, missing key aborts the transaction too.
 const BUCKETS: u64 = 4_096;
 
-/// Tells the stamp of a missing key from every version.
+/// Distinguishes the stamp of a missing key from every version.
 const MISSING: u64 = 1 << 63;
 
 pub(crate) const WRONG_TYPE: &str =
@@ -123,7 +123,7 @@ impl Tx<'_> {
         }
     }
 
-    /// Gives a key a value, and yields its new version. An expiry in the past deletes it.
+    /// Gives a key a value, and returns its new version. An expiry in the past deletes it.
     pub(crate) fn set(
         &mut self,
         entry: KeyspaceEntry<'_>,
@@ -192,7 +192,7 @@ impl Tx<'_> {
         self.record(self.session.database, name, effect);
     }
 
-    /// Deletes a key, and says whether it was there.
+    /// Deletes a key, and returns whether it was there.
     pub(crate) fn delete(&mut self, entry: KeyspaceEntry<'_>) -> bool {
         let collection = entry.collection();
         let was_there = self.take(entry).is_some();
@@ -341,7 +341,7 @@ impl Tx<'_> {
         Ok(self.open(name, kind)?.map(|open| open.it))
     }
 
-    /// Ends the changes of a collection, and yields its count. An empty one is deleted, unless it is a stream.
+    /// Ends the changes of a collection, and returns its count. An empty one is deleted, unless it is a stream.
     pub(crate) fn save(&mut self, OpenCollection { entry, it }: OpenCollection<'_>) -> u64 {
         let is_empty = it.count == 0 && it.kind != Type::Stream;
         if is_empty && entry.record.is_some() {
@@ -380,7 +380,7 @@ impl Tx<'_> {
         Raw::of((self.hash(name) ^ u64::from(self.session.database)) % BUCKETS)
     }
 
-    /// Has the call wait until one of some keys has a collection of a type. In a transaction its reply counts instead.
+    /// Blocks the call until one of some keys has a collection of a type. In a transaction its reply counts instead.
     pub(crate) fn block(&mut self, keys: &[&[u8]], kind: Type, timeout_ms: u64) {
         if keys.len() > WATCHED_MAX {
             Limit::BlockedKeys.raise();

@@ -85,7 +85,7 @@ impl Tx<'_> {
         }
     }
 
-    /// Sets the value of a member, and says whether it is new. Its number is the order in which it was added.
+    /// Sets the value of a member, and returns whether it is new. Its number is the order in which it was added.
     pub(crate) fn put_member(&mut self, of: &mut Collection, name: &[u8], value: &[u8]) -> bool {
         let mut old = self.member_row(of, name);
         if let Some(expired) = old.take_if(|_| self.has_field_expired(of, name)) {
@@ -99,7 +99,7 @@ impl Tx<'_> {
         old.is_none()
     }
 
-    /// Removes a member, and yields its row.
+    /// Removes a member, and returns its row.
     pub(crate) fn remove_member(&mut self, of: &mut Collection, name: &[u8]) -> Option<Element> {
         let old = self.member(of, name)?;
         self.replace_member(of, name, Some(&old), None);

@@ -200,7 +200,7 @@ impl Tx<'_> {
         self.rows_at(set, order, ranks).into_iter().map(|it| self.named(it, NAME_AT)).collect()
     }
 
-    /// Removes at most so many rows from an end, and yields them from that end on.
+    /// Removes at most so many rows from an end, and returns them from that end on.
     pub(crate) fn pop_rows(&mut self, of: &mut Collection, end: Order, count: u64) -> Vec<Row> {
         let count = count.min(of.count);
         let rows = self.rows_at(of, end, (0, count));
@@ -582,7 +582,7 @@ impl CountedTree {
         &mut node.branches
     }
 
-    /// Yields the branch that leads to it.
+    /// Returns the branch that leads to it.
     fn add_node(&mut self, mut branches: Vec<Branch>) -> Branch {
         self.last_id += 1;
         let (from, count) = (std::mem::take(&mut branches[0].from), total(&branches));
@@ -733,7 +733,7 @@ impl Tx<'_> {
         }
     }
 
-    /// Removes holes with their rows until the turn is long, and yields the key from which some are left.
+    /// Removes holes with their rows until the turn is long, and returns the key from which some are left.
     pub(super) fn sweep_holes(&mut self, (mut from, to): (Raw, Raw)) -> Option<Raw> {
         while !self.is_long() {
             let hole = self.first_hole((from, to.clone()))?;

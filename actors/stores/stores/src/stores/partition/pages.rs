@@ -277,7 +277,7 @@ impl Tx<'_> {
         self.cx().put::<Holders>(&key, &holding);
     }
 
-    /// Has the chunks of what this turn deletes removed within seconds, because the disk may be full.
+    /// Shortens to seconds the time until the chunks that this turn deletes are removed, because the disk may be full.
     pub(crate) fn free_space_soon(&mut self) {
         self.is_freeing = !self.id.is_volatile;
     }

@@ -33,7 +33,7 @@ pub const ID_BYTES: usize = 8;
 pub struct Raw(pub(crate) Vec<u8>);
 
 tables! {
-    /// Space, name.
+    /// Keyed by space and name.
     1: pub Keys "keys": Raw => Record;
     /// Space, hash, name: the order of `SCAN`, in which a cursor is a number, and where random keys are drawn.
     2: pub Hashes "hashes": Raw => ();
@@ -41,15 +41,15 @@ tables! {
     3: pub Deadlines "deadlines": Raw => ();
     /// Collection, `Part`, and what that says.
     4: pub Elements "elements": Raw => Element;
-    /// Stream, name.
+    /// Keyed by stream and name.
     5: pub Groups "groups": Raw => Group;
-    /// Stream, group, name.
+    /// Keyed by stream, group and name.
     6: pub Consumers "consumers": Raw => Consumer;
-    /// Stream, group, entry.
+    /// Keyed by stream, group and entry id.
     7: pub Pending "pending": Raw => Delivery;
-    /// Id.
+    /// Keyed by chunk id.
     8: pub Chunks "chunks": Raw => Binary;
-    /// Id of a chunk.
+    /// Reference counts, keyed by chunk id.
     9: pub Holders "holders": Raw => Holding;
     /// Time at which it is due, a unique number.
     10: pub Garbage "garbage": Raw => Refuse;
@@ -57,7 +57,7 @@ tables! {
     11: pub Creations "creations": Raw => u64;
     /// Name of a key: the transaction that has prepared it.
     12: pub Locks "locks": Raw => Id;
-    /// Transaction.
+    /// Keyed by transaction id.
     13: pub Prepared "prepared": Raw => Change;
 }
 
@@ -66,7 +66,7 @@ streams! {
     14: pub Signals "signals": [Ready; 64];
     /// Published messages. A node that has missed some closes its subscribers.
     15: pub Messages "messages": [Published; 1_024];
-    /// Changed keys. A node that has missed some tells its clients to forget all.
+    /// Changed keys. A node that has missed some invalidates all keys of its clients.
     30: pub Invalidations "invalidations": [Invalidated; 64];
 }
 
@@ -398,8 +398,6 @@ impl FromStr for Position {
 }
 
 text!(Position);
-
-// Head of a partition.
 
 /// A partition. Times are in milliseconds since 1970.
 #[data(json, version = 2, previous = PartitionV1)]

@@ -157,7 +157,7 @@ impl Tx<'_> {
         self.view().prefetch::<Keys>(names.map(|it| Raw::of(space).with(short(it))));
     }
 
-    /// Yields the reply, or else another outcome.
+    /// Returns the reply, or else another outcome.
     fn run_piece(&mut self, unit: &Unit, inline: &[u8]) -> Result<Blob, Outcome> {
         self.begin_unit(CallSession {
             database: unit.database % DATABASES,
@@ -239,7 +239,7 @@ const FRAME_BYTES: usize = 16;
 /// Inline bytes of a reply that has to be spilled into chunks.
 const SPILLED_BYTES_MAX: usize = 2_000;
 
-/// Most chunks of values that such a reply goes on naming.
+/// Most chunks of values that such a reply still refers to.
 const NAMED_CHUNKS_MAX: usize = 500;
 
 /// Writes a reply. A long string that is in chunks already is named.

@@ -82,12 +82,12 @@ impl Tx<'_> {
         }
     }
 
-    /// Has the sweep look at the deadlines at this time, or earlier.
+    /// Lowers the time at which the sweep next checks the deadlines.
     pub(super) fn note_deadline(&mut self, at: u64) {
         self.head.next_deadline = Some(self.head.next_deadline.map_or(at, |it| it.min(at)));
     }
 
-    /// Removes the key that expires first, and says whether there was one.
+    /// Removes the key that expires first, and returns whether there was one.
     fn drop_next_to_expire(&mut self) -> bool {
         let Some(first) = self.head.next_deadline else { return false };
         let next = self.scan::<Deadlines>(from_time(first), Order::Up, 1).pop();
@@ -101,7 +101,7 @@ impl Tx<'_> {
         (key, record)
     }
 
-    /// Removes some garbage, and says whether there was any that is due.
+    /// Removes some garbage, and returns whether there was any that is due.
     pub(super) fn collect(&mut self) -> bool {
         let room = self.budget_bytes().clamp(LOOSE_BYTES.0, LOOSE_BYTES.1);
         let is_pressed = self.head.is_dropped || self.head.loose_bytes > room;
@@ -125,7 +125,7 @@ impl Tx<'_> {
         true
     }
 
-    /// Yields what is left of it.
+    /// Returns what is left of it.
     fn remove_some(&mut self, refuse: Refuse, horizon: u64) -> Option<Refuse> {
         let (table, from, to) = match refuse {
             Refuse::Rows { table, from, to } => (table, from, to),
@@ -152,7 +152,7 @@ impl Tx<'_> {
         rest.map(|from| Refuse::Rows { table, from: Binary(from.0), to })
     }
 
-    /// Yields the key of the first row that is left.
+    /// Returns the key of the first row that is left.
     pub(super) fn remove_rows<T: Table<Key = Raw, Row: Stored>>(
         &mut self,
         range: (Raw, Raw),
@@ -168,7 +168,7 @@ impl Tx<'_> {
         None
     }
 
-    /// Sets a wake-up for the next sweep, unless an earlier one is set. A volatile partition goes on with what is due by
+    /// Sets a wake-up for the next sweep, unless an earlier one is set. A volatile partition continues an unfinished sweep by
     /// a message to itself.
     ///
     /// Wake-ups are never cancelled. Each is set a power of two ahead, so a nearer one at least halves the distance, and a
@@ -265,7 +265,7 @@ impl Tx<'_> {
         worst.inspect(|(key, record)| self.drop_key(key, record)).is_some()
     }
 
-    /// Counts a use of a key, and says whether its row has to be written for that.
+    /// Counts a use of a key, and returns whether its row has to be written for that.
     pub(super) fn touch(&mut self, record: &mut Record) -> bool {
         let (idle, counted) = (self.idle(record), record.uses);
         let uses = self.uses(record).max(USES_MIN - 1);
@@ -375,7 +375,7 @@ impl Tx<'_> {
         })
     }
 
-    /// Removes the expired fields of a key until the turn is long, and yields what is left of the key.
+    /// Removes the expired fields of a key until the turn is long, and returns what is left of the key.
     pub(super) fn expire_fields(&mut self, key: &Raw, old: Record) -> Option<Record> {
         let mut hash = match &old.value {
             Value::Collection(hash) if hash.is_due(self.now) => **hash,
@@ -416,7 +416,7 @@ impl Tx<'_> {
         after.inspect(|it| self.note_deadline(*it));
     }
 
-    /// Yields how many fields have gone.
+    /// Returns how many fields have gone.
     fn remove_due(&mut self, hash: &mut Collection) -> u64 {
         let range = (hash.deadline_key(hash.low.halves().1), hash.deadline_key(u64::MAX));
         let (mut deadlines, mut removed) = (Cursor::<Elements>::new(range, Order::Up, 4), 0);

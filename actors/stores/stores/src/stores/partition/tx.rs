@@ -1,7 +1,7 @@
 //! One turn of a partition: its rows, and the count of its work.
 //!
-//! What cannot go on unwinds the handler, as a missing row does, so that commands need no error path for it and no script
-//! can catch it. The whole turn has no effect then.
+//! An interrupt unwinds the handler, as a missing row does, so that commands need no error path for it and no script can
+//! catch it. The whole turn has no effect then.
 
 use std::collections::BTreeMap;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
@@ -32,7 +32,7 @@ pub const ROW_BYTES: usize = 160;
 /// Steps between two yield points.
 const YIELD_STEPS: u64 = 1 << 15;
 
-/// The due time of rows that were discarded [to free space](Tx::free_space_soon). It tells their sweep to go on so.
+/// The due time of rows that were discarded [to free space](Tx::free_space_soon). It makes their sweep free space too.
 pub(super) const FREEING_DUE: u64 = 0;
 
 /// Why a turn is unwound.
@@ -83,7 +83,7 @@ enum Access<'a> {
     Command(Cx<'a>),
 }
 
-/// A turn.
+/// One turn of a partition: the transaction of a command or a query, with its budgets and pending effects.
 pub struct Tx<'a> {
     access: Access<'a>,
     pub head: &'a mut Partition,
@@ -376,7 +376,7 @@ impl<'a> Tx<'a> {
         self.head.next_garbage = Some(self.head.next_garbage.map_or(due, |it| it.min(due)));
     }
 
-    /// Tells blocked calls, if there have ever been any.
+    /// Signals blocked calls, if there have ever been any.
     pub(crate) fn signal(&mut self, signal: Signal) {
         if !self.head.is_awaited {
             return;
@@ -390,7 +390,7 @@ impl<'a> Tx<'a> {
         }
     }
 
-    /// Ends the turn of a command: tells other nodes, and sets the next sweep.
+    /// Ends the turn of a command: publishes its signals and messages, and schedules the next sweep.
     pub(crate) fn finish(&mut self, sender: u64) {
         if !self.signals.is_empty() {
             let ready = Ready { sender, signals: self.signals.clone() };
