@@ -38,118 +38,60 @@ const IDLE_SECONDS: RangeInclusive<u64> = 1..=7_200;
 
 /// Every setting but those of the services, in the order of [`Config`].
 pub const FIELDS: [SettingField; 35] = [
-    SettingField { name: "listen", set: |config, text| set(&mut config.listen, text, LISTEN) },
-    SettingField { name: "log", set: |config, text| set(&mut config.log, text, "text") },
-    SettingField {
-        name: "log_format",
-        set: |config, text| set(&mut config.log_format, text, "text or json"),
-    },
-    SettingField { name: "cluster", set: |config, text| name(&mut config.cluster, text) },
-    SettingField { name: "name", set: |config, text| name_or_none(&mut config.name, text) },
-    SettingField { name: "zone", set: |config, text| zone(&mut config.zone, text) },
-    SettingField {
-        name: "weight",
-        set: |config, text| number(&mut config.weight, text, 0..=WEIGHT_MAX),
-    },
-    SettingField { name: "peers", set: |config, text| places(&mut config.peers, text) },
-    SettingField { name: "bind", set: |config, text| set(&mut config.bind, text, BIND) },
-    SettingField {
-        name: "advertise",
-        set: |config, text| place_or_none(&mut config.advertise, text),
-    },
-    SettingField { name: "data", set: |config, text| set(&mut config.data, text, "a folder") },
-    SettingField {
-        name: "secret_file",
-        set: |config, text| set(&mut config.secret_file, text, "a file"),
-    },
-    SettingField {
-        name: "second_secret_file",
-        set: |config, text| set(&mut config.second_secret_file, text, "a file"),
-    },
-    SettingField {
-        name: "sealing_secret_files",
-        set: |config, text| {
-            let files = text.split(',').map(str::trim).filter(|it| !it.is_empty());
-            config.sealing_secret_files = files.map(PathBuf::from).collect();
-            Ok(())
-        },
-    },
-    SettingField {
-        name: "shards",
-        set: |config, text| number(&mut config.shards, text, 1..=SHARDS_MAX),
-    },
-    SettingField { name: "copies", set: |config, text| copies(&mut config.copies, text) },
-    SettingField { name: "ledger", set: |config, text| ledger(&mut config.foundationdb, text) },
-    SettingField {
-        name: "ledger_prefix",
-        set: |config, text| prefix(&mut config.ledger_prefix, text),
-    },
-    SettingField {
-        name: "threads",
-        set: |config, text| number(&mut config.threads, text, 0..=1_024),
-    },
-    SettingField {
-        name: "memory_mib",
-        // The minimum depends on other settings, so `check_memory` enforces it.
-        set: |config, text| auto(&mut config.memory_mib, text, 0..=16_777_216),
-    },
-    SettingField {
-        name: "rows_memory_mib",
-        set: |config, text| auto(&mut config.rows_memory_mib, text, ROWS_MIB_MIN..=1_048_576),
-    },
-    SettingField {
-        name: "disk_free_min_mib",
-        set: |config, text| number(&mut config.disk_free_min_mib, text, 1..=1_048_576),
-    },
-    SettingField {
-        name: "body_bytes_max",
-        set: |config, text| number(&mut config.body_bytes_max, text, BODY_BYTES),
-    },
-    SettingField {
-        name: "request_timeout_seconds",
-        set: |config, text| seconds(&mut config.request_timeout, text, TIMEOUT_SECONDS),
-    },
-    SettingField {
-        name: "header_timeout_seconds",
-        set: |config, text| seconds(&mut config.header_timeout, text, TIMEOUT_SECONDS),
-    },
-    SettingField {
-        name: "idle_timeout_seconds",
-        set: |config, text| seconds(&mut config.idle_timeout, text, IDLE_SECONDS),
-    },
-    SettingField {
-        name: "tls_cert_file",
-        set: |config, text| set(&mut config.tls_cert_file, text, "a file"),
-    },
-    SettingField {
-        name: "tls_key_file",
-        set: |config, text| set(&mut config.tls_key_file, text, "a file"),
-    },
-    SettingField { name: "origins", set: |config, text| origins(&mut config.origins, text) },
-    SettingField {
-        name: "trusted_proxies",
-        set: |config, text| networks(&mut config.trusted_proxies, text),
-    },
-    SettingField {
-        name: "connections_max",
-        set: |config, text| auto(&mut config.connections_max, text, 1..=1_000_000),
-    },
-    SettingField {
-        name: "argon2_memory_kib",
-        set: |config, text| number(&mut config.argon2_memory_kib, text, 8..=1_048_576),
-    },
-    SettingField {
-        name: "argon2_iterations",
-        set: |config, text| number(&mut config.argon2_iterations, text, 1..=100),
-    },
-    SettingField {
-        name: "cache_memory_mib",
-        set: |config, text| auto(&mut config.cache_memory_mib, text, 0..=1_048_576),
-    },
-    SettingField {
-        name: "cache_disk_mib",
-        set: |config, text| number(&mut config.cache_disk_mib, text, 0..=1_048_576),
-    },
+    field("listen", |config, text| set(&mut config.listen, text, LISTEN)),
+    field("log", |config, text| set(&mut config.log, text, "text")),
+    field("log_format", |config, text| set(&mut config.log_format, text, "text or json")),
+    field("cluster", |config, text| name(&mut config.cluster, text)),
+    field("name", |config, text| name_or_none(&mut config.name, text)),
+    field("zone", |config, text| zone(&mut config.zone, text)),
+    field("weight", |config, text| number(&mut config.weight, text, 0..=WEIGHT_MAX)),
+    field("peers", |config, text| places(&mut config.peers, text)),
+    field("bind", |config, text| set(&mut config.bind, text, BIND)),
+    field("advertise", |config, text| place_or_none(&mut config.advertise, text)),
+    field("data", |config, text| set(&mut config.data, text, "a folder")),
+    field("secret_file", |config, text| set(&mut config.secret_file, text, "a file")),
+    field("second_secret_file", |config, text| set(&mut config.second_secret_file, text, "a file")),
+    field("sealing_secret_files", |config, text| {
+        let files = text.split(',').map(str::trim).filter(|it| !it.is_empty());
+        config.sealing_secret_files = files.map(PathBuf::from).collect();
+        Ok(())
+    }),
+    field("shards", |config, text| number(&mut config.shards, text, 1..=SHARDS_MAX)),
+    field("copies", |config, text| copies(&mut config.copies, text)),
+    field("ledger", |config, text| ledger(&mut config.foundationdb, text)),
+    field("ledger_prefix", |config, text| prefix(&mut config.ledger_prefix, text)),
+    field("threads", |config, text| number(&mut config.threads, text, 0..=1_024)),
+    // The minimum depends on other settings, so `check_memory` enforces it.
+    field("memory_mib", |config, text| auto(&mut config.memory_mib, text, 0..=16_777_216)),
+    field("rows_memory_mib", |config, text| {
+        auto(&mut config.rows_memory_mib, text, ROWS_MIB_MIN..=1_048_576)
+    }),
+    field("disk_free_min_mib", |config, text| {
+        number(&mut config.disk_free_min_mib, text, 1..=1_048_576)
+    }),
+    field("body_bytes_max", |config, text| number(&mut config.body_bytes_max, text, BODY_BYTES)),
+    field("request_timeout_seconds", |config, text| {
+        seconds(&mut config.request_timeout, text, TIMEOUT_SECONDS)
+    }),
+    field("header_timeout_seconds", |config, text| {
+        seconds(&mut config.header_timeout, text, TIMEOUT_SECONDS)
+    }),
+    field("idle_timeout_seconds", |config, text| {
+        seconds(&mut config.idle_timeout, text, IDLE_SECONDS)
+    }),
+    field("tls_cert_file", |config, text| set(&mut config.tls_cert_file, text, "a file")),
+    field("tls_key_file", |config, text| set(&mut config.tls_key_file, text, "a file")),
+    field("origins", |config, text| origins(&mut config.origins, text)),
+    field("trusted_proxies", |config, text| networks(&mut config.trusted_proxies, text)),
+    field("connections_max", |config, text| auto(&mut config.connections_max, text, 1..=1_000_000)),
+    field("argon2_memory_kib", |config, text| {
+        number(&mut config.argon2_memory_kib, text, 8..=1_048_576)
+    }),
+    field("argon2_iterations", |config, text| number(&mut config.argon2_iterations, text, 1..=100)),
+    field("cache_memory_mib", |config, text| {
+        auto(&mut config.cache_memory_mib, text, 0..=1_048_576)
+    }),
+    field("cache_disk_mib", |config, text| number(&mut config.cache_disk_mib, text, 0..=1_048_576)),
 ];
 
 const LISTEN: &str = "an address such as 127.0.0.1:8080";
@@ -181,6 +123,13 @@ impl SettingField {
     pub fn set(&self, config: &mut Config, text: &str) -> Result<(), String> {
         (self.set)(config, text)
     }
+}
+
+const fn field(
+    name: &'static str,
+    set: fn(&mut Config, &str) -> Result<(), String>,
+) -> SettingField {
+    SettingField { name, set }
 }
 
 fn set<T: FromStr>(to: &mut T, text: &str, expected: &str) -> Result<(), String> {

@@ -6,7 +6,7 @@ use std::time::Duration;
 use axum::http::StatusCode;
 use prometheus::core::Collector;
 use prometheus::proto::MetricFamily;
-use prometheus::{HistogramOpts, HistogramVec, IntCounterVec, Opts, Registry};
+use prometheus::{Gauge, GaugeVec, HistogramOpts, HistogramVec, IntCounterVec, Opts, Registry};
 use runtime::traffic::Counters;
 use tasks::Shared;
 
@@ -79,6 +79,20 @@ impl Metrics {
 /// Adds a metric whose name is new to a registry.
 pub fn add(registry: &Registry, collector: impl Collector + 'static) {
     registry.register(Box::new(collector)).expect("each name once");
+}
+
+/// Adds a gauge with its value, for a registry that is built at each scrape.
+pub fn add_gauge(registry: &Registry, name: &str, help: &str, value: f64) {
+    let gauge = Gauge::new(name, help).expect("sound names");
+    gauge.set(value);
+    add(registry, gauge);
+}
+
+/// Adds a gauge with labels, and returns it for setting its series.
+pub fn add_gauges(registry: &Registry, name: &str, help: &str, labels: &[&str]) -> GaugeVec {
+    let gauges = GaugeVec::new(Opts::new(name, help), labels).expect("sound names");
+    add(registry, gauges.clone());
+    gauges
 }
 
 /// A count as the value of a gauge.

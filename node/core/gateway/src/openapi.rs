@@ -397,13 +397,17 @@ fn of_route(endpoint: &Endpoint) -> Value {
 
 /// The problems of an adapter that asks entities: its own, and those of all routes with this method.
 pub fn of_adapter(method: Method, own: &[ProblemClass]) -> Value {
+    Value::Object(of_problems(with_common_problems(method, own)))
+}
+
+fn with_common_problems(method: Method, own: &[ProblemClass]) -> Vec<ProblemClass> {
     let mut classes = [&ALWAYS[..], own].concat();
     classes.extend(FAILURES.iter().map(Failure::class));
     if method != Method::Get {
         classes.push(IDEMPOTENCY_KEY_INVALID);
         classes.extend(FAILURES_OF_CHANGES.iter().map(Failure::class));
     }
-    Value::Object(of_problems(classes))
+    classes
 }
 
 fn successes(endpoint: &Endpoint) -> Vec<(String, Value)> {
@@ -442,8 +446,7 @@ pub(crate) fn of_page(content_type: &str, schema: &Value, own: &[ProblemClass]) 
 
 fn problems(endpoint: &Endpoint) -> Vec<ProblemClass> {
     let route = &endpoint.route;
-    let mut classes = [&ALWAYS[..], &route.problems].concat();
-    classes.extend(FAILURES.iter().map(Failure::class));
+    let mut classes = with_common_problems(route.method, &route.problems);
     classes.push(Limit::ReplyBytes.class());
     if matches!(route.form, ReplyForm::Content(_)) {
         classes.push(RANGE_NOT_SATISFIABLE);
@@ -457,8 +460,6 @@ fn problems(endpoint: &Endpoint) -> Vec<ProblemClass> {
         classes.push(BODY_UNEXPECTED);
     }
     if route.method != Method::Get {
-        classes.push(IDEMPOTENCY_KEY_INVALID);
-        classes.extend(FAILURES_OF_CHANGES.iter().map(Failure::class));
         classes.extend(LIMITS.map(Limit::class));
     }
     classes

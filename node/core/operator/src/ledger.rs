@@ -2,10 +2,10 @@
 
 use fdb::Fdb;
 use fdb::store::Health;
-use gateway::metrics::{add, as_float};
+use gateway::metrics::{add, add_gauge, as_float};
 use gateway::part::Mount;
 use prometheus::proto::MetricFamily;
-use prometheus::{Counter, Gauge, IntCounterVec, Opts, Registry};
+use prometheus::{Counter, IntCounterVec, Opts, Registry};
 use schemars::JsonSchema;
 use serde::Serialize;
 
@@ -67,9 +67,7 @@ fn metrics(health: &Health) -> Vec<MetricFamily> {
         ),
     ];
     for (name, help, value) in gauges {
-        let gauge = Gauge::new(name, help).expect("sound names");
-        gauge.set(value);
-        add(&registry, gauge);
+        add_gauge(&registry, name, help, value);
     }
     let counters = [
         (

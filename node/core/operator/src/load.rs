@@ -7,8 +7,8 @@ use std::time::Duration;
 
 use boot::world::TimeUsage;
 use entity::{Data, Release, data};
-use gateway::metrics::{add, as_float};
-use prometheus::{Gauge, Registry};
+use gateway::metrics::{add_gauge, as_float};
+use prometheus::Registry;
 use runtime::client::Client;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep};
@@ -69,11 +69,7 @@ async fn follow_cpu(load: &watch::Sender<u64>) {
 /// The autoscaling metrics. It asks all nodes, and takes a second at most.
 pub(crate) async fn metrics(client: &Client) -> Registry {
     let (registry, loads) = (Registry::new(), client.node().rpc().gather::<Load>(SERVICE).await);
-    let set = |name: &str, help: &str, value: f64| {
-        let gauge = Gauge::new(name, help).expect("sound names");
-        gauge.set(value);
-        add(&registry, gauge);
-    };
+    let set = |name: &str, help: &str, value: f64| add_gauge(&registry, name, help, value);
     if let Some(Some(load)) = loads.get(&client.router().peers().me()) {
         set(
             "roost_node_load",

@@ -13,10 +13,10 @@ use futures::FutureExt;
 use futures::future::join4;
 use gateway::Gateway;
 use gateway::job_runner::survey::{QueueSurvey, survey};
-use gateway::metrics::{add, as_float};
+use gateway::metrics::{add, add_gauge, add_gauges, as_float};
 use gateway::problem::INTERNAL;
 use prometheus::proto::{Bucket, Histogram, Metric, MetricFamily, MetricType};
-use prometheus::{Gauge, GaugeVec, IntCounter, IntCounterVec, Opts, Registry, TextEncoder};
+use prometheus::{IntCounter, IntCounterVec, Opts, Registry, TextEncoder};
 use runtime::client::Client;
 use runtime::disk::{Disk, SYNC_BUCKETS};
 use runtime::report::{CopyReport, LedReport, NodeReport};
@@ -111,11 +111,7 @@ pub async fn metrics(gateway: &Gateway) -> Vec<MetricFamily> {
 /// The metrics from the node's current report.
 fn of_node(report: &NodeReport) -> Registry {
     let registry = Registry::new();
-    let set = |name: &str, help: &str, value: f64| {
-        let gauge = Gauge::new(name, help).expect("sound names");
-        gauge.set(value);
-        add(&registry, gauge);
-    };
+    let set = |name: &str, help: &str, value: f64| add_gauge(&registry, name, help, value);
     let deliveries = "Channel items delivered to subscribed clients.";
     let deliveries = IntCounter::new("roost_deliveries_total", deliveries).expect("sound names");
     deliveries.inc_by(report.traffic.deliveries);
@@ -149,19 +145,15 @@ fn of_node(report: &NodeReport) -> Registry {
     );
     let cpu = TimeUsage::by_process().cpu.as_secs_f64();
     set("roost_cpu_seconds", "CPU time used by the process since its start.", cpu);
-    let shards = |name: &str, help: &str| {
-        let gauges = GaugeVec::new(Opts::new(name, help), &["shard"]).expect("sound names");
-        add(&registry, gauges.clone());
-        gauges
-    };
+
     for (name, help, of) in OF_COPIES {
-        let gauges = shards(name, help);
+        let gauges = add_gauges(&registry, name, help, &["shard"]);
         for copy in &report.copies {
             gauges.with_label_values(&[shard(copy)]).set(as_float(of(copy)));
         }
     }
     for (name, help, of) in OF_LED {
-        let gauges = shards(name, help);
+        let gauges = add_gauges(&registry, name, help, &["shard"]);
         let led = report.copies.iter().filter_map(|it| Some((it, it.led.as_ref()?)));
         led.for_each(|(it, led)| gauges.with_label_values(&[shard(it)]).set(as_float(of(led))));
     }
@@ -171,10 +163,8 @@ fn of_node(report: &NodeReport) -> Registry {
 /// Whether the disk is stalled, and how long its fsyncs take.
 pub fn disk_metrics(disk: &Disk) -> Vec<MetricFamily> {
     let help = "1 if a write to the log has been waiting for the disk for ten seconds.";
-    let stalled = Gauge::new("roost_disk_stalled", help).expect("sound names");
-    stalled.set(f64::from(u8::from(disk.is_stalled())));
     let registry = Registry::new();
-    add(&registry, stalled);
+    add_gauge(&registry, "roost_disk_stalled", help, f64::from(u8::from(disk.is_stalled())));
 
     let times = disk.sync_times();
     let bucket = |(bound, count)| {
@@ -199,15 +189,14 @@ pub fn disk_metrics(disk: &Disk) -> Vec<MetricFamily> {
 /// The anonymous memory of the process, by what holds it.
 fn of_memory(client: &Client) -> Registry {
     let help = "Anonymous memory of the process by holder.";
-    let gauges = GaugeVec::new(Opts::new("roost_memory_bytes", help), &["holder"]);
-    let (registry, gauges) = (Registry::new(), gauges.expect("sound names"));
+    let registry = Registry::new();
+    let gauges = add_gauges(&registry, "roost_memory_bytes", help, &["holder"]);
     let mut holders = client.node().memory_bytes();
     let counted: u64 = holders.iter().map(|it| it.1).sum();
     holders.extend(world::anonymous_bytes().map(|all| ("other", all.saturating_sub(counted))));
     for (holder, bytes) in holders {
         gauges.with_label_values(&[holder]).set(as_float(bytes));
     }
-    add(&registry, gauges);
     registry
 }
 
@@ -226,11 +215,7 @@ fn of_tasks(client: &Client) -> Registry {
 /// The jobs in the queue partitions that this node leads. The sum over all nodes is the total.
 fn of_queues(queues: &BTreeMap<QueueId, QueueSurvey>, now: Time) -> Registry {
     let registry = Registry::new();
-    let add = |name: &str, help: &str, labels: &[&str]| {
-        let gauges = GaugeVec::new(Opts::new(name, help), labels).expect("sound names");
-        add(&registry, gauges.clone());
-        gauges
-    };
+    let add = |name: &str, help: &str, labels: &[&str]| add_gauges(&registry, name, help, labels);
     let jobs = add("roost_queue_jobs", "Jobs of a queue by state.", &["queue", "state"]);
     let oldest = "Age of the oldest job of a queue that is ready to run, in seconds.";
     let oldest = add("roost_queue_oldest_ready_seconds", oldest, &["queue"]);
@@ -256,12 +241,10 @@ fn of_queues(queues: &BTreeMap<QueueId, QueueSurvey>, now: Time) -> Registry {
 fn of_consumers(consumers: &[ConsumerStatus], now: Time) -> Registry {
     let registry = Registry::new();
     let set = |name: &str, help: &str, of: &dyn Fn(&ConsumerStatus) -> f64| {
-        let gauges = GaugeVec::new(Opts::new(name, help), &["consumer", "shard"]);
-        let gauges = gauges.expect("sound names");
+        let gauges = add_gauges(&registry, name, help, &["consumer", "shard"]);
         for it in consumers {
             gauges.with_label_values(&[&it.name, &it.shard.to_string()]).set(of(it));
         }
-        add(&registry, gauges);
     };
     let help = "Events of a shard that the consumer has not handled.";
     set("roost_consumer_lag_events", help, &|it| as_float(it.lag));

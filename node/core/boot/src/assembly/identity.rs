@@ -292,39 +292,29 @@ fn write(folder: &Path, unfinished: &str, text: &str) -> io::Result<()> {
 mod tests {
     use super::*;
 
-    struct Temporary(PathBuf);
-
-    impl Drop for Temporary {
-        fn drop(&mut self) {
-            fs::remove_dir_all(&self.0).ok();
-        }
-    }
-
-    fn stamped(name: &str) -> Temporary {
-        let folder =
-            std::env::temp_dir().join(format!("roost-stamp-{}-{name}", std::process::id()));
-        fs::remove_dir_all(&folder).ok();
+    fn stamped(name: &str) -> PathBuf {
+        let folder = testkit::folder(&format!("stamp-{name}"));
         fs::create_dir_all(folder.join(LOST_AND_FOUND)).unwrap();
         DataDirIdentity::check(&folder, "home", "n1", 7).unwrap();
-        Temporary(folder)
+        folder
     }
 
-    fn code(folder: &Temporary, whose: (&str, &str)) -> String {
-        let error = DataDirIdentity::check(&folder.0, whose.0, whose.1, 8).unwrap_err().to_string();
+    fn code(folder: &Path, whose: (&str, &str)) -> String {
+        let error = DataDirIdentity::check(folder, whose.0, whose.1, 8).unwrap_err().to_string();
         error.split(':').next().unwrap().to_owned()
     }
 
     #[test]
     fn a_folder_keeps_its_disk() {
         let folder = stamped("keeps");
-        let again = DataDirIdentity::check(&folder.0, "home", "n1", 8).unwrap();
+        let again = DataDirIdentity::check(&folder, "home", "n1", 8).unwrap();
         assert_eq!(again.disk, format!("{:032x}", 7));
     }
 
     #[test]
     fn a_folder_keeps_its_number() {
         let folder = stamped("number");
-        let mut stamp = DataDirIdentity::check(&folder.0, "home", "n1", 8).unwrap();
+        let mut stamp = DataDirIdentity::check(&folder, "home", "n1", 8).unwrap();
         assert_eq!(stamp.number, None);
         let founder = Founder {
             name: "n1".to_owned(),
@@ -336,8 +326,8 @@ mod tests {
         };
         let founding =
             FoundingParameters { shards: 8, copies: 3, founders: vec![founder], restore: None };
-        stamp.settle(&folder.0, 3, Some(founding)).unwrap();
-        assert_eq!(DataDirIdentity::check(&folder.0, "home", "n1", 8).unwrap(), stamp);
+        stamp.settle(&folder, 3, Some(founding)).unwrap();
+        assert_eq!(DataDirIdentity::check(&folder, "home", "n1", 8).unwrap(), stamp);
     }
 
     #[test]
@@ -345,8 +335,8 @@ mod tests {
         let folder = stamped("others");
         assert_eq!(code(&folder, ("away", "n1")), "data_folder_foreign");
         assert_eq!(code(&folder, ("home", "n2")), "data_folder_foreign");
-        fs::remove_file(folder.0.join(FILE)).unwrap();
-        fs::write(folder.0.join("holiday.jpg"), "sun").unwrap();
+        fs::remove_file(folder.join(FILE)).unwrap();
+        fs::write(folder.join("holiday.jpg"), "sun").unwrap();
         assert_eq!(code(&folder, ("home", "n1")), "data_folder_unknown");
     }
 
@@ -357,7 +347,7 @@ mod tests {
             [(("home", "n2"), "--name n1, or name = \"n1\""), (("away", "n1"), "--cluster home,")];
         for (whose, expected) in cases {
             let error =
-                DataDirIdentity::check(&folder.0, whose.0, whose.1, 8).unwrap_err().to_string();
+                DataDirIdentity::check(&folder, whose.0, whose.1, 8).unwrap_err().to_string();
             assert!(error.contains(expected) && !error.contains("empty"), "{error}");
         }
     }
@@ -365,28 +355,28 @@ mod tests {
     #[test]
     fn later_releases_are_recognised_by_any_release() {
         let folder = stamped("later");
-        fs::write(folder.0.join(FILE), r#"{"format":99,"what":"nobody knows"}"#).unwrap();
+        fs::write(folder.join(FILE), r#"{"format":99,"what":"nobody knows"}"#).unwrap();
         assert_eq!(code(&folder, ("home", "n1")), "data_folder_newer");
     }
 
     #[test]
     fn what_was_written_before_the_first_release_is_refused() {
         let folder = stamped("older");
-        let mut stamp = DataDirIdentity::check(&folder.0, "home", "n1", 8).unwrap();
+        let mut stamp = DataDirIdentity::check(&folder, "home", "n1", 8).unwrap();
         stamp.format = 1;
-        stamp.put(&folder.0).unwrap();
+        stamp.put(&folder).unwrap();
         assert_eq!(code(&folder, ("home", "n1")), "data_folder_older");
     }
 
     #[test]
     fn arbitrary_input_is_a_stamp_or_refused() {
         let folder = stamped("whatever");
-        let seeds = [fs::read(folder.0.join(FILE)).unwrap()];
+        let seeds = [fs::read(folder.join(FILE)).unwrap()];
         fuzz::target("stamp").seeds(seeds).run(|bytes| {
             let text = String::from_utf8_lossy(bytes);
-            if let Ok(stamp) = DataDirIdentity::read(&folder.0, &text) {
+            if let Ok(stamp) = DataDirIdentity::read(&folder, &text) {
                 let text = serde_json::to_string(&stamp).unwrap();
-                assert_eq!(DataDirIdentity::read(&folder.0, &text).unwrap(), stamp);
+                assert_eq!(DataDirIdentity::read(&folder, &text).unwrap(), stamp);
             }
         });
     }
@@ -402,12 +392,12 @@ mod tests {
     #[test]
     fn every_broken_byte_is_found() {
         let folder = stamped("broken");
-        let sound = fs::read(folder.0.join(FILE)).unwrap();
+        let sound = fs::read(folder.join(FILE)).unwrap();
         for at in 0..sound.len() {
             let mut broken = sound.clone();
             broken[at] ^= 1;
-            fs::write(folder.0.join(FILE), &broken).unwrap();
-            let checked = DataDirIdentity::check(&folder.0, "home", "n1", 8);
+            fs::write(folder.join(FILE), &broken).unwrap();
+            let checked = DataDirIdentity::check(&folder, "home", "n1", 8);
             // A change in whitespace is harmless.
             let is_same = checked.as_ref().is_ok_and(|it| it.disk == format!("{:032x}", 7));
             assert!(checked.is_err() || is_same && sound[at].is_ascii_whitespace(), "byte {at}");

@@ -57,15 +57,12 @@ pub(crate) struct Nodes {
     running: BTreeMap<u32, AssembledNode>,
     clients: BTreeMap<u32, Client>,
     /// Nodes that have reported a fatal error.
-    failed: Arc<Failed>,
+    failed: Arc<Shared<BTreeSet<u32>>>,
     added: BTreeMap<u64, u64>,
     commands: u64,
 }
 
 type Places = Arc<Shared<BTreeMap<NodeId, String>>>;
-
-#[derive(Default)]
-struct Failed(Shared<BTreeSet<u32>>);
 
 impl Nodes {
     /// Starts a new cluster in a folder of this name, and waits until it serves.
@@ -119,7 +116,7 @@ impl Nodes {
             watch: Arc::new(|_| {}),
             on_failure: Arc::new(move |why| {
                 eprintln!("node {node} cannot go on: {why}");
-                failed.0.with(|failed| failed.insert(node));
+                failed.with(|failed| failed.insert(node));
             }),
         };
         let running = AssembledNode::start(plan)?;
@@ -149,7 +146,7 @@ impl Nodes {
 
     /// Whether a node has reported a fatal error.
     pub(crate) fn has_failed(&self, node: u32) -> bool {
-        self.failed.0.with(|it| it.contains(&node))
+        self.failed.with(|it| it.contains(&node))
     }
 
     pub(crate) fn stop_all(&mut self) {
@@ -222,9 +219,7 @@ impl Nodes {
 
     /// Sends one command as a new client, and returns the answer.
     pub(crate) fn once<C: Command<Kind = Tally>>(&self, tally: u64, command: &C) -> Answer {
-        let client = self.running[&self.any()].client();
-        let command = client.command(Caller::Anyone, None, request(tally, command));
-        self.on(self.any(), command)
+        self.once_by(self.running[&self.any()].node().clock(), tally, command)
     }
 
     /// Like [`Self::once`], sent by a node with this clock.
@@ -309,7 +304,7 @@ impl Nodes {
 
     /// Restarts failed nodes, as a process supervisor would.
     fn restart_failed(&mut self) {
-        for node in self.failed.0.with(std::mem::take) {
+        for node in self.failed.with(std::mem::take) {
             self.stop(node);
             self.start(node).unwrap();
         }

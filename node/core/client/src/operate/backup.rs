@@ -246,13 +246,7 @@ struct RestoreStatusBody {
     progress: Option<String>,
     restored: Option<String>,
     left_out: Vec<String>,
-    failure: Option<RestoreFailureBody>,
-}
-
-#[derive(Deserialize)]
-struct RestoreFailureBody {
-    code: String,
-    detail: String,
+    failure: Option<BackupFailureBody>,
 }
 
 impl RestoreVerb {
@@ -304,7 +298,7 @@ impl RestoreStatusBody {
     fn progress(&self, name: &str) -> Result<Option<String>, OperateError> {
         match (self.name.as_deref() == Some(name), &self.progress, &self.failure) {
             (true, Some(progress), _) => Ok(Some(progress.clone())),
-            (true, None, Some(RestoreFailureBody { code, detail })) => {
+            (true, None, Some(BackupFailureBody { code, detail })) => {
                 Err(OperateError::Refused(format!("{code}: {detail}")))
             }
             (true, None, None) if self.restored.is_some() => Ok(None),

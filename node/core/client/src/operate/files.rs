@@ -18,8 +18,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use super::options::print_hint;
 use super::table::{Table, bytes};
 use crate::access::{AccessError, ClusterAccess, LoginRole, account_token_file, read_token};
-use crate::transport::ApiError;
-use crate::transport::{self, Transport};
+use crate::transport::{self, ApiError, Transport};
 
 /// Uploads, lists, downloads and deletes files of an account.
 #[derive(Args, Clone, Debug)]

@@ -143,7 +143,7 @@ impl Feeder {
             return partition.end(lease, Ending::Returned);
         }
         let span = JobSpan::begin(&self.client, &partition.id, &taken);
-        let handle = JobHandle { partition, lease, client: span.client() };
+        let handle = JobHandle { partition, lease, client: span.client.clone() };
         let (worker, partition) = (Arc::clone(&self.worker), Arc::clone(&self.partition));
         let time_limit = context.true_time(worker.timeout);
         let work = async move {
@@ -193,14 +193,15 @@ fn failed(failure: Failure) -> Ending {
 
 /// The span of an attempt, if its trace is sampled. It continues the trace of the command that has enqueued the
 /// job.
-pub(crate) struct JobSpan {
+struct JobSpan {
+    /// Its requests are children of the span.
     client: Client,
     span: Option<Span>,
 }
 
 impl JobSpan {
     /// Starts the span at the time when the job was enqueued.
-    pub(crate) fn begin(client: &Client, partition: &PartitionId, job: &TakenJob) -> Self {
+    fn begin(client: &Client, partition: &PartitionId, job: &TakenJob) -> Self {
         let shard = client.router().roster().shard_for(&address::<Partition>(partition));
         let cause = shard.ok().and_then(|it| client.tracer().cause_at(it, job.enqueued_at));
         let span = cause.map(|trace| {
@@ -214,12 +215,7 @@ impl JobSpan {
         Self { client, span }
     }
 
-    /// The client whose requests are children of it.
-    pub(crate) fn client(&self) -> Client {
-        self.client.clone()
-    }
-
-    pub(crate) fn end(self, ending: &Ending) {
+    fn end(self, ending: &Ending) {
         let error = match ending {
             Ending::Permanent(error) => Some(error.clone()),
             Ending::Failed(attempt) => Some(attempt.error.clone()),

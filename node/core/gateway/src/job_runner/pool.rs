@@ -122,24 +122,20 @@ impl IntakeState {
 
     async fn drain(&self) {
         self.draining.send_replace(true);
-        let idle = async {
-            while !self.partitions.iter().all(|it| it.is_idle()) {
-                self.context.sleep(PERIOD).await;
-            }
-        };
-        if timeout(GRACE, idle).await.is_ok() {
+        if timeout(GRACE, self.wait_until_idle()).await.is_ok() {
             return;
         }
         self.partitions.iter().for_each(|it| it.return_all());
-        let reported = async {
-            while !self.partitions.iter().all(|it| it.is_idle()) {
-                self.context.sleep(PERIOD).await;
-            }
-        };
-        if timeout(REPORTED_MAX, reported).await.is_err() {
+        if timeout(REPORTED_MAX, self.wait_until_idle()).await.is_err() {
             tracing::warn!(
                 "returning jobs failed; they go on elsewhere when their leases have ended"
             );
+        }
+    }
+
+    async fn wait_until_idle(&self) {
+        while !self.partitions.iter().all(|it| it.is_idle()) {
+            self.context.sleep(PERIOD).await;
         }
     }
 }

@@ -342,7 +342,8 @@ async fn keep(
             () = stop_requested(&mut stop) => return end(child).await,
         };
         let how = if let Some(address) = served {
-            check_sent(events.send(ChildEvent::Serves { name: name(), pid, address }).await)?;
+            let event = ChildEvent::Serves { name: name(), pid, address };
+            events.send(event).await.map_err(io::Error::other)?;
             tokio::select! {
                 status = child.wait() => status?,
                 // It ends only with an error, when the node has ended: the first branch reports that.
@@ -354,12 +355,13 @@ async fn keep(
             // After a new fault of a handler, the next start quarantines its entity.
             if stored_faults(&spec.data).iter().all(|it| known_faults.contains(it)) {
                 let event = ChildEvent::Failed { name: name(), said: last_said(&spec.log) };
-                return check_sent(events.send(event).await);
+                return events.send(event).await.map_err(io::Error::other);
             }
             status
         };
         drop(leash);
-        check_sent(events.send(ChildEvent::Ended { name: name(), how: how.to_string() }).await)?;
+        let event = ChildEvent::Ended { name: name(), how: how.to_string() };
+        events.send(event).await.map_err(io::Error::other)?;
         tokio::select! {
             () = sleep(RESTART_PAUSE) => {}
             () = stop_requested(&mut stop) => return Ok(()),
@@ -405,11 +407,6 @@ async fn next_line(output: &mut Split<impl AsyncBufRead + Unpin>) -> io::Result<
 async fn stop_requested(stop: &mut watch::Receiver<bool>) {
     // A dropped sender counts as a stop request.
     stop.wait_for(|it| *it).await.map(drop).ok();
-}
-
-/// Converts a failed send of an event, whose receiver is gone, into an I/O error.
-fn check_sent(sent: Result<(), mpsc::error::SendError<ChildEvent>>) -> io::Result<()> {
-    sent.map_err(io::Error::other)
 }
 
 fn start(spec: &ChildSpec, lag: Duration) -> io::Result<(Child, Split<BufReader<ChildStdout>>)> {
