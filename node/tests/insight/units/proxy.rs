@@ -2,6 +2,671 @@
 //!
 //! Covers: `proxy`.
 
+mod balancer_canary {
+    use proxy::balancer::{CanaryAnalysis, CanarySample, CanaryVerdict};
+
+    #[test]
+    fn a_canary_is_compared_with_the_stable_version() {
+        // Requests, errors and slow requests of each.
+        let cases = [
+            ([900, 0, 0], [100, 5, 5], None),
+            ([900, 0, 0], [100, 6, 0], Some(CanaryVerdict::Errors)),
+            ([900, 0, 0], [100, 0, 6], Some(CanaryVerdict::Latency)),
+            ([900, 450, 450], [100, 55, 55], None),
+            ([0, 0, 0], [100, 6, 0], Some(CanaryVerdict::Errors)),
+            ([0, 0, 0], [99, 99, 99], None),
+        ];
+        for (stable, canary, expected) in cases {
+            let samples = |[requests, errors, slow]: [u32; 3], is_canary| {
+                (0..requests).map(move |it| CanarySample {
+                    is_canary,
+                    is_error: it < errors,
+                    is_slow: it < slow,
+                })
+            };
+            let (mut analysis, mut all) =
+                (CanaryAnalysis::default(), samples(stable, false).chain(samples(canary, true)));
+            assert_eq!(
+                all.find_map(|it| analysis.observe(it, 5)),
+                expected,
+                "{stable:?} {canary:?}"
+            );
+        }
+    }
+}
+
+mod balancer_pool {
+    use std::time::Duration;
+
+    use proxy::balancer::{
+        BalancingStrategy, Breaker, BreakerOutcome, BreakerPolicy, NoServer, PoolMember,
+        PoolPolicy, RetryBudget, ServerPool, ServerState,
+    };
+
+    const POLICY: PoolPolicy = PoolPolicy {
+        breaker: BreakerPolicy { failures: 1, open: Duration::from_secs(10) },
+        slow_start: Duration::from_secs(10),
+        requests_max: 4,
+        is_checked: true,
+    };
+
+    /// Servers `a`, `b` and so on.
+    fn members(weights: &[u32]) -> Vec<PoolMember> {
+        let member = |(weight, url): (&u32, char)| PoolMember {
+            url: url.to_string().into(),
+            version: String::new(),
+            weight: *weight,
+        };
+        weights.iter().zip('a'..='z').map(member).collect()
+    }
+
+    fn pool(weights: &[u32]) -> ServerPool {
+        let mut pool = ServerPool::default();
+        pool.configure(POLICY, members(weights), Duration::ZERO);
+        pool
+    }
+
+    /// The servers of some requests, each of which ends before the next.
+    fn picks(
+        pool: &mut ServerPool,
+        selection: fn(u64) -> BalancingStrategy,
+        count: u64,
+        seconds: u64,
+    ) -> String {
+        let now = Duration::from_secs(seconds);
+        let pick = |at| {
+            let mut lease = pool.lease("", selection(at), &[], now).ok()?;
+            pool.release(&mut lease);
+            Some(lease.url.to_string())
+        };
+        (0..count).filter_map(pick).collect()
+    }
+
+    #[test]
+    fn servers_take_turns_by_weight() {
+        let cases: [(&[u32], &str); 4] =
+            [(&[1, 1, 1], "abcabca"), (&[5, 1, 1], "aabacaa"), (&[0, 1], "bbbbbbb"), (&[0], "")];
+        for (weights, expected) in cases {
+            assert_eq!(
+                picks(&mut pool(weights), |_| BalancingStrategy::RoundRobin, 7, 0),
+                expected
+            );
+            assert_eq!(
+                picks(&mut pool(weights), |_| BalancingStrategy::LeastConnections, 7, 0),
+                expected
+            );
+        }
+    }
+
+    #[test]
+    fn the_least_busy_server_is_chosen_until_all_are_full() {
+        let mut pool = pool(&[1, 2]);
+        let mut lease = || pool.lease("", BalancingStrategy::LeastConnections, &[], Duration::ZERO);
+        let held: String = (0..8).map(|_| lease().unwrap().url.to_string()).collect();
+        assert_eq!((&*held, lease().unwrap_err()), ("bababbaa", NoServer::Overloaded));
+    }
+
+    #[test]
+    fn a_server_that_was_busy_makes_up_no_turns() {
+        let mut pool = pool(&[1, 1]);
+        let mut held =
+            pool.lease("", BalancingStrategy::LeastConnections, &[], Duration::ZERO).unwrap();
+        assert_eq!(picks(&mut pool, |_| BalancingStrategy::LeastConnections, 4, 0), "bbbb");
+        pool.release(&mut held);
+        assert_eq!(picks(&mut pool, |_| BalancingStrategy::LeastConnections, 4, 0), "baba");
+    }
+
+    #[test]
+    fn a_server_that_goes_moves_only_its_own_keys() {
+        let [all, fewer] = [[1, 1, 2], [1, 0, 2]]
+            .map(|it| picks(&mut pool(&it), BalancingStrategy::Hash, 4_000, 0));
+        assert!((1_850..2_150).contains(&all.matches('c').count()));
+        assert!(all.chars().zip(fewer.chars()).all(|(old, new)| old == new || old == 'b'));
+    }
+
+    #[test]
+    fn failed_requests_take_a_server_out_only_while_another_one_is_left() {
+        use BreakerOutcome::{Failure, RequestFailure, Success};
+        for (outcomes, expected) in [
+            ([RequestFailure, Success], "bb"),
+            ([RequestFailure, RequestFailure], "ab"),
+            ([RequestFailure, Failure], "aa"),
+            ([Failure, RequestFailure], "bb"),
+            ([Failure, Failure], ""),
+        ] {
+            let (mut pool, now) = (pool(&[1, 1]), Duration::ZERO);
+            for (other, outcome) in ["b", "a"].into_iter().zip(outcomes) {
+                let mut lease =
+                    pool.lease("", BalancingStrategy::RoundRobin, &[other.into()], now).unwrap();
+                pool.report(&mut lease, outcome, now);
+            }
+            assert_eq!(
+                picks(&mut pool, |_| BalancingStrategy::RoundRobin, 2, 0),
+                expected,
+                "{outcomes:?}"
+            );
+        }
+    }
+
+    #[test]
+    fn an_early_probe_keeps_no_request_out_and_closes_the_breaker() {
+        let (mut pool, now) = (pool(&[1, 0]), Duration::ZERO);
+        let lease = |pool: &mut ServerPool| {
+            pool.lease_ignoring_breakers("", BalancingStrategy::RoundRobin, &[], now).unwrap()
+        };
+        for (outcome, expected) in [
+            (BreakerOutcome::Failure, ""),
+            (BreakerOutcome::Failure, ""),
+            (BreakerOutcome::Success, "aa"),
+        ] {
+            for mut held in [lease(&mut pool), lease(&mut pool)] {
+                assert_eq!(&*held.url, "a");
+                pool.report(&mut held, outcome, now);
+                pool.release(&mut held);
+            }
+            assert_eq!(picks(&mut pool, |_| BalancingStrategy::RoundRobin, 2, 0), expected);
+        }
+    }
+
+    #[test]
+    fn a_failed_server_is_left_out_and_comes_back_slowly() {
+        let (mut pool, at) = (pool(&[1, 1]), Duration::from_secs);
+        let share = |pool: &mut ServerPool, now| {
+            picks(pool, |_| BalancingStrategy::RoundRobin, 330, now).matches('a').count()
+        };
+        for (has_passed, expected) in
+            [(false, 165), (true, 165), (false, 165), (false, 0), (true, 0), (true, 30)]
+        {
+            pool.checked("a", has_passed, at(0));
+            assert_eq!(share(&mut pool, 0), expected);
+        }
+        assert_eq!([share(&mut pool, 5), share(&mut pool, 10)], [110, 165]);
+
+        let mut lease =
+            pool.lease("", BalancingStrategy::RoundRobin, &["b".into()], at(10)).unwrap();
+        pool.report(&mut lease, BreakerOutcome::Failure, at(10));
+        pool.configure(POLICY, members(&[2, 1]), at(11));
+        let status = pool.status(at(11)).remove(0);
+        assert_eq!(
+            (status.state, status.requests, share(&mut pool, 19)),
+            (ServerState::Open, 1, 0)
+        );
+    }
+
+    #[test]
+    fn events_open_and_close_a_breaker() {
+        // `s`, `f` and `a` end an ordinary request, and capitals the probe that `p` begins. A dot is a second.
+        let cases = [
+            ("ff", true),
+            ("ffsff", true),
+            ("ffaf", false),
+            ("fff.", false),
+            ("fffs", false),
+            ("fff..", true),
+            ("fff..p", false),
+            ("fff..ps", false),
+            ("fff..pSff", true),
+            ("fff..pF.", false),
+            ("fff..pF..", true),
+            ("fff..pA", true),
+        ];
+        let policy = BreakerPolicy { failures: 3, open: Duration::from_secs(2) };
+        for (events, admits) in cases {
+            let (mut breaker, mut now) = (Breaker::CLOSED, Duration::ZERO);
+            for event in events.chars() {
+                let is_probe = event.is_uppercase();
+                match event.to_ascii_lowercase() {
+                    '.' => now += Duration::from_secs(1),
+                    'p' => assert!(breaker.admits(now) && breaker.begin(), "{events}"),
+                    's' => breaker.end(is_probe, BreakerOutcome::Success, policy, now),
+                    'f' => breaker.end(is_probe, BreakerOutcome::Failure, policy, now),
+                    _ => breaker.end(is_probe, BreakerOutcome::Abandoned, policy, now),
+                }
+            }
+            assert_eq!(breaker.admits(now), admits, "{events}");
+        }
+    }
+
+    #[test]
+    fn requests_earn_retries_up_to_a_bound() {
+        for (requests, retries) in [(0, 100), (54, 110), (100_000, 1_000)] {
+            let mut budget = RetryBudget::default();
+            (0..requests).for_each(|_| budget.deposit());
+            assert_eq!((0..2_000).filter(|_| budget.withdraw()).count(), retries);
+        }
+    }
+}
+
+mod cache_budget {
+    use proxy::http_cache::cache::budget::SpaceBudget;
+
+    #[test]
+    fn space_is_taken_up_to_its_end_and_given_back() {
+        let budget = SpaceBudget::new(10);
+        let (mut first, mut second) = (budget.lease(), budget.lease());
+        assert!(first.grow(6) && !second.grow(5) && second.grow(4));
+        drop(first);
+        assert_eq!(budget.taken(), 4);
+        assert!(second.grow(6));
+    }
+}
+
+mod cache_freshness {
+    use std::time::{Duration, SystemTime, UNIX_EPOCH};
+
+    use axum::http::header::{AUTHORIZATION, CACHE_CONTROL};
+    use axum::http::{HeaderMap, HeaderName, Response, StatusCode};
+    use proxy::http_cache::rules::freshness::{
+        Directives, Exchange, Freshness, OriginFailure, SECONDS_MAX, storable,
+    };
+
+    /// 1994-11-06T08:49:37Z
+    const NOW: u64 = 784_111_777;
+
+    fn at(seconds: u64) -> SystemTime {
+        UNIX_EPOCH + Duration::from_secs(seconds)
+    }
+
+    type Lines<'a> = &'a [(&'static str, &'a str)];
+
+    fn freshness(status: u16, headers: Lines<'_>) -> Option<Freshness> {
+        let headers: HeaderMap = headers
+            .iter()
+            .map(|(name, value)| {
+                (HeaderName::from_static(name), value.parse().expect("it is valid"))
+            })
+            .collect();
+        let exchange = Exchange { sent_at: at(NOW), received_at: at(NOW) };
+        let status = StatusCode::from_u16(status).expect("it is valid");
+        Freshness::of(&Directives::of(&headers), false, status, &headers, exchange)
+    }
+
+    #[test]
+    fn lifetimes_and_ages_are_computed() {
+        const SOON: &str = "Sun, 06 Nov 1994 08:50:37 GMT";
+        const PAST: &str = "Sun, 06 Nov 1994 08:48:37 GMT";
+        const DAYS_AGO: &str = "Thu, 27 Oct 1994 08:49:37 GMT";
+        let cases: [(u16, Lines<'_>, Option<i64>); 13] = [
+            (200, &[("cache-control", "max-age=60")], Some(60)),
+            (200, &[("cache-control", "max-age=60, s-maxage=5")], Some(5)),
+            (200, &[("cache-control", "max-age=60"), ("age", "100")], Some(-40)),
+            (200, &[("cache-control", "max-age=60"), ("age", "10, 100")], Some(50)),
+            (200, &[("cache-control", "max-age=60"), ("age", "-7")], Some(60)),
+            (200, &[("cache-control", "max-age=90"), ("date", PAST)], Some(30)),
+            (200, &[("expires", SOON)], Some(60)),
+            (200, &[("expires", PAST)], Some(0)),
+            (200, &[("expires", "0"), ("last-modified", DAYS_AGO)], Some(0)),
+            (200, &[("last-modified", DAYS_AGO)], Some(86_400)),
+            (302, &[("last-modified", DAYS_AGO)], None),
+            (302, &[("last-modified", DAYS_AGO), ("cache-control", "public")], Some(86_400)),
+            (200, &[], Some(0)),
+        ];
+        for (status, headers, expected) in cases {
+            let found = freshness(status, headers).map(|it| it.remaining_seconds(at(NOW)));
+            assert_eq!(found, expected, "{status} {headers:?}");
+        }
+    }
+
+    #[test]
+    fn stale_responses_are_served_as_far_as_they_permit() {
+        // Seconds after the response came; fresh, while it is revalidated, if the origin is down, if it has an error.
+        let cases = [
+            ("max-age=10", 9, [true, true, true, true]),
+            ("max-age=10", 10, [false, false, true, false]),
+            ("max-age=10", 611, [false, false, false, false]),
+            ("max-age=10, stale-while-revalidate=5", 15, [false, true, true, false]),
+            ("max-age=10, stale-while-revalidate=5", 16, [false, false, true, false]),
+            ("max-age=10, stale-if-error=5", 15, [false, false, true, true]),
+            ("max-age=10, stale-if-error=5", 16, [false, false, false, false]),
+            ("max-age=10, stale-if-error=5, must-revalidate", 15, [false; 4]),
+            ("s-maxage=10", 15, [false; 4]),
+            ("max-age=10, no-cache", 0, [false; 4]),
+        ];
+        for (text, after, expected) in cases {
+            let found = freshness(200, &[("cache-control", text)]).unwrap();
+            let now = at(NOW + after);
+            let is_fresh = found.is_fresh(now);
+            let found = [
+                is_fresh,
+                is_fresh || found.serves_while_revalidating(now),
+                is_fresh || found.serves_in(OriginFailure::Unreachable, now),
+                is_fresh || found.serves_in(OriginFailure::ServerError, now),
+            ];
+            assert_eq!(found, expected, "{text} after {after} s");
+        }
+    }
+
+    #[test]
+    fn seconds_are_found_among_directives() {
+        let cases = [
+            ("max-age=60", Some(60)),
+            ("MaX-aGe=60", Some(60)),
+            ("foo, max-age=60", Some(60)),
+            ("max-age=\"60\"", Some(60)),
+            ("max-age=0060", Some(60)),
+            ("max-age=1, max-age=60", Some(1)),
+            ("max-age=99999999999999999999999", Some(SECONDS_MAX)),
+            ("max-age='60'", Some(0)),
+            ("max-age=-60", Some(0)),
+            ("max-age", Some(0)),
+            ("max-age =60", None),
+            ("a=\"max-age=60\"", None),
+            ("a=\"\\\", max-age=60\"", None),
+            ("s-maxage=60", None),
+            ("", None),
+        ];
+        for (text, expected) in cases {
+            assert_eq!(Directives::parse(text).seconds("max-age"), expected, "{text}");
+        }
+    }
+
+    #[test]
+    fn malformed_targeted_directives_are_ignored() {
+        let cases = [
+            ("max-age=60", Some(Some(60))),
+            ("max-age=\"60\", private", Some(None)),
+            ("max-age=1, a=(b c), max-age=2;d", Some(Some(2))),
+            ("Max-Age=60", None),
+            ("max-age=60, &&&", None),
+            ("", None),
+        ];
+        for (text, expected) in cases {
+            let headers = [(HeaderName::from_static("cdn-cache-control"), text.parse().unwrap())]
+                .into_iter()
+                .collect();
+            let found = Directives::targeted(&headers).map(|it| it.seconds("max-age"));
+            assert_eq!(found, expected, "{text}");
+        }
+    }
+
+    #[test]
+    fn responses_are_stored_as_they_permit() {
+        let cases = [
+            (200, "max-age=60", false, true),
+            (200, "max-age=60", true, false),
+            (200, "max-age=60, public", true, true),
+            (200, "max-age=60, must-revalidate", true, true),
+            (200, "s-maxage=60", true, true),
+            (200, "private, max-age=60", false, false),
+            (200, "no-store", false, false),
+            (200, "no-cache", false, true),
+            (200, "no-store, must-understand, max-age=60", false, true),
+            (599, "no-store, must-understand, max-age=60", false, false),
+            (599, "max-age=60", false, true),
+            (599, "", false, false),
+            (206, "max-age=60", false, false),
+            (304, "max-age=60", false, false),
+        ];
+        for (status, text, has_credentials, expected) in cases {
+            let mut request = HeaderMap::new();
+            if has_credentials {
+                request.insert(AUTHORIZATION, "Basic YTpi".parse().unwrap());
+            }
+            let response = Response::builder().status(status).header(CACHE_CONTROL, text);
+            let response = response.body(()).unwrap().into_parts().0;
+            let exchange = Exchange { sent_at: UNIX_EPOCH, received_at: UNIX_EPOCH };
+            let found = storable(&request, &response, exchange).is_some();
+            assert_eq!(found, expected, "{status} {text}, credentials: {has_credentials}");
+        }
+    }
+
+    #[test]
+    fn directives_for_shared_caches_replace_the_others() {
+        let cases = [
+            ("max-age=60", "no-store", Some(60)),
+            ("no-store", "max-age=60", None),
+            ("max-age=60, &&&", "no-store", None),
+            ("max-age=60, &&&", "max-age=5", Some(5)),
+        ];
+        for (targeted, general, expected) in cases {
+            let response = Response::builder().header("cdn-cache-control", targeted);
+            let response = response.header(CACHE_CONTROL, general).body(()).unwrap().into_parts().0;
+            let exchange = Exchange { sent_at: UNIX_EPOCH, received_at: UNIX_EPOCH };
+            let found = storable(&HeaderMap::new(), &response, exchange);
+            let found = found.map(|it| it.remaining_seconds(UNIX_EPOCH));
+            assert_eq!(found, expected, "{targeted} / {general}");
+        }
+    }
+}
+
+mod cache_headers {
+    use axum::http::{HeaderMap, HeaderName};
+    use proxy::http_cache::rules::headers::remove_of_connection;
+
+    #[test]
+    fn headers_of_a_connection_are_removed() {
+        let mut headers = HeaderMap::new();
+        for name in ["a", "b", "c", "te", "keep-alive", "proxy-authorization", "upgrade"] {
+            headers.insert(name, "1".parse().unwrap());
+        }
+        headers.append("connection", "A, close".parse().unwrap());
+        headers.append("connection", "b".parse().unwrap());
+        remove_of_connection(&mut headers);
+        assert_eq!(headers.keys().map(HeaderName::as_str).collect::<Vec<_>>(), ["c"]);
+    }
+}
+
+mod cache_invalidation {
+    use axum::http::header::LOCATION;
+    use axum::http::{HeaderName, StatusCode};
+    use proxy::http_cache::rules::invalidation::{invalidates, named, tags};
+
+    #[test]
+    fn changes_invalidate_addresses_of_the_same_host() {
+        let cases = [
+            ("/c?d=e", &["/c?d=e"][..]),
+            ("https://a.example/c", &["/c"]),
+            ("https://a.example", &["/"]),
+            ("https://a.example.com/c", &[]),
+            ("http://a.example/c", &[]),
+            ("https://b.example/c", &[]),
+            ("c", &["/a/c"]),
+            ("", &[]),
+        ];
+        for (text, expected) in cases {
+            let response = [(LOCATION, text.parse().unwrap())].into_iter().collect();
+            let found = named(&"/a/b".parse().unwrap(), "https://a.example", &response);
+            assert_eq!(found, expected, "{text}");
+        }
+    }
+
+    #[test]
+    fn only_successful_changes_invalidate() {
+        let cases = [
+            ("POST", 200, true),
+            ("M-SEARCH", 302, true),
+            ("PUT", 500, false),
+            ("GET", 200, false),
+        ];
+        for (method, status, expected) in cases {
+            let method = method.parse().unwrap();
+            let status = StatusCode::from_u16(status).unwrap();
+            assert_eq!(invalidates(&method, status), expected, "{method} {status}");
+        }
+    }
+
+    #[test]
+    fn both_headers_have_tags() {
+        let headers = [("cache-tag", "b, a c,,b"), ("surrogate-key", "d  e")];
+        let headers =
+            headers.map(|(name, it)| (HeaderName::from_static(name), it.parse().unwrap()));
+        let headers = headers.into_iter().collect();
+        assert_eq!(tags(&headers), ["a c", "b", "d", "e"]);
+    }
+}
+
+mod cache_ranges {
+    use axum::http::HeaderMap;
+    use axum::http::header::{ETAG, IF_RANGE, RANGE};
+    use proxy::http_cache::rules::ranges::{RangeSelection, part};
+
+    #[test]
+    fn ranges_are_parts_of_what_is_stored() {
+        let cases = [
+            ("bytes=0-1", RangeSelection::Bytes(0..2)),
+            ("Bytes=0-1", RangeSelection::Bytes(0..2)),
+            ("bytes=1-", RangeSelection::Bytes(1..10)),
+            ("bytes=-3", RangeSelection::Bytes(7..10)),
+            ("bytes=-30", RangeSelection::Bytes(0..10)),
+            ("bytes=8-30", RangeSelection::Bytes(8..10)),
+            ("bytes=0-18446744073709551615", RangeSelection::Bytes(0..10)),
+            ("bytes=10-", RangeSelection::Unsatisfiable),
+            ("bytes=-0", RangeSelection::Unsatisfiable),
+            ("bytes=3-1", RangeSelection::Whole),
+            ("bytes=0-1,3-4", RangeSelection::Whole),
+            ("bytes=+0-1", RangeSelection::Whole),
+            ("bytes=a-1", RangeSelection::Whole),
+            ("bytes=-", RangeSelection::Whole),
+            ("lines=0-1", RangeSelection::Whole),
+        ];
+        for (text, expected) in cases {
+            let request = [(RANGE, text.parse().unwrap())].into_iter().collect();
+            assert_eq!(part(&request, &HeaderMap::new(), 10), expected, "{text}");
+        }
+    }
+
+    #[test]
+    fn ranges_of_another_version_are_not_mixed() {
+        let cases =
+            [("\"a\"", "\"a\"", true), ("\"a\"", "\"b\"", false), ("W/\"a\"", "W/\"a\"", false)];
+        for (stored, condition, expected) in cases {
+            let stored = [(ETAG, stored.parse().unwrap())].into_iter().collect();
+            let request = [(RANGE, "bytes=0-1"), (IF_RANGE, condition)];
+            let request = request.map(|(name, it)| (name, it.parse().unwrap()));
+            let found = part(&request.into_iter().collect(), &stored, 10);
+            assert_eq!(found == RangeSelection::Bytes(0..2), expected, "{condition}");
+        }
+    }
+}
+
+mod cache_status {
+    use axum::http::HeaderMap;
+    use proxy::http_cache::rules::status::{CACHE_STATUS, CacheHandling, ForwardReason};
+
+    #[test]
+    fn each_handling_has_its_line() {
+        let (why, is_stored, is_collapsed) = (ForwardReason::UriMiss, true, true);
+        let cases = [
+            (CacheHandling::Hit { remaining: -3 }, "roost; hit; ttl=-3"),
+            (
+                CacheHandling::Forwarded { why, is_stored, is_collapsed },
+                "roost; fwd=uri-miss; stored; collapsed",
+            ),
+        ];
+        for (handling, expected) in cases {
+            let mut headers = HeaderMap::new();
+            handling.add_to(&mut headers);
+            assert_eq!(headers[CACHE_STATUS], expected);
+        }
+    }
+}
+
+mod cache_validation {
+    use axum::http::header::{
+        CONTENT_LENGTH, DATE, ETAG, IF_MODIFIED_SINCE, IF_NONE_MATCH, LAST_MODIFIED, RANGE,
+    };
+    use axum::http::{HeaderMap, HeaderName};
+    use proxy::http_cache::rules::validation::{
+        ask_for_all, ask_if_modified, is_not_modified, updated,
+    };
+
+    fn headers(lines: &[(HeaderName, &str)]) -> HeaderMap {
+        lines
+            .iter()
+            .map(|(name, value)| (name.clone(), value.parse().expect("it is valid")))
+            .collect()
+    }
+
+    #[test]
+    fn clients_that_have_it_get_304() {
+        const BEFORE: &str = "Sun, 06 Nov 1994 08:48:37 GMT";
+        const AFTER: &str = "Sun, 06 Nov 1994 08:50:37 GMT";
+        let stored = headers(&[(ETAG, "\"a\""), (LAST_MODIFIED, "Sun, 06 Nov 1994 08:49:37 GMT")]);
+        let cases: [(&[(HeaderName, &str)], bool); 10] = [
+            (&[], false),
+            (&[(IF_NONE_MATCH, "\"a\"")], true),
+            (&[(IF_NONE_MATCH, "W/\"a\"")], true),
+            (&[(IF_NONE_MATCH, "\"b\", \"a\"")], true),
+            (&[(IF_NONE_MATCH, "*")], true),
+            (&[(IF_NONE_MATCH, "\"b\"")], false),
+            (&[(IF_MODIFIED_SINCE, AFTER)], true),
+            (&[(IF_MODIFIED_SINCE, BEFORE)], false),
+            (&[(IF_NONE_MATCH, "\"b\""), (IF_MODIFIED_SINCE, AFTER)], false),
+            (&[(IF_NONE_MATCH, "\"a\""), (IF_MODIFIED_SINCE, BEFORE)], true),
+        ];
+        for (request, expected) in cases {
+            assert_eq!(is_not_modified(&headers(request), &stored), expected, "{request:?}");
+        }
+    }
+
+    #[test]
+    fn origins_are_asked_with_what_is_stored() {
+        let mut request = headers(&[(IF_NONE_MATCH, "\"b\""), (RANGE, "bytes=0-1")]);
+        ask_for_all(&mut request);
+        assert!(request.is_empty());
+        assert!(!ask_if_modified(&mut request, &headers(&[(DATE, "now")])));
+        assert!(ask_if_modified(&mut request, &headers(&[(ETAG, "\"a\"")])));
+        assert_eq!(request, headers(&[(IF_NONE_MATCH, "\"a\"")]));
+    }
+
+    #[test]
+    fn not_modified_updates_headers_but_not_those_of_the_body() {
+        let a = HeaderName::from_static("a");
+        let stored = headers(&[(a.clone(), "1"), (ETAG, "\"a\""), (CONTENT_LENGTH, "5")]);
+        let news = headers(&[(a.clone(), "2"), (ETAG, "\"b\""), (CONTENT_LENGTH, "0")]);
+        let expected = headers(&[(a, "2"), (ETAG, "\"a\""), (CONTENT_LENGTH, "5")]);
+        assert_eq!(updated(&stored, &news), expected);
+    }
+}
+
+mod cache_vary {
+    use axum::http::{HeaderMap, HeaderName};
+    use proxy::http_cache::rules::vary::VarySelection;
+
+    fn headers(lines: &[(&'static str, &str)]) -> HeaderMap {
+        let line = |(name, value): &(&'static str, &str)| {
+            (HeaderName::from_static(name), value.parse().expect("it is valid"))
+        };
+        let mut headers = HeaderMap::new();
+        for (name, value) in lines.iter().map(line) {
+            headers.append(name, value);
+        }
+        headers
+    }
+
+    #[test]
+    fn requests_match_by_the_headers_that_the_response_names() {
+        type Lines<'a> = &'a [(&'static str, &'a str)];
+        let cases: [(&str, Lines<'_>, Lines<'_>, bool); 10] = [
+            ("", &[("a", "1")], &[("a", "2")], true),
+            ("A", &[("a", "1")], &[("a", "1"), ("b", "2")], true),
+            ("A", &[("a", "1")], &[("a", "2")], false),
+            ("A", &[("a", "1")], &[], false),
+            ("A", &[], &[("a", "1")], false),
+            ("A, b", &[("a", "1"), ("b", "1")], &[("a", "1"), ("b", "2")], false),
+            ("a", &[("a", "1, 2")], &[("a", "1"), ("a", "2")], true),
+            (
+                "accept-encoding",
+                &[("accept-encoding", "gzip, br")],
+                &[("accept-encoding", "BR,gzip")],
+                true,
+            ),
+            (
+                "accept-encoding",
+                &[("accept-encoding", "gzip")],
+                &[("accept-encoding", "br")],
+                false,
+            ),
+            ("a, *", &[], &[], false),
+        ];
+        for (vary, stored, asked, expected) in cases {
+            let selection = VarySelection::of(&headers(stored), &headers(&[("vary", vary)]));
+            let found = selection.is_some_and(|it| it.matches(&headers(asked)));
+            assert_eq!(found, expected, "{vary}: {stored:?}, {asked:?}");
+        }
+    }
+}
+
 mod cli {
     use proxy::cli::{address, route, url};
 

@@ -61,37 +61,3 @@ impl CanaryAnalysis {
         errors.or(is_worse(canary.slow, stable.slow).then_some(CanaryVerdict::Latency))
     }
 }
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_canary_is_compared_with_the_stable_version() {
-        // Requests, errors and slow requests of each.
-        let cases = [
-            ([900, 0, 0], [100, 5, 5], None),
-            ([900, 0, 0], [100, 6, 0], Some(CanaryVerdict::Errors)),
-            ([900, 0, 0], [100, 0, 6], Some(CanaryVerdict::Latency)),
-            ([900, 450, 450], [100, 55, 55], None),
-            ([0, 0, 0], [100, 6, 0], Some(CanaryVerdict::Errors)),
-            ([0, 0, 0], [99, 99, 99], None),
-        ];
-        for (stable, canary, expected) in cases {
-            let samples = |[requests, errors, slow]: [u32; 3], is_canary| {
-                (0..requests).map(move |it| CanarySample {
-                    is_canary,
-                    is_error: it < errors,
-                    is_slow: it < slow,
-                })
-            };
-            let (mut analysis, mut all) =
-                (CanaryAnalysis::default(), samples(stable, false).chain(samples(canary, true)));
-            assert_eq!(
-                all.find_map(|it| analysis.observe(it, 5)),
-                expected,
-                "{stable:?} {canary:?}"
-            );
-        }
-    }
-}

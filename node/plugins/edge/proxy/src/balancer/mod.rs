@@ -5,6 +5,6 @@ mod pool;
 
 pub use canary::{CanaryAnalysis, CanarySample, CanaryVerdict};
 pub use pool::{
-    BalancingStrategy, BreakerOutcome, BreakerPolicy, NoServer, PoolMember, PoolPolicy,
+    BalancingStrategy, Breaker, BreakerOutcome, BreakerPolicy, NoServer, PoolMember, PoolPolicy,
     RetryBudget, ServerLease, ServerPool, ServerState, ServerStatus, hash,
 };

@@ -338,17 +338,18 @@ pub enum BreakerOutcome {
     Abandoned,
 }
 
+/// The circuit breaker of one server.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(crate) enum Breaker {
+pub enum Breaker {
     Closed { failures: u32 },
     Open { until: Duration },
     HalfOpen,
 }
 
 impl Breaker {
-    const CLOSED: Self = Self::Closed { failures: 0 };
+    pub const CLOSED: Self = Self::Closed { failures: 0 };
 
-    fn admits(self, now: Duration) -> bool {
+    pub fn admits(self, now: Duration) -> bool {
         match self {
             Self::Closed { .. } => true,
             Self::Open { until } => until <= now,
@@ -357,7 +358,7 @@ impl Breaker {
     }
 
     /// Starts a request that it admits, and says whether that is the probe.
-    pub(crate) fn begin(&mut self) -> bool {
+    pub fn begin(&mut self) -> bool {
         let is_probe = matches!(self, Self::Open { .. });
         if is_probe {
             *self = Self::HalfOpen;
@@ -366,7 +367,7 @@ impl Breaker {
     }
 
     /// Ends a request. One that began before the breaker opened does not close it.
-    pub(crate) fn end(
+    pub fn end(
         &mut self,
         is_probe: bool,
         outcome: BreakerOutcome,
@@ -432,203 +433,5 @@ impl RetryBudget {
             .checked_sub(REQUESTS_PER_RETRY)
             .inspect(|left| self.requests = *left)
             .is_some()
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    const POLICY: PoolPolicy = PoolPolicy {
-        breaker: BreakerPolicy { failures: 1, open: Duration::from_secs(10) },
-        slow_start: Duration::from_secs(10),
-        requests_max: 4,
-        is_checked: true,
-    };
-
-    /// Servers `a`, `b` and so on.
-    fn members(weights: &[u32]) -> Vec<PoolMember> {
-        let member = |(weight, url): (&u32, char)| PoolMember {
-            url: url.to_string().into(),
-            version: String::new(),
-            weight: *weight,
-        };
-        weights.iter().zip('a'..='z').map(member).collect()
-    }
-
-    fn pool(weights: &[u32]) -> ServerPool {
-        let mut pool = ServerPool::default();
-        pool.configure(POLICY, members(weights), Duration::ZERO);
-        pool
-    }
-
-    /// The servers of some requests, each of which ends before the next.
-    fn picks(
-        pool: &mut ServerPool,
-        selection: fn(u64) -> BalancingStrategy,
-        count: u64,
-        seconds: u64,
-    ) -> String {
-        let now = Duration::from_secs(seconds);
-        let pick = |at| {
-            let mut lease = pool.lease("", selection(at), &[], now).ok()?;
-            pool.release(&mut lease);
-            Some(lease.url.to_string())
-        };
-        (0..count).filter_map(pick).collect()
-    }
-
-    #[test]
-    fn servers_take_turns_by_weight() {
-        let cases: [(&[u32], &str); 4] =
-            [(&[1, 1, 1], "abcabca"), (&[5, 1, 1], "aabacaa"), (&[0, 1], "bbbbbbb"), (&[0], "")];
-        for (weights, expected) in cases {
-            assert_eq!(
-                picks(&mut pool(weights), |_| BalancingStrategy::RoundRobin, 7, 0),
-                expected
-            );
-            assert_eq!(
-                picks(&mut pool(weights), |_| BalancingStrategy::LeastConnections, 7, 0),
-                expected
-            );
-        }
-    }
-
-    #[test]
-    fn the_least_busy_server_is_chosen_until_all_are_full() {
-        let mut pool = pool(&[1, 2]);
-        let mut lease = || pool.lease("", BalancingStrategy::LeastConnections, &[], Duration::ZERO);
-        let held: String = (0..8).map(|_| lease().unwrap().url.to_string()).collect();
-        assert_eq!((&*held, lease().unwrap_err()), ("bababbaa", NoServer::Overloaded));
-    }
-
-    #[test]
-    fn a_server_that_was_busy_makes_up_no_turns() {
-        let mut pool = pool(&[1, 1]);
-        let mut held =
-            pool.lease("", BalancingStrategy::LeastConnections, &[], Duration::ZERO).unwrap();
-        assert_eq!(picks(&mut pool, |_| BalancingStrategy::LeastConnections, 4, 0), "bbbb");
-        pool.release(&mut held);
-        assert_eq!(picks(&mut pool, |_| BalancingStrategy::LeastConnections, 4, 0), "baba");
-    }
-
-    #[test]
-    fn a_server_that_goes_moves_only_its_own_keys() {
-        let [all, fewer] = [[1, 1, 2], [1, 0, 2]]
-            .map(|it| picks(&mut pool(&it), BalancingStrategy::Hash, 4_000, 0));
-        assert!((1_850..2_150).contains(&all.matches('c').count()));
-        assert!(all.chars().zip(fewer.chars()).all(|(old, new)| old == new || old == 'b'));
-    }
-
-    #[test]
-    fn failed_requests_take_a_server_out_only_while_another_one_is_left() {
-        use BreakerOutcome::{Failure, RequestFailure, Success};
-        for (outcomes, expected) in [
-            ([RequestFailure, Success], "bb"),
-            ([RequestFailure, RequestFailure], "ab"),
-            ([RequestFailure, Failure], "aa"),
-            ([Failure, RequestFailure], "bb"),
-            ([Failure, Failure], ""),
-        ] {
-            let (mut pool, now) = (pool(&[1, 1]), Duration::ZERO);
-            for (other, outcome) in ["b", "a"].into_iter().zip(outcomes) {
-                let mut lease =
-                    pool.lease("", BalancingStrategy::RoundRobin, &[other.into()], now).unwrap();
-                pool.report(&mut lease, outcome, now);
-            }
-            assert_eq!(
-                picks(&mut pool, |_| BalancingStrategy::RoundRobin, 2, 0),
-                expected,
-                "{outcomes:?}"
-            );
-        }
-    }
-
-    #[test]
-    fn an_early_probe_keeps_no_request_out_and_closes_the_breaker() {
-        let (mut pool, now) = (pool(&[1, 0]), Duration::ZERO);
-        let lease = |pool: &mut ServerPool| {
-            pool.lease_ignoring_breakers("", BalancingStrategy::RoundRobin, &[], now).unwrap()
-        };
-        for (outcome, expected) in [
-            (BreakerOutcome::Failure, ""),
-            (BreakerOutcome::Failure, ""),
-            (BreakerOutcome::Success, "aa"),
-        ] {
-            for mut held in [lease(&mut pool), lease(&mut pool)] {
-                assert_eq!(&*held.url, "a");
-                pool.report(&mut held, outcome, now);
-                pool.release(&mut held);
-            }
-            assert_eq!(picks(&mut pool, |_| BalancingStrategy::RoundRobin, 2, 0), expected);
-        }
-    }
-
-    #[test]
-    fn a_failed_server_is_left_out_and_comes_back_slowly() {
-        let (mut pool, at) = (pool(&[1, 1]), Duration::from_secs);
-        let share = |pool: &mut ServerPool, now| {
-            picks(pool, |_| BalancingStrategy::RoundRobin, 330, now).matches('a').count()
-        };
-        for (has_passed, expected) in
-            [(false, 165), (true, 165), (false, 165), (false, 0), (true, 0), (true, 30)]
-        {
-            pool.checked("a", has_passed, at(0));
-            assert_eq!(share(&mut pool, 0), expected);
-        }
-        assert_eq!([share(&mut pool, 5), share(&mut pool, 10)], [110, 165]);
-
-        let mut lease =
-            pool.lease("", BalancingStrategy::RoundRobin, &["b".into()], at(10)).unwrap();
-        pool.report(&mut lease, BreakerOutcome::Failure, at(10));
-        pool.configure(POLICY, members(&[2, 1]), at(11));
-        let status = pool.status(at(11)).remove(0);
-        assert_eq!(
-            (status.state, status.requests, share(&mut pool, 19)),
-            (ServerState::Open, 1, 0)
-        );
-    }
-
-    #[test]
-    fn events_open_and_close_it() {
-        // `s`, `f` and `a` end an ordinary request, and capitals the probe that `p` begins. A dot is a second.
-        let cases = [
-            ("ff", true),
-            ("ffsff", true),
-            ("ffaf", false),
-            ("fff.", false),
-            ("fffs", false),
-            ("fff..", true),
-            ("fff..p", false),
-            ("fff..ps", false),
-            ("fff..pSff", true),
-            ("fff..pF.", false),
-            ("fff..pF..", true),
-            ("fff..pA", true),
-        ];
-        let policy = BreakerPolicy { failures: 3, open: Duration::from_secs(2) };
-        for (events, admits) in cases {
-            let (mut breaker, mut now) = (Breaker::CLOSED, Duration::ZERO);
-            for event in events.chars() {
-                let is_probe = event.is_uppercase();
-                match event.to_ascii_lowercase() {
-                    '.' => now += Duration::from_secs(1),
-                    'p' => assert!(breaker.admits(now) && breaker.begin(), "{events}"),
-                    's' => breaker.end(is_probe, BreakerOutcome::Success, policy, now),
-                    'f' => breaker.end(is_probe, BreakerOutcome::Failure, policy, now),
-                    _ => breaker.end(is_probe, BreakerOutcome::Abandoned, policy, now),
-                }
-            }
-            assert_eq!(breaker.admits(now), admits, "{events}");
-        }
-    }
-
-    #[test]
-    fn requests_earn_retries_up_to_a_bound() {
-        for (requests, retries) in [(0, 100), (54, 110), (100_000, 1_000)] {
-            let mut budget = RetryBudget::default();
-            (0..requests).for_each(|_| budget.deposit());
-            assert_eq!((0..2_000).filter(|_| budget.withdraw()).count(), retries);
-        }
     }
 }

@@ -5,20 +5,20 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 /// A capacity in bytes, and how much of it is leased.
 #[derive(Debug)]
-pub(crate) struct SpaceBudget {
+pub struct SpaceBudget {
     bytes_max: u64,
     taken: AtomicU64,
 }
 
 /// Taken space, given back when it is dropped.
 #[derive(Debug)]
-pub(crate) struct SpaceLease {
+pub struct SpaceLease {
     budget: Arc<SpaceBudget>,
     bytes: u64,
 }
 
 impl SpaceBudget {
-    pub(crate) fn new(bytes_max: u64) -> Arc<Self> {
+    pub fn new(bytes_max: u64) -> Arc<Self> {
         Arc::new(Self { bytes_max, taken: AtomicU64::new(0) })
     }
 
@@ -26,19 +26,19 @@ impl SpaceBudget {
         self.bytes_max
     }
 
-    pub(crate) fn taken(&self) -> u64 {
+    pub fn taken(&self) -> u64 {
         self.taken.load(Ordering::Relaxed)
     }
 
     /// A lease of nothing yet.
-    pub(crate) fn lease(self: &Arc<Self>) -> SpaceLease {
+    pub fn lease(self: &Arc<Self>) -> SpaceLease {
         SpaceLease { budget: Arc::clone(self), bytes: 0 }
     }
 }
 
 impl SpaceLease {
     /// Takes more. False if there is not enough.
-    pub(crate) fn grow(&mut self, bytes: u64) -> bool {
+    pub fn grow(&mut self, bytes: u64) -> bool {
         let grown = |taken: u64| Some(taken + bytes).filter(|it| *it <= self.budget.bytes_max);
         let (order, budget) = (Ordering::Relaxed, &self.budget);
         let is_taken = budget.taken.try_update(order, order, grown).is_ok();
@@ -50,20 +50,5 @@ impl SpaceLease {
 impl Drop for SpaceLease {
     fn drop(&mut self) {
         self.budget.taken.fetch_sub(self.bytes, Ordering::Relaxed);
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn space_is_taken_up_to_its_end_and_given_back() {
-        let budget = SpaceBudget::new(10);
-        let (mut first, mut second) = (budget.lease(), budget.lease());
-        assert!(first.grow(6) && !second.grow(5) && second.grow(4));
-        drop(first);
-        assert_eq!(budget.taken(), 4);
-        assert!(second.grow(6));
     }
 }

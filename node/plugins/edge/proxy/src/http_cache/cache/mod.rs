@@ -1,9 +1,9 @@
 //! The cache: stored responses in memory and in files, and their way from the origin to clients.
 
 pub mod body;
+pub mod budget;
 pub mod serving;
 
-mod budget;
 mod locked;
 mod second_tier;
 mod shared_body;

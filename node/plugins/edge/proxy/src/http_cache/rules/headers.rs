@@ -37,20 +37,3 @@ pub fn combined(headers: &HeaderMap, name: &HeaderName) -> String {
 pub fn members(list: &str) -> impl Iterator<Item = &str> {
     list.split(',').map(str::trim).filter(|it| !it.is_empty())
 }
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn headers_of_a_connection_are_removed() {
-        let mut headers = HeaderMap::new();
-        for name in ["a", "b", "c", "te", "keep-alive", "proxy-authorization", "upgrade"] {
-            headers.insert(name, "1".parse().unwrap());
-        }
-        headers.append("connection", "A, close".parse().unwrap());
-        headers.append("connection", "b".parse().unwrap());
-        remove_of_connection(&mut headers);
-        assert_eq!(headers.keys().map(HeaderName::as_str).collect::<Vec<_>>(), ["c"]);
-    }
-}

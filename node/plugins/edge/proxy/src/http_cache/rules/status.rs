@@ -84,25 +84,3 @@ impl fmt::Display for ForwardReason {
         })
     }
 }
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn each_handling_has_its_line() {
-        let (why, is_stored, is_collapsed) = (ForwardReason::UriMiss, true, true);
-        let cases = [
-            (CacheHandling::Hit { remaining: -3 }, "roost; hit; ttl=-3"),
-            (
-                CacheHandling::Forwarded { why, is_stored, is_collapsed },
-                "roost; fwd=uri-miss; stored; collapsed",
-            ),
-        ];
-        for (handling, expected) in cases {
-            let mut headers = HeaderMap::new();
-            handling.add_to(&mut headers);
-            assert_eq!(headers[CACHE_STATUS], expected);
-        }
-    }
-}
