@@ -78,9 +78,9 @@ struct Run {
 }
 
 impl Cli {
-    /// Does what the command line says. Returns whether all held that must.
+    /// Runs the command. Returns whether all invariants held.
     pub fn run(self) -> Result<bool, ChaosError> {
-        // Networks and file systems of one's own: not everything needs them, and nothing minds.
+        // Enters private network and mount namespaces. Only some faults need them, and they harm no other.
         if !wires::is_here() && wires::possible().is_ok() {
             let program = current_exe().map_err(ChaosError::io("this program"))?;
             let arguments: Vec<_> = args_os().skip(1).collect();
@@ -170,17 +170,14 @@ fn say(text: &str) -> Result<(), ChaosError> {
     io::stdout().write_all(text.as_bytes()).map_err(ChaosError::io("the output"))
 }
 
-// One fault after the other, each happening to a cluster of its own.
-
 #[derive(Clone, Debug)]
 pub struct ChaosPlan {
-    /// The program.
     pub roost: PathBuf,
     /// The nodes' data folder. Only the data of faults that found a violation is kept.
     pub folder: PathBuf,
     /// The faults to inject, each once.
     pub faults: Vec<&'static ChaosFault>,
-    /// How long any of it is repeated after that.
+    /// How long random faults are repeated after that.
     pub duration: Duration,
     /// The seed of all random choices. The machine's timing stays nondeterministic.
     pub seed: u64,
@@ -190,7 +187,7 @@ pub struct ChaosPlan {
 ///
 /// # Errors
 ///
-/// [`ChaosError::Io`] and [`ChaosError::Stopped`]; what does not hold is a part of the report.
+/// [`ChaosError::Io`] and [`ChaosError::Stopped`]. Violations are part of the report.
 pub fn run(
     plan: &ChaosPlan,
     stopped: &watch::Receiver<bool>,

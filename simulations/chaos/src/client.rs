@@ -1,4 +1,4 @@
-//! Sends requests to nodes, and says what came of each.
+//! HTTP client with retries, and the outcomes of its attempts.
 #![expect(
     deprecated,
     reason = "the provider of rustls is ring, which has no post-quantum key exchange"
@@ -20,10 +20,10 @@ use tokio::time::{Instant, sleep};
 
 use crate::error::ChaosError;
 
-/// How long one attempt may take.
+/// Timeout of one attempt.
 const ATTEMPT_MAX: Duration = Duration::from_secs(2);
 
-/// How long a request may take through all of its attempts: above all that happens to a cluster.
+/// Timeout of a request with all its attempts: longer than any fault.
 pub(crate) const REQUEST_TIMEOUT: Duration = Duration::from_mins(2);
 
 /// How long one node has to answer before the next one is asked as well.
@@ -45,14 +45,13 @@ pub struct ChaosRequest {
     pub method: Method,
     /// The path, with the query.
     pub path: String,
-    /// Makes repeats harmless.
+    /// The idempotency key.
     pub key: String,
     /// `Null` for none.
     pub body: Value,
 }
 
 impl ChaosRequest {
-    /// Asks.
     pub fn get(path: impl Into<String>) -> Self {
         Self { method: Method::GET, path: path.into(), key: String::new(), body: Value::Null }
     }
@@ -61,15 +60,14 @@ impl ChaosRequest {
 /// The outcome of one attempt.
 #[derive(Clone, Debug, PartialEq)]
 pub enum ChaosAttempt {
-    /// It is done, or answered.
+    /// Success, with the reply.
     Done(Value),
-    /// It may be tried again under the same key: a code of [`PASSING`], or why there is no answer.
+    /// Retryable under the same key: a code of [`PASSING`], or why there is no answer.
     Again(String),
-    /// It was refused, with this status and code, and will be again.
+    /// A permanent refusal, with its status and code.
     Refused(u16, String),
 }
 
-/// An HTTP client.
 #[derive(Clone, Debug)]
 pub struct ChaosClient {
     http: reqwest::Client,
@@ -78,7 +76,7 @@ pub struct ChaosClient {
     passing: &'static [&'static str],
 }
 
-/// A request that is tried again and again, at one node after the other.
+/// A request that is retried at one node after the other.
 #[derive(Debug)]
 pub(crate) struct RetriedRequest<'a> {
     pub(crate) urls: &'a [String],
@@ -91,7 +89,7 @@ pub(crate) struct RetriedRequest<'a> {
 impl ChaosClient {
     /// An anonymous client that tolerates these codes besides [`PASSING`].
     pub fn new(passing: &'static [&'static str]) -> Self {
-        // An error says that the process has a provider already.
+        // This fails only if the process has a provider already.
         rustls::crypto::ring::default_provider().install_default().ok();
         let http =
             reqwest::Client::builder().no_proxy().redirect(Policy::none()).tls_certs_only([]);
@@ -111,7 +109,7 @@ impl ChaosClient {
 
     /// Sends a call to one node, once.
     pub async fn once(&self, url: &str, call: &ChaosRequest) -> ChaosAttempt {
-        // Not all that nodes answer is JSON, and what is not has no fields.
+        // Some responses are not JSON, and count as having no fields.
         let json = |body: Bytes| serde_json::from_slice::<Value>(&body).unwrap_or_default();
         match self.exchange(url, call).await {
             Err(why) => ChaosAttempt::Again(why),
@@ -124,8 +122,8 @@ impl ChaosClient {
         }
     }
 
-    /// Sends a call that may be repeated until it is answered for good, and does not wait for one node before
-    /// it asks the next one; [`ChaosAttempt::Again`] after `REQUEST_TIMEOUT`.
+    /// Sends a repeatable call until it has a final outcome, with hedged attempts at further nodes;
+    /// [`ChaosAttempt::Again`] after `REQUEST_TIMEOUT`.
     pub(crate) async fn insist(
         &self,
         call: &ChaosRequest,
@@ -156,7 +154,7 @@ impl ChaosClient {
         ChaosAttempt::Again("no_node".to_owned())
     }
 
-    /// Sends a call until it is answered for good; [`ChaosAttempt::Again`] after `REQUEST_TIMEOUT`.
+    /// Retries a call until it has a final outcome; [`ChaosAttempt::Again`] after `REQUEST_TIMEOUT`.
     pub(crate) async fn persist(
         &self,
         call: &ChaosRequest,
@@ -176,11 +174,7 @@ impl ChaosClient {
         answer
     }
 
-    /// Sends a call that has to come to something.
-    ///
-    /// # Errors
-    ///
-    /// When it does not.
+    /// Sends a call that must succeed.
     pub async fn must(&self, urls: &[String], call: &ChaosRequest) -> Result<Value, ChaosError> {
         let trying = RetriedRequest { urls, first: call.key.len(), missed: &mut BTreeMap::new() };
         match self.persist(call, trying).await {
@@ -203,10 +197,6 @@ impl ChaosClient {
     }
 
     /// Fetches a plain-text answer from a node, without retries.
-    ///
-    /// # Errors
-    ///
-    /// Why there is no answer.
     pub async fn text(&self, url: &str, path: &str) -> Result<String, String> {
         let (_, body) = self.exchange(url, &ChaosRequest::get(path)).await?;
         String::from_utf8(body.into()).map_err(|error| error.to_string())

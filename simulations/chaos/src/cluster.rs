@@ -1,4 +1,4 @@
-//! A cluster of real processes, and what can be done to them.
+//! A cluster of real processes: starts, signals and logs.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -14,13 +14,13 @@ use testkit::local_cluster::{
 use crate::error::ChaosError;
 use crate::{machine, wires};
 
-/// How many nodes there are, numbered from 1.
+/// Number of nodes. They are numbered from 1.
 pub const NODES: usize = 3;
 
-/// How many shards they have.
+/// Number of shards.
 pub const SHARDS: u32 = 4;
 
-/// How long a process may take to end that was killed.
+/// Timeout for a killed process to exit.
 const KILL_MAX: Duration = Duration::from_secs(10);
 
 /// The network that the nodes run in.
@@ -28,9 +28,9 @@ const KILL_MAX: Duration = Duration::from_secs(10);
 pub enum NetworkMode {
     /// On the loopback of this machine.
     Loopback,
-    /// There too, and what they send each other goes through [`Relays`](crate::relay::Relays).
+    /// On the loopback, with the traffic between nodes passing through [`Relays`](crate::relay::Relays).
     Relays,
-    /// Each on a wire of its own: see [`wires`].
+    /// Each in a network namespace of its own: see [`wires`].
     Wires,
 }
 
@@ -48,11 +48,7 @@ pub struct NodeAddresses {
 }
 
 impl NodeAddresses {
-    /// Finds places for [`NODES`] nodes.
-    ///
-    /// # Errors
-    ///
-    /// When the machine has no ports to give.
+    /// Picks addresses for [`NODES`] nodes.
     pub fn find(ground: NetworkMode) -> Result<Self, ChaosError> {
         let mut ports = ReservedPorts::default();
         let mut find = |port| {
@@ -71,24 +67,21 @@ impl NodeAddresses {
 /// Overrides for one start of a node.
 #[derive(Clone, Debug, Default)]
 pub struct StartOverrides {
-    /// Commands that start the node, and become it.
+    /// A command prefix that ends by executing the node.
     pub before: Vec<String>,
     /// Additional environment variables.
     pub settings: Vec<(String, String)>,
 }
 
 impl StartOverrides {
-    /// With a clock that goes as `file` says, in the words of libfaketime, which looks there once a second.
-    ///
-    /// # Errors
-    ///
-    /// If libfaketime is missing.
+    /// Runs the node under libfaketime, which reads its setting from `file` once a second. Fails if libfaketime is
+    /// missing.
     pub fn with_clock(file: &Path) -> Result<Self, String> {
         let settings = [
             ("LD_PRELOAD", machine::faketime()?.display().to_string()),
             ("FAKETIME_TIMESTAMP_FILE", file.display().to_string()),
             ("FAKETIME_CACHE_DURATION", "1".to_owned()),
-            // Nothing sets the clock that intervals are measured with.
+            // The monotonic clock is never set.
             ("FAKETIME_DONT_FAKE_MONOTONIC", "1".to_owned()),
         ];
         let settings = settings.map(|(name, value)| (name.to_owned(), value)).to_vec();
@@ -96,7 +89,7 @@ impl StartOverrides {
     }
 }
 
-/// A cluster. It ends with this, and with this process.
+/// A cluster of processes, which end when it is dropped or this process ends.
 #[derive(Debug)]
 pub struct ProcessCluster {
     roost: PathBuf,
@@ -107,7 +100,7 @@ pub struct ProcessCluster {
 }
 
 impl ProcessCluster {
-    /// One that does not run yet, in a folder that is made.
+    /// Creates the folder of a cluster, without starting its nodes.
     pub fn new(roost: &Path, folder: &Path, places: NodeAddresses) -> Result<Self, ChaosError> {
         let named = || ChaosError::io(folder.display().to_string());
         fs::create_dir_all(folder).map_err(named())?;
@@ -137,12 +130,12 @@ impl ProcessCluster {
         self.places.peers[node - 1]
     }
 
-    /// The folder with what a node stores.
+    /// The data folder of a node.
     pub fn data(&self, node: usize) -> PathBuf {
         self.folder.join(name(node))
     }
 
-    /// The folder of all of them.
+    /// The parent of all data folders.
     pub fn folder(&self) -> &Path {
         &self.folder
     }
@@ -154,10 +147,6 @@ impl ProcessCluster {
     }
 
     /// The token of operators.
-    ///
-    /// # Errors
-    ///
-    /// When the program does not print it.
     pub fn operator(&self) -> Result<String, ChaosError> {
         let mut command = Command::new(&self.roost);
         command.arg("token").arg("--secret-file").arg(self.folder.join("secret"));
@@ -167,7 +156,6 @@ impl ProcessCluster {
         if token.is_empty() { Err(ChaosError::broken(errors)) } else { Ok(token) }
     }
 
-    /// Starts a node.
     pub fn start(&mut self, node: usize) -> Result<(), ChaosError> {
         self.start_specially(node, &StartOverrides::default())
     }
@@ -201,26 +189,17 @@ impl ProcessCluster {
         Ok(())
     }
 
-    /// The number of a node for the system.
-    ///
-    /// # Errors
-    ///
-    /// When it does not run.
+    /// The process id of a node. Fails if it does not run.
     pub fn pid(&self, node: usize) -> Result<Pid, ChaosError> {
         self.running.get(&node).map(OwnedProcess::pid).ok_or_else(|| not_running(node))
     }
 
-    /// Sends a node a signal.
     pub fn signal(&self, node: usize, signal: Signal) -> Result<(), ChaosError> {
         let process = self.running.get(&node).ok_or_else(|| not_running(node))?;
         process.signal(signal).map_err(ChaosError::io("a signal"))
     }
 
-    /// Ends a node at once.
-    ///
-    /// # Errors
-    ///
-    /// When it does not end.
+    /// Kills a node, and waits for its exit.
     pub fn kill(&mut self, node: usize) -> Result<(), ChaosError> {
         self.signal(node, Signal::KILL)?;
         self.end_within(node, KILL_MAX).map(drop)
@@ -232,18 +211,14 @@ impl ProcessCluster {
         self.running.get(&node).and_then(|it| memory_bytes(it.pid(), what).ok()).unwrap_or(0)
     }
 
-    /// How a node has ended since it was started; none when it runs.
+    /// The exit status of a node; none while it runs.
     pub fn ended(&mut self, node: usize) -> Result<Option<ExitStatus>, ChaosError> {
         let Some(process) = self.running.get_mut(&node) else { return Ok(None) };
         let status = process.0.try_wait().map_err(ChaosError::io("a node"))?;
         Ok(status.inspect(|_| drop(self.running.remove(&node))))
     }
 
-    /// Waits until a node has ended, and yields how.
-    ///
-    /// # Errors
-    ///
-    /// When it does not end in time.
+    /// Waits up to `limit` for a node to exit.
     pub fn end_within(&mut self, node: usize, limit: Duration) -> Result<ExitStatus, ChaosError> {
         let mut process = self.running.remove(&node).ok_or_else(|| not_running(node))?;
         process.wait(limit).map_err(|error| ChaosError::broken(format!("node {node}: {error}")))

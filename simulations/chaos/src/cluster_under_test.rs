@@ -26,11 +26,11 @@ use crate::report::FaultOccurrence;
 /// Operations of each client before a fault, and after it.
 const CALM_OPERATIONS: usize = 20;
 
-/// How long nodes may take to serve everything, when nothing goes wrong any more.
+/// Timeout for the nodes to serve all shards after a fault has ended.
 pub(crate) const SERVED_MAX: Duration = Duration::from_mins(1);
 
-/// How much longer answers may take, besides twice as long, when clients are to notice nothing: machines that
-/// run this do other things as well.
+/// Latency that is tolerated beyond twice the usual one, for faults that clients must not notice: test machines have
+/// other load.
 const UNNOTICED: Duration = Duration::from_millis(500);
 
 /// Poll interval while waiting for a condition.
@@ -42,31 +42,27 @@ const PANIC: &str = "panicked at";
 /// State shared by all faults of a run.
 #[derive(Debug)]
 pub(crate) struct ChaosEnvironment<'a> {
-    /// The program.
     pub(crate) roost: &'a Path,
     /// The nodes' data folder.
     pub(crate) folder: &'a Path,
-    /// The clients' runtime.
     pub(crate) runtime: &'a Runtime,
     /// Turns true when the user interrupts the run.
     pub(crate) stopped: watch::Receiver<bool>,
 }
 
-/// A cluster to which something happens.
+/// A cluster into which a fault is injected.
 #[derive(Debug)]
 pub struct ClusterUnderTest<'a> {
-    /// Its processes.
     pub cluster: ProcessCluster,
-    /// Client for the operator's API.
     pub operator: ChaosOperatorClient,
     pub chance: Rng,
-    /// Small disks of the nodes, by number less one: given up when the nodes have ended.
+    /// Small disks of the nodes, by number less one. They are dropped after the nodes have ended.
     pub(crate) disks: Vec<SmallFileSystem>,
     relays: Option<Relays>,
     stage: &'a ChaosEnvironment<'a>,
-    /// Clients at work, from when it has begun.
+    /// The running clients, once the load has started.
     load: Option<ChaosLoad>,
-    /// When it began.
+    /// The start of the load.
     began: Instant,
     /// Each phase, with its start relative to that time.
     phases: Vec<(String, Duration)>,
@@ -74,11 +70,11 @@ pub struct ClusterUnderTest<'a> {
 }
 
 impl<'a> ChaosEnvironment<'a> {
-    /// Has something happen to a new cluster under load.
+    /// Injects a fault into a new cluster under load.
     ///
     /// # Errors
     ///
-    /// [`ChaosError::Io`] and [`ChaosError::Stopped`]; what does not hold is a part of what happened.
+    /// [`ChaosError::Io`] and [`ChaosError::Stopped`]. Violations are part of the result.
     pub(crate) fn play(
         &'a self,
         fault: &ChaosFault,
@@ -211,24 +207,23 @@ impl ClusterUnderTest<'_> {
         })
     }
 
-    /// Asks.
     pub fn ask<T>(&self, question: impl Future<Output = T>) -> T {
         self.stage.runtime.block_on(question)
     }
 
-    /// Clients write to some of the nodes only from now on. They ask all of them.
+    /// Restricts writes to some nodes. Reads still go to all.
     pub fn write_to(&self, nodes: &[usize]) {
         if let Some(load) = &self.load {
             load.write_to(nodes.iter().map(|it| self.cluster.url(*it).to_owned()).collect());
         }
     }
 
-    /// Says something that was seen.
+    /// Adds an observation to the report.
     pub fn note(&mut self, text: impl Into<String>) {
         self.notes.push(text.into());
     }
 
-    /// Something begins: what clients notice of it is noted apart from what begins later.
+    /// Starts a phase, whose effects on clients are reported separately.
     pub fn phase(&mut self, name: impl Into<String>) {
         self.phases.push((name.into(), self.began.elapsed()));
     }
@@ -245,19 +240,15 @@ impl ClusterUnderTest<'_> {
     }
 
     /// The relays that carry the traffic between nodes.
-    ///
-    /// # Errors
-    ///
-    /// When it does not.
     pub fn relays(&self) -> Result<&Relays, ChaosError> {
         self.relays.as_ref().ok_or_else(|| ChaosError::broken("there are no relays"))
     }
 
-    /// Looks until something is so, and yields how long it took.
+    /// Polls until a condition holds, and returns how long it took.
     ///
     /// # Errors
     ///
-    /// When it is not so in time, with what was missing last; and [`ChaosError::Stopped`].
+    /// The condition's last error after the timeout, and [`ChaosError::Stopped`].
     pub fn until(
         &mut self,
         what: &str,
@@ -275,11 +266,7 @@ impl ClusterUnderTest<'_> {
         }
     }
 
-    /// Waits until all nodes serve everything, and yields how long it took.
-    ///
-    /// # Errors
-    ///
-    /// When they do not.
+    /// Waits until all nodes are ready and all shards served, and returns how long it took.
     pub fn served(&mut self) -> Result<Duration, ChaosError> {
         let urls = self.cluster.urls().to_vec();
         self.until("all serve", SERVED_MAX, |scene| {
@@ -288,10 +275,6 @@ impl ClusterUnderTest<'_> {
     }
 
     /// The leaders of the shards, according to some of the nodes.
-    ///
-    /// # Errors
-    ///
-    /// When none of them says so.
     pub fn leaders(&mut self) -> Result<Vec<usize>, ChaosError> {
         let (urls, mut found) = (self.cluster.urls().to_vec(), Vec::new());
         self.until("somebody knows who leads", SERVED_MAX, |scene| {
@@ -318,10 +301,6 @@ impl ClusterUnderTest<'_> {
     }
 
     /// The sum of the terms of all shards: an election counts once for each shard of its group.
-    ///
-    /// # Errors
-    ///
-    /// When no node reports them.
     pub fn terms(&mut self) -> Result<u64, ChaosError> {
         let (url, mut sum) = (self.cluster.url(1).to_owned(), 0);
         self.until("somebody knows the terms", SERVED_MAX, |scene| {
@@ -332,10 +311,6 @@ impl ClusterUnderTest<'_> {
     }
 
     /// Waits until nodes that are back lead their shards again.
-    ///
-    /// # Errors
-    ///
-    /// When they do not.
     pub fn settled(&mut self) -> Result<(), ChaosError> {
         let settled = self.until("the preferred leaders serve", SERVED_MAX, |scene| {
             Ok(scene.ask(scene.operator.check_settled(scene.cluster.url(1))))
@@ -343,7 +318,7 @@ impl ClusterUnderTest<'_> {
         settled.map(drop)
     }
 
-    /// Any node.
+    /// A random node.
     pub fn anybody(&mut self) -> usize {
         self.chance.index(NODES) + 1
     }
@@ -403,19 +378,19 @@ fn judge(
 #[derive(Debug)]
 pub struct ChaosFault {
     pub name: &'static str,
-    /// For people.
+    /// A description for the report.
     pub about: &'static str,
     /// The network that the nodes run in.
     pub ground: NetworkMode,
     /// Error codes that are tolerated during the fault, besides
     /// [`PASSING`](crate::client::PASSING).
     pub passing: &'static [&'static str],
-    /// Whether clients are to notice nothing of it.
+    /// Whether clients must not notice it.
     pub unnoticed: bool,
-    /// Whether this machine can do it, and else why not.
+    /// Checks that this machine supports it.
     pub possible: fn() -> Result<(), String>,
-    /// Does it, checks what is expected of it alone, and undoes it. What is expected of all is checked
-    /// when it is over.
+    /// Injects the fault, makes the checks that are specific to it, and removes it. The common checks follow
+    /// afterwards.
     pub happen: fn(&mut ClusterUnderTest<'_>) -> Result<(), ChaosError>,
 }
 
@@ -424,12 +399,11 @@ pub struct ChaosFault {
 pub struct ChaosOperatorClient(ChaosClient);
 
 impl ChaosOperatorClient {
-    /// With this token.
     pub fn new(token: &str) -> Self {
         Self(ChaosClient::new(&[]).with(token))
     }
 
-    /// Asks a node, once.
+    /// Sends a request to a node, without retries.
     pub async fn ask(&self, url: &str, call: &ChaosRequest) -> ChaosAttempt {
         self.0.once(url, call).await
     }
@@ -444,23 +418,15 @@ impl ChaosOperatorClient {
         self.get(url, "/readyz").await.is_ok()
     }
 
-    /// The nodes that answer one of them.
-    ///
-    /// # Errors
-    ///
-    /// The node's unexpected answer.
+    /// The peers that a node reaches.
     pub async fn seen_by(&self, url: &str) -> Result<BTreeSet<usize>, String> {
         let nodes = self.list(url, "nodes").await?;
         let there = nodes.iter().filter(|it| it["is_there"] == true);
         Ok(there.filter_map(|it| number(&it["node"])).collect())
     }
 
-    /// Checks that a node leads something, the meta group counted, and calls its clock right; or nothing, and
-    /// calls it wrong.
-    ///
-    /// # Errors
-    ///
-    /// The node's unexpected answer.
+    /// With `is_right`, checks that a node reports a correct clock and leads a group, which may be the meta group.
+    /// Otherwise it must report a wrong clock and lead none.
     pub async fn check_leads(&self, url: &str, node: usize, is_right: bool) -> Result<(), String> {
         let nodes = self.list(url, "nodes").await?;
         let it = nodes.iter().find(|it| number(&it["node"]) == Some(node)).ok_or("no such node")?;
@@ -470,21 +436,13 @@ impl ChaosOperatorClient {
     }
 
     /// The leader of each shard with entities, according to one node; `None` where it knows none.
-    ///
-    /// # Errors
-    ///
-    /// The node's unexpected answer.
     pub async fn leaders(&self, url: &str) -> Result<Vec<Option<usize>>, String> {
         let shards = self.list(url, "shards").await?;
         let shards = shards.iter().filter(|it| it["shard"] != META.0);
         Ok(shards.map(|it| number(&it["leader"])).collect())
     }
 
-    /// The highest term of each shard, by what a node says.
-    ///
-    /// # Errors
-    ///
-    /// The node's unexpected answer.
+    /// The highest term of each shard, according to one node.
     pub async fn terms(&self, url: &str) -> Result<Vec<u64>, String> {
         let shards = self.list(url, "shards").await?;
         let term = |shard: &Value| {
@@ -495,10 +453,6 @@ impl ChaosOperatorClient {
     }
 
     /// Checks that all nodes are ready, that all answer each other, and that all shards are served.
-    ///
-    /// # Errors
-    ///
-    /// A description of what is not served.
     pub async fn check_served(&self, urls: &[String]) -> Result<(), String> {
         for url in urls {
             self.get(url, "/readyz").await?;
@@ -523,10 +477,6 @@ impl ChaosOperatorClient {
 
     /// Checks that the cluster is healthy, that all nodes name the same leaders, and that all replicas
     /// are equal. Writes must have stopped.
-    ///
-    /// # Errors
-    ///
-    /// A description of the difference.
     pub async fn check_equal(&self, urls: &[String]) -> Result<(), String> {
         self.check_served(urls).await?;
         let mut leaders = BTreeSet::new();
@@ -539,10 +489,6 @@ impl ChaosOperatorClient {
     }
 
     /// The value of a node's metric.
-    ///
-    /// # Errors
-    ///
-    /// The node's unexpected answer.
     pub async fn metric(&self, url: &str, name: &str) -> Result<f64, String> {
         let answer = self.0.text(url, "/metrics").await?;
         let line = answer.lines().find_map(|it| it.strip_prefix(name)?.strip_prefix(' '));

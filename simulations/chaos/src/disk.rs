@@ -1,4 +1,4 @@
-//! A small file system that holds what a node stores, and can be filled up.
+//! A small file system for a node's data, which can be filled up.
 
 use std::fs::{self, File};
 use std::io::{self, Write};
@@ -12,7 +12,7 @@ use crate::error::ChaosError;
 /// Bytes that are written at once, until the last ones.
 const CHUNK_BYTES: usize = 1 << 20;
 
-/// Has a small file system take the place of a folder (the first argument), with all that is in it.
+/// Replaces a folder (the first argument) by a small file system with the same contents.
 const MOVE: &str = r#"set -e
     mv "$0" "$0-before"
     mkdir "$0"
@@ -20,7 +20,7 @@ const MOVE: &str = r#"set -e
     cp -a --sparse=never "$0-before/." "$0"
     rm -r "$0-before""#;
 
-/// A small disk. It is gone with this, and all that is on it.
+/// A small file system, which is unmounted with its contents when dropped.
 #[derive(Debug)]
 pub(crate) struct SmallFileSystem(PathBuf);
 
@@ -53,7 +53,7 @@ impl SmallFileSystem {
         Ok(())
     }
 
-    /// Gives back what was filled.
+    /// Frees the space that was filled.
     pub(crate) fn free(&self) -> Result<(), ChaosError> {
         let named = ChaosError::io(self.filling().display().to_string());
         fs::remove_file(self.filling()).map_err(named)

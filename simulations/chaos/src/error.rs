@@ -1,27 +1,25 @@
-//! Why a run ends before it is over.
+//! Errors that abort a run.
 
 use std::fmt;
 use std::io;
 
-/// Why a run ends before it is over.
 #[derive(Debug)]
 pub enum ChaosError {
-    /// The machine refuses something, and what it is for.
+    /// An I/O error, with the action that failed.
     Io(String, io::Error),
-    /// Something that has to be so is not: a sentence.
+    /// A violated expectation, as a sentence.
     Broken(String),
     /// The user interrupted the run.
     Stopped,
 }
 
 impl ChaosError {
-    /// Says what the machine has refused.
+    /// Wraps an I/O error with the action that failed.
     pub(crate) fn io(what: impl Into<String>) -> impl FnOnce(io::Error) -> Self {
         let what = what.into();
         move |error| Self::Io(what, error)
     }
 
-    /// Something is not as it has to be.
     pub(crate) fn broken(what: impl Into<String>) -> Self {
         Self::Broken(what.into())
     }

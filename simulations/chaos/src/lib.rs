@@ -1,4 +1,4 @@
-//! Real processes of roost, what goes wrong on machines, and what must hold nevertheless.
+//! Fault injection into real processes of roost, and the invariants that must hold under it.
 
 pub mod cli;
 pub mod client;

@@ -44,7 +44,7 @@ pub(crate) struct ChaosClientState {
     finished: [AtomicUsize; CLIENTS * SHARDS as usize],
 }
 
-/// Clients at work.
+/// The running clients.
 #[derive(Debug)]
 pub(crate) struct ChaosLoad {
     crew: Arc<ChaosClientState>,
@@ -56,11 +56,7 @@ pub(crate) struct ChaosLoad {
 }
 
 impl ChaosLoad {
-    /// Begins. What is drawn comes from `chance`.
-    ///
-    /// # Errors
-    ///
-    /// When an account cannot be registered.
+    /// Registers the accounts, and starts the clients.
     pub(crate) async fn start(
         urls: &[String],
         client: &ChaosClient,
@@ -112,16 +108,11 @@ impl ChaosLoad {
         self.crew.finished.iter().map(|it| it.load(Ordering::Relaxed)).collect()
     }
 
-    /// When it began.
     pub(crate) fn began(&self) -> Instant {
         self.crew.began
     }
 
-    /// Ends it, asks once more what is there, and yields all that happened.
-    ///
-    /// # Errors
-    ///
-    /// When the final state cannot be read.
+    /// Stops the clients, reads the final state, and returns the history.
     pub(crate) async fn end(self) -> Result<ClientHistory, ChaosError> {
         self.crew.is_over.store(true, Ordering::Relaxed);
         let mut ledger = ClientHistory::default();
@@ -157,7 +148,6 @@ impl ChaosClientState {
         self.writing.borrow().clone()
     }
 
-    /// Whether it is time to stop.
     fn is_over(&self) -> bool {
         self.is_over.load(Ordering::Relaxed)
     }
@@ -173,7 +163,7 @@ fn probes(chance: &mut Rng) -> BTreeMap<ShardId, u64> {
     probes
 }
 
-/// A client of a probe, which others write as well.
+/// A client of a probe that other clients write too.
 struct ProbeClient {
     number: usize,
     shard: u32,
@@ -250,8 +240,6 @@ fn read(reply: &Value) -> ProbeOperationOutcome {
     })
 }
 
-// Test clients that publish posts, and one that follows them all.
-
 /// The password of all of them.
 const PASSWORD: &str = "correct horse";
 
@@ -261,13 +249,12 @@ const PAUSE: Duration = Duration::from_millis(100);
 /// Most posts of an author: below what a feed keeps of all of them.
 const POSTS_MAX: usize = 1_300;
 
-/// How long posts may take to be in the feed of the reader, when nothing goes wrong any more.
+/// Timeout for posts to reach the reader's feed after the faults.
 const DELIVERY_MAX: Duration = Duration::from_secs(30);
 
 /// Poll interval for the delivery of posts.
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
-/// A user with an account.
 #[derive(Clone, Debug)]
 pub(crate) struct ChaosUser {
     pub(crate) client: ChaosClient,
@@ -275,7 +262,6 @@ pub(crate) struct ChaosUser {
 }
 
 impl ChaosUser {
-    /// Gets an account.
     pub(crate) async fn register(
         anybody: &ChaosClient,
         urls: &[String],
@@ -289,7 +275,6 @@ impl ChaosUser {
         Ok(Self { client: anybody.with(&text("token")), user: text("user") })
     }
 
-    /// Follows another user.
     pub(crate) async fn follow(&self, urls: &[String], whom: &Self) -> Result<(), ChaosError> {
         let path = format!("/v2/me/following/{}", whom.user);
         let (key, body) = (format!("follow-{}", whom.user), json!({}));
@@ -333,7 +318,6 @@ pub(crate) struct PostWriter {
 }
 
 impl PostWriter {
-    /// Gets an account.
     pub(crate) async fn register(
         anybody: &ChaosClient,
         urls: &[String],
@@ -384,7 +368,6 @@ impl PostWriter {
 pub(crate) struct FeedFollower(ChaosUser);
 
 impl FeedFollower {
-    /// Gets an account.
     pub(crate) async fn register(
         anybody: &ChaosClient,
         urls: &[String],
@@ -392,7 +375,6 @@ impl FeedFollower {
         ChaosUser::register(anybody, urls, "reader").await.map(Self)
     }
 
-    /// Follows an author.
     pub(crate) async fn follow(
         &self,
         urls: &[String],
@@ -401,8 +383,7 @@ impl FeedFollower {
         self.0.follow(urls, &author.person).await
     }
 
-    /// Says what of each author is in the feed, as soon as all that was acknowledged is, or cannot be
-    /// expected any more.
+    /// Records each author's posts in the feed, once all acknowledged ones have arrived or time is up.
     pub(crate) async fn fill(
         &self,
         urls: &[String],
@@ -423,7 +404,7 @@ impl FeedFollower {
     }
 }
 
-/// All that happened. Times are since the load began.
+/// The operations of all clients. Times count from the start of the load.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct ClientHistory {
     /// The operations on probes.
@@ -434,16 +415,16 @@ pub(crate) struct ClientHistory {
     pub(crate) missed: BTreeMap<String, u64>,
 }
 
-/// A write to a probe, or a question.
+/// A write or a read of a probe.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub(crate) struct ProbeOperation {
     pub(crate) client: usize,
     pub(crate) probe: u64,
     pub(crate) shard: u32,
     pub(crate) act: ProbeAction,
-    /// When it was sent first.
+    /// The time of its first attempt.
     pub(crate) began: Duration,
-    /// When it was answered for good, or given up.
+    /// The time of its final outcome, or of giving up.
     pub(crate) ended: Duration,
     pub(crate) outcome: ProbeOperationOutcome,
 }
@@ -452,14 +433,14 @@ pub(crate) struct ProbeOperation {
 pub(crate) enum ProbeAction {
     /// Writes a unique value.
     Write(String),
-    /// To know what is there.
+    /// Reads the count and the last value.
     Read,
 }
 
 /// Outcome of an operation.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub(crate) enum ProbeOperationOutcome {
-    /// The probe has been written so often, and last with this value.
+    /// The probe's write count and last value.
     Done { writes: u64, value: String },
     /// It was refused, with this code: nothing happened.
     Refused(String),
@@ -479,7 +460,7 @@ pub(crate) struct AuthorHistory {
     pub(crate) found: Vec<String>,
     /// Those in a follower's feed, oldest first.
     pub(crate) delivered: Vec<String>,
-    /// With which codes posts were refused.
+    /// The error codes of refused posts.
     pub(crate) refused: Vec<String>,
 }
 

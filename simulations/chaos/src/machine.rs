@@ -9,11 +9,7 @@ use testkit::local_cluster::OwnedProcess;
 
 use crate::wires;
 
-/// Whether a program is there.
-///
-/// # Errors
-///
-/// If it is not.
+/// Checks that a program is installed.
 pub(crate) fn has(program: &str) -> Result<(), String> {
     let mut command = Command::new("sh");
     command.args(["-c", r#"command -v "$0""#, program]).stdout(Stdio::null());
@@ -21,7 +17,7 @@ pub(crate) fn has(program: &str) -> Result<(), String> {
     if is_there { Ok(()) } else { Err(format!("there is no {program}")) }
 }
 
-/// Whether strace can follow processes that others have started.
+/// Checks that strace may attach to processes that it has not started.
 pub(crate) fn can_trace() -> Result<(), String> {
     has("strace")?;
     let started = |error| format!("strace cannot be tried: {error}");
@@ -35,7 +31,7 @@ pub(crate) fn can_trace() -> Result<(), String> {
     if line.ends_with(" attached\n") { Ok(()) } else { Err(line.trim().to_owned()) }
 }
 
-/// Whether file systems and networks of one's own can be made: that is so between the wires.
+/// Checks that this process is in the private namespaces, where it may mount file systems and create networks.
 pub(crate) fn has_wires() -> Result<(), String> {
     if wires::is_here() {
         return Ok(());
@@ -44,11 +40,7 @@ pub(crate) fn has_wires() -> Result<(), String> {
     Err("this is not run between the wires".to_owned())
 }
 
-/// The library that makes clocks wrong.
-///
-/// # Errors
-///
-/// When the library is not installed.
+/// The path of libfaketime, if it is installed.
 pub(crate) fn faketime() -> Result<PathBuf, String> {
     let folders = fs::read_dir("/usr/lib").into_iter().flatten().flatten();
     let files = folders.map(|it| it.path().join("faketime/libfaketimeMT.so.1"));

@@ -1,4 +1,4 @@
-//! Lets things go wrong around real processes: `chaos run`, `chaos list`.
+//! Injects faults into real processes: `chaos run`, `chaos list`.
 
 use std::process::ExitCode;
 

@@ -18,7 +18,7 @@ use crate::error::ChaosError;
 /// Longest packet that UDP has, in bytes.
 const PACKET_BYTES_MAX: usize = 65_536;
 
-/// Most packets under way in one direction between two nodes. More are lost, as on any line.
+/// Most packets in flight in one direction between two nodes. Further ones are dropped.
 const UNDER_WAY_MAX: usize = 4_096;
 
 /// The faults that are applied to packets.
@@ -32,11 +32,11 @@ pub struct NetworkFaults {
     pub damaged: Odds,
     /// Probability that later packets overtake a packet.
     pub overtaken: Odds,
-    /// How long all take of one direction between two nodes, in microseconds, least and most.
+    /// Least and greatest delay of a link, in microseconds.
     pub delay_micros: (u64, u64),
 }
 
-/// Nothing becomes of them.
+/// No faults.
 pub const FAIR: NetworkFaults = NetworkFaults {
     lost: Odds::NEVER,
     doubled: Odds::NEVER,
@@ -45,7 +45,7 @@ pub const FAIR: NetworkFaults = NetworkFaults {
     delay_micros: (0, 0),
 };
 
-/// How much longer one takes that is overtaken, in microseconds, least and most.
+/// Least and greatest extra delay of a packet that is overtaken, in microseconds.
 const OVERTAKEN_MICROS: (u64, u64) = (1_000, 20_000);
 
 /// A relay in front of each node.
@@ -59,7 +59,7 @@ pub struct Relays {
 struct RelayLink {
     weather: watch::Receiver<NetworkFaults>,
     chance: Rng,
-    /// How long it is, among others.
+    /// Determines the delay of this link.
     pace: Rng,
     /// Packets in flight, by arrival time and order of sending.
     under_way: BTreeMap<(Instant, u64), Bytes>,
@@ -73,11 +73,7 @@ struct RelayDestination {
 }
 
 impl Relays {
-    /// Begins, with fair weather. What is drawn comes from `chance`.
-    ///
-    /// # Errors
-    ///
-    /// When the places are taken.
+    /// Starts the relays, without faults. Fails if their addresses are in use.
     pub async fn start(places: &NodeAddresses, chance: &mut Rng) -> Result<Self, ChaosError> {
         let (weather, current) = watch::channel(FAIR);
         let mut work = JoinSet::new();
@@ -90,13 +86,13 @@ impl Relays {
         Ok(Self { weather, _work: work })
     }
 
-    /// The weather changes.
+    /// Replaces the faults.
     pub fn change(&self, weather: NetworkFaults) {
         self.weather.send_replace(weather);
     }
 }
 
-/// Passes on what is sent to one node, and what it answers.
+/// Forwards the packets to one node, and its responses.
 async fn relay(
     front: Arc<UdpSocket>,
     node: SocketAddr,
@@ -106,7 +102,7 @@ async fn relay(
     let (mut lines, mut work) = (BTreeMap::new(), JoinSet::new());
     let mut buffer = vec![0; PACKET_BYTES_MAX];
     loop {
-        // A failure is an answer to what was sent to a node that is away.
+        // An error reports an earlier packet to a node that is down.
         let Ok((length, from)) = front.recv_from(&mut buffer).await else { continue };
         if let Entry::Vacant(place) = lines.entry(from) {
             let Ok(back) = UdpSocket::bind((Ipv4Addr::LOCALHOST, 0)).await else { continue };
@@ -124,18 +120,18 @@ async fn relay(
             place.insert(there);
         }
         if let Some(line) = lines.get(&from) {
-            // A line that is full loses it.
+            // A full link drops the packet.
             line.try_send(Bytes::copy_from_slice(&buffer[..length])).ok();
         }
     }
 }
 
-/// Takes in what a node answers to another one.
+/// Forwards a node's responses to another node.
 async fn answer(socket: Arc<UdpSocket>, line: mpsc::Sender<Bytes>) {
     let mut buffer = vec![0; PACKET_BYTES_MAX];
     loop {
         if let Ok(length) = socket.recv(&mut buffer).await {
-            // A line that is full loses it.
+            // A full link drops the packet.
             line.try_send(Bytes::copy_from_slice(&buffer[..length])).ok();
         }
     }
@@ -148,7 +144,7 @@ impl RelayLink {
         Self { weather, chance, pace, under_way: BTreeMap::new(), sent: 0 }
     }
 
-    /// Carries packets to the end of the line, as long as it lives.
+    /// Delivers the packets of a link, until its channel closes.
     async fn carry(mut self, mut packets: mpsc::Receiver<Bytes>, end: RelayDestination) {
         loop {
             let next = self.under_way.first_key_value().map(|((due, _), _)| *due);
@@ -161,7 +157,7 @@ impl RelayLink {
             tokio::select! {
                 () = arrives => {
                     if let Some((_, packet)) = self.under_way.pop_first() {
-                        // A node that is away gets nothing.
+                        // Sending fails if the node is down.
                         end.socket.send_to(&packet, end.to).await.map(drop).ok();
                     }
                 }
@@ -210,7 +206,7 @@ mod tests {
 
     const ALWAYS: Odds = Odds(1_000_000);
 
-    /// Returns the packets that a line makes of one, each with the time until it arrives.
+    /// Returns the packets that a link makes of one, each with its delay.
     fn carried(weather: NetworkFaults) -> Vec<(Duration, Bytes)> {
         let mut line = RelayLink::new(watch::channel(weather).1, &mut Rng::of(7, "test"));
         let sent = Instant::now();

@@ -16,16 +16,14 @@ pub struct ChaosReport {
 
 #[derive(Clone, Debug)]
 pub struct FaultReportRow {
-    /// Name of the fault.
     pub fault: &'static str,
     pub came: FaultResult,
 }
 
 #[derive(Clone, Debug)]
 pub enum FaultResult {
-    /// This machine cannot do it: why.
+    /// This machine does not support it, for this reason.
     Skipped(String),
-    /// It happened.
     Happened(FaultOccurrence),
 }
 
@@ -38,14 +36,14 @@ pub struct FaultOccurrence {
     pub(crate) away: Duration,
     /// The p99 latency before and during the fault.
     pub(crate) p99: (Option<Duration>, Option<Duration>),
-    /// Attempts that came to nothing and were repeated, by why.
+    /// Failed attempts that were retried, by cause.
     pub(crate) missed: BTreeMap<String, u64>,
     /// Other observations.
     pub(crate) notes: Vec<String>,
 }
 
 impl ChaosReport {
-    /// Takes in what came of a fault. One that has happened before has one row for all.
+    /// Adds the result of a fault. Repetitions of a fault share one row.
     pub(crate) fn add(&mut self, row: FaultReportRow) {
         match (self.rows.iter_mut().find(|it| it.fault == row.fault), row.came) {
             (None, came) => self.rows.push(FaultReportRow { came, ..row }),
@@ -77,7 +75,7 @@ impl ChaosReport {
         self.rows.iter().any(|row| matches!(row.came, FaultResult::Happened(_)))
     }
 
-    /// Faults that this machine cannot do.
+    /// The faults that this machine does not support.
     pub fn skipped(&self) -> impl Iterator<Item = (&'static str, &str)> {
         self.rows.iter().filter_map(|row| match &row.came {
             FaultResult::Skipped(why) => Some((row.fault, why.as_str())),
@@ -87,7 +85,7 @@ impl ChaosReport {
 }
 
 impl FaultOccurrence {
-    /// Whether all held that must.
+    /// Whether all invariants held.
     pub(crate) fn is_sound(&self) -> bool {
         self.verdict.sentences.is_empty()
     }

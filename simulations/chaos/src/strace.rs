@@ -1,4 +1,4 @@
-//! A process whose calls to the system strace answers, or delays.
+//! Injects errors and delays into the system calls of a process, with strace.
 
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
@@ -7,13 +7,12 @@ use rustix::process::{Pid, Signal, kill_process};
 
 use crate::error::ChaosError;
 
-/// strace at work. It lets the process go when this is dropped.
+/// A running strace, which detaches when this is dropped.
 #[derive(Debug)]
 pub(crate) struct StraceGuard(Child);
 
 impl StraceGuard {
-    /// Follows all threads of a process, and does to its fsyncs what the expressions say. What it sees of
-    /// them is written to a file.
+    /// Attaches to all threads of a process, applies the expressions to its fsyncs, and logs those to a file.
     pub(crate) fn start(pid: Pid, file: &Path, expressions: &[&str]) -> Result<Self, ChaosError> {
         let mut command = Command::new("strace");
         command.args(["-f", "-qq", "-p", &pid.as_raw_nonzero().to_string(), "-o"]).arg(file);
@@ -28,7 +27,7 @@ impl StraceGuard {
 
 impl Drop for StraceGuard {
     fn drop(&mut self) {
-        // Not killed: it has to let go of what it follows. It may have ended already.
+        // No SIGKILL: strace has to detach. It may have ended already.
         if let Some(pid) = Pid::from_raw(self.0.id().cast_signed()) {
             kill_process(pid, Signal::TERM).ok();
         }

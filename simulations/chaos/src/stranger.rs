@@ -27,7 +27,7 @@ const PROTOCOL: &[u8] = b"roost/1";
 /// Longest datagram that begins a connection, in bytes.
 const FIRST_BYTES_MAX: usize = 2_048;
 
-/// How long a connection is watched that should end.
+/// How long to wait for a node to close the connection.
 const WATCHED: Duration = Duration::from_secs(2);
 
 /// A client at one address.
@@ -35,8 +35,8 @@ const WATCHED: Duration = Duration::from_secs(2);
 pub(crate) struct ForeignQuicClient(Endpoint);
 
 impl ForeignQuicClient {
-    /// One that believes whatever nodes say of themselves, and has no certificate or one that it made itself. Call
-    /// it where tasks can be started.
+    /// A client that accepts any server certificate, and has none itself or a self-signed one. Call it inside a
+    /// runtime.
     pub(crate) fn new(own_certificate: bool) -> Result<Self, ChaosError> {
         let config = config(own_certificate).map_err(|error| ChaosError::broken(error.to_string()));
         let endpoint = Endpoint::client((Ipv4Addr::LOCALHOST, 0).into());
@@ -52,7 +52,7 @@ impl ForeignQuicClient {
     /// Connects to a node, and says whether it is still connected after a while.
     pub(crate) async fn stays(&self, to: SocketAddr) -> Result<bool, ChaosError> {
         let begun = self.0.connect(to, "n1").map_err(|it| ChaosError::broken(it.to_string()))?;
-        // It speaks before it learns that it is refused.
+        // The handshake completes on this side before the node refuses it.
         let Ok(Ok(connection)) = timeout(WATCHED, begun).await else { return Ok(false) };
         Ok(timeout(WATCHED, connection.closed()).await.is_err())
     }

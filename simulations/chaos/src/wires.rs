@@ -1,5 +1,5 @@
-//! A network in which each node is on a wire of its own, and a router between them that can drop their
-//! packets on request. Nothing of it reaches the machine's own network.
+//! A private network with a namespace for each node, and a router between them that can drop their packets. None of its
+//! traffic reaches the machine's own network.
 
 use std::ffi::OsString;
 use std::fs;
@@ -15,8 +15,8 @@ use crate::error::ChaosError;
 /// The folder of named network namespaces, where a private file system is mounted.
 const NAMES: &str = "/var/run/netns";
 
-/// Makes a namespace for each node, each on a wire of its own, and becomes a program (the arguments) where
-/// the wires come together. Ends before that where one of its steps is not possible.
+/// Creates a namespace and a link for each node, and executes a program (the arguments) in the router's namespace.
+/// Exits if a step fails.
 const NETWORK: &str = r#"set -e
     mount -t tmpfs tmpfs /var/run
     echo 1 > /proc/sys/net/ipv4/ip_forward
@@ -41,7 +41,7 @@ fn network(mut unshare: Command, program: &Path, arguments: &[OsString]) -> Comm
     unshare
 }
 
-/// Whether there can be such a network here.
+/// Checks that this machine supports such a network.
 pub fn possible() -> Result<(), String> {
     let output = network(command("unshare"), Path::new("true"), &[]).output();
     let output = output.map_err(|error| format!("there is no unshare: {error}"))?;
@@ -52,11 +52,7 @@ pub fn possible() -> Result<(), String> {
     Err(format!("there can be no networks: {}", errors.lines().last().unwrap_or_default()))
 }
 
-/// Becomes a program between the wires. Call it where that is [`possible`].
-///
-/// # Errors
-///
-/// This returns only when it does not.
+/// Executes a program in the router's namespace, if that is [`possible`]. Returns only on failure.
 pub fn enter(program: &Path, arguments: &[OsString]) -> ChaosError {
     ChaosError::Io(
         "unshare".to_owned(),
@@ -64,12 +60,12 @@ pub fn enter(program: &Path, arguments: &[OsString]) -> ChaosError {
     )
 }
 
-/// Runs a program between the wires, and yields what it said.
+/// Runs a program in the router's namespace, and returns its output.
 pub fn run(program: &Path, arguments: &[OsString]) -> Result<Output, ChaosError> {
     network(command("unshare"), program, arguments).output().map_err(ChaosError::io("unshare"))
 }
 
-/// Whether this process is between the wires.
+/// Whether this process is in the router's namespace.
 pub fn is_here() -> bool {
     fs::exists(Path::new(NAMES).join("n1")).unwrap_or(false)
 }
@@ -91,10 +87,6 @@ pub struct BlackholeRoutes(Vec<(usize, usize)>);
 
 impl BlackholeRoutes {
     /// Drops all traffic in the given directions between nodes.
-    ///
-    /// # Errors
-    ///
-    /// When it cannot be lost.
     pub fn new(ways: &[(usize, usize)]) -> Result<Self, ChaosError> {
         let mut lost = Self(Vec::new());
         for (from, to) in ways {
@@ -117,7 +109,7 @@ impl Drop for BlackholeRoutes {
     }
 }
 
-/// A client on the wire of a node, until it is gone without a word.
+/// A client address on the link of a node, which can vanish without closing its connections.
 #[derive(Debug)]
 pub struct NamespaceClient {
     node: usize,
@@ -125,11 +117,7 @@ pub struct NamespaceClient {
 }
 
 impl NamespaceClient {
-    /// Comes.
-    ///
-    /// # Errors
-    ///
-    /// When it has no place there.
+    /// Adds the address to the node's link.
     pub fn new(node: usize) -> Result<Self, ChaosError> {
         let guest = Self { node, is_gone: false };
         if guest.is_done("address", "add") {
@@ -138,17 +126,12 @@ impl NamespaceClient {
         Err(ChaosError::broken(format!("there is no place on the wire of node {node}")))
     }
 
-    /// Its address.
     pub fn address(&self) -> Ipv4Addr {
         let node = u8::try_from(self.node).expect("a few nodes");
         Ipv4Addr::new(10, 77, node, 3)
     }
 
-    /// It is gone: what is sent to it is lost from now on.
-    ///
-    /// # Errors
-    ///
-    /// When it stays.
+    /// Drops all packets to the client from now on.
     pub fn vanish(&mut self) -> Result<(), ChaosError> {
         self.is_gone = self.is_done("rule", "add") && self.is_done("address", "del");
         if self.is_gone {
@@ -177,7 +160,7 @@ impl Drop for NamespaceClient {
     }
 }
 
-/// Adds or deletes the rule that loses what is sent one way. Returns whether that could be done.
+/// Adds or deletes the rule that drops the packets of one direction. Returns whether it succeeded.
 fn rule(act: &str, from: usize, to: usize) -> bool {
     let [from, to] = [from, to].map(|it| place(it, 0).ip().to_string());
     let mut command = Command::new("ip");

@@ -12,7 +12,7 @@ use crate::memory::most_held;
 /// Longest that one input may take. Real ones take microseconds; machines may be busy.
 const DURATION_MAX: Duration = Duration::from_secs(1);
 
-/// What any input may take of memory, in bytes: a few buffers, and the texts of errors.
+/// Memory that any input may use: a few buffers, and the texts of errors.
 const HELD_BYTES: usize = 64 * 1024;
 
 /// Runs of an input that took much time or memory: the first one may initialise something, or the
@@ -23,10 +23,10 @@ thread_local! {
     static IS_QUIET: Cell<bool> = const { Cell::new(false) };
 }
 
-/// What happened.
+/// The way in which an input failed.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum FuzzFailure {
-    /// It panicked, with these words.
+    /// A panic, with its message.
     Panic(String),
     /// It took this long.
     Long(Duration),
@@ -48,7 +48,7 @@ pub fn watch(check: &impl Fn(&[u8]), input: &[u8], growth: usize) -> Result<(), 
 }
 
 impl FuzzFailure {
-    /// Whether something of the same kind happened.
+    /// Whether both failures are of the same kind.
     pub fn is_like(&self, other: &Self) -> bool {
         match (self, other) {
             (Self::Panic(_), Self::Panic(_))
@@ -89,7 +89,7 @@ fn now() -> Instant {
     Instant::now()
 }
 
-/// Catches a panic without a word on standard error: thousands follow while an input is made shorter.
+/// Catches a panic without printing it: minimizing an input causes thousands.
 fn quietly(work: impl FnOnce()) -> thread::Result<()> {
     static HOOK: OnceLock<()> = OnceLock::new();
     HOOK.get_or_init(|| {

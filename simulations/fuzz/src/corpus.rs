@@ -1,23 +1,22 @@
-//! Inputs that are kept, one to a line, as Rust would write them between quotes. `#` begins a comment.
+//! Corpus files: one input on each line, escaped as in a Rust string. `#` begins a comment.
 
 use std::path::{Path, PathBuf};
 use std::{fmt, fs, io};
 
-/// What stands above inputs that were found by what they reach. They may be replaced by others; what
-/// stands before it may not.
+/// The heading of the inputs that coverage guidance found. Those may be replaced; the lines above it may not.
 const FOUND: &str = "# Found by what they reach:";
 
-/// The file of a target that belongs to the source.
+/// The checked-in corpus of a target.
 pub fn kept(target: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("corpus/{target}.txt"))
 }
 
-/// The file of a target that is there for the next hunt on this machine.
+/// The local corpus of a target, for the next run on this machine.
 pub fn found(target: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("../../target/fuzz/{target}.txt"))
 }
 
-/// Reads a file. One that is not there holds nothing.
+/// Reads a corpus. A missing file is empty.
 ///
 /// # Errors
 ///
@@ -49,7 +48,7 @@ pub fn write(file: &Path, inputs: &[Vec<u8>]) -> io::Result<()> {
     fs::write(file, text + "\n")
 }
 
-/// An input as it stands in a file.
+/// An input, escaped for a corpus file.
 #[derive(Clone, Copy, Debug)]
 pub struct CorpusLine<'a>(pub &'a [u8]);
 
@@ -58,7 +57,7 @@ impl fmt::Display for CorpusLine<'_> {
         let last = self.0.len().saturating_sub(1);
         for (at, byte) in self.0.iter().enumerate() {
             match byte {
-                // What would be a comment, or what editors take away.
+                // Escapes what would begin a comment, or what editors would trim.
                 b'#' if at == 0 => write!(f, "\\x23")?,
                 b' ' if at == last => write!(f, "\\x20")?,
                 b'"' | b'\'' => write!(f, "{}", char::from(*byte))?,

@@ -1,10 +1,10 @@
-//! Which places of the program were reached, where it was compiled with counters.
+//! Code coverage, in programs that were compiled with counters.
 #![expect(unsafe_code, reason = "the compiler hands over a range of memory")]
 
 use std::sync::atomic::{AtomicPtr, AtomicUsize, Ordering};
 use std::{ptr, slice};
 
-/// Where the counters are. A program without any has none.
+/// The start of the counters; null in a program without any.
 static FIRST: AtomicPtr<u8> = AtomicPtr::new(ptr::null_mut());
 static COUNT: AtomicUsize = AtomicUsize::new(0);
 
@@ -22,12 +22,12 @@ unsafe extern "C" fn __sanitizer_cov_8bit_counters_init(first: *mut u8, end: *mu
     COUNT.store(end as usize - first as usize, Ordering::Relaxed);
 }
 
-/// What was reached so far, and how often at most: a bit for each magnitude.
+/// The coverage so far: for each counter, a bit for each magnitude of hits.
 #[derive(Debug, Default)]
 pub struct CoverageMap(Vec<u8>);
 
 impl CoverageMap {
-    /// Whether the program counts.
+    /// Whether the program has coverage counters.
     pub fn is_counted() -> bool {
         COUNT.load(Ordering::Relaxed) > 0
     }
@@ -37,8 +37,8 @@ impl CoverageMap {
         self.0.iter().filter(|it| **it != 0).count()
     }
 
-    /// Does something, and adds what it reached. Nothing else may run meanwhile. Returns how much of it
-    /// is new. It is not generic, so that it is compiled with this crate: optimised, and without counters.
+    /// Runs `work`, adds its coverage, and returns how much of it is new. Nothing else may run meanwhile. It is not
+    /// generic, so that it is compiled with this crate: optimised, and without counters.
     pub fn add(&mut self, work: &mut dyn FnMut()) -> usize {
         let (first, count) = (FIRST.load(Ordering::Relaxed), COUNT.load(Ordering::Relaxed));
         if count == 0 {

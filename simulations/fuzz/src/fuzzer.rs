@@ -18,15 +18,13 @@ const CUTS_MAX: u32 = 2_000;
 /// Most inputs that are kept in the source for one target, and most bytes of all of them.
 const KEPT_MAX: (usize, usize) = (48, 8_192);
 
-/// How it is hunted.
 struct FuzzOptions {
-    /// For how long. None: through the same inputs each time.
+    /// Duration of the run. Without one, it tries the same inputs each time.
     duration: Option<Duration>,
     /// Whether the inputs that are found replace those in the source.
     keeps: bool,
 }
 
-/// A hunt under way.
 struct FuzzRun<'a, C> {
     target: &'a Target,
     check: &'a C,
@@ -36,11 +34,7 @@ struct FuzzRun<'a, C> {
     tried: u64,
 }
 
-/// Tries inputs.
-///
-/// # Errors
-///
-/// What is wrong, with the input.
+/// Fuzzes a target. The error describes the failure and its input.
 pub fn hunt(target: &Target, check: &impl Fn(&[u8])) -> Result<(), String> {
     let order = FuzzOptions::given()?;
     let _alone = FuzzRunLock::new()?;
@@ -99,9 +93,9 @@ impl<C: Fn(&[u8])> FuzzRun<'_, C> {
         Ok(())
     }
 
-    /// An input made of one that is there, the last ones more often.
+    /// Mutates an input of the corpus, preferably a recent one.
     fn next(&self, chance: &mut Xorshift64) -> Vec<u8> {
-        /// How many are the last ones.
+        /// Number of inputs that count as recent.
         const LAST: usize = 16;
         let all = &self.inputs[..];
         let last = &all[all.len().saturating_sub(LAST)..];
@@ -112,7 +106,7 @@ impl<C: Fn(&[u8])> FuzzRun<'_, C> {
         input
     }
 
-    /// Tries an input. Returns how much it has reached that none had before.
+    /// Tries an input, and returns the amount of its new coverage.
     fn attempt(&mut self, input: &[u8]) -> Result<usize, String> {
         self.tried += 1;
         self.guard.next(input);
@@ -124,7 +118,7 @@ impl<C: Fn(&[u8])> FuzzRun<'_, C> {
         }
     }
 
-    /// Says what is wrong, with the shortest input that shows it.
+    /// Minimizes a failing input, and describes the failure.
     fn failure(&self, mut input: Vec<u8>, mut mishap: FuzzFailure) -> String {
         let (mut piece, mut cuts) = (input.len().div_ceil(2), 0);
         while piece > 0 && cuts < CUTS_MAX {
@@ -145,8 +139,8 @@ impl<C: Fn(&[u8])> FuzzRun<'_, C> {
         format!("{name} {mishap}\n  {}\nKeep it in {}", CorpusLine(&input), file.display())
     }
 
-    /// Saves the inputs for the next hunt and, on request, stores in the source the shortest ones
-    /// that reach all coverage.
+    /// Saves the inputs for the next run and, on request, stores in the source the shortest ones that reach all
+    /// coverage.
     fn keep(mut self, order: &FuzzOptions) -> io::Result<()> {
         if order.duration.is_none() || !CoverageMap::is_counted() {
             return Ok(());
@@ -173,7 +167,7 @@ impl<C: Fn(&[u8])> FuzzRun<'_, C> {
     }
 }
 
-/// Excludes other hunts: coverage counters are shared by all threads.
+/// Excludes other runs: coverage counters are shared by all threads.
 struct FuzzRunLock;
 
 static IS_TAKEN: AtomicBool = AtomicBool::new(false);
@@ -193,9 +187,7 @@ impl Drop for FuzzRunLock {
     }
 }
 
-// A decoder, and how it is tried.
-
-/// A decoder that sees bytes of others.
+/// A decoder of untrusted bytes, with its limits.
 #[derive(Clone, Debug)]
 pub struct Target {
     pub(crate) name: &'static str,
@@ -211,7 +203,7 @@ pub fn target(name: &'static str) -> Target {
 }
 
 impl Target {
-    /// Inputs to begin with, beside those of its file: what is understood, and cases at the edge.
+    /// Initial inputs besides those of its file: valid ones, and edge cases.
     #[must_use]
     pub fn seeds(mut self, seeds: impl IntoIterator<Item = impl AsRef<[u8]>>) -> Self {
         self.seeds.extend(seeds.into_iter().map(|it| it.as_ref().to_vec()));
@@ -241,8 +233,8 @@ impl Target {
         self
     }
 
-    /// Tries inputs: for as many seconds as `ROOST_FUZZ_SECONDS` says, others each time; without it
-    /// the same [inputs](Self::inputs) each time.
+    /// Tries inputs: random ones for as many seconds as `ROOST_FUZZ_SECONDS` says, or without it the same
+    /// [inputs](Self::inputs) each time.
     ///
     /// # Panics
     ///

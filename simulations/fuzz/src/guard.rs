@@ -1,4 +1,4 @@
-//! Ends the process when one input takes for ever: nothing else ends a loop.
+//! Ends the process when an input hangs: nothing else can end a loop.
 #![expect(clippy::disallowed_types, reason = "two threads, and one of them may never let go")]
 
 use std::sync::{Arc, Mutex, PoisonError};
@@ -10,7 +10,7 @@ use crate::corpus::CorpusLine;
 /// How long one input may take.
 const TIMEOUT: Duration = Duration::from_mins(1);
 
-/// Watches one hunt, until it is dropped.
+/// Watches one run, until it is dropped.
 #[derive(Debug)]
 pub struct HangGuard(Arc<Mutex<HangGuardState>>);
 
@@ -23,14 +23,13 @@ struct HangGuardState {
 }
 
 impl HangGuard {
-    /// Watches the hunt of a target.
     pub fn new(target: &'static str) -> Self {
         let state = Arc::default();
         begin(target, Arc::clone(&state));
         Self(state)
     }
 
-    /// The next input is tried.
+    /// Records the input that is tried next.
     pub fn next(&self, input: &[u8]) {
         let mut state = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         state.number += 1;

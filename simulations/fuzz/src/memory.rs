@@ -14,8 +14,7 @@ struct CountingAllocator;
 #[global_allocator]
 static ALLOCATOR: CountingAllocator = CountingAllocator;
 
-/// Does something, and yields the most bytes that this thread held at one moment beyond what it held
-/// before.
+/// Runs `work`, and returns this thread's peak memory above that at the start, in bytes.
 pub fn most_held(work: impl FnOnce()) -> usize {
     let before = HELD.get();
     MOST.set(before);

@@ -3,7 +3,7 @@
 /// Most changes that are made at once.
 const CHANGES_MAX: usize = 6;
 
-/// Numbers at which something often changes.
+/// Boundary values.
 const EDGES: [u64; 12] = [
     0,
     1,
@@ -43,7 +43,7 @@ fn change(input: &mut Vec<u8>, other: &[u8], chance: &mut Xorshift64) {
     }
 }
 
-/// Some of what is there from `at` on, short pieces more often than long ones.
+/// A random length within the bytes from `at` on, more often short than long.
 fn length(of: &[u8], at: usize, chance: &mut Xorshift64) -> usize {
     let left = of.len().saturating_sub(at);
     let most = 1 << chance.below(10);
@@ -62,7 +62,7 @@ fn set(input: &mut [u8], at: usize, to: u8) {
     }
 }
 
-/// Writes a number of some width over what is there: an edge, or the length of something.
+/// Overwrites bytes with a number of random width: a boundary value, or a length.
 fn number(input: &mut [u8], at: usize, chance: &mut Xorshift64) {
     let edge = chance.pick(&EDGES).copied().unwrap_or_default();
     let number = if chance.below(3) == 0 { input.len() as u64 } else { edge };
@@ -115,20 +115,16 @@ fn digit(input: &mut Vec<u8>, at: usize, chance: &mut Xorshift64) {
     }
 }
 
-// Random numbers, by Marsaglia's `xorshift64`.
-
-/// A stream of random numbers.
+/// Marsaglia's `xorshift64`.
 #[derive(Clone, Debug)]
 pub struct Xorshift64(u64);
 
 impl Xorshift64 {
-    /// The stream of a seed.
     pub fn of(seed: u64) -> Self {
         // A state of zero would stay zero.
         Self(seed.wrapping_mul(0x9e37_79b9_7f4a_7c15) | 1)
     }
 
-    /// The next number.
     pub fn draw(&mut self) -> u64 {
         self.0 ^= self.0 << 13;
         self.0 ^= self.0 >> 7;
@@ -142,12 +138,11 @@ impl Xorshift64 {
         usize::try_from(product >> 64).unwrap_or_default()
     }
 
-    /// A byte.
     pub fn byte(&mut self) -> u8 {
         self.draw().to_le_bytes()[7]
     }
 
-    /// One of several.
+    /// A random element; none of an empty slice.
     pub fn pick<'a, T>(&mut self, of: &'a [T]) -> Option<&'a T> {
         of.get(self.below(of.len()))
     }

@@ -22,11 +22,11 @@ pub enum WorldKind {
     Nodes,
 }
 
-/// One seed in one of the worlds, and what is different about it.
+/// One seed in one of the worlds, with its scenario and mutant.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct SeedCase {
     pub realm: WorldKind,
-    /// All that happens follows from it.
+    /// Determines the whole run.
     pub seed: u64,
     /// The scenario that narrows it.
     pub scenario: Scenario,
@@ -38,25 +38,23 @@ pub struct SeedCase {
 
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct CaseResult {
-    /// All of it, in a line.
+    /// A summary in one line.
     pub line: String,
-    /// How many faults of each class came up.
+    /// Faults drawn for each class.
     pub events: BTreeMap<&'static str, u64>,
-    /// How much of what happened.
+    /// Counters of the run, by name.
     pub sums: Vec<(&'static str, u64)>,
     /// Coverage: the rare states and injection points that were reached.
     pub seen: ProbeReport,
     /// The timeline, if it was recorded.
     pub timeline: Timeline,
-    /// The first thing that was wrong.
+    /// The first violation.
     pub finding: Option<Finding>,
 }
 
 impl WorldKind {
-    /// Every kind of world.
     pub const ALL: [Self; 2] = [Self::Executors, Self::Nodes];
 
-    /// Its name.
     pub fn name(self) -> &'static str {
         match self {
             Self::Executors => "executors",
@@ -83,24 +81,23 @@ impl WorldKind {
             .or_else(|| knobs.find(|it| Knob::of(it).is_none()))
     }
 
-    /// The one of a name.
+    /// Finds a kind by its name.
     pub fn of(name: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|it| it.name() == name)
     }
 }
 
 impl SeedCase {
-    /// A seed as it is.
+    /// A seed without a scenario or a mutant.
     pub fn new(realm: WorldKind, seed: u64) -> Self {
         Self { realm, seed, scenario: Scenario::default(), mutant: None, is_usual: false }
     }
 
-    /// Runs it to its end.
     pub fn run(&self) -> CaseResult {
         self.look(ObservationOptions::default())
     }
 
-    /// Runs it to its end, and looks at it.
+    /// Runs it to its end, with options for observing it.
     pub fn look(&self, look: ObservationOptions) -> CaseResult {
         match self.realm {
             WorldKind::Executors => {
@@ -139,7 +136,7 @@ impl SeedCase {
         Self { scenario, ..self.clone() }
     }
 
-    /// The line that repeats it. One that is narrowed is kept in a file of that folder.
+    /// The command that replays it. A case with a scenario is written to a file in `folder`.
     ///
     /// # Panics
     ///
@@ -177,7 +174,7 @@ impl SeedCase {
         format!("{} {report}", self.realm.name())
     }
 
-    /// The scenario that says all of it, for a file.
+    /// The whole case as a scenario, for a file.
     pub fn to_scenario(&self) -> Scenario {
         Scenario {
             world: Some(self.realm.name().to_owned()),
@@ -188,7 +185,7 @@ impl SeedCase {
     }
 }
 
-/// The command that repeats it, unless it is narrowed: then a file does.
+/// The command that replays it. A case with a scenario needs a file instead.
 impl fmt::Display for SeedCase {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { realm, seed, mutant, is_usual, .. } = self;
@@ -200,14 +197,11 @@ impl fmt::Display for SeedCase {
     }
 }
 
-// Totals of many seeds: counts, rare states, and points that fired.
-
 /// States that only a scenario with splits or reads from replicas reaches. Their mutants show that it does.
 const OF_SCENARIOS: [Rare; 3] =
     [Rare::SlotsHandedOver, Rare::MessageForwarded, Rare::ReplicaAnswered];
 
-/// How much of what happened in all seeds together, how often each rare state was reached, and how often
-/// each point fired.
+/// Totals of many seeds: their counters, how often each rare state was reached, and how often each point fired.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct SeedTotals {
     /// By world and name.
@@ -242,7 +236,7 @@ impl SeedTotals {
         }
     }
 
-    /// Counts what a line of another tally says. Returns whether it is one.
+    /// Adds a line of serialized totals. Returns whether it is such a line.
     pub fn read(&mut self, line: &str) -> bool {
         let mut words = line.split_whitespace();
         let (Some(kind), Some(name), Some(count)) = (words.next(), words.next(), words.next())

@@ -17,7 +17,7 @@ use crate::world::cluster::{BEGINNING, ExecutorWorld, ExecutorWorldCounts};
 use crate::world::setup::{ObservationOptions, SystemUnderTest};
 use crate::{stir, world};
 
-/// Everything that is drawn before anything happens.
+/// All parameters that are drawn before the run.
 #[derive(Clone, Debug)]
 pub struct ExecutorSeedPlan {
     world: world::plan::WorldPlan,
@@ -60,21 +60,19 @@ impl ExecutorSeedPlan {
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct ExecutorSeedReport {
     pub seed: u64,
-    /// The hash over everything that happened; without one when it panicked.
+    /// The hash of all events; missing after a panic.
     pub hash: String,
-    /// How much happened.
     pub counts: ExecutorWorldCounts,
-    /// How long it took, in seconds of virtual time.
+    /// Virtual duration of the run.
     pub seconds: u64,
-    /// The workloads of this seed.
     pub workloads: Vec<&'static str>,
-    /// How many faults of each class came up.
+    /// Faults drawn for each class.
     pub events: BTreeMap<&'static str, u64>,
     /// Coverage: the rare states and injection points that were reached.
     pub seen: ProbeReport,
     /// The timeline, if it was recorded.
     pub timeline: Timeline,
-    /// The first thing that was wrong.
+    /// The first violation.
     pub violation: Option<Finding>,
 }
 
@@ -123,7 +121,7 @@ fn report(world: &ExecutorWorld, workloads: Vec<&'static str>) -> ExecutorSeedRe
 }
 
 impl ExecutorSeedReport {
-    /// How much of what happened.
+    /// The counters of the run, by name.
     pub fn sums(&self) -> Vec<(&'static str, u64)> {
         let ExecutorWorldCounts { events, calls, faults, unknown, lives, senders } = self.counts;
         vec![
@@ -155,21 +153,19 @@ impl fmt::Display for ExecutorSeedReport {
 
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 pub struct SweepSummary {
-    /// Seeds run.
     pub seeds: u64,
     /// Commands and queries of clients.
     pub calls: u64,
-    /// Those whose outcome is unknown.
+    /// Calls whose outcome is unknown.
     pub unknown: u64,
     pub faults: u64,
     /// Executors that took a shard.
     pub lives: u64,
-    /// Seeds that found something.
+    /// Seeds with a violation.
     pub violations: u64,
 }
 
 impl SweepSummary {
-    /// Counts a seed.
     pub fn add(&mut self, report: &ExecutorSeedReport) {
         self.seeds += 1;
         self.calls += report.counts.calls;

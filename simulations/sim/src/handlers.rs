@@ -56,7 +56,7 @@ impl<'a> HandlerHarness<'a> {
         Some(Self { registry, family, key, live, rows, now })
     }
 
-    /// The `n`th command of the contract, or query behind them.
+    /// The `n`th handler of the kind: commands first, then queries.
     fn entry(&self, n: u8) -> (u16, bool) {
         let commands = self.family.commands.iter().map(|it| (it.tag, true));
         let all: Vec<_> =
@@ -109,8 +109,8 @@ impl<'a> HandlerHarness<'a> {
     }
 }
 
-/// Bytes as commands: the kind, and for each command its place in the contract, who sends it, the
-/// length of its body, and its body.
+/// Runs bytes as commands: the kind, and for each command the index of its handler, its caller, the length of its body,
+/// and its body.
 fn run_all(registry: &Registry, families: &[&KindDescriptor], bytes: &[u8]) {
     let Some((kind, mut rest)) = bytes.split_first() else { return };
     let family = families[usize::from(*kind) % families.len()];
@@ -148,7 +148,7 @@ fn golden(families: &[&KindDescriptor]) -> Vec<Vec<u8>> {
             let entries = family.commands.iter().chain(&family.queries);
             let place = (0..).zip(entries).find(|(_, it)| it.name == name);
             let Some((place, _)) = place else { continue };
-            // Longer ones have no place in the bytes that are tried.
+            // The length of a body has to fit into one byte.
             let Ok(length) = u8::try_from(body.len()) else { continue };
             found.push([&[kind, place, 0, length][..], &body].concat());
         }

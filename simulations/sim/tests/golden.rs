@@ -1,4 +1,4 @@
-//! What services do, line by line and record by record, is what was reviewed.
+//! Checks all services against their reviewed golden files.
 //!
 //! `UPDATE_GOLDEN=1 cargo golden` rewrites the transcripts, and adds the bytes of new types.
 #![expect(clippy::disallowed_methods, reason = "whoever runs it says whether to rewrite")]

@@ -1,5 +1,4 @@
-//! A seed is all that a simulation depends on. If this does not hold, nothing else here means much:
-//! run it first.
+//! Determinism: a simulation depends on its seed alone. The other tests rely on this, so run it first.
 #![expect(clippy::unwrap_used, reason = "a test")]
 
 use std::path::Path;
@@ -9,7 +8,7 @@ use std::{env, thread};
 use simulations::nodes::plan::NodeSeedPlan;
 use testkit::by_day_or_night;
 
-/// A process with another environment: its memory lies elsewhere, and it stands elsewhere.
+/// The environment of a process: its working directory, and padding that shifts its memory addresses.
 struct Place<'a> {
     folder: &'a Path,
     padding: usize,
@@ -24,7 +23,7 @@ impl Place<'_> {
     }
 }
 
-/// Runs a seed at two places. Says where they part.
+/// Runs a seed in two environments, and reports where the traces diverge.
 fn compare(world: &str, seed: u64, here: &Place<'_>, there: &Place<'_>) {
     let seed = seed.to_string();
     let line = ["replay", "--world", world, "--seed", &seed];
@@ -74,7 +73,7 @@ fn a_seed_is_all_that_counts_for_executors() {
     compare_all("executors", 0..by_day_or_night(10, 100));
 }
 
-/// What a thread or a process remembers of one seed is nothing to the next one.
+/// State that one seed leaves in a thread or a process does not affect the next.
 #[test]
 fn a_seed_among_others_is_the_same() {
     let here = Place { folder: Path::new(env!("CARGO_MANIFEST_DIR")), padding: 0 };

@@ -1,10 +1,10 @@
-//! Nothing that a simulation can move is in the program that ships.
+//! The production build has none of the simulation's injection points, knobs or mutants.
 #![expect(clippy::unwrap_used, reason = "a test")]
 
 use std::collections::BTreeSet;
 use std::process::Command;
 
-/// What a package is built with, and with which features.
+/// The dependency tree of a package, with its features.
 fn tree(package: &str, options: &[&str]) -> String {
     let mut command = Command::new(env!("CARGO"));
     command.args(["tree", "--offline", "--locked", "--prefix", "none"]);

@@ -103,10 +103,6 @@ impl Oracle {
     }
 
     /// Fails with a finding of this oracle unless the condition holds.
-    ///
-    /// # Errors
-    ///
-    /// The finding, described by `otherwise`.
     pub fn checks(self, holds: bool, otherwise: impl FnOnce() -> String) -> Result<(), Finding> {
         if holds { Ok(()) } else { Err(self.finds(otherwise())) }
     }

@@ -31,10 +31,8 @@ pub struct Scenario {
     /// A deliberate bug in the environment of executors.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub sabotage: Option<Sabotage>,
-    /// Number of nodes.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub nodes: Option<u32>,
-    /// Number of shards.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub shards: Option<u32>,
     /// The setting `shards.groups` of nodes.
@@ -100,10 +98,6 @@ impl Scenario {
     }
 
     /// Writes a file.
-    ///
-    /// # Errors
-    ///
-    /// When it cannot be written.
     pub fn write(&self, path: &Path) -> io::Result<()> {
         let text = toml::to_string(self).map_err(io::Error::other)?;
         if let Some(folder) = path.parent() {

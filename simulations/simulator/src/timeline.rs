@@ -24,7 +24,6 @@ pub enum Colour {
     Alive,
     /// It is the leader.
     Leads,
-    /// A fault.
     Fault,
     /// A new activation of a shard.
     Activation,

@@ -1,4 +1,4 @@
-//! Our programs that open pages in a browser.
+//! Runs our scripts that open pages in a browser.
 
 use std::path::PathBuf;
 use std::process::Command;

@@ -1,10 +1,10 @@
-//! curl: another's implementation of HTTP/2, TLS, gzip and Amazon's signatures.
+//! curl, as an independent implementation of HTTP/2, TLS, gzip and Amazon's signatures.
 
 use std::process::Command;
 
 use tokio::task::spawn_blocking;
 
-/// Runs curl, and yields the heads and bodies of its responses.
+/// Runs curl, and returns the heads and bodies of its responses.
 pub async fn curl(arguments: &[&str]) -> String {
     let mut command = Command::new("curl");
     command

@@ -1,8 +1,8 @@
-//! What feeds hold after an import, computed again from the same files. It shares nothing with the import.
+//! The expected feeds after an import, computed from the same files. It shares no code with the import.
 //!
-//! As `roost-bench import --help` and `bench::import::draw` have it: each edge is two follows, the person of number 7 is
-//! `p0007`, and the text in row n (from 0) is published by person number x mod people, in the order of
-//! numbers, where x is the number at place n of the `SplitMix64` sequence that begins with the seed.
+//! As `roost-bench import --help` and `bench::import::plan` have it: each edge is two follows, the person of number 7
+//! is `p0007`, and the text in row n (from 0) is published by person number x mod people, in the order of numbers,
+//! where x is the number at place n of the `SplitMix64` sequence that begins with the seed.
 #![expect(clippy::missing_panics_doc, reason = "a test fails by a panic")]
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -10,14 +10,14 @@ use std::path::{Path, PathBuf};
 
 use crate::{skip, variable};
 
-/// What was imported.
+/// The inputs of an import.
 #[derive(Debug)]
 pub struct ImportedData {
     /// The edges.
     pub follows: PathBuf,
     /// The texts.
     pub posts: PathBuf,
-    /// Of the choice of authors.
+    /// The seed that chooses the authors.
     pub seed: u64,
     /// Most people.
     pub people_max: usize,
@@ -25,7 +25,7 @@ pub struct ImportedData {
     pub posts_max: usize,
 }
 
-/// What should be there.
+/// The expected follows and posts.
 #[derive(Debug)]
 pub struct ExpectedFeeds {
     /// Whom each handle follows.

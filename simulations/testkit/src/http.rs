@@ -1,4 +1,4 @@
-//! Requests and answers, byte by byte: a client that can be as wrong as it likes.
+//! A raw HTTP client, which can also send malformed requests.
 
 use std::net::SocketAddr;
 
@@ -6,7 +6,6 @@ use serde_json::Value;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
-/// A request.
 #[derive(Clone, Debug)]
 pub struct Ask {
     line: String,
@@ -27,13 +26,11 @@ impl Ask {
         self
     }
 
-    /// With a token.
     #[must_use]
     pub fn token(self, token: &str) -> Self {
         self.header(format!("Authorization: Bearer {token}"))
     }
 
-    /// With an `Idempotency-Key`.
     #[must_use]
     pub fn key(self, key: &str) -> Self {
         self.header(format!("Idempotency-Key: {key}"))
@@ -79,10 +76,8 @@ pub async fn exchange(to: SocketAddr, bytes: &[u8]) -> String {
     String::from_utf8(answer).expect("answers are UTF-8")
 }
 
-/// An answer.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Answer {
-    /// Its status code.
     pub status: u16,
     headers: Vec<(String, String)>,
     body: String,
@@ -107,7 +102,6 @@ impl Answer {
         self.headers.iter().find(|it| it.0 == name).map(|it| it.1.as_str())
     }
 
-    /// The body as text.
     pub fn text(&self) -> &str {
         &self.body
     }

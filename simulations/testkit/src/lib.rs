@@ -1,16 +1,4 @@
 //! Test support that does not depend on roost.
-//!
-//! - `skips`: tools that a test needs, and the one way to skip a test
-//! - `sample`: the part of the nightly tests that runs by day
-//! - `polling`: waiting for a condition
-//! - `programs`: the checkout, the programs that were built from it, and folders for tests
-//! - [`local_cluster`]: processes of roost on this machine
-//! - [`http`]: requests and answers, byte by byte
-//! - `curl`: requests by curl
-//! - `browser`: our scripts that open pages in a browser
-//! - `site`: a web site for crawls
-//! - `jpeg`: JPEG files in layouts that no encoder at hand writes
-//! - [`feeds`]: what feeds hold after an import, computed again
 
 mod browser;
 mod curl;

@@ -25,10 +25,6 @@ pub trait Condition {
     type Value;
 
     /// Returns the value if the condition holds.
-    ///
-    /// # Errors
-    ///
-    /// Otherwise, with what was seen instead.
     fn value(self) -> Result<Self::Value, impl Debug>;
 }
 
@@ -57,10 +53,6 @@ impl<T, E: Debug> Condition for Result<T, E> {
 }
 
 /// Makes a [`Condition`] of a value and a test of it, so that the wait returns the value, or shows the last one.
-///
-/// # Errors
-///
-/// With the value, if it does not fit.
 pub fn matching<T>(value: T, fits: impl FnOnce(&T) -> bool) -> Result<T, T> {
     if fits(&value) { Ok(value) } else { Err(value) }
 }

@@ -23,7 +23,7 @@ pub struct Visit {
     pub head: String,
     /// Requests for this path before it.
     pub earlier: usize,
-    /// Takes the response.
+    /// The connection, for the response.
     pub stream: TcpStream,
 }
 

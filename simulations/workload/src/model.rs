@@ -72,7 +72,7 @@ pub fn workload_of<M: Model>() -> Box<dyn Workload> {
 }
 
 impl<M: Model> Step<M> {
-    /// A command. `observe` extracts from its reply what `apply` predicts; `apply` yields `None` for a refusal,
+    /// A command. `observe` extracts from its reply what `apply` predicts; `apply` returns `None` for a refusal,
     /// which undoes its changes.
     pub fn command<C: Command, T: Debug>(
         to: &<C::Kind as Kind>::Key,
@@ -83,7 +83,7 @@ impl<M: Model> Step<M> {
         Self::new(Call::command(to, command), format!("{command:?}"), observe, apply)
     }
 
-    /// A query. `observe` extracts from its reply what `answer` predicts; `answer` yields `None` for a refusal.
+    /// A query. `observe` extracts from its reply what `answer` predicts; `answer` returns `None` for a refusal.
     pub fn query<Q: Query, T: Debug>(
         of: &<Q::Kind as Kind>::Key,
         query: &Q,

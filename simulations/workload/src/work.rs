@@ -43,7 +43,6 @@ pub type Make = fn(&mut Rng, &Settings) -> Box<dyn Workload>;
 /// The workload of a service.
 #[derive(Clone, Copy, Debug)]
 pub struct Load {
-    /// The service.
     pub name: &'static str,
     pub make: Make,
 }

@@ -393,10 +393,6 @@ struct Cluster {
 
 impl Bench {
     /// Runs the benchmark or the import.
-    ///
-    /// # Errors
-    ///
-    /// When something does not start, the import fails, or nothing can be printed.
     pub async fn run(self) -> Result<(), Box<dyn Error>> {
         match self.task {
             Task::Measure(ref what) => self.measure(what).boxed_local().await,
@@ -404,11 +400,10 @@ impl Bench {
         }
     }
 
-    /// Measures, shows people meanwhile how far it is, and prints the figures in the end.
+    /// Runs a benchmark with a progress display, and prints its figures.
     ///
-    /// A cluster that was started for it is gone afterwards, also after Ctrl-C and SIGTERM, which end the
-    /// process. The last figure is what was stolen from the machine meanwhile: with more than a few percent
-    /// the others say more about its host.
+    /// A temporary cluster is removed afterwards, also on Ctrl-C and SIGTERM, which end the process. The last figure is
+    /// the CPU steal time: above a few percent, the other figures mostly measure the host.
     async fn measure(&self, what: &What) -> Result<(), Box<dyn Error>> {
         let progress = if self.json { BenchProgress::hidden() } else { BenchProgress::drawn() };
         show(&progress);
@@ -512,18 +507,16 @@ impl Cluster {
             is_quic: self.quic,
             folder: self.folder.clone(),
         };
-        // The nodes have threads of their own, and wait for them: not on one of the caller's.
+        // The nodes block on their own threads, which must not happen on a thread of the caller's runtime.
         std::thread::scope(|scope| scope.spawn(|| cluster::run(&load)).join())
             .expect("a panic has been told already")
     }
 }
 
-// Warnings during a benchmark, written to standard error.
-
 /// The log filter: only this program's own warnings, not those of its libraries.
 const SHOWN: &str = "bench=warn";
 
-/// Shows from now on what goes wrong, without disturbing what is drawn.
+/// Logs warnings to standard error without disturbing the progress display.
 pub(super) fn show(progress: &BenchProgress) {
     let progress = progress.clone();
     let lines = tracing_subscriber::fmt()
@@ -536,7 +529,7 @@ pub(super) fn show(progress: &BenchProgress) {
     lines.try_init().ok();
 }
 
-/// Lines beside what is drawn.
+/// Writes log lines while the progress display is suspended.
 struct WarningWriter(BenchProgress);
 
 impl Write for WarningWriter {

@@ -16,14 +16,11 @@ use entity::{Address, Command, Data, Key, Query, Release};
 
 use super::figure::{Figure, as_float};
 
-/// What is measured.
 #[derive(Clone, Copy, Debug)]
 pub struct ExecutorBenchConfig {
     /// Commands handled before the clock starts.
     pub warm_up: u64,
-    /// Commands measured.
     pub commands: u64,
-    /// Entities they go to, one after the other.
     pub entities: u64,
     /// Commands that wait at any time, at most [`cluster::limits::SENDER_WINDOW`].
     pub in_flight: u16,
@@ -37,8 +34,8 @@ impl Default for ExecutorBenchConfig {
 
 /// Runs the load on one executor in this thread.
 ///
-/// Each command is what a real one is: looked up by its name, decoded, run as a transaction, its head
-/// encoded, its reply kept for repeats and later acknowledged and removed, all in fenced records.
+/// Each command takes the whole path: it is looked up by its id, decoded and run as a transaction, the state is
+/// encoded, and the reply is stored for retries, later acknowledged and removed, all in fenced records.
 pub fn run(load: ExecutorBenchConfig) -> Vec<Figure> {
     let mut bench = ExecutorDriver::new(ExecutorLimits::default());
     bench.drive(load.warm_up, load, ExecutorRequestKind::Add);
@@ -53,8 +50,8 @@ pub fn run(load: ExecutorBenchConfig) -> Vec<Figure> {
     ]
 }
 
-/// Fills a shard with `count` entities, puts them out of memory, and measures what bringing them back
-/// costs: what is kept for each besides its row in the ledger.
+/// Fills a shard with `count` entities, evicts them, and measures the cost of loading them again: the memory of each
+/// besides its row in the ledger.
 pub fn idle(count: u64) -> Vec<Figure> {
     let load = ExecutorBenchConfig { entities: count, ..ExecutorBenchConfig::default() };
     let mut bench =
@@ -73,7 +70,6 @@ fn figure(metric: &'static str, value: f64, unit: &'static str) -> Figure {
     Figure::new("executor", metric, value, unit)
 }
 
-/// What entities are sent.
 #[derive(Clone, Copy, Debug)]
 enum ExecutorRequestKind {
     Add,
@@ -85,7 +81,7 @@ struct ExecutorDriver {
     seat: u32,
     memory: MemoryShard,
     sender: CommandIdAllocator,
-    /// Names of the commands that wait, oldest first.
+    /// Ids of the commands in flight, oldest first.
     sent: VecDeque<Option<PendingCommandId>>,
     asked: u64,
     answered: u64,
@@ -175,9 +171,7 @@ fn setup(knobs: ExecutorLimits) -> ExecutorSetup {
     }
 }
 
-// Counter entity, the smallest one with state, as load for benchmarks.
-
-/// The smallest entity that keeps something.
+/// The smallest entity with state, as load for benchmarks.
 #[data]
 #[derive(Default)]
 pub struct Counter {
@@ -186,14 +180,12 @@ pub struct Counter {
 
 #[actor("bench.counter", key = u64, id = 60_000)]
 impl Counter {
-    /// Adds `n`.
     #[command(1)]
     fn add(&mut self, _: &mut Context, n: u64) -> u64 {
         self.sum += n;
         self.sum
     }
 
-    /// Asks for the sum.
     #[query(1)]
     fn look(&self) -> u64 {
         self.sum

@@ -4,17 +4,15 @@ use std::fmt;
 
 use serde::Serialize;
 
-/// One figure.
 #[derive(Clone, Debug, Serialize)]
 pub struct Figure {
-    /// Which bench measured it.
+    /// Name of the benchmark.
     pub bench: &'static str,
     /// Name of the metric: `rate`, `p50_ms`, `p99_ms`, `p999_ms`, `errors`, `lost`, `duplicates`,
     /// `bytes_per_socket` and `cpu_us_per_op` mean the same in every bench that has them, and so does
     /// `stolen`: the time of this machine's cores that its host gave to others. Other metrics have names
     /// of their own.
     pub metric: &'static str,
-    /// How much.
     pub value: f64,
     pub unit: &'static str,
     /// Name of the case; empty if there is only one.
@@ -29,7 +27,7 @@ impl Figure {
     }
 }
 
-/// What stands above figures.
+/// The header line of the table.
 pub fn heading() -> String {
     row(["bench", "metric", "value", "unit", "case"])
 }
@@ -52,7 +50,7 @@ pub(super) fn as_float(number: u64) -> f64 {
     number as f64
 }
 
-/// A figure, as a count: what is behind the point is gone.
+/// Truncates a figure to a count.
 #[expect(
     clippy::cast_possible_truncation,
     clippy::cast_sign_loss,

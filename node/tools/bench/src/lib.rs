@@ -1,16 +1,7 @@
-//! `roost-bench`: what this machine can do, as a table for people or one line of JSON per figure.
+//! `roost-bench`: benchmarks of this machine, as a table or as one line of JSON per figure.
 //!
-//! - `args`: the command line
-//! - `figure`: what was measured
-//! - `progress`: what is done now and how far it is, for people
-//! - `scratch`: a folder that is thrown away afterwards
-//! - `executor`: one shard alone, with a ledger in memory
-//! - `cluster`: several nodes with all they have, but for a network
-//! - [`served`]: a running cluster, as its clients see it
-//! - `push`: messages to browsers
-//! - `recovery`: the start of a node that has stored much
-//! - `thumbnails`: small sizes of a photo
-//! - [`import`]: fills a cluster with test data
+//! [`Bench`] is the command line. [`served`] measures a running cluster from its clients, and [`import`] fills one with
+//! test data.
 
 mod args;
 pub mod cluster;

@@ -17,7 +17,7 @@ const OPEN: &str = "{prefix}{msg} ...";
 const COUNTED: &str = "{prefix}{msg} {wide_bar} {pos}/{len} {eta}";
 const TIMED: &str = "{prefix}{msg} {wide_bar} {eta}";
 
-/// What a bench does now. Clones draw the same line.
+/// The progress line of a benchmark. Clones draw the same line.
 #[derive(Clone, Debug)]
 pub struct BenchProgress {
     line: ProgressBar,
@@ -32,12 +32,11 @@ impl BenchProgress {
         Self::on(ProgressDrawTarget::stderr())
     }
 
-    /// Draws nothing.
     pub fn hidden() -> Self {
         Self { line: ProgressBar::hidden() }
     }
 
-    /// Says of what everything is a part that begins from now on; empty for nothing.
+    /// Sets the prefix of the following steps; empty for none.
     pub fn within(&self, whole: impl Into<Cow<'static, str>>) {
         self.clear();
         self.line.set_prefix(whole);
@@ -53,12 +52,11 @@ impl BenchProgress {
         self.start(COUNTED, what.into(), count);
     }
 
-    /// One item more is done.
     pub fn advance(&self) {
         self.line.inc(1);
     }
 
-    /// Sleeps, and shows for how long still.
+    /// Sleeps, and shows the remaining time.
     pub async fn sleep(&self, what: impl Into<Cow<'static, str>>, duration: Duration) {
         if self.line.is_hidden() {
             return sleep(duration).await;
@@ -77,14 +75,14 @@ impl BenchProgress {
         self.line.finish_and_clear();
     }
 
-    /// Does what writes to the terminal, while the line is away.
+    /// Hides the line while `write` writes to the terminal.
     pub fn aside<T>(&self, write: impl FnOnce() -> T) -> T {
         self.line.suspend(write)
     }
 
     fn start(&self, template: &str, what: Cow<'static, str>, length: u64) {
         let style = ProgressStyle::with_template(template).expect("the template is right");
-        // What is half one thing and half the other is not drawn.
+        // Avoids drawing a mix of the old and the new step.
         self.clear();
         self.line.set_style(style);
         self.line.set_message(what);
@@ -93,7 +91,6 @@ impl BenchProgress {
         self.line.force_draw();
     }
 
-    /// Draws on a target.
     pub fn on(target: ProgressDrawTarget) -> Self {
         let line = ProgressBar::with_draw_target(Some(0), target);
         let progress = Self { line: line.with_finish(ProgressFinish::AndClear) };
@@ -102,13 +99,10 @@ impl BenchProgress {
     }
 }
 
-// Clean-up after an interrupted benchmark.
-
 /// What shells add to the number of the signal that has ended a process.
 const ENDED_BY_SIGNAL: i32 = 128;
 
-/// Does what is asked for, until Ctrl-C or SIGTERM. Those end the process, once everything is gone that
-/// was started for it.
+/// Runs the work until Ctrl-C or SIGTERM, which end the process after all that the work started is cleaned up.
 pub(super) async fn unless_stopped<T>(
     bench: impl Future<Output = T>,
     progress: &BenchProgress,

@@ -36,7 +36,6 @@ pub(super) struct Push {
 }
 
 impl Push {
-    /// Measures.
     pub(super) async fn run(
         &self,
         progress: &BenchProgress,

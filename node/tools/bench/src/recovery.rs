@@ -24,16 +24,12 @@ const VALUE_BYTES: usize = 1_024;
 /// Entries, or rows, of one group that are written at once.
 const AT_ONCE: u64 = 32;
 
-/// Why nothing was measured.
 #[derive(Debug, thiserror::Error)]
 pub enum BenchError {
-    /// An error of the operating system.
     #[error(transparent)]
     Io(#[from] io::Error),
-    /// The log is not opened.
     #[error(transparent)]
     Log(#[from] LogError),
-    /// The rows are not opened, or not written.
     #[error(transparent)]
     Engine(#[from] EngineError),
 }

@@ -1,23 +1,22 @@
-//! A folder that is made for a bench, and thrown away afterwards.
+//! Temporary folders of benchmarks.
 
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
 use boot::world;
 
-/// A folder of its own. What is in it in the end goes with it.
+/// A temporary folder, which is removed with its contents when dropped.
 #[derive(Debug)]
 pub(super) struct BenchFolder(PathBuf);
 
 impl BenchFolder {
-    /// An empty one, among the temporary files of this machine.
+    /// Creates an empty folder among the temporary files of this machine.
     pub(super) fn new() -> io::Result<Self> {
         let folder = std::env::temp_dir().join(format!("roost-bench-{:016x}", world::chance()));
         fs::create_dir_all(&folder)?;
         Ok(Self(folder))
     }
 
-    /// Its path.
     pub(super) fn path(&self) -> &Path {
         &self.0
     }

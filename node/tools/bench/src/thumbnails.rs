@@ -38,7 +38,6 @@ pub(crate) struct Thumbnails {
 }
 
 impl Thumbnails {
-    /// Measures both in turns.
     pub(crate) fn run(&self, progress: &BenchProgress) -> Result<Vec<Figure>, Box<dyn Error>> {
         let photo = fs::canonicalize(&self.photo);
         let photo = photo.map_err(|error| format!("{}: {error}", self.photo.display()))?;

@@ -20,7 +20,6 @@ pub(crate) const POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// Longest wait for an upload to be processed. Workers run at low priority, so a busy machine needs minutes.
 const PROCESSING_TIMEOUT: Duration = Duration::from_mins(10);
 
-/// Why the demo is not complete.
 #[derive(Debug, thiserror::Error)]
 pub enum DemoError {
     /// The cluster does not answer, or refuses a request.

@@ -44,7 +44,7 @@ struct Palette {
 }
 
 impl Landscape {
-    /// The text for those who cannot see it.
+    /// The alternative text.
     pub(crate) fn description(self) -> &'static str {
         match self {
             Self::Dawn => "Drawing: five birds over a lake and blue hills, in a pale morning sky.",

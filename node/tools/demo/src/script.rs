@@ -78,7 +78,6 @@ pub(crate) struct ScriptedChat {
 }
 
 impl DemoScript {
-    /// The script within the program.
     pub fn built_in() -> Self {
         toml::from_str(concat!(include_str!("script.toml"), include_str!("systems.toml")))
             .expect("the script is valid")
@@ -120,8 +119,6 @@ impl ScriptScene {
         Duration::from_mins(self.minutes_ago)
     }
 }
-
-// Playback of the script: accounts and uploads first, then one scene after another, then the other systems.
 
 /// How long polls take votes, in seconds: the most that is allowed.
 const POLL_SECONDS: u32 = 7 * 24 * 60 * 60;
@@ -326,9 +323,7 @@ type RequestVariables = BTreeMap<String, Value>;
 /// The cluster that gets the demo.
 #[derive(Clone, Copy)]
 pub struct DemoCluster<'a> {
-    /// The URL of a node.
     pub address: &'a str,
-    /// The operator token.
     pub token: &'a str,
     /// The absolute path of a folder for a backup.
     pub backups: &'a Path,

@@ -237,7 +237,7 @@ impl SyncFolder {
         }
     }
 
-    /// One run with its status. It prints nothing if it did nothing and has the notes that were `said` last.
+    /// One run with its status. It prints nothing if it did nothing and its notes equal `said`, those printed last.
     async fn run_once(
         &self,
         device: &mut SyncedFolder,
@@ -420,7 +420,7 @@ pub(crate) struct FolderWatcher {
     folders: BTreeSet<(PathBuf, u64)>,
     seen: Arc<Notify>,
     events: watch::Sender<WatchEvents>,
-    /// Those of the last whole scan.
+    /// The patterns of the last whole scan.
     patterns: watch::Sender<IgnorePatterns>,
     began: Instant,
     /// An estimate of the time of a run with whole scans, without transfers.
@@ -499,7 +499,7 @@ impl FolderWatcher {
         })
     }
 
-    /// Prepares a run, and yields what it has to scan.
+    /// Prepares a run, and returns the scope to scan.
     pub(crate) fn begin(&mut self) -> Scope {
         self.began = Instant::now();
         let mut scope = if self.began < self.scans_at { Scope::empty() } else { Scope::default() };
@@ -606,8 +606,6 @@ fn ignored_at(path: &DrivePath, patterns: &IgnorePatterns) -> Option<DrivePath> 
         .filter(|it| it != path || patterns.is_ignored(it, false))
         .last()
 }
-
-// Finds the shared folder that `--share` names.
 
 /// Most pages of shares that are searched for a name.
 const PAGES_MAX: usize = 1_000;

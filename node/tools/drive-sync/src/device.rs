@@ -55,7 +55,7 @@ const GATHER_SHARE: u32 = 10;
 /// The old and the new path of a local file or folder.
 pub(crate) type Rename = (DrivePath, DrivePath);
 
-/// What is synchronized with what.
+/// The two sides of a synchronization, and its options.
 #[derive(Clone, Debug)]
 pub struct SyncOptions {
     /// The local folder, which has to exist.
@@ -68,7 +68,7 @@ pub struct SyncOptions {
     pub access: ClusterAccess,
     /// Patterns to ignore, as in `.gitignore`.
     pub ignored: Vec<String>,
-    /// Says whether so many of so many files may be deleted.
+    /// Asked whether a number of files, out of a total, may be deleted.
     pub confirm: fn(usize, usize) -> bool,
 }
 
@@ -85,13 +85,13 @@ pub struct SyncedFolder {
     pub(crate) trash: Arc<LocalTrash>,
     /// The local renames that a watch observes, in their order.
     pub(crate) renames: Option<Receiver<Rename>>,
-    /// What may have changed since the last run. Only a watch knows less than the whole tree.
+    /// The paths that may have changed since the last run. Only a watch knows less than the whole tree.
     pub(crate) scope: Scope,
     pub(crate) outside: UnscannedTree,
-    /// Of the run that is under way.
+    /// The summary of the current run.
     pub(crate) summary: SyncSummary,
     pub(crate) holds: HeldPaths,
-    /// Of the last whole scan.
+    /// The patterns of the last whole scan.
     pub(crate) patterns: IgnorePatterns,
     /// [`HeldPaths::vanished`] of the last run.
     pub(crate) vanished: BTreeMap<String, Instant>,
@@ -112,9 +112,9 @@ pub struct SyncSummary {
     pub conflicts: Vec<String>,
     /// The replaced files whose links and members stay with the old revision until the owner confirms the new one.
     pub unshared: Vec<String>,
-    /// What is left alone on purpose, and why.
+    /// The paths that are skipped on purpose, with the reasons.
     pub skipped: BTreeMap<String, String>,
-    /// What is not synchronized, and why.
+    /// The paths that failed, with the reasons.
     pub failed: BTreeMap<String, String>,
     /// Whether some of that only waits for a program.
     pub is_waiting: bool,
@@ -180,7 +180,7 @@ impl SyncedFolder {
         })
     }
 
-    /// What has gone over the network since it was opened.
+    /// The network traffic since it was opened.
     pub fn traffic(&self) -> &TransferStats {
         &self.remote.traffic
     }
@@ -339,7 +339,7 @@ impl SyncedFolder {
         Ok(scan)
     }
 
-    /// Tells the base of the renames that a watch has observed.
+    /// Applies to the base the renames that a watch has observed.
     pub(crate) fn follow(&mut self, renames: &[Rename], scan: &LocalScan) {
         // The first key of each renamed file, by its last. A new file that is renamed over another is a save of that one.
         let mut origins = BTreeMap::new();
@@ -452,7 +452,7 @@ impl SyncedFolder {
                 }
             }
         }
-        // After a kill, a new folder is only told from one of the user by its identity.
+        // After a kill, only its identity distinguishes a new folder from one of the user.
         if has_new_folders {
             self.save()?;
         }
@@ -490,7 +490,7 @@ impl SyncedFolder {
         Ok(())
     }
 
-    /// Creates folders in the drive level by level, and yields their entries by key.
+    /// Creates folders in the drive level by level, and returns their entries by key.
     async fn create_folders(
         &mut self,
         mut paths: Vec<DrivePath>,
@@ -601,7 +601,7 @@ impl SyncedFolder {
         sync_folder_of(&file)
     }
 
-    /// Gives a local item the attributes of that in the drive, and notes what has come of it.
+    /// Gives a local item the attributes of that in the drive, and records the result.
     fn accept(&mut self, path: &DrivePath, file: &Path, to: Attributes) -> Result<(), SyncError> {
         let set = |it: File| set_attributes(&it, to).and_then(|()| it.metadata());
         let found = File::open(file).and_then(set).map_err(at(file))?;
@@ -694,7 +694,7 @@ const FILLING_PAUSE: Duration = Duration::from_millis(200);
 /// Age from which it does so in any case, as beside a log that keeps growing.
 const FILLING_MAX: Duration = Duration::from_mins(10);
 
-/// What a run remembers from pass to pass.
+/// The holds of a run, kept from pass to pass.
 #[derive(Debug, Default)]
 pub(crate) struct HeldPaths {
     /// The keys at which an action has failed or is held.
@@ -893,7 +893,7 @@ fn filling_folders<'a>(actions: &'a [SyncAction], scan: &LocalScan) -> Vec<&'a D
 /// Largest new file that is downloaded without looking for its blocks in the whole folder.
 const NEW_BYTES_MAX: u64 = 16 << 20;
 
-/// What the file system has reported since a run began.
+/// The events that the file system has reported since a run began.
 #[derive(Debug, Default)]
 pub(crate) struct WatchEvents {
     pub(crate) scope: Scope,
@@ -905,14 +905,14 @@ pub(crate) struct WatchEvents {
 #[derive(Debug, Default)]
 pub(crate) struct UnscannedTree {
     pub(crate) events: Option<watch::Receiver<WatchEvents>>,
-    /// What the last run has left unsettled.
+    /// The paths that the last run has left unsettled.
     pub(crate) unsettled: Scope,
     skipped: BTreeMap<String, String>,
     conflicts: Vec<String>,
 }
 
 impl SyncedFolder {
-    /// Scans and plans the scope. If that needs the whole tree, it yields none and leaves the base as it was.
+    /// Scans and plans the scope. If that needs the whole tree, it returns none and leaves the base as it was.
     fn compare_scope(
         &mut self,
         renames: &[Rename],

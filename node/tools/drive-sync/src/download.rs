@@ -39,7 +39,7 @@ const RANGES_MAX: usize = 100;
 /// A block, with its offset and its size.
 type BlockLocation = (BlockHash, u64, u64);
 
-/// A file that has its place, with the one that it has replaced; or why it has not.
+/// An installed file with the one that it has replaced, or the error.
 type InstalledFile = Result<(Item, HashedFile, Option<DiscardedFile>), SyncError>;
 
 /// A file on its way.
@@ -53,7 +53,7 @@ struct PendingDownload {
     attributes: Attributes,
 }
 
-/// What all downloads of a pass share.
+/// State shared by all downloads of a pass.
 struct Downloader<'a> {
     remote: &'a DriveClient,
     scan: &'a LocalScan,
@@ -207,7 +207,7 @@ impl Downloader<'_> {
         Ok((own, HashedFile { stamp, content: it.content, blocks }, replaced))
     }
 
-    /// Writes a file of a shared folder range by range, and yields its blocks.
+    /// Writes a file of a shared folder range by range, and returns its blocks.
     async fn fetch_whole(
         &self,
         it: &PendingDownload,
@@ -232,7 +232,7 @@ impl Downloader<'_> {
         (hashed.content == it.content).then_some(hashed.blocks).ok_or_else(wrong)
     }
 
-    /// Writes the blocks of a file, and yields them. What an interrupted run has written stays.
+    /// Writes the blocks of a file, and returns them. What an interrupted run has written stays.
     async fn assemble(&self, it: &PendingDownload) -> Result<Vec<(BlockHash, u64)>, SyncError> {
         let (blocks, partial) = (self.blocks(it).await?, &it.partial);
         let file = it.open()?;

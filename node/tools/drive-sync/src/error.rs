@@ -27,11 +27,9 @@ pub enum SyncError {
     /// roost has refused a request.
     #[error("{detail} ({code})")]
     Refused {
-        /// The HTTP status.
         status: u16,
-        /// The stable code.
         code: String,
-        /// What to do.
+        /// Advice for the user.
         detail: String,
     },
     /// The answer is not what roost would send, such as a name that would leave the folder.

@@ -27,13 +27,13 @@ const FOLDERS_FILE: &str = "patterns.json";
 /// Most versions, and most earlier paths, of one folder. Each is matched against every path in it.
 const CHANGES_MAX: usize = 100;
 
-/// What file managers leave in folders. It is ignored, and goes with its folder.
+/// Files that file managers leave in folders. They are ignored, and deleted with their folder.
 pub(crate) const LITTER: [&str; 4] = [".DS_Store", "._*", "Thumbs.db", "desktop.ini"];
 
 /// The files of a repository only make sense together, so a merge of those of two devices would damage it.
 pub(crate) const GIT: &str = ".git";
 
-/// What editors append to the name of a file for its backup, swap or temporary file. Vim's `.sw?` is not listed.
+/// Suffixes of editors' backup, swap and temporary files. Vim's `.sw?` is not listed.
 const BACKUP_ENDINGS: [&str; 10] = [
     "~",
     "#",
@@ -293,7 +293,7 @@ impl IgnoreVerdict<'_> {
         matches!(self, Self::Ignored(_) | Self::Retained(_))
     }
 
-    /// What the user is told about a path that no present pattern ignores.
+    /// The note for the user about a path that no present pattern ignores.
     pub(crate) fn note(self) -> Option<String> {
         let Self::Retained(pattern) = self else { return None };
         Some(format!(
@@ -375,7 +375,7 @@ pub(crate) fn go_first(actions: &mut Vec<SyncAction>) {
     }
 }
 
-/// Adds the patterns of a command line to those of earlier ones, and yields them all. An exception holds only once.
+/// Adds the patterns of a command line to those of earlier ones, and returns them all. An exception holds only once.
 pub(crate) fn remember(folder: &Path, given: &[String]) -> Result<Vec<String>, SyncError> {
     parse(given)?;
     let file = folder.join(FOLDER).join(GIVEN_FILE);

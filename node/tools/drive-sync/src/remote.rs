@@ -36,7 +36,7 @@ const PAUSE_MAX: Duration = Duration::from_secs(4);
 /// The slowest line for which the time of a request is enough, in bytes per second.
 const RATE_MIN: u64 = 32 << 10;
 
-/// What has gone over the network.
+/// Counters of network traffic.
 #[derive(Debug, Default)]
 pub struct TransferStats {
     /// Requests that were answered.
@@ -371,7 +371,7 @@ impl SyncedFolder {
         Ok(())
     }
 
-    /// All that is below a folder of the drive, and where the changes go on.
+    /// Lists all that is below a folder of the drive, with the cursor for later changes.
     async fn list(&self, folder: &DrivePath) -> Result<(Tree, ChangeCursor), SyncError> {
         let (mut items, mut cursor, mut changes) = (Vec::new(), None, None);
         loop {
@@ -399,7 +399,7 @@ impl SyncedFolder {
             path: self.relative(&entry.path)?,
             id: Some(entry.id),
             mode: entry.mode.map(|it| FileMode::new(it.bits() & MODE_BITS)),
-            // Only the owner is told.
+            // Only the owner gets this field.
             is_shared: entry.is_shared || self.state.share.is_some(),
             ..Item::default()
         };

@@ -46,7 +46,7 @@ pub(crate) struct LocalScan {
     pub(crate) tree: Tree,
     /// The part of the folder that was read.
     pub(crate) scope: Scope,
-    /// What still differs after a plan without actions.
+    /// The paths that still differ after a plan without actions.
     pub(crate) unsettled: Scope,
     /// Those of the listed folders. They are dropped if the next scan may decide otherwise about the same entries.
     pub(crate) fingerprints: Vec<(DrivePath, BlockHash)>,
@@ -54,13 +54,13 @@ pub(crate) struct LocalScan {
     pub(crate) has_reused_ids: bool,
     /// By the keys of the files.
     pub(crate) files: BTreeMap<String, HashedFile>,
-    /// What is there and is not synchronized.
+    /// The paths that exist and are not synchronized.
     pub(crate) excluded: Excluded,
-    /// What could not be read, and why.
+    /// The paths that could not be read, with the errors.
     pub(crate) failed: BTreeMap<String, SyncError>,
     /// The identities of all that, and of what is below it.
     pub(crate) strays: BTreeSet<Id>,
-    /// What is left alone although no pattern of the user says so, and why.
+    /// The paths that are skipped although no pattern of the user says so, with the reasons.
     pub(crate) skipped: BTreeMap<String, String>,
     /// The conflicted copies, also those that are ignored.
     pub(crate) conflicts: BTreeSet<String>,
@@ -98,7 +98,7 @@ impl LocalScan {
         self.root.join(&path.as_str()[1..])
     }
 
-    /// Refuses a file that has not the content that was scanned, and yields its stamp.
+    /// Refuses a file that has not the content that was scanned, and returns its stamp.
     pub(crate) fn check_unchanged(&self, path: &DrivePath) -> Result<FileStamp, SyncError> {
         let (file, seen) = (self.file(path), &self.files[&key(path)]);
         let stamp = FileStamp::at(&file)?.ok_or(SyncError::Changing)?;
@@ -233,7 +233,7 @@ impl LocalScan {
         }
     }
 
-    /// Whether an entry is ignored. The user is told if no present pattern says so.
+    /// Whether an entry is ignored. The user gets a note if no present pattern says so.
     fn ignores(
         &mut self,
         path: &DrivePath,
@@ -331,7 +331,8 @@ pub(crate) fn item_of(path: &DrivePath, found: &Metadata) -> Item {
     }
 }
 
-/// What a file keeps when it is moved. Inodes are used again, so it takes the time of creation too, or else that of the last write.
+/// The identity of a file, which survives a move. Inodes are reused, so it includes the time of creation, or else that
+/// of the last write.
 pub(crate) fn identity(file: &Metadata) -> Id {
     let time = file.created().ok().or_else(|| file.modified().ok().filter(|_| file.is_file()));
     Id(time.map_or_default(since_1970).as_nanos() << 64 | u128::from(file.ino()))

@@ -56,11 +56,12 @@ pub(crate) struct SyncState {
     pub(crate) home: String,
     /// [`StateFolder::identity`]
     pub(crate) home_id: Option<Id>,
-    /// How far `remote` is.
+    /// The cursor up to which `remote` is current.
     pub(crate) cursor: Option<ChangeCursor>,
     /// The cursor on which the base rests, if `cursor` does not continue it.
     pub(crate) unproved: Option<ChangeCursor>,
-    /// The revisions that were agreed on since the last pull, each with the cursor behind it if the drive has told that.
+    /// The revisions that were agreed on since the last pull, each with the cursor behind it if the drive has reported
+    /// that.
     #[serde(default)]
     pub(crate) uploaded: Vec<(RevisionId, Option<ChangeCursor>)>,
     /// Whether `remote` has modes, and says what is shared. An older copy lacks both, and is listed again.
@@ -98,7 +99,7 @@ pub(crate) struct ScanCache {
     pub(crate) mounts: BTreeSet<String>,
 }
 
-/// What a local file held.
+/// The content of a local file when it was read.
 #[derive(Clone, Debug, Deserialize, Serialize)]
 pub(crate) struct HashedFile {
     pub(crate) stamp: FileStamp,
@@ -107,7 +108,7 @@ pub(crate) struct HashedFile {
     pub(crate) blocks: Vec<(BlockHash, u64)>,
 }
 
-/// What changes with every write to a file. Times are only compared for equality, so wrong clocks do no harm.
+/// Metadata that changes with every write to a file. Times are only compared for equality, so wrong clocks do no harm.
 #[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq, Serialize)]
 pub(crate) struct FileStamp {
     pub(crate) inode: u64,
@@ -161,7 +162,7 @@ impl FileStamp {
         (self.size, self.modified) == (other.size, other.modified)
     }
 
-    /// That of a path; none if nothing is there.
+    /// The stamp of a path; none if it does not exist.
     pub(crate) fn at(path: &Path) -> Result<Option<Self>, SyncError> {
         match fs::symlink_metadata(path) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
@@ -255,7 +256,7 @@ impl StateFolder {
         fs::metadata(&self.path).map(|it| identity(&it)).map_err(at(&self.path))
     }
 
-    /// Where downloads are until they are whole.
+    /// The folder of incomplete downloads.
     pub(crate) fn partial(&self) -> PathBuf {
         self.path.join("partial")
     }
@@ -285,7 +286,7 @@ impl StateFolder {
         Ok(())
     }
 
-    /// Writes the whole state, and yields its size in bytes.
+    /// Writes the whole state, and returns its size in bytes.
     fn rewrite(&self, state: &SyncState) -> Result<u64, SyncError> {
         let new = self.path.join("state.new");
         let file = File::create(&new).map_err(at(&new))?;
@@ -328,7 +329,7 @@ fn encode(state: &SyncState, mut file: &File) -> io::Result<()> {
 // Journal of the state. A scoped pass appends the part that it may have changed to the state's file, as a line of JSON and
 // a line with its hash. A kill may tear the last record, which leaves the state as it was before.
 
-/// What the next record needs to know.
+/// The position of the journal, for its next record.
 #[derive(Debug, Default)]
 pub(crate) struct SyncJournal {
     /// How much may be appended before the file is written anew: at first the size of the state, and nothing after a torn record.
@@ -350,7 +351,7 @@ struct SyncJournalRecord {
 }
 
 impl SyncState {
-    /// Appends a record, and yields the room that is left. If it yields none, the whole state has to be written.
+    /// Appends a record, and returns the room that is left. If it returns none, the whole state has to be written.
     pub(crate) fn append(&mut self, scope: &Scope, file: &Path) -> Option<u64> {
         let SyncJournal { room_bytes, discarded_count } = take(&mut self.journal);
         if scope.is_whole() {
@@ -505,7 +506,7 @@ pub(crate) struct SyncStatus {
     pub(crate) error: Option<String>,
 }
 
-/// What the user tells a running `--watch`, by a file in `.roost`.
+/// The user's confirmation to a running `--watch`, passed by a file in `.roost`.
 #[derive(Clone, Copy)]
 pub(crate) enum Confirmation {
     Deletes,

@@ -361,11 +361,11 @@ const WATCHED_MAX: usize = 10_000;
 /// A file in the trash.
 #[derive(Clone, Debug, Deserialize, Serialize)]
 pub(crate) struct DiscardedFile {
-    /// Where it was.
+    /// Its former path.
     path: DrivePath,
     /// The identity of its folder, whose name another one may take.
     folder: Option<Id>,
-    /// Where it is, from the synchronized folder on.
+    /// Its path in the trash, relative to the synchronized folder.
     place: PathBuf,
     /// Of the content that was agreed on.
     stamp: FileStamp,

@@ -31,7 +31,7 @@ const BATCH_BYTES: u64 = 4 << 20;
 /// Batches at once, and requests of one batch at once.
 pub(crate) const AHEAD: usize = 4;
 
-/// What the path of a file weighs in a batch, per byte. So a commit stays within the size of a request.
+/// The weight of each byte of a file's path in a batch. So a commit stays within the size of a request.
 const PATH_WEIGHT: u64 = 256;
 
 /// Into how many parts a batch that has failed is split. Two such steps find the file at fault.
@@ -118,7 +118,7 @@ impl SyncedFolder {
         Ok(())
     }
 
-    /// Has the uploads of shared files that were replaced here pin their links and members, and yields the targets that may be sent.
+    /// Has the uploads of shared files that were replaced here pin their links and members, and returns the targets that may be sent.
     async fn pin_replaced(
         &mut self,
         targets: Vec<TargetMetadata>,
@@ -239,7 +239,7 @@ async fn send(
             .iter()
             .map(|&(hash, &(file, offset, size))| (PathBuf::clone(file), *hash, offset, size))
             .collect();
-        // The other batches go on while this one waits for the disk.
+        // The other batches continue while this one waits for the disk.
         let body =
             spawn_blocking(move || read_body(&places)).await.expect("reading does not panic")?;
         remote.post_bytes("blocks", "application/octet-stream", body.into()).await?;
@@ -313,7 +313,7 @@ pub(crate) fn batches<T>(items: &[T], count: usize, weight: impl Fn(&T) -> u64) 
     batches
 }
 
-/// Transfers a batch, and yields how it went for each file. If one file makes it fail, the others go without it.
+/// Transfers a batch, and returns how it went for each file. If one file makes it fail, the others go without it.
 /// A transfer may stop early.
 pub(crate) async fn singly_if_refused<'a, T, R, F: Future<Output = Result<Vec<R>, SyncError>>>(
     batch: &'a [T],

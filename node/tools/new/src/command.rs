@@ -135,8 +135,6 @@ fn create(folder: &Path, files: &[(&str, String)]) -> io::Result<()> {
     written
 }
 
-// The files of a new project. Its source is the example `shop`, which the workspace compiles and tests.
-
 macro_rules! from_checkout {
     ($path:literal) => {
         include_str!(concat!("../../../../", $path))

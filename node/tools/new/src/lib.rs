@@ -1,6 +1,4 @@
 //! `roost new`: writes a project with an actor, its test and its simulation.
-//!
-//! - `command`: the command line, and its errors
 
 mod command;
 

@@ -23,16 +23,17 @@ const CLOCKS: [(&str, &str, bool); 7] = [
     ("+0 x1", "right", true),
 ];
 
-/// How long a clock is so: libfaketime looks once a second what it is to do.
+/// Duration of each setting. libfaketime reads it once a second.
 const DURATION: Duration = Duration::from_secs(5);
 
-/// How exactly the clocks of two nodes are compared, in seconds.
+/// Tolerance for comparing the clocks of two nodes.
 const EXACT_SECONDS: i64 = 2;
 
-/// Enough of them to reach all shards.
+/// Enough writes to reach all shards.
 const WRITES: u64 = 16;
 
-/// A clock that calls elections does so each time. A machine that stands still for a second does, now and then.
+/// Repetitions. A clock that causes elections does so each time; a machine that stalls for a second does only now and
+/// then.
 const TURNS: u32 = 3;
 
 pub(super) const CLOCK: ChaosFault = ChaosFault {
@@ -84,7 +85,7 @@ fn happen(scene: &mut ClusterUnderTest<'_>) -> Result<(), ChaosError> {
     Ok(())
 }
 
-/// Waits until a node leads something, or nothing: as long as its clock is wrong it had better not.
+/// Waits until a node leads a group, or none: it must give up leadership while its clock is wrong.
 fn leads(scene: &mut ClusterUnderTest<'_>, node: usize, is_right: bool) -> Result<(), ChaosError> {
     let what = if is_right { "it leads again" } else { "it leads nothing" };
     let url = scene.cluster.url(node).to_owned();
@@ -106,8 +107,7 @@ fn is_well(scene: &mut ClusterUnderTest<'_>, node: usize) -> Result<(), ChaosErr
     write(scene, node).map_err(|answer| ChaosError::broken(format!("{answer:?}")))
 }
 
-/// Writes without a key, to all shards. Such a command is named by the node that it is sent to, with
-/// its time.
+/// Writes to all shards without an idempotency key. The receiving node then makes the command's id from its own time.
 fn write(scene: &ClusterUnderTest<'_>, node: usize) -> Result<(), ChaosAttempt> {
     for number in 0..WRITES {
         let call = ChaosRequest {

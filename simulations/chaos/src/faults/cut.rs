@@ -1,4 +1,4 @@
-//! Nodes are cut off from each other: a leader, in both directions or in one, and again and again.
+//! Network partitions: a leader is cut off in both directions or in one, also repeatedly.
 
 use std::time::Duration;
 
@@ -8,14 +8,14 @@ use crate::error::ChaosError;
 use crate::machine;
 use crate::wires::BlackholeRoutes;
 
-/// How long a cut lasts: more than a node needs to notice it, and to say so.
+/// Duration of a cut: longer than a node needs to detect and report it.
 const DURATION: Duration = Duration::from_secs(8);
 
 /// Number of times that a cut comes and goes, and the duration of each.
 const FLAPS: usize = 6;
 const FLAP: Duration = Duration::from_secs(1);
 
-/// Ways from one node to another.
+/// Pairs of sender and receiver.
 type DirectedLinks = Vec<(usize, usize)>;
 
 pub(super) const CUT: ChaosFault = ChaosFault {
@@ -32,7 +32,7 @@ pub(super) const CUT: ChaosFault = ChaosFault {
 fn happen(scene: &mut ClusterUnderTest<'_>) -> Result<(), ChaosError> {
     let node = scene.busiest()?;
     scene.phase("alone, and only asked");
-    // It has nothing to commit that could not be committed: only a quorum keeps answers back.
+    // The isolated node gets only reads, so no uncommitted write delays its answers: only the missing quorum does.
     scene.write_to(&ClusterUnderTest::others(node));
     scene.load_goes_on()?;
     alone(scene, node)?;
@@ -66,7 +66,7 @@ fn happen(scene: &mut ClusterUnderTest<'_>) -> Result<(), ChaosError> {
     scene.served().map(drop)
 }
 
-/// Cuts a node off from all others. It says of itself then that it is of no use.
+/// Isolates a node, which must then report that it is not ready.
 fn alone(scene: &mut ClusterUnderTest<'_>, node: usize) -> Result<(), ChaosError> {
     let lost = BlackholeRoutes::new(&around(node))?;
     scene.rest(DURATION)?;
@@ -94,7 +94,7 @@ fn to(node: usize) -> DirectedLinks {
     ClusterUnderTest::others(node).into_iter().map(|it| (it, node)).collect()
 }
 
-/// The third one hears both.
+/// Cuts the links between two nodes. The third still reaches both.
 fn between(node: usize) -> DirectedLinks {
     let other = node % NODES + 1;
     vec![(node, other), (other, node)]

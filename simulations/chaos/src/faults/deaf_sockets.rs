@@ -1,4 +1,4 @@
-//! Clients that follow a feed and read nothing of it, and others that are gone without a word.
+//! Subscribers that never read their socket, and others that vanish without closing it.
 
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::time::Duration;
@@ -16,17 +16,17 @@ use crate::load::ChaosUser;
 use crate::machine;
 use crate::wires::NamespaceClient;
 
-/// How many of each kind come to each node.
+/// Clients of each kind at each node.
 const CLIENTS: u32 = 60;
 
-/// How long a node may take until it has noticed: it asks every 25 s, waits for 10 s, and tries for 10 s to say so.
+/// Timeout for a node to detect them: it pings every 25 s, waits 10 s for the answer, and tries for 10 s to send its
+/// close frame.
 const NOTICED_MAX: Duration = Duration::from_secs(50);
 
-/// How long a socket may take until it follows the feed.
+/// Timeout for a subscription to the feed.
 const BEGUN_MAX: Duration = Duration::from_secs(10);
 
-/// How much more memory a node may take: for each socket what it holds back at most, and as much again as it
-/// takes with others.
+/// Allowed growth of a node's memory: the largest backlog of each socket, and a margin for the other load.
 const MORE_BYTES: u64 = (2 * CLIENTS as u64 + 100) << 20;
 
 /// Size of the text that is published repeatedly meanwhile, in bytes.
@@ -35,7 +35,7 @@ const TEXT_BYTES: usize = 4_000;
 /// Pause between posts.
 const PACE: Duration = Duration::from_millis(50);
 
-/// How many sockets a node has.
+/// The metric of open sockets.
 const GAUGE: &str = "roost_sockets";
 
 pub(super) const DEAF_SOCKETS: ChaosFault = ChaosFault {
@@ -129,7 +129,7 @@ async fn follow(
     timeout(BEGUN_MAX, work).await.map_err(late)?.map_err(ChaosError::io("a deaf socket"))?
 }
 
-/// A text as a client sends it: masked, with a mask that changes nothing.
+/// A client's text frame, with a mask of zeros.
 fn frame(text: &str) -> Vec<u8> {
     const TEXT: u8 = 0x81;
     const MASKED: u8 = 0x80;

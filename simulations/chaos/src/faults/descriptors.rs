@@ -1,4 +1,4 @@
-//! A node may open few files, and clients open all of them.
+//! Clients exhaust a node's file descriptors.
 
 use std::net::TcpStream;
 use std::time::Duration;
@@ -8,16 +8,16 @@ use crate::cluster_under_test::{ChaosFault, ClusterUnderTest};
 use crate::error::ChaosError;
 use crate::machine;
 
-/// How many files a node may have open, connections among them.
+/// The node's limit on open files, connections included.
 const FILES_MAX: u32 = 256;
 
 /// How many connections clients open.
 const CONNECTIONS: usize = 600;
 
-/// How long they stay.
+/// How long the connections stay open.
 const DURATION: Duration = Duration::from_secs(10);
 
-/// How long a connection may take until the system has it.
+/// Timeout for a TCP connection.
 const CONNECT_MAX: Duration = Duration::from_secs(5);
 
 pub(super) const DESCRIPTORS: ChaosFault = ChaosFault {

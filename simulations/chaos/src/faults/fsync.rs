@@ -1,5 +1,5 @@
-//! An fsync fails, once. The state of the disk is unknown then: the process has to end, and must not try
-//! again, for the next one would succeed and say nothing of what was lost.
+//! An fsync fails once. The state of the disk is then unknown, so the process must exit. A retry would succeed and hide
+//! the loss.
 
 use std::fs;
 use std::path::Path;

@@ -16,16 +16,16 @@ use crate::disk::SmallFileSystem;
 use crate::error::ChaosError;
 use crate::machine;
 
-/// How large a disk is, in MiB: what the log keeps for such days, what a node wants to have free, and room.
+/// Size of a disk: the log's reserve, the free space that a node requires, and room for data.
 const DISK_MIB: u32 = 256;
 
 /// Free space of a nearly full disk: three quarters of `disk_free_min_mib`.
 const NEARLY_FULL_BYTES: u64 = 48 << 20;
 
-/// How long the node whose disk is full may lead anything, while those of others are not.
+/// Timeout for a node with a full disk to give up leadership, while the other disks have room.
 const LEADING_MAX: Duration = Duration::from_secs(10);
 
-/// How long a disk is full, and how long nodes may still end because it was: one that could not store its rows does so
+/// How long a disk is full, and how long nodes may still exit because of it: one that could not store its rows does so
 /// after some seconds.
 const DURATION: Duration = Duration::from_secs(6);
 
@@ -128,8 +128,8 @@ fn gives_up(scene: &mut ClusterUnderTest<'_>, node: usize) -> Result<(), ChaosEr
     given_up.map(drop)
 }
 
-/// Reads through a node. It may have been started a moment ago, and any node may end at any moment and take the quorum
-/// with it: only then is it asked again.
+/// Reads through a node. The read is retried only if the node has just started, or another one has exited and taken the
+/// quorum with it.
 fn read_at(scene: &mut ClusterUnderTest<'_>, node: usize) -> Result<(), ChaosError> {
     let call = ChaosRequest::get(PROBE);
     let what = format!("node {node} reads while disks are full");

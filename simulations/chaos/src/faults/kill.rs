@@ -6,7 +6,7 @@ use crate::cluster::{NODES, NetworkMode};
 use crate::cluster_under_test::{ChaosFault, ClusterUnderTest};
 use crate::error::ChaosError;
 
-/// How long a node stays away.
+/// How long a node stays down.
 const AWAY: Duration = Duration::from_secs(4);
 
 pub(super) const KILL: ChaosFault = ChaosFault {

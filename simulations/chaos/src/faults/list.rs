@@ -1,4 +1,4 @@
-//! All of them.
+//! The list of faults.
 
 use super::{
     clock, cut, deaf_sockets, descriptors, fsync, full, kill, memory, pause, rolling, slow_clients,

@@ -1,4 +1,4 @@
-//! A node may have little memory, and clients send it bodies that never end.
+//! Clients send endless request bodies to a node with a memory limit.
 
 use std::io::Write;
 use std::net::{SocketAddr, TcpStream};
@@ -9,25 +9,23 @@ use crate::cluster_under_test::{ChaosFault, ClusterUnderTest};
 use crate::error::ChaosError;
 use crate::machine;
 
-/// Memory that a node may have besides what it has when it begins, in MiB.
+/// Memory that a node may use beyond that at its start.
 const MORE_MIB: u64 = 96;
 
-/// Has the allocator take memory when it is needed, and not much more of it before: what is counted is what
-/// may be used.
+/// Makes the allocator commit memory only on demand, since the limit counts all committed memory.
 const LAZY: (&str, &str) = ("MIMALLOC_ARENA_EAGER_COMMIT", "0");
 
-/// How many bodies come, and how much of each, in bytes: nearly all that a request may have. Together
-/// they are more than the node may have.
+/// Number of bodies, and the bytes of each: nearly the limit of a request. Together they exceed the node's memory.
 const BODIES: usize = 4_000;
 const BODY_BYTES: usize = 65_000;
 
-/// How long that goes on.
+/// Duration of the fault.
 const DURATION: Duration = Duration::from_secs(12);
 
 /// Poll interval for whether the node has exited because of the fault; it is restarted then.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
-/// How long a connection may take until the system has it.
+/// Timeout for a TCP connection.
 const CONNECT_MAX: Duration = Duration::from_secs(5);
 
 pub(super) const MEMORY: ChaosFault = ChaosFault {

@@ -1,4 +1,4 @@
-//! The node that leads most shards stands still, and knows nothing of it afterwards.
+//! The node that leads most shards is suspended and resumed.
 
 use std::time::Duration;
 
@@ -8,7 +8,7 @@ use crate::cluster::NetworkMode;
 use crate::cluster_under_test::{ChaosFault, ClusterUnderTest};
 use crate::error::ChaosError;
 
-/// For how long: less than it takes to notice, about as long, and far above every timeout.
+/// Durations of the suspension: below the failure detection time, about equal to it, and far above every timeout.
 const PAUSES: [Duration; 3] =
     [Duration::from_secs(1), Duration::from_secs(5), Duration::from_secs(30)];
 

@@ -11,19 +11,19 @@ use crate::cluster::{NODES, NetworkMode};
 use crate::cluster_under_test::{ChaosFault, ClusterUnderTest};
 use crate::error::ChaosError;
 
-/// How many of each kind come to each node.
+/// Clients of each kind at each node.
 const CLIENTS: usize = 150;
 
-/// How long they go on.
+/// Duration of the fault.
 const DURATION: Duration = Duration::from_secs(16);
 
 /// Pause between bytes.
 const PACE: Duration = Duration::from_millis(500);
 
-/// How long a client may take to say what it wants, by the settings of the nodes, with some delay.
+/// The nodes' timeout for a request head or for authentication, with a margin.
 const GREETING_MAX: Duration = Duration::from_secs(13);
 
-/// How long a connection may take until the system has it.
+/// Timeout for a TCP connection.
 const CONNECT_MAX: Duration = Duration::from_secs(5);
 
 /// A request head that never ends.
@@ -50,13 +50,12 @@ pub(super) const SLOW_CLIENTS: ChaosFault = ChaosFault {
 enum SlowClientKind {
     /// It sends a byte now and then.
     Dripping,
-    /// It says nothing.
+    /// It sends nothing.
     Silent,
-    /// It gets a socket, and says nothing there.
+    /// It opens a WebSocket, and sends nothing on it.
     Socket,
 }
 
-/// A slow client.
 struct SlowClient {
     kind: SlowClientKind,
     stream: TcpStream,
@@ -106,7 +105,7 @@ impl SlowClient {
         Ok(Self { kind, stream })
     }
 
-    /// Goes on, unless it was sent away.
+    /// Takes the client's next step; none if the node has closed its connection.
     fn go_on(mut self) -> Option<Self> {
         if self.kind == SlowClientKind::Dripping {
             self.stream.write_all(b"x").ok()?;

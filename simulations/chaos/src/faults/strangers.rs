@@ -1,5 +1,4 @@
-//! Strangers at the ports where nodes hear each other: clients without a certificate of the cluster, noise, and
-//! handshakes that stop half way.
+//! Foreign traffic at the peer ports: clients without a certificate of the cluster, noise, and incomplete handshakes.
 
 use std::net::{Ipv4Addr, SocketAddr, UdpSocket};
 use std::time::Duration;
@@ -11,13 +10,13 @@ use crate::cluster_under_test::{ChaosFault, ClusterUnderTest};
 use crate::error::ChaosError;
 use crate::stranger::{ForeignQuicClient, first_datagram};
 
-/// How long noise goes on.
+/// Duration of the noise.
 const DURATION: Duration = Duration::from_secs(12);
 
 /// Pause between bursts.
 const PACE: Duration = Duration::from_millis(20);
 
-/// Datagrams of a burst to each node that mean nothing: 5,000 per second.
+/// Random datagrams of a burst to each node: 5,000 per second.
 const NOISE: u32 = 100;
 
 /// Handshakes of a burst to each node that stop half way, each from another address: 250 per second.
@@ -29,7 +28,7 @@ const NOISE_BYTES_MAX: u64 = 1_472;
 /// Timeout for a node to log a refused peer: it logs refusals once a second.
 const LOG_TIMEOUT: Duration = Duration::from_secs(15);
 
-/// How much more memory a node may take.
+/// Allowed growth of a node's memory.
 const MORE_BYTES: u64 = 64 << 20;
 
 /// The prefix of a QUIC Initial packet: a long header, version 1.
@@ -74,7 +73,7 @@ fn happen(scene: &mut ClusterUnderTest<'_>) -> Result<(), ChaosError> {
     Ok(())
 }
 
-/// Connects until the node has said that it refused this address.
+/// Connects until the node has logged that it refused this address.
 fn refused(
     scene: &mut ClusterUnderTest<'_>,
     stranger: &ForeignQuicClient,

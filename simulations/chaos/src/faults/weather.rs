@@ -9,10 +9,10 @@ use crate::cluster_under_test::{ChaosFault, ClusterUnderTest};
 use crate::error::ChaosError;
 use crate::relay::{FAIR, NetworkFaults};
 
-/// How long each weather lasts.
+/// Duration of each set of network faults.
 const DURATION: Duration = Duration::from_secs(10);
 
-/// In a million.
+/// One percent in parts per million.
 const PERCENT: u32 = 10_000;
 
 const WEATHERS: [(&str, NetworkFaults); 6] = [

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use super::verdict::OracleVerdict;
 use crate::load::AuthorHistory;
 
-/// Judges what one author wrote.
+/// Checks the posts of one author.
 pub(crate) fn judge(wall: &AuthorHistory) -> OracleVerdict {
     let acknowledged = wall.posts.iter().filter(|(_, it)| *it).count() as u64;
     let mut verdict = OracleVerdict { acknowledged, ..OracleVerdict::default() };

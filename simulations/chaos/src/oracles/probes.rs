@@ -1,13 +1,13 @@
-//! A probe counts its writes and keeps the last value: each answer names its place in one order. That
-//! order has to be the order in time wherever one operation ended before another one began, which is
-//! all that linearizability asks for, and no search is needed to see it.
+//! Linearizability of probes. A probe counts its writes and keeps the last value, so each answer states its position in
+//! one total order. That order must agree with real time wherever one operation ended before another began, which needs
+//! no search.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::verdict::OracleVerdict;
 use crate::load::{ProbeAction, ProbeOperation, ProbeOperationOutcome};
 
-/// Judges all operations on one probe. The last one is a question that was asked when all others were over.
+/// Checks all operations on one probe. The last one is a read that began after all others had ended.
 pub(crate) fn judge(operations: &[&ProbeOperation]) -> OracleVerdict {
     let mut verdict = OracleVerdict::default();
     let Some(end) = operations.last().and_then(|it| it.writes()) else {
@@ -81,7 +81,7 @@ fn check_values<'a>(
     }
 }
 
-/// Checks that nothing is older than what was known before it began.
+/// Checks that no operation returns a state older than one that was observed before it began.
 fn check_order(operations: &[&ProbeOperation], verdict: &mut OracleVerdict) {
     let counted = operations.iter().filter_map(|it| Some((*it, it.writes()?)));
     let mut by_begin: Vec<_> = counted.collect();
@@ -126,7 +126,7 @@ mod tests {
         ProbeOperation { client: 0, probe: 1, shard: 1, act, began, ended, outcome }
     }
 
-    /// Lines are: from, to, what is written or `read`, what came of it, what was read.
+    /// Each line has: start, end, the written value or `read`, the outcome, and the value read.
     #[track_caller]
     fn check(lines: &[&str], lost: u64, twice: u64, expected: &str) {
         let operations: Vec<_> = lines.iter().map(|it| operation(it)).collect();

@@ -9,7 +9,7 @@ const SENTENCES_MAX: usize = 20;
 pub(crate) struct OracleVerdict {
     /// Writes that were acknowledged.
     pub(crate) acknowledged: u64,
-    /// Those of them that are not there.
+    /// Acknowledged writes that are missing.
     pub(crate) lost: u64,
     /// Writes that took effect more than once.
     pub(crate) twice: u64,
@@ -18,7 +18,7 @@ pub(crate) struct OracleVerdict {
 }
 
 impl OracleVerdict {
-    /// Something is wrong.
+    /// Records a violation.
     pub(crate) fn say(&mut self, sentence: String) {
         if self.sentences.len() < SENTENCES_MAX {
             self.sentences.push(sentence);

@@ -25,7 +25,7 @@ Examples:
   cargo sim mutants --jobs 2";
 
 fn main() -> io::Result<ExitCode> {
-    // Handlers that panic are caught, and so is a world that does: its report says why.
+    // Panics of handlers and of worlds are caught, and the report shows their messages.
     set_hook(Box::new(|_| {}));
     let is_clean = match Sim::parse() {
         Sim::Run(run) => run.run()?,

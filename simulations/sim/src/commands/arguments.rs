@@ -1,4 +1,4 @@
-//! How worlds, seeds and mutants are written.
+//! Parsers of the arguments for worlds, seeds and mutants.
 
 use std::io;
 use std::ops::Range;
@@ -33,11 +33,7 @@ pub struct Chosen {
 }
 
 impl Chosen {
-    /// The case that is meant.
-    ///
-    /// # Errors
-    ///
-    /// When the file cannot be read, or no seed is given.
+    /// The case that the arguments select. Fails if the file cannot be read, or no seed is given.
     pub fn case(&self) -> io::Result<SeedCase> {
         let scenario = self.scenario.as_deref().map(Scenario::read).transpose()?;
         let mut scenario = scenario.unwrap_or_default();
@@ -55,20 +51,12 @@ impl Chosen {
 }
 
 /// Reads a time in seconds, as `41.2`.
-///
-/// # Errors
-///
-/// When the text is not a number of seconds.
 pub fn seconds(text: &str) -> Result<Duration, String> {
     let seconds = text.trim_end_matches('s').parse::<f64>().map_err(|error| error.to_string())?;
     Duration::try_from_secs_f64(seconds).map_err(|error| error.to_string())
 }
 
 /// Reads a range of seeds, as `0..1000`.
-///
-/// # Errors
-///
-/// When the text is not a range.
 pub fn range(text: &str) -> Result<Range<u64>, String> {
     let number = |text: &str| text.parse().map_err(|error| format!("{text}: {error}"));
     let (from, to) = text.split_once("..").ok_or("expected a range, as 0..1000 is")?;
@@ -76,19 +64,11 @@ pub fn range(text: &str) -> Result<Range<u64>, String> {
 }
 
 /// Reads the name of a world.
-///
-/// # Errors
-///
-/// When there is none of that name.
 pub fn realm(text: &str) -> Result<WorldKind, String> {
     WorldKind::of(text).ok_or_else(|| "executors or nodes".to_owned())
 }
 
 /// Reads the name of a workload.
-///
-/// # Errors
-///
-/// When there is none of that name.
 pub fn workload(text: &str) -> Result<&'static str, String> {
     names()
         .into_iter()
@@ -97,10 +77,6 @@ pub fn workload(text: &str) -> Result<&'static str, String> {
 }
 
 /// Reads the name of a mutant.
-///
-/// # Errors
-///
-/// When there is none of that name.
 pub fn mutant(text: &str) -> Result<Mutant, String> {
     let names = || Mutant::ALL.iter().map(|it| it.name()).collect::<Vec<_>>().join(", ");
     Mutant::of(text).ok_or_else(|| format!("one of {}", names()))

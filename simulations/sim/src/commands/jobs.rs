@@ -1,4 +1,4 @@
-//! Work that is shared among processes.
+//! Runs jobs in parallel processes.
 
 use std::env;
 use std::io::{self, BufRead, BufReader};
@@ -6,10 +6,6 @@ use std::process::Command;
 
 /// Runs this program once with each of these arguments, all at the same time. Calls `on_line` with each line as
 /// soon as one of them prints it. Returns whether all succeeded.
-///
-/// # Errors
-///
-/// When a process cannot be started, read or waited for.
 pub fn run(arguments: Vec<Vec<String>>, mut on_line: impl FnMut(&str)) -> io::Result<bool> {
     let program = env::current_exe()?;
     let (reader, writer) = io::pipe()?;

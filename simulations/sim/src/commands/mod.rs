@@ -1,11 +1,4 @@
 //! The subcommands of `sim`.
-//!
-//! - [`run`]: one seed after another
-//! - [`replay`]: one seed again
-//! - [`shrink`]: a failure with less and less of everything
-//! - [`mutants`]: that what is broken on purpose is found
-//! - [`arguments`]: how worlds, seeds and mutants are written
-//! - [`jobs`]: work that is shared among processes
 
 pub mod arguments;
 pub mod jobs;

@@ -38,10 +38,6 @@ Examples:
 #[expect(clippy::print_stdout, reason = "its output is what it is run for")]
 impl Mutants {
     /// Runs the trials, and returns whether no mutant survived.
-    ///
-    /// # Errors
-    ///
-    /// When the specs cannot be read, or a process cannot be started.
     pub fn run(&self) -> io::Result<bool> {
         let mut simulated = Vec::new();
         for spec in spec::read(&self.specs, &self.only)? {

@@ -1,4 +1,4 @@
-//! One seed again.
+//! The subcommand `replay`: runs one seed again.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -44,11 +44,7 @@ Examples:
   cargo sim replay --scenario target/sim/shrunk.toml --log runtime=debug";
 
 impl Replay {
-    /// Does it, and yields whether nothing was wrong.
-    ///
-    /// # Errors
-    ///
-    /// When a file cannot be read or written.
+    /// Replays the seed, and returns whether it passed.
     #[expect(clippy::print_stdout, reason = "its output is what it is run for")]
     pub fn run(self) -> io::Result<bool> {
         let mut case = self.chosen.case()?;

@@ -1,4 +1,4 @@
-//! One seed after another.
+//! The subcommand `run`: runs a range of seeds.
 
 use std::io;
 use std::ops::Range;
@@ -65,11 +65,7 @@ Examples:
   cargo sim run --minutes 10 --jobs 2 --table --complete";
 
 impl Run {
-    /// Does it, and yields whether nothing was wrong.
-    ///
-    /// # Errors
-    ///
-    /// When a process cannot be started.
+    /// Runs the seeds, and returns whether all passed.
     #[expect(clippy::print_stdout, reason = "its output is what it is run for")]
     pub fn run(&self) -> io::Result<bool> {
         let mut tally = SeedTotals::default();
@@ -131,7 +127,7 @@ impl Run {
         Ok(wrong == 0)
     }
 
-    /// How a seed of it is narrowed, on the command line.
+    /// The arguments that restrict its seeds.
     fn narrowed(&self) -> String {
         let scenario = self.scenario.as_ref();
         let file = scenario.map(|it| format!(" --scenario {}", it.display()));

@@ -1,4 +1,4 @@
-//! A failure with less and less of everything.
+//! The subcommand `shrink`: minimizes a failing seed.
 
 use std::io;
 use std::path::PathBuf;
@@ -34,11 +34,7 @@ Examples:
   cargo sim shrink --world executors --seed 7 --seconds 60 --to small.toml";
 
 impl Shrink {
-    /// Does it, and yields whether there was a failure.
-    ///
-    /// # Errors
-    ///
-    /// When a file cannot be read or written.
+    /// Shrinks the case, and returns whether it failed at all.
     #[expect(clippy::print_stdout, reason = "its output is what it is run for")]
     pub fn run(&self) -> io::Result<bool> {
         let case = self.chosen.case()?;

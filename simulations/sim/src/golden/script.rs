@@ -20,11 +20,9 @@ use super::transcript;
 pub enum ScriptLine {
     /// Nothing to do: narration, or an empty line.
     Narration,
-    /// Something to do.
     Act(ScriptAction),
 }
 
-/// Something that a script does.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum ScriptAction {
     /// Names the next account.
@@ -33,7 +31,7 @@ pub enum ScriptAction {
     Request(ScriptRequest),
     /// Lets time pass.
     Pass(Duration),
-    /// Ends the executor without a word; another one takes over.
+    /// Crashes the executor; another one takes over.
     Crash,
 }
 
@@ -43,7 +41,6 @@ pub struct ScriptRequest {
     pub caller: ScriptCaller,
     /// Command or query.
     pub way: ScriptRequestKind,
-    /// Name of the kind.
     pub kind: String,
     /// Text of the key.
     pub key: String,
@@ -54,23 +51,20 @@ pub struct ScriptRequest {
     pub binding: Option<VariableBinding>,
 }
 
-/// The caller of a request.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum ScriptCaller {
-    /// A person with the operator's token.
     Operator,
-    /// Someone without any token.
+    /// A caller without a token.
     Anyone,
-    /// An account; its text.
+    /// An account, by its id or variable.
     Account(String),
 }
 
-/// How an entity is asked.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum ScriptRequestKind {
-    /// By a command.
+    /// A command.
     Call,
-    /// By a query.
+    /// A query.
     Ask,
 }
 
@@ -170,16 +164,12 @@ pub struct ScriptVariables {
 }
 
 impl ScriptVariables {
-    /// Gives a text a name. The last text of a name counts.
+    /// Binds a variable, replacing its earlier value.
     pub fn bind(&mut self, name: &str, text: &str) {
         self.texts.insert(name.to_owned(), text.to_owned());
     }
 
-    /// The text with every `$name` replaced.
-    ///
-    /// # Errors
-    ///
-    /// A name that nothing has.
+    /// Replaces every `$name` by its value. Fails if a variable is not bound.
     pub fn replace(&self, text: &str) -> Result<String, String> {
         let mut parts = text.split('$');
         let mut replaced = parts.next().unwrap_or_default().to_owned();
@@ -192,7 +182,7 @@ impl ScriptVariables {
         Ok(replaced)
     }
 
-    /// The text with names for what has one.
+    /// Replaces the values of variables by their names.
     pub fn restore(&self, text: &str) -> String {
         let long = self.texts.iter().filter(|(_, it)| it.len() >= PRINTED_CHARS_MIN);
         let mut long: Vec<_> = long.collect();
@@ -205,15 +195,12 @@ impl ScriptVariables {
     }
 }
 
-// Runs a script on a single shard.
-
 /// Virtual time that each line of a script takes.
 const LINE_DURATION: Duration = Duration::from_millis(1);
 
 /// One shard, and the names that a script has given.
 pub struct ScriptRunner {
     pub shard: SingleShard,
-    /// Short names.
     pub names: ScriptVariables,
     users: u128,
 }
@@ -229,10 +216,6 @@ impl ScriptRunner {
     }
 
     /// Performs an act, and yields the answer in readable form if it has one.
-    ///
-    /// # Errors
-    ///
-    /// A description of why the action is invalid.
     pub fn perform(&mut self, act: &ScriptAction) -> Result<Option<String>, String> {
         self.shard.now = self.shard.now + LINE_DURATION;
         match act {
@@ -324,7 +307,7 @@ fn entry<'a>(
     Ok((family, entry.ok_or(format!("{kind} has no {name} in its contract"))?))
 }
 
-/// The text that a reply gives a name to.
+/// The part of a reply that a binding selects.
 fn bound(binding: &VariableBinding, reply: &str) -> Result<String, String> {
     let reply: Value = serde_json::from_str(reply).map_err(|error| error.to_string())?;
     let value = match &binding.field {
@@ -339,10 +322,6 @@ fn bound(binding: &VariableBinding, reply: &str) -> Result<String, String> {
 const SHOWN_LINES: usize = 12;
 
 /// Every script in `folder`, in the order of their names.
-///
-/// # Errors
-///
-/// When the folder cannot be read.
 pub fn scripts(folder: &Path) -> io::Result<Vec<PathBuf>> {
     let files = fs::read_dir(folder)?.map(|it| Ok(it?.path()));
     let mut found = files.collect::<io::Result<Vec<_>>>()?;
@@ -351,11 +330,7 @@ pub fn scripts(folder: &Path) -> io::Result<Vec<PathBuf>> {
     Ok(found)
 }
 
-/// Performs a script, and yields it with the transcript that belongs to it.
-///
-/// # Errors
-///
-/// The number of a line, and what is wrong with it.
+/// Runs a script, and returns it with its transcript. An error has the number of the line.
 pub fn perform(text: &str, registry: Registry) -> Result<String, String> {
     let mut stage = ScriptRunner::new(registry);
     let mut written = String::new();

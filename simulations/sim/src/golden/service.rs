@@ -1,4 +1,4 @@
-//! All that a service is held to: its transcripts, and the bytes that it stores and sends.
+//! Checks a service against its golden files: its transcripts, and the bytes that it stores and sends.
 
 use std::path::{Path, PathBuf};
 use std::{fs, io};
@@ -25,12 +25,8 @@ pub fn folder_of(service: &Service) -> io::Result<PathBuf> {
     found.ok_or_else(|| io::Error::other(format!("no crate has the service {}", service.name)))
 }
 
-/// Holds a service in `folder` to its transcripts and bytes, or writes them anew. What came of it is empty when all
-/// is as it was reviewed. `registry` has every service that a transcript may need.
-///
-/// # Errors
-///
-/// When a file cannot be read or written.
+/// Compares a service in `folder` with its transcripts and bytes, or rewrites them. The result is empty when nothing
+/// differs. `registry` has every service that a transcript may need.
 pub fn check(
     service: &Service,
     folder: &Path,

@@ -1,4 +1,4 @@
-//! Records for people: every row decoded.
+//! Records as text, with every row decoded.
 
 use bytes::Bytes;
 use cluster::envelope::{DeadLetter, Envelope};
@@ -15,7 +15,7 @@ use simulator::describe;
 ///
 /// # Errors
 ///
-/// A row that its entity's contract does not know.
+/// A row that the kind of its entity does not declare.
 pub fn lines(registry: &Registry, record: &Record) -> Result<Vec<String>, String> {
     let (fence, bytes) = (record.fence, record.encode().len());
     let mut lines = vec![format!("record {}.{} {bytes} bytes", fence.activation, fence.sequence)];
@@ -34,7 +34,7 @@ struct RowFormatter<'a> {
     registry: &'a Registry,
 }
 
-/// A row, and lines about what is in it.
+/// A row as text, and further lines about its contents.
 type FormattedRow = (String, Vec<String>);
 
 impl RowFormatter<'_> {
@@ -172,7 +172,7 @@ impl RowFormatter<'_> {
     }
 }
 
-/// A part of an entity: its head, a row, a stream's length, an item.
+/// A part of an entity: its state, a row, a stream's length, an item.
 fn part(family: &KindDescriptor, key: &[u8], value: Option<&[u8]>) -> Result<String, String> {
     let strange = || format!("{}: a part of another layout: {key:02x?}", family.name);
     let (part, rest) = key.split_first().ok_or_else(strange)?;

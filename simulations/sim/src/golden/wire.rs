@@ -17,7 +17,7 @@ const OF_THE_MODEL: [&str; 7] = ["()", "Never", "String", "bool", "u16", "u32", 
 
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct WireComparison {
-    /// Lines for what has none yet.
+    /// Lines for the types and variants that have none yet.
     pub missing: Vec<String>,
     /// Incompatibilities with the released format.
     pub broken: Vec<String>,
@@ -95,22 +95,19 @@ fn line(layout: &Layout, json: &str) -> Result<String, String> {
     Ok(format!("{name} v{} {bytes} {shown}", layout.version))
 }
 
-// Sample values of a type, generated from its schema to cover every alternative.
-
 /// Number in samples that any number may be.
 const NUMBER: u64 = 7;
 
 /// How deeply types are followed. What is nested deeper has no values here.
 const DEPTH_MAX: usize = 16;
 
-/// The schema of a type, with all that it refers to.
+/// The schema of a type, from which sample values are generated that cover every alternative.
 pub struct SampleSchema {
     schema: Value,
     definitions: Map<String, Value>,
 }
 
 impl SampleSchema {
-    /// Reads the schema of a layout.
     pub fn of(layout: &Layout) -> Self {
         let mut generator = SchemaSettings::draft2020_12().into_generator();
         let schema = (layout.schema)(&mut generator).to_value();

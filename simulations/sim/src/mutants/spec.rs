@@ -52,10 +52,6 @@ struct Fields {
 }
 
 /// Reads the specs with these names from the TOML files of a folder, or all of them if no name is given.
-///
-/// # Errors
-///
-/// When a file cannot be read, or a spec is missing, duplicated or invalid.
 pub fn read(folder: impl AsRef<Path>, names: &[String]) -> io::Result<Vec<MutantSpec>> {
     let folder = folder.as_ref();
     let at =
@@ -115,8 +111,6 @@ fn parse(name: &str, fields: Fields) -> Result<MutantSpec, Box<dyn Error>> {
     let simulation = Some(Simulation { case, oracles, seeds_max });
     Ok(MutantSpec { name: name.to_owned(), script, simulation })
 }
-
-// Trials: seeds of a scenario with a mutant, and a control run without it.
 
 /// The fixed seeds, of which most must detect a mutant. When a change reshuffles them, a mutant with a kill rate of 90 %
 /// loses its majority once in 1,100 times, and one with 95 % once in 30,000.

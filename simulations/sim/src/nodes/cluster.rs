@@ -48,15 +48,13 @@ use crate::timeline::{Colour, Operation, Timeline};
 use crate::workloads::catalogue;
 use crate::world::trace::TraceHash;
 
-/// Machines, a network, clients.
 pub struct NodeWorld {
     /// Parts that all nodes share.
     pub parts: SharedNodeSetup,
-    /// Everything that happened.
+    /// Hash of all events.
     pub trace: Shared<TraceHash>,
     /// Records events for the timeline.
     pub recorder: TimelineRecorder,
-    /// How much of it.
     pub counts: NodeWorldCounts,
     /// Checks the invariants.
     pub witness: Arc<Shared<AppliedEntryChecker>>,
@@ -67,17 +65,17 @@ pub struct NodeWorld {
     pub privacy: Option<Rc<PrivacySite>>,
     pub(super) phase: Cell<NodeWorldPhase>,
     pub(super) machines: RefCell<BTreeMap<NodeId, SimulatedMachine>>,
-    /// The nodes that run, for the network.
+    /// The running nodes, to which the network delivers.
     pub(super) up: RefCell<BTreeMap<NodeId, Node>>,
     /// Nodes whose power was cut a moment ago.
     killed: RefCell<BTreeMap<NodeId, SimulatedNode>>,
     /// Nodes that stay broken for ever.
     pub(super) lost: RefCell<BTreeSet<NodeId>>,
-    /// How many machines are on their way: in with empty disks, or out.
+    /// Number of machines that are joining with empty disks, or leaving.
     pub(super) coming: Cell<u32>,
-    /// How many mishaps are under way.
+    /// Number of faults in progress.
     pub(super) under_way: Cell<u32>,
-    /// Whether another mishap could take the last copy of something.
+    /// Whether another fault could destroy the only copy of some data.
     pub(super) is_delicate: Cell<bool>,
     /// The highest number of a node.
     pub(super) newest: Cell<u32>,
@@ -85,7 +83,7 @@ pub struct NodeWorld {
     /// The answered calls under a key, which are repeated when the faults have ended.
     pub(super) keyed_calls: RefCell<Vec<KeyedCall>>,
     pub(super) moves: SimulatedOperator,
-    /// Nodes whose disk was hurt, or lost.
+    /// Nodes whose disk was damaged or lost.
     pub(super) hurt: RefCell<BTreeSet<NodeId>>,
     /// Applied entries that the nodes' watchers saw and that are not checked yet.
     seen: Arc<Shared<Vec<AppliedPosition>>>,
@@ -95,14 +93,14 @@ pub struct NodeWorld {
 /// Most nodes that a cluster begins with; more of them join.
 const FOUNDERS: u32 = 5;
 
-/// How far a world is.
+/// The phase of a run.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum NodeWorldPhase {
-    /// Workloads lay their ground; nothing goes wrong.
+    /// Workloads make their setup calls, without faults.
     Setup,
-    /// Clients do what they do, and everything goes wrong.
+    /// Clients make calls while faults are injected.
     Faults,
-    /// Nothing goes wrong any more, and nothing new begins: the cluster recovers.
+    /// No more faults or new calls: the cluster recovers.
     Recovery,
 }
 
@@ -217,7 +215,7 @@ impl NodeWorld {
         (1..=self.newest.get()).map(NodeId)
     }
 
-    /// The nodes that run and are to go on.
+    /// The running nodes that are not about to stop.
     pub(super) fn going(&self) -> BTreeMap<NodeId, Node> {
         let (up, lost) = (self.up.borrow(), self.lost.borrow());
         let going = up.iter().filter(|(node, _)| !lost.contains(node));
@@ -263,7 +261,7 @@ impl NodeWorld {
             let (log, rows) = (running.log.clone(), Arc::clone(&running.rows));
             let applied = move |group| match rows.state(group) {
                 Some(State::Sound(mark)) => mark.applied,
-                // It is given up, and its member with it.
+                // A damaged replica is discarded, and its member id with it.
                 Some(State::Damaged(_)) => u64::MAX,
                 None => 0,
             };
@@ -285,7 +283,7 @@ impl NodeWorld {
         self.open_door(node);
     }
 
-    /// Clients are served by a node from now on, if it runs.
+    /// Starts serving clients on a node, if it runs.
     pub(super) fn open_door(&self, node: NodeId) {
         let machines = self.machines.borrow();
         let running = machines.get(&node).and_then(|it| it.running.as_ref());
@@ -304,7 +302,7 @@ impl NodeWorld {
         }
     }
 
-    /// Cuts the power of a machine. Nothing of its node may be left.
+    /// Cuts the power of a machine, and checks that no task of its node survives.
     pub(super) async fn switch_off(&self, node: NodeId) {
         self.cut_power(node);
         self.mourn(node).await;
@@ -320,7 +318,7 @@ impl NodeWorld {
         self.killed.borrow_mut().extend(killed.map(|it| (node, it)));
     }
 
-    /// Sees whether something is left of a node whose power was cut.
+    /// Checks that no task survives of a node whose power was cut.
     pub(super) async fn mourn(&self, node: NodeId) {
         let Some(killed) = self.killed.borrow_mut().remove(&node) else { return };
         sleep(Duration::from_micros(1)).await;
@@ -358,7 +356,7 @@ impl NodeWorld {
         self.witness.with(|witness| witness.blame(finding));
     }
 
-    /// Whether something was wrong.
+    /// Whether a violation was found.
     pub(super) fn is_wrong(&self) -> bool {
         if let Some(what) = self.readers.with(|it| it.violation.take()) {
             self.blame(Oracle::Readers.finds(what));
@@ -367,27 +365,25 @@ impl NodeWorld {
     }
 }
 
-// Livelock detection: nodes that keep each other busy forever would never let a run end.
-
-/// Most that happens within a second: messages that arrive, and looks at a clock, of which every turn of
-/// a shard takes one. 700 seeds came to 8,000.
+/// Most events within a virtual second: deliveries of messages, and clock readings, of which every turn of a shard
+/// takes one. The maximum in 700 seeds was 8,000.
 pub const BUSTLE_MAX: u64 = 200_000;
 
-/// Counts what happens within a second.
+/// Counts the events of each virtual second. Nodes that keep each other busy forever would never let a run end.
 pub struct LivelockDetector {
     began: Instant,
-    /// A second, and how much has happened in it.
+    /// The current second, and its number of events.
     second: Shared<(u64, u64)>,
     overrun: Notify,
 }
 
 impl LivelockDetector {
-    /// A world that is quiet. Call it inside the runtime.
+    /// Call it inside the runtime.
     pub fn begin() -> Self {
         Self { began: Instant::now(), second: Shared::default(), overrun: Notify::new() }
     }
 
-    /// Something happens.
+    /// Counts an event.
     pub fn count(&self) {
         let now = self.began.elapsed().as_secs();
         let count = self.second.with(|(second, count)| {
@@ -400,18 +396,16 @@ impl LivelockDetector {
         }
     }
 
-    /// Waits until more happens than may.
+    /// Waits until the limit is exceeded.
     pub async fn overrun(&self) {
         self.overrun.notified().await;
     }
 }
 
-// Timeline recording. It only observes, and never changes a run.
-
 /// Poll interval for the leaders.
 const PERIOD: Duration = Duration::from_millis(5);
 
-/// The timeline so far, if recording is on.
+/// The timeline so far, if recording is on. Recording never changes a run.
 #[derive(Debug, Default)]
 pub struct TimelineRecorder(Option<RefCell<RecordedTimeline>>);
 
@@ -424,7 +418,6 @@ struct RecordedTimeline {
 }
 
 impl TimelineRecorder {
-    /// Keeps something, or nothing.
     pub fn new(is_wanted: bool) -> Self {
         Self(is_wanted.then(RefCell::default))
     }
@@ -436,19 +429,19 @@ impl TimelineRecorder {
 }
 
 impl NodeWorld {
-    /// Keeps something.
+    /// Updates the timeline, if one is recorded.
     pub(super) fn draw(&self, work: impl FnOnce(&mut Timeline, Duration)) {
         if let Some(kept) = &self.recorder.0 {
             work(&mut kept.borrow_mut().timeline, self.parts.began.elapsed());
         }
     }
 
-    /// A fault happens on a node.
+    /// Records a fault of a node.
     pub(super) fn draw_fault(&self, node: NodeId, text: String) {
         self.draw(|it, now| it.mark(&lane(node), now, Colour::Fault, text));
     }
 
-    /// A client has learned what became of a call.
+    /// Records the outcome of a call.
     pub(super) fn draw_call(
         &self,
         workload: &'static str,
@@ -512,7 +505,7 @@ pub(super) fn lane(node: NodeId) -> String {
 
 const PREFIX: &str = "world";
 
-/// A sound database.
+/// No faults of the database.
 pub(super) const CALM: FdbFaults = FdbFaults {
     read: Duration::from_millis(1),
     commit: Duration::from_millis(2),
@@ -522,7 +515,7 @@ pub(super) const CALM: FdbFaults = FdbFaults {
 };
 
 impl SharedNodeSetup {
-    /// The database as a node has it. Its cache is too small for most seeds.
+    /// A node's handle of the database. Its cache is too small for most seeds.
     pub(super) fn fdb(&self) -> Option<Fdb> {
         let cache_bytes = Rng::of(self.plan.seed, "database: cache").magnitude(2_000..=2_000_000);
         let database = Arc::new(self.database.clone()?);
@@ -531,7 +524,7 @@ impl SharedNodeSetup {
 }
 
 impl NodeWorld {
-    /// Registers the cluster, and has the oracles of records see what lands.
+    /// Registers the cluster, and passes committed records to their oracles.
     async fn open_database(&self) {
         let (Some(model), Some(fdb)) = (&self.parts.database, self.parts.fdb()) else { return };
         fdb.register(true).await.expect("it is empty and sound");
@@ -559,7 +552,7 @@ impl NodeWorld {
         model.watch(PREFIX, self.parts.plan.shards + SPLITS_MAX, Box::new(landed));
     }
 
-    /// Changes the weather again and again while things go wrong.
+    /// Changes the faults of the database repeatedly during the fault phase.
     pub(super) fn trouble_database(self: &Rc<Self>) {
         let Some(model) = self.parts.database.clone() else { return };
         let (world, mut chance) =

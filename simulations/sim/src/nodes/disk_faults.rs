@@ -30,7 +30,7 @@ const WRITES_MAX: u64 = 24;
 const JOINS_MAX: u32 = 200;
 
 impl NodeWorld {
-    /// Cuts the power, waits, and switches the machine on again; now and then with rotten bits.
+    /// Cuts the power, waits, and switches the machine on again, sometimes with corrupted data.
     pub(super) async fn kill(self: &Rc<Self>, node: NodeId, chance: &mut Rng) {
         let is_announced = chance.hits(self.parts.plan.faults.announced);
         if is_announced && !self.announce(node).await {
@@ -59,7 +59,7 @@ impl NodeWorld {
         self.switch_on(node).await;
     }
 
-    /// Waits a little until the disk of a machine has something to do: then a crash hurts most.
+    /// Waits briefly until the disk of a machine has pending writes, when a crash does most harm.
     async fn wait_for_writes(&self, node: NodeId) {
         for _ in 0..WRITES_LOOKS {
             if self.machines.borrow().get(&node).is_some_and(SimulatedMachine::is_writing) {
@@ -69,7 +69,7 @@ impl NodeWorld {
         }
     }
 
-    /// Lets a disk fail. The process ends, and another one begins.
+    /// Injects a disk error. The process exits, and is restarted.
     pub(super) async fn fail_disk(self: &Rc<Self>, node: NodeId, chance: &mut Rng) {
         if !self.running().contains(&node) {
             return;
@@ -98,13 +98,13 @@ impl NodeWorld {
         self.switch_on(node).await;
     }
 
-    /// Lets the power fail between two things that the log does, some of which it does in one go: it
-    /// begins a segment, or removes one.
+    /// Cuts the power between two operations of the log, also of those that it does in one go, as when it creates or
+    /// removes a segment.
     async fn fail_within_writes(&self, node: NodeId, after: u64) {
         self.until_dark(node, &|it| it.darken(after)).await;
     }
 
-    /// Does something to a machine that runs, and waits a little until its log has come to an end.
+    /// Applies `work` to a running machine, and waits briefly until its log has stopped.
     async fn until_dark(&self, node: NodeId, work: &dyn Fn(&SimulatedMachine) -> bool) {
         let on_machine = |work: &dyn Fn(&SimulatedMachine) -> bool| {
             self.machines.borrow().get(&node).is_some_and(work)
@@ -120,7 +120,7 @@ impl NodeWorld {
         }
     }
 
-    /// Cuts the power of several machines in one moment. They are back one after the other.
+    /// Cuts the power of several machines at once. They restart one after the other.
     pub(super) async fn black_out(self: &Rc<Self>, chance: &mut Rng) {
         let is_whole = chance.flips();
         let mut struck = self.running();
@@ -140,7 +140,7 @@ impl NodeWorld {
         }
     }
 
-    /// The disk of a machine is lost. It comes back empty, as a node that is known only by its name.
+    /// Wipes the disk of a machine, which rejoins as a new node with the same name.
     pub(super) async fn wipe(self: &Rc<Self>, node: NodeId, chance: &mut Rng) {
         if !self.may_rot() || !self.running().contains(&node) {
             return;
@@ -188,7 +188,7 @@ impl NodeWorld {
         up.values().find_map(|it| it.router().roster().nodes.get(&node).cloned())
     }
 
-    /// Notes what a node is doing whose power fails.
+    /// Records the activity of a node whose power fails.
     fn note_load(&self, node: NodeId) {
         let up = self.up.borrow();
         let Some(running) = up.get(&node) else { return };
@@ -210,8 +210,6 @@ fn joined(answer: cluster::request::Answer) -> Option<NodeId> {
     Done::Reply(bytes).reply()
 }
 
-// Disks that fill, and are freed by other programs or by the node itself.
-
 /// How soon a node has to free a disk that its log has filled: three polls of its compactor.
 const FREED_WITHIN: Duration = Duration::from_secs(16);
 
@@ -225,7 +223,7 @@ impl NodeWorld {
             self.fill_with_log(node).await;
             return;
         }
-        // Some programs look at what is free in time; others do not, and write all the same.
+        // Sometimes the node sees the lack of space in time; sometimes other programs take the rest first.
         let is_overrun = chance.flips();
         self.machines.borrow()[&node].fill(true, is_overrun);
         sleep(chance.duration(10_000..=3_000_000)).await;
@@ -274,16 +272,14 @@ impl NodeWorld {
     }
 }
 
-// Disks that acknowledge an fsync, and lose the data in a power failure.
-
 /// Poll interval for the recovery of a cluster, and the number of polls.
 const MENDING_PERIOD: Duration = Duration::from_millis(100);
 const MENDING_POLLS: u32 = 100;
 
 impl NodeWorld {
-    /// A follower loses the end of its log, which it had acknowledged. Others were cut off from the leader while
-    /// that was written, so only the leader may have it then. Two times of three the power of the leader fails as well:
-    /// it is back before long, with all that it had.
+    /// A follower loses the end of its log, which it had acknowledged. Others were cut off from the leader while that
+    /// was written, so only the leader may have it then. Two times of three the power of the leader fails as well: it
+    /// restarts soon, with all its data.
     pub(super) async fn lose_tail(self: &Rc<Self>, chance: &mut Rng) {
         self.is_delicate.set(true);
         while self.under_way.get() > 1 {

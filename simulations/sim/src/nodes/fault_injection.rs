@@ -27,20 +27,20 @@ use super::plan::FaultClass;
 use crate::chance::Rng;
 use crate::finding::{Finding, Oracle};
 
-/// How long clients of a node that is to end have for what they have asked.
+/// Time for the requests in flight at a node that shuts down.
 const DRAIN: Duration = Duration::from_millis(100);
 
-/// Longest fsync of a disk that stands still, in microseconds; some take ten times as long.
+/// Longest fsync of a stalled disk, in microseconds; some take ten times as long.
 const STALL_MICROS: u64 = 300_000;
 
-/// Something that goes wrong.
+/// A fault that is injected at random intervals.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum NodeFault {
     /// The power of a machine fails.
     Kill,
-    /// A node stands still for a while.
+    /// A node is suspended for a while.
     Pause,
-    /// Nodes do not hear others.
+    /// A network partition.
     Cut,
     /// A shard is handed over.
     HandOver,
@@ -50,13 +50,13 @@ pub enum NodeFault {
     Jump,
     /// A record that a shard has proposed is proposed once more, late.
     Echo,
-    /// A node is to hold nothing any more, or its share again.
+    /// A node's weight is set to zero, or restored.
     Weigh,
     /// A disk is nearly full for a while.
     Fill,
-    /// Rows rot while a node runs.
+    /// Rows are corrupted while a node runs.
     Decay,
-    /// Replication of a shard ends on a node, and is begun again.
+    /// A replica is restarted within its process.
     Stumble,
     /// The power of several machines fails in one moment.
     BlackOut,
@@ -66,11 +66,11 @@ pub enum NodeFault {
     Swizzle,
     /// A disk fails, and with it the process.
     DiskError,
-    /// A disk stands still.
+    /// A disk stalls.
     Stall,
-    /// A disk loses what it had said was durable.
+    /// A disk loses writes whose fsync it had acknowledged.
     LostTail,
-    /// An operator moves something.
+    /// An operator drains, weighs or removes a node, or pins a shard.
     Drain,
     /// An operator splits a shard.
     Split,
@@ -129,7 +129,7 @@ impl NodeFault {
 }
 
 impl NodeWorld {
-    /// Lets everything go wrong that the seed says, each kind by its own clock.
+    /// Starts the seed's recurring faults, each on its own schedule.
     pub(super) fn begin_mishaps(self: &Rc<Self>) {
         probe::setting::stir(true);
         self.parts.net.suffer(&self.parts.plan.faults);
@@ -142,7 +142,7 @@ impl NodeWorld {
         }
     }
 
-    /// One kind of mishap, again and again. Each has chance of its own: one that is left out shifts no other.
+    /// Injects one kind of fault repeatedly. Each has its own random stream, so that leaving one out shifts no other.
     async fn repeat(self: Rc<Self>, mishap: NodeFault, mean: Duration) {
         let (seed, name) = (self.parts.plan.seed, mishap.class().name());
         let mut chance = Rng::of(seed, &format!("when: {name}"));
@@ -188,7 +188,7 @@ impl NodeWorld {
             NodeFault::Stall => {
                 let suffer = |micros| {
                     let machines = self.machines.borrow();
-                    // It may be gone, and calm disks stay so.
+                    // The machine may be gone, and a disk stays fast once the faults have ended.
                     if let Some(machine) = machines.get(&node)
                         && self.phase.get() == NodeWorldPhase::Faults
                     {
@@ -229,7 +229,7 @@ impl NodeWorld {
         !context.is_over()
     }
 
-    /// Rows of a copy rot while the node runs.
+    /// Corrupts the rows of a replica while its node runs.
     fn decay(&self, node: NodeId, chance: &mut Rng) {
         let id = self.any_group(chance);
         if self.may_rot()
@@ -241,8 +241,8 @@ impl NodeWorld {
         }
     }
 
-    /// A copy of a shard begins again in the same process, with what is not on the disk yet; half of
-    /// the time the power fails soon.
+    /// Restarts a replica within its process, with data that is not on the disk yet; half of the time the power fails
+    /// soon after.
     async fn stumble(self: &Rc<Self>, chance: &mut Rng) {
         let groups = self.groups(self.any_group(chance));
         let Some(leading) = groups.iter().find(|it| it.believes_to_lead()) else { return };
@@ -255,7 +255,7 @@ impl NodeWorld {
         }
     }
 
-    /// Nodes do not hear each other: a node and others, half of the time one that leads.
+    /// Partitions a node from some others; half of the time the node is a leader.
     async fn cut(&self, node: NodeId, chance: &mut Rng) {
         let groups = self.groups(self.any_group(chance));
         let leading = groups.iter().find(|it| it.believes_to_lead()).filter(|_| chance.flips());
@@ -281,7 +281,7 @@ impl NodeWorld {
             }
         }
         sleep(chance.duration(10_000..=6_000_000)).await;
-        // Some of them for good, by now.
+        // After the fault phase, some cuts are permanent.
         if self.phase.get() == NodeWorldPhase::Faults {
             self.parts.net.heal();
         }
@@ -303,7 +303,7 @@ impl NodeWorld {
         }
     }
 
-    /// Cuts nodes off one after the other, and lets them hear again in another order.
+    /// Cuts nodes off one after the other, and reconnects them in another order.
     async fn swizzle(&self, chance: &mut Rng) {
         let mut nodes: Vec<_> = self.nodes().collect();
         nodes.retain(|_| chance.flips());
@@ -364,7 +364,7 @@ impl NodeWorld {
         ShardId(u32::try_from(chance.below(u64::from(self.shard_count()))).expect("a few"))
     }
 
-    /// Some shard goes to some other copy.
+    /// Transfers the leadership of a random shard to another replica.
     async fn hand_over(&self, chance: &mut Rng) {
         let id = self.any_group(chance);
         let leading = self.groups(id).into_iter().find(Group::believes_to_lead);
@@ -378,7 +378,7 @@ impl NodeWorld {
     }
 }
 
-/// The moment of the world, by true time.
+/// The true time of the world.
 pub(super) fn true_time(began: Instant) -> Time {
     crate::world::cluster::BEGINNING + began.elapsed()
 }
@@ -386,8 +386,8 @@ pub(super) fn true_time(began: Instant) -> Time {
 // Fault budget: no fault may destroy the only copy of something.
 
 impl NodeWorld {
-    /// Whether a disk may be hurt, or lost: nothing has been, or every group has mended since. So a group never
-    /// lacks more than one of the members that it counts on.
+    /// Whether a disk may be damaged or lost: none has been, or every group has recovered since. So a group never lacks
+    /// more than one of the members that it counts on.
     pub(super) fn may_rot(&self) -> bool {
         let plan = &self.parts.plan;
         plan.nodes >= 3 && plan.copies >= 3 && !self.moves.is_thin.get() && self.is_mended()
@@ -399,12 +399,12 @@ impl NodeWorld {
         self.may_rot() || are_two && self.is_mended()
     }
 
-    /// Whether no disk has been hurt, or every group has mended since.
+    /// Whether no disk has been damaged, or every group has recovered since.
     pub(super) fn is_mended(&self) -> bool {
         self.hurt.borrow().is_empty() || self.group_ids().all(|it| self.is_whole(it))
     }
 
-    /// The disk of a node is hurt, or lost.
+    /// Records that the disk of a node is damaged or lost.
     pub(super) fn hurt(&self, node: NodeId) {
         probe::sometimes!(HurtAgain, !self.hurt.borrow().is_empty());
         self.hurt.borrow_mut().insert(node);
@@ -535,24 +535,22 @@ impl NodeWorld {
     }
 }
 
-// Node pauses.
-
-/// How long a node is slow at most that has stood still, in ticks, and how many steps its tasks take in one.
+/// A tick of a resumed node that is slow, the most such ticks, and the steps that its tasks take in one.
 const TICK: Duration = Duration::from_millis(1);
 const SLOW_TICKS_MAX: u64 = 300;
 const STEPS_MAX: u64 = 10;
 
-/// How long it is waited for until a leader has entries on their way, in ticks.
+/// Most ticks to wait until a leader has entries in flight.
 const ENTRIES_TICKS_MAX: u32 = 200;
 
 /// Time after the suspension of a machine within which messages in flight to it have arrived.
 const ARRIVAL: Duration = Duration::from_millis(50);
 
 impl NodeWorld {
-    /// A node stands still, and then goes on: half of the time at once, and otherwise slowly at first, as a process
-    /// does whose tasks have to wait for the processor. Time passes between them then, and what is new may be handled
-    /// before what has waited. Half of the time it is a machine that is suspended, whose network is back last: it knows
-    /// the answers to what it had sent, and nothing of what has happened since.
+    /// Suspends a node and resumes it: half of the time at once, otherwise slowly at first, like a process whose tasks
+    /// wait for the CPU. Time passes between them then, and new events may be handled before those that waited. Half of
+    /// the time the whole machine is suspended, and its network returns last: it gets the responses to what it had
+    /// sent, and nothing that happened since.
     async fn stand_still(self: &Rc<Self>, node: NodeId, chance: &mut Rng) {
         let is_suspended = chance.flips();
         let node = self.busy_leader().await.filter(|_| chance.flips()).unwrap_or(node);
@@ -595,7 +593,7 @@ impl NodeWorld {
         }
     }
 
-    /// Lets every leader on a node have an entry on its way: a record that has taken effect before, and does not again.
+    /// Gives every leader on a node an entry in flight: a record that has taken effect before, and does not again.
     async fn propose_again(&self, node: NodeId, chance: &mut Rng) {
         for group in self.led_by(node) {
             let record = self.witness.with(|it| it.any_record(group.id(), chance));
@@ -606,7 +604,7 @@ impl NodeWorld {
         sleep(TICK).await;
     }
 
-    /// Reads from the leaders on a node that others have followed: no quorum can confirm such a read any more.
+    /// Reads from the deposed leaders on a node: no quorum can confirm such a read any more.
     fn read_from_deposed(self: &Rc<Self>, node: NodeId) {
         for group in self.led_by(node) {
             let term = group.status().term;
@@ -652,20 +650,18 @@ impl NodeWorld {
     }
 }
 
-// Partial recovery: the nodes that keep running after the fault phase, and the state of the rest.
-
 /// The state of a node that does not recover.
 #[derive(Clone, Copy, Debug)]
 enum NodeFate {
     /// It is off.
     Off,
-    /// It stands still.
+    /// It is suspended.
     Still,
     /// It is cut off in both directions.
     CutOff,
-    /// It hears the others, and they do not hear it.
+    /// It receives messages, and its own are dropped.
     Mute,
-    /// The others hear it, and it does not hear them.
+    /// It sends messages, and receives none.
     Deaf,
 }
 
@@ -673,8 +669,8 @@ const FATES: [NodeFate; 5] =
     [NodeFate::Off, NodeFate::Still, NodeFate::CutOff, NodeFate::Mute, NodeFate::Deaf];
 
 impl NodeWorld {
-    /// Leaves nodes behind that can be missed, each broken in its way for ever: every group has a quorum
-    /// of sound members among those that go on, and they have to do without the rest.
+    /// Leaves some nodes broken for ever, each in its own way. Every group keeps a quorum of healthy members, and has
+    /// to work without the rest.
     pub(super) async fn leave_some(self: &Rc<Self>) {
         let mut chance = Rng::of(self.parts.plan.seed, "survivors");
         let mut candidates: Vec<_> = self.going().into_keys().collect();

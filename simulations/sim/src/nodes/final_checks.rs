@@ -29,11 +29,11 @@ use crate::timeline::Colour;
 /// How long after the last fault everything has to be settled.
 const SETTLING_MAX: Duration = Duration::from_mins(3);
 
-/// How wrong a clock is at least that stays wrong.
+/// Least error of a clock that stays wrong.
 const WRONG: Duration = Duration::from_secs(1);
 
 impl NodeWorld {
-    /// Nothing goes wrong any more; nodes that can be missed may stay broken for ever.
+    /// Stops the faults. Nodes that no quorum needs may stay broken for ever.
     pub(super) async fn calm_down(self: &Rc<Self>) {
         self.phase.set(NodeWorldPhase::Recovery);
         probe::setting::stir(false);
@@ -113,7 +113,7 @@ impl NodeWorld {
         self.parts.plan.shards + u32::try_from(splits).expect("a few")
     }
 
-    /// Whether a group cannot do without a node, because the one that is to take its place is not there.
+    /// Whether a group still needs a node, because its replacement is down.
     fn needs(&self, id: GroupId, node: NodeId) -> bool {
         let groups = self.groups(id);
         let leading = groups.iter().find(|it| it.believes_to_lead());
@@ -208,7 +208,7 @@ impl NodeWorld {
     }
 }
 
-/// Asks a settled world through one of its nodes.
+/// Queries a settled world through one of its nodes.
 pub(super) struct SettledClusterClient<'a> {
     pub(super) runtime: &'a Runtime,
     pub(super) tasks: &'a LocalSet,
@@ -239,7 +239,7 @@ impl Asked for SettledClusterClient<'_> {
 const LOOKS: usize = 5;
 
 impl NodeWorld {
-    /// Compares copies while everything happens.
+    /// Compares replicas during the run, one shard at a time.
     pub(super) fn compare_in_turn(&self, looks: u64) {
         let looks = usize::try_from(looks).unwrap_or(0);
         let shards = self.group_ids().count();

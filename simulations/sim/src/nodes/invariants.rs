@@ -19,19 +19,19 @@ use crate::finding::{Finding, Oracle};
 use crate::workloads::catalogue::allows_dead_letters;
 use crate::world::watch::RecordChecker;
 
-/// Sees everything, decides nothing.
+/// Checks every applied entry. It only observes, and never changes a run.
 #[derive(Default)]
 pub struct AppliedEntryChecker {
     groups: BTreeMap<GroupId, GroupHistory>,
     shards: BTreeMap<ShardId, RecordChecker>,
     pub(super) stays: MigrationChecker,
-    /// The roster, as far as it is committed.
+    /// Checks the committed cluster metadata.
     pub placement: PlacementChecker,
-    /// The first thing that was wrong.
+    /// The first violation.
     pub violation: Option<Finding>,
     /// Notified at a violation, which ends the run.
     pub violated: Arc<Notify>,
-    /// How much was applied.
+    /// Number of applied entries.
     pub applied: u64,
 }
 
@@ -54,7 +54,7 @@ struct ObservedEntries {
 }
 
 impl AppliedEntryChecker {
-    /// A replica has applied something.
+    /// Checks a change that a replica has applied.
     pub fn changed(&mut self, node: NodeId, changed: &AppliedChange<'_>) {
         for step in changed.steps.unwrap_or_default() {
             self.applied += 1;
@@ -64,7 +64,7 @@ impl AppliedEntryChecker {
         }
     }
 
-    /// Something is wrong.
+    /// Records a violation.
     pub fn blame(&mut self, finding: Finding) {
         self.violation.get_or_insert(finding);
         self.violated.notify_one();
@@ -177,8 +177,6 @@ impl ObservedEntries {
     }
 }
 
-// Invariants of the cluster metadata, checked at each change that the meta group commits.
-
 /// Follows the records of the meta group.
 #[derive(Default)]
 pub struct PlacementChecker {
@@ -188,7 +186,7 @@ pub struct PlacementChecker {
 }
 
 impl PlacementChecker {
-    /// Takes in the next record.
+    /// Checks the next record.
     ///
     /// # Errors
     ///
@@ -246,7 +244,7 @@ pub(super) struct MigrationChecker {
 }
 
 impl MigrationChecker {
-    /// Takes in the next record of a shard in a group. Returns whether it is one of an executor.
+    /// Checks the next record of a shard in a group. Returns whether it is one of an executor.
     pub(super) fn record(
         &mut self,
         group: GroupId,

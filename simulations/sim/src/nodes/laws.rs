@@ -1,18 +1,17 @@
-//! The laws of Raft, looked at from outside while everything happens:
+//! Raft's invariants, checked from outside during the run:
 //!
-//! | law                 | says                                                                     |
-//! |---------------------|--------------------------------------------------------------------------|
-//! | leader completeness | who begins to lead has every entry that was committed                    |
-//! | log matching        | logs with an entry of one place and reign are the same up to there: `matching`             |
-//! | committed on quorum | an entry that was applied is in the logs of a quorum, and the same there |
-//! | order               | purged, snapshot, applied, committed and last do not overtake each other |
-//! | no way back         | term, vote and applied of a member that runs do not fall, committed not unless its group begins again |
-//! | no word broken      | who begins again has what it said it had and the vote that it gave, and reads it as it was written |
-//! | no removed voter    | no voter of the last leader has left and forgotten everything            |
-//! | chain of members    | a change goes through both sets of voters, one change at a time          |
+//! - Leader completeness: a new leader has every committed entry.
+//! - Log matching: logs that share an entry's index and leader id are equal up to it (`matching`).
+//! - Committed on a quorum: an applied entry is in the logs of a quorum, and equal there.
+//! - Order: the purged, snapshot, applied, committed and last indexes do not overtake each other.
+//! - Monotonicity: term, vote and applied index of a running member never fall; the commit index only when its group
+//!   restarts.
+//! - Durability: a restarted member has the entries that it acknowledged and the vote that it gave, unchanged.
+//! - No removed voter: no voter of the last leader has left and deleted its log.
+//! - Membership: a change goes through both sets of voters, one change at a time.
 //!
-//! State machine safety, and that what is committed never changes, is seen entry by entry in
-//! [`super::invariants`]; that equal histories make equal rows, in [`super::final_checks`].
+//! [`super::invariants`] checks entry by entry state machine safety, and that committed entries never change.
+//! [`super::final_checks`] checks that equal histories make equal rows.
 
 mod lost;
 
@@ -34,7 +33,7 @@ use super::machine::CorruptionTarget;
 use super::matching::LogMatching;
 use crate::finding::{Finding, Oracle};
 
-/// Names a reign: its term and its leader. One term may have several, one after the other.
+/// A term and its leader. One term may have several leaders, one after the other.
 pub(super) type Reign = (u64, u64);
 
 /// An entry begins with its proposer and term; a vote begins likewise with its candidate.
@@ -48,25 +47,25 @@ pub struct RaftInvariants {
     looked: Duration,
     /// Number of checks of the members so far.
     looks: u64,
-    /// The logs of all nodes: of those that are off, as they were.
+    /// The logs of all nodes, including the last state of those that are off.
     logs: BTreeMap<NodeId, (Appender, u64)>,
-    /// The reigns that were seen.
+    /// The leaderships seen so far, by group.
     reigns: BTreeSet<(u32, Reign)>,
-    /// How far each group was applied anywhere.
+    /// The highest applied index of each group on any node.
     fronts: BTreeMap<u32, u64>,
     /// The last entry of each group that was applied anywhere.
     committed: BTreeMap<u32, AppliedEntry>,
     /// Entries that were applied, as bytes.
     entries: BTreeMap<(u32, u64), Bytes>,
-    /// Up to where each member has said that it has everything that was committed.
+    /// The index up to which each member has acknowledged committed entries.
     said: BTreeMap<(u32, Member), u64>,
     /// The last vote that each member has stored.
     votes: BTreeMap<(u32, Member), Ballot>,
     matching: LogMatching,
-    /// Nodes whose log was broken where it ends.
+    /// Nodes whose log was corrupted at its end.
     forgetful: BTreeSet<NodeId>,
     lost: LostEntries,
-    /// How far each member was, in this life of its node.
+    /// The progress of each member since its node started.
     members: BTreeMap<(NodeId, u32), ObservedProgress>,
     /// The voters of each group, as applied, by the entry from which on they are: two sets in the middle of
     /// a change.
@@ -89,9 +88,8 @@ struct AppliedEntry {
 pub struct AppliedPosition {
     pub node: NodeId,
     pub group: u32,
-    /// The entry.
     pub index: u64,
-    /// In which reign it was proposed; none when a snapshot was installed.
+    /// The leadership under which it was proposed; none when a snapshot was installed.
     pub reign: Option<Reign>,
 }
 
@@ -135,8 +133,8 @@ impl RaftInvariants {
         CorruptionTarget { is_spare, purged: self.committed.keys().find(is_purged).copied() }
     }
 
-    /// The log of a node was broken where it ends: the last write cannot be distinguished from one that the
-    /// disk has not finished. One node may have that, and all others have what it had.
+    /// Records that the log of a node was corrupted at its end, which cannot be distinguished from a torn write. Only
+    /// one node may be in that state, and all others have its entries.
     pub fn forgets(&mut self, node: NodeId) {
         self.said.retain(|(_, member), _| member.node != node.0);
         self.votes.retain(|(_, member), _| member.node != node.0);
@@ -198,7 +196,7 @@ impl RaftInvariants {
         Ok(())
     }
 
-    /// A group was applied up to an entry somewhere: entries that change its members have to follow each other.
+    /// Records an applied change of a group.
     ///
     /// # Errors
     ///
@@ -246,12 +244,12 @@ impl RaftInvariants {
         self.voters.get(&group)?.range(..=index).next_back().map(|(_, sets)| &sets[..])
     }
 
-    /// How far a group was applied anywhere.
+    /// The highest applied index of a group on any node.
     pub fn front(&self, group: u32) -> u64 {
         self.fronts.get(&group).copied().unwrap_or(0)
     }
 
-    /// How many reigns were seen, of all groups together.
+    /// The number of leaderships seen in all groups.
     pub fn reigns(&self) -> u64 {
         self.reigns.len() as u64
     }
@@ -272,8 +270,8 @@ impl RaftInvariants {
                 *said = index.max(*said);
             }
         }
-        // A member that has just begun says nothing until its Raft task runs: it goes on from the vote in its log.
-        // Everything else is compared with what it says next.
+        // A member that has just started reports nothing until its Raft task runs, and continues from the vote in its
+        // log. Everything else is compared with its next report.
         let is_silent = term == 0 && status.voters.is_empty();
         let log = self.logs.get(&node).filter(|_| is_silent).map(|(log, _)| log.group(group));
         let has = log.map_or(status.vote, |log| stored_vote(&log));
@@ -318,7 +316,7 @@ impl RaftInvariants {
         Oracle::Raft.checks(rises, || describe(&format!("it goes back from {before:?}")))
     }
 
-    /// Whether a member has left, and forgotten everything.
+    /// Whether a member has left its group, and deleted its log.
     fn is_gone(&self, group: u32, member: Member) -> bool {
         let Some((log, _)) = self.logs.get(&NodeId(member.node)) else { return false };
         let label = log.group(group).label();
@@ -427,7 +425,7 @@ fn bytes_of(log: &GroupLog, index: u64) -> Option<Bytes> {
 }
 
 impl NodeWorld {
-    /// Looks at all members, now and then, and at each entry that was applied since.
+    /// Checks all members, and each entry that was applied since the last check.
     pub(super) fn look_at_laws(&self, applied: &[AppliedPosition]) {
         let now = self.parts.began.elapsed();
         let judged = self.laws.with(|laws| -> Result<Option<u64>, Finding> {

@@ -1,4 +1,4 @@
-//! Clients, and what they learn.
+//! Simulated clients of whole nodes: their calls, retries and outcomes.
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
@@ -36,7 +36,7 @@ pub(super) struct KeyedCall {
 }
 
 impl NodeWorld {
-    /// Makes the calls that must succeed before anything goes wrong.
+    /// Makes the setup calls, which must succeed, before the faults begin.
     pub(super) async fn lay_ground(self: &Rc<Self>) {
         let crews = self.crews.borrow().len();
         for crew in 0..crews {
@@ -88,7 +88,7 @@ impl NodeWorld {
         }
     }
 
-    /// Sends answered calls again, through any node. The witness notices if one is executed again.
+    /// Sends answered calls again, through any node. The checker of applied entries detects a second execution.
     pub(super) async fn repeat_calls(&self) {
         let mut chance = Rng::of(self.parts.plan.seed, "repeats");
         for KeyedCall { call, key, done } in self.keyed_calls.take() {
@@ -174,7 +174,7 @@ impl NodeWorld {
         self.witness.with(|witness| witness.answered(&row));
     }
 
-    /// The way in through a node that runs, if one does.
+    /// The client of a random running node, if there is one.
     pub(super) fn any_client(&self, chance: &mut Rng) -> Option<Client> {
         let (machines, lost) = (self.machines.borrow(), self.lost.borrow());
         let going = machines.values().filter(|it| !lost.contains(&it.node));
@@ -184,7 +184,7 @@ impl NodeWorld {
         if clients.is_empty() { None } else { Some(chance.pick(&clients).clone()) }
     }
 
-    /// The way in through the node that belongs to a client, if it runs.
+    /// The client of the node to which a simulated client sticks, if that runs.
     fn client_at(&self, client: usize) -> Option<Client> {
         let machines = self.machines.borrow();
         let machine = machines.values().nth(client % machines.len().max(1))?;
@@ -209,7 +209,6 @@ pub(super) async fn attempt(client: &Client, call: &Call, key: Option<RequestId>
     answers.pop().unwrap_or(Answer::Failure(Failure::Unknown))
 }
 
-/// Counters of a world.
 #[derive(Debug, Default)]
 pub struct NodeWorldCounts {
     /// Messages that arrived.
@@ -218,14 +217,14 @@ pub struct NodeWorldCounts {
     pub calls: Cell<u64>,
     /// Calls whose outcome is unknown.
     pub unknown: Cell<u64>,
-    /// How long the slowest of them took while things went wrong.
+    /// The highest latency of a call during the fault phase.
     pub slowest: Cell<Duration>,
     pub faults: Cell<u64>,
     /// Nodes that were killed.
     pub kills: Cell<u64>,
-    /// How many faults of each class came up, whether or not they were left out.
+    /// Faults drawn for each class, including those that the scenario skips.
     pub events: RefCell<BTreeMap<&'static str, u64>>,
 }
 
-/// Crews that clients take turns with.
+/// The workloads, shared by their clients.
 pub type WorkloadDrivers = RefCell<Vec<crate::workloads::WorkloadDriver>>;

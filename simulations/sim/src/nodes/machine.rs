@@ -34,15 +34,14 @@ const SPACE_BYTES: u64 = 100;
 /// The parts of a stopped machine that may be corrupted.
 #[derive(Clone, Copy, Debug)]
 pub struct CorruptionTarget {
-    /// All others have what stands at the end of its log.
+    /// Whether all other nodes have the entries at the end of its log.
     pub is_spare: bool,
-    /// A group whose log begins somewhere in the middle: nothing brings its rows back.
+    /// A group whose log is purged, so that its rows cannot be rebuilt from it.
     pub purged: Option<u32>,
 }
 
 /// A machine, on or off.
 pub struct SimulatedMachine {
-    /// The node that runs on it.
     pub node: NodeId,
     folder: MemoryFolder,
     /// The real content of the log's disk, if the disk lies.
@@ -57,13 +56,12 @@ pub struct SimulatedMachine {
     /// Extra latency of every fsync.
     sync_delay: Arc<Shared<Duration>>,
     clock: Arc<NodeClock>,
-    /// Since when the power is off, if it is: clocks go on.
+    /// When the power was cut. Clocks keep running meanwhile.
     off_since: Instant,
     is_on: Arc<AtomicBool>,
     /// Whether its process must exit because its disk fails.
     is_doomed: Arc<AtomicBool>,
-    /// Whether what was written last to its log may be broken, or gone: then nothing says that the disk had
-    /// finished it.
+    /// Whether the last write to its log may be corrupted or lost, with nothing to show that the disk had finished it.
     is_end_lost: bool,
     /// Tracks whether its disk is nearly full.
     room: Arc<Disk>,
@@ -74,16 +72,15 @@ pub struct SimulatedMachine {
 /// How a disk fails.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum DiskFailure {
-    /// The next fsync of the log does.
+    /// The next fsync of the log fails.
     Sync,
-    /// The log does not fit any more, and nothing was set aside.
+    /// The log runs out of space, and has no reserve.
     Space,
-    /// Rows are not written when they are flushed.
+    /// A flush of the rows fails.
     Rows,
 }
 
 impl DiskFailure {
-    /// Every way.
     pub const ALL: [Self; 3] = [Self::Sync, Self::Space, Self::Rows];
 }
 
@@ -92,10 +89,10 @@ pub struct SimulatedNode {
     pub node: Node,
     /// The context that its tasks share.
     pub context: NodeContext,
-    /// The way in for clients.
+    /// The entry point for requests.
     pub client: Client,
     pub rows: Arc<dyn Engine>,
-    /// Whether clients come in no more, because the node is to end.
+    /// Whether it refuses new clients, because it is shutting down.
     pub is_closed: bool,
     /// Its cluster time.
     pub clock: Arc<dyn Clock>,
@@ -110,7 +107,6 @@ pub struct SharedNodeSetup {
     pub net: SimulatedNetwork,
     /// `FoundationDB`, if it is the ledger.
     pub database: Option<Model>,
-    /// How busy the world is.
     pub bustle: Arc<LivelockDetector>,
     pub registry: Arc<Registry>,
     /// The members that found the meta group.
@@ -250,7 +246,7 @@ impl SimulatedMachine {
         (appender, recovered.may_lack_groups())
     }
 
-    /// Hears of failures, and passes those on that are a wonder.
+    /// Wraps `on_failure`, so that it gets only the failures that no injected fault explains.
     fn excused<F: Fn(&str)>(&self, on_failure: F) -> impl Fn(&str) + use<F> {
         let (disk, is_doomed) = (self.folder.clone(), Arc::clone(&self.is_doomed));
         move |what| {
@@ -266,7 +262,7 @@ impl SimulatedMachine {
     /// Cuts the power: what no fsync has covered may be gone.
     pub fn kill(&mut self) -> Option<SimulatedNode> {
         let running = self.running.take()?;
-        // First the disk, then the tasks: nothing said from now on counts as durable.
+        // First the disk, then the tasks: nothing that is acknowledged from now on counts as durable.
         let mut choose = |max| self.chance.below(max);
         // After a failed fsync only the process may end, and the next one reads the log from the cache.
         let keeps_cache =
@@ -290,8 +286,8 @@ impl SimulatedMachine {
         Some(running)
     }
 
-    /// The power of its disk fails after `after` more operations, if the machine runs: it is to be
-    /// cut then, see [`SimulatedMachine::is_dark`].
+    /// Makes the disk of a running machine lose power after `after` more operations. The caller then cuts the machine's
+    /// power: see [`SimulatedMachine::is_disk_stopped`].
     pub fn darken(&self, after: u64) -> bool {
         if self.running.is_some() {
             self.folder.halt_after(after);
@@ -299,7 +295,7 @@ impl SimulatedMachine {
         self.running.is_some()
     }
 
-    /// The disk fails, if the machine runs: the process has to end, and is dark then.
+    /// Makes the disk of a running machine fail. The process has to exit, and the disk then counts as stopped.
     pub fn fail(&self, failure: DiskFailure) -> bool {
         if self.running.is_none() {
             return false;
@@ -318,7 +314,7 @@ impl SimulatedMachine {
         self.truth = self.running.is_some().then(|| self.folder.copy());
     }
 
-    /// Whether the power of its disk has failed, or its log has ended as it should.
+    /// Whether the power of its disk has failed, or its log has stopped as it should.
     pub fn is_dark(&self) -> bool {
         self.folder.is_halted()
     }
@@ -328,8 +324,8 @@ impl SimulatedMachine {
         self.folder.has_pending()
     }
 
-    /// Breaks a byte of the log, or the rows of a group, while the machine is off; or they are gone. The log is
-    /// broken where it ends only if all others have what is there.
+    /// Corrupts or deletes a byte of the log, or the rows of a group, while the machine is off. The end of the log is
+    /// corrupted only if all other nodes have its entries.
     pub fn rot(&mut self, weak: CorruptionTarget) -> String {
         let purged = weak.purged.filter(|_| self.chance.flips());
         if purged.is_some() || self.chance.flips() {
@@ -339,7 +335,7 @@ impl SimulatedMachine {
         }
     }
 
-    /// If a group is named, what is lost is what nothing brings back.
+    /// With a purged group, the damage hits rows that the log cannot rebuild.
     fn rot_rows(&mut self, purged: Option<u32>) -> String {
         let Some(engine) = &self.engine else { return "nothing".to_owned() };
         let groups = engine.groups();
@@ -363,7 +359,7 @@ impl SimulatedMachine {
         }
         let last = names.last().filter(|_| self.chance.flips());
         let name = last.unwrap_or_else(|| self.chance.pick(&names)).clone();
-        // Zeros behind it wait for the next batches.
+        // The zeros behind it are preallocated for the next batches.
         let written = read(&self.folder, &name).iter().rposition(|it| *it != 0);
         let length = written.map_or(0, |last| last as u64 + 1);
         // Behind the header: a foreign segment stops a node, and an operator has to look.
@@ -401,7 +397,7 @@ impl SimulatedMachine {
         self.running.is_some() && self.disk.damage(group, "bit rot")
     }
 
-    /// The disk gets slower or quicker.
+    /// Sets the longest duration of an fsync.
     pub fn suffer(&self, sync_micros: u64) {
         self.sync_micros.with(|it| *it = sync_micros);
     }
@@ -411,7 +407,7 @@ impl SimulatedMachine {
         self.sync_delay.with(|it| *it = delay);
     }
 
-    /// The disk is nearly full from now on, or no more; overrun if rows do not fit any more.
+    /// Makes the disk nearly full, or frees it. With `is_overrun` rows do not fit any more.
     pub fn fill(&self, is_full: bool, is_overrun: bool) {
         self.room.set_full(is_full);
         self.disk.set_full(is_overrun);
@@ -433,7 +429,7 @@ impl SimulatedMachine {
     }
 }
 
-/// Writes what is submitted, with fsyncs that take their time.
+/// Writes the submitted batches, with simulated fsync latency.
 async fn write(
     mut writer: Writer,
     submitted: Arc<Notify>,

@@ -1,8 +1,8 @@
-//! Log matching: two logs of a group that have an entry of the same place and reign have the same one, and the same
-//! ones before it.
+//! Log matching: two logs of a group that have an entry with the same index and leadership have the same entry, and the
+//! same ones before it.
 //!
-//! Of each place and reign it is remembered what the entry is and in which reign the one before it was proposed, as
-//! the first log has it in which it is seen. All others are compared: what is before follows from place to place.
+//! For each index and leadership, the first log seen provides the entry's checksum and the leadership of its
+//! predecessor. All other logs are compared with these, and the prefix follows by induction.
 
 use std::collections::BTreeMap;
 
@@ -27,7 +27,7 @@ pub(super) struct LogMatching {
     read: BTreeMap<(NodeId, u32), u64>,
 }
 
-/// An entry: a checksum of it, and in which reign the one before it was proposed, if that was seen.
+/// An entry's checksum, and the leadership of its predecessor, if that was seen.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 struct LogLink {
     sum: u32,

@@ -1,4 +1,4 @@
-//! An operator who drains, undrains, weighs and removes nodes and pins and splits shards, while other things go wrong.
+//! An operator who drains, undrains, weighs and removes nodes and pins and splits shards, during other faults.
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeSet;
@@ -30,12 +30,12 @@ const DRAIN_POLLS: u32 = 30;
 /// Most splits in one world.
 pub(super) const SPLITS_MAX: u32 = 8;
 
-/// The nodes that keep three copies of everything in seeds in which disks are hurt.
+/// The nodes that keep three copies of everything in seeds in which disks are damaged.
 const CORE: [&str; 3] = ["n1", "n2", "n3"];
 
 #[derive(Default)]
 pub(super) struct SimulatedOperator {
-    /// Whether a group may have fewer than three members from now on, so that no disk may be hurt.
+    /// Whether a group may have fewer than three members from now on, so that no disk may be damaged.
     pub(super) is_thin: Cell<bool>,
     /// The nodes that were stopped to be removed.
     pub(super) removed: RefCell<BTreeSet<NodeId>>,
@@ -89,7 +89,7 @@ impl OperatorMove {
 }
 
 impl NodeWorld {
-    /// One thing that an operator does, mostly to this node.
+    /// Makes a random move of an operator, mostly on this node.
     pub(super) async fn operate(self: &Rc<Self>, node: NodeId, chance: &mut Rng) {
         let roster = self.roster();
         let nodes: Vec<_> = roster.nodes.keys().copied().collect();
@@ -287,7 +287,7 @@ impl NodeWorld {
         self.take_away(node).await;
     }
 
-    /// Switches a machine off, and takes it out of the reach of other mishaps. None if its disk was lost meanwhile.
+    /// Switches a machine off, and excludes it from other faults. None if its disk was lost meanwhile.
     async fn take_away(&self, node: NodeId) -> Option<SimulatedMachine> {
         if !self.machines.borrow().contains_key(&node) {
             // It may be starting.

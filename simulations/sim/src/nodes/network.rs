@@ -55,7 +55,7 @@ struct NetworkState {
 }
 
 impl NetworkState {
-    /// When the last byte of a message has left. None if it finds no room.
+    /// The time at which the last byte of a message has been sent. None if the queue is full.
     fn transmit(
         &mut self,
         from: NodeId,
@@ -84,7 +84,7 @@ struct NetworkPacket {
     message: Bytes,
 }
 
-/// A node's way into the network.
+/// A node's transport in the simulated network.
 pub struct SimulatedSocket {
     pub me: NodeId,
     pub net: SimulatedNetwork,
@@ -108,7 +108,7 @@ impl Transport for SimulatedSocket {
 }
 
 impl SimulatedNetwork {
-    /// A network in which nothing goes wrong yet.
+    /// A network without faults.
     pub fn new(seed: u64, regions: Option<u32>) -> Self {
         let state = NetworkState {
             chance: Rng::of(seed, "nodes: net"),
@@ -146,7 +146,7 @@ impl SimulatedNetwork {
         self.0.state.with(|it| it.cuts.insert((from, to)));
     }
 
-    /// `to` hears `from` again.
+    /// Ends the cut from `from` to `to`.
     pub fn mend(&self, from: NodeId, to: NodeId) {
         self.0.state.with(|it| it.cuts.remove(&(from, to)));
     }
@@ -161,7 +161,7 @@ impl SimulatedNetwork {
         self.0.state.with(|it| it.closed.insert(node));
     }
 
-    /// It runs again.
+    /// The process of a node has restarted.
     pub fn open_port(&self, node: NodeId) {
         self.0.state.with(|it| it.closed.remove(&node));
     }

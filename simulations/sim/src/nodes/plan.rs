@@ -14,37 +14,35 @@ use crate::scenario::Scenario;
 use crate::stir;
 use crate::workloads::catalogue::{self, WorldShape};
 
-/// Everything that is drawn before anything happens.
+/// All parameters that are drawn before the run.
 #[derive(Clone, Debug)]
 pub struct NodeSeedPlan {
     pub seed: u64,
-    /// How many nodes.
     pub nodes: u32,
-    /// How many shards, beside the meta group.
+    /// Number of shards, without the meta group.
     pub shards: u32,
     /// The setting `shards.groups`.
     pub groups: u64,
-    /// How many copies of each.
+    /// Replicas of each shard.
     pub copies: u8,
     pub knobs: ExecutorLimits,
     /// Time and sizes of the groups.
     pub timing: Timing,
     /// Bytes of a segment of the log.
     pub segment_bytes: u64,
-    /// How long things go wrong.
+    /// Duration of the fault phase.
     pub duration: Duration,
     pub faults: NodeFaultRates,
-    /// The workloads of this seed.
     pub workloads: Vec<&'static str>,
     /// Plan of the connected clients, if the seed has any.
     pub sockets: Option<sockets::workload_state::SocketPlan>,
-    /// Commands of one workload while things go wrong, at most.
+    /// Most commands of one workload during the fault phase.
     pub calls_max: u64,
-    /// Commands under an `Idempotency-Key` instead of a name of their node.
+    /// Probability that a command has an `Idempotency-Key` instead of an id from its node.
     pub keyed: Odds,
     /// Whether clients stay with one node each as long as it answers.
     pub are_loyal: bool,
-    /// Whether nodes that can be missed stay broken for ever.
+    /// Whether nodes that no quorum needs stay broken for ever.
     pub loses_some: bool,
     /// Above how many followers posts are pulled.
     pub pull_above_followers: u64,
@@ -89,7 +87,7 @@ impl NodeSeedPlan {
         WorldShape { shards, pull_above_followers, has_public_feed: self.has_privacy() }
     }
 
-    /// The names of all that runs.
+    /// The names of all its workloads.
     pub fn names(&self) -> Vec<&'static str> {
         let sockets = self.sockets.as_ref().map(|_| SOCKETS);
         self.workloads
@@ -270,39 +268,39 @@ pub enum FaultClass {
     Kill,
     /// Some shutdowns are graceful, so that the node hands over leadership.
     Announced,
-    /// They come back with rotten bytes.
+    /// Machines restart with corrupted data.
     Rot,
-    /// Nodes stand still.
+    /// Nodes are suspended.
     Pause,
-    /// Nodes do not hear others.
+    /// Network partitions.
     Cut,
     /// Shards are handed over.
     HandOver,
     /// Records are proposed once more.
     Echo,
-    /// Nodes are to hold more or less.
+    /// The weights of nodes change.
     Weigh,
     /// Disks are nearly full.
     Fill,
-    /// Rows rot while a node runs.
+    /// Rows are corrupted while a node runs.
     Decay,
-    /// Copies begin again in the same process.
+    /// Replicas restart within their process.
     Stumble,
     /// Several machines lose power in one moment.
     BlackOut,
     /// A disk is lost.
     Wipe,
-    /// When nothing goes wrong any more, nodes that can be missed stay broken for ever.
+    /// After the fault phase, nodes that no quorum needs stay broken for ever.
     Lose,
     /// Messages overtake others of their lane.
     Overtake,
-    /// Nodes are cut off one after the other, and hear again in another order.
+    /// Nodes are cut off one after the other, and reconnected in another order.
     Swizzle,
-    /// Disks fail: an fsync does, or a write that does not fit any more, or rows are not written.
+    /// Disks fail: an fsync, a write for lack of space, or a flush of rows.
     DiskError,
-    /// A disk stands still for seconds.
+    /// A disk stalls for seconds.
     Stall,
-    /// A disk loses what it had said was durable.
+    /// A disk loses writes whose fsync it had acknowledged.
     LostTail,
     /// An operator drains, undrains, weighs and removes nodes, and pins shards.
     Drain,
@@ -317,7 +315,6 @@ pub enum FaultClass {
 }
 
 impl FaultClass {
-    /// Every class.
     pub const ALL: [Self; 29] = [
         Self::Loss,
         Self::Delay,
@@ -435,7 +432,7 @@ pub struct NodeFaultRates {
     pub sync_micros: u64,
     /// Fastest or slowest clock, in millionths.
     pub drift: i32,
-    /// Farthest that a clock is wrong, in microseconds.
+    /// Largest clock error, in microseconds.
     pub skew_micros: u64,
     /// Share of shutdowns that are graceful, so that the node hands over leadership.
     pub announced: Odds,

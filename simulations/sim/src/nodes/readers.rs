@@ -23,7 +23,7 @@ use crate::workloads::counter::{Add, Counter, Log, Total, Totals};
 /// The counters that are read: 0 to this.
 const COUNTERS: u64 = 3;
 
-/// How old an answer may be, by the clock of a node that is slow, and a little more.
+/// Greatest staleness of an answer, by the clock of a slow node, with a margin.
 const AGE_MAX: Duration = Duration::from_millis(1_050);
 
 /// A reader disconnects and comes back after one in this many events.
@@ -40,12 +40,12 @@ pub struct ReaderObservations {
     added: BTreeMap<u64, Vec<(Time, u64)>>,
     /// Items read, and answers that were compared.
     pub seen: (u64, u64),
-    /// The first thing that was wrong.
+    /// The first violation.
     pub violation: Option<String>,
 }
 
 impl ReaderObservations {
-    /// A client has learned that a command to a counter was done.
+    /// Records an acknowledged command to a counter.
     pub fn added(&mut self, counter: &Address, add: &[u8], now: Time) {
         let (Some(counter), Ok(add)) = (u64::from_bytes(&counter.key), Add::decode(add)) else {
             return;

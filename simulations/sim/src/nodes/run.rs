@@ -1,4 +1,4 @@
-//! A seed from its beginning to its report.
+//! Runs a seed of whole nodes, and makes its report.
 
 use std::collections::BTreeMap;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -34,7 +34,7 @@ pub struct NodeSeedReport {
     pub seed: u64,
     /// Nodes, shards, copies.
     pub shape: (u32, u32, u8),
-    /// The hash over everything that happened; without one when it panicked.
+    /// The hash of all events; missing after a panic.
     pub hash: String,
     /// Messages that arrived.
     pub messages: u64,
@@ -42,28 +42,27 @@ pub struct NodeSeedReport {
     pub calls: u64,
     /// Calls whose outcome is unknown.
     pub unknown: u64,
-    /// How long the slowest call took while things went wrong.
+    /// The highest latency of a call during the fault phase.
     pub slowest: Duration,
     pub faults: u64,
     /// Nodes that were killed.
     pub kills: u64,
     /// Entries applied, by all replicas together.
     pub applied: u64,
-    /// Reigns that were seen, of all groups together.
+    /// Leaderships seen in all groups.
     pub reigns: u64,
-    /// How long it took, in seconds of virtual time.
+    /// Virtual duration of the run.
     pub seconds: u64,
     /// Counts of what happened to connected clients.
     pub sockets: Option<SocketCounts>,
-    /// The workloads of this seed.
     pub workloads: Vec<&'static str>,
-    /// How many faults of each class came up.
+    /// Faults drawn for each class.
     pub events: BTreeMap<&'static str, u64>,
     /// Coverage: the rare states and injection points that were reached.
     pub seen: ProbeReport,
     /// The timeline, if it was recorded.
     pub timeline: Timeline,
-    /// The first thing that was wrong.
+    /// The first violation.
     pub violation: Option<Finding>,
 }
 
@@ -73,7 +72,7 @@ const TIMEOUT: Duration = Duration::from_mins(10);
 /// How long after the last fault a client still waits for an answer.
 const ANSWERED_WITHIN: Duration = Duration::from_mins(2);
 
-/// How long after everything else readers have everything too.
+/// Time for readers to catch up after the cluster has settled.
 const READING_MAX: Duration = Duration::from_secs(5);
 
 #[expect(clippy::disallowed_methods, reason = "one world, one thread: nothing in it sees another")]
@@ -81,7 +80,7 @@ fn begin(work: impl FnOnce() + Send + 'static) {
     thread::spawn(work);
 }
 
-/// Runs a plan to its end, in a thread of its own: what is seeded once in each thread, is for it.
+/// Runs a plan to its end in a new thread, so that thread-local state is seeded for this run.
 pub fn run(mut plan: NodeSeedPlan, look: ObservationOptions) -> NodeSeedReport {
     // The mutant of `probe::assert_kills` is thread-local.
     let injected = Mutant::ALL.iter().copied().find(|it| setting::is_broken(*it));
@@ -292,7 +291,7 @@ fn report(world: &NodeWorld) -> NodeSeedReport {
 }
 
 impl NodeSeedReport {
-    /// How much of what happened.
+    /// The counters of the run, by name.
     pub fn sums(&self) -> Vec<(&'static str, u64)> {
         let SocketCounts { connections, pushed, recovered, gaps, .. } =
             self.sockets.unwrap_or_default();

@@ -1,5 +1,5 @@
-//! Clients that let replicas answer: a session reads its writes, never goes back and sees no effect before its cause; an
-//! eventual read is as young as it says.
+//! Clients that let replicas answer. A session reads its writes, has monotonic reads, and sees no effect before its
+//! cause; an eventual read is no staler than it reports.
 //!
 //! One client counts up the first of each pair of counters, and when that is acknowledged the second one.
 
@@ -40,7 +40,7 @@ struct SessionClient {
     stamp: Option<SessionStamp>,
 }
 
-/// Runs the clients while things go wrong.
+/// Runs the clients during the fault phase.
 pub(super) fn begin(world: &Rc<NodeWorld>) {
     let acknowledged = AcknowledgedSums::default();
     for pair in PAIRS {
@@ -101,7 +101,7 @@ impl SessionClient {
         }
     }
 
-    /// Waits for up to so many microseconds. Returns whether to go on.
+    /// Waits for up to `micros` microseconds. Returns whether to continue.
     async fn pause(&mut self, micros: u64) -> bool {
         sleep(self.chance.duration(100..=micros)).await;
         self.world.phase.get() == NodeWorldPhase::Faults
@@ -130,7 +130,7 @@ impl SessionClient {
         let client = client.or_else(|| self.world.any_client(&mut self.chance))?;
         self.client = Some(client.clone());
         let (reads, call) = (Reads::new(client.node(), consistency), call.clone());
-        // As a task of the node, which stands still and ends with it.
+        // As a task of the node, which is suspended and ends with it.
         let asking = client.router().peers().context().clone().spawn(reads.scope(async move {
             Reads::allow_replicas();
             attempt(&client, &call, None).await

@@ -55,7 +55,7 @@ impl Vault {
 }
 
 refusals! {
-    /// Why nobody is paid.
+    /// Why a payment is refused.
     pub PayError {
         Poor => 409 "sim_poor" "There is less money than that.",
     }
@@ -76,7 +76,6 @@ pub struct BankWorkload {
 }
 
 impl BankWorkload {
-    /// Some clients, some vaults.
     pub fn new(chance: &mut Rng) -> Self {
         let clients = chance.within(1..=8).try_into().expect("a few");
         Self { clients, vaults: chance.within(2..=24) }
@@ -104,7 +103,7 @@ impl Workload for BankWorkload {
         Ok(())
     }
 
-    /// No key is wrong when money is: it is the sum.
+    /// The violation names no key, since only the sum can be checked.
     fn check(&mut self, view: &mut View<'_>) -> Result<(), Wrong> {
         let mut sum = 0;
         for vault in 0..self.vaults {

@@ -84,7 +84,7 @@ pub fn allows_dead_letters(kind: u16) -> bool {
     kind == Listener::TAG
 }
 
-/// Longer than clients are at work.
+/// Longer than the clients run.
 const TIMEOUT_MINUTES: u64 = 10;
 
 fn settings(shape: &WorldShape) -> Settings {

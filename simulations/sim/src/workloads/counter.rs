@@ -72,7 +72,6 @@ pub struct CounterWorkload {
 }
 
 impl CounterWorkload {
-    /// Some clients, some counters.
     pub fn new(chance: &mut Rng) -> Self {
         Self {
             clients: chance.within(1..=8).try_into().expect("a few"),

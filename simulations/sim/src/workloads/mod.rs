@@ -1,7 +1,4 @@
-//! Promises of the cluster, on entities made for them, and the workloads that services bring.
-//!
-//! - [`catalogue`]: all workloads by name, and which of them a seed draws
-//! - [`counter`], [`bank`], [`letters`], [`order`], [`register`], [`wakes`]: promises of the cluster
+//! Workloads for the guarantees of the cluster, on entities made for them, and the catalogue of all workloads.
 
 pub mod bank;
 pub mod catalogue;

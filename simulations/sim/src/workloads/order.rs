@@ -76,7 +76,7 @@ pub struct Reviewed {
     received: Vec<u64>,
 }
 
-/// Has couriers send.
+/// Sends `Dispatch` commands to couriers.
 #[derive(Debug)]
 pub struct OrderingWorkload;
 

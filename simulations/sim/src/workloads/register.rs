@@ -10,7 +10,6 @@ use workload::{Call, Done, PendingOperations, Under, View, Workload, Wrong};
 
 use crate::chance::{Odds, Rng};
 
-/// A value.
 #[data]
 #[derive(Copy, Default)]
 pub struct Register {
@@ -75,7 +74,6 @@ struct RegisterHistory {
 }
 
 impl RegisterWorkload {
-    /// Some clients, few registers.
     pub fn new(chance: &mut Rng) -> Self {
         let registers = chance.within(1..=4);
         let clients = chance.within(2..=8).try_into().expect("a few");

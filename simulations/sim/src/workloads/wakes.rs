@@ -8,7 +8,7 @@ use workload::{Call, Done, Fate, PendingOperations, Under, View, Workload, Wrong
 
 use crate::chance::Rng;
 
-/// Alarms; all of it is in its table.
+/// Sets wake-ups, and counts in its table how they fire.
 #[data]
 #[derive(Default)]
 pub struct Alarm {}
@@ -18,13 +18,12 @@ tables! {
     1: pub Rings "rings": u64 => RingCount;
 }
 
-/// How an alarm rang.
+/// The firings of an alarm.
 #[data]
 #[derive(Copy, Default)]
 pub struct RingCount {
-    /// How often.
     pub count: u64,
-    /// How often too early.
+    /// Firings before the due time.
     pub early: u64,
 }
 
@@ -35,7 +34,6 @@ pub struct Set {
     pub operation: u64,
     /// After how many milliseconds it rings, and rings again.
     pub after_millis: u64,
-    /// How often.
     pub times: u64,
 }
 
@@ -65,7 +63,7 @@ impl Alarm {
     }
 }
 
-/// How alarms rang.
+/// The firings of all alarms of an entity.
 #[data]
 pub struct RungList {
     /// By alarm.
@@ -85,7 +83,6 @@ pub struct AlarmWorkload {
 }
 
 impl AlarmWorkload {
-    /// Some clients, some alarms, soon or late.
     pub fn new(chance: &mut Rng) -> Self {
         Self {
             clients: chance.within(1..=8).try_into().expect("a few"),

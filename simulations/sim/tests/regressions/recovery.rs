@@ -87,8 +87,8 @@ fn a_damaged_replica_is_rebuilt_if_its_shard_has_moved_away_and_back() {
     });
 }
 
-/// Assigns the last replica to the spare node, which is down. Then the outgoing voter crashes: it keeps the
-/// new roster and its log, but no rows of the shard.
+/// Assigns the last replica to the spare node, which is down. Then the outgoing voter crashes: it keeps the new cluster
+/// metadata and its log, but no rows of the shard.
 async fn crash_outgoing_voter(cluster: &mut Cluster) {
     let ([leader, follower, node], spare) = (cluster.replicas, cluster.spares[0]);
     cluster.kill(spare);

@@ -167,7 +167,7 @@ impl Cluster {
         self.machines.keys().copied().collect()
     }
 
-    /// The nodes of a shard, according to the roster of the first node.
+    /// The nodes of a shard, according to the cluster metadata of the first node.
     pub(super) fn assigned(&self, shard: ShardId) -> Vec<NodeId> {
         self.router(NodeId(1)).roster().members(shard).iter().map(|it| NodeId(it.node)).collect()
     }

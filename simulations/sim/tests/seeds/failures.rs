@@ -1,4 +1,4 @@
-//! What is done with a failure: it is run again up to a moment, drawn, and made smaller.
+//! Replaying a failure up to a moment, drawing its timeline, and shrinking it.
 #![expect(clippy::unwrap_used, reason = "a test")]
 
 use std::fs;
@@ -24,7 +24,7 @@ fn sim(command: &str, arguments: &[String], others: &[&str]) -> Output {
     sim.arg(command).args(arguments).args(others).output().unwrap()
 }
 
-/// What it said, if it found a failure and is wrong with nothing else.
+/// The output of a run that must have found a failure, and had no other error.
 fn found(output: Output) -> String {
     let said = String::from_utf8(output.stdout).unwrap();
     let errors = String::from_utf8_lossy(&output.stderr);
@@ -32,13 +32,13 @@ fn found(output: Output) -> String {
     said
 }
 
-/// Who noticed.
+/// The oracle that detected the failure.
 fn oracle(said: &str) -> &str {
     let line = said.lines().find(|it| it.contains("violations 1: ")).expect(said);
     line.split_once("violations 1: ").and_then(|(_, it)| it.split(':').next()).unwrap()
 }
 
-/// The lines of a trace that tell of an event.
+/// The lines of a trace that describe an event.
 fn events(trace: &str) -> Vec<&str> {
     trace.lines().filter(|it| it.starts_with("20")).collect()
 }

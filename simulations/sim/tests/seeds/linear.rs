@@ -1,5 +1,4 @@
-//! Two programs that share nothing judge the same histories: ours, which is quick and says what is
-//! wrong, and that of stateright, which tries everything.
+//! Compares our linearizability checker, which is fast and explains violations, with the exhaustive one of stateright.
 #![expect(clippy::unwrap_used, reason = "a test")]
 
 use simulations::chance::{Odds, Rng};
@@ -9,7 +8,7 @@ use workload::oracles::history::{History, Observed};
 use workload::oracles::linear::{self, CONCURRENT_MAX, LinearizabilityError, OPERATIONS_MAX};
 use workload::oracles::register::{Register, RegisterReply, RegisterRequest};
 
-/// What somebody does, or is told. A thread that is told nothing does nothing any more.
+/// An invocation or a response. A thread that gets no response invokes nothing more.
 #[derive(Clone, Copy, Debug)]
 enum Event {
     Begin(usize, RegisterRequest),
@@ -23,7 +22,7 @@ enum Return {
     Refused,
 }
 
-/// A register as stateright knows one.
+/// A register as a specification for stateright.
 #[derive(Clone, Debug, Default)]
 struct Theirs(u64);
 
@@ -43,12 +42,12 @@ impl SequentialSpec for Theirs {
     }
 }
 
-/// What a thread of [`valid`] does.
+/// The state of a thread of [`valid`].
 enum Doing {
     Nothing,
     Asked(RegisterRequest),
     Did(Return),
-    /// Nobody tells it anything any more; its operation may still be done.
+    /// It will get no response; its operation may still take effect.
     Left(Option<RegisterRequest>),
 }
 
@@ -60,8 +59,7 @@ fn asked(chance: &mut Rng) -> RegisterRequest {
     }
 }
 
-/// What happens to a register that does so many things, one after the other, for so many threads, some of
-/// which are never answered.
+/// Generates a linearizable history of `count` operations by `threads` threads, some of which are never answered.
 fn valid(count: usize, threads: u64, doubts: Odds, chance: &mut Rng) -> Vec<Event> {
     let (mut register, mut events) = (Theirs::default(), Vec::new());
     let mut threads: Vec<Doing> = (0..threads).map(|_| Doing::Nothing).collect();
@@ -95,7 +93,7 @@ fn valid(count: usize, threads: u64, doubts: Odds, chance: &mut Rng) -> Vec<Even
     events
 }
 
-/// Somebody is told something else, or earlier, or later.
+/// Changes a response, or moves it earlier or later.
 fn mutate(events: &mut [Event], chance: &mut Rng) {
     let at = chance.index(events.len());
     match &mut events[at] {

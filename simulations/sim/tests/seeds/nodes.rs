@@ -1,4 +1,4 @@
-//! What a few seeds of whole nodes find: `cargo sim run --world nodes --minutes 10 --jobs 2` finds more.
+//! A few seeds of whole nodes. `cargo sim run --world nodes --minutes 10 --jobs 2` runs more.
 
 use std::collections::BTreeSet;
 use std::ops::Range;
@@ -12,13 +12,13 @@ use simulations::scenario::Scenario;
 use simulations::workloads::catalogue::FIRST;
 use testkit::{by_day_or_night, is_night};
 
-/// How long a call may take while shards move: a fsync or two, an election, and the pauses of whoever asks.
+/// Latency limit of a call while shards move: an fsync or two, an election, and the client's pauses between retries.
 const MOVED_MAX: Duration = Duration::from_millis(100);
 
 /// That limit where a node stops right after another one: a leader waits for a member that then cannot take over.
 const ENDED_MAX: Duration = Duration::from_millis(500);
 
-/// Where cases go that find something.
+/// The folder for the scenarios of failed cases.
 const FOUND: &str = env!("CARGO_TARGET_TMPDIR");
 
 /// The seeds of the sweep.
@@ -26,7 +26,7 @@ fn seeds() -> Range<u64> {
     1_000..1_000 + by_day_or_night(8, 100)
 }
 
-/// How long things go wrong in each seed of the sweep.
+/// Duration of the fault phase in each seed of the sweep.
 fn fault_seconds() -> u64 {
     by_day_or_night(15, 60)
 }
@@ -76,13 +76,12 @@ fn the_seeds_cover_every_cluster_size_and_core_workload() {
     }
     assert_eq!(nodes, (1..=7).collect());
     assert_eq!(copies, BTreeSet::from([1, 3, 5]));
-    // What only sleeps for a minute is left to the other world.
+    // The workload that only sleeps for a minute runs in the world of executors.
     let mut expected = FIRST.into_iter().filter(|it| *it != "wakes").chain(["sockets"]);
     assert!(expected.all(|it| workloads.contains(it)), "{workloads:?}");
 }
 
-/// Nodes are to hold nothing any more, or their share again: leaders hand over what they lead, and nobody is
-/// to wait long for it.
+/// When the weights of nodes change, leaders hand their shards over, and no request may wait long for that.
 #[test]
 fn planned_shard_moves_delay_no_request() {
     let scenario = calm(&["weigh"]);
@@ -97,7 +96,7 @@ fn planned_shard_moves_delay_no_request() {
     }
 }
 
-/// Nodes end and come back, and are told before: nobody waits for an election.
+/// When nodes shut down gracefully and restart, no request waits for an election.
 #[test]
 fn planned_shutdowns_delay_no_request() {
     let mut late = Vec::new();
@@ -112,7 +111,7 @@ fn planned_shutdowns_delay_no_request() {
         assert!(report.unknown == 0 && report.slowest < ENDED_MAX, "{:?} {report}", report.slowest);
         late.extend((report.slowest > MOVED_MAX).then_some(number));
     }
-    // Of the first 60 seeds none was: whoever just misses the limit is no trend.
+    // None of the first 60 seeds was late; a single one that just misses the limit is no trend.
     assert!(late.len() <= 1, "{late:?}");
 }
 
@@ -131,7 +130,7 @@ fn splits_delay_no_request() {
     }
 }
 
-/// Nothing but these faults, and nothing of the program moved. By day only one workload runs.
+/// Only these faults, without injection points or changed knobs. By day only one workload runs.
 pub(crate) fn calm(faults: &[&str]) -> Scenario {
     Scenario {
         faults: Some(faults.iter().map(|it| (*it).to_owned()).collect()),

@@ -1,4 +1,4 @@
-//! Unique ids after a restored backup: the cluster goes on from an older state, and gives no id out again.
+//! Unique ids after a restored backup: the cluster continues from an older state, and issues no id twice.
 
 use std::path::Path;
 

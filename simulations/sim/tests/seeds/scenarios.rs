@@ -12,13 +12,13 @@ use testkit::{by_day_or_night, is_night};
 
 use crate::parts::{Part, test_in_parts};
 
-/// Where cases go that find something.
+/// The folder for the scenarios of failed cases.
 const FOUND: &str = env!("CARGO_TARGET_TMPDIR");
 
 /// Seeds of each scenario by day.
 const SEEDS: u64 = 1;
 
-/// How long things go wrong by day.
+/// Duration of the fault phase by day.
 const FAULT_MILLIS: u64 = 10_000;
 
 /// Seeds of each scenario at night.
@@ -58,7 +58,7 @@ fn every_scenario_holds(part: Part) {
     }
 }
 
-/// Whoever makes a failure smaller begins with all that the seed says, written out.
+/// Shrinking starts from a scenario that spells out all choices of the seed.
 #[test]
 fn a_seed_that_is_written_out_is_the_same_world() {
     for realm in WorldKind::ALL {

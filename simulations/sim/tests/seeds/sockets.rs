@@ -1,4 +1,4 @@
-//! What a few seeds with sockets find: those who are connected to whole nodes miss nothing.
+//! A few seeds with sockets: clients of whole nodes miss no item.
 
 use std::num::NonZeroU64;
 
@@ -9,7 +9,7 @@ use simulations::nodes::sockets::workload_state::{CLASSES, SocketCounts};
 use simulations::scenario::Scenario;
 use testkit::{by_day_or_night, is_night};
 
-/// Where cases go that find something.
+/// The folder for the scenarios of failed cases.
 const FOUND: &str = env!("CARGO_TARGET_TMPDIR");
 
 /// At night the seeds that have sockets. By day a few small ones, with all faults of connections.

@@ -1,4 +1,4 @@
-//! What a few seeds find. The more of them, the better: `cargo sim run --seeds 0..100000 --jobs 2`.
+//! A few seeds of executors. `cargo sim run --seeds 0..100000 --jobs 2` runs more.
 
 use std::collections::BTreeSet;
 
@@ -8,7 +8,7 @@ use simulations::workloads::catalogue::FIRST;
 
 use crate::services::sweep_case;
 
-/// Where cases go that find something.
+/// The folder for the scenarios of failed cases.
 const FOUND: &str = env!("CARGO_TARGET_TMPDIR");
 
 #[test]

@@ -70,7 +70,7 @@ impl HandlerJournal {
         }
     }
 
-    /// Takes in the runs since the last call, all of one executor.
+    /// Collects the runs since the last call, all of one executor.
     pub(crate) fn collect(&mut self, shard: ShardId, activation: impl Fn() -> u64) {
         while let Ok(run) = self.program.runs.try_recv() {
             if let Some(other) = &run.other {
@@ -197,8 +197,6 @@ impl HandlerJournal {
     }
 }
 
-// Records the input and output of every handler, and runs it a second time to see that it is deterministic.
-
 /// One run of a handler.
 #[derive(Debug, Eq, PartialEq)]
 pub(crate) struct RecordedHandlerRun {
@@ -221,7 +219,8 @@ pub(crate) struct HandlerOutput {
     pub(super) events: Vec<(u16, Bytes)>,
 }
 
-/// Sends the runs of all entities to a journal.
+/// Sends the input and output of every handler to a journal. Each is run a second time, to check that it is
+/// deterministic.
 #[derive(Debug)]
 pub(super) struct HandlerRecorder(pub(super) Sender<RecordedHandlerRun>);
 
@@ -321,8 +320,6 @@ impl HandlerOutput {
         })
     }
 }
-
-// Runs of handlers as text, for the message of a failure.
 
 /// Most characters that are shown of one value.
 const VALUE_CHARS_MAX: usize = 300;
@@ -433,14 +430,13 @@ fn json(show: Option<Show>, bytes: &[u8]) -> String {
     shown.unwrap_or_else(|| format!("({} bytes)", bytes.len()))
 }
 
-// Catches panics without printing them: shrinking repeats a failed assertion many times.
-
 thread_local! {
     static IS_QUIET: Cell<bool> = const { Cell::new(false) };
     static LOCATION: RefCell<Option<String>> = const { RefCell::new(None) };
 }
 
-/// Runs `work`, and returns the message of its panic. Other threads print their panics as before.
+/// Runs `work`, and returns the message of its panic without printing it: shrinking repeats a failed assertion many
+/// times. Other threads print their panics as before.
 pub(super) fn catch<T>(work: impl FnOnce() -> T) -> Result<T, String> {
     static HOOK: Once = Once::new();
     HOOK.call_once(|| {

@@ -231,8 +231,6 @@ fn replay(seed: u64) -> String {
     words.join(" ")
 }
 
-// One seed of a simulation, from its setup to its invariants.
-
 /// Concurrent clients of each workload.
 const CLIENTS: usize = 3;
 

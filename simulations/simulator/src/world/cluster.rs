@@ -92,7 +92,6 @@ pub(super) enum ExecutorWorldPhase {
     Recovery,
 }
 
-/// Counters of a run.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 pub struct ExecutorWorldCounts {
     pub events: u64,

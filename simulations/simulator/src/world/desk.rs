@@ -17,7 +17,7 @@ use super::plan::ExecutorFaultRates;
 use super::sabotage::Sabotage;
 use super::watch::RecordChecker;
 
-/// Longest time that a node stands still, in microseconds.
+/// Longest suspension of a node, in microseconds.
 const STILL_MICROS_MAX: u64 = 1_000_000;
 
 /// A [`MemoryShard`] as one executor sees it in one step.

@@ -11,7 +11,6 @@ use super::plan::{ExecutorFaultRates, RESTORE};
 use crate::timeline::Colour;
 
 impl ExecutorFault {
-    /// All recurring faults.
     pub const ALL: [Self; 7] = [
         Self::Crash,
         Self::Takeover,
@@ -120,7 +119,7 @@ impl ExecutorWorld {
         self.agenda.plan(at, WorldEvent::Restart { shard });
     }
 
-    /// Another executor takes the shard; the old one goes on for a while. Half of the time the old one was
+    /// Another executor takes the shard; the old one keeps running for a while. Half of the time the old one was
     /// suspended before, and gets its completions after it has lost the shard.
     fn take_over(&mut self, shard: usize) {
         /// Most executors of a shard that run at once, deposed ones included.

@@ -7,7 +7,6 @@ use workload::chance::Odds;
 /// A deliberate bug in the environment of executors.
 #[derive(Clone, Copy, Debug, Default, Deserialize, Eq, PartialEq, Serialize)]
 pub enum Sabotage {
-    /// Nothing.
     #[default]
     None,
     /// Ledgers accept records of deposed activations.
@@ -36,7 +35,6 @@ pub enum Sabotage {
 }
 
 impl Sabotage {
-    /// Every sabotage.
     pub const ALL: [Self; 11] = [
         Self::FenceIgnored,
         Self::ReplyRowLost,

@@ -18,7 +18,6 @@ use crate::finding::Finding;
 
 /// A shard: its history and its executors.
 pub struct SimulatedShard {
-    /// The history.
     pub memory: MemoryShard,
     /// Executors, the newest last. The others are deposed and do not know it.
     pub lives: Vec<ExecutorIncarnation>,

@@ -16,7 +16,7 @@ use crate::finding::{Finding, Oracle};
 /// Identifies a gateway's command: sender and sequence number.
 pub type CommandName = (u64, u64);
 
-/// Tells whether messages to a kind may become dead letters.
+/// Whether messages to a kind may become dead letters.
 pub type AllowsDeadLetters = fn(u16) -> bool;
 
 /// Checks the invariants of a shard's records.

@@ -36,7 +36,6 @@ pub struct DevCluster {
 /// A node of a [`DevCluster`].
 #[derive(Debug)]
 pub struct DevNode {
-    /// The process id.
     pub pid: Pid,
     /// The URL for clients. It changes with each restart.
     pub url: String,

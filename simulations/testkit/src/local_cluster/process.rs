@@ -39,7 +39,6 @@ impl OwnedProcess {
         command.stdin(Stdio::piped()).stdout(log.try_clone()?).stderr(log).spawn().map(Self)
     }
 
-    /// Returns the process id.
     pub fn pid(&self) -> Pid {
         Pid::from_child(&self.0)
     }
@@ -76,8 +75,6 @@ pub fn memory_bytes(pid: Pid, field: &str) -> io::Result<u64> {
     kib.map(|it| it << 10).ok_or_else(|| io::Error::other(format!("a process reports no {field}")))
 }
 
-// The command line of a single node.
-
 /// Settings with which several nodes fit on any machine.
 pub const SMALL: [(&str, &str); 4] = [
     ("ROOST_ARGON2_MEMORY_KIB", "8"),
@@ -89,7 +86,6 @@ pub const SMALL: [(&str, &str); 4] = [
 /// The flags that every node needs.
 #[derive(Debug)]
 pub struct NodeFlags<'a> {
-    /// The name of the node.
     pub name: &'a str,
     /// The data folder. The file `secret` is beside it.
     pub data: &'a Path,
@@ -111,8 +107,6 @@ impl NodeFlags<'_> {
         roost.arg("--data").arg(self.data);
     }
 }
-
-// Loopback ports that stay reserved before a node has bound them, and while it is down.
 
 /// Below the ephemeral ports, which the system may give to any socket.
 const RANGE: Range<u16> = 12_000..16_000;

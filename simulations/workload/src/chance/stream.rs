@@ -14,7 +14,6 @@ pub struct Rng {
 pub struct Odds(pub u32);
 
 impl Odds {
-    /// It never happens.
     pub const NEVER: Self = Self(0);
 }
 
@@ -30,7 +29,6 @@ impl Rng {
         stream
     }
 
-    /// The next number.
     pub fn draw(&mut self) -> u64 {
         self.state = self.state.wrapping_add(GOLDEN_GAMMA);
         let mut bits = self.state;
@@ -106,7 +104,6 @@ impl Rng {
         self.hits(Odds(500_000))
     }
 
-    /// Shuffles a slice.
     pub fn shuffle<T>(&mut self, of: &mut [T]) {
         for last in (1..of.len()).rev() {
             of.swap(last, self.index(last + 1));

@@ -12,9 +12,7 @@ pub enum RegisterRequest {
     Write(u64),
     /// Compare-and-swap. Refused unless the value is `from`.
     Swap {
-        /// The expected value.
         from: u64,
-        /// The new value.
         to: u64,
     },
 }

@@ -2,7 +2,6 @@
 
 use std::fmt::Debug;
 
-/// Sequential specification of an object.
 pub trait Specification {
     type State: Clone + Debug + Ord;
     type Operation: Clone + Debug;

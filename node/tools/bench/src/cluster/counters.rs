@@ -19,7 +19,7 @@ pub(super) struct BenchCounters {
     syncs: AtomicU64,
 }
 
-/// What the counters say at one moment, or between two.
+/// The counters at one moment, or their difference between two.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct CounterSnapshot {
     pub(super) commands: u64,
@@ -27,13 +27,12 @@ pub(super) struct CounterSnapshot {
     pub(super) messages: u64,
     /// Records applied, by every replica.
     pub(super) records: u64,
-    /// Batches of them.
+    /// Batches of applied records.
     pub(super) applies: u64,
     pub(super) syncs: u64,
 }
 
 impl BenchCounters {
-    /// What they say now.
     pub(super) fn counts(&self) -> CounterSnapshot {
         let read = |it: &AtomicU64| it.load(Ordering::Relaxed);
         CounterSnapshot {

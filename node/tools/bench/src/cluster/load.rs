@@ -36,12 +36,10 @@ use crate::executor::{Add, Counter, Look};
 use crate::figure::{Figure, as_float};
 use crate::scratch::BenchFolder;
 
-/// What is measured.
 #[derive(Clone, Debug)]
 pub struct ClusterBenchConfig {
-    /// How many nodes.
     pub nodes: u32,
-    /// How many shards besides the meta group.
+    /// Number of shards, without the meta group.
     pub shards: u32,
     /// The setting `shards.groups`.
     pub groups: u64,
@@ -49,17 +47,15 @@ pub struct ClusterBenchConfig {
     pub copies: u8,
     /// Threads of each node that run groups and shards.
     pub threads: usize,
-    /// Clients, each of which waits for one command. None: it is measured what idling costs.
+    /// Clients, each with one command in flight. With 0 the cost of idling is measured.
     pub in_flight: u64,
-    /// Entities that commands go to.
     pub entities: u64,
-    /// How long is measured.
+    /// Duration of the measurement.
     pub duration: Duration,
-    /// Time and sizes of the groups.
     pub timing: Timing,
     /// Whether messages go over QUIC and not through queues.
     pub is_quic: bool,
-    /// Where everything is stored. None: somewhere, and removed afterwards.
+    /// The data folder; without one, a temporary folder.
     pub folder: Option<PathBuf>,
 }
 
@@ -81,30 +77,26 @@ impl Default for ClusterBenchConfig {
     }
 }
 
-/// Why nothing was measured.
 #[derive(Debug, thiserror::Error)]
 pub enum BenchError {
-    /// A node does not start.
     #[error(transparent)]
     Start(#[from] StartError),
-    /// An error of the operating system.
     #[error(transparent)]
     Io(#[from] io::Error),
     /// A shard does not answer through a node.
     #[error("shard {shard} does not answer through node {node}: {last:?}")]
     Silent {
         shard: u32,
-        /// Through which node.
         node: usize,
-        /// What was said last.
+        /// The last failure.
         last: Option<Failure>,
     },
 }
 
-/// How long nothing is measured at first: names are learned, memory grows.
+/// Unmeasured time at the start, while caches fill and memory grows.
 const WARM_UP: Duration = Duration::from_secs(3);
 
-/// How long a cluster that was founded is left alone before it counts as idle.
+/// Time after the founding until the cluster counts as idle.
 const CALM_DOWN: Duration = Duration::from_secs(5);
 
 /// Runs a load on a cluster of its own. Call it outside of every runtime.
@@ -129,7 +121,7 @@ fn run_in(load: &ClusterBenchConfig, folder: &Path) -> Result<Vec<Figure>, Bench
     Ok(figures)
 }
 
-/// What was used and done in a while.
+/// Resources used and work done in an interval.
 struct ResourceUsage {
     used: TimeUsage,
     counts: CounterSnapshot,
@@ -197,7 +189,7 @@ fn drive(
     figures(load, &spent, &lasted)
 }
 
-/// `lasted` says in order how long commands took.
+/// `lasted` has the latencies of commands, sorted.
 fn figures(load: &ClusterBenchConfig, spent: &ResourceUsage, lasted: &[Duration]) -> Vec<Figure> {
     let CounterSnapshot { commands, errors, messages, records, applies, syncs } = spent.counts;
     let cpu_us = spent.used.cpu.as_secs_f64() * 1e6;
@@ -225,18 +217,16 @@ fn figure(metric: &'static str, value: f64, unit: &'static str) -> Figure {
     Figure::new("cluster", metric, value, unit)
 }
 
-// The nodes of a cluster in one process, from their start to their end.
-
 /// Attempts to found the cluster and to reach each shard; each is tried for ten seconds.
 const ATTEMPTS_MAX: usize = 6;
 
-/// How long shards have to find the leaders that they are to have.
+/// Timeout for shards to reach their preferred leaders.
 const SETTLE_MAX: Duration = Duration::from_secs(20);
 
 /// Poll interval for the leaders.
 const SETTLE_PAUSE: Duration = Duration::from_millis(100);
 
-/// Counters among which one is looked for in each shard: many times as many as there can be shards.
+/// Counter keys that are searched for one in each shard: many times the largest number of shards.
 const COUNTERS_TRIED: u64 = 1 << 16;
 
 /// No node is replaced while something is measured.
@@ -327,7 +317,7 @@ impl InProcessNodes {
         Ok(())
     }
 
-    /// Waits until every node knows the cluster, if that comes about.
+    /// Waits until every node has the cluster metadata, or time is up.
     fn wait_for_roster(&self) {
         let knows = |client: &Client| client.router().roster().directory().is_some();
         for _ in 0..SETTLE_MAX.as_millis() / SETTLE_PAUSE.as_millis() {
@@ -338,7 +328,7 @@ impl InProcessNodes {
         }
     }
 
-    /// Asks through a node until there is an outcome.
+    /// Retries a request through a node until it has an outcome.
     fn ask(
         &self,
         node: usize,
@@ -357,7 +347,7 @@ impl InProcessNodes {
         Err(BenchError::Silent { shard: shard.0, node: node + 1, last })
     }
 
-    /// Waits until every shard is led where it is to be, if that comes about.
+    /// Waits until every shard has its preferred leader, or time is up.
     fn settle(&self, load: &ClusterBenchConfig) {
         let shards = || (0..load.shards).map(ShardId).chain([META]);
         for _ in 0..SETTLE_MAX.as_millis() / SETTLE_PAUSE.as_millis() {
@@ -377,7 +367,6 @@ impl InProcessNodes {
         hosted.is_some_and(|it| it.inbox.is_some())
     }
 
-    /// Ends all of them.
     pub(super) fn stop(self) {
         drop(self.clients);
         self.running.into_iter().for_each(AssembledNode::stop);
@@ -412,19 +401,14 @@ fn counter_of(client: &Client, shard: ShardId) -> Option<Address> {
     (0..COUNTERS_TRIED).map(counter).find(|it| directory.shard_for(it) == Some(shard))
 }
 
-// Load generator: clients that send commands and measure latency.
-
-/// What all clients have in common.
+/// State shared by all clients.
 pub(super) struct ClusterClientState {
-    /// Entities that commands go to.
     pub(super) entities: u64,
-    /// How many clients there are.
     pub(super) clients: u64,
-    /// What is counted.
     pub(super) tally: Arc<BenchCounters>,
-    /// Whether it is measured how long commands take.
+    /// Whether latencies are recorded.
     pub(super) is_measured: AtomicBool,
-    /// Whether clients go context.
+    /// Whether clients must stop.
     pub(super) is_over: AtomicBool,
 }
 

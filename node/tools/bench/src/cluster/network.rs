@@ -22,7 +22,7 @@ const MESSAGES_MAX: usize = 65_536;
 /// Most messages that a node takes from another one at once.
 const MESSAGES_TURN: usize = 256;
 
-/// A node's way to the others, and to itself.
+/// A node's senders to all nodes, itself included.
 pub(super) struct InProcessTransport {
     to: BTreeMap<NodeId, Sender<Bytes>>,
     tally: Arc<BenchCounters>,
@@ -82,7 +82,7 @@ pub(super) fn connect(
     all.into_iter().zip(arrivals).collect()
 }
 
-/// Hands a node what comes to it, for as long as it runs.
+/// Passes incoming messages to a node for as long as it runs.
 pub(super) fn deliver(running: &AssembledNode, arrivals: IncomingChannels) {
     let _entered = running.handle().enter();
     for (from, mut receiver) in arrivals {

@@ -6,25 +6,19 @@ use std::path::PathBuf;
 use client::access::AccessError;
 use client::api::ApiError;
 
-/// Why an import stopped. What was done stays done: the next run goes on behind it.
+/// Why an import stopped. The next run resumes where it ended.
 ///
 /// Each message begins with a stable code, except for answers of roost, which have their own.
 #[derive(Debug, thiserror::Error)]
 pub enum ImportError {
     /// A file cannot be read or written.
     #[error("file_inaccessible: {path}: {error}")]
-    File {
-        /// Which file.
-        path: PathBuf,
-        /// What the system said.
-        error: io::Error,
-    },
-    /// A line of a file is not what it should be.
+    File { path: PathBuf, error: io::Error },
+    /// A line of a file is malformed.
     #[error("line_invalid: {path}, line {line}: {problem}")]
     Line {
-        /// Which file.
         path: PathBuf,
-        /// Which line, from 1.
+        /// The line number, from 1.
         line: u64,
         /// What was expected, and what was found.
         problem: String,
@@ -35,9 +29,8 @@ pub enum ImportError {
          --state FILE"
     )]
     OtherImport {
-        /// Which file.
         path: PathBuf,
-        /// What is different.
+        /// The property that differs.
         what: &'static str,
     },
     /// There are posts but no people to write them.
@@ -46,30 +39,28 @@ pub enum ImportError {
         /// The file that names the people.
         path: PathBuf,
     },
-    /// An author does not learn of all followers in time: posts would not come to them.
+    /// An author has not registered all followers in time, so posts would not reach them.
     #[error(
         "followers_incomplete: {author} has {known} of {expected} followers. Start the import again \
          to continue"
     )]
     Unsettled {
-        /// The author's handle.
         author: String,
-        /// How many they know of.
+        /// Followers that the author has registered.
         known: u64,
-        /// How many there are.
+        /// Followers in the imported graph.
         expected: u64,
     },
-    /// Feeds do not hold what they should.
+    /// Feeds differ from the imported data.
     #[error(
         "feeds_differ: {feeds} feeds differ from the imported data, for example that of {example}"
     )]
     Differs {
-        /// How many of them.
         feeds: u64,
-        /// One of them, by the handle of its owner.
+        /// The handle of the owner of one such feed.
         example: String,
     },
-    /// A request came to nothing.
+    /// A request failed.
     #[error(transparent)]
     Api(#[from] ApiError),
     /// There is no login, or the file of authorities is unusable.

@@ -1,4 +1,4 @@
-//! Work in lanes: a lane does its items one after the other, several lanes work at once.
+//! Concurrent work in lanes: each lane processes its items in order.
 
 use std::collections::BTreeSet;
 
@@ -7,8 +7,8 @@ use tokio::task::JoinSet;
 
 use super::ImportError;
 
-/// Does all `items`. Those of one owner go into one lane, in their order; `report` hears of each one
-/// that is done. The first error ends everything.
+/// Processes all `items`. Those of one owner share a lane and keep their order; `report` is called for each finished
+/// one. The first error aborts the rest.
 pub(crate) async fn run<T, W>(
     items: impl Iterator<Item = usize>,
     lane_of: impl Fn(usize) -> usize,
@@ -46,7 +46,7 @@ where
     Ok(())
 }
 
-/// The end of what is done without a gap.
+/// Tracks the end of the contiguous prefix of finished items.
 #[derive(Debug)]
 pub(crate) struct Watermark {
     low: usize,
@@ -59,7 +59,7 @@ impl Watermark {
         Self { low, above: BTreeSet::new() }
     }
 
-    /// Adds an item that is done; yields the number before which all are.
+    /// Adds a finished item, and returns the number before which all are finished.
     pub(crate) fn add(&mut self, item: usize) -> usize {
         self.above.insert(item);
         while self.above.remove(&self.low) {

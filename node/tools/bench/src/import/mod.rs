@@ -1,21 +1,6 @@
 //! `roost-bench import`: fills a running roost with people, follows and posts.
 //!
-//! In reading order:
-//!
-//! | module     | does                                                              |
-//! |------------|-------------------------------------------------------------------|
-//! | `args`     | says what can be asked for                                        |
-//! | `input`    | reads the files of the data sets                                  |
-//! | `graph`    | numbers the people and their follows                              |
-//! | [`draw`]   | draws the author of each post                                     |
-//! | `plan`     | says what is to be done, in phases                                |
-//! | `state`    | remembers how far an import is, for the next run                  |
-//! | `lanes`    | does the work of a phase, a bounded number of items at once       |
-//! | `phases`   | does one item of each phase                                       |
-//! | `settle`   | waits until every author knows their followers                    |
-//! | `verify`   | reads every feed again, and compares                              |
-//! | `progress` | shows how far it is                                               |
-//! | [`error`]  | says what went wrong, and what to do                              |
+//! [`Importer`] executes an [`ImportPlan`] phase by phase, and records its progress in a state file for the next run.
 
 pub mod error;
 

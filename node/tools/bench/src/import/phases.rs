@@ -1,4 +1,4 @@
-//! Does the items of each phase.
+//! Executes the phases of an import.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -24,7 +24,6 @@ use super::verify::{Verified, verify};
 /// Items between writes of the state: at most this many are repeated after a crash.
 const WRITE_EVERY: usize = 1_000;
 
-/// One import on its way.
 #[derive(Debug)]
 pub struct Phases {
     plan: Arc<Plan>,
@@ -64,7 +63,7 @@ impl fmt::Display for Summary {
 }
 
 impl Phases {
-    /// Prepares an import, or goes on with one. `authorities` are as for [`Transport::new`].
+    /// Prepares or resumes an import. `authorities` are as for [`Transport::new`].
     pub fn open(
         plan: Plan,
         to: &[String],
@@ -83,7 +82,7 @@ impl Phases {
         Self { operator_token, ..self }
     }
 
-    /// Does all that is left to do.
+    /// Runs the rest of the import.
     pub async fn run(&mut self) -> Result<Summary, ImportError> {
         let mut phases = Vec::new();
         for phase in Plan::PHASES {
@@ -109,12 +108,11 @@ impl Phases {
         Site { plan, accounts, api, width: self.concurrency }
     }
 
-    /// The accounts that are there, by the place of their person.
     pub fn accounts(&self) -> &BTreeMap<usize, Account> {
         &self.state.accounts
     }
 
-    /// Does what is left of one phase; yields how many items that was.
+    /// Runs the rest of one phase, and returns the number of its items that were left.
     async fn advance(&mut self, phase: Phase) -> Result<usize, ImportError> {
         let all = self.plan.count(phase);
         let mut watermark = Watermark::new(self.state.done(phase));
@@ -149,7 +147,7 @@ impl Phases {
     }
 }
 
-/// What each item asks of roost.
+/// Builds the request of each item.
 struct Requests {
     plan: Arc<Plan>,
     accounts: BTreeMap<usize, Account>,
@@ -209,18 +207,16 @@ fn account(person: usize, reply: &Value) -> Result<Account, ImportError> {
     }
 }
 
-// Waits until every author knows their followers.
-//
-// A follow is answered when the follower knows of it. The author learns of it a moment later, or when
-// the node is back that had to hear of it; what they publish before that does not come to the follower.
-
 /// How long an author may take to learn of all followers.
 const SETTLING_MAX: Duration = Duration::from_mins(1);
 
-/// Before an author is asked again.
+/// Poll interval for an author's follower count.
 const PAUSE: Duration = Duration::from_millis(100);
 
-/// Waits until every author knows their followers.
+/// Waits until every author has registered their followers.
+///
+/// A follow is acknowledged when the follower has stored it. The author learns of it later, perhaps only when a node is
+/// back, and posts published before that do not reach the follower.
 pub(crate) async fn settle(site: &Site) -> Result<(), ImportError> {
     let mut followers: BTreeMap<usize, u64> = BTreeMap::new();
     for (_, author) in &site.plan.graph.follows {

@@ -30,19 +30,16 @@ impl Phase {
 /// Everything that is to be there in the end.
 #[derive(Clone, Debug)]
 pub struct Plan {
-    /// The follow graph.
     pub graph: Graph,
-    /// What is published.
+    /// The texts of the posts.
     pub posts: Vec<String>,
     /// Chooses the authors.
     pub seed: u64,
 }
 
 impl Plan {
-    /// The phases in their order.
     pub const PHASES: [Phase; 3] = [Phase::Accounts, Phase::Follows, Phase::Posts];
 
-    /// How many items a phase has.
     pub fn count(&self, phase: Phase) -> usize {
         match phase {
             Phase::Accounts => self.graph.people.len(),
@@ -60,13 +57,11 @@ impl Plan {
         }
     }
 
-    /// Names the request of an item: the same in every run, so that a repeat has no second effect.
+    /// The idempotency key of an item. It is the same in every run, so that a retry has no second effect.
     pub fn key(&self, phase: Phase, item: usize) -> String {
         format!("import-{}-{}-{item}", self.seed, phase.name())
     }
 }
-
-// Reproducible random choices.
 
 /// The number at place `row` (from 0) of the `SplitMix64` sequence that begins with `seed`.
 ///

@@ -1,4 +1,4 @@
-//! Shows how far something is: a bar on a terminal, elsewhere a line every few seconds.
+//! Progress of an import: a bar on a terminal, elsewhere a line every few seconds.
 
 use std::io::IsTerminal;
 use std::time::Duration;
@@ -9,18 +9,12 @@ use tokio::time::Instant;
 /// Time between two lines.
 const LINE_EVERY: Duration = Duration::from_secs(5);
 
-/// How far something is.
 #[derive(Debug)]
 pub(crate) enum Progress {
-    /// Drawn again and again.
     Bar(ProgressBar),
-    /// Written from time to time.
     Lines {
-        /// What it does.
         name: &'static str,
-        /// How many there are.
         count: usize,
-        /// How many are done.
         done: usize,
         /// When the last line was written.
         written: Instant,
@@ -28,7 +22,7 @@ pub(crate) enum Progress {
 }
 
 impl Progress {
-    /// Begins to show what does `count` items, of which `done` are done.
+    /// Starts the display for `count` items, of which `done` are finished.
     pub(crate) fn new(name: &'static str, count: usize, done: usize) -> Self {
         if !std::io::stderr().is_terminal() {
             return Self::Lines { name, count, done, written: Instant::now() };
@@ -40,7 +34,6 @@ impl Progress {
         Self::Bar(bar)
     }
 
-    /// One item more is done.
     pub(crate) fn advance(&mut self) {
         match self {
             Self::Bar(bar) => bar.inc(1),
@@ -54,7 +47,6 @@ impl Progress {
         }
     }
 
-    /// All is done.
     pub(crate) fn finish(self) {
         match self {
             Self::Bar(bar) => bar.finish(),

@@ -19,18 +19,18 @@ use super::plan::{Phase, Plan};
 /// Only the owner may read and write the file.
 const MODE: u32 = 0o600;
 
-/// What an import has made so far.
+/// The imported accounts, and a client for their requests.
 #[derive(Clone, Debug)]
 pub(crate) struct Site {
     pub(crate) plan: Arc<Plan>,
-    /// By the place of their person.
+    /// By the index of their person.
     pub(crate) accounts: Arc<BTreeMap<usize, Account>>,
     pub(crate) api: Api,
-    /// How many requests are under way at once.
+    /// Concurrent requests.
     pub(crate) width: usize,
 }
 
-/// What an import is known by.
+/// Identifies an import.
 #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
 pub(crate) struct Header {
     to: String,
@@ -38,7 +38,7 @@ pub(crate) struct Header {
     people: usize,
     follows: usize,
     posts: usize,
-    /// What passwords are made of.
+    /// The secret from which passwords are derived.
     pub(crate) secret: [u8; 32],
 }
 
@@ -70,9 +70,8 @@ impl Header {
 /// An account that was registered.
 #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
 pub struct Account {
-    /// Its id.
     pub user: String,
-    /// What proves its session.
+    /// The token of its session.
     pub token: String,
 }
 
@@ -84,7 +83,6 @@ enum Line {
     Done { phase: Phase, count: usize },
 }
 
-/// How far an import is.
 #[derive(Debug)]
 pub(crate) struct State {
     path: PathBuf,
@@ -103,7 +101,7 @@ impl State {
             Err(error) if error.kind() == io::ErrorKind::NotFound => String::new(),
             it => it.map_err(failed)?,
         };
-        // A line without an end was cut off while it was written: what it says was not counted on.
+        // A last line without a line break is a torn write, on which nothing relied.
         let whole = text.rfind('\n').map_or(0, |at| at + 1);
         let mut options = OpenOptions::new();
         let file = options.create(true).append(true).mode(MODE).open(path).map_err(failed)?;
@@ -148,7 +146,6 @@ impl State {
         self.done.get(&phase).copied().unwrap_or(0)
     }
 
-    /// Remembers an account.
     pub(crate) fn add(&mut self, person: usize, account: Account) -> Result<(), ImportError> {
         self.write(&Line::Account { person, account: account.clone() })?;
         self.accounts.insert(person, account);

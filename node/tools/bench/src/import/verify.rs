@@ -24,7 +24,7 @@ const IDLE_TIMEOUT: Duration = Duration::from_secs(30);
 /// The pause before feeds are read again.
 const PAUSE: Duration = Duration::from_millis(500);
 
-/// What feeds hold, beside what they should.
+/// The result of comparing all feeds with the imported data.
 #[derive(Clone, Debug)]
 pub(crate) struct Verified {
     feeds: u64,
@@ -39,17 +39,17 @@ pub(crate) struct Verified {
 /// How feeds differ from what they should be.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 struct Differences {
-    /// Posts that are not there.
+    /// Expected posts that are absent.
     missing: u64,
-    /// Posts that are there again.
+    /// Duplicates.
     twice: u64,
-    /// Posts that do not belong there.
+    /// Unexpected posts.
     foreign: u64,
     /// Authors whose posts are not in the order in which they were published.
     disordered: u64,
 }
 
-/// What feeds should hold.
+/// The expected contents of feeds.
 struct Expected {
     plan: Arc<Plan>,
     /// The rows of each author.
@@ -218,7 +218,7 @@ fn compare_author(right: &[&str], found: &[&str]) -> Differences {
         let more = found.saturating_sub(right);
         *if right > 0 { &mut all.twice } else { &mut all.foreign } += more;
     }
-    // What is there comes in its order, even if something between is missing.
+    // The posts that are present must be in order, even if some between them are missing.
     let mut rest = right.iter();
     let is_ordered = found.iter().all(|it| rest.any(|right| right == it));
     all.disordered = u64::from(all.twice + all.foreign == 0 && !is_ordered);

@@ -47,7 +47,6 @@ pub(crate) struct Backup {
 }
 
 impl Backup {
-    /// Measures.
     pub(crate) async fn run(&self, progress: &BenchProgress) -> Result<Vec<Figure>, ServedError> {
         // As many groups as four nodes have. Else shards would migrate after each join and removal, far into the next round.
         let target = self.target.with_variable("ROOST_SETTINGS", "shards.groups=4");

@@ -61,26 +61,26 @@ pub(super) const NO_ANSWER: &str = "no_answer";
 pub struct ProbeWrite {
     pub(super) probe: u64,
     pub(super) value: Arc<str>,
-    /// Makes repeats harmless; empty for none.
+    /// The idempotency key; empty for none.
     pub key: String,
 }
 
 /// Outcome of a request.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum ProbeOutcome {
-    /// It is done: so often the probe has been written.
+    /// Success, with the probe's write count.
     Done(u64),
-    /// It may be tried again; by its code whether it may have happened is known.
+    /// A retryable error. Its code says whether the write may have happened.
     Again(String),
-    /// It was refused, and will be again.
+    /// A permanent refusal.
     Refused(String),
 }
 
-/// Codes of answers that let a client try again, under the same key.
+/// Error codes after which a client retries under the same key.
 const PASSING: [&str; 6] =
     ["shard_moved", "outcome_unknown", "timeout", "overloaded", "not_ready", "too_many_requests"];
 
-/// The way to one node, or to all members of etcd.
+/// A connection to one node, or to all members of etcd.
 pub(super) enum WriteConnection {
     Etcd(Box<Etcd>),
     Http(HttpLoadConnection),
@@ -98,7 +98,7 @@ impl WriteConnection {
     }
 }
 
-/// Judges an answer by its code.
+/// Classifies an error by its code.
 fn judge(code: &str) -> ProbeOutcome {
     if PASSING.contains(&code) {
         ProbeOutcome::Again(code.to_owned())
@@ -107,7 +107,7 @@ fn judge(code: &str) -> ProbeOutcome {
     }
 }
 
-/// What a write was answered with, or a read.
+/// The outcome for the reply to a write or a read.
 pub(super) fn done(reply: &Value) -> ProbeOutcome {
     reply
         .as_u64()
@@ -115,9 +115,8 @@ pub(super) fn done(reply: &Value) -> ProbeOutcome {
         .map_or_else(|| ProbeOutcome::Refused(reply.to_string()), ProbeOutcome::Done)
 }
 
-// Connection of a load generator: plain HTTP/1.1, one request at a time, without the costs of a pool.
-
-/// A connection to one node, reopened when it breaks.
+/// A plain HTTP/1.1 connection to one node, reopened when it breaks: one request at a time, without the costs of a
+/// pool.
 pub(super) struct HttpLoadConnection {
     /// As `host:port`.
     place: String,
@@ -130,7 +129,7 @@ pub(super) struct HttpLoadConnection {
 }
 
 impl HttpLoadConnection {
-    /// One that is opened when it is needed.
+    /// The connection is opened on first use.
     pub(super) fn new(url: &str, token: &str) -> Self {
         let place = url.trim_start_matches("http://").trim_end_matches('/').to_owned();
         let route = |probe: u64| (Method::PUT, format!("/v2/operator/probes/{probe}"));
@@ -145,7 +144,6 @@ impl HttpLoadConnection {
         }
     }
 
-    /// Sends a write, and waits for the answer.
     pub(super) async fn write(&mut self, write: &ProbeWrite) -> ProbeOutcome {
         let outcome = match timeout(ANSWER_MAX, self.attempt(write)).await {
             Ok(outcome) => outcome,
@@ -241,8 +239,6 @@ impl HttpLoadConnection {
     }
 }
 
-// Writes and reads over a WebSocket, many at once.
-
 /// A node's ping, and the client's answer to it.
 const PING: &str = "{}";
 
@@ -255,18 +251,17 @@ const COMMANDS_MAX: usize = 64;
 /// A request to a probe, and the channel for its answer.
 type PendingProbeRequest = (ProbeRequest, oneshot::Sender<ProbeOutcome>);
 
-/// A request to a probe.
 enum ProbeRequest {
     Write(ProbeWrite),
     /// Reads the probe with this number.
     Read(u64),
 }
 
-/// A connection to one node, that many use.
+/// A WebSocket to one node, shared by many concurrent requests.
 #[derive(Clone)]
 pub(super) struct MultiplexedSocket {
     requests: mpsc::Sender<PendingProbeRequest>,
-    /// What moves the bytes. It ends with the last clone.
+    /// The task that drives the socket. It ends with the last clone.
     _connection: Arc<JoinSet<()>>,
 }
 
@@ -299,12 +294,11 @@ impl MultiplexedSocket {
         Ok(Self { requests: sender, _connection: Arc::new(connection) })
     }
 
-    /// Sends a write, and waits for the answer.
     pub(super) async fn write(&self, write: &ProbeWrite) -> ProbeOutcome {
         self.ask(ProbeRequest::Write(write.clone())).await
     }
 
-    /// Asks how often a probe was written, and waits for the answer.
+    /// Reads the write count of a probe.
     pub(super) async fn read(&self, probe: u64) -> ProbeOutcome {
         self.ask(ProbeRequest::Read(probe)).await
     }
@@ -368,7 +362,7 @@ async fn converse<S>(
     }
 }
 
-/// A command of the protocol. What the bench does itself costs the nodes time on their cores.
+/// A command of the protocol. The benchmark's own CPU time is taken from the nodes' cores.
 #[derive(Serialize)]
 struct RpcCommandFrame<'a> {
     id: u64,
@@ -390,7 +384,7 @@ struct ProbeRpcData<'a> {
     idempotency_key: &'a str,
 }
 
-/// What a command is answered with.
+/// The reply to a command.
 #[derive(Deserialize)]
 struct RpcReplyFrame<'a> {
     id: Option<u64>,
@@ -450,8 +444,6 @@ fn hear(
     Ok(())
 }
 
-// The processes of etcd or Restate that are started for a comparison, and thrown away afterwards.
-
 /// Longest wait for one step of the start.
 const TIMEOUT: Duration = Duration::from_mins(1);
 
@@ -461,7 +453,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// The file with the output of all processes.
 const LOG: &str = "log";
 
-/// The processes, in a folder of their own.
+/// Temporary processes of etcd or Restate for a comparison, in a folder of their own.
 pub(super) struct BaselineProcesses {
     // Dropped before their folder.
     processes: Vec<OwnedProcess>,
@@ -487,7 +479,6 @@ impl BaselineProcesses {
         Ok(())
     }
 
-    /// Resource usage of all processes.
     pub(super) fn used(&self) -> TimeUsage {
         let all = self.processes.iter().filter_map(|it| TimeUsage::by(it.0.id().cast_signed()));
         let none = TimeUsage { cpu: Duration::ZERO, wall: TimeUsage::now().wall };
@@ -534,11 +525,9 @@ impl BaselineProcesses {
     }
 }
 
-// Writes to etcd over gRPC: what roost is compared with.
-//
-// A unary call is a POST over HTTP/2. Source: `doc/PROTOCOL-HTTP2.md` of gRPC.
-
-/// Client with one connection to each member. Clones share the connections.
+/// A gRPC client of etcd, with one connection to each member. Clones share the connections.
+///
+/// A unary call is a POST over HTTP/2. Source: `doc/PROTOCOL-HTTP2.md` of gRPC.
 #[derive(Clone)]
 pub(super) struct Etcd {
     client: Client<HttpConnector, Full<Bytes>>,
@@ -546,7 +535,7 @@ pub(super) struct Etcd {
     puts: Arc<[Uri]>,
 }
 
-/// What etcd's `Put` takes, as far as it is used.
+/// The used fields of etcd's `Put` request.
 #[derive(Clone, PartialEq, prost::Message)]
 struct Put {
     #[prost(bytes = "vec", tag = "1")]
@@ -577,7 +566,7 @@ impl Etcd {
         }
     }
 
-    /// Calls `Put`, and yields its gRPC status, if one arrives.
+    /// Calls `Put`, and returns its gRPC status, if one arrives.
     async fn call(&self, write: &ProbeWrite) -> Option<String> {
         let key = format!("probe/{}", write.probe).into_bytes();
         let put = Put { key, value: write.value.as_bytes().to_vec() }.encode_to_vec();

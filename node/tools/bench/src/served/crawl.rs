@@ -72,7 +72,7 @@ pub(crate) struct Crawl {
     scrapy: Option<PathBuf>,
 }
 
-/// What the hosts have seen.
+/// The requests that the hosts have received.
 #[derive(Default)]
 struct CrawlVisits {
     requests: u64,
@@ -81,7 +81,6 @@ struct CrawlVisits {
 }
 
 impl Crawl {
-    /// Measures.
     pub(crate) async fn run(&self, progress: &BenchProgress) -> Result<Vec<Figure>, ServedError> {
         let target =
             self.target.with_variable("ROOST_CRAWLER", "{allowed_networks = '127.0.61.0/24'}");
@@ -134,7 +133,7 @@ impl Crawl {
         Ok(figures)
     }
 
-    /// Starts the hosts, and yields their first pages.
+    /// Starts the hosts, and returns their first pages.
     async fn serve(
         &self,
         visits: &Arc<Shared<CrawlVisits>>,

@@ -84,7 +84,6 @@ struct DriveAccount {
 }
 
 impl Drive {
-    /// Measures each case.
     pub(crate) async fn run(&self, progress: &BenchProgress) -> Result<Vec<Figure>, ServedError> {
         let (cluster, mut figures) = (self.target.open(progress).await?, Vec::new());
         for round in 1..=self.rounds {
@@ -281,7 +280,7 @@ async fn sync(device: &mut SyncedFolder) -> Result<f64, ServedError> {
     }
 }
 
-/// Has rclone copy a folder to its own server with default settings, and yields the seconds.
+/// Has rclone copy a folder to its own server with default settings, and returns the seconds.
 async fn copy_by_rclone(program: &Path, folder: &Path) -> Result<f64, ServedError> {
     let (served, address) =
         (BenchFolder::new()?, TcpListener::bind("127.0.0.1:0")?.local_addr()?.to_string());

@@ -1,4 +1,4 @@
-//! Small commands through the front door, each committed by a quorum before it is answered.
+//! Small commands through the gateway, each committed by a quorum before it is answered.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -21,7 +21,7 @@ use super::target::{Target, TargetCluster};
 use crate::figure::{Figure, as_float};
 use crate::progress::BenchProgress;
 
-/// How long nothing is measured at first.
+/// Unmeasured time at the start.
 const WARM_UP: Duration = Duration::from_secs(3);
 
 /// Connections to each node that sockets use.
@@ -82,20 +82,19 @@ enum Routing {
     Leader,
 }
 
-/// What is measured.
 struct WriteTarget<'a> {
     wire: Wire,
     routing: Routing,
     /// None for etcd and Restate: any member takes any write.
     map: Option<&'a ReportedShardMap>,
-    /// A way for each client, and which node it leads to.
+    /// Each client's node and connection.
     ways: Vec<(u32, WriteConnection)>,
     /// Resource usage of its processes, if the bench started them.
     used: &'a dyn Fn() -> Option<TimeUsage>,
     progress: &'a BenchProgress,
 }
 
-/// What all clients have in common.
+/// State shared by all clients.
 struct DurableClientState {
     map: Option<ReportedShardMap>,
     routing: Routing,
@@ -103,14 +102,14 @@ struct DurableClientState {
     pace: SendSchedule,
 }
 
-/// What a client has seen.
+/// The measurements of one client.
 #[derive(Default)]
 struct DurableClientStats {
-    /// How many commands were done while it was measured, whenever they were due.
+    /// Commands that succeeded in the measured window, whenever they were due.
     done: u64,
-    /// How long those took that count; what was not answered took at least as long as was waited for it.
+    /// Latencies of the measured commands. An unanswered one counts with the time that was waited for it.
     took: Latencies,
-    /// How many of those that count were not done, by their codes.
+    /// Failures of measured commands, by error code.
     errors: BTreeMap<String, u64>,
 }
 
@@ -287,7 +286,7 @@ impl Durable {
 }
 
 impl DurableClientState {
-    /// Writes until it is over.
+    /// Writes until the schedule ends.
     async fn work(self: Arc<Self>, node: u32, mut way: WriteConnection) -> DurableClientStats {
         let (mut seen, measured) = (DurableClientStats::default(), self.pace.measured());
         while let Some(due) = self.pace.due().await {
@@ -324,7 +323,7 @@ impl DurableClientState {
 }
 
 impl DurableClientStats {
-    /// Takes in what came of a command that counts.
+    /// Records the outcome of a measured command.
     fn hear(&mut self, outcome: ProbeOutcome, took: Duration) {
         match outcome {
             ProbeOutcome::Done(_) => self.took.push(took),

@@ -1,4 +1,4 @@
-//! Nodes are killed while clients write: how long shards are away, and whether anything is lost.
+//! Nodes are killed while clients write: how long shards are unavailable, and whether writes are lost.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -27,7 +27,7 @@ const CLIENTS: u64 = 4;
 /// How long the cluster is left alone before a node is killed: copies catch up, leaders move back.
 const CALM: Duration = Duration::from_secs(5);
 
-/// How long after a kill it is watched which shards serve.
+/// How long after a kill the availability of shards is observed.
 const WATCHED: Duration = Duration::from_secs(10);
 
 /// Most attempts to read a probe's final count.
@@ -44,25 +44,25 @@ pub(crate) struct Failover {
     kills: u32,
 }
 
-/// What all clients have in common.
+/// State shared by all clients.
 struct FailoverClientState {
     nodes: NodeEndpoints,
     is_over: AtomicBool,
 }
 
-/// What a client has seen of the probe that only it writes.
+/// A client's observations of the probe that only it writes.
 pub struct FailoverObservations {
     shard: ShardId,
     probe: u64,
     /// When each write began and was acknowledged.
     pub acknowledged: Vec<(Instant, Instant)>,
-    /// Writes that the probe counts less than were acknowledged.
+    /// Acknowledged writes that the probe's count lacks.
     pub lost: u64,
-    /// Writes that it counts more.
+    /// Writes that the probe counts more than once.
     pub duplicates: u64,
     /// Retryable attempts and those with an unknown outcome, by their codes.
     errors: BTreeMap<String, u64>,
-    /// Attempts that were refused though none ever should be, by their codes.
+    /// Refused attempts, by error code. There should be none.
     refused: BTreeMap<String, u64>,
 }
 
@@ -73,7 +73,6 @@ pub struct KilledNode {
 }
 
 impl Failover {
-    /// Measures.
     pub(crate) async fn run(&self, progress: &BenchProgress) -> Result<Vec<Figure>, ServedError> {
         let (cluster, mut spawned) =
             self.target.spawn("their processes are killed", progress).await?;
@@ -104,7 +103,7 @@ impl Failover {
     }
 }
 
-/// So many probes of each shard.
+/// Picks [`CLIENTS`] probes in each shard.
 fn probes(map: &ReportedShardMap) -> Vec<(ShardId, u64)> {
     let mut missing: BTreeMap<ShardId, u64> = map.leaders.keys().map(|it| (*it, CLIENTS)).collect();
     let mut probes = Vec::new();
@@ -147,7 +146,7 @@ async fn kill(
 }
 
 impl FailoverClientState {
-    /// Writes one after the other, each until it is acknowledged. What is under way in the end is left to
+    /// Writes in sequence, and retries each write until it is acknowledged. The last one in flight is left to
     /// [`FailoverClientState::look`].
     async fn work(self: Arc<Self>, shard: ShardId, probe: u64) -> FailoverObservations {
         let mut seen = FailoverObservations::new(shard, probe);
@@ -171,7 +170,7 @@ impl FailoverClientState {
         seen
     }
 
-    /// Writes once more when everything is over: what was acknowledged is counted, and nothing else.
+    /// Makes a final write, to check that the probe has counted exactly the acknowledged ones.
     async fn look(&self, seen: &mut FailoverObservations) -> Result<(), ServedError> {
         let (write, mut ways, mut last) = (seen.next(), BTreeMap::new(), String::new());
         for turn in 0..LAST_TRIES {
@@ -189,13 +188,12 @@ impl FailoverClientState {
 }
 
 impl FailoverObservations {
-    /// Before the first write.
     pub fn new(shard: ShardId, probe: u64) -> Self {
         let (acknowledged, errors, refused) = (Vec::new(), BTreeMap::new(), BTreeMap::new());
         Self { shard, probe, acknowledged, lost: 0, duplicates: 0, errors, refused }
     }
 
-    /// So often the probe counts when the next write is done.
+    /// The probe's expected count after the next write.
     fn number(&self) -> u64 {
         self.acknowledged.len() as u64 + 1
     }
@@ -206,11 +204,7 @@ impl FailoverObservations {
         ProbeWrite { probe, value: number.to_string().into(), key: format!("{probe:x}-{number}") }
     }
 
-    /// Takes in what came of an attempt: what the probe counts, or the code if it was not done.
-    ///
-    /// # Errors
-    ///
-    /// The code of an attempt that was not done.
+    /// Records the outcome of an attempt. Returns the probe's count, or the error code.
     pub fn hear(&mut self, outcome: ProbeOutcome) -> Result<u64, String> {
         let (counts, code) = match outcome {
             ProbeOutcome::Done(counted) => return Ok(counted),
@@ -221,7 +215,7 @@ impl FailoverObservations {
         Err(code)
     }
 
-    /// Compares what the probe counts after a write with what it should.
+    /// Compares the probe's count after a write with the expected one.
     pub fn check(&mut self, counted: u64) {
         self.lost += self.number().saturating_sub(counted);
         self.duplicates += counted.saturating_sub(self.number());
@@ -229,10 +223,6 @@ impl FailoverObservations {
 }
 
 /// The figures of a run.
-///
-/// # Errors
-///
-/// [`ServedError`] if they cannot be computed from these writes.
 pub fn figures(
     kills: &[KilledNode],
     seen: &[FailoverObservations],
@@ -292,25 +282,22 @@ fn by_code(
     all
 }
 
-// Nodes that come and go, as clients see them.
-
 /// How long a client waits for an answer before it asks another node, under the same key.
 const ATTEMPT_TIMEOUT: Duration = Duration::from_millis(250);
 
 /// Pause of a client before it tries again.
 pub(super) const PAUSE: Duration = Duration::from_millis(10);
 
-/// The nodes, wherever they are.
+/// The current addresses of the nodes.
 #[derive(Clone, Debug)]
 pub(super) struct NodeEndpoints {
-    /// The operator's token.
     pub(super) token: String,
     /// Where they serve clients now.
     pub(super) urls: watch::Receiver<Vec<String>>,
 }
 
 impl NodeEndpoints {
-    /// Sends a write to the node whose turn it is. `ways` are those that the client has used before.
+    /// Sends a write to the next node in turn. `ways` are the client's open connections.
     pub(super) async fn attempt(
         &self,
         ways: &mut BTreeMap<String, WriteConnection>,

@@ -35,7 +35,7 @@ const SMALL_BYTES: usize = 4 * 1024;
 /// Bytes of a part of a large one.
 const PART_BYTES: usize = 8 << 20;
 
-/// Parts on their way at once.
+/// Parts in flight.
 const PARTS_AHEAD: usize = 4;
 
 /// Largest file that tus takes, in MiB.
@@ -160,7 +160,7 @@ impl Files {
         Ok(figures)
     }
 
-    /// Hashes and writes what an upload has, once for each copy, without anything around it.
+    /// The disk baseline: hashes and writes the bytes of an upload, once for each copy.
     fn write(&self, copies: usize) -> std::io::Result<Duration> {
         let scratch = BenchFolder::new()?;
         let files = (0..copies).map(|it| File::create(scratch.path().join(it.to_string())));
@@ -261,7 +261,7 @@ impl Files {
         ])
     }
 
-    /// Has something done for each small object, and yields how long that takes.
+    /// Runs an action for each small object, and returns the total time.
     async fn small<F: Future<Output = Result<(), ServedError>>>(
         &self,
         round: u32,
@@ -298,7 +298,7 @@ async fn measure_upload(
     Ok(figures)
 }
 
-/// Deletes the first page of the list until there is none. Yields the CPU time per object, if the nodes were started for this.
+/// Deletes the first page of the list until there is none. Returns the CPU time per object, if the nodes were started for this.
 async fn measure_emptying(
     ObjectService { name, store }: &ObjectService,
     nodes: Option<&SpawnedCluster>,

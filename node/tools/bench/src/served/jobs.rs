@@ -17,13 +17,13 @@ use super::target::{Target, TargetCluster};
 use crate::figure::{Figure, as_float};
 use crate::progress::BenchProgress;
 
-/// Where probe jobs are.
+/// The queue of probe jobs.
 const QUEUE: &str = "jobs.probe";
 
-/// Where jobs wait: no worker takes them.
+/// A queue without workers, in which jobs only wait.
 const BACKLOG: &str = "jobs.backlog";
 
-/// How many fewer jobs wait at first, when it is measured whether a job costs more if more wait.
+/// The smaller backlog is the larger one divided by this, to measure whether a job costs more when more wait.
 const FEWER: u64 = 1_000;
 
 /// Jobs that enqueue the others, each with many commands in flight.
@@ -57,14 +57,13 @@ pub(crate) struct Jobs {
     waiting: Option<u64>,
 }
 
-/// The way to the queue.
+/// A client of the job queue.
 struct BenchQueueClient {
     api: Api,
     token: String,
 }
 
 impl Jobs {
-    /// Measures.
     pub(crate) async fn run(&self, progress: &BenchProgress) -> Result<Vec<Figure>, ServedError> {
         let cluster = self.target.open(progress).await?;
         let queue = BenchQueueClient::of(&cluster)?;
@@ -153,7 +152,7 @@ impl BenchQueueClient {
         Ok(self.api.send(&Call { method, path, token, key, body }).await?)
     }
 
-    /// Enqueues a probe job, and yields its id.
+    /// Enqueues a probe job, and returns its id.
     async fn enqueue(&self, payload: Value) -> Result<String, ServedError> {
         let body = json!({ "payload": payload.to_string() });
         let job = self.send(Method::POST, &format!("queues/{QUEUE}/jobs"), Some(body)).await?;
@@ -201,7 +200,7 @@ impl BenchQueueClient {
         Err(ServedError::Other(format!("{} of {all} jobs are done", self.done().await?)))
     }
 
-    /// Enqueues a job, and yields after what time it has begun, as it says in its first checkpoint.
+    /// Enqueues a job, and returns the delay until it began, according to its first checkpoint.
     async fn start_one(&self) -> Result<Duration, ServedError> {
         let job = self.enqueue(json!({ "steps": 2, "step_millis": 100 })).await?;
         for _ in 0..POLLS_MAX {

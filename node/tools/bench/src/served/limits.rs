@@ -82,7 +82,7 @@ pub enum Spread {
     Skewed,
 }
 
-/// What clients have seen.
+/// The measurements of clients.
 #[derive(Clone, Copy, Default)]
 struct RateLimitStats {
     passed: u64,
@@ -91,7 +91,6 @@ struct RateLimitStats {
 }
 
 impl Limits {
-    /// Measures each algorithm with each spread.
     pub(crate) async fn run(&self, progress: &BenchProgress) -> Result<Vec<Figure>, ServedError> {
         world::raise_files();
         let cluster = self.target.open(progress).await?;
@@ -194,10 +193,10 @@ impl RateLimitStats {
     }
 }
 
-/// Reads whenever something is due, until it is over.
+/// Sends a read at each due time, until the schedule ends.
 async fn work(pace: Arc<SendSchedule>, socket: MultiplexedSocket) -> RateLimitStats {
     let mut seen = RateLimitStats::default();
-    // By when they were answered: what a slow machine sends late is late here as well.
+    // Counts by the time of the answer: requests that a slow machine sends late count late.
     let measured = pace.measured();
     while pace.due().await.is_some() {
         let outcome = socket.read(world::chance() % PROBES).await;

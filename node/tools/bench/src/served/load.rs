@@ -15,7 +15,6 @@ use tokio::time::{Instant, sleep_until, timeout_at};
 use super::operator::ServedError;
 use crate::served::connection::HttpLoadConnection;
 
-/// A request.
 #[derive(Clone, Default)]
 pub(super) struct PreparedRequest {
     pub method: Method,
@@ -47,7 +46,7 @@ fn connections(urls: &[String], count: usize) -> impl Iterator<Item = HttpLoadCo
     urls.iter().cycle().take(count).map(|it| HttpLoadConnection::new(it, ""))
 }
 
-/// Sends each request once, and yields the answers in order.
+/// Sends each request once, and returns the answers in order.
 pub(super) async fn all(
     urls: &[String],
     in_flight: usize,
@@ -93,8 +92,6 @@ pub(super) async fn during(
     Ok(all)
 }
 
-// When commands are sent: at fixed times, whether or not earlier ones have been answered, or always.
-
 /// How long overdue commands are still sent after the end of the run.
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(30);
 
@@ -108,7 +105,7 @@ pub struct SendSchedule {
     rate: Option<u64>,
     /// The number of the next command.
     next: AtomicU64,
-    /// Nanoseconds from the begin after which nothing is due.
+    /// Nanoseconds from the start after which nothing is due.
     end: AtomicU64,
     /// Whether the time for overdue commands has run out.
     is_over: AtomicBool,
@@ -152,19 +149,19 @@ impl SendSchedule {
         (due < end()).then_some(due)
     }
 
-    /// When it is measured.
+    /// The measured window.
     pub fn measured(&self) -> Range<Instant> {
         let end = Duration::from_nanos(self.end.load(Relaxed));
         self.begin + self.warm_up..self.begin + end
     }
 
-    /// Whether a command counts: with a rate if it was due while it was measured, whenever it ended;
-    /// without one if it ended then.
+    /// Whether a command is measured: with a rate if it was due in the window, whenever it ended; without one if it
+    /// ended in it.
     pub fn counts(&self, due: Instant, ended: Instant) -> bool {
         self.measured().contains(if self.rate.is_some() { &due } else { &ended })
     }
 
-    /// Nothing becomes due any more. What was due is sent all the same.
+    /// Ends the schedule. Commands that were already due are still sent.
     pub fn stop(&self) {
         self.end.fetch_min(nanos(self.begin.elapsed()), Relaxed);
     }
@@ -200,36 +197,32 @@ fn nanos(duration: Duration) -> u64 {
     u64::try_from(duration.as_nanos()).unwrap_or(u64::MAX)
 }
 
-// Latencies of requests, and their percentiles.
-
-/// Durations, of which shares are asked.
+/// Samples of latency.
 #[derive(Clone, Debug, Default)]
 pub struct Latencies(Vec<Duration>);
 
 impl Latencies {
-    /// One more.
     pub fn push(&mut self, took: Duration) {
         self.0.push(took);
     }
 
-    /// All of both.
+    /// Adds the samples of `other`.
     pub(super) fn join(&mut self, other: Self) {
         self.0.extend(other.0);
     }
 
-    /// How many there are.
     pub(super) fn len(&self) -> u64 {
         self.0.len() as u64
     }
 
-    /// In order, to be asked for shares.
+    /// Sorts the samples, for quantiles.
     pub fn sorted(mut self) -> Sorted {
         self.0.sort_unstable();
         Sorted(self.0)
     }
 }
 
-/// Durations in order.
+/// Samples of latency in ascending order.
 #[derive(Clone, Debug)]
 pub struct Sorted(Vec<Duration>);
 

@@ -1,4 +1,4 @@
-//! A running cluster, as its clients see it.
+//! Benchmarks of a running cluster, measured at its clients.
 
 pub mod backup;
 pub mod crawl;

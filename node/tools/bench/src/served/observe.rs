@@ -47,7 +47,6 @@ pub(crate) struct Observe {
 }
 
 impl Observe {
-    /// Measures.
     pub(crate) async fn run(&self, progress: &BenchProgress) -> Result<Vec<Figure>, ServedError> {
         let target = self.target.with_variable("ROOST_TELEMETRY", "{disk_mib = 65536}");
         let (cluster, spawned) = target.spawn("it fills the stores", progress).await?;

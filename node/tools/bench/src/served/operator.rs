@@ -19,13 +19,11 @@ use tokio::time::{Instant, sleep};
 
 use crate::import::ImportError;
 
-/// Why nothing was measured.
 #[derive(Debug, thiserror::Error)]
 pub enum ServedError {
     /// The operator's credentials are missing or unusable.
     #[error(transparent)]
     Proof(#[from] ProofError),
-    /// An error of the operating system.
     #[error(transparent)]
     Io(#[from] io::Error),
     /// The request for the cluster's layout failed.
@@ -37,7 +35,7 @@ pub enum ServedError {
     /// The cluster's answer has an unknown format.
     #[error("the node runs another release: {0}")]
     Answer(#[from] serde_json::Error),
-    /// Something was refused that never should be, or the cluster is not what is needed.
+    /// An unexpected refusal, or a cluster that does not suit the benchmark.
     #[error("{0}")]
     Other(String),
 }
@@ -55,12 +53,10 @@ pub(super) struct BenchOperatorClient {
 }
 
 impl BenchOperatorClient {
-    /// A client of the node at `url`.
     pub(super) fn new(url: &str, token: &str) -> Result<Self, ServedError> {
         Ok(Self { api: Api::new(url)?, token: token.to_owned() })
     }
 
-    /// Reads a route.
     pub(super) async fn get<T: DeserializeOwned>(&self, path: &str) -> Result<T, ServedError> {
         Ok(serde_json::from_value(self.send(Method::GET, path, None).await?)?)
     }
@@ -111,7 +107,7 @@ impl BenchOperatorClient {
         }
     }
 
-    /// How many copies of everything the cluster keeps.
+    /// The cluster's replication factor.
     pub(super) async fn copies(&self, name: &str) -> Result<usize, ServedError> {
         Ok(self.get::<NodePlacement>(&format!("nodes/{name}")).await?.copies)
     }
@@ -157,15 +153,12 @@ impl BenchOperatorClient {
     }
 }
 
-// Shard map: the leader of each shard, as the cluster reports it.
-
 /// Most polls until all shards serve.
 const POLLS_MAX: u32 = 300;
 
 /// Poll interval for whether all shards serve.
 const PERIOD: Duration = Duration::from_millis(100);
 
-/// Nodes and shards.
 #[derive(Clone, Debug)]
 pub(super) struct ReportedShardMap {
     /// Where each node serves clients, by its number.
@@ -187,17 +180,17 @@ struct ShardListBody {
     items: Vec<ShardStatus>,
 }
 
-/// What is waited for.
+/// The state of shards to wait for.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(super) enum SettleCondition {
     /// Every shard serves.
     Serving,
-    /// Every shard is led where it is to be led: nothing moves in the middle of a measurement.
+    /// Every shard has its preferred leader, so that nothing moves during a measurement.
     AtRest,
 }
 
 impl ReportedShardMap {
-    /// Waits for that, on nodes that are all there.
+    /// Waits for a condition, while all nodes are up.
     pub(super) async fn settled(
         urls: &[String],
         token: &str,
@@ -264,16 +257,16 @@ impl ReportedShardMap {
     }
 }
 
-/// How far all copies are.
+/// The applied indexes of all replicas.
 #[derive(Debug)]
 pub(super) struct ReplicaPositions {
-    /// How far the leader of each shard is.
+    /// The applied index of each shard's leader.
     pub(super) led: BTreeMap<u32, u64>,
     /// Records that all shards have committed under their present leaders.
     pub(super) records: u64,
     /// Most bytes that a node uses.
     pub(super) used_bytes: u64,
-    /// How far each copy is, by node and shard.
+    /// The applied index of each replica, by node and shard.
     applied: BTreeMap<(u32, u32), u64>,
 }
 
@@ -298,7 +291,7 @@ impl ReplicaPositions {
         Ok(Self { led, records, used_bytes, applied })
     }
 
-    /// Whether a copy is there, and at least so far.
+    /// Whether a replica exists, and has reached `applied`.
     pub(super) fn has(&self, node: u32, shard: u32, applied: u64) -> bool {
         self.applied.get(&(node, shard)).is_some_and(|it| *it >= applied)
     }

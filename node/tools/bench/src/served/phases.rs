@@ -21,7 +21,7 @@ use crate::progress::BenchProgress;
 /// The case that all others are compared with: only the writes run.
 const CALM: &str = "calm";
 
-/// How long nothing is measured at first.
+/// Unmeasured time at the start.
 const WARM_UP: Duration = Duration::from_secs(2);
 
 /// Probes that are written.
@@ -37,13 +37,9 @@ pub(super) struct PhasedWriters {
     cases: BTreeMap<&'static str, Vec<Range<Instant>>>,
 }
 
-/// A write.
 pub struct WriteSample {
-    /// The shard that it went to.
     pub shard: ShardId,
-    /// When it was due.
     pub due: Instant,
-    /// When it was answered.
     pub ended: Instant,
     /// The code, if it has failed.
     pub error: Option<String>,
@@ -191,8 +187,6 @@ pub fn pause(samples: &[WriteSample], shard: ShardId, phase: &Range<Instant>) ->
     longest
 }
 
-// Nodes are drained while clients write at a fixed rate: failed requests, and how long each shard pauses.
-
 /// Concurrent clients: enough that a shard that pauses does not hold up the writes to the others.
 const DRAIN_IN_FLIGHT: u16 = 512;
 
@@ -216,7 +210,6 @@ pub(crate) struct Drain {
 }
 
 impl Drain {
-    /// Measures.
     pub(crate) async fn run(&self, progress: &BenchProgress) -> Result<Vec<Figure>, ServedError> {
         let (cluster, _spawned) = self.target.spawn("its nodes are drained", progress).await?;
         let mut phases =
@@ -232,8 +225,6 @@ impl Drain {
         Ok(phases.figures("drain").await)
     }
 }
-
-// Shards are split while clients write at a fixed rate: failed requests, and how long a request waits.
 
 /// Concurrent clients: enough that a shard that pauses does not hold up the writes to the others.
 const SPLIT_IN_FLIGHT: u16 = 512;
@@ -254,7 +245,6 @@ pub(crate) struct Split {
 }
 
 impl Split {
-    /// Measures.
     pub(crate) async fn run(&self, progress: &BenchProgress) -> Result<Vec<Figure>, ServedError> {
         let (cluster, _spawned) = self.target.spawn("its shards are split", progress).await?;
         let mut phases =

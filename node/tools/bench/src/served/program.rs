@@ -16,10 +16,6 @@ pub(super) fn roost() -> io::Result<PathBuf> {
 }
 
 /// Finds a program by its path or its name. The result is valid in any working directory.
-///
-/// # Errors
-///
-/// If there is no such program.
 pub fn locate(program: &Path) -> io::Result<PathBuf> {
     if program.is_file() {
         return absolute(program);

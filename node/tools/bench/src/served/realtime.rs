@@ -27,10 +27,10 @@ use crate::import::{Account, Graph, Phases, Plan};
 use crate::progress::BenchProgress;
 use crate::scratch::BenchFolder;
 
-/// Requests under way while people are made and follow each other.
+/// Concurrent requests while accounts and follows are created.
 const AT_ONCE: usize = 64;
 
-/// How long nothing is measured at first: within 7 s after nodes have met, leaders go where they belong.
+/// Unmeasured time at the start: within 7 s after the nodes have met, shards move to their preferred leaders.
 const WARM_UP: Duration = Duration::from_secs(8);
 
 /// Posts per second: how many were due while it was measured.
@@ -44,13 +44,13 @@ pub(super) struct BenchPublisher {
     pub(super) reach: u64,
 }
 
-/// How much is published, and for how long that is measured.
+/// The rate of publishing, and the duration of its measurement.
 #[derive(Clone, Debug)]
 pub(super) struct PublishingOptions {
     pub(super) bench: &'static str,
-    /// Which of several cases; empty if there is one.
+    /// Name of the case; empty if there is only one.
     pub(super) case: &'static str,
-    /// Posts per second at fixed times; without it each publisher goes on when it is answered.
+    /// Posts per second at fixed times; without it each publisher sends its next post after the reply.
     pub(super) rate: Option<u64>,
     /// Concurrent publishers, each sending one post after the other.
     pub(super) in_flight: u64,
@@ -75,9 +75,9 @@ struct AckedPost {
     acknowledged: Instant,
 }
 
-/// What is measured.
+/// The deliveries in the measured window.
 struct DeliveryMeasurement {
-    /// From when to when.
+    /// The measured window.
     during: Range<Instant>,
     /// Deliveries meanwhile.
     count: u64,
@@ -87,7 +87,7 @@ struct DeliveryMeasurement {
     missed: u64,
 }
 
-/// Makes people who follow each other; they come in the order of the graph.
+/// Creates accounts that follow each other, and returns them in the order of the graph.
 pub(super) async fn people(
     graph: &Graph,
     cluster: &TargetCluster,
@@ -99,14 +99,14 @@ pub(super) async fn people(
     let state = folder.path().join("people");
     let phases = Phases::open(plan, &urls, "", &state, AT_ONCE)?;
     let mut phases = phases.with_operator_token(Some(cluster.token.clone()));
-    // It shows itself how far it is.
+    // The import draws its own progress.
     progress.clear();
     phases.run().await?;
     Ok(phases.accounts().values().cloned().collect())
 }
 
 impl PublishingOptions {
-    /// Publishes what is drawn from the authors, and waits until everything has arrived.
+    /// Publishes posts of random authors, and waits until all have been delivered.
     pub(super) async fn measure(
         &self,
         cluster: &TargetCluster,
@@ -156,7 +156,7 @@ impl PublishingOptions {
         for (number, at) in all.iter().flat_map(|it| &it.posts) {
             if let Some(post) = known.get(number) {
                 took.push(*at - post.due);
-                // What overtakes the acknowledgement has taken no time.
+                // A delivery that overtakes the acknowledgement counts as immediate.
                 took_since.push(at.saturating_duration_since(post.acknowledged));
             }
         }
@@ -193,7 +193,7 @@ impl PublishingOptions {
 }
 
 impl PublisherState {
-    /// Publishes until it is over, each post until it is acknowledged.
+    /// Publishes until the schedule ends, and retries each post until it is acknowledged.
     async fn publish(self: Arc<Self>) -> Result<Vec<AckedPost>, ServedError> {
         let mut posts = Vec::new();
         while let Some(due) = self.pace.due().await {
@@ -209,18 +209,16 @@ impl PublisherState {
     }
 }
 
-// Sockets that follow channels, spread over all nodes.
-
-/// How many are opened at the same time, on one node.
+/// Sockets that are opened concurrently on one node.
 const OPENING: usize = 64;
 
-/// How long deliveries may take that are under way in the end.
+/// Timeout for the deliveries that are in flight at the end.
 const REST_MAX: Duration = Duration::from_mins(1);
 
 /// Poll interval for whether all posts have arrived.
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
-/// Sockets that follow channels.
+/// Sockets that subscribe to channels, spread over all nodes.
 pub(super) struct SubscriberPool {
     readers: JoinSet<ReceivedPosts>,
     received: Arc<AtomicU64>,
@@ -269,12 +267,12 @@ impl SubscriberPool {
         Ok(audience)
     }
 
-    /// How much has come.
+    /// The number of deliveries so far.
     pub(super) fn received(&self) -> u64 {
         self.received.load(Ordering::Relaxed)
     }
 
-    /// Waits until so much has come, for a minute at most.
+    /// Waits for `count` deliveries, for a minute at most.
     pub(super) async fn wait_for(&self, count: u64) {
         let deadline = Instant::now() + REST_MAX;
         while self.received() < count && Instant::now() < deadline {
@@ -282,7 +280,7 @@ impl SubscriberPool {
         }
     }
 
-    /// Publishes on the socket of each, in their order.
+    /// The handles that publish on each socket, in their order.
     fn voices(&self) -> &[PublishHandle] {
         &self.voices
     }
@@ -293,8 +291,6 @@ impl SubscriberPool {
         self.readers.join_all().await
     }
 }
-
-// One publication that reaches many sockets.
 
 /// Concurrent publishers, each sending one post after the other: enough to publish posts when they
 /// are due.
@@ -359,7 +355,6 @@ impl By {
 }
 
 impl Broadcast {
-    /// Measures.
     pub(crate) async fn run(&self, progress: &BenchProgress) -> Result<Vec<Figure>, ServedError> {
         world::raise_files();
         let cluster = self.target.open(progress).await?;
@@ -381,8 +376,6 @@ impl Broadcast {
         publishing.measure(&cluster, authors, audience, progress).await
     }
 }
-
-// Chat messages that reach the sockets of all members.
 
 /// Requests under way: enough for messages to be sent when they are due.
 const CHAT_IN_FLIGHT: u8 = 128;
@@ -418,7 +411,6 @@ pub(super) struct BenchConversation {
 }
 
 impl Chat {
-    /// Measures.
     pub(crate) async fn run(&self, progress: &BenchProgress) -> Result<Vec<Figure>, ServedError> {
         world::raise_files();
         let cluster = self.target.open(progress).await?;
@@ -478,8 +470,6 @@ pub(super) async fn gather(
     Ok(serde_json::from_value(send(owner, Method::GET, &path, None).await?)?)
 }
 
-// Posts that reach the sockets of all followers.
-
 /// Makes people who follow each other in a cluster that is started for it, opens a socket for each of them, and
 /// publishes over these.
 #[derive(Args, Clone, Debug)]
@@ -510,7 +500,6 @@ pub(crate) struct Feed {
 }
 
 impl Feed {
-    /// Measures.
     pub(crate) async fn run(&self, progress: &BenchProgress) -> Result<Vec<Figure>, ServedError> {
         world::raise_files();
         let graph = Graph::read(&self.follows, self.people_max)?;

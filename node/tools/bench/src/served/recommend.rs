@@ -71,7 +71,6 @@ struct RecommendCluster {
 struct RegisteredAccounts(BTreeMap<u64, Value>);
 
 impl Recommend {
-    /// Measures.
     pub(crate) async fn run(&self, progress: &BenchProgress) -> Result<Vec<Figure>, ServedError> {
         let follows = self.follows.as_deref().map(input::edges).transpose()?;
         let ratings = self.ratings.as_deref().map(input::ratings).transpose()?;

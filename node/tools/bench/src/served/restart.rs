@@ -1,5 +1,4 @@
-//! Nodes with much data are killed and come back: how long until they have everything again, and what clients
-//! notice.
+//! Nodes with much data are killed and restarted: how long they take to catch up, and what clients notice.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -27,22 +26,22 @@ use crate::progress::BenchProgress;
 /// Clients, each of which waits for one command.
 const CLIENTS: u64 = 64;
 
-/// How long nothing is measured at first: what was written is still being moved from the log to rows.
+/// Unmeasured time at the start, while the written data still moves from the log to rows.
 const WARM_UP: Duration = Duration::from_secs(15);
 
-/// How long is measured before the kill.
+/// Measured time before the kill.
 const CALM: Duration = Duration::from_secs(20);
 
-/// Before the kill: what was asked then may have been under way, and is neither calm nor after it.
+/// Requests sent this long before the kill may have been in flight, and count neither as before nor as after it.
 const UNDER_WAY: Duration = Duration::from_secs(1);
 
-/// How long a kill itself is felt: `failover` measures that.
+/// Duration of the failover itself, which the benchmark `failover` measures.
 const FAILOVER: Duration = Duration::from_secs(3);
 
-/// How long is measured after everything is there again.
+/// Measured time after the node has caught up.
 const AFTER: Duration = Duration::from_secs(10);
 
-/// Longest that a node may take: a minute more than is ever reported as good.
+/// Timeout for a node to catch up: a minute more than is ever reported as good.
 const TIMEOUT: Duration = Duration::from_mins(5);
 
 /// Poll interval for the replicas.
@@ -71,10 +70,10 @@ pub(crate) struct Restart {
 /// A part of a restart.
 type RestartPhase = fn(&RestartTimes) -> Range<Instant>;
 
-/// A command that was done: when it was due, and when it was acknowledged.
+/// The due time of a successful command, and the time of its acknowledgement.
 type CompletedWrite = (Instant, Instant);
 
-/// When what happened.
+/// The times of the steps of a restart.
 struct RestartTimes {
     killed: Instant,
     back: Instant,
@@ -82,14 +81,13 @@ struct RestartTimes {
 }
 
 impl RestartTimes {
-    /// Until when the restart is looked at.
+    /// The end of the measurement.
     fn end(&self) -> Instant {
         self.caught_up.max(self.killed + FAILOVER) + AFTER
     }
 }
 
 impl Restart {
-    /// Measures.
     pub(crate) async fn run(&self, progress: &BenchProgress) -> Result<Vec<Figure>, ServedError> {
         let (cluster, mut spawned) =
             self.target.spawn("a process of it is killed", progress).await?;
@@ -152,7 +150,7 @@ pub(super) async fn fill(
     clients.join_all().await.into_iter().collect()
 }
 
-/// Sends a write to one node after the other until it is done, or has not been for [`TIMEOUT`].
+/// Retries a write at one node after the other until it succeeds, for at most [`TIMEOUT`].
 async fn until_done(
     nodes: &NodeEndpoints,
     ways: &mut BTreeMap<String, WriteConnection>,
@@ -176,7 +174,7 @@ async fn until_done(
     }
 }
 
-/// Writes when it is time to.
+/// Sends a write at each due time.
 async fn work(
     nodes: NodeEndpoints,
     pace: Arc<SendSchedule>,
@@ -191,7 +189,7 @@ async fn work(
     Ok(done)
 }
 
-/// Kills the node that leads most shards, and waits until it is back and has what others have.
+/// Kills the node that leads most shards, and waits until it has restarted and caught up.
 async fn restart(
     spawned: &mut SpawnedCluster,
     nodes: &NodeEndpoints,
@@ -230,7 +228,7 @@ fn figures(kills: &[RestartTimes], done: &[CompletedWrite], used: u64) -> Vec<Fi
         figure("serves_after_s", longest(|it| it.back), "s"),
         figure("caught_up_after_s", longest(|it| it.caught_up), "s"),
     ];
-    // The whole of it, then its parts: two serve, the third catches up, leaders go back to it.
+    // The whole restart, then its parts: two nodes serve, the third catches up, leadership returns to it.
     let parts: [(_, RestartPhase); 5] = [
         ("calm", |it| it.killed - CALM..it.killed - UNDER_WAY),
         ("restart", |it| it.killed + FAILOVER..it.end()),

@@ -51,7 +51,6 @@ pub(crate) struct Rolling {
 }
 
 impl Rolling {
-    /// Measures.
     pub(crate) async fn run(&self, progress: &BenchProgress) -> Result<Vec<Figure>, ServedError> {
         world::raise_files();
         let (cluster, mut spawned) = self.target.spawn("its nodes are restarted", progress).await?;

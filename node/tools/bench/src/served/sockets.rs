@@ -1,4 +1,4 @@
-//! Connections that stay open and say nothing: what each costs.
+//! The cost of idle WebSocket connections.
 
 use std::time::Duration;
 
@@ -17,10 +17,10 @@ use super::wire::trust;
 use crate::figure::{Figure, as_float};
 use crate::progress::BenchProgress;
 
-/// How many are opened at the same time.
+/// Sockets that are opened concurrently.
 const OPENING: u64 = 64;
 
-/// How long nodes rest before their memory is looked at.
+/// Idle time before the memory of the nodes is read.
 const REST: Duration = Duration::from_secs(3);
 
 /// Measures idle WebSocket connections.
@@ -41,7 +41,7 @@ pub(crate) struct Sockets {
     seconds: u64,
 }
 
-/// What came of opening them.
+/// The result of opening the sockets.
 #[derive(Default)]
 struct OpenedSockets {
     sockets: Vec<MultiplexedSocket>,
@@ -50,7 +50,7 @@ struct OpenedSockets {
 }
 
 impl Sockets {
-    /// Opens them, waits, and asks each for a write.
+    /// Opens the sockets, waits, and sends a write on each.
     pub(crate) async fn run(&self, progress: &BenchProgress) -> Result<Vec<Figure>, ServedError> {
         world::raise_files();
         let cluster = self.target.open(progress).await?;
@@ -135,7 +135,7 @@ impl Sockets {
     }
 }
 
-/// How many of them do not take a write any more.
+/// Counts the sockets on which a write fails.
 async fn lost(sockets: Vec<MultiplexedSocket>, progress: &BenchProgress) -> u64 {
     progress.begin_items("writing through each socket", sockets.len() as u64);
     let mut lost = 0;

@@ -33,7 +33,7 @@ impl SpawnedCluster {
     ) -> io::Result<Self> {
         let folder = BenchFolder::new()?;
         let dev = DevCluster::start(program, folder.path(), nodes.into(), |command| {
-            // People are made to publish, not to be hard to impersonate.
+            // These accounts need no protection, so password hashing is made cheap.
             command.envs([("ROOST_ARGON2_MEMORY_KIB", "8"), ("ROOST_ARGON2_ITERATIONS", "1")]);
             command.args(["--shards", &shards.to_string()]).envs(variables.iter().copied());
         });

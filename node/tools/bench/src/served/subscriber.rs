@@ -24,13 +24,13 @@ const WAITING_MAX: usize = 16;
 /// Most attempts to send a post.
 const TRIES_MAX: u32 = 16;
 
-/// Before it is sent again.
+/// Pause before a retry.
 const PAUSE: Duration = Duration::from_millis(200);
 
 /// Longest random pause before a socket reconnects, in milliseconds: clients do not all come back at once.
 const RECONNECT_MILLIS_MAX: u64 = 500;
 
-/// Where nodes serve clients now.
+/// The current client URLs of the nodes.
 pub(super) type NodeUrls = watch::Receiver<Vec<String>>;
 
 /// A socket that follows a channel of posts.
@@ -38,7 +38,7 @@ pub(super) struct ChannelSubscriber {
     wire: WebSocket,
     token: String,
     channel: String,
-    /// Where it resumes when its connection ends; without them it does not.
+    /// The nodes on which it resumes when its connection ends; without them it does not.
     resume_at: Option<NodeUrls>,
     epoch: String,
     position: u64,
@@ -52,7 +52,7 @@ pub(super) struct ChannelSubscriber {
 #[derive(Clone, Debug)]
 pub(super) struct PublishHandle {
     says: mpsc::Sender<PendingPublication>,
-    /// Where it sends messages; without one it publishes posts.
+    /// The conversation to send messages to; without one it publishes posts.
     conversation: Option<String>,
 }
 
@@ -62,14 +62,14 @@ pub(super) struct PendingPublication {
     asks: oneshot::Sender<ProbeOutcome>,
 }
 
-/// What has come.
+/// The deliveries to one socket.
 #[derive(Debug, Default)]
 pub(super) struct ReceivedPosts {
     /// The numbers of posts, and when they came.
     pub(super) posts: Vec<(u64, Instant)>,
-    /// What came again.
+    /// Repeated deliveries.
     pub(super) duplicates: u64,
-    /// Whether the connection has ended, or something was left out.
+    /// Whether the connection has ended, or there was a gap.
     pub(super) is_broken: bool,
     /// From the end of each connection until the subscription was resumed.
     pub(super) away: Vec<Range<Instant>>,
@@ -85,12 +85,12 @@ struct SubscriptionPosition {
     offset: u64,
     #[serde(default)]
     epoch: String,
-    /// What was missed since the position of a client that resumes.
+    /// The publications that a resuming client has missed.
     #[serde(default)]
     publications: Vec<PublicationFrame>,
 }
 
-/// A publication, or what a command is answered with.
+/// A publication, or the reply to a command.
 #[derive(Deserialize)]
 struct SubscriberFrame<'a> {
     push: Option<PushFrame>,
@@ -124,22 +124,18 @@ struct PostFrame {
 }
 
 impl PublishHandle {
-    /// A voice, and what it says.
+    /// Creates a handle, and the receiver of its publications.
     pub(super) fn new() -> (Self, mpsc::Receiver<PendingPublication>) {
         let (says, said) = mpsc::channel(WAITING_MAX);
         (Self { says, conversation: None }, said)
     }
 
-    /// One that sends chat messages instead of posts.
+    /// A handle that sends chat messages instead of posts.
     pub(super) fn in_conversation(&self, conversation: &str) -> Self {
         Self { says: self.says.clone(), conversation: Some(conversation.to_owned()) }
     }
 
-    /// Publishes a post, again while that helps. The key makes repeats harmless.
-    ///
-    /// # Errors
-    ///
-    /// Why it is not published.
+    /// Publishes a post, and retries transient failures under the idempotency key.
     pub(super) async fn publish(&self, body: &str, key: &str) -> Result<(), String> {
         let mut last = String::new();
         for _ in 0..TRIES_MAX {
@@ -162,7 +158,7 @@ impl PublishHandle {
         };
         let rpc = json!({ "method": method, "data": data });
         let (asks, outcome) = oneshot::channel();
-        // The answer of a reader who has gone never comes.
+        // If the reader has ended, the reply channel closes.
         self.says.send(PendingPublication { rpc, asks }).await.ok();
         match timeout(ANSWER_MAX, outcome).await {
             Ok(Ok(outcome)) => outcome,
@@ -186,7 +182,7 @@ impl ChannelSubscriber {
         Ok(Self { wire, token, channel, resume_at, epoch, position: offset, waiting, last: 2 })
     }
 
-    /// Reads, and publishes what it is handed, until every [`PublishHandle`] is dropped.
+    /// Reads frames and sends queued publications, until every [`PublishHandle`] is dropped.
     pub(super) async fn read(
         mut self,
         received: Arc<AtomicU64>,
@@ -250,7 +246,7 @@ impl ChannelSubscriber {
         self.wire.send(Message::text(command.to_string())).await.is_ok()
     }
 
-    /// Takes in a frame, and counts its posts and messages. Returns whether the subscription goes on.
+    /// Handles a frame, and counts its posts and messages. Returns whether the subscription continues.
     fn heard(&mut self, frame: &str, received: &AtomicU64, all: &mut ReceivedPosts) -> bool {
         let now = Instant::now();
         for line in frame.lines() {

@@ -46,7 +46,7 @@ pub(super) struct Target {
     variables: Vec<(&'static str, &'static str)>,
 }
 
-/// A cluster that answers.
+/// A cluster that is ready for a benchmark.
 pub(super) struct TargetCluster {
     /// The processes, if they were started for this.
     pub(super) spawned: Option<SpawnedCluster>,
@@ -64,7 +64,7 @@ impl Target {
         target
     }
 
-    /// Starts an etcd cluster instead, if one is to be started, and yields where it serves.
+    /// Starts an etcd cluster instead, if one is to be started, and returns where it serves.
     pub(super) async fn open_etcd(
         &self,
         progress: &BenchProgress,
@@ -130,7 +130,7 @@ impl Target {
     }
 }
 
-/// Registers an account as the operator, and yields its token.
+/// Registers an account as the operator, and returns its token.
 pub(super) async fn register(api: &Api, cluster: &TargetCluster) -> Result<String, ServedError> {
     let name = world::id().to_string();
     let body = Some(json!({ "handle": format!("b{}", &name[10..]), "password": name }));
@@ -146,7 +146,7 @@ fn plain_address(to: &str) -> Result<String, &'static str> {
     plain.ok_or("load generators need an address such as http://127.0.0.1:8080")
 }
 
-/// So many, for people.
+/// A number of nodes as text.
 fn nodes(count: u16) -> String {
     if count == 1 { "a node".to_owned() } else { format!("{count} nodes") }
 }

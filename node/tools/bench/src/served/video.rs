@@ -50,7 +50,7 @@ pub(crate) struct Video {
     rounds: u32,
 }
 
-/// What roost says of a video.
+/// The reported status of a video.
 #[derive(Deserialize)]
 struct VideoStatusBody {
     state: String,
@@ -114,7 +114,7 @@ impl ClipUploader {
         Ok(Self { api, url, token })
     }
 
-    /// Uploads a clip, and yields how long it took until it could be watched, and until it had all these renditions.
+    /// Uploads a clip, and returns how long it took until it could be watched, and until it had all these renditions.
     async fn measure(
         &self,
         clip: &Path,
@@ -143,7 +143,7 @@ impl ClipUploader {
         }
     }
 
-    /// How far a video is. None before its file is recognised as a video.
+    /// The status of a video. None before its file is recognised as a video.
     async fn look(&self, video: &str) -> Result<Option<VideoStatusBody>, ServedError> {
         let (path, key) = (format!("/v2/videos/{video}"), world::id().to_string());
         let token = std::fs::read_to_string(&self.token)?;
@@ -180,7 +180,7 @@ pub(crate) fn used_by_children() -> Duration {
     TimeUsage::by_children(std::process::id().cast_signed()).map_or(Duration::ZERO, |it| it.cpu)
 }
 
-/// What generates a test picture with a tone.
+/// The arguments that generate a test picture with a tone.
 fn clip_arguments(seconds: u32) -> Vec<String> {
     let text = format!(
         "-f lavfi -i testsrc2=size=1280x720:rate={RATE} -f lavfi -i sine=frequency=440:sample_rate=48000 -t {seconds} \
@@ -190,7 +190,7 @@ fn clip_arguments(seconds: u32) -> Vec<String> {
     text.split_whitespace().map(str::to_owned).collect()
 }
 
-/// What makes all renditions of a clip at once, and its sound last, with the settings of `media-worker`.
+/// The arguments that make all renditions of a clip at once, and its sound last, with the settings of `media-worker`.
 fn ladder_arguments(clip: &Path, renditions: &[RenditionBody]) -> Vec<String> {
     let mut arguments = vec!["-i".to_owned(), clip.display().to_string()];
     for (number, RenditionBody { width, height, bits_per_second_max }) in

@@ -58,7 +58,6 @@ pub(crate) struct Warehouse {
 }
 
 impl Warehouse {
-    /// Measures.
     pub(crate) async fn run(&self, progress: &BenchProgress) -> Result<Vec<Figure>, ServedError> {
         let duckdb = locate(&self.duckdb)?;
         let section = format!("{{duckdb = {}}}", json!(duckdb)).leak();
@@ -148,7 +147,7 @@ fn batch(number: u64, events: u64, first: Time) -> String {
     format!("{}]}}", body.trim_end_matches(','))
 }
 
-/// Copies the files of the events through S3, and yields their size.
+/// Copies the files of the events through S3, and returns their size.
 async fn download(url: &str, token: &str, folder: &Path) -> Result<u64, ServedError> {
     let (store, mut bytes) = (service("roost", url, token, token)?.store, 0);
     let files: Vec<_> = store.list(Some(&"events".into())).try_collect().await.map_err(failed)?;

@@ -48,7 +48,6 @@ pub(crate) struct Webhooks {
 type ReceivedDeliveries = Arc<Shared<(BTreeSet<Vec<u8>>, u64)>>;
 
 impl Webhooks {
-    /// Measures.
     pub(crate) async fn run(&self, progress: &BenchProgress) -> Result<Vec<Figure>, ServedError> {
         let (cluster, spawned) =
             self.target.spawn("the receiver listens on loopback", progress).await?;

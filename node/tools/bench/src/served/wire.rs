@@ -20,30 +20,20 @@ use tokio_tungstenite::{WebSocketStream, client_async_with_config};
 
 use super::operator::ServedError;
 
-/// What is read at once, in bytes. It is cleared for each read: the library's own 128 KiB cost half of
-/// a client's time.
+/// Size of the read buffer. It is cleared for each read: the library's own 128 KiB cost half of a client's time.
 const READ_BYTES: usize = 4 * 1024;
 
-/// A WebSocket to a node.
 pub(super) type WebSocket = WebSocketStream<TcpStream>;
 
-/// One over TLS.
+/// A WebSocket over TLS.
 pub(super) type SecureWebSocket = WebSocketStream<TlsStream<TcpStream>>;
 
 /// Connects to the node with this address.
-///
-/// # Errors
-///
-/// What the node or the network says.
 pub(super) async fn connect(url: &str) -> Result<WebSocket, String> {
     upgrade(dial(url).await?, url).await
 }
 
 /// Like [`connect`], over TLS.
-///
-/// # Errors
-///
-/// The errors of [`connect`], or why the node is not trusted.
 pub(super) async fn connect_securely(
     url: &str,
     tls: &TlsConnector,
@@ -56,10 +46,6 @@ pub(super) async fn connect_securely(
 }
 
 /// Trusts only the certificates in a file.
-///
-/// # Errors
-///
-/// When there are none in it.
 pub(super) fn trust(certificates: &Path) -> Result<TlsConnector, ServedError> {
     let unusable = |error: &dyn std::fmt::Display| {
         ServedError::Other(format!("{} cannot be used for TLS: {error}", certificates.display()))
@@ -93,7 +79,7 @@ where
     upgraded.map(|(wire, _)| wire).map_err(|error| error.to_string())
 }
 
-/// As `host:port`.
+/// The `host:port` of a URL.
 fn place(url: &str) -> &str {
     url.trim_start_matches("http://").trim_end_matches('/')
 }

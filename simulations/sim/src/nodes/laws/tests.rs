@@ -1,4 +1,4 @@
-//! Tests of the laws of votes and of quorums.
+//! Tests of the invariants of votes and of quorums.
 
 use std::sync::Arc;
 
@@ -50,7 +50,7 @@ fn status(term: u64) -> Status {
 #[tokio::test]
 async fn a_member_that_begins_again_has_the_vote_that_it_gave() {
     let now = NodeContext::new(0, ClockDrift::default()).now();
-    // The term of the vote in its log, what it says, and whether that is right after a vote in term 2.
+    // The term of the vote in its log, the term that it reports, and whether that is valid after a vote in term 2.
     let cases = [
         (Some(2), 0, true),
         (Some(3), 0, true),
@@ -66,7 +66,7 @@ async fn a_member_that_begins_again_has_the_vote_that_it_gave() {
         laws.logs.insert(NODE, (log(stored), 1));
         let judged = laws.see(NODE, now, &status(said));
         assert_eq!(judged.is_ok(), is_right, "{stored:?} {said}: {judged:?}");
-        // Saying nothing excuses nothing that comes later.
+        // An empty report excuses no later regression.
         assert!(laws.see(NODE, now, &status(1)).is_err(), "{stored:?} {said}");
     }
 }
@@ -97,7 +97,7 @@ fn reign() -> Reign {
     (2, MEMBER.id())
 }
 
-/// Starts a member with a log that has an entry of this reign at index 1, or none.
+/// Starts a member whose log has an entry of this leadership at index 1, or none.
 fn start(laws: &mut RaftInvariants, member: Member, entry: Option<Reign>) {
     let append = entry.map(|(term, leader)| {
         let entry = [term.to_le_bytes(), leader.to_le_bytes()].concat();
@@ -140,7 +140,7 @@ fn the_voters_of_the_next_change_commit_only_if_all_majorities_meet() {
     for (old, new, is_right) in cases {
         let mut laws = three_voters(None);
         laws.voters.insert(0, BTreeMap::from([(0, vec![old.iter().copied().collect()])]));
-        // A stored change: the reign, its kind, one set of voters, and the same as its nodes.
+        // A stored change: the leadership, its kind, one set of voters, and the same as its nodes.
         let count = u32::try_from(new.len()).unwrap().to_le_bytes();
         let ids: Vec<_> =
             count.into_iter().chain(new.iter().flat_map(|it| it.id().to_le_bytes())).collect();

@@ -104,7 +104,7 @@ impl PrivacyWriter<'_> {
             it.author == user && it.visibility == "public" && is_stored
         });
         let own: Vec<_> = own.map(|it| self.site.posts.borrow()[it.0].post.clone()).collect();
-        // Without a post to ask for, the writer could not tell when the change has arrived.
+        // Without a post to query, the writer could not detect when the change has arrived.
         let Some(first) = own.first() else { return Ok(()) };
         let is_locked = self.facts.locked.insert(user) || !self.facts.locked.remove(&user);
         let profile = json!({ "is_locked": is_locked });

@@ -1,4 +1,4 @@
-//! The writer's last check: search finds and counts exactly what a plain scan of the facts yields, for each user.
+//! The writer's last check: search finds and counts exactly what a plain scan of the facts finds, for each user.
 
 use std::collections::BTreeSet;
 

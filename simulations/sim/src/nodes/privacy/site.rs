@@ -29,7 +29,6 @@ use crate::nodes::sockets::http::request;
 use crate::nodes::sockets::pipe::{PipeBehavior, SimulatedPipe};
 use crate::nodes::sockets::workload_state::SimulatedGateway;
 
-/// Number of users.
 pub(super) const USERS: usize = 4;
 
 /// How long a client waits for an answer before it tries another node.
@@ -184,12 +183,10 @@ impl PrivacySite {
     }
 }
 
-/// Fails the seed.
+/// Records a violation.
 pub(super) fn blame(world: &NodeWorld, what: String) {
     world.blame(Oracle::Workload(PRIVACY).finds(what));
 }
-
-// The readers of the privacy workload: each user tries every route and channel, whether allowed or not.
 
 /// Pause between two requests of a user.
 const REQUEST_PAUSE: Duration = Duration::from_millis(300);
@@ -200,7 +197,7 @@ const CONNECTED_MICROS_MAX: u64 = 20_000_000;
 /// Probability that a reader asks for the history of a channel instead of subscribing to it.
 const HISTORY: Odds = Odds(250_000);
 
-/// A path or a channel, and what an answer from it gives away besides its texts.
+/// A path or a channel, and the item that an answer from it discloses besides its texts.
 type WayOut = (String, Option<ProtectedItem>);
 
 pub(super) struct PrivacyReader {
@@ -354,8 +351,6 @@ impl PrivacyReader {
         }
     }
 }
-
-// Finds the secrets that an answer or a frame gives away.
 
 /// The secrets in what was received from a path or a channel.
 fn secrets_in(way: &str, received: &str, posts: &[PostIds]) -> Vec<ProtectedItem> {

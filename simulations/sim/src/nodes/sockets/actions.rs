@@ -14,22 +14,18 @@ use serde_json::{Value, json};
 /// A device's request. Writes have an idempotency key, and are retried until they are answered.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum ClientAction {
-    /// An account, and a session of it.
+    /// Creates an account and a session.
     Register { handle: String },
-    /// Another session of an account.
+    /// Creates another session of an account.
     LogIn { handle: String },
-    /// The session of the device is to be over.
+    /// Ends the session of the device.
     LogOut { session: SessionId },
-    /// A post.
     Publish {
         /// The text, which no other post has.
         body: String,
     },
-    /// A post is to be gone.
-    Delete {
-        /// Its id.
-        post: String,
-    },
+    /// Deletes a post.
+    Delete { post: String },
     /// Follows a user.
     Follow {
         /// The user's index.
@@ -52,9 +48,9 @@ pub enum ClientAction {
 /// Outcome of an action.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum ActionOutcome {
-    /// It was done.
+    /// Success, with the reply.
     Done(Value),
-    /// It is to be asked for again.
+    /// A transient failure: the action is retried.
     Again,
     /// It was refused.
     Refused(String),
@@ -153,7 +149,7 @@ pub struct LoggedPost {
     pub id: Option<String>,
     /// When its deletion began.
     pub deleted_from: Option<Time>,
-    /// When that was done for certain.
+    /// When its deletion was acknowledged.
     pub deleted_by: Option<Time>,
 }
 
@@ -186,10 +182,6 @@ impl ActionLog {
     }
 
     /// Records the acknowledgement of an action.
-    ///
-    /// # Errors
-    ///
-    /// A description of the violation, if the answer is invalid.
     pub fn end(
         &mut self,
         user: usize,
@@ -231,7 +223,7 @@ impl ActionLog {
         self.posts.values_mut().find(|it| it.id.as_deref() == Some(id))
     }
 
-    /// A post of a device that is there and is not to be deleted yet.
+    /// A post of a device that exists, and whose deletion has not begun.
     pub fn any_of(&self, device: usize) -> Option<&str> {
         let own = self.posts.values().filter(|it| it.order.0 == device);
         let whole = own.filter(|it| it.deleted_from.is_none());
@@ -256,7 +248,6 @@ pub enum FollowedChannel {
 }
 
 impl FollowedChannel {
-    /// All of them.
     pub const ALL: [Self; 3] = [Self::Feed, Self::Follows, Self::Posts];
 
     /// The user whose channel the devices of `user` follow, among `users` users.

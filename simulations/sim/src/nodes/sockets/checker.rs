@@ -16,7 +16,7 @@ use super::workload_state::SocketWorkload;
 use crate::chance::Rng;
 use crate::nodes::cluster::NodeWorld;
 
-/// How old what is shown may be, by the clock of a node that is slow, and a little more.
+/// Greatest staleness of what is shown, by the clock of a slow node, with a margin.
 const AGE_MAX: Duration = Duration::from_millis(1_050);
 
 /// Items that are read at once.
@@ -36,7 +36,7 @@ pub struct FinalStreams {
     posts: Vec<Vec<PostChange>>,
 }
 
-/// A post that came, or that went.
+/// The id of a post that was added or removed, and which of the two.
 type PostStreamChange = (String, bool);
 
 /// The post that each user publishes after the faults have ended.
@@ -46,10 +46,6 @@ pub fn last_words(user: usize) -> String {
 
 impl FinalStreams {
     /// Reads all streams.
-    ///
-    /// # Errors
-    ///
-    /// If a stream cannot be read.
     pub async fn read(sockets: &SocketWorkload, world: &NodeWorld) -> Result<Self, String> {
         let users: Vec<_> = sockets.book.borrow().users.iter().copied().flatten().collect();
         let mut truth = Self::default();
@@ -100,7 +96,7 @@ async fn read<T: Data>(
     Err(format!("nobody reads out {stream:?}"))
 }
 
-/// A device that has not seen everything.
+/// Describes a device that has not received everything, if there is one.
 pub fn behind(sockets: &SocketWorkload, truth: &FinalStreams) -> Option<String> {
     let seen = sockets.seen.borrow();
     for (number, user) in sockets.plan.devices.iter().enumerate() {
@@ -115,7 +111,7 @@ pub fn behind(sockets: &SocketWorkload, truth: &FinalStreams) -> Option<String> 
     None
 }
 
-/// Whether everything is as it must be.
+/// Runs all delivery checks.
 pub fn judge(sockets: &SocketWorkload, truth: &FinalStreams) -> Result<(), String> {
     let (book, seen) = (sockets.book.borrow(), sockets.seen.borrow());
     let court = DeliveryChecker { book: &book, truth, posts: by_id(&book)? };
@@ -153,7 +149,7 @@ fn by_id(book: &ActionLog) -> Result<BTreeMap<&str, (&str, &LoggedPost)>, String
     Ok(posts)
 }
 
-/// Compares what was done, what is there, and what was seen.
+/// Compares the acknowledged actions, the streams, and what devices have received.
 struct DeliveryChecker<'a> {
     book: &'a ActionLog,
     truth: &'a FinalStreams,
@@ -281,8 +277,8 @@ impl DeliveryChecker<'_> {
             && shown["handle"] == format!("user_{}", post.author)
     }
 
-    /// A look at the whole has everything that had come into the feed before, newest first. What is on its way there
-    /// may be there as well.
+    /// Checks that a full read has everything that had reached the feed before, newest first. Posts in flight may be
+    /// there as well.
     fn look(&self, user: usize, look: &FullRead) -> Result<(), String> {
         let mut found = Vec::new();
         for shown in look.items.iter().rev() {
@@ -304,7 +300,7 @@ impl DeliveryChecker<'_> {
         holds(is_ordered && missing.is_empty(), || format!("{found:?} was there, not {missing:?}"))
     }
 
-    /// Whether a post cannot have left the feed of a user, nor not have come there.
+    /// Whether a post must have reached the feed of a user, and cannot have left it.
     fn is_sure(&self, user: usize, post: &LoggedPost) -> bool {
         post.deleted_from.is_none() && self.is_steady(user, post.author)
     }
@@ -380,7 +376,7 @@ pub struct ChannelObservations {
     pub position: Option<DevicePosition>,
     /// Items without a gap among them.
     pub runs: Vec<ContiguousItems>,
-    /// Looks at the whole.
+    /// Full reads of the feed.
     pub looks: Vec<FullRead>,
     /// Whether it needs a full read, after a gap.
     pub is_blind: bool,
@@ -389,13 +385,13 @@ pub struct ChannelObservations {
 /// Items without a gap among them.
 #[derive(Debug)]
 pub struct ContiguousItems {
-    /// They begin behind this one.
+    /// The offset before the first of them.
     pub from: u64,
-    /// In order, each with when it was asked for, unless it came by itself.
+    /// In order, each with the time at which it was requested, unless it was pushed.
     pub items: Vec<(Option<Time>, Value)>,
 }
 
-/// A look at the whole.
+/// A read of the whole feed, page by page.
 #[derive(Debug)]
 pub struct FullRead {
     /// The device's offset in the channel when the read began.
@@ -475,11 +471,7 @@ impl ChannelObservations {
         Ok(())
     }
 
-    /// An item has come by itself.
-    ///
-    /// # Errors
-    ///
-    /// When it is not the next one.
+    /// Records a pushed item. Fails if it is not the next one.
     pub fn pushed(&mut self, offset: u64, item: Value, last: u64) -> Result<(), String> {
         holds(offset <= last, || format!("{offset} came, and {last} is the last that committed"))?;
         self.item(offset, item, None)

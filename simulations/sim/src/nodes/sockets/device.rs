@@ -1,5 +1,4 @@
-//! A device: it is connected to some node, goes on with another one where it was, and does what its
-//! user does.
+//! A simulated device: it performs its user's actions, and resumes on another node when its connection ends.
 
 use std::collections::VecDeque;
 use std::rc::Rc;
@@ -38,7 +37,6 @@ pub(super) fn handle(user: usize) -> String {
     format!("user_{user}")
 }
 
-/// A device.
 pub struct SimulatedDevice {
     pub(super) world: Rc<NodeWorld>,
     pub(super) sockets: Rc<SocketWorkload>,
@@ -47,13 +45,13 @@ pub struct SimulatedDevice {
     pub(super) chance: Rng,
     /// The user's token, once known.
     pub(super) token: String,
-    /// Since when its session is over, if it is.
+    /// When its session ended, if it has.
     pub(super) out_at: Option<Instant>,
     /// The action in progress.
     pub(super) hand: Option<PendingAction>,
     /// Number of actions so far.
     pub(super) deeds: u64,
-    /// When it does something again.
+    /// The time of its next action.
     pub(super) next_at: Instant,
     /// The pages of a full read, so far.
     pub(super) look: Option<FullRead>,
@@ -61,7 +59,7 @@ pub struct SimulatedDevice {
     pub(super) ping_period: Option<Duration>,
 }
 
-/// Something that a device is doing.
+/// An action in progress.
 pub(super) struct PendingAction {
     pub(super) deed: ClientAction,
     pub(super) key: String,
@@ -94,7 +92,7 @@ impl SimulatedDevice {
         }
     }
 
-    /// Comes back again and again.
+    /// Connects and reconnects for the whole run.
     pub(super) async fn live(mut self) {
         loop {
             if let Some((node, pipe)) = self.connect() {
@@ -111,7 +109,7 @@ impl SimulatedDevice {
         }
     }
 
-    /// A way to some node; none if it is not there.
+    /// Connects to a random node; none if that is down.
     fn connect(&mut self) -> Option<(NodeId, SimulatedPipe)> {
         let going: Vec<_> = self.world.going().into_keys().collect();
         if going.is_empty() {
@@ -126,7 +124,7 @@ impl SimulatedDevice {
         Some((node, doors.get(&node)?.connect(&nature, &mut self.chance)?))
     }
 
-    /// Takes up something, if there is something to do.
+    /// Starts the next action, if there is one.
     pub(super) fn take_up(&mut self) {
         if self.hand.is_some() || self.out_at.is_some() || self.token.is_empty() && self.deeds > 0 {
             return;
@@ -212,7 +210,7 @@ impl SimulatedDevice {
         self.conclude(outcome);
     }
 
-    /// Learns what came of what it has in hand.
+    /// Handles the outcome of the pending action.
     pub(super) fn conclude(&mut self, outcome: ActionOutcome) {
         let Some(mut hand) = self.hand.take() else { return };
         let outcome = match (outcome, &hand.first) {
@@ -262,15 +260,15 @@ impl SimulatedDevice {
         self.out_at.is_some() || self.hand.as_ref().is_some_and(may_be)
     }
 
-    /// Whether a connection is still served although the session has been over for long. A node that
-    /// stands still may say then what it would have said before.
+    /// Whether a connection is still served although the session ended long ago. A suspended node may send late what it
+    /// would have sent before.
     pub(super) fn is_served_long(&self, opened: Instant) -> bool {
         let since = self.out_at.map(|it| it.max(opened));
         let may_pause = self.world.parts.plan.faults.has(FaultClass::Pause);
         !may_pause && since.is_some_and(|it| it.elapsed() > OUT_MAX)
     }
 
-    /// A node has said that its session is over: it begins another one.
+    /// Logs in again, after a node has reported that the session is over.
     pub(super) fn log_in_again(&mut self) {
         (self.out_at, self.hand) = (None, None);
         self.token.clear();
@@ -293,7 +291,7 @@ impl SimulatedDevice {
         None
     }
 
-    /// Begins to look at the whole.
+    /// Begins a full read.
     pub(super) fn begin_look(&mut self) {
         let offset = self.position(FollowedChannel::Feed).map_or(0, |it| it.offset);
         self.look = Some(FullRead { offset, at: self.now(), items: Vec::new() });

@@ -6,7 +6,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use super::actions::ActionOutcome;
 use super::pipe::SimulatedPipe;
 
-/// Asks, and reads the answer. What breaks on the way may have happened or not: it is asked for again.
+/// Sends a request, and reads the response. After a broken connection its outcome is unknown, and it is retried.
 pub async fn request(
     mut pipe: SimulatedPipe,
     (method, path, body): (&str, String, Option<Value>),

@@ -1,6 +1,5 @@
-//! Clients of whole nodes: devices that follow channels over sockets, served by the gateway that ships.
-//! A connection may end at any byte, in silence too; a device goes on with any other node from where it
-//! was.
+//! Clients of whole nodes: devices that follow channels over sockets, served by the production gateway. A connection
+//! may end at any byte, also silently; a device then resumes from its position on any other node.
 
 pub mod actions;
 pub mod checker;

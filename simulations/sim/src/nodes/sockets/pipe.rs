@@ -21,7 +21,7 @@ pub struct PipeBehavior {
     pub fate: PipeFailure,
     /// Longest delay of some bytes, in microseconds.
     pub delay_micros: u64,
-    /// Bytes that are on their way or wait to be read, at most.
+    /// Most bytes that are in flight or unread.
     pub window: usize,
     /// Whether the peer gets no notice when the client goes away, and when the node does.
     pub is_silent: (bool, bool),
@@ -30,13 +30,13 @@ pub struct PipeBehavior {
 /// How a connection breaks.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum PipeFailure {
-    /// This direction silently drops all data; the other one goes on.
+    /// This direction silently drops all data; the other one still works.
     Deaf,
     /// Both directions silently drop all data.
     Dead,
-    /// Both sides find the end, behind what has been sent.
+    /// Both sides read the end of the stream, after the data that was sent.
     Closed,
-    /// Both sides find it broken at once, and what is on its way is lost.
+    /// Both sides get an error at once, and data in flight is lost.
     Reset,
 }
 
@@ -70,7 +70,7 @@ enum PipeState {
     Open,
     /// Further writes are silently dropped.
     Lost,
-    /// The end comes behind what has been sent.
+    /// The stream ends after the data that was sent.
     Ended,
     Broken,
 }
@@ -78,7 +78,7 @@ enum PipeState {
 /// The result of a read.
 enum PipeRead {
     Bytes(Bytes),
-    /// Not before then.
+    /// The next data arrives at this time.
     Later(Instant),
     Nothing,
     End,
@@ -105,7 +105,7 @@ impl SimulatedPipe {
         (end(&down, &up, nature.is_silent.0), end(&up, &down, nature.is_silent.1))
     }
 
-    /// The outgoing direction has carried all that it ever will.
+    /// Breaks the connection: the outgoing direction has reached its limit of bytes.
     fn break_off(&self) {
         match self.fate {
             PipeFailure::Deaf => become_(&self.outgoing, PipeState::Lost),
@@ -150,7 +150,7 @@ impl PipeDirection {
         }
     }
 
-    /// Takes bytes on their way, as many as there is room for. None: it has to wait.
+    /// Accepts as many bytes as there is room for. None: the writer has to wait.
     fn put(&mut self, bytes: &[u8]) -> io::Result<Option<usize>> {
         match self.state {
             PipeState::Open | PipeState::Lost => {}

@@ -20,29 +20,28 @@ use super::device::SimulatedDevice;
 use super::pipe::SimulatedPipe;
 use crate::nodes::cluster::NodeWorldPhase;
 
-/// How long the handshake may take, and a frame until it has left.
+/// Timeout for the handshake, and for sending a frame.
 const TIMEOUT: Duration = Duration::from_secs(5);
 
-/// How long nothing may come from a node that was asked.
+/// Longest silence of a node after a command or a ping.
 const ANSWER_MAX: Duration = Duration::from_secs(3);
 
-/// How long nothing may come from a node that says when it is silent: its pings, and some time.
+/// Longest silence of a node that sends pings itself: their interval, with a margin.
 const SILENCE_MAX: Duration = Duration::from_secs(37);
 
 /// How long a request of a device may take: its node gives up earlier.
 const RPC_MAX: Duration = Duration::from_secs(15);
 
-/// The longest that a device does not look what is to be done.
+/// Longest interval between a device's checks for work.
 const TICK: Duration = Duration::from_millis(500);
 
-/// A connection.
 pub(super) struct DeviceConnection {
     node: NodeId,
-    /// Names commands.
+    /// The counter for the ids of commands.
     ids: u64,
     asked: BTreeMap<u64, PendingSocketCommand>,
     live: BTreeSet<FollowedChannel>,
-    /// When a channel is followed again that could not be.
+    /// When a failed subscription is retried.
     again: BTreeMap<FollowedChannel, Instant>,
     /// Whether it connected without a token.
     is_nobody: bool,
@@ -68,7 +67,7 @@ enum PendingSocketCommand {
     },
     /// An unsubscription. Items that still arrive are ignored.
     Left(FollowedChannel),
-    /// Something that is not wanted any more.
+    /// A command whose reply is no longer needed.
     Nothing,
     Deed {
         at: Instant,
@@ -80,11 +79,11 @@ enum PendingSocketCommand {
 
 /// Why a connection is over.
 enum DisconnectCause {
-    /// It is broken, or one side has had enough.
+    /// It broke, or one side closed it.
     Over,
     /// The session of the device is over.
     Out,
-    /// Something is wrong.
+    /// A protocol violation.
     Wrong(String),
 }
 
@@ -120,11 +119,7 @@ impl DeviceConnection {
         }
     }
 
-    /// Talks until the connection is over.
-    ///
-    /// # Errors
-    ///
-    /// A description of the node's protocol violation.
+    /// Runs the connection until it ends. The error describes the node's protocol violation.
     pub(super) async fn hold(
         mut self,
         device: &mut SimulatedDevice,
@@ -228,7 +223,7 @@ impl DeviceConnection {
         is_free && is_following && sees && has_no_orders
     }
 
-    /// Leaves a channel, if that is to be done now, whether it is followed by now or not.
+    /// Unsubscribes from a channel if that is due, whether or not the subscription is confirmed yet.
     fn hop(&mut self, device: &mut SimulatedDevice) -> Option<Value> {
         self.hop_at
             .filter(|at| *at <= Instant::now() && device.phase() == NodeWorldPhase::Faults)?;
@@ -243,7 +238,7 @@ impl DeviceConnection {
         Some(self.command(leave, PendingSocketCommand::Left(topic)))
     }
 
-    /// Follows a channel, if that is to be done now.
+    /// Subscribes to a channel, if that is due.
     fn follow(&mut self, device: &mut SimulatedDevice, topic: FollowedChannel) -> Option<Value> {
         let is_asked = self.asked.values().any(|it| it.is_for(topic));
         let is_early = self.again.get(&topic).is_some_and(|at| *at > Instant::now());
@@ -275,7 +270,7 @@ impl DeviceConnection {
         Some(self.command(json!({ "subscribe": subscribe }), asked))
     }
 
-    /// Asks for what the device has in hand, if that goes over this connection.
+    /// The command for the pending action, if that goes over this connection.
     fn ask(&mut self, device: &SimulatedDevice) -> Option<Value> {
         let hand = device.hand.as_ref().filter(|it| !it.is_http)?;
         let is_asked =
@@ -288,7 +283,7 @@ impl DeviceConnection {
         Some(self.command(rpc, PendingSocketCommand::Deed { at: Instant::now() }))
     }
 
-    /// Begins to look at the whole, if that is to be done.
+    /// Begins a full read, if one is needed.
     fn look(&mut self, device: &mut SimulatedDevice) -> Option<Value> {
         let is_live = self.live.contains(&FollowedChannel::Feed);
         let is_blind = device.with_seen(FollowedChannel::Feed, |it| it.is_blind);
@@ -328,7 +323,7 @@ impl DeviceConnection {
         sent.map_err(|_late| DisconnectCause::Over)?.map_err(|_broken| DisconnectCause::Over)
     }
 
-    /// Until when something has to come.
+    /// The deadline for the next frame.
     fn silent_until(&self, device: &SimulatedDevice) -> Instant {
         let silence = device.ping_period.map_or(SILENCE_MAX, |it| it + ANSWER_MAX);
         let asked = self.asked.values().filter_map(|it| match it {
@@ -344,7 +339,7 @@ impl DeviceConnection {
         asked.fold(self.heard + silence, Instant::min)
     }
 
-    /// When there is something to do, if nothing comes.
+    /// The time of the device's next step, if no frame arrives.
     fn next(&self, device: &SimulatedDevice) -> Instant {
         let tick = Instant::now() + TICK;
         let times = [self.silent_until(device), self.ping_at];
@@ -354,7 +349,7 @@ impl DeviceConnection {
         later.fold(tick, Instant::min)
     }
 
-    /// Learns what a message says. Returns what is to be said to it.
+    /// Handles a message, and returns the responses to it.
     fn heard(
         &mut self,
         device: &mut SimulatedDevice,
@@ -400,7 +395,7 @@ impl DeviceConnection {
         }
     }
 
-    /// Learns what a line says. Returns what is to be said to it.
+    /// Handles a line of a message, and returns the response to it.
     fn learn(
         &mut self,
         device: &mut SimulatedDevice,
@@ -458,7 +453,7 @@ impl DeviceConnection {
         }
     }
 
-    /// A channel is followed from now on.
+    /// Handles the reply to a subscription.
     fn begin(
         &mut self,
         device: &SimulatedDevice,

@@ -37,7 +37,7 @@ use crate::nodes::cluster::{NodeWorld, NodeWorldPhase};
 use crate::nodes::plan::SOCKETS;
 use crate::scenario::Scenario;
 
-/// All devices, and the doors that they come in through.
+/// All devices, and the gateways that they connect to.
 pub struct SocketWorkload {
     pub plan: SocketPlan,
     pub counts: Cell<SocketCounts>,
@@ -64,15 +64,15 @@ pub(super) struct CommittedOffsets(BTreeMap<Vec<u8>, u64>);
 pub struct SocketCounts {
     /// Connections that were begun.
     pub connections: u64,
-    /// Items that came by themselves.
+    /// Items that were pushed.
     pub pushed: u64,
     /// Devices that reconnected and had missed nothing, or recovered it.
     pub recovered: u64,
     /// Devices that reconnected and were notified of a gap.
     pub gaps: u64,
-    /// Devices that came back with a position that never was.
+    /// Devices that reconnected with an invented position.
     pub lies: u64,
-    /// Looks at the whole.
+    /// Full reads.
     pub looks: u64,
     /// Connections that were given up because nothing came.
     pub silent: u64,
@@ -98,7 +98,6 @@ impl SocketCounts {
 }
 
 impl SocketWorkload {
-    /// Starts without devices.
     pub fn new(plan: SocketPlan) -> Self {
         let (users, devices) = (plan.users, plan.devices.len());
         let book = ActionLog { users: vec![None; users], ..ActionLog::default() };
@@ -193,10 +192,8 @@ impl fmt::Display for SocketCounts {
     }
 }
 
-// The devices' steps in each phase of a seed.
-
-/// How long devices may take to do what they are to do while nothing goes wrong, and to have everything:
-/// some learn only from the silence of their node that nothing more comes from it.
+/// Timeout for devices to finish their actions and receive everything, without faults: some detect only by its silence
+/// that their node is gone.
 const TIMEOUT: Duration = Duration::from_secs(90);
 
 /// Poll interval for whether the devices are done.
@@ -230,7 +227,7 @@ impl SocketWorkload {
         self.wait_for(world, self.plan.devices.len()).await;
     }
 
-    /// Gateways end in order now and then, and begin again.
+    /// Restarts gateways gracefully now and then.
     pub(in crate::nodes) fn begin_closing(self: &Rc<Self>, world: &Rc<NodeWorld>) {
         let Some(mean) = self.plan.faults.close else { return };
         let mean = u64::try_from(mean.as_micros()).expect("seconds");
@@ -257,8 +254,8 @@ impl SocketWorkload {
         });
     }
 
-    /// Devices end what they have begun, and every user publishes once more; when all of that has
-    /// arrived, nothing may be missing anywhere.
+    /// Lets devices finish their actions, has every user publish once more, and checks that nothing is missing when
+    /// that has arrived.
     pub(in crate::nodes) async fn judge(&self, world: &Rc<NodeWorld>) {
         let devices = self.plan.devices.len();
         self.wait_for(world, devices).await;
@@ -297,7 +294,7 @@ impl SocketWorkload {
         checker::judge(self, &truth)
     }
 
-    /// A device is to do something.
+    /// Queues an action for a device.
     fn assign(&self, device: usize, deed: ClientAction) {
         self.todo.borrow_mut()[device].push_back(deed);
     }
@@ -414,16 +411,15 @@ const STALL: &str = "socket-stall";
 const LIES: &str = "socket-lies";
 const CLOSE: &str = "socket-close";
 
-/// Everything about sockets that is drawn before anything happens.
+/// All parameters of sockets that are drawn before the run.
 #[derive(Clone, Debug)]
 pub struct SocketPlan {
-    /// How many users.
     pub users: usize,
     /// The user of each device. The list starts with each user's first device.
     pub devices: Vec<usize>,
     /// Most actions of one device during the fault phase.
     pub deeds_max: u64,
-    /// Deeds that go over a connection of their own, as a request of HTTP.
+    /// Probability that an action is an HTTP request on a connection of its own.
     pub http: Odds,
     /// Limits of the gateways.
     pub knobs: SessionLimits,
@@ -439,7 +435,7 @@ pub struct SocketFaultRates {
     pub silent: Odds,
     /// Longest delay of some bytes, in microseconds.
     pub delay_micros: u64,
-    /// Bytes that are on their way or wait to be read, at most.
+    /// Most bytes that are in flight or unread.
     pub window: usize,
     /// Mean time until a device leaves by itself.
     pub leave: Option<Duration>,
@@ -447,9 +443,9 @@ pub struct SocketFaultRates {
     pub hop: Option<Duration>,
     /// Mean time until a device reads nothing for a while.
     pub stall: Option<Duration>,
-    /// Devices that come back with a position that never was.
+    /// Probability that a device reconnects with an invented position.
     pub lies: Odds,
-    /// Mean time between two gateways that end in order, and begin again.
+    /// Mean time between two graceful restarts of gateways.
     pub close: Option<Duration>,
 }
 
@@ -550,7 +546,7 @@ impl SocketFaultRates {
 }
 
 impl PipeBehavior {
-    /// A connection with which nothing is wrong.
+    /// A connection without faults.
     pub fn calm() -> Self {
         Self {
             bytes_max: (u64::MAX, u64::MAX),

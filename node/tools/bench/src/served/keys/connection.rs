@@ -20,7 +20,6 @@ pub(in crate::served) struct Endpoint {
     pub(super) secret: Option<String>,
 }
 
-/// A connection, with the commands that are not sent yet.
 pub(in crate::served) struct Connection {
     stream: BufReader<TcpStream>,
     pipeline: Vec<u8>,
@@ -31,7 +30,7 @@ pub(in crate::served) struct Connection {
 /// The replies to a pipeline.
 #[derive(Debug, Default)]
 pub(super) struct PipelineReplies {
-    /// How many were errors or nil.
+    /// Replies that were errors or nil.
     pub(super) failed: u64,
     /// The last of those.
     pub(super) failure: Option<String>,

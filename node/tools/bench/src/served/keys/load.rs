@@ -24,7 +24,7 @@ pub(super) const LIST: &str = "queue";
 /// The key of the sorted set.
 pub(super) const BOARD: &str = "board";
 
-/// What counts as one operation.
+/// The commands that count as one operation.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum RedisOperation {
     Get,
@@ -49,7 +49,7 @@ pub(super) struct RedisLoad {
     /// Operations in a pipeline.
     pub(super) depth: u64,
     pub(super) key_count: u64,
-    /// How many keys of the sequence are passed over.
+    /// Keys to skip at the start of the sequence.
     pub(super) skipped_count: u64,
     pub(super) value_bytes: u16,
 }
@@ -63,7 +63,7 @@ pub(super) enum StopCondition {
     Sent(u64),
 }
 
-/// What clients have seen.
+/// The measurements of clients.
 #[derive(Default)]
 pub(super) struct RedisClientStats {
     /// Operations without an error.
@@ -78,7 +78,7 @@ pub(super) struct RedisClientStats {
 /// Connected clients.
 pub(super) struct RedisClients(Vec<Connection>);
 
-/// What the clients of one run share.
+/// State shared by the clients of one run.
 struct RedisRunState {
     load: RedisLoad,
     until: StopCondition,
@@ -88,7 +88,6 @@ struct RedisRunState {
 }
 
 impl RedisClients {
-    /// Connects `count` clients.
     pub(super) async fn connect(endpoint: &Endpoint, count: u16) -> io::Result<Self> {
         let mut connections = Vec::new();
         for client in 0..count {

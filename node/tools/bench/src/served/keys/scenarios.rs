@@ -130,7 +130,6 @@ struct MeasurementRound {
 type RedisMeasurement = Result<Vec<Figure>, ServedError>;
 
 impl Keys {
-    /// Measures each scenario.
     pub(crate) async fn run(&self, progress: &BenchProgress) -> RedisMeasurement {
         let mut figures = Vec::new();
         for scenario in &self.scenarios {
@@ -284,7 +283,7 @@ impl Keys {
         RedisLoad { operation, depth, key_count, skipped_count: 0, value_bytes }
     }
 
-    /// Sends so many operations without measuring them.
+    /// Sends `count` operations without measuring them.
     async fn send(&self, to: &Endpoint, load: RedisLoad, count: u64) -> Result<(), ServedError> {
         RedisClients::connect(to, self.clients)
             .await?
@@ -293,7 +292,7 @@ impl Keys {
         Ok(())
     }
 
-    /// Measures a subject and its yardstick in turn. A share is the median of the ratios within each round.
+    /// Measures a subject and its baseline in turn. A share is the median of the ratios within each round.
     async fn compare(
         &self,
         [one, other]: [ServerUnderLoad<'_>; 2],

@@ -25,7 +25,6 @@ const POLLS_MAX: u32 = 100;
 /// Poll interval for that.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
-/// The cluster.
 pub(in crate::served) struct Stores {
     pub(in crate::served) spawned: SpawnedCluster,
     token: String,
@@ -58,12 +57,10 @@ impl Stores {
         Ok((Self { spawned, token, addresses, layout: layout.to_owned() }, cluster))
     }
 
-    /// Creates the durable store.
     pub(super) async fn durable(&self) -> Result<Endpoint, ServedError> {
         self.create("durable", None).await
     }
 
-    /// Creates the volatile store.
     pub(super) async fn volatile(&self) -> Result<Endpoint, ServedError> {
         self.create("volatile", Some(MEMORY_BYTES)).await
     }

@@ -88,7 +88,6 @@ fn figure(case: &str, metric: &'static str, value: f64, unit: &'static str) -> F
 }
 
 impl Search {
-    /// Measures.
     pub(crate) async fn run(&self, progress: &BenchProgress) -> Result<Vec<Figure>, ServedError> {
         let mut figures = Vec::new();
         for file in &self.relevance {
@@ -291,8 +290,6 @@ impl Search {
     }
 }
 
-// Ranking: nDCG@10 on a set of documents and queries that people have judged.
-
 /// Queries that are sent at once.
 const RELEVANCE_IN_FLIGHT: usize = 4;
 
@@ -352,8 +349,6 @@ impl JudgedSet {
     }
 }
 
-// Elasticsearch or `OpenSearch`, used directly, with an index of its own that is deleted afterwards.
-
 /// Documents of one bulk request.
 const BULK_DOCUMENTS: usize = 10_000;
 
@@ -408,8 +403,6 @@ impl SearchBaseline {
     }
 }
 
-// A temporary cluster with accounts that post and search.
-
 /// Posts that are sent at once.
 pub(super) const POSTS_IN_FLIGHT: usize = 128;
 
@@ -456,7 +449,7 @@ impl SearchCluster {
         PreparedRequest { method: Method::POST, path, token: self.token(turn).to_owned(), body }
     }
 
-    /// Publishes texts, and yields the ids of their posts.
+    /// Publishes texts, and returns the ids of their posts.
     pub(super) async fn publish(&self, texts: &[String]) -> Result<Vec<Value>, ServedError> {
         let posts: Vec<_> =
             texts.iter().enumerate().map(|(turn, it)| self.post(turn, it)).collect();
@@ -498,8 +491,6 @@ impl SearchCluster {
         Err(ServedError::Other("indexing does not end".to_owned()))
     }
 }
-
-// Posts and queries that are made of real texts, the same in each run.
 
 /// Texts with one word at least.
 pub(super) struct TextCorpus(Vec<String>);

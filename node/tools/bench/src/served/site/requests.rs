@@ -41,7 +41,6 @@ const BLOCK_BYTES: usize = 4 << 10;
 /// Poll interval for the arrival of a post in a feed.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
-/// A kind of request.
 #[derive(Clone, Copy)]
 pub(super) enum SiteRequestKind {
     Chat,
@@ -250,8 +249,6 @@ fn fields(body: &[u8]) -> SiteReplyFields<'_> {
     serde_json::from_slice(body).unwrap_or_default()
 }
 
-// A temporary cluster with accounts, feeds, conversations, sockets and stores.
-
 /// Accounts that each account follows.
 const FOLLOWS: usize = 8;
 
@@ -270,7 +267,6 @@ const FIXTURE_POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// Most CPU time of an idle cluster in that interval.
 const IDLE_CPU_MAX: Duration = Duration::from_millis(100);
 
-/// The cluster and its clients.
 pub(super) struct Fixture {
     /// The users of the site.
     pub(super) site: Arc<Callers>,
@@ -347,7 +343,6 @@ impl Fixture {
         self.author.get_or_try_init(|| create).await
     }
 
-    /// Returns the processes of the nodes.
     pub(super) fn nodes(&self) -> &SpawnedCluster {
         &self.stores.spawned
     }

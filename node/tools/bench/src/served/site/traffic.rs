@@ -1,4 +1,4 @@
-//! Load generators that count failed requests and go on, and their samples.
+//! Load generators that count failed requests and continue, and their samples.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -40,7 +40,6 @@ pub(super) enum ArrivalProcess {
     Overload(u64),
 }
 
-/// A load generator.
 #[derive(Clone, Copy)]
 pub(super) struct TrafficGenerator {
     pub(super) work: SiteRequestKind,
@@ -48,7 +47,6 @@ pub(super) struct TrafficGenerator {
     pub(super) arrivals: ArrivalProcess,
 }
 
-/// The outcome of a request.
 pub(super) struct RequestSample {
     pub(super) due: Instant,
     pub(super) took: Duration,
