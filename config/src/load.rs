@@ -75,7 +75,7 @@ fn read(
 /// When no setting has the flag's name: a programming error.
 pub fn merge(config: &mut Config, name: &str, text: &str) -> Result<(), ConfigError> {
     let field = FIELDS.iter().find(|it| it.name == name).expect("flags are named as settings");
-    apply(config, field, &format!("--{name}"), text, &Source::Flag)
+    apply(config, field, &format!("--{name}"), text, &SettingSource::Flag)
 }
 
 fn apply_file(
@@ -89,7 +89,7 @@ fn apply_file(
         message: error.to_string(),
     };
     let table: toml::Table = text.parse().map_err(syntax)?;
-    let source = Source::File(path.to_owned());
+    let source = SettingSource::File(path.to_owned());
     for (name, value) in &table {
         if name == SETTINGS {
             apply_settings_table(config, value, &source)?;
@@ -112,7 +112,7 @@ fn apply_file(
 fn apply_settings_table(
     config: &mut Config,
     value: &toml::Value,
-    source: &Source,
+    source: &SettingSource,
 ) -> Result<(), ConfigError> {
     let wrong = |name: &str, value, expected: &str| wrong(source, name, value, expected.to_owned());
     let table = value.as_table();
@@ -186,7 +186,7 @@ fn apply_environment(
             continue;
         }
         if let Some(field) = FIELDS.iter().find(|it| it.variable() == name) {
-            apply(config, field, &name, &text, &Source::Environment)?;
+            apply(config, field, &name, &text, &SettingSource::Environment)?;
             continue;
         }
         let (section, value) = (name[PREFIX.len()..].to_lowercase(), inline(&text));
@@ -196,10 +196,10 @@ fn apply_environment(
                 FIELDS.iter().map(SettingField::variable).chain(sections).collect();
             names.push(SETTINGS_VARIABLE.to_owned());
             let nearest = nearest(&name, names.iter().map(String::as_str));
-            return Err(unknown(&Source::Environment, &name, nearest));
+            return Err(unknown(&SettingSource::Environment, &name, nearest));
         };
         let applied = apply_section(config, &section, form, &value);
-        applied.map_err(|expected| wrong(&Source::Environment, &name, &value, expected))?;
+        applied.map_err(|expected| wrong(&SettingSource::Environment, &name, &value, expected))?;
     }
     Ok(())
 }
@@ -208,7 +208,7 @@ fn apply_settings_variable(config: &mut Config, text: &str) -> Result<(), Config
     for pair in text.split(',').filter(|it| !it.is_empty()) {
         let parsed = pair.split_once('=').and_then(|(name, it)| Some((name, it.parse().ok()?)));
         let (name, number) = parsed.ok_or_else(|| ConfigError::Value {
-            source: Source::Environment,
+            source: SettingSource::Environment,
             name: SETTINGS_VARIABLE.to_owned(),
             found: text.to_owned(),
             expected: "name=number with commas between".to_owned(),
@@ -223,7 +223,7 @@ fn apply(
     field: &SettingField,
     name: &str,
     text: &str,
-    source: &Source,
+    source: &SettingSource,
 ) -> Result<(), ConfigError> {
     field.set(config, text).map_err(|expected| ConfigError::Value {
         source: source.clone(),
@@ -233,12 +233,12 @@ fn apply(
     })
 }
 
-fn unknown(source: &Source, name: &str, nearest: &str) -> ConfigError {
+fn unknown(source: &SettingSource, name: &str, nearest: &str) -> ConfigError {
     let (name, nearest) = (name.to_owned(), nearest.to_owned());
     ConfigError::Unknown { source: source.clone(), name, nearest }
 }
 
-fn wrong(source: &Source, name: &str, value: &toml::Value, expected: String) -> ConfigError {
+fn wrong(source: &SettingSource, name: &str, value: &toml::Value, expected: String) -> ConfigError {
     ConfigError::Value {
         source: source.clone(),
         name: name.to_owned(),
@@ -248,13 +248,13 @@ fn wrong(source: &Source, name: &str, value: &toml::Value, expected: String) -> 
 }
 
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub enum Source {
+pub enum SettingSource {
     File(PathBuf),
     Environment,
     Flag,
 }
 
-impl fmt::Display for Source {
+impl fmt::Display for SettingSource {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::File(path) => write!(f, "{}", path.display()),
@@ -282,7 +282,7 @@ pub enum ConfigError {
     },
     #[error("{source}: there is no setting {name}; did you mean {nearest}?")]
     Unknown {
-        r#source: Source,
+        r#source: SettingSource,
         /// Its name in that source.
         name: String,
         /// The most similar known name.
@@ -290,7 +290,7 @@ pub enum ConfigError {
     },
     #[error("{source}: {name} is {found:?}; expected {expected}")]
     Value {
-        r#source: Source,
+        r#source: SettingSource,
         /// Its name in that source.
         name: String,
         found: String,

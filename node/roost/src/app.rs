@@ -18,10 +18,10 @@ use gateway::nouns::Noun;
 use gateway::plugin::{BoxError, CompositionError, Contents, check_unique, compose, variants};
 use rustix::fs::Mode;
 use rustix::process::umask;
-use server::commands::backups::Backups;
+use server::commands::backups::OfflineBackupsArgs;
 use server::commands::demo::Demo;
 use server::commands::dev::Dev;
-use server::commands::node::Node;
+use server::commands::node::NodeArgs;
 use server::commands::recover::Recover;
 use server::launch::Program;
 use tokio::runtime::Runtime;
@@ -257,11 +257,11 @@ const OWNER_ONLY: Mode = Mode::RWXG.union(Mode::RWXO);
 #[derive(Debug, Subcommand)]
 enum NodeCommand {
     /// Makes, lists and verifies backups; makes keys for their encryption.
-    Backups(Backups),
+    Backups(OfflineBackupsArgs),
     /// Starts a local development cluster.
     Dev(Dev),
     /// Starts a node, alone or as a member of a cluster.
-    Node(Box<Node>),
+    Node(Box<NodeArgs>),
     /// Makes a backup or a new cluster from data folders, after the quorum is lost.
     Recover(Recover),
 }

@@ -7,18 +7,18 @@ use std::iter::once_with;
 
 use base::{api_keys, audit, jobs, limits, realtime, sagas};
 use clap::Subcommand;
-use client::operate::backup::{Backups, Resume};
-use client::operate::consumers::Consumers;
-use client::operate::entities::Entities;
-use client::operate::finalize::Finalize;
-use client::operate::jobs::Queues;
-use client::operate::keys::{AuditLog, Credentials, Keys};
+use client::operate::backup::{BackupVerb, ResumeArgs};
+use client::operate::consumers::ConsumerVerb;
+use client::operate::entities::EntityVerb;
+use client::operate::finalize::FinalizeArgs;
+use client::operate::jobs::QueueVerb;
+use client::operate::keys::{AuditLogVerb, CredentialVerb, KeysArgs};
 use client::operate::login::{Login, Logout};
-use client::operate::moves::Nodes;
-use client::operate::options::Token;
-use client::operate::shards::Shards;
-use client::operate::splits::Regions;
-use client::operate::status::Status;
+use client::operate::moves::NodeVerb;
+use client::operate::options::TokenArgs;
+use client::operate::shards::ShardVerb;
+use client::operate::splits::RegionVerb;
+use client::operate::status::StatusArgs;
 use config::{Config, SettingError};
 use entity::route::Access;
 use entity::setting::Settings;
@@ -110,33 +110,33 @@ fn add_to(plugin: Plugin) -> Plugin {
     plugin
         .commands(OperatorCommand::run)
         .nouns(NOUNS)
-        .verbs("audit-log", AuditLog::run)
-        .verbs("backups", Backups::run)
-        .verbs("credentials", Credentials::run)
-        .verbs("entities", Entities::run)
-        .verbs("event-consumers", Consumers::run)
-        .verbs("nodes", Nodes::run)
-        .verbs("queues", Queues::run)
-        .verbs("regions", Regions::run)
-        .verbs("shards", Shards::run)
+        .verbs("audit-log", AuditLogVerb::run)
+        .verbs("backups", BackupVerb::run)
+        .verbs("credentials", CredentialVerb::run)
+        .verbs("entities", EntityVerb::run)
+        .verbs("event-consumers", ConsumerVerb::run)
+        .verbs("nodes", NodeVerb::run)
+        .verbs("queues", QueueVerb::run)
+        .verbs("regions", RegionVerb::run)
+        .verbs("shards", ShardVerb::run)
 }
 
 #[derive(Debug, Subcommand)]
 enum OperatorCommand {
     /// Finalizes an upgrade: raises the cluster's storage release. Cannot be undone.
-    Finalize(Finalize),
+    Finalize(FinalizeArgs),
     /// Lists, creates and revokes keys.
-    Keys(Keys),
+    Keys(KeysArgs),
     /// Stores the address of a cluster and a key, for all later commands.
     Login(Login),
     /// Removes what `roost login` has stored.
     Logout(Logout),
     /// Ends the pause of a cluster that was restored with --paused.
-    Resume(Resume),
+    Resume(ResumeArgs),
     /// Shows the nodes, shards and backups of a cluster, and names what is unsafe.
-    Status(Status),
+    Status(StatusArgs),
     /// Prints the operator token.
-    Token(Token),
+    Token(TokenArgs),
 }
 
 impl OperatorCommand {

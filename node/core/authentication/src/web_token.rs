@@ -139,7 +139,7 @@ pub fn plugin() -> Plugin {
 /// The section; `config/roost.toml` explains it.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Settings {
+struct UserTokenSettings {
     audience: Option<String>,
     issuer: Option<String>,
     jwks_url: Option<String>,
@@ -152,7 +152,7 @@ impl Part for UserTokens {
     const SECTIONS: &[Section] = &[SECTION];
 
     fn read(config: &Config) -> Result<Self, SettingError> {
-        let Settings { audience, issuer, jwks_url, secret_file } = SECTION.read(config)?;
+        let UserTokenSettings { audience, issuer, jwks_url, secret_file } = SECTION.read(config)?;
         Ok(Self(match (audience, issuer, jwks_url, secret_file) {
             (None, None, None, None) => None,
             (Some(audience), Some(issuer), None, None) => Some(Jwt::issuer(issuer, audience)),

@@ -18,7 +18,7 @@ pub use raft::stopped::{Recency, StoppedReplica};
 use wal::disk::DiskFolder;
 use wal::{GroupId, GroupLog, LOST, LogError};
 
-use crate::assembly::{DataDirIdentity, StampError};
+use crate::assembly::{DataDirError, DataDirIdentity};
 use crate::{sealing_keys, world};
 
 /// The folder is missing, unreadable, or holds no cluster data.
@@ -70,7 +70,7 @@ impl StoppedFolder {
         }
         let stamp = match DataDirIdentity::load(path) {
             Ok(Some(stamp)) => Some(stamp),
-            Ok(None) | Err(StampError::Damaged(_)) => {
+            Ok(None) | Err(DataDirError::Damaged(_)) => {
                 damage.push(format!("The stamp of {shown} is damaged or missing."));
                 None
             }

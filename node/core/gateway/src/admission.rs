@@ -30,7 +30,7 @@ use crate::limiter::{Permit, Scope, Visitor};
 use crate::middleware::Arrival;
 use crate::problem::{TOKEN_EXPIRED, late};
 use crate::safety::{has_password, tls_required};
-use crate::scheduler::{Flow, Weight};
+use crate::scheduler::{Flow, OperationWeight};
 
 /// A request before its admission.
 #[derive(Clone, Copy, Debug)]
@@ -73,7 +73,7 @@ pub enum Credentials<'a> {
 #[derive(Debug)]
 pub struct Pass {
     gateway: Arc<Gateway>,
-    pub(crate) drive: RequestScope,
+    pub(crate) request_scope: RequestScope,
     key: Option<Box<ApiKey>>,
     /// The external id of the caller, if a server acts for it.
     pub(crate) acts_for: Option<Arc<str>>,
@@ -107,11 +107,11 @@ impl Gateway {
 
         let caller = if is_public { Caller::Anyone } else { caller };
         let Arrival { deadline, trace, .. } = arrival;
-        let drive = RequestScope { caller, key: None, deadline, trace, is_counted: true };
+        let request_scope = RequestScope { caller, key: None, deadline, trace, is_counted: true };
         let token = visitor.token.as_deref().filter(|_| SESSION_PATHS.contains(&target.path));
         Ok(Pass {
             gateway: Arc::clone(self),
-            drive,
+            request_scope,
             key,
             acts_for: visitor.acts_for.clone().filter(|_| !is_public),
             session: token.and_then(|it| Some(it.parse::<Token>().ok()?.session)),
@@ -250,7 +250,7 @@ impl Credentials<'_> {
 
 impl Pass {
     pub fn caller(&self) -> &Caller {
-        &self.drive.caller
+        &self.request_scope.caller
     }
 
     /// The API key that authenticated the request.
@@ -260,16 +260,16 @@ impl Pass {
 
     /// Identifies the request in the logs of all nodes.
     pub fn trace(&self) -> Trace {
-        self.drive.trace
+        self.request_scope.trace
     }
 
     pub fn deadline(&self) -> Instant {
-        self.drive.deadline
+        self.request_scope.deadline
     }
 
     /// Sets the idempotency key of its next operation, so that a retry gets the first reply and has no second effect.
     pub fn set_key(&mut self, key: Option<IdempotencyKey>) {
-        self.drive.key = key.map(|it| {
+        self.request_scope.key = key.map(|it| {
             let visitor = (*self.caller() == Caller::Anyone).then_some(self.address);
             let token = self.token.as_ref().filter(|_| matches!(self.caller(), Caller::Account(_)));
             let token = token.map(|it| sha256(it.as_bytes()));
@@ -279,7 +279,7 @@ impl Pass {
 
     /// Lets an anonymous request replay the request that revoked its own token, such as a logout, and nothing else.
     pub(crate) fn set_key_of_ended_token(&mut self, caller: Caller, key: IdempotencyKey) {
-        self.drive.caller = caller;
+        self.request_scope.caller = caller;
         self.set_key(Some(IdempotencyKey { has_token_ended: true, ..key }));
     }
 
@@ -291,7 +291,7 @@ impl Pass {
     /// 503 or 504 if the token cannot be verified now.
     pub async fn identify(&mut self, headers: &HeaderMap) -> Result<(), Problem> {
         match self.authenticate_anew(headers).await {
-            Ok(caller) => self.drive.caller = caller,
+            Ok(caller) => self.request_scope.caller = caller,
             Err(problem) if problem.class.status >= 500 => return Err(problem),
             Err(_refused) => {}
         }
@@ -330,12 +330,12 @@ impl Pass {
 
     /// Disables the counting commands of its operations, such as for the visit of a link.
     pub(crate) fn skip_counting(&mut self) {
-        self.drive.is_counted = false;
+        self.request_scope.is_counted = false;
     }
 
     /// Resets the deadline to a full request timeout from now.
     pub(crate) fn renew_deadline(&mut self) {
-        self.drive.deadline = Instant::now() + self.gateway.request_timeout;
+        self.request_scope.deadline = Instant::now() + self.gateway.request_timeout;
     }
 
     /// Runs a route as the caller. A change by an operator, or by a server for a user, is recorded in the audit log.
@@ -347,7 +347,7 @@ impl Pass {
         if !self.takes_passwords && has_password(endpoint.route.path, input) {
             return Err(tls_required());
         }
-        if self.drive.caller == Caller::Operator || self.acts_for.is_some() {
+        if self.request_scope.caller == Caller::Operator || self.acts_for.is_some() {
             return Box::pin(self.serve_operator(endpoint, input)).await;
         }
         let takes_session = matches!(
@@ -406,12 +406,16 @@ impl Pass {
         &'a self,
         operation: impl Fn(RequestContext) -> F + Send + Sync + 'a,
     ) -> impl Future<Output = Result<T, Problem>> + Send + 'a {
-        typed(self.schedule(Weight::Write, erase(operation)))
+        typed(self.schedule(OperationWeight::Write, erase(operation)))
     }
 
-    fn schedule<'a>(&'a self, weight: Weight, start: Box<StartOperation<'a>>) -> Running<'a> {
+    fn schedule<'a>(
+        &'a self,
+        weight: OperationWeight,
+        start: Box<StartOperation<'a>>,
+    ) -> Running<'a> {
         Box::pin(async move {
-            let begin = || self.gateway.driver.run_erased(&self.drive, &*start);
+            let begin = || self.gateway.driver.run_erased(&self.request_scope, &*start);
             self.gateway.scheduler.run(self.flow(), weight, Some(self.deadline()), begin).await
         })
     }
@@ -419,7 +423,7 @@ impl Pass {
     fn flow(&self) -> Flow {
         match (self.key(), self.caller()) {
             _ if self.is_bulk => Flow::Bulk(Network::of_client(self.address)),
-            _ if self.drive.key.as_ref().is_some_and(|it| it.has_token_ended) => {
+            _ if self.request_scope.key.as_ref().is_some_and(|it| it.has_token_ended) => {
                 Flow::Address(Network::of_client(self.address))
             }
             (Some(key), _) => Flow::Key(key.id),
@@ -436,20 +440,20 @@ impl Pass {
         &'a self,
         operation: impl Fn(RequestContext) -> F + Send + Sync + 'a,
     ) -> impl Future<Output = Result<T, Problem>> + Send + 'a {
-        typed(self.schedule_anew(Weight::Write, None, erase(operation)))
+        typed(self.schedule_anew(OperationWeight::Write, None, erase(operation)))
     }
 
     /// Waits for the scheduler until `turn_until`. The request timeout begins after that.
     fn schedule_anew<'a>(
         &'a self,
-        weight: Weight,
+        weight: OperationWeight,
         turn_until: Option<Instant>,
         start: Box<StartOperation<'a>>,
     ) -> Running<'a> {
         let begin = move || async move {
             let deadline = Instant::now() + self.gateway.request_timeout;
-            let drive = RequestScope { deadline, ..self.drive.clone() };
-            self.gateway.driver.run_erased(&drive, &*start).await
+            let request_scope = RequestScope { deadline, ..self.request_scope.clone() };
+            self.gateway.driver.run_erased(&request_scope, &*start).await
         };
         Box::pin(self.gateway.scheduler.run(self.flow(), weight, turn_until, begin))
     }
@@ -472,17 +476,23 @@ impl Pass {
         start: Box<StartOperation<'a>>,
     ) -> Running<'a> {
         Box::pin(async move {
-            let (mut driver, drive) =
-                (self.gateway.driver.clone(), RequestScope { deadline, ..self.drive.clone() });
+            let (mut driver, request_scope) = (
+                self.gateway.driver.clone(),
+                RequestScope { deadline, ..self.request_scope.clone() },
+            );
             driver.client = driver.client.retried_for(retry_until - Instant::now());
-            let begin = || driver.run_erased(&drive, &*start);
-            self.gateway.scheduler.run(self.flow(), Weight::Write, None, begin).await
+            let begin = || driver.run_erased(&request_scope, &*start);
+            self.gateway.scheduler.run(self.flow(), OperationWeight::Write, None, begin).await
         })
     }
 }
 
 type Running<'a> = BoxFuture<'a, Result<AnyReply, Problem>>;
 
-fn weight_of(endpoint: &Endpoint) -> Weight {
-    if endpoint.route.method == entity::Method::Get { Weight::Read } else { Weight::Write }
+fn weight_of(endpoint: &Endpoint) -> OperationWeight {
+    if endpoint.route.method == entity::Method::Get {
+        OperationWeight::Read
+    } else {
+        OperationWeight::Write
+    }
 }

@@ -59,7 +59,7 @@ impl Gateway {
         };
         let user: ExternalId = user.parse().map_err(invalid)?;
         let Arrival { deadline, trace, .. } = entry.arrival;
-        let drive = RequestScope {
+        let request_scope = RequestScope {
             caller: Caller::Operator,
             key: None,
             deadline,
@@ -67,7 +67,7 @@ impl Gateway {
             is_counted: false,
         };
         self.driver
-            .run(&drive, async |cx| Ok(Caller::Account(user.admitted(&cx).await?.user.0)))
+            .run(&request_scope, async |cx| Ok(Caller::Account(user.admitted(&cx).await?.user.0)))
             .await
     }
 
@@ -118,7 +118,7 @@ impl AdapterRequest {
         if let Some(recording) = recording {
             recording.end(found.as_ref().map(|_| "null")).await;
         }
-        pass.drive.caller = Caller::Account(found?.0);
+        pass.request_scope.caller = Caller::Account(found?.0);
         pass.renew_deadline();
         Ok(pass)
     }

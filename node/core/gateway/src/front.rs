@@ -42,7 +42,7 @@ struct FrontState {
     /// The sections of the API without a route of the operator. Requests to the others are shed after routing.
     sheddable: BTreeSet<&'static str>,
     /// The claims behind routing. Their protocols sign or name things by the path, so it stays as it was sent.
-    path_claims: Arc<[Claim]>,
+    path_claims: Arc<[ProtocolClaim]>,
     prefixes: Prefixes,
     routes: Router,
 }
@@ -51,7 +51,7 @@ pub(crate) fn before(
     routes: Router,
     gateway: &Arc<Gateway>,
     claims: Vec<HostClaim>,
-    path_claims: Arc<[Claim]>,
+    path_claims: Arc<[ProtocolClaim]>,
     endpoints: &[Arc<Endpoint>],
     prefixes: Prefixes,
 ) -> Router {
@@ -120,7 +120,7 @@ fn shed(gateway: &Gateway, problem: &Problem) -> Response {
 }
 
 /// An adapter that is chosen by something other than the path, such as a signature.
-pub(crate) struct Claim {
+pub(crate) struct ProtocolClaim {
     pub(crate) name: &'static str,
     pub(crate) recognises: fn(&Parts) -> bool,
     pub(crate) handler: AdapterHandler,
@@ -138,7 +138,7 @@ type IsClaimed = dyn Fn(&str, &Request) -> bool + Send + Sync;
 /// Middleware that gives a request to the first claim that recognises it, and others to the routes.
 pub(crate) async fn divert(
     gateway: &Arc<Gateway>,
-    claims: &[Claim],
+    claims: &[ProtocolClaim],
     request: Request,
     next: Next,
 ) -> Response {

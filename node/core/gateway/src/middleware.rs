@@ -18,7 +18,7 @@ use tokio::time::Instant;
 use crate::Gateway;
 use crate::consistency::RequestedConsistency;
 use crate::cors::{cors, is_cookie_valid};
-use crate::front::{Claim, divert};
+use crate::front::{ProtocolClaim, divert};
 use crate::limiter::{Visitor, is_of_console};
 use crate::peer::{Peer, Remote};
 use crate::problem::{HEADER_TOO_LARGE, INTERNAL, respond};
@@ -37,7 +37,7 @@ pub const SANDBOX: HeaderValue =
 /// Longest value of one header, in bytes. A token has 122.
 pub(crate) const HEADER_BYTES_MAX: usize = 8 * 1024;
 
-type LayerState = (Arc<Gateway>, Arc<[Claim]>);
+type LayerState = (Arc<Gateway>, Arc<[ProtocolClaim]>);
 
 /// Runs all middleware as one layer: for each request, an axum layer clones all its inner layers.
 pub(crate) async fn layer(

@@ -20,7 +20,7 @@ use tokio::sync::watch;
 use crate::Gateway;
 use crate::adapter::{Adapter, AdapterHandler, AdapterRequest, adapt};
 use crate::connections::ConnectionTracker;
-use crate::front::{Claim, HostClaim};
+use crate::front::{HostClaim, ProtocolClaim};
 use crate::job_runner::Worker;
 use crate::keys::ScopeDeclarations;
 use crate::openapi::Description;
@@ -80,7 +80,7 @@ pub struct Mount<'a> {
     pub(crate) routes: Router,
     /// The first error from adding a route.
     pub(crate) route_error: Option<OpenError>,
-    pub(crate) claims: Vec<Claim>,
+    pub(crate) claims: Vec<ProtocolClaim>,
     pub(crate) host_claims: Vec<HostClaim>,
     pub(crate) provided: Extensions,
     pub(crate) connections: ConnectionTracker,
@@ -126,7 +126,7 @@ impl Mount<'_> {
         S: Send + Sync + 'static,
         F: Future<Output = Result<Response, Problem>> + Send + 'static,
     {
-        self.claims.push(Claim { name, recognises, handler: handler(state, serve) });
+        self.claims.push(ProtocolClaim { name, recognises, handler: handler(state, serve) });
     }
 
     /// Adds an adapter for the requests to other sites, which `is_claimed` picks by their host and the rest. Their responses get none of the headers of this site.

@@ -87,7 +87,7 @@ pub(crate) fn late() -> Problem {
 pub fn respond(problem: &Problem, trace: Trace) -> Response {
     let Problem { class, detail } = problem;
     let ProblemClass { status, code } = class;
-    let details = Details {
+    let details = ProblemDetails {
         code,
         detail,
         effect: Effect::of(*class),
@@ -122,7 +122,7 @@ pub fn respond(problem: &Problem, trace: Trace) -> Response {
 }
 
 #[derive(Serialize)]
-struct Details<'a> {
+struct ProblemDetails<'a> {
     code: &'a str,
     detail: &'a str,
     effect: Effect,

@@ -22,7 +22,7 @@ use tokio::time::{Instant, sleep_until, timeout};
 
 use crate::problem::OVERLOADED;
 
-/// Minimum window for each core. The window is the [`Weight`] of the operations that one caller may run.
+/// Minimum window for each core. The window is the [`OperationWeight`] of the operations that one caller may run.
 const WINDOW_MIN: usize = 6;
 
 /// Windows that all callers may fill together.
@@ -79,7 +79,7 @@ impl Flow {
 
 /// How much of a window an operation takes. A write causes work in the logs and in other shards, also after its reply.
 #[derive(Clone, Copy)]
-pub(crate) enum Weight {
+pub(crate) enum OperationWeight {
     Read = 1,
     Write = 2,
 }
@@ -96,7 +96,7 @@ pub(crate) struct Scheduler {
 
 struct SchedulerState {
     /// Bounded by the limits of connections. A waiter gets its epoch, or is refused by being dropped.
-    queue: FairQueue<Flow, (Instant, Weight, oneshot::Sender<Instant>)>,
+    queue: FairQueue<Flow, (Instant, OperationWeight, oneshot::Sender<Instant>)>,
     /// How many requests of each caller wait.
     waiting: BTreeMap<Flow, usize>,
     overload: Overload,
@@ -121,7 +121,7 @@ enum StartEpoch {
 struct SchedulerSlot<'a> {
     scheduler: &'a Scheduler,
     flow: Flow,
-    weight: Weight,
+    weight: OperationWeight,
     /// None if it runs out of turn.
     epoch: Option<Instant>,
     cost: Duration,
@@ -177,7 +177,7 @@ impl Scheduler {
     pub(crate) async fn run<T, F: Future<Output = Result<T, Problem>>>(
         self: &Arc<Self>,
         flow: Flow,
-        weight: Weight,
+        weight: OperationWeight,
         deadline: Option<Instant>,
         operation: impl FnOnce() -> F,
     ) -> Result<T, Problem> {
@@ -239,8 +239,8 @@ impl Scheduler {
 
     /// Adjusts the window and sheds overload, until the node has had little to do for an epoch.
     async fn regulate(self: Arc<Self>) {
-        let (mut busy_at, mut goes_on) = (Instant::now(), true);
-        while goes_on {
+        let (mut busy_at, mut is_active) = (Instant::now(), true);
+        while is_active {
             let due = Instant::now() + TICK;
             sleep_until(due).await;
             let now = Instant::now();
@@ -262,7 +262,7 @@ impl Scheduler {
                 if !state.queue.is_empty() || state.running_sum > self.window_min {
                     busy_at = now;
                 } else if now - busy_at > EPOCH {
-                    (state.is_regulated, state.window, goes_on) = (false, self.window_min, false);
+                    (state.is_regulated, state.window, is_active) = (false, self.window_min, false);
                 }
             });
         }
@@ -271,7 +271,7 @@ impl Scheduler {
 
 impl SchedulerState {
     /// Takes a slot and returns its epoch, or else joins the queue.
-    fn enter(&mut self, flow: Flow, weight: Weight, now: Instant) -> StartEpoch {
+    fn enter(&mut self, flow: Flow, weight: OperationWeight, now: Instant) -> StartEpoch {
         if self.last.0 != flow {
             // A caller that was alone may hold more slots than the window now allows.
             if self.running_sum > self.window && self.window(now) > self.window {
@@ -306,7 +306,7 @@ impl SchedulerState {
         (self.epoch, self.running, self.running_sum) = (epoch, BTreeMap::new(), 0);
     }
 
-    fn occupy(&mut self, flow: Flow, weight: Weight) {
+    fn occupy(&mut self, flow: Flow, weight: OperationWeight) {
         *self.running.entry(flow).or_default() += weight as usize;
         self.running_sum += weight as usize;
     }
@@ -453,7 +453,7 @@ mod tests {
             };
             let began = Instant::now();
             scheduler
-                .run(Flow::Account(Id(account)), Weight::Write, Some(began + LONG), work)
+                .run(Flow::Account(Id(account)), OperationWeight::Write, Some(began + LONG), work)
                 .await
                 .map(|()| began.elapsed())
         };
@@ -487,7 +487,7 @@ mod tests {
         let request = |number| {
             let run = scheduler.run(
                 Flow::Operator,
-                Weight::Write,
+                OperationWeight::Write,
                 Some(Instant::now() + LONG),
                 pending::<Result<(), _>>,
             );
@@ -508,7 +508,7 @@ mod tests {
             let scheduler = scheduler();
             let ask = async |account| {
                 scheduler
-                    .run(Flow::Account(Id(account)), Weight::Write, None, async || Ok(()))
+                    .run(Flow::Account(Id(account)), OperationWeight::Write, None, async || Ok(()))
                     .await
             };
             ask(0).await.unwrap();
@@ -519,7 +519,7 @@ mod tests {
                 Ok(())
             };
             let others = (0..200).map(|it| {
-                scheduler.run(Flow::Account(Id(it % accounts)), Weight::Write, None, slow)
+                scheduler.run(Flow::Account(Id(it % accounts)), OperationWeight::Write, None, slow)
             });
             let newcomer = async {
                 sleep(TICK).await;
@@ -538,7 +538,12 @@ mod tests {
             Ok(())
         };
         let polls = (0..2_000).map(|it| {
-            scheduler.run(Flow::Account(Id(it % 2)), Weight::Write, Some(began + LONG), poll)
+            scheduler.run(
+                Flow::Account(Id(it % 2)),
+                OperationWeight::Write,
+                Some(began + LONG),
+                poll,
+            )
         });
         assert!(join_all(polls).await.iter().all(Result::is_ok));
         assert!(began.elapsed() < LONG + EPOCH, "{:?}", began.elapsed());
@@ -547,7 +552,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_caller_runs_twice_as_many_reads_as_writes() {
-        for (weight, expected) in [(Weight::Write, 6), (Weight::Read, 12)] {
+        for (weight, expected) in [(OperationWeight::Write, 6), (OperationWeight::Read, 12)] {
             let (scheduler, begun) = (scheduler(), Cell::new(0));
             let operation = || {
                 begun.set(begun.get() + 1);
@@ -564,9 +569,9 @@ mod tests {
         let (scheduler, now) = (scheduler(), Instant::now());
         let bulk = Flow::Bulk(Network::of_client([127, 0, 0, 1].into()));
         for flow in [bulk, Flow::Operator].repeat(100) {
-            scheduler
-                .state
-                .with(|it| it.queue.push(flow, (now, Weight::Write, oneshot::channel().0)));
+            scheduler.state.with(|it| {
+                it.queue.push(flow, (now, OperationWeight::Write, oneshot::channel().0))
+            });
         }
         // Without a window, only this test takes from the queue.
         scheduler.state.with(|it| it.window = 0);

@@ -52,14 +52,14 @@ pub struct Secret([(&'static str, hmac::Key); 3]);
 
 /// A token whose signature is not verified yet.
 pub(crate) struct UnverifiedToken<'a, T> {
-    header: Header,
+    header: JoseHeader,
     pub(crate) claims: T,
     signed: &'a str,
     signature: Vec<u8>,
 }
 
 #[derive(Deserialize)]
-struct Header {
+struct JoseHeader {
     alg: String,
     kid: Option<String>,
     crit: Option<Value>,
@@ -68,7 +68,7 @@ struct Header {
 /// A public key (RFC 7517).
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(default)]
-pub(crate) struct Key {
+pub(crate) struct PublicJwk {
     kid: Option<String>,
     alg: Option<String>,
     #[serde(rename = "use")]
@@ -113,19 +113,19 @@ impl<'a, T: DeserializeOwned> UnverifiedToken<'a, T> {
     fn parse(token: &'a str) -> Option<Self> {
         let (signed, signature) = token.rsplit_once('.')?;
         let (header, claims) = signed.split_once('.')?;
-        let header = json::<Header>(header).filter(|it| it.crit.is_none())?;
+        let header = json::<JoseHeader>(header).filter(|it| it.crit.is_none())?;
         Some(Self { header, claims: json(claims)?, signed, signature: decode(signature)? })
     }
 
-    fn is_signed_by(&self, key: &Key) -> bool {
-        let Header { alg, kid, .. } = &self.header;
+    fn is_signed_by(&self, key: &PublicJwk) -> bool {
+        let JoseHeader { alg, kid, .. } = &self.header;
         let is_meant = kid.as_ref().zip(key.kid.as_ref()).is_none_or(|(own, its)| own == its)
             && key.alg.as_ref().is_none_or(|it| it == alg)
             && key.purpose.as_ref().is_none_or(|it| it == "sig");
         is_meant && self.verify(key).is_some()
     }
 
-    fn verify(&self, key: &Key) -> Option<()> {
+    fn verify(&self, key: &PublicJwk) -> Option<()> {
         let (signed, signature) = (self.signed.as_bytes(), &self.signature);
         let rsa = |parameters| {
             let (mut n, e) = (decode(&key.n)?, decode(&key.e)?);
@@ -255,11 +255,11 @@ const TENANT: &str = "{tenantid}";
 /// cached keys stay valid.
 pub struct Issuers {
     client: WebClient,
-    known: Shared<BTreeMap<Source, Arc<KeySet>>>,
+    known: Shared<BTreeMap<KeySetSource, Arc<KeySet>>>,
 }
 
 /// An issuer, and the URL of its keys. Only operators name these.
-type Source = (String, Option<String>);
+type KeySetSource = (String, Option<String>);
 
 /// The issuer, audience and time that a token is validated against.
 #[derive(Clone, Copy, Debug)]
@@ -296,13 +296,13 @@ struct KeySet {
 struct IssuerFetch {
     at: Option<Instant>,
     metadata: Option<Metadata>,
-    keys: Vec<Key>,
+    keys: Vec<PublicJwk>,
     error: Option<String>,
 }
 
 #[derive(Deserialize)]
-struct Published {
-    keys: Vec<Key>,
+struct JwkSet {
+    keys: Vec<PublicJwk>,
 }
 
 impl Issuers {
@@ -366,7 +366,7 @@ impl Issuers {
         token.claims.check(Some(issuer), &audiences, expected.now)?;
         // Tenants share one key set, in which a key may belong to a single tenant.
         let tenant = token.claims.text("tid").filter(|_| issuer != expected.issuer);
-        let may_sign = |key: &Key| {
+        let may_sign = |key: &PublicJwk| {
             key.issuer
                 .as_ref()
                 .zip(tenant)
@@ -439,7 +439,7 @@ impl Issuers {
             }
             &reading.metadata.insert(metadata).jwks_uri
         };
-        reading.keys = self.fetch::<Published>(url).await?.keys;
+        reading.keys = self.fetch::<JwkSet>(url).await?.keys;
         Ok(reading)
     }
 

@@ -19,13 +19,13 @@ use tokio::time::timeout;
 const ANSWER_MAX: Duration = Duration::from_secs(1);
 
 #[derive(Debug, Default)]
-pub(crate) struct Consumers {
+pub(crate) struct ConsumerSurvey {
     /// By shard, then by name.
     pub(crate) consumers: Vec<ConsumerStatus>,
     pub(crate) silent_shards: Vec<u32>,
 }
 
-impl Consumers {
+impl ConsumerSurvey {
     /// Asks all shards, which takes two seconds at most.
     pub(crate) async fn of_cluster(client: &Client) -> Self {
         let roster = client.router().roster();

@@ -13,7 +13,7 @@ use runtime::client::Client;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep};
 
-/// The [service](runtime::rpc) that answers with the [`Load`] of a node.
+/// The [service](runtime::rpc) that answers with the [`NodeUtilization`] of a node.
 const SERVICE: &str = "load";
 
 /// Interval between two measurements of the CPU time.
@@ -24,12 +24,12 @@ const PERIOD: Duration = Duration::from_secs(10);
 const SMOOTHING: u64 = 6;
 
 /// The load that a node should have at most, in thousandths: two of three nodes can still do the work of all.
-const TARGET: Load = Load { cpu: 600, disk: 700 };
+const TARGET: NodeUtilization = NodeUtilization { cpu: 600, disk: 700 };
 
 /// CPU and disk utilization of a node, in thousandths.
 #[data]
 #[derive(Copy)]
-struct Load {
+struct NodeUtilization {
     cpu: u64,
     disk: u64,
 }
@@ -42,7 +42,7 @@ pub(crate) fn measure(client: &Client) {
         async move {
             let answer = |_| {
                 let (used, free) = (node.disk().used_bytes(), node.disk().free_bytes());
-                let load = Load {
+                let load = NodeUtilization {
                     cpu: *cpu.borrow(),
                     disk: used.saturating_mul(1_000) / (used + free).max(1),
                 };
@@ -68,7 +68,8 @@ async fn follow_cpu(load: &watch::Sender<u64>) {
 
 /// The autoscaling metrics. It asks all nodes, and takes a second at most.
 pub(crate) async fn metrics(client: &Client) -> Registry {
-    let (registry, loads) = (Registry::new(), client.node().rpc().gather::<Load>(SERVICE).await);
+    let (registry, loads) =
+        (Registry::new(), client.node().rpc().gather::<NodeUtilization>(SERVICE).await);
     let set = |name: &str, help: &str, value: f64| add_gauge(&registry, name, help, value);
     if let Some(Some(load)) = loads.get(&client.router().peers().me()) {
         set(
@@ -87,8 +88,9 @@ pub(crate) async fn metrics(client: &Client) -> Registry {
     registry
 }
 
-fn recommended(loads: &[Load], copies: u64) -> u64 {
-    let needed = |of: fn(&Load) -> u64| loads.iter().map(of).sum::<u64>().div_ceil(of(&TARGET));
+fn recommended(loads: &[NodeUtilization], copies: u64) -> u64 {
+    let needed =
+        |of: fn(&NodeUtilization) -> u64| loads.iter().map(of).sum::<u64>().div_ceil(of(&TARGET));
     needed(|it| it.cpu).max(needed(|it| it.disk)).max(copies).max(1)
 }
 
@@ -101,7 +103,7 @@ mod tests {
         for (nodes, cpu, disk, expected) in
             [(3, 0, 0, 3), (3, 600, 700, 3), (3, 900, 10, 5), (3, 10, 800, 4), (8, 290, 100, 4)]
         {
-            assert_eq!(recommended(&vec![Load { cpu, disk }; nodes], 3), expected);
+            assert_eq!(recommended(&vec![NodeUtilization { cpu, disk }; nodes], 3), expected);
         }
     }
 }

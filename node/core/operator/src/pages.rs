@@ -18,7 +18,7 @@ use runtime::client::Client;
 use runtime::readiness::{NotReady, Unready};
 use serde_json::{Value, json};
 
-use crate::consumers::Consumers;
+use crate::consumers::ConsumerSurvey;
 use crate::overview::ClusterSnapshot;
 use crate::scrape;
 
@@ -88,8 +88,8 @@ pub(crate) fn add_private(node: &mut Mount<'_>) {
 }
 
 async fn consumers(request: AdapterRequest) -> Result<Response, Problem> {
-    let Consumers { consumers, silent_shards } =
-        Consumers::of_cluster(&request.gateway.client).await;
+    let ConsumerSurvey { consumers, silent_shards } =
+        ConsumerSurvey::of_cluster(&request.gateway.client).await;
     Ok(body(json!({ "items": consumers, "silent_shards": silent_shards }).to_string()))
 }
 

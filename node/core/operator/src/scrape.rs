@@ -22,7 +22,7 @@ use runtime::disk::{Disk, SYNC_BUCKETS};
 use runtime::report::{CopyReport, LedReport, NodeReport};
 use tokio::time::timeout;
 
-use crate::consumers::Consumers;
+use crate::consumers::ConsumerSurvey;
 use crate::load;
 
 /// Timeout for querying queues: the node's metrics matter most when shards are unresponsive.
@@ -94,7 +94,7 @@ pub(crate) async fn text(gateway: &Gateway) -> Result<Bytes, Problem> {
 pub async fn metrics(gateway: &Gateway) -> Vec<MetricFamily> {
     let client = &gateway.client;
     let queues = timeout(QUEUES_MAX, survey(client)).map(Result::unwrap_or_default);
-    let consumers = Consumers::led_here(client);
+    let consumers = ConsumerSurvey::led_here(client);
     let (report, queues, led, load) =
         join4(client.node().report(), queues, consumers, load::metrics(client)).await;
     let mut families = gateway.metrics.gather();

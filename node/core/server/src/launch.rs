@@ -13,12 +13,12 @@ use std::time::Duration;
 
 use backup::{RestoreRequest, Restorer};
 use boot::assembly::{
-    AssembledNode, AssemblyConfig, ConnectTransport, DataDirIdentity, DiskLimits,
-    FoundingParameters, StampError, StartError, TransportConfig, die, over_shared_quic,
+    AssembledNode, AssemblyConfig, ConnectTransport, DataDirError, DataDirIdentity, DiskLimits,
+    FoundingParameters, StartError, TransportConfig, die, over_shared_quic,
 };
 use boot::bootstrap::{
-    BootstrapStage, DiscoveryConfig, JoinHandler, MeetingError, NodeRegistration, PeerStatus,
-    PrepareRestore, announce, meet,
+    BootstrapStage, DiscoveryConfig, DiscoveryError, JoinHandler, NodeRegistration, PeerStatus,
+    PrepareRestore, announce, discover,
 };
 use boot::open_files::OpenFileBudget;
 use boot::probe::{self, Probe};
@@ -105,7 +105,7 @@ pub enum LaunchError {
     #[error("{0}: {1}")]
     Io(String, io::Error),
     #[error(transparent)]
-    Stamp(#[from] StampError),
+    Stamp(#[from] DataDirError),
     #[error("data_folder_in_use: another process uses {}. Stop it first, or name another folder.", .0.display())]
     InUse(PathBuf),
     #[error("sealing_secret_files: {0}")]
@@ -113,7 +113,7 @@ pub enum LaunchError {
     #[error(transparent)]
     Identity(#[from] IdentityError),
     #[error(transparent)]
-    Meeting(#[from] MeetingError),
+    Meeting(#[from] DiscoveryError),
     /// `FoundationDB` cannot be the ledger.
     #[error("{0}")]
     Ledger(String),
@@ -150,7 +150,7 @@ impl ServingNode {
         handle.block_on(client.time_confirmed());
         let restoring = founding.as_ref().and_then(|it| it.restore.as_ref());
         if let Some(restoring) = restoring {
-            handle.block_on(restorer.rows(&client, restoring)).map_err(MeetingError::Restore)?;
+            handle.block_on(restorer.rows(&client, restoring)).map_err(DiscoveryError::Restore)?;
         }
 
         let entered = handle.enter();
@@ -162,7 +162,7 @@ impl ServingNode {
             let (client, blobs) = (running.client(), provided.get());
             handle
                 .block_on(restorer.blobs(&client, blobs, restoring))
-                .map_err(MeetingError::Restore)?;
+                .map_err(DiscoveryError::Restore)?;
         }
         let nodes = founding.map_or(0, |it| it.founders.len());
         let workers = Pool::start(&running.client(), workers);
@@ -267,12 +267,12 @@ fn join_cluster(
     let lock = lock(&config.data)?;
     if begin.restore.is_some_and(|it| !it.fits(&stamp)) {
         let why = format!("{} has the data of a cluster", config.data.display());
-        return Err(MeetingError::ClusterExists(why).into());
+        return Err(DiscoveryError::ClusterExists(why).into());
     }
     let me = presence(config, name.clone(), &stamp, &socket)?;
     let catalog = registry.catalog().cloned();
     let prepare: PrepareRestore<'_> = &|founding| restorer.prepare(founding, catalog.as_ref());
-    let number = meet(DiscoveryConfig {
+    let number = discover(DiscoveryConfig {
         folder: &config.data,
         stamp: &mut stamp,
         me: me.clone(),
@@ -284,13 +284,13 @@ fn join_cluster(
         restore: begin.restore.and(Some(prepare)),
     })?;
     let (founding, is_founded_safe) = (stamp.founding.clone(), stamp.is_founded_safe);
-    restorer.check(founding.as_ref()).map_err(MeetingError::Restore)?;
+    restorer.check(founding.as_ref()).map_err(DiscoveryError::Restore)?;
     registry.settings.sealer = sealer(config, secret)?;
     let fdb = database.map(|it| register_ledger(it, config, &stamp)).transpose()?;
     let me = PeerStatus { foundationdb: stamp.foundationdb.clone(), is_founded_safe, ..me };
-    let reception = JoinHandler::new(me.clone(), founding.clone());
-    let (addresses, answer) = (reception.addresses(), reception.answer());
-    let (disk, is_member) = (reception.own_disk(), reception.is_member());
+    let join_handler = JoinHandler::new(me.clone(), founding.clone());
+    let (addresses, answer) = (join_handler.addresses(), join_handler.answer());
+    let (disk, is_member) = (join_handler.own_disk(), join_handler.is_member());
     let line =
         TransportConfig { authority, node: number, disk, is_member, socket, addresses, answer };
     let quic = Arc::default();
@@ -301,12 +301,12 @@ fn join_cluster(
         ..plan(config, number, name, founders, Arc::new(registry), connect)
     })?;
     let router = running.node().router().clone();
-    reception.open(router.clone());
+    join_handler.open(router.clone());
     let announcement = NodeRegistration {
         number,
         me: me.at(&config.advertise),
         peers: config.peers.clone(),
-        reception,
+        join_handler,
         cluster: config.cluster.clone(),
         folder: (config.data.clone(), stamp),
         quic: quic.get().expect("the node has started").clone(),

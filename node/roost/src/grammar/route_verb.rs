@@ -99,31 +99,31 @@ impl<'a> RouteVerb<'a> {
 
     /// Calls the route, and prints its reply.
     pub(crate) async fn run(&self, given: &ArgMatches) -> Result<(), BoxError> {
-        let (asking, mut fields) = (ClientOptions::from_arg_matches(given)?, self.fields(given)?);
+        let (client, mut fields) = (ClientOptions::from_arg_matches(given)?, self.fields(given)?);
         if self.route.access == Access::Account {
-            asking.connect_as_account()?;
+            client.connect_as_account()?;
         }
         for field in self.shaped().filter_map(|it| it.strip_prefix('<')?.strip_suffix(":handle>")) {
             let user = field.split('.').fold(&mut fields, |it, name| &mut it[name]);
             let path = format!("/v2/handles/{}", encoded(user));
-            *user = asking.request("GET".parse()?, path, None).await?["user"].take();
+            *user = client.request("GET".parse()?, path, None).await?["user"].take();
         }
         let path = self.filled(self.route.path, given);
         match self.verb.output {
             VerbOutput::Record => {
-                let reply = self.send(&asking, &path, &fields).await?;
-                print(&asking, &reply, &record(&reply));
+                let reply = self.send(&client, &path, &fields).await?;
+                print(&client, &reply, &record(&reply));
             }
             VerbOutput::Consequences { list, columns, title } => {
                 let list = format!("{}?limit={PAGE_ITEMS_MAX}", self.filled(list, given));
-                let listed = asking.request("GET".parse()?, list, None).await;
-                let reply = self.send(&asking, &path, &fields).await?;
+                let listed = client.request("GET".parse()?, list, None).await;
+                let reply = self.send(&client, &path, &fields).await?;
                 // A node of the previous release may lack the list.
                 let shown = match listed {
                     Ok(page) => consequences(&page, columns, title),
                     Err(error) => format!("Done. The list of what follows failed: {error}"),
                 };
-                print(&asking, &reply, &shown);
+                print(&client, &reply, &shown);
             }
             VerbOutput::Table { columns, hint: remedy } => {
                 let limit = *given.get_one::<u32>("limit").expect("it has a default") as usize;
@@ -132,7 +132,7 @@ impl<'a> RouteVerb<'a> {
                 let mut reply = loop {
                     let page_items = (limit - all.len()).min(PAGE_ITEMS_MAX);
                     fields["limit"] = json!(self.has_field("limit").then_some(page_items));
-                    let mut page = self.send(&asking, &path, &fields).await?;
+                    let mut page = self.send(&client, &path, &fields).await?;
                     all.append(items_of(&mut page)?);
                     fields["cursor"] = page["next"].clone();
                     if page["next"].is_null() || all.len() >= limit {
@@ -141,9 +141,9 @@ impl<'a> RouteVerb<'a> {
                 };
                 let shown = table(&all, columns);
                 reply["items"] = all.into();
-                print(&asking, &reply, &shown);
-                hint(&asking, &reply["items"], remedy);
-                if !asking.json && !reply["next"].is_null() {
+                print(&client, &reply, &shown);
+                hint(&client, &reply["items"], remedy);
+                if !client.json && !reply["next"].is_null() {
                     let next = escaped(&text(&reply["next"]));
                     writeln!(
                         io::stderr(),
@@ -152,7 +152,7 @@ impl<'a> RouteVerb<'a> {
                 }
             }
             VerbOutput::Lines => loop {
-                let mut page = self.send(&asking, &path, &fields).await?;
+                let mut page = self.send(&client, &path, &fields).await?;
                 for item in items_of(&mut page)? {
                     match writeln!(io::stdout(), "{item}") {
                         // A closed output is no failure, but a full disk is.
@@ -179,7 +179,7 @@ impl<'a> RouteVerb<'a> {
 
     async fn send(
         &self,
-        asking: &ClientOptions,
+        client: &ClientOptions,
         path: &str,
         fields: &Value,
     ) -> Result<Value, BoxError> {
@@ -190,7 +190,7 @@ impl<'a> RouteVerb<'a> {
             path = format!("{path}{mark}{}={}", utf8_percent_encode(name, ESCAPED), encoded(value));
         }
         let method = self.route.method.name().parse()?;
-        Ok(asking.request(method, path, has_body.then(|| fields.clone())).await?)
+        Ok(client.request(method, path, has_body.then(|| fields.clone())).await?)
     }
 
     /// The body or the query, as an object.

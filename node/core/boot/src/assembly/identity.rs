@@ -98,7 +98,7 @@ pub struct Founder {
 
 /// Why a data folder is not opened. Nothing in it has been changed.
 #[derive(Debug, thiserror::Error)]
-pub enum StampError {
+pub enum DataDirError {
     /// The folder cannot be read or written.
     #[error("{0}: {1}")]
     Io(PathBuf, io::Error),
@@ -146,7 +146,12 @@ pub enum StampError {
 impl DataDirIdentity {
     /// Checks that a folder belongs to `node` of `cluster`. A new or empty folder is stamped for that node, with the id
     /// `disk`.
-    pub fn check(folder: &Path, cluster: &str, node: &str, disk: u128) -> Result<Self, StampError> {
+    pub fn check(
+        folder: &Path,
+        cluster: &str,
+        node: &str,
+        disk: u128,
+    ) -> Result<Self, DataDirError> {
         let Some(stamp) = Self::load(folder)? else {
             return Self::begin(folder, cluster, node, disk);
         };
@@ -156,49 +161,49 @@ impl DataDirIdentity {
             if found != expected {
                 let (found, expected) = (found.clone(), expected.to_owned());
                 let folder = folder.to_owned();
-                return Err(StampError::Foreign { folder, what, found, expected });
+                return Err(DataDirError::Foreign { folder, what, found, expected });
             }
         }
         Ok(stamp)
     }
 
     /// The stamp of a folder, if it has one.
-    pub fn load(folder: &Path) -> Result<Option<Self>, StampError> {
+    pub fn load(folder: &Path) -> Result<Option<Self>, DataDirError> {
         match fs::read_to_string(folder.join(FILE)) {
             Ok(text) => Self::read(folder, &text).map(Some),
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
             Err(error) if error.kind() == io::ErrorKind::InvalidData => {
-                Err(StampError::Damaged(folder.to_owned()))
+                Err(DataDirError::Damaged(folder.to_owned()))
             }
-            Err(error) => Err(StampError::Io(folder.to_owned(), error)),
+            Err(error) => Err(DataDirError::Io(folder.to_owned(), error)),
         }
     }
 
-    fn read(folder: &Path, text: &str) -> Result<Self, StampError> {
+    fn read(folder: &Path, text: &str) -> Result<Self, DataDirError> {
         /// The part of a stamp that every release can read.
         #[derive(Deserialize)]
         struct Any {
             format: u32,
         }
-        let damaged = || StampError::Damaged(folder.to_owned());
+        let damaged = || DataDirError::Damaged(folder.to_owned());
         let Ok(Any { format }) = serde_json::from_str(text) else { return Err(damaged()) };
         if format > FORMAT {
-            return Err(StampError::Newer { folder: folder.to_owned(), format });
+            return Err(DataDirError::Newer { folder: folder.to_owned(), format });
         }
         if format < FORMAT {
-            return Err(StampError::Older { folder: folder.to_owned(), format });
+            return Err(DataDirError::Older { folder: folder.to_owned(), format });
         }
         let Ok(stamp) = serde_json::from_str::<Self>(text) else { return Err(damaged()) };
         if stamp.checksum == stamp.sum() { Ok(stamp) } else { Err(damaged()) }
     }
 
-    fn begin(folder: &Path, cluster: &str, node: &str, disk: u128) -> Result<Self, StampError> {
-        let io = |error| StampError::Io(folder.to_owned(), error);
+    fn begin(folder: &Path, cluster: &str, node: &str, disk: u128) -> Result<Self, DataDirError> {
+        let io = |error| DataDirError::Io(folder.to_owned(), error);
         fs::create_dir_all(folder).map_err(io)?;
         let names = fs::read_dir(folder).map_err(io)?.map(|it| it.map(|it| it.file_name()));
         let names: Vec<_> = names.collect::<io::Result<_>>().map_err(io)?;
         if names.iter().any(|name| name != UNFINISHED && name != LOST_AND_FOUND) {
-            return Err(StampError::Unstamped(folder.to_owned()));
+            return Err(DataDirError::Unstamped(folder.to_owned()));
         }
         let (cluster, node) = (cluster.to_owned(), node.to_owned());
         let (disk, checksum) = (format!("{disk:032x}"), String::new());
@@ -228,13 +233,13 @@ impl DataDirIdentity {
         folder: &Path,
         number: u32,
         founding: Option<FoundingParameters>,
-    ) -> Result<(), StampError> {
+    ) -> Result<(), DataDirError> {
         (self.number, self.founding, self.awaits_restore) = (Some(number), founding, false);
         self.put(folder)
     }
 
     /// Stores whether the node waits for a restore.
-    pub fn await_restore(&mut self, folder: &Path, awaits: bool) -> Result<(), StampError> {
+    pub fn await_restore(&mut self, folder: &Path, awaits: bool) -> Result<(), DataDirError> {
         self.awaits_restore = awaits;
         self.put(folder)
     }
@@ -243,28 +248,28 @@ impl DataDirIdentity {
     ///
     /// # Errors
     ///
-    /// [`StampError::Io`]; the start does not count then.
-    pub fn start(&mut self, folder: &Path, mark: u64) -> Result<(), StampError> {
+    /// [`DataDirError::Io`]; the start does not count then.
+    pub fn start(&mut self, folder: &Path, mark: u64) -> Result<(), DataDirError> {
         self.starts.add(mark);
         self.put(folder).inspect_err(|_| self.starts.take_back())
     }
 
     /// Records that the cluster has acknowledged the last start.
-    pub fn hear_start(&mut self, folder: &Path) -> Result<(), StampError> {
+    pub fn acknowledge_start(&mut self, folder: &Path) -> Result<(), DataDirError> {
         self.starts.hear();
         self.put(folder)
     }
 
     /// Removes the record of the last start.
-    pub fn take_start_back(&mut self, folder: &Path) -> Result<(), StampError> {
+    pub fn undo_start(&mut self, folder: &Path) -> Result<(), DataDirError> {
         self.starts.take_back();
         self.put(folder)
     }
 
-    fn put(&mut self, folder: &Path) -> Result<(), StampError> {
+    fn put(&mut self, folder: &Path) -> Result<(), DataDirError> {
         self.checksum = self.sum();
         let text = serde_json::to_string_pretty(self).expect("texts and numbers");
-        write(folder, UNFINISHED, &text).map_err(|error| StampError::Io(folder.to_owned(), error))
+        write(folder, UNFINISHED, &text).map_err(|error| DataDirError::Io(folder.to_owned(), error))
     }
 
     fn sum(&self) -> String {

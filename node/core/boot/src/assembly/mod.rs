@@ -7,7 +7,7 @@ mod transport;
 
 pub use disk::{LOCAL_BACKUPS, OnFailure};
 pub use identity::{
-    DataDirIdentity, FORMAT, Founder, FoundingParameters, RestoreMarker, StampError,
+    DataDirError, DataDirIdentity, FORMAT, Founder, FoundingParameters, RestoreMarker,
 };
 pub use running::{
     AssembledNode, AssemblyConfig, ConnectTransport, DiskLimits, LogFolder, StartError, die,

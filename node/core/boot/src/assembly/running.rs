@@ -29,7 +29,7 @@ use wal::thread::WriterThread;
 use wal::{Appender, LogError, Writer};
 
 use super::disk::{self, OnFailure};
-use super::identity::{DataDirIdentity, StampError};
+use super::identity::{DataDirError, DataDirIdentity};
 use crate::watchdog::Watchdog;
 use crate::world::{self, SystemClock};
 
@@ -303,7 +303,7 @@ pub type LogFolder = Box<dyn FnOnce(&Path) -> io::Result<Arc<dyn Folder>>>;
 pub enum StartError {
     /// The data folder is another node's, or damaged.
     #[error(transparent)]
-    Stamp(#[from] StampError),
+    Stamp(#[from] DataDirError),
     /// Threads or timers cannot be created.
     #[error(transparent)]
     Io(#[from] io::Error),

@@ -35,23 +35,24 @@ pub struct TransportConfig {
 }
 
 /// A QUIC transport for a node. Its certificate is renewed as long as it runs.
-pub fn over_quic(line: TransportConfig) -> ConnectTransport {
-    over_shared_quic(line, Arc::default())
+pub fn over_quic(config: TransportConfig) -> ConnectTransport {
+    over_shared_quic(config, Arc::default())
 }
 
 /// [`over_quic`], which also leaves its endpoint in `shared`.
-pub fn over_shared_quic(line: TransportConfig, shared: Arc<OnceLock<Quic>>) -> ConnectTransport {
-    with_certificates(line, CERTIFICATE_TTL, shared)
+pub fn over_shared_quic(config: TransportConfig, shared: Arc<OnceLock<Quic>>) -> ConnectTransport {
+    with_certificates(config, CERTIFICATE_TTL, shared)
 }
 
 /// A QUIC transport whose certificates are valid for `ttl`.
 fn with_certificates(
-    line: TransportConfig,
+    config: TransportConfig,
     ttl: Duration,
     shared: Arc<OnceLock<Quic>>,
 ) -> ConnectTransport {
     Box::new(move |context, deliver| {
-        let TransportConfig { authority, node, disk, is_member, socket, addresses, answer } = line;
+        let TransportConfig { authority, node, disk, is_member, socket, addresses, answer } =
+            config;
         let issued_at = world::wall();
         let identity = authority.issue_for(node, issued_at, ttl)?;
         let socket = system_socket(socket)?;
@@ -124,21 +125,21 @@ mod tests {
     /// Addresses of the nodes, starting with node 1.
     type Places = [SocketAddr; 2];
 
-    struct Node {
+    struct TestNode {
         transport: Arc<dyn Transport>,
         arrived: UnboundedReceiver<NodeId>,
         /// Owns the node's tasks.
         _home: NodeContext,
     }
 
-    impl Node {
+    impl TestNode {
         fn start(number: u32, socket: UdpSocket, places: Places, ttl: Duration) -> Self {
             let authority = Authority::of("here", b"a secret that is long enough").unwrap();
             let addresses = move |node: NodeId| {
                 let place = usize::try_from(node.0 - 1).ok()?;
                 places.get(place).map(ToString::to_string)
             };
-            let line = TransportConfig {
+            let config = TransportConfig {
                 authority: Arc::new(authority),
                 node: NodeId(number),
                 disk: 0,
@@ -150,7 +151,7 @@ mod tests {
             let (context, (sender, arrived)) =
                 (NodeContext::new(number.into(), ClockDrift::default()), unbounded_channel());
             let deliver = move |from, _| sender.send(from).unwrap_or(());
-            let connect = with_certificates(line, ttl, Arc::default());
+            let connect = with_certificates(config, ttl, Arc::default());
             let transport = connect(&context, Arc::new(deliver)).unwrap();
             Self { transport, arrived, _home: context }
         }
@@ -170,9 +171,9 @@ mod tests {
         let sockets = [(); 2].map(|()| UdpSocket::bind((Ipv4Addr::LOCALHOST, 0)).unwrap());
         let places = sockets.each_ref().map(|it| it.local_addr().unwrap());
         let [one, two] = sockets;
-        let mut old = Node::start(1, one, places, TTL);
+        let mut old = TestNode::start(1, one, places, TTL);
         sleep(OLD_AGE).await;
-        let mut late = Node::start(2, two, places, CERTIFICATE_TTL);
+        let mut late = TestNode::start(2, two, places, CERTIFICATE_TTL);
         late.reaches(1, &mut old).await;
         old.reaches(2, &mut late).await;
     }

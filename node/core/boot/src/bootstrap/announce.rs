@@ -17,7 +17,7 @@ use runtime::router::Router;
 
 use super::join_handler::{JoinHandler, locate};
 use super::presence::{
-    DiscoveryResponse, ReturnError, join_through, record, refusal_by_peers, watch_old_peers,
+    DiscoveryResponse, RestartError, join_through, record, refusal_by_peers, watch_old_peers,
 };
 use crate::assembly::{DataDirIdentity, Founder};
 
@@ -34,7 +34,7 @@ pub struct NodeRegistration {
     pub me: Founder,
     /// The setting `peers`.
     pub peers: Vec<String>,
-    pub reception: JoinHandler,
+    pub join_handler: JoinHandler,
     pub cluster: String,
     /// Its data folder, with the stamp.
     pub folder: (PathBuf, DataDirIdentity),
@@ -44,20 +44,26 @@ pub struct NodeRegistration {
 
 /// Founds the cluster with the other founders, if there is none yet; then keeps this node's record up to
 /// date. Ends with the reason when the cluster rejects the node.
-pub async fn announce(router: Router, mut said: NodeRegistration) -> String {
-    let (quic, stamp, number) = (said.quic.clone(), said.folder.1.clone(), said.number);
-    let (catalog, reception, peers) =
-        (said.catalog.clone(), said.reception.clone(), said.peers.clone());
-    let finds_itself = said.me.address.is_empty() && !peers.is_empty();
-    let addresses = || [peer_addresses(&router, &reception, number), peers.clone()].concat();
+pub async fn announce(router: Router, mut registration: NodeRegistration) -> String {
+    let (quic, stamp, number) =
+        (registration.quic.clone(), registration.folder.1.clone(), registration.number);
+    let (catalog, join_handler, peers) = (
+        registration.catalog.clone(),
+        registration.join_handler.clone(),
+        registration.peers.clone(),
+    );
+    let finds_itself = registration.me.address.is_empty() && !peers.is_empty();
+    let addresses = || [peer_addresses(&router, &join_handler, number), peers.clone()].concat();
     tokio::select! {
         biased;
         why = incompatible(&router, catalog.as_ref()) => why,
         error = watch_old_peers(&router, &quic, addresses) => error.to_string(),
         why = register_program(&router, number, catalog.as_ref()) => why,
-        refusal = keep_record(&router, &mut said) => refusal,
-        Some(refusal) = check_start(&router, &quic, &reception, &stamp, number) => refused(&mut said, refusal).to_string(),
-        never = locate(&router, &quic, &reception, &peers, finds_itself) => match never {},
+        refusal = keep_record(&router, &mut registration) => refusal,
+        Some(refusal) = check_start(&router, &quic, &join_handler, &stamp, number) => {
+            refused(&mut registration, refusal).to_string()
+        }
+        never = locate(&router, &quic, &join_handler, &peers, finds_itself) => match never {},
     }
 }
 
@@ -66,10 +72,10 @@ pub async fn announce(router: Router, mut said: NodeRegistration) -> String {
 async fn check_start(
     router: &Router,
     quic: &Quic,
-    reception: &JoinHandler,
+    join_handler: &JoinHandler,
     stamp: &DataDirIdentity,
     number: NodeId,
-) -> Option<ReturnError> {
+) -> Option<RestartError> {
     let (context, start) = (router.peers().context(), stamp.starts.newest()?);
     // Of two copies that start together, one has exited before the other asks.
     let period = PERIOD + PERIOD * u32::from(start.mark.to_le_bytes()[0]) / 256;
@@ -79,7 +85,7 @@ async fn check_start(
         if router.roster().starts.get(&number) == Some(&start) {
             return None;
         }
-        let mut peers = peer_addresses(router, reception, number);
+        let mut peers = peer_addresses(router, join_handler, number);
         if peers.is_empty() {
             peers.extend(
                 stamp.founding.iter().flat_map(|it| &it.founders).map(|it| it.address.clone()),
@@ -120,14 +126,14 @@ async fn register_program(router: &Router, node: NodeId, catalog: Option<&Catalo
     pending().await
 }
 
-async fn keep_record(router: &Router, said: &mut NodeRegistration) -> String {
-    found(router, said).await;
+async fn keep_record(router: &Router, registration: &mut NodeRegistration) -> String {
+    found(router, registration).await;
     loop {
         // First of all: peers that do not know the address of the node do not answer it.
-        if let Err(refusal) = register(router, said).await {
+        if let Err(refusal) = register(router, registration).await {
             return refusal;
         }
-        if let Err(error) = resume(router, said).await {
+        if let Err(error) = resume(router, registration).await {
             return error.to_string();
         }
         router.peers().context().sleep(PERIOD).await;
@@ -135,13 +141,15 @@ async fn keep_record(router: &Router, said: &mut NodeRegistration) -> String {
 }
 
 /// Updates the cluster's record of this node, if it differs. Fails with the reason if the cluster rejects the node.
-async fn register(router: &Router, said: &mut NodeRegistration) -> Result<(), String> {
-    let Some(node) = changed(router, said) else { return Ok(()) };
-    let stamp = &said.folder.1;
-    let me = Founder { weight: node.weight, address: node.address.clone(), ..said.me.clone() };
-    let peers = peer_addresses(router, &said.reception, said.number);
+async fn register(router: &Router, registration: &mut NodeRegistration) -> Result<(), String> {
+    let Some(node) = changed(router, registration) else { return Ok(()) };
+    let stamp = &registration.folder.1;
+    let me =
+        Founder { weight: node.weight, address: node.address.clone(), ..registration.me.clone() };
+    let peers = peer_addresses(router, &registration.join_handler, registration.number);
     // Until its start is accepted this may be an outdated copy, which must not take the address from the node.
-    let is_accepted = router.roster().starts.get(&said.number).copied() == stamp.starts.newest();
+    let is_accepted =
+        router.roster().starts.get(&registration.number).copied() == stamp.starts.newest();
     if is_accepted || peers.is_empty() {
         match meta::once(router, "join", &Join { node }).await {
             Ok(_) => return Ok(()),
@@ -152,10 +160,10 @@ async fn register(router: &Router, said: &mut NodeRegistration) -> Result<(), St
     // A peer forwards this refusal as text.
     let too_old = MetaError::Refused(JoinError::TooOld).to_string();
     for peer in &peers {
-        match join_through(&said.quic, stamp, &me, peer).await {
+        match join_through(&registration.quic, stamp, &me, peer).await {
             Some(DiscoveryResponse::Joined(_)) => break,
-            Some(DiscoveryResponse::Resume(Err(refusal @ ReturnError::Refused(_)))) => {
-                return Err(refused(said, refusal).to_string());
+            Some(DiscoveryResponse::Resume(Err(refusal @ RestartError::Refused(_)))) => {
+                return Err(refused(registration, refusal).to_string());
             }
             Some(DiscoveryResponse::Refused(why)) if why == too_old => {
                 return Err(JoinError::TooOld.problem().detail);
@@ -167,15 +175,15 @@ async fn register(router: &Router, said: &mut NodeRegistration) -> Result<(), St
 }
 
 /// Waits until the cluster exists, and founds it if this node is a founder.
-async fn found(router: &Router, said: &NodeRegistration) {
-    let found = said.folder.1.founding.as_ref().map(|it| {
+async fn found(router: &Router, registration: &NodeRegistration) {
+    let found = registration.folder.1.founding.as_ref().map(|it| {
         let nodes = it.founders.iter().map(record).collect();
-        Found { name: said.cluster.clone(), shards: it.shards, copies: it.copies, nodes }
+        Found { name: registration.cluster.clone(), shards: it.shards, copies: it.copies, nodes }
     });
-    let restore = said.folder.1.founding.as_ref().and_then(|it| it.restore.as_ref());
+    let restore = registration.folder.1.founding.as_ref().and_then(|it| it.restore.as_ref());
     let attempt = async |found: &Found| {
-        if let Some(catalog) = said.catalog.clone() {
-            let register = RegisterProgram { node: said.number, catalog };
+        if let Some(catalog) = registration.catalog.clone() {
+            let register = RegisterProgram { node: registration.number, catalog };
             meta::once(router, "program", &register).await.map_err(|error| error.to_string())?;
         }
         if let Some(it) = restore {
@@ -196,12 +204,12 @@ async fn found(router: &Router, said: &NodeRegistration) {
 
 /// Reports this start to the cluster, unless it is acknowledged already. Refuses if the node has started
 /// somewhere else since.
-async fn resume(router: &Router, said: &mut NodeRegistration) -> Result<(), ReturnError> {
-    let (number, (folder, stamp)) = (said.number, &mut said.folder);
+async fn resume(router: &Router, registration: &mut NodeRegistration) -> Result<(), RestartError> {
+    let (number, (folder, stamp)) = (registration.number, &mut registration.folder);
     let known = router.roster().starts.get(&number).copied();
     if known == stamp.starts.newest() {
         if stamp.starts.heard < stamp.starts.count
-            && let Err(error) = stamp.hear_start(folder)
+            && let Err(error) = stamp.acknowledge_start(folder)
         {
             tracing::warn!(%error, "writing the start count to the data folder failed");
         }
@@ -211,46 +219,46 @@ async fn resume(router: &Router, said: &mut NodeRegistration) -> Result<(), Retu
     let refusal = match meta::once(router, "resume", &resume).await {
         Ok(()) => None,
         Err(MetaError::Refused(refusal)) if refusal.is_final() => {
-            Some(ReturnError::Refused(refusal))
+            Some(RestartError::Refused(refusal))
         }
         Err(error) => {
             tracing::warn!(%error, "announcing this node's start failed; retrying");
-            let peers = peer_addresses(router, &said.reception, number);
+            let peers = peer_addresses(router, &registration.join_handler, number);
             // Two running copies may both see a duplicate at this moment, and one of them has to stay.
-            refusal_by_peers(&said.quic, stamp, &peers)
+            refusal_by_peers(&registration.quic, stamp, &peers)
                 .await
-                .filter(|it| matches!(it, ReturnError::Refused(_)))
+                .filter(|it| matches!(it, RestartError::Refused(_)))
         }
     };
-    refusal.map_or(Ok(()), |it| Err(refused(said, it)))
+    refusal.map_or(Ok(()), |it| Err(refused(registration, it)))
 }
 
 /// Removes a refused start from the data folder. That of a duplicate process stays, since the cluster may yet accept
 /// it.
-fn refused(said: &mut NodeRegistration, refusal: ReturnError) -> ReturnError {
-    let (folder, stamp) = &mut said.folder;
-    if matches!(refusal, ReturnError::Refused(_))
-        && let Err(error) = stamp.take_start_back(folder)
+fn refused(registration: &mut NodeRegistration, refusal: RestartError) -> RestartError {
+    let (folder, stamp) = &mut registration.folder;
+    if matches!(refusal, RestartError::Refused(_))
+        && let Err(error) = stamp.undo_start(folder)
     {
         tracing::warn!(%error, "removing a start that did not count failed");
     }
     refusal
 }
 
-fn peer_addresses(router: &Router, reception: &JoinHandler, number: NodeId) -> Vec<String> {
+fn peer_addresses(router: &Router, join_handler: &JoinHandler, number: NodeId) -> Vec<String> {
     let cluster = router.roster();
     cluster
         .nodes
         .keys()
         .filter(|it| **it != number)
-        .filter_map(|it| reception.address(*it))
+        .filter_map(|it| join_handler.address(*it))
         .collect()
 }
 
 /// The new record of this node, if it differs from the cluster's. Its share of the shards is kept: only
 /// operators change that.
-fn changed(router: &Router, said: &NodeRegistration) -> Option<NodeRecord> {
-    let (cluster, number, me) = (router.roster(), said.number, &said.me);
+fn changed(router: &Router, registration: &NodeRegistration) -> Option<NodeRecord> {
+    let (cluster, number, me) = (router.roster(), registration.number, &registration.me);
     let Some(known) = cluster.nodes.get(&number) else {
         // Without such a node, this node's metadata does not show its own join yet.
         if cluster.nodes.iter().any(|(other, it)| *other > number && it.name == me.name) {
@@ -264,7 +272,7 @@ fn changed(router: &Router, said: &NodeRegistration) -> Option<NodeRecord> {
     };
     let mut wanted = NodeRecord { weight: known.weight, ..record(me) };
     if wanted.address.is_empty() {
-        wanted.address = said.reception.address(number).unwrap_or_default();
+        wanted.address = registration.join_handler.address(number).unwrap_or_default();
     }
     (wanted != *known).then_some(wanted)
 }

@@ -20,11 +20,11 @@ use tokio::runtime::Builder;
 use tokio::time::timeout;
 
 use super::presence::{
-    BootstrapStage, DiscoveryRequest, DiscoveryResponse, PeerStatus, ReturnError, check_old_peers,
-    come_back, decode, disk_id, encode,
+    BootstrapStage, DiscoveryRequest, DiscoveryResponse, PeerStatus, RestartError, check_old_peers,
+    check_restart, decode, disk_id, encode,
 };
 use crate::assembly::{
-    DataDirIdentity, Founder, FoundingParameters, StampError, renew_certificates,
+    DataDirError, DataDirIdentity, Founder, FoundingParameters, renew_certificates,
 };
 use crate::world;
 
@@ -66,7 +66,7 @@ pub type PrepareRestore<'a> = &'a dyn Fn(&mut FoundingParameters) -> Result<(), 
 
 /// Why founding or joining a cluster failed.
 #[derive(Debug, thiserror::Error)]
-pub enum MeetingError {
+pub enum DiscoveryError {
     #[error(transparent)]
     Io(#[from] io::Error),
     /// The secret is invalid.
@@ -75,10 +75,10 @@ pub enum MeetingError {
     #[error("connections to other nodes cannot be set up: {0}")]
     Quic(#[from] quic::endpoint::StartError),
     #[error(transparent)]
-    Stamp(#[from] StampError),
+    Stamp(#[from] DataDirError),
     /// The restart check has refused the data folder.
     #[error(transparent)]
-    Return(#[from] ReturnError),
+    Return(#[from] RestartError),
     /// The program cannot serve the data of the cluster that it would join.
     #[error("{0}")]
     Program(String),
@@ -120,8 +120,8 @@ struct ClusterFacts {
 ///
 /// # Errors
 ///
-/// [`MeetingError`]. Waiting is no error: it is reported, and discovery continues.
-pub fn meet(meeting: DiscoveryConfig<'_>) -> Result<NodeId, MeetingError> {
+/// [`DiscoveryError`]. Waiting is no error: it is reported, and discovery continues.
+pub fn discover(config: DiscoveryConfig<'_>) -> Result<NodeId, DiscoveryError> {
     let DiscoveryConfig {
         folder,
         stamp,
@@ -132,48 +132,48 @@ pub fn meet(meeting: DiscoveryConfig<'_>) -> Result<NodeId, MeetingError> {
         socket,
         waits,
         restore,
-    } = meeting;
+    } = config;
     let (node, here) =
         (stamp.number.map_or(UNASSIGNED, NodeId), DiscoveryResponse::Here(me.clone().into()));
-    let way =
+    let endpoint =
         DiscoveryEndpoint { authority, node, disk: disk_id(&me.disk), socket, here: encode(&here) };
     if let Some(number) = stamp.number {
         if stamp.foundationdb.is_some() != me.foundationdb.is_some() {
-            return Err(MeetingError::LedgerChanged);
+            return Err(DiscoveryError::LedgerChanged);
         }
         if let Err(error) = stamp.start(folder, world::chance()) {
             // On a full disk, only a running node can free space.
             tracing::warn!(%error, "writing the start count to the data folder failed");
         }
-        if let Err(error) = way.open(async |quic, _| come_back(quic, stamp, &me).await)? {
+        if let Err(error) = endpoint.open(async |quic, _| check_restart(quic, stamp, &me).await)? {
             // Refused starts must not displace the marks by which the cluster recognises the folder.
-            stamp.take_start_back(folder)?;
+            stamp.undo_start(folder)?;
             return Err(error.into());
         }
         return Ok(NodeId(number));
     }
     match (restore.is_some(), stamp.awaits_restore) {
         (true, false) => stamp.await_restore(folder, true)?,
-        (false, true) => return Err(MeetingError::RestoreNotBegun),
+        (false, true) => return Err(DiscoveryError::RestoreNotBegun),
         (true, true) | (false, false) => {}
     }
-    let meet = async |quic: &Quic, context: &NodeContext| {
+    let discover = async |quic: &Quic, context: &NodeContext| {
         let join = restore.is_none().then_some(advertise);
-        ask_until_clear(quic, context, &me, catalog, join, waits).await
+        poll_peers(quic, context, &me, catalog, join, waits).await
     };
-    let decided = way.open(meet)?.and_then(|(number, mut founding, facts)| {
+    let decided = endpoint.open(discover)?.and_then(|(number, mut founding, facts)| {
         if let (Some(prepare), Some(founding @ FoundingParameters { restore: None, .. })) =
             (restore, &mut founding)
         {
             if number != 1 {
                 let why = "the first peer was started without --restore";
-                return Err(MeetingError::ClusterExists(why.to_owned()));
+                return Err(DiscoveryError::ClusterExists(why.to_owned()));
             }
-            prepare(founding).map_err(MeetingError::Restore)?;
+            prepare(founding).map_err(DiscoveryError::Restore)?;
         }
         Ok((number, founding, facts))
     });
-    if matches!(decided, Err(MeetingError::ClusterExists(_))) {
+    if matches!(decided, Err(DiscoveryError::ClusterExists(_))) {
         stamp.await_restore(folder, false)?;
     }
     let (number, founding, facts) = decided?;
@@ -194,7 +194,7 @@ struct DiscoveryEndpoint<'a> {
 
 impl DiscoveryEndpoint<'_> {
     /// Opens the transport for the duration of `ask`.
-    fn open<T>(self, ask: impl AsyncFnOnce(&Quic, &NodeContext) -> T) -> Result<T, MeetingError> {
+    fn open<T>(self, ask: impl AsyncFnOnce(&Quic, &NodeContext) -> T) -> Result<T, DiscoveryError> {
         let (Self { authority, node, disk, socket, here }, issued_at) = (self, world::wall());
         let identity = authority.issue(node, issued_at)?;
         let runtime = Builder::new_current_thread().enable_all().build()?;
@@ -244,19 +244,19 @@ fn answer(question: &[u8], here: Bytes) -> Bytes {
 }
 
 /// Without `advertise` the node may only found a cluster, and joins none.
-async fn ask_until_clear(
+async fn poll_peers(
     quic: &Quic,
     context: &NodeContext,
     me: &PeerStatus,
     catalog: Option<&Catalog>,
     advertise: Option<&str>,
     waits: &dyn Fn(&str),
-) -> Result<DiscoveryOutcome, MeetingError> {
+) -> Result<DiscoveryOutcome, DiscoveryError> {
     let (mut reported, mut at) = (String::new(), context.now());
     loop {
-        let said = join_all(me.peers.iter().map(|peer| who(quic, peer))).await;
-        check_old_peers(said.iter().flat_map(|it| &it.1), Release::OLDEST)?;
-        let why = match decide(me, &said) {
+        let responses = join_all(me.peers.iter().map(|peer| who(quic, peer))).await;
+        check_old_peers(responses.iter().flat_map(|it| &it.1), Release::OLDEST)?;
+        let why = match decide(me, &responses) {
             BootstrapDecision::Begin { number, founding } => {
                 // The first founder's disk id is random, so no other cluster has it.
                 let foundationdb =
@@ -266,18 +266,18 @@ async fn ask_until_clear(
             }
             BootstrapDecision::Join(address) => {
                 let exists = || {
-                    MeetingError::ClusterExists(format!(
+                    DiscoveryError::ClusterExists(format!(
                         "the node at {address} belongs to a cluster"
                     ))
                 };
                 let advertise = advertise.ok_or_else(exists)?;
                 let joined = match check_program(quic, &address, catalog).await? {
-                    Ok(()) => join(quic, &address, me, advertise, &said).await,
+                    Ok(()) => join(quic, &address, me, advertise, &responses).await,
                     Err(why) => Err(why),
                 };
                 match joined {
                     Ok(number) => {
-                        let host = said
+                        let host = responses
                             .iter()
                             .find(|it| it.0 == address)
                             .and_then(|it| it.1.as_ref().ok());
@@ -302,14 +302,14 @@ async fn ask_until_clear(
 
 async fn who(quic: &Quic, address: &str) -> PeerResponse {
     let asked = quic.ask(address, encode(&DiscoveryRequest::Who), ANSWER_MAX).await;
-    let said = asked.and_then(|(_, answer)| match decode(&answer)? {
+    let responses = asked.and_then(|(_, answer)| match decode(&answer)? {
         DiscoveryResponse::Here(presence) => Ok(*presence),
         DiscoveryResponse::Joined(_)
         | DiscoveryResponse::Refused(_)
         | DiscoveryResponse::Resume(_)
         | DiscoveryResponse::Program(_) => Err("no valid identity in the answer".to_owned()),
     });
-    (address.to_owned(), said)
+    (address.to_owned(), responses)
 }
 
 /// Has a peer check this program, so that a wrong one never becomes a member. The inner error is retryable.
@@ -317,11 +317,11 @@ async fn check_program(
     quic: &Quic,
     address: &str,
     catalog: Option<&Catalog>,
-) -> Result<Result<(), String>, MeetingError> {
+) -> Result<Result<(), String>, DiscoveryError> {
     let asked =
         quic.ask(address, encode(&DiscoveryRequest::Program(catalog.cloned())), ANSWER_MAX).await;
     match asked.and_then(|(_, answer)| decode::<DiscoveryResponse>(&answer)) {
-        Ok(DiscoveryResponse::Program(verdict)) => verdict.map(Ok).map_err(MeetingError::Program),
+        Ok(DiscoveryResponse::Program(verdict)) => verdict.map(Ok).map_err(DiscoveryError::Program),
         Ok(_) if catalog.is_none() => Ok(Ok(())),
         Ok(_) => Ok(Err("it is still starting".to_owned())),
         Err(why) => Ok(Err(why)),
@@ -335,10 +335,10 @@ async fn join(
     address: &str,
     me: &PeerStatus,
     advertise: &str,
-    said: &[PeerResponse],
+    responses: &[PeerResponse],
 ) -> Result<u32, String> {
     let is_me = |(_, it): &&PeerResponse| it.as_ref().is_ok_and(|it| it.disk == me.disk);
-    let own = said.iter().find(is_me).map(|(address, _)| &address[..]);
+    let own = responses.iter().find(is_me).map(|(address, _)| &address[..]);
     let advertised = Some(advertise).filter(|it| !it.is_empty());
     let own = advertised
         .or(own)
@@ -369,8 +369,8 @@ pub(super) type PeerResponse = (String, Result<PeerStatus, String>);
 
 /// Decides the next step. Only the first peer founds a cluster, and only when all peers answer, are empty, and have the
 /// same list of peers: otherwise two clusters could form, each valid on its own.
-pub fn decide(me: &PeerStatus, said: &[PeerResponse]) -> BootstrapDecision {
-    let there = || said.iter().filter_map(|(address, it)| Some((address, it.as_ref().ok()?)));
+pub fn decide(me: &PeerStatus, responses: &[PeerResponse]) -> BootstrapDecision {
+    let there = || responses.iter().filter_map(|(address, it)| Some((address, it.as_ref().ok()?)));
     if let Some((address, _)) = there().find(|(_, it)| it.name == me.name && it.disk != me.disk) {
         return BootstrapDecision::Wait(format!(
             "the node at {address} is called {} too: give one of them another name with --name",
@@ -399,7 +399,7 @@ pub fn decide(me: &PeerStatus, said: &[PeerResponse]) -> BootstrapDecision {
             )),
         };
     }
-    found(me, said)
+    found(me, responses)
 }
 
 /// This node's number among the founders.
@@ -409,10 +409,10 @@ fn place(founders: &[Founder], me: &PeerStatus) -> Option<u32> {
 }
 
 /// Founds a cluster, if this node is the first peer and all peers have answered.
-fn found(me: &PeerStatus, said: &[PeerResponse]) -> BootstrapDecision {
+fn found(me: &PeerStatus, responses: &[PeerResponse]) -> BootstrapDecision {
     let absent =
         |(address, it): &PeerResponse| it.as_ref().err().map(|why| format!("{address}: {why}"));
-    let absent: Vec<_> = said.iter().filter_map(absent).collect();
+    let absent: Vec<_> = responses.iter().filter_map(absent).collect();
     if !absent.is_empty() {
         return BootstrapDecision::Wait(format!(
             "not all peers are reachable: {}",
@@ -420,12 +420,12 @@ fn found(me: &PeerStatus, said: &[PeerResponse]) -> BootstrapDecision {
         ));
     }
     let is_me = |(_, it): &PeerResponse| it.as_ref().is_ok_and(|it| it.disk == me.disk);
-    let Some(own) = said.iter().position(is_me) else {
+    let Some(own) = responses.iter().position(is_me) else {
         return BootstrapDecision::Wait(
             "none of --peers is this node, and there is no cluster yet".to_owned(),
         );
     };
-    let there = || said.iter().filter_map(|(address, it)| Some((address, it.as_ref().ok()?)));
+    let there = || responses.iter().filter_map(|(address, it)| Some((address, it.as_ref().ok()?)));
     if let Some((address, other)) = there().find(|(_, it)| it.peers != me.peers) {
         return BootstrapDecision::Wait(format!(
             "the node at {address} was started with other peers, {}: all need the same, in the same \
@@ -436,7 +436,7 @@ fn found(me: &PeerStatus, said: &[PeerResponse]) -> BootstrapDecision {
     if own > 0 {
         return BootstrapDecision::Wait(format!(
             "waiting for the node at {} to found the cluster",
-            said[0].0
+            responses[0].0
         ));
     }
     let mut founders: Vec<Founder> = Vec::new();
@@ -494,7 +494,7 @@ mod tests {
         }
     }
 
-    fn said(nodes: [Option<PeerStatus>; 3]) -> Vec<PeerResponse> {
+    fn responses(nodes: [Option<PeerStatus>; 3]) -> Vec<PeerResponse> {
         let absent = || "no answer".to_owned();
         let names = ["a", "b", "c"].map(str::to_owned);
         names.into_iter().zip(nodes.map(|it| it.ok_or_else(absent))).collect()
@@ -521,25 +521,28 @@ mod tests {
     #[test]
     fn the_first_founds_when_all_are_there_and_empty() {
         let begin = BootstrapDecision::Begin { number: 1, founding: founding() };
-        assert_eq!(decide(&node("a"), &said(all())), begin);
-        let why = wait(decide(&node("b"), &said(all())));
+        assert_eq!(decide(&node("a"), &responses(all())), begin);
+        let why = wait(decide(&node("b"), &responses(all())));
         assert_eq!(why, "waiting for the node at a to found the cluster");
     }
 
     #[test]
     fn the_first_five_of_more_peers_are_the_founders() {
-        let said = ["a", "b", "c", "d", "e", "f"].map(|it| (it.to_owned(), Ok(node(it))));
+        let responses = ["a", "b", "c", "d", "e", "f"].map(|it| (it.to_owned(), Ok(node(it))));
         let founders = ["a", "b", "c", "d", "e"].map(|it| node(it).at(it)).to_vec();
         let founding = FoundingParameters { founders, ..founding() };
-        assert_eq!(decide(&node("a"), &said), BootstrapDecision::Begin { number: 1, founding });
+        assert_eq!(
+            decide(&node("a"), &responses),
+            BootstrapDecision::Begin { number: 1, founding }
+        );
     }
 
     #[test]
     fn no_cluster_is_founded_while_a_peer_is_missing() {
         let [a, b, _] = all();
-        let why = wait(decide(&node("a"), &said([a, b, None])));
+        let why = wait(decide(&node("a"), &responses([a, b, None])));
         assert_eq!(why, "not all peers are reachable: c: no answer");
-        let why = wait(decide(&node("x"), &said(all())));
+        let why = wait(decide(&node("x"), &responses(all())));
         assert!(why.contains("none of --peers is this node"), "{why}");
     }
 
@@ -547,7 +550,7 @@ mod tests {
     fn peers_join_the_founder_that_listed_them() {
         let first = PeerStatus { stage: BootstrapStage::Founding(founding()), ..node("a") };
         let [_, b, _] = all();
-        let heard = said([Some(first), b, None]);
+        let heard = responses([Some(first), b, None]);
         assert_eq!(
             decide(&node("b"), &heard),
             BootstrapDecision::Begin { number: 2, founding: founding() }
@@ -560,11 +563,11 @@ mod tests {
     fn founders_of_different_releases_wait() {
         let [a, b, _] = all();
         let newer = PeerStatus { release: 2, ..node("c") };
-        let why = wait(decide(&node("a"), &said([a, b.clone(), Some(newer.clone())])));
+        let why = wait(decide(&node("a"), &responses([a, b.clone(), Some(newer.clone())])));
         assert!(why.starts_with("the founder at c has release 2, and this node 1"), "{why}");
 
         let first = PeerStatus { stage: BootstrapStage::Founding(founding()), ..node("a") };
-        let why = wait(decide(&newer, &said([Some(first), b, None])));
+        let why = wait(decide(&newer, &responses([Some(first), b, None])));
         assert!(why.starts_with("the founder at a has release 1, and this node 2"), "{why}");
     }
 
@@ -572,7 +575,7 @@ mod tests {
     fn a_cluster_that_there_is_is_joined() {
         let [a, b, _] = all();
         let founded = PeerStatus { stage: BootstrapStage::Founded, ..node("c") };
-        let heard = said([a, b, Some(founded)]);
+        let heard = responses([a, b, Some(founded)]);
         assert_eq!(decide(&node("a"), &heard), BootstrapDecision::Join("c".to_owned()));
         let twin = PeerStatus { disk: "another".to_owned(), ..node("c") };
         assert!(wait(decide(&twin, &heard)).contains("give one of them another name"));
@@ -582,10 +585,10 @@ mod tests {
     fn what_cannot_be_right_waits() {
         let twin = PeerStatus { disk: "another".to_owned(), ..node("a") };
         let [a, b, c] = all();
-        let why = wait(decide(&node("a"), &said([a.clone(), Some(twin), c.clone()])));
+        let why = wait(decide(&node("a"), &responses([a.clone(), Some(twin), c.clone()])));
         assert!(why.contains("give one of them another name"), "{why}");
         let other = PeerStatus { peers: vec!["b".to_owned()], ..node("c") };
-        let why = wait(decide(&node("a"), &said([a.clone(), b.clone(), Some(other)])));
+        let why = wait(decide(&node("a"), &responses([a.clone(), b.clone(), Some(other)])));
         assert!(why.contains("started with other peers"), "{why}");
         let other = PeerStatus {
             foundationdb: Some("id".to_owned()),
@@ -593,10 +596,10 @@ mod tests {
             ..node("c")
         };
         assert!(
-            wait(decide(&node("a"), &said([a.clone(), b, Some(other)])))
+            wait(decide(&node("a"), &responses([a.clone(), b, Some(other)])))
                 .contains("another `ledger`")
         );
-        let why = wait(decide(&node("a"), &said([a.clone(), a, c])));
+        let why = wait(decide(&node("a"), &responses([a.clone(), a, c])));
         assert_eq!(why, "a and b are the same node");
     }
 }

@@ -18,7 +18,7 @@ use runtime::router::Router;
 use tasks::Shared;
 
 use super::presence::{
-    BootstrapStage, DiscoveryRequest, DiscoveryResponse, PeerStatus, ReturnError, decode, disk_id,
+    BootstrapStage, DiscoveryRequest, DiscoveryResponse, PeerStatus, RestartError, decode, disk_id,
     encode, record,
 };
 use crate::assembly::FoundingParameters;
@@ -59,8 +59,8 @@ impl JoinHandler {
 
     /// Addresses of nodes: where they were found, or else those of their records.
     pub fn addresses(&self) -> Addresses {
-        let reception = self.clone();
-        Arc::new(move |node| reception.address(node))
+        let join_handler = self.clone();
+        Arc::new(move |node| join_handler.address(node))
     }
 
     pub(super) fn address(&self, node: NodeId) -> Option<String> {
@@ -109,11 +109,11 @@ impl JoinHandler {
     /// An unknown number may have just joined. If it is of another cluster, it has dialed this node for a number and a
     /// disk that it knows, and refuses the connection itself.
     pub fn is_member(&self) -> IsMember {
-        let reception = self.clone();
+        let join_handler = self.clone();
         Arc::new(move |node, disk| match disk {
-            Some(disk) => reception.disk(node).is_none_or(|known| known == disk),
+            Some(disk) => join_handler.disk(node).is_none_or(|known| known == disk),
             // Nodes of the previous release name no disk in the handshake.
-            None => !reception.0.release().is_finalized(),
+            None => !join_handler.0.release().is_finalized(),
         })
     }
 
@@ -180,17 +180,17 @@ impl JoinHandlerState {
     }
 
     /// The local record may be stale, but it was true once: a folder that it rules out stays ruled out.
-    fn may_return(&self, requester: Requester, starts: &Starts) -> Result<(), ReturnError> {
+    fn may_return(&self, requester: Requester, starts: &Starts) -> Result<(), RestartError> {
         let known = self.router().and_then(|it| it.roster().starts.get(&requester.node).copied());
         if known.is_some_and(|it| !starts.include(it)) {
-            return Err(ReturnError::Refused(ResumeError::Outlived));
+            return Err(RestartError::Refused(ResumeError::Outlived));
         }
         // The process whose start the cluster has accepted is the node, even before it has learnt that.
         let is_accepted = starts.heard < starts.count && known == starts.newest();
         requester
             .double
             .filter(|_| !is_accepted)
-            .map_or(Ok(()), |it| Err(ReturnError::Doubled(it.to_string())))
+            .map_or(Ok(()), |it| Err(RestartError::Doubled(it.to_string())))
     }
 
     /// The meta group makes the final decision.
@@ -205,7 +205,7 @@ impl JoinHandlerState {
         match meta::once(&router, "resume", &resume).await {
             Ok(()) => DiscoveryResponse::Resume(Ok(())),
             Err(MetaError::Refused(refusal)) if refusal.is_final() => {
-                DiscoveryResponse::Resume(Err(ReturnError::Refused(refusal)))
+                DiscoveryResponse::Resume(Err(RestartError::Refused(refusal)))
             }
             Err(error) => DiscoveryResponse::Refused(error.to_string()),
         }
@@ -242,7 +242,7 @@ const OWN_MISSES_MIN: u32 = 2;
 pub(super) async fn locate(
     router: &Router,
     quic: &Quic,
-    reception: &JoinHandler,
+    join_handler: &JoinHandler,
     peers: &[String],
     finds_itself: bool,
 ) -> Infallible {
@@ -254,7 +254,7 @@ pub(super) async fn locate(
             if *it == me { own_searches_left == 0 } else { router.is_reachable(*it) }
         };
         let (settled, missing): (Vec<_>, Vec<_>) =
-            reception.nodes().into_iter().partition(is_settled);
+            join_handler.nodes().into_iter().partition(is_settled);
         if missing.is_empty() {
             continue;
         }
@@ -262,21 +262,21 @@ pub(super) async fn locate(
         let taken: BTreeSet<_> = settled
             .iter()
             .filter(|it| **it != me)
-            .filter_map(|it| reception.address(*it))
+            .filter_map(|it| join_handler.address(*it))
             .collect();
-        let recorded = missing.iter().filter_map(|it| reception.recorded_address(*it));
+        let recorded = missing.iter().filter_map(|it| join_handler.recorded_address(*it));
         let addresses: BTreeSet<_> = recorded.chain(peers.iter().cloned()).collect();
         let answers = join_all(addresses.difference(&taken).map(|it| identify(quic, it))).await;
         for node in missing {
             let found = answers.iter().flatten().filter(|it| it.node == node);
-            let found = found.filter(|it| reception.disk(node) == Some(it.disk));
+            let found = found.filter(|it| join_handler.disk(node) == Some(it.disk));
             // The recorded address stays while the node answers there.
-            let recorded = reception.recorded_address(node);
+            let recorded = join_handler.recorded_address(node);
             let found = found.min_by_key(|it| Some(it.address) != recorded.as_deref());
             let may_move = node != me || own_searches_left + OWN_MISSES_MIN <= OWN_SEARCHES_MAX;
             let found = found.filter(|it| may_move || Some(it.address) == recorded.as_deref());
             if let Some(found) = found {
-                reception.set_address(node, found.address);
+                join_handler.set_address(node, found.address);
             }
             if node == me {
                 own_searches_left = if found.is_some() { 0 } else { own_searches_left - 1 };

@@ -7,7 +7,7 @@ mod presence;
 
 pub use announce::{NodeRegistration, announce};
 pub use discovery::{
-    BootstrapDecision, DiscoveryConfig, MeetingError, PrepareRestore, decide, meet,
+    BootstrapDecision, DiscoveryConfig, DiscoveryError, PrepareRestore, decide, discover,
 };
 pub use join_handler::JoinHandler;
-pub use presence::{BootstrapStage, PeerStatus, ReturnError};
+pub use presence::{BootstrapStage, PeerStatus, RestartError};

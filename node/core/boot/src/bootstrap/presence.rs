@@ -42,7 +42,7 @@ pub(super) enum DiscoveryResponse {
     /// Joining was refused, for this reason.
     Refused(String),
     /// Whether the asking node may resume with its folder.
-    Resume(Result<(), ReturnError>),
+    Resume(Result<(), RestartError>),
     /// Whether the program can serve the data of the cluster.
     Program(Result<(), String>),
 }
@@ -122,7 +122,7 @@ const LATE_ANSWER_MAX: Duration = Duration::from_secs(5);
 
 /// Why a node cannot resume with its folder.
 #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize, thiserror::Error)]
-pub enum ReturnError {
+pub enum RestartError {
     /// The cluster refuses the folder.
     #[error("{}: {}", .0.problem().class.code, .0.problem().detail)]
     Refused(ResumeError),
@@ -143,11 +143,11 @@ pub enum ReturnError {
 
 /// Asks all known nodes whether this folder is outdated, and then reports the start to the cluster. Without
 /// an answer, the start is reported later.
-pub(super) async fn come_back(
+pub(super) async fn check_restart(
     quic: &Quic,
     stamp: &DataDirIdentity,
     me: &PeerStatus,
-) -> Result<(), ReturnError> {
+) -> Result<(), RestartError> {
     let founders = stamp.founding.iter().flat_map(|it| &it.founders).map(|it| &it.address);
     let places: BTreeSet<_> = me.peers.iter().chain(founders).collect();
     let mut places = Vec::from_iter(places);
@@ -191,7 +191,7 @@ pub(super) async fn refusal_by_peers(
     quic: &Quic,
     stamp: &DataDirIdentity,
     addresses: &[String],
-) -> Option<ReturnError> {
+) -> Option<RestartError> {
     let question = encode(&DiscoveryRequest::Return(stamp.starts.clone()));
     let asked = addresses.iter().map(|it| quic.ask(it, question.clone(), LATE_ANSWER_MAX));
     let mut answers: FuturesUnordered<_> = asked.collect();
@@ -237,11 +237,11 @@ const OLD_PEERS_PERIOD: Duration = Duration::from_secs(1);
 pub(super) fn check_old_peers<'a>(
     peers: impl IntoIterator<Item = &'a PeerStatus>,
     release: Release,
-) -> Result<(), ReturnError> {
+) -> Result<(), RestartError> {
     let old =
         peers.into_iter().find(|it| it.stage != BootstrapStage::Empty && it.release < release.0);
     old.map_or(Ok(()), |it| {
-        Err(ReturnError::OldPeer { name: it.name.clone(), release: it.release })
+        Err(RestartError::OldPeer { name: it.name.clone(), release: it.release })
     })
 }
 
@@ -261,7 +261,7 @@ pub(super) async fn watch_old_peers(
     router: &Router,
     quic: &Quic,
     addresses: impl Fn() -> Vec<String>,
-) -> ReturnError {
+) -> RestartError {
     loop {
         if router.rosters().wait_for(|it| it.is_below_floor()).await.is_err() {
             return pending().await;
@@ -306,7 +306,7 @@ mod tests {
             encode(&DiscoveryResponse::Here(Box::new(presence))),
             encode(&DiscoveryRequest::Resume(Starts { count: 1, heard: 0, marks: vec![7] })),
             encode(&DiscoveryResponse::Joined(7)),
-            encode(&DiscoveryResponse::Resume(Err(ReturnError::Doubled("a:7400".to_owned())))),
+            encode(&DiscoveryResponse::Resume(Err(RestartError::Doubled("a:7400".to_owned())))),
         ];
         fuzz::target("presence").seeds(seeds).run(|bytes| {
             if let Ok(question) = decode::<DiscoveryRequest>(bytes) {

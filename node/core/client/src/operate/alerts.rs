@@ -81,7 +81,7 @@ struct Named {
     #[arg(value_parser = word)]
     name: String,
     #[command(flatten)]
-    asking: ClientOptions,
+    client: ClientOptions,
 }
 
 #[derive(Args, Clone, Debug)]
@@ -157,14 +157,14 @@ impl Named {
         path: &str,
         body: Option<Value>,
     ) -> Result<(), OperateError> {
-        print(&self.asking, &self.asking.send(method, path, body).await?, "Done.");
+        print(&self.client, &self.client.send(method, path, body).await?, "Done.");
         Ok(())
     }
 }
 
 /// Prints a table. Its `columns` are paths within an item, separated by spaces.
-async fn list(asking: &ClientOptions, noun: &str, columns: &str) -> Result<(), OperateError> {
-    let answer = asking.send(Method::GET, noun, None).await?;
+async fn list(client: &ClientOptions, noun: &str, columns: &str) -> Result<(), OperateError> {
+    let answer = client.send(Method::GET, noun, None).await?;
     let field = noun.trim_start_matches("alert-");
     let head: Vec<_> = columns.split(' ').filter_map(|it| it.rsplit('/').next()).collect();
     let mut table = Table::new(&head);
@@ -172,8 +172,8 @@ async fn list(asking: &ClientOptions, noun: &str, columns: &str) -> Result<(), O
         let values = columns.split(' ').map(|it| it.split('/').fold(&item, |at, name| &at[name]));
         table.row(values.map(cell).collect());
     }
-    print(asking, &answer, &table.to_string());
+    print(client, &answer, &table.to_string());
     let remedy = format!("There are no {field}. `roost {noun} set --help` shows how to add one.");
-    hint(asking, &answer["items"], &remedy);
+    hint(client, &answer["items"], &remedy);
     Ok(())
 }

@@ -16,7 +16,7 @@ const PATH: &str = "backups";
 
 /// The verbs of `roost backups` that ask a cluster for its backups.
 #[derive(Clone, Debug, Subcommand)]
-pub enum Backups {
+pub enum BackupVerb {
     /// Makes a backup while the cluster serves.
     #[command(after_help = "Examples:\n  roost backups create /mnt/backup/roost\n  \
         roost backups create s3://backups/roost --verify --keep-days 30")]
@@ -74,20 +74,20 @@ struct BackupFailureBody {
     detail: String,
 }
 
-impl Backups {
+impl BackupVerb {
     pub async fn run(self) -> Result<(), OperateError> {
         let (order, waiting) = match self {
             Self::Create { target, verify, keep_days, waiting } => (
                 json!({ "target": absolute(target), "verify": verify, "keep_days": keep_days }),
                 waiting,
             ),
-            Self::Status(asking) => {
-                let answer = asking.send(Method::GET, PATH, None).await?;
-                print(&asking, &answer, &read::<BackupStatusBody>(&answer)?.overview());
+            Self::Status(client) => {
+                let answer = client.send(Method::GET, PATH, None).await?;
+                print(&client, &answer, &read::<BackupStatusBody>(&answer)?.overview());
                 return Ok(());
             }
         };
-        let begun = waiting.asking.send(Method::POST, PATH, Some(order)).await?;
+        let begun = waiting.client.send(Method::POST, PATH, Some(order)).await?;
         let (answer, _) = waiting.follow(PATH, begun, BackupStatusBody::progress).await?;
         let BackupStatusBody { last, warnings, .. } = read(&answer)?;
         let mut lines =
@@ -96,7 +96,7 @@ impl Backups {
             })];
         // The node may not know yet that the cluster has recorded this backup.
         lines.extend(warnings.iter().filter(|it| !it.is_about_age()).map(BackupFailureBody::text));
-        print(&waiting.asking, &answer, &lines.join("\n"));
+        print(&waiting.client, &answer, &lines.join("\n"));
         Ok(())
     }
 }
@@ -235,9 +235,9 @@ A whole cluster is restored by `roost node --restore`.";
 /// Ends the pause of a cluster that was restored with --paused: it does all that has waited.
 #[derive(Args, Clone, Debug)]
 #[command(after_help = "Examples:\n  roost resume")]
-pub struct Resume {
+pub struct ResumeArgs {
     #[command(flatten)]
-    asking: ClientOptions,
+    client: ClientOptions,
 }
 
 #[derive(Deserialize)]
@@ -279,7 +279,7 @@ impl Restore {
             "target": absolute(target), "store": store, "bucket": bucket, "account": account,
             "name": name, "until": until, "identity": identity.transpose()?, "skip_lost_blobs": skip_lost_blobs,
         });
-        let begun = waiting.asking.send(Method::POST, RESTORE_PATH, Some(order)).await?;
+        let begun = waiting.client.send(Method::POST, RESTORE_PATH, Some(order)).await?;
         let (answer, _) = waiting
             .follow(RESTORE_PATH, begun, |it: &RestoreStatusBody| it.progress(&name))
             .await?;
@@ -289,7 +289,7 @@ impl Restore {
             None => format!("The restore goes on; {name} appears when it is whole."),
         }];
         lines.extend(left_out.iter().map(|it| format!("Not restored: {it}.")));
-        print(&waiting.asking, &answer, &lines.join("\n"));
+        print(&waiting.client, &answer, &lines.join("\n"));
         Ok(())
     }
 }
@@ -309,11 +309,11 @@ impl RestoreStatusBody {
     }
 }
 
-impl Resume {
+impl ResumeArgs {
     pub async fn run(self) -> Result<(), OperateError> {
         let resume = Some(json!({ "is_paused": false }));
-        let answer = self.asking.send(Method::PUT, "pause", resume).await?;
-        print(&self.asking, &answer, "The cluster runs its schedules, jobs and functions.");
+        let answer = self.client.send(Method::PUT, "pause", resume).await?;
+        print(&self.client, &answer, "The cluster runs its schedules, jobs and functions.");
         Ok(())
     }
 }

@@ -15,11 +15,11 @@ const PATH: &str = "blob-store/location";
 #[derive(Args, Clone, Debug)]
 pub struct Blobs {
     #[command(subcommand)]
-    command: Command,
+    command: BlobVerb,
 }
 
 #[derive(Clone, Debug, Subcommand)]
-enum Command {
+enum BlobVerb {
     /// Shows the copies of blobs on the nodes.
     #[command(after_help = "Examples:\n  roost blobs status\n  roost blobs status --json")]
     Status(ClientOptions),
@@ -52,10 +52,10 @@ struct BlobNodeBody {
 
 impl Blobs {
     pub async fn run(self) -> Result<(), OperateError> {
-        let (answer, asking) = match self.command {
-            Command::Status(asking) => (asking.send(Method::GET, PATH, None).await?, asking),
-            Command::Move { location, waiting } => {
-                let begun = waiting.asking.put(PATH, json!({ "location": location })).await?;
+        let (answer, client) = match self.command {
+            BlobVerb::Status(client) => (client.send(Method::GET, PATH, None).await?, client),
+            BlobVerb::Move { location, waiting } => {
+                let begun = waiting.client.put(PATH, json!({ "location": location })).await?;
                 let progress = |it: &BlobStatusBody| {
                     let cancelled = || {
                         OperateError::Refused(
@@ -64,10 +64,10 @@ impl Blobs {
                     };
                     (it.location == location).then(|| it.progress()).ok_or_else(cancelled)
                 };
-                (waiting.follow(PATH, begun, progress).await?.0, waiting.asking)
+                (waiting.follow(PATH, begun, progress).await?.0, waiting.client)
             }
         };
-        print(&asking, &answer, &read::<BlobStatusBody>(&answer)?.text());
+        print(&client, &answer, &read::<BlobStatusBody>(&answer)?.text());
         Ok(())
     }
 }

@@ -12,7 +12,7 @@ use crate::status::ConsumerStatus;
 
 /// The verbs of `roost event-consumers`.
 #[derive(Clone, Debug, Subcommand)]
-pub enum Consumers {
+pub enum ConsumerVerb {
     /// Shows the consumers of events and their lag; with a consumer, its position in each shard.
     #[command(after_help = EXAMPLES)]
     List {
@@ -20,7 +20,7 @@ pub enum Consumers {
         consumer: Option<String>,
         /// The cluster.
         #[command(flatten)]
-        asking: ClientOptions,
+        client: ClientOptions,
     },
 }
 
@@ -31,12 +31,12 @@ Examples:
 
 A consumer that has fallen behind misses events that are no longer kept: it has to rebuild.";
 
-impl Consumers {
+impl ConsumerVerb {
     /// Requests the status of the consumers, and prints it.
     pub async fn run(self) -> Result<(), OperateError> {
-        let Self::List { consumer, asking } = self;
-        let (answer, consumers) = asking.list::<ConsumerStatus>("consumers").await?;
-        hint(&asking, &answer["items"], "No consumer has stored a position yet.");
+        let Self::List { consumer, client } = self;
+        let (answer, consumers) = client.list::<ConsumerStatus>("consumers").await?;
+        hint(&client, &answer["items"], "No consumer has stored a position yet.");
         let table = match &consumer {
             None => summary(&consumers, world::now()),
             Some(name) => positions(name, &consumers, world::now()),
@@ -45,7 +45,7 @@ impl Consumers {
         let silent = listed(silent.map(ToString::to_string));
         let missing = format!("No answer from shards {silent}: their consumers are missing.");
         let text = if silent.is_empty() { table } else { table + &missing };
-        print(&asking, &answer, &text);
+        print(&client, &answer, &text);
         Ok(())
     }
 }

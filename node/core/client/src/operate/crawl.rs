@@ -18,12 +18,12 @@ pub enum Crawls {
     /// Crawls from some URLs, and shows the progress. It fails unless the crawl ends with a page.
     #[command(after_help = "Examples:\n  \
         roost crawls start https://example.com/docs/ --scope folder --search --archive anna web")]
-    Start(Box<Crawl>),
+    Start(Box<StartCrawlArgs>),
 }
 
 /// A crawl to start.
 #[derive(Args, Clone, Debug)]
-pub struct Crawl {
+pub struct StartCrawlArgs {
     /// Where the crawl begins.
     #[arg(value_name = "URL", required = true)]
     seeds: Vec<String>,
@@ -56,7 +56,7 @@ pub struct Crawl {
 }
 
 #[derive(Deserialize)]
-struct CrawlView {
+struct CrawlBody {
     crawl: String,
     seed: String,
     state: String,
@@ -77,58 +77,58 @@ struct CrawlCountsBody {
 impl Crawls {
     pub async fn run(self) -> Result<(), OperateError> {
         match self {
-            Self::List(asking) => list(&asking).await,
+            Self::List(client) => list(&client).await,
             Self::Start(crawl) => crawl.run().await,
         }
     }
 }
 
-impl Crawl {
+impl StartCrawlArgs {
     async fn run(&self) -> Result<(), OperateError> {
-        let (asking, answer) = (&self.waiting.asking, self.start().await?);
-        let view: CrawlView = read(&answer)?;
+        let (client, answer) = (&self.waiting.client, self.start().await?);
+        let view: CrawlBody = read(&answer)?;
         let summary = format!("Crawl {} is {}: {}.", view.crawl, view.state, view.progress());
         // It may contain text from the crawled site.
         let reason = view.reason.map(|it| it.replace(char::is_control, " "));
         if matches!(&*view.state, "running" | "done") {
-            print(asking, &answer, &format!("{summary}\n{}", reason.unwrap_or_default()));
+            print(client, &answer, &format!("{summary}\n{}", reason.unwrap_or_default()));
             return Ok(());
         }
-        print(asking, &answer, &summary);
+        print(client, &answer, &summary);
         let reason = reason.unwrap_or_else(|| "An operator has stopped it.".to_owned());
         Err(OperateError::Refused(format!("crawl_{}: {reason}", view.state)))
     }
 
     async fn start(&self) -> Result<Value, OperateError> {
-        let asking = &self.waiting.asking;
+        let client = &self.waiting.client;
         let mut body = json!({ "seeds": self.seeds, "scope": self.scope, "depth_max": self.depth,
             "pages_max": self.pages, "pause_ms": self.pause_ms, "is_searchable": self.search,
             "archives_requisites": self.requisites.then_some(true), "follows_traps": self.follow_traps.then_some(true) });
         body.as_object_mut().expect("it is made as one").retain(|_, it| !it.is_null());
         if let [handle, bucket] = &self.archive[..] {
-            let owner = asking.request(Method::GET, format!("/v2/handles/{handle}"), None).await?;
+            let owner = client.request(Method::GET, format!("/v2/handles/{handle}"), None).await?;
             body["archive"] = json!({ "owner": owner["user"], "bucket": bucket });
         }
-        let started = asking.send(Method::POST, "crawls", Some(body)).await?;
-        let path = format!("crawls/{}", read::<CrawlView>(&started)?.crawl);
-        let progress = |it: &CrawlView| Ok((it.state == "running").then(|| it.progress()));
+        let started = client.send(Method::POST, "crawls", Some(body)).await?;
+        let path = format!("crawls/{}", read::<CrawlBody>(&started)?.crawl);
+        let progress = |it: &CrawlBody| Ok((it.state == "running").then(|| it.progress()));
         Ok(self.waiting.follow(&path, started, progress).await?.0)
     }
 }
 
-async fn list(asking: &ClientOptions) -> Result<(), OperateError> {
-    let (answer, crawls) = asking.list::<CrawlView>("crawls").await?;
+async fn list(client: &ClientOptions) -> Result<(), OperateError> {
+    let (answer, crawls) = client.list::<CrawlBody>("crawls").await?;
     let mut table = Table::new(&["crawl", "state", "seed", "progress"]);
     for it in crawls {
         let progress = it.progress();
         table.row(vec![it.crawl, it.state, it.seed.replace(char::is_control, " "), progress]);
     }
-    print(asking, &answer, &table.to_string());
-    hint(asking, &answer["items"], "There are no crawls. Start one with `roost crawls start URL`.");
+    print(client, &answer, &table.to_string());
+    hint(client, &answer["items"], "There are no crawls. Start one with `roost crawls start URL`.");
     Ok(())
 }
 
-impl CrawlView {
+impl CrawlBody {
     fn progress(&self) -> String {
         let CrawlCountsBody { stored, duplicates, failed, skipped } = self.counts;
         let (queued, hosts) = (self.queued, self.hosts);

@@ -13,23 +13,23 @@ use crate::transport::ApiError;
 
 /// The verbs of `roost entities` that take any kind.
 #[derive(Clone, Debug, Subcommand)]
-pub enum Entities {
+pub enum EntityVerb {
     /// Shows the state, timers and dead letters of an entity.
     #[command(
         after_help = "Examples:\n  roost entities inspect\n  roost entities inspect shop.cart ann\n  \
         roost entities inspect shop.cart ann --table lines"
     )]
-    Inspect(Inspect),
+    Inspect(InspectEntityArgs),
     /// Sends a command or query to an entity, and prints the reply as JSON.
     #[command(
         after_help = "Examples:\n  roost entities call shop.cart ann Add '{\"item\":\"tea\"}'"
     )]
-    Call(Call),
+    Call(CallEntityArgs),
 }
 
 /// A command or query for an entity.
 #[derive(Args, Clone, Debug)]
-pub struct Call {
+pub struct CallEntityArgs {
     /// The kind of the entity; `roost entities inspect` lists them.
     kind: String,
     /// The key of the entity.
@@ -43,12 +43,12 @@ pub struct Call {
     #[arg(long, value_name = "TEXT")]
     idempotency_key: Option<String>,
     #[command(flatten)]
-    asking: ClientOptions,
+    client: ClientOptions,
 }
 
 /// What to inspect.
 #[derive(Args, Clone, Debug)]
-pub struct Inspect {
+pub struct InspectEntityArgs {
     /// The kind of the entity. Without it, lists the kinds.
     kind: Option<String>,
     /// The key of the entity. Without it, lists the commands, queries and tables of the kind.
@@ -60,10 +60,10 @@ pub struct Inspect {
     #[arg(long, value_name = "CURSOR", requires = "table", allow_hyphen_values = true)]
     cursor: Option<String>,
     #[command(flatten)]
-    asking: ClientOptions,
+    client: ClientOptions,
 }
 
-impl Entities {
+impl EntityVerb {
     /// Runs the command. A refusal by the entity is an error too.
     pub async fn run(self) -> Result<(), OperateError> {
         match self {
@@ -73,7 +73,7 @@ impl Entities {
     }
 }
 
-impl Call {
+impl CallEntityArgs {
     async fn run(self) -> Result<(), OperateError> {
         let input = self.input.as_deref().map(serde_json::from_str::<Value>).transpose();
         let input = input.map_err(|error| {
@@ -81,7 +81,7 @@ impl Call {
         })?;
         let body = json!({ "key": self.key, "command": self.command, "input": input });
         let key = self.idempotency_key.unwrap_or_else(|| world::id().to_string());
-        let answer = self.asking.post_with_key(&path(&self.kind, "call"), body, &key).await;
+        let answer = self.client.post_with_key(&path(&self.kind, "call"), body, &key).await;
         if let Err(error @ OperateError::Api(ApiError::Unavailable { .. })) = &answer {
             let advice =
                 format!("{error}, with `--idempotency-key {key}` so that it has no second effect");
@@ -94,20 +94,20 @@ impl Call {
     }
 }
 
-impl Inspect {
+impl InspectEntityArgs {
     async fn run(self) -> Result<(), OperateError> {
         let (Some(kind), Some(key)) = (&self.kind, &self.key) else { return self.describe().await };
         let body = json!({ "key": key, "table": self.table, "cursor": self.cursor });
-        let view = self.asking.send(Method::POST, &path(kind, "inspect"), Some(body)).await?;
+        let view = self.client.send(Method::POST, &path(kind, "inspect"), Some(body)).await?;
         let text = if self.table.is_some() { tables(&view) } else { overview(&view) };
-        print(&self.asking, &view, &text);
+        print(&self.client, &view, &text);
         Ok(())
     }
 
     async fn describe(&self) -> Result<(), OperateError> {
-        let all = self.asking.send(Method::GET, "entities", None).await?;
+        let all = self.client.send(Method::GET, "entities", None).await?;
         let Some(name) = self.kind.as_deref() else {
-            print(&self.asking, &all, &section("Kinds", &all["items"], &["name", "inspection"]));
+            print(&self.client, &all, &section("Kinds", &all["items"], &["name", "inspection"]));
             return Ok(());
         };
         let unknown = || {
@@ -120,7 +120,7 @@ impl Inspect {
             let names: Vec<_> = items(&kind[part]).iter().map(cell).collect();
             table.row(vec![part.to_owned(), or_dash(&names.join(", "))]);
         }
-        print(&self.asking, kind, &table.to_string());
+        print(&self.client, kind, &table.to_string());
         Ok(())
     }
 }

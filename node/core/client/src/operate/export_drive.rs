@@ -32,7 +32,7 @@ pub struct Download {
     /// The file to create. It must not exist.
     file: PathBuf,
     #[command(flatten)]
-    asking: ClientOptions,
+    client: ClientOptions,
 }
 
 impl Exports {
@@ -59,13 +59,13 @@ impl Download {
             return Err(error);
         }
         let name = self.file.display().to_string();
-        print(&self.asking, &json!({ "file": name }), &format!("Saved {name}."));
+        print(&self.client, &json!({ "file": name }), &format!("Saved {name}."));
         Ok(())
     }
 
     async fn save(&self, archive: &str, mut file: File) -> Result<(), OperateError> {
         let path = format!("/v2/operator/accounts/{}/{archive}", self.handle);
-        let mut response = self.asking.download(&path).await?;
+        let mut response = self.client.download(&path).await?;
         while let Some(chunk) = transport::chunk(&mut response).await? {
             file.write_all(&chunk).map_err(|it| self.unwritable(&it))?;
         }

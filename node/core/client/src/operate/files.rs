@@ -25,7 +25,7 @@ use crate::transport::{self, ApiError, Transport};
 #[command(after_help = EXAMPLES)]
 pub struct Files {
     #[command(subcommand)]
-    act: Act,
+    act: FileVerb,
     /// Address of any node [default: that of `roost login`; with a token file 127.0.0.1:8080]
     #[arg(long, global = true, value_name = "URL")]
     to: Option<String>,
@@ -41,7 +41,7 @@ pub struct Files {
 }
 
 #[derive(Clone, Debug, Subcommand)]
-enum Act {
+enum FileVerb {
     /// Uploads files, and prints their ids.
     #[command(after_help = "Examples:\n  roost files put photo.jpg film.mp4")]
     Put {
@@ -84,14 +84,14 @@ const PIECE_BYTES: usize = 256 * 1024;
 
 /// A page of `GET /v2/me/files`.
 #[derive(Deserialize)]
-struct FileList {
+struct FilePageBody {
     items: Vec<Value>,
     next: Option<Id>,
 }
 
 /// The fields of a file that these commands use.
 #[derive(Deserialize)]
-struct FileView {
+struct FileInfoBody {
     file: Id,
     owner: Id,
     name: String,
@@ -128,17 +128,17 @@ impl Files {
             token: access.token,
         };
         let (items, text) = match self.act {
-            Act::Put { files } => account.put(&files).await?,
-            Act::Get { .. } if self.json => return Err(FilesError::NoJson),
-            Act::Get { id, path } => return account.get(&id, path).await,
-            Act::List => {
+            FileVerb::Put { files } => account.put(&files).await?,
+            FileVerb::Get { .. } if self.json => return Err(FilesError::NoJson),
+            FileVerb::Get { id, path } => return account.get(&id, path).await,
+            FileVerb::List => {
                 let (items, table) = account.list().await?;
                 if items.is_empty() && !self.json {
                     print_hint("There are no files. Upload one with `roost files put FILE`.");
                 }
                 (items, table)
             }
-            Act::Delete { ids } => {
+            FileVerb::Delete { ids } => {
                 for id in ids {
                     let path = format!("/v2/me/files/{id}");
                     drop(account.send(Method::DELETE, &path).await?);
@@ -194,7 +194,7 @@ impl FilesClient {
             let request = self.request(Method::POST, &route)?.header(CONTENT_LENGTH, length);
             let answer = transport::send(request.body(Body::wrap_stream(pieces(file)))).await?;
             let item: Value = read(answer).await?;
-            let view = FileView::deserialize(&item)?;
+            let view = FileInfoBody::deserialize(&item)?;
             items.push(item);
             printed.extend([view.file.to_string(), "\n".to_owned()]);
         }
@@ -202,7 +202,7 @@ impl FilesClient {
     }
 
     async fn get(&self, id: &str, path: Option<PathBuf>) -> Result<(), FilesError> {
-        let FileView { owner, file, .. } = self.ask(&format!("/v2/me/files/{id}")).await?;
+        let FileInfoBody { owner, file, .. } = self.ask(&format!("/v2/me/files/{id}")).await?;
         let address = format!("/media/{owner}/{file}/upload");
         let mut answer = self.send(Method::GET, &address).await?;
         let Some(path) = path else {
@@ -226,9 +226,9 @@ impl FilesClient {
         let mut table = Table::new(&["id", "uploaded", "size", "state", "name"]);
         let (mut items, mut cursor) = (Vec::new(), String::new());
         loop {
-            let page: FileList = self.ask(&format!("/v2/me/files?limit=100{cursor}")).await?;
+            let page: FilePageBody = self.ask(&format!("/v2/me/files?limit=100{cursor}")).await?;
             for item in page.items {
-                let it = FileView::deserialize(&item)?;
+                let it = FileInfoBody::deserialize(&item)?;
                 items.push(item);
                 let (id, at) = (it.file.to_string(), it.created_at.to_string());
                 table.row(vec![id, at, bytes(it.bytes), it.state.replace('_', " "), it.name]);

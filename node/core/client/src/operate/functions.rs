@@ -16,11 +16,11 @@ use super::table::{Table, or_dash};
 #[derive(Args, Clone, Debug)]
 pub struct Functions {
     #[command(subcommand)]
-    command: Command,
+    command: FunctionVerb,
 }
 
 #[derive(Clone, Debug, Subcommand)]
-enum Command {
+enum FunctionVerb {
     /// Lists the functions.
     #[command(after_help = "Examples:\n  roost functions list")]
     List(ClientOptions),
@@ -71,7 +71,7 @@ struct OfFunction {
     #[arg(value_parser = word)]
     name: String,
     #[command(flatten)]
-    asking: ClientOptions,
+    client: ClientOptions,
 }
 
 #[derive(Args, Clone, Debug)]
@@ -95,46 +95,46 @@ struct Deployment {
 impl Functions {
     pub async fn run(self) -> Result<(), OperateError> {
         match self.command {
-            Command::List(asking) => {
-                let answer = asking.send(Method::GET, "functions", None).await?;
+            FunctionVerb::List(client) => {
+                let answer = client.send(Method::GET, "functions", None).await?;
                 let columns = ["name", "active_version", "last_version", "secrets"];
-                print(&asking, &answer, &table(&answer["items"], &columns));
+                print(&client, &answer, &table(&answer["items"], &columns));
                 hint(
-                    &asking,
+                    &client,
                     &answer["items"],
                     "There are no functions. Add one with `roost functions deploy NAME FILE`.",
                 );
             }
-            Command::Deploy { of, deploy } => of.deploy(deploy).await?,
-            Command::Versions(of) => {
+            FunctionVerb::Deploy { of, deploy } => of.deploy(deploy).await?,
+            FunctionVerb::Versions(of) => {
                 let answer = of.send(Method::GET, "/versions", None).await?;
-                print(&of.asking, &answer, &table(&answer["items"], &["version", "created_at"]));
+                print(&of.client, &answer, &table(&answer["items"], &["version", "created_at"]));
             }
-            Command::Activate { of, version } => {
+            FunctionVerb::Activate { of, version } => {
                 of.show(
                     &of.send(Method::PUT, "/active", Some(json!({ "version": version }))).await?,
                 );
             }
-            Command::Secret { of, secret, delete } => of.secret(&secret, delete).await?,
-            Command::Calls(of) => {
+            FunctionVerb::Secret { of, secret, delete } => of.secret(&secret, delete).await?,
+            FunctionVerb::Calls(of) => {
                 let answer = of.send(Method::GET, "/calls", None).await?;
                 let columns =
                     ["at=created_at", "version", "trigger", "status", "micros", "error", "log"];
-                print(&of.asking, &answer, &table(&answer["calls"], &columns));
-                hint(&of.asking, &answer["calls"], "No call of this function is recorded.");
+                print(&of.client, &answer, &table(&answer["calls"], &columns));
+                hint(&of.client, &answer["calls"], "No call of this function is recorded.");
             }
-            Command::Delete(of) => {
+            FunctionVerb::Delete(of) => {
                 of.send(Method::GET, "/versions", None).await?;
                 // The schedule needs the widest scope, so a key without it changes nothing. Schedule names have at most
                 // 64 characters.
                 for kind in ["schedules", "upstreams"].into_iter().filter(|_| of.name.len() < 56) {
-                    match of.asking.send(Method::DELETE, &of.companion(kind), None).await {
+                    match of.client.send(Method::DELETE, &of.companion(kind), None).await {
                         Err(OperateError::Refused(why)) if why.starts_with("schedule_unknown") => {}
                         deleted => drop(deleted?),
                     }
                 }
                 let answer = of.send(Method::DELETE, "", None).await?;
-                print(&of.asking, &answer, "The function is deleted.");
+                print(&of.client, &answer, "The function is deleted.");
             }
         }
         Ok(())
@@ -161,7 +161,7 @@ impl OfFunction {
                 &boot::world::id().time().to_string()[.."2026-01-01T00:00:00".len()]
             );
             let schedule = json!({ "queue": "functions.calls", "payload": payload, "start": start, "rule": rule });
-            self.asking.put(&self.companion("schedules"), schedule).await?;
+            self.client.put(&self.companion("schedules"), schedule).await?;
         }
         if !deploy.staged {
             let active = json!({ "version": function["last_version"] });
@@ -174,7 +174,7 @@ impl OfFunction {
     /// An existing upstream keeps its settings, such as its access rules.
     async fn add_route(&self, route: &str) -> Result<(), OperateError> {
         let mut upstream = match self
-            .asking
+            .client
             .send(Method::GET, &self.companion("upstreams"), None)
             .await
         {
@@ -185,7 +185,7 @@ impl OfFunction {
         };
         if upstream["routes"].as_array_mut().is_some_and(|it| merge_route(it, route)) {
             upstream.as_object_mut().map(|it| it.remove("name"));
-            self.asking.put(&self.companion("upstreams"), upstream).await?;
+            self.client.put(&self.companion("upstreams"), upstream).await?;
         }
         Ok(())
     }
@@ -195,7 +195,7 @@ impl OfFunction {
             format!("/secrets/{}", word(secret).map_err(|why| OperateError::Refused(why.into()))?);
         if is_deleted {
             print(
-                &self.asking,
+                &self.client,
                 &self.send(Method::DELETE, &path, None).await?,
                 "The secret is deleted.",
             );
@@ -205,7 +205,7 @@ impl OfFunction {
             .map_err(|it| unreadable("standard input".as_ref(), &it))?;
         let body = json!({ "value": value.trim_end_matches(['\r', '\n']) });
         print(
-            &self.asking,
+            &self.client,
             &self.send(Method::PUT, &path, Some(body)).await?,
             "The secret is set.",
         );
@@ -215,7 +215,7 @@ impl OfFunction {
     fn show(&self, function: &Value) {
         let (active, last) = (&function["active_version"], &function["last_version"]);
         print(
-            &self.asking,
+            &self.client,
             function,
             &format!("Version {active} of {} is active; the newest is {last}.", self.name),
         );
@@ -232,7 +232,7 @@ impl OfFunction {
         below: &str,
         body: Option<Value>,
     ) -> Result<Value, OperateError> {
-        self.asking.send(method, &format!("functions/{}{below}", self.name), body).await
+        self.client.send(method, &format!("functions/{}{below}", self.name), body).await
     }
 }
 

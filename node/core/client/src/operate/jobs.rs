@@ -15,7 +15,7 @@ use super::table::{Table, or_dash, yes};
 
 /// The verbs of `roost queues`.
 #[derive(Clone, Debug, Subcommand)]
-pub enum Queues {
+pub enum QueueVerb {
     /// Lists the queues with their numbers of jobs.
     #[command(after_help = "Examples:\n  roost queues list\n\n\
         Blocked jobs wait for others of their group, delayed ones for their time.")]
@@ -55,18 +55,18 @@ pub struct OfQueue {
     /// The queue, such as media.process.
     queue: String,
     #[command(flatten)]
-    asking: ClientOptions,
+    client: ClientOptions,
 }
 
 /// The page size, as a query parameter.
 const PAGE: &str = "limit=100";
 
-impl Queues {
+impl QueueVerb {
     pub async fn run(self) -> Result<(), OperateError> {
         let sweep = |kind: &str| Some(json!({ "sweep": kind }));
         let pause = |is_paused: bool| Some(json!({ "is_paused": is_paused }));
         let text = match self {
-            Self::List(asking) => list(&asking).await,
+            Self::List(client) => list(&client).await,
             Self::Show(of) => of.inspect().await,
             Self::Retry { of, job } if job == ALL => {
                 of.change(Method::POST, "sweep", sweep("retry_dead")).await
@@ -89,10 +89,10 @@ impl Queues {
     }
 }
 
-async fn list(asking: &ClientOptions) -> Result<String, OperateError> {
-    let answer = asking.send(Method::GET, &format!("queues?{PAGE}"), None).await?;
-    hint(asking, &answer["items"], "There are no queues. One appears with its first job.");
-    if asking.json {
+async fn list(client: &ClientOptions) -> Result<String, OperateError> {
+    let answer = client.send(Method::GET, &format!("queues?{PAGE}"), None).await?;
+    hint(client, &answer["items"], "There are no queues. One appears with its first job.");
+    if client.json {
         return Ok(format!("{answer}\n"));
     }
     let queues: Vec<QueueStatus> = read(&answer["items"])?;
@@ -108,11 +108,11 @@ impl OfQueue {
         below: &str,
         body: Option<Value>,
     ) -> Result<String, OperateError> {
-        self.asking.send(method, &format!("queues/{}/{below}", self.queue), body).await?;
+        self.client.send(method, &format!("queues/{}/{below}", self.queue), body).await?;
         match self.inspect().await {
             Err(OperateError::Refused(why)) if why.starts_with("scope_missing") => {
                 let done = "The change is made. Listing the jobs needs the scope all.\n";
-                Ok((if self.asking.json { "{}\n" } else { done }).to_owned())
+                Ok((if self.client.json { "{}\n" } else { done }).to_owned())
             }
             listed => listed,
         }
@@ -121,10 +121,10 @@ impl OfQueue {
     async fn inspect(&self) -> Result<String, OperateError> {
         let list = |of: &'static str| async move {
             let path = format!("queues/{}/jobs?of={of}&{PAGE}", self.queue);
-            self.asking.send(Method::GET, &path, None).await
+            self.client.send(Method::GET, &path, None).await
         };
         let (running, dead) = (list("running").await?, list("dead").await?);
-        if self.asking.json {
+        if self.client.json {
             let both = json!({ "running": running["items"], "dead": dead["items"] });
             return Ok(format!("{both}\n"));
         }

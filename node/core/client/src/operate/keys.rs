@@ -17,13 +17,13 @@ use super::table::{Table, escaped, or_dash};
 
 /// Lists, creates and revokes keys.
 #[derive(Args, Clone, Debug)]
-pub struct Keys {
+pub struct KeysArgs {
     #[command(subcommand)]
-    command: Command,
+    command: KeyVerb,
 }
 
 #[derive(Clone, Debug, Subcommand)]
-enum Command {
+enum KeyVerb {
     /// Lists the keys.
     #[command(after_help = "Examples:\n  roost keys list --json")]
     List(ClientOptions),
@@ -40,7 +40,7 @@ enum Command {
         #[arg(long, value_name = "WHEN", value_parser = future)]
         expires: Option<Time>,
         #[command(flatten)]
-        asking: ClientOptions,
+        client: ClientOptions,
     },
     /// Revokes a key, and the keys that it has created. All nodes refuse them within a second.
     #[command(after_help = "Examples:\n  roost keys revoke prometheus")]
@@ -48,7 +48,7 @@ enum Command {
         /// The id of the key, its name if no other key has that, or a secret that `roost keys create` has printed.
         key: String,
         #[command(flatten)]
-        asking: ClientOptions,
+        client: ClientOptions,
     },
     /// Lists the scopes that a key can have; with --json all their operations.
     #[command(after_help = "Examples:\n  roost keys scopes")]
@@ -74,53 +74,53 @@ struct ScopeRow {
 /// Operations of a scope that its table row names.
 const OPERATIONS_SHOWN: usize = 3;
 
-impl Keys {
+impl KeysArgs {
     pub async fn run(self) -> Result<(), OperateError> {
         match self.command {
-            Command::List(asking) => {
-                let (answer, keys) = list(&asking).await?;
-                print(&asking, &answer, &table(keys));
+            KeyVerb::List(client) => {
+                let (answer, keys) = list(&client).await?;
+                print(&client, &answer, &table(keys));
                 hint(
-                    &asking,
+                    &client,
                     &answer["items"],
                     "There are no keys. Create one with `roost keys create NAME --scope SCOPE`.",
                 );
             }
-            Command::Create { name, scope, expires, asking } => {
+            KeyVerb::Create { name, scope, expires, client } => {
                 let body = json!({ "name": name, "scopes": scope, "expires_at": expires });
-                let answer = asking.send(Method::POST, "keys", Some(body)).await?;
+                let answer = client.send(Method::POST, "keys", Some(body)).await?;
                 let KeyRow { id, .. } = read(&answer["key"])?;
-                let text = if asking.json { answer.to_string() } else { read(&answer["secret"])? };
+                let text = if client.json { answer.to_string() } else { read(&answer["secret"])? };
                 writeln!(io::stdout(), "{text}").map_err(|error| {
                     OperateError::Refused(format!("secret_lost: {error}. Revoke the key {id}"))
                 })?;
                 eprintln!("The key {id} is created. Its secret is not shown again.");
             }
-            Command::Revoke { key, asking } => {
+            KeyVerb::Revoke { key, client } => {
                 // The list also needs the shards of stores and the warehouse; a revocation by id does not.
                 let id = match key_id(&key).or(key.parse::<Id>().ok()) {
                     Some(id) => id.to_string(),
-                    None => find(list(&asking).await?.1, &key)?.id,
+                    None => find(list(&client).await?.1, &key)?.id,
                 };
-                let answer = asking.send(Method::DELETE, &format!("keys/{id}"), None).await?;
+                let answer = client.send(Method::DELETE, &format!("keys/{id}"), None).await?;
                 let KeyRow { name, .. } = read(&answer)?;
                 print(
-                    &asking,
+                    &client,
                     &answer,
                     &escaped(&format!(
                         "The key {id} ({name}) is revoked, with the keys that it has created."
                     )),
                 );
             }
-            Command::Scopes(asking) => {
-                let (answer, scopes) = asking.list("scopes").await?;
+            KeyVerb::Scopes(client) => {
+                let (answer, scopes) = client.list("scopes").await?;
                 let mut table = Table::new(&["scope", "operations", "such as"]);
                 for ScopeRow { name, mut operations } in scopes {
                     let count = operations.len().to_string();
                     operations.truncate(OPERATIONS_SHOWN);
                     table.row(vec![name, count, operations.join(", ")]);
                 }
-                print(&asking, &answer, &table.to_string());
+                print(&client, &answer, &table.to_string());
             }
         }
         Ok(())
@@ -128,10 +128,10 @@ impl Keys {
 }
 
 /// The keys of all pages.
-async fn list(asking: &ClientOptions) -> Result<(Value, Vec<KeyRow>), OperateError> {
+async fn list(client: &ClientOptions) -> Result<(Value, Vec<KeyRow>), OperateError> {
     let (mut items, mut path) = (Vec::new(), Some("keys".to_owned()));
     while let Some(next) = path {
-        let (page, keys) = asking.list::<Value>(&next).await?;
+        let (page, keys) = client.list::<Value>(&next).await?;
         items.extend(keys);
         path = page["next"].as_str().map(|it| format!("keys?cursor={it}"));
     }
@@ -171,15 +171,15 @@ const PAGE_MAX: usize = 100;
 
 /// The verbs of `roost audit-log`.
 #[derive(Clone, Debug, Subcommand)]
-pub enum AuditLog {
+pub enum AuditLogVerb {
     /// Searches the changes that operators have made, the newest first.
     #[command(after_help = AUDIT_EXAMPLES)]
-    Search(Audit),
+    Search(AuditSearchArgs),
 }
 
 /// A search of the audit log.
 #[derive(Args, Clone, Debug)]
-pub struct Audit {
+pub struct AuditSearchArgs {
     /// Text that occurs in a field of the entry, in any case.
     text: Option<String>,
     /// Only the changes by the key with this name or id.
@@ -198,7 +198,7 @@ pub struct Audit {
     #[arg(short = 'n', long, value_name = "COUNT", default_value_t = 100, value_parser = clap::value_parser!(u32).range(1..=100_000))]
     limit: u32,
     #[command(flatten)]
-    asking: ClientOptions,
+    client: ClientOptions,
 }
 
 const AUDIT_EXAMPLES: &str = "\
@@ -217,20 +217,20 @@ struct AuditLogRow {
     target: String,
 }
 
-impl AuditLog {
+impl AuditLogVerb {
     pub async fn run(self) -> Result<(), OperateError> {
         let Self::Search(audit) = self;
         audit.run().await
     }
 }
 
-impl Audit {
+impl AuditSearchArgs {
     async fn run(self) -> Result<(), OperateError> {
         let (limit, mut entries, mut next) = (self.limit as usize, Vec::new(), None);
         // A page may be empty although older entries match.
         loop {
             let path = self.path(next, PAGE_MAX.min(limit - entries.len()));
-            let page = self.asking.send(Method::GET, &path, None).await?;
+            let page = self.client.send(Method::GET, &path, None).await?;
             entries.extend(read::<Vec<Value>>(&page["items"])?);
             next = read(&page["next"])?;
             if next.is_none() || entries.len() >= limit {
@@ -243,7 +243,7 @@ impl Audit {
             table.row(vec![shown(created_at), who, address, operation, result, or_dash(&target)]);
         }
         let text = if entries.is_empty() { "No entry matches.".into() } else { table.to_string() };
-        print(&self.asking, &json!({ "items": entries, "next": next }), &text);
+        print(&self.client, &json!({ "items": entries, "next": next }), &text);
         if next.is_some() {
             eprintln!("roost: older entries may match too; raise --limit, or use --until");
         }
@@ -289,7 +289,7 @@ pub fn parse(text: &str, from_now: fn(Duration) -> Time) -> Result<Time, &'stati
 
 /// The verbs of `roost credentials`.
 #[derive(Clone, Debug, Subcommand)]
-pub enum Credentials {
+pub enum CredentialVerb {
     /// Shows whether stored credentials are sealed; lists those that have to be issued anew.
     #[command(after_help = CREDENTIALS_EXAMPLES)]
     Status(ClientOptions),
@@ -300,13 +300,13 @@ Examples:
   roost credentials status
   roost credentials status --json";
 
-impl Credentials {
+impl CredentialVerb {
     /// Requests all pages of the list, and prints them.
     pub async fn run(self) -> Result<(), OperateError> {
-        let Self::Status(asking) = self;
+        let Self::Status(client) = self;
         let (mut all, mut next) = (LockedCredentials::default(), Some("credentials".to_owned()));
         while let Some(name) = next {
-            let page: LockedCredentials = read(&asking.send(Method::GET, &name, None).await?)?;
+            let page: LockedCredentials = read(&client.send(Method::GET, &name, None).await?)?;
             all.credentials.extend(page.credentials);
             all.pending_shards.extend(page.pending_shards);
             next = page.next.map(|it| format!("credentials?cursor={it}"));
@@ -314,7 +314,7 @@ impl Credentials {
         all.pending_shards.sort_unstable();
         all.pending_shards.dedup();
         // Receivers of alerts are not in the shards, because they have to work without a quorum.
-        let receivers: Vec<Value> = match asking.send(Method::GET, "alert-receivers", None).await {
+        let receivers: Vec<Value> = match client.send(Method::GET, "alert-receivers", None).await {
             Err(OperateError::Refused(why)) if why.starts_with("scope_missing") => {
                 eprintln!("Receivers of alerts were not checked: {why}");
                 Vec::new()
@@ -328,10 +328,10 @@ impl Credentials {
         }
         let json = json!(all);
         for it in
-            all.credentials.iter_mut().filter(|it| !asking.json && it.key.parse::<Id>().is_ok())
+            all.credentials.iter_mut().filter(|it| !client.json && it.key.parse::<Id>().is_ok())
         {
             // Most keys are accounts, whose users have to be told. Any other keeps its id.
-            let user = asking.request(Method::GET, format!("/v2/users/{}", it.key), None).await;
+            let user = client.request(Method::GET, format!("/v2/users/{}", it.key), None).await;
             if matches!(user, Err(OperateError::Api(_))) {
                 break;
             }
@@ -339,7 +339,7 @@ impl Credentials {
                 it.key = format!("{} (@{handle})", it.key);
             }
         }
-        print(&asking, &json, &text(all));
+        print(&client, &json, &text(all));
         Ok(())
     }
 }

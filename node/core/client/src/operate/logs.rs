@@ -50,7 +50,7 @@ pub struct Logs {
     #[arg(short = 'n', long, value_name = "COUNT", default_value_t = 100, value_parser = clap::value_parser!(u16).range(1..=1_000))]
     lines: u16,
     #[command(flatten)]
-    asking: ClientOptions,
+    client: ClientOptions,
 }
 
 const EXAMPLES: &str = "\
@@ -83,7 +83,7 @@ impl Logs {
         let (search, mut warned) = (self.search(), String::new());
         let ask = async |more: String| {
             read::<LogPageBody>(
-                &self.asking.send(Method::GET, &format!("{search}&{more}"), None).await?,
+                &self.client.send(Method::GET, &format!("{search}&{more}"), None).await?,
             )
         };
         let mut warn = |warning: String| {
@@ -97,7 +97,7 @@ impl Logs {
         loop {
             warn(page.warning());
             for record in &page.items {
-                let line = if self.asking.json {
+                let line = if self.client.json {
                     record.to_string()
                 } else {
                     read::<LogLineBody>(record)?.text()

@@ -5,7 +5,7 @@ use clap::{Args, Subcommand};
 use serde_json::{Value, json};
 
 use super::options::{ClientOptions, OperateError, Waiting, print, read};
-use super::status::{Status, TWO_NODES};
+use super::status::{StatusArgs, TWO_NODES};
 use super::table::{Table, or_dash};
 use crate::status::{NodePlacement, ShardPlacement, ShardRole};
 
@@ -14,10 +14,10 @@ const BEGUN: &str = "The move has begun.";
 
 /// The verbs of `roost nodes`.
 #[derive(Clone, Debug, Subcommand)]
-pub enum Nodes {
+pub enum NodeVerb {
     /// Shows the nodes, shards and backups of a cluster, and names what is unsafe.
     #[command(after_help = "Examples:\n  roost nodes list")]
-    List(Status),
+    List(StatusArgs),
     /// Moves all shards, blobs, jobs and sockets off a node, and returns when it is empty.
     #[command(
         after_help = "Examples:\n  roost nodes drain c\n  roost nodes drain c --no-wait --json"
@@ -28,10 +28,10 @@ pub enum Nodes {
     Undrain(OfNode),
     /// Changes a node's share of shards and blobs.
     #[command(after_help = "Examples:\n  roost nodes weigh c 200")]
-    Weigh(Weight),
+    Weigh(WeighNodeArgs),
     /// Removes a node that is drained and stopped.
     #[command(after_help = "Examples:\n  roost nodes remove c")]
-    Remove(Remove),
+    Remove(RemoveNodeArgs),
 }
 
 /// A move that concerns a node.
@@ -46,17 +46,17 @@ pub struct OfNode {
 
 /// A node to remove.
 #[derive(Args, Clone, Debug)]
-pub struct Remove {
+pub struct RemoveNodeArgs {
     /// Name of the node.
     #[arg(value_parser = word)]
     name: String,
     #[command(flatten)]
-    asking: ClientOptions,
+    client: ClientOptions,
 }
 
 /// A new weight.
 #[derive(Args, Clone, Debug)]
-pub struct Weight {
+pub struct WeighNodeArgs {
     #[command(flatten)]
     node: OfNode,
     /// 0 to 1000; nodes begin with 100.
@@ -65,17 +65,17 @@ pub struct Weight {
 
 /// A shard to explain.
 #[derive(Args, Clone, Debug)]
-pub struct Explain {
+pub struct ExplainShardArgs {
     /// Number of the shard, or `meta`.
     #[arg(value_parser = word)]
     shard: String,
     #[command(flatten)]
-    asking: ClientOptions,
+    client: ClientOptions,
 }
 
 /// A shard to move.
 #[derive(Args, Clone, Debug)]
-pub struct Move {
+pub struct MoveShardArgs {
     /// Number of the shard, or `meta`.
     #[arg(value_parser = word)]
     shard: String,
@@ -89,18 +89,18 @@ pub struct Move {
     waiting: Waiting,
 }
 
-impl Nodes {
+impl NodeVerb {
     pub async fn run(self) -> Result<(), OperateError> {
         match self {
             Self::Drain(node) => node.drain().await,
             Self::List(status) => status.run().await,
-            Self::Remove(Remove { name, asking }) => {
-                let answer = asking.send(Method::DELETE, &format!("nodes/{name}"), None).await?;
-                print(&asking, &answer, &format!("{name} is removed."));
+            Self::Remove(RemoveNodeArgs { name, client }) => {
+                let answer = client.send(Method::DELETE, &format!("nodes/{name}"), None).await?;
+                print(&client, &answer, &format!("{name} is removed."));
                 Ok(())
             }
             Self::Undrain(node) => node.rebalance(Method::DELETE, "drain", None).await,
-            Self::Weigh(Weight { node, weight }) => {
+            Self::Weigh(WeighNodeArgs { node, weight }) => {
                 node.rebalance(Method::PUT, "weight", Some(json!({ "weight": weight }))).await
             }
         }
@@ -111,7 +111,7 @@ impl OfNode {
     async fn drain(&self) -> Result<(), OperateError> {
         let Self { name, waiting } = self;
         let (path, drain) = (format!("nodes/{name}"), format!("nodes/{name}/drain"));
-        let begun = waiting.asking.send(Method::PUT, &drain, None).await?;
+        let begun = waiting.client.send(Method::PUT, &drain, None).await?;
         let progress = |it: &NodePlacement| match (it.is_draining, it.is_empty) {
             (false, _) => Err(OperateError::Refused(format!(
                 "drain_cancelled: {name} was undrained meanwhile."
@@ -130,7 +130,7 @@ impl OfNode {
             2 => text = format!("{text}\n{TWO_NODES}"),
             _ => {}
         }
-        print(&waiting.asking, &answer, &text);
+        print(&waiting.client, &answer, &text);
         Ok(())
     }
 
@@ -142,35 +142,35 @@ impl OfNode {
         body: Option<Value>,
     ) -> Result<(), OperateError> {
         let (waiting, path) = (&self.waiting, format!("nodes/{}", self.name));
-        let begun = waiting.asking.send(method, &format!("{path}/{what}"), body).await?;
+        let begun = waiting.client.send(method, &format!("{path}/{what}"), body).await?;
         let progress = |it: &NodePlacement| Ok((it.shards_to_move > 0).then(|| progress(it)));
         let (answer, is_over) = waiting.follow(&path, begun, progress).await?;
         let NodePlacement { name, weight, replicas, .. } = read(&answer)?;
         let text = format!("{name} has the weight {weight}, and holds {replicas} replicas.");
-        print(&waiting.asking, &answer, if is_over { &text } else { BEGUN });
+        print(&waiting.client, &answer, if is_over { &text } else { BEGUN });
         Ok(())
     }
 }
 
-impl Explain {
+impl ExplainShardArgs {
     pub(super) async fn run(self) -> Result<(), OperateError> {
-        let Self { shard, asking } = self;
-        let answer = asking.send(Method::GET, &format!("shards/{shard}/placement"), None).await?;
-        print(&asking, &answer, &explanation(&read(&answer)?));
+        let Self { shard, client } = self;
+        let answer = client.send(Method::GET, &format!("shards/{shard}/placement"), None).await?;
+        print(&client, &answer, &explanation(&read(&answer)?));
         Ok(())
     }
 }
 
-impl Move {
+impl MoveShardArgs {
     pub(super) async fn run(self) -> Result<(), OperateError> {
         let (waiting, path) = (self.waiting, format!("shards/{}/placement", self.shard));
         let method = if self.auto { Method::DELETE } else { Method::PUT };
         let begun =
-            waiting.asking.send(method, &path, self.name.map(|it| json!({ "node": it }))).await?;
+            waiting.client.send(method, &path, self.name.map(|it| json!({ "node": it }))).await?;
         let progress =
             |it: &ShardPlacement| Ok(it.waits_for.as_ref().map(|it| format!("waiting for {it}")));
         let (answer, _) = waiting.follow(&path, begun, progress).await?;
-        print(&waiting.asking, &answer, &explanation(&read(&answer)?));
+        print(&waiting.client, &answer, &explanation(&read(&answer)?));
         Ok(())
     }
 }

@@ -293,7 +293,7 @@ pub fn local_url(listen: SocketAddr) -> Option<String> {
 /// a key from `roost keys create` instead.
 #[derive(Args, Clone, Debug)]
 #[command(after_help = EXAMPLES)]
-pub struct Token {
+pub struct TokenArgs {
     #[command(flatten)]
     proof: OperatorCredentials,
     /// Prints JSON instead of the bare token.
@@ -307,7 +307,7 @@ Examples:
   roost token --config /etc/roost/roost.toml
   curl -H \"Authorization: Bearer $(roost token)\" http://127.0.0.1:8080/v2/operator/nodes";
 
-impl Token {
+impl TokenArgs {
     pub fn run(&self) -> Result<(), ProofError> {
         let token = self.proof.token()?;
         let text =
@@ -329,7 +329,7 @@ const FAILURES_MAX: u32 = 60;
 pub struct Waiting {
     #[command(flatten)]
     /// The cluster.
-    pub asking: ClientOptions,
+    pub client: ClientOptions,
     /// Returns once the work has begun. It goes on by itself, also after Ctrl-C.
     #[arg(long)]
     no_wait: bool,
@@ -355,7 +355,7 @@ impl Waiting {
                 return Ok((last, false));
             }
             sleep(PERIOD).await;
-            match self.asking.send(Method::GET, path, None).await {
+            match self.client.send(Method::GET, path, None).await {
                 Err(OperateError::Api(ApiError::Unavailable { .. })) if failures < FAILURES_MAX => {
                     failures += 1;
                 }
@@ -388,8 +388,8 @@ pub(super) fn read_text(mut input: impl Read) -> io::Result<String> {
 }
 
 /// Prints a hint if a list is empty. It goes to standard error, so that scripts read only the table.
-pub fn hint(asking: &ClientOptions, list: &Value, text: &str) {
-    if !asking.json && list.as_array().is_some_and(Vec::is_empty) {
+pub fn hint(client: &ClientOptions, list: &Value, text: &str) {
+    if !client.json && list.as_array().is_some_and(Vec::is_empty) {
         print_hint(text);
     }
 }
@@ -401,8 +401,8 @@ pub(super) fn print_hint(text: &str) {
 }
 
 /// Prints an answer as JSON if that was asked for, or else the text.
-pub fn print(asking: &ClientOptions, answer: &Value, text: &str) {
-    let text = if asking.json { &answer.to_string() } else { text.trim_end() };
+pub fn print(client: &ClientOptions, answer: &Value, text: &str) {
+    let text = if client.json { &answer.to_string() } else { text.trim_end() };
     // A closed output is no failure.
     writeln!(io::stdout(), "{text}").ok();
 }

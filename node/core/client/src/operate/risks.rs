@@ -25,9 +25,9 @@ pub(super) struct Risk {
 }
 
 /// Asks the cluster. `backups` is the answer of the route of that name.
-pub(super) async fn find(asking: &ClientOptions, backups: &Value) -> Vec<Risk> {
+pub(super) async fn find(client: &ClientOptions, backups: &Value) -> Vec<Risk> {
     let mut unknown = Vec::new();
-    let answers = join_all(PATHS.map(|it| asking.request(Method::GET, it.to_owned(), None))).await;
+    let answers = join_all(PATHS.map(|it| client.request(Method::GET, it.to_owned(), None))).await;
     let answers = answers.into_iter().map(|answer| match answer {
         Ok(answer) => answer,
         // Another application has no such route.

@@ -17,11 +17,11 @@ const POLL_PERIOD: Duration = Duration::from_secs(2);
 #[derive(Args, Clone, Debug)]
 pub struct Search {
     #[command(subcommand)]
-    command: Command,
+    command: SearchVerb,
 }
 
 #[derive(Clone, Debug, Subcommand)]
-enum Command {
+enum SearchVerb {
     /// Shows how far the index of each node is.
     #[command(after_help = "Examples:\n  roost search status")]
     Status(ClientOptions),
@@ -52,14 +52,14 @@ struct SearchShardBody {
 impl Search {
     /// Starts a rebuild if requested, and prints the status.
     pub async fn run(self) -> Result<(), OperateError> {
-        let is_rebuilding = matches!(self.command, Command::Rebuild(_));
-        let (Command::Status(asking) | Command::Rebuild(asking)) = self.command;
+        let is_rebuilding = matches!(self.command, SearchVerb::Rebuild(_));
+        let (SearchVerb::Status(client) | SearchVerb::Rebuild(client)) = self.command;
         if is_rebuilding {
-            asking.send(Method::POST, "search/rebuild", None).await?;
+            client.send(Method::POST, "search/rebuild", None).await?;
             sleep(POLL_PERIOD).await;
         }
         let (answer, nodes) = loop {
-            let answer = asking.send(Method::GET, "search", None).await?;
+            let answer = client.send(Method::GET, "search", None).await?;
             let nodes: Vec<SearchNodeBody> = read(&answer["nodes"])?;
             let mut shards = nodes.iter().flat_map(|it| &it.index).flat_map(|it| &it.shards);
             if !is_rebuilding || shards.all(|it| it.rebuilt_percent.is_none()) {
@@ -69,7 +69,7 @@ impl Search {
             sleep(POLL_PERIOD).await;
         };
         let engine = answer["engine"].as_str().unwrap_or_default();
-        print(&asking, &answer, &format!("Engine: {engine}\n{}", table(&nodes)));
+        print(&client, &answer, &format!("Engine: {engine}\n{}", table(&nodes)));
         Ok(())
     }
 }

@@ -2,14 +2,14 @@
 
 use clap::Subcommand;
 
-use super::moves::{Explain, Move};
+use super::moves::{ExplainShardArgs, MoveShardArgs};
 use super::options::{ClientOptions, OperateError, print};
-use super::splits::{Split, show_hot};
+use super::splits::{SplitShardArgs, show_hot};
 use super::status::shard_table;
 
 /// The verbs of `roost shards`.
 #[derive(Clone, Debug, Subcommand)]
-pub enum Shards {
+pub enum ShardVerb {
     /// Lists the shards with their leaders, replicas and lag.
     #[command(after_help = EXAMPLES)]
     List(ClientOptions),
@@ -20,15 +20,15 @@ pub enum Shards {
     #[command(
         after_help = "Examples:\n  roost shards explain 3\n  roost shards explain meta --json"
     )]
-    Explain(Explain),
+    Explain(ExplainShardArgs),
     /// Has a node hold and lead a shard.
     #[command(after_help = "Examples:\n  roost shards move 3 b\n  roost shards move 3 --auto")]
-    Move(Move),
+    Move(MoveShardArgs),
     /// Gives half of a shard to a new one while it serves.
     #[command(
         after_help = "Examples:\n  roost shards split 3\n  roost shards split 3 --no-wait --json"
     )]
-    Split(Split),
+    Split(SplitShardArgs),
 }
 
 const EXAMPLES: &str = "\
@@ -40,11 +40,11 @@ Replicas are shown as node:applied, the applied log index, and as node:- if the 
 respond. A lower index than that of the others is replication lag. The index is that of the shard's
 Raft group, so it changes with a migration, which is shown as group->group.";
 
-impl Shards {
+impl ShardVerb {
     pub async fn run(self) -> Result<(), OperateError> {
         match self {
-            Self::List(asking) => list(&asking).await,
-            Self::Hot(asking) => show_hot(&asking).await,
+            Self::List(client) => list(&client).await,
+            Self::Hot(client) => show_hot(&client).await,
             Self::Explain(shard) => shard.run().await,
             Self::Move(shard) => shard.run().await,
             Self::Split(shard) => shard.run().await,
@@ -52,8 +52,8 @@ impl Shards {
     }
 }
 
-async fn list(asking: &ClientOptions) -> Result<(), OperateError> {
-    let (answer, shards) = asking.list("shards").await?;
-    print(asking, &answer, &shard_table(&shards));
+async fn list(client: &ClientOptions) -> Result<(), OperateError> {
+    let (answer, shards) = client.list("shards").await?;
+    print(client, &answer, &shard_table(&shards));
     Ok(())
 }

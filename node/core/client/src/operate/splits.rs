@@ -11,7 +11,7 @@ use crate::status::{LeaderRegion, ShardLoads, SplitProgress};
 
 /// The verbs of `roost regions`.
 #[derive(Clone, Debug, Subcommand)]
-pub enum Regions {
+pub enum RegionVerb {
     /// Shows the preferred region.
     #[command(after_help = "Examples:\n  roost regions show")]
     Show(ClientOptions),
@@ -22,7 +22,7 @@ pub enum Regions {
         region: String,
         /// The cluster.
         #[command(flatten)]
-        asking: ClientOptions,
+        client: ClientOptions,
     },
     /// Prefers no region.
     #[command(after_help = "Examples:\n  roost regions clear")]
@@ -31,7 +31,7 @@ pub enum Regions {
 
 /// A shard to split.
 #[derive(Args, Clone, Debug)]
-pub struct Split {
+pub struct SplitShardArgs {
     /// Number of the shard.
     #[arg(value_parser = word)]
     shard: String,
@@ -39,28 +39,28 @@ pub struct Split {
     waiting: Waiting,
 }
 
-impl Regions {
+impl RegionVerb {
     pub async fn run(self) -> Result<(), OperateError> {
-        let (asking, method, body) = match self {
-            Self::Show(asking) => (asking, Method::GET, None),
-            Self::Prefer { region, asking } => {
-                (asking, Method::PUT, Some(json!({ "region": region })))
+        let (client, method, body) = match self {
+            Self::Show(client) => (client, Method::GET, None),
+            Self::Prefer { region, client } => {
+                (client, Method::PUT, Some(json!({ "region": region })))
             }
-            Self::Clear(asking) => (asking, Method::PUT, Some(json!({ "region": null }))),
+            Self::Clear(client) => (client, Method::PUT, Some(json!({ "region": null }))),
         };
-        let answer = asking.send(method, "region", body).await?;
+        let answer = client.send(method, "region", body).await?;
         let region = read::<LeaderRegion>(&answer)?.region;
         let region = region.as_deref().unwrap_or("any region");
-        print(&asking, &answer, &format!("Shards are to be led in {region}."));
+        print(&client, &answer, &format!("Shards are to be led in {region}."));
         Ok(())
     }
 }
 
-impl Split {
+impl SplitShardArgs {
     pub(super) async fn run(self) -> Result<(), OperateError> {
         let Self { shard, waiting } = self;
         let path = format!("shards/{shard}/split");
-        let begun = waiting.asking.send(Method::POST, &path, None).await?;
+        let begun = waiting.client.send(Method::POST, &path, None).await?;
         let child = read::<SplitProgress>(&begun)?.new_shard;
         let progress = |it: &SplitProgress| {
             let is_over = it.new_shard > child || it.new_shard == child && !it.is_running;
@@ -69,14 +69,14 @@ impl Split {
         let (answer, is_over) = waiting.follow(&path, begun, progress).await?;
         let verb = if is_over { "has" } else { "is getting" };
         let text = format!("Shard {} {verb} half of shard {shard}.", child.unwrap_or_default());
-        print(&waiting.asking, &answer, &text);
+        print(&waiting.client, &answer, &text);
         Ok(())
     }
 }
 
-pub(super) async fn show_hot(asking: &ClientOptions) -> Result<(), OperateError> {
-    let answer = asking.send(Method::GET, "hot", None).await?;
-    print(asking, &answer, &loads(read(&answer)?));
+pub(super) async fn show_hot(client: &ClientOptions) -> Result<(), OperateError> {
+    let answer = client.send(Method::GET, "hot", None).await?;
+    print(client, &answer, &loads(read(&answer)?));
     Ok(())
 }
 

@@ -59,7 +59,7 @@ pub struct Days {
     #[arg(long, value_name = "DAY", value_parser = word)]
     until: Option<String>,
     #[command(flatten)]
-    asking: ClientOptions,
+    client: ClientOptions,
 }
 
 #[derive(Deserialize)]
@@ -76,7 +76,7 @@ struct SqlColumnBody {
 impl Warehouse {
     pub async fn run(self) -> Result<(), OperateError> {
         let Self::Query { query, mut days } = self;
-        days.asking.answer_max = Some(QUERY_WAIT_MAX);
+        days.client.answer_max = Some(QUERY_WAIT_MAX);
         let mut sql = query.join(" ");
         if sql == "-" {
             sql = std::io::read_to_string(std::io::stdin())
@@ -89,7 +89,7 @@ impl Warehouse {
 impl Reports {
     pub async fn run(self) -> Result<(), OperateError> {
         match self {
-            Self::List(asking) => list(&asking).await,
+            Self::List(client) => list(&client).await,
             Self::Show { report, days } => {
                 days.show(Method::GET, &format!("reports/{report}/results"), None).await
             }
@@ -108,19 +108,19 @@ impl Days {
         let days = [("from", &self.since), ("to", &self.until)];
         let days = days.iter().filter_map(|(name, day)| Some(format!("{name}={}", day.as_ref()?)));
         let days = days.collect::<Vec<_>>().join("&");
-        let answer = self.asking.send(method, &format!("{path}?{days}"), body).await?;
+        let answer = self.client.send(method, &format!("{path}?{days}"), body).await?;
         let SqlResultBody { columns, rows } = read(&answer)?;
         let mut table = Table::new(&columns.iter().map(|it| &*it.name).collect::<Vec<_>>());
         for row in rows {
             table.row(row.iter().map(cell).collect());
         }
-        print(&self.asking, &answer, &table.to_string());
+        print(&self.client, &answer, &table.to_string());
         Ok(())
     }
 }
 
-async fn list(asking: &ClientOptions) -> Result<(), OperateError> {
-    let (answer, reports) = asking.list::<Value>("reports").await?;
+async fn list(client: &ClientOptions) -> Result<(), OperateError> {
+    let (answer, reports) = client.list::<Value>("reports").await?;
     let mut table = Table::new(&["report", "days", "schedule", "last run", "error"]);
     for it in reports {
         let set = &it["report"];
@@ -130,8 +130,8 @@ async fn list(asking: &ClientOptions) -> Result<(), OperateError> {
                 .into(),
         );
     }
-    print(asking, &answer, &table.to_string());
-    hint(asking, &answer["items"], "There are no reports. docs/warehouse.md shows how to add one.");
+    print(client, &answer, &table.to_string());
+    hint(client, &answer["items"], "There are no reports. docs/warehouse.md shows how to add one.");
     Ok(())
 }
 

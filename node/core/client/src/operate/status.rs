@@ -28,9 +28,9 @@ const CLOCKS_DISAGREE: &str =
 /// Shows the nodes, shards and backups of a cluster, and names what is unsafe.
 #[derive(Args, Clone, Debug)]
 #[command(after_help = EXAMPLES)]
-pub struct Status {
+pub struct StatusArgs {
     #[command(flatten)]
-    asking: ClientOptions,
+    client: ClientOptions,
 }
 
 const EXAMPLES: &str = "\
@@ -40,26 +40,26 @@ Examples:
 
 The shards are those of `roost shards list`, whose help says how replicas are written.";
 
-impl Status {
+impl StatusArgs {
     /// Requests the status of the cluster, and prints it.
     pub async fn run(self) -> Result<(), OperateError> {
-        let asking = &self.asking;
+        let client = &self.client;
         // Concurrently, because each waits for the nodes that are down.
         let (nodes, shards, backups) = tokio::join!(
-            asking.list::<NodeStatus>("nodes"),
-            asking.list("shards"),
-            asking.send(Method::GET, "backups", None)
+            client.list::<NodeStatus>("nodes"),
+            client.list("shards"),
+            client.send(Method::GET, "backups", None)
         );
         let ((of_nodes, nodes), (of_shards, shards)) = (nodes?, shards?);
-        let is_paused = asking.send(Method::GET, "pause", None).await?["is_paused"] == true;
+        let is_paused = client.send(Method::GET, "pause", None).await?["is_paused"] == true;
         let has_quorum = !shards.iter().any(|it| lacks_quorum(it, &nodes));
         // Without a quorum, these requests would only delay the output that matters.
         let risks = if has_quorum {
-            Some(risks::find(asking, backups.as_ref().unwrap_or(&Value::Null)).await)
+            Some(risks::find(client, backups.as_ref().unwrap_or(&Value::Null)).await)
         } else {
             None
         };
-        let text = if asking.json {
+        let text = if client.json {
             let (nodes, shards, backups) = (&of_nodes["items"], &of_shards["items"], backups.ok());
             let all = json!({ "nodes": nodes, "shards": shards, "backups": backups, "is_paused": is_paused, "unsafe": risks });
             format!("{all}\n")
@@ -69,7 +69,7 @@ impl Status {
                 Err(error) => vec![format!("The state of backups is unknown: {error}")],
             };
             remarks.extend(is_paused.then(|| PAUSED.to_owned()));
-            if has_quorum && let Ok(releases) = asking.send(Method::GET, "application", None).await
+            if has_quorum && let Ok(releases) = client.send(Method::GET, "application", None).await
             {
                 remarks.extend(is_finalize_due(&releases).then(|| FINALIZE_DUE.to_owned()));
             }

@@ -16,11 +16,11 @@ const STATES: [&str; 3] = ["pending", "delivered", "failed"];
 #[derive(Args, Clone, Debug)]
 pub struct Webhooks {
     #[command(subcommand)]
-    command: Command,
+    command: WebhookVerb,
 }
 
 #[derive(Clone, Debug, Subcommand)]
-enum Command {
+enum WebhookVerb {
     /// Lists the webhooks and the checks.
     #[command(after_help = "Examples:\n  roost webhooks list")]
     List(ClientOptions),
@@ -32,7 +32,7 @@ enum Command {
         #[command(flatten)]
         of: OfWebhook,
         #[command(flatten)]
-        settings: Settings,
+        settings: WebhookSettingsArgs,
     },
     /// Sends the event `webhooks.test`.
     #[command(after_help = "Examples:\n  roost webhooks test shop")]
@@ -91,7 +91,7 @@ enum Command {
     #[command(
         after_help = "Examples:\n  roost webhooks check posts --function filter --on-failure refuse\n  roost webhooks check posts --off"
     )]
-    Check(Check),
+    Check(WriteCheckArgs),
 }
 
 #[derive(Args, Clone, Debug)]
@@ -100,11 +100,11 @@ struct OfWebhook {
     #[arg(value_parser = word)]
     name: String,
     #[command(flatten)]
-    asking: ClientOptions,
+    client: ClientOptions,
 }
 
 #[derive(Args, Clone, Debug)]
-struct Settings {
+struct WebhookSettingsArgs {
     /// The address of the receiver. A new webhook needs it.
     #[arg(long)]
     url: Option<String>,
@@ -123,7 +123,7 @@ struct Settings {
 }
 
 #[derive(Args, Clone, Debug)]
-struct Check {
+struct WriteCheckArgs {
     /// The writes to check, with their edits.
     #[arg(value_parser = ["posts", "messages"])]
     subject: String,
@@ -140,53 +140,53 @@ struct Check {
     #[arg(long, conflicts_with_all = ["function", "on_failure", "timeout_ms"])]
     off: bool,
     #[command(flatten)]
-    asking: ClientOptions,
+    client: ClientOptions,
 }
 
 impl Webhooks {
     pub async fn run(self) -> Result<(), OperateError> {
         const QUEUED: &str = "Sending has begun; `roost webhooks deliveries` shows the result.";
         let (of, method, below, body, text) = match self.command {
-            Command::List(asking) => return list(&asking).await,
-            Command::Check(check) => return check.run().await,
-            Command::Set { of, settings: it } => {
+            WebhookVerb::List(client) => return list(&client).await,
+            WebhookVerb::Check(check) => return check.run().await,
+            WebhookVerb::Set { of, settings: it } => {
                 let changes = json!({
                     "url": it.url, "events": it.events, "timeout_seconds": it.timeout_seconds,
                     "concurrency": it.concurrency, "retry_seconds": it.retry_seconds,
                 });
                 return of.set(&changes).await;
             }
-            Command::Disable(of) => return of.set(&json!({ "is_disabled": true })).await,
-            Command::Enable(of) => return of.set(&json!({ "is_disabled": false })).await,
-            Command::Deliveries { of, delivery: Some(id), .. } => return of.delivery(id).await,
-            Command::Deliveries { of, state, .. } => return of.deliveries(state).await,
-            Command::Test(of) => (of, Method::POST, "/test".to_owned(), None, QUEUED),
-            Command::Replay { of, delivery: Some(id), .. } => {
+            WebhookVerb::Disable(of) => return of.set(&json!({ "is_disabled": true })).await,
+            WebhookVerb::Enable(of) => return of.set(&json!({ "is_disabled": false })).await,
+            WebhookVerb::Deliveries { of, delivery: Some(id), .. } => return of.delivery(id).await,
+            WebhookVerb::Deliveries { of, state, .. } => return of.deliveries(state).await,
+            WebhookVerb::Test(of) => (of, Method::POST, "/test".to_owned(), None, QUEUED),
+            WebhookVerb::Replay { of, delivery: Some(id), .. } => {
                 (of, Method::POST, format!("/deliveries/{id}/replay"), None, QUEUED)
             }
-            Command::Replay { of, state, since, .. } => {
+            WebhookVerb::Replay { of, state, since, .. } => {
                 let body = Some(json!({ "state": state, "since": since }));
                 (of, Method::POST, "/replay".to_owned(), body, QUEUED)
             }
-            Command::Secret(of) => (of, Method::GET, "/secret".to_owned(), None, ""),
-            Command::Rotate { of, overlap_seconds } => {
+            WebhookVerb::Secret(of) => (of, Method::GET, "/secret".to_owned(), None, ""),
+            WebhookVerb::Rotate { of, overlap_seconds } => {
                 let body = Some(json!({ "overlap_seconds": overlap_seconds }));
                 (of, Method::POST, "/secret".to_owned(), body, "")
             }
-            Command::Delete(of) => {
+            WebhookVerb::Delete(of) => {
                 of.get("").await?;
                 (of, Method::DELETE, String::new(), None, "The webhook is deleted.")
             }
         };
-        let answer = of.asking.send(method, &of.path(&below), body).await?;
-        print(&of.asking, &answer, answer["secret"].as_str().unwrap_or(text));
+        let answer = of.client.send(method, &of.path(&below), body).await?;
+        print(&of.client, &answer, answer["secret"].as_str().unwrap_or(text));
         Ok(())
     }
 }
 
-async fn list(asking: &ClientOptions) -> Result<(), OperateError> {
-    let mut webhooks = asking.send(Method::GET, "webhooks", None).await?["items"].take();
-    let checks = asking.send(Method::GET, "write-checks", None).await?["items"].take();
+async fn list(client: &ClientOptions) -> Result<(), OperateError> {
+    let mut webhooks = client.send(Method::GET, "webhooks", None).await?["items"].take();
+    let checks = client.send(Method::GET, "write-checks", None).await?["items"].take();
     let answer = json!({ "webhooks": webhooks, "checks": checks });
     for row in webhooks.as_array_mut().into_iter().flatten() {
         let settings = row["settings"].take();
@@ -197,9 +197,9 @@ async fn list(asking: &ClientOptions) -> Result<(), OperateError> {
         text.push('\n');
         text.push_str(&table(&checks, &["subject", "function", "on_failure", "timeout_ms"]));
     }
-    print(asking, &answer, &text);
+    print(client, &answer, &text);
     hint(
-        asking,
+        client,
         &answer["webhooks"],
         "There are no webhooks. `roost webhooks set --help` shows how to add one.",
     );
@@ -221,7 +221,7 @@ impl OfWebhook {
         };
         let is_new = settings.is_null();
         merge(&mut settings, changes);
-        let mut answer = self.asking.put(&self.path(""), settings).await?;
+        let mut answer = self.client.put(&self.path(""), settings).await?;
         if is_new {
             merge(&mut answer, &self.get("/secret").await?);
         }
@@ -229,7 +229,7 @@ impl OfWebhook {
             Some(secret) => format!("The webhook is created. Its secret is {secret}"),
             None => "The webhook is changed.".to_owned(),
         };
-        print(&self.asking, &answer, &text);
+        print(&self.client, &answer, &text);
         Ok(())
     }
 
@@ -243,18 +243,18 @@ impl OfWebhook {
         }
         let columns = ["id", "created_at", "event", "state", "status", "detail"];
         let counts = STATES.map(|it| format!("{} {it}", answer["counts"][it])).join(", ");
-        print(&self.asking, &answer, &format!("{}\nThe log has {counts}.", table(&rows, &columns)));
+        print(&self.client, &answer, &format!("{}\nThe log has {counts}.", table(&rows, &columns)));
         Ok(())
     }
 
     async fn delivery(&self, id: Id) -> Result<(), OperateError> {
         let answer = self.get(&format!("/deliveries/{id}")).await?;
-        print(&self.asking, &answer, &format!("{answer:#}"));
+        print(&self.client, &answer, &format!("{answer:#}"));
         Ok(())
     }
 
     async fn get(&self, below: &str) -> Result<Value, OperateError> {
-        self.asking.send(Method::GET, &self.path(below), None).await
+        self.client.send(Method::GET, &self.path(below), None).await
     }
 
     fn path(&self, below: &str) -> String {
@@ -262,16 +262,16 @@ impl OfWebhook {
     }
 }
 
-impl Check {
+impl WriteCheckArgs {
     async fn run(self) -> Result<(), OperateError> {
-        let Self { subject, function, on_failure, timeout_ms, off, asking } = self;
+        let Self { subject, function, on_failure, timeout_ms, off, client } = self;
         let path = format!("write-checks/{subject}");
         if off {
-            print(&asking, &asking.send(Method::DELETE, &path, None).await?, "The check is off.");
+            print(&client, &client.send(Method::DELETE, &path, None).await?, "The check is off.");
         } else {
             let body =
                 json!({ "function": function, "on_failure": on_failure, "timeout_ms": timeout_ms });
-            print(&asking, &asking.put(&path, body).await?, "The check is set.");
+            print(&client, &client.put(&path, body).await?, "The check is set.");
         }
         Ok(())
     }

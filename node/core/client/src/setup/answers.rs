@@ -25,7 +25,7 @@ pub(super) const PACKAGED_CONFIG: &str = "/etc/roost/roost.toml";
 /// Sets up a new site on this machine. It asks for what the flags leave out, and changes nothing unless all works.
 #[derive(Args, Clone, Debug)]
 #[command(after_help = EXAMPLES)]
-pub struct Setup {
+pub struct SetupArgs {
     /// Name of the site, as its members see it.
     #[arg(long)]
     name: Option<String>,
@@ -165,7 +165,7 @@ const ALERTS: SetupQuestion =
 
 const NEEDS_S3: &str = "backups on S3";
 
-impl Setup {
+impl SetupArgs {
     /// Completes the flags. `settings` is the file as it is now, and `config` what a node would make of it.
     pub(super) fn ask(
         &self,

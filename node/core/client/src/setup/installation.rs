@@ -20,7 +20,7 @@ use tokio::time::{sleep, timeout};
 use toml::Table;
 
 use super::SetupError;
-use super::answers::{PACKAGED_CONFIG, Setup, SetupAnswers, set};
+use super::answers::{PACKAGED_CONFIG, SetupAnswers, SetupArgs, set};
 use crate::access::ClusterAccess;
 use crate::operate::options::{OperatorConnection, local_url};
 use crate::operate::table::escaped;
@@ -59,7 +59,7 @@ impl Installation {
     /// # Errors
     ///
     /// The machine is set up, or an answer is missing or invalid.
-    pub fn plan(setup: &Setup) -> Result<(Self, SetupAnswers), SetupError> {
+    pub fn plan(setup: &SetupArgs) -> Result<(Self, SetupAnswers), SetupError> {
         let file = path::absolute(&setup.config)?;
         let mut config = config::load_common(Some(&*file).filter(|it| it.exists()))?;
         let settings =

@@ -33,7 +33,7 @@ pub struct Visitor {
     pub(crate) token: Option<Arc<str>>,
     /// The external id of the user on whose behalf it asks to act.
     pub(crate) acts_for: Option<Arc<str>>,
-    pub(super) standings: QuotaStatuses,
+    pub(super) quotas: QuotaStatuses,
 }
 
 /// The attributes of a request that are known so far.
@@ -50,7 +50,7 @@ impl Visitor {
         Self {
             token: token.map(Into::into),
             acts_for: named_user(headers),
-            standings: QuotaStatuses::reported(),
+            quotas: QuotaStatuses::reported(),
             ..Self::of_peer(peer)
         }
     }
@@ -63,7 +63,7 @@ impl Visitor {
             is_secure: false,
             token: None,
             acts_for: None,
-            standings: QuotaStatuses::default(),
+            quotas: QuotaStatuses::default(),
         }
     }
 
@@ -86,7 +86,7 @@ impl Visitor {
 
     /// The client of a line of a bulk request. It gets no rate limit headers.
     pub(crate) fn without_headers(&self) -> Self {
-        Self { standings: QuotaStatuses::default(), ..self.clone() }
+        Self { quotas: QuotaStatuses::default(), ..self.clone() }
     }
 
     /// The client with a token that is not in the usual headers.

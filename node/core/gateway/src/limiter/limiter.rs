@@ -149,7 +149,7 @@ impl Limiter {
 
     /// Writes the client's rate limit headers into a response.
     pub(crate) fn write_headers(&self, visitor: &Visitor, headers: &mut HeaderMap) {
-        visitor.standings.write(headers, self.0.ports.clock.now());
+        visitor.quotas.write(headers, self.0.ports.clock.now());
     }
 
     /// Applies the rules in order, up to the first that refuses. Those before it have counted the request.
@@ -173,7 +173,7 @@ impl Limiter {
             }
             if is_free || (rule.exempts(visitor.address) && visitor.may_be_exempt(asked.target)) {
                 if rule.rule.mode == Mode::Enforce {
-                    visitor.standings.note(|| QuotaStatus::untouched(rule));
+                    visitor.quotas.note(|| QuotaStatus::untouched(rule));
                 }
                 continue;
             }
@@ -192,7 +192,7 @@ impl Limiter {
                 return Err(self.refuse(visitor, rule, verdict.retry_after));
             }
             delay = delay.max(verdict.delay);
-            visitor.standings.note(|| QuotaStatus::of(rule, &verdict));
+            visitor.quotas.note(|| QuotaStatus::of(rule, &verdict));
         }
         Ok((permit, delay))
     }
@@ -201,7 +201,7 @@ impl Limiter {
         let wait = seconds(wait);
         let drawn = u64::from_le_bytes(self.0.ports.bytes());
         let wait = wait + drawn % (wait / SPREAD_PART + 2);
-        visitor.standings.note(|| QuotaStatus::refused(rule, wait));
+        visitor.quotas.note(|| QuotaStatus::refused(rule, wait));
         let name = &rule.rule.name;
         TOO_MANY_REQUESTS.because(format!(
             "The rate limit `{name}` is reached. Nothing happened; try again in {wait} seconds."

@@ -50,12 +50,12 @@ impl StatusPoller {
         unfold((self, Instant::now()), async |(mut observer, due_at)| {
             sleep_until(due_at).await;
             let next_at = Instant::now() + PERIOD;
-            Some((observer.look().await, (observer, next_at)))
+            Some((observer.poll().await, (observer, next_at)))
         })
     }
 
     /// Polls once, which takes a second at most. Rates are known from the second poll on.
-    async fn look(&mut self) -> Value {
+    async fn poll(&mut self) -> Value {
         let overview = ClusterSnapshot::take(&self.client).await;
         let now = Instant::now();
         let nodes = overview.nodes().into_iter().map(|it| self.node(&overview, it, now));
@@ -82,7 +82,7 @@ impl StatusPoller {
             return NodeLine::silent(status);
         };
         let mut rate =
-            |of: fn(u32) -> CounterKey, count| self.rates.look(of(status.node), now, count);
+            |of: fn(u32) -> CounterKey, count| self.rates.poll(of(status.node), now, count);
         NodeLine {
             requests: rate(CounterKey::Requests, traffic.requests),
             errors: rate(CounterKey::Errors, traffic.errors),
@@ -116,7 +116,7 @@ impl StatusPoller {
             activation: led.as_ref().map(|it| it.activation),
             commits: led
                 .as_ref()
-                .and_then(|it| self.rates.look(CounterKey::Commits(shard), now, it.records)),
+                .and_then(|it| self.rates.poll(CounterKey::Commits(shard), now, it.records)),
             queued: led.as_ref().map_or(0, |it| it.queued),
             quarantined: led.as_ref().map_or(0, |it| it.quarantined),
             dead_letters: led.as_ref().map_or(0, |it| it.dead_letters),
@@ -151,7 +151,7 @@ impl<K> Default for RateTracker<K> {
 
 impl<K: Ord> RateTracker<K> {
     /// The counter's rate per second since the last poll. `None` at the first poll, and after a reset of the counter.
-    pub(super) fn look(&mut self, what: K, now: Instant, count: u64) -> Option<f64> {
+    pub(super) fn poll(&mut self, what: K, now: Instant, count: u64) -> Option<f64> {
         let (then, before) = self.before.insert(what, (now, count))?;
         per_second(count.checked_sub(before)?, now - then)
     }
@@ -187,9 +187,9 @@ mod tests {
             (4_000, 6, Some(2.0)),
         ];
         for (ms, count, expected) in cases {
-            assert_eq!(rates.look("a", at(ms), count), expected, "{ms}");
+            assert_eq!(rates.poll("a", at(ms), count), expected, "{ms}");
         }
-        assert_eq!(rates.look("b", at(5_000), 7), None);
+        assert_eq!(rates.poll("b", at(5_000), 7), None);
         rates.forget(at(5_000));
         assert_eq!(rates.before.keys().collect::<Vec<_>>(), [&"b"]);
     }

@@ -92,14 +92,14 @@ fn names_kind(scope: &str, system: &str) -> bool {
     narrowed(scope, system).is_some_and(|(kind, is_read_only)| !kind.is_empty() && !is_read_only)
 }
 
-fn describe(family: &KindDescriptor) -> EntityKind {
+fn describe(descriptor: &KindDescriptor) -> EntityKind {
     let names = |entries: &[Entry]| entries.iter().map(|it| it.name).collect();
     EntityKind {
-        name: family.name,
-        inspection: family.inspection,
-        commands: names(&family.commands),
-        queries: names(&family.queries),
-        tables: family.tables.iter().map(|it| it.name).collect(),
+        name: descriptor.name,
+        inspection: descriptor.inspection,
+        commands: names(&descriptor.commands),
+        queries: names(&descriptor.queries),
+        tables: descriptor.tables.iter().map(|it| it.name).collect(),
     }
 }
 
@@ -117,39 +117,39 @@ fn locate<'a>(
     key: &str,
 ) -> Result<(&'a KindDescriptor, Address), Problem> {
     let name = &*percent_encoding::percent_decode_str(&invocation.parameter).decode_utf8_lossy();
-    let Some(family) = registry.kinds().find(|it| it.name == name) else {
+    let Some(descriptor) = registry.kinds().find(|it| it.name == name) else {
         let known = registry.kinds().filter(|it| it.inspection.shows_values());
         return Err(KIND_UNKNOWN.because(unknown("kind", name, known.map(|it| it.name))));
     };
-    check(&invocation.pass, permission, family)?;
-    let encoded = (family.key_of)(key).filter(|it| it.len() <= ENTITY_KEY_BYTES_MAX);
+    check(&invocation.pass, permission, descriptor)?;
+    let encoded = (descriptor.key_of)(key).filter(|it| it.len() <= ENTITY_KEY_BYTES_MAX);
     let key = encoded.ok_or_else(|| {
         INVALID_INPUT.because(format!(
             "The field \"key\" is not a key of {name}, or has over {ENTITY_KEY_BYTES_MAX} bytes."
         ))
     })?;
-    Ok((family, Address { kind: family.tag, key }))
+    Ok((descriptor, Address { kind: descriptor.tag, key }))
 }
 
 /// Checks that the key of a request has a permission for a kind.
 pub(super) fn check(
     pass: &Pass,
     permission: Permission,
-    family: &KindDescriptor,
+    descriptor: &KindDescriptor,
 ) -> Result<(), Problem> {
-    let needed = match family.inspection {
+    let needed = match descriptor.inspection {
         Inspection::Scoped => permission,
         Inspection::Restricted | Inspection::Hidden => Permission::ALL,
     };
     let is_admitted =
-        pass.key().is_none_or(|it| needed.admits(&it.scopes, "POST", Some(family.name)));
+        pass.key().is_none_or(|it| needed.admits(&it.scopes, "POST", Some(descriptor.name)));
     if is_admitted { Ok(()) } else { Err(scope_missing(&needed)) }
 }
 
-fn hidden(family: &KindDescriptor) -> Problem {
+fn hidden(descriptor: &KindDescriptor) -> Problem {
     KIND_HIDDEN.because(format!(
         "The kind {} is hidden from operators. Use the routes of its service.",
-        family.name
+        descriptor.name
     ))
 }
 
@@ -184,14 +184,14 @@ pub(super) struct EntityReply {
 
 pub(super) async fn call(invocation: Invocation, call: CallEntity) -> Result<EntityReply, Problem> {
     let registry = invocation.request.gateway.client.node().registry().clone();
-    let (family, to) = locate(&registry, &invocation, CALL, &call.key)?;
-    let entries = || family.commands.iter().chain(&family.queries);
+    let (descriptor, to) = locate(&registry, &invocation, CALL, &call.key)?;
+    let entries = || descriptor.commands.iter().chain(&descriptor.queries);
     let Some((index, entry)) = entries().enumerate().find(|(_, it)| it.name == call.command) else {
         let detail = unknown("command or query", &call.command, entries().map(|it| it.name));
         return Err(COMMAND_UNKNOWN.because(detail));
     };
-    let callable = entry.callable.ok_or_else(|| hidden(family))?;
-    check_routes(&invocation, family.tag, entry.name)?;
+    let callable = entry.callable.ok_or_else(|| hidden(descriptor))?;
+    check_routes(&invocation, descriptor.tag, entry.name)?;
     let body = match &call.input {
         Some(input) => (callable.encode)(input),
         None => (callable.encode)(&Value::Null).or_else(|_| (callable.encode)(&json!({}))),
@@ -201,7 +201,7 @@ pub(super) async fn call(invocation: Invocation, call: CallEntity) -> Result<Ent
     })?;
 
     let (request, is_command) =
-        (Request { to, tag: entry.tag, body }, index < family.commands.len());
+        (Request { to, tag: entry.tag, body }, index < descriptor.commands.len());
     let outcome = invocation.pass.run(async |cx| {
         let request = request.clone();
         if is_command { cx.call_encoded(request) } else { cx.ask_encoded(request) }.await
@@ -209,7 +209,7 @@ pub(super) async fn call(invocation: Invocation, call: CallEntity) -> Result<Ent
     match outcome.await? {
         Outcome::Reply(bytes) => {
             let reply = scrub(redacted(callable.reply, &bytes));
-            let is_shown = shows_messages(family) || reply.is_null();
+            let is_shown = shows_messages(descriptor) || reply.is_null();
             Ok(EntityReply { reply: if is_shown { reply } else { HIDDEN.into() } })
         }
         Outcome::Refusal(bytes) => {
@@ -217,7 +217,7 @@ pub(super) async fn call(invocation: Invocation, call: CallEntity) -> Result<Ent
                 |error| INTERNAL.because(format!("The refusal cannot be read: {error}."));
             let mut problem = (entry.problem)(&bytes).map_err(unreadable)?;
             problem.detail =
-                scrub_text(if shows_messages(family) { &problem.detail } else { HIDDEN });
+                scrub_text(if shows_messages(descriptor) { &problem.detail } else { HIDDEN });
             Err(problem)
         }
     }
@@ -317,7 +317,7 @@ struct EntityDeadLetter {
 struct EntityRenderer<'a> {
     registry: &'a Registry,
     pass: &'a Pass,
-    family: &'a KindDescriptor,
+    descriptor: &'a KindDescriptor,
     entity: &'a Address,
 }
 
@@ -328,9 +328,9 @@ pub(super) async fn view(
     wanted: InspectEntity,
 ) -> Result<EntityView, Problem> {
     let registry = invocation.request.gateway.client.node().registry().clone();
-    let (family, entity) = locate(&registry, &invocation, INSPECT, &wanted.key)?;
+    let (descriptor, entity) = locate(&registry, &invocation, INSPECT, &wanted.key)?;
     let pass = &invocation.pass;
-    let viewer = EntityRenderer { registry: &registry, pass, family, entity: &entity };
+    let viewer = EntityRenderer { registry: &registry, pass, descriptor, entity: &entity };
     let body = ReadEntity { table: viewer.page_start(&wanted)? }.encoded(Release::NEWEST);
     let request = Request { to: entity.clone(), tag: ReadEntity::TAG, body };
 
@@ -346,7 +346,7 @@ pub(super) async fn view(
         let (command, input) = viewer.command(entity.kind, *tag, body, &entity);
         EntityTimer { at: *at, command, input }
     };
-    let state = family
+    let state = descriptor
         .format
         .as_ref()
         .map(|it| scrub(shown(&contents.head, |head| redacted(it.head, head))));
@@ -412,7 +412,8 @@ impl EntityRenderer<'_> {
         let Some(name) = wanted.table.as_deref() else {
             return if wanted.cursor.is_some() { Err(invalid()) } else { Ok(None) };
         };
-        let tables = &self.family.format.as_ref().ok_or_else(|| hidden(self.family))?.tables;
+        let tables =
+            &self.descriptor.format.as_ref().ok_or_else(|| hidden(self.descriptor))?.tables;
         let Some(table) = tables.iter().find(|it| it.name == name) else {
             return Err(TABLE_UNKNOWN.because(unknown(
                 "table",
@@ -435,7 +436,7 @@ impl EntityRenderer<'_> {
 
     /// None for a table that only a newer program has.
     fn table(&self, page: &TablePage) -> Option<EntityTable> {
-        let table = self.family.format.as_ref()?.tables.iter().find(|it| it.tag == page.tag)?;
+        let table = self.descriptor.format.as_ref()?.tables.iter().find(|it| it.tag == page.tag)?;
         let row = |(key, row): &(Vec<u8>, Vec<u8>)| {
             if names_credential(table.name) {
                 return EntityRow { key: HIDDEN.to_owned(), value: HIDDEN.into() };
@@ -503,8 +504,8 @@ impl EntityRenderer<'_> {
 }
 
 /// Whether the commands, replies and refusals of a kind are shown. They carry the credentials of its tables unmarked.
-fn shows_messages(family: &KindDescriptor) -> bool {
-    family.inspection.shows_values() && !family.has_credentials()
+fn shows_messages(descriptor: &KindDescriptor) -> bool {
+    descriptor.inspection.shows_values() && !descriptor.has_credentials()
 }
 
 /// Applies [`scrub_text`] to all texts of a value, and to the keys of its maps. It hides the credentials that

@@ -20,25 +20,25 @@ const SHOWN_MAX: usize = 20;
 
 /// Lists and verifies the backups of a target without a cluster; makes keys for their encryption.
 #[derive(Args, Clone, Debug)]
-pub struct Backups {
+pub struct OfflineBackupsArgs {
     #[command(subcommand)]
-    command: Command,
+    command: OfflineBackupVerb,
 }
 
 #[derive(Clone, Debug, Subcommand)]
-enum Command {
+enum OfflineBackupVerb {
     /// Shows which moments a target covers.
     #[command(
         after_help = "Examples:\n  roost backups list s3://backups/roost --config roost.toml"
     )]
-    List(Target),
+    List(BackupTargetArgs),
     /// Reads all of a target, and fails if an object is damaged or missing. It changes nothing.
     #[command(
         after_help = "Examples:\n  roost backups verify /mnt/backup/roost --identity backup.key"
     )]
     Verify {
         #[command(flatten)]
-        target: Target,
+        target: BackupTargetArgs,
         /// Also decrypts everything, with the private keys in this file.
         #[arg(long, value_name = "FILE")]
         identity: Option<PathBuf>,
@@ -61,7 +61,7 @@ enum Command {
 }
 
 #[derive(Args, Clone, Debug)]
-struct Target {
+struct BackupTargetArgs {
     /// A folder on this machine, or `s3://bucket/prefix`.
     #[arg(value_name = "TARGET")]
     place: String,
@@ -73,24 +73,24 @@ struct Target {
     json: bool,
 }
 
-impl Backups {
+impl OfflineBackupsArgs {
     pub async fn run(self, program: &Program) -> Result<(), Box<dyn Error>> {
-        let told = |it: Problem| format!("{}: {}", it.class.code, it.detail);
+        let message = |it: Problem| format!("{}: {}", it.class.code, it.detail);
         match self.command {
-            Command::List(target) => {
-                target.print(&target.open(program)?.list().await.map_err(told)?, "");
+            OfflineBackupVerb::List(target) => {
+                target.print(&target.open(program)?.list().await.map_err(message)?, "");
             }
-            Command::Verify { target, identity } => {
+            OfflineBackupVerb::Verify { target, identity } => {
                 let style =
                     ProgressStyle::with_template("verifying: {bytes} read, {bytes_per_sec}")?;
                 let (opened, bar) =
                     (target.open(program)?, ProgressBar::no_length().with_style(style));
                 let found = Box::pin(opened.verify(identity.as_deref(), |it| bar.inc(it))).await;
                 bar.finish_and_clear();
-                let found = found.map_err(told)?;
+                let found = found.map_err(message)?;
                 if let Some(failure) = found.failure() {
                     target.print(&found, "");
-                    return Err(told(failure).into());
+                    return Err(message(failure).into());
                 }
                 let verdict = if found.chains.iter().any(|it| it.is_locked) {
                     "All objects fit their checksums. To decrypt them all, name the private keys with --identity FILE.\n"
@@ -99,7 +99,7 @@ impl Backups {
                 };
                 target.print(&found, verdict);
             }
-            Command::Keygen { file, post_quantum, from_secret, json } => {
+            OfflineBackupVerb::Keygen { file, post_quantum, from_secret, json } => {
                 let shown = file.display();
                 let secret = from_secret.as_deref().map(Secret::read).transpose()?;
                 let pair = secret
@@ -122,7 +122,7 @@ impl Backups {
     }
 }
 
-impl Target {
+impl BackupTargetArgs {
     fn open(&self, program: &Program) -> Result<OfflineTarget, Box<dyn Error>> {
         let config = program.load(self.config.as_deref())?;
         Ok(OfflineTarget::new(&config, self.place.clone())?)

@@ -95,7 +95,7 @@ impl Dev {
         let secret = Secret::read_or_make(&self.data.join("secret"))?;
         let stopping = stop_signal()?;
         let (stop, stopped) = watch::channel(false);
-        let (events, mut happens) = mpsc::channel(16);
+        let (events, mut received) = mpsc::channel(16);
         let mut running = JoinSet::new();
         let tls = DevCertificateFiles::made(&self.data, &config)?;
         // A cluster that has run before cannot go back in time: its demo is dated now.
@@ -122,12 +122,12 @@ impl Dev {
         };
         let facts = BannerInfo { token, tls: &tls, hints: &cluster.hints };
         let ended = tokio::select! {
-            ended = self.watch(&mut happens, facts, on_ready) => ended,
+            ended = self.watch(&mut received, facts, on_ready) => ended,
             () = stopping => Ok(()),
         };
         // Without a receiver all nodes have already exited.
         stop.send(true).ok();
-        drop(happens);
+        drop(received);
         while running.join_next().await.is_some() {}
         ended
     }
@@ -219,12 +219,12 @@ impl Dev {
     /// Reports the events of the nodes, until one of them does not start.
     async fn watch(
         &self,
-        happens: &mut mpsc::Receiver<ChildEvent>,
+        received: &mut mpsc::Receiver<ChildEvent>,
         facts: BannerInfo<'_>,
         on_ready: impl AsyncFn(&str) -> Result<(), CommandError>,
     ) -> Result<(), CommandError> {
         let mut first = BTreeMap::new();
-        while let Some(event) = happens.recv().await {
+        while let Some(event) = received.recv().await {
             let mut to = io::stdout().lock();
             match event {
                 ChildEvent::Serves { name, pid, address }
@@ -354,7 +354,7 @@ async fn keep(
             let status = child.wait().await?;
             // After a new fault of a handler, the next start quarantines its entity.
             if stored_faults(&spec.data).iter().all(|it| known_faults.contains(it)) {
-                let event = ChildEvent::Failed { name: name(), said: last_said(&spec.log) };
+                let event = ChildEvent::Failed { name: name(), said: last_log_line(&spec.log) };
                 return events.send(event).await.map_err(io::Error::other);
             }
             status
@@ -449,7 +449,7 @@ async fn end(mut child: Child) -> io::Result<()> {
     }
 }
 
-fn last_said(log: &Path) -> String {
+fn last_log_line(log: &Path) -> String {
     let text = fs::read(log).unwrap_or_default();
     let text = &text[text.len().saturating_sub(SHOWN_BYTES)..];
     let text = String::from_utf8_lossy(text);

@@ -37,7 +37,7 @@ use operator::waiting;
 #[derive(Args, Clone, Debug)]
 #[command(after_help = EXAMPLES)]
 #[expect(clippy::struct_excessive_bools, reason = "they are flags of the command line")]
-pub struct Node {
+pub struct NodeArgs {
     /// Addresses of the initial nodes, the same list in the same order on all. Without it: a single-node cluster.
     #[arg(long, value_name = "HOST:PORT,...")]
     peers: Option<String>,
@@ -117,7 +117,7 @@ Examples:
   roost node --config roost.toml --restore /mnt/backup --until 2027-01-31T12:00:00Z
   ROOST_PEERS=a:7400,b:7400,c:7400 roost node --config roost.toml --listen 0.0.0.0:8080";
 
-impl Node {
+impl NodeArgs {
     /// Runs until Ctrl-C or SIGTERM.
     pub async fn run(self, mut program: Program) -> Result<(), CommandError> {
         let (set_lag, lag) = watch::channel(Duration::from_secs(self.lag_seconds.unwrap_or(0)));
@@ -201,7 +201,7 @@ impl Node {
 }
 
 /// Resolves when standard input closes, if that is meant to stop the node.
-async fn leash(node: &Node, lag: watch::Sender<Duration>) -> io::Result<()> {
+async fn leash(node: &NodeArgs, lag: watch::Sender<Duration>) -> io::Result<()> {
     if !node.leashed {
         return std::future::pending().await;
     }

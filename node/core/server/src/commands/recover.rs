@@ -19,7 +19,7 @@ use entity::Problem;
 use fdb::Fdb;
 use tokio::time::Instant;
 
-use super::node::Node;
+use super::node::NodeArgs;
 use super::progress::RecoveryProgressBar;
 use crate::launch::{self, Program, ledger_database, safe_defaults};
 
@@ -90,13 +90,13 @@ impl Recover {
     }
 
     /// The node that `--start` asks for. Wrong flags end the process, as they do in `roost node`.
-    fn node(&self) -> Option<Node> {
+    fn node(&self) -> Option<NodeArgs> {
         let name = format!("{} node", config::program::name());
         let mut line = vec![name.as_str(), "--restore", self.to.as_deref()?];
         line.extend(self.accept_loss.then_some("--skip-lost-blobs"));
         line.extend(self.start.as_ref()?.iter().map(String::as_str));
-        let matches = Node::augment_args(Command::new("node")).get_matches_from(line);
-        Some(Node::from_arg_matches(&matches).unwrap_or_else(|error| error.exit()))
+        let matches = NodeArgs::augment_args(Command::new("node")).get_matches_from(line);
+        Some(NodeArgs::from_arg_matches(&matches).unwrap_or_else(|error| error.exit()))
     }
 
     async fn back_up(

@@ -4,14 +4,14 @@ use std::io::{self, Write};
 
 use backup::OfflineTarget;
 use client::setup::SetupError;
-use client::setup::answers::Setup;
+use client::setup::answers::SetupArgs;
 use client::setup::installation::Installation;
 use futures::future::LocalBoxFuture;
 
 use super::process::stop_signal;
 
 /// Sets up this machine.
-pub fn run(setup: Setup) -> LocalBoxFuture<'static, Result<(), SetupError>> {
+pub fn run(setup: SetupArgs) -> LocalBoxFuture<'static, Result<(), SetupError>> {
     Box::pin(async move {
         let (mut installation, answers) = Installation::plan(&setup)?;
 
