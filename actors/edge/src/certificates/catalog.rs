@@ -280,7 +280,7 @@ impl CertificateCatalog {
         };
         if cx.get::<Owners>(&host).is_none() {
             // An order without an owner is that of an operator.
-            Handle::<OrderCertificate>::handle(self, OrderCertificate { host }, cx)?;
+            self.order_certificate(cx, host)?;
         } else if is_due(&row, cx) {
             order(row, cx);
         }

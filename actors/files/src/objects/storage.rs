@@ -274,10 +274,7 @@ impl Storage {
         }
         let versions = cx.scan_all::<Versions>(PAGE);
         for (key, version) in &versions {
-            cx.remove::<Versions>(key);
-            if let Version::Object(object) = version {
-                self.release(object.content, cx);
-            }
+            self.remove_version(key, version, cx);
         }
 
         let had_some = uploads.len() + objects.len() + versions.len() > 0;

@@ -34,8 +34,7 @@ impl Workload for Purging {
         let tag = format!("tag {}", self.purges.len());
         self.purges.insert(tag.clone(), Fate::Unknown);
         self.pending.begin(client, tag.clone());
-        let order = OrderPurge { url: None, tag: Some(tag), all: false };
-        Some(Call::command(&PurgeLogId::ONLY, &order))
+        Some(Call::command(&PurgeLogId::ONLY, &OrderPurge::tag(tag)))
     }
 
     fn learn(&mut self, client: usize, done: &Done) -> Result<(), String> {

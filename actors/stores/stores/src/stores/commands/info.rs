@@ -5,7 +5,6 @@ use std::fmt::{Display, Write};
 use resp::Reply;
 
 use crate::stores::commands::dispatch::{Answer, Args};
-use crate::stores::partition::rows::ReadUsage;
 use crate::stores::partition::tx::Tx;
 use crate::stores::slot::PartitionId;
 use crate::stores::store::{Budget, Eviction, PartitionUsage, StoreUsage};
@@ -115,9 +114,8 @@ pub fn eviction_policy(budget: Option<Budget>) -> &'static str {
 }
 
 pub(super) fn info(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
-    let Ok(usage) = entity::Answer::answer(&*tx.head, ReadUsage {}, tx.view());
     let mut info = Info::new(tx.id, args.rest());
-    info.add_usage(&[usage], tx.head.budget);
+    info.add_usage(&[tx.head.read_usage()], tx.head.budget);
     Ok(info.into())
 }
 

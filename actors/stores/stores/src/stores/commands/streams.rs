@@ -715,9 +715,7 @@ fn delete_consumer(tx: &mut Tx<'_>, stream: &[u8], group: &mut OpenGroup, name: 
     let key = group.prefix().with(name);
     let Some(consumer) = tx.get::<Consumers>(&key) else { return 0 };
     let count = size(consumer.pending);
-    for (id, old) in
-        group.select(tx, (Position(0), Position::MAX), count, |it| it.consumer.0 == name)
-    {
+    for (id, old) in group.select(tx, EVERY_ID, count, |it| it.consumer.0 == name) {
         group.replace(tx, id, Some(&old), None);
     }
     tx.remove::<Consumers>(&key, &consumer);

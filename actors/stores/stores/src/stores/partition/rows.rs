@@ -489,7 +489,7 @@ impl Partition {
 
     /// Asks what a partition holds.
     #[query(3, json)]
-    fn read_usage(&self) -> PartitionUsage {
+    pub(crate) fn read_usage(&self) -> PartitionUsage {
         let databases: Vec<_> = self.databases.iter().map(|it| (it.keys, it.expiring)).collect();
         let keys = databases.iter().map(|it| it.0).sum();
         let expiring_keys = databases.iter().map(|it| it.1).sum();
