@@ -35,14 +35,13 @@ const PAUSE_MAX: Duration = Duration::from_hours(7 * 24);
 /// Source: RFC 8555, 6.7.
 const UNKNOWN_ACCOUNT: &str = "urn:ietf:params:acme:error:accountDoesNotExist";
 
-/// The authority of the settings.
 #[derive(Clone)]
 pub(crate) struct AcmeAuthority {
     pub(crate) settings: Arc<Settings>,
     pub(crate) client: Client,
     pub(crate) cx: RequestContext,
     web: WebClient,
-    /// Clones share it.
+    /// The latest `Retry-After` of the authority. Clones share it.
     retry_at: Arc<Shared<Option<Time>>>,
 }
 

@@ -28,7 +28,6 @@ use crate::settings::Files;
 /// Poll interval for replaced files.
 const RELOAD_PERIOD: Duration = Duration::from_secs(10);
 
-/// The certificates of a node.
 #[derive(Default)]
 pub(crate) struct CertificateInventory {
     /// The certificates that the listener serves.

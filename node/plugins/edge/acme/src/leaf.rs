@@ -1,4 +1,4 @@
-//! The facts in the first certificate of a chain.
+//! Parses the leaf certificate of a chain.
 
 use std::time::Duration;
 
@@ -8,7 +8,6 @@ use x509_parser::extensions::{GeneralName, ParsedExtension};
 use x509_parser::parse_x509_certificate;
 use x509_parser::time::ASN1Time;
 
-/// The certificate of a host.
 #[derive(Clone)]
 pub(crate) struct LeafCertificate {
     /// Its DNS names in lower case.

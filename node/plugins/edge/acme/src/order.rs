@@ -44,7 +44,6 @@ pub(crate) struct OrderWorker {
     pub(crate) challenges: Vec<ChallengeType>,
 }
 
-/// One order.
 struct AcmeOrderAttempt {
     authority: AcmeAuthority,
     host: String,
@@ -182,12 +181,10 @@ fn new_key() -> Result<KeyPair, rcgen::Error> {
     KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)
 }
 
-// The operator's program that sets and removes the TXT record of a DNS-01 challenge.
-
-/// How long the program may take, which includes waiting for all name servers.
+/// Timeout of `dns_hook`, which includes waiting for all name servers.
 const HOOK_MAX: Duration = Duration::from_mins(10);
 
-/// Runs the program with the verb `present` or `cleanup`.
+/// Runs `dns_hook`, which sets (`present`) or removes (`cleanup`) the TXT record of a DNS-01 challenge.
 pub(crate) async fn run(program: &str, verb: &str, host: &str, value: &str) -> Result<(), Failed> {
     let name = format!("_acme-challenge.{}.", host.trim_start_matches("*."));
     let mut command = Command::new(program);
@@ -251,7 +248,7 @@ impl RenewalScheduler {
         }
     }
 
-    /// Yields the hosts that the catalog refuses.
+    /// Returns the hosts that the catalog refuses.
     async fn order_missing(&self, hosts: &BTreeSet<String>) -> Result<BTreeSet<String>, Failed> {
         let (AcmeAuthority { client, cx, .. }, mut refused) = (&self.authority, BTreeSet::new());
         if hosts.is_empty() {
@@ -316,7 +313,7 @@ impl RenewalScheduler {
         }
     }
 
-    /// Moves a renewal to the suggested time, and yields the pause before the next check.
+    /// Moves a renewal to the suggested time, and returns the pause before the next check.
     async fn check_renewal(&self, host: &str, leaf: &LeafCertificate) -> Duration {
         let (authority, client) = (self.authority.session(), &self.authority.client);
         let check = async {

@@ -28,9 +28,6 @@ pub fn plugin() -> Plugin {
         .part::<Acme>()
 }
 
-// The plugin: opens the plain port, answers HTTP-01, and starts the worker of orders and the
-// background tasks.
-
 /// The name of the supervised tasks.
 const TASKS: &str = "certificates";
 
@@ -80,7 +77,7 @@ impl Part for Acme {
     }
 }
 
-/// Says whether the node has the port. It can do without the default one.
+/// Returns whether the port is open. Failing to open the default one is no error.
 fn open_plain_port(node: &mut Mount<'_>, settings: &Settings) -> Result<bool, OpenError> {
     if let Some(address) = settings.named_address() {
         return node.listen_plain(address).map(|()| true);

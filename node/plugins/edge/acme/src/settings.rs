@@ -86,7 +86,7 @@ impl Settings {
         Ok(settings)
     }
 
-    /// Whether the authority may hear of a host. An older order has not accepted the terms of the default one.
+    /// Whether a host may be sent to the authority. An older order has not accepted the terms of the default one.
     pub(crate) fn has_authority(&self, host: &str, details: &OrderDetails) -> bool {
         !self.directory.is_empty() && (!self.is_default || details.owners.contains_key(host))
     }

@@ -148,7 +148,7 @@ fn jobs(
     };
     let job = |function: &FunctionView| {
         let key = format!("{}@{}.{}", function.name, shard.0, event.offset.0);
-        // An event that is read again has the same id, by which a function can tell.
+        // An event that is read again has the same id, so that a function can detect the repeat.
         let bits = u64::from_be_bytes(entity::digest::sha256(key.as_bytes()).as_chunks().0[0]);
         let id = JobId(Id::random(event.at, bits));
         let call = call_with(function.name.clone(), event);
@@ -184,7 +184,7 @@ fn call_with(function: String, event: &EventView) -> FunctionJob {
     }
 }
 
-/// Enqueues with few commands, side by side.
+/// Enqueues in batches, concurrently for different partitions.
 async fn enqueue(cx: &RequestContext, jobs: Vec<NewJob>) -> Result<(), Problem> {
     let mut batches = BTreeMap::<PartitionId, Vec<Vec<NewJob>>>::new();
     let bytes = |it: &NewJob| it.payload.len() + 200;

@@ -37,8 +37,6 @@ pub fn plugin() -> Plugin {
         .command("functions", about, Functions::run)
 }
 
-// The plugin: the section `[functions]`, the worker of calls, and the tasks of a node.
-
 const SECTION: Section = Section::table("functions");
 
 /// Longest job: the longest wait for a process, and the longest call.

@@ -90,7 +90,7 @@ impl FunctionRunner {
         Arc::new(Self { gateway: Arc::clone(gateway), web, journal, loaded: Shared::default() })
     }
 
-    /// Has `NAME` or `NAME:VERSION` answer a request. The call goes on behind its response, and without its client.
+    /// Calls `NAME` or `NAME:VERSION` with a request. The call continues after its response, and if its client disconnects.
     pub(crate) async fn fetch(
         self: Arc<Self>,
         named: String,
@@ -267,9 +267,7 @@ pub(crate) fn pool(
     IsolatePool::new(PROGRAM.into(), script)
 }
 
-// Host calls of a function: requests to allowed hosts, and the stores and queues that are bound to it.
-
-/// The node, as one version sees it.
+/// Serves the host calls of one version: requests to allowed hosts, and its bound stores and queues.
 struct FunctionHost {
     runner: Arc<FunctionRunner>,
     function: String,
@@ -586,7 +584,7 @@ const TRIGGER_BYTES_MAX: usize = 200;
 /// The service through which nodes read each other's calls.
 const SERVICE: &str = "functions.calls";
 
-/// How long a node is asked. Operators look above all when one does not answer.
+/// Timeout for each node's calls. It is short, because operators list calls above all while a node is down.
 const ANSWER_MAX: Duration = Duration::from_secs(1);
 
 /// The calls of a node.
@@ -599,6 +597,7 @@ pub(crate) struct CallJournal {
 #[derive(Clone, Deserialize, JsonSchema, Serialize)]
 pub(crate) struct FunctionCall {
     /// When it began.
+    // Nodes send it to each other as `at`, as those of the previous release do: see `CallJournal::encoded`.
     #[serde(alias = "at")]
     created_at: Time,
     version: u32,
@@ -738,7 +737,7 @@ impl CallJournal {
         self.seconds.with_label_values(&[function, outcome]).observe(took.as_secs_f64());
         call.micros = took.as_micros().try_into().unwrap_or(u64::MAX);
         self.latest.with(|all| {
-            // Those of deleted functions go in the end.
+            // Evicts the least recently called function, so that deleted ones do not accumulate.
             if all.len() > FUNCTIONS_MAX {
                 let oldest = all.iter().min_by_key(|it| it.1.front().map(|it| it.created_at));
                 all.remove(&oldest.map_or_default(|it| it.0.clone()));

@@ -186,7 +186,7 @@ impl WebhookCatalogCache {
         }
     }
 
-    /// Finds a webhook. Only the entity is believed that it is deleted or disabled, for either ends a delivery.
+    /// Finds a webhook. If the copy lacks it or has it disabled, the entity is read, because either ends a delivery.
     pub(crate) async fn find(&self, id: Id) -> Result<Option<StoredWebhook>, Problem> {
         let pick =
             |all: Arc<LoadedWebhooks>| all.webhooks.iter().find(|it| it.webhook.id == id).cloned();

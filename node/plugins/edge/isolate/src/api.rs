@@ -29,7 +29,6 @@ pub struct Script {
 /// A property of `env`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub enum Binding {
-    /// A string.
     Text(String),
     /// A Workers KV namespace.
     Store,
@@ -46,7 +45,6 @@ pub enum Body {
     Whole(Vec<u8>),
     /// Any number of bytes, which are produced no faster than they are read.
     Stream {
-        /// The bytes.
         chunks: Chunks,
         /// Their number, if it is known.
         length: Option<u64>,
@@ -110,9 +108,7 @@ pub enum Call {
     },
     /// Runs `queue` with a batch of one. A retry or an exception fails the call, unless the message was acknowledged before.
     Queue {
-        /// The name of the queue.
         queue: String,
-        /// The id of the message.
         id: String,
         /// Deliveries so far, including this one.
         attempts: u32,
@@ -183,11 +179,9 @@ pub enum HostCall {
 /// The result of a [`HostCall`].
 #[derive(Debug)]
 pub enum HostReply {
-    /// The response to a request.
     Response(Response),
     /// The value of a key, if it has one, and the JSON of its metadata.
     Value(Option<(Vec<u8>, Option<String>)>),
-    /// A page of keys.
     Keys {
         /// The keys, in order.
         keys: Vec<ListedKey>,

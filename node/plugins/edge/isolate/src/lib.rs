@@ -1,14 +1,5 @@
 //! Runs JavaScript written for Cloudflare Workers on the `QuickJS` engine, in confined child processes.
 //!
-//! - `api`: scripts, calls, host calls and failures
-//! - `limits`: the bounds of a call
-//! - `pool`: the processes of one script
-//! - `process`: the node's end of one process, which trusts nothing that it reads
-//! - `permit`: the share of a call in the concurrency of its script, and its deadline
-//! - `wire`: the frames on the pipes
-//! - `worker`: the child process
-//! - `native`: the functions that the web APIs in `js/` are built on
-//!
 //! The web APIs are written here, on libraries for URLs, encodings, compression and cryptography, because they have to
 //! behave as those of workerd and do all I/O through the pipes to the node. Those of LLRT open sockets of their own.
 

@@ -15,7 +15,7 @@ use tokio::time::{Instant, sleep, sleep_until};
 
 use crate::api::Chunks;
 
-/// A call keeps its place for so long after its response: waiting for its process is quicker than starting another.
+/// A call keeps its permit this long after its response: waiting for its process is quicker than starting another.
 const BACKGROUND_DELAY: Duration = Duration::from_millis(10);
 
 /// Progress of a call's exchange with its client.

@@ -309,7 +309,6 @@ const TICK: Duration = Duration::from_millis(10);
 /// Resident memory that a worker may have besides twice its heap limit: its stack, and copies of the largest frame.
 const RESIDENT_BYTES_EXTRA: usize = 64 << 20;
 
-/// Watches one worker.
 pub(crate) struct WorkerWatchdog {
     process_id: Option<u32>,
     resident_bytes_max: usize,

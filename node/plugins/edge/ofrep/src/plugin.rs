@@ -27,8 +27,6 @@ pub fn plugin() -> Plugin {
     Plugin::new("ofrep").services([edge::flags::service()]).part::<Ofrep>()
 }
 
-// The plugin: both routes of the protocol. The service of flags evaluates.
-
 const ALL: &str = "/ofrep/v1/evaluate/flags";
 
 /// Feature flags for the SDKs of `OpenFeature`.

@@ -1,4 +1,4 @@
-//! The way to a provider and back. Nodes keep nothing of it: state, nonce and PKCE follow from a secret in a cookie,
+//! The authorization code flow. Nodes store nothing of it: state, nonce and PKCE follow from a secret in a cookie,
 //! which is new for each log-in.
 
 use std::sync::Arc;
@@ -63,7 +63,6 @@ pub(crate) struct OidcFlow {
     pub(crate) client: WebClient,
 }
 
-/// One log-in.
 struct OidcLoginAttempt<'a> {
     flow: &'a OidcFlow,
     provider: &'a Provider,

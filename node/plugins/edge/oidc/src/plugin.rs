@@ -39,8 +39,6 @@ pub fn plugin() -> Plugin {
         .part::<Oidc>()
 }
 
-// The plugin: the tables `[[login_providers]]`, and their routes.
-
 const SECTION: Section = Section::list("login_providers");
 
 /// Log-in with the providers of the settings.

@@ -50,7 +50,7 @@ pub(crate) enum ProxyClientIdentity {
     Subject(Claims),
 }
 
-/// Lets a request in. Its credentials decide which of the ways of the route is tried.
+/// Authenticates a request. Its credentials decide which of the route's methods is tried.
 pub(crate) async fn admit(
     route: &ProxyRoute,
     request: &AdapterRequest,
@@ -178,18 +178,18 @@ impl ProxyClientIdentity {
 /// Interval at which a token, or a key that the node has no copy of, is verified again. The read cache answers.
 const PERIOD: Duration = Duration::from_secs(1);
 
-/// How long a request goes on whose credentials cannot be verified: longer than a failover.
+/// How long a request continues whose credentials cannot be verified: longer than a failover.
 const UNVERIFIED_MAX: Duration = Duration::from_secs(10);
 
 /// How long a JWT is accepted after its `exp`, because clocks differ.
 const JWT_LEEWAY: Duration = Duration::from_mins(1);
 
-/// The end of the credentials of a request. The default never comes.
+/// Resolves when the credentials of a request end. The default never resolves.
 #[derive(Default)]
 pub(crate) struct Revocation(Option<BoxFuture<'static, Problem>>);
 
 impl Revocation {
-    /// Comes when a key is revoked or expires.
+    /// Resolves when a key is revoked or expires.
     fn of_key(gateway: &Gateway, key: &ApiKey, secret: &str) -> Self {
         let (keys, secret) = (gateway.keys().clone(), secret.to_owned());
         if is_copied(&secret) {
@@ -202,7 +202,7 @@ impl Revocation {
         Self::in_task(gateway, async move { refusal(|| keys.verify_client(&secret).boxed()).await })
     }
 
-    /// Comes when the session of a token ends, or its account is suspended or deleted.
+    /// Resolves when the session of a token ends, or its account is suspended or deleted.
     fn of_token(gateway: &Arc<Gateway>, token: &str) -> Self {
         let (own, token) = (Arc::clone(gateway), token.to_owned());
         Self::in_task(gateway, async move {
@@ -228,7 +228,7 @@ impl Revocation {
         })))
     }
 
-    /// Comes when a JWT is no longer accepted.
+    /// Resolves when a JWT is no longer accepted.
     fn of_jwt(claims: &Claims, now: Time) -> Self {
         let end =
             Instant::now() + (claims.expiry() + JWT_LEEWAY).saturating_sub(now.since(Time(0)));
@@ -245,7 +245,7 @@ impl Revocation {
         }
     }
 
-    /// Has a body break off when the credentials end.
+    /// Aborts a body when the credentials end.
     pub(crate) fn limit(self, body: Body) -> AxumBody {
         let Some(ended) = self.0.filter(|_| !body.is_end_stream()) else {
             return AxumBody::new(body);

@@ -390,7 +390,7 @@ fn stated_length(headers: &HeaderMap) -> Option<u64> {
     values.next().is_none().then_some(length)
 }
 
-/// The last cause is what a person wants to know.
+/// Classifies an error by its root cause, which is the useful message.
 fn failure(error: &(dyn Error + 'static), is_sent: bool) -> ForwardFailure {
     if error.downcast_ref().is_some_and(hyper::Error::is_parse) {
         return ForwardFailure::Malformed(error.to_string());
@@ -445,8 +445,6 @@ impl UpstreamBackend {
         }
     }
 }
-
-// Bodies that stream through the proxy, for as long as they flow.
 
 /// The body of a request. Clones share it, so an attempt that has read nothing leaves it to the next.
 #[derive(Clone, Default)]
@@ -905,7 +903,7 @@ fn receive(
     server: Arc<ServerConnections>,
     upload: &ProxyRequestBody,
 ) -> Response<Body> {
-    // An upload that is answered early, and an upgrade, have to go on whether or not the response is read.
+    // An upload that is answered early, and an upgrade, have to continue whether or not the response is read.
     if !upload.has_ended() || response.status() == StatusCode::SWITCHING_PROTOCOLS {
         upload.set_connection(pooled.detach(&server.context));
         return response.map(|it| it.map_err(Into::into).boxed_unsync());
@@ -1025,7 +1023,7 @@ impl PooledConnection {
         self.connection.is_some() && self.sender.is_ready()
     }
 
-    /// Has a task complete the current exchange and close the connection.
+    /// Spawns a task that completes the current exchange and closes the connection.
     fn detach(self, context: &NodeContext) -> Option<AbortHandle> {
         self.connection.map(|it| context.spawn(it).abort_handle())
     }

@@ -35,7 +35,7 @@ const ENDINGS: [&str; 6] = ["/javascript", "/otf", "/ttf", "/wasm", "json", "xml
 const OF_PLAIN: [&str; 6] =
     ["accept-ranges", "content-digest", "content-length", "content-md5", "digest", "repr-digest"];
 
-/// How a strong `ETag` begins after compression. The mark tells it from a weak one of the server.
+/// How a strong `ETag` begins after compression. The mark distinguishes it from a weak one of the server.
 const QUOTED_MARK: &str = "W/\"roost-gzip-";
 
 /// How the tag of a server that omits the quotes begins after compression.
@@ -107,7 +107,7 @@ fn marked_tag(headers: &HeaderMap) -> Option<HeaderValue> {
     Some(HeaderValue::from_bytes(&[mark.as_bytes(), rest].concat()).expect("it was a value"))
 }
 
-/// Tells caches that a response depends on the client.
+/// Adds `Vary: Accept-Encoding`, unless it is there.
 fn add_vary(headers: &mut HeaderMap) {
     if !members(&combined(headers, &VARY)).any(|it| ACCEPT_ENCODING == it) {
         headers.append(VARY, HeaderValue::from_static("Accept-Encoding"));

@@ -76,7 +76,6 @@ impl EdgeCache {
         Ok(Self { cache, shared })
     }
 
-    /// Counters and current size.
     pub(crate) fn counts(&self) -> CacheStats {
         self.cache.counts()
     }
@@ -137,10 +136,6 @@ pub(crate) fn site(scheme: &str, host: &str) -> String {
 }
 
 /// Serves a request out of a cache in front of a function.
-///
-/// # Errors
-///
-/// [`OriginError`] from the cache.
 pub async fn within<F>(
     cache: &HttpCache,
     second_tier: Option<Arc<dyn SecondTier>>,
@@ -267,7 +262,7 @@ impl CacheLine {
 
 // Follower of the purges that operators order: every node drops the responses as a purge arrives.
 
-/// Before the stream is followed again.
+/// Pause before the stream is followed again.
 const RETRY: Duration = Duration::from_millis(200);
 
 /// Drops what operators purge, until the node ends.

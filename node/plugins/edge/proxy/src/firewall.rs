@@ -322,7 +322,7 @@ impl HttpBody for InspectedBody {
         if let Some((excerpt, sender)) = self.copy.take_if(|it| has_ended || it.0.is_too_long())
             && !excerpt.is_too_long()
         {
-            // Nobody waits for it while the node ends.
+            // The receiver is gone while the node shuts down.
             sender.send(excerpt).ok();
         }
         Poll::Ready(frame.map(Ok))

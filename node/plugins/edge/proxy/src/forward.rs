@@ -48,7 +48,7 @@ use crate::{headers, redirects};
 /// Names the networks that have forwarded a request (RFC 8586).
 const CDN_LOOP: HeaderName = HeaderName::from_static("cdn-loop");
 
-/// How this one is called there.
+/// The name of this network in `CDN-Loop`.
 const LOOP_NAME: &str = "roost";
 
 /// How often a request may pass clusters of roost. One that comes back more often is in a loop.
@@ -92,7 +92,7 @@ impl ReverseProxy {
         Self { node, cache, issuers, firewall, fixed, backends: Shared::default(), routes }
     }
 
-    /// Replaces the upstreams of operators. Requests in flight go on.
+    /// Replaces the upstreams of operators. Requests in flight continue.
     pub(crate) fn configure(&self, all: Vec<StoredUpstream>) {
         self.backends.with(|backends| {
             let mut before = std::mem::take(backends);
@@ -500,10 +500,6 @@ fn is_json(headers: &HeaderMap) -> bool {
 }
 
 /// Applies rules to the fields of a JSON body.
-///
-/// # Errors
-///
-/// Why the body cannot be read or changed.
 pub fn rewrite(body: &[u8], rules: &[FieldRule]) -> Result<String, String> {
     if depth(body) > DEPTH_MAX {
         return Err(format!("it is nested more than {DEPTH_MAX} deep"));

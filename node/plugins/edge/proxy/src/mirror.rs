@@ -31,7 +31,7 @@ struct MirroredBody {
     body: Vec<u8>,
 }
 
-/// Has a request copied, and returns the body for its own server.
+/// Mirrors a request, and returns the body for its own server.
 pub(crate) fn mirror(
     route: &CompiledProxyRoute,
     original: &Parts,

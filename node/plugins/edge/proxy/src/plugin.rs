@@ -40,8 +40,6 @@ pub fn plugin() -> Plugin {
         )
 }
 
-// The plugin: opens the edge cache, and serves the requests that match routes of upstreams.
-
 /// The route label of requests to upstreams in metrics.
 const ROUTE: &str = "upstreams";
 
@@ -108,8 +106,6 @@ impl Part for Proxy {
     }
 }
 
-// Settings: the section `[gateway]`, and the tables `[[upstreams]]`.
-
 pub(crate) const SECTION: Section = Section::list("upstreams");
 
 /// Most upstreams.
@@ -155,10 +151,6 @@ struct Written {
 }
 
 /// Reads the tables of the configuration.
-///
-/// # Errors
-///
-/// [`SettingError`] for a table that is no upstream.
 pub fn read(config: &Config) -> Result<Vec<SetUpstream>, SettingError> {
     let mut found = Vec::<SetUpstream>::new();
     for table in SECTION.tables(config) {

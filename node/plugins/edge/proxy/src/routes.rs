@@ -31,7 +31,6 @@ const CHALLENGES: &str = "/.well-known/acme-challenge/";
 #[derive(Default)]
 pub(crate) struct ProxyRoutingTable(BTreeMap<String, Vec<Arc<CompiledProxyRoute>>>);
 
-/// A route with its upstream.
 pub(crate) struct CompiledProxyRoute {
     pub(crate) rule: ProxyRoute,
     pub(crate) backend: Arc<UpstreamBackend>,
@@ -161,8 +160,6 @@ fn normalize(path: &str) -> Option<Cow<'_, str>> {
         .filter(|it| !it.is_empty());
     segments.map(|it| (!matches!(it, "." | "..")).then(|| format!("/{it}"))).collect()
 }
-
-// Releases: which version of an upstream gets a request, and the verdict on a canary.
 
 /// Coprime to 100: a hundred requests in a row get each percentile once, well mixed.
 const STRIDE: u64 = 61;

@@ -44,7 +44,6 @@ pub struct SpoolUsage {
     pub held_blocks: BTreeMap<Network, usize>,
 }
 
-/// One body.
 pub struct Spool {
     space: Arc<SpoolSpace>,
     file: Option<File>,

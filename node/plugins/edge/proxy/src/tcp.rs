@@ -28,7 +28,6 @@ pub(crate) fn listen(
     Ok(())
 }
 
-/// Connects to a server.
 pub(crate) async fn connect(url: &str) -> io::Result<TcpStream> {
     let stream = timeout(CONNECT_MAX, TcpStream::connect(&url["tcp://".len()..])).await??;
     stream.set_nodelay(true)?;

@@ -25,7 +25,6 @@ use crate::firewall::WafFinding;
 use crate::forward::ReverseProxy;
 use crate::routes::CompiledProxyRoute;
 
-/// Counters of forwarded requests.
 pub(crate) struct TrafficMetrics {
     requests: IntCounterVec,
     seconds: HistogramVec,

@@ -23,20 +23,19 @@ use tokio::time::sleep;
 use crate::pages::pages;
 use crate::tiering;
 
-/// The queue of checks.
 const QUEUE: &str = "objects.check";
 
 /// Interval at which a node asks for a check and for moves to cold storage; the first time is soon after its
 /// start.
 const ASKED_EVERY: Duration = Duration::from_hours(1);
 
-/// When it asks first.
+/// Delay before the first request.
 const ASKED_FIRST: Duration = Duration::from_mins(1);
 
 /// Interval between checks, in seconds: a bit less than a day.
 const CHECKED_EVERY_SECONDS: u32 = 23 * 60 * 60;
 
-/// For how long nothing has to know a blob: its command may still be on the way.
+/// Age below which an unknown blob is kept: its command may still be in flight.
 const YOUNG: Duration = Duration::from_hours(24);
 
 /// Each check compares one in this many blobs with its hash.
@@ -74,7 +73,6 @@ async fn ask_for(queue: &'static str, objects: &ObjectClient) {
     }
 }
 
-/// The worker of the checks.
 pub(crate) fn worker(objects: ObjectClient) -> Worker {
     let run = move |_, _| {
         let objects = objects.clone();
@@ -151,7 +149,7 @@ impl BlobCheck<'_> {
         Ok(objects.store().remove(removed).await?)
     }
 
-    /// Reports what was found.
+    /// Records the results in the blob store's entity.
     async fn end(self) -> Result<(), Failure> {
         let Self { objects, mut report, space, .. } = self;
         report.ended_at = objects.client().now();

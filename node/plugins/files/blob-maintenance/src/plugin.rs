@@ -63,8 +63,6 @@ fn keep_shared_folder(cluster: &mut DevCluster<'_>) -> Result<(), SettingError> 
     Ok(())
 }
 
-// The plugin: opens the blob stores, and starts their workers and tasks.
-
 /// Most threads that wait for the disk on behalf of blobs. Raft has others.
 const DISK_THREADS_MAX: usize = 16;
 
@@ -148,8 +146,6 @@ fn supervise(stores: &Arc<NodeBlobStores>) {
     keep(stores, "blobs.checks", |it| ask_for_checks(it.objects.clone()));
     keep(stores, "blobs.reads", |it| note_reads(it.objects.clone()));
 }
-
-// Routes and metrics for operators: where blobs are, and their move to another store.
 
 const PATH: &str = "/v2/operator/blob-store/location";
 
@@ -430,7 +426,7 @@ async fn make_room(stores: &NodeBlobStores) {
     }
 }
 
-/// Blobs that their storage was told to forget, and whose bytes are still there.
+/// Blobs whose rows are being removed from their storage, and whose bytes are still there.
 type Forgotten = Option<(StorageId, Vec<BlobId>)>;
 
 /// Collects for the accounts that have copies here, until there is room.

@@ -178,7 +178,7 @@ impl NodeBlobStores {
         Ok(self.switch.store(StoreSide::Place).list(Duration::ZERO).try_next().await?.is_some())
     }
 
-    /// Says so if the settings name another store than the cluster uses. A node whose `place` is of no use does not run.
+    /// Warns if the settings name another store than the cluster uses. Ends the node if its `place` is not the cluster's.
     fn tell(&self, to: StoreSide, is_known: bool) {
         let place = self.switch.store(StoreSide::Place);
         if !is_known {

@@ -14,10 +14,8 @@ use gateway::job_runner::{Failure, Worker};
 
 use crate::pages::pages;
 
-/// The queue of moves.
 pub(crate) const QUEUE: &str = "objects.tier";
 
-/// The worker of moves.
 pub(crate) fn worker(objects: ObjectClient) -> Worker {
     let run = move |_, _| {
         let objects = objects.clone();

@@ -25,10 +25,6 @@ pub enum ColdAgreement {
 
 impl BlobStore {
     /// Compares the cold storage of this node with the one that was used first with this store. `draw` draws new ids.
-    ///
-    /// # Errors
-    ///
-    /// One of the stores does not work.
     pub async fn agree_on_cold(
         &self,
         draw: &(dyn Fn() -> Id + Send + Sync),
@@ -47,10 +43,6 @@ impl BlobStore {
     }
 
     /// Since when this store has cold storage, since 1970.
-    ///
-    /// # Errors
-    ///
-    /// The store does not answer.
     pub async fn cold_since(&self) -> io::Result<Option<Duration>> {
         match self.store.head(&Path::from(COLD_ID)).await {
             Ok(found) => {
@@ -63,20 +55,12 @@ impl BlobStore {
     }
 
     /// Moves a blob to cold storage. After an error, or a crash, it is in this store or in both: move it again.
-    ///
-    /// # Errors
-    ///
-    /// One of the stores does not work.
     pub async fn cool(&self, name: BlobName) -> io::Result<()> {
         let Some(cold) = self.cold() else { return Ok(()) };
         self.move_to(name, &cold.store).await
     }
 
     /// Moves a blob to another store, like [`BlobStore::cool`].
-    ///
-    /// # Errors
-    ///
-    /// One of the stores does not work.
     pub async fn move_to(&self, name: BlobName, to: &Self) -> io::Result<()> {
         let path = name.path();
         let size = match self.store.head(&path).await {

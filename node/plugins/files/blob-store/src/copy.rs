@@ -20,7 +20,6 @@ const PARTS_AHEAD: usize = 2;
 /// The blobs of a cluster, as backups copy them. The part that stores blobs provides it.
 #[derive(Clone)]
 pub struct BlobSource {
-    /// The store of the cluster.
     pub store: BlobStore,
     /// Asks whether a row still refers to a blob.
     pub is_referenced: Arc<IsReferenced>,
@@ -30,10 +29,6 @@ type IsReferenced = dyn Fn(BlobName) -> BoxFuture<'static, Result<bool, Problem>
 
 impl BlobStore {
     /// How many bytes a blob takes, here or in cold storage.
-    ///
-    /// # Errors
-    ///
-    /// It is not there, or the store does not work.
     pub async fn size(&self, name: BlobName) -> io::Result<u64> {
         Ok(self.get(name, GetOptions { head: true, ..GetOptions::default() }).await?.meta.size)
     }

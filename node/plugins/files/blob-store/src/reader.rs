@@ -14,10 +14,6 @@ use crate::store::{BlobName, BlobStore, ByteStream};
 const PIECE_BYTES: u64 = 256 << 10;
 
 /// Reads bytes as they are stored.
-///
-/// # Errors
-///
-/// The blob is not there, or the store does not work.
 pub async fn stored(
     store: &BlobStore,
     name: BlobName,

@@ -36,10 +36,6 @@ impl BlobStoreLocation {
     }
 
     /// A signer with the region and the credentials of this place.
-    ///
-    /// # Errors
-    ///
-    /// The credentials are incomplete, or cannot be read.
     pub fn signer(&self) -> Result<Signer, String> {
         // The library finds and renews credentials only for the client of a bucket.
         let builder = self.with_credentials(&AmazonS3Builder::from_env())?;
@@ -75,10 +71,6 @@ pub struct Signer {
 
 impl Signer {
     /// Adds the headers of the signature to a request whose body is in memory.
-    ///
-    /// # Errors
-    ///
-    /// No credentials can be had.
     pub async fn sign(&self, service: &str, request: &mut reqwest::Request) -> Result<(), String> {
         let credential = self.credentials.get_credential().await.map_err(|it| with_cause(&it))?;
         let digest = sha256(request.body().and_then(reqwest::Body::as_bytes).unwrap_or_default());

@@ -26,7 +26,7 @@ const REPAIR_MIB_PER_SECOND: u32 = 50;
 
 const DAY: Duration = Duration::from_hours(24);
 
-/// What an operator may set.
+/// The resolved section `[blobs]`.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Settings {
     /// Where blobs are.
@@ -51,7 +51,7 @@ pub struct BlobStoreLocation {
     pub access_key_id: String,
     /// The file with the secret access key.
     pub secret_access_key_file: String,
-    /// What else the service demands.
+    /// Further options that the service requires.
     pub s3: S3Options,
 }
 
@@ -107,10 +107,6 @@ struct Written {
 
 impl Settings {
     /// Reads the section.
-    ///
-    /// # Errors
-    ///
-    /// It has a name that is no setting, or too few days.
     pub fn read(config: &Config) -> Result<Self, SettingError> {
         let it: Written = SECTION.read(config)?;
         let days = it.cold_after_days.unwrap_or(COLD_AFTER_DAYS);
@@ -151,10 +147,6 @@ impl Settings {
     }
 
     /// Opens the store at `place`, or else in `folder`; and the cold storage.
-    ///
-    /// # Errors
-    ///
-    /// They cannot be used as they are set.
     pub fn open(&self, folder: &Path) -> Result<(BlobStore, Option<ColdStorage>), SettingError> {
         let open = |it: &BlobStoreLocation| {
             it.open(folder).map_err(|why| SECTION.refuse(format!("place: {why}")))
@@ -171,10 +163,6 @@ impl BlobStoreLocation {
     }
 
     /// Opens a store at this place, or in `folder` if none is set.
-    ///
-    /// # Errors
-    ///
-    /// Why it cannot be used.
     pub fn open(&self, folder: &Path) -> Result<BlobStore, String> {
         check_supported(&self.place)?;
         #[cfg(feature = "s3")]

@@ -38,11 +38,11 @@ pub struct BlobStore {
     missed: watch::Sender<BTreeSet<BlobName>>,
 }
 
-/// Cold storage, and what goes there.
+/// Cold storage, and its threshold.
 #[derive(Clone, Debug)]
 pub struct ColdStorage {
     pub store: BlobStore,
-    /// For how long they were not read.
+    /// Blobs that were not read for this long move there.
     pub after: Duration,
 }
 
@@ -62,7 +62,6 @@ impl BlobReadiness {
     }
 }
 
-/// Names a blob.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
 pub struct BlobName {
     /// The account that it belongs to.
@@ -109,21 +108,16 @@ impl fmt::Display for BlobStore {
 
 impl BlobStore {
     /// A store in a folder that exists. What is written is on the disk before it counts as written.
-    ///
-    /// # Errors
-    ///
-    /// The folder cannot be used.
     pub fn in_folder(folder: &FolderPath) -> io::Result<Self> {
         let store = LocalFileSystem::new_with_prefix(folder)?.with_fsync(true);
         Ok(Self::new(Arc::new(store), &folder.display().to_string()))
     }
 
-    /// A store that calls itself so.
+    /// `what` names the store in messages.
     pub fn new(store: Arc<dyn ObjectStore>, what: &str) -> Self {
         Self { store, cold: None, what: what.into(), missed: watch::Sender::default() }
     }
 
-    /// Adds cold storage.
     #[must_use]
     pub fn with_cold(self, cold: ColdStorage) -> Self {
         Self { cold: Some(Arc::new(cold)), ..self }
@@ -140,25 +134,16 @@ impl BlobStore {
         &self.store
     }
 
-    /// Its cold storage.
     pub fn cold(&self) -> Option<&ColdStorage> {
         self.cold.as_deref()
     }
 
     /// Names this store: the same for all nodes that use it. The first one that asks draws it.
-    ///
-    /// # Errors
-    ///
-    /// The store does not work.
     pub async fn identify(&self, drawn: Id) -> io::Result<Id> {
         self.note_once(&Path::from("store-id"), drawn).await
     }
 
-    /// Notes an id in a file, and yields the one that was noted first.
-    ///
-    /// # Errors
-    ///
-    /// The store does not work.
+    /// Notes an id in a file, and returns the one that was noted first.
     pub async fn note_once(&self, path: &Path, id: Id) -> io::Result<Id> {
         // Read first: some S3 services ignore the condition of a write, and would replace what is there.
         let found = match self.store.get(path).await {
@@ -198,10 +183,6 @@ impl BlobStore {
     }
 
     /// Reads a few bytes.
-    ///
-    /// # Errors
-    ///
-    /// The blob is not there, or the store does not work.
     pub async fn read(&self, name: BlobName, range: GetRange) -> io::Result<Bytes> {
         let options = GetOptions { range: Some(range), ..GetOptions::default() };
         Ok(self.get(name, options).await?.bytes().await?)

@@ -303,7 +303,7 @@ async fn a_node_with_a_new_disk_is_ready_when_all_blobs_have_their_copies() {
     sleep(30 * SECOND).await;
     world.start(1);
     assert_eq!(world.store(1).shortage(), None, "a restart waits for nothing");
-    // Nobody waits for a blob that is lost for good.
+    // The census does not wait for a blob that is lost for good.
     (1..=3).for_each(|node| world.flip(node, 0, 3));
     for node in 1..=3 {
         world.state.with(|it| it.full.insert(node));

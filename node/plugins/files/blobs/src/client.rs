@@ -100,17 +100,14 @@ impl ObjectClient {
         Self { client: self.client.traced(trace), caller: caller.clone(), ..self.clone() }
     }
 
-    /// The client for entities that it uses.
     pub fn client(&self) -> &Client {
         &self.client
     }
 
-    /// The blob store that it uses.
     pub fn store(&self) -> &BlobStore {
         &self.store
     }
 
-    /// Draws an id.
     pub fn id(&self) -> Id {
         (self.ids)()
     }
@@ -121,10 +118,6 @@ impl ObjectClient {
     }
 
     /// Checks that this node may store blobs.
-    ///
-    /// # Errors
-    ///
-    /// The other nodes could not read them.
     pub fn check_shared(&self) -> Result<(), Problem> {
         if !self.is_shared.load(Ordering::Relaxed) {
             return Err(STORE_NOT_SHARED.because(
@@ -282,7 +275,7 @@ impl ObjectClient {
     }
 }
 
-/// Yields `begun`, and then the body, which `inspect` sees as it arrives.
+/// A stream of `begun` and then the body, which `inspect` sees as it arrives.
 fn inspected<'a>(
     begun: Vec<Bytes>,
     body: &'a mut (impl Stream<Item = io::Result<Bytes>> + Unpin + Send),

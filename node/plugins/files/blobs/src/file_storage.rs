@@ -28,7 +28,6 @@ pub struct FileName {
     pub file: FileId,
 }
 
-/// An object that was found.
 #[derive(Clone, Debug)]
 pub struct ResolvedObject {
     owner: StorageId,
@@ -53,7 +52,6 @@ impl ResolvedObject {
 }
 
 impl FileStorage {
-    /// The storage behind a client.
     pub fn new(objects: ObjectClient) -> Self {
         Self { objects }
     }
@@ -64,10 +62,6 @@ impl FileStorage {
     }
 
     /// Refuses bytes for which an account has no room.
-    ///
-    /// # Errors
-    ///
-    /// There is none, or the storage does not answer.
     pub async fn check_room(&self, owner: UserId, bytes: u64) -> Result<(), Problem> {
         let usage = self.objects.ask_recent(StorageId(owner), ReadUsage {}).await?;
         if usage.used_bytes.saturating_add(bytes) <= usage.quota_bytes {
@@ -77,10 +71,6 @@ impl FileStorage {
     }
 
     /// Finds an object by its key. None if it is not there.
-    ///
-    /// # Errors
-    ///
-    /// The storage does not answer.
     pub async fn find(
         &self,
         owner: UserId,
@@ -100,7 +90,7 @@ impl FileStorage {
         self.objects.read(found.owner, &found.object, range)
     }
 
-    /// Stores an object as its bytes come, and yields how many there were.
+    /// Stores an object as its bytes come, and returns their number.
     ///
     /// # Errors
     ///
@@ -139,10 +129,6 @@ impl FileStorage {
     }
 
     /// Deletes objects of a file, as far as they are there.
-    ///
-    /// # Errors
-    ///
-    /// The storage does not answer.
     pub async fn delete(
         &self,
         of: FileName,
@@ -152,10 +138,6 @@ impl FileStorage {
     }
 
     /// Deletes at most [`DELETED_MAX`] objects by their keys, as far as they are there.
-    ///
-    /// # Errors
-    ///
-    /// The storage does not answer.
     pub async fn delete_objects(
         &self,
         owner: UserId,
@@ -170,10 +152,6 @@ impl FileStorage {
     }
 
     /// Deletes all objects whose keys begin so, page by page: with `before`, those that sort before this key.
-    ///
-    /// # Errors
-    ///
-    /// The storage does not answer.
     pub async fn delete_prefix(
         &self,
         owner: UserId,

@@ -45,7 +45,7 @@ async fn compressed(
     Ok(stream::try_unfold(restoring, BlobFrameDecoder::next).boxed())
 }
 
-/// Frames on their way.
+/// Decompresses a stream of frames.
 struct BlobFrameDecoder {
     stored: ByteStream,
     frames: std::vec::IntoIter<CompressedFrame>,

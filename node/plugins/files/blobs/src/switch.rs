@@ -55,7 +55,6 @@ struct PinnedUpload {
 }
 
 impl StoreSide {
-    /// The other one.
     #[must_use]
     pub fn other(self) -> Self {
         if self == Self::Nodes { Self::Place } else { Self::Nodes }
@@ -68,7 +67,6 @@ impl StoreSwitch {
         Self { stores: Arc::new([nodes, place].map(Arc::new)), route: watch::Sender::new(None) }
     }
 
-    /// One of its stores.
     pub fn store(&self, side: StoreSide) -> &BlobStore {
         &self.stores[side as usize]
     }

@@ -59,10 +59,6 @@ impl BlobWriter {
     }
 
     /// Writes some bytes, as soon as there is room for them.
-    ///
-    /// # Errors
-    ///
-    /// The store does not take them.
     pub async fn write(&mut self, piece: Bytes) -> io::Result<()> {
         if piece.len() >= YIELD_BYTES {
             tokio::task::yield_now().await;

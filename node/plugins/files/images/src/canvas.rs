@@ -16,7 +16,6 @@ pub(crate) struct Canvas {
     pub(crate) pixels: Vec<u8>,
 }
 
-/// Channels of a pixel.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Channels {
     Rgb,

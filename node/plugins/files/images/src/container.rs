@@ -26,7 +26,6 @@ pub(crate) fn chunks(file: &[u8]) -> impl Iterator<Item = WebpChunk<'_>> {
     })
 }
 
-/// Appends a chunk.
 pub(crate) fn push(to: &mut Vec<u8>, chunk: WebpChunk<'_>) {
     to.extend(chunk.name);
     to.extend(length(chunk.data.len()));

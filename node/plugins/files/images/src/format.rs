@@ -6,7 +6,6 @@ const HEIF_BRANDS: [&[u8; 4]; 7] = [b"avif", b"heic", b"heim", b"heis", b"heix",
 /// Format of a file that is read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum InputFormat {
-    /// BMP.
     Bmp,
     /// GIF, still or animated.
     Gif,
@@ -16,7 +15,6 @@ pub enum InputFormat {
     Jpeg,
     /// PNG, still or animated.
     Png,
-    /// TIFF.
     Tiff,
     /// WebP, still or animated.
     Webp,
@@ -43,7 +41,7 @@ impl InputFormat {
             [_, _, _, _, b'f', b't', b'y', b'p', brand @ ..] => {
                 HEIF_BRANDS.iter().any(|it| brand.starts_with(*it)).then_some(Self::Heif)
             }
-            // Texts may begin so too. The length of the header tells its version.
+            // Texts may begin so too. The length of the header gives its version.
             [b'B', b'M', rest @ ..] => {
                 let header = rest.get(12..16);
                 matches!(header, Some([12 | 40 | 52 | 56 | 64 | 108 | 124, 0, 0, 0]))

@@ -109,7 +109,7 @@ fn bmp(file: &[u8]) -> Option<DecodeCost> {
     })
 }
 
-// Boxes of HEIF files, as far as they tell the cost of decoding. Source: ISO/IEC 23008-12.
+// Boxes of HEIF files, as far as they determine the cost of decoding. Source: ISO/IEC 23008-12.
 
 /// The decoding cost of a file's primary picture. Gain maps and thumbnails are not decoded, so they
 /// do not count.

@@ -43,7 +43,6 @@ struct AnimationSource<'a> {
 /// The properties of a picture.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PictureInfo {
-    /// Format of the file.
     pub format: InputFormat,
     /// Width as shown, in pixels: behind turns, and at most what [`SHOWN_PIXELS_MAX`] and [`SIDE_MAX`] leave.
     pub width: u32,
@@ -60,9 +59,7 @@ pub struct PictureInfo {
 /// A picture for an encoder elsewhere.
 #[derive(Debug)]
 pub struct Pixels {
-    /// Width in pixels.
     pub width: u32,
-    /// Height in pixels.
     pub height: u32,
     /// Row by row, three bytes each.
     pub rgb: Vec<u8>,
@@ -156,7 +153,6 @@ impl<'a> Picture<'a> {
         Ok(Self { facts, still, animation: None })
     }
 
-    /// The properties of the picture.
     pub fn facts(&self) -> &PictureInfo {
         &self.facts
     }
@@ -169,10 +165,6 @@ impl<'a> Picture<'a> {
     }
 
     /// Encodes it in a size.
-    ///
-    /// # Errors
-    ///
-    /// When the encoder fails.
     pub fn render(
         &self,
         shape: ResizeSpec,
@@ -182,10 +174,6 @@ impl<'a> Picture<'a> {
     }
 
     /// Encodes it in a size, unless a deadline passes: `is_late` is asked at the start, and for each frame.
-    ///
-    /// # Errors
-    ///
-    /// [`ImageError::Late`], or the encoder fails.
     pub fn render_until(
         &self,
         shape: ResizeSpec,
@@ -203,10 +191,6 @@ impl<'a> Picture<'a> {
     }
 
     /// Its pixels in a size: what is transparent becomes white, and an animation its first frame.
-    ///
-    /// # Errors
-    ///
-    /// When scaling fails.
     pub fn pixels(&self, shape: ResizeSpec) -> Result<Pixels, ImageError> {
         let Canvas { width, height, pixels, .. } = shape.cut(&self.still)?.flattened();
         Ok(Pixels { width, height, rgb: pixels })
@@ -367,9 +351,7 @@ fn inks(stored: [u8; INKS], space: ColorSpace) -> [u8; INKS] {
 /// A still picture as another process has decoded it, in the size that it is shown with.
 #[derive(Debug)]
 pub struct DecodedImage {
-    /// Width in pixels.
     pub width: u32,
-    /// Height in pixels.
     pub height: u32,
     /// Row by row, four bytes each. Exif data has not turned them yet.
     pub rgba: Vec<u8>,

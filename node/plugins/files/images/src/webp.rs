@@ -21,7 +21,6 @@ const FRAME_EFFORT: i32 = 1;
 /// Longest time that a frame is shown. Source: a field of 24 bits, in milliseconds.
 const DURATION_MILLIS_MAX: u32 = (1 << 24) - 1;
 
-/// Encodes a still picture.
 pub(crate) fn still(canvas: &Canvas) -> Result<Vec<u8>, ImageError> {
     encode(canvas, STILL_EFFORT)
 }

@@ -40,7 +40,6 @@ pub(crate) fn decoder_of(id: codec::Id) -> Option<Codec> {
     decoder::find(id).filter(|it| DECODERS.split(',').any(|name| name == it.name()))
 }
 
-/// An encoder by its name.
 pub(crate) fn encoder(name: &'static str) -> Result<Codec, OrderFailure> {
     encoder::find_by_name(name).ok_or(OrderFailure::NoEncoder(name))
 }
@@ -52,7 +51,6 @@ pub(crate) fn missing() -> Vec<&'static str> {
     encoders.chain(decoders).collect()
 }
 
-/// Versions of the libraries.
 pub(crate) fn versions() -> String {
     let libraries = [("libavcodec", codec::version()), ("libavformat", format::version())];
     let texts = libraries

@@ -58,7 +58,7 @@ pub(crate) enum MediaRefusal {
     /// A still picture has no decoder.
     #[error("The picture is encoded in an unusual way. Convert it to JPEG or PNG.")]
     StillCodec,
-    /// A still picture has more than [`STILL_PIXELS_MAX`], or its decoder does not tell that from damage.
+    /// A still picture has more than [`STILL_PIXELS_MAX`], or is damaged: its decoder does not distinguish the two.
     #[error(
         "The picture is damaged, cut off, or has more than {} megapixels.",
         STILL_PIXELS_MAX / 1_000_000
@@ -105,8 +105,6 @@ impl OrderFailure {
         }
     }
 }
-
-// Limits of files and of what is made of them.
 
 /// Longest video, in seconds: 4 hours, as the contract of videos has it.
 pub(crate) const DURATION_SECONDS_MAX: u64 = 4 * 60 * 60;

@@ -85,7 +85,7 @@ impl FilterChain {
         Self { look, graph: None }
     }
 
-    /// Makes a picture look as it is to.
+    /// Converts a frame to the target format.
     pub(crate) fn run(&mut self, frame: &frame::Video) -> Result<frame::Video, OrderFailure> {
         let shape = FilterInputFormat {
             width: frame.width(),

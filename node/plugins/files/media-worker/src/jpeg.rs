@@ -13,7 +13,6 @@ pub(crate) const PIXEL: Pixel = Pixel::YUVJ444P;
 /// Quality: lower is better, and larger. It is 5 on the encoder's scale of 1 to 31, which has 118 steps for each.
 const QUALITY: &str = "590";
 
-/// Encodes a picture.
 pub(crate) fn encode(picture: &mut frame::Video) -> Result<Vec<u8>, OrderFailure> {
     let codec = codecs::encoder(codecs::JPEG)?;
     let mut encoder = codec::Context::new_with_codec(codec).encoder().video().map_err(failed)?;

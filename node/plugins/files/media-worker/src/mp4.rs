@@ -139,8 +139,6 @@ fn options(timescale: u32) -> Dictionary<'static> {
     options
 }
 
-// Fragmented MP4 as it comes from the muxer, taken apart: a header, then segments.
-
 /// Collects the bytes of an MP4 and hands them on, box by box.
 #[derive(Debug, Default)]
 pub(crate) struct FragmentSplitter {

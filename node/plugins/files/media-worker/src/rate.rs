@@ -98,7 +98,7 @@ struct TrackEnds {
     captions: i64,
 }
 
-/// Counts the frames of a picture up to its end, or that of the sound if that goes on.
+/// Counts the frames of a picture up to its end, or that of the sound if that is longer.
 ///
 /// The end is looked for in the file itself: descriptions are wrong, missing, or older than the end of the upload.
 pub(crate) fn count_frames(

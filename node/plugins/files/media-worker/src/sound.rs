@@ -38,7 +38,6 @@ struct ResamplerInput {
     layout: ChannelLayout,
 }
 
-/// Encodes what is ordered.
 pub(crate) fn sound(
     mut source: MediaInput,
     order: SoundOrder,
@@ -182,8 +181,6 @@ impl ResamplerInput {
 fn refused(error: Error) -> OrderFailure {
     OrderFailure::of_input(error, MediaRefusal::SoundDamaged)
 }
-
-// Encoder of AAC, with two channels.
 
 /// Samples per second, which are also the ticks of a track.
 const SAMPLES_PER_SECOND: u32 = 48_000;

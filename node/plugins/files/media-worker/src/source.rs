@@ -31,7 +31,6 @@ const STREAMS: [&str; 3] = ["mpeg", "mpegts", "ogg"];
 /// By how many bytes a file is recognised: a packet of MPEG-TS, and the first byte of the next.
 const BEGINNING_BYTES: usize = 189;
 
-/// An opened file.
 pub(crate) struct MediaInput {
     file: Arc<File>,
     pub(crate) input: Input,
@@ -44,7 +43,6 @@ pub(crate) struct MediaInput {
     ahead: VecDeque<Packet>,
 }
 
-/// A track of a file.
 #[derive(Clone, Copy)]
 pub(crate) struct InputTrack {
     /// Its number among the streams of the file.
@@ -78,7 +76,7 @@ impl MediaInput {
         Ok(Self { file, input, only: None, errors: 0, timeline, ahead: VecDeque::new() })
     }
 
-    /// Whether the file is a stream. Only reading it from its beginning tells when a packet is shown.
+    /// Whether the file is a stream. The time of a packet is then known only by reading from the beginning.
     pub(crate) fn is_stream(&self) -> bool {
         self.timeline.is_some()
     }
@@ -296,9 +294,6 @@ fn is_video(bytes: &[u8; BEGINNING_BYTES]) -> bool {
         || (bytes[0], bytes[BEGINNING_BYTES - 1]) == (0x47, 0x47)
 }
 
-// Decoded frames of one track, in the order in which they are shown or heard.
-
-/// A decoder with its track.
 pub(crate) struct TrackDecoder {
     decoder: decoder::Opened,
     track: InputTrack,
@@ -330,7 +325,7 @@ impl TrackDecoder {
         }
     }
 
-    /// Goes on at a key frame that is shown at `target` or before.
+    /// Seeks to a key frame that is shown at `target` or before.
     ///
     /// The first packet of the file is never skipped: it alone names the encoder, whose known defects the decoder makes
     /// up for.
@@ -355,7 +350,7 @@ impl TrackDecoder {
         sent.or_else(|it| self.note(it))
     }
 
-    /// Goes on behind damage, but not behind a failure of the machine.
+    /// Counts damaged input and continues. A failure of the machine is an error.
     fn note(&mut self, error: Error) -> Result<(), OrderFailure> {
         self.damaged += 1;
         let failure = OrderFailure::of_input(error, MediaRefusal::Damaged);
@@ -364,7 +359,7 @@ impl TrackDecoder {
     }
 }
 
-// Time stamps of MPEG streams, made to go on where they begin anew: recordings are joined, and clocks are reset.
+// Time stamps of MPEG streams, made continuous where they restart: recordings are joined, and clocks are reset.
 //
 // All tracks of a part are moved by the same offset, so that sound stays in step.
 

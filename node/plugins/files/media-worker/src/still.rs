@@ -41,7 +41,6 @@ pub(crate) struct PixelArea {
     pub(crate) height: u32,
 }
 
-/// Decodes what is ordered.
 pub(crate) fn still(
     mut file: &File,
     order: StillOrder,

@@ -28,7 +28,7 @@ pub enum Clamd {
 /// The verdict of clamd on a file.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum ClamdVerdict {
-    /// It knows nothing bad of it.
+    /// No signature matches.
     Clean,
     /// It has a virus with this signature.
     Infected(String),

@@ -94,8 +94,6 @@ fn shape(size: Size) -> ResizeSpec {
     }
 }
 
-// Formats that a node writes and reads with the help of `media-worker`.
-
 /// The formats that a node offers to clients that accept them.
 #[derive(Clone)]
 pub struct Formats {
@@ -114,7 +112,7 @@ pub type Encode = dyn Fn(Pixels, Duration) -> BoxFuture<'static, io::Result<Vec<
 #[derive(Clone)]
 pub struct PictureDecoder(pub Arc<Decode>);
 
-/// The function of a [`PictureDecoder`]. The inner error tells people why the file cannot be read; after the outer one
+/// The function of a [`PictureDecoder`]. The inner error is the message for a file that cannot be read; after the outer one
 /// another attempt may succeed.
 pub type Decode = dyn Fn(Bytes, Duration) -> BoxFuture<'static, io::Result<Result<DecodedImage, String>>>
     + Send

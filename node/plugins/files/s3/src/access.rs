@@ -55,7 +55,7 @@ pub(crate) struct S3Authorizer {
 #[derive(Clone, Copy)]
 pub(crate) struct Presigned;
 
-/// A request that was let in. Only [`S3Authorizer`] makes it.
+/// An authorized request. Only [`S3Authorizer`] makes it.
 pub(crate) struct AuthorizedS3Request {
     owner: StorageId,
     /// Acts as the account.
@@ -112,7 +112,7 @@ impl S3Authorizer {
         Ok(Some((owner, AccessKey { secret, ..rights })))
     }
 
-    /// Lets in a request without a signature, if the policy of its bucket allows it and its owner is active.
+    /// Admits a request without a signature, if the policy of its bucket allows it and its owner is active.
     async fn check_anonymous(
         &self,
         owner: StorageId,
@@ -126,7 +126,7 @@ impl S3Authorizer {
             .enter(entry, Credentials::Public(&HeaderMap::new()))
             .await
             .map_err(failed)?;
-        // Whether there is such an account or bucket is not told.
+        // The error does not reveal whether the account or bucket exists.
         let denied =
             || s3_error!(AccessDenied, "No bucket policy allows this without a signature.");
         let hidden = |it: Problem| if it.class.status >= 500 { failed(it) } else { denied() };

@@ -34,7 +34,7 @@ pub(crate) fn no_part(last: usize) -> S3Error {
     custom("InvalidPartNumber", StatusCode::RANGE_NOT_SATISFIABLE, &message)
 }
 
-/// The S3 error for content that the blob store does not yield.
+/// The S3 error for content that cannot be read from the blob store.
 pub(crate) fn unread(error: &std::io::Error) -> S3Error {
     tracing::error!(%error, "reading an object from the blob store failed");
     S3Error::with_message(S3ErrorCode::InternalError, "The content of the object cannot be read.")

@@ -129,10 +129,6 @@ pub(crate) fn judge(name: &str, value: Option<&impl FieldText>, owner: StorageId
 
 /// Refuses parameters and headers that an input has no field for. `s3s` would take `DELETE /b/k?acl` for
 /// the deletion of the object, and `GET /b?events`, with which clients of `MinIO` listen for changes, for a list.
-///
-/// # Errors
-///
-/// For the first such parameter or header.
 pub fn judge_names(
     operation: &str,
     method: &Method,

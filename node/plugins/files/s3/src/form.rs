@@ -17,7 +17,7 @@ pub(crate) const FIELD_BYTES_MAX: usize = 32 * 1024;
 /// Largest form that `s3s` holds in memory, in bytes: a file of 128 MiB with its fields.
 pub(crate) const HELD_BYTES_MAX: u64 = 129 << 20;
 
-/// Marks a larger form. `s3s` streams its file, whose length it can tell only if no field follows.
+/// Marks a larger form. `s3s` streams its file, whose length it knows only if no field follows.
 #[derive(Clone, Copy)]
 pub(crate) struct StreamedForm;
 

@@ -20,8 +20,6 @@ pub fn plugin() -> Plugin {
     Plugin::new("s3").with(blob_maintenance::plugin()).part::<S3>()
 }
 
-// The plugin: requests that are signed for S3, whatever their path, and those for public buckets.
-
 /// Media types that browsers show in a viewer of their own. That runs no script of the site, and a sandbox would block it.
 const VIEWED: [&str; 5] = ["application/pdf", "audio/mp4", "audio/mpeg", "video/mp4", "video/webm"];
 

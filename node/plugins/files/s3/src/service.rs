@@ -30,7 +30,7 @@ const CHUNK_BYTES_MAX: usize = 16 << 20;
 fn config() -> S3Config {
     let mut config = S3Config::default();
     config.aws_chunked_stream_max_chunk_size = CHUNK_BYTES_MAX;
-    // For links and forms. `signed` refuses it in a header.
+    // For links and forms. `prepare` refuses it in a header.
     config.enable_sig_v2 = true;
     // Version 2 does not sign `x-id`, so the holder of a link could choose another operation.
     config.operation_id_routing = false;
@@ -160,7 +160,7 @@ impl S3HttpService {
             }
             None => prepare(head, query, self.objects.client().now())?,
         }
-        // `s3s` takes more spellings for a form than `is_form` does, and would read one that nobody has checked.
+        // `s3s` takes more spellings for a form than `is_form` does, and would read one that was not checked.
         let mut kinds = head.headers.get_all(header::CONTENT_TYPE).iter();
         if head.method == Method::POST
             && kinds

@@ -42,7 +42,6 @@ fn part_number(number: i32) -> S3Result<u16> {
     number.ok_or_else(|| s3_error!(InvalidArgument, "Parts have numbers from 1 to 10,000."))
 }
 
-/// The result of a completed upload.
 struct CompletedUpload {
     etag: String,
     version: Option<Id>,
@@ -396,7 +395,6 @@ pub fn ranges(numbers: impl Iterator<Item = u16>) -> Vec<PartNumbers> {
 
 // Checksum of an object that is uploaded in parts, combined from those of its parts: no byte is read again.
 
-/// The checksum of a part.
 struct PartSum {
     sum: Vec<u8>,
     /// Length of the part, in bytes.

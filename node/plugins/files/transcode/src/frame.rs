@@ -7,7 +7,6 @@ use crate::report::Report;
 /// Most bytes in one frame.
 pub const FRAME_BYTES_MAX: usize = 1 << 20;
 
-/// A frame.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum OutputFrameMessage {
     /// Bytes of what is made, in order.
@@ -23,10 +22,6 @@ const PROGRESS: u8 = 2;
 const REPORT: u8 = 3;
 
 /// Writes a frame. Longer data is written as several.
-///
-/// # Errors
-///
-/// The other side is gone.
 pub fn write_frame(to: &mut (impl Write + ?Sized), frame: &OutputFrameMessage) -> io::Result<()> {
     match frame {
         OutputFrameMessage::Data(bytes) => {
@@ -45,10 +40,6 @@ fn put(to: &mut (impl Write + ?Sized), kind: u8, content: &[u8]) -> io::Result<(
 }
 
 /// Reads a frame. None at the end, if that is where a frame would begin.
-///
-/// # Errors
-///
-/// It ends too early, or what comes is no frame.
 pub fn read_frame(from: &mut impl Read) -> io::Result<Option<OutputFrameMessage>> {
     let mut kind = [0];
     if from.read(&mut kind)? == 0 {
@@ -66,10 +57,6 @@ pub fn read_frame(from: &mut impl Read) -> io::Result<Option<OutputFrameMessage>
 }
 
 /// Reads the content of a frame.
-///
-/// # Errors
-///
-/// When the bytes are not a valid frame.
 pub fn decode(kind: u8, content: Vec<u8>) -> io::Result<OutputFrameMessage> {
     match kind {
         DATA => Ok(OutputFrameMessage::Data(content)),

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Order {
-    /// Say what it has.
+    /// Report the properties and tracks of the file.
     Probe,
     /// Encode some frames of its picture.
     Encode(EncodeOrder),
@@ -22,20 +22,13 @@ pub enum Order {
     /// Decode it. It is a still picture.
     Still(StillOrder),
     /// Encode it as AVIF. It is the pixels of a still picture in sRGB, row by row, three bytes each.
-    Avif {
-        /// Width in pixels.
-        width: u32,
-        /// Height in pixels.
-        height: u32,
-    },
+    Avif { width: u32, height: u32 },
 }
 
 /// Frames per second, as a fraction.
 #[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq, Serialize)]
 pub struct Rate {
-    /// So many frames
     pub frames: u32,
-    /// in so many seconds.
     pub seconds: u32,
 }
 
@@ -90,7 +83,6 @@ pub struct PicturesOrder {
 /// A still picture to be decoded. One that is too large is reduced, with the same proportions.
 #[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq, Serialize)]
 pub struct StillOrder {
-    /// The format of the file.
     pub format: StillFormat,
     /// Most pixels of the result.
     pub pixels_max: u32,
@@ -104,22 +96,15 @@ pub struct StillOrder {
 #[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum StillFormat {
-    /// BMP.
     Bmp,
     /// HEIC or AVIF.
     Heif,
-    /// JPEG.
     Jpeg,
-    /// PNG.
     Png,
-    /// TIFF.
     Tiff,
 }
-
-// Command line of the program.
 
 /// The argument that asks a `media-worker` whether it can work here.
 pub const CHECK: &str = "check";
 
-/// Name of the program.
 pub const PROGRAM: &str = "media-worker";

@@ -1,4 +1,4 @@
-//! Reports: what became of an order.
+//! Reports: the results of orders.
 
 use serde::{Deserialize, Serialize};
 
@@ -50,7 +50,6 @@ pub struct Probed {
     pub captions: Vec<ProbedTrack>,
 }
 
-/// A track of a file.
 #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
 pub struct ProbedTrack {
     pub stream: u32,
@@ -77,7 +76,6 @@ pub struct MadeTrack {
     pub frames_damaged: u64,
 }
 
-/// A segment.
 #[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq, Serialize)]
 pub struct Segment {
     /// Its length in bytes.
@@ -100,9 +98,7 @@ pub struct MadePictures {
 /// A still picture that was decoded.
 #[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq, Serialize)]
 pub struct MadeStill {
-    /// Width in pixels.
     pub width: u32,
-    /// Height in pixels.
     pub height: u32,
     /// Its colour primaries, as ITU-T H.273 numbers them.
     pub primaries: u8,

@@ -1,6 +1,6 @@
 //! Public-key cryptography: RSA, the NIST curves, Ed25519 and X25519.
 //!
-//! Reading or generating a key yields all its forms. The script's heap holds them, and an operation takes the one that it needs.
+//! Reading or generating a key returns all its forms. The script's heap holds them, and an operation takes the one that it needs.
 
 use std::collections::BTreeMap;
 
@@ -236,7 +236,7 @@ fn verify(name: &str, hash: &str, point: &[u8], data: &[u8], signature: &[u8]) -
 fn agree(name: &str, secret: &[u8], point: &[u8]) -> Option<Bytes> {
     if name == "X25519" {
         let shared = x25519(secret.try_into().ok()?, point.try_into().ok()?);
-        // A point of small order yields zero, whatever the secret.
+        // A point of small order gives zero, whatever the secret.
         return (shared.iter().fold(0, |bits, it| bits | it) != 0).then(|| Bytes::of(shared));
     }
     on_curve!(name, curve => {

@@ -18,7 +18,6 @@ macro_rules! sources {
     };
 }
 
-/// Returns an object with the functions.
 pub(crate) fn functions<'js>(ctx: &Ctx<'js>) -> Result<Object<'js>> {
     let native = Object::new(ctx.clone())?;
     encodings::install(&native)?;

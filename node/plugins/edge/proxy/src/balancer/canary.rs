@@ -3,18 +3,16 @@
 /// Requests of the canary in a window.
 const WINDOW_REQUESTS: u64 = 100;
 
-/// How a request went.
+/// The result of one request.
 #[derive(Clone, Copy, Debug)]
 pub struct CanarySample {
-    /// Whether the canary had it.
+    /// Whether the canary served it.
     pub is_canary: bool,
-    /// Whether it has failed.
     pub is_error: bool,
-    /// Whether it was slow.
     pub is_slow: bool,
 }
 
-/// In what a canary is worse.
+/// The measure in which a canary is worse.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum CanaryVerdict {
     /// More of its requests fail.

@@ -26,7 +26,7 @@ pub struct PoolPolicy {
 /// A server as it is configured.
 #[derive(Clone, Debug)]
 pub struct PoolMember {
-    /// Names it, also across changes of the pool.
+    /// Identifies the server, also across changes of the pool.
     pub url: Arc<str>,
     /// Requests are for the servers of one version.
     pub version: String,
@@ -57,7 +57,6 @@ pub enum NoServer {
 /// A request in flight. Give it back with [`ServerPool::release`].
 #[derive(Debug)]
 pub struct ServerLease {
-    /// Its server.
     pub url: Arc<str>,
     id: u64,
     is_probe: bool,
@@ -66,7 +65,6 @@ pub struct ServerLease {
 /// Whether a server gets requests.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum ServerState {
-    /// It does.
     Up,
     /// It has no weight.
     Draining,
@@ -78,11 +76,10 @@ pub enum ServerState {
     HalfOpen,
 }
 
-/// How a server stands.
+/// A snapshot of a server's state and load.
 #[derive(Clone, Debug)]
 pub struct ServerStatus {
     pub url: Arc<str>,
-    /// Whether it gets requests.
     pub state: ServerState,
     /// Requests in flight.
     pub requests: u32,
@@ -200,7 +197,7 @@ impl ServerPool {
         })
     }
 
-    /// Notes what a request has shown, which is known before its response ends.
+    /// Records the outcome of a request, which is known before its response ends.
     pub fn report(&mut self, lease: &mut ServerLease, outcome: BreakerOutcome, now: Duration) {
         let is_probe = std::mem::take(&mut lease.is_probe);
         if let Some(server) = self.servers.iter_mut().find(|it| it.id == lease.id) {
@@ -254,7 +251,7 @@ impl ServerPool {
         has_changed
     }
 
-    /// How each server stands.
+    /// The state and load of each server.
     pub fn status(&self, now: Duration) -> Vec<ServerStatus> {
         let status = |it: &BalancedServer| {
             let state = match it.breaker {

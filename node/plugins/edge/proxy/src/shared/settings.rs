@@ -28,7 +28,7 @@ pub struct SharedCacheServer {
     pub(super) timeout: Duration,
 }
 
-/// What an operator may set. `config/roost.toml` explains each.
+/// The section `[shared_cache]`; `config/roost.toml` explains each.
 #[derive(Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 struct Written {
@@ -41,10 +41,6 @@ struct Written {
 
 impl SharedCacheServer {
     /// Reads the section. None if it names no server.
-    ///
-    /// # Errors
-    ///
-    /// [`SettingError`] for a wrong setting.
     pub fn read(config: &Config) -> Result<Option<Self>, SettingError> {
         let Written { url, cluster_urls, sentinel_urls, password_file, timeout_ms } =
             SECTION.read(config)?;

@@ -354,7 +354,7 @@ impl KnownInvalidations {
         Self { position: None, floor: Offset(0), purged, changed_ms }
     }
 
-    /// Goes on at a position of the log. `history` has the purges up to there, in order, as far as they could be read.
+    /// Resumes at a position of the log. `history` has the purges up to there, in order, as far as they could be read.
     pub fn resume(&mut self, at: Offset, history: &[(Offset, Vec<Purge>)]) {
         self.position = None;
         for (offset, purges) in history {

@@ -71,7 +71,7 @@ impl SharedCacheServer {
         within(CONNECT_TIMEOUT, connecting).await.map(RedisTransport::Cluster)
     }
 
-    /// Tells whether a server is a node of a cluster that leaves routing to its clients.
+    /// Returns whether a server is a node of a cluster that leaves routing to its clients.
     async fn redirects(&self, server: &mut MultiplexedConnection) -> RedisResult<bool> {
         for number in 0..PROBES {
             let probe = Cmd::get(format!("roost:check:{number}"));

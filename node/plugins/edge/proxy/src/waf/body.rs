@@ -16,7 +16,7 @@ pub(crate) enum BodyFormat {
     Xml,
 }
 
-/// Tells whether bodies of this `Content-Type` are inspected: JSON, forms, multipart forms, XML, text, or none given.
+/// Returns whether bodies of this `Content-Type` are inspected: JSON, forms, multipart forms, XML, text, or none given.
 pub fn inspects_body(content_type: Option<&str>) -> bool {
     BodyFormat::of(content_type.unwrap_or_default()).is_some()
 }

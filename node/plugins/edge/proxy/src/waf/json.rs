@@ -1,4 +1,4 @@
-//! The JSON body parser. Unlike the engine's, it tells keys from array indexes, which free text paths depend on.
+//! The JSON body parser. Unlike the engine's, it distinguishes keys from array indexes, which free text paths depend on.
 
 use std::fmt;
 

@@ -16,7 +16,6 @@ use crate::waf::xml;
 /// A request as the client sent it.
 #[derive(Clone, Copy, Debug)]
 pub struct Request<'a> {
-    /// The client's address.
     pub client: IpAddr,
     /// The method, such as `GET`.
     pub method: &'a str,
@@ -131,7 +130,7 @@ impl Excerpt {
         }
     }
 
-    /// Tells whether it has more than [`BODY_BYTES_MAX`] bytes.
+    /// Returns whether it has more than [`BODY_BYTES_MAX`] bytes.
     pub fn is_too_long(&self) -> bool {
         self.bytes.len() > BODY_BYTES_MAX
     }
@@ -141,7 +140,7 @@ impl Excerpt {
         &self.bytes
     }
 
-    /// Scans the current section, and tells whether it has ended.
+    /// Scans the current section, and returns whether it has ended.
     fn next_section(&mut self) -> bool {
         let Some(delimiter) = &self.delimiter else { return false };
         let mark =

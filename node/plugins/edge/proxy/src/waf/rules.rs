@@ -84,10 +84,6 @@ impl Rules {
     /// Loads a folder as CRS 3.3 or 4 is distributed, compiles every pattern, and tests the result. Blocks.
     ///
     /// A rule whose pattern needs backtracking is logged and never matches.
-    ///
-    /// # Errors
-    ///
-    /// If files are missing or invalid, or the self-test fails.
     pub fn load(folder: &Path) -> Result<Self, LoadError> {
         let files = rule_files(&folder.join("rules"))?;
         let setup = SETUP_PATHS.iter().map(|it| folder.join(it)).find(|it| it.is_file());
@@ -197,7 +193,7 @@ impl<'a> RuleEvaluation<'a> {
         }
     }
 
-    /// Runs the rules of one phase. It goes on after a denial, so that the finding is complete.
+    /// Runs the rules of one phase. It continues after a denial, so that the finding is complete.
     pub(crate) fn run(&mut self, rules: &[CompiledRule], marker: impl Fn(&str) -> Option<usize>) {
         let chains_from = |index: usize| rules[index..].split_inclusive(|it| !it.is_chain);
         let mut chains = chains_from(0);

@@ -34,7 +34,6 @@ pub trait BlobCluster: Send + Sync {
 /// One node's view of the membership. Other nodes' views may differ.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct MembershipView {
-    /// The node itself.
     pub me: NodeId,
     /// Nodes, zones and weights.
     pub roster: Arc<ClusterMetadata>,

@@ -44,7 +44,6 @@ pub(crate) const EXAMPLES_MAX: usize = 10;
 pub struct BlobReplicasConfig {
     /// The folder for its copies. It is created if need be.
     pub folder: PathBuf,
-    /// The other nodes.
     pub cluster: Box<dyn BlobCluster>,
     /// Timers, random numbers and tasks.
     pub context: NodeContext,
@@ -84,7 +83,7 @@ pub(crate) struct BlobReplicasState {
     pub(crate) begun: Option<MembershipView>,
     /// The view in which the repair has last looked at every copy. None while it has to look again.
     pub(crate) checked: Option<MembershipView>,
-    /// What it could not do then.
+    /// The last error of that pass.
     pub(crate) failure: Option<String>,
     /// When nodes have last said that their disks are full.
     pub(crate) full: BTreeMap<NodeId, Moment>,
@@ -136,10 +135,6 @@ impl BlobReplicasState {
 
 impl Replicas {
     /// Opens the store of a node. Have it [answer](Self::answer) other nodes, and [repair](Self::repair). Blocks.
-    ///
-    /// # Errors
-    ///
-    /// The folder cannot be used.
     pub fn open(setup: BlobReplicasConfig) -> io::Result<Self> {
         let BlobReplicasConfig { folder, cluster, context, offload, repair_bytes_per_second } =
             setup;
@@ -202,7 +197,7 @@ impl Replicas {
         }
     }
 
-    /// Has all nodes look for missing and damaged copies soon.
+    /// Schedules a repair pass on all nodes.
     fn call_for_repair(&self) {
         self.0.state.with(|it| (it.is_due, it.is_due_everywhere) = (true, true));
     }
@@ -212,7 +207,7 @@ impl Replicas {
         self.0.partitions[usize::from(partition)].lock().await
     }
 
-    /// Does something with the disk.
+    /// Runs blocking work on a thread for the disk.
     pub(crate) async fn disk<T: Send + 'static>(
         &self,
         work: impl FnOnce(&ReplicaDir) -> io::Result<T> + Send + 'static,
@@ -221,7 +216,7 @@ impl Replicas {
         self.0.offload.run(move || work(&files)).await?
     }
 
-    /// Asks any node something that has no bytes of a blob.
+    /// Sends a request without blob data to any node.
     pub(crate) async fn ask(&self, node: NodeId, request: &Request) -> io::Result<Response> {
         Ok(self.send(node, encode(request, &[]).into(), 0).await?.0)
     }
@@ -535,8 +530,6 @@ impl BlobDownload {
         Ok(bytes.into())
     }
 }
-
-// Answers of a node about the copies on its disk.
 
 /// Room for the head of a response with bytes of a copy.
 const HEAD_BYTES: usize = 256;

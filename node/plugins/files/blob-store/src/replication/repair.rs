@@ -37,13 +37,13 @@ struct BlobHolders {
     damaged: BTreeSet<NodeId>,
 }
 
-/// One look at all copies of this node.
+/// One pass of the repair over all copies of this node.
 struct RepairPass<'a> {
     replicas: &'a Replicas,
     view: &'a MembershipView,
     /// Counts the hours, if copies are verified too.
     scrub_hour: Option<u64>,
-    /// The last thing that could not be done.
+    /// The last error.
     failure: Option<io::Error>,
 }
 
@@ -96,7 +96,7 @@ impl Replicas {
         }
     }
 
-    /// Has nodes look at their copies, and returns those that have not answered.
+    /// Requests a repair pass from nodes, and returns those that have not answered.
     async fn order_repair(&self, nodes: impl Iterator<Item = NodeId>) -> BTreeSet<NodeId> {
         let order = async |node| self.ask(node, &Request::Repair).await.is_err().then_some(node);
         join_all(nodes.map(order)).await.into_iter().flatten().collect()
@@ -322,7 +322,7 @@ impl Replicas {
             count += short.len();
             senders.extend(short.into_iter().flatten());
         }
-        // They may be pausing after a failure. One that does not answer is told after the next round.
+        // They may be pausing after a failure. One that does not answer is asked again after the next round.
         self.order_repair(senders.into_iter()).await;
         Ok(count)
     }

@@ -40,7 +40,7 @@ pub(crate) enum Response {
     Failed(String),
 }
 
-/// What is known of a blob besides its bytes.
+/// The size of a blob, and the time of its first write.
 #[data]
 #[derive(Copy)]
 pub(crate) struct Facts {
@@ -48,7 +48,6 @@ pub(crate) struct Facts {
     pub(crate) written_at: Time,
 }
 
-/// A copy in a list.
 #[data]
 pub(crate) struct Listed {
     pub(crate) name: Name,
@@ -66,8 +65,6 @@ pub(crate) fn decode<T: Data>(mut message: Bytes) -> Option<(T, Bytes)> {
     let length = usize::try_from(message.try_get_u32_le().ok()?).ok()?;
     Some((T::decode(message.get(..length)?).ok()?, message.slice(length..)))
 }
-
-// Names of blobs, and their partitions.
 
 /// Blobs are placed, listed and compared in so many groups, by the hash of their names. It never changes: a partition is
 /// a folder on the disk. The list of one fits into a message up to 50 million blobs on a node.

@@ -88,7 +88,7 @@ fn sound_may_change_in_the_middle() {
         Clip::make(name, &arguments)
     };
     let Some(first) = part("first.ts", 48_000, 2, 10) else { return };
-    // Its time stamps go on, or begin anew.
+    // Its time stamps continue, or restart.
     for from in [12, 10, 500] {
         let second = part("second.ts", 44_100, 1, from).unwrap();
         let clip = Clip::of_bytes("both.ts", &[first.bytes(), second.bytes()].concat());

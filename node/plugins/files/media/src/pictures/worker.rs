@@ -236,8 +236,6 @@ async fn recognise(mut file: ByteStream) -> io::Result<SniffedType> {
     })
 }
 
-// Recognises videos by how they begin.
-
 /// Bytes needed to recognise a video: the header of an ASF file, with its cover.
 pub(crate) const START_BYTES: usize = 256 << 10;
 
@@ -297,14 +295,10 @@ fn is_video(start: &[u8]) -> bool {
     }
 }
 
-// The pictures plugin, and the section `[media]` of the configuration.
-
 /// Adds the worker that checks uploaded files and resizes pictures.
 pub fn plugin() -> Plugin {
     Plugin::new("pictures").with(blob_maintenance::plugin()).after("video").part::<Pictures>()
 }
-
-// The plugin, with its settings: the section `[media]` of the configuration.
 
 const SECTION: Section = Section::table("media");
 

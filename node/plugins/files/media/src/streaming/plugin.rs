@@ -47,9 +47,6 @@ pub fn plugin() -> Plugin {
         .part::<Streaming>()
 }
 
-// `GET /video/{video}/{until}-{signature}/…`: what players load, for callers with a valid address who may fetch the video.
-
-/// Shows videos.
 pub(crate) const SHOW: Adapter =
     Adapter { name: "ShowVideo", method: MethodFilter::GET, path: "/video/{video}/{key}/{*part}" };
 
@@ -125,7 +122,7 @@ async fn serve(
     Ok(restrict(served?, audience, &head.headers))
 }
 
-/// Reads a valid address, and yields the request as the cache sees it: without what differs between viewers.
+/// Reads a valid address, and returns the request as the cache sees it: without what differs between viewers.
 fn admit(
     path: Option<SignedPath<'_>>,
     head: &Parts,
@@ -234,7 +231,6 @@ async fn stored(
     bytes.respond(asked, pass.trace()).await
 }
 
-/// Adds it to the document.
 pub(crate) fn describe(description: &mut Description) {
     let text = "Loads a manifest or a part of a video, as HLS or DASH.\n\n\
         `GET /v2/videos/{video}` answers with the address. `Range` and `If-None-Match` work.";
@@ -255,7 +251,6 @@ const BEGUN: &str = "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n\
     <MPD xmlns=\"urn:mpeg:dash:schema:mpd:2011\" type=\"static\" profiles=\"urn:mpeg:dash:profile:isoff-live:2011\" \
     minBufferTime=\"PT4S\"";
 
-/// The manifest of a video.
 pub(crate) fn manifest(tracks: &TrackList) -> String {
     let renditions = tracks.renditions.iter().map(|it| &it.track);
     let played = renditions.chain(tracks.sounds.iter().map(|it| &it.track));
@@ -339,8 +334,6 @@ fn template(track: &SegmentedTrack) -> String {
 fn escaped(text: &str) -> String {
     text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;").replace('"', "&quot;")
 }
-
-// HLS master playlist (RFC 8216): all renditions, sound tracks and captions of a video.
 
 /// Groups of sound tracks and of captions, as renditions name them.
 const SOUNDS: &str = "sounds";

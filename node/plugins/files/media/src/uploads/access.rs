@@ -1,5 +1,5 @@
 //! Access check in front of the edge cache, for files and videos, and the `Cache-Control` that follows from it.
-//! Also lets uploads in, with the state that they share with downloads.
+//! Also authenticates uploads, with the state that they share with downloads.
 
 use std::sync::Arc;
 
@@ -29,7 +29,7 @@ pub(crate) struct UploadsState {
     pub(crate) resizer: Resizer,
 }
 
-/// An account that was let in, with its storage.
+/// An authenticated account, with its storage.
 pub(crate) struct Uploader {
     pub(crate) pass: Pass,
     pub(crate) user: UserId,
@@ -37,7 +37,7 @@ pub(crate) struct Uploader {
 }
 
 impl UploadsState {
-    /// Lets in the request of an account.
+    /// Authenticates the request of an account.
     pub(crate) async fn enter(&self, request: &AdapterRequest) -> Result<Uploader, Problem> {
         let pass =
             request.enter(Access::Account, Credentials::Headers(&request.head.headers)).await?;
@@ -58,7 +58,7 @@ pub fn viewer_key(request: &AdapterRequest, text: &str, subject: &str) -> Option
     ViewerKey::verify(text, subject, driver.ports.clock.now(), is_signed)
 }
 
-/// Lets a download in: as the account of its viewer key, or else without an account.
+/// Admits a download: as the account of its viewer key, or else without an account.
 pub async fn enter(request: &AdapterRequest, key: Option<ViewerKey>) -> Result<Pass, Problem> {
     let Some(key) = key else {
         return request.enter(Access::Anyone, Credentials::Public(&request.head.headers)).await;
@@ -68,10 +68,6 @@ pub async fn enter(request: &AdapterRequest, key: Option<ViewerKey>) -> Result<P
 }
 
 /// Runs the access rule. The token in `headers` is verified only if the file is refused without it.
-///
-/// # Errors
-///
-/// The rule refuses, or cannot be run now.
 pub async fn authorize<F: Future<Output = Result<FileAudience, Problem>> + Send>(
     pass: &mut Pass,
     headers: &HeaderMap,

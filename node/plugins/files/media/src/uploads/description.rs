@@ -17,7 +17,6 @@ use crate::uploads::upload::{NAME, UPLOAD};
 /// The service among whose routes they are listed.
 const TAG: &str = "media";
 
-/// Adds both to the document.
 pub(crate) fn describe(description: &mut Description) {
     let file =
         json!({ "anyOf": [description.schema::<FileView>(), description.schema::<DriveEntry>()] });

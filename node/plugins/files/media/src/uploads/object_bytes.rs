@@ -37,7 +37,7 @@ enum RangeRequest {
 }
 
 impl ObjectBytes {
-    /// Bytes that `read` yields by range. `tag` is their `ETag` without its quotation marks.
+    /// Bytes that `read` streams by range. `tag` is their `ETag` without its quotation marks.
     pub fn new(
         size: u64,
         tag: String,
@@ -73,7 +73,7 @@ impl ObjectBytes {
     ///
     /// # Errors
     ///
-    /// The blob store does not yield the first bytes.
+    /// The first bytes cannot be read from the blob store.
     pub async fn respond(self, asked: &HeaderMap, trace: Trace) -> Result<Response, Problem> {
         let Self { size, tag, read, described } = self;
         let tag = format!("\"{tag}\"");

@@ -65,13 +65,9 @@ const SIGNATURES: [(usize, &[u8]); 31] = [
     (0, b"8BPS"),
 ];
 
-/// Whether the bytes of a file that was stored as uploaded may tell where a picture or video was taken.
+/// Whether the bytes of a file that was stored as uploaded may reveal where a picture or video was taken.
 ///
 /// The addresses of older videos were promised to everyone. Those that are MP4 files without metadata keep them.
-///
-/// # Errors
-///
-/// The bytes cannot be read.
 pub(crate) async fn may_hold_location(
     storage: &FileStorage,
     found: &ResolvedObject,
@@ -174,10 +170,6 @@ fn box_head(bytes: &[u8]) -> Option<(u32, [u8; 4])> {
 }
 
 /// Reads a range of an object into memory, up to the end of the object.
-///
-/// # Errors
-///
-/// The blob store fails.
 pub async fn read(
     storage: &FileStorage,
     found: &ResolvedObject,

@@ -33,11 +33,10 @@ use crate::uploads::object_bytes::{ObjectBytes, ascii};
 use crate::uploads::original::{ORIGINAL_PRIVATE, may_hold_location};
 use crate::uploads::resizer::ResizedPicture;
 
-/// Shows files.
 pub(crate) const SHOW: Adapter =
     Adapter { name: "ShowFile", method: MethodFilter::GET, path: "/media/{owner}/{file}/{size}" };
 
-/// Names what the edge cache drops together.
+/// The header with the tags by which the edge cache purges responses.
 pub const CACHE_TAG: HeaderName = HeaderName::from_static("cache-tag");
 
 /// The error for clients whose address is not signed.

@@ -26,7 +26,6 @@ use tokio::time::timeout;
 
 use crate::uploads::{Uploader, UploadsState};
 
-/// Takes uploads.
 pub(crate) const UPLOAD: Adapter =
     Adapter { name: "UploadFile", method: MethodFilter::POST, path: "/files/upload" };
 

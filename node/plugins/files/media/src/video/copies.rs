@@ -40,7 +40,6 @@ pub(crate) struct LocalCopy {
     whole: OnceCell<OwnedSemaphorePermit>,
 }
 
-/// An uploaded file.
 pub(crate) struct UploadedSource {
     pub(crate) size: u64,
     pub(crate) bytes: ByteStream,

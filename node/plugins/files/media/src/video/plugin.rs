@@ -33,8 +33,6 @@ pub fn plugin() -> Plugin {
     Plugin::new("video").with(blob_maintenance::plugin()).part::<Video>()
 }
 
-// The plugin: a node serves the queue of videos if `media-worker` works there.
-
 /// How long `media-worker` may take to say whether it works.
 const CHECKED_MAX: Duration = Duration::from_secs(30);
 
@@ -88,10 +86,6 @@ impl Part for Video {
 
 impl Video {
     /// Checks that a node with these settings processes videos on this machine.
-    ///
-    /// # Errors
-    ///
-    /// The reason why it does not.
     pub async fn check_worker(self) -> Result<(), String> {
         let program = self.worker.or_else(|| find_program(PROGRAM));
         let program = program.ok_or("no media-worker beside roost or in the PATH")?;
@@ -142,8 +136,6 @@ async fn check(program: &Path) -> Result<Checked, String> {
     }
 }
 
-// Still pictures by `media-worker`: it encodes AVIF, and decodes what a node cannot.
-
 /// Largest encoded picture, and largest ICC profile, in bytes.
 const ENCODED_BYTES_MAX: usize = 16 << 20;
 
@@ -151,10 +143,6 @@ const ENCODED_BYTES_MAX: usize = 16 << 20;
 const PIXEL_BYTES: usize = 4;
 
 /// Has a process of this program encode a picture as AVIF.
-///
-/// # Errors
-///
-/// The process does not start, fails, or takes longer than it may.
 pub(crate) async fn encode(
     program: &Path,
     pixels: &Pixels,
@@ -170,7 +158,7 @@ pub(crate) async fn encode(
     Err(io::Error::other(format!("{error}; it said {:?}", process.said())))
 }
 
-/// Has a process of this program decode a picture. The inner error tells people why the file cannot be read.
+/// Has a process of this program decode a picture. The inner error is the message for a file that cannot be read.
 ///
 /// # Errors
 ///

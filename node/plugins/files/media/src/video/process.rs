@@ -44,7 +44,6 @@ pub(crate) enum ProcessError {
     /// The system does not start it, stops it from outside, or does not say how it has ended.
     #[error("running media-worker failed: {0}")]
     System(io::Error),
-    /// It took too long.
     #[error("media-worker took too long and was killed")]
     Late,
     /// It has ended without a report.
@@ -75,7 +74,6 @@ impl MediaWorkerProcess {
         Ok(Self { group, child, output, said, deadline: Box::pin(sleep(timeout)) })
     }
 
-    /// Reads the next frame.
     pub(crate) async fn next(&mut self) -> Result<OutputFrameMessage, ProcessError> {
         match self.read().await? {
             Ok(frame) => Ok(frame),

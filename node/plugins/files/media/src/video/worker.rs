@@ -41,7 +41,7 @@ const COPYING_MAX: Duration = Duration::from_hours(1);
 /// How long a copy of an uploaded file is kept for the next task of its video.
 const COPY_KEPT: Duration = Duration::from_secs(30);
 
-/// Before what was made of a deleted video is deleted again: the attempts last longer than most disturbances.
+/// Pause before the deletion of a video's output is retried: the attempts last longer than most disturbances.
 const DELETE_RETRY: Duration = Duration::from_mins(10);
 
 /// Poll interval for whether an attempt's task is still wanted.
@@ -59,7 +59,6 @@ pub(crate) struct VideoWorker {
     pub(crate) chunks: ActiveChunks,
 }
 
-/// The worker of videos.
 pub(crate) fn worker(videos: VideoWorker, at_once: u32) -> Worker {
     let videos = Arc::new(videos);
     let run = move |job: Job, handle: JobHandle| {
@@ -256,7 +255,7 @@ async fn is_wanted(video: VideoId, task: TaskId, handle: &JobHandle) -> Result<b
     Ok(planned.map_err(AttemptError::NoAnswer)?.is_ok_and(|it| it.is_wanted))
 }
 
-/// Waits until a video is cancelled or deleted, or another attempt has done the task. Work goes on while the video does
+/// Waits until a video is cancelled or deleted, or another attempt has done the task. Work continues while the video does
 /// not answer.
 async fn unwanted(video: VideoId, task: TaskId, handle: &JobHandle) {
     loop {

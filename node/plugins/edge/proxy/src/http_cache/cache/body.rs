@@ -12,12 +12,10 @@ pub type Body = UnsyncBoxBody<Bytes, BodyError>;
 /// Why a body ends early.
 pub type BodyError = Box<dyn Error + Send + Sync>;
 
-/// A body of these bytes.
 pub fn body(bytes: impl Into<Bytes>) -> Body {
     Full::new(bytes.into()).map_err(|never| match never {}).boxed_unsync()
 }
 
-/// A body without bytes.
 pub fn empty() -> Body {
     Empty::new().map_err(|never| match never {}).boxed_unsync()
 }

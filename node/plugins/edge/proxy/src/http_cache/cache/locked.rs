@@ -3,12 +3,11 @@
 
 use std::sync::{Mutex, PoisonError};
 
-/// A value behind a lock.
 #[derive(Debug, Default)]
 pub(crate) struct Locked<T>(Mutex<T>);
 
 impl<T> Locked<T> {
-    /// Does something with the value. Must not call itself.
+    /// Runs `work` under the lock, which is not reentrant.
     pub(crate) fn with<R>(&self, work: impl FnOnce(&mut T) -> R) -> R {
         work(&mut self.0.lock().unwrap_or_else(PoisonError::into_inner))
     }

@@ -1,4 +1,4 @@
-//! The cache: stored responses in memory and in files, and their way from the origin to clients.
+//! The cache: stored responses in memory and in files, and the request path between clients and the origin.
 
 pub mod body;
 pub mod budget;

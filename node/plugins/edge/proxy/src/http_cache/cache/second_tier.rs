@@ -23,9 +23,7 @@ pub trait SecondTier: Send + Sync {
     fn invalidate(self: Arc<Self>, address: &str) -> BoxFuture<'static, ()>;
 }
 
-/// Result of a look-up.
 pub enum SecondTierLookup {
-    /// A response to the request.
     Hit(Box<WholeResponse>),
     /// There is none. The function stores one that is fetched from now on.
     Miss(Box<dyn FnOnce(WholeResponse) -> BoxFuture<'static, ()> + Send>),

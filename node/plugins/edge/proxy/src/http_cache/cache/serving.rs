@@ -40,10 +40,8 @@ pub type Origin = Arc<
     dyn Fn(Request<Body>) -> BoxFuture<'static, Result<Response<Body>, OriginError>> + Send + Sync,
 >;
 
-/// Source of the current time.
 type Clock = Arc<dyn Fn() -> SystemTime + Send + Sync>;
 
-/// Starts a task.
 type Spawn = Arc<dyn Fn(BoxFuture<'static, ()>) + Send + Sync>;
 
 /// Why an origin has no response.
@@ -62,7 +60,6 @@ pub struct HttpCacheConfig {
     pub memory_bytes_max: u64,
     /// Space for large bodies. None: they are not stored.
     pub disk: Option<DiskTierConfig>,
-    /// Source of the current time.
     pub clock: Clock,
     /// Starts a task that belongs to the node.
     pub spawn: Spawn,
@@ -81,11 +78,6 @@ pub(crate) struct HttpCacheInner {
 }
 
 impl HttpCache {
-    /// An empty cache.
-    ///
-    /// # Errors
-    ///
-    /// When the folder cannot be emptied.
     pub fn open(setup: HttpCacheConfig) -> io::Result<Self> {
         let HttpCacheConfig { memory_bytes_max, disk, clock, spawn } = setup;
         let store = Arc::new(CacheStore::open(memory_bytes_max, disk)?);
@@ -205,8 +197,6 @@ impl fmt::Debug for HttpCache {
         write!(f, "Cache({:?})", self.counts())
     }
 }
-
-// Way of a GET or HEAD request: to a stored response, to the fetch of another request, or to the origin.
 
 /// Most times that a request waits for a fetch whose response may be for other request headers.
 const WAITS_MAX: usize = 3;
@@ -431,7 +421,7 @@ fn not_stored(why: ForwardReason) -> Response<Body> {
     response
 }
 
-// A fetch: requests a response from the origin, and decides whether it is stored. It goes on when its client has gone.
+// A fetch: requests a response from the origin, and decides whether it is stored. It continues after its client has disconnected.
 
 /// A request for a response that is not stored, or stale.
 #[derive(Clone)]
@@ -442,12 +432,11 @@ pub(crate) struct OriginRequest {
     pub(crate) second_tier: Option<Arc<dyn SecondTier>>,
 }
 
-/// One fetch.
 pub(crate) struct OriginFetch {
     pub(crate) shared: Arc<HttpCacheInner>,
     pub(crate) asked: OriginRequest,
     pub(crate) stale: Option<Arc<CacheEntry>>,
-    /// Those that wait for it.
+    /// The single flight that other requests wait for.
     pub(crate) flight: Option<InflightFetch>,
     /// The client that has begun it. None in the background.
     pub(crate) client: Option<oneshot::Sender<OriginFetchResult>>,
@@ -457,7 +446,7 @@ pub(crate) struct OriginFetch {
 pub(crate) enum OriginFetchResult {
     /// A response that others may read as well. The receiver keeps it arriving until the client reads it.
     Shared(SharedFetchResult, Option<watch::Receiver<BufferedContent>>),
-    /// A response of the second tier, with a receiver as for `HttpCacheInner`.
+    /// A response of the second tier, with a receiver as in `Shared`.
     Adopted(Arc<CacheEntry>, watch::Receiver<BufferedContent>),
     /// A response for this client only.
     Own(Response<Body>),
@@ -741,11 +730,10 @@ pub(crate) enum SharedFetchResult {
     Fallback(Arc<CacheEntry>),
     /// A response for one client only.
     Unshared,
-    /// No response.
     Failed(OriginError),
 }
 
-/// A fetch on its way. Those that wait try again if it is dropped.
+/// A fetch in flight. The waiting requests retry if it is dropped.
 #[derive(Debug)]
 pub(crate) struct InflightFetch {
     flights: Arc<InflightFetches>,
@@ -806,8 +794,6 @@ impl Drop for InflightFetch {
         self.flights.flying.with(|it| it.remove(&self.key));
     }
 }
-
-// Responses out of stored ones: whole, a range, or "not modified".
 
 /// How far ahead of what has arrived a range may begin. For one farther ahead the origin is asked for the range.
 const AHEAD_BYTES_MAX: u64 = 4 << 20;
@@ -891,7 +877,7 @@ pub enum CacheOutcome {
     Miss,
     /// With a response that was fetched and is not stored.
     Bypass,
-    /// Not: the origin has failed.
+    /// With an error, because the origin has failed.
     Failed,
 }
 
@@ -907,7 +893,6 @@ impl CacheOutcome {
         Self::Failed,
     ];
 
-    /// Its name in metrics.
     pub fn name(self) -> &'static str {
         match self {
             Self::Hit => "hit",
@@ -929,7 +914,6 @@ pub struct CacheStats {
     /// Stored responses.
     pub entries: u64,
     pub memory_bytes: u64,
-    /// Bytes in files.
     pub disk_bytes: u64,
 }
 

@@ -52,7 +52,7 @@ pub(crate) struct BodyPiece {
     pub(crate) bytes: Bytes,
 }
 
-/// Whether more comes.
+/// Whether more bytes will arrive.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 pub(crate) enum BodyState {
     #[default]
@@ -199,7 +199,6 @@ const READ_BYTES: u64 = 256 << 10;
 #[derive(Debug)]
 pub(crate) struct CacheFile(PathBuf);
 
-/// A file that is open.
 pub(crate) type OpenFile = Arc<File>;
 
 /// Makes an empty folder. What an earlier process has left there is deleted: its index is gone.

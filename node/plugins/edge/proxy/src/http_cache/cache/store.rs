@@ -32,7 +32,6 @@ pub struct DiskTierConfig {
     pub bytes_max: u64,
 }
 
-/// All that is stored.
 #[derive(Debug)]
 pub(crate) struct CacheStore {
     pub(crate) index: Locked<CacheIndex>,
@@ -115,8 +114,6 @@ impl CacheStore {
     }
 }
 
-// Index of stored responses: by address, by tag, and in the order in which they are evicted.
-
 /// Most stored responses of one address, for different request headers.
 const VARIANTS_MAX: usize = 32;
 
@@ -130,7 +127,6 @@ pub enum Purge {
     Address(String),
     /// All responses with a tag.
     Tag(String),
-    /// Everything.
     All,
 }
 
@@ -286,7 +282,6 @@ impl CacheIndex {
         self.purge_count += 1;
     }
 
-    /// How many purges there were.
     pub(crate) fn purge_count(&self) -> u64 {
         self.purge_count
     }
@@ -315,7 +310,7 @@ impl CacheIndex {
 
 // Writer of a body that arrives: into memory, then into a file once it is too long for that.
 //
-// A body that is too long for both is not stored. The clients that read it go on through a window of its latest bytes,
+// A body that is too long for both is not stored. The clients that read it continue through a window of its latest bytes,
 // which moves as fast as the fastest of them.
 
 /// Bytes of a body that is not stored that are in memory for its clients.
@@ -461,7 +456,7 @@ impl BodyRecorder {
         bytes.freeze()
     }
 
-    /// Stores nothing of it any more. Clients that have begun to read go on.
+    /// Removes the entry from the cache. Clients that have begun to read continue.
     fn give_up(&mut self) {
         self.place = BodyDestination::Window;
         self.store.index.with(|it| it.remove_by_number(self.number));
@@ -522,7 +517,7 @@ pub(crate) const ENTRY_BYTES: u64 = 1_024;
 /// A response that is stored, or on its way.
 #[derive(Debug)]
 pub(crate) struct CacheEntry {
-    /// Names it within the cache. Later ones have larger numbers.
+    /// Its id within the cache. Later ones have larger numbers.
     pub(crate) number: u64,
     /// Its address.
     pub(crate) key: Arc<str>,

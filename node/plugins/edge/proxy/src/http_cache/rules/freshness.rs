@@ -41,7 +41,7 @@ pub struct Freshness {
     initial_seconds: u64,
     lifetime_seconds: u64,
     while_revalidate_seconds: u64,
-    /// None if it was not said.
+    /// None without `stale-if-error`.
     if_error_seconds: Option<u64>,
     /// It is never served without asking the origin.
     is_always_validated: bool,
@@ -156,8 +156,6 @@ fn seconds_between(start: SystemTime, end: SystemTime) -> u64 {
     end.duration_since(start).unwrap_or(Duration::ZERO).as_secs()
 }
 
-// Cache directives of a message: `Cache-Control`, and `CDN-Cache-Control` (RFC 9213).
-
 /// Directives for shared caches in front of an origin. They replace `Cache-Control` and `Expires` there.
 const CDN_CACHE_CONTROL: HeaderName = HeaderName::from_static("cdn-cache-control");
 
@@ -230,8 +228,6 @@ pub fn seconds(text: &str) -> Option<u64> {
     let is_number = !text.is_empty() && text.bytes().all(|it| it.is_ascii_digit());
     is_number.then(|| text.parse().map_or(SECONDS_MAX, |it: u64| it.min(SECONDS_MAX)))
 }
-
-// Storability: which responses a shared cache may store (RFC 9111, 3).
 
 /// Statuses that are understood, for `must-understand`.
 const UNDERSTOOD: [u16; 20] = [

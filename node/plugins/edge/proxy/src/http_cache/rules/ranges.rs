@@ -10,7 +10,6 @@ use http_range_header::parse_range_header;
 pub enum RangeSelection {
     /// All of it: no range is asked for, several, or one in another unit.
     Whole,
-    /// These bytes.
     Bytes(Range<u64>),
     /// Nothing: the range is beyond the end.
     Unsatisfiable,

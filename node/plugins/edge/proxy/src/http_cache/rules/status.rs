@@ -26,10 +26,7 @@ pub enum ForwardReason {
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum CacheHandling {
     /// Answered from the cache, with the remaining freshness in seconds: negative if it was stale.
-    Hit {
-        /// Seconds.
-        remaining: i64,
-    },
+    Hit { remaining: i64 },
     /// Answered from the second tier.
     SharedHit {
         /// Remaining freshness, in seconds.
@@ -47,10 +44,6 @@ pub enum CacheHandling {
 
 impl CacheHandling {
     /// Adds the header.
-    ///
-    /// # Panics
-    ///
-    /// Never: it is ASCII.
     pub fn add_to(self, headers: &mut HeaderMap) {
         let value = HeaderValue::from_str(&self.to_string()).expect("it is ASCII");
         headers.append(CACHE_STATUS, value);

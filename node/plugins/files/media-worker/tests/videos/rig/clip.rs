@@ -35,7 +35,6 @@ impl Clip {
         Self { path }
     }
 
-    /// Its bytes.
     pub(crate) fn bytes(&self) -> Vec<u8> {
         fs::read(&self.path).unwrap()
     }

@@ -11,14 +11,12 @@ use super::worker::run;
 /// Most bits per second of a rendition.
 pub(crate) const BITS_PER_SECOND_MAX: u32 = 400_000;
 
-/// A rendition.
 pub(crate) struct Joined {
     pub(crate) probed: Probed,
     pub(crate) clip: Clip,
     pub(crate) tracks: Vec<MadeTrack>,
 }
 
-/// Probes a file.
 #[track_caller]
 pub(crate) fn probe(file: &Path) -> Probed {
     let report = run(file, &Order::Probe).report;

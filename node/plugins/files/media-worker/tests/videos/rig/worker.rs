@@ -12,7 +12,6 @@ pub(crate) struct Made {
     pub(crate) report: Report,
 }
 
-/// Starts the program.
 pub(crate) fn start(file: &Path, order: &Order) -> Child {
     let mut command = Command::new(env!("CARGO_BIN_EXE_media-worker"));
     command.arg(serde_json::to_string(order).unwrap()).env_clear();

@@ -17,7 +17,6 @@ const CHECKED: &str = "An algorithm, and the checksum of the body as base64.";
 const OFFSET: (&str, &str) = ("Upload-Offset", "How many bytes are there.");
 const EXPIRES: (&str, &str) = ("Upload-Expires", "When the upload ends if nothing comes.");
 
-/// Adds its routes to the document.
 pub(crate) fn describe(description: &mut Description) {
     let offer = [
         ("Tus-Version", "The versions of the protocol."),

@@ -1,4 +1,4 @@
-//! tus adapter: resumable uploads of files (tus 1.0), which go on at any node.
+//! tus adapter: resumable uploads of files (tus 1.0), which any node can resume.
 
 mod description;
 mod protocol;

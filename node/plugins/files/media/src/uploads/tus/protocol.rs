@@ -35,13 +35,13 @@ pub(super) const UPLOAD_CONCAT: HeaderName = HeaderName::from_static("upload-con
 pub(super) const UPLOAD_DEFER_LENGTH: HeaderName = HeaderName::from_static("upload-defer-length");
 const METHOD_OVERRIDE: HeaderName = HeaderName::from_static("x-http-method-override");
 
-/// Type of the bodies that go on with an upload.
+/// Media type of the bodies that are appended to an upload.
 const OFFSET_TYPE: &str = "application/offset+octet-stream";
 
 /// A header of the protocol is missing or malformed.
 pub(super) const HEADER: ProblemClass = ProblemClass { status: 400, code: "upload_header" };
 
-/// The body goes on with an upload, and does not say so.
+/// The body of an append lacks its media type.
 pub(super) const TYPE: ProblemClass = ProblemClass { status: 415, code: "upload_type" };
 
 /// The checksum is not that of the body. Source: the protocol.
@@ -152,7 +152,7 @@ pub(super) fn joined_uploads(text: &str) -> Result<Vec<UploadId>, Problem> {
     uploads.ok_or_else(|| malformed(&UPLOAD_CONCAT))
 }
 
-/// Refuses a body that is not said to go on with an upload.
+/// Refuses a body without the media type of an append.
 pub(super) fn check_type(headers: &HeaderMap) -> Result<(), Problem> {
     let is_said = headers.get(header::CONTENT_TYPE).is_some_and(|it| it == OFFSET_TYPE);
     is_said

@@ -53,7 +53,7 @@ pub(crate) const COLLECTION: Adapter =
 /// The collection with a slash at its end, as most examples of clients write it.
 pub(crate) const COLLECTION_SLASH: Adapter = Adapter { path: "/files/tus/", ..COLLECTION };
 
-/// Goes on with an upload. `POST` stands for the method that `X-HTTP-Method-Override` names.
+/// Resumes an upload. `POST` stands for the method that `X-HTTP-Method-Override` names.
 pub(crate) const UPLOAD: Adapter = Adapter {
     name: "Tus",
     method: MethodFilter::HEAD
@@ -561,7 +561,7 @@ impl Uploader {
 
 // `Idempotency-Key` of a creation: a repeat gets the same upload.
 
-/// The upload that the key of a request stands for, if it has one. Headers tell a repeat from another request.
+/// The upload that the key of a request stands for, if it has one. Headers distinguish a repeat from another request.
 async fn named_by_key(
     gateway: &Gateway,
     pass: &mut Pass,
@@ -638,10 +638,10 @@ async fn merge(
 /// Bytes of a part. A client that is cut off loses no more of what it has sent.
 const PART_BYTES: usize = 8 << 20;
 
-/// How long a client may send nothing. Its upload can go on later.
+/// How long a client may send nothing. Its upload can be resumed later.
 const SILENCE_MAX: Duration = Duration::from_secs(30);
 
-/// Appends what comes to an upload, part by part, and yields where it ends. A client that is cut off or silent only ends
+/// Appends a body to an upload, part by part, and returns the new offset. A client that is cut off or silent only ends
 /// the request: what has come until then is kept.
 pub(super) async fn append(
     objects: &ObjectClient,
@@ -696,7 +696,7 @@ async fn append_checked(
     commit(objects, owner, view, view.offset, stored).await
 }
 
-/// Appends a blob at an offset, and yields where the upload ends then.
+/// Appends a blob at an offset, and returns the new offset.
 async fn commit(
     objects: &ObjectClient,
     owner: StorageId,
